@@ -3,10 +3,12 @@ package client
 import (
 	"context"
 	"crypto/rand"
+	"encoding/binary"
 	"testing"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
@@ -42,8 +44,12 @@ func (c *Client) CountGroupKeys(id ident.GroupID) (n int) {
 			}
 		}
 		n += len(tx.GroupLinks(id))
-		if g, ok := tx.Group(id); ok && g.Keys != nil {
-			n++
+		g, _ := tx.Group(id)
+		record, _ := membership.Decode(g.Membership)
+		for _, a := range record.Attempts {
+			if a.Keys != nil {
+				n++
+			}
 		}
 		return nil
 	})
@@ -114,6 +120,12 @@ func (c *Client) Spare(id ident.GroupID) (b []byte, generation ident.GroupGenera
 func (c *Client) SetSpare(id ident.GroupID, b []byte) error {
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		if err := c.core.Docs.Set(c.core.NowMS(), devicesync.GroupSpare, string(id[:]), b); err != nil {
+			return err
+		}
+		// docs/formats.md, section 7.4: the same epoch and generation, and the next revision.
+		ordered, _ := c.core.Docs.Get(devicesync.GroupOrderedSpare, string(id[:]))
+		ordered = binary.BigEndian.AppendUint32(ordered[:8:8], binary.BigEndian.Uint32(ordered[8:])+1)
+		if err := c.core.Docs.Exceed(devicesync.GroupOrderedSpare, string(id[:]), append(ordered, b...)); err != nil {
 			return err
 		}
 		return c.core.SaveDocuments(tx)

@@ -69,7 +69,7 @@ type Group struct {
 	Links       []GroupLink    // open invitations by link
 	Pending     []GroupPending // this device's pending changes, and requests that an admin must answer
 	Banned      []ident.AccountID
-	Invitation  *GroupInvitation // of GroupInvited and GroupWaiting; nil if another device asked to join
+	Invitation  *GroupInvitation // of GroupInvited and GroupWaiting
 	Cause       string           // why a join failed, or ""
 	// Warning describes a problem with the group's log or mailbox, or is empty. It is published once as an
 	// EventNotice and cleared when the problem ends.
@@ -261,9 +261,8 @@ func (g GroupHandle) ClearMailbox(ctx context.Context) error {
 // invitation).
 func (g GroupHandle) Accept(ctx context.Context) error { return g.c.groups.Accept(ctx, g.id) }
 
-// Decline discards an invitation and notifies its sender. A join in progress is undone, if necessary by
-// leaving. A request to the admins is no longer renewed, but they can still grant one that the nodes have stored.
-// Errors: NotFound (no open invitation).
+// Decline discards an invitation and notifies its sender. It cancels a join that any device of the account has begun,
+// and the account leaves if it is admitted anyway. Errors: NotFound (no open invitation).
 func (g GroupHandle) Decline(ctx context.Context) error { return g.c.groups.Decline(ctx, g.id) }
 
 // Approve grants a request to join or rejoin. Errors: Denied (not an admin), NotFound.

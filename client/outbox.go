@@ -25,9 +25,9 @@ func (c *Client) Idle(ctx context.Context) error {
 		gone, moved := c.out.Removed.Watch(), c.groups.Moved.Watch()
 		busy := 0
 		err := c.core.View(func(tx *store.Tx) error {
-			busy = tx.CountDeliveries(store.Held) + c.core.Docs.Dirty() + tx.CountGroupChanges() + c.countDue(tx)
+			busy = tx.CountDeliveries(store.Held) + c.core.Docs.Dirty() + c.groups.CountBusy(tx) + c.countDue(tx)
 			busy += tx.CountUploadingNotes(c.core.Me) // without siblings, they have no delivery
-			busy -= tx.CountAwaitingAdmission()
+			busy -= c.groups.CountAwaitingAdmission(tx)
 			// What was queued in quiet mode waits for its round even if the mode has been turned off since.
 			round := core.NextRound(c.core.NowMS())
 			busy -= tx.CountDeliveries(round) - tx.CountDeliveries(round-1)

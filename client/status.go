@@ -85,7 +85,7 @@ func (c *Client) Flush(ctx context.Context) error {
 		gone, moved, changed := c.out.Removed.Watch(), c.groups.Moved.Watch(), c.core.Link.Changed.Watch()
 		busy := 0
 		err := c.core.View(func(tx *store.Tx) error {
-			busy = tx.CountDeliveries(c.core.NowMS()) + c.core.Docs.Dirty() + tx.CountGroupChanges()
+			busy = tx.CountDeliveries(c.core.NowMS()) + c.core.Docs.Dirty() + c.groups.CountBusy(tx)
 			return nil
 		})
 		if err != nil {

@@ -132,5 +132,5 @@ func (c *Client) tellOfEarlierMail(tx *store.Tx, fx *core.Effects) {
 }
 
 func (c *Client) noteOnline(context.Context) error {
-	return c.in.NoteOnline(c.groups.AskForInvitations)
+	return c.in.NoteOnline(c.groups.AskForRecords)
 }

@@ -2,8 +2,8 @@
 // conversations, groups, settings and names) and their merge. It exists for Starling's own commands;
 // applications use package client.
 //
-// A Replica is one device's copy. Local changes (Set, Remove, Raise, Add, Discard) are dirty until their
-// delta is stored: Delta encodes them and Acked marks them as stored. MergeDelta and MergeSnapshot apply
+// A Replica is one device's copy. Local changes (Set, Remove, Raise, Exceed, Add, Discard) are dirty until
+// their delta is stored: Delta encodes them and Acked marks them as stored. MergeDelta and MergeSnapshot apply
 // other devices' changes. The merge is commutative, associative and idempotent, so replicas that saw the same
 // entries in any order are equal, and removals persist. Changed returns the rows to write to disk, and Load
 // reads them back.

@@ -55,7 +55,7 @@ type dot struct {
 type entry struct {
 	key    key
 	clock  Clock  // tombstone, Latest
-	value  []byte // Latest, and the whole value of a shape that this version does not know
+	value  []byte // Latest, Greatest, and the whole value of a shape that this version does not know
 	number uint64 // Highest
 	dots   []dot  // Set, sorted by device
 }

@@ -29,6 +29,7 @@ const (
 	Latest    Shape = 1 // the value with the newest clock
 	Highest   Shape = 2 // the largest number
 	Set       Shape = 3 // elements, observed-remove
+	Greatest  Shape = 4 // the value that sorts last
 	// Later versions may have more shapes. Their entries are kept, and passed on, as bytes.
 )
 
@@ -77,8 +78,12 @@ var (
 	GroupSpare    = Field{Groups, 5, Latest} // secret recovery keys of a sole admin; empty: none
 	GroupKnown    = Field{Groups, 6, Latest} // its name when the account joined, or as the user set it
 	GroupPast     = Field{Groups, 7, Latest} // the first key generation after the last membership
-	GroupVoid     = Field{Groups, 8, Latest} // SHA-256 of the last personal invitation whose join failed
-	GroupAsking   = Field{Groups, 9, Set}    // the devices with a request to join, encoded by package client
+	GroupVoid     = Field{Groups, 8, Latest} // of earlier releases: SHA-256 of an invitation whose join failed
+	GroupAsking   = Field{Groups, 9, Set}    // of earlier releases: the devices with a request to join
+	// the account's latest membership, encoded by package client; earlier releases read GroupStanding and GroupPast
+	GroupTerm = Field{Groups, 10, Greatest}
+	// the value of GroupSpare, after bytes that order it by generation
+	GroupOrderedSpare = Field{Groups, 11, Greatest}
 
 	// the account's state of its own username, encoded by package client
 	NameHolding = Field{Names, 1, Latest}

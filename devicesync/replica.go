@@ -159,9 +159,8 @@ func (r *Replica) Set(now unixms.Time, f Field, subject string, value []byte) er
 	if err := f.check(Latest, subject); err != nil {
 		return err
 	}
-	if len(value) > MaxValue {
-		return fault.New(fault.Invalid, "change document", "value of %d bytes, want at most %d",
-			len(value), MaxValue)
+	if err := checkValue(value); err != nil {
+		return err
 	}
 	if old, ok := r.Get(f, subject); ok && bytes.Equal(old, value) {
 		return nil
@@ -177,6 +176,28 @@ func (r *Replica) Raise(f Field, subject string, n uint64) error {
 	}
 	if n > r.Number(f, subject) {
 		r.touch(entry{key: key{field: f, subject: subject}, number: n})
+	}
+	return nil
+}
+
+// Exceed gives a Greatest field a value, unless it has one that sorts later. Errors: Invalid (not such a field, or over
+// a limit).
+func (r *Replica) Exceed(f Field, subject string, value []byte) error {
+	if err := f.check(Greatest, subject); err != nil {
+		return err
+	}
+	if err := checkValue(value); err != nil {
+		return err
+	}
+	if old, _ := r.Get(f, subject); bytes.Compare(value, old) > 0 {
+		r.touch(entry{key: key{field: f, subject: subject}, value: bytes.Clone(value)})
+	}
+	return nil
+}
+
+func checkValue(value []byte) error {
+	if len(value) > MaxValue {
+		return fault.New(fault.Invalid, "change document", "value of %d bytes, want at most %d", len(value), MaxValue)
 	}
 	return nil
 }
@@ -294,9 +315,9 @@ func (r *Replica) exists(k subjectKey) bool {
 	return false
 }
 
-// Get returns a Latest field's value.
+// Get returns the value of a Latest or Greatest field.
 func (r *Replica) Get(f Field, subject string) ([]byte, bool) {
-	if e := r.read(key{field: f, subject: subject}); e != nil && f.Shape == Latest {
+	if e := r.read(key{field: f, subject: subject}); e != nil && (f.Shape == Latest || f.Shape == Greatest) {
 		return bytes.Clone(e.value), true
 	}
 	return nil, false

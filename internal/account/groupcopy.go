@@ -19,9 +19,10 @@ const (
 	GroupRejoin   GroupCopyKind = 3 // Body: a member's rejoin request that awaits the account's answer
 	GroupInvited  GroupCopyKind = 4 // Body: an invitation that awaits the account's answer
 	GroupMissed   GroupCopyKind = 5 // a device asks for the invitations to all groups; Body is empty
+	GroupRecord   GroupCopyKind = 6 // Body: the account's invitations and its attempts to join
 )
 
-// MaxGroupCopy is the largest body of a GroupCopy.
+// MaxGroupCopy is the largest body of a GroupCopy, except for a GroupRecord, which may have 65,535 bytes.
 const MaxGroupCopy = 4096
 
 // GroupCopy is sent only between an account's devices (a CopyGroup). It is never stored in the vault, so the
@@ -53,9 +54,9 @@ func DecodeGroupCopy(p []byte) (*GroupCopy, error) {
 	var body cryptobyte.String
 	if !s.ReadUint8(&version) || version != formatVersion || !s.ReadUint8((*uint8)(&c.Kind)) ||
 		!s.CopyBytes(c.From[:]) || !s.CopyBytes(c.Group[:]) ||
-		!s.ReadUint16LengthPrefixed(&body) || !s.Empty() || len(body) > MaxGroupCopy ||
+		!s.ReadUint16LengthPrefixed(&body) || !s.Empty() || len(body) > MaxGroupCopy && c.Kind != GroupRecord ||
 		c.Group[0] != ident.GroupType ||
-		c.Kind < GroupHandover || c.Kind > GroupMissed ||
+		c.Kind < GroupHandover || c.Kind > GroupRecord ||
 		(c.Kind == GroupAsk || c.Kind == GroupMissed) != (len(body) == 0) {
 		return nil, fault.New(fault.Corrupt, "read group copy", "malformed")
 	}

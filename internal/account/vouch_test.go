@@ -159,6 +159,7 @@ func TestFrozenKindsOfGroupCopies(t *testing.T) {
 		3: {Kind: GroupRejoin, Body: []byte("request")},
 		4: {Kind: GroupInvited, Body: []byte("invitation")},
 		5: {Kind: GroupMissed},
+		6: {Kind: GroupRecord, Body: []byte("record")},
 	} {
 		b := bytes.Join([][]byte{{1, number}, from[:], group[:], {0, byte(len(want.Body))}, want.Body}, nil)
 		got, err := DecodeGroupCopy(b)

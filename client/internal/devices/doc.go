@@ -37,7 +37,7 @@ func New(c *core.Core, p *people.People, in *inbox.Inbox, g *groupchat.Groups, h
 	m := &Manager{core: c, people: p, in: in, groups: g, histories: h, docs: docs, wakeUpkeep: wakeUpkeep,
 		syncAll: syncAll, publishing: make(chan struct{}, 1)}
 	in.OnFilling(wakeUpkeep)
-	h.OnMissed(g.ShareInvitations)
+	h.OnMissed(g.ShareRecords)
 	in.OnLink(m.handleLinkRequest)
 	in.OnCopy(account.CopyFetched, m.applyFetched)
 	in.OnUnverifiedMail((*bodyv1.Body_Contest)(nil), m.handleContest)

@@ -105,7 +105,7 @@ func (c *Manager) makeRoom(ctx context.Context) (*envelope.MailboxInfo, error) {
 		c.core.NoteDropped(tx, fx)
 		c.core.Doubt(tx, fx)
 		fx.Kick(c.core.Me)
-		return c.groups.ShareInvitations(tx)
+		return c.groups.ShareRecords(tx)
 	}); err != nil {
 		return nil, err
 	}

@@ -79,8 +79,7 @@ func (w *worker) keepUnfetched(ctx context.Context, s *groups.State, place *plac
 	var cursor envelope.Seq
 	err := w.c.core.View(func(tx *store.Tx) error {
 		g, err := w.c.get(tx, w.id)
-		stay, ok := w.c.stay(tx, w.id)
-		if err == nil && g.opens() && ok && stay == s.Admission().Replaces {
+		if err == nil && g.opens() && g.joined() == s.Admission().Replaces {
 			old, cursor = g.state.Clone(), g.Cursor
 		}
 		return orNoGroup(err)

@@ -96,20 +96,15 @@ func (c *Groups) Create(ctx context.Context, info Info, form Form) (out View, er
 		if c.core.Keys.ManyDevices() {
 			c.core.ShareJournalOf(tx, fx, mailbox)
 		}
-		if err := c.enter(tx, fx, id, s, seq); err != nil {
-			return err
-		}
-		g, err := c.get(tx, id)
+		g, err := c.getOrNew(tx, id)
 		if err != nil {
 			return err
 		}
-		g.HeadSeq = seq
-		c.save(tx, g)
-		c.changed(fx, id)
-		out = c.viewGroup(tx, g)
-		if err := c.entered(tx, g); err != nil {
+		if err := c.enter(tx, fx, g, s, placed{cursor: seq, headSeq: seq}); err != nil {
 			return err
 		}
+		c.announceKeys(tx, g)
+		out = c.viewGroup(tx, g)
 		markQuiet(tx, id)
 		return tx.Err()
 	})
@@ -242,81 +237,6 @@ func (c *Groups) Rekey(ctx context.Context, id ident.GroupID) error {
 		w.Generation = g.state.Generation()
 		return []pendingChange{w}, nil
 	})
-}
-
-// Accept accepts an invitation. The account joins as soon as the cluster is reachable. Errors: NotFound (no
-// pending invitation), Corrupt (the invitation on disk).
-func (c *Groups) Accept(ctx context.Context, id ident.GroupID) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	if err := c.core.Keys.CheckActive("answer invitation"); err != nil {
-		return err
-	}
-	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		g, in, err := c.pendingInvitation(tx, id)
-		if err != nil {
-			return err
-		}
-		c.changed(fx, id)
-		return c.askToJoin(tx, g, in)
-	})
-}
-
-// Decline declines an invitation and notifies the inviter. It cancels a join in progress: if the join was
-// already committed, the account leaves. Errors: as for Accept.
-func (c *Groups) Decline(ctx context.Context, id ident.GroupID) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	if err := c.core.Keys.CheckActive("answer invitation"); err != nil {
-		return err
-	}
-	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		if _, onSibling := c.viewSiblingJoin(tx, id); !onSibling {
-			if err := c.decline(tx, fx, id); err != nil {
-				return err
-			}
-		}
-		return c.cancelSiblingJoins(tx, fx, id)
-	})
-}
-
-func (c *Groups) decline(tx *store.Tx, fx *core.Effects, id ident.GroupID) error {
-	g, in, err := c.pendingInvitation(tx, id)
-	if err != nil {
-		return err
-	}
-	switch {
-	case g.selfJoining():
-	case Status(g.Status) == Waiting:
-		if err := c.withdraw(tx, g, in); err != nil {
-			return err
-		}
-	default:
-		g.Keys, g.Request = nil, nil
-	}
-	g.Status, g.Asked = Declined, false
-	c.save(tx, g)
-	if in.Bound {
-		if err := c.sendDeclined(tx, in); err != nil {
-			return err
-		}
-	}
-	return c.recordDeparture(tx, fx, g)
-}
-
-// pendingInvitation returns a group that the account is invited to or asks to join, and its invitation.
-func (c *Groups) pendingInvitation(tx *store.Tx, id ident.GroupID) (*group, *groups.Invitation, error) {
-	g, err := c.get(tx, id)
-	if err != nil {
-		return nil, nil, err
-	}
-	if Status(g.Status) != Invited && Status(g.Status) != Waiting {
-		return nil, nil, fault.New(fault.NotFound, "answer invitation", "the group has no pending invitation")
-	}
-	in, err := groups.DecodeInvitation(g.Invitation)
-	return g, in, err
 }
 
 // Approve approves an account's held request to join or rejoin. Errors: Denied (not an admin), NotFound.

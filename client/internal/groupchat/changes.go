@@ -160,7 +160,7 @@ func (c *Groups) changeGroup(ctx context.Context, id ident.GroupID, by changer, 
 			return err
 		}
 		switch {
-		case g.state == nil || Status(g.Status) != Joined:
+		case !g.opens():
 			return fault.New(fault.Denied, "change group",
 				"this account is not a member, or this device lacks the group's keys")
 		case by != byMember && !g.state.Admin():

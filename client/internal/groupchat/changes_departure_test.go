@@ -54,7 +54,7 @@ func TestStoredChangeIsNotDeniedWhenASiblingLeaves(t *testing.T) {
 func (d *device) mergeDeparture(t *testing.T, id ident.GroupID) {
 	t.Helper()
 	ok(t, "merge", d.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		s, _ := d.membership(id)
+		s, _ := d.standing(id)
 		s.Status = devicesync.GroupLeft
 		if err := d.core.Docs.Set(d.core.NowMS(), devicesync.GroupStanding, string(id[:]), s.Pack()); err != nil {
 			return err

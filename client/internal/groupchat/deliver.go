@@ -202,13 +202,13 @@ func (c *Groups) awaitRejoin(ctx context.Context, id ident.GroupID) error {
 		possible := false
 		err := c.core.View(func(tx *store.Tx) error {
 			g, err := c.get(tx, id)
-			if err != nil || Status(g.Status) != Removed {
+			if err != nil || g.view.Status != Removed {
 				return err
 			}
 			if waited {
 				g.removalStands = true
 			}
-			possible = !g.removalStands && (c.core.Keys.ManyDevices() || askedKeys(tx, g) != nil)
+			possible = !g.removalStands && (c.core.Keys.ManyDevices() || g.awaitsWelcome())
 			return nil
 		})
 		if err != nil || !possible {
@@ -241,10 +241,10 @@ func (c *Groups) buildForGroup(tx *store.Tx, id ident.GroupID, build func(*store
 		return nil, nil, err
 	}
 	switch {
-	case g.selfJoining():
+	case g.view.Attempt != nil && !g.view.Attempt.NeedsAdmin:
 		return nil, nil, fault.New(fault.Unavailable, "send to group",
 			"this account is about to join; the message stays queued")
-	case Status(g.Status) == Waiting:
+	case g.view.Status == Waiting:
 		return nil, nil, fault.New(fault.Unavailable, "send to group",
 			"no admin has admitted this account yet; the message stays queued")
 	case !g.opens():

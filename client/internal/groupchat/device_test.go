@@ -215,7 +215,7 @@ func (d *device) idle(t testing.TB) {
 	t.Helper()
 	d.until(t, "nothing waits", func() (idle bool) {
 		d.core.View(func(tx *store.Tx) error {
-			idle = tx.CountDeliveries(store.Held)+tx.CountGroupChanges() == 0
+			idle = tx.CountDeliveries(store.Held)+d.CountBusy(tx) == 0
 			return nil
 		})
 		return idle

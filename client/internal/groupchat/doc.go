@@ -9,24 +9,32 @@
 //
 // Files:
 //
-//	engine.go, failure.go, request.go            the stored groups, and requests
-//	worker.go, pool.go                           workers, and the limit on subscriptions
-//	follow.go, log.go, mail.go, catchup.go       reading the mailbox in order
-//	forkcheck.go, left_out.go                    findings that several replicas must confirm
-//	absence.go                                   catching up after slots or messages have expired
-//	room.go, leaves.go                           a full mailbox, and the growth of the log
-//	restored.go, rebase.go, lost.go              continuing after a restore of the cluster
-//	changes.go, commit.go, steps.go, backoff.go  this device's pending changes
-//	admin.go, requests.go                        requests to the admins
-//	admit.go, history.go                         which messages a new member can read
-//	invite.go, sent.go, link.go                  invitations and their delivery
-//	invited.go, join.go, reserve.go              received invitations, and joining
-//	selfjoin.go, selfjoin_commit.go              joining without an admin
-//	send.go, messages.go, notices.go             messages, and notices made from commits
-//	scheduler.go, schedule.go, urgent.go         timed tasks and key rotation
-//	devices.go, handover.go, rejoin.go, spare.go keys for the account's other devices
-//	readmit.go                                   the admins' side of a rejoin
-//	credential.go, forged.go, strangers.go       verifying members, and limits on strangers
-//	push.go                                      marks and memberships for push notifications
 //	api.go, view.go, groups.go                   the interface to package client
+//	engine.go, failure.go, request.go            the stored groups, and requests
+//	worker.go, pool.go, scheduler.go             workers, the limit on subscriptions, and timed tasks
+//
+// This account's membership, whose status and actions package membership derives:
+//
+//	settle.go, siblings.go, migrate.go           acting on the record, sharing it, and earlier profiles
+//	join.go, offers.go, join_*.go                invitations and joining; start with join.go
+//	enter.go, history.go, handover.go            installing and erasing keys, and passing them to siblings
+//	rejoin.go, spare.go                          getting lost keys back
+//
+// A member's work:
+//
+//	follow.go, log.go, apply.go, mail.go         reading the mailbox in order
+//	catchup.go, current.go, absence.go           reaching its end, also after slots or messages have expired
+//	forkcheck.go, left_out.go                    findings that several replicas must confirm
+//	send.go, deliver.go, messages.go, notices.go messages, and notices made from commits
+//	schedule.go, urgent.go, leaves.go            key rotation
+//	credential.go, forged.go                     verifying members
+//	restored.go, rebase.go, lost.go              continuing after a restore of the cluster
+//	room.go, push.go, signals.go                 a full mailbox, notifications and calls
+//
+// An admin's work:
+//
+//	changes.go, commit.go, steps.go, backoff.go  this device's pending changes
+//	invite.go, sent.go, link.go, admit.go        invitations, and which messages a new member can read
+//	admin.go, requests.go, void_joins.go         requests and joins of others
+//	readmit.go, recovered.go                     their rejoins
 package groupchat

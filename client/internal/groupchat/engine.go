@@ -3,15 +3,18 @@ package groupchat
 import (
 	"context"
 	"errors"
+	"iter"
 	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/inbox"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -26,10 +29,16 @@ import (
 // transactions, which serialize access.
 type group struct {
 	store.Group
-	state *groups.State // nil: no keys
-	// welcomed is the head of the newest welcome that resumeRejoin acted on. It is not stored.
-	welcomed uint64
-	// removalStands is set once awaitRejoin has timed out, so that only one message waits. It is not stored.
+	state  *groups.State // nil: no keys
+	record membership.Record
+
+	// The following fields are not stored.
+	view     membership.View // see settle
+	next     []membership.Action
+	unshared bool      // the record has facts that the next settle sends to the account's other devices
+	askedAt  time.Time // when this device last stored the join request
+	welcomed uint64    // the head of the newest welcome that askAfterWelcome acted on
+	// removalStands is set once awaitRejoin has timed out, so that only one message waits.
 	removalStands bool
 }
 
@@ -80,18 +89,18 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	out.Register(store.DeliveryGroup, outbox.Deliverer{Try: e.deliver, TryAll: e.deliverAll, DeniedForGood: true,
 		Namespace: envelope.GroupMail})
 	out.Register(store.DeliveryErase, outbox.Deliverer{Try: e.deliverErase})
-	out.Register(store.DeliveryGroupCopy, outbox.Deliverer{Try: out.DeliverOwn, Done: e.handoverStored,
+	out.Register(store.DeliveryGroupCopy, outbox.Deliverer{Try: out.DeliverOwn, Done: e.copyStored,
 		Namespace: envelope.Sync})
 	c.OnRollback(e.forgetKnown)
 	c.OnOnline(e.kickAll)
 	c.OnRestored(e.onRestored)
-	c.OnAdopted(func(tx *store.Tx, _ *core.Effects, _ *account.Adoption) error { return e.renewAsks(tx) })
+	c.OnAdopted(e.onAdopted)
 	return e
 }
 
 // lives reports whether the group can still change.
 func (g *group) lives() bool {
-	switch Status(g.Status) {
+	switch g.view.Status {
 	case Waiting, Joined, Returning:
 		return true
 	case Left:
@@ -102,7 +111,7 @@ func (g *group) lives() bool {
 
 // admin reports whether this account may change the group.
 func (g *group) admin() bool {
-	return g.state != nil && g.state.Admin() && Status(g.Status) == Joined
+	return g.opens() && g.state.Admin()
 }
 
 // get returns a stored group, which must not be retained beyond the transaction. Errors: NotFound.
@@ -124,8 +133,42 @@ func (c *Groups) get(tx *store.Tx, id ident.GroupID) (*group, error) {
 			c.core.Log.Error("group keys are unreadable", "error", err) // the device asks for them again
 		}
 	}
+	g.Leaving = g.Leaving && g.state != nil
+	var err error
+	if isOldMembership(g.Membership) {
+		err = c.migrate(tx, g)
+	} else {
+		g.record, err = membership.Decode(g.Membership)
+	}
+	if err != nil {
+		c.core.Log.Error("group membership is unreadable", "error", err)
+		c.readTerm(tx, g)
+	}
+	c.derive(tx, g)
 	c.known[id] = g
 	return g, nil
+}
+
+// getOrNew is like get, but returns an unknown group without facts. Settling it stores it.
+func (c *Groups) getOrNew(tx *store.Tx, id ident.GroupID) (*group, error) {
+	g, err := c.get(tx, id)
+	if !errors.Is(err, fault.NotFound) {
+		return g, err
+	}
+	name, _ := c.core.Docs.Get(devicesync.GroupName, string(id[:]))
+	return &group{Group: store.Group{ID: id, Since: c.core.NowMS(), Name: naming.Clean(string(name))},
+		view: membership.View{Status: Outside}}, nil
+}
+
+// stored yields all groups, newest first. The transaction's error reports a failure.
+func (c *Groups) stored(tx *store.Tx) iter.Seq[*group] {
+	return func(yield func(*group) bool) {
+		for _, id := range tx.GroupIDs() {
+			if g, err := c.get(tx, id); err == nil && !yield(g) {
+				return
+			}
+		}
+	}
 }
 
 // forgetKnown clears the cache of groups after a failed transaction.
@@ -143,9 +186,6 @@ func (c *Groups) save(tx *store.Tx, g *group) {
 	}
 	tx.SaveGroup(&g.Group)
 	c.known[g.ID] = g
-	if err := c.shareJoin(tx, g); err != nil {
-		c.core.Log.Error("join request not shared", "error", err)
-	}
 }
 
 // saveState writes a group and its secret state.
@@ -156,50 +196,6 @@ func (c *Groups) saveState(tx *store.Tx, g *group) {
 		return
 	}
 	tx.SaveGroupState(g.ID, g.state.Marshal())
-}
-
-// enter installs a state obtained by joining or from a handover. Envelopes after cursor remain to be applied.
-// Messages that were waiting for keys are sent. The caller must kick the group afterwards.
-func (c *Groups) enter(tx *store.Tx, fx *core.Effects, id ident.GroupID, state *groups.State,
-	cursor envelope.Seq) error {
-	g, err := c.get(tx, id)
-	if errors.Is(err, fault.NotFound) {
-		g, err = &group{Group: store.Group{ID: id, Since: c.core.NowMS()}}, nil
-	}
-	if err != nil {
-		return err
-	}
-	g.state, g.Status, g.Cursor, g.HeadSeq, g.AdminCursor = state, string(Joined), cursor, 0, 0
-	g.Tail = nil
-	if w := c.worker(id); w != nil && !w.followsEarly(g) {
-		w.confirmer.Abort() // it follows an earlier membership
-	}
-	g.Invitation, g.Keys, g.Request, g.Asked, g.Cause, g.Past, g.Leaving, g.Warning = nil, nil, nil, false,
-		"", 0, false, ""
-	c.saveState(tx, g)
-	c.groupStarted(tx, fx, g)
-	c.core.Kick(id)
-	return tx.Err()
-}
-
-// leave erases the keys of a group that has ended or of which the account is no longer a member.
-func (c *Groups) leave(tx *store.Tx, g *group, status Status) {
-	g.Status, g.Leaving, g.Warning = string(status), false, ""
-	if g.state != nil {
-		g.Past = g.state.Generation() + 1
-		g.Name = naming.Clean(g.state.Info().Name)
-		g.state = nil
-	}
-	c.saveState(tx, g)
-	tx.DropGroupWork(g.ID)
-	c.cancelChanges(tx, g)
-}
-
-// cancelChanges fails the pending changes of a group of which the account is no longer a member.
-func (c *Groups) cancelChanges(tx *store.Tx, g *group) {
-	for _, ch := range tx.GroupChanges(g.ID) {
-		c.forgetChange(tx, ch, fault.New(fault.Denied, "change group", "this account is no longer a member"))
-	}
 }
 
 // before is a snapshot of a group before a commit.

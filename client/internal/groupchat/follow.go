@@ -8,7 +8,6 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
@@ -56,13 +55,13 @@ func (w *worker) memberSubscription(tx *store.Tx) (p subscription, err error) {
 		return p, err
 	}
 	switch {
-	case g.state != nil && (Status(g.Status) == Joined || g.Leaving):
+	case g.state != nil:
 		p = subscription{namespaces: memberNamespaces, key: g.state.ReadKey(), cursor: g.Cursor}
 		if key, ok := w.aheadOf(g.state.Generation()); ok {
 			p.key = key
 		}
-	case Status(g.Status) == Waiting && g.Asked:
-		in, err := groups.DecodeInvitation(g.Invitation)
+	case g.asked():
+		in, _, err := openAttempt(*g.view.Attempt)
 		if err != nil {
 			return p, err
 		}
@@ -239,10 +238,5 @@ func (w *worker) watchSubscription(ctx context.Context, h *lease, p subscription
 // applyBatch applies envelopes in order. Each commit ends a segment, since later envelopes need the new
 // state.
 func (w *worker) applyBatch(ctx context.Context, batch []envelope.Envelope) error {
-	if slices.ContainsFunc(batch, func(e envelope.Envelope) bool { return e.Namespace == envelope.GroupLog }) {
-		if err := w.fetchSpares(ctx); err != nil {
-			return err
-		}
-	}
 	return core.InSegments(ctx, batch, envelope.GroupLog, w.applyMessages, w.applyCommit)
 }

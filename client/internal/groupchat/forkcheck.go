@@ -173,7 +173,7 @@ func (c *Groups) emitNotice(fx *core.Effects, g *group, text string) {
 
 // warned reports whether a group has a warning that may resolve itself.
 func (g *group) warned() bool {
-	return g.Warning != "" && g.state != nil && Status(g.Status) == Joined
+	return g.Warning != "" && g.opens()
 }
 
 // recheckIn returns the time until the warning is rechecked. The interval grows exponentially.

@@ -5,24 +5,25 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/conv"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // Status is this account's membership status in a group.
-type Status string
+type Status = membership.Status
 
-// The membership statuses.
+// The membership statuses. A group whose status is Outside is hidden.
 const (
-	Invited Status = "invited" // an invitation awaits an answer
-	// asked to join and not yet admitted; a Pending of kind "join" marks a self-join
-	Waiting   Status = "waiting"
-	Joined    Status = "joined"    // a member, with keys
-	Returning Status = "returning" // a member whose keys this device does not have (yet)
-	Left      Status = "left"
-	Removed   Status = "removed"
-	Disbanded Status = "disbanded"
+	Outside   = membership.Outside
+	Invited   = membership.Invited
+	Waiting   = membership.Waiting // a Pending of kind "join" marks a self-join
+	Joined    = membership.Joined
+	Returning = membership.Returning
+	Left      = membership.Left
+	Removed   = membership.Removed
+	Disbanded = membership.Disbanded
 )
 
 // Form determines which keys members store messages with and how accounts join. It never changes.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -258,7 +259,7 @@ func TestLateNewsOfARemovalDoesNotEndTheNextStay(t *testing.T) {
 		ok(t, "read log", err)
 		alice.add(t, id, bob)
 		bob.in(t, id, "Bob is back", status(Joined))
-		ok(t, "end", slow.end(log[len(log)-1], Removed))
+		ok(t, "end", slow.end(log[len(log)-1], membership.TermRemoved))
 		ok(t, "say", bob.sayAtOnce(patient(t), id, nil))
 	})
 }
@@ -330,8 +331,12 @@ func (d *device) readGroup(ctx context.Context, id ident.GroupID, seed private.K
 // hasKeys reports whether any secret of a group is in the store.
 func (d *device) hasKeys(id ident.GroupID) (has bool) {
 	d.core.View(func(tx *store.Tx) error {
-		g, _ := tx.Group(id)
-		has = tx.GroupState(id) != nil || g.Keys != nil
+		has = tx.GroupState(id) != nil
+		if g, err := d.get(tx, id); err == nil {
+			for _, a := range g.record.Attempts {
+				has = has || a.Keys != nil || a.Invitation.Secret != nil
+			}
+		}
 		return nil
 	})
 	return has

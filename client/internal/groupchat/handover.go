@@ -6,8 +6,8 @@ import (
 	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -20,37 +20,47 @@ import (
 
 // addHandover queues a group's keys for the account's other devices and returns the delivery ID.
 func (c *Groups) addHandover(tx *store.Tx, g *group) int64 {
-	cp := account.GroupCopy{Kind: account.GroupHandover, From: c.core.Keys.Device(), Group: g.ID,
-		Body: g.state.Handover()}
-	return c.addGroupCopy(tx, cp)
+	return c.addGroupCopy(tx, account.GroupCopy{Kind: account.GroupHandover, Group: g.ID, Body: g.state.Handover()})
 }
 
 // HandOver queues the keys of all groups for the account's other devices, so that a newly linked device need
 // not ask for them, and the invitations and rejoin requests that await an answer.
 func (c *Groups) HandOver() error {
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		for _, id := range tx.GroupIDs() {
-			g, err := c.get(tx, id)
-			if err != nil {
-				return err
-			}
-			if g.state != nil && Status(g.Status) == Joined {
+		for g := range c.stored(tx) {
+			if g.opens() {
 				c.addHandover(tx, g)
-				c.shareReturns(tx, id)
+				c.shareReturns(tx, g.ID)
 			}
 		}
-		return c.ShareInvitations(tx)
+		return c.ShareRecords(tx)
 	})
 }
 
+// addGroupCopy queues a copy for the account's other devices and returns the delivery ID.
 func (c *Groups) addGroupCopy(tx *store.Tx, cp account.GroupCopy) int64 {
+	var message ident.MessageID
+	rand.Read(message[:])
+	return c.queueCopy(tx, cp, message)
+}
+
+func (c *Groups) queueCopy(tx *store.Tx, cp account.GroupCopy, message ident.MessageID) int64 {
+	cp.From = c.core.Keys.Device()
 	now := c.core.NowMS()
-	leg := store.Delivery{Kind: store.DeliveryGroupCopy, Peer: c.core.Me.Key(), SentAt: now,
+	leg := store.Delivery{Kind: store.DeliveryGroupCopy, Peer: c.core.Me.Key(), Message: message, SentAt: now,
 		Body: cp.Encode(), Due: now}
-	rand.Read(leg.Message[:])
 	tx.AddDelivery(&leg)
 	c.core.Kick(c.core.Me)
 	return leg.ID
+}
+
+// copyStored releases the work that waits until a copy is in the account's mailbox.
+func (c *Groups) copyStored(tx *store.Tx, leg store.Delivery) {
+	cp, err := account.DecodeGroupCopy(leg.Body)
+	if err == nil && cp.Kind == account.GroupRecord {
+		c.kick(cp.Group)
+	}
+	c.handoverStored(tx, leg)
 }
 
 // applyOwnCopy applies an account.GroupCopy from another device of the account.
@@ -64,12 +74,16 @@ func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms
 		return err
 	}
 	c.WakeScheduler()
-	here := g != nil && g.state != nil && Status(g.Status) == Joined
+	here := g != nil && g.opens()
 	switch {
 	case cp.Kind == account.GroupMissed:
-		return c.ShareInvitations(tx)
+		return c.ShareRecords(tx)
+	case cp.Kind == account.GroupRecord:
+		if r, err := membership.Decode(cp.Body); err == nil {
+			return c.mergeRecord(tx, fx, cp.Group, r)
+		}
 	case cp.Kind == account.GroupInvited:
-		return c.applyPackedInvitation(tx, fx, cp.Group, cp.Body)
+		return c.mergeRecord(tx, fx, cp.Group, c.unpackOffer(tx, cp.Group, cp.Body))
 	case cp.Kind == account.GroupRejoin:
 		c.takeSharedReturn(tx, cp)
 		if here {
@@ -112,61 +126,11 @@ func (c *Groups) takeHandovers(tx *store.Tx, g *group) {
 	}
 }
 
-// askDevices asks the account's other devices for a group's keys. If none responds, the account rejoins with
-// its spare keys if it has any, and otherwise asks the admins.
-func (c *Groups) askDevices(e store.GroupTask) error {
-	return c.task(e, func(tx *store.Tx, g *group) error {
-		tx.DropGroupTasks(e.Group, taskAsk)
-		if g.state != nil || Status(g.Status) != Returning && Status(g.Status) != Waiting {
-			return tx.Err()
-		}
-		spare := len(c.spares(e.Group)) > 0
-		wait := c.core.Tunables.GroupAlone
-		switch {
-		case c.core.Keys.ManyDevices():
-			wait = c.core.Tunables.GroupPatience
-			c.addKeyRequest(tx, e.Group)
-		case spare:
-			wait = 0 // a lost device remains an admin until then
-		}
-		next := taskReturn
-		if spare {
-			next = taskSpare
-		}
-		c.setReturnTask(tx, e.Group, next, wait)
-		return tx.Err()
-	})
-}
-
-// stopAwaitingDevices shortens the wait that askDevices began, after the account's other devices were removed.
-func (c *Groups) stopAwaitingDevices(tx *store.Tx, id ident.GroupID) {
-	for _, kind := range []string{taskSpare, taskReturn} {
-		if e, ok := tx.GroupTask(id, kind); ok {
-			e.Due = min(e.Due, c.core.NowMS().Add(c.core.Tunables.GroupAlone))
-			tx.SetGroupTask(e)
-			c.WakeScheduler()
-		}
-	}
-}
-
-// addKeyRequest queues a request to the account's other devices for a group's keys.
-func (c *Groups) addKeyRequest(tx *store.Tx, id ident.GroupID) {
-	c.addGroupCopy(tx, account.GroupCopy{Kind: account.GroupAsk, From: c.core.Keys.Device(), Group: id})
-}
-
-// askAgain starts over with asking the other devices for the keys, unless a rejoin with spare keys is under way.
-func (c *Groups) askAgain(tx *store.Tx, id ident.GroupID) {
-	if _, trying := tx.GroupTask(id, taskSpare); !trying {
-		tx.DropGroupTasks(id, taskReturn)
-		c.addTask(tx, id, taskAsk, c.core.Tunables.GroupAsk)
-	}
-}
-
 // answerDevice hands the keys of a group over to a device that asked.
 func (c *Groups) answerDevice(e store.GroupTask) error {
 	return c.task(e, func(tx *store.Tx, g *group) error {
 		tx.DropGroupTasks(e.Group, taskAnswer)
-		if g.state != nil && Status(g.Status) == Joined {
+		if g.opens() {
 			c.addHandover(tx, g)
 		}
 		return tx.Err()
@@ -183,52 +147,38 @@ type handed struct {
 
 // applyHandover enters a group with a handover from another device or a welcome from an admin.
 func (c *Groups) applyHandover(ctx context.Context, h store.GroupHandover) error {
-	given, ok, err := c.ticketOf(h)
+	all, err := c.ticketsOf(h)
 	if err != nil {
 		return err
 	}
-	mailbox, merr := account.GroupMailboxOf(h.Group, c.core.Cluster.ID)
-	if !ok || merr != nil {
+	w, err := c.passingWorker(h.Group)
+	if err != nil || len(all) == 0 {
 		return c.dropHandover(h)
 	}
-	w := &worker{c: c, id: h.Group, mailbox: mailbox}
-	s, place, err := w.enterWith(ctx, given)
-	if errors.Is(err, errKeyUnknown) && c.mayBeLost(ctx) {
-		return err
-	}
-	switch fault.KindOf(err) {
-	case fault.Denied, fault.NotFound, fault.Corrupt, fault.Unauthenticated:
-		c.core.Log.Debug("handover is unusable", "error", err)
-		if h.Welcome {
-			if err := c.resumeRejoin(h.Group, given.index); err != nil {
-				return err
-			}
+	for _, given := range all {
+		s, place, err := w.enterWith(ctx, given)
+		if errors.Is(err, errKeyUnknown) && c.mayBeLost(ctx) {
+			return err
 		}
-		return c.dropHandover(h)
+		switch fault.KindOf(err) {
+		case fault.Denied, fault.NotFound, fault.Corrupt, fault.Unauthenticated:
+			c.core.Log.Debug("handover is unusable", "error", err)
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if err := w.keepUnfetched(ctx, s, &place); err != nil {
+			return err
+		}
+		return c.enterHandedOver(h, s, place)
 	}
-	if err != nil {
-		return err
-	}
-	if !c.recorded(h.Group, s) {
-		if err := w.c.hearFromDevices(ctx); err != nil {
+	if h.Welcome {
+		if err := c.askAfterWelcome(h.Group, all[0].index); err != nil {
 			return err
 		}
 	}
-	if err := w.keepUnfetched(ctx, s, &place); err != nil {
-		return err
-	}
-	return c.enterHandedOver(h, s, place)
-}
-
-// recorded reports whether the groups document knows of the account's membership in s, or of a later one.
-func (c *Groups) recorded(id ident.GroupID, s *groups.State) (known bool) {
-	c.core.View(func(*store.Tx) error {
-		old, ok := c.membership(id)
-		me := s.Member(c.core.Me)
-		known = ok && me != nil && old.Status != devicesync.GroupDeclined && old.Joined >= me.Joined
-		return nil
-	})
-	return known
+	return c.dropHandover(h)
 }
 
 // ApplyHandovers makes one attempt to apply each stored handover. It returns the errors of the groups for which a
@@ -252,16 +202,16 @@ func (c *Groups) ApplyHandovers(ctx context.Context) map[ident.GroupID]error {
 	return waiting
 }
 
-// ticketOf returns the keys in a handover, or false if the handover is unusable.
-func (c *Groups) ticketOf(h store.GroupHandover) (handed, bool, error) {
+// ticketsOf returns the keys to try with a handover. There are none if it is unusable.
+func (c *Groups) ticketsOf(h store.GroupHandover) ([]handed, error) {
 	if h.Welcome {
-		return c.welcomeTicket(h)
+		return c.welcomeTickets(h)
 	}
 	t, err := groups.DecodeHandover(h.Body)
 	if err != nil || t.Group() != h.Group {
-		return handed{}, false, nil
+		return nil, nil
 	}
-	return handed{key: t.ReadKey(), ticket: t}, true, nil
+	return []handed{{key: t.ReadKey(), ticket: t}}, nil
 }
 
 func (c *Groups) dropHandover(h store.GroupHandover) error {
@@ -272,12 +222,6 @@ func (c *Groups) dropHandover(h store.GroupHandover) error {
 }
 
 var errKeyUnknown = fault.New(fault.NotFound, "enter group", "the cluster does not know the group or its key")
-
-// placed is the mailbox position of a newly entered state.
-type placed struct {
-	cursor  envelope.Seq // a commit that precedes all messages that the state can decrypt
-	headSeq envelope.Seq // the state's head
-}
 
 // enterWith builds a state from the group's log and the slot that a ticket decrypts.
 func (w *worker) enterWith(ctx context.Context, given handed) (*groups.State, placed, error) {
@@ -313,8 +257,7 @@ func (w *worker) enterWith(ctx context.Context, given handed) (*groups.State, pl
 		}
 		s, err := groups.Enter(w.c.core.Net.Now(), w.c.core.Cluster.ID, t, nil, bodies, slot)
 		if err == nil {
-			index, _ := s.Head()
-			return s, placed{cursor: readFrom(log, s), headSeq: log[index-1].Seq}, nil
+			return s, placeIn(log, s), nil
 		}
 		refused = err
 	}
@@ -324,49 +267,21 @@ func (w *worker) enterWith(ctx context.Context, given handed) (*groups.State, pl
 // enterHandedOver installs s, unless its membership has ended or a state at least as recent is installed.
 func (c *Groups) enterHandedOver(h store.GroupHandover, s *groups.State, place placed) error {
 	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		g, err := c.get(tx, h.Group)
-		if err := orNoGroup(err); err != nil {
-			return err
-		}
-		if g != nil && g.selfJoining() {
-			return nil // the join may be in the log, and entering would discard its keys
-		}
 		tx.DropGroupHandover(h.N)
-		me := s.Member(c.core.Me)
-		if g != nil && me != nil && g.asksAfter(me.Joined) {
-			return tx.Err()
-		}
-		if stay, here := c.stay(tx, h.Group); me == nil || here && g != nil && g.state != nil &&
-			me.Joined <= stay {
-			return tx.Err()
-		}
-		if old, ok := c.membership(h.Group); ok && old.Status != devicesync.GroupDeclined &&
-			(old.Joined > me.Joined || old.Joined == me.Joined && old.Status != devicesync.GroupJoined) {
-			return tx.Err()
+		g, err := c.getOrNew(tx, h.Group)
+		if err != nil || !c.enters(tx, g, s) {
+			return err
 		}
 		fresh := c.restoreComebackKeys(tx, h.Group, s) || h.Welcome // the other devices lack these keys
-		if err := c.enter(tx, fx, h.Group, s, place.cursor); err != nil {
+		if err := c.enter(tx, fx, g, s, place); err != nil {
 			return err
 		}
-		if g, err = c.get(tx, h.Group); err != nil {
-			return err
-		}
-		g.HeadSeq = place.headSeq
-		c.save(tx, g)
-		c.changed(fx, h.Group)
-		if role := s.Admission().LostRole; role != 0 && me.Role < role && h.Welcome {
+		if role := s.Admission().LostRole; role != 0 && s.Member(c.core.Me).Role < role && h.Welcome {
 			c.emitNotice(fx, g, "this account had lost its keys and was readmitted as an ordinary member: "+
 				"ask an admin to restore its role of "+string(roleOf(role)))
 		}
 		if fresh {
-			return c.entered(tx, g)
-		}
-		asked, pending := tx.GroupTask(h.Group, taskAsked)
-		if err := c.recordKeysPresent(tx, g); err != nil {
-			return err
-		}
-		if pending { // see askedKeys
-			tx.SetGroupTask(asked)
+			c.announceKeys(tx, g)
 		}
 		return tx.Err()
 	})

@@ -115,7 +115,7 @@ func TestGuestWhoseJoinDoesNotCountCannotWrite(t *testing.T) {
 		var invitation, spare []byte
 		ok(t, "look at the keys", mallory.core.View(func(tx *store.Tx) error {
 			g, err := mallory.get(tx, id)
-			invitation = g.Invitation
+			invitation = g.view.Offer.Secret
 			return err
 		}))
 		ok(t, "look at the keys", alice.core.View(func(tx *store.Tx) error {

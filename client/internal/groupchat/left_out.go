@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -35,14 +36,14 @@ func (w *worker) leftOut(ctx context.Context, e envelope.Envelope, wish slotRequ
 	case err != nil:
 		return err
 	case never:
-		return w.end(e, Removed)
+		return w.end(e, membership.TermRemoved)
 	}
 	err = w.resume(ctx, key)
 	switch {
 	case errors.Is(err, fault.Denied) && !w.c.core.Keys.ManyDevices(): // no other device has newer leaf keys
-		return w.end(e, Removed)
+		return w.end(e, membership.TermRemoved)
 	case errors.Is(err, fault.Denied), errors.Is(err, fault.NotFound), errors.Is(err, fault.Corrupt):
-		return w.end(e, Returning)
+		return w.end(e, membership.TermOpen)
 	}
 	return err
 }

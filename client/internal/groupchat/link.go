@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -99,15 +98,6 @@ func (g *group) roomForLink(now time.Time) error {
 	}
 	return nil
 }
-
-var errOldLink = fault.New(fault.Denied, "join group",
-	"the link is older than the removal of this account: ask for a new one")
-
-var errInvitedSinceLink = fault.New(fault.Denied, "join group",
-	"the link is older than the removal of this account: accept the invitation to the group instead")
-
-var errStillLeaving = fault.New(fault.Denied, "join group",
-	"this account has left the group, and no admin has confirmed that yet: ask an admin for a new link")
 
 var errLinkClosed = fault.New(fault.NotFound, "make group link", "another admin closed the link immediately")
 
@@ -253,75 +243,4 @@ func (w *worker) clearLink(ctx context.Context, l store.GroupLink) error {
 		tx.DropGroupLink(w.id, l.Serial)
 		return tx.Err()
 	})
-}
-
-// JoinLink joins a group by link. The status is Waiting until an admin's device responds. A public group
-// admits the account before JoinLink returns, unless an admin is needed after all (a pending "join" gives the
-// reason) or another device of the account joined first and its keys are in transit. It needs Run. Errors:
-// Invalid (the text), NotFound (the link was closed, is used up or has expired), Denied (the link predates
-// this account's removal; for a public group also if the account is banned or the group has ended), Corrupt
-// (the published invitation was replaced), Unavailable. A join that has started continues after Unavailable
-// and after ctx ends.
-func (c *Groups) JoinLink(ctx context.Context, text string) (out View, err error) {
-	link, err := groups.ParseLink(text)
-	if err != nil {
-		return out, err
-	}
-	if err := c.core.Keys.CheckActive("join group"); err != nil {
-		return out, err
-	}
-	if err := c.core.WaitOnline(ctx); err != nil {
-		return out, err
-	}
-	in, raw, err := c.fetchLink(ctx, link)
-	if err != nil {
-		return out, err
-	}
-	return c.joinBy(ctx, in, raw)
-}
-
-// joinBy joins a group with the invitation fetched from a link.
-func (c *Groups) joinBy(ctx context.Context, in *groups.Invitation, raw []byte) (out View, err error) {
-	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		c.reserveInvitation(tx, in.Group)
-		g, fresh, err := c.invited(tx, in, raw, ofTrusted, c.core.NowMS())
-		if fresh && Status(g.Status) == Returning {
-			err = c.noteInviter(tx, in)
-		}
-		outdated := c.adminsIgnore(in)
-		switch {
-		case err != nil:
-			return err
-		case fresh && !in.Door && Status(g.Status) == Returning:
-			c.rejoinInstead(tx, g)
-		case outdated && Status(g.Status) == Invited:
-			return errInvitedSinceLink
-		case outdated && g.Status == Declined:
-			return errOldLink
-		case fresh || Status(g.Status) == Invited || g.Status == Declined && g.Invitation != nil ||
-			g.asksAt(in),
-			// If this join is not allowed, the log will show why.
-			in.Door && in.NotAfter > unixms.Of(fx.Now) && Status(g.Status) == Removed:
-			// Replace any other pending invitation.
-			g.Invitation, g.Name, g.Since = raw, naming.Clean(in.Name), unixms.Of(fx.Now)
-			err = c.askToJoin(tx, g, in)
-		case g.Leaving:
-			return errStillLeaving
-		case g.lives():
-		case in.NotAfter <= unixms.Of(fx.Now):
-			return fault.New(fault.NotFound, "join group", "the link has expired: ask for a new one")
-		default:
-			return errOldLink
-		}
-		c.changed(fx, in.Group)
-		out = c.viewGroup(tx, g)
-		return err
-	})
-	if err != nil {
-		return View{}, err
-	}
-	if in.Door && out.Status == Waiting {
-		return c.awaitSelfJoin(ctx, in.Group)
-	}
-	return out, nil
 }

@@ -37,7 +37,7 @@ func (d *device) readLog(ctx context.Context, id ident.GroupID) error {
 	err := d.core.View(func(tx *store.Tx) error {
 		g, err := d.get(tx, id)
 		if err == nil {
-			in, err = groups.DecodeInvitation(g.Invitation)
+			in = g.invitation()
 		}
 		return err
 	})

@@ -67,7 +67,7 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 		if e.Seq <= g.Cursor {
 			continue // a resumed subscription may repeat envelopes that were in flight
 		}
-		if e.Namespace == envelope.GroupMail && g.state != nil && Status(g.Status) == Joined {
+		if e.Namespace == envelope.GroupMail && g.opens() {
 			m, err := g.state.Open(e.Body)
 			if quiet && !isIntroduction(m) {
 				quiet = false

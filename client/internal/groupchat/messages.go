@@ -204,7 +204,7 @@ func (c *Groups) IsOpen(tx *store.Tx, id ident.GroupID) bool {
 	if err != nil {
 		return false
 	}
-	live := g.lives() || Status(g.Status) == Invited
+	live := g.lives() || g.view.Status == Invited
 	return live && c.core.Docs.Number(devicesync.ConvClearedAt, string(id[:])) == 0
 }
 
@@ -222,6 +222,6 @@ func (c *Groups) Heading(tx *store.Tx, id ident.GroupID) (h Heading, err error) 
 	if err != nil {
 		return h, err
 	}
-	return Heading{Name: g.Name, Status: Status(g.Status), Timer: conv.TimerOfSeconds(g.timer()),
+	return Heading{Name: g.Name, Status: g.view.Status, Timer: conv.TimerOfSeconds(g.timer()),
 		Since: g.Since.Time()}, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -170,31 +171,19 @@ func (c *Groups) groupStarted(tx *store.Tx, fx *core.Effects, g *group) {
 }
 
 // groupEnded adds a notice that this account is no longer a member, once per membership, on all devices.
-func (c *Groups) groupEnded(tx *store.Tx, fx *core.Effects, g *group, how Status,
-	env envelope.Envelope) error {
-	joined := uint64(0)
-	if g.state != nil {
-		if me := g.state.Member(c.core.Me); me != nil {
-			joined = me.Joined
-		}
-	}
+func (c *Groups) groupEnded(tx *store.Tx, fx *core.Effects, g *group, how membership.Phase, env envelope.Envelope) {
 	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_REMOVED, Members: [][]byte{c.core.Me[:]}}
-	switch how {
-	case Left:
+	if how == membership.TermLeft {
 		n.Kind = bodyv1.Notice_KIND_LEFT
-	case Disbanded:
-		n = &bodyv1.Notice{Kind: bodyv1.Notice_KIND_DISBANDED}
 	}
 	c.core.Doubt(tx, fx) // a device that is offline can no longer read the group's mailbox
-	c.notice(tx, fx, g, noticeID("end", g.ID, joined), n, env.StoredAt, max(env.Seq, g.Cursor))
-	return tx.Err()
+	c.notice(tx, fx, g, noticeID("end", g.ID, g.joined()), n, env.StoredAt, max(env.Seq, g.Cursor))
 }
 
 // groupInvited adds a notice of a pending invitation.
-func (c *Groups) groupInvited(tx *store.Tx, fx *core.Effects, g *group, in *groups.Invitation) error {
-	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_INVITED, By: in.Inviter[:], Members: [][]byte{c.core.Me[:]}}
+func (c *Groups) groupInvited(tx *store.Tx, fx *core.Effects, g *group, in membership.Invitation) {
+	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_INVITED, By: in.From[:], Members: [][]byte{c.core.Me[:]}}
 	c.notice(tx, fx, g, noticeID("invited", g.ID, in.Serial), n, g.Since, g.Cursor)
-	return tx.Err()
 }
 
 // noticeID returns the ID of a notice that does not derive from a commit.

@@ -209,7 +209,7 @@ func (c *Groups) shareReturns(tx *store.Tx, id ident.GroupID) {
 	for _, ask := range tx.GroupAsks(id) {
 		if ask.Kind == askReturn {
 			at := binary.BigEndian.AppendUint64(nil, uint64(ask.At))
-			c.addGroupCopy(tx, account.GroupCopy{Kind: account.GroupRejoin, From: c.core.Keys.Device(), Group: id,
+			c.addGroupCopy(tx, account.GroupCopy{Kind: account.GroupRejoin, Group: id,
 				Body: slices.Concat(ask.Account[:], at, ask.Body)})
 		}
 	}
@@ -313,11 +313,10 @@ func (c *Groups) dropOutdatedReturns(ctx context.Context, id ident.GroupID) erro
 	if err != nil {
 		return core.WrapStoreError(err)
 	}
-	mailbox, err := account.GroupMailboxOf(id, c.core.Cluster.ID)
+	w, err := c.passingWorker(id)
 	if err != nil || head == 0 {
 		return err
 	}
-	w := &worker{c: c, id: id, mailbox: mailbox}
 	log, err := w.fetchLog(ctx, key, 0, head)
 	if err != nil {
 		return err

@@ -3,20 +3,16 @@ package groupchat
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 )
-
-// invitationLife is the retention time of the invitation with which a member self-joined. Its key opens the slot of
-// the first generation, so it is kept as long as a leaf key for that generation would be.
-const invitationLife = generationLife + groupKeyDays*groupDay
 
 // A fork is a state and a log of the nodes that lacks its newest commits.
 type fork struct {
@@ -44,10 +40,10 @@ func (w *worker) rebase(ctx context.Context, f *fork, forced bool) error {
 	}
 	var in *groups.Invitation
 	if err := w.c.core.View(func(tx *store.Tx) error {
-		in, _ = keptInvitation(tx, f.own)
 		g, err := w.c.get(tx, w.id)
 		if err == nil && f.current(g) {
 			f.own = g.state.Clone()
+			in, _ = groups.DecodeInvitation(g.record.UsedInvitation(g.joined()).Secret) // nil if it is erased
 		}
 		return err
 	}); err != nil {
@@ -146,6 +142,7 @@ func (c *Groups) enterBranch(tx *store.Tx, fx *core.Effects, g *group, f *fork, 
 	if err := c.noteLost(tx, g.ID, lostSince(s, g.state, f)); err != nil {
 		return err
 	}
+	lost := g.joined()
 	index, _ := s.Head()
 	at := f.log[index-1].Seq
 	g.state, g.Cursor, g.HeadSeq, g.AdminCursor, g.Tail, g.Warning = s, at, at, 0, nil, ""
@@ -155,82 +152,48 @@ func (c *Groups) enterBranch(tx *store.Tx, fx *core.Effects, g *group, f *fork, 
 	if g.Leaving {
 		return tx.Err()
 	}
-	if c.core.Keys.ManyDevices() { // one that was linked since the backup cannot use the earlier handovers
-		c.addHandover(tx, g)
+	if g.joined() != lost {
+		g.record.Undo(lost)
+		g.record.Admit(g.joined())
 	}
+	c.announceKeys(tx, g) // a device that was linked since the backup cannot use the earlier handovers
 	if err := c.writeGroup(g); err != nil {
 		return err
 	}
-	return c.core.SaveDocuments(tx)
+	return c.settle(tx, fx, g)
 }
 
 // strand handles a log without the account's keys. If the restore has undone a self-join, the device repeats it.
 // Otherwise it asks for keys, or an admin invites the account again.
 func (c *Groups) strand(tx *store.Tx, fx *core.Effects, g *group, f *fork) error {
-	if g.Leaving {
-		c.leave(tx, g, Left)
-		return c.recordDeparture(tx, fx, g)
+	joined := g.joined()
+	in := g.record.UsedInvitation(joined)
+	if joined > f.common {
+		g.record.Undo(joined)
 	}
-	joined := g.state.Member(c.core.Me).Joined
-	in, raw := keptInvitation(tx, g.state)
-	again := joined > f.common && in != nil && in.HeadIndex <= f.common && in.NotAfter > c.core.NowMS()
-	// Invitations count only if they are newer than the recorded membership, whose index the log has reused.
-	if s, _ := c.membership(g.ID); joined > f.common && s.Joined == joined {
-		if err := c.recordMembership(tx, g, devicesync.GroupJoined, 0); err != nil {
-			return err
-		}
-	}
-	c.leave(tx, g, Returning)
-	g.Past = 0
-	c.save(tx, g)
-	c.forgetKeys(tx, g.ID)
-	tx.DropGroupTasks(g.ID, taskStay)
-	c.setTask(tx, g.ID, taskStranded, core.JournalLife, nil)
-	if err := c.answerLate(tx, fx, g); err != nil {
+	if err := errors.Join(c.eraseKeys(tx, g), c.settle(tx, fx, g)); err != nil {
 		return err
 	}
-	var err error
-	switch {
-	case Status(g.Status) != Returning: // an admin's new invitation has arrived
-	case again:
-		g.Invitation = raw
-		err = c.askToJoin(tx, g, in)
-	default:
-		err = c.applyMembership(tx, fx, g.ID)
+	usable := in.Secret != nil && in.Head <= f.common && in.Expires > c.core.NowMS()
+	if joined <= f.common || !usable || g.view.Status != Returning { // an admin's new invitation may have arrived
+		return tx.Err()
 	}
-	if err != nil {
+	if _, err := c.begin(tx, g, in); err != nil {
 		return err
 	}
-	return c.core.SaveDocuments(tx)
+	return c.settle(tx, fx, g)
 }
 
-// strandWithoutKeys is strand for a device that cannot compare logs. If an admin has invited the account again at an
-// index before its recorded membership, a restore has undone that membership.
-func (c *Groups) strandWithoutKeys(tx *store.Tx, g *group, in *groups.Invitation) error {
-	s, _ := c.membership(g.ID)
-	if Status(g.Status) != Returning || s.Status != devicesync.GroupJoined || !in.Bound || follows(in, s) ||
-		!c.core.SuspectsRestore(tx) || !slices.Contains(c.groupAdmins(g.ID), in.Inviter) {
-		return nil
+// suspectUndoneTerm handles an invitation that seems older than the account's membership, but may belong to a log in
+// which a restore has undone that. A device with keys compares the logs. One without has only the word of an admin.
+func (c *Groups) suspectUndoneTerm(tx *store.Tx, g *group, o membership.Offer) {
+	if !o.Personal || !c.core.SuspectsRestore(tx) {
+		return
 	}
-	subject := string(g.ID[:])
+	c.compareSoon(tx, g)
 	// The margin allows for clocks: the invitation with which the account joined may be sent again too.
-	if in.NotAfter.Add(-c.core.Keep()).Sub(c.core.Millis(devicesync.GroupJoinedAt, subject)) < time.Minute {
-		return nil
+	later := o.Expires.Add(-c.core.Keep()).Sub(c.core.Millis(devicesync.GroupJoinedAt, string(g.ID[:]))) >= time.Minute
+	if g.view.Status == Returning && o.ByAdmin && later && g.record.Outdated(o.Invitation) {
+		g.record.Undo(g.record.Term.Joined)
 	}
-	c.setTask(tx, g.ID, taskStranded, core.JournalLife, nil)
-	undone := devicesync.Standing{Status: devicesync.GroupJoined}
-	if err := c.core.Docs.Set(c.core.NowMS(), devicesync.GroupStanding, subject, undone.Pack()); err != nil {
-		return err
-	}
-	return c.core.SaveDocuments(tx)
-}
-
-// keptInvitation returns the invitation with which this device joined, or nil.
-func keptInvitation(tx *store.Tx, s *groups.State) (*groups.Invitation, []byte) {
-	e, _ := tx.GroupTask(s.Group(), taskInvitation)
-	in, err := groups.DecodeInvitation(e.Note)
-	if err != nil {
-		return nil, nil
-	}
-	return in, e.Note
 }

@@ -96,15 +96,15 @@ func TestWelcomeForEarlierKeysUndoesARefusal(t *testing.T) {
 		alice, bob := all[0], all[1]
 		bob.idle(t)
 		bob.loseGroup(id)
-		keys, err := groups.NewKeys(rand.Reader)
-		ok(t, "make keys", err)
-		ok(t, "ask", bob.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		ok(t, "ask", bob.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 			g, err := bob.get(tx, id)
-			if err == nil {
-				g.Status, g.Keys = string(Returning), keys.Marshal()
-				bob.save(tx, g)
+			if err != nil {
+				return err
 			}
-			return err
+			if _, err := bob.rejoinKeys(tx, g); err != nil {
+				return err
+			}
+			return bob.settle(tx, fx, g)
 		}))
 		answer := func(send func(*store.Tx, *group, ident.AccountID) error) {
 			ok(t, "answer", alice.core.Update(func(tx *store.Tx, _ *core.Effects) error {

@@ -72,7 +72,7 @@ func (c *Groups) sealGroup(tx *store.Tx, id ident.GroupID, m outgoing) (out seal
 	if err != nil {
 		return out, err
 	}
-	if g.state == nil || Status(g.Status) != Joined {
+	if !g.opens() {
 		return out, fault.New(fault.Denied, "send to group", "this account is not a member")
 	}
 	mailbox, err := account.GroupMailboxOf(id, c.core.Cluster.ID)

@@ -198,3 +198,24 @@ func (w *worker) clearAsks(ctx context.Context, key seedKey, done []store.GroupA
 		return tx.Err()
 	})
 }
+
+// dropWithdrawn answers the withdrawals, and the requests before them that they name.
+func (a *answers) dropWithdrawn(tx *store.Tx, g *group) {
+	withdrawn := map[[32]byte]bool{}
+	for _, ask := range slices.Backward(tx.GroupAsks(g.ID)) {
+		if ask.Kind != askRequest {
+			continue
+		}
+		if sign, ok := g.state.OpenWithdrawal(ask.Body); ok {
+			withdrawn[sign] = true
+			a.w.c.answered(tx, a.Effects, &ask)
+			continue
+		}
+		if len(withdrawn) == 0 {
+			continue
+		}
+		if ch, err := g.state.OpenRequest(ask.Body); err == nil && withdrawn[ch.Adds[0].Member.Sign] {
+			a.w.c.answered(tx, a.Effects, &ask)
+		}
+	}
+}

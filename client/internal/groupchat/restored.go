@@ -41,15 +41,17 @@ func (c *Groups) onRestored(tx *store.Tx, fx *core.Effects) error {
 		switch {
 		case g.state != nil:
 			c.setTask(tx, id, taskCompare, compareAfter, nil)
-		case Status(g.Status) == Waiting && g.Asked:
-			g.Asked = false
-			c.save(tx, g)
+		case g.asked():
+			g.askedAt = time.Time{}
 			c.changed(fx, id)
-		case Status(g.Status) == Returning: // the request for the keys, or its answer, may be lost
+		case g.view.Status == Returning: // the request for the keys, or its answer, may be lost
 			c.askAgain(tx, id)
 		}
 	}
 	fx.Then(c.WakeScheduler)
+	if c.core.Keys.ManyDevices() {
+		return c.ShareRecords(tx)
+	}
 	return tx.Err()
 }
 
@@ -131,10 +133,10 @@ func (c *Groups) compareLogs(ctx context.Context, e store.GroupTask) error {
 		c.kick(e.Group)
 		settled = false
 	}
-	return c.task(e, func(tx *store.Tx, g *group) error {
+	return c.runIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *group) error {
 		if settled || g.state == nil {
 			tx.DropGroupTasks(g.ID, taskCompare)
-			return tx.Err()
+			return c.settle(tx, fx, g)
 		}
 		wait := min(max(c.core.NowMS().Sub(l.since)/8, 2*compareAfter), rarestCompare)
 		c.setTask(tx, g.ID, taskCompare, retry.Jitter(wait/2, wait), l.encode())
@@ -213,7 +215,7 @@ func (w *worker) repeatNotes(ctx context.Context) error {
 		number := uint32(devicesync.AsUint(exposed.Note))
 		if me := g.state.Member(w.c.core.Me); ok && !leaving && me != nil && me.LeafNumber <= number {
 			if _, due := tx.GroupTask(g.ID, taskUrgent); !due {
-				w.c.setTask(tx, g.ID, taskUrgent, 0, binary.BigEndian.AppendUint32(nil, number))
+				w.c.setTask(tx, g.ID, taskUrgent, 0, knownLeafNote(number))
 			}
 		}
 	})

@@ -246,7 +246,7 @@ func (c *Groups) eraseGroup(ctx context.Context, e store.GroupTask) error {
 	if err := c.catchUp(fctx, e.Group); err != nil {
 		return errors.Join(err, ctx.Err())
 	}
-	return c.task(e, func(tx *store.Tx, g *group) error {
+	return c.runIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *group) error {
 		if g.state == nil {
 			tx.DropGroupTasks(e.Group, taskErase)
 			return tx.Err()
@@ -254,7 +254,7 @@ func (c *Groups) eraseGroup(ctx context.Context, e store.GroupTask) error {
 		g.state.Erase(groups.Day(t)-groupKeyDays, t)
 		c.saveState(tx, g)
 		c.setTask(tx, e.Group, taskErase, groupDay, nil)
-		return c.tidyGroup(tx, g)
+		return errors.Join(c.tidyGroup(tx, g), c.settle(tx, fx, g))
 	})
 }
 

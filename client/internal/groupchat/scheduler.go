@@ -3,6 +3,7 @@ package groupchat
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -45,28 +46,22 @@ const (
 	taskLeaf   = "leaf"   // rotate the leaf key; Note is the update in flight
 	taskUrgent = "urgent" // rotate the leaf key and rekey now: a device was revoked (urgent.go)
 	taskRekey  = "rekey"  // start a generation
-	// store the withdrawal of a join request, and see that it holds; Note is when it was made (withdraw.go)
-	taskWithdraw = "withdraw"
+	taskLook   = "look"   // withdraw the joins for which nobody waits, and look for their admission (join_look.go)
 	// renew the invitations that a lost device may not have sent (invite.go)
 	taskReinvite = "reinvite"
 	// marker: until it is due, other members' urgent leaf keys start no generation
 	taskRest = "rest"
 	// marker, followed by an account: the member forced new generations (urgent.go)
 	taskWanted = "wanted/"
-	// marker, followed by an account: the contact's invitation was accepted automatically (strangers.go)
+	// marker, followed by an account: the contact's invitation was accepted automatically (offers.go)
 	taskDrawn = "drawn/"
 	taskErase = "erase" // erase expired day keys and leaf keys
 	// marker, followed by an account: the member asked to rejoin and gets a welcome once readmitted
 	taskBack = "back/"
 	// marker, followed by an account: Note is the membership whose keys a recovery has left behind (recovered.go)
 	taskShut = "shut/"
-	taskStay = "stay" // marker: Note is the index of the commit that admitted this account
 	// marker, followed by an account: Note is the delivery state of its invitation (sent.go)
 	taskSent = "sent/"
-	// marker: Note is the index of the commit that admitted this account with a sibling's keys (found_join.go)
-	taskFound = "found"
-	// marker: Note is the unanswered invitation that a join by link has replaced (reserve.go)
-	taskReserve = "reserve"
 	// marker: the current generation has no messages (admit.go)
 	taskQuiet = "quiet"
 	// marker: Note is when this device last had all of the group's messages (absence.go)
@@ -81,11 +76,6 @@ const (
 	taskLost    = "lost"    // marker: Note is the lostChanges (lost.go)
 	// marker: Note is the number of the newest leaf key that a removed device has (urgent.go)
 	taskExposed = "exposed"
-	// marker: Note is the invitation with which this device self-joined (rebase.go)
-	taskInvitation = "invitation"
-	// marker: Note holds the keys of this device's unanswered rejoin request (rejoin.go)
-	taskAsked    = "asked"
-	taskStranded = "stranded" // marker: a restore has undone the membership
 )
 
 // runScheduler runs until ctx ends or the local store fails.
@@ -135,16 +125,14 @@ func (k *scheduler) sleep(ctx context.Context, d time.Duration, timed bool) {
 // resumeGroups schedules, at startup, the tasks for groups without keys and for work that was interrupted.
 func (c *Groups) resumeGroups() error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		ids := tx.GroupIDs()
 		for _, subject := range c.core.Docs.Subjects(devicesync.Groups) {
-			if len(subject) != len(ident.GroupID{}) {
-				continue
-			}
-			if err := c.applyMembership(tx, fx, ident.GroupID([]byte(subject))); err != nil {
-				c.core.Log.Error("group not synchronized", "error", err)
+			if len(subject) == len(ident.GroupID{}) && !slices.Contains(ids, ident.GroupID([]byte(subject))) {
+				ids = append(ids, ident.GroupID([]byte(subject)))
 			}
 		}
-		for _, id := range tx.GroupIDs() {
-			if err := c.resumeGroup(tx, id); err != nil {
+		for _, id := range ids {
+			if err := c.resumeGroup(tx, fx, id); err != nil {
 				c.core.Log.Error("group not resumed", "error", err)
 			}
 		}
@@ -152,10 +140,13 @@ func (c *Groups) resumeGroups() error {
 	})
 }
 
-func (c *Groups) resumeGroup(tx *store.Tx, id ident.GroupID) error {
+func (c *Groups) resumeGroup(tx *store.Tx, fx *core.Effects, id ident.GroupID) error {
+	if err := errors.Join(c.dropJoinMarks(id), c.mergeDocument(tx, fx, id)); err != nil {
+		return err
+	}
 	g, err := c.get(tx, id)
 	if err != nil {
-		return err
+		return orNoGroup(err)
 	}
 	if g.opens() {
 		c.scheduleGroup(tx, g)
@@ -229,8 +220,8 @@ func (c *Groups) runTask(ctx context.Context, e store.GroupTask) error {
 		return c.askAdmins(ctx, e)
 	case taskJudge:
 		return c.approveRejoins(ctx, e)
-	case taskWithdraw:
-		return c.followWithdrawal(ctx, e)
+	case taskLook:
+		return c.review(ctx, e)
 	case taskLeaf, taskUrgent:
 		return c.changeLeaf(ctx, e)
 	case taskRekey:
@@ -252,8 +243,13 @@ func (c *Groups) runTask(ctx context.Context, e store.GroupTask) error {
 	})
 }
 
-// task runs f in a transaction if task e is unchanged. It drops the tasks of a deleted group.
+// task is runIfUnchanged for functions without effects.
 func (c *Groups) task(e store.GroupTask, f func(*store.Tx, *group) error) error {
+	return c.runIfUnchanged(e, func(tx *store.Tx, _ *core.Effects, g *group) error { return f(tx, g) })
+}
+
+// runIfUnchanged runs f in a transaction if task e is unchanged. It drops the tasks of a deleted group.
+func (c *Groups) runIfUnchanged(e store.GroupTask, f func(*store.Tx, *core.Effects, *group) error) error {
 	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		if now, ok := tx.GroupTask(e.Group, e.Kind); !ok || now.Due != e.Due ||
 			string(now.Note) != string(e.Note) {
@@ -268,7 +264,7 @@ func (c *Groups) task(e store.GroupTask, f func(*store.Tx, *group) error) error 
 			return err
 		}
 		c.changed(fx, e.Group)
-		if err := f(tx, g); err != nil {
+		if err := f(tx, fx, g); err != nil {
 			return err
 		}
 		return c.core.SaveDocuments(tx)

@@ -45,7 +45,7 @@ func (g *group) moderatedBy(id ident.AccountID) bool {
 
 // mayWrite returns an error unless this account is a member or is joining.
 func (g *group) mayWrite(op string) error {
-	switch Status(g.Status) {
+	switch g.view.Status {
 	case Joined, Waiting, Returning:
 		return nil
 	case Invited:
@@ -55,7 +55,7 @@ func (g *group) mayWrite(op string) error {
 }
 
 // opens reports whether this device has the group's keys.
-func (g *group) opens() bool { return g.state != nil && Status(g.Status) == Joined }
+func (g *group) opens() bool { return g.state != nil && !g.Leaving }
 
 // timer returns the lifetime of the group's messages in seconds, or 0 if they do not expire.
 func (g *group) timer() uint32 {
@@ -78,10 +78,6 @@ func (g *group) expire(own *bodyv1.Timer) *bodyv1.Timer {
 // Queue stores a group message and queues its delivery.
 func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 	m conv.Outgoing) (sent conv.Sent, err error) {
-	if _, ok := c.viewSiblingJoin(tx, id); ok {
-		return sent, fault.New(fault.Denied, "send message",
-			"another device has asked to join the group: wait until an admin admits this account")
-	}
 	g, err := c.get(tx, id)
 	if err != nil {
 		return sent, err

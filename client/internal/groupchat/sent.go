@@ -144,5 +144,9 @@ func (c *Groups) handleInvitationMail(tx *store.Tx, fx *core.Effects, m *inbox.M
 	if m.From.Approved {
 		fx.Delivered(m.Sender, m.ID)
 	}
-	return c.applyInvitation(tx, fx, m.From, m.Sender, b.GetInvitation(), m.Envelope.StoredAt)
+	in, err := groups.DecodeInvitation(b.GetInvitation())
+	if err != nil || m.Sender == c.core.Me || m.Sender != in.Inviter {
+		return nil
+	}
+	return c.applyInvitation(tx, fx, m.From, in, m.Envelope.StoredAt)
 }

@@ -67,7 +67,7 @@ func (d *device) joinWith(ctx context.Context, invitation []byte) (View, error) 
 	if err != nil {
 		return View{}, err
 	}
-	return d.joinBy(ctx, in, invitation)
+	return d.joinBy(ctx, in)
 }
 
 // joinWithRubbish stores a join that no member can read, and returns what its key lets store. write is the

@@ -7,17 +7,16 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/content"
+	"golang.org/x/crypto/cryptobyte"
+
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
-	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // A group's only admin has no one to ask if its devices are lost. The groups document, which the phrase
@@ -30,48 +29,72 @@ const (
 	comebackPauses = 250 * time.Millisecond // between polls
 )
 
+// A spareValue is the spare keys of the groups document with their place in the order of all writes. A device that has
+// missed a generation therefore cannot replace newer keys, whatever its clock says.
+type spareValue struct {
+	epoch      uint32 // raised when a restore has lowered the generation
+	generation ident.GroupGeneration
+	revision   uint32
+	keys       []byte // those of the generation, followed by those of a commit in flight; empty: none
+}
+
+func (v spareValue) encode() []byte {
+	var b cryptobyte.Builder
+	b.AddUint32(v.epoch)
+	b.AddUint32(uint32(v.generation))
+	b.AddUint32(v.revision)
+	b.AddBytes(v.keys)
+	return b.BytesOrPanic()
+}
+
+// spareValue returns a group's spare keys. Earlier releases write only devicesync.GroupSpare.
+func (c *Groups) spareValue(id ident.GroupID) (v spareValue) {
+	b, _ := c.core.Docs.Get(devicesync.GroupOrderedSpare, string(id[:]))
+	s := cryptobyte.String(b)
+	if s.ReadUint32(&v.epoch) && s.ReadUint32((*uint32)(&v.generation)) && s.ReadUint32(&v.revision) {
+		v.keys = s
+	}
+	plain, _ := c.core.Docs.Get(devicesync.GroupSpare, string(id[:]))
+	first, err := groups.DecodeSpare(plain[:min(len(plain), groups.SpareSize)])
+	if err != nil || bytes.Equal(plain, v.keys) {
+		return v
+	}
+	if first.Generation() > v.generation || len(v.keys) > 0 && bytes.HasPrefix(plain, v.keys) {
+		v.generation, v.keys = first.Generation(), plain
+	}
+	return v
+}
+
 // writeSpare stores a generation's spare keys in the groups document, or removes them if want is empty. Keys
 // of a later generation are kept: another device is ahead, or a commit is in flight.
 func (c *Groups) writeSpare(id ident.GroupID, generation ident.GroupGeneration, want []byte) error {
-	old, _ := c.core.Docs.Get(devicesync.GroupSpare, string(id[:]))
-	if c.hasLaterSpare(id, generation) || len(want) > 0 && bytes.HasPrefix(old, want) {
+	v := c.spareValue(id)
+	if v.generation > generation {
 		return nil
 	}
-	return c.setSpare(id, want)
-}
-
-func (c *Groups) hasLaterSpare(id ident.GroupID, than ident.GroupGeneration) bool {
-	all := c.spares(id)
-	return len(all) > 0 && all[0].Generation() > than
-}
-
-// fetchSpares applies what the account's other devices have stored, if this device is an admin's and has just returned
-// from an absence in which their handovers could expire. It may then be unable to follow the log to its end, and must not
-// overwrite the current spare keys with those of an earlier generation.
-func (w *worker) fetchSpares(ctx context.Context) error {
-	needed := false
-	err := w.c.core.View(func(tx *store.Tx) error {
-		g, err := w.c.get(tx, w.id)
-		now := w.c.core.NowMS()
-		online, returned := unixms.Time(tx.Number(store.MetaOnlineAt)), unixms.Time(tx.Number(store.MetaReturnedAt))
-		wasAway := online != 0 && now.Sub(online) >= content.ShortestTTL*time.Second || now.Sub(returned) < time.Hour
-		needed = err == nil && g.admin() && wasAway
-		return orNoGroup(err)
-	})
-	if err != nil {
-		return core.WrapStoreError(err)
+	if len(want) > 0 && bytes.HasPrefix(v.keys, want) || len(want)+len(v.keys) == 0 {
+		return c.setPlainSpare(id, v.keys)
 	}
-	if !needed {
+	return c.setSpare(id, generation, want)
+}
+
+func (c *Groups) setSpare(id ident.GroupID, generation ident.GroupGeneration, keys []byte) error {
+	v := c.spareValue(id)
+	if generation < v.generation {
+		v.epoch++
+	}
+	v.generation, v.revision, v.keys = generation, v.revision+1, keys
+	if err := c.core.Docs.Exceed(devicesync.GroupOrderedSpare, string(id[:]), v.encode()); err != nil {
+		return err
+	}
+	return c.setPlainSpare(id, keys)
+}
+
+func (c *Groups) setPlainSpare(id ident.GroupID, keys []byte) error {
+	if old, _ := c.core.Docs.Get(devicesync.GroupSpare, string(id[:])); bytes.Equal(old, keys) {
 		return nil
 	}
-	return w.c.hearFromDevices(ctx)
-}
-
-func (c *Groups) setSpare(id ident.GroupID, value []byte) error {
-	if old, _ := c.core.Docs.Get(devicesync.GroupSpare, string(id[:])); len(old)+len(value) == 0 {
-		return nil
-	}
-	return c.core.Docs.Set(c.core.NowMS(), devicesync.GroupSpare, string(id[:]), value)
+	return c.core.Docs.Set(c.core.NowMS(), devicesync.GroupSpare, string(id[:]), keys)
 }
 
 // spareAhead stores the spare keys of the generation that p starts next to the current ones, before p is
@@ -81,7 +104,7 @@ func (c *Groups) spareAhead(tx *store.Tx, g *group, p *groups.Proposal) error {
 		commit.Generation == g.state.Generation() {
 		return err
 	}
-	if c.hasLaterSpare(g.ID, g.state.Generation()) && !c.core.SuspectsRestore(tx) {
+	if c.spareValue(g.ID).generation > g.state.Generation() && !c.core.SuspectsRestore(tx) {
 		return nil // this device lags behind the log, so the commit will fail
 	}
 	after := g.state.Clone()
@@ -93,7 +116,7 @@ func (c *Groups) spareAhead(tx *store.Tx, g *group, p *groups.Proposal) error {
 		return err
 	}
 	if ahead := after.Spare(); ahead != nil {
-		if err := c.setSpare(g.ID, append(g.state.Spare(), ahead...)); err != nil {
+		if err := c.setSpare(g.ID, g.state.Generation(), append(g.state.Spare(), ahead...)); err != nil {
 			return err
 		}
 	}
@@ -102,8 +125,7 @@ func (c *Groups) spareAhead(tx *store.Tx, g *group, p *groups.Proposal) error {
 
 // spares returns a group's spare keys from the document, oldest first. It must run inside a transaction.
 func (c *Groups) spares(id ident.GroupID) (out []*groups.Spare) {
-	b, _ := c.core.Docs.Get(devicesync.GroupSpare, string(id[:]))
-	for ; len(b) >= groups.SpareSize; b = b[groups.SpareSize:] {
+	for b := c.spareValue(id).keys; len(b) >= groups.SpareSize; b = b[groups.SpareSize:] {
 		if p, err := groups.DecodeSpare(b[:groups.SpareSize]); err == nil && p.Group() == id &&
 			p.Self() == c.core.Me {
 			out = append(out, p)
@@ -122,11 +144,10 @@ func (c *Groups) comeBack(ctx context.Context, e store.GroupTask) error {
 	if err != nil {
 		return core.WrapStoreError(err)
 	}
-	mailbox, err := account.GroupMailboxOf(e.Group, c.core.Cluster.ID)
+	w, err := c.passingWorker(e.Group)
 	if len(all) == 0 || err != nil {
 		return c.askInstead(e)
 	}
-	w := &worker{c: c, id: e.Group, mailbox: mailbox}
 	entered, log, err := w.enterComeback(ctx, all, comebacks(e.Note))
 	if entered || err != nil {
 		return c.unlessHopeless(e, err)
@@ -198,9 +219,9 @@ func (c *Groups) unlessHopeless(e store.GroupTask, err error) error {
 }
 
 func (c *Groups) askInstead(e store.GroupTask) error {
-	return c.task(e, func(tx *store.Tx, _ *group) error {
+	return c.task(e, func(tx *store.Tx, g *group) error {
 		tx.DropGroupTasks(e.Group, taskSpare)
-		c.setReturnTask(tx, e.Group, taskReturn, 0)
+		c.setReturnTask(tx, g, taskReturn, 0)
 		return tx.Err()
 	})
 }
@@ -209,7 +230,8 @@ func (c *Groups) askInstead(e store.GroupTask) error {
 // no longer needed.
 func (c *Groups) saveComeback(e store.GroupTask, handover []byte) (kept bool, err error) {
 	err = c.task(e, func(tx *store.Tx, g *group) error {
-		if kept = g.state == nil; !kept {
+		kept = g.state == nil
+		if !kept {
 			return tx.Err()
 		}
 		e.Note = noteOfComebacks(append([][]byte{handover}, comebacks(e.Note)...))

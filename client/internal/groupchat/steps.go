@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -15,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// step is a unit of work for a group's worker. wait delays it so that another admin can do it first.
+// step is a unit of work for a group's worker. wait delays it, so that another admin can do it first or a copy is stored.
 type step struct {
 	over bool // the group was deleted; nothing else is set
 	run  func(context.Context) error
@@ -54,10 +55,7 @@ func (w *worker) runChanges(ctx context.Context) error {
 			}
 		}
 		w.c.pool.hurry(w.id)
-		err = w.fetchSpares(ctx)
-		if err == nil {
-			err = t.run(ctx)
-		}
+		err = t.run(ctx)
 		switch {
 		case storeFailure(err) != nil:
 			return err
@@ -104,16 +102,19 @@ func (w *worker) nextStep() (t step, err error) {
 			return err
 		}
 		next, again := w.nextChange(tx.GroupChanges(w.id))
-		askIn := requestInterval - time.Since(w.askedAt)
+		request, asks := g.due(membership.AskAdmins)
+		join, joins := g.due(membership.SelfJoin)
+		askIn := requestInterval - time.Since(g.askedAt)
 		switch {
-		case Status(g.Status) == Waiting && g.Asked && askIn > 0:
+		case g.asked() && askIn > 0:
 			again = askIn
-		case Status(g.Status) == Waiting && g.Request != nil:
-			row := g.Group
-			t.run = func(ctx context.Context) error { return w.ask(ctx, row) }
-		case g.selfJoining(), g.cancelsJoin() && !g.withdraws():
-			t.run = w.trySelfJoin
-		case g.state == nil || Status(g.Status) != Joined:
+		case asks && request.Request.Body != nil:
+			t.run = func(ctx context.Context) error { return w.ask(ctx, request) }
+			t.wait = w.c.sharingDelay(tx, g.ID)
+		case joins:
+			t.run = func(ctx context.Context) error { return w.trySelfJoin(ctx, join) }
+			t.wait = w.c.sharingDelay(tx, g.ID)
+		case !g.opens():
 		case lagging(tx, g.ID): // the nodes would reject any change
 		case g.admin() && g.HeadSeq == 0:
 			_, sum := g.state.Head()
@@ -270,19 +271,17 @@ func (w *worker) sendLeave(ctx context.Context, ch store.GroupChange) error {
 		if err != nil || g.state == nil {
 			return err
 		}
-		g.Status, g.Leaving = string(Left), true
-		w.c.cancelChanges(tx, g)
+		g.Leaving = true
+		g.endTerm(membership.TermLeft)
+		w.c.stopWork(tx, g)
 		w.c.save(tx, g)
-		w.c.changed(fx, w.id)
-		if err := w.c.groupEnded(tx, fx, g, Left,
-			envelope.Envelope{StoredAt: unixms.Of(fx.Now)}); err != nil {
-			return err
-		}
-		if err := w.c.recordDeparture(tx, fx, g); err != nil {
+		w.c.groupEnded(tx, fx, g, membership.TermLeft, envelope.Envelope{StoredAt: unixms.Of(fx.Now)})
+		if err := w.c.settle(tx, fx, g); err != nil {
 			return err
 		}
 		// The note expires if no admin comes online, and the comparison sends it again.
 		w.c.setTask(tx, g.ID, taskCompare, w.c.core.LongKeep()/2, nil)
+		w.c.WakeScheduler()
 		return tx.Err()
 	})
 	if err != nil {

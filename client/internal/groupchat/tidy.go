@@ -4,22 +4,11 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// tidyGroup deletes obsolete data: expired invitations that await no answer, and the markers of rejoin
-// requests that were not granted, of closed invitations and of former members.
+// tidyGroup deletes the markers of rejoin requests that were not granted, of closed invitations and of former members.
 func (c *Groups) tidyGroup(tx *store.Tx, g *group) error {
-	if in, err := groups.DecodeInvitation(g.Invitation); g.Invitation != nil && (err != nil ||
-		in.NotAfter <= c.core.NowMS()) {
-		switch Status(g.Status) {
-		case Invited, Waiting: // the user sees them
-		default:
-			g.Invitation = nil
-			c.save(tx, g)
-		}
-	}
 	if g.state == nil {
 		return tx.Err()
 	}

@@ -21,8 +21,8 @@ func TestLeftoversOfGroupsGo(t *testing.T) {
 		alice.add(t, offered, bob)
 		bob.in(t, offered, "invited", status(Invited))
 		ok(t, "decline", bob.Decline(patient(t), offered))
-		if _, kept := bob.leftovers(offered); !kept {
-			t.Error("the invitation is gone: it would count as new when it comes again")
+		if _, kept := bob.leftovers(offered); kept {
+			t.Error("the secret of a declined invitation is kept")
 		}
 		own := bob.group(t, "own").ID
 		ok(t, "note", bob.noteReturn(own, carol.id()))
@@ -54,8 +54,11 @@ func (d *device) leftovers(id ident.GroupID) (back int, invitation bool) {
 				back++
 			}
 		}
-		g, ok := tx.Group(id)
-		invitation = ok && g.Invitation != nil
+		if g, err := d.get(tx, id); err == nil {
+			for _, o := range g.record.Offers {
+				invitation = invitation || o.Secret != nil
+			}
+		}
 		return nil
 	})
 	return back, invitation

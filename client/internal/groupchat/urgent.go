@@ -31,25 +31,24 @@ func (c *Groups) DeviceRevoked(tx *store.Tx) {
 func (c *Groups) DeviceRevokedElsewhere(tx *store.Tx) {
 	c.urgent(tx, func(g *group) (time.Duration, []byte) {
 		return retry.Jitter(c.core.Tunables.RevokeWait, 2*c.core.Tunables.RevokeWait),
-			binary.BigEndian.AppendUint32(nil, g.state.NewestLeaf())
+			knownLeafNote(g.state.NewestLeaf())
 	})
 }
 
 // urgent schedules a taskUrgent for every joined group. when returns its delay and the newest known leaf key.
 func (c *Groups) urgent(tx *store.Tx, when func(*group) (wait time.Duration, known []byte)) {
-	for _, id := range tx.GroupIDs() {
-		g, err := c.get(tx, id)
-		if err != nil {
-			c.core.Log.Error("group keys not rotated after a device was revoked", "error", err)
-			continue
+	for g := range c.stored(tx) {
+		if g.opens() {
+			wait, known := when(g)
+			c.replaceLeaf(tx, g.ID, g.state.NewestLeaf(), wait, known)
 		}
-		if g.state == nil || Status(g.Status) != Joined {
-			continue
-		}
-		wait, known := when(g)
-		c.setTask(tx, id, taskUrgent, wait, known)
-		c.setTask(tx, id, taskExposed, core.JournalLife, devicesync.Uint(uint64(g.state.NewestLeaf())))
 	}
+}
+
+// replaceLeaf schedules a taskUrgent because a removed device has the leaf keys up to a number.
+func (c *Groups) replaceLeaf(tx *store.Tx, id ident.GroupID, exposed uint32, wait time.Duration, known []byte) {
+	c.setTask(tx, id, taskUrgent, wait, known)
+	c.setTask(tx, id, taskExposed, core.JournalLife, devicesync.Uint(uint64(exposed)))
 	c.WakeScheduler()
 }
 
@@ -74,6 +73,8 @@ func (c *Groups) renewExposed(e store.GroupTask) error {
 		return tx.Err()
 	})
 }
+
+func knownLeafNote(number uint32) []byte { return binary.BigEndian.AppendUint32(nil, number) }
 
 // knownLeaf returns the number of the newest leaf key at the time a taskUrgent was scheduled, or false if
 // this device must generate a key regardless.

@@ -13,9 +13,6 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// Declined is the status of a group whose invitation was declined. Such a group is hidden.
-const Declined = "declined"
-
 func roleOf(r groups.Role) Role {
 	switch r {
 	case groups.Admin:
@@ -42,25 +39,19 @@ func (r Role) core() (groups.Role, error) {
 
 // viewGroup returns the View of g.
 func (c *Groups) viewGroup(tx *store.Tx, g *group) View {
-	out := View{ID: g.ID, Status: Status(g.Status), Name: g.Name, Known: g.Name, Warning: g.Warning}
+	out := View{ID: g.ID, Status: g.view.Status, Name: g.Name, Known: g.Name, Warning: g.Warning, Cause: g.view.Cause}
 	if known, ok := c.core.Docs.Get(devicesync.GroupKnown, string(g.ID[:])); ok {
 		out.Known = naming.Clean(string(known))
 	}
-	if g.Invitation != nil && (out.Status == Invited || out.Status == Waiting) {
-		if in, err := groups.DecodeInvitation(g.Invitation); err == nil {
-			out.Invitation = &Invitation{From: in.Inviter, Name: naming.Clean(in.Name),
-				Expires: in.NotAfter.Time()}
-			if in.Door && !in.Bound {
-				out.Form = Public
-			}
-			if in.Door && out.Status == Waiting {
-				out.Pending = append(out.Pending, Pending{Kind: "join", Account: c.core.Me,
-					Since: g.Since.Time(), Cause: g.Cause, Held: g.Request != nil})
-			}
+	if in := g.invitation(); in != nil {
+		out.Invitation = &Invitation{From: in.Inviter, Name: naming.Clean(in.Name), Expires: in.NotAfter.Time()}
+		if in.Door && !in.Bound {
+			out.Form = Public
 		}
 	}
-	if out.Status == Removed || out.Status == Left {
-		out.Cause = g.Cause
+	if a := g.view.Attempt; a != nil && a.Invitation.Direct {
+		out.Pending = append(out.Pending, Pending{Kind: "join", Account: c.core.Me, Since: g.Since.Time(),
+			Cause: a.Delay, Held: a.NeedsAdmin})
 	}
 	asks := tx.GroupAsks(g.ID)
 	if g.state != nil {
@@ -144,15 +135,11 @@ func (c *Groups) View(ctx context.Context, id ident.GroupID) (out View, err erro
 		return out, err
 	}
 	err = c.core.View(func(tx *store.Tx) error {
-		if v, ok := c.viewSiblingJoin(tx, id); ok {
-			out = v
-			return nil
-		}
 		g, err := c.get(tx, id)
 		if err != nil {
 			return err
 		}
-		if g.Status == Declined {
+		if g.view.Status == Outside {
 			return fault.New(fault.NotFound, "find group", "its invitation was declined")
 		}
 		out = c.viewGroup(tx, g)
@@ -167,22 +154,8 @@ func (c *Groups) All(ctx context.Context) (out []View, err error) {
 		return nil, err
 	}
 	err = c.core.View(func(tx *store.Tx) error {
-		listed := map[ident.GroupID]bool{}
-		for _, subject := range c.core.Docs.Subjects(devicesync.Groups) {
-			if len(subject) != len(ident.GroupID{}) {
-				continue
-			}
-			if v, ok := c.viewSiblingJoin(tx, ident.GroupID([]byte(subject))); ok {
-				out = append(out, v)
-				listed[v.ID] = true
-			}
-		}
-		for _, id := range tx.GroupIDs() {
-			g, err := c.get(tx, id)
-			if err != nil {
-				return err
-			}
-			if g.Status != Declined && !listed[id] {
+		for g := range c.stored(tx) {
+			if g.view.Status != Outside {
 				out = append(out, c.viewGroup(tx, g))
 			}
 		}

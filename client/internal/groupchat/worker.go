@@ -43,7 +43,7 @@ func (c *Groups) runWorkers(ctx context.Context) error {
 	err := c.core.View(func(tx *store.Tx) error {
 		for _, id := range tx.GroupIDs() {
 			g, err := c.get(tx, id)
-			if err != nil || !g.lives() && !g.cancelsJoin() {
+			if err != nil || !g.lives() {
 				continue
 			}
 			if !c.deferred || !g.opens() || len(tx.GroupChanges(id)) > 0 {
@@ -148,7 +148,6 @@ type worker struct {
 
 	lost     int         // races lost in a row; runChanges owns this and the following fields
 	recent   []time.Time // times of this device's latest commits
-	askedAt  time.Time   // when the join request was last stored
 	selfJoin *selfJoin   // nil: no self-join in progress
 	backoffs map[int64]backoff
 	renewal  [32]byte // hash of the commit that started a generation for the next admission
@@ -161,6 +160,12 @@ type worker struct {
 	grant  int                     // how many requests the next commit may grant; 0: as many as fit
 	// rejections of commits that added only this account
 	suspect map[ident.AccountID]int
+}
+
+// passingWorker returns a worker without loops, for a task's requests to a group. Errors: Invalid (the ID).
+func (c *Groups) passingWorker(id ident.GroupID) (*worker, error) {
+	mailbox, err := account.GroupMailboxOf(id, c.core.Cluster.ID)
+	return &worker{c: c, id: id, mailbox: mailbox}, err
 }
 
 // worker returns the worker of a group, or nil.

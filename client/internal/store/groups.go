@@ -11,10 +11,9 @@ import (
 
 // Group is a closed group that this account knows as a member, former member or invitee.
 type Group struct {
-	ID     ident.GroupID
-	Status string
-	Since  unixms.Time // when this device learned of it
-	Name   string      // as last known
+	ID    ident.GroupID
+	Since unixms.Time // when this device learned of it
+	Name  string      // as last known
 
 	// sequence number in the group's mailbox up to which log, messages and notices were applied
 	Cursor      envelope.Seq
@@ -22,30 +21,40 @@ type Group struct {
 	HeadSeq     envelope.Seq // sequence number of the newest commit that was applied; 0: not known
 	AdminCursor envelope.Seq // like Cursor, for notes and requests to the admins
 
-	Invitation []byte // the groups.Invitation that is pending or in use for a join
-	Keys       []byte // groups.Keys of a join in progress
-	Request    []byte // the encrypted join request; nil: none
-	Asked      bool   // the nodes have acknowledged the request
-	Cause      string // why the join is delayed or has failed
-
-	// the first generation without the account; older invitations are void
-	Past    ident.GroupGeneration
-	Leaving bool   // left, but no admin has committed the removal yet
-	Warning string // a problem with the log or the mailbox; "": none
+	Membership []byte // the encoded membership.Record or, until it is first saved, the JSON of schema31
+	Leaving    bool   // this device has announced a departure that no admin has committed yet
+	Warning    string // a problem with the log or the mailbox; "": none
 }
 
-const groupColumns = "id, status, since, name, cursor, head_seq, admin_cursor, invitation, keys, request, " +
-	"asked, past, leaving, warning, cause, tail"
+const groupColumns = "id, since, name, cursor, head_seq, admin_cursor, leaving, warning, tail, membership"
+
+// schema31 replaces the columns and markers that described a membership by a record. Only package groupchat can decode
+// them, so they are packed for it as JSON.
+const schema31 = `
+ALTER TABLE closed_groups RENAME TO old_groups;
+CREATE TABLE closed_groups (
+  id BLOB PRIMARY KEY, since INTEGER NOT NULL, name TEXT NOT NULL, cursor INTEGER NOT NULL, head_seq INTEGER NOT NULL,
+  admin_cursor INTEGER NOT NULL, leaving INTEGER NOT NULL, warning TEXT NOT NULL, tail BLOB, membership BLOB
+) WITHOUT ROWID;
+INSERT INTO closed_groups SELECT id, since, name, cursor, head_seq, admin_cursor, leaving, warning, tail,
+  CAST(json_object('Status', status, 'Invitation', hex(invitation), 'Keys', hex(keys), 'Request', hex(request),
+    'Asked', asked, 'Past', past, 'Cause', cause,
+    'Markers', json((SELECT json_group_object(kind, json_object('Due', due, 'Note', hex(note))) FROM group_errands
+      WHERE grp = id AND kind IN ` + membershipMarkers + `))) AS BLOB)
+  FROM old_groups;
+DROP TABLE old_groups;
+DELETE FROM group_errands WHERE kind IN ` + membershipMarkers + `;
+`
+
+const membershipMarkers = "('stay', 'found', 'reserve', 'asked', 'invitation', 'stranded', 'withdraw')"
 
 func scanGroup(s *sqlite3.Stmt) (g Group) {
 	copy(g.ID[:], s.ColumnRawBlob(0))
-	g.Status, g.Since, g.Name = s.ColumnText(1), timeOf(s, 2), s.ColumnText(3)
-	g.Cursor, g.HeadSeq, g.AdminCursor = envelope.Seq(s.ColumnInt64(4)), envelope.Seq(s.ColumnInt64(5)),
-		envelope.Seq(s.ColumnInt64(6))
-	g.Invitation, g.Keys, g.Request, g.Asked = column(s, 7), column(s, 8), column(s, 9), s.ColumnBool(10)
-	g.Past, g.Leaving, g.Warning = ident.GroupGeneration(s.ColumnInt64(11)), s.ColumnBool(12),
-		s.ColumnText(13)
-	g.Cause, g.Tail = s.ColumnText(14), column(s, 15)
+	g.Since, g.Name = timeOf(s, 1), s.ColumnText(2)
+	g.Cursor, g.HeadSeq, g.AdminCursor = envelope.Seq(s.ColumnInt64(3)), envelope.Seq(s.ColumnInt64(4)),
+		envelope.Seq(s.ColumnInt64(5))
+	g.Leaving, g.Warning = s.ColumnBool(6), s.ColumnText(7)
+	g.Tail, g.Membership = column(s, 8), column(s, 9)
 	return g
 }
 
@@ -86,17 +95,8 @@ func (tx *Tx) GroupIDs() (out []ident.GroupID) {
 
 // SaveGroup writes a group.
 func (tx *Tx) SaveGroup(g *Group) {
-	tx.Exec("INSERT INTO closed_groups (id, status, since, name, cursor, head_seq, admin_cursor, "+
-		"invitation, keys, request, asked, past, leaving, warning, cause, tail) "+
-		"VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?) ON CONFLICT (id) DO UPDATE SET status = excluded.status, "+
-		"since = excluded.since, name = excluded.name, cursor = excluded.cursor, "+
-		"head_seq = excluded.head_seq, admin_cursor = excluded.admin_cursor, "+
-		"invitation = excluded.invitation, keys = excluded.keys, request = excluded.request, "+
-		"asked = excluded.asked, past = excluded.past, leaving = excluded.leaving, "+
-		"warning = excluded.warning, cause = excluded.cause, tail = excluded.tail",
-		g.ID[:], g.Status, g.Since, g.Name, g.Cursor, g.HeadSeq, g.AdminCursor, null(g.Invitation),
-		null(g.Keys), null(g.Request), g.Asked, g.Past, g.Leaving,
-		g.Warning, g.Cause, null(g.Tail))
+	tx.Exec("REPLACE INTO closed_groups ("+groupColumns+") VALUES (?,?,?,?,?,?,?,?,?,?)", g.ID[:], g.Since, g.Name,
+		g.Cursor, g.HeadSeq, g.AdminCursor, g.Leaving, g.Warning, null(g.Tail), null(g.Membership))
 }
 
 // DropGroup deletes a group that the account was only invited to.
@@ -164,22 +164,18 @@ func (tx *Tx) DropGroupChange(n int64) bool {
 	return tx.Exec("DELETE FROM group_changes WHERE n = ?", n) > 0
 }
 
-// CountGroupChanges returns the number of unsent changes, join requests and self-joins in all groups.
+// CountGroupChanges returns the number of pending changes in all groups.
 func (tx *Tx) CountGroupChanges() (n int) {
-	tx.Query("SELECT (SELECT count(*) FROM group_changes) + (SELECT count(*) FROM closed_groups "+
-		"WHERE asked = 0 AND (request IS NOT NULL OR status = 'waiting'))", nil, func(s *sqlite3.Stmt) bool {
+	tx.Query("SELECT count(*) FROM group_changes", nil, func(s *sqlite3.Stmt) bool {
 		n = s.ColumnInt(0)
 		return false
 	})
 	return n
 }
 
-// CountAwaitingAdmission returns the number of deliveries to groups that have yet to answer a request to join or
-// to rejoin.
-func (tx *Tx) CountAwaitingAdmission() (n int) {
-	tx.Query("SELECT count(*) FROM outbox WHERE "+unacked+" AND due <= ? AND peer IN "+
-		"(SELECT id FROM closed_groups WHERE status = 'waiting' AND asked != 0 OR "+
-		"status = 'returning' AND keys IS NOT NULL)", []any{Held},
+// CountGroupDeliveries returns the number of unacknowledged deliveries to a group.
+func (tx *Tx) CountGroupDeliveries(id ident.GroupID) (n int) {
+	tx.Query("SELECT count(*) FROM outbox WHERE "+unacked+" AND due <= ? AND peer = ?", []any{Held, id[:]},
 		func(s *sqlite3.Stmt) bool {
 			n = s.ColumnInt(0)
 			return false

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"path/filepath"
 	"reflect"
 	"testing"
 
@@ -16,10 +17,9 @@ func groupID(b byte) (id ident.GroupID) {
 
 func TestGroupsAreLoadedAsSaved(t *testing.T) {
 	db := fresh(t)
-	full := Group{ID: groupID(1), Status: "waiting", Since: 5, Name: "walkers", Cursor: 7, HeadSeq: 6,
-		AdminCursor: 9, Invitation: []byte{1}, Keys: []byte{2},
-		Request: []byte{3}, Asked: true, Past: 4, Leaving: true, Warning: "odd", Cause: "full"}
-	bare := Group{ID: groupID(2), Status: "joined", Since: 6}
+	full := Group{ID: groupID(1), Since: 5, Name: "walkers", Cursor: 7, HeadSeq: 6, AdminCursor: 9,
+		Membership: []byte{1}, Tail: []byte{2}, Leaving: true, Warning: "odd"}
+	bare := Group{ID: groupID(2), Since: 6}
 	err := db.Update(func(tx *Tx) error {
 		for _, g := range []Group{full, bare} {
 			tx.SaveGroup(&g)
@@ -72,13 +72,8 @@ func TestGroupChangesKeepTheirOrderAndLastError(t *testing.T) {
 		if again := tx.GroupChanges(id); !reflect.DeepEqual(again, got) {
 			t.Errorf("got %+v, want %+v", again, got)
 		}
-		for i, g := range []Group{{Request: []byte{1}}, {Status: "waiting"},
-			{Status: "waiting", Request: []byte{1}, Asked: true}, {Status: "joined"}} {
-			g.ID = groupID(byte(3 + i))
-			tx.SaveGroup(&g)
-		}
-		if n := tx.CountGroupChanges(); n != 5 {
-			t.Errorf("%d changes and joins wait, want 5", n)
+		if n := tx.CountGroupChanges(); n != 3 {
+			t.Errorf("%d changes wait, want 3", n)
 		}
 		if !tx.DropGroupChange(got[0].N) || tx.DropGroupChange(got[0].N) {
 			t.Error("a change was not dropped once")
@@ -132,4 +127,32 @@ func TestGroupAsksAreKeptOnceAndGoWithTheMembership(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+func TestMigrationPacksTheColumnsOfAMembership(t *testing.T) {
+	db, err := openAs(filepath.Join(t.TempDir(), "store.db"), testKey, 27)
+	must(t, err)
+	defer db.Close()
+	id, other := groupID(1), groupID(2)
+	must(t, db.Update(func(tx *Tx) error {
+		tx.Exec("INSERT INTO closed_groups VALUES (?, 'waiting', 5, 'walkers', 7, 6, 9, x'01', x'02', NULL, 1, 4, 0, "+
+			"'odd', 'full', x'03')", id[:])
+		tx.SetGroupTask(GroupTask{Group: id, Kind: "stay", Due: 8, Note: []byte{0xab}})
+		tx.SetGroupTask(GroupTask{Group: id, Kind: "leaf", Due: 9})
+		tx.SetGroupTask(GroupTask{Group: other, Kind: "found", Due: 10})
+		return tx.Err()
+	}))
+	must(t, db.migrate(27, schemaVersion))
+	must(t, db.View(func(tx *Tx) error {
+		want := Group{ID: id, Since: 5, Name: "walkers", Cursor: 7, HeadSeq: 6, AdminCursor: 9, Warning: "odd",
+			Tail: []byte{3}, Membership: []byte(`{"Status":"waiting","Invitation":"01","Keys":"02","Request":"",` +
+				`"Asked":1,"Past":4,"Cause":"full","Markers":{"stay":{"Due":8,"Note":"AB"}}}`)}
+		if got, _ := tx.Group(id); !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v with %s, want %+v", got, got.Membership, want)
+		}
+		if left := tx.GroupTasks(); len(left) != 1 || left[0].Kind != "leaf" {
+			t.Errorf("got the tasks %+v, want only the rotation", left)
+		}
+		return tx.Err()
+	}))
 }

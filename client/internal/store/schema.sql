@@ -189,21 +189,15 @@ CREATE TABLE history_in (
 -- What is known of closed groups.
 CREATE TABLE closed_groups (
   id           BLOB PRIMARY KEY,
-  status       TEXT NOT NULL,
   since        INTEGER NOT NULL,
   name         TEXT NOT NULL,
-  cursor       INTEGER NOT NULL,           -- of log, messages and notices in the group's mailbox
-  head_seq     INTEGER NOT NULL,           -- of the newest commit that was applied
-  admin_cursor INTEGER NOT NULL,           -- of leaves and requests
-  invitation   BLOB,
-  keys         BLOB,                       -- of a join under way
-  request      BLOB,                       -- as it is stored for the admins
-  asked        INTEGER NOT NULL,           -- it was acknowledged
-  past         INTEGER NOT NULL,           -- generation that left this account out
+  cursor       INTEGER NOT NULL, -- of log, messages and notices in the group's mailbox
+  head_seq     INTEGER NOT NULL, -- of the newest commit that was applied
+  admin_cursor INTEGER NOT NULL, -- of leaves and requests
   leaving      INTEGER NOT NULL,
   warning      TEXT NOT NULL,
-  cause        TEXT NOT NULL DEFAULT '',   -- what an attempt to come in met
-  tail         BLOB                        -- what of the mailbox one storage node alone has said
+  tail         BLOB,             -- the part of the mailbox that only one storage node has reported
+  membership   BLOB              -- a membership.Record
 ) WITHOUT ROWID;
 
 -- The secret states of package groups. They can be large and change with commits only, so they lie apart from

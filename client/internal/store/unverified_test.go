@@ -79,6 +79,9 @@ func TestOldConversationsLoseUnverifiedMessages(t *testing.T) {
 			"history_in DROP COLUMN files"} {
 			tx.Exec("ALTER TABLE " + later)
 		}
+		for _, earlier := range []string{"status", "invitation", "keys", "request", "asked", "past", "cause"} {
+			tx.Exec("ALTER TABLE closed_groups ADD COLUMN " + earlier)
+		}
 		tx.Exec("CREATE TABLE messages_text (text)")
 		tx.Exec("CREATE TABLE unverified (seq INTEGER PRIMARY KEY, sender BLOB NOT NULL, envelope BLOB NOT NULL)")
 		tx.Exec("INSERT INTO unverified VALUES (7, ?, x'01'), (8, ?, x'02')", m.Sender[:], m.Sender[:])

@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
-	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // storeJoin stores the self-join commit and the capability for its key if the log's head is unchanged. When
@@ -66,30 +66,23 @@ func (w *worker) finishSelfJoin(ctx context.Context, k *joinAttempt, s *groups.S
 	}
 	w.selfJoin = nil
 	s.Share(nil)
-	return w.entered(s, log)
+	return w.joined(s, log)
 }
 
 // joinLogMissing handles a reply that the group does not exist or that the invitation's key is unknown. A
 // single replica could lie or lag, so several must agree.
 func (w *worker) joinLogMissing(ctx context.Context, k *joinAttempt, cause error) error {
 	k.denied++
-	if k.denied < slotWitnesses || !k.canceled && w.c.core.NowMS() < k.in.NotAfter && w.c.mayBeLost(ctx) {
+	if k.denied < slotWitnesses || w.c.core.NowMS() < k.in.NotAfter && w.c.mayBeLost(ctx) {
 		w.c.core.Net.Elsewhere(w.mailbox)
 		return cause
 	}
 	w.selfJoin = nil
-	if k.canceled {
-		return w.finishCanceledJoin()
-	}
-	return w.endJoin("the cluster has no such group, or does not accept this invitation: " +
-		reasonOf(cause))
+	return w.failJoin(k.attempt, "the cluster has no such group, or does not accept this invitation: "+reasonOf(cause))
 }
 
 // joinRefused ends a self-join because the account is already a member, must ask an admin, or cannot join.
 func (w *worker) joinRefused(k *joinAttempt, why error) error {
-	if k.canceled {
-		return w.finishCanceledJoin()
-	}
 	switch fault.KindOf(why) {
 	case fault.Denied: // a single node could cause this by returning a wrong slot
 		if k.denied++; k.denied < slotWitnesses {
@@ -105,70 +98,33 @@ func (w *worker) joinRefused(k *joinAttempt, why error) error {
 		return w.refuse(why)
 	}
 	w.selfJoin = nil
-	err := w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
-		g, err := w.c.get(tx, w.id)
-		if err != nil || !g.selfJoining() || !g.by(k.in) {
-			return err
-		}
-		switch fault.KindOf(why) {
-		case fault.Exists:
-			if w.c.leftFoundJoin(g, why) {
-				return w.c.joinEnded(tx, fx, g, errStillLeaving.Detail)
-			}
-			if err := w.c.awaitKeys(tx, fx, g); err != nil {
-				return err
-			}
-			return w.c.noteFoundJoin(tx, g, k.in, why)
-		case fault.Denied:
-			return w.c.joinEnded(tx, fx, g, reasonOf(why))
-		}
-		if k.in.Generation < g.Past { // no admin accepts an invitation this old
-			return w.c.joinEnded(tx, fx, g, errOldLink.Detail)
-		}
-		g.Cause = reasonOf(why)
-		if errors.Is(why, fault.Invalid) {
-			// The nodes may know the key from an earlier membership that this device has not seen.
-			keys, err := groups.NewKeys(cryptoRand)
-			if err != nil {
-				return err
-			}
-			g.Keys = keys.Marshal()
-		}
-		if err := w.c.makeRequest(g); err != nil {
-			return err
-		}
-		w.c.save(tx, g)
-		w.c.changed(fx, g.ID)
-		return tx.Err()
-	})
-	if err != nil {
-		return err
+	var member *groups.MemberError
+	switch {
+	case errors.As(why, &member):
+		return w.foundTerm(k.attempt, member.Joined)
+	case errors.Is(why, fault.Denied):
+		return w.failJoin(k.attempt, reasonOf(why))
 	}
-	w.c.WakeScheduler()
-	return nil
-}
-
-// finishCanceledJoin discards the keys of a declined self-join that was never committed.
-func (w *worker) finishCanceledJoin() error {
-	w.selfJoin = nil
-	return w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
-		if g.cancelsJoin() {
-			g.Keys = nil
-			w.c.save(tx, g)
-		}
+	return w.updateJoin(k.attempt.ID, func(_ *store.Tx, g *group) error {
+		g.record.NeedAdmin(k.attempt.ID, reasonOf(why))
+		g.unshared = true
+		return nil
 	})
 }
 
-// awaitKeys makes this device request the group's keys, because another device of the account joined.
-func (c *Groups) awaitKeys(tx *store.Tx, fx *core.Effects, g *group) error {
-	asked, _ := tx.GroupTask(g.ID, taskAsked) // a request to rejoin may still be pending
-	g.Status, g.Invitation, g.Keys, g.Cause = string(Returning), nil, asked.Note, ""
-	g.Warning = "the account is already in the group, and this device is waiting for its keys: if no other " +
-		"device of the account has them, an admin must remove the account first"
-	c.save(tx, g)
-	c.addTask(tx, g.ID, taskAsk, c.core.Tunables.GroupAsk)
-	c.changed(fx, g.ID)
-	return tx.Err()
+// foundTerm ends an attempt because the log has admitted the account with other keys, in commit joined.
+func (w *worker) foundTerm(a membership.Attempt, joined uint64) error {
+	return w.updateJoin(a.ID, func(_ *store.Tx, g *group) error {
+		g.record.Admit(joined)
+		g.unshared = true
+		if g.record.Term.Ended() { // the log lists the account until an admin confirms its departure
+			g.record.Fail(a.Invitation.ID, errStillLeaving.Detail)
+			return nil
+		}
+		g.record.Close(a.ID)
+		g.record.Drop(func(o membership.Offer) bool { return o.ID == a.Invitation.ID })
+		return w.c.noteAdmin(g.ID, a.Invitation.From)
+	})
 }
 
 // reasonOf returns the user-facing detail of err without the operation.
@@ -181,34 +137,4 @@ func reasonOf(err error) string {
 		return f.Detail
 	}
 	return err.Error()
-}
-
-// voidJoin queues the revocation of a void self-join's capability, which the nodes accepted before any member
-// could validate the commit.
-func (c *Groups) voidJoin(tx *store.Tx, g *group, commit []byte) error {
-	if !g.admin() || g.state.Form() == groups.FormShared {
-		return nil
-	}
-	d, err := g.state.Describe(commit)
-	if err != nil || !d.Void || d.Kind != groups.KindJoin {
-		return nil
-	}
-	_, err = c.queuePending(tx, g.ID, pendingChange{Revoke: envelope.Serial(d.Index, 0)})
-	return err
-}
-
-// each sends a request of independent operations, ignoring NotFound results.
-func (w *worker) each(ctx context.Context, r *envelope.Request, key seedKey) error {
-	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
-	defer stop()
-	resp, _, err := w.c.core.Request(ctx, core.PurposeInbox, r, key)
-	if err != nil {
-		return err
-	}
-	for _, res := range resp.Results {
-		if res.Err != nil && res.Err.Kind != fault.NotFound {
-			return res.Err
-		}
-	}
-	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -16,82 +16,41 @@ import (
 )
 
 // An invitee, or anyone with a link to a public group, joins without an admin. The invitation decrypts a slot
-// with the generation's keys, with which its holder commits its own admission. A pending self-join is stored
-// like any other join, with keys but no request; after a crash, those keys find a commit that already
-// succeeded. If a self-join is impossible, the account falls back to a join request.
-
-// selfJoining reports whether a self-join is in progress.
-func (g *group) selfJoining() bool {
-	return Status(g.Status) == Waiting && g.Keys != nil && g.Request == nil
-}
-
-// cancelsJoin reports whether the account declined during a join. If it is admitted anyway, it must leave.
-func (g *group) cancelsJoin() bool {
-	return g.Status == Declined && g.Keys != nil && g.Invitation != nil
-}
-
-// asksAt reports whether a self-join with in fell back to a request that is still pending. A new attempt may
-// succeed.
-func (g *group) asksAt(in *groups.Invitation) bool {
-	if !in.Door || Status(g.Status) != Waiting || g.Request == nil {
-		return false
-	}
-	return g.by(in)
-}
-
-// by reports whether in is the group's stored invitation.
-func (g *group) by(in *groups.Invitation) bool {
-	of, err := groups.DecodeInvitation(g.Invitation)
-	return err == nil && of.Serial == in.Serial
-}
+// with the generation's keys, with which its holder commits its own admission. After a crash, or on another device, the
+// attempt's keys find a commit that already succeeded. If a self-join is impossible, the attempt becomes a request.
 
 // selfJoin is the state shared by all attempts to join with one invitation.
 type selfJoin struct {
-	serial uint64
-	log    []envelope.Envelope
-	head   envelope.Seq // a sequence number that the log is known to reach
-	denied int          // attempts that were denied
-	shared groups.Shared
+	invitation membership.ID
+	log        []envelope.Envelope
+	head       envelope.Seq // a sequence number that the log is known to reach
+	denied     int          // attempts that were denied
+	shared     groups.Shared
 }
 
-// joinAttempt is one attempt at a self-join.
+// joinAttempt is one try at committing a self-join.
 type joinAttempt struct {
 	*selfJoin
-	canceled   bool // only check whether an earlier attempt was committed
+	attempt    membership.Attempt
 	in         *groups.Invitation
 	ticket     *groups.Ticket
 	credential []byte
 	invited    []byte // the slot that came with the invitation; nil: it was not fetched
 }
 
-// newJoinAttempt starts an attempt with the current log. It returns nil if no self-join is pending.
-func (w *worker) newJoinAttempt(ctx context.Context) (k *joinAttempt, err error) {
-	err = w.c.core.View(func(tx *store.Tx) error {
-		g, err := w.c.get(tx, w.id)
-		if err != nil || !g.selfJoining() && !g.cancelsJoin() || g.withdraws() {
-			return orNoGroup(err)
-		}
-		in, err := groups.DecodeInvitation(g.Invitation)
-		if err != nil {
-			return err
-		}
-		keys, err := groups.UnmarshalKeys(g.Keys)
-		if err != nil {
-			return err
-		}
-		k = &joinAttempt{canceled: g.cancelsJoin(), in: in, ticket: in.DoorTicket(w.c.core.Me, keys)}
-		k.credential, err = w.c.groupCredential(w.id, keys.SignPublic()) // of the account's newest generation
-		return err
-	})
+// newJoinAttempt starts a try with the current log.
+func (w *worker) newJoinAttempt(ctx context.Context, a membership.Attempt) (*joinAttempt, error) {
+	in, keys, err := openAttempt(a)
 	if err != nil {
-		return nil, core.WrapStoreError(err)
+		return nil, err
 	}
-	if k == nil {
-		w.selfJoin = nil
-		return nil, nil
+	k := &joinAttempt{attempt: a, in: in, ticket: in.DoorTicket(w.c.core.Me, keys)}
+	k.credential, err = w.c.groupCredential(w.id, keys.SignPublic()) // of the account's newest generation
+	if err != nil {
+		return nil, err
 	}
-	if w.selfJoin == nil || w.selfJoin.serial != k.in.Serial {
-		w.selfJoin = &selfJoin{serial: k.in.Serial}
+	if w.selfJoin == nil || w.selfJoin.invitation != a.Invitation.ID {
+		w.selfJoin = &selfJoin{invitation: a.Invitation.ID}
 	}
 	k.selfJoin = w.selfJoin
 	var beside sync.WaitGroup
@@ -110,7 +69,13 @@ func (w *worker) readJoinLog(ctx context.Context, k *joinAttempt) error {
 	if n := len(k.log); n > 0 {
 		after = k.log[n-1].Seq
 	}
-	more, err := w.fetchLog(ctx, seedKey{k.in.ReadKey()}, after, k.head)
+	var more []envelope.Envelope
+	var err error
+	if k.denied > 0 {
+		more, err = w.fetchNewest(ctx, k.in.ReadKey(), after, k.head)
+	} else {
+		more, err = w.fetchLog(ctx, seedKey{k.in.ReadKey()}, after, k.head)
+	}
 	if err != nil {
 		k.head = 0
 		if errors.Is(err, fault.Corrupt) {
@@ -119,18 +84,8 @@ func (w *worker) readJoinLog(ctx context.Context, k *joinAttempt) error {
 		}
 		return err
 	}
-	if k.canceled || k.denied > 0 { // a lagging replica must not hide a commit
-		if n := len(more); n > 0 {
-			after = more[n-1].Seq
-		}
-		res, err := w.readLinearizable(ctx, subscription{key: k.in.ReadKey(), cursor: after},
-			memberNamespaces[:1], 0)
-		if err != nil {
-			return err
-		}
-		more = append(more, res.Envelopes...)
-	}
-	if k.log = append(k.log, more...); uint64(len(k.log)) < k.in.HeadIndex {
+	k.log = append(k.log, more...)
+	if uint64(len(k.log)) < k.in.HeadIndex {
 		w.selfJoin = nil // discard the log, which a node may have fabricated
 		w.c.core.Net.Elsewhere(w.mailbox)
 		return fault.New(fault.Unavailable, "join group", "the node has %d commits, want at least %d",
@@ -176,12 +131,16 @@ func (w *worker) nextJoinSlot(ctx context.Context, k *joinAttempt,
 }
 
 // trySelfJoin makes one attempt to join. After a nil result the caller must check what remains to be done.
-func (w *worker) trySelfJoin(ctx context.Context) error {
-	k, err := w.newJoinAttempt(ctx)
+func (w *worker) trySelfJoin(ctx context.Context, a membership.Attempt) error {
+	a, due, err := w.stillDue(ctx, membership.SelfJoin, a)
+	if err != nil || !due {
+		return err
+	}
+	k, err := w.newJoinAttempt(ctx, a)
 	switch {
 	case k != nil && (errors.Is(err, fault.NotFound) || errors.Is(err, fault.Denied)):
 		return w.joinLogMissing(ctx, k, err)
-	case err != nil || k == nil:
+	case err != nil:
 		return err
 	}
 	left := k.slots()
@@ -198,7 +157,7 @@ func (w *worker) trySelfJoin(ctx context.Context) error {
 		return nil
 	})
 	newest, err := envelope.DecodeCommit(last.Body)
-	if slot != nil && !k.canceled && err == nil && newest.Generation == generation {
+	if slot != nil && err == nil && newest.Generation == generation {
 		var p *groups.Proposal
 		var write private.Key
 		p, write, why = k.shared.Join(cryptoRand, w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in,
@@ -211,24 +170,32 @@ func (w *worker) trySelfJoin(ctx context.Context) error {
 	if waits && !errors.Is(why, fault.Denied) { // admins would ignore the request for a join that is denied
 		why = fault.New(fault.Unavailable, "join group", "the cluster was restored: an admin has to admit the account")
 	}
-	for slot != nil { // an earlier attempt may have been committed
-		if s, err := k.shared.Enter(w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in, bodies(k.log),
-			slot); err == nil {
-			return w.finishSelfJoin(ctx, k, s, k.log)
-		}
-		if slot, _, err = w.nextJoinSlot(ctx, k, &left); err != nil {
-			return err
-		}
-	}
-	if errors.Is(why, fault.Exists) { // the account may have asked by a link before it was invited
-		if err := w.enterIfAdmitted(ctx); err != nil {
-			return err
-		}
-	}
+	// An earlier try, a sibling or an admin may have admitted the account.
 	if err := w.c.hearFromDevices(ctx); err != nil {
 		return err
 	}
+	if err := w.lookIn(ctx, k.log); err != nil {
+		return err
+	}
 	return w.joinRefused(k, why)
+}
+
+// enterIfCommitted enters the group if log has the self-join of an attempt.
+func (w *worker) enterIfCommitted(ctx context.Context, a membership.Attempt, log []envelope.Envelope) (bool, error) {
+	in, keys, err := openAttempt(a)
+	if err != nil || !in.Door {
+		return false, err
+	}
+	k := &joinAttempt{selfJoin: &selfJoin{log: log}, in: in, ticket: in.DoorTicket(w.c.core.Me, keys)}
+	for left := k.slots(); ; {
+		slot, _, err := w.nextJoinSlot(ctx, k, &left)
+		if err != nil || slot == nil {
+			return false, unlessUnknownKey(err)
+		}
+		if s, err := k.shared.Enter(w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, in, bodies(log), slot); err == nil {
+			return true, w.finishSelfJoin(ctx, k, s, log)
+		}
+	}
 }
 
 // awaitSelfJoin waits until a self-join completes or falls back to a join request.
@@ -241,7 +208,7 @@ func (c *Groups) awaitSelfJoin(ctx context.Context, id ident.GroupID) (out View,
 			if err != nil {
 				return err
 			}
-			out, waits = c.viewGroup(tx, g), Status(g.Status) == Waiting && !g.Asked
+			out, waits = c.viewGroup(tx, g), g.view.Status == Waiting && !g.asked()
 			return nil
 		})
 		switch {
@@ -265,43 +232,4 @@ func (c *Groups) awaitSelfJoin(ctx context.Context, id ident.GroupID) (out View,
 			return out, ctx.Err()
 		}
 	}
-}
-
-// revoke revokes the capabilities of void joins, as many as fit in one request, since anyone with a link can
-// create many. Another admin may have revoked them already.
-func (w *worker) revoke(ctx context.Context) error {
-	var rows []int64
-	var key private.Key
-	admin := false
-	r := &envelope.Request{Mailbox: w.mailbox, Mode: envelope.Each}
-	err := w.c.core.View(func(tx *store.Tx) error {
-		g, err := w.c.get(tx, w.id)
-		if err != nil {
-			return err
-		}
-		if admin = g.admin(); admin {
-			key, _ = g.state.AdminKey()
-		}
-		for _, ch := range tx.GroupChanges(w.id) {
-			if want, err := decodePending(ch.Want); err == nil && want.Revoke != 0 &&
-				len(r.Ops) < envelope.MaxOps {
-				rows, r.Ops = append(rows, ch.N), append(r.Ops, envelope.Revoke{Serial: want.Revoke})
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return core.WrapStoreError(err)
-	}
-	if admin && len(rows) > 0 {
-		if err := w.each(ctx, r, seedKey{key}); err != nil {
-			return err
-		}
-	}
-	return w.c.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
-		for _, n := range rows {
-			tx.DropGroupChange(n)
-		}
-		return tx.Err()
-	})
 }

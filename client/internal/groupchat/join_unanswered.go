@@ -4,9 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -16,7 +15,11 @@ import (
 // requests. An invitation that allows a self-join can read the log, which shows the withdrawal.
 
 // endIfWithdrawn abandons a join request if one of the last n commits of w.log has withdrawn its invitation.
-func (w *worker) endIfWithdrawn(ctx context.Context, in *groups.Invitation, n int) error {
+func (w *worker) endIfWithdrawn(ctx context.Context, a membership.Attempt, n int) error {
+	in, _, err := openAttempt(a)
+	if err != nil {
+		return err
+	}
 	log := w.log.commits
 	for i := max(0, len(log)-n); in.Door && i < len(log); i++ {
 		c, err := envelope.DecodeCommit(log[i].Body)
@@ -27,16 +30,9 @@ func (w *worker) endIfWithdrawn(ctx context.Context, in *groups.Invitation, n in
 		if err != nil {
 			return err
 		}
-		if !denied {
-			continue
+		if denied {
+			return w.failJoin(a, "the invitation was withdrawn")
 		}
-		return w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
-			g, err := w.c.get(tx, w.id)
-			if err != nil || Status(g.Status) != Waiting || !g.by(in) {
-				return orNoGroup(err)
-			}
-			return w.c.joinEnded(tx, fx, g, "the invitation was withdrawn")
-		})
 	}
 	return nil
 }
@@ -45,11 +41,13 @@ func (w *worker) endIfWithdrawn(ctx context.Context, in *groups.Invitation, n in
 // account that was removed while it had no keys cannot tell which of the log's removals was its own.
 func (w *worker) mayPredateRemoval(ctx context.Context, in *groups.Invitation) (bool, error) {
 	unknown := false
-	err := w.c.core.View(func(*store.Tx) error {
-		s, _ := w.c.membership(w.id)
-		unknown = s.Status == devicesync.GroupJoined ||
-			s.Status == devicesync.GroupRemoved && s.Joined > 0 && w.c.recordedPast(w.id) == 0
-		return nil
+	err := w.c.core.View(func(tx *store.Tx) error {
+		g, err := w.c.get(tx, w.id)
+		if err == nil {
+			term := g.record.Term
+			unknown = term.Past == 0 && (term.Joined > 0 || term.Phase == membership.TermUndone)
+		}
+		return orNoGroup(err)
 	})
 	if err != nil || !unknown || in.Bound || in.Door {
 		return false, err
