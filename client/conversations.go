@@ -283,17 +283,19 @@ const unproven = 1 << 10
 // cursorOf returns a conversation's position in the mailbox that carries it: the group's or the account's.
 func (c *Client) cursorOf(tx *store.Tx, peer ident.Peer) envelope.Seq {
 	t, cursor := core.UnconfirmedOf(tx)
+	base := envelope.Seq(0) // the position of the mailbox's start
 	if id, ok := peer.(ident.GroupID); ok {
-		g, _ := tx.Group(id)
+		g, _ := tx.Group(c.groups.Newest(tx, id))
 		// At least 1, for an invitation that precedes all envelopes.
 		t, cursor = core.DecodeUnconfirmed(g.Tail, g.Cursor), max(g.Cursor, 1)
+		base = c.groups.Position(g.ID, 0)
 	}
 	most := max(t.From, envelope.Seq(c.core.NowMS())) // numbers jump to the time, as after an election
 	newest, _ := tx.NewestOf(peer.String())           // the cursor may have been rewound for a reread
-	if n := max(cursor, newest); n <= most+unproven {
+	if n := max(base+cursor, newest); n <= base+most+unproven {
 		return n
 	}
-	return max(t.From, 1)
+	return base + max(t.From, 1)
 }
 
 // keepGroupListed gives a joined group an entry in the documents, as a direct conversation has from its start.

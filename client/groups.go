@@ -80,6 +80,16 @@ type Group struct {
 	// Exposed is set while a device that was removed from this account can still read the group. That ends when a
 	// device of an admin is online.
 	Exposed bool
+	// AbandonedSince is the time at which an admin was last active, if that is so long ago that a member can take over,
+	// and otherwise zero. See GroupHandle.TakeOver.
+	AbandonedSince time.Time
+	TakeOver       *GroupTakeOver // nil: none is pending
+}
+
+// GroupTakeOver is a member's announcement that they become the admin of an abandoned group.
+type GroupTakeOver struct {
+	By ident.AccountID
+	At time.Time // when it takes effect, unless an admin returns
 }
 
 // GroupMember is a member or an invitee.
@@ -153,7 +163,7 @@ func (c *Client) groupOf(v groupchat.View) Group {
 		Timer: Timer(v.Timer), Role: GroupRole(v.Role), Generation: v.Generation, Commits: v.Commits,
 		Banned:     v.Banned,
 		Invitation: (*GroupInvitation)(v.Invitation), Cause: v.Cause, Warning: v.Warning, Full: v.Full,
-		Exposed: v.Exposed}
+		Exposed: v.Exposed, AbandonedSince: v.AbandonedSince, TakeOver: (*GroupTakeOver)(v.TakeOver)}
 	for _, m := range v.Members {
 		g.Members = append(g.Members, GroupMember{Account: m.Account, Name: m.Name, Role: GroupRole(m.Role),
 			Status:     m.Status,
@@ -256,6 +266,13 @@ func (g GroupHandle) Rekey(ctx context.Context) error { return g.c.groups.Rekey(
 func (g GroupHandle) ClearMailbox(ctx context.Context) error {
 	return g.c.groups.ClearMailbox(ctx, g.id)
 }
+
+// TakeOver tells the members that this account becomes the only admin of a group whose admins have not been active for
+// the cluster's keep-days, and at least 60 days. That takes effect after seven days, unless an admin returns, and this
+// device must run once in the seven days after that. The group keeps its ID, members and conversation, but not its roles
+// and links. It needs Run. Errors: Denied (not a member, an admin is active, or the group is public), Exists (this
+// account is an admin, or another member was first), Unavailable.
+func (g GroupHandle) TakeOver(ctx context.Context) error { return g.c.groups.TakeOver(ctx, g.id) }
 
 // Accept accepts an invitation; the account joins as soon as the cluster answers. Errors: NotFound (no open
 // invitation).

@@ -45,6 +45,9 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 		fx.Kick(peer)
 		if m.State == store.StateQueued {
 			c.out.RetryNow(tx, m.ID, unixms.Of(fx.Now))
+			if id, ok := peer.(ident.GroupID); ok {
+				fx.Kick(c.groups.Newest(tx, id))
+			}
 			sent = Sent{ID: m.ID, Conversation: m.Conversation, QueuedAt: m.SentAt.Time(), Existed: true}
 			return tx.Err()
 		}

@@ -84,6 +84,8 @@ var (
 	GroupTerm = Field{Groups, 10, Greatest}
 	// the value of GroupSpare, after bytes that order it by generation
 	GroupOrderedSpare = Field{Groups, 11, Greatest}
+	GroupSuccessor    = Field{Groups, 12, Latest} // the ID of the group that continues it after a take-over
+	GroupPredecessor  = Field{Groups, 13, Latest} // the ID of the group that it continues
 
 	// the account's state of its own username, encoded by package client
 	NameHolding = Field{Names, 1, Latest}

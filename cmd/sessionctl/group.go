@@ -46,7 +46,13 @@ mentions a member.`,
 	clearMailbox.Long = `clear-mailbox makes room when the last week's messages fill a group's mailbox. It deletes
 all of them from the nodes. Devices keep the messages that they have, and those that had not
 fetched some are told. Remove whoever filled the mailbox first, with "group remove".`
-	c.AddCommand(list, clearMailbox, a.groupCreateCommand(), a.groupJoinCommand(), a.groupLinkCommand(),
+	takeOver := bind(a, a.groupVerb("take-over G", exactly("G"), "take-over team"), (*service.Service).TakeOverGroup,
+		groupArg, writeSummary)
+	takeOver.Long = `take-over makes you the only admin of a group whose admins have not been active for the
+cluster's keep-days, and at least 60 days. All members are told. It takes effect after seven
+days, unless an admin returns, when this device is next online within a week. The group keeps
+its members and messages, but not its roles and links. Public groups cannot be taken over.`
+	c.AddCommand(list, clearMailbox, takeOver, a.groupCreateCommand(), a.groupJoinCommand(), a.groupLinkCommand(),
 		bind(a, a.groupVerb("show G", exactly("G"), "show team"), (*service.Service).ShowGroup, groupArg,
 			func(w io.Writer, st render.Style, g view.Group) {
 				a.drawSmall(w, g.Picture, avatarSize)

@@ -79,6 +79,7 @@ var (
 		"internal/account", "cluster/internal/statemachine", "cluster/internal/dirstate", "onionrouter/onion",
 		"onionrouter/paths", "devicesync", "groups", "client/internal/content", "internal/naming",
 		"internal/username", "client/internal/callsdp", "client/internal/membership",
+		"client/internal/succession",
 		"internal/plain", "internal/sealedfile", "internal/callwire", "internal/admission", "internal/pushwire",
 	}
 	clocks = []string{"time.Now", "time.Sleep", "time.After", "time.NewTimer", "time.NewTicker", "time.Tick",

@@ -30,6 +30,16 @@ type Group struct {
 	Cause       string                `json:"cause,omitempty"`   // why this account could not join
 	Full        bool                  `json:"full,omitempty"`    // messages wait for room in its mailbox
 	Exposed     bool                  `json:"exposed,omitempty"` // a removed device of this account can still read it
+	// when an admin was last active, if a member can take over
+	AbandonedSince int64          `json:"abandoned_since,omitempty"`
+	TakeOver       *GroupTakeOver `json:"take_over,omitempty"`
+}
+
+// GroupTakeOver is a member's pending take-over of a group.
+type GroupTakeOver struct {
+	AccountID string `json:"account_id"`
+	Name      string `json:"name"`
+	At        int64  `json:"at"` // when it takes effect, unless an admin returns
 }
 
 // Groups lists an account's groups; kind group.list.
@@ -103,6 +113,12 @@ func GroupOf(g client.Group, name func(ident.AccountID) string) Group {
 		Picture: len(g.Picture), Warning: g.Warning, Cause: g.Cause, Full: g.Full, Exposed: g.Exposed,
 		Members: []GroupMember{},
 		Pending: []GroupPending{}, Links: []GroupLink{}, Banned: []string{},
+	}
+	if !g.AbandonedSince.IsZero() {
+		d.AbandonedSince = g.AbandonedSince.UnixMilli()
+	}
+	if t := g.TakeOver; t != nil {
+		d.TakeOver = &GroupTakeOver{AccountID: t.By.String(), Name: name(t.By), At: t.At.UnixMilli()}
 	}
 	if g.Role != "" {
 		role := string(g.Role)

@@ -99,6 +99,7 @@ var actions = []*action{
 		oneOf("admin", "admin", "moderator", "member")),
 	operation("rekey", classGroups, 1, rekey, onlineDevice, ownedGroup),
 	operation("clear-mailbox", classGroups, 1, clearMailbox, onlineDevice, ownedGroup),
+	operation("take-over", classGroups, 12, takeOver, onlineDevice, abandonedGroup),
 	operation("title", classGroups, 2, renameGroup, onlineDevice, ownedGroup, anyText),
 	operation("add", classMembers, 12, addMember, onlineDevice, ownedGroup, nonMember, historyDays),
 	operation("remove", classMembers, 5, removeMember, onlineDevice, ownedGroup, groupMember),
@@ -106,7 +107,7 @@ var actions = []*action{
 	operation("publish", classMembers, 3, publishLink, onlineDevice, ownedGroup, historyDays),
 	operation("join", classMembers, 8, joinByLink, onlineDevice, linkedGroup),
 	operation("enter", classMembers, 12, acceptInvitation, anyDevice, invitingGroup),
-	operation("refuse", classMembers, 1, declineInvitation, anyDevice, invitingGroup),
+	operation("refuse", classMembers, 1, declineInvitation, anyDevice, openGroup),
 	operation("approve", classMembers, 12, approveMember, onlineDevice, ownedGroup, heldAccount),
 
 	operation("link", classLink, 5, linkDevice, onlineDevice, newDevice,

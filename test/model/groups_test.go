@@ -62,6 +62,7 @@ func (s *membership) admit(from time.Time, err error) {
 // noteMemberships records the joins and departures that have been committed in the background.
 func (m *model) noteMemberships() {
 	for _, g := range m.groups {
+		m.noteTakeOver(g)
 		for a, s := range g.members {
 			switch {
 			case s.unknown || !s.possible.isOpen():
@@ -203,6 +204,45 @@ func setRole(ctx context.Context, _ *model, c *call) error {
 }
 
 func rekey(ctx context.Context, _ *model, c *call) error { return c.groupHandle().Rekey(ctx) }
+
+func takeOver(ctx context.Context, _ *model, c *call) error {
+	err := c.groupHandle().TakeOver(ctx)
+	if !rejected(err) {
+		c.group.claimant = c.device
+		c.group.member(c.device.account).claimed = true
+	}
+	return err
+}
+
+// announcesTakeOver reports whether msg is one of the texts that the command take-over sends for its user.
+func (m *model) announcesTakeOver(msg client.Message) bool {
+	for _, g := range m.groups {
+		for a, s := range g.members {
+			if s.claimed && msg.Automatic && msg.From == a.id && msg.Conversation == g.id.String() {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// noteTakeOver records that a claimant has become the admin. The group then has a new log, and no links.
+func (m *model) noteTakeOver(g *group) {
+	if g.claimant == nil || g.claimant.Client == nil {
+		return
+	}
+	founded := func(member client.GroupMember) bool {
+		return member.Account == g.claimant.account.id && member.Joined == 1
+	}
+	if v := m.groupOn(g.claimant, g); v.Role != client.RoleAdmin || !slices.ContainsFunc(v.Members, founded) {
+		return
+	}
+	g.member(g.claimant.account).promoted = time.Now()
+	g.claimant, g.link = nil, ""
+	for _, s := range g.members {
+		s.commits = 0
+	}
+}
 
 func clearMailbox(ctx context.Context, _ *model, c *call) error {
 	began := time.Now()

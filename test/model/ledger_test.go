@@ -125,6 +125,7 @@ func (x *message) deletedForEveryone() bool {
 }
 
 type group struct {
+	claimant *device // of a take-over that has yet to take effect
 	name     string
 	id       client.GroupID
 	created  write // only by and at are set
@@ -145,6 +146,7 @@ func (g *group) member(a *account) *membership {
 // A membership brackets the periods in which an account was in a group. The exact times are not known,
 // because joins and departures are committed in the background.
 type membership struct {
+	claimed  bool  // the account has announced a take-over
 	certain  spans // it was a member, and is owed the messages
 	possible spans // it may have been a member, or was granted the history
 	leaving  bool  // it has left, and the group may not have committed that yet

@@ -149,7 +149,11 @@ var (
 		return v.Status == client.GroupJoined && v.Role == client.RoleAdmin
 	})
 	invitingGroup = groupParam(func(_ *group, v client.Group) bool { return v.Status == client.GroupInvited })
-	linkedGroup   = groupParam(func(g *group, v client.Group) bool {
+	openGroup     = groupParam(func(_ *group, v client.Group) bool {
+		return v.Status == client.GroupInvited || v.Status == client.GroupWaiting
+	})
+	abandonedGroup = groupParam(func(_ *group, v client.Group) bool { return !v.AbandonedSince.IsZero() })
+	linkedGroup    = groupParam(func(g *group, v client.Group) bool {
 		return g.link != "" && v.Status != client.GroupJoined
 	})
 )

@@ -163,7 +163,7 @@ func (m *model) observeConversations(d *device, v *view) {
 		if x := m.messageWithID(msg.ID); x != nil {
 			m.journal.noteMessage(d, &msg)
 			v.messages[x] = m.describeMessage(msg)
-		} else if msg.Notice == nil && msg.Text != "" {
+		} else if msg.Notice == nil && msg.Text != "" && !m.announcesTakeOver(msg) {
 			v.unknown = append(v.unknown, msg.Text)
 		}
 	}

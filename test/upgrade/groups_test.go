@@ -13,7 +13,7 @@ func (l *lab) shows(r release, profile, group, status string) {
 	l.Helper()
 	l.until(profile+" shows "+group+" as "+status, func() bool {
 		l.ok(r, "sessionctl", "-p", profile, "sync", "pull")
-		info, _, exit := l.run(r, "sessionctl", "--json", "-p", profile, "group", "info", group)
+		info, _, exit := l.run(r, "sessionctl", "--json", "-p", profile, "group", "show", group)
 		if status == "" {
 			return exit != 0
 		}
@@ -53,12 +53,12 @@ func TestDevicesOfTwoReleasesAgreeOnMemberships(t *testing.T) {
 		do(profile, "decline")
 		both(group, "")
 		invite()
-		do(profile, "accept")
+		do(profile, "join")
 		both(group, "joined")
 		do(sibling, "leave")
 		both(group, "left")
 		invite()
-		do(sibling, "accept")
+		do(sibling, "join")
 		both(group, "joined")
 		l.ok(current, "sessionctl", "--yes", "-p", "bob", "group", "remove", group, alice)
 		both(group, "removed")

@@ -59,6 +59,7 @@ func (w *worker) resume(ctx context.Context, key account.Signer) error {
 		was, start := beforeOf(g.state), generationStart(log, s.Generation())
 		g.state, g.HeadSeq = s, start.Seq
 		w.c.saveState(tx, g)
+		w.c.noteActive(tx, fx, g, start.StoredAt)
 		w.c.changed(fx, g.ID)
 		skipped := generationStart(log, was.Generation+1)
 		if skipped.Seq < start.Seq && fx.Now.Sub(start.StoredAt.Time()) < w.c.core.LongKeep() {
@@ -138,6 +139,7 @@ func (w *worker) caughtUp() error {
 			w.c.noticeMissed(fx, g, last, oldest)
 		}
 		markCurrent(tx, g.ID, unixms.Of(fx.Now))
+		w.c.tellAbandoned(tx, fx, g)
 	})
 }
 

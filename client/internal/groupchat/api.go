@@ -54,19 +54,32 @@ func (c *Groups) Create(ctx context.Context, info Info, form Form) (out View, er
 		return out, err
 	}
 	defer genesis.Wipe()
+	err = c.found(ctx, genesis, info.on(groups.Info{}), kind, func(tx *store.Tx, _ *core.Effects, g *group) error {
+		out = c.viewGroup(tx, g)
+		return nil
+	})
+	if err != nil {
+		return View{}, err
+	}
+	return out, nil
+}
+
+// found stores a new group, and runs then in the transaction that enters it.
+func (c *Groups) found(ctx context.Context, genesis *groups.Genesis, info groups.Info, form groups.Form,
+	then func(*store.Tx, *core.Effects, *group) error) error {
 	id, key := genesis.Group(), genesis.MailboxKey(c.core.Cluster.ID)
 	keys, err := groups.NewKeys(rand.Reader)
 	if err != nil {
-		return out, err
+		return err
 	}
 	credential, err := c.groupCredential(id, keys.SignPublic())
 	if err != nil {
-		return out, err
+		return err
 	}
 	s, p, err := groups.Create(rand.Reader, c.core.Net.Now(), genesis, c.core.Cluster.ID, c.core.Me, keys,
-		credential, info.on(groups.Info{}), kind)
+		credential, info, form)
 	if err != nil {
-		return out, err
+		return err
 	}
 	mailbox := ident.MailboxID(key.Public())
 	commit := envelope.Store{Namespace: envelope.GroupLog, IfHead: new(envelope.Seq), Body: p.Commit}
@@ -79,18 +92,18 @@ func (c *Groups) Create(ctx context.Context, info Info, form Form) (out View, er
 	r.Ops = append(r.Ops, p.Ops...)
 	resp, _, err := c.core.Request(ctx, core.PurposeInbox, r, key)
 	if err != nil {
-		return out, err
+		return err
 	}
 	c.core.Warm(core.PurposeSend, mailbox) // a first message usually follows
 	slot, _, err := s.Needs(p.Commit)
 	if err != nil {
-		return out, err
+		return err
 	}
 	if err := s.Apply(c.core.Net.Now(), p.Commit, p.Find(slot)); err != nil {
-		return out, err
+		return err
 	}
 	seq := resp.Results[at].Seq
-	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		seed := genesis.Seed().Reveal()
 		c.core.AddJournal(tx, 1, seed[:], r)
 		if c.core.Keys.ManyDevices() {
@@ -100,18 +113,13 @@ func (c *Groups) Create(ctx context.Context, info Info, form Form) (out View, er
 		if err != nil {
 			return err
 		}
-		if err := c.enter(tx, fx, g, s, placed{cursor: seq, headSeq: seq}); err != nil {
+		if err := c.enter(tx, fx, g, s, placed{cursor: seq, headSeq: seq, active: resp.Clock}); err != nil {
 			return err
 		}
 		c.announceKeys(tx, g)
-		out = c.viewGroup(tx, g)
 		markQuiet(tx, id)
-		return tx.Err()
+		return then(tx, fx, g)
 	})
-	if err != nil {
-		return View{}, err
-	}
-	return out, nil
 }
 
 // Add invites accounts, lifting any ban and replacing any earlier invitation. history is how many days of
@@ -124,7 +132,7 @@ func (c *Groups) Add(ctx context.Context, id ident.GroupID, history int, account
 			history, maxHistory)
 	}
 	by := byAdmin
-	if c.listsAny(id, accounts) { // they may have been removed since; other invitations need no round trip for that
+	if c.listsAny(c.newest(id), accounts) { // they may have been removed since; other invitations need no round trip for that
 		by = byAdminAtHead
 	}
 	return c.changeGroup(ctx, id, by, func(tx *store.Tx, g *group) (out []pendingChange, err error) {
@@ -182,7 +190,7 @@ func (c *Groups) Remove(ctx context.Context, id ident.GroupID, how Removal,
 		case withdrawn: // invitees have the current generation's keys
 			out = append(out, wantChange(groups.Change{Kind: groups.KindRekey}))
 		}
-		if l := lostOf(tx, id); l != nil {
+		if l := lostOf(tx, g.ID); l != nil {
 			out = append(out, l.bans(g.state, accounts)...)
 		}
 		if len(out) == 0 {
@@ -220,9 +228,9 @@ func (c *Groups) SetInfo(ctx context.Context, id ident.GroupID, info Info) error
 	if err := info.check(); err != nil {
 		return err
 	}
-	return c.changeGroup(ctx, id, byAdmin, func(tx *store.Tx, _ *group) ([]pendingChange, error) {
+	return c.changeGroup(ctx, id, byAdmin, func(tx *store.Tx, g *group) ([]pendingChange, error) {
 		if info.Name != nil {
-			if err := c.recordName(id, *info.Name); err != nil {
+			if err := c.recordName(g.ID, *info.Name); err != nil {
 				return nil, err
 			}
 		}
@@ -243,7 +251,7 @@ func (c *Groups) Rekey(ctx context.Context, id ident.GroupID) error {
 func (c *Groups) Approve(ctx context.Context, id ident.GroupID, account ident.AccountID) error {
 	return c.changeGroup(ctx, id, byAdmin, func(tx *store.Tx, g *group) ([]pendingChange, error) {
 		found := false
-		for _, ask := range tx.GroupAsks(id) {
+		for _, ask := range tx.GroupAsks(g.ID) {
 			if ask.Account == account && ask.Held {
 				ask.Held, found = false, true
 				tx.SaveGroupAsk(&ask)

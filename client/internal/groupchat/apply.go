@@ -103,6 +103,7 @@ func (w *worker) commitTo(tx *store.Tx, fx *core.Effects, g *group, e envelope.E
 		c.resendAfterReplay(tx, fx, g, e)
 	}
 	c.countLeaves(tx, g, was, e.StoredAt)
+	c.noteActive(tx, fx, g, lastActive(e))
 	tx.ConfirmJournal(w.mailbox, index, e.Body)
 	tx.DropProposals(w.mailbox) // they have lost the race
 	if err := c.completeChanges(tx, fx, g, envelope.CommitHash(e.Body)); err != nil {

@@ -71,7 +71,7 @@ func (c *Groups) listsAny(id ident.GroupID, accounts []ident.AccountID) (listed 
 
 // TryConfirm has a second replica confirm the group's latest envelopes, if one responds quickly.
 func (c *Groups) TryConfirm(ctx context.Context, id ident.GroupID) {
-	if w := c.worker(id); w != nil {
+	if w := c.worker(c.newest(id)); w != nil {
 		w.confirmer.TryConfirm(ctx)
 	}
 }

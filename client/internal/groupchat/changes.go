@@ -150,6 +150,7 @@ func (c *Groups) changeGroup(ctx context.Context, id ident.GroupID, by changer, 
 	if err := c.core.Keys.CheckActive("change group"); err != nil {
 		return err
 	}
+	id = c.newest(id)
 	if by == byAdminAtHead {
 		c.tryCatchUp(ctx, id)
 	}

@@ -310,7 +310,7 @@ func (c *Groups) recheckMember(k vouchKey, confirmed bool) error {
 
 // refetchUnverified requests, after a restart, the certificates of members with unverified messages.
 func (c *Groups) refetchUnverified(tx *store.Tx, g *group) {
-	for _, id := range tx.UnverifiedGroupSenders(g.ID.String()) {
+	for _, id := range tx.UnverifiedGroupSenders(c.ConversationOf(g.ID).String()) {
 		if m := g.state.Member(id); m != nil {
 			if _, known := tx.GroupVouched(g.ID, id, m.Joined); !known {
 				c.scheduler.want(vouchKey{g.ID, id, m.Joined})

@@ -29,6 +29,7 @@
 //	schedule.go, urgent.go, leaves.go            key rotation
 //	credential.go, forged.go                     verifying members
 //	restored.go, rebase.go, lost.go              continuing after a restore of the cluster
+//	takeover*.go, successor.go                   continuing a group whose admins are gone
 //	room.go, push.go, signals.go                 a full mailbox, notifications and calls
 //
 // An admin's work:

@@ -218,10 +218,12 @@ const requestTimeout = 20 * time.Second
 
 // changed announces, after the transaction, that the group's View has changed.
 func (c *Groups) changed(fx *core.Effects, id ident.GroupID) {
-	if fx.Emitted(id) {
+	conversation := c.ConversationOf(id)
+	_, continued := c.linked(devicesync.GroupSuccessor, conversation)
+	if fx.Emitted(conversation) && !continued {
 		return
 	}
-	fx.Emit(core.Event{Kind: core.EventGroup, Group: &id})
+	fx.Emit(core.Event{Kind: core.EventGroup, Group: &conversation})
 	fx.Kick(c.core.Me) // send the updates for the account's other devices
 	fx.Then(func() {
 		c.kick(id)

@@ -10,18 +10,20 @@ import (
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // placed is the mailbox position of a newly entered state.
 type placed struct {
 	cursor  envelope.Seq // a commit that precedes all messages that the state can decrypt
 	headSeq envelope.Seq // the state's head
+	active  unixms.Time  // when an admin last committed before it
 }
 
 // placeIn returns the position of a state that was entered with log.
 func placeIn(log []envelope.Envelope, s *groups.State) placed {
 	index, _ := s.Head()
-	return placed{cursor: readFrom(log, s), headSeq: log[index-1].Seq}
+	return placed{cursor: readFrom(log, s), headSeq: log[index-1].Seq, active: lastActive(log[:index]...)}
 }
 
 // enters reports whether s belongs to a membership that has not ended and whose keys this device lacks.
@@ -42,6 +44,7 @@ func (c *Groups) enter(tx *store.Tx, fx *core.Effects, g *group, s *groups.State
 	c.groupStarted(tx, fx, g)
 	tx.DropGroupTasks(g.ID)
 	c.takeHandovers(tx, g)
+	c.noteActive(tx, fx, g, at.active)
 
 	me, now := s.Member(c.core.Me), c.core.NowMS()
 	if a, ok := g.record.Attempts[me.Sign]; ok && a.Exposed(c.local(tx, g)) && me.LeafNumber == firstLeaf {
@@ -97,7 +100,7 @@ func (c *Groups) eraseKeys(tx *store.Tx, g *group) error {
 // stopWork drops the tasks and links of a member, and fails its pending changes.
 func (c *Groups) stopWork(tx *store.Tx, g *group) {
 	tx.DropGroupTasks(g.ID, taskAnswer, taskJudge, taskLeaf, taskUrgent, taskRekey, taskReinvite, taskRest, taskErase,
-		taskCompare, taskRedo, taskLost)
+		taskCompare, taskRedo, taskLost, taskWatch, taskTakeOver)
 	for _, l := range tx.GroupLinks(g.ID) {
 		tx.DropGroupLink(g.ID, l.Serial)
 	}

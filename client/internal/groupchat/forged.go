@@ -86,7 +86,7 @@ func (c *Groups) removeForged(tx *store.Tx, g *group) error {
 // member before: then they may be genuine, and stay marked as unverified.
 func (c *Groups) forged(tx *store.Tx, fx *core.Effects, g *group, id ident.AccountID) error {
 	if !g.state.WasMember(id) {
-		rows, err := tx.Messages(store.Query{Conversation: g.ID.String()})
+		rows, err := tx.Messages(store.Query{Conversation: c.ConversationOf(g.ID).String()})
 		if err != nil {
 			return err
 		}

@@ -167,7 +167,7 @@ func (c *Groups) warn(tx *store.Tx, fx *core.Effects, g *group, text string) {
 
 // emitNotice emits a one-time notice about a group.
 func (c *Groups) emitNotice(fx *core.Effects, g *group, text string) {
-	fx.Emit(core.Event{Kind: core.EventNotice, Group: &g.ID, Text: "group " + g.Name + ": " + text})
+	fx.Emit(core.Event{Kind: core.EventNotice, Group: new(c.ConversationOf(g.ID)), Text: "group " + g.Name + ": " + text})
 	c.changed(fx, g.ID)
 }
 

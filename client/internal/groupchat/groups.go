@@ -87,6 +87,15 @@ type View struct {
 	Warning string
 	Full    bool // a message of this device waits for room in the mailbox
 	Exposed bool // a device that was removed from the account has the current keys
+	// AbandonedSince is the time of the last activity of an admin if a member can take over, and otherwise zero.
+	AbandonedSince time.Time
+	TakeOver       *TakeOver // nil: none is pending
+}
+
+// TakeOver is a member's announcement that it becomes the admin of an abandoned group.
+type TakeOver struct {
+	By ident.AccountID
+	At time.Time // when it can take effect
 }
 
 // Member is a member or an invitee.

@@ -116,7 +116,8 @@ func (c *Groups) sendInvitation(tx *store.Tx, fx *core.Effects, to ident.Account
 		return nil // invalid account ID
 	}
 	b := &bodyv1.Body{Kind: &bodyv1.Body_GroupInvitation{GroupInvitation: &bodyv1.GroupInvitation{
-		GroupId: in.Group[:], Name: in.Name, Invitation: in.Encode()}}}
+		GroupId: in.Group[:], Name: in.Name, Invitation: in.Encode(),
+		Predecessor: c.predecessorFor(tx, in.Group, to)}}}
 	c.people.AttachProfile(tx, &p, b)
 	body, err := proto.Marshal(b)
 	if err != nil {

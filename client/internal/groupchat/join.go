@@ -71,9 +71,9 @@ func (c *Groups) Decline(ctx context.Context, id ident.GroupID) error {
 		if in == nil || !in.Bound {
 			return nil
 		}
-		err := c.setStanding(id, devicesync.Standing{Status: devicesync.GroupDeclined, Joined: in.Serial})
+		err := c.setStanding(g.ID, devicesync.Standing{Status: devicesync.GroupDeclined, Joined: in.Serial})
 		return errors.Join(err, c.sendControl(tx, in.Inviter, &bodyv1.Body{Kind: &bodyv1.Body_GroupInvitation{
-			GroupInvitation: &bodyv1.GroupInvitation{GroupId: id[:], Declined: true}}}))
+			GroupInvitation: &bodyv1.GroupInvitation{GroupId: g.ID[:], Declined: true}}}))
 	})
 }
 
@@ -86,7 +86,7 @@ func (c *Groups) answerInvitation(ctx context.Context, id ident.GroupID, answer 
 		return err
 	}
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		g, err := c.get(tx, id)
+		g, err := c.getNewest(tx, id)
 		if err != nil {
 			return err
 		}

@@ -48,6 +48,7 @@ func (c *Groups) MakeLink(ctx context.Context, id ident.GroupID, expires time.Ti
 		return out, fault.New(fault.Invalid, "make group link",
 			"expiry %s, want a time within the next 30 days", expires.UTC().Format(time.DateTime))
 	}
+	id = c.newest(id)
 	var ch groups.Change
 	var seed private.Key
 	err = c.changeGroup(ctx, id, byAdmin, func(_ *store.Tx, g *group) (_ []pendingChange, err error) {
@@ -178,6 +179,7 @@ func (c *Groups) fetchLink(ctx context.Context,
 // as it can. A public group also starts a new generation, because the link gave access to the current keys.
 // It needs Run. Errors: Denied (not an admin), NotFound (no such invitation).
 func (c *Groups) RevokeLink(ctx context.Context, id ident.GroupID, serial uint64) error {
+	id = c.newest(id)
 	err := c.changeGroup(ctx, id, byAdmin, func(_ *store.Tx, g *group) ([]pendingChange, error) {
 		if !slices.ContainsFunc(g.state.Invites(), func(i groups.Invite) bool { return i.Serial == serial }) {
 			return nil, fault.New(fault.NotFound, "close group link", "there is no link %d", serial)

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/client/internal/succession"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
@@ -37,12 +38,20 @@ func (c *Groups) groupMessage(tx *store.Tx, fx *core.Effects, g *group, m *group
 // groupBody is groupMessage with the decoded body, which is nil if it is to be dropped.
 func (c *Groups) groupBody(tx *store.Tx, fx *core.Effects, g *group, m *groups.Message, body *bodyv1.Body,
 	env envelope.Envelope) error {
+	replaced := c.replaced(tx, g.ID)
+	if replaced && !c.mayWriteToReplaced(tx, g.ID, m.Sender) {
+		return tx.Err()
+	}
+	if body.GetTakeOver() { // even if the user does not get to see its text
+		c.noteClaim(tx, fx, g, succession.Claim{By: m.Sender, At: env.StoredAt})
+	}
+	conversation, position := c.ConversationOf(g.ID), c.Position(g.ID, env.Seq)
 	if c.core.Withheld(tx, env.StoredAt) {
 		return tx.Err() // it comes with the history, unless that was withheld
 	}
 	if !tx.Seen(m.Sender, m.ID, unixms.Of(fx.Now)) { // stored twice, replayed, or reread from another replica
-		c.convs.Duplicate(tx, fx, &store.Message{ID: m.ID, Sender: m.Sender, Conversation: g.ID.String(),
-			MailboxSeq: env.Seq, StoredAt: env.StoredAt, SentAt: content.Capped(m.SentAt, env.StoredAt)})
+		c.convs.Duplicate(tx, fx, &store.Message{ID: m.ID, Sender: m.Sender, Conversation: conversation.String(),
+			MailboxSeq: position, StoredAt: env.StoredAt, SentAt: content.Capped(m.SentAt, env.StoredAt)})
 		return tx.Err()
 	}
 	if body == nil {
@@ -58,9 +67,9 @@ func (c *Groups) groupBody(tx *store.Tx, fx *core.Effects, g *group, m *groups.M
 		return tx.Err()
 	}
 	c.memberProfile(tx, fx, g, m.Sender, body.GetProfile(), verified)
-	s := conv.Origin{By: m.Sender, Conversation: g.ID.String(), MailboxSeq: env.Seq, StoredAt: env.StoredAt,
+	s := conv.Origin{By: m.Sender, Conversation: conversation.String(), MailboxSeq: position, StoredAt: env.StoredAt,
 		Stamp: store.Stamp{At: content.Capped(m.SentAt,
-			env.StoredAt), Change: m.ID}, InGroup: true, Moderates: g.moderatedBy(m.Sender)}
+			env.StoredAt), Change: m.ID}, InGroup: true, Moderates: g.moderatedBy(m.Sender) && !replaced}
 	if pin := body.GetPin(); pin != nil && s.By == c.core.Me && !s.Moderates && env.Seq > g.HeadSeq {
 		if c.convs.RevertPin(tx, fx, s, pin) {
 			c.emitNotice(fx, g, "a change to the pinned messages was undone: this account is no longer a moderator")
@@ -71,8 +80,9 @@ func (c *Groups) groupBody(tx *store.Tx, fx *core.Effects, g *group, m *groups.M
 	}
 	switch body.GetKind().(type) {
 	case *bodyv1.Body_Notice:
-		if c.onSignal != nil {
-			c.onSignal(tx, fx, Signal{g.ID, m.Sender, m.SentAt, body, env, g.expire(nil)})
+		if c.onSignal != nil && !replaced {
+			env.Seq = position
+			c.onSignal(tx, fx, Signal{conversation, m.Sender, m.SentAt, body, env, g.expire(nil)})
 		}
 	case *bodyv1.Body_Receipt, *bodyv1.Body_Typing, *bodyv1.Body_RequestResponse, *bodyv1.Body_Draft,
 		*bodyv1.Body_CallSignal, *bodyv1.Body_Contest, *bodyv1.Body_Invited,
@@ -142,7 +152,7 @@ func (c *Groups) groupRow(tx *store.Tx, fx *core.Effects, g *group, s conv.Origi
 	m := store.Message{ID: s.Stamp.Change, Sender: s.By, Conversation: s.Conversation, Mine: own,
 		Unverified: !verified, Text: body.GetText().GetText(),
 		Body: raw, SentAt: s.Stamp.At, ReceivedAt: unixms.Of(fx.Now), ReplyTo: content.ReplyTo(body),
-		HandedOut: own, StoredAt: env.StoredAt, MailboxSeq: env.Seq, Envelope: hash[:],
+		HandedOut: own, StoredAt: env.StoredAt, MailboxSeq: s.MailboxSeq, Envelope: hash[:],
 		Mentioned: content.Mentions(body.GetText(), c.core.Me)}
 	expire := body.GetExpire()
 	if env.Seq > g.HeadSeq { // otherwise the group's timer may have been set after the message
@@ -191,8 +201,8 @@ func (c *Groups) groupMailbox(fx *core.Effects, id ident.GroupID) ident.MailboxI
 
 // groupVerified marks a member's messages as verified after its certificates confirmed its credential.
 func (c *Groups) groupVerified(tx *store.Tx, fx *core.Effects, g *group, id ident.AccountID) error {
-	if tx.VerifySender(g.ID.String(), id) {
-		c.convs.ConversationChanged(fx, g.ID.String())
+	if conversation := c.ConversationOf(g.ID).String(); tx.VerifySender(conversation, id) {
+		c.convs.ConversationChanged(fx, conversation)
 	}
 	return tx.Err()
 }
@@ -200,8 +210,8 @@ func (c *Groups) groupVerified(tx *store.Tx, fx *core.Effects, g *group, id iden
 // IsOpen reports whether a group without messages belongs in the list of conversations: it is active or has a
 // pending invitation, and the user has not cleared it.
 func (c *Groups) IsOpen(tx *store.Tx, id ident.GroupID) bool {
-	g, err := c.get(tx, id)
-	if err != nil {
+	g, err := c.getNewest(tx, id)
+	if err != nil || c.ConversationOf(id) != id {
 		return false
 	}
 	live := g.lives() || g.view.Status == Invited
@@ -218,7 +228,7 @@ type Heading struct {
 
 // Heading returns the summary of a group. Errors: NotFound.
 func (c *Groups) Heading(tx *store.Tx, id ident.GroupID) (h Heading, err error) {
-	g, err := c.get(tx, id)
+	g, err := c.getNewest(tx, id)
 	if err != nil {
 		return h, err
 	}

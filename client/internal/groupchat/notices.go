@@ -196,14 +196,18 @@ func noticeID(what string, id ident.GroupID, n uint64) ident.MessageID {
 // notice adds a notice row. Its sender is the actor or, if there is none, the first affected member.
 func (c *Groups) notice(tx *store.Tx, fx *core.Effects, g *group, id ident.MessageID, n *bodyv1.Notice,
 	at unixms.Time, seq envelope.Seq) {
+	if c.replaced(tx, g.ID) {
+		return
+	}
+	conversation := c.ConversationOf(g.ID)
 	body, err := proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Notice{Notice: n}})
 	if err != nil {
 		c.core.Log.Debug("notice dropped", "error", err) // the log ensures that names are UTF-8
 		return
 	}
-	m := store.Message{ID: id, Conversation: g.ID.String(), Text: c.convs.NoticeText(tx, conv.NoticeOf(n)),
+	m := store.Message{ID: id, Conversation: conversation.String(), Text: c.convs.NoticeText(tx, conv.NoticeOf(n)),
 		Body: body, SentAt: at, ReceivedAt: unixms.Of(fx.Now),
-		HandedOut: true, Notice: true, MailboxSeq: max(seq, 1)} // 0 would mean unsent
+		HandedOut: true, Notice: true, MailboxSeq: c.Position(g.ID, max(seq, 1))} // 0 would mean unsent
 	switch {
 	case len(n.GetBy()) > 0:
 		m.Sender = ident.AccountID(n.GetBy())
@@ -213,5 +217,5 @@ func (c *Groups) notice(tx *store.Tx, fx *core.Effects, g *group, id ident.Messa
 	if !c.convs.AddMessage(tx, fx, &m, nil) {
 		return
 	}
-	fx.Emit(core.Event{Kind: core.EventNotice, Row: &m, Group: &g.ID, Conversation: m.Conversation})
+	fx.Emit(core.Event{Kind: core.EventNotice, Row: &m, Group: &conversation, Conversation: m.Conversation})
 }

@@ -25,10 +25,18 @@ const (
 	drawnFor = 7 * groupDay
 )
 
-// applyInvitation applies an invitation that came as a message. One from an approved contact is accepted automatically,
-// up to a rate limit; any other waits for the user.
+// An answerer says who accepts an invitation.
+type answerer int
+
+const (
+	byDefault    answerer = iota // the device if it is from an approved contact, up to a rate limit; otherwise the user
+	byUser                       // the user, whoever it is from
+	bySuccession                 // the device, because it continues a group of the account
+)
+
+// applyInvitation applies an invitation that came as a message.
 func (c *Groups) applyInvitation(tx *store.Tx, fx *core.Effects, from people.Person, in *groups.Invitation,
-	storedAt unixms.Time) error {
+	storedAt unixms.Time, answer answerer) error {
 	if in.NotAfter <= c.core.NowMS() {
 		return nil
 	}
@@ -39,9 +47,12 @@ func (c *Groups) applyInvitation(tx *store.Tx, fx *core.Effects, from people.Per
 	o := c.offerOf(tx, in, min(storedAt, unixms.Of(fx.Now)))
 	_, repeated := g.record.Offers[o.ID]
 	c.suspectUndoneTerm(tx, g, o)
-	if a := g.view.Attempt; a != nil { // the user wants to join
+	switch a := g.view.Attempt; {
+	case answer != byDefault:
+		o.Automatic = answer == bySuccession
+	case a != nil: // the user wants to join
 		o.Automatic = from.Approved || a.Invitation.From == o.From
-	} else if from.Approved && !repeated && g.view.Status != Disbanded {
+	case from.Approved && !repeated && g.view.Status != Disbanded:
 		o.Automatic = c.mayAutoJoin(tx, o.From, g.ID)
 	}
 	g.record.Receive(o)

@@ -58,6 +58,7 @@ func (c *Groups) ClearMailbox(ctx context.Context, id ident.GroupID) error {
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
 	}
+	id = c.newest(id)
 	all := envelope.DeleteBefore{Namespace: envelope.GroupMail, Before: math.MaxInt64}
 	for range core.MaxDeleteRounds {
 		key, err := c.adminKeyAtHead(ctx, id)

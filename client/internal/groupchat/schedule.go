@@ -246,6 +246,9 @@ func (c *Groups) eraseGroup(ctx context.Context, e store.GroupTask) error {
 	if err := c.catchUp(fctx, e.Group); err != nil {
 		return errors.Join(err, ctx.Err())
 	}
+	if err := c.learnActive(fctx, e.Group); err != nil {
+		return err
+	}
 	return c.runIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *group) error {
 		if g.state == nil {
 			tx.DropGroupTasks(e.Group, taskErase)
@@ -254,7 +257,7 @@ func (c *Groups) eraseGroup(ctx context.Context, e store.GroupTask) error {
 		g.state.Erase(groups.Day(t)-groupKeyDays, t)
 		c.saveState(tx, g)
 		c.setTask(tx, e.Group, taskErase, groupDay, nil)
-		return errors.Join(c.tidyGroup(tx, g), c.settle(tx, fx, g))
+		return errors.Join(c.tidyGroup(tx, g), c.retire(tx, g), c.settle(tx, fx, g))
 	})
 }
 

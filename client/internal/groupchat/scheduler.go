@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -70,6 +71,10 @@ const (
 	taskFull    = "full" // marker: a message of this device waits for room in the mailbox (room.go)
 	// marker: Due is when the leaf keys in the log no longer exceed their rate (leaves.go)
 	taskRation = "ration"
+
+	taskWatch    = "watch"     // marker: Note is a watchNote (takeover.go)
+	taskTakeOver = "take-over" // complete this device's take-over
+	taskFollow   = "follow/"   // followed by an account: check its take-over; Note is a heldInvitation
 
 	taskCompare = "compare" // compare the log with that of a restored cluster; Note is a lag (restored.go)
 	taskRedo    = "redo"    // repeat the changes in taskLost
@@ -236,6 +241,11 @@ func (c *Groups) runTask(ctx context.Context, e store.GroupTask) error {
 		return c.renewExposed(e)
 	case taskErase:
 		return c.eraseGroup(ctx, e)
+	case taskTakeOver:
+		return c.completeTakeOver(ctx, e)
+	}
+	if strings.HasPrefix(e.Kind, taskFollow) {
+		return c.followTakeOver(ctx, e)
 	}
 	return c.task(e, func(tx *store.Tx, _ *group) error {
 		tx.DropGroupTasks(e.Group, e.Kind) // a marker such as taskRest, or a kind from another version

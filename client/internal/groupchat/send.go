@@ -27,7 +27,7 @@ import (
 // Moderates reports whether this account may change other members' messages. An unknown group is not an
 // error, so that its leftover messages can still be removed locally.
 func (c *Groups) Moderates(tx *store.Tx, id ident.GroupID) (bool, error) {
-	g, err := c.get(tx, id)
+	g, err := c.getNewest(tx, id)
 	if errors.Is(err, fault.NotFound) {
 		return false, nil
 	}
@@ -77,18 +77,25 @@ func (g *group) expire(own *bodyv1.Timer) *bodyv1.Timer {
 
 // Queue stores a group message and queues its delivery.
 func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
-	m conv.Outgoing) (sent conv.Sent, err error) {
-	g, err := c.get(tx, id)
+	m conv.Outgoing) (conv.Sent, error) {
+	g, err := c.getNewest(tx, id)
 	if err != nil {
-		return sent, err
+		return conv.Sent{}, err
 	}
+	return c.queueText(tx, fx, g, m, false)
+}
+
+// queueText is Queue for exactly g. claim marks the announcement of a take-over.
+func (c *Groups) queueText(tx *store.Tx, fx *core.Effects, g *group, m conv.Outgoing, claim bool) (sent conv.Sent,
+	err error) {
+	id, conversation := g.ID, c.ConversationOf(g.ID)
 	if err := g.mayWrite("send message"); err != nil {
 		return sent, err
 	}
 	text := &bodyv1.Text{Text: m.Text, Mentions: content.MentionBytes(m.Mentions), Attachments: m.Files,
 		LinkPreview: m.Link, Automatic: m.Automatic}
 	if m.ReplyTo != nil {
-		if text.Quote, err = conv.Quote(tx, id, *m.ReplyTo, m.ReplyToAuthor); err != nil {
+		if text.Quote, err = conv.Quote(tx, conversation, *m.ReplyTo, m.ReplyToAuthor); err != nil {
 			return sent, err
 		}
 	}
@@ -100,14 +107,14 @@ func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 	if m.Expire != nil && m.Expire.After > 0 {
 		expire = m.Expire.Body()
 	}
-	body := &bodyv1.Body{Kind: &bodyv1.Body_Text{Text: text}, Expire: g.expire(expire)}
+	body := &bodyv1.Body{Kind: &bodyv1.Body_Text{Text: text}, Expire: g.expire(expire), TakeOver: claim}
 	c.attachProfile(tx, id, body)
 	raw, err := proto.Marshal(body)
 	if err != nil {
 		return sent, fault.Wrap(fault.Internal, "encode message", err)
 	}
 	ms := unixms.Of(fx.Now)
-	row := store.Message{ID: m.ID, Sender: c.core.Me, Conversation: id.String(), Mine: true,
+	row := store.Message{ID: m.ID, Sender: c.core.Me, Conversation: conversation.String(), Mine: true,
 		Text: m.Text, Body: raw,
 		SentAt: ms, ReceivedAt: ms, ReplyTo: m.ReplyTo, HandedOut: true, State: store.StateQueued}
 	c.convs.SetExpiry(&row, body.GetExpire(), ms)
@@ -120,6 +127,7 @@ func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 		return sent, err
 	}
 	c.convs.EndDraft(tx, row.Conversation, ms)
+	fx.Kick(id)
 	c.pool.hurry(id) // a reply may follow
 	if c.deferred {
 		fx.Then(func() { c.kick(id) })
@@ -150,6 +158,8 @@ func (c *Groups) QueueChange(tx *store.Tx, id ident.GroupID, stamp store.Stamp,
 	body *bodyv1.Body) ([]byte, error) {
 	own := content.StaysHome(body)
 	if !own {
+		id = c.Newest(tx, id)
+		c.core.Kick(id)
 		c.attachProfile(tx, id, body)
 	}
 	raw, err := proto.Marshal(body)
@@ -210,7 +220,7 @@ func (c *Groups) introduce(tx *store.Tx, g *group) error {
 // QueueErase queues a moderator's deletion of a message from the nodes, if its envelope hash is known.
 func (c *Groups) QueueErase(tx *store.Tx, id ident.GroupID, m *store.Message) {
 	if len(m.Envelope) == len(envelope.Hash{}) {
-		tx.AddDelivery(&store.Delivery{Kind: store.DeliveryErase, Peer: id.Key(), Message: m.ID,
+		tx.AddDelivery(&store.Delivery{Kind: store.DeliveryErase, Peer: c.Newest(tx, id).Key(), Message: m.ID,
 			SentAt: c.core.NowMS(),
 			Body:   m.Envelope})
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // The delivery state of an invitation is stored in a marker task for the invitee. Each of the inviter's
@@ -148,5 +149,6 @@ func (c *Groups) handleInvitationMail(tx *store.Tx, fx *core.Effects, m *inbox.M
 	if err != nil || m.Sender == c.core.Me || m.Sender != in.Inviter {
 		return nil
 	}
-	return c.applyInvitation(tx, fx, m.From, in, m.Envelope.StoredAt)
+	return c.receiveInvitation(tx, fx, m.From, in, heldInvitation{Invitation: b.GetInvitation(),
+		Predecessor: b.GetPredecessor(), At: min(m.Envelope.StoredAt, unixms.Of(fx.Now))})
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/membership"
@@ -22,7 +23,7 @@ import (
 
 // local returns the facts that belong to this device.
 func (c *Groups) local(tx *store.Tx, g *group) membership.Local {
-	l := membership.Local{Keep: c.core.Keep(), Leaving: g.Leaving}
+	l := membership.Local{Keep: c.core.Keep(), Leaving: g.Leaving, Replaced: c.replaced(tx, g.ID)}
 	c.core.Keys.Read(func(s *account.State) {
 		l.Device, l.Generation = s.Device(), s.G()
 		for _, d := range s.Devices() {
@@ -180,6 +181,11 @@ func (c *Groups) announce(tx *store.Tx, fx *core.Effects, g *group, was membersh
 	}
 	c.save(tx, g)
 	c.changed(fx, g.ID)
+	if stored == nil {
+		if err := c.succeed(tx, fx, g); err != nil {
+			return err
+		}
+	}
 	before, _ := membership.Decode(stored) // a new group has had no attempts
 	for id, a := range g.record.Attempts {
 		if old, known := before.Attempts[id]; known && old.Failure == "" && a.Failure != "" {
@@ -232,9 +238,14 @@ func (c *Groups) forgetGroup(tx *store.Tx, fx *core.Effects, g *group) error {
 	return tx.Err()
 }
 
-// CountBusy returns the number of changes, joins and withdrawals that this device has yet to store.
+// CountBusy returns the number of changes, joins, withdrawals and take-overs that this device has yet to store.
 func (c *Groups) CountBusy(tx *store.Tx) int {
 	n := tx.CountGroupChanges()
+	for _, e := range tx.GroupTasks() { // a device that is rarely online must not miss its turn
+		if (e.Kind == taskTakeOver || strings.HasPrefix(e.Kind, taskFollow)) && e.Due <= c.core.NowMS() {
+			n++
+		}
+	}
 	for g := range c.stored(tx) {
 		_, joins := g.due(membership.SelfJoin)
 		_, withdraws := g.due(membership.Withdraw)

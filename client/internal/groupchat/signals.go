@@ -29,21 +29,21 @@ func (c *Groups) QueueSignal(tx *store.Tx, fx *core.Effects, id ident.GroupID, b
 	stamp := store.Stamp{At: unixms.Of(fx.Now)}
 	rand.Read(stamp.Change[:])
 	_, err := c.QueueChange(tx, id, stamp, body)
-	c.pool.hurry(id)
+	c.pool.hurry(c.Newest(tx, id))
 	fx.Kick(id)
 	return err
 }
 
 // HasMember reports whether an account is a member of a group that this device can read.
 func (c *Groups) HasMember(tx *store.Tx, id ident.GroupID, account ident.AccountID) bool {
-	g, err := c.get(tx, id)
+	g, err := c.getNewest(tx, id)
 	return err == nil && g.opens() && g.state.Member(account) != nil
 }
 
 // IsVerified reports whether a member's account is known to vouch for its keys in the group. Missing
 // certificates are fetched in the background.
 func (c *Groups) IsVerified(tx *store.Tx, id ident.GroupID, account ident.AccountID) bool {
-	g, err := c.get(tx, id)
+	g, err := c.getNewest(tx, id)
 	if err != nil || !g.opens() {
 		return false
 	}

@@ -122,7 +122,7 @@ func (c *Groups) countWanted(tx *store.Tx, fx *core.Effects, g *group, who ident
 		pause = retry.Backoff(more-1, wantedPause, generationLife)
 		if more == 1 {
 			name := c.nameOf(tx, who)
-			fx.Emit(core.Event{Kind: core.EventNotice, Group: &g.ID,
+			fx.Emit(core.Event{Kind: core.EventNotice, Group: new(c.ConversationOf(g.ID)),
 				Text: "group " + g.state.Info().Name + ": " +
 					name + " keeps forcing key changes in the group. They are now delayed more and more " +
 					"for this member; remove the member to stop them"})

@@ -39,7 +39,7 @@ func (r Role) core() (groups.Role, error) {
 
 // viewGroup returns the View of g.
 func (c *Groups) viewGroup(tx *store.Tx, g *group) View {
-	out := View{ID: g.ID, Status: g.view.Status, Name: g.Name, Known: g.Name, Warning: g.Warning, Cause: g.view.Cause}
+	out := View{ID: c.ConversationOf(g.ID), Status: g.view.Status, Name: g.Name, Known: g.Name, Warning: g.Warning, Cause: g.view.Cause}
 	if known, ok := c.core.Docs.Get(devicesync.GroupKnown, string(g.ID[:])); ok {
 		out.Known = naming.Clean(string(known))
 	}
@@ -86,6 +86,13 @@ func (c *Groups) viewState(tx *store.Tx, g *group, asks []store.GroupAsk, out *V
 	out.Generation, out.Banned = s.Generation(), s.Banned()
 	out.Commits, _ = s.Head()
 	out.Full, out.Exposed = g.opens() && isFull(tx, g.ID), c.exposed(tx, g)
+	watch := watchOf(tx, g.ID)
+	if c.abandoned(tx, g) {
+		out.AbandonedSince = watch.Active.Time()
+	}
+	if claim, pending := watch.Pending(c.core.NowMS()); pending {
+		out.TakeOver = &TakeOver{By: claim.By, At: claim.Due().Time()}
+	}
 	if me := s.Member(c.core.Me); me != nil && out.Status == Joined {
 		out.Role = roleOf(me.Role)
 	}
@@ -135,7 +142,7 @@ func (c *Groups) View(ctx context.Context, id ident.GroupID) (out View, err erro
 		return out, err
 	}
 	err = c.core.View(func(tx *store.Tx) error {
-		g, err := c.get(tx, id)
+		g, err := c.getNewest(tx, id)
 		if err != nil {
 			return err
 		}
@@ -155,7 +162,7 @@ func (c *Groups) All(ctx context.Context) (out []View, err error) {
 	}
 	err = c.core.View(func(tx *store.Tx) error {
 		for g := range c.stored(tx) {
-			if g.view.Status != Outside {
+			if g.view.Status != Outside && !c.replaced(tx, g.ID) {
 				out = append(out, c.viewGroup(tx, g))
 			}
 		}

@@ -17,10 +17,11 @@ type Local struct {
 	Removal    unixms.Time      // when the account last removed a device
 	Keep       time.Duration    // the lifetime of mail
 
-	Joined  uint64                // the term whose keys the device has; 0: none
-	Keys    ident.GroupGeneration // the generation of those keys
-	Leaving bool                  // the device keeps them only to repeat its departure until an admin confirms it
-	Unsure  bool                  // a restore may have taken them out of the nodes' log
+	Joined   uint64                // the term whose keys the device has; 0: none
+	Keys     ident.GroupGeneration // the generation of those keys
+	Leaving  bool                  // the device keeps them only to repeat its departure until an admin confirms it
+	Replaced bool                  // a successor continues the group
+	Unsure   bool                  // a restore may have taken them out of the nodes' log
 }
 
 // Status is an account's relation to a group, as one device shows it.

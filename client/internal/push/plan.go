@@ -143,7 +143,8 @@ func digest(reg *pushwire.Registration, nodes []*directory.Node, joined uint64) 
 
 // groupRules returns a group's registration without its subscription, or nil if there should be none.
 func (r *Registrar) groupRules(m groupchat.Membership) *pushwire.Registration {
-	muted := r.core.Millis(devicesync.ConvMuted, string(m.Group[:]))
+	conversation := r.groups.ConversationOf(m.Group)
+	muted := r.core.Millis(devicesync.ConvMuted, string(conversation[:]))
 	if m.Leaving || muted > r.core.NowMS().Add(r.life()) {
 		return nil
 	}

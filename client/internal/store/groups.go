@@ -183,6 +183,11 @@ func (tx *Tx) CountGroupDeliveries(id ident.GroupID) (n int) {
 	return n
 }
 
+// RedirectGroupDeliveries addresses the messages for one group that have not been encrypted yet to another.
+func (tx *Tx) RedirectGroupDeliveries(from, to ident.GroupID) {
+	tx.Exec("UPDATE outbox SET peer = ? WHERE peer = ? AND kind = ? AND sealed IS NULL", to[:], from[:], int(DeliveryGroup))
+}
+
 // GroupAsk is a request to a group's admins. Package groupchat defines the kinds.
 type GroupAsk struct {
 	N       int64

@@ -178,6 +178,7 @@ func groupMethods() []*Method {
 			"Decline an invitation and notify its sender"),
 		method("group.clear-mailbox", (*Service).ClearGroupMailbox, group,
 			"Delete a group's messages from the nodes, to make room"),
+		method("group.take-over", (*Service).TakeOverGroup, group, "Become the admin of a group whose admins are gone"),
 		method("group.leave", (*Service).LeaveGroup, group, "Leave a group"),
 		method("group.disband", (*Service).DisbandGroup, group, "End a group for all its members"),
 		method("group.pin", (*Service).PinMessage, messageDoc, "Pin a message, as a moderator or an admin"),

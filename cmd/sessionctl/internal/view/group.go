@@ -35,6 +35,13 @@ func (v Group) Write(w io.Writer, st render.Style, now time.Time) {
 		fmt.Fprintln(w, st.Red("! messages wait because the mailbox is full. An admin can clear it:"))
 		fmt.Fprintln(w, "  "+v.Command+" clear-mailbox "+render.Quote(refs.GroupArg(v.Group)))
 	}
+	if t := v.TakeOver; t != nil {
+		fmt.Fprintln(w, st.Red("! "+render.Printable(v.Called(t.By))+" takes over on "+render.Day(t.At, now)+
+			", unless an admin returns"))
+	} else if !v.AbandonedSince.IsZero() {
+		fmt.Fprintln(w, st.Red("! no admin has been active since "+render.Day(v.AbandonedSince, now)+". A member can take over:"))
+		fmt.Fprintln(w, "  "+v.Command+" take-over "+render.Quote(refs.GroupArg(v.Group)))
+	}
 	if v.Exposed {
 		fmt.Fprintln(w, st.Red("! a removed device of yours can read this group until an admin is online"))
 	}

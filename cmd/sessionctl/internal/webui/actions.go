@@ -47,6 +47,7 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"group.approve": op((*svc).ApproveMember), "group.link": (*call).createGroupLink,
 		"group.unlink": op((*svc).RevokeLink), "group.leave": op((*svc).LeaveGroup),
 		"group.disband": op((*svc).DisbandGroup), "group.clear-mailbox": op((*svc).ClearGroupMailbox),
+		"group.take-over": op((*svc).TakeOverGroup),
 
 		"rename": op((*svc).RenameAccount), "avatar.remove": op((*svc).SetAvatar),
 		"name.claim": op((*svc).ClaimName), "name.release": op((*svc).ReleaseName),

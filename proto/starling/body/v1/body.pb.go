@@ -457,7 +457,9 @@ type Body struct {
 	Access *Access `protobuf:"bytes,23,opt,name=access,proto3" json:"access,omitempty"`
 	// The key of the sender's push tags for this recipient, 16 bytes (docs/formats.md, section 13). It is added when a
 	// body that notifies is sealed.
-	TagKey        []byte `protobuf:"bytes,31,opt,name=tag_key,json=tagKey,proto3" json:"tag_key,omitempty"`
+	TagKey []byte `protobuf:"bytes,31,opt,name=tag_key,json=tagKey,proto3" json:"tag_key,omitempty"`
+	// With a text to a group: the sender announces that it takes over from absent admins (docs/formats.md, section 11.9).
+	TakeOver      bool `protobuf:"varint,40,opt,name=take_over,json=takeOver,proto3" json:"take_over,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -715,6 +717,13 @@ func (x *Body) GetTagKey() []byte {
 		return x.TagKey
 	}
 	return nil
+}
+
+func (x *Body) GetTakeOver() bool {
+	if x != nil {
+		return x.TakeOver
+	}
+	return false
 }
 
 type isBody_Kind interface {
@@ -2197,7 +2206,9 @@ type GroupInvitation struct {
 	// What the recipient asks to join with (docs/formats.md, section 11.5): at most 2,048 bytes.
 	Invitation []byte `protobuf:"bytes,5,opt,name=invitation,proto3" json:"invitation,omitempty"`
 	// The answer of who was invited, without an invitation: no.
-	Declined      bool `protobuf:"varint,6,opt,name=declined,proto3" json:"declined,omitempty"`
+	Declined bool `protobuf:"varint,6,opt,name=declined,proto3" json:"declined,omitempty"`
+	// The welcome of the group that this one continues after a take-over (docs/formats.md, section 11.9).
+	Predecessor   []byte `protobuf:"bytes,7,opt,name=predecessor,proto3" json:"predecessor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2272,6 +2283,13 @@ func (x *GroupInvitation) GetDeclined() bool {
 		return x.Declined
 	}
 	return false
+}
+
+func (x *GroupInvitation) GetPredecessor() []byte {
+	if x != nil {
+		return x.Predecessor
+	}
+	return nil
 }
 
 // GroupReturn asks an admin of a group to let the sender in again, who is a member and has lost the keys; and it is the
@@ -2844,8 +2862,7 @@ var File_starling_body_v1_body_proto protoreflect.FileDescriptor
 
 const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\n" +
-	"\x1bstarling/body/v1/body.proto\x12\x10starling.body.v1\"\xf0\n" +
-	"\n" +
+	"\x1bstarling/body/v1/body.proto\x12\x10starling.body.v1\"\x8d\v\n" +
 	"\x04Body\x12,\n" +
 	"\x04text\x18\x01 \x01(\v2\x16.starling.body.v1.TextH\x00R\x04text\x128\n" +
 	"\breaction\x18\x02 \x01(\v2\x1a.starling.body.v1.ReactionH\x00R\breaction\x12,\n" +
@@ -2874,7 +2891,8 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\aprofile\x18\x0e \x01(\v2\x19.starling.body.v1.ProfileR\aprofile\x12/\n" +
 	"\x06expire\x18\x0f \x01(\v2\x17.starling.body.v1.TimerR\x06expire\x120\n" +
 	"\x06access\x18\x17 \x01(\v2\x18.starling.body.v1.AccessR\x06access\x12\x17\n" +
-	"\atag_key\x18\x1f \x01(\fR\x06tagKeyB\x06\n" +
+	"\atag_key\x18\x1f \x01(\fR\x06tagKey\x12\x1b\n" +
+	"\ttake_over\x18( \x01(\bR\btakeOverB\x06\n" +
 	"\x04kind\"2\n" +
 	"\x06Access\x12\x12\n" +
 	"\x04seed\x18\x01 \x01(\fR\x04seed\x12\x14\n" +
@@ -3006,7 +3024,7 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04seed\x18\x02 \x01(\fR\x04seed\"-\n" +
 	"\x0fRequestResponse\x12\x1a\n" +
-	"\baccepted\x18\x01 \x01(\bR\baccepted\"\xb0\x01\n" +
+	"\baccepted\x18\x01 \x01(\bR\baccepted\"\xd2\x01\n" +
 	"\x0fGroupInvitation\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\fR\agroupId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -3017,7 +3035,8 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x05 \x01(\fR\n" +
 	"invitation\x12\x1a\n" +
-	"\bdeclined\x18\x06 \x01(\bR\bdeclined\"r\n" +
+	"\bdeclined\x18\x06 \x01(\bR\bdeclined\x12 \n" +
+	"\vpredecessor\x18\a \x01(\fR\vpredecessor\"r\n" +
 	"\vGroupReturn\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\fR\agroupId\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\fR\arequest\x12\x18\n" +
