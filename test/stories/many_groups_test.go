@@ -225,11 +225,21 @@ func TestTrafficOfManyGroups(t *testing.T) {
 
 func TestGroupBacklogIsSentInBatches(t *testing.T) {
 	testenv.Slow(t)
+	sendGroupBacklog(t, 200)
+}
+
+func TestLongGroupBacklogIsSentInBatches(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
+	sendGroupBacklog(t, 5000)
+}
+
+func sendGroupBacklog(t *testing.T, messages int) {
 	log := new(circuitLog)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1, Storage: log.watch}, func(t *testing.T, w *swarmtest.World) {
 		m := newManyGroups(t, w)
 		m.growTo(t, 1, true)
-		const messages = 200
+		began := time.Now()
 		var last client.Sent
 		for i := range messages {
 			last = m.me.writes(t, m.ids[0], fmt.Sprint(i))
@@ -237,6 +247,7 @@ func TestGroupBacklogIsSentInBatches(t *testing.T) {
 		m.me.stored(t, last)
 		log.mu.Lock()
 		defer log.mu.Unlock()
+		t.Logf("%d messages take %v of fake time and %d requests", messages, time.Since(began), log.stores)
 		if log.stores > messages/10 {
 			t.Errorf("got %d requests for %d messages, want at most %d", log.stores, messages, messages/10)
 		}

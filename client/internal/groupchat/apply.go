@@ -157,6 +157,7 @@ func (w *worker) end(e envelope.Envelope, how membership.Phase) error {
 		case how == membership.TermRemoved:
 			w.c.groupEnded(tx, fx, g, how, e)
 			g.endTerm(how)
+			g.Cursor = max(g.Cursor, e.Seq) // so that the notice of a later invitation follows that of the removal
 		}
 		if err := w.c.eraseKeys(tx, g); err != nil {
 			return err
