@@ -38,6 +38,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/attachments"
+	"github.com/starling-swarm/starling/client/internal/backups"
 	"github.com/starling-swarm/starling/client/internal/calls"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -140,6 +141,7 @@ type Client struct {
 	names     *usernames.Names
 	unindexed notify.Broadcast     // fires when messages await the search index
 	histories *histories.Histories // history transfers to new devices
+	backups   *backups.Backups
 	files     *attachments.Attachments
 	calls     *calls.Calls
 	push      *push.Registrar
@@ -236,7 +238,8 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	}
 	c.histories = histories.New(k, c.people, c.convs, c.files, c.in)
 	c.docs = docsync.New(k, c.people, c.convs, c.in, c.out, c.groups, c.upkeep.wake, c.scheduled.Fire)
-	c.devices = devices.New(k, c.people, c.in, c.groups, c.histories, c.docs, c.upkeep.wake, c.syncMailboxes)
+	c.backups = backups.New(k, c.histories, c.files, c.syncMailboxes)
+	c.devices = devices.New(k, c.people, c.in, c.groups, c.histories, c.backups, c.docs, c.upkeep.wake, c.syncMailboxes)
 	c.names = usernames.New(k, c.people, c.in, c.docs, c.announceProfile)
 	c.calls = calls.New(k, c.people, c.convs, c.in, c.groups, route.dial, route.dialUDP)
 	c.push = push.New(k, c.people, c.groups, c.in.Sync)
@@ -325,6 +328,7 @@ func (c *Client) Run(ctx context.Context) error {
 	g.Go(func() error { return c.purgeLoop(ctx) })
 	g.Go(func() error { return c.histories.Run(ctx) })
 	g.Go(func() error { return c.histories.RunReconciliation(ctx, c.syncMailboxes) })
+	g.Go(func() error { return c.backups.Run(ctx) })
 	g.Go(func() error { return c.convs.ExpireLoop(ctx) })
 	g.Go(func() error { return c.groups.Run(ctx) })
 	g.Go(func() error { return c.files.Run(ctx) })

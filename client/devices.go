@@ -189,7 +189,13 @@ func (c *Client) Device(id ident.DeviceID) DeviceHandle { return DeviceHandle{c,
 // SendHistory sends this device's history to the device in the background, or lets a running transfer
 // continue. It needs Run. Errors: Invalid (this device), NotFound (no such device), Denied (this device was
 // revoked).
-func (h DeviceHandle) SendHistory(ctx context.Context) error { return h.c.histories.Send(ctx, h.id) }
+func (h DeviceHandle) SendHistory(ctx context.Context) error {
+	if err := h.c.histories.Send(ctx, h.id); err != nil {
+		return err
+	}
+	h.c.backups.Share(ctx)
+	return nil
+}
 
 // Rename changes the device's label on all devices. It needs Run. Errors: Invalid (the label), NotFound,
 // Denied (this device was revoked), Unavailable.

@@ -95,6 +95,8 @@ func (c *Client) render(tx *store.Tx, facts []core.Event) (publish func()) {
 		switch f.Kind {
 		case core.EventMessage, core.EventUpdate, core.EventContact, core.EventConversation, core.EventHistory:
 			c.files.WakeQueue()
+		case core.EventAccount:
+			c.backups.Wake()
 		}
 	}
 	if came > 0 {

@@ -23,6 +23,7 @@ type HistoryTransfer struct {
 
 	Done   bool
 	MadeAt time.Time
+	Backup bool // it comes from the history backup after a recovery, and Device is zero
 }
 
 // KeepHistory stops this client from automatically sending its history to the devices that it links. No device then
@@ -43,15 +44,25 @@ func (c *Client) LimitHistoryFiles(bytes int64) { c.histories.LimitFiles(bytes) 
 // Histories returns this device's running transfers and the histories that it has received.
 func (c *Client) Histories(ctx context.Context) (out []HistoryTransfer, err error) {
 	all, err := c.histories.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	backup, err := c.backups.Status()
+	if backup.Restore != nil {
+		all = append(all, *backup.Restore)
+	}
 	for _, t := range all {
 		out = append(out, HistoryTransfer(t))
 	}
 	return out, err
 }
 
-// WaitHistories returns once the histories that are being received have been applied. Progress is published
+// WaitHistories returns once the histories and the backup that are being received have been applied. Progress is published
 // as EventHistory. It needs Run. Errors: ctx's.
 func (c *Client) WaitHistories(ctx context.Context) error {
+	if err := c.backups.WaitRestored(ctx); err != nil {
+		return err
+	}
 	return c.histories.Wait(ctx, histories.Incoming)
 }
 

@@ -109,6 +109,8 @@ var (
 	SettingRequests = Field{Settings, 3, Latest}
 	SettingCalls    = Field{Settings, 4, Latest}
 	SettingQuiet    = Field{Settings, 5, Latest} // unlike the others, off if absent
+	// when the history backup was last turned on or off, in Unix milliseconds
+	SettingBackup = Field{Settings, 6, Highest}
 )
 
 // Limits of the encodings.

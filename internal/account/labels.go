@@ -51,13 +51,15 @@ const (
 	labelVouch         = "starling/v1/vouch\x00"
 	labelSafetyHead    = "starling/v1/safety-head\x00"
 
-	labelCopy     = "starling/v1/copy\x00"
-	labelAnnounce = "starling/v1/announce\x00"
-	labelFetched  = "starling/v1/fetched\x00"
-	labelTurn     = "starling/v1/turn\x00"
-	labelFence    = "starling/v1/fence\x00"
-	labelDocument = "starling/v1/document\x00"
-	labelSafety   = "starling/v1/safety\x00"
+	labelCopy       = "starling/v1/copy\x00"
+	labelAnnounce   = "starling/v1/announce\x00"
+	labelFetched    = "starling/v1/fetched\x00"
+	labelTurn       = "starling/v1/turn\x00"
+	labelFence      = "starling/v1/fence\x00"
+	labelDocument   = "starling/v1/document\x00"
+	labelBackup     = "starling/v1/history-backup-record\x00"
+	labelBackupSlot = "starling/v1/history-backup-slot\x00"
+	labelSafety     = "starling/v1/safety\x00"
 )
 
 // labels lists the constants above for the test of their uniqueness.
@@ -70,6 +72,7 @@ var labels = []string{
 	labelLinkText, labelLinkOffer, labelLinkMailbox, labelLinkAuthority, labelLinkWrap, labelLinkAnswer,
 	labelContest, labelVouch, labelSafetyHead,
 	labelCopy, labelAnnounce, labelFetched, labelTurn, labelFence, labelDocument, labelSafety,
+	labelBackup, labelBackupSlot,
 }
 
 // derive is HKDF-SHA256 without salt, 32 bytes: docs/formats.md, section 5.

@@ -50,7 +50,10 @@ var clientRooms = []part{
 		"a file is the same whoever it is for"},
 	{"histories", []string{"core", "store", "people", "conv", "content", "onetime", "inbox", "attachments"},
 		"a history is handed over whatever the account is used for"},
-	{"devices", []string{"core", "store", "people", "content", "onetime", "inbox", "groupchat", "histories",
+	{"catalog", nil, "the format of a backup is decided by its bytes alone"},
+	{"backups", []string{"core", "store", "catalog", "onetime", "attachments", "histories"},
+		"a backup has the records of a history, whatever the account is used for"},
+	{"devices", []string{"backups", "core", "store", "people", "content", "onetime", "inbox", "groupchat", "histories",
 		"docsync"},
 		"a new device needs everything else, and nothing else needs to know how it joined"},
 }

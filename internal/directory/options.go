@@ -27,6 +27,7 @@ const (
 	optionLoweredOn   // the day on which keep-days was last lowered, as in unixms.Time.Day
 	optionLoweredFrom // the highest value of keep-days that still mattered on that day
 	optionIdleYears
+	optionBackupSpace
 )
 
 // optionRestored is the first of the three elements that hold Params.RestoredAt, high bits first.
@@ -78,6 +79,31 @@ func (p *Params) setFileSpace(bytes uint64) {
 	if bytes > 0 {
 		p.Options[optionFileSpace] = uint16((bytes+fileSpaceUnit-1)/fileSpaceUnit + 1)
 	}
+}
+
+// backupUnit is the step in which the size of a history backup can be limited.
+const backupUnit = 1 << 20
+
+// defaultBackupBytes holds about 1,000 photos.
+const defaultBackupBytes = 2 << 30
+
+func (p *Params) backupBytes() uint64 {
+	return p.value(optionBackupSpace, defaultBackupBytes/backupUnit) * backupUnit
+}
+
+func (p *Params) setBackupBytes(bytes uint64) {
+	p.Options[optionBackupSpace] = 0
+	if bytes != defaultBackupBytes {
+		p.Options[optionBackupSpace] = uint16((bytes+backupUnit-1)/backupUnit + 1)
+	}
+}
+
+// BackupBytes returns the size up to which clients keep an account's history backup. d may be nil.
+func (d *Directory) BackupBytes() uint64 {
+	if d == nil {
+		return defaultBackupBytes
+	}
+	return d.Params.backupBytes()
 }
 
 const maxNameStampBits = 32

@@ -114,7 +114,7 @@ var rules = map[Namespace]Rules{
 		MaxBody: 1 << 10},
 	Access: {Name: "access", Store: Authority | MailboxKey, Read: Authority, Keyed: true, Permanent: true,
 		MinTTL: 10 * second, MaxTTL: MaxLife, FormerTTL: 30 * day, MaxBody: 32, MaxEntries: 8},
-	Blobs: {Name: "blobs", Store: Authority, Read: Anyone, Keyed: true, MinTTL: 10 * second,
+	Blobs: {Name: "blobs", Store: Authority, Read: Anyone, Keyed: true, Permanent: true, MinTTL: 10 * second,
 		MaxTTL: MaxLife, FormerTTL: 30 * day, MaxBody: MaxBody},
 	Name: {Name: "username", Store: Authority | MailboxKey, Read: Anyone, Keyed: true, Conditional: true,
 		MinTTL: 10 * second, MaxTTL: MaxNameLife, MaxBody: 512, MaxEntries: 1},

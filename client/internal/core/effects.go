@@ -75,6 +75,7 @@ type Transfer struct {
 
 	Done   bool
 	MadeAt time.Time
+	Backup bool // it comes from the history backup, not from Device
 }
 
 // FileProgress is the progress of an upload or download.

@@ -187,5 +187,6 @@ func scheduleRefetch(tx *store.Tx, keys *Keyring) error {
 	tx.SetNumber(CursorKey, uint64(first))
 	tx.SetMeta(store.MetaSnapshot, nil)
 	tx.SetNumber(store.MetaMend, 1)
+	tx.DropMeta(store.MetaBackupSeen) // lost messages must not count as deleted
 	return tx.Err()
 }

@@ -6,6 +6,7 @@ package devices
 import (
 	"context"
 
+	"github.com/starling-swarm/starling/client/internal/backups"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/docsync"
 	"github.com/starling-swarm/starling/client/internal/groupchat"
@@ -23,6 +24,7 @@ type Manager struct {
 	in        *inbox.Inbox
 	groups    *groupchat.Groups
 	histories *histories.Histories
+	backups   *backups.Backups
 	docs      *docsync.Syncer
 
 	wakeUpkeep func()
@@ -33,8 +35,8 @@ type Manager struct {
 // New returns a Manager. It calls wakeUpkeep when one of its periodic jobs has work, and syncAll to apply
 // everything that waits in the mailboxes of the account and its groups.
 func New(c *core.Core, p *people.People, in *inbox.Inbox, g *groupchat.Groups, h *histories.Histories,
-	docs *docsync.Syncer, wakeUpkeep func(), syncAll func(context.Context) error) *Manager {
-	m := &Manager{core: c, people: p, in: in, groups: g, histories: h, docs: docs, wakeUpkeep: wakeUpkeep,
+	b *backups.Backups, docs *docsync.Syncer, wakeUpkeep func(), syncAll func(context.Context) error) *Manager {
+	m := &Manager{core: c, people: p, in: in, groups: g, histories: h, backups: b, docs: docs, wakeUpkeep: wakeUpkeep,
 		syncAll: syncAll, publishing: make(chan struct{}, 1)}
 	in.OnFilling(wakeUpkeep)
 	h.OnMissed(g.ShareRecords)

@@ -63,15 +63,31 @@ func (c *Manager) restore(ctx context.Context, root *account.Root,
 			At: c.core.LastCertAt()}}); err != nil {
 			return false, err
 		}
-		if err := c.histories.NoteLost(); err != nil {
-			return false, err
-		}
 	default:
 		if err := c.askForLink(ctx, root, resumed, o.OnPending); err != nil {
 			return false, err
 		}
 	}
-	return c.core.Keys.WasRecovered(), c.loadAccountState(ctx, root, o.Name)
+	if err := c.loadAccountState(ctx, root, o.Name); err != nil || !c.core.Keys.WasRecovered() {
+		return false, err
+	}
+	return true, c.recoverHistory(ctx, root)
+}
+
+// recoverHistory gives a device that has recovered the account the right to its messages, and the key of their backup.
+func (c *Manager) recoverHistory(ctx context.Context, root *account.Root) error {
+	if err := c.histories.NoteLost(); err != nil {
+		return err
+	}
+	found, err := c.backups.Unlock(ctx, root)
+	if err != nil || !found {
+		return err
+	}
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		tx.SetNumber(store.MetaTellRecovered, 0)
+		tx.SetNumber(store.MetaUnreadable, 0)
+		return tx.Err()
+	})
 }
 
 // beginRestore generates the device's keys, or loads those of an earlier call.

@@ -44,14 +44,15 @@ func (c *Manager) provision(ctx context.Context, r account.Rotation) {
 	c.histories.HandOver(ctx, added)
 }
 
-// flushAfterLink waits until the documents that name the sender of the new device's history are stored. The link
-// has succeeded either way, and the outbox keeps retrying.
+// flushAfterLink waits until the documents that name the sender of the new device's history are stored, and
+// the device has the key of the backup. The link has succeeded either way, and the outbox keeps retrying.
 func (c *Manager) flushAfterLink(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, core.DeliveryTimeout)
 	defer cancel()
 	if err := c.docs.Flush(ctx); err != nil {
 		c.core.Log.Debug("sender of the history not stored yet", "error", err)
 	}
+	c.backups.Share(ctx)
 }
 
 // Rotate starts the next generation. After a lost race, done reports whether another device has made the same

@@ -41,7 +41,7 @@ func (c *Syncer) lacksShared() bool {
 	return c.core.Number(store.MetaUnshared)+c.core.Number(store.MetaMend) > 0
 }
 
-// sweepVault makes room for a snapshot. It keeps the previous snapshot and the wrapped data keys.
+// sweepVault makes room for a snapshot. It keeps the previous snapshot, the wrapped data keys and the backup record.
 func (c *Syncer) sweepVault(ctx context.Context, old *devicesync.Manifest) error {
 	if !c.sweepDue() {
 		return nil
@@ -54,7 +54,7 @@ func (c *Syncer) sweepVault(ctx context.Context, old *devicesync.Manifest) error
 	}
 	g, last := c.newest()
 	return c.Sweep(ctx, func(e *envelope.Envelope) bool {
-		return e.Key == devicesync.ManifestKey() || parts[c.hashOf(e)] ||
+		return e.Key == devicesync.ManifestKey() || e.Key == account.BackupKey() || parts[c.hashOf(e)] ||
 			len(e.Body) < wrapSize && (e.Seq > last || generationOf(e.Key, account.WrapKey, 1, g))
 	}, envelope.Vault)
 }

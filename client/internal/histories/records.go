@@ -27,8 +27,9 @@ type importer struct {
 	// a repair, as it does in any copy. It is 0 for a history.
 	storedAt unixms.Time
 	// top and floor give a history's messages their local order: the message with Order top gets seq floor.
-	top   uint64
-	floor int64
+	top    uint64
+	floor  int64
+	backup bool // the records are those of a history backup, which has no such order
 
 	unsent   history.Unsent // the last such record
 	messages int
@@ -91,9 +92,12 @@ func (im *importer) message(rec *history.Message) {
 		return
 	}
 	var added bool
-	if im.isHistory() {
+	switch {
+	case im.backup:
+		added = im.addFromBackup(&m)
+	case im.isHistory():
 		added = im.addEarlier(&m, rec.Order)
-	} else {
+	default:
 		added = im.addMissed(&m)
 	}
 	if added {
@@ -158,10 +162,7 @@ func (im *importer) addMissed(m *store.Message) bool {
 	if m.Mine && m.State == store.StateQueued && at < c.core.Floor(im.tx) { // no repair would report its failure
 		return false
 	}
-	if peer, err := ident.ParseAccountID(m.Conversation); err == nil && !m.Mine && peer != c.core.Me {
-		p, _ := c.people.Get(im.tx, peer) // an unknown account is not approved
-		m.Request = !p.Approved
-	}
+	im.markRequest(m)
 	if m.Mine {
 		c.convs.EndDraft(im.tx, m.Conversation, m.SentAt)
 	}
@@ -181,6 +182,14 @@ func (im *importer) addMissed(m *store.Message) bool {
 		c.convs.EmitMessage(im.tx, im.fx, *m)
 	}
 	return true
+}
+
+// markRequest sets whether a direct message is a request, which may have changed since its record was made.
+func (im *importer) markRequest(m *store.Message) {
+	if peer, err := ident.ParseAccountID(m.Conversation); err == nil && !m.Mine && peer != im.c.core.Me {
+		p, _ := im.c.people.Get(im.tx, peer) // an unknown account is not approved
+		m.Request = !p.Approved
+	}
 }
 
 // shown returns the text of a message or an edit, or nil.

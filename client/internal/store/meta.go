@@ -63,6 +63,12 @@ const (
 	MetaSummary       = "summary"        // when this device last sent a summary, and when it sends the next
 	MetaSibling       = "sibling/"       // prefix of what is known of another device's records
 
+	// package backups
+	MetaBackup       = "backup"        // what is known of the history backup
+	MetaBackupPage   = "backup/page/"  // prefix of the pages of its catalog
+	MetaBackupSeen   = "backup/seen"   // the parts whose records this device has, or has deleted
+	MetaBackupDoubts = "backup/doubts" // counts the signs that the nodes have lost some of it
+
 	// packages people and push
 	MetaTagKey     = "push/tag/"    // prefix of the keys of other accounts' push tags
 	MetaPushRecord = "push/stored/" // prefix of the registrations that this device has stored

@@ -3,6 +3,7 @@ package store
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/ncruces/go-sqlite3"
@@ -61,15 +62,18 @@ const (
 		"WHERE m.deleted = 0 AND " + messageInSpan
 )
 
-// fingerprinted selects the fields of each kind of record that all devices must agree on.
-var fingerprinted = []string{
+// fingerprintedMessages selects the fields that all devices must agree on, of messages and the records that count with them.
+var fingerprintedMessages = []string{
 	"SELECT 'message', id, sender, placed, mailbox_seq, state, deleted FROM messages m WHERE " + messageInSpan,
 	"SELECT 'change', x.message, x.author, x.kind, x.at, x.change FROM messages m CROSS JOIN changes" +
 		ofShownMessage + " AND x.kind IN (0, 1, 4)",
 	"SELECT 'reaction', x.message, x.author, x.sender, x.emoji, x.at, x.change FROM messages m CROSS JOIN reactions" +
 		ofShownMessage,
-	"SELECT 'deletion', message, author, kind, at FROM changes WHERE " + deletionInSpan,
 }
+
+// fingerprinted does so for all kinds of records.
+var fingerprinted = append(slices.Clip(fingerprintedMessages),
+	"SELECT 'deletion', message, author, kind, at FROM changes WHERE "+deletionInSpan)
 
 // sumRows returns the sum of the fingerprints of a query's rows.
 func (tx *Tx) sumRows(sql string, args ...any) (sum uint64) {
@@ -104,9 +108,11 @@ func (tx *Tx) readSum(from, to unixms.Time) (sum uint64) {
 }
 
 // RefreshSums recomputes the sums of the hours since from that have changed, and returns their number.
-func (tx *Tx) RefreshSums(from unixms.Time) int {
+func (tx *Tx) RefreshSums(from unixms.Time) int { return tx.refreshSums(from, math.MaxInt64) }
+
+func (tx *Tx) refreshSums(from, to unixms.Time) int {
 	var stale []unixms.Time
-	tx.Query("SELECT hour FROM record_sums WHERE hour >= ? AND sum IS NULL", []any{from / hourMS},
+	tx.Query("SELECT hour FROM record_sums WHERE hour >= ? AND hour < ? AND sum IS NULL", []any{from / hourMS, to / hourMS},
 		func(s *sqlite3.Stmt) bool {
 			stale = append(stale, timeOf(s, 0))
 			return true
@@ -138,7 +144,7 @@ func (tx *Tx) Sum(from, to unixms.Time) (sum uint64) {
 
 // SumExtras returns the sum of the fingerprints of other accounts' names and offers, and of the drafts since floor.
 func (tx *Tx) SumExtras(floor unixms.Time) uint64 {
-	return tx.sumRows("SELECT 'name', account, name_at FROM peers WHERE name_at > 0") +
+	return tx.SumNames() +
 		tx.sumRows("SELECT 'offer', sender, name FROM name_offers") +
 		tx.sumRows("SELECT 'draft', conversation, changed_at FROM drafts WHERE text <> '' AND changed_at >= ?", floor)
 }

@@ -25,6 +25,9 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 		return envelope.Result{}, fault.New(fault.Unavailable, "check store",
 			"%s: a ttl above %v needs protocol 5 on all nodes", rules.Name, rules.FormerTTL)
 	}
+	if !x.protocol5() && op.Namespace == envelope.Blobs && op.TTL == 0 {
+		return envelope.Result{}, fault.New(fault.Unavailable, "check store", "blobs: ttl 0 needs protocol 5 on all nodes")
+	}
 	right := x.mayStore(op, rules)
 	if right != nil && right.Kind != fault.Stale {
 		return envelope.Result{}, right

@@ -1,0 +1,198 @@
+// Package backups keeps an encrypted copy of the account's messages and files on the cluster, which the recovery phrase
+// opens. Package catalog defines its format.
+//
+// Each device with the account's history is a holder: it has the key, and runs a round every few hours (round.go). A
+// round first merges the parts that the device has not seen (merge.go), so that it never replaces what it has not read.
+// It then rewrites the parts whose messages have changed (texts.go), and adds and drops files (files.go). Every few
+// seconds of uploads end with a commit (commit.go), so short sessions make progress, and an interruption leaves a whole
+// backup. A recovery is the same round on a device without messages.
+//
+// The package owns the rows of the table meta that begin with store.MetaBackup.
+package backups
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/attachments"
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/histories"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/retry"
+)
+
+const (
+	// roundEvery leaves a phone that is opened a few times a day at most a day behind.
+	roundEvery = 6 * time.Hour
+	// staleAfter is the age from which the user is warned.
+	staleAfter = 48 * time.Hour
+	// busyFor is the time after another device's commit in which it probably makes the next.
+	busyFor = 2 * time.Minute
+)
+
+// EventText is the Text of the core.EventAccount that reports a change of the Status.
+const EventText = "backup"
+
+// Backups maintains and restores the account's backup.
+type Backups struct {
+	core      *core.Core
+	histories *histories.Histories
+	files     *attachments.Attachments
+	sync      func(context.Context) error
+
+	turn  chan struct{}   // held during a round
+	full  map[volume]bool // volumes that have refused an object; guarded by turn
+	woken chan struct{}
+	moved notify.Broadcast // the state changed
+
+	mu        sync.Mutex
+	interrupt context.CancelFunc // ends the round of Run
+}
+
+// New returns a Backups. sync applies the mailboxes of the account and its groups.
+func New(c *core.Core, h *histories.Histories, f *attachments.Attachments, sync func(context.Context) error) *Backups {
+	b := &Backups{core: c, histories: h, files: f, sync: sync, turn: make(chan struct{}, 1), full: map[volume]bool{},
+		woken: make(chan struct{}, 1), interrupt: func() {}}
+	c.OnRestored(func(tx *store.Tx, fx *core.Effects) error {
+		fx.Then(b.Wake)
+		return doubt(tx, fx)
+	})
+	c.OnAdopted(func(_ *store.Tx, fx *core.Effects, _ *account.Adoption) error {
+		fx.Then(b.Wake)
+		return nil
+	})
+	return b
+}
+
+// Wake makes Run check whether a round is due.
+func (b *Backups) Wake() { notify.Wake(b.woken) }
+
+// Run runs the rounds until ctx ends.
+func (b *Backups) Run(ctx context.Context) error {
+	for delay := time.Duration(0); ctx.Err() == nil; {
+		wait := b.untilDue()
+		if wait > 0 {
+			t := time.NewTimer(min(wait, time.Hour)) // timers stop while the machine sleeps
+			select {
+			case <-t.C:
+			case <-b.woken:
+			case <-ctx.Done():
+			}
+			t.Stop()
+			continue
+		}
+		changed := b.core.Link.Changed.Watch()
+		if online, _ := b.core.Link.Get(); !online {
+			retry.Wait(ctx, changed, time.Hour)
+			continue
+		}
+		err := b.runRound(ctx)
+		if err == nil {
+			delay = 0
+			continue
+		}
+		b.core.Log.Debug("backup waits", "error", err)
+		delay = retry.Double(delay, 2*time.Second, time.Hour)
+		retry.Wait(ctx, b.core.Link.Changed.Watch(), retry.Jitter(delay/2, delay))
+	}
+	return ctx.Err()
+}
+
+// runRound runs a round that gives way to the user's commands. It also ends when the next is due, so that a long upload
+// of files does not keep new messages out.
+func (b *Backups) runRound(ctx context.Context) error {
+	ctx, stop := context.WithTimeout(ctx, roundEvery)
+	defer stop()
+	b.mu.Lock()
+	b.interrupt = stop
+	b.mu.Unlock()
+	return b.withRound(ctx, func(r *round) error {
+		if b.untilDue() > 0 { // a command has done it meanwhile
+			return nil
+		}
+		return r.run(ctx, true)
+	})
+}
+
+// untilDue returns the time until the next round.
+func (b *Backups) untilDue() (wait time.Duration) {
+	wait = roundEvery
+	if b.core.Keys.CheckActive("") != nil {
+		return wait
+	}
+	_ = b.core.View(func(tx *store.Tx) error { // a store that fails ends the client
+		s, now := b.load(tx), b.core.NowMS()
+		switch {
+		case s.Hint != b.core.Docs.Number(devicesync.SettingBackup, ""):
+			wait = 0
+		case s.Summary.Switched == 0:
+		case s.Doubts != tx.Number(store.MetaBackupDoubts):
+			wait = 0
+		case !s.Summary.On && len(s.Index.Eras) == 0:
+		case s.Holder && !slices.Equal(s.Holders, b.holders(tx, &s)), s.Next.Sub(now) > roundEvery:
+			wait = 0
+		default:
+			wait = s.Next.Sub(now)
+		}
+		return nil
+	})
+	return wait
+}
+
+// withRound waits for its turn and calls f with a round that has loaded the local state.
+func (b *Backups) withRound(ctx context.Context, f func(*round) error) error {
+	select {
+	case b.turn <- struct{}{}:
+		defer func() { <-b.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	r, err := b.newRound()
+	if err != nil {
+		return err
+	}
+	return f(r)
+}
+
+// command is withRound for the user, who does not wait for the round of Run.
+func (b *Backups) command(ctx context.Context, f func(*round) error) error {
+	if err := b.core.Keys.CheckActive("back up"); err != nil {
+		return err
+	}
+	b.giveWay()
+	defer b.Wake()
+	return b.withRound(ctx, f)
+}
+
+func (b *Backups) giveWay() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.interrupt()
+}
+
+// devices returns the IDs of the account's devices, in order.
+func (b *Backups) devices() (ids []ident.DeviceID) {
+	b.core.Keys.Read(func(s *account.State) {
+		for _, d := range s.Devices() {
+			ids = append(ids, d.ID)
+		}
+	})
+	return ids
+}
+
+// holders returns the devices that are to have the key: those that have it, and those that may have all its messages.
+func (b *Backups) holders(tx *store.Tx, s *state) []ident.DeviceID {
+	return slices.DeleteFunc(b.devices(), func(d ident.DeviceID) bool {
+		if d == b.core.Keys.Device() || slices.Contains(s.Holders, d) {
+			return false
+		}
+		limit, known := b.histories.Limit(tx, d)
+		return !known || limit > s.Summary.From
+	})
+}

@@ -1,0 +1,163 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/client/internal/catalog"
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+func pageKey(o catalog.Object) string { return strconv.FormatUint(o.ID(), 16) }
+
+// loadPages reads the pages of the index, from the store if this device has seen them.
+func (r *round) loadPages(ctx context.Context) error {
+	var cached map[string][]byte
+	if err := r.core.View(func(tx *store.Tx) error {
+		cached = tx.MetaUnder(store.MetaBackupPage)
+		return tx.Err()
+	}); err != nil {
+		return err
+	}
+	missing := slices.DeleteFunc(slices.Clone(r.Index.Pages), func(o catalog.Object) bool { return cached[pageKey(o)] != nil })
+	fetched, err := r.getAll(ctx, missing)
+	if err != nil {
+		return err
+	}
+	for _, o := range r.Index.Pages {
+		data := fetched[o]
+		if data == nil {
+			data = cached[pageKey(o)]
+		}
+		if entries, err := catalog.DecodePage(data); err == nil && len(entries) > 0 {
+			r.pages[o] = entries
+		} else {
+			r.drop(o)
+		}
+	}
+	return r.save(r.keepPages)
+}
+
+// keepPages makes the store's copies of pages those of the index, as far as this round has them.
+func (r *round) keepPages(tx *store.Tx, _ *core.Effects) error {
+	obsolete := tx.MetaUnder(store.MetaBackupPage)
+	for _, o := range r.Index.Pages {
+		key := pageKey(o)
+		if obsolete[key] == nil && r.pages[o] != nil {
+			tx.SetMeta(store.MetaBackupPage+key, catalog.EncodePage(r.pages[o]))
+		}
+		delete(obsolete, key)
+	}
+	for key := range obsolete {
+		tx.DropMeta(store.MetaBackupPage + key)
+	}
+	return tx.Err()
+}
+
+// merge imports the parts that this device has not seen and that differ from its own records, newest first.
+func (r *round) merge(ctx context.Context) error {
+	var differing []catalog.Entry
+	merged := 0
+	for _, e := range slices.Concat(r.entries(catalog.Names), r.entries(catalog.Part)) {
+		if _, seen := r.seen[e.Object.ID()]; !seen {
+			if err := r.check(e); err != nil {
+				return err
+			}
+		}
+		if _, seen := r.seen[e.Object.ID()]; seen {
+			merged += int(e.Messages)
+		} else {
+			differing = append(differing, e)
+		}
+	}
+	if r.restoring() {
+		r.Restore.Messages = merged
+		r.reportRestore()
+	}
+	return r.importAll(ctx, differing)
+}
+
+// importAll fetches each few parts while it imports those before.
+func (r *round) importAll(ctx context.Context, parts []catalog.Entry) error {
+	type fetched struct {
+		parts    []catalog.Entry
+		contents map[catalog.Object][]byte
+	}
+	ahead := make(chan fetched, 1)
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		defer close(ahead)
+		// The first are fewer, so that the newest messages appear soon on a slow line.
+		for n := atOnce / 4; len(parts) > 0; n = min(2*n, 2*atOnce) {
+			next := parts[:min(n, len(parts))]
+			parts = parts[len(next):]
+			var objects []catalog.Object
+			for _, e := range next {
+				objects = append(objects, e.Object)
+			}
+			contents, err := r.getAll(ctx, objects)
+			if err != nil {
+				return err
+			}
+			select {
+			case ahead <- fetched{next, contents}:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+		return nil
+	})
+	g.Go(func() error {
+		for f := range ahead {
+			for _, e := range f.parts {
+				if err := cmp.Or(ctx.Err(), r.importPart(e, f.contents[e.Object])); err != nil {
+					return err
+				}
+			}
+			if err := r.save(nil); err != nil {
+				return err
+			}
+			r.reportRestore()
+		}
+		return nil
+	})
+	return g.Wait()
+}
+
+// importPart merges the contents of a part, or drops it if they are lost.
+func (r *round) importPart(e catalog.Entry, data []byte) error {
+	records, err := catalog.Decompress(data)
+	if err != nil {
+		r.core.Log.Warn("a part of the backup is lost", "messages", e.Messages)
+		r.drop(e.Object)
+		return nil
+	}
+	if err := r.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		return r.histories.ImportLasting(tx, fx, records)
+	}); err != nil {
+		return err
+	}
+	r.see(e, unchecked)
+	if r.restoring() {
+		r.Restore.Messages += int(e.Messages)
+	}
+	return nil
+}
+
+// reportRestore publishes the progress of a recovery, and keeps the download queue from fetching the same files.
+func (r *round) reportRestore() {
+	if r.restoring() {
+		r.announceRestore(*r.Restore)
+	}
+}
+
+func (r *round) announceRestore(t core.Transfer) {
+	r.files.YieldToHistory(unixms.Of(t.MadeAt), t.Done)
+	r.core.Announce(core.Event{Kind: core.EventHistory, History: &t})
+}

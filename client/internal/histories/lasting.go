@@ -1,0 +1,63 @@
+package histories
+
+import (
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync/history"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// A history backup has the records of a history. Package backups decides which, and where they are stored.
+
+// PackLasting returns the records of the lasting messages in a span, newest first, and the number of those.
+func (c *Histories) PackLasting(tx *store.Tx, from, to unixms.Time) (records []byte, messages int) {
+	all := tx.LastingMessages(from, to)
+	for _, m := range all {
+		changes, message := history.NewPacker(history.MaxRecords), history.NewPacker(history.MaxRecords)
+		c.packRef(tx, changes, store.Ref{Kind: store.RefChanges, ID: m.ID, Account: m.Sender})
+		m.Seq = 0 // the reader keeps the order of the records
+		c.packMessage(tx, message, &m)
+		records = append(append(records, changes.Bytes()...), message.Bytes()...)
+	}
+	return records, len(all)
+}
+
+// PackNames returns the records of the other accounts' names. Their certificates change every week, and can be fetched.
+func PackNames(tx *store.Tx) (records []byte) {
+	for _, p := range tx.Peers() {
+		if p.NameAt > 0 {
+			one := history.NewPacker(history.MaxRecords)
+			one.Person(historyPerson(store.Peer{Account: p.Account, Named: p.Named, Name: p.Name, NameAt: p.NameAt}, nil))
+			records = append(records, one.Bytes()...)
+		}
+	}
+	return records
+}
+
+// ImportLasting merges the output of PackLasting or PackNames. Later calls must bring older messages.
+func (c *Histories) ImportLasting(tx *store.Tx, fx *core.Effects, records []byte) error {
+	im := importer{c: c, tx: tx, fx: fx, backup: true}
+	if err := im.run(records); err != nil {
+		return err
+	}
+	if im.changed && im.unsent.Message != (ident.MessageID{}) { // its device may be gone: see failOrphans
+		c.core.Doubt(tx, fx)
+	}
+	return tx.Err()
+}
+
+// addFromBackup adds a message of a backup. One that is newer than this device counts as missed.
+func (im *importer) addFromBackup(m *store.Message) bool {
+	if at := max(m.SentAt, m.StoredAt); at >= im.c.core.AddedAt() && at >= history.WindowStart(unixms.Of(im.fx.Now)) {
+		return im.addMissed(m)
+	}
+	im.markRequest(m)
+	m.Seq = im.tx.HistoryFloor()
+	return im.tx.InsertHistory(m)
+}
+
+// Limit returns the time from which a device may have the account's messages, and whether that is known.
+func (c *Histories) Limit(tx *store.Tx, d ident.DeviceID) (unixms.Time, bool) {
+	return c.limitOf(tx, d)
+}
