@@ -124,6 +124,7 @@ type Account struct {
 	Revoked     bool   // this device is no longer part of the account
 	Copied      bool   // another copy of this profile is in use: Join makes this one a device of its own
 	Replaced    bool   // a recovery excluded this device: see Contest and Join
+	Deleted     bool   // the account was deleted, which revokes all devices
 	Link        string // the share link, with which others add this account
 	WebLink     string // the same as [Client.WebLink] gives it
 }
@@ -355,7 +356,7 @@ func (c *Client) Account() Account {
 		ClusterName: c.core.Cluster.Name, Link: LinkOf(c.core.Me)}
 	a.WebLink = c.WebLink(a.Link)
 	a.Label, a.Generation, a.Revoked = c.core.Keys.Summary()
-	a.Copied = c.core.Keys.Copied()
+	a.Copied, a.Deleted = c.core.Keys.Copied(), c.core.Keys.Deleted()
 	c.core.Keys.Read(func(s *account.State) { _, a.Replaced = s.Contestable() })
 	c.core.View(func(*store.Tx) error {
 		a.Name, a.Username = c.core.ProfileName(), c.mainUsername()

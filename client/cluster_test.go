@@ -96,6 +96,15 @@ func inFakeTime(t *testing.T, story func(t *testing.T, m mailboxes)) {
 	synctest.Test(t, func(t *testing.T) { story(t, mailboxes{clustertest.New()}) })
 }
 
+// onCurrent is inFakeTime with nodes of the current protocol.
+func onCurrent(t *testing.T, story func(t *testing.T, m mailboxes)) {
+	t.Helper()
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		must(t, m.SetLimit("keep-days", 14))
+		story(t, m)
+	})
+}
+
 // onNodes runs a story against a cluster of its own, in fake time, beside other tests.
 func onNodes(t *testing.T, story func(t *testing.T, w *swarmtest.World)) {
 	t.Helper()

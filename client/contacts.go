@@ -30,12 +30,13 @@ type Contact struct {
 	// Contested reports that one of the account's devices has disputed a recovery. Nothing is sent to the
 	// account until it is verified again.
 	Contested bool
+	Deleted   bool // its owner has deleted the account
 	Events    []PeerEvent
 }
 
 // PeerEvent is a security-relevant change of a contact's account.
 type PeerEvent struct {
-	Kind string // "recovered", "moved", "contested"
+	Kind string // "recovered", "moved", "contested", "deleted"
 	At   time.Time
 }
 
@@ -101,6 +102,7 @@ func (c *Client) contact(tx *store.Tx, id ident.AccountID) Contact {
 	out.Contested = c.people.Contested(&p)
 	for _, e := range tx.PeerEvents(id) {
 		out.Events = append(out.Events, PeerEvent{Kind: e.Kind, At: e.At.Time()})
+		out.Deleted = out.Deleted || e.Kind == "deleted"
 	}
 	return out
 }

@@ -50,7 +50,7 @@ type PendingLink struct {
 
 // DeviceEvent is a change of the account's device list.
 type DeviceEvent struct {
-	Kind   string // "linked", "recovered", "contested", "revoked"
+	Kind   string // "linked", "recovered", "contested", "revoked"; "deleted": the account
 	Device ident.DeviceID
 	At     time.Time
 	By     *ident.DeviceID // the device that made it; nil if the phrase did, or if it is not known

@@ -2,12 +2,14 @@ package client
 
 import (
 	"crypto/rand"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/starling-swarm/starling/client/internal/catalog"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
@@ -160,3 +162,19 @@ func (c *Client) AskForEverything() error {
 		return tx.Err()
 	})
 }
+
+// BackupMailboxes returns the volumes of the backup that this device knows.
+func (c *Client) BackupMailboxes() (all []ident.MailboxID, err error) {
+	var s struct{ Index catalog.Index }
+	err = c.core.View(func(tx *store.Tx) error { return json.Unmarshal(tx.Meta(store.MetaBackup), &s) })
+	for _, e := range s.Index.Eras {
+		for n := range e.Volumes {
+			key, _ := e.Keys(n)
+			all = append(all, key.Public())
+		}
+	}
+	return all, err
+}
+
+// Mailbox returns the account's mailbox.
+func (c *Client) Mailbox() ident.MailboxID { return c.core.Mailbox }

@@ -80,6 +80,11 @@ type Group struct {
 	// Exposed is set while a device that was removed from this account can still read the group. That ends when a
 	// device of an admin is online.
 	Exposed bool
+	// Admins lists, for GroupReturning, the other admins as the account last knew them. Any of them can readmit it.
+	Admins []ident.AccountID
+	// ReadmissionAt is set for GroupReturning while a recent recovery makes an admin's approval necessary. From that
+	// time on, an admin's device readmits the account by itself.
+	ReadmissionAt time.Time
 	// AbandonedSince is the time at which an admin was last active, if that is so long ago that a member can take over,
 	// and otherwise zero. See GroupHandle.TakeOver.
 	AbandonedSince time.Time
@@ -163,7 +168,8 @@ func (c *Client) groupOf(v groupchat.View) Group {
 		Timer: Timer(v.Timer), Role: GroupRole(v.Role), Generation: v.Generation, Commits: v.Commits,
 		Banned:     v.Banned,
 		Invitation: (*GroupInvitation)(v.Invitation), Cause: v.Cause, Warning: v.Warning, Full: v.Full,
-		Exposed: v.Exposed, AbandonedSince: v.AbandonedSince, TakeOver: (*GroupTakeOver)(v.TakeOver)}
+		Exposed: v.Exposed, Admins: v.Admins, ReadmissionAt: v.ReadmissionAt,
+		AbandonedSince: v.AbandonedSince, TakeOver: (*GroupTakeOver)(v.TakeOver)}
 	for _, m := range v.Members {
 		g.Members = append(g.Members, GroupMember{Account: m.Account, Name: m.Name, Role: GroupRole(m.Role),
 			Status:     m.Status,
@@ -282,9 +288,16 @@ func (g GroupHandle) Accept(ctx context.Context) error { return g.c.groups.Accep
 // and the account leaves if it is admitted anyway. Errors: NotFound (no open invitation).
 func (g GroupHandle) Decline(ctx context.Context) error { return g.c.groups.Decline(ctx, g.id) }
 
-// Approve grants a request to join or rejoin. Errors: Denied (not an admin), NotFound.
+// Approve grants a request to join or rejoin. A member who has recovered their account gets the messages from the day
+// of the recovery on, in UTC. Errors: Denied (not an admin), NotFound.
 func (g GroupHandle) Approve(ctx context.Context, account ident.AccountID) error {
-	return g.c.groups.Approve(ctx, g.id, account)
+	return g.ApproveWithHistory(ctx, account, 0)
+}
+
+// ApproveWithHistory is Approve, and also gives a member who rejoins the last days of messages, as Add does, but none
+// from before their last admission. Errors: those of Approve; Invalid (days, or the request is to join).
+func (g GroupHandle) ApproveWithHistory(ctx context.Context, account ident.AccountID, days int) error {
+	return g.c.groups.Approve(ctx, g.id, account, days)
 }
 
 // Leave leaves the group. An admin then starts a new generation. It needs Run. Errors: Denied for the last

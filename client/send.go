@@ -78,7 +78,7 @@ type Receipt struct {
 
 // Send stores m in the durable outbox, approves the peer, and returns. A message to the own account is a note
 // to self. Files are read to their end and stored, encrypted, in the profile. Errors: Invalid (limits,
-// including the cluster's for files), NotFound (an invalid account ID, or an unknown group), Denied (this
+// including the cluster's for files), NotFound (an invalid or deleted account, or an unknown group), Denied (this
 // device was revoked, or the account is not a member of the group), errors from reading a file.
 func (c *Client) Send(ctx context.Context, peer ident.Peer, m Outgoing) (Sent, error) {
 	if err := ctx.Err(); err != nil {
@@ -155,6 +155,9 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 	p, err := c.people.Get(tx, peer)
 	if err != nil {
 		return sent, err
+	}
+	if p.Certs.Deleted() {
+		return sent, people.ErrDeleted("send message", peer)
 	}
 	if c.people.Contested(&p.Peer) {
 		return sent, people.ErrContested(peer)

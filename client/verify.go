@@ -70,8 +70,8 @@ func ownHead(s *account.State, chain *account.Chain) *account.Cert {
 	return chain.Head()
 }
 
-// Verify marks the account as verified. If given is not empty, it must equal the safety number, ignoring
-// spaces. Errors: Denied (the numbers differ), those of Safety.
+// Verify marks the account as verified, and sends its stranded messages again. If given is not empty, it must equal
+// the safety number, ignoring spaces. Errors: Denied (the numbers differ), those of Safety.
 func (h ContactHandle) Verify(ctx context.Context, given string) (Contact, error) {
 	s, err := h.Safety(ctx)
 	if err != nil {
@@ -85,7 +85,14 @@ func (h ContactHandle) Verify(ctx context.Context, given string) (Contact, error
 		return Contact{}, fault.New(fault.Denied, "verify contact",
 			"the safety numbers differ: this is not the account that the other side shows")
 	}
-	return h.setVerified(ctx, h.c.core.NowMS())
+	verified, err := h.setVerified(ctx, h.c.core.NowMS())
+	if err != nil {
+		return verified, err
+	}
+	if _, err := h.ResendStranded(ctx); err != nil {
+		h.c.core.Log.Debug("stranded messages not sent again", "error", err) // they stay failed
+	}
+	return verified, nil
 }
 
 // Unverify undoes Verify.

@@ -51,10 +51,12 @@ func (t *Target) read(s *cryptobyte.String) bool {
 
 // Addition describes a member to add. OpenRequest and OpenReturn create it.
 type Addition struct {
-	Member    *Member // Account, Sign, Leaf and Credential; the rest is filled in
-	Serial    uint64  // the invitation that it uses; 0 for a rejoin
-	Replaces  uint64  // Joined of the membership that a rejoin replaces
-	ShareDays uint16  // days of history before today, as far as the admin has their keys
+	Member   *Member // Account, Sign, Leaf and Credential; the rest is filled in
+	Serial   uint64  // the invitation that it uses; 0 for a rejoin
+	Replaces uint64  // Joined of the membership that a rejoin replaces
+	// ShareDays is the number of days of history before today, as far as the admin has their keys. For a rejoin it
+	// includes today, and covers no generation before the membership that is replaced.
+	ShareDays uint16
 
 	slot  secret // locates the first slot; not in the commit
 	door  bool   // a self-join

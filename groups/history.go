@@ -50,6 +50,15 @@ func (s *State) pastDays(since uint32) (out []pastDay) {
 	return out[:min(len(out), maxHistory*historyKeys)]
 }
 
+// sharedDays returns the keys of past generations that an addition grants. since is ShareDays before today.
+func (s *State) sharedDays(a *Addition, since uint32) []pastDay {
+	stay := s.core.lastStay(a.Member.Account)
+	if a.Serial != 0 || a.Replaces == 0 || stay == nil {
+		return s.pastDays(since)
+	}
+	return slices.DeleteFunc(s.pastDays(since+1), func(d pastDay) bool { return d.g < stay.joinedGen })
+}
+
 // locateHistory returns the locator of a new member's kth history slot.
 func locateHistory(slot *secret, g ident.GroupGeneration, k int) Locator {
 	return locateBy(labelHistory, slot, g, uint64(k))

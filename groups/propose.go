@@ -276,7 +276,7 @@ func (s *State) sealSome(now time.Time, seal *sealer, next *core, c *Change) (ou
 			if days == 0 {
 				continue
 			}
-			more, err := seal.history(a.Member.Leaf, &a.slot, next.gen, s.pastDays(today-days))
+			more, err := seal.history(a.Member.Leaf, &a.slot, next.gen, s.sharedDays(a, today-days))
 			if err != nil {
 				return nil, err
 			}

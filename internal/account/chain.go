@@ -157,6 +157,7 @@ type EventKind uint8
 const (
 	EventRotated   EventKind = 1 // a device was linked or revoked, or a rotation was due: not shown
 	EventRecovered EventKind = 2 // the account was restored from its phrase: trust drops until verified again
+	EventDeleted   EventKind = 3 // its owner deleted the account
 )
 
 // Event is one change of a chain.
@@ -234,7 +235,9 @@ func eventsOf(certs []*Cert) []Event {
 	var out []Event
 	for _, c := range certs {
 		kind := EventRotated
-		if c.Kind == CertRecover {
+		if c.isMark() {
+			kind = EventDeleted
+		} else if c.Kind == CertRecover {
 			kind = EventRecovered
 		}
 		out = append(out, Event{Kind: kind, G: c.G, At: c.Created})

@@ -77,7 +77,7 @@ func (k *Contest) Against(chain, before *Chain) bool {
 
 // Contestable returns the recovery that excluded this device, or false if there is none.
 func (s *State) Contestable() (*Cert, bool) {
-	if s.gen == nil || !s.revoked {
+	if s.gen == nil || !s.revoked || s.Deleted() {
 		return nil, false
 	}
 	for _, l := range s.log {
@@ -142,11 +142,11 @@ func OpenContest(id ident.AccountID, e envelope.Envelope) (*Contest, error) {
 	return k, nil
 }
 
-// SealContest seals a message about a contest with the keys of the replaced generation. It carries no
+// SealContest seals a message about a contest or a deletion with the keys of the replaced generation. It carries no
 // certificates: a recipient who has not seen the recovery verifies it with the pinned chain. Errors: those of
 // Seal; Denied also if no recovery has excluded this device.
 func (s *State) SealContest(to Recipient, m Outgoing, now time.Time) ([]byte, error) {
-	if _, ok := s.Contestable(); !ok {
+	if _, ok := s.Contestable(); !ok && (s.gen == nil || !s.Deleted()) {
 		return nil, fault.New(fault.Denied, "seal contest", "no recovery has excluded this device")
 	}
 	if to.Chain == nil {

@@ -462,7 +462,8 @@ func TestNothingIsSealedWithoutAValidRecord(t *testing.T) {
 		t.Errorf("the control: %v", err)
 	}
 	for typ, want := range map[reflect.Type][]string{
-		reflect.TypeFor[*Root]():       {"AdmissionKey", "Format", "ID", "KeeperKey", "MailboxKey", "MarshalText", "Wipe"},
+		reflect.TypeFor[*Root](): {"AdmissionKey", "Format", "ID", "KeeperKey", "LastAuthority", "MailboxKey",
+			"MarshalText", "Wipe"},
 		reflect.TypeFor[*MailboxKey](): {"Format", "MarshalText", "Public", "Sign"},
 	} {
 		var got []string

@@ -78,7 +78,7 @@ var (
 	pure = []string{"internal/media",
 		"internal/account", "cluster/internal/statemachine", "cluster/internal/dirstate", "onionrouter/onion",
 		"onionrouter/paths", "devicesync", "groups", "client/internal/content", "internal/naming",
-		"internal/username", "client/internal/callsdp", "client/internal/membership",
+		"internal/username", "client/internal/callsdp", "client/internal/catalog", "client/internal/membership",
 		"client/internal/succession",
 		"internal/plain", "internal/sealedfile", "internal/callwire", "internal/admission", "internal/pushwire",
 	}

@@ -29,7 +29,7 @@ import (
 
 const (
 	// roundEvery leaves a phone that is opened a few times a day at most a day behind.
-	roundEvery = 6 * time.Hour
+	roundEvery = 8 * time.Hour
 	// staleAfter is the age from which the user is warned.
 	staleAfter = 48 * time.Hour
 	// busyFor is the time after another device's commit in which it probably makes the next.

@@ -284,9 +284,14 @@ func (c *Core) afterAdoption(a *account.Adoption) error {
 	})
 }
 
-// NoteOwn records the account's recoveries, which alert every other device, and this device's revocation.
+// NoteOwn records the account's recoveries, which alert every other device, its deletion, and this device's
+// revocation.
 func (c *Core) NoteOwn(changes []account.Event) error {
 	return c.Update(func(tx *store.Tx, fx *Effects) error {
+		if c.Keys.Deleted() {
+			NoteDevice(tx, fx, store.DeviceEvent{Kind: "deleted", At: c.LastCertAt()})
+			return nil
+		}
 		for _, e := range changes {
 			if e.Kind != account.EventRecovered {
 				continue

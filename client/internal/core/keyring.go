@@ -156,7 +156,16 @@ func (k *Keyring) CheckActive(op string) (err error) {
 	return err
 }
 
+// Deleted reports whether the device knows that its account was deleted.
+func (k *Keyring) Deleted() (deleted bool) {
+	k.Read(func(s *account.State) { deleted = s.Deleted() })
+	return deleted
+}
+
 func errRevoked(op string, s *account.State) error {
+	if s.Deleted() {
+		return fault.New(fault.Denied, op, "the account was deleted with its recovery phrase")
+	}
 	if days := s.SilentBeforeRemoval(); days >= account.SilentDays(directory.MinKeepDays) {
 		return fault.New(fault.Denied, op, "this device was revoked after it had been offline for %d days: "+
 			"link it again with \"sessionctl device link\", which keeps its messages", days)

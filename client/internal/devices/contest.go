@@ -81,10 +81,11 @@ func (c *Manager) recentPeers() (out []ident.AccountID, err error) {
 	return out, err
 }
 
-// sendContest stores the contest in a contact's inbox, authenticated by the generation that was replaced.
-func (c *Manager) sendContest(ctx context.Context, id ident.AccountID, k *account.Contest) error {
+// sendContest stores a contest, or the mark of a deleted account, in a contact's inbox. The generation that was replaced
+// authenticates it.
+func (c *Manager) sendContest(ctx context.Context, id ident.AccountID, entry []byte) error {
 	body, err := proto.Marshal(
-		&bodyv1.Body{Kind: &bodyv1.Body_Contest{Contest: &bodyv1.Contest{Entry: k.Bytes()}}})
+		&bodyv1.Body{Kind: &bodyv1.Body_Contest{Contest: &bodyv1.Contest{Entry: entry}}})
 	if err != nil {
 		return fault.Wrap(fault.Internal, "tell contact", err)
 	}
@@ -117,10 +118,13 @@ func (c *Manager) sendContest(ctx context.Context, id ident.AccountID, k *accoun
 	return fault.New(fault.Unavailable, "tell contact", "the recipient's keys keep changing")
 }
 
-// handleContest applies a contest from its sender. The contest has its own signature, so the message may be
-// unverified: it uses the old chain, which this device may already have replaced.
+// handleContest applies a contest or a deletion mark from its sender. Both have their own signature, so the message
+// may be unverified: it uses the old chain, which this device may already have replaced.
 func (c *Manager) handleContest(tx *store.Tx, fx *core.Effects, in *inbox.Mail) error {
 	storedAt, body := in.Envelope.StoredAt, in.Body.GetContest()
+	if mark, ok := account.DecodeMark(in.Sender, body.GetEntry()); ok {
+		return c.people.LearnMark(tx, fx, mark)
+	}
 	k, err := account.DecodeContest(body.GetEntry())
 	if err != nil || k.Account != in.Sender {
 		return nil // forged or malformed: drop it
@@ -185,7 +189,7 @@ func (c *Manager) Contest(ctx context.Context) (out ContestResult, err error) {
 		return out, err
 	}
 	for _, id := range peers {
-		if err := c.sendContest(ctx, id, k); err != nil {
+		if err := c.sendContest(ctx, id, k.Bytes()); err != nil {
 			c.core.Log.Debug("contact not told", "error", err)
 			out.Failed++
 			continue

@@ -33,6 +33,9 @@ func (c *Manager) restore(ctx context.Context, root *account.Root,
 		return false, fault.New(fault.NotFound, "restore account", "cluster %q has no account of this phrase",
 			c.core.Cluster.Name)
 	}
+	if chain, _ := account.ChainOfLog(c.core.Me, account.OpenCerts(c.core.Me, certs)); chain.Deleted() {
+		return false, people.ErrDeleted("restore account", c.core.Me)
+	}
 	stage, err := c.core.Profile.Stage()
 	if err != nil {
 		return false, err
@@ -74,9 +77,13 @@ func (c *Manager) restore(ctx context.Context, root *account.Root,
 	return true, c.recoverHistory(ctx, root)
 }
 
-// recoverHistory gives a device that has recovered the account the right to its messages, and the key of their backup.
+// recoverHistory gives a device that has recovered the account the right to its messages and the key of their backup, and
+// has the contacts told.
 func (c *Manager) recoverHistory(ctx context.Context, root *account.Root) error {
 	if err := c.histories.NoteLost(); err != nil {
+		return err
+	}
+	if err := c.scheduleAnnouncements(); err != nil {
 		return err
 	}
 	found, err := c.backups.Unlock(ctx, root)

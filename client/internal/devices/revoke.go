@@ -84,6 +84,9 @@ func (c *Manager) recoverThis(ctx context.Context, root *account.Root) error {
 	if err := c.docs.Load(ctx, root); err != nil {
 		return err
 	}
+	if err := c.scheduleAnnouncements(); err != nil {
+		return err
+	}
 	if _, err := c.backups.Unlock(ctx, root); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -247,8 +248,12 @@ func (c *Groups) Rekey(ctx context.Context, id ident.GroupID) error {
 	})
 }
 
-// Approve approves an account's held request to join or rejoin. Errors: Denied (not an admin), NotFound.
-func (c *Groups) Approve(ctx context.Context, id ident.GroupID, account ident.AccountID) error {
+// Approve approves an account's held request to join or rejoin. A member who rejoins gets history days of earlier
+// messages. Errors: Invalid (history), Denied (not an admin), NotFound.
+func (c *Groups) Approve(ctx context.Context, id ident.GroupID, account ident.AccountID, history int) error {
+	if history < 0 || history > maxHistory {
+		return fault.New(fault.Invalid, "approve", "%d days of history, want 0 to %d", history, maxHistory)
+	}
 	return c.changeGroup(ctx, id, byAdmin, func(tx *store.Tx, g *group) ([]pendingChange, error) {
 		found := false
 		for _, ask := range tx.GroupAsks(g.ID) {
@@ -259,6 +264,11 @@ func (c *Groups) Approve(ctx context.Context, id ident.GroupID, account ident.Ac
 		}
 		if !found {
 			return nil, fault.New(fault.NotFound, "approve", "%s has no pending request", core.Short(account))
+		}
+		if m := g.state.Member(account); m != nil && history > 0 {
+			grantSince(tx, g, m, c.core.Net.Now().Add(-time.Duration(history)*24*time.Hour))
+		} else if history > 0 {
+			return nil, fault.New(fault.Invalid, "approve", "the link that %s used decides the history", core.Short(account))
 		}
 		return nil, tx.Err()
 	})

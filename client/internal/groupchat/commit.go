@@ -45,7 +45,8 @@ func (c *Groups) propose(tx *store.Tx, g *group, ch groups.Change) (*attempt, er
 	if !ok {
 		return nil, fault.New(fault.Denied, "change group", "this account is not an admin")
 	}
-	p, err := g.state.ProposeWithout(rand.Reader, c.core.Net.Now(), ch, shutOut(tx, g))
+	now := c.core.Net.Now()
+	p, err := g.state.ProposeWithout(rand.Reader, now, withMissedDays(tx, g, ch, now), shutOut(tx, g))
 	if err != nil {
 		return nil, err
 	}

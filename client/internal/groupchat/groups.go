@@ -87,6 +87,9 @@ type View struct {
 	Warning string
 	Full    bool // a message of this device waits for room in the mailbox
 	Exposed bool // a device that was removed from the account has the current keys
+	// Admins and ReadmissionAt are set if Status is Returning.
+	Admins        []ident.AccountID
+	ReadmissionAt time.Time // from when no approval is needed; zero: none is
 	// AbandonedSince is the time of the last activity of an admin if a member can take over, and otherwise zero.
 	AbandonedSince time.Time
 	TakeOver       *TakeOver // nil: none is pending

@@ -257,6 +257,9 @@ func (w *worker) enterWith(ctx context.Context, given handed) (*groups.State, pl
 		}
 		s, err := groups.Enter(w.c.core.Net.Now(), w.c.core.Cluster.ID, t, nil, bodies, slot)
 		if err == nil {
+			if err := w.fetchHistoryKeys(ctx, key, t, s, log); err != nil {
+				return nil, placed{}, err
+			}
 			return s, placeIn(log, s), nil
 		}
 		refused = err

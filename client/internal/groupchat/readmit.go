@@ -268,11 +268,13 @@ func (c *Groups) approveRejoins(ctx context.Context, e store.GroupTask) error {
 	}
 	next := time.Duration(0)
 	var doubted []ident.AccountID
+	recovered := map[ident.AccountID]time.Time{}
 	for id := range held {
 		at, err := c.recoveredAt(ctx, id)
 		if err != nil {
 			return err
 		}
+		recovered[id] = at
 		doubt := at.Add(recoveryDoubt).Sub(c.core.Net.Now())
 		if doubt > 0 {
 			doubted = append(doubted, id)
@@ -285,6 +287,9 @@ func (c *Groups) approveRejoins(ctx context.Context, e store.GroupTask) error {
 	}
 	return c.task(e, func(tx *store.Tx, g *group) error {
 		tx.DropGroupTasks(e.Group, taskJudge)
+		for id, at := range recovered {
+			c.grantSinceRecovery(tx, g, id, at)
+		}
 		for _, ask := range tx.GroupAsks(e.Group) {
 			if ask.Kind == askReturn && ask.Held && !held[ask.Account] {
 				ask.Held = false

@@ -2,6 +2,7 @@ package groupchat
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"time"
 
@@ -68,6 +69,73 @@ func shutOut(tx *store.Tx, g *group) (all []groups.Target) {
 		}
 	}
 	return all
+}
+
+// grantSince lets the rejoin that replaces membership m read the group from the day of t on, unless it gets more.
+func grantSince(tx *store.Tx, g *group, m *groups.Member, t time.Time) {
+	day := groups.Day(t)
+	if granted, ok := grantedSince(tx, g, m.Account, m.Joined); !ok || day < granted {
+		tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskSince + m.Account.String(), Due: store.Held,
+			Note: binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, m.Joined), day)})
+	}
+}
+
+func grantedSince(tx *store.Tx, g *group, id ident.AccountID, joined uint64) (day uint32, ok bool) {
+	e, _ := tx.GroupTask(g.ID, taskSince+id.String())
+	if len(e.Note) != 12 || binary.BigEndian.Uint64(e.Note) != joined {
+		return 0, false
+	}
+	return binary.BigEndian.Uint32(e.Note[8:]), true
+}
+
+// grantSinceRecovery calls grantSince for a member whose keys a recovery at t has left behind.
+func (c *Groups) grantSinceRecovery(tx *store.Tx, g *group, id ident.AccountID, t time.Time) {
+	if !g.admin() || t.IsZero() {
+		return
+	}
+	if m := g.state.Member(id); m != nil && c.predatesRecovery(tx, g, m) {
+		grantSince(tx, g, m, t)
+	}
+}
+
+// withMissedDays adds the granted history to a readmission. It counts days back from the commit, so it cannot be queued.
+func withMissedDays(tx *store.Tx, g *group, ch groups.Change, now time.Time) groups.Change {
+	if ch.Kind != groups.KindAdd || len(ch.Adds) != 1 || ch.Adds[0].Serial != 0 {
+		return ch
+	}
+	a, today := ch.Adds[0], groups.Day(now)
+	if since, ok := grantedSince(tx, g, a.Member.Account, a.Replaces); ok {
+		a.ShareDays = uint16(min(today-min(since, today), maxHistory) + 1)
+		ch.Adds = []groups.Addition{a}
+	}
+	return ch
+}
+
+// removeDeleted removes a deleted account from the groups that this device administers. It could not leave those whose
+// keys it had lost.
+func (c *Groups) removeDeleted(tx *store.Tx, fx *core.Effects, id ident.AccountID, e account.Event) {
+	if e.Kind != account.EventDeleted {
+		return
+	}
+	for g := range c.stored(tx) {
+		if !g.admin() || g.state.Member(id) == nil {
+			continue
+		}
+		leave := groups.Change{Kind: groups.KindRemove, Left: true,
+			Targets: []groups.Target{{Account: id, Joined: g.state.Member(id).Joined}}}
+		tx.AddGroupAsk(&store.GroupAsk{Group: g.ID, Kind: askLeave, Account: id, Body: leave.Encode(), At: e.At})
+		c.changed(fx, g.ID)
+	}
+}
+
+// readmissionAt returns the time from which admins readmit this account without approval, or the zero time.
+func readmissionAt(tx *store.Tx) (at time.Time) {
+	for _, e := range tx.DeviceEvents() {
+		if due := e.At.Time().Add(recoveryDoubt); e.Kind == "recovered" && due.After(at) {
+			at = due
+		}
+	}
+	return at
 }
 
 // recoveredAt returns when an account was last recovered, or the zero time. It uses the nodes' timestamps,

@@ -61,6 +61,8 @@ const (
 	taskBack = "back/"
 	// marker, followed by an account: Note is the membership whose keys a recovery has left behind (recovered.go)
 	taskShut = "shut/"
+	// marker, followed by an account: Note is the first day of the messages that its rejoin grants (recovered.go)
+	taskSince = "since/"
 	// marker, followed by an account: Note is the delivery state of its invitation (sent.go)
 	taskSent = "sent/"
 	// marker: the current generation has no messages (admit.go)

@@ -184,7 +184,7 @@ func (c *Groups) mergeRecord(tx *store.Tx, fx *core.Effects, id ident.GroupID, r
 
 // hearFromDevices applies what the account's other devices have stored.
 func (c *Groups) hearFromDevices(ctx context.Context) error {
-	if !c.core.Keys.ManyDevices() {
+	if !c.core.Keys.ManyDevices() || c.core.Keys.Deleted() {
 		return nil
 	}
 	ctx, stop := stall.WithTimeout(ctx, requestTimeout)

@@ -28,9 +28,11 @@ func (c *Groups) tidyGroup(tx *store.Tx, g *group) error {
 		if e.Group != g.ID {
 			continue
 		}
-		if who, ok := strings.CutPrefix(e.Kind, taskBack); ok {
-			if id, err := ident.ParseAccountID(who); err != nil || !waits[id] {
-				tx.DropGroupTasks(g.ID, e.Kind)
+		for _, kind := range []string{taskBack, taskSince} {
+			if who, ok := strings.CutPrefix(e.Kind, kind); ok {
+				if id, err := ident.ParseAccountID(who); err != nil || !waits[id] {
+					tx.DropGroupTasks(g.ID, e.Kind)
+				}
 			}
 		}
 		if who, ok := strings.CutPrefix(e.Kind, taskSent); ok {

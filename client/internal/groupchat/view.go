@@ -53,6 +53,12 @@ func (c *Groups) viewGroup(tx *store.Tx, g *group) View {
 		out.Pending = append(out.Pending, Pending{Kind: "join", Account: c.core.Me, Since: g.Since.Time(),
 			Cause: a.Delay, Held: a.NeedsAdmin})
 	}
+	if out.Status == Returning {
+		out.Admins = c.groupAdmins(g.ID)
+		if at := readmissionAt(tx); at.After(c.core.Net.Now()) && len(out.Admins) > 0 {
+			out.ReadmissionAt = at
+		}
+	}
 	asks := tx.GroupAsks(g.ID)
 	if g.state != nil {
 		c.viewState(tx, g, asks, &out)

@@ -85,6 +85,7 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	in.OnMissing(o.applyMissing)
 	in.OnAccepted(o.QueueRecheck)
 	p.OnGeneration(o.recipientChanged)
+	p.OnReplaced(o.recipientReplaced)
 	c.OnAdopted(o.senderChanged)
 	c.OnKick(o.Kick)
 	c.OnOnline(o.KickAll)

@@ -48,11 +48,12 @@ func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, e
 		held, err := o.holdForFiles(leg)
 		return !held && err == nil, err
 	}
-	blocked, contested, gone := false, false, false
+	var blocked, contested, deleted, gone bool
 	err := o.core.View(func(tx *store.Tx) error {
 		if leg.Peer[0] == ident.AccountType {
 			p, _ := o.people.Get(tx, ident.AccountID(leg.Peer)) // the attempt reports any error
 			blocked, contested = o.people.Blocked(p.Account), o.people.Contested(&p.Peer)
+			deleted = p.Certs.Deleted()
 		}
 		if isUnsent(leg) {
 			m, ok := tx.MessageOf(o.core.Me, leg.Message)
@@ -68,6 +69,8 @@ func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, e
 	case blocked:
 		return false, o.markFailed(leg, people.ErrBlocked("send message "+leg.Message.Short(),
 			ident.AccountID(leg.Peer)))
+	case deleted:
+		return false, o.markFailed(leg, people.ErrDeleted("send message "+leg.Message.Short(), ident.AccountID(leg.Peer)))
 	case contested:
 		return false, o.markDelayed(leg, people.ErrContested(ident.AccountID(leg.Peer)))
 	}

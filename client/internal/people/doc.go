@@ -24,6 +24,7 @@ type People struct {
 	onGeneration func(*store.Tx, *core.Effects, *account.Cert)
 
 	wakeUpkeep func()
+	onReplaced []func(*store.Tx, *core.Effects, ident.AccountID, account.Event)
 	approved   func(*store.Tx, ident.AccountID, unixms.Time) error // see OnApproved
 
 	mu    sync.Mutex

@@ -151,7 +151,8 @@ func (c *People) SealFor(p *Person, m account.Outgoing, now time.Time) (blob []b
 }
 
 // Fetch updates the certificates and the day key of an account. minSeq is a sequence number that a node reported
-// for the mailbox; it need not exist. Errors: NotFound (the account has no mailbox here), Unavailable.
+// for the mailbox; it need not exist. Errors: NotFound (the account has no mailbox here, or was deleted),
+// Unavailable.
 func (c *People) Fetch(ctx context.Context, id ident.AccountID, minSeq envelope.Seq) error {
 	return c.fetch(ctx, id, core.Range{MinSeq: minSeq})
 }
@@ -186,7 +187,11 @@ func (c *People) fetch(ctx context.Context, id ident.AccountID, r core.Range) er
 	if err != nil {
 		return err
 	}
-	if p, err = c.Lookup(id); err == nil && !p.Sealable(public.Now) {
+	p, err = c.Lookup(id)
+	if p.Certs.Deleted() {
+		return ErrDeleted("look up account", id)
+	}
+	if err == nil && !p.Sealable(public.Now) {
 		// The account has been offline for weeks, or this replica is withholding its day keys.
 		c.core.Net.Elsewhere(p.Mailbox())
 	}
@@ -236,6 +241,7 @@ func (c *People) learnPerson(tx *store.Tx, fx *core.Effects, id ident.AccountID,
 	if log := account.OpenCerts(id, pub.Certs); len(log) > 0 {
 		if p.Certs == nil {
 			p.Certs, err = account.ChainOfLog(id, log)
+			changes = deletionOf(p.Certs)
 		} else {
 			certs := make([]*account.Cert, len(log))
 			for i := range log {
@@ -299,20 +305,27 @@ func BestRecord(id ident.AccountID, chain *account.Chain, days []envelope.Envelo
 	return account.PickRecord(chain, records, now)
 }
 
-// noteChanges records the recoveries of an account. A recovery clears the verified mark, because anyone with the
-// phrase can perform one.
+// replacements names the events that end an account's devices.
+var replacements = map[account.EventKind]string{account.EventRecovered: "recovered", account.EventDeleted: "deleted"}
+
+// noteChanges records the recoveries and the deletion of an account. A recovery clears the verified mark, because anyone
+// with the phrase can perform one.
 func (c *People) noteChanges(tx *store.Tx, fx *core.Effects, p *Person, changes []account.Event) {
 	for _, e := range changes {
-		if e.Kind != account.EventRecovered ||
-			!tx.AddPeerEvent(p.Account, store.PeerEvent{Kind: "recovered", G: e.G, At: e.At}) {
+		kind, id := replacements[e.Kind], p.Account
+		if kind == "" || !tx.AddPeerEvent(id, store.PeerEvent{Kind: kind, G: e.G, At: e.At}) {
 			continue
 		}
-		c.unverify(tx, p.Account)
-		p.KnowsG = 0       // the new device has no certificates of this account
 		p.Before = p.Chain // the chain before this update
-		tx.AddCertRefresh(store.CertRefresh{Account: p.Account})
-		c.wakeUpkeep()
-		id := p.Account
-		fx.Emit(core.Event{Kind: core.EventContact, Contact: &id, Text: "recovered"})
+		if e.Kind == account.EventRecovered {
+			c.unverify(tx, id)
+			p.KnowsG = 0 // the new device has no certificates of this account
+			tx.AddCertRefresh(store.CertRefresh{Account: id})
+			c.wakeUpkeep()
+		}
+		for _, f := range c.onReplaced {
+			f(tx, fx, id, e)
+		}
+		fx.Emit(core.Event{Kind: core.EventContact, Contact: &id, Text: kind})
 	}
 }

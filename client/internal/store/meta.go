@@ -46,6 +46,7 @@ const (
 	MetaSpent          = "spent"           // the time up to which the own inbox was emptied
 	MetaRoomTold       = "room_told"       // 1: the user was warned that the mailbox is nearly full
 
+	MetaUntold         = "untold/"     // prefix of the contacts who have yet to be told of a recovery
 	MetaContactChanges = "changes/"    // prefix of an account's renames and timers
 	MetaPreference     = "preference." // prefix of the preferences that programs store
 

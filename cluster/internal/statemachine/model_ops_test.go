@@ -13,6 +13,9 @@ import (
 
 func (x *step) store(op envelope.Store) (res envelope.Result, err *fault.Error) {
 	rules, _ := envelope.RulesOf(op.Namespace)
+	if op.Namespace == envelope.Blobs && op.TTL == 0 { // the histories run on protocol 4
+		return res, &fault.Error{Kind: fault.Unavailable}
+	}
 	right := x.storable(op, rules.Store)
 	if right != nil && right.Kind != fault.Stale {
 		return res, right

@@ -176,6 +176,18 @@ func TestCopiesGiveWayButDeltasStay(t *testing.T) {
 	}
 }
 
+func TestBlobsWithoutATTLNeedProtocol5(t *testing.T) {
+	for config, want := range map[*statemachine.Config]fault.Kind{
+		{QuotaBytes: 1 << 20, Slots: statemachine.AllSlots()}: fault.Unavailable,
+		new(protocol5(1 << 20)):                               0,
+	} {
+		s := newSwarm(t, *config)
+		s.want(s.do(s.acc.Genesis(), 0), 0)
+		blob := envelope.Store{Namespace: envelope.Blobs, Key: storetest.Key("chunk"), Body: []byte("lasting")}
+		s.want(s.do(s.acc.Request(s.acc.Authority(1), blob), 1), want)
+	}
+}
+
 // Replicas of protocol 4 apply the same log until the configuration says otherwise.
 func TestEarlierRulesApplyUntilTheConfigurationChanges(t *testing.T) {
 	m := newSlotMailbox(t, 1<<20)

@@ -1,0 +1,134 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// Deleted is the result of DeleteAccount.
+type Deleted struct {
+	// Remaining has the groups that this device could not leave, for lack of their keys. Their admins are told,
+	// and remove the account.
+	Remaining []Group
+}
+
+// DeleteAccount deletes the account for good, with the authority of its recovery phrase. It hands over the groups that
+// it is the only admin of, leaves all groups, releases its usernames, and stores a permanent mark that ends all of its
+// devices. It then erases the mailbox, the history backup and the push registrations, and tells the contacts. They keep
+// the messages that they have, as do the account's devices.
+//
+// After an error, call it again, also if [Account.Deleted] is set. It needs Run. Errors: Invalid (a mistyped phrase),
+// Denied (another account's phrase, or this device was revoked), Unavailable.
+func (c *Client) DeleteAccount(ctx context.Context, words string) (out Deleted, err error) {
+	root, err := c.devices.RootOf(words)
+	if err != nil {
+		return out, err
+	}
+	defer root.Wipe()
+	if err := c.withdraw(ctx); err != nil && !c.core.Keys.Deleted() { // otherwise an earlier call has got that far
+		return out, err
+	}
+	groups, err := c.Groups(ctx)
+	if err != nil {
+		return out, err
+	}
+	var admins []ident.AccountID
+	for _, g := range groups {
+		if g.Status == GroupReturning {
+			out.Remaining, admins = append(out.Remaining, g), append(admins, g.Admins...)
+		}
+	}
+	return out, c.devices.Delete(ctx, root, admins)
+}
+
+// withdraw does the parts of a deletion that need the account's keys.
+func (c *Client) withdraw(ctx context.Context) error {
+	if err := c.core.Keys.CheckActive("delete account"); err != nil {
+		return err
+	}
+	if err := c.syncMailboxes(ctx); err != nil {
+		return err
+	}
+	groups, err := c.Groups(ctx)
+	if err != nil {
+		return err
+	}
+	for _, g := range groups {
+		if err := c.withdrawFrom(ctx, g); err != nil {
+			return fmt.Errorf("leave group %q: %w", g.Name, err)
+		}
+	}
+	names, err := c.Usernames(ctx)
+	if err != nil {
+		return err
+	}
+	for _, n := range names {
+		if n.State != UsernameHeld && n.State != UsernameTransferring {
+			continue
+		}
+		// Denied: the operator has turned usernames off.
+		if err := c.Username(n.Name).Release(ctx); err != nil && !core.IsGone(err) && !errors.Is(err, fault.Denied) {
+			return err
+		}
+	}
+	c.push.Flush(ctx) // deletes the registrations in the groups
+	return nil
+}
+
+// keysPatience is the time for which a deletion waits for the keys of a group. A sole admin gets them back within it.
+const keysPatience = 90 * time.Second
+
+// withdrawFrom leaves a group if this device has its keys, and leaves it an admin.
+func (c *Client) withdrawFrom(ctx context.Context, g Group) error {
+	h := c.Group(g.ID)
+	if g.Status == GroupReturning {
+		within, stop := context.WithDeadline(ctx, c.core.AddedAt().Time().Add(keysPatience))
+		defer stop()
+		if now, err := h.Wait(within, func(g Group) bool { return g.Status != GroupReturning }); err == nil {
+			g = now
+		}
+	}
+	switch g.Status {
+	case GroupReturning:
+		return ctx.Err()
+	case GroupInvited, GroupWaiting:
+		if err := h.Decline(ctx); !core.IsGone(err) {
+			return err
+		}
+	case GroupJoined:
+		heir, found := heirOf(g, c.core.Me)
+		switch {
+		case g.Role != RoleAdmin || heir.Role == RoleAdmin:
+		case !found:
+			return h.Disband(ctx)
+		default:
+			if err := h.SetRole(ctx, heir.Account, RoleAdmin); err != nil {
+				return err
+			}
+		}
+		return h.Leave(ctx)
+	}
+	return nil
+}
+
+// heirOf returns the other member with the highest role who has been in the group for longest.
+func heirOf(g Group, me ident.AccountID) (heir GroupMember, found bool) {
+	others := slices.DeleteFunc(slices.Clone(g.Members), func(m GroupMember) bool {
+		return m.Account == me || m.Status != "member"
+	})
+	if len(others) == 0 {
+		return heir, false
+	}
+	roles := []GroupRole{RoleAdmin, RoleModerator, RoleMember}
+	return slices.MinFunc(others, func(a, b GroupMember) int {
+		return cmp.Or(cmp.Compare(slices.Index(roles, a.Role), slices.Index(roles, b.Role)), cmp.Compare(a.Joined, b.Joined))
+	}), true
+}

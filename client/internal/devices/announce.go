@@ -1,0 +1,76 @@
+package devices
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/people"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// Mail that was stored for the devices that a recovery has replaced is lost. Its senders learn of the recovery from
+// any message, so the new device sends each contact an empty one.
+
+// scheduleAnnouncements notes that all contacts are to be told of a recovery.
+func (c *Manager) scheduleAnnouncements() error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		for _, id := range c.people.Contacts() {
+			tx.SetNumber(store.MetaUntold+id.String(), 1)
+		}
+		fx.Then(c.wakeUpkeep)
+		return tx.Err()
+	})
+}
+
+// AnnounceRecovery calls greet to queue a message for each contact that has yet to be told of a recovery. It skips those
+// who have no day key, whose message would wait in the outbox for as long as they are away. Errors: Unavailable.
+func (c *Manager) AnnounceRecovery(ctx context.Context, greet func(*store.Tx, *people.Person, unixms.Time) error) error {
+	var untold map[string][]byte
+	if err := c.core.View(func(tx *store.Tx) error {
+		untold = tx.MetaUnder(store.MetaUntold)
+		return tx.Err()
+	}); err != nil {
+		return err
+	}
+	var g errgroup.Group
+	g.SetLimit(contactsAtOnce)
+	for text := range untold {
+		g.Go(func() error { return c.announceTo(ctx, text, greet) })
+	}
+	return g.Wait()
+}
+
+func (c *Manager) announceTo(ctx context.Context, text string,
+	greet func(*store.Tx, *people.Person, unixms.Time) error) error {
+	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
+	defer stop()
+	id, err := ident.ParseAccountID(text)
+	if err == nil {
+		err = c.people.Fetch(ctx, id, 0)
+	}
+	if errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
+		return cmp.Or(err, ctx.Err())
+	}
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		due := tx.Number(store.MetaUntold+text) != 0
+		tx.DropMeta(store.MetaUntold + text)
+		p, err := c.people.Get(tx, id)
+		if err != nil || !due || !p.Sealable(fx.Now) || !p.Approved || c.people.Blocked(id) || c.people.Contested(&p.Peer) {
+			return tx.Err()
+		}
+		if err := greet(tx, &p, unixms.Of(fx.Now)); err != nil {
+			return err
+		}
+		c.people.Save(tx, p)
+		fx.Kick(id)
+		return tx.Err()
+	})
+}

@@ -1,0 +1,53 @@
+package people
+
+import (
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// ErrDeleted returns the NotFound error for op on an account that its owner has deleted.
+func ErrDeleted(op string, id ident.AccountID) error {
+	return fault.New(fault.NotFound, op, "account %s was deleted by its owner", core.Short(id))
+}
+
+// LearnMark applies the mark of a deleted account, as account.DecodeMark returns it. It ignores unknown accounts.
+func (c *People) LearnMark(tx *store.Tx, fx *core.Effects, mark *account.Chain) error {
+	p, err := c.Get(tx, mark.Account())
+	if err != nil || p.Certs.Deleted() || p.Certs == nil && !p.Approved {
+		return err
+	}
+	p.Certs = mark
+	c.noteChanges(tx, fx, &p, deletionOf(mark))
+	c.Save(tx, p)
+	return tx.Err()
+}
+
+// deletionOf returns the event of a chain that ends with the mark, or none.
+func deletionOf(chain *account.Chain) []account.Event {
+	if !chain.Deleted() {
+		return nil
+	}
+	return []account.Event{{Kind: account.EventDeleted, G: chain.G(), At: chain.Head().Created}}
+}
+
+// OnReplaced registers f for an account whose devices a recovery or a deletion has ended. Call it before Run.
+func (c *People) OnReplaced(f func(*store.Tx, *core.Effects, ident.AccountID, account.Event)) {
+	c.onReplaced = append(c.onReplaced, f)
+}
+
+// Contacts returns the approved accounts that are not blocked. Call it only inside a transaction.
+func (c *People) Contacts() (ids []ident.AccountID) {
+	for _, subject := range c.core.Docs.Subjects(devicesync.Contacts) {
+		if len(subject) != len(ident.AccountID{}) || !c.core.IsTrue(devicesync.ContactApproved, subject) {
+			continue
+		}
+		if id := ident.AccountID([]byte(subject)); !c.Blocked(id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}

@@ -1,0 +1,58 @@
+package client
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+)
+
+// Stranded returns the failed messages to the account that were stored for devices that its owner has since replaced
+// with the recovery phrase, oldest first.
+func (h ContactHandle) Stranded(ctx context.Context) (out []Message, err error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	err = h.c.core.View(func(tx *store.Tx) error {
+		for _, m := range h.c.out.Stranded(tx, h.id) {
+			out = append(out, h.c.message(tx, m))
+		}
+		return tx.Err()
+	})
+	return out, err
+}
+
+// ResendStranded sends the stranded messages again, and the edits and reactions of the same time. Whoever has the
+// contact's phrase may have made the recovery, so ask the user first; Verify calls it. It returns the messages that it
+// has queued. Errors: those of [MessageHandle.Resend] for the first message that it could not; the others are sent.
+func (h ContactHandle) ResendStranded(ctx context.Context) (sent []Sent, err error) {
+	c := h.c
+	if err := c.checkWrite("resend messages", h.id); err != nil {
+		return nil, err
+	}
+	stranded, err := h.Stranded(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		c.out.ResendStrandedChanges(tx, fx, h.id)
+		return tx.Err()
+	}); err != nil {
+		return nil, err
+	}
+	var failed error
+	for _, m := range stranded {
+		again, err := c.Message(m.Ref()).Resend(ctx)
+		if err == nil {
+			sent = append(sent, again)
+		}
+		failed = cmp.Or(failed, err)
+	}
+	return sent, failed
+}
+
+// announceRecovery tells the contacts that this device has recovered the account, so that they can resend.
+func (c *Client) announceRecovery(ctx context.Context) error {
+	return c.devices.AnnounceRecovery(ctx, c.sendAccepted)
+}
