@@ -151,13 +151,19 @@ func eval[T any](p *page, expression string) T {
 // download clicks a link, and returns the file that the browser saves.
 func (p *page) download(link string) []byte {
 	p.t.Helper()
+	return p.saved("link", link)
+}
+
+// saved is download for any control.
+func (p *page) saved(role, name string) []byte {
+	p.t.Helper()
 	dir := p.t.TempDir()
 	call(p, cdpbrowser.SetDownloadBehavior, cdpbrowser.SetDownloadBehaviorParams{Behavior: "allow", DownloadPath: dir})
-	p.click("link", link)
+	p.click(role, name)
 	var saved []os.DirEntry
 	if !poll(func() bool {
 		saved, _ = os.ReadDir(dir)
-		return len(saved) == 1 && slices.Contains([]string{".zip", ".age"}, filepath.Ext(saved[0].Name()))
+		return len(saved) == 1 && slices.Contains([]string{".zip", ".age", ".txt"}, filepath.Ext(saved[0].Name()))
 	}) {
 		p.fail("nothing was saved")
 	}

@@ -61,6 +61,7 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"device.add": withPassword((*call).addDevice), "device.rename": op((*svc).RenameDevice),
 		"device.history": (*call).sendHistory, "device.revoke": op((*svc).RevokeDevice), "device.contest": (*call).contest,
 		"phrase.show": withPassword((*call).showPhrase), "phrase.check": (*call).checkPhrase,
+		"backup.switch": (*call).switchBackup, "backup.now": (*call).backUpNow, "contact.resend": op((*svc).ResendToContact),
 		"backup":   withPassword((*call).prepareBackup),
 		"password": (*call).setPassword, "phrase.forget": (*call).forgetPhrase,
 	}

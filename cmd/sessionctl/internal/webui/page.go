@@ -56,6 +56,8 @@ func (c *chat) Obstacle() string {
 		return string(c.Group.Status)
 	case p == nil:
 		return ""
+	case p.Deleted:
+		return "deleted"
 	case p.Blocked:
 		return "blocked"
 	case p.Contested:
@@ -68,7 +70,7 @@ func (c *chat) Obstacle() string {
 
 // Recovered reports whether the contact restored the account, and was not verified since.
 func (c *chat) Recovered() bool {
-	return c.Contact != nil && !c.Contact.Verified &&
+	return c.Contact != nil && !c.Contact.Verified && !c.Contact.Deleted &&
 		slices.ContainsFunc(c.Contact.Events, func(e client.PeerEvent) bool { return e.Kind == "recovered" })
 }
 

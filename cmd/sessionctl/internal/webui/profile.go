@@ -27,6 +27,7 @@ type start struct {
 	Code    string // what the user must enter on another device
 	Offer   string // a device link that waits for the user's consent
 	Back    string // the step to which declining the Offer leads
+	Words   string // the recovery phrase as it was typed, so that going back loses nothing
 
 	config client.Config
 	cancel context.CancelFunc // ends a wait for another device
@@ -102,18 +103,19 @@ func (s *Server) closeProfile(next start) {
 
 // profileActions open or close the profile. They hold no reference to the account, and one runs at a time.
 var profileActions = map[string]func(*Server, *call) error{
-	"start.cluster": (*Server).chooseCluster,
-	"start.proxy":   (*Server).chooseProxy,
-	"start.create":  (*Server).create,
-	"start.restore": (*Server).restore,
-	"start.link":    (*Server).link,
-	"start.pair":    (*Server).acceptOffer,
-	"start.anew":    (*Server).startAnew,
-	"relink":        (*Server).relink,
-	"quit":          (*Server).quit,
-	"unlock":        (*Server).unlock,
-	"lock":          (*Server).lock,
-	"resume":        (*Server).resume,
+	"start.cluster":  (*Server).chooseCluster,
+	"start.proxy":    (*Server).chooseProxy,
+	"start.create":   (*Server).create,
+	"start.restore":  (*Server).restore,
+	"start.link":     (*Server).link,
+	"start.pair":     (*Server).acceptOffer,
+	"start.anew":     (*Server).startAnew,
+	"account.delete": (*Server).deleteAccount,
+	"relink":         (*Server).relink,
+	"quit":           (*Server).quit,
+	"unlock":         (*Server).unlock,
+	"lock":           (*Server).lock,
+	"resume":         (*Server).resume,
 }
 
 func (s *Server) runProfileAction(k *call, action func(*Server, *call) error) error {
@@ -221,16 +223,6 @@ func (s *Server) create(k *call) error {
 		// The profile keeps the phrase until the user has saved it, so a closed tab cannot lose it.
 		_, err := s.cfg.Service.CreateAccount(ctx, cfg, client.CreateOptions{Name: k.args.Get("name"), KeepPhrase: true,
 			Preferences: map[string]string{prefSetup: "phrase", prefUnsaved: "yes"}})
-		return err
-	})
-}
-
-func (s *Server) restore(k *call) error {
-	o := client.RestoreOptions{NoWait: k.args.Has("alone"), OnPending: func(code string, _ ident.DeviceID) {
-		s.setStart(func(st *start) { st.Step, st.Code = "approve", refs.SplitCode(code) })
-	}}
-	return s.makeAccount(func(ctx context.Context, cfg client.Config) error {
-		_, err := s.cfg.Service.RestoreAccount(ctx, cfg, k.args.Get("phrase"), o)
 		return err
 	})
 }

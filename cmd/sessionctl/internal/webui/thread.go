@@ -197,7 +197,7 @@ func (p *page) fullBubble(m *client.Message, transfers []client.FileTransfer) *b
 	b.Spans = spans(m.Text, mentioned, !m.Request)
 	b.Large = len(m.Attachments) == 0 && m.ReplyTo == nil && isFewEmoji(m.Text)
 	if m.Mine && m.State == client.StateFailed {
-		b.Problem = describe(m.Cause)
+		b.Problem = describeFailure(m.Cause)
 	}
 	if m.ReplyTo != nil {
 		b.Quote = &quote{Text: "Original message not found"}

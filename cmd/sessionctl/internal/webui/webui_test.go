@@ -51,11 +51,13 @@ func read(t *testing.T, pattern string) (all string) {
 
 func TestTemplatesNameOnlyWhatExists(t *testing.T) {
 	html, scripts := read(t, "*/*.html"), read(t, "static/*.js")
-	push, err := os.ReadFile("../../web/app/push.js") // only the web app has it
-	if err != nil {
-		t.Fatal(err)
+	for _, name := range []string{"push.js", "boot.js"} { // only the web app has them
+		script, err := os.ReadFile("../../web/app/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		scripts += string(script)
 	}
-	scripts += string(push)
 	check := func(pattern string, exists func(name string) bool) {
 		found := regexp.MustCompile(pattern).FindAllStringSubmatch(html+scripts, -1)
 		for _, m := range found {

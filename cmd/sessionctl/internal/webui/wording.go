@@ -27,6 +27,15 @@ const (
 // needsConsent reports whether the page must ask the user, and then repeat its request with "agreed".
 func needsConsent(err error) bool { return errors.As(err, new(service.ConsentError)) }
 
+// describeFailure is describe for a failed message. One that expired or went to a lost device is no matter of the
+// connection, and the page has a button for the advice.
+func describeFailure(err error) string {
+	if f, ok := errors.AsType[*fault.Error](err); ok && strings.Contains(f.Detail, "resend") {
+		return sentence(strings.TrimSuffix(f.Detail, ": resend it"))
+	}
+	return describe(err)
+}
+
 // describe words an error for the page, without the command's name and hints. It returns "" for nil.
 func describe(err error) string {
 	if err == nil {

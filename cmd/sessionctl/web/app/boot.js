@@ -1,4 +1,5 @@
 // Starts the web app: the stored version, the client's worker, and then the graphical client's page.
+import {local} from '../static/controls.js';
 import {toast} from '../static/dom.js';
 import {on, request, tab} from '../static/socket.js';
 import {connectPage} from './bridge.js';
@@ -96,6 +97,14 @@ async function followHomeLink() {
   const link = await homeLink();
   if (link) await request('follow', {link});
 }
+
+local['restore-here'] = async () => {
+  const link = await homeLink();
+  const error = link ? await request('start.cluster', {link}) :
+    'This site did not answer with its server link. Check your connection, or paste the link.';
+  if (error) toast(error);
+  else request('start.step', {name: 'restore'});
+};
 
 /** Prepares a browser without an account for the first screen. */
 async function welcome() {

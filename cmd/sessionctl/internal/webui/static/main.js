@@ -6,6 +6,7 @@ import './composer.js';
 import './history.js';
 import './keys.js';
 import './phone.js';
+import './phrase.js';
 import './scan.js';
 import './scroll.js';
 import './viewer.js';
