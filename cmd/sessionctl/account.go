@@ -22,7 +22,7 @@ func (a *app) accountCommand() *cobra.Command {
 		Example: `  sessionctl account show
   sessionctl account qr`,
 	}
-	c.AddCommand(a.wipeCommand(), a.accountAvatarCommand(),
+	c.AddCommand(a.wipeCommand(), a.accountAvatarCommand(), a.accountDeleteCommand(),
 		bind(a, &cobra.Command{Use: "show", Example: "  sessionctl account show --json", Args: exactly()},
 			(*service.Service).Account, noParams, a.writeAccount),
 		bind(a, &cobra.Command{Use: "qr", Example: "  sessionctl account qr", Args: exactly()},
@@ -48,7 +48,9 @@ func (a *app) writeAccount(w io.Writer, st render.Style, acc client.Account) {
 			fmt.Fprintf(w, "%s %s\n", st.Dim(fmt.Sprintf("%-8s", r[0])), r[1])
 		}
 	}
-	if acc.Revoked {
+	if acc.Deleted {
+		fmt.Fprintln(w, st.Red("The account was deleted with its recovery phrase."))
+	} else if acc.Revoked {
 		fmt.Fprintln(w, st.Red("This device was removed from the account: it can neither fetch nor send."))
 	}
 	if acc.Copied {

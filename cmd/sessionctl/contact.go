@@ -43,6 +43,13 @@ func (a *app) contactCommand() *cobra.Command {
 			Args: exactly("PEER"), ValidArgsFunction: a.completeAccounts,
 		}, (*service.Service).RemoveContact, peerArg, writeSummary),
 		bind(a, &cobra.Command{
+			Use: "resend PEER", Example: "  sessionctl contact resend bob",
+			Long: `resend sends again the messages that were waiting for a contact who has since restored the
+account from its recovery phrase. If you are not sure that it was them, use "contact verify"
+instead, which also sends them.`,
+			Args: exactly("PEER"), ValidArgsFunction: a.completeAccounts,
+		}, (*service.Service).ResendToContact, peerArg, writeSummary),
+		bind(a, &cobra.Command{
 			Use: "show PEER", Example: "  sessionctl contact show bob --json",
 			Args: exactly("PEER"), ValidArgsFunction: a.completeAccounts,
 		}, (*service.Service).ShowContact, peerArg, func(w io.Writer, _ render.Style, p client.Contact) {

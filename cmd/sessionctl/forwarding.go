@@ -36,7 +36,7 @@ import (
 var localCommands = []string{
 	"__complete", "__completeNoDesc", "bench", "bot", "completion", "context", "demo", "e2e", "help", "init",
 	"licenses", "man", "profile", "restore", "rpc", "schema", "version", "daemon install",
-	"daemon run", "wait cluster", "account wipe",
+	"daemon run", "wait cluster", "account wipe", "account delete",
 }
 
 // harmlessCommands are the local commands that the holder of a profile also runs, for chat and completion.

@@ -22,11 +22,13 @@ func (a *app) groupMemberCommands() []*cobra.Command {
 	choices(demote, "to", "member", "moderator")
 
 	var r sessionapi.GroupMemberRequest
-	approve := bind(a, a.groupVerb("approve G MEMBER", exactly("G", "MEMBER"), "approve team bob"),
+	approve := bind(a, a.groupVerb("approve G MEMBER [--history DAYS]", exactly("G", "MEMBER"), "approve team bob",
+		"approve team bob --history 7"),
 		(*service.Service).ApproveMember, withArgs(&r, &r.Group, &r.Member), writeSummary)
 	approve.Long = `approve admits a member who recently restored their account from the recovery phrase and
 lost the group's keys. First make sure that it was really them, with "contact verify
-MEMBER".`
+MEMBER". They get what the group wrote from the day of their recovery on.`
+	historyFlag(approve, &r.History)
 	return []*cobra.Command{a.groupAddCommand(), a.groupRemoveCommand(), promote, demote, approve}
 }
 

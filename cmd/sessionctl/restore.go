@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -32,8 +33,9 @@ func (a *app) restoreCommand() *cobra.Command {
 
 If the account still has a working device, type the printed code there ("device approve
 CODE"); the new device is linked and contacts notice nothing. Otherwise --no-wait recovers
-the account at once, which contacts can see. Without --words-file, restore prompts for the
-words. Run it again to resume an interrupted restore.
+the account at once, which contacts can see, and fetches its messages if "backup on" was set.
+Without --words-file, restore prompts for the words. Run it again to resume an
+interrupted restore.
 
 Name the cluster with --cluster: its link, or any invitation to it, even a used one.`,
 		Example: `  sessionctl -p laptop restore --words-file phrase.txt
@@ -95,7 +97,11 @@ func (a *app) restore(cmd *cobra.Command, cfg client.Config, words string, o cli
 	doc := sessionapi.Restored{AccountID: acc.ID.String(), DeviceID: acc.Device.String(),
 		Recovered: recovered,
 		Name:      acc.Name}
-	if recovered {
+	backup, err := a.Client.Backup().Get(cmd.Context())
+	if err != nil {
+		return err
+	}
+	if recovered && !backup.On {
 		doc.Missing = []string{"messages"}
 	}
 	err = a.Answer("restore", doc, func(w io.Writer, st render.Style) {
@@ -104,13 +110,17 @@ func (a *app) restore(cmd *cobra.Command, cfg client.Config, words string, o cli
 			how = "recovered; contacts see that the account was restored"
 		}
 		fmt.Fprintf(w, "%s %s %s\n", st.Green("✓"), how, st.Bold(acc.ID.String()))
-		if recovered {
+		if recovered && backup.On {
+			fmt.Fprintf(w, "  Contacts and settings were restored. The backup has %s.\n", view.BackupContents(backup))
+		} else if recovered {
 			fmt.Fprintln(w, "  Contacts and settings were restored. Earlier messages were not: only the "+
 				"devices that received them could decrypt them.")
 		}
 	})
 	a.Next("%s contact list", a.Self())
-	if !recovered {
+	if recovered {
+		a.svc.AwaitBackup(cmd.Context())
+	} else {
 		a.svc.AwaitHistory(cmd.Context())
 	}
 	return err

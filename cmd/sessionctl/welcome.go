@@ -239,7 +239,7 @@ func (a *app) guidedRestore(cmd *cobra.Command, ask *asker) error {
 		return err
 	}
 	a.Say("Another device of the account can approve this one and pass on its messages. Without one, the " +
-		"account is recovered: messages stay behind, and contacts see the recovery.")
+		"account is recovered: only a backup brings messages back, and contacts see the recovery.")
 	for {
 		switch answer, err := ask.line(cmd.Context(), "Do you still have such a device (yes or no)?"); {
 		case err != nil:

@@ -14,6 +14,7 @@ type Account struct {
 	WebLink   string `json:"web_link,omitempty"` // the same for a phone, if the cluster has a web app
 	Revoked   bool   `json:"revoked,omitempty"`
 	Copied    bool   `json:"copied,omitempty"` // another copy of the profile is in use
+	Deleted   bool   `json:"deleted,omitempty"`
 }
 
 // AccountOf returns the document for an account.
@@ -21,7 +22,7 @@ func AccountOf(acc client.Account) Account {
 	return Account{AccountID: acc.ID.String(), Name: acc.Name, Username: acc.Username,
 		DeviceID: acc.Device.String(),
 		Cluster:  acc.ClusterName, ClusterID: acc.Cluster.String(), Link: acc.Link, Revoked: acc.Revoked,
-		Copied: acc.Copied, WebLink: acc.WebLink}
+		Copied: acc.Copied, Deleted: acc.Deleted, WebLink: acc.WebLink}
 }
 
 // Init is a new account, with the recovery phrase that is shown only once; kind init.

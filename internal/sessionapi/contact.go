@@ -16,10 +16,11 @@ type Contact struct {
 	Approved  bool           `json:"approved"`
 	Blocked   bool           `json:"blocked"`
 	Verified  bool           `json:"verified"`
+	Deleted   bool           `json:"deleted,omitempty"` // by its owner
 	Events    []ContactEvent `json:"events"`
 }
 
-// ContactEvent is something that happened to a contact's account: recovered, contested.
+// ContactEvent is something that happened to a contact's account: recovered, contested, deleted.
 type ContactEvent struct {
 	Kind string `json:"kind"`
 	At   Millis `json:"at"`
@@ -30,7 +31,7 @@ func ContactOf(p client.Contact) Contact {
 	d := Contact{AccountID: p.ID.String(), Name: p.Name, Nick: p.Nick, Username: p.Username,
 		Approved: p.Approved,
 		Blocked:  p.Blocked,
-		Verified: p.Verified, Events: []ContactEvent{}}
+		Verified: p.Verified, Deleted: p.Deleted, Events: []ContactEvent{}}
 	for _, e := range p.Events {
 		d.Events = append(d.Events, ContactEvent{e.Kind, Millis(e.At)})
 	}

@@ -97,11 +97,12 @@ type History struct {
 	FileBytesTotal int64 `json:"file_bytes_total"`
 	FilesLeft      int   `json:"files_left"` // left out because of the size limit
 
-	Done bool `json:"done"`
+	Done   bool `json:"done"`
+	Backup bool `json:"backup,omitempty"` // from the history backup, not from a device
 }
 
 // HistoryOf returns the document for a history transfer.
 func HistoryOf(t client.HistoryTransfer) History {
 	return History{DeviceID: t.Device.String(), Outgoing: t.Outgoing, Messages: t.Messages, Total: t.Total,
-		FileBytes: t.Files, FileBytesTotal: t.FilesTotal, FilesLeft: t.FilesLeft, Done: t.Done}
+		FileBytes: t.Files, FileBytesTotal: t.FilesTotal, FilesLeft: t.FilesLeft, Done: t.Done, Backup: t.Backup}
 }

@@ -30,6 +30,9 @@ type Group struct {
 	Cause       string                `json:"cause,omitempty"`   // why this account could not join
 	Full        bool                  `json:"full,omitempty"`    // messages wait for room in its mailbox
 	Exposed     bool                  `json:"exposed,omitempty"` // a removed device of this account can still read it
+	// Admins and ReadmissionAt are set for the status returning: whom to ask, and from when no approval is needed.
+	Admins        []string `json:"admins,omitempty"`
+	ReadmissionAt *Millis  `json:"readmission_at,omitempty"`
 	// when an admin was last active, if a member can take over
 	AbandonedSince int64          `json:"abandoned_since,omitempty"`
 	TakeOver       *GroupTakeOver `json:"take_over,omitempty"`
@@ -113,6 +116,12 @@ func GroupOf(g client.Group, name func(ident.AccountID) string) Group {
 		Picture: len(g.Picture), Warning: g.Warning, Cause: g.Cause, Full: g.Full, Exposed: g.Exposed,
 		Members: []GroupMember{},
 		Pending: []GroupPending{}, Links: []GroupLink{}, Banned: []string{},
+	}
+	for _, id := range g.Admins {
+		d.Admins = append(d.Admins, id.String())
+	}
+	if !g.ReadmissionAt.IsZero() {
+		d.ReadmissionAt = new(Millis(g.ReadmissionAt))
 	}
 	if !g.AbandonedSince.IsZero() {
 		d.AbandonedSince = g.AbandonedSince.UnixMilli()

@@ -35,10 +35,11 @@ type GroupRemoveRequest struct {
 	Ban     bool     `json:"ban" help:"they cannot rejoin until an admin adds them"`
 }
 
-// GroupMemberRequest names a member of a group.
+// GroupMemberRequest approves a member's request to join or rejoin.
 type GroupMemberRequest struct {
-	Group  string `json:"group" required:"true"`
-	Member string `json:"member" required:"true"`
+	Group   string `json:"group" required:"true"`
+	Member  string `json:"member" required:"true"`
+	History int    `json:"history" help:"days of history that they can read (about 16 at most)"`
 }
 
 // GroupPromoteRequest makes a member an admin or a moderator.

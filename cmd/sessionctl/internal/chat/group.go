@@ -28,7 +28,10 @@ func (m *Model) groupRows(id string) (out []row, err error) {
 			m.closes("Decline", "", change(m.svc.DeclineInvitation, group)), {}}, nil
 	}
 	members := func() tea.Cmd { return m.show(m.membersMenu(id)) }
-	out = append(out, row{left: "Members", right: render.Count(len(g.Members), "member"), choose: members},
+	if len(g.Members) > 0 { // they are unknown without the group's keys
+		out = append(out, row{left: "Members", right: render.Count(len(g.Members), "member"), choose: members})
+	}
+	out = append(out,
 		m.does("About the group", g.Description, report(m.svc.ShowGroup, group,
 			func(w io.Writer, st render.Style, g view.Group) { g.Write(w, st, m.now()) })),
 		m.does("Pinned messages", "", report(m.svc.PinnedMessages, group, m.writePinned)))

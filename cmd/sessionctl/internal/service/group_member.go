@@ -133,7 +133,7 @@ func (s *Service) ApproveMember(ctx context.Context, r sessionapi.GroupMemberReq
 			if err != nil {
 				return "", err
 			}
-			return r.Member + " is approved", h.Approve(ctx, id)
+			return r.Member + " is approved", h.ApproveWithHistory(ctx, id, r.History)
 		})
 }
 

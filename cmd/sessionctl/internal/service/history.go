@@ -226,7 +226,7 @@ func (s *Service) historyDeadline(ctx context.Context,
 			if err != nil {
 				return
 			}
-			if e.Kind == client.EventHistory {
+			if e.Kind == client.EventHistory || e.Kind == client.EventAccount && e.Text == "backup" {
 				stall.Extend(ctx, time.Since(last))
 				last = time.Now()
 			}

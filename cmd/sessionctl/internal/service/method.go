@@ -126,7 +126,7 @@ func method[R, T any](name string, call func(*Service, context.Context, R) (T, e
 func Methods() []*Method {
 	table.once.Do(func() {
 		table.all = slices.Concat(accountMethods(), contactMethods(), conversationMethods(), messageMethods(),
-			groupMethods(), callMethods(), usernameMethods(), inviteMethods(), programMethods())
+			groupMethods(), backupMethods(), callMethods(), usernameMethods(), inviteMethods(), programMethods())
 		slices.SortFunc(table.all, func(a, b *Method) int { return strings.Compare(a.Name, b.Name) })
 	})
 	return table.all

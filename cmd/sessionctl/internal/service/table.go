@@ -54,6 +54,8 @@ func contactMethods() []*Method {
 			"Remove a contact and clear the conversation on all your devices"),
 		method("contact.verify", (*Service).VerifyContact, document("contact.verify", verificationOf),
 			"Compare safety numbers and mark a contact as verified"),
+		method("contact.resend", (*Service).ResendToContact, change(document("contact.resent", itself[sessionapi.Resent])),
+			"Send again the messages that a contact's lost device did not get"),
 		method("block", (*Service).Block, change(contactDoc), "Discard future messages from an account"),
 		method("unblock", (*Service).Unblock, change(contactDoc), "Accept messages from a blocked account again"),
 		method("request.list", (*Service).ListRequests, document("request.list", sessionapi.RequestsOf),

@@ -80,8 +80,8 @@ func (s *Session) OnlineToSend(ctx context.Context) (*client.Client, error) {
 	return c, nil
 }
 
-// Linger waits briefly until receipts and copies for the account's other devices have been sent. Anything
-// left stays in the outbox. A forwarded command does not wait, because its client keeps running.
+// Linger waits briefly until receipts and copies for the account's other devices have been sent, and the backup
+// is current. The next command does the rest. A forwarded command does not wait, because its client keeps running.
 func (s *Session) Linger(ctx context.Context, c *client.Client) {
 	if s.Forwarded {
 		return
@@ -89,6 +89,9 @@ func (s *Session) Linger(ctx context.Context, c *client.Client) {
 	ctx, cancel := s.Within(ctx, maxLinger)
 	defer cancel()
 	_ = c.Idle(ctx)
+	if isOnline(c) {
+		_ = c.Backup().WaitDue(ctx)
+	}
 }
 
 // WaitOnline returns once the inbox subscription is live. Errors: the client's, with hints.

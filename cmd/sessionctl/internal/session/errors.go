@@ -141,6 +141,8 @@ func (s *Session) RemovedHints() []string {
 	acc := s.Client.Account()
 	me := s.Self() + " "
 	switch {
+	case acc.Deleted:
+		return []string{me + "profile remove   # the account is deleted: remove its messages from this machine"}
 	case acc.Replaced:
 		return []string{me + "device contest   # if someone else restored the account: warn your contacts",
 			me + "device link      # if it was you: link this device again"}

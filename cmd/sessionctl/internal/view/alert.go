@@ -105,9 +105,16 @@ func (a *Alerts) Text(ctx context.Context, c *client.Client, e client.Event) str
 				"verify %s",
 				name, me, e.Contact)
 		}
-		return fmt.Sprintf("%s restored the account from the recovery phrase."+
+		text := fmt.Sprintf("%s restored the account from the recovery phrase."+
 			" If you are not sure that it was them, compare numbers: %s contact verify %s",
 			name, me, e.Contact)
+		if stranded, _ := c.Contact(*e.Contact).Stranded(ctx); len(stranded) > 0 {
+			text += fmt.Sprintf("\nTheir new device lacks %s of yours. Send again: %s contact resend %s",
+				render.Count(len(stranded), "message"), me, e.Contact)
+		}
+		return text
+	case e.Kind == client.EventContact && e.Text == "deleted":
+		return a.nameOf(ctx, c, e) + " has deleted their account"
 	case e.Kind == client.EventDevice:
 		return a.deviceWarning(ctx, c, e.Device)
 	case e.Kind == client.EventLink:
@@ -131,6 +138,9 @@ func (a *Alerts) deviceWarning(ctx context.Context, c *client.Client, e *client.
 		}
 		return fmt.Sprintf("this account was changed with its recovery phrase on %s; contacts can see "+
 			"that. Check its devices: %s device list", when, me)
+	case "deleted":
+		return fmt.Sprintf("this account was deleted with its recovery phrase on %s. To remove its messages from this "+
+			"machine: %s profile remove", when, me)
 	case "revoked":
 		if e.Device == acc.Device {
 			return fmt.Sprintf("this device was removed from the account and cannot fetch or send. To "+

@@ -153,7 +153,18 @@ func (v Group) writeNext(w io.Writer, st render.Style, now time.Time) {
 			fmt.Fprintln(w, "this device joins as soon as the cluster answers")
 		}
 	case client.GroupReturning:
-		fmt.Fprintln(w, "waiting for keys from another device of this account or from an admin")
+		v.writeReturn(w, now)
+	}
+}
+
+// writeReturn says whom a member without keys can ask, and how long it takes otherwise.
+func (v Group) writeReturn(w io.Writer, now time.Time) {
+	fmt.Fprintln(w, "waiting for keys from another device of this account or from an admin")
+	for _, id := range v.Admins {
+		fmt.Fprintf(w, "  admin: %s\n", refs.Say(v.Called(id)))
+	}
+	if !v.ReadmissionAt.IsZero() {
+		fmt.Fprintf(w, "ask an admin to approve your return; otherwise it happens after %s\n", render.Until(v.ReadmissionAt, now))
 	}
 }
 
