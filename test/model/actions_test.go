@@ -109,6 +109,7 @@ var actions = []*action{
 	operation("enter", classMembers, 12, acceptInvitation, anyDevice, invitingGroup),
 	operation("refuse", classMembers, 1, declineInvitation, anyDevice, openGroup),
 	operation("approve", classMembers, 12, approveMember, onlineDevice, ownedGroup, heldAccount),
+	operation("approve-history", classMembers, 4, approveMember, onlineDevice, ownedGroup, heldAccount, historyDays),
 
 	operation("link", classLink, 5, linkDevice, onlineDevice, newDevice,
 		oneOf("history", "history", "history", "no-history")),
@@ -117,6 +118,11 @@ var actions = []*action{
 	operation("revoke", classRevoke, 3, revokeDevice, onlineDevice, sibling),
 	operation("expel", scriptsOnly, 0, revokeLostDevice, onlineDevice, sibling),
 	operation("recover", classRecover, 1, recoverAccount, reachableAccount, newDevice),
+	operation("back-up", classRecover, 4, backUpHistory, onlineDevice),
+	operation("back-up-off", classRecover, 1, eraseBackup, onlineDevice),
+	operation("resend-all", classRecover, 6, resendStranded, anyDevice, strandedAccount),
+	operation("verify", classRecover, 1, verifyContact, onlineDevice, otherAccount),
+	operation("delete-account", classRecover, 1, deleteAccount, departingDevice),
 
 	operation("claim", classNames, 3, claimUsername, onlineDevice, username),
 	operation("release", classNames, 1, releaseUsername, onlineDevice, username),

@@ -24,6 +24,10 @@ type account struct {
 	reckless  bool
 	drafts    []write // with the text as the value
 	blockings []write // with the blocked account's name as the key
+
+	backups   []historyBackup // since the backup was last turned off
+	deletion  span            // of the attempt to delete it; zero: there was none
+	isDeleted bool            // the attempt has succeeded
 }
 
 // current returns the devices that have not been removed.

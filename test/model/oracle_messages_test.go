@@ -193,7 +193,8 @@ func (o *oracle) judgeState(x *message, t transfer) {
 		audience = author
 	}
 	untilNow := transfer{t.from, t.to, span{x.queued, time.Now()}}
-	mayFail := !entitled(untilNow, audience) || x.withdrawn || x.from.removed() || time.Since(x.queued) >= o.keep
+	mayFail := !entitled(untilNow, audience) || x.withdrawn || x.from.removed() || time.Since(x.queued) >= o.keep ||
+		x.to.account != nil && x.to.account.replacedSince(x.queued)
 
 	for _, d := range o.devicesOf(author) {
 		if !o.views[d].readable(x) {

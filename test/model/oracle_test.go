@@ -108,6 +108,8 @@ func (o *oracle) judge() []finding {
 	}
 	for _, a := range o.accounts {
 		o.judgeAccount(a)
+		o.judgeBackup(a)
+		o.judgeDeletion(a)
 	}
 	for _, x := range o.messages {
 		o.judgeMessage(x)

@@ -26,11 +26,16 @@ var events = []event{
 	{195, "son", "the parents are invited during their holiday", func(y *year, d *device) {
 		y.add(d, "birthday", "mother", "father")
 	}},
+	// A backup grows with the history, so it exists only between the two spans whose costs are compared.
+	{241, "cousin", "he turns the backup on", func(y *year, d *device) { y.must("back up", d.Backup().TurnOn(y.patient())) }},
+	{250, "cousin", "he loses his only phone", (*year).losePhone},
+	{260, "cousin", "he turns the backup off", func(y *year, d *device) { y.must("erase", d.Backup().TurnOff(y.patient())) }},
 	{270, "daughter", "she links a laptop, which gets her history and its files", func(y *year, d *device) {
 		laptop := y.link(d, weekly)
 		time.Sleep(2 * allowance)
 		laptop.close(y)
 	}},
+	{320, "mother", "a guest joins the family, and deletes his account", (*year).hostGuest},
 }
 
 // happen runs the events that are due on a device.

@@ -97,6 +97,7 @@ func (d *device) checkEverything(y *year) (files int) {
 		}
 	}
 	list, err := d.Devices(y.t.Context())
+	list.Devices = slices.DeleteFunc(list.Devices, func(x client.Device) bool { return x.Status != "active" })
 	if err != nil || len(list.Devices) != len(d.owner.devices) {
 		y.t.Errorf("%s lists %d devices (%v), want %d", d.cfg.Label, len(list.Devices), err, len(d.owner.devices))
 	}

@@ -50,6 +50,7 @@ type span struct{ first, end int }
 type person struct {
 	name     string
 	id       ident.AccountID
+	phrase   string
 	holidays []span
 	devices  []*device
 }
@@ -60,6 +61,7 @@ type device struct {
 	habit          habit
 	cfg            client.Config
 	stop           func()
+	awaited        []string // the beginnings of the notices that its running visit may show
 
 	lastDay   int           // on which it was open
 	dayBefore int           // the last such day before that
@@ -91,9 +93,9 @@ func (y *year) found() {
 		p := &person{name: row.name, holidays: row.holidays}
 		y.people = append(y.people, p)
 		first := y.addDevice(p, row.habits[0])
-		c, _, err := client.Create(y.patient(), first.cfg, p.name)
+		c, phrase, err := client.Create(y.patient(), first.cfg, p.name)
 		y.must("create "+p.name, err)
-		p.id = c.Account().ID
+		p.id, p.phrase = c.Account().ID, phrase
 		first.run(y, c)
 		for _, h := range row.habits[1:] {
 			y.link(first, h)
@@ -198,7 +200,8 @@ func (d *device) run(y *year, c *client.Client) {
 		cancel()
 		<-watched
 		for _, text := range notices {
-			if !d.isDueWarning(y, text) {
+			awaited := slices.ContainsFunc(d.awaited, func(start string) bool { return strings.HasPrefix(text, start) })
+			if !awaited && !d.isDueWarning(y, text) {
 				y.t.Errorf("day %d: %s shows a notice: %s", y.today(), d.cfg.Label, text)
 			}
 		}
@@ -208,7 +211,7 @@ func (d *device) run(y *year, c *client.Client) {
 		if err := c.Close(); err != nil {
 			y.t.Errorf("close %s: %v", d.cfg.Label, err)
 		}
-		d.Client, d.stop = nil, func() {}
+		d.Client, d.stop, d.awaited = nil, func() {}, nil
 	}
 	y.t.Cleanup(func() { d.stop() })
 }
