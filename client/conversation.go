@@ -166,6 +166,9 @@ func (h ConversationHandle) markRead(ctx context.Context, last *Ref) (n int, err
 		if err := c.convs.Read(tx, fx, conversation, upTo); err != nil {
 			return err
 		}
+		if n > 0 {
+			c.push.NoteRead(tx, peer, upTo)
+		}
 		id, direct := peer.(ident.AccountID)
 		if !direct {
 			return nil // groups have no read receipts

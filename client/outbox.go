@@ -58,3 +58,15 @@ func (c *Client) Idle(ctx context.Context) error {
 		}
 	}
 }
+
+// Unsent returns the number of messages written on this device that the cluster has not stored yet.
+func (c *Client) Unsent(ctx context.Context) (n int, err error) {
+	if err := ctx.Err(); err != nil {
+		return 0, err
+	}
+	err = c.core.View(func(tx *store.Tx) error {
+		n = tx.CountUnsent(c.core.Me)
+		return tx.Err()
+	})
+	return n, err
+}

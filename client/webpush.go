@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/pushwire"
 )
 
@@ -84,6 +87,54 @@ func (h WebPushHandle) Unsubscribe(ctx context.Context) error {
 		return err
 	}
 	return h.c.push.Set(nil)
+}
+
+// Expired asks the nodes whether the push service has ended the subscription, which the browser may not know. They
+// learn that from the first notification that fails. It needs Run.
+func (h WebPushHandle) Expired(ctx context.Context) (bool, error) {
+	state, err := h.Get(ctx)
+	if err != nil || state.Endpoint == "" || state.Unavailable != nil {
+		return false, err
+	}
+	if err := h.c.WaitOnline(ctx); err != nil {
+		return false, err
+	}
+	return h.c.push.Expired(ctx)
+}
+
+// A WebPushLegend lets a service worker find the conversations of a push message, whose payload docs/formats.md
+// describes. It has no key that decrypts anything.
+type WebPushLegend struct {
+	Mailboxes []WebPushMailbox
+	TagKeys   map[string][]byte // of contacts, by conversation
+}
+
+// WebPushMailbox describes the mailbox that a payload names.
+type WebPushMailbox struct {
+	Scope   []byte
+	Group   string // its conversation; "" for the account's own mailbox
+	Fetched uint64 // marks up to this number are of messages that the device has
+}
+
+// Legend returns the current legend, which is empty while notifications are off.
+func (h WebPushHandle) Legend(ctx context.Context) (WebPushLegend, error) {
+	if err := ctx.Err(); err != nil {
+		return WebPushLegend{}, err
+	}
+	found, err := h.c.push.Legend()
+	legend := WebPushLegend{TagKeys: map[string][]byte{}}
+	for _, m := range found.Mailboxes {
+		mailbox := WebPushMailbox{Scope: m.Scope.Short(), Fetched: uint64(m.Cursor)}
+		if m.Peer != h.c.core.Me.Key() {
+			mailbox.Group = ident.GroupID(m.Peer).String()
+		}
+		legend.Mailboxes = append(legend.Mailboxes, mailbox)
+	}
+	slices.SortFunc(legend.Mailboxes, func(a, b WebPushMailbox) int { return strings.Compare(a.Group, b.Group) })
+	for id, key := range found.Senders {
+		legend.TagKeys[id.String()] = key[:]
+	}
+	return legend, err
 }
 
 // A WebPushStep is a part of a notification's way.

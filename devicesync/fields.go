@@ -98,7 +98,7 @@ var (
 	ScheduledPicture = Field{Scheduled, 2, Latest} // picture of the link preview
 
 	PushSubscription = Field{Push, 1, Latest} // of a device's browser; empty: ended
-	PushTagKey       = Field{Push, 2, Latest} // of a muted or blocked account
+	PushTagKey       = Field{Push, 2, Latest} // of a contact or a blocked account
 
 	HistorySender = Field{Histories, 1, Latest} // the ID of the device that sends the subject its history
 	// the largest int64, less the time in Unix milliseconds from which the subject may have messages

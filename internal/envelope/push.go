@@ -7,7 +7,8 @@ import "slices"
 type Tag [16]byte
 
 // Fetched tells a swarm's leader that the device of a push registration has the envelopes up to UpTo, and needs no
-// notification of them. It is not replicated.
+// notification of them. It is not replicated. With an UpTo of 0 it asks whether the subscription has expired, and the
+// result's Seq is a pushwire.Outcome, or 0 from a node before protocol 5.
 type Fetched struct {
 	Key  [KeySize]byte
 	UpTo Seq

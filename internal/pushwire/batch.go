@@ -46,6 +46,9 @@ func ScopeOf(m ident.MailboxID, key [envelope.KeySize]byte) Scope {
 	return sha256.Sum256([]byte(labelScope + string(m[:]) + string(key[:])))
 }
 
+// Short returns the part of s by which a push message names its mailbox to the device.
+func (s Scope) Short() []byte { return s[:8] }
+
 // A Target is a registration as a swarm stores it.
 type Target struct {
 	Scope   Scope
@@ -53,7 +56,8 @@ type Target struct {
 	Fetched envelope.Seq // what the device has recently reported, or 0
 }
 
-// A Batch asks a push node to notify the registrations of one mailbox.
+// A Batch asks a push node to notify the registrations of one mailbox. Without signals and Test, it asks only whether
+// their subscriptions have expired.
 type Batch struct {
 	Signals []Signal
 	Targets []Target

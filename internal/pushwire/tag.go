@@ -40,6 +40,9 @@ const (
 	callAt   = 12
 )
 
+// SenderTagSize is the size of the part of a tag that tells its sender to a holder of that sender's key.
+const SenderTagSize = callAt
+
 func (k Key) mac(t envelope.Tag) []byte { return mac(k[:], labelTag, t[:senderAt])[:callAt-senderAt] }
 
 // NewTag returns the tag of a message, which is a call unless call is nil. random must be fresh.

@@ -16,10 +16,8 @@ import (
 	"github.com/starling-swarm/starling/internal/machinenet"
 )
 
-const appleHosts = "*.push.apple.com"
-
 // knownHosts are the push services of Safari, Chrome, other builds of Chromium, Firefox and Edge.
-var knownHosts = []string{appleHosts, "fcm.googleapis.com", "jmt17.google.com", "updates.push.services.mozilla.com",
+var knownHosts = []string{"*.push.apple.com", "fcm.googleapis.com", "jmt17.google.com", "updates.push.services.mozilla.com",
 	"*.notify.windows.com"}
 
 var hostPattern = regexp.MustCompile(`^(\*\.)?([a-z0-9-]+\.)+[a-z][a-z0-9-]*(:[0-9]{1,5})?$`)

@@ -1,6 +1,8 @@
 package webpush
 
 import (
+	"cmp"
+	"context"
 	"crypto/sha256"
 	"maps"
 	"sync"
@@ -10,94 +12,133 @@ import (
 
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/pushwire"
+	"github.com/starling-swarm/starling/internal/retry"
 )
-
-// After a notification, others of its class for the same mailbox are dropped for this long, unless the device has
-// fetched the first. A notification also holds the classes below its own.
-var holds = [...]time.Duration{pushwire.Request: time.Minute, pushwire.Message: time.Minute,
-	pushwire.Call: 15 * time.Second}
 
 // Token buckets.
 const (
 	requestBurst, requestEvery   = 3, time.Hour               // strangers' messages to one device
-	endpointBurst, endpointEvery = 30, 10 * time.Second       // all notifications of one device
+	endpointBurst, endpointEvery = 30, 10 * time.Second       // messages to one device, and separately its calls
 	nodeBurst, nodeEvery         = 4096, 5 * time.Millisecond // all that the node sends
 )
 
 const (
-	// forgetAfter is longer than any bucket takes to fill, and than a push service is left alone.
+	// requestHold keeps one stranger's burst from using up the share of all.
+	requestHold = time.Minute
+	// repeatWindow outlasts the time in which a swarm's new leader repeats signals.
+	repeatWindow = time.Minute
+	// forgetAfter is longer than any bucket takes to fill. For that long an expired subscription is left alone.
 	forgetAfter = requestBurst * requestEvery
+	// keepExpired is the time in which a device can learn that its subscription has expired.
+	keepExpired = 30 * 24 * time.Hour
 	maxRecords  = 100_000 // of each kind
 )
 
-// limits decides which notifications are sent. Its state is in memory only.
+// limits decides when notifications are sent. Its state is in memory only.
 type limits struct {
+	node *rate.Limiter
+
 	mu        sync.Mutex
-	node      *rate.Limiter
-	last      map[pushwire.Scope]notice
+	last      map[pushwire.Scope]queued
 	endpoints map[[32]byte]*endpoint
 	tidied    time.Time
 }
 
-// notice is the last notification of a registration.
-type notice struct {
-	class pushwire.Class
-	seq   envelope.Seq
-	until time.Time
+// queued is the newest signal of a registration that was queued.
+type queued struct {
+	seq envelope.Seq
+	at  time.Time
 }
 
-// endpoint is what is known of one subscription.
+// endpoint is the state of one subscription.
 type endpoint struct {
-	all, requests *rate.Limiter
-	used          time.Time
-	expired       bool      // the push service has said so
-	pausedUntil   time.Time // by Retry-After
+	messages, calls, requests *rate.Limiter
+	used, requested           time.Time
+	expiredAt                 time.Time // when the push service said so; zero: its last answer was another
+	pausedUntil               time.Time // by Retry-After
 }
 
 func newLimits() *limits {
-	return &limits{node: rate.NewLimiter(rate.Every(nodeEvery), nodeBurst), last: map[pushwire.Scope]notice{},
+	return &limits{node: rate.NewLimiter(rate.Every(nodeEvery), nodeBurst), last: map[pushwire.Scope]queued{},
 		endpoints: map[[32]byte]*endpoint{}}
 }
 
 // keyOf covers the keys too. Otherwise anyone who knows only the endpoint could use up its limits.
 func keyOf(sub *pushwire.Subscription) [32]byte { return sha256.Sum256(sub.Encode()) }
 
-// held reports whether an earlier notification still stands for this one.
-func (l *limits) held(t pushwire.Target, class pushwire.Class, seq envelope.Seq, now time.Time) bool {
-	n, ok := l.last[t.Scope]
-	return ok && now.Before(n.until) && (seq <= n.seq || class <= n.class && t.Fetched < n.seq)
-}
-
-// admit returns send if a notification of the given class may be sent, and counts it. Otherwise step is the reason,
-// which is Accepted if none is needed. The class of a test is None.
-func (l *limits) admit(t pushwire.Target, sub *pushwire.Subscription, class pushwire.Class, seq envelope.Seq,
-	now time.Time) (step pushwire.Step, send bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+// use returns the state of a subscription, and creates it if necessary. l.mu is held.
+func (l *limits) use(sub *pushwire.Subscription, now time.Time) *endpoint {
 	l.tidy(now)
-	test := class == pushwire.None
-	if !test && l.held(t, class, seq, now) {
-		return pushwire.Accepted, false
-	}
 	key := keyOf(sub)
 	e := l.endpoints[key]
 	if e == nil {
-		e = &endpoint{all: rate.NewLimiter(rate.Every(endpointEvery), endpointBurst),
+		e = &endpoint{messages: rate.NewLimiter(rate.Every(endpointEvery), endpointBurst),
+			calls:    rate.NewLimiter(rate.Every(endpointEvery), endpointBurst),
 			requests: rate.NewLimiter(rate.Every(requestEvery), requestBurst)}
-	}
-	switch {
-	case e.expired && !test:
-		return pushwire.Expired, false
-	case now.Before(e.pausedUntil), class == pushwire.Request && !e.requests.AllowN(now, 1), !e.all.AllowN(now, 1),
-		!l.node.AllowN(now, 1):
-		return pushwire.Throttled, false
+		put(l.endpoints, key, e)
 	}
 	e.used = now
-	put(l.endpoints, key, e)
-	if !test {
-		put(l.last, t.Scope, notice{class, seq, now.Add(holds[class])})
+	return e
+}
+
+// newest returns the sequence number up to which the signals of a registration are repetitions.
+func (l *limits) newest(scope pushwire.Scope, now time.Time) envelope.Seq {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if q := l.last[scope]; now.Sub(q.at) < repeatWindow {
+		return q.seq
 	}
-	return pushwire.Accepted, true
+	return 0
+}
+
+func (l *limits) noteQueued(scope pushwire.Scope, seq envelope.Seq, now time.Time) {
+	seq = max(seq, l.newest(scope, now))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	put(l.last, scope, queued{seq, now})
+}
+
+// expired reports whether the push service has called a subscription expired, and whether it did so recently.
+func (l *limits) expired(sub *pushwire.Subscription, now time.Time) (ever, recently bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e := l.endpoints[keyOf(sub)]
+	if e == nil || e.expiredAt.IsZero() {
+		return false, false
+	}
+	return true, now.Sub(e.expiredAt) < forgetAfter
+}
+
+// allowRequest reports whether strangers may notify a device, and counts that.
+func (l *limits) allowRequest(sub *pushwire.Subscription, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e := l.use(sub, now)
+	if now.Sub(e.requested) < requestHold || !e.requests.AllowN(now, 1) {
+		return false
+	}
+	e.requested = now
+	return true
+}
+
+// allowTest reports whether a test may be sent at once, and counts it.
+func (l *limits) allowTest(sub *pushwire.Subscription, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e := l.use(sub, now)
+	return !now.Before(e.pausedUntil) && e.messages.AllowN(now, 1) && l.node.AllowN(now, 1)
+}
+
+// wait returns when a push message of a kind may be sent, and counts it. Errors: that of ctx.
+func (l *limits) wait(ctx context.Context, sub *pushwire.Subscription, kind string) error {
+	l.mu.Lock()
+	e := l.use(sub, time.Now())
+	pause, bucket := time.Until(e.pausedUntil), e.messages
+	l.mu.Unlock()
+	if kind == kindCall {
+		bucket = e.calls
+	}
+	return cmp.Or(retry.Sleep(ctx, max(0, pause)), bucket.Wait(ctx), l.node.Wait(ctx))
 }
 
 // put adds a record, in place of a random one if m is full.
@@ -115,9 +156,10 @@ func put[K comparable, V any](m map[K]V, key K, value V) {
 func (l *limits) note(sub *pushwire.Subscription, a answer, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if e := l.endpoints[keyOf(sub)]; e != nil {
-		e.expired = a.outcome.Step() == pushwire.Expired
-		e.pausedUntil = now.Add(a.retryAfter)
+	e := l.use(sub, now)
+	e.pausedUntil, e.expiredAt = now.Add(a.retryAfter), time.Time{}
+	if a.outcome.Step() == pushwire.Expired {
+		e.expiredAt = now
 	}
 }
 
@@ -126,6 +168,8 @@ func (l *limits) tidy(now time.Time) {
 		return
 	}
 	l.tidied = now
-	maps.DeleteFunc(l.last, func(_ pushwire.Scope, n notice) bool { return now.After(n.until) })
-	maps.DeleteFunc(l.endpoints, func(_ [32]byte, e *endpoint) bool { return now.Sub(e.used) > forgetAfter })
+	maps.DeleteFunc(l.last, func(_ pushwire.Scope, q queued) bool { return now.Sub(q.at) > repeatWindow })
+	maps.DeleteFunc(l.endpoints, func(_ [32]byte, e *endpoint) bool {
+		return now.Sub(e.used) > forgetAfter && now.Sub(e.expiredAt) > keepExpired
+	})
 }

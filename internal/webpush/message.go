@@ -15,7 +15,6 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"math/big"
 	"net/http"
 	"net/url"
@@ -28,8 +27,6 @@ import (
 
 const (
 	recordSize = 4096
-	// payloadSize is the same for all kinds, so that the push service cannot tell them apart.
-	payloadSize = 32
 	// messageTTL is how long the push service keeps a message for a phone that is offline. Google's keeps none for
 	// more than four weeks, and nodes keep mail for two.
 	messageTTL = 14 * 24 * time.Hour
@@ -37,12 +34,11 @@ const (
 	// and RFC 8292 allows 24 hours.
 	tokenPeriod = 6 * time.Hour
 	tokenLife   = 12 * time.Hour
-	// topic makes the push service replace an undelivered message. It must be valid base64url.
-	topic = "messages"
 )
 
-// newRequest returns the request of RFC 8030 that sends a notification of the given kind to endpoint u of sub.
-func newRequest(ctx context.Context, sub *pushwire.Subscription, u *url.URL, kind string,
+// newRequest returns the request of RFC 8030 that sends a payload to endpoint u of sub. It has no Topic, with which a
+// message would replace that of another chat, and Google's service would deliver only one in three minutes.
+func newRequest(ctx context.Context, sub *pushwire.Subscription, u *url.URL, payload []byte,
 	now time.Time) (*http.Request, error) {
 	key, err := ecdh.P256().GenerateKey(rand.Reader)
 	if err != nil {
@@ -50,7 +46,7 @@ func newRequest(ctx context.Context, sub *pushwire.Subscription, u *url.URL, kin
 	}
 	var salt [16]byte
 	rand.Read(salt[:])
-	body, err := encrypt(sub, key, salt, fmt.Appendf(nil, "%-*s", payloadSize, `{"kind":"`+kind+`"}`))
+	body, err := encrypt(sub, key, salt, payload)
 	if err != nil {
 		return nil, err
 	}
@@ -67,10 +63,6 @@ func newRequest(ctx context.Context, sub *pushwire.Subscription, u *url.URL, kin
 	req.Header.Set("Content-Type", "application/octet-stream")
 	req.Header.Set("TTL", strconv.Itoa(int(messageTTL/time.Second)))
 	req.Header.Set("Urgency", "high") // a phone that saves power delays all others
-	// Apple's service is reported to refuse valid topics.
-	if !matches(appleHosts, hostOf(u)) {
-		req.Header.Set("Topic", topic)
-	}
 	return req, nil
 }
 

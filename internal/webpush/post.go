@@ -9,22 +9,10 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/pushwire"
-	"github.com/starling-swarm/starling/internal/retry"
 )
 
-const (
-	attempts   = 3
-	firstRetry = 2 * time.Second // each further wait is four times as long
-	maxWait    = 2 * time.Minute // a notification that would have to wait longer is dropped
-	maxPause   = time.Hour       // bounds Retry-After
-)
-
-// A notification is one push message on its way.
-type notification struct {
-	sub  *pushwire.Subscription
-	url  *url.URL
-	kind string
-}
+// maxPause bounds Retry-After.
+const maxPause = time.Hour
 
 // answer is the result of one attempt.
 type answer struct {
@@ -34,25 +22,22 @@ type answer struct {
 	cause      error         // of Unreachable; it does not contain the endpoint
 }
 
-// deliver sends n, and retries after temporary failures.
-func (s *Sender) deliver(ctx context.Context, n notification) {
-	a := s.post(ctx, n)
-	for try, wait := 1, firstRetry; try < attempts && a.temporary && a.retryAfter <= maxWait; try, wait = try+1, 4*wait {
-		if retry.Sleep(ctx, max(wait, a.retryAfter)) != nil {
-			return
-		}
-		a = s.post(ctx, n)
+// post makes one attempt, and logs a failure.
+func (s *Sender) post(ctx context.Context, sub *pushwire.Subscription, u *url.URL, payload []byte) answer {
+	a := s.exchange(ctx, sub, u, payload)
+	if step := a.outcome.Step(); ctx.Err() == nil && (step == pushwire.Refused || step == pushwire.Unreachable) {
+		s.warn.Do(func() {
+			s.cfg.Logger.Warn("push service did not take a notification", "host", hostOf(u),
+				"status", a.outcome.Status(), "err", a.cause)
+		})
 	}
-	if ctx.Err() == nil {
-		s.record(n, a)
-	}
+	return a
 }
 
-// post makes one attempt.
-func (s *Sender) post(ctx context.Context, n notification) answer {
+func (s *Sender) exchange(ctx context.Context, sub *pushwire.Subscription, u *url.URL, payload []byte) answer {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	req, err := newRequest(ctx, n.sub, n.url, n.kind, s.cfg.Now())
+	req, err := newRequest(ctx, sub, u, payload, s.cfg.Now())
 	if err != nil {
 		return answer{outcome: pushwire.Unreadable.With(0)}
 	}
@@ -63,7 +48,7 @@ func (s *Sender) post(ctx context.Context, n notification) answer {
 	defer resp.Body.Close()
 	_, _ = io.CopyN(io.Discard, resp.Body, maxResponse) // so that the connection can be used again
 	a := answerOf(resp, s.cfg.Now())
-	s.limits.note(n.sub, a, time.Now())
+	s.limits.note(sub, a, time.Now())
 	return a
 }
 

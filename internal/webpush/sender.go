@@ -1,15 +1,17 @@
 // Package webpush is a node's sender of Web Push messages (RFC 8030, 8291 and 8292).
 //
-// A Sender takes batches from the leaders of swarms, decrypts their registrations, applies rate limits, and sends a
-// fixed message in the background. Users supply the endpoints, so it connects only to public addresses of allowed
+// A Sender takes batches from the leaders of swarms, decrypts their registrations, applies rate limits, and sends
+// messages of one size in the background. Users supply the endpoints, so it connects only to public addresses of allowed
 // hosts, over HTTPS, and follows no redirects. Endpoints are secrets and are never logged.
 package webpush
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -21,9 +23,6 @@ import (
 	"github.com/starling-swarm/starling/internal/pushwire"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
-
-// maxPending bounds the notifications on their way to one push service, so that a slow one holds up no other.
-const maxPending = 4096
 
 // Config configures a Sender.
 type Config struct {
@@ -45,7 +44,8 @@ type Sender struct {
 
 	mu      sync.Mutex
 	ctx     context.Context // nil: not running
-	pending map[string]int  // by element of hosts
+	queues  map[queueKey]*queue
+	pending map[string]int // queues, by element of hosts
 	counts  map[pushwire.Step]uint64
 	running sync.WaitGroup
 }
@@ -54,7 +54,7 @@ type Sender struct {
 func New(cfg Config) *Sender {
 	return &Sender{cfg: cfg, hosts: slices.Concat(knownHosts, cfg.Hosts), opener: pushwire.NewOpener(cfg.Identity),
 		transport: cfg.Network.transport(), limits: newLimits(), warn: rate.Sometimes{Interval: time.Minute},
-		pending: map[string]int{}, counts: map[pushwire.Step]uint64{}}
+		queues: map[queueKey]*queue{}, pending: map[string]int{}, counts: map[pushwire.Step]uint64{}}
 }
 
 // Run lets the Sender send until ctx ends. Notifications that are then on their way are dropped.
@@ -78,7 +78,8 @@ func (s *Sender) Counts() map[pushwire.Step]uint64 {
 	return maps.Clone(s.counts)
 }
 
-// Notify returns an outcome for each target of b. It waits for a push service only if b is a test.
+// Notify returns an outcome for each target of b. It waits for a push service only if b is a test. A batch without
+// signals sends nothing, and tells whether a subscription is known to have expired.
 func (s *Sender) Notify(ctx context.Context, b *pushwire.Batch) []pushwire.Outcome {
 	out := make([]pushwire.Outcome, len(b.Targets))
 	for i, t := range b.Targets {
@@ -91,91 +92,81 @@ func (s *Sender) notify(ctx context.Context, b *pushwire.Batch, t pushwire.Targe
 	now := unixms.Of(s.cfg.Now())
 	r, err := s.opener.Open(t, now)
 	if err != nil {
-		return s.drop(pushwire.Unreadable)
+		return s.count(pushwire.Unreadable)
 	}
-	class, seq := mostImportant(r, b.Signals, t.Fetched, now)
-	if class == pushwire.None && !b.Test {
+	sub := &r.Subscription
+	key := queueKey{scope: t.Scope, subscription: keyOf(sub)}
+	for _, key.kind = range []string{kindMessage, kindCall} {
+		s.dequeue(key, t.Fetched)
+	}
+	byClass := classify(r, b.Signals, max(t.Fetched, s.limits.newest(t.Scope, time.Now())), now)
+	if len(byClass) == 0 && len(b.Signals) > 0 {
 		return pushwire.Accepted.With(0) // as for one that is sent: the swarm must not learn who is muted
 	}
 	u, err := r.URL()
 	if err != nil {
-		return s.drop(pushwire.Unreadable)
+		return s.count(pushwire.Unreadable)
 	}
 	service := slices.IndexFunc(s.hosts, func(pattern string) bool { return matches(pattern, hostOf(u)) })
 	if service < 0 {
-		return s.drop(pushwire.UnknownHost)
+		return s.count(pushwire.UnknownHost)
 	}
-	switch step, send := s.limits.admit(t, &r.Subscription, class, seq, time.Now()); {
-	case step == pushwire.Throttled:
-		return s.drop(step)
-	case !send:
-		return step.With(0)
+	if b.Test {
+		return s.test(ctx, sub, u)
 	}
-	n := notification{sub: &r.Subscription, url: u, kind: "message"}
-	switch {
-	case b.Test:
-		n.kind = "test"
-		a := s.post(ctx, n)
-		s.record(n, a)
-		return a.outcome
-	case class == pushwire.Call:
-		n.kind = "call"
+	if expired, recently := s.limits.expired(sub, time.Now()); recently || expired && len(b.Signals) == 0 {
+		return pushwire.Expired.With(0)
 	}
-	return s.start(s.hosts[service], n).With(0)
+	step := pushwire.Accepted
+	messages := byClass[pushwire.Message]
+	if requests := byClass[pushwire.Request]; len(requests) > 0 {
+		if s.limits.allowRequest(sub, time.Now()) {
+			messages = slices.SortedFunc(slices.Values(append(messages, requests...)), bySeq)
+		} else {
+			step = s.count(pushwire.Throttled).Step()
+		}
+	}
+	for kind, signals := range map[string][]pushwire.Signal{kindMessage: messages, kindCall: byClass[pushwire.Call]} {
+		if len(signals) > 0 {
+			key.kind = kind
+			step = s.enqueue(&queue{queueKey: key, sub: sub, url: u, service: s.hosts[service]}, signals)
+			s.limits.noteQueued(t.Scope, signals[len(signals)-1].Seq, time.Now())
+		}
+	}
+	return step.With(0)
 }
 
-// mostImportant returns the highest class among the signals after fetched, and the last signal that has any.
-func mostImportant(r *pushwire.Registration, signals []pushwire.Signal, fetched envelope.Seq,
-	now unixms.Time) (class pushwire.Class, seq envelope.Seq) {
-	for _, s := range signals {
-		if s.Seq <= fetched {
+func bySeq(a, b pushwire.Signal) int { return cmp.Compare(a.Seq, b.Seq) }
+
+// classify returns the signals beyond a sequence number that call for a notification, in order.
+func classify(r *pushwire.Registration, signals []pushwire.Signal, beyond envelope.Seq,
+	now unixms.Time) map[pushwire.Class][]pushwire.Signal {
+	byClass := map[pushwire.Class][]pushwire.Signal{}
+	for _, s := range slices.SortedFunc(slices.Values(signals), bySeq) {
+		if s.Seq <= beyond {
 			continue
 		}
-		if c := r.Classify(s, now); c != pushwire.None {
-			class, seq = max(class, c), max(seq, s.Seq)
+		if class := r.Classify(s, now); class != pushwire.None {
+			byClass[class] = append(byClass[class], s)
 		}
 	}
-	return class, seq
+	return byClass
 }
 
-// start delivers n in the background.
-func (s *Sender) start(service string, n notification) pushwire.Step {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	ctx := s.ctx
-	if ctx == nil {
-		return pushwire.Off
+// test makes one attempt to send a test notification.
+func (s *Sender) test(ctx context.Context, sub *pushwire.Subscription, u *url.URL) pushwire.Outcome {
+	if !s.limits.allowTest(sub, time.Now()) {
+		return s.count(pushwire.Throttled)
 	}
-	if s.pending[service] >= maxPending {
-		s.counts[pushwire.Throttled]++
-		return pushwire.Throttled
-	}
-	s.pending[service]++
-	s.running.Go(func() {
-		s.deliver(ctx, n)
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.pending[service]--
-	})
-	return pushwire.Accepted
+	a := s.post(ctx, sub, u, payload(kindTest, pushwire.Scope{}, nil))
+	s.count(a.outcome.Step())
+	return a.outcome
 }
 
-// drop counts a notification that ends at step.
-func (s *Sender) drop(step pushwire.Step) pushwire.Outcome {
+// count records that a notification has ended at step.
+func (s *Sender) count(step pushwire.Step) pushwire.Outcome {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.counts[step]++
 	return step.With(0)
-}
-
-// record counts the last answer for a notification.
-func (s *Sender) record(n notification, a answer) {
-	step := a.outcome.Step()
-	s.drop(step)
-	if step == pushwire.Refused || step == pushwire.Unreachable {
-		s.warn.Do(func() {
-			s.cfg.Logger.Warn("push service did not take a notification", "host", hostOf(n.url),
-				"status", a.outcome.Status(), "err", a.cause)
-		})
-	}
 }

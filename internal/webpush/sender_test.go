@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"net/netip"
@@ -135,15 +136,32 @@ func (r *rig) want(p *phone, what string, kinds ...string) {
 	r.t.Helper()
 	var got []string
 	for _, m := range p.Take() {
-		got = append(got, strings.TrimSpace(string(m.Payload)))
+		got = append(got, must(m.Decode()).Kind)
 	}
-	var want []string
-	for _, kind := range kinds {
-		want = append(want, `{"kind":"`+kind+`"}`)
+	if !slices.Equal(got, kinds) {
+		r.t.Errorf("%s: the service got %q, want %q", what, got, kinds)
 	}
-	if !slices.Equal(got, want) {
-		r.t.Errorf("%s: the service got %q, want %q", what, got, want)
+}
+
+// marks returns the sequence numbers in the messages that the service has accepted, and the number of those messages.
+func (p *phone) marks() (seqs []uint64, messages int) {
+	for _, m := range p.Take() {
+		if !m.Accepted {
+			continue
+		}
+		messages++
+		for _, mark := range must(m.Decode()).Marks {
+			seqs = append(seqs, mark.Seq)
+		}
 	}
+	return seqs, messages
+}
+
+func upTo(n uint64) (seqs []uint64) {
+	for seq := range n {
+		seqs = append(seqs, seq+1)
+	}
+	return seqs
 }
 
 func TestServicesCannotTellKindsApart(t *testing.T) {
@@ -152,41 +170,90 @@ func TestServicesCannotTellKindsApart(t *testing.T) {
 			p := r.phone(host)
 			r.signal(p, pushwire.Message)
 			r.signal(p, pushwire.Call)
+			var largest pushwire.Batch
+			for i := range envelope.Seq(pushwire.MaxSignals) {
+				largest.Signals = append(largest.Signals, pushwire.Signal{Seq: math.MaxUint64 - i})
+			}
+			r.pass(p, largest)
 			time.Sleep(time.Hour)
 			r.test(p)
 			got := p.Take()
-			if len(got) != 3 {
-				t.Fatalf("%s got %d messages, want 3", host, len(got))
+			if len(got) != 6 {
+				t.Fatalf("%s got %d messages, want 6", host, len(got))
 			}
 			for _, m := range got {
 				if m.Size != got[0].Size || m.Header.Get("Authorization") != got[0].Header.Get("Authorization") ||
-					m.Header.Get("Urgency") != "high" || (m.Header.Get("Topic") == "") != (host == pushtest.Apple) {
+					m.Header.Get("Urgency") != "high" || m.Header.Get("Topic") != "" {
 					t.Errorf("%s got %d bytes with %v, and first %d with %v", host, m.Size, m.Header, got[0].Size, got[0].Header)
 				}
 			}
 		}
-		if got := r.Counts()[pushwire.Accepted]; got != 9 {
-			t.Errorf("counted %d as sent, want 9", got)
+		if got := r.Counts()[pushwire.Accepted]; got != 18 {
+			t.Errorf("counted %d as sent, want 18", got)
 		}
 	})
 }
 
-func TestBurstGivesOneNotification(t *testing.T) {
+func TestBurstSharesPushMessagesAndLosesNoSignal(t *testing.T) {
 	play(t, nil, func(t *testing.T, r *rig) {
 		p := r.phone(pushtest.Google)
-		for range 40 {
+		for range 600 {
 			r.signal(p, pushwire.Message)
 		}
-		r.want(p, "a burst", "message")
+		time.Sleep(10 * time.Second)
+		if seqs, messages := p.marks(); !slices.Equal(seqs, upTo(600)) || messages > 30+61 {
+			t.Errorf("got the marks %v in %d messages, want all 600 within the device's limit", seqs, messages)
+		}
+		for r.test(p).Step() == pushwire.Accepted {
+			p.Take()
+		}
+		r.signal(p, pushwire.Message)
+		r.signal(p, pushwire.Call)
+		r.want(p, "a call while messages wait for the limit", "call")
 		p.fetched = r.seq
+		r.pass(p, pushwire.Batch{})
+		time.Sleep(20 * time.Second)
+		r.want(p, "after the device has fetched")
+
+		p.fetched = 0
+		r.seq--
 		r.signal(p, pushwire.Message)
-		r.want(p, "after the device has fetched", "message")
-		r.signal(p, pushwire.Call)
-		r.signal(p, pushwire.Call)
-		r.want(p, "calls during a burst", "call")
-		time.Sleep(time.Minute)
+		r.want(p, "a signal that a new leader repeats")
+	})
+}
+
+func TestOutageOfTheServiceLosesNothing(t *testing.T) {
+	play(t, nil, func(t *testing.T, r *rig) {
+		for _, outage := range []time.Duration{18 * time.Second, 50 * time.Minute} {
+			p := r.phone(pushtest.Google)
+			p.Answer(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
+			r.seq = 0
+			r.signal(p, pushwire.Message)
+			time.Sleep(outage / 2)
+			r.signal(p, pushwire.Message)
+			time.Sleep(outage / 2)
+			p.Answer(nil)
+			r.signal(p, pushwire.Message)
+			time.Sleep(min(outage, time.Minute))
+			if seqs, messages := p.marks(); !slices.Equal(seqs, upTo(3)) || messages > 2 {
+				t.Errorf("after %v: got the marks %v in %d messages, want all three in at most two", outage, seqs, messages)
+			}
+		}
+	})
+}
+
+func TestExpiredSubscriptionIsReportedWithoutAPush(t *testing.T) {
+	play(t, nil, func(t *testing.T, r *rig) {
+		p := r.phone(pushtest.Google)
+		p.Answer(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGone) })
+		before := r.pass(p, pushwire.Batch{}).Step()
 		r.signal(p, pushwire.Message)
-		r.want(p, "after a pause", "message")
+		time.Sleep(7 * 24 * time.Hour)
+		r.signal(r.phone(pushtest.Google), pushwire.Message) // the node tidies its records
+		if after := r.pass(p, pushwire.Batch{}).Step(); before != pushwire.Accepted || after != pushwire.Expired {
+			t.Errorf("got the steps %d and %d, want accepted and expired", before, after)
+		}
+		r.want(p, "the message", "message")
 	})
 }
 
@@ -202,6 +269,7 @@ func TestStrangersAreLimitedAndSilenceNobody(t *testing.T) {
 		time.Sleep(15 * time.Minute)
 		r.signal(p, pushwire.Request)
 		r.signal(p, pushwire.Message)
+		time.Sleep(5 * time.Second)
 		r.want(p, "a stranger in the next hour, and a contact right after", "message", "message")
 	})
 }
@@ -223,18 +291,18 @@ func TestAnswersOfTheService(t *testing.T) {
 		name       string
 		status     int
 		retryAfter string
-		attempts   []int // seconds after the first
+		attempts   []int // the first four, in seconds after the first
 		counted    pushwire.Step
-		next       pushwire.Step // of a message five minutes later
+		next       pushwire.Step // of a message two hours later
 	}{
 		{"bad token", 403, "", []int{0}, pushwire.Refused, pushwire.Accepted},
 		{"too large", 413, "", []int{0}, pushwire.Refused, pushwire.Accepted},
 		{"redirect", 307, "", []int{0}, pushwire.Refused, pushwire.Accepted},
 		{"not found", 404, "", []int{0}, pushwire.Expired, pushwire.Expired},
 		{"gone", 410, "", []int{0}, pushwire.Expired, pushwire.Expired},
-		{"server error", 503, "soon", []int{0, 2, 10}, pushwire.Refused, pushwire.Accepted},
-		{"short limit", 429, "30", []int{0, 30, 60}, pushwire.Refused, pushwire.Accepted},
-		{"long limit", 429, "Sat, 01 Jan 2000 00:20:00 GMT", []int{0}, pushwire.Refused, pushwire.Throttled},
+		{"server error", 503, "soon", []int{0, 2, 6, 14}, pushwire.Refused, pushwire.Accepted},
+		{"short limit", 429, "30", []int{0, 30, 60, 90}, pushwire.Refused, pushwire.Accepted},
+		{"long limit", 429, "Sat, 01 Jan 2000 00:20:00 GMT", []int{0, 1200, 1204, 1212}, pushwire.Refused, pushwire.Accepted},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			play(t, nil, func(t *testing.T, r *rig) {
@@ -246,11 +314,15 @@ func TestAnswersOfTheService(t *testing.T) {
 				})
 				began := time.Now()
 				r.signal(p, pushwire.Message)
-				time.Sleep(5 * time.Minute)
+				time.Sleep(2 * time.Hour)
 				var attempts []int
 				for _, m := range p.Take() {
 					attempts = append(attempts, int(m.At.Sub(began).Seconds()))
 				}
+				if last := attempts[len(attempts)-1]; last > 3600 {
+					t.Errorf("got an attempt after %d s, want none after an hour", last)
+				}
+				attempts = attempts[:min(4, len(attempts))]
 				if counts := r.Counts(); !slices.Equal(attempts, c.attempts) || len(counts) != 1 || counts[c.counted] != 1 {
 					t.Errorf("got attempts at %v and counts %v, want %v and one of step %d", attempts, counts, c.attempts, c.counted)
 				}

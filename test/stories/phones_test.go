@@ -1,7 +1,7 @@
 package stories
 
 import (
-	"encoding/json"
+	"bytes"
 	"errors"
 	"slices"
 	"testing"
@@ -85,11 +85,9 @@ func (p *phone) notified(t *testing.T, what string, want ...string) {
 	time.Sleep(notifiedWithin)
 	var got []string
 	for _, m := range p.browser.Take() {
-		var payload map[string]string
-		if err := json.Unmarshal(m.Payload, &payload); err != nil || len(payload) != 1 {
-			t.Errorf("%s: got the payload %q, want nothing but a kind", what, m.Payload)
-		}
-		got = append(got, payload["kind"])
+		payload, err := m.Decode()
+		must(t, "decode the payload", err)
+		got = append(got, payload.Kind)
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("%s: %s got the notifications %q, want %q", what, p.cfg.Label, got, want)
@@ -97,6 +95,40 @@ func (p *phone) notified(t *testing.T, what string, want ...string) {
 	if len(got) > 0 {
 		time.Sleep(burstOver)
 	}
+}
+
+// named checks the conversations that the app finds for the messages of which it is notified in the promised time.
+func (p *phone) named(t *testing.T, what string, legend client.WebPushLegend, want ...ident.Peer) {
+	t.Helper()
+	time.Sleep(notifiedWithin)
+	var got, wanted []string
+	for _, m := range p.browser.Take() {
+		payload, err := m.Decode()
+		must(t, "decode the payload", err)
+		for _, mark := range payload.Marks {
+			got = append(got, conversationOf(legend, payload.Scope, mark))
+		}
+	}
+	for _, peer := range want {
+		wanted = append(wanted, peer.String())
+	}
+	if !slices.Equal(got, wanted) {
+		t.Errorf("%s: got notifications for %q, want %q", what, got, wanted)
+	}
+}
+
+func conversationOf(legend client.WebPushLegend, scope []byte, mark pushtest.Mark) string {
+	for _, m := range legend.Mailboxes {
+		if bytes.Equal(m.Scope, scope) && m.Group != "" {
+			return m.Group
+		}
+	}
+	for conversation, key := range legend.TagKeys {
+		if mark.SentBy(key) {
+			return conversation
+		}
+	}
+	return "unknown"
 }
 
 // tells stores a message, however long the device takes to find the cluster again.

@@ -38,7 +38,7 @@ func TestClosedAppIsNotifiedOfMessagesRequestsAndCalls(t *testing.T) {
 			alice.tells(t, g)
 			time.Sleep(time.Second)
 		}
-		p.notified(t, "burst", "message")
+		p.notified(t, "burst", "message", "message", "message", "message", "message")
 		stranger.tells(t, p.account)
 		p.notified(t, "request", "message")
 

@@ -91,6 +91,9 @@ func (c *Inbox) applyBody(tx *store.Tx, fx *core.Effects, o *opened, body *bodyv
 	if in.Verified { // also of a blocked sender, whose next message then causes no notification
 		c.people.LearnTagKey(tx, in.Sender, body.GetTagKey())
 	}
+	if len(body.GetTagKey()) > 0 {
+		c.people.NoteArrival(in.Sender, o.env.Seq, o.env.StoredAt)
+	}
 	if body == nil {
 		return tx.Err()
 	}

@@ -27,8 +27,9 @@ type People struct {
 	onReplaced []func(*store.Tx, *core.Effects, ident.AccountID, account.Event)
 	approved   func(*store.Tx, ident.AccountID, unixms.Time) error // see OnApproved
 
-	mu    sync.Mutex
-	known map[ident.AccountID]Person
+	mu       sync.Mutex
+	known    map[ident.AccountID]Person
+	arrivals []Arrival
 }
 
 // New returns a People. heard is called, possibly inside a transaction, when RefreshCerts has work to do.

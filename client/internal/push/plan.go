@@ -176,9 +176,6 @@ type silence struct {
 
 // silenced returns the accounts that are muted, and then those that are blocked.
 func (r *Registrar) silenced() (out []silence) {
-	isAccount := func(subject string) bool {
-		return len(subject) == len(ident.AccountID{}) && subject[0] == ident.AccountType
-	}
 	for _, subject := range r.core.Docs.Subjects(devicesync.Conversations) {
 		if until := r.core.Millis(devicesync.ConvMuted, subject); isAccount(subject) && until > r.core.NowMS() {
 			out = append(out, silence{ident.AccountID([]byte(subject)), until})
@@ -192,17 +189,45 @@ func (r *Registrar) silenced() (out []silence) {
 	return out
 }
 
-// documentEdits returns the changes that the documents need: the tag keys of silenced accounts for devices that never
-// got a message from them, and the end of subscriptions. An ended one stays, empty, until every registration made from
-// it has expired, so that each device withdraws them.
+func isAccount(subject string) bool {
+	return len(subject) == len(ident.AccountID{}) && subject[0] == ident.AccountType
+}
+
+// contacts returns the accounts that are approved and not blocked.
+func (r *Registrar) contacts() (out []ident.AccountID) {
+	for _, subject := range r.core.Docs.Subjects(devicesync.Contacts) {
+		if !isAccount(subject) || !r.core.IsTrue(devicesync.ContactApproved, subject) {
+			continue
+		}
+		if id := ident.AccountID([]byte(subject)); !r.people.Blocked(id) {
+			out = append(out, id)
+		}
+	}
+	return out
+}
+
+// keysToShare returns the accounts whose tag keys devices need that never got a message from them: to silence them, or
+// to name them in a notification.
+func (r *Registrar) keysToShare() (out []ident.AccountID) {
+	for _, s := range r.silenced() {
+		out = append(out, s.account)
+	}
+	if len(r.siblings()) > 0 {
+		out = append(out, r.contacts()...)
+	}
+	return out
+}
+
+// documentEdits returns the changes that the documents need: tag keys, and the end of subscriptions. An ended one
+// stays, empty, until every registration made from it has expired, so that each device withdraws them.
 func (r *Registrar) documentEdits(tx *store.Tx) (edits []func() error) {
 	docs, now, subs := r.core.Docs, r.core.NowMS(), r.subscriptions()
 	if len(subs) == 0 && !r.core.Pushes() {
 		return nil
 	}
-	for _, s := range r.silenced() {
-		if key, shared, ok := r.people.TagKeyOf(tx, s.account); ok && !shared {
-			edits = append(edits, func() error { return docs.Set(now, devicesync.PushTagKey, string(s.account[:]), key[:]) })
+	for _, id := range r.keysToShare() {
+		if key, shared, ok := r.people.TagKeyOf(tx, id); ok && !shared {
+			edits = append(edits, func() error { return docs.Set(now, devicesync.PushTagKey, string(id[:]), key[:]) })
 		}
 	}
 	for id, sub := range subs {

@@ -3,8 +3,8 @@
 // A browser's subscription is in the shared documents, and every device of the account maintains the registrations of
 // all. So a mute, a block, a new group or a revocation on one device takes effect while the phone's app is closed.
 // plan.go derives what the mailboxes should hold, and round.go stores what differs from this device's records.
-// report.go tells the swarms what this device has fetched, so that it is not notified while it is in use. The package
-// owns the records, which are rows of the table meta.
+// report.go tells the swarms what this device has fetched, so that it is not notified while it is in use, and read.go
+// what the user has read here. The package owns the records, which are rows of the table meta.
 package push
 
 import (
@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/stall"
@@ -39,11 +40,13 @@ type Registrar struct {
 	groups  *groupchat.Groups
 	syncOwn func(context.Context) error
 	turn    chan struct{} // held during a round
+	read    readings
 }
 
 // New returns a Registrar. syncOwn fetches and applies the account's own mailbox.
 func New(c *core.Core, p *people.People, g *groupchat.Groups, syncOwn func(context.Context) error) *Registrar {
 	r := &Registrar{core: c, people: p, groups: g, syncOwn: syncOwn, turn: make(chan struct{}, 1)}
+	r.read.added, r.read.upTo = make(chan struct{}, 1), map[ident.PeerKey]envelope.Seq{}
 	g.OnDeparture(r.scheduleSweep)
 	c.OnAdopted(func(tx *store.Tx, _ *core.Effects, a *account.Adoption) error {
 		if len(a.Removed) > 0 || a.By == c.Keys.Device() && c.Keys.WasRecovered() {
@@ -72,6 +75,7 @@ func (r *Registrar) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return r.runRounds(ctx) })
 	g.Go(func() error { return r.runReports(ctx) })
+	g.Go(func() error { return r.runReadReports(ctx) })
 	return g.Wait()
 }
 

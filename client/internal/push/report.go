@@ -60,7 +60,7 @@ func (r *Registrar) runReports(ctx context.Context) error {
 				reported[peer] = cursor
 				requests.Go(func() {
 					defer busy.Delete(peer)
-					r.report(ctx, peer, cursor)
+					r.report(ctx, place{peer, r.core.Keys.Device()}, cursor)
 				})
 			}
 		}
@@ -77,9 +77,8 @@ func (r *Registrar) runReports(ctx context.Context) error {
 }
 
 // report makes one attempt: a later one would come too late.
-func (r *Registrar) report(ctx context.Context, peer ident.PeerKey, cursor envelope.Seq) {
-	at := place{peer, r.core.Keys.Device()}
-	_, _, err := r.request(ctx, peer, envelope.Fetched{Key: r.entry(at), UpTo: cursor})
+func (r *Registrar) report(ctx context.Context, at place, cursor envelope.Seq) {
+	_, _, err := r.request(ctx, at.peer, envelope.Fetched{Key: r.entry(at), UpTo: cursor})
 	if errors.Is(err, fault.NotFound) {
 		err = r.lost(at)
 	}

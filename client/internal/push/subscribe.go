@@ -93,3 +93,17 @@ func (r *Registrar) Test(ctx context.Context) (pushwire.Outcome, error) {
 		}
 	}
 }
+
+// Expired reports whether a push node knows that this device's subscription has expired.
+func (r *Registrar) Expired(ctx context.Context) (bool, error) {
+	at := place{r.core.Me.Key(), r.core.Keys.Device()}
+	// The mailbox must not hold the registration of an earlier subscription.
+	if err := r.round(ctx, func(peer ident.PeerKey) bool { return peer == at.peer }); err != nil {
+		return false, err
+	}
+	res, _, err := r.request(ctx, at.peer, envelope.Fetched{Key: r.entry(at)})
+	if errors.Is(err, fault.NotFound) {
+		return false, r.lost(at)
+	}
+	return err == nil && pushwire.Outcome(res.Seq).Step() == pushwire.Expired, err
+}

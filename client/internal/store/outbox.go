@@ -303,3 +303,15 @@ func (tx *Tx) CountDeliveries(due unixms.Time) (n int) {
 		})
 	return n
 }
+
+// CountUnsent returns how many of an account's messages have a delivery to their conversation that no node has
+// acknowledged.
+func (tx *Tx) CountUnsent(me ident.AccountID) (n int) {
+	tx.Query("SELECT count(*) FROM messages WHERE sender = ? AND state = ? AND id IN "+
+		"(SELECT message FROM outbox WHERE "+unacked+" AND kind IN (?, ?))",
+		[]any{me[:], int(StateQueued), int(DeliveryMessage), int(DeliveryGroup)}, func(s *sqlite3.Stmt) bool {
+			n = s.ColumnInt(0)
+			return false
+		})
+	return n
+}

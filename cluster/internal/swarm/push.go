@@ -187,7 +187,11 @@ func (r *Replica) performPush(ctx context.Context, req *envelope.Request, resp *
 	res.Envelopes = nil
 	switch op := req.Ops[0].(type) {
 	case envelope.Fetched:
-		r.fsm.signals.report(t.Scope, op.UpTo)
+		if op.UpTo > 0 {
+			r.fsm.signals.report(t.Scope, op.UpTo)
+		} else {
+			res.Seq = envelope.Seq(r.svc.dispatch(ctx, &pushwire.Batch{Targets: []pushwire.Target{t}})[0])
+		}
 	case envelope.TestPush:
 		res.Seq = envelope.Seq(r.svc.dispatch(ctx, &pushwire.Batch{Targets: []pushwire.Target{t}, Test: true})[0])
 	}

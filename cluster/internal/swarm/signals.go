@@ -19,7 +19,7 @@ const (
 	gatherFor = 1500 * time.Millisecond
 	// signalLife outlasts an election, so that a new leader sends what the last one may not have.
 	signalLife = 15 * time.Second
-	// reportLife outlasts the time for which a push node holds back further notifications.
+	// reportLife outlasts the time for which a signal waits for its push nodes.
 	reportLife = 2 * time.Minute
 
 	maxSignals = 1 << 16

@@ -1,0 +1,47 @@
+package push
+
+import (
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/pushwire"
+)
+
+// A Legend tells this device's browser which conversation a push message is about.
+type Legend struct {
+	Mailboxes []Mailbox
+	Senders   map[ident.AccountID]pushwire.Key // contacts
+}
+
+// Mailbox is the mailbox of the account or of a group.
+type Mailbox struct {
+	Peer   ident.PeerKey
+	Scope  pushwire.Scope
+	Cursor envelope.Seq
+}
+
+// Legend returns the legend, which is empty while this device has notifications off.
+func (r *Registrar) Legend() (l Legend, err error) {
+	cursors, _ := r.cursors()
+	if len(cursors) == 0 {
+		return l, nil
+	}
+	for peer, cursor := range cursors {
+		mailbox, err := r.core.MailboxOf(peer)
+		if err != nil {
+			return l, err
+		}
+		scope := pushwire.ScopeOf(mailbox, r.entry(place{peer, r.core.Keys.Device()}))
+		l.Mailboxes = append(l.Mailboxes, Mailbox{peer, scope, cursor})
+	}
+	l.Senders = map[ident.AccountID]pushwire.Key{}
+	err = r.core.View(func(tx *store.Tx) error {
+		for _, id := range r.contacts() {
+			if key, _, ok := r.people.TagKeyOf(tx, id); ok {
+				l.Senders[id] = key
+			}
+		}
+		return tx.Err()
+	})
+	return l, err
+}

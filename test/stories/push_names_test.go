@@ -1,0 +1,94 @@
+package stories
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/webpush/pushtest"
+)
+
+func TestPhoneNamesEachChatUnlessItWasReadElsewhere(t *testing.T) {
+	pushStory(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *pushWorld) {
+		ctx := t.Context()
+		alice, carol, laptop := create(t, w.World, "alice"), create(t, w.World, "carol"), create(t, w.World, "laptop")
+		befriend(t, alice, laptop)
+		befriend(t, carol, laptop)
+		g := alice.founds(t, laptop)
+		time.Sleep(time.Minute)
+		p := w.subscribe(t, laptop.join(t, w.World, "phone"), pushtest.Google)
+		p.sees(t, g, "in", joined(2))
+		time.Sleep(10 * time.Second)
+		legend, err := p.WebPush().Legend(ctx)
+		must(t, "get the legend", err)
+		p.close()
+
+		alice.tells(t, p.account)
+		time.Sleep(2 * time.Second)
+		carol.tells(t, p.account)
+		alice.tells(t, p.account)
+		p.named(t, "two people within seconds", legend, alice.id(), carol.id(), alice.id())
+		alice.tells(t, g)
+		p.named(t, "group", legend, g)
+
+		reads := func(peers ...ident.Peer) {
+			t.Helper()
+			time.Sleep(time.Second)
+			for _, peer := range peers {
+				must(t, "read", second(laptop.Conversation(peer).MarkRead(ctx)))
+			}
+		}
+		time.Sleep(burstOver)
+		alice.tells(t, p.account)
+		alice.tells(t, g)
+		reads(alice.id(), g)
+		p.named(t, "read on the laptop", legend)
+
+		alice.tells(t, p.account)
+		carol.tells(t, p.account)
+		reads(alice.id())
+		p.named(t, "one of two read on the laptop", legend, carol.id())
+
+		time.Sleep(burstOver)
+		c := carol.calls(t, p.account)
+		time.Sleep(500 * time.Millisecond)
+		alice.tells(t, p.account)
+		reads(alice.id())
+		time.Sleep(notifiedWithin)
+		rang := false
+		for _, m := range p.browser.Take() {
+			payload, _ := m.Decode()
+			rang = rang || payload.Kind == "call" && conversationOf(legend, payload.Scope, payload.Marks[0]) == carol.id().String()
+		}
+		if !rang {
+			t.Error("reading Alice's message on the laptop has silenced Carol's call")
+		}
+		c.Hangup()
+	})
+}
+
+func TestPhoneLearnsThatItsSubscriptionHasExpired(t *testing.T) {
+	pushStory(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *pushWorld) {
+		alice, bob := create(t, w.World, "alice"), create(t, w.World, "bob")
+		befriend(t, alice, bob)
+		check := func(what string, want bool) {
+			t.Helper()
+			if got, err := bob.WebPush().Expired(patient(t)); got != want || err != nil {
+				t.Errorf("%s: got expired %t, %v, want %t", what, got, err, want)
+			}
+		}
+		p := w.subscribe(t, bob, pushtest.Google)
+		check("at first", false)
+		p.close()
+		p.notified(t, "the check")
+		p.browser.Answer(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGone) })
+		alice.tells(t, p.account)
+		time.Sleep(time.Minute)
+		p.reopen(t)
+		check("after a notification has failed", true)
+		w.subscribe(t, bob, pushtest.Google)
+		check("after the renewal", false)
+	})
+}
