@@ -106,7 +106,9 @@ func (h WebPushHandle) Expired(ctx context.Context) (bool, error) {
 // describes. It has no key that decrypts anything.
 type WebPushLegend struct {
 	Mailboxes []WebPushMailbox
-	TagKeys   map[string][]byte // of contacts, by conversation
+	// TagKeys recognize the marks in the account's own mailbox, by conversation. That of a group marks a request to
+	// rejoin it or, if the device has no mailbox for that group yet, its own admission.
+	TagKeys map[string][]byte
 }
 
 // WebPushMailbox describes the mailbox that a payload names.
@@ -132,6 +134,10 @@ func (h WebPushHandle) Legend(ctx context.Context) (WebPushLegend, error) {
 	}
 	slices.SortFunc(legend.Mailboxes, func(a, b WebPushMailbox) int { return strings.Compare(a.Group, b.Group) })
 	for id, key := range found.Senders {
+		legend.TagKeys[id.String()] = key[:]
+	}
+	for _, id := range found.Groups {
+		key := pushwire.JoinKey(id)
 		legend.TagKeys[id.String()] = key[:]
 	}
 	return legend, err

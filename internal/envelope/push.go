@@ -57,4 +57,6 @@ func namesPush(op Op) bool {
 
 // Notifies reports whether op should notify the mailbox's readers. Unmarked stores are also those of earlier
 // clients. In an inbox they may be receipts, which a group does not have.
-func (op Store) Notifies() bool { return op.Wake != nil || op.Namespace == GroupMail && !op.Silent }
+func (op Store) Notifies() bool {
+	return op.Wake != nil || op.Namespace == GroupMail && !op.Silent || op.Namespace == GroupAsk
+}

@@ -34,8 +34,11 @@ const (
 type Signal struct {
 	Seq      envelope.Seq
 	Tag      envelope.Tag // zero: the sender's client makes none
-	Stranger bool         // it was stored in an inbox without an access key
+	Stranger bool         // it was stored in an inbox without an access key, or is a request to join a group
 }
+
+// AsksToJoin reports whether s stands for a request to join a group. Every signal of an inbox has a tag.
+func (s Signal) AsksToJoin() bool { return s.Stranger && s.Tag == envelope.Tag{} }
 
 // Scope identifies the place of a registration without revealing its mailbox. A registration decrypts only with its
 // scope, so a copy in another mailbox is useless.

@@ -15,7 +15,7 @@ const MaxIgnored = 256
 type Registration struct {
 	Subscription
 	NotBefore unixms.Time // the end of a mute
-	Strangers bool        // their messages notify
+	Strangers bool        // their messages notify; in a group, their requests to join
 	CallKey   Key         // zero: calls count as messages
 	Ignored   []Ignored
 }
@@ -29,10 +29,11 @@ type Ignored struct {
 // Class is the kind of a notification. Each has limits of its own.
 type Class uint8
 
-// The classes, by rising importance.
+// The classes.
 const (
 	None Class = iota
 	Request
+	Join
 	Message
 	Call
 )
@@ -43,6 +44,8 @@ func (r *Registration) Classify(s Signal, now unixms.Time) Class {
 	switch {
 	case now < r.NotBefore, s.Stranger && !r.Strangers, slices.ContainsFunc(r.Ignored, ignores):
 		return None
+	case s.AsksToJoin():
+		return Join
 	case s.Stranger:
 		return Request
 	case r.CallKey.calls(s.Tag):

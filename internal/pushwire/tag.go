@@ -34,6 +34,10 @@ func InboxCallKey(access private.Key) Key {
 // GroupCallKey returns the key that marks calls in a group. Nodes know a group's mailbox, but not its ID.
 func GroupCallKey(id ident.GroupID) Key { return Key(mac(id[:], labelKey, nil)) }
 
+// JoinKey returns the key that takes the place of the sender's in a direct message about joining a group, so that the
+// recipient's browser can name the group.
+func JoinKey(id ident.GroupID) Key { return Key(mac(id[:], labelKey, []byte("join"))) }
+
 // A tag is a nonce, a MAC of it under the sender's key, and another under the call key.
 const (
 	senderAt = 8

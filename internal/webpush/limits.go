@@ -18,6 +18,7 @@ import (
 // Token buckets.
 const (
 	requestBurst, requestEvery   = 3, time.Hour               // strangers' messages to one device
+	joinBurst, joinEvery         = 10, 5 * time.Minute        // requests to join the groups of one device
 	endpointBurst, endpointEvery = 30, 10 * time.Second       // messages to one device, and separately its calls
 	nodeBurst, nodeEvery         = 4096, 5 * time.Millisecond // all that the node sends
 )
@@ -52,10 +53,10 @@ type queued struct {
 
 // endpoint is the state of one subscription.
 type endpoint struct {
-	messages, calls, requests *rate.Limiter
-	used, requested           time.Time
-	expiredAt                 time.Time // when the push service said so; zero: its last answer was another
-	pausedUntil               time.Time // by Retry-After
+	messages, calls, requests, joins *rate.Limiter
+	used, requested                  time.Time
+	expiredAt                        time.Time // when the push service said so; zero: its last answer was another
+	pausedUntil                      time.Time // by Retry-After
 }
 
 func newLimits() *limits {
@@ -74,6 +75,7 @@ func (l *limits) use(sub *pushwire.Subscription, now time.Time) *endpoint {
 	if e == nil {
 		e = &endpoint{messages: rate.NewLimiter(rate.Every(endpointEvery), endpointBurst),
 			calls:    rate.NewLimiter(rate.Every(endpointEvery), endpointBurst),
+			joins:    rate.NewLimiter(rate.Every(joinEvery), joinBurst),
 			requests: rate.NewLimiter(rate.Every(requestEvery), requestBurst)}
 		put(l.endpoints, key, e)
 	}
@@ -109,11 +111,14 @@ func (l *limits) expired(sub *pushwire.Subscription, now time.Time) (ever, recen
 	return true, now.Sub(e.expiredAt) < forgetAfter
 }
 
-// allowRequest reports whether strangers may notify a device, and counts that.
-func (l *limits) allowRequest(sub *pushwire.Subscription, now time.Time) bool {
+// allowStranger reports whether a Request or a Join may notify a device, and counts it.
+func (l *limits) allowStranger(sub *pushwire.Subscription, class pushwire.Class, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e := l.use(sub, now)
+	if class == pushwire.Join {
+		return e.joins.AllowN(now, 1)
+	}
 	if now.Sub(e.requested) < requestHold || !e.requests.AllowN(now, 1) {
 		return false
 	}

@@ -28,7 +28,11 @@ func payload(kind string, scope pushwire.Scope, signals []pushwire.Signal) []byt
 	encode := base64.StdEncoding.EncodeToString
 	var marks []string
 	for _, s := range signals {
-		marks = append(marks, fmt.Sprintf(`[%d,"%s"]`, s.Seq, encode(s.Tag[:pushwire.SenderTagSize])))
+		tag := encode(s.Tag[:pushwire.SenderTagSize])
+		if s.AsksToJoin() {
+			tag = ""
+		}
+		marks = append(marks, fmt.Sprintf(`[%d,"%s"]`, s.Seq, tag))
 	}
 	text := fmt.Sprintf(`{"kind":"%s","scope":"%s","marks":[%s]}`, kind, encode(scope.Short()), strings.Join(marks, ","))
 	return fmt.Appendf(nil, "%-*s", payloadSize, text)

@@ -119,10 +119,12 @@ func (s *Sender) notify(ctx context.Context, b *pushwire.Batch, t pushwire.Targe
 	}
 	step := pushwire.Accepted
 	messages := byClass[pushwire.Message]
-	if requests := byClass[pushwire.Request]; len(requests) > 0 {
-		if s.limits.allowRequest(sub, time.Now()) {
-			messages = slices.SortedFunc(slices.Values(append(messages, requests...)), bySeq)
-		} else {
+	for _, class := range []pushwire.Class{pushwire.Request, pushwire.Join} {
+		switch {
+		case len(byClass[class]) == 0:
+		case s.limits.allowStranger(sub, class, time.Now()):
+			messages = slices.SortedFunc(slices.Values(append(messages, byClass[class]...)), bySeq)
+		default:
 			step = s.count(pushwire.Throttled).Step()
 		}
 	}

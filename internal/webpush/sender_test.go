@@ -124,7 +124,10 @@ func (r *rig) test(p *phone) pushwire.Outcome { return r.pass(p, pushwire.Batch{
 // signal passes one message of a class, and lets a second go by.
 func (r *rig) signal(p *phone, class pushwire.Class) pushwire.Step {
 	r.seq++
-	s := pushwire.Signal{Seq: r.seq, Stranger: class == pushwire.Request}
+	s := pushwire.Signal{Seq: r.seq, Stranger: class == pushwire.Request || class == pushwire.Join}
+	if class == pushwire.Request {
+		s.Tag = envelope.Tag{1}
+	}
 	if class == pushwire.Call {
 		s.Tag = pushwire.NewTag([16]byte{1}, pushwire.Key{}, &p.CallKey)
 	}
@@ -271,6 +274,23 @@ func TestStrangersAreLimitedAndSilenceNobody(t *testing.T) {
 		r.signal(p, pushwire.Message)
 		time.Sleep(5 * time.Second)
 		r.want(p, "a stranger in the next hour, and a contact right after", "message", "message")
+	})
+}
+
+func TestRequestsToJoinHaveALimitOfTheirOwn(t *testing.T) {
+	play(t, nil, func(t *testing.T, r *rig) {
+		admin, member := r.phone(pushtest.Google), r.phone(pushtest.Google)
+		member.Strangers = false
+		for range 30 {
+			r.signal(admin, pushwire.Join)
+			r.signal(member, pushwire.Join)
+		}
+		if seqs, _ := admin.marks(); len(seqs) != 10 {
+			t.Errorf("the admin got the marks %v, want 10", seqs)
+		}
+		r.want(member, "a member")
+		r.signal(admin, pushwire.Request)
+		r.want(admin, "a stranger's message afterwards", "message")
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/webpush/pushtest"
@@ -90,5 +91,52 @@ func TestPhoneLearnsThatItsSubscriptionHasExpired(t *testing.T) {
 		check("after a notification has failed", true)
 		w.subscribe(t, bob, pushtest.Google)
 		check("after the renewal", false)
+	})
+}
+
+func TestJoiningAGroupNotifiesTheAdminAndThenTheNewcomer(t *testing.T) {
+	pushStory(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *pushWorld) {
+		ctx := t.Context()
+		alice, bob, carol := create(t, w.World, "alice"), create(t, w.World, "bob"), create(t, w.World, "carol")
+		befriend(t, alice, bob)
+		g := alice.founds(t, bob)
+		alice.tells(t, g)
+		link, err := alice.Group(g).CreateLink(patient(t), time.Now().Add(24*time.Hour), 1, 0)
+		must(t, "make a link", err)
+		closed := func(p *phone) client.WebPushLegend {
+			t.Helper()
+			legend, err := p.WebPush().Legend(ctx)
+			must(t, "get the legend", err)
+			p.close()
+			return legend
+		}
+		time.Sleep(time.Minute)
+		admin, member := w.subscribe(t, alice, pushtest.Google), w.subscribe(t, bob, pushtest.Apple)
+		newcomer := w.subscribe(t, carol, pushtest.Mozilla)
+		adminLegend := closed(admin)
+		member.close()
+
+		must(t, "ask to join", second(carol.JoinGroup(patient(t), link.Link)))
+		newcomerLegend := closed(newcomer)
+		admin.named(t, "request", adminLegend, g)
+		newcomer.notified(t, "before the admission")
+		admin.reopen(t)
+		admin.sees(t, g, "three members", joined(3))
+		newcomer.named(t, "admission", newcomerLegend, g)
+		member.notified(t, "a member who is no admin")
+		newcomer.reopen(t)
+		newcomer.sees(t, g, "in", joined(3))
+		if requests, err := newcomer.Requests(ctx); len(requests) > 0 || err != nil {
+			t.Errorf("the newcomer has the message requests %v, %v, want none", requests, err)
+		}
+
+		admin.close()
+		recovered := &device{cfg: config(t, w.World, "recovered")}
+		recovered.Client, _, err = client.Restore(patient(t), recovered.cfg, bob.words, client.RestoreOptions{NoWait: true})
+		must(t, "recover", err)
+		recovered.run(t)
+		recovered.sees(t, g, "returning", is(client.GroupReturning))
+		time.Sleep(10 * time.Minute) // the request is not sent at once
+		admin.named(t, "request to rejoin", adminLegend, g)
 	})
 }

@@ -3,6 +3,7 @@ package content
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/starling-swarm/starling/internal/ident"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -17,4 +18,18 @@ func Notifies(body []byte) (notifies, call bool) {
 	entersGroupCall := signal.GetKind() == bodyv1.CallSignal_KIND_JOIN && signal.GetRecord() != nil
 	call = b.GetCallSignal().GetKind() == bodyv1.CallSignal_KIND_OFFER || entersGroupCall
 	return call || b.GetText() != nil || len(b.GetGroupInvitation().GetInvitation()) > 0, call
+}
+
+// AboutJoining returns the group of an encoded body that asks to rejoin it, or says that its recipient was let in.
+// Such a body notifies too.
+func AboutJoining(body []byte) (id ident.GroupID, ok bool) {
+	b := new(bodyv1.Body)
+	if proto.Unmarshal(body, b) != nil {
+		return id, false
+	}
+	r := b.GetGroupReturn()
+	if len(r.GetGroupId()) != len(id) || r.GetEnded() != 0 {
+		return id, false
+	}
+	return ident.GroupID(r.GetGroupId()), true
 }

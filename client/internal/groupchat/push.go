@@ -5,12 +5,14 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/content"
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/pushwire"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // markForPush says in put whether the encoded body that it stores should notify the other members.
@@ -26,6 +28,34 @@ func (c *Groups) markForPush(put *envelope.Store, id ident.GroupID, body []byte)
 	default:
 		put.Silent = true
 	}
+}
+
+// wakeAdmitted sends a direct message to each account whose request was just granted. It has no registration in the
+// group yet, so only that can notify its phone.
+func (w *worker) wakeAdmitted(asked []store.GroupAsk) error {
+	if !w.c.core.Pushes() {
+		return nil
+	}
+	err := w.c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		g, err := w.c.get(tx, w.id)
+		if err != nil || g.state == nil {
+			return orNoGroup(err)
+		}
+		for _, ask := range asked {
+			// A new generation may have been committed in place of the admission.
+			if ask.Kind != askRequest || g.state.Member(ask.Account) == nil {
+				continue
+			}
+			if err := w.c.sendGroupControl(tx, ask.Account, &bodyv1.GroupReturn{GroupId: g.ID[:]}); err != nil {
+				return err
+			}
+		}
+		return tx.Err()
+	})
+	if err != nil {
+		return core.WrapStoreError(err)
+	}
+	return nil
 }
 
 // A Membership is the account's place in a group whose keys this device has.

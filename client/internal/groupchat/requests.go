@@ -100,6 +100,7 @@ func (w *worker) granted(ctx context.Context, asked []store.GroupAsk, err error)
 		if w.grant *= 2; w.grant > groups.MaxAdds {
 			w.grant = 0
 		}
+		return w.wakeAdmitted(asked)
 	case forGood && len(asked) > 1:
 		w.grant = len(asked) / 2
 	case forGood:

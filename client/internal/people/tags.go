@@ -2,6 +2,7 @@ package people
 
 import (
 	"bytes"
+	"crypto/rand"
 
 	"google.golang.org/protobuf/proto"
 
@@ -22,6 +23,9 @@ func (c *People) notifies(p *Person, body []byte) (notifies, call bool) {
 	if p.Account == c.core.Me || !c.core.Pushes() {
 		return false, false
 	}
+	if _, joining := content.AboutJoining(body); joining {
+		return true, false
+	}
 	return content.Notifies(body)
 }
 
@@ -32,6 +36,11 @@ func (c *People) Tag(p *Person, body []byte) *envelope.Tag {
 		return nil
 	case call && !p.Access.IsZero():
 		return c.core.NewTag(p.Account.Key(), new(pushwire.InboxCallKey(p.Access)))
+	}
+	if group, joining := content.AboutJoining(body); joining {
+		var random [16]byte
+		rand.Read(random[:])
+		return new(pushwire.NewTag(random, pushwire.JoinKey(group), nil))
 	}
 	return c.core.NewTag(p.Account.Key(), nil)
 }

@@ -11,6 +11,7 @@ import (
 type Legend struct {
 	Mailboxes []Mailbox
 	Senders   map[ident.AccountID]pushwire.Key // contacts
+	Groups    []ident.GroupID                  // those that the account is in, or waits for
 }
 
 // Mailbox is the mailbox of the account or of a group.
@@ -39,6 +40,11 @@ func (r *Registrar) Legend() (l Legend, err error) {
 		for _, id := range r.contacts() {
 			if key, _, ok := r.people.TagKeyOf(tx, id); ok {
 				l.Senders[id] = key
+			}
+		}
+		for _, id := range tx.GroupIDs() {
+			if !r.groups.Ended(tx, id) {
+				l.Groups = append(l.Groups, id)
 			}
 		}
 		return tx.Err()

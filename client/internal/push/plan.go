@@ -149,6 +149,7 @@ func (r *Registrar) groupRules(m groupchat.Membership) *pushwire.Registration {
 		return nil
 	}
 	rules := &pushwire.Registration{NotBefore: muted, Ignored: []pushwire.Ignored{{Key: r.core.TagKey(m.Group.Key())}}}
+	rules.Strangers = !m.Admin.IsZero()
 	if r.core.Setting(devicesync.SettingCalls) {
 		rules.CallKey = pushwire.GroupCallKey(m.Group)
 	}

@@ -23,6 +23,10 @@ func (x *run) signal(op envelope.Store, seq envelope.Seq) *pushwire.Signal {
 	if op.Wake != nil {
 		s.Tag = *op.Wake
 	}
+	if s.AsksToJoin() { // a stranger's message that poses as such a request
+		return nil
+	}
+	s.Stranger = s.Stranger || op.Namespace == envelope.GroupAsk
 	return s
 }
 

@@ -16,7 +16,7 @@ type Payload struct {
 // A Mark stands for one message or call.
 type Mark struct {
 	Seq uint64
-	Tag []byte
+	Tag []byte // empty for a request to join
 }
 
 // UnmarshalJSON reads a pair.
