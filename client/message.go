@@ -77,6 +77,7 @@ type Message struct {
 	State       State     // of sent messages; otherwise StateReceived
 	Cause       error     // why it failed, or why the last attempt did while it is queued
 	ExpiresAt   time.Time // when it disappears; zero: never, or not before it is stored or read
+	Disappears  bool      // it has a timer, which may not have started
 	HandedOut   bool      // see Client.MarkHandedOut
 	Mentions    []ident.AccountID
 	MentionsMe  bool
@@ -197,7 +198,7 @@ func (c *Client) message(tx *store.Tx, r store.Message) Message {
 		Request: r.Request, Unverified: r.Unverified, Text: r.Text, SentAt: r.SentAt.Time(),
 		ReceivedAt: r.ReceivedAt.Time(), Edited: r.Edited,
 		Deleted: r.Deleted, ReplyTo: r.ReplyTo, State: State(r.State), Cause: causeOf(&r),
-		ExpiresAt: r.ExpiresAt.Time(),
+		ExpiresAt: r.ExpiresAt.Time(), Disappears: r.ExpiresAt != 0 || r.ExpireAfter != 0,
 		HandedOut: r.HandedOut, MentionsMe: r.Mentioned, IDReused: tx.IDReused(&r)}
 	if !r.Mine {
 		m.StoredAt = r.StoredAt.Time()

@@ -159,6 +159,11 @@ func assemble(files map[string][]byte) (version string, err error) {
 		return string(files[name])
 	}
 	page, worker := take("static/index.html"), take("app/sw.js")
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if strings.HasPrefix(name, "app/sw-") {
+			worker += "\n" + take(name)
+		}
+	}
 	// The graphical client's page, with the app's start in place of its own.
 	for _, edit := range [][2]string{
 		{`<meta charset="utf-8">`, `<meta charset="utf-8">` + "\n" +

@@ -106,7 +106,10 @@ func Handler(dir string) http.Handler {
 		h.Set("Content-Length", strconv.FormatInt(info.Size(), 10))
 		h.Set("Vary", "Accept-Encoding")
 		h.Set("Cache-Control", "no-store") // the service worker keeps the files
-		_, _ = f.(*os.File).WriteTo(w)     // fails if the browser has gone
+		if name == "app/starling.wasm" {
+			h.Set("Cache-Control", "no-cache") // see sw-program.js
+		}
+		_, _ = f.(*os.File).WriteTo(w) // fails if the browser has gone
 	})
 }
 

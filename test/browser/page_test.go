@@ -94,7 +94,7 @@ func (b *browser) open(url string) *page {
 		for m, err := range console {
 			if err != nil {
 				return
-			} else if m.IsException() || m.Type == "error" && !nodeIsDown.MatchString(m.Text) {
+			} else if m.IsException() || m.Type == "error" && !expectedError.MatchString(m.Text) {
 				b.t.Errorf("console: %s (%s:%d)", m.Text, m.URL, m.Line+1)
 			}
 		}

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -18,23 +17,41 @@ import (
 	"github.com/starling-swarm/starling/internal/node"
 )
 
-// workerTime returns the processor seconds that the threads of the browser's workers have used.
-func (e *engine) workerTime() (seconds float64) {
+// Names of threads. Chromium compiles in its pool of threads, which does little else during a start.
+const (
+	workerThreads  = `DedicatedWorker|DOM Worker|WebCore: Worker`
+	compileThreads = `ThreadPoolForeg`
+)
+
+// threadTime returns the processor seconds that the browser's threads with matching names have used.
+func (e *engine) threadTime(names string) (seconds float64) {
+	pattern := regexp.MustCompile(`\((?:` + names + `)\) (?:\S+ ){11}(\d+) (\d+)`)
 	for dir := range e.group() {
 		threads, _ := filepath.Glob(dir + "/task/*/stat") // the pattern is valid
 		for _, path := range threads {
 			stat, _ := os.ReadFile(path) // the thread may have ended
-			if found := workerStat.FindSubmatch(stat); found != nil {
-				user, _ := strconv.ParseFloat(string(found[1]), 64)
-				system, _ := strconv.ParseFloat(string(found[2]), 64)
-				seconds += (user + system) / 100
+			if found := pattern.FindSubmatch(stat); found != nil {
+				seconds += secondsOf(string(found[1]), string(found[2]))
 			}
 		}
 	}
 	return seconds
 }
 
-var workerStat = regexp.MustCompile(`\((?:DedicatedWorker|DOM Worker|WebCore: Worker)\) (?:\S+ ){11}(\d+) (\d+)`)
+// totalTime returns the processor seconds of all the browser's processes, including threads that have ended.
+func (e *engine) totalTime() (seconds float64) {
+	for _, fields := range e.group() {
+		seconds += secondsOf(fields[11], fields[12])
+	}
+	return seconds
+}
+
+// secondsOf adds two numbers of clock ticks from /proc.
+func secondsOf(user, system string) float64 {
+	u, _ := strconv.ParseFloat(user, 64)
+	s, _ := strconv.ParseFloat(system, 64)
+	return (u + s) / 100
+}
 
 var privateLine = regexp.MustCompile(`(?m)^RssAnon:\s+(\d+) kB`)
 
@@ -43,8 +60,8 @@ func (e *engine) peakMemory(f func()) (peak float64) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var sampling sync.WaitGroup
 	sampling.Go(func() {
-		for processes := e.group(); ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
-			for dir := range processes {
+		for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+			for dir := range e.group() {
 				status, _ := os.ReadFile(dir + "/status") // the process may have ended
 				if found := privateLine.FindSubmatch(status); found != nil {
 					kB, _ := strconv.ParseFloat(string(found[1]), 64)
@@ -143,15 +160,16 @@ func newTrial(b *testing.B, name string) *trial {
 	return r
 }
 
-// measure reports the time that f takes, and meanwhile the worker's processor time, the peak of private memory and
-// the longest wait for the client.
+// measure reports the time that f takes, and meanwhile the processor time of the worker and of the browser, the peak of
+// private memory and the longest wait for the client.
 func (r *trial) measure(name string, f func()) (seconds float64) {
 	r.number("stall")
-	began, used := time.Now(), r.workerTime()
+	began, used, total := time.Now(), r.threadTime(workerThreads), r.totalTime()
 	r.b.ReportMetric(r.peakMemory(f), name+"-MB")
 	seconds = time.Since(began).Seconds()
 	r.b.ReportMetric(seconds, name+"-s")
-	r.b.ReportMetric(r.workerTime()-used, name+"-worker-s")
+	r.b.ReportMetric(r.threadTime(workerThreads)-used, name+"-worker-s")
+	r.b.ReportMetric(r.totalTime()-total, name+"-all-threads-s")
 	r.b.ReportMetric(r.number("stall")/1000, name+"-stall-s")
 	return seconds
 }
@@ -161,12 +179,18 @@ func BenchmarkWebApp(b *testing.B) {
 	b.Run("Download", func(b *testing.B) { b.ReportMetric(downloadSize(b, appDir(b)), "MB") })
 	for _, name := range engines {
 		b.Run(name+"/Messages", func(b *testing.B) { newTrial(b, name).messages() })
+		b.Run(name+"/Starts", func(b *testing.B) { newTrial(b, name).starts() })
+		b.Run(name+"/Photos", func(b *testing.B) { newTrial(b, name).photos() })
 		b.Run(name+"/Username", func(b *testing.B) { newTrial(b, name).username() })
 	}
 }
 
+func (r *trial) alice() string {
+	return regexp.MustCompile(`05[0-9a-f]{64}`).FindString(r.bob.run("contact", "list", "--json"))
+}
+
 func (r *trial) messages() {
-	alice := regexp.MustCompile(`05[0-9a-f]{64}`).FindString(r.bob.run("contact", "list", "--json"))
+	alice := r.alice()
 	native := nativeReceive(r.site, r.bob)
 	r.b.ReportMetric(native, "native-s")
 
@@ -179,25 +203,68 @@ func (r *trial) messages() {
 	must(r.b, r.site.SetWeb(r.b.Context(), 0, r.site.web))
 	r.until("online")
 	r.b.ReportMetric(r.measure("receive", func() { r.until("sees", "batch 1 ends") })/native, "receive/native")
-	if r.name == "WebKit" {
-		return // its files end with the page
+	if r.name != "WebKit" { // its files are in memory
+		r.files()
 	}
+}
 
-	for batch := 2; batch <= 10; batch++ {
-		r.bob.sendThousand(alice, batch)
-		r.until("sees", fmt.Sprint("batch ", batch, " ends"))
+// afterStart is the time after the list of chats in which a start's compiling and memory are still counted.
+const afterStart = 15 * time.Second
+
+// starts measures the first start, with the sign-up, and the next three with 10,000 messages.
+func (r *trial) starts() {
+	if r.name == "WebKit" {
+		r.b.Skip("its files end with the page")
 	}
-	var starts, worker []float64
-	for range 3 {
+	r.b.ReportMetric(r.peakMemory(func() { time.Sleep(afterStart) }), "start1-MB")
+	r.b.ReportMetric(r.threadTime(compileThreads), "start1-compile-s")
+	alice := r.alice()
+	for batch := 1; batch <= 10; batch++ {
+		r.bob.sendThousand(alice, batch)
+	}
+	r.until("sees", "batch 10 ends")
+	time.Sleep(afterStart)
+	for n := 2; n <= 4; n++ {
+		report := func(value float64, name string) { r.b.ReportMetric(value, fmt.Sprint("start", n, "-", name)) }
 		r.kill()
 		r.start("/")
-		r.until("sees", "batch 10 ends")
-		starts, worker = append(starts, r.number("listed")/1000), append(worker, r.workerTime())
+		report(r.peakMemory(func() {
+			r.until("live")
+			time.Sleep(afterStart)
+		}), "MB")
+		report(r.number("listed", "last")/1000, "last-list-s")
+		report(r.number("listed", "live")/1000, "live-list-s")
+		report(r.threadTime(compileThreads), "compile-s")
+		report(r.totalTime(), "all-threads-s")
 	}
-	r.b.ReportMetric(slices.Sorted(slices.Values(starts))[1], "start-s")
-	r.b.ReportMetric(slices.Sorted(slices.Values(worker))[1], "start-worker-s")
+}
+
+// photos measures two albums of seven photos after a restart, until the cluster has them and the chat has drawn them.
+func (r *trial) photos() {
+	r.bob.run("send", "Alice", "Any photos?")
+	r.until("sees", "Any photos?")
+	time.Sleep(afterStart)
+	if r.name != "WebKit" {
+		r.kill()
+		r.start("/")
+	}
+	r.until("live")
+	r.press("Any photos?")
+	r.until("has", ".msg")
+	r.app.put("photo.jpg", photo(r.b))
+	r.until("choose", "/photo.jpg")
 	r.until("watch")
-	r.files()
+	for _, name := range []string{"first-album", "next-album"} {
+		time.Sleep(afterStart)
+		r.measure(name, func() {
+			r.until("stagePhotos", "7")
+			r.until("fill", "#text", name)
+			r.until("press", "Send")
+			r.until("has", "#staged:empty")
+			r.until("sees", name)
+			r.until("has", `.mine:last-child:has(.picture:last-child [srcset]) :is([aria-label="Sent"], [aria-label="Delivered"])`)
+		})
+	}
 }
 
 func (r *trial) files() {
@@ -208,7 +275,7 @@ func (r *trial) files() {
 }
 
 func (r *trial) username() {
-	r.press("Settings", "Claim a username")
+	r.press("Settings", "Profile", "Claim a username")
 	r.until("fill", "dialog [name=name]", "alice")
 	r.measure("claim", func() {
 		r.press("Claim")

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/cdproto/backgroundservice"
@@ -121,37 +122,66 @@ func next[T any](p *page, what string, from <-chan T) (v T) {
 	return <-from
 }
 
-// deliver passes the next push message to the service worker, and waits until that shows a text.
-func (f *pushPhone) deliver(text string) {
+// deliver passes the next push message to the service worker, and waits until the notifications are as wanted.
+func (f *pushPhone) deliver(want ...string) {
 	f.t.Helper()
-	message := next(f.outside, "push message", f.messages)
-	ctx, cancel := context.WithTimeout(f.outside.ctx, patience)
-	defer cancel()
-	events := chromedp.Events(ctx, backgroundservice.BackgroundServiceEventReceived)
-	call(f.outside, serviceworker.DeliverPushMessage, serviceworker.DeliverPushMessageParams{Origin: f.site.web.URL(),
-		RegistrationID: f.worker, Data: string(message.Payload)})
-	// Chromium may forget a notification if getNotifications runs while showNotification is in progress.
-	for e, err := range events {
-		if err != nil {
-			f.t.Fatalf("wait for the notification %q: %v", text, err)
-		}
-		if e.BackgroundServiceEvent.EventName == "Notification displayed" {
-			break
-		}
-	}
-	f.shows(text)
+	f.push(string(next(f.outside, "push message", f.messages).Payload), want...)
 }
 
-// shows waits until the notification of a text is shown or, for "", none is.
-func (f *pushPhone) shows(text string) {
+func (f *pushPhone) push(payload string, want ...string) {
 	f.t.Helper()
-	const bodies = `navigator.serviceWorker.ready.then((r) => r.getNotifications()).then((all) => all.map((n) => n.body))`
+	f.displays(1, func() {
+		call(f.outside, serviceworker.DeliverPushMessage, serviceworker.DeliverPushMessageParams{Origin: f.site.web.URL(),
+			RegistrationID: f.worker, Data: payload})
+	})
+	f.shows(want...)
+}
+
+// displays runs cause, and waits until the browser has displayed a number of notifications. Chromium may forget one if
+// getNotifications runs while showNotification is in progress.
+func (f *pushPhone) displays(count int, cause func()) {
+	f.t.Helper()
+	ctx, cancel := context.WithTimeout(f.outside.ctx, 2*patience)
+	defer cancel()
+	events := chromedp.Events(ctx, backgroundservice.BackgroundServiceEventReceived)
+	cause()
+	for e, err := range events {
+		if err != nil {
+			f.t.Fatalf("wait for %d more notifications: %v", count, err)
+		}
+		if e.BackgroundServiceEvent.EventName == "Notification displayed" {
+			count--
+		}
+		if count == 0 {
+			return
+		}
+	}
+}
+
+// shows waits until exactly these notifications are shown, each as "title: body".
+func (f *pushPhone) shows(want ...string) {
+	f.t.Helper()
+	const all = `navigator.serviceWorker.ready.then((r) => r.getNotifications())
+		.then((all) => all.map((n) => n.title + ': ' + n.body).sort())`
 	var got []string
 	if !poll(func() bool {
-		got = eval[[]string](f.outside, bodies)
-		return slices.Contains(got, text) || text == "" && len(got) == 0
+		got = eval[[]string](f.outside, all)
+		return slices.Equal(got, want)
 	}) {
-		f.t.Fatalf("got the notifications %q, want %q", got, text)
+		f.t.Fatalf("got the notifications %q, want %q", got, want)
+	}
+}
+
+// stored returns the JSON that the service worker keeps under a name.
+func (f *pushPhone) stored(name string) string {
+	return eval[string](f.outside, fmt.Sprintf(`caches.match('/%s').then((kept) => kept ? kept.text() : '')`, name))
+}
+
+// knows waits until the service worker's legend has a text, or lacks it.
+func (f *pushPhone) knows(text string, want bool) {
+	f.t.Helper()
+	if !poll(func() bool { return strings.Contains(f.stored("legend"), text) == want }) {
+		f.t.Fatalf("got the legend %s, want %q in it: %t", f.stored("legend"), text, want)
 	}
 }
 
@@ -169,42 +199,69 @@ func (f *pushPhone) inWorker(expression string) string {
 	return eval[string](&page{f.browser, ctx}, expression)
 }
 
-// tapNotification returns the address that the tap opens, or "" if it goes to a page.
-func (f *pushPhone) tapNotification() string {
+// tapNotification taps the notification with a title while the app is closed or open. The window that it asks for is
+// not opened, as on iOS.
+func (f *pushPhone) tapNotification(title string) {
 	f.t.Helper()
-	return f.inWorker(`registration.getNotifications().then(async ([notification]) => {
-		let opened = '';
-		clients.openWindow = (url) => opened = url;
-		WindowClient.prototype.focus = () => {};
+	f.inWorker(fmt.Sprintf(`registration.getNotifications().then(async (all) => {
+		clients.openWindow = WindowClient.prototype.focus = () => {};
+		const notification = all.find((n) => n.title === %q);
 		await new Promise((waitUntil) => onnotificationclick({notification, waitUntil}));
-		return opened;
-	})`)
+		return '';
+	})`, title))
 }
 
-func TestClosedAppIsNotified(t *testing.T) {
-	testenv.Long(t)
+// newAlice returns a phone whose user, Alice, looks at her list of chats, and her contact Bob.
+func newAlice(t *testing.T) (*pushPhone, *page, *user) {
 	f := newPushPhone(t)
 	bob := f.site.user("Bob")
 	p := f.serve(bob.invites(f.browser, "Alice"))
 	f.watch()
 	p.back()
+	return f, p, bob
+}
+
+// acceptOffer turns notifications on in the list of chats.
+func (f *pushPhone) acceptOffer(p *page) *pushtest.Browser {
+	f.permit("granted")
+	p.press("Turn on")
+	p.sees("Notifications are on")
+	p.seesNo("Get notified")
+	return next(p, "subscription", f.browsers)
+}
+
+func (f *pushPhone) closeApp(p *page) {
+	must(f.t, chromedp.Cancel(p.ctx))
+	call(f.outside, serviceworker.StopAllWorkers, cdp.Empty{})
+}
+
+func (f *pushPhone) openApp() *page { return f.serve(f.visit(f.site.web.URL() + "/")) }
+
+func TestNotificationsAreOfferedAndTested(t *testing.T) {
+	testenv.Long(t)
+	f, p, _ := newAlice(t)
+	p.sees("Get notified of messages")
+	p.phoneScreen("push-offer")
+	p.click("link", "Details")
+	p.sees("The maker of your browser")
+	p.phoneScreen("push-details")
+	p.press("Done", "Not now")
+	p.seesNo("Get notified")
 	p.press("Settings", "Notifications")
 	p.sees("Notifications are off")
 	p.phoneScreen("push-off")
-	p.press("Turn on")
-	p.sees("The maker of your browser")
-	p.phoneScreen("push-ask")
 	f.permit("denied")
-	p.press("Allow notifications")
+	p.press("Turn on")
 	p.sees("The browser blocks notifications")
 	f.permit("granted")
-	p.press("Allow notifications")
-	p.sees("Notifications are on")
+	p.press("Turn on")
+	p.find("button", "Turn off")
 	subscription := next(p, "subscription", f.browsers)
 	p.phoneScreen("push-on")
 
+	const works = "Starling: Notifications work"
 	p.tap("button", "Send a test notification")
-	f.deliver("Notifications work")
+	f.deliver(works)
 	p.sees("The notification arrived")
 	p.phoneScreen("push-test")
 	p.press("Done")
@@ -217,51 +274,170 @@ func TestClosedAppIsNotified(t *testing.T) {
 	// A test replaces a subscription that has expired.
 	subscription.Answer(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGone) })
 	p.tap("button", "Send a test notification")
-	f.deliver("Notifications work")
+	f.deliver(works)
 	p.sees("The notification arrived")
 	next(p, "new subscription", f.browsers)
-
-	must(t, chromedp.Cancel(p.ctx))
-	call(f.outside, serviceworker.StopAllWorkers, cdp.Empty{})
-	bob.run("send", "Alice", "Are you asleep?")
-	f.deliver("New message")
-
-	f.inWorker(`clients.matchAll = async () => [], ''`) // the page outside the app is not one that a user has
-	address := f.tapNotification()
-	eval[bool](f.outside, `localStorage.removeItem('subscription'), true`)
-	f.inWorker(`new Promise((waitUntil) => onpushsubscriptionchange({waitUntil})).then(() => '')`)
-	f.shows("Open Starling to keep getting notifications")
-	f.inWorker(`delete clients.matchAll, ''`)
-	p = f.serve(f.visit(f.site.web.URL() + address))
-	p.awaits("Are you asleep?")
-	p.find("textbox", "Message")
-	f.shows("")
-	subscription = next(p, "renewed subscription", f.browsers)
-	p.back()
-	p.press("Settings", "Notifications")
-	p.tap("button", "Send a test notification")
-	f.deliver("Notifications work")
-	if got := len(subscription.Take()); got != 1 {
-		t.Errorf("the renewed subscription got %d messages, want 1", got)
-	}
 	p.press("Done")
 
-	// A tap while the app is open.
-	bob.run("send", "Alice", "Wake up")
-	if address := f.tapNotification(); address != "" {
-		t.Errorf("the tap opens %q beside the app", address)
-	}
-	p.sees("Are you asleep?", "Wake up")
-	p.back()
-	p.sees("Notifications are on")
 	eval[bool](p, `window.noPushService = true`)
 	p.press("Send a test notification")
 	p.sees("Subscription: failed")
-	p.press("Done", "Back to settings", "Privacy")
+	p.press("Done")
+	p.sees("Notifications do not work")
+	p.phoneScreen("push-broken")
+	p.press("Back to settings", "Privacy")
 	p.click("switch", "Quiet mode")
 	p.press("Back to settings", "Notifications")
 	p.sees("Notifications are paused", "uiet mode")
 	p.press("Turn off")
 	p.sees("Notifications are off")
 	p.until(`!localStorage.subscription`)
+}
+
+func TestClosedAppNamesEachChatAndOpensIt(t *testing.T) {
+	testenv.Long(t)
+	f, p, bob := newAlice(t)
+	carol := f.site.user("Carol")
+	eval[bool](p, "location.href = '"+carol.json("account", "show")["web_link"].(string)+"', true")
+	p.press("Open chat")
+	p.write("Hello Carol")
+	carol.eventually("Hello Carol", "request", "list")
+	carol.run("request", "accept", "Alice")
+	carol.run("send", "Alice", "Hello Alice")
+	p.sees("Hello Alice")
+	p.back()
+	bob.run("group", "create", "Walkers", "Alice")
+	p.sees("Walkers")
+	f.acceptOffer(p)
+	f.knows("Carol", true)
+	f.knows("Walkers", true)
+	f.knows(`{"unread":0`, true)
+	if legend := f.stored("legend"); strings.Contains(legend, bob.id[2:]) {
+		t.Errorf("the legend has an account's ID: %s", legend)
+	}
+	f.closeApp(p)
+
+	bob.run("send", "Alice", "Are you asleep?")
+	f.deliver("Bob: New message")
+	f.inWorker(`navigator.setAppBadge = async (count) => self.badge = count, ''`)
+	carol.run("send", "Alice", "Dinner is ready")
+	f.deliver("Bob: New message", "Carol: New message")
+	bob.run("send", "Alice", "Wake up")
+	repeated := string(next(f.outside, "push message", f.messages).Payload)
+	for range 2 {
+		f.push(repeated, "Bob: 2 new messages", "Carol: New message")
+	}
+	bob.run("send", "Walkers", "Who is coming?")
+	f.deliver("Bob: 2 new messages", "Carol: New message", "Walkers: New message")
+	if got := f.inWorker(`String(self.badge)`); got != "4" {
+		t.Errorf("got the badge %s, want 4", got)
+	}
+	for i, payload := range []string{`{"kind":"message"}`, `{"marks":7}`, `<b>`} { // from an older node, and malformed
+		body := []string{"New message", "2 new messages", "3 new messages"}[i]
+		f.push(payload, "Bob: 2 new messages", "Carol: New message", "Starling: "+body, "Walkers: New message")
+	}
+
+	// The app opens as on iOS, at the chat of the tap although another is newer.
+	f.tapNotification("Carol")
+	f.script += `;Object.defineProperty(Notification, 'permission', {get: () => 'default'})`
+	p = f.openApp()
+	p.awaits("Dinner is ready")
+	p.until(`document.querySelector('#head').innerText.includes('Carol')`)
+	p.until(`document.title === 'Starling (3)'`)
+	f.shows("Bob: 2 new messages", "Walkers: New message")
+	f.tapNotification("Bob")
+	p.sees("Are you asleep?", "Wake up")
+	p.until(`document.title === 'Starling (1)'`)
+	p.press("Back to chats", "Walkers")
+	p.until(`document.title === 'Starling'`)
+	f.shows()
+
+	// In the background the app notifies by itself, for each chat.
+	eval[bool](p, `Object.defineProperty(document, 'hidden', {value: true, configurable: true}),
+		document.dispatchEvent(new Event('visibilitychange'))`)
+	p.settle()
+	f.displays(3, func() {
+		bob.run("send", "Alice", "One")
+		carol.run("send", "Alice", "Two")
+		bob.run("send", "Alice", "Three")
+	})
+	f.shows("Bob: 2 new messages", "Carol: New message")
+	f.push(`{"kind":"call"}`, "Bob: 2 new messages", "Carol: New message", "Starling: Incoming or missed call")
+	eval[bool](p, `delete document.hidden, document.dispatchEvent(new Event('visibilitychange'))`)
+
+	// A password takes the names out of the browser's storage.
+	p.press("Back to chats", "Settings", "Notifications")
+	p.sees("Notifications are on")
+	p.press("Back to settings", "Security", "Set a password")
+	p.fill("New password", "correct horse")
+	p.fill("Repeat the new password", "correct horse")
+	p.press("Save")
+	p.sees("Password set")
+	f.knows("Bob", false)
+	if eval[bool](f.outside, `caches.has('last-list')`) {
+		t.Error("a profile with a password has a stored list of chats")
+	}
+	f.shows()
+	f.closeApp(p)
+	bob.run("send", "Alice", "Secret")
+	f.deliver("Starling: New message")
+}
+
+func TestEndedSubscriptionIsRenewedWhenTheAppOpens(t *testing.T) {
+	testenv.Long(t)
+	f, p, bob := newAlice(t)
+	subscription := f.acceptOffer(p)
+	f.knows("Bob", true)
+	f.closeApp(p)
+	subscription.Answer(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGone) })
+	bob.run("send", "Alice", "Nobody hears this")
+	if !poll(func() bool { return len(subscription.Take()) > 0 }) {
+		t.Fatal("the push service got no request")
+	}
+	p = f.openApp()
+	p.awaits("Nobody hears this")
+	next(p, "renewed subscription", f.browsers)
+	p.press("Settings", "Notifications")
+	p.tap("button", "Send a test notification")
+	f.deliver("Starling: Notifications work")
+
+	// This time the browser knows.
+	must(t, chromedp.Cancel(p.ctx))
+	eval[bool](f.outside, `localStorage.removeItem('subscription'), true`)
+	f.inWorker(`clients.matchAll = async () => [], ''`) // the page outside the app is not one that a user has
+	f.inWorker(`new Promise((waitUntil) => onpushsubscriptionchange({waitUntil})).then(() => '')`)
+	f.shows("Starling: Notifications work", "Starling: Open Starling to keep getting notifications")
+	f.inWorker(`delete clients.matchAll, ''`)
+	p = f.openApp()
+	p.awaits("Bob")
+	next(p, "renewed subscription", f.browsers)
+	f.shows()
+}
+
+func TestClosedAppRemindsOfAnUnsentMessage(t *testing.T) {
+	testenv.Long(t)
+	f, p, bob := newAlice(t)
+	f.acceptOffer(p)
+	p.press("Bob")
+	must(t, f.site.Stop(f.site.serving))
+	p.write("Written offline")
+	p.sees("when you are online with Starling open")
+	f.knows(`"unsent":1`, true)
+	f.inWorker(`clients.matchAll = async () => [], ''`) // the page outside the app is not one that a user has
+	eval[bool](p, `Object.defineProperty(document, 'hidden', {value: true}),
+		document.dispatchEvent(new Event('visibilitychange'))`)
+	const registered = `navigator.serviceWorker.ready.then((r) => r.sync.getTags()).then((tags) => tags.length > 0)`
+	if !poll(func() bool { return eval[bool](p, registered) }) {
+		t.Fatal("the app has not asked to be woken")
+	}
+	f.displays(1, func() {
+		must(t, chromedp.Cancel(p.ctx))
+		// The browser sends no such event on a machine that has only loopback.
+		f.inWorker(`new Promise((waitUntil) => onsync({waitUntil})).then(() => '')`)
+	})
+	f.shows("Starling: Open Starling to send your message")
+	must(t, f.site.Restart(t.Context(), f.site.serving))
+	f.openApp().awaits("Written offline")
+	bob.eventually("Written offline", "log", "Alice")
+	f.shows()
 }

@@ -207,5 +207,6 @@ func phoneAndFriend(t *testing.T) (*site, *user, *page) {
 	return s, bob, bob.invites(newPhone(t, android), "Alice")
 }
 
-// nodeIsDown matches what the browser itself logs when the web app tries a node that a test has stopped.
-var nodeIsDown = regexp.MustCompile(`^WebSocket connection to '\S+` + directory.WebSocketPath + `' failed`)
+// expectedError matches what the browser itself logs when the web app tries a node that a test has stopped, or a copy of
+// the program that a test has removed.
+var expectedError = regexp.MustCompile(`^WebSocket connection to '\S+` + directory.WebSocketPath + `' failed|ERR_CACHE_MISS`)

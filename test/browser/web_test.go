@@ -31,6 +31,7 @@ func TestPhoneGoesFromALinkToAFirstMessage(t *testing.T) {
 	p.awaits("Save your recovery phrase")
 	p.phoneScreen("phrase")
 	p.press("Remind me later", "Skip")
+	p.press("Not now")
 	p.sees("it is your only device")
 
 	bob.eventually("Alice", "contact", "list")

@@ -72,7 +72,12 @@ func (s *Service) openFiles(ctx context.Context, r sessionapi.SendRequest) (*fil
 					" -f - --name "+render.Quote(name+".tar.gz")))
 		}
 	}
+	thumbnails, _ := ctx.Value(thumbnailKey{}).([][]byte)
 	for i := range set.files {
+		if i < len(thumbnails) {
+			// A video gets no size, because earlier releases take a file with both for a picture.
+			_, _, set.files[i].Preview = media.Preview(thumbnails[i], media.MaxPixels)
+		}
 		c, err := s.sess.Open(ctx)
 		if err != nil {
 			return set, err
@@ -86,10 +91,6 @@ func (s *Service) openFiles(ctx context.Context, r sessionapi.SendRequest) (*fil
 		if err != nil {
 			return set, wrap("send "+render.Printable(set.files[i].Name), err)
 		}
-	}
-	if frame, ok := ctx.Value(thumbnailKey{}).([]byte); ok && len(set.files) == 1 && set.files[0].Preview == nil {
-		// Without a size, because earlier releases take a file with both for a picture.
-		_, _, set.files[0].Preview = media.Preview(frame, media.MaxPixels)
 	}
 	return set, nil
 }

@@ -33,10 +33,10 @@ func WithConsent(ctx context.Context) context.Context {
 
 type thumbnailKey struct{}
 
-// WithThumbnail returns a context in which the single file of a message, a video, gets a preview of frame. The
-// client has no video decoder, but a browser has.
-func WithThumbnail(ctx context.Context, frame []byte) context.Context {
-	return context.WithValue(ctx, thumbnailKey{}, frame)
+// WithThumbnails returns a context in which the files of a message get previews of small pictures, in the same order.
+// An empty one is ignored. The client has no video decoder, and in a browser it decodes a photo slowly.
+func WithThumbnails(ctx context.Context, pictures [][]byte) context.Context {
+	return context.WithValue(ctx, thumbnailKey{}, pictures)
 }
 
 // A fileSet prepares the files of one message. It holds at most one of them in memory at a time.
@@ -160,6 +160,8 @@ func (set *fileSet) cleanPicture(file *client.File, in *scratch.Spool, original 
 	}
 	if file.Preview == nil {
 		file.Width, file.Height, file.Preview = media.Preview(b, media.MaxPixels)
+	} else {
+		file.Width, file.Height, _ = media.Preview(b, 0)
 	}
 	clean, err := media.Clean(b)
 	if err == nil && !original {

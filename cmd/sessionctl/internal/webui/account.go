@@ -20,7 +20,9 @@ const (
 	prefUnsaved  = "ui-unsaved" // the user has not confirmed the recovery phrase
 	prefSeen     = "ui-seen"    // Unix milliseconds of the newest dismissed device event
 	prefTheme    = "ui-theme"   // light or dark; "": the system's
-	prefNotify   = "ui-notify"  // off, name or text; "": neither name nor text
+	prefNotify   = "ui-notify"  // off, none, name or text; "": see notifyDetail
+	prefOffered  = "ui-offered" // the user has answered the offer of push notifications
+	prefSecret   = "ui-secret"  // see derive
 	prefSpelling = "ui-spelling"
 	prefTone     = "ui-tone" // one of skinTones; "": none
 	prefLock     = "ui-lock" // minutes without use until the profile is locked; "": never
@@ -39,25 +41,30 @@ type account struct {
 
 	phone       phone
 	burst       burst
-	progressDue atomic.Bool // a redraw for transfers is scheduled
+	progressDue atomic.Bool                 // a redraw for transfers is scheduled
+	announced   map[ident.GroupID]time.Time // the newest request to join; only the goroutine of events uses it
+	secretOnce  sync.Once
+	secret      string
 
-	mu       sync.Mutex
-	offline  error // why; nil while connected or connecting
-	online   bool
-	diskFull bool
-	notices  []string             // until they are dismissed
-	typing   map[string]time.Time // by conversation: until when
-	pictures map[string][]byte    // cache of avatars
-	names    map[string]namesakes // cache, by group; "": the contacts
-	places   map[place]string     // their tokens
-	backup   *pendingBackup
-	usedAt   time.Time // when the user last did something in a tab
+	mu        sync.Mutex
+	offline   error // why; nil while connected or connecting
+	online    bool
+	diskFull  bool
+	notices   []string             // until they are dismissed
+	typing    map[string]time.Time // by conversation: until when
+	pictures  map[string][]byte    // cache of avatars
+	names     map[string]namesakes // cache, by group; "": the contacts
+	places    map[place]string     // their tokens
+	backup    *pendingBackup
+	pushFault string    // why the browser has no working subscription
+	usedAt    time.Time // when the user last did something in a tab
 }
 
 func newAccount(s *Server, c *client.Client) *account {
 	a := &account{srv: s, c: c, me: c.Account().ID,
 		typing:   map[string]time.Time{},
 		pictures: map[string][]byte{}, names: map[string]namesakes{}, places: map[place]string{}, usedAt: time.Now()}
+	a.announced = map[ident.GroupID]time.Time{}
 	a.burst.redraw = s.redraw
 	a.ctx, a.cancel = context.WithCancel(s.ctx)
 	a.events = s.cfg.Service.Interactive(service.Unattended{}).Subscribe(a.ctx)
@@ -134,6 +141,8 @@ func (a *account) apply(e client.Event) {
 		a.announce(m)
 	case m != nil && m.Deleted:
 		a.withdraw(conversation)
+	case e.Kind == client.EventGroup && e.Group != nil:
+		a.announceRequests(*e.Group)
 	case e.Kind == client.EventConversation:
 		a.withdrawIfRead(conversation)
 	case e.Kind == client.EventOnline && inBrowser:

@@ -76,7 +76,8 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 var orderedActions = map[string]bool{"send": true, "draft": true, "saved": true}
 
 // quietActions need no rendering other than what their events cause.
-var quietActions = map[string]bool{"typing": true, "read": true, "played": true, "saved": true}
+var quietActions = map[string]bool{"typing": true, "read": true, "played": true, "saved": true,
+	"legend": true, "push.state": true, "push.check": true, "unsent.key": true}
 
 func all(steps ...func(*call) error) func(*call) error {
 	return func(k *call) error {

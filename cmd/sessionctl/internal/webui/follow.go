@@ -31,7 +31,11 @@ func (s *Server) follow(k *call) error {
 	case !hasAccount && opensChat(link):
 		return cli.Usage("this link leads to a chat; set up your account first, and then open it again")
 	case !hasAccount:
-		return s.chooseCluster(&call{ctx: k.ctx, args: url.Values{"link": {link}}})
+		err := s.chooseCluster(&call{ctx: k.ctx, args: url.Values{"link": {link}}})
+		if inBrowser && isUnanswered(err) {
+			k.tab.tell("link-unanswered", nil) // the page keeps the link, and tries again
+		}
+		return err
 	case client.IsDeviceLink(link):
 		return cli.Usage("this device already has an account, so it cannot be linked to another")
 	case client.IsClusterLink(link):

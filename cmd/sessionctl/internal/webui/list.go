@@ -25,6 +25,7 @@ type listRow struct {
 	Found            []hit  // the text of a search result
 	State            string // of the last message, if it is an own one
 	Typing, Selected bool
+	Fleeting         bool  // the last message disappears
 	Seq              int64 // of the message that was found
 }
 
@@ -62,6 +63,9 @@ func (p *page) list() (out []fragment) {
 		}
 	}
 	p.tab.command("unread", unread)
+	if inBrowser { // see web/app/last-list.js
+		p.tab.command("listed", !searching && p.Folder == "" && !p.hasPassword())
+	}
 	if searching {
 		return p.searchResults(all)
 	}
@@ -111,6 +115,9 @@ func (p *page) listRow(v client.Conversation) *listRow {
 	row := &listRow{When: p.brief(v.LastAt), Typing: p.isTyping(v.ID),
 		Selected: p.Current != nil && v.ID == p.Conversation}
 	p.describeChat(&row.chat, v)
+	if row.Selected {
+		row.Group = p.Current.Group // for its menu
+	}
 	if last, _ := p.svc.Messages(p.ctx, client.Filter{Conversation: v.ID, Newest: true,
 		Limit: 1}); len(last) > 0 {
 		if !p.srv.failures.Try("preview message "+last[0].ID.Short(), func() { p.describeLast(row, &last[0]) }) {
@@ -121,7 +128,7 @@ func (p *page) listRow(v client.Conversation) *listRow {
 }
 
 func (p *page) describeLast(row *listRow, m *client.Message) {
-	row.Text = p.summary(m)
+	row.Text, row.Fleeting = p.summary(m), m.Disappears
 	switch {
 	case m.Notice != nil:
 		row.Text = p.noticeText(m)

@@ -2,6 +2,7 @@ package webui
 
 import (
 	"context"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,10 +18,20 @@ type notification struct {
 	Tag, Conversation string
 	Title, Body       string // without a title, it only removes the one with the same tag
 	Urgent            bool
+	Chat              string // for a page: the tag of Conversation
 }
 
 // callTag is the tag of the call that rings. That of a message is its conversation.
 const callTag = "call"
+
+// forPage returns n with tags that name no conversation, because the browser gets them.
+func (a *account) forPage(n notification) notification {
+	if n.Tag != callTag {
+		n.Tag = a.tagOf(n.Tag)
+	}
+	n.Chat = a.tagOf(n.Conversation)
+	return n
+}
 
 // notify shows n, unless the user is looking at a window. A ringing call shows anyway.
 func (a *account) notify(n notification) {
@@ -32,7 +43,7 @@ func (a *account) notify(n notification) {
 	switch {
 	case watched && !n.Urgent:
 	case able != nil:
-		able.tell("notify", n)
+		able.tell("notify", a.forPage(n))
 	case s.cfg.Desktop != nil:
 		s.cfg.Desktop.Notify(n.Tag, n.Title, n.Body, n.Urgent, func() {
 			if err := s.Show(n.Conversation, ""); err != nil {
@@ -44,27 +55,54 @@ func (a *account) notify(n notification) {
 
 // withdraw removes a notification, wherever it is shown.
 func (a *account) withdraw(tag string) {
-	a.srv.each(func(t *tab) { t.tell("notify", notification{Tag: tag}) })
+	n := a.forPage(notification{Tag: tag})
+	a.srv.each(func(t *tab) { t.tell("notify", n) })
 	if d := a.srv.cfg.Desktop; d != nil {
 		d.Notify(tag, "", "", false, nil)
 	}
 }
 
+// notifyDetail returns off, none, name or text. The web app shows names by default, unless that would store them
+// outside the protection of a password.
+func (a *account) notifyDetail() string {
+	switch chosen := a.preference(prefNotify); {
+	case chosen != "":
+		return chosen
+	case inBrowser && !a.hasPassword():
+		return "name"
+	}
+	return "none"
+}
+
+// NotifyDetail is notifyDetail for the settings.
+func (p *page) NotifyDetail() string { return p.notifyDetail() }
+
+func (a *account) namesInNotifications() bool {
+	detail := a.notifyDetail()
+	return detail == "name" || detail == "text"
+}
+
+// titleOf returns the name of a conversation for a notification.
+func (a *account) titleOf(conversation string) string {
+	switch peer, _ := ident.ParsePeer(conversation); peer := peer.(type) {
+	case ident.AccountID:
+		return a.nameIn(a.ctx, "", peer)
+	case ident.GroupID:
+		if g, _ := a.c.Group(peer).Get(a.ctx); g.Name != "" {
+			return plain.Line(g.Name)
+		}
+	}
+	return "Starling"
+}
+
 // worded returns a notification with as much detail as the user allows. ok is false if they allow none.
 func (a *account) worded(conversation, kind, text string, stranger bool) (n notification, ok bool) {
 	n = notification{Tag: conversation, Conversation: conversation, Title: "Starling", Body: kind}
-	detail := a.preference(prefNotify)
-	if detail == "" || detail == "off" || stranger {
+	detail := a.notifyDetail()
+	if detail == "none" || detail == "off" || stranger {
 		return n, detail != "off"
 	}
-	switch peer, _ := ident.ParsePeer(conversation); peer := peer.(type) {
-	case ident.AccountID:
-		n.Title = a.nameIn(a.ctx, "", peer)
-	case ident.GroupID:
-		if g, _ := a.c.Group(peer).Get(a.ctx); g.Name != "" {
-			n.Title = plain.Line(g.Name)
-		}
-	}
+	n.Title = a.titleOf(conversation)
 	if detail == "text" {
 		n.Body = strings.TrimPrefix(text, n.Title+": ")
 	}
@@ -110,15 +148,39 @@ func (a *account) announce(m *client.Message) {
 	if v.MutedUntil.After(time.Now()) && !m.MentionsMe {
 		return
 	}
+	if inBrowser && m.Notice == nil && v.Unread > 1 {
+		kind = strconv.Itoa(v.Unread) + " new messages"
+	}
 	a.srv.each(func(t *tab) {
 		if t == a.srv.lastUsed && t.showing() == m.Conversation {
 			t.tell("read-aloud", text)
 		}
 	})
-	if !m.ExpiresAt.IsZero() || v.Timer.After != 0 { // the system would keep it longer than the conversation does
+	if m.Disappears || v.Timer.After != 0 { // the system would keep it longer than the conversation does
 		text = kind
 	}
 	if n, ok := a.worded(m.Conversation, kind, text, m.Request); ok {
+		a.notify(n)
+	}
+}
+
+// announceRequests tells an admin of the requests to join or to rejoin that have begun to wait for approval.
+func (a *account) announceRequests(id ident.GroupID) {
+	if !a.srv.announces(id.String()) {
+		return
+	}
+	g, _ := a.c.Group(id).Get(a.ctx) // one that is gone has no requests
+	fresh := false
+	for _, p := range g.Pending {
+		if p.Held && (p.Kind == "request" || p.Kind == "return") && p.Since.After(a.announced[id]) {
+			a.announced[id], fresh = p.Since, true
+		}
+	}
+	if !fresh {
+		return
+	}
+	const text = "Somebody has asked to join"
+	if n, ok := a.worded(id.String(), text, text, false); ok {
 		a.notify(n)
 	}
 }

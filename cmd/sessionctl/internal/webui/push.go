@@ -14,22 +14,63 @@ import (
 // pushActions are those of the web app's push notifications. web/app/push.js does the browser's part.
 var pushActions = map[string]func(*call) error{
 	"push.state": (*call).tellPush,
-	"push.on":    all((*call).subscribe, (*call).tellPush),
-	"push.off":   all(func(k *call) error { return k.c.WebPush().Unsubscribe(k.ctx) }, (*call).tellPush),
+	"push.on":    all((*call).subscribe, (*call).endOffer, (*call).tellPush),
+	"push.off":   all(func(k *call) error { return k.c.WebPush().Unsubscribe(k.ctx) }, (*call).endOffer, (*call).tellPush),
 	"push.test":  (*call).testPush,
-	"unread":     (*call).showUnread,
+	"push.check": (*call).checkPush,
+	"push.fault": (*call).notePushFault,
+	"legend":     (*call).tellLegend,
+	"tapped":     (*call).showTapped,
+	"unsent.key": (*call).tellUnsentKey,
 }
 
 // pushView is the state of push notifications as the settings show it.
 type pushView struct {
 	On          bool
 	Unavailable string
+	Fault       string // reported by the page
 }
 
 // Push returns the state of this device's push notifications.
 func (p *page) Push() (pushView, error) {
 	state, err := p.c.WebPush().Get(p.ctx)
-	return pushView{On: state.Endpoint != "", Unavailable: explainPush(state.Unavailable)}, err
+	return pushView{On: state.Endpoint != "", Unavailable: explainPush(state.Unavailable), Fault: p.PushFault()}, err
+}
+
+// PushFault returns why notifications are on but do not work, or "".
+func (p *page) PushFault() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.pushFault
+}
+
+// OffersPush reports whether the user is to be asked to turn notifications on.
+func (p *page) OffersPush() bool {
+	if !inBrowser || p.Pref(prefOffered) != "" {
+		return false
+	}
+	state, err := p.Push()
+	return err == nil && !state.On && state.Unavailable == ""
+}
+
+func (k *call) endOffer() error { return k.c.SetPreference(k.ctx, prefOffered, "yes") }
+
+func (k *call) notePushFault() error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.pushFault = k.args.Get("why")
+	return nil
+}
+
+// checkPush tells the page if the push service has ended its subscription.
+func (k *call) checkPush() error {
+	ctx, stop := context.WithTimeout(k.ctx, pushTimeout)
+	defer stop()
+	expired, err := k.c.WebPush().Expired(ctx)
+	if expired {
+		k.tab.tell("push-expired", k.args.Get("endpoint"))
+	}
+	return err
 }
 
 // explainPush keeps the detail of a failure, which describe replaces if something does not answer.
@@ -87,6 +128,17 @@ func (k *call) testPush() error {
 		return nil
 	}
 	return err
+}
+
+// showTapped opens the conversation of a notification.
+func (k *call) showTapped() error {
+	conversation := k.tagged(k.args.Get("chat"))
+	if conversation == "" {
+		return k.showUnread()
+	}
+	k.c.Reconnect()
+	k.show(conversation)
+	return nil
 }
 
 // showUnread fetches everything, and opens the newest unread conversation unless the user has opened one meanwhile.

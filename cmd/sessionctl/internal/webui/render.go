@@ -102,6 +102,7 @@ func (t *tab) render(dirty parts) (patches []patch) {
 	if dirty&frame != 0 {
 		put("start")
 		put("call", p.callFragments()...)
+		put("menus", p.menus()...)
 		for _, container := range []string{"banners", "side", "head", "notice", "foot", "page", "details"} {
 			put(container, fragment{t.view.Conversation + t.view.Page, container, p})
 		}

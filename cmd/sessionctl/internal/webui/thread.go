@@ -33,7 +33,7 @@ type bubble struct {
 	Avatar               *avatar // set in groups
 	First, Last          bool    // of a burst of one author
 	Large                bool    // only a few emoji
-	CanAct               bool
+	CanAct, Pinned       bool
 	Spans                []span
 	Quote                *quote
 	Files                []file
@@ -70,6 +70,14 @@ const maxInline = 10 << 20
 // URL returns the address of the file's preview, its content, or its download.
 func (f file) URL(kind string) string { return f.Base + kind + "/" + f.ID }
 
+// maxDrawn is the number of pixels above which a conversation draws a smaller copy of a picture.
+const maxDrawn = 1_000_000
+
+// NeedsThumbnail reports whether the page should draw a smaller copy. Other formats can be animated.
+func (f file) NeedsThumbnail() bool {
+	return f.Local && (f.Type == "image/jpeg" || f.Type == "image/png") && int64(f.Width)*int64(f.Height) > maxDrawn
+}
+
 // loadWindow reads the messages around the view's anchor, and reports whether more exist on each side.
 func (p *page) loadWindow() (all []client.Message, older, newer bool) {
 	// If the anchor has disappeared, one of its neighbours keeps the place.
@@ -104,6 +112,10 @@ func (p *page) rows() (out []fragment) {
 		add("intro"+p.Conversation, "intro", p.Current)
 	}
 	transfers := p.c.FileTransfers()
+	var pinned []*bubble
+	if p.Current.IsModerator() { // only their menus show it
+		pinned = p.Pinned()
+	}
 	p.window = p.window[:0]
 	changes := p.changeLines(all, older, newer)
 	joins := func(i int) bool { // with the message before it
@@ -126,6 +138,7 @@ func (p *page) rows() (out []fragment) {
 		b := p.bubble(m, transfers)
 		b.First, b.Last, b.CanAct = !joins(i), !joins(i+1), p.Current.Obstacle() == "" && !m.Deleted
 		b.Selecting, b.Selected = len(p.Selected) > 0, slices.Contains(p.Selected, b.Ref)
+		b.Pinned = slices.ContainsFunc(pinned, func(o *bubble) bool { return o.Seq == m.Seq })
 		add(seq, "bubble", b)
 		p.window = append(p.window, m.Seq)
 	}
@@ -275,11 +288,6 @@ func (p *page) Message(ref string) (*bubble, error) {
 // Summary returns the message in one line.
 func (b *bubble) Summary() string { return b.page.summary(b.Message) }
 
-// Reacted reports whether the account has reacted with an emoji.
-func (b *bubble) Reacted(emoji string) bool {
-	return slices.ContainsFunc(b.Reactions, func(r reaction) bool { return r.Mine && r.Emoji == emoji })
-}
-
 // Receipt returns the delivery state of an own message.
 func (p *page) Receipt(id ident.MessageID) (client.Receipt, error) { return p.c.Receipt(p.ctx, id) }
 
@@ -292,9 +300,4 @@ func (p *page) Pinned() (out []*bubble) {
 		}
 	}
 	return out
-}
-
-// IsPinned reports whether a message of the open conversation is pinned.
-func (p *page) IsPinned(b *bubble) bool {
-	return slices.ContainsFunc(p.Pinned(), func(o *bubble) bool { return o.Seq == b.Seq })
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/binary"
+	"errors"
 	"io"
 	"mime/multipart"
 	"net/http"
@@ -75,6 +76,9 @@ func repackVoice(recording []byte) ([]byte, error) {
 		Segment webm.Segment    `ebml:"Segment"`
 	}
 	err := ebml.Unmarshal(bytes.NewReader(recording), &file, ebml.WithIgnoreUnknown(true))
+	if errors.Is(err, io.ErrUnexpectedEOF) { // the app was ended while it recorded
+		err = nil
+	}
 	tracks := file.Segment.Tracks.TrackEntry
 	if err != nil || len(tracks) != 1 || tracks[0].CodecID != "A_OPUS" {
 		return nil, fault.New(fault.Invalid, "", "the browser's recording is not WebM with Opus audio")
@@ -143,9 +147,12 @@ func (k *call) upload(r *http.Request) error {
 			request.Files = append(request.Files, "./"+name) // "-" would be standard input
 		}
 		request.Voice = voice
-		if frame, err := base64.StdEncoding.DecodeString(k.args.Get("thumbnail")); err == nil && len(frame) > 0 {
-			k.ctx = service.WithThumbnail(k.ctx, frame)
+		var thumbnails [][]byte
+		for _, text := range k.args["thumbnail"] {
+			picture, _ := base64.StdEncoding.DecodeString(text) // without one, the client makes what it can
+			thumbnails = append(thumbnails, picture)
 		}
+		k.ctx = service.WithThumbnails(k.ctx, thumbnails)
 		if _, err = files.Send(k.ctx, request); err == nil {
 			k.sent()
 		}

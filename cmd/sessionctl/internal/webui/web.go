@@ -57,3 +57,9 @@ func (a *account) markAsBrowser() {
 		_, _ = a.c.Device(me.Device).Rename(a.ctx, a.srv.cfg.Session.Label) // the next connection tries again
 	}
 }
+
+// tellUnsentKey gives the page the key of what it stores until the client has it; see web/app/unsent.js.
+func (k *call) tellUnsentKey() error {
+	k.tab.tell("unsent-key", k.derive("unsent"))
+	return nil
+}

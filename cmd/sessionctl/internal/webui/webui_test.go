@@ -51,11 +51,9 @@ func read(t *testing.T, pattern string) (all string) {
 
 func TestTemplatesNameOnlyWhatExists(t *testing.T) {
 	html, scripts := read(t, "*/*.html"), read(t, "static/*.js")
-	for _, name := range []string{"push.js", "boot.js"} { // only the web app has them
+	for _, name := range []string{"boot.js", "push.js", "notify.js", "share-target.js", "unsent.js"} { // only the web app has them
 		script, err := os.ReadFile("../../web/app/" + name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		scripts += string(script)
 	}
 	check := func(pattern string, exists func(name string) bool) {

@@ -59,7 +59,7 @@ func describe(err error) string {
 	switch f, classified := errors.AsType[*fault.Error](e.Cause); {
 	case errors.Is(err, fault.ErrVersion):
 		text = "this needs a newer version of Starling, on this device or on the servers"
-	case errors.Is(err, fault.Unavailable), errors.Is(err, fault.WrongSwarm), errors.Is(err, context.DeadlineExceeded):
+	case isUnanswered(err):
 		text = noAnswer
 	case errors.Is(err, context.Canceled):
 		text = "it was interrupted; try again"
@@ -73,6 +73,10 @@ func describe(err error) string {
 		text = strings.TrimPrefix(e.Cause.Error(), "read phrase: ")
 	}
 	return advice(text)
+}
+
+func isUnanswered(err error) bool {
+	return errors.Is(err, fault.Unavailable) || errors.Is(err, fault.WrongSwarm) || errors.Is(err, context.DeadlineExceeded)
 }
 
 // linkReader matches the operations that parse a link.

@@ -5,8 +5,12 @@ import {on, request, tab} from '../static/socket.js';
 import {connectPage} from './bridge.js';
 import {actions, ask, gate, scriptURL, show} from './gate.js';
 import {deviceName, hadAccount, markAccount, mustInstall, protectStorage, suggestInstalling} from './install.js';
+import {readLastList, showLastList} from './last-list.js';
 import {forgetLink, homeLink, leadsToCluster, offerToCopy, pendingLink, takeLink} from './links.js';
+import './notify.js';
 import './push.js';
+import './share-target.js';
+import './unsent.js';
 import {useStoredVersion} from './versions.js';
 
 /** @type {Worker | null} */
@@ -35,6 +39,19 @@ function halt(screen, detail) {
   if (stopped) return;
   show(screen, detail);
   stop();
+}
+
+/** The time for which the app must have run before it restarts by itself again. */
+const restartEveryMs = 60 * 1000;
+
+/** Starts the app again after the browser has closed its files, as WebKit can. */
+function restartOnce() {
+  const key = 'starling-restarted';
+  if (Date.now() - Number(sessionStorage.getItem(key)) < restartEveryMs) {
+    return halt('stopped', 'The browser has closed the app’s files.');
+  }
+  sessionStorage.setItem(key, String(Date.now()));
+  location.reload();
 }
 
 /** Starts the client, and returns when this tab has the profile. Only one tab can run it. */
@@ -76,10 +93,16 @@ function startClient() {
       show('loading');
       resolve(undefined); // the page's scripts load while the program does
     }
-    if (data.failed) halt(data.failed, data.detail);
+    if (data.failed === 'closed') restartOnce();
+    else if (data.failed) halt(data.failed, data.detail);
     if (data.waiting && !taking) show('elsewhere');
   });
 }
+
+const retryEveryMs = 5000;
+let retryTimer = 0;
+/** Whether the servers of the waiting link have not answered. */
+let unanswered = false;
 
 /** Passes the waiting link to the client. A link to a person or a group waits until there is an account. */
 async function followLink() {
@@ -89,9 +112,27 @@ async function followLink() {
   if (screen === 'main') forgetLink();
   else if (step !== 'cluster' && step !== 'choose') return;
   else if (!leadsToCluster(link)) return followHomeLink();
+  clearTimeout(retryTimer);
+  unanswered = false;
   const error = await request('follow', {link});
+  if (stopped || screen !== 'main' && !pendingLink()) return;
+  if (unanswered) return retryLink();
+  if (gate.dataset.show === 'unreachable') show('');
   if (error) toast(error);
 }
+
+function retryLink() {
+  show('unreachable');
+  clearTimeout(retryTimer);
+  retryTimer = setTimeout(followLink, retryEveryMs);
+}
+
+on('link-unanswered', () => unanswered = true);
+actions.follow = followLink;
+actions['forget-link'] = () => {
+  forgetLink();
+  show('');
+};
 
 async function followHomeLink() {
   const link = await homeLink();
@@ -156,9 +197,11 @@ async function boot() {
     followLink();
   });
   if (!await useStoredVersion(stop)) return;
+  const lastList = readLastList();
   await startClient();
   on('state', onState);
   await import('../static/main.js');
+  if (showLastList(await lastList) && !stopped) show('');
 }
 
 boot().catch((error) => halt('stopped', String(error)));

@@ -143,16 +143,7 @@ async function save(url) {
 export function connectPage(worker) {
   transport.socket = () => /** @type {any} */ (new PortSocket(worker));
   transport.upload = () => /** @type {any} */ (new PortUpload(worker));
-  let clicked = () => {};
-  // On a phone only a service worker may notify.
-  transport.notify = (title, options, onClick) => {
-    clicked = onClick;
-    navigator.serviceWorker.ready.then((registration) => registration.showNotification(title, options));
-    return () => navigator.serviceWorker.ready.then((registration) => registration.getNotifications({tag: options.tag}))
-      .then((shown) => shown.forEach((notification) => notification.close()));
-  };
   navigator.serviceWorker.addEventListener('message', ({data, ports}) => {
-    if (data.clicked) clicked();
     if (data.request) worker.postMessage(data, [...ports]);
   });
   addEventListener('click', (event) => {

@@ -1,8 +1,9 @@
-// Notifications while the app is closed: the browser's subscription, the test, and what follows a tap. The service
-// worker shows them, and webui/push.go is the client's part.
+// The browser's subscription to push notifications, and its test. webui/push.go is the client's part.
+import {reportPresence} from '../static/attention.js';
 import {local, report} from '../static/controls.js';
 import {toast} from '../static/dom.js';
 import {on, request, tab} from '../static/socket.js';
+import {transport} from '../static/transport.js';
 
 /**
  * What the client knows.
@@ -20,10 +21,36 @@ let known = {key: '', endpoint: '', renew: false, available: false};
 on('push', (state) => known = state);
 
 const supported = 'PushManager' in window && 'Notification' in window;
-const permitted = () => supported && Notification.permission === 'granted';
 const blocked = 'The browser blocks notifications. Allow them in its settings for this app.';
 
 const pushManager = async () => (await navigator.serviceWorker.ready).pushManager;
+
+let granted = false;
+const statedPermission = transport.permission;
+transport.permission = () => granted ? 'granted' : statedPermission();
+
+/**
+ * Reports whether the app may notify. In an app that a notification has opened, iOS can give Notification.permission
+ * as 'default'.
+ */
+async function permitted() {
+  if (!supported) return false;
+  const manager = await pushManager();
+  const state = await manager.permissionState({userVisibleOnly: true}).catch(() => 'prompt');
+  const states = [state, Notification.permission];
+  granted = states.includes('granted') || !states.includes('denied') && Boolean(await manager.getSubscription());
+  document.body.toggleAttribute('data-can-push', granted || !states.includes('denied'));
+  reportPresence();
+  return granted;
+}
+
+let fault = '';
+
+/** @param {string} why notifications do not work, or '' */
+function noteFault(why) {
+  if (why !== fault) request('push.fault', {why});
+  fault = why;
+}
 
 async function unsubscribe() {
   const subscription = supported && await (await pushManager()).getSubscription();
@@ -63,23 +90,46 @@ function inTurn(change) {
   return result;
 }
 
-/** Follows what the browser has done to the subscription, or the account to this device. */
+/** The newest endpoint that its push service has ended, which the browser may not know. */
+let expired = '';
+
+/** Follows what the browser or its push service has done to the subscription, or the account to this device. */
 async function reconcile() {
+  const allowed = await permitted();
   if (!known.endpoint) return unsubscribe();
-  if (!permitted()) {
+  if (!allowed) {
     toast('Notifications are off, because the browser no longer allows them');
+    noteFault('');
     await request('push.off');
   } else if (known.available) {
-    const error = await subscribe(known.renew && navigator.onLine);
-    if (error && navigator.onLine) toast(`Notifications do not work. ${error}`);
+    const ended = known.endpoint === expired;
+    const error = await subscribe(ended || known.renew && navigator.onLine);
+    if (ended || navigator.onLine) noteFault(error);
   }
 }
+
+/** Limits what the push node learns of the app's use. */
+const checkEveryMs = 60 * 60 * 1000;
+let checkedAt = -Infinity;
+
+/** Asks the nodes whether the subscription has expired. */
+function check() {
+  if (!known.endpoint || Date.now() - checkedAt < checkEveryMs) return;
+  checkedAt = Date.now();
+  request('push.check', {endpoint: known.endpoint}).then((error) => error && (checkedAt = -Infinity));
+}
+
+on('push-expired', (endpoint) => {
+  expired = endpoint;
+  inTurn(reconcile).catch(() => {});
+});
 
 /** @returns {Promise<string>} the error's text, or '' */
 async function turnOn() {
   if (!supported) return 'This browser has no push notifications. On an iPhone, add the app to the Home Screen first.';
   // Safari asks only during the tap, so nothing may be awaited before.
-  if (await Notification.requestPermission() !== 'granted') return blocked;
+  await Notification.requestPermission();
+  if (!await permitted()) return blocked;
   return await inTurn(() => subscribe(true)) || '';
 }
 
@@ -94,13 +144,10 @@ const whileBusy = (action) => (source) => {
   action(source).finally(() => source.ariaBusy = null);
 };
 
-local['push-on'] = whileBusy(async (form) => {
-  const error = await turnOn();
-  report(form, error);
-  if (!error) request('dialog');
-});
+local['push-on'] = whileBusy(async () => toast(await turnOn() || 'Notifications are on'));
 
 local['push-off'] = (button) => inTurn(async () => {
+  noteFault('');
   report(button, await request('push.off'));
   await unsubscribe();
 });
@@ -116,8 +163,9 @@ on('push-failed', (failure) => refusal = failure);
  * @returns {Promise<Failure | null>}
  */
 async function test(fresh) {
-  if (!permitted()) return {step: 'permission', why: blocked};
+  if (!await permitted()) return {step: 'permission', why: blocked};
   const why = known.available ? await subscribe(fresh) : '';
+  noteFault(why);
   if (why) return {step: 'subscription', why};
   const arrived = new Promise((resolve) => testArrived = () => resolve(true));
   refusal = null;
@@ -138,20 +186,12 @@ local['push-test'] = whileBusy(async () => {
   request('dialog', {name: 'push-test', step, why});
 });
 
-// The service worker opens this address for a tap while no page is open.
-let tapped = location.search === '?unread';
 let shownScreen = '';
 
 /** Does what is due when the user comes to the app. */
-async function attend() {
+function attend() {
   if (tab.state.screen !== 'main' || document.hidden) return;
-  if (tapped) request('unread');
-  tapped = false;
-  inTurn(reconcile).catch(() => {}); // the test reports what is wrong with the browser's side
-  if (!permitted()) return;
-  for (const shown of await (await navigator.serviceWorker.ready).getNotifications()) {
-    if (shown.data === 'push') shown.close();
-  }
+  inTurn(reconcile).then(check).catch(() => {}); // the test reports what is wrong with the browser's side
 }
 
 on('state', ({screen, step}) => {
@@ -163,11 +203,11 @@ on('state', ({screen, step}) => {
 });
 
 document.addEventListener('visibilitychange', attend);
+addEventListener('online', attend);
 
 if ('serviceWorker' in navigator) {
   navigator.serviceWorker.addEventListener('message', ({data}) => {
     if (data.pushed === 'test') testArrived();
-    tapped = tapped || Boolean(data.tapped);
-    if (data.tapped || data.resubscribed) attend();
+    if (data.resubscribed) attend();
   });
 }

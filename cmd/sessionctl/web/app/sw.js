@@ -1,6 +1,7 @@
 // The service worker. It keeps one complete version of the app, and passes requests for the page's files to the
-// client's worker. The build puts the constant release, the list of the version's files, before this text.
-/* global release */
+// client's worker. The build puts the constant release, the list of the version's files, before this text, and
+// the files sw-*.js after it.
+/* global release, offerProgram, refillProgram, downloadProgram, programName, takeShare */
 
 const sw = /** @type {any} */ (globalThis);
 const cachePrefix = 'starling-';
@@ -17,8 +18,19 @@ async function tellPages(message) {
  * @param {(bytes: number) => void} progress
  */
 async function download(name, progress) {
-  const {sha256, size} = release.files[name];
+  if (name === programName) return downloadProgram(progress);
   const response = await fetch(name === 'index.html' ? '/' : `/${name}`, {cache: 'no-store', credentials: 'omit'});
+  return verify(name, response, progress);
+}
+
+/**
+ * Reads a file's response, and returns a copy if it belongs to this version.
+ * @param {string} name
+ * @param {Response} response
+ * @param {(bytes: number) => void} progress
+ */
+async function verify(name, response, progress) {
+  const {sha256, size} = release.files[name];
   if (!response.ok || !response.body) throw new Error(`${name}: status ${response.status}`);
   const bytes = new Uint8Array(size);
   const reader = response.body.getReader();
@@ -76,10 +88,10 @@ sw.onactivate = (/** @type {any} */ event) => event.waitUntil((async () => {
   await sw.clients.claim();
 })());
 
-sw.onmessage = (/** @type {MessageEvent} */ {data}) => {
+sw.addEventListener('message', (/** @type {MessageEvent} */ {data}) => {
   if (data === 'activate') sw.skipWaiting();
   if (data === 'claim') sw.clients.claim();
-};
+});
 
 /** @param {string} name */
 async function serveApp(name) {
@@ -125,52 +137,10 @@ async function serveFile({request, clientId}) {
 sw.onfetch = (/** @type {any} */ event) => {
   const url = new URL(event.request.url);
   const name = url.pathname.slice(1) || 'index.html';
-  if (url.origin !== location.origin) return;
+  if (url.origin !== location.origin || event.request.cache === 'only-if-cached') return;
+  if (name === programName) event.waitUntil(refillProgram());
   if (name.startsWith('f/')) event.respondWith(serveFile(event));
+  else if (name === 'app/cached-program') event.respondWith(offerProgram());
+  else if (name === 'share' && event.request.method === 'POST') event.respondWith(takeShare(event));
   else if (Object.keys(release.files).includes(name)) event.respondWith(serveApp(name));
 };
-
-/**
- * Shows a notification of this worker's own. A tag that the page uses too makes one replace the other.
- * @param {string} body
- * @param {string} tag
- */
-const notify = (body, tag) =>
-  sw.registration.showNotification('Starling', {body, tag, renotify: true, icon: '/app/icon.png', data: 'push'});
-
-/**
- * Returns the kind of a push message. No other part of it is used, so a node cannot choose what is shown.
- * @param {{json: () => any}} data
- */
-function kindOf(data) {
-  try {
-    return data.json().kind;
-  } catch (error) {
-    return 'message';
-  }
-}
-
-// Every push must show a notification: Safari ends the subscription of an app that shows none.
-sw.onpush = (/** @type {any} */ event) => event.waitUntil((async () => {
-  const kind = kindOf(event.data);
-  if (kind === 'call') return notify('Incoming or missed call', 'call');
-  if (kind !== 'test') return notify('New message', 'message');
-  await notify('Notifications work', 'test');
-  await tellPages({pushed: 'test'});
-})());
-
-// Only the client can register a new subscription, and a service worker cannot open its profile.
-sw.onpushsubscriptionchange = (/** @type {any} */ event) => event.waitUntil((async () => {
-  const pages = await sw.clients.matchAll();
-  await tellPages({resubscribed: true});
-  if (pages.some((/** @type {any} */ page) => page.visibilityState === 'visible')) return;
-  await notify('Open Starling to keep getting notifications', 'renew').catch(() => {}); // the permission may be gone
-})());
-
-sw.onnotificationclick = (/** @type {any} */ event) => event.waitUntil((async () => {
-  event.notification.close();
-  const [page] = await sw.clients.matchAll();
-  if (!page) return sw.clients.openWindow('/?unread');
-  page.postMessage(event.notification.data === 'push' ? {tapped: true} : {clicked: true});
-  return page.focus();
-})());

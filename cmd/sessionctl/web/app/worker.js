@@ -2,7 +2,8 @@
 import './wasm_exec.js';
 import {Exchange} from './exchange.js';
 import {release} from './memory.js';
-import {clean, mount} from './opfs.js';
+import {mount} from './opfs.js';
+import {clean} from './volume.js';
 
 /** @typedef {{connect: (port: MessagePort) => void, fetch: (e: Exchange) => void, resume: () => void,
  *   shown: () => void}} Program */
@@ -107,13 +108,22 @@ async function openStorage() {
   }
 }
 
+/** Returns the program's code, from the HTTP cache if that has it; see sw-program.js. */
+async function fetchCode() {
+  const cached = await fetch('/app/cached-program').then((offer) => offer.ok ? offer.text() : '').then((address) =>
+    address ? fetch(address, {cache: 'only-if-cached', mode: 'same-origin', credentials: 'omit'}) : null)
+      .catch(() => null);
+  const usable = cached && cached.ok && cached.headers.get('Content-Type') === 'application/wasm';
+  return usable ? cached : fetch('/app/starling.wasm');
+}
+
 /**
  * Returns the program, with its data in its memory; see SplitModule in internal/webapp.
  * @param {WebAssembly.Imports} imports
  */
 async function load(imports) {
   const [{instance}, data] = await Promise.all([
-    WebAssembly.instantiateStreaming(fetch('/app/starling.wasm'), imports), fetch('/app/starling.data')]);
+    WebAssembly.instantiateStreaming(fetchCode(), imports), fetch('/app/starling.data')]);
   if (!data.ok || !data.body) throw new Error(`starling.data: status ${data.status}`);
   const memory = new Uint8Array(/** @type {WebAssembly.Memory} */ (instance.exports.mem).buffer);
   const reader = data.body.getReader();
@@ -136,7 +146,7 @@ async function run(device) {
   await scope.navigator.locks.request('profile', async () => {
     clearTimeout(waiting);
     scope.postMessage({locked: true});
-    const fs = await mount(root, {pause, release, log: (text) => console.warn(text)});
+    const fs = await mount(root, {pause, release, closed: () => fail('closed'), log: (text) => console.warn(text)});
     Object.assign(scope, {fs, path: {resolve: clean}});
     scope.process.cwd = () => '/';
     go.env = {DEVICE: device, HOME: '/'};

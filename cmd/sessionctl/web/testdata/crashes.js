@@ -4,7 +4,7 @@ import {MemoryDirectory} from './memory.js';
 
 /** @param {MemoryDirectory} root */
 async function open(root) {
-  const fs = await mount(root, {log() {}, release() {}, pause: () => undefined});
+  const fs = await mount(root, {log() {}, release() {}, closed() {}, pause: () => undefined});
   /** @type {(name: string, ...args: unknown[]) => Promise<any>} */
   const call = (name, ...args) => new Promise((resolve, reject) => {
     fs[name](...args, (/** @type {unknown} */ error, /** @type {unknown} */ v) => error ? reject(error) : resolve(v));

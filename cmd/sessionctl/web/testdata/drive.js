@@ -1,14 +1,17 @@
 // Lets test/browser operate the page in any browser: it fetches one step at a time from the test, and runs it.
 import {all, byId} from '../static/dom.js';
 import {on, request, tab} from '../static/socket.js';
+import {stage} from '../static/staged.js';
 import {upload} from '../static/upload.js';
 
 /** The longest time that the client has taken to answer since the step "stall". */
 let stall = 0;
-let listed = 0;
+/** When the page first showed a list of chats, and the client's own. */
+const listed = {last: 0, live: 0};
 let chosen = new File([], '');
 
-on('patched', () => listed = listed || (document.querySelector('#list .row') ? performance.now() : 0));
+on('patched', () => listed.last = listed.last || (document.querySelector('#list .row') ? performance.now() : 0));
+on('unread', () => listed.live = listed.live || performance.now());
 
 const sleep = (/** @type {number} */ ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -45,7 +48,8 @@ const steps = {
     setTimeout(() => location.assign(url));
     return true;
   },
-  listed: () => listed,
+  listed: (kind) => kind === 'live' ? listed.live : listed.last,
+  live: () => listed.live > 0,
   watch: () => Boolean(watchClient()),
   stall() {
     const longest = stall;
@@ -54,6 +58,10 @@ const steps = {
   },
   async choose(url) {
     chosen = new File([await (await fetch(url)).blob()], 'large.bin');
+    return true;
+  },
+  stagePhotos(count) {
+    stage(Array.from({length: Number(count)}, (_, i) => new File([chosen], `photo ${i}.jpg`, {type: 'image/jpeg'})));
     return true;
   },
   upload: () => upload({peer: tab.state.peer, id: crypto.randomUUID()}, [chosen]),

@@ -26,12 +26,12 @@ on('call', (call) => {
   showTitle();
 });
 
-const permission = () => 'Notification' in window ? Notification.permission : 'denied';
+const permission = () => transport.permission();
 
 let reported = '';
 
 /** Tells the client what this tab can do, so that it chooses who notifies and rings. */
-function reportPresence() {
+export function reportPresence() {
   document.body.dataset.notifications = permission();
   document.body.toggleAttribute('data-silent', Boolean(tab.state.ringsOnlyHere) && !mayPlay());
   const flag = (/** @type {boolean} */ on) => on ? '1' : '';
@@ -51,7 +51,7 @@ on('state', ({screen}) => {
   ringing = false;
   showTitle();
   byId('live').textContent = '';
-  shown.forEach(({remove}) => remove());
+  shown.forEach((remove) => remove());
   shown.clear();
 });
 
@@ -80,21 +80,25 @@ on('read-aloud', (text) => {
 });
 
 /**
- * The notification of a call, and that of the newest message. The client's tags name conversations, so the browser
- * does not get them.
- * @type {Map<string, {tag: string, remove: () => void}>}
+ * The functions that remove the notification of each chat, and that of a call, by tag.
+ * @type {Map<string, () => void>}
  */
 const shown = new Map();
 
-on('notify', (/** @type {{Tag: string, Conversation: string, Title: string, Body: string, Urgent: boolean}} */ n) => {
-  if (!n.Title) return shown.forEach(({tag, remove}) => tag === n.Tag && remove());
+/** @typedef {{Tag: string, Chat: string, Conversation: string, Title: string, Body: string, Urgent: boolean}} Notice */
+
+on('notify', (/** @type {Notice} */ n) => {
+  if (!n.Title) {
+    const remove = shown.get(n.Tag);
+    shown.delete(n.Tag);
+    return remove && remove();
+  }
   if (permission() !== 'granted') return;
-  const kind = n.Urgent ? 'call' : 'message';
-  const options = {body: n.Body, tag: kind, icon: '/static/logo.svg', requireInteraction: n.Urgent};
-  const remove = transport.notify(n.Title, options, () => {
+  const options = {body: n.Body, tag: n.Tag, renotify: true, icon: '/static/logo.svg', requireInteraction: n.Urgent,
+    data: {chat: n.Chat}};
+  shown.set(n.Tag, transport.notify(n.Title, options, () => {
     request('open', {peer: n.Conversation}).then(noteInput); // the chat that was open before is not seen
-  });
-  shown.set(kind, {tag: n.Tag, remove});
+  }));
 });
 
 on('raise', (/** @type {string} */ text) => {

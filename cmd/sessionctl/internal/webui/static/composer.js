@@ -2,7 +2,7 @@
 import {fold, local, report} from './controls.js';
 import {all, byId, element, toast} from './dom.js';
 import {on, request, tab} from './socket.js';
-import {hasStaged, onStaged, sendStaged} from './upload.js';
+import {hasStaged, onStaged, sendStaged} from './staged.js';
 
 const text = /** @type {HTMLTextAreaElement} */ (byId('text'));
 const suggestions = byId('suggestions');
@@ -30,6 +30,17 @@ function setText(value) {
   suggestions.hidden = true;
   byId('styles').hidden = true;
   showButtons();
+}
+
+/**
+ * Puts a text before the draft of a conversation.
+ * @param {string} owner
+ * @param {string} value
+ */
+export function addToDraft(owner, value) {
+  if (owner !== peer) return void unsent.set(owner, [unsent.get(owner), value].filter(Boolean).join('\n'));
+  setText([value, text.value].filter(Boolean).join('\n'));
+  saveDraft();
 }
 
 /**
@@ -120,8 +131,7 @@ async function send(at) {
   const sending = hasStaged() && !edit ? sendStaged(args) : request('send', args);
   saveDraft();
   const error = await sending;
-  if (error && peer === args.peer) setText([args.text, text.value].filter(Boolean).join('\n'));
-  else if (error) unsent.set(args.peer, [unsent.get(args.peer), args.text].filter(Boolean).join('\n'));
+  if (error) addToDraft(args.peer, args.text);
   return error;
 }
 

@@ -1,6 +1,7 @@
 // Buttons, forms and dialogs. An element with data-do runs that action on the server, with its other data
 // attributes as arguments. One with data-local runs a function that a module has registered.
-import {all, byId, toast, within} from './dom.js';
+import {all, byId, hasDialog, toast, within} from './dom.js';
+import {closeMenu, showMenu} from './menus.js';
 import {on, request} from './socket.js';
 
 /** @type {Record<string, (source: HTMLElement) => void>} */
@@ -46,8 +47,13 @@ function run(source, more = {}) {
  */
 export function openMenu(owner, at) {
   anchor = at;
-  request('dialog', {name: owner.dataset.menu, peer: owner.dataset.peer, message: owner.dataset.message});
+  showMenu(owner);
 }
+
+local.menu = (button) => openMenu(/** @type {HTMLElement} */ (button.closest('[data-menu]')),
+    button.getBoundingClientRect());
+
+const closeDialog = () => closeMenu() || request('dialog');
 
 /**
  * @param {HTMLElement} spoiler
@@ -63,7 +69,7 @@ addEventListener('click', (event) => {
   if (dialog instanceof HTMLDialogElement && !dialog.matches('.viewer')) {
     const box = dialog.getBoundingClientRect();
     const outside = event.x < box.left || event.x > box.right || event.y < box.top || event.y > box.bottom;
-    if (outside && (dialog.matches('.menu') || !dialog.querySelector('input'))) request('dialog');
+    if (outside && (dialog.matches('.menu') || !dialog.querySelector('input'))) closeDialog();
   }
   const spoiler = within(event, '.spoiler:not([data-revealed])');
   if (spoiler) return reveal(spoiler, event);
@@ -74,6 +80,13 @@ addEventListener('click', (event) => {
   if (copy) navigator.clipboard.writeText(copy).then(() => toast('Copied'), () => toast('The browser refused to copy'));
   if (name) local[name](source);
   if (action) run(source);
+});
+
+// An entry closes its menu, once a link has been followed. One that opens a dialog leaves that to the dialog.
+addEventListener('click', (event) => {
+  const entry = within(event, '#menu :is(button, a):not([data-do="dialog"])');
+  if (entry && entry.matches('a')) setTimeout(closeMenu);
+  else if (entry) closeMenu();
 });
 
 addEventListener('keydown', (event) => {
@@ -152,15 +165,15 @@ on('patched', (/** @type {HTMLElement[]} */ added) => {
       part.showModal();
       part.addEventListener('cancel', (event) => {
         event.preventDefault();
-        request('dialog');
+        closeDialog();
       });
-      part.onclose = () => part.isConnected && !part.open && request('dialog');
+      part.onclose = () => part.isConnected && !part.open && closeDialog();
       if (part.matches('.menu')) place(part);
     } else if (part.parentNode === byId('start')) {
       all('[autofocus]', part).forEach((field) => field.focus());
     }
   }
-  if (opener && !byId('dialog').firstChild) {
+  if (opener && !hasDialog()) {
     if (opener instanceof HTMLElement && document.activeElement === document.body) opener.focus({preventScroll: true});
     opener = null;
   }

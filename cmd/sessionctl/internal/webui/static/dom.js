@@ -47,6 +47,9 @@ export function element(tag, attributes, ...children) {
   return made;
 }
 
+/** Reports whether a dialog of the server, or a menu, is open. */
+export const hasDialog = () => Boolean(byId('dialog').firstChild || byId('menu').firstChild);
+
 let toastTimer = 0;
 
 /**
@@ -68,14 +71,24 @@ export function toast(text) {
 /**
  * Asks whether to send files that keep their metadata.
  * @param {string} reason
+ */
+export const askToSend = (reason) => confirm('This may reveal your location', reason, 'Don’t send', 'Send anyway');
+
+/**
+ * Shows a dialog, and returns whether the user has agreed.
+ * @param {string} title
+ * @param {string} text its paragraphs, one in each line
+ * @param {string} refusal the label of the button that refuses; '' for none
+ * @param {string} consent
  * @returns {Promise<boolean>}
  */
-export function askToSend(reason) {
-  const no = element('button', {autofocus: ''}, 'Don’t send');
-  const yes = element('button', {class: 'primary'}, 'Send anyway');
+export function confirm(title, text, refusal, consent) {
+  const no = element('button', {autofocus: ''}, refusal);
+  const yes = element('button', {class: 'primary'}, consent);
+  no.hidden = refusal === '';
   const dialog = /** @type {HTMLDialogElement} */ (element('dialog', {'aria-labelledby': 'ask-title'},
-      element('div', {}, element('header', {}, element('h2', {id: 'ask-title'}, 'This may reveal your location')),
-          ...reason.split('\n').map((line) => element('p', {}, line)), element('footer', {}, no, yes))));
+      element('div', {}, element('header', {}, element('h2', {id: 'ask-title'}, title)),
+          ...text.split('\n').map((line) => element('p', {}, line)), element('footer', {}, no, yes))));
   no.onclick = () => dialog.close();
   yes.onclick = () => dialog.close('yes');
   document.body.appendChild(dialog).showModal();
@@ -117,7 +130,7 @@ function parse(html) {
 }
 
 // Attributes that scripts set on the server's elements.
-const scripted = ['style', 'tabindex', 'open', 'aria-busy', 'hidden', 'data-revealed'];
+const scripted = ['style', 'tabindex', 'open', 'aria-busy', 'hidden', 'data-revealed', 'srcset'];
 
 /**
  * Makes old equal to fresh, and keeps it where possible, with its focus, selection and typed text.

@@ -1,6 +1,7 @@
 // The browser's Back button and reloading. Each entry of its history holds the server's token for a place, and
 // whether a dialog was open there.
-import {byId} from './dom.js';
+import {hasDialog} from './dom.js';
+import {closeMenu} from './menus.js';
 import {on, request, tab} from './socket.js';
 
 /** @typedef {{place: string, dialog: boolean}} Spot */
@@ -20,12 +21,14 @@ let leaving = false;
 let returning = 0;
 
 function record() {
-  const {screen, place} = tab.state;
+  const {screen, place, home} = tab.state;
   if (screen !== 'main' || !place || leaving || returning) return;
-  const now = {place, dialog: Boolean(byId('dialog').firstChild)};
+  const now = {place, dialog: hasDialog()};
   const last = entry();
   if (!last) {
-    history.replaceState(now, '');
+    // Back leads to the list of chats first, also if a tap has skipped that while the app started.
+    history.replaceState({place: home, dialog: false}, '');
+    record();
   } else if (same(last, now)) {
     return;
   } else if (same(last.before, now)) { // closing something must not make Back open it again
@@ -38,10 +41,12 @@ function record() {
   }
 }
 
-async function show() {
+/** @param {boolean} closing whether the user has gone back or forward */
+async function show(closing) {
   const last = entry();
   if (!last) return;
   returning++;
+  if (closing) closeMenu();
   await request('return', {place: last.place});
   returning--;
   if (!returning && tab.state.place !== last.place) history.replaceState(null, ''); // it is from an earlier run
@@ -49,9 +54,9 @@ async function show() {
 }
 
 addEventListener('popstate', () => {
-  if (!leaving) return show();
+  if (!leaving) return show(true);
   leaving = false;
   record();
 });
-on('hello', show);
+on('hello', () => show(false));
 on('patched', record);

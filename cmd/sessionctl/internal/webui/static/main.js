@@ -2,6 +2,7 @@
 import {on, request, start} from './socket.js';
 import './attention.js';
 import './calls.js';
+import './choose.js';
 import './composer.js';
 import './history.js';
 import './keys.js';
@@ -9,6 +10,8 @@ import './phone.js';
 import './phrase.js';
 import './scan.js';
 import './scroll.js';
+import './share.js';
+import './thumbnails.js';
 import './viewer.js';
 import './voice.js';
 

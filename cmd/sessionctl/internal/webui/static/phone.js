@@ -1,6 +1,7 @@
 // Touch screens: long press, swipe to reply, and the on-screen keyboard.
 import {local, openMenu, report} from './controls.js';
 import {all, byId, within} from './dom.js';
+import {noteInput} from './presence.js';
 import {request, tab} from './socket.js';
 
 const longPressMs = 450;
@@ -18,7 +19,10 @@ const text = /** @type {HTMLTextAreaElement} */ (byId('text'));
  */
 let touch = null;
 
-const vibrate = () => navigator.vibrate && navigator.vibrate(10);
+function vibrate() {
+  const mayVibrate = 'vibrate' in navigator && navigator.userActivation && navigator.userActivation.hasBeenActive;
+  if (mayVibrate) navigator.vibrate(10);
+}
 
 function endTouch() {
   if (!touch) return;
@@ -86,6 +90,11 @@ byId('composer').addEventListener('keydown', (event) => {
   const plainEnter = event.key === 'Enter' && !event.ctrlKey && !event.metaKey;
   if (touchOnly.matches && plainEnter && event.target === text && byId('suggestions').hidden) event.stopPropagation();
 }, true);
+
+// On a phone the page appears because its user has come, who needs no notification of what it then fetches.
+const noteArrival = () => touchOnly.matches && !document.hidden && noteInput();
+document.addEventListener('visibilitychange', noteArrival);
+noteArrival();
 
 // The attribute keeps a draft out of the browser's saved session, but on Android it also ends word suggestions.
 if (touchOnly.matches) text.removeAttribute('autocomplete');

@@ -4,7 +4,13 @@ interface HTMLElement {
   togglePopover(force: boolean): boolean;
 }
 
+interface WakeLockSentinel {
+  released: boolean;
+  release(): Promise<void>;
+}
+
 interface Navigator {
+  wakeLock?: {request(type: 'screen'): Promise<WakeLockSentinel>};
   userActivation?: {hasBeenActive: boolean};
 }
 

@@ -1,5 +1,5 @@
 // Keeps the thread still while it changes, loads more of it, and marks it as read.
-import {all, byId} from './dom.js';
+import {all, byId, hasDialog} from './dom.js';
 import {isAttended, onAttendance} from './presence.js';
 import {on, request, tab} from './socket.js';
 
@@ -68,7 +68,7 @@ function lastSeen() {
 
 async function markRead() {
   const {peer, unread, marked, canWrite, type} = tab.state;
-  const seen = isAttended() && !byId('dialog').firstChild && document.body.dataset.call !== 'full';
+  const seen = isAttended() && !hasDialog() && document.body.dataset.call !== 'full';
   if (marking || !seen || !(unread || marked) || !canWrite && type !== 'group') return;
   const message = following ? '' : lastSeen();
   if (!following && (!message || message === markedUpTo)) return;

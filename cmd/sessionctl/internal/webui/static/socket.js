@@ -24,8 +24,10 @@ import {transport} from './transport.js';
  * @property {boolean} [spelling]
  * @property {boolean} [searchHere]
  * @property {boolean} [selecting]
+ * @property {boolean} [uploading]
  * @property {boolean} [ringsOnlyHere] no desktop plays the ringtone
  * @property {string} [place] a token for the browser's history
+ * @property {string} [home] that of the list of chats
  */
 
 /** The newest state, and the prefix of this tab's file URLs. */
@@ -113,6 +115,15 @@ function receive(event) {
   const added = patches.flatMap(patch);
   for (const {name, value} of commands) emit(name, value);
   emit('patched', added);
+}
+
+/**
+ * Applies patches that the page has made itself.
+ * @param {import('./dom.js').Patch[]} patches
+ */
+export function patchLocally(patches) {
+  emit('patching');
+  emit('patched', patches.flatMap(patch));
 }
 
 // Close codes of the server: the page key is unknown, or the process is ending.

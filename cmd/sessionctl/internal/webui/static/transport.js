@@ -5,6 +5,15 @@ export const transport = {
   socket: () => new WebSocket(`ws://${location.host}/socket`),
   /** Returns a new request for an upload. */
   upload: () => new XMLHttpRequest(),
+  /** @returns {NotificationPermission} */
+  permission: () => 'Notification' in window ? Notification.permission : 'denied',
+  /**
+   * Stores files that the client does not have yet, so that they outlast the page. Only the web app does.
+   * @type {(unsent: import('./upload.js').Unsent) => Promise<void>}
+   */
+  keep: async () => {},
+  /** @type {(id: string) => Promise<void>} undoes keep */
+  drop: async () => {},
   /**
    * Shows a notification.
    * @param {string} title

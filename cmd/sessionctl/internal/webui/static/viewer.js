@@ -1,4 +1,4 @@
-// The viewer of pictures and videos: loading, zoom and copying.
+// The viewer of pictures and videos: loading, zoom, swiping and copying.
 import {local} from './controls.js';
 import {all, toast, within} from './dom.js';
 
@@ -6,9 +6,19 @@ import {all, toast, within} from './dom.js';
  * Shows whether the viewer's file has loaded.
  * @param {Event} event
  */
-function loaded(event) {
+async function loaded(event) {
   const frame = within(event, '.frame');
-  if (frame) frame.dataset.state = event.type === 'error' ? 'failed' : 'shown';
+  if (!frame) return;
+  const {target, type} = event;
+  if (!(target instanceof HTMLVideoElement)) {
+    frame.dataset.state = type === 'error' ? 'failed' : 'shown';
+  } else if (type !== 'error' && target.videoWidth > 0) { // a browser that lacks the codec may play the sound alone
+    frame.dataset.state = 'shown';
+  } else {
+    target.pause();
+    const start = await fetch(target.src, {headers: {Range: 'bytes=0-0'}}).catch(() => null);
+    frame.dataset.state = start && start.status === 206 ? 'unplayable' : 'failed';
+  }
 }
 for (const name of ['load', 'loadedmetadata', 'error']) document.addEventListener(name, loaded, true);
 
@@ -59,6 +69,26 @@ addEventListener('pointermove', (event) => {
 });
 addEventListener('click', (event) => {
   if (dragged < 5 && within(event, '.frame img')) zoom((now) => now > 1 ? 1 : 2.5, event);
+});
+
+const swipePx = 64;
+/** @type {Touch | null} */
+let swipeStart = null;
+
+addEventListener('touchstart', (event) => {
+  const magnified = window.visualViewport && window.visualViewport.scale > 1.01;
+  const onPicture = within(event, '.frame:not(.zoomed)') && !magnified && event.touches.length === 1;
+  const finger = event.touches[0];
+  const video = within(event, 'video');
+  const onSlider = video && finger.clientY > video.getBoundingClientRect().bottom - swipePx;
+  swipeStart = onPicture && !onSlider ? finger : null;
+});
+addEventListener('touchend', ({changedTouches: {0: finger}}) => {
+  if (!swipeStart) return;
+  const [along, across] = [finger.clientX - swipeStart.clientX, finger.clientY - swipeStart.clientY];
+  swipeStart = null;
+  if (Math.abs(along) < Math.max(swipePx, 2 * Math.abs(across))) return;
+  all(`.viewer [data-arrow="${along > 0 ? 'ArrowLeft' : 'ArrowRight'}"]`).forEach((button) => button.click());
 });
 
 /**

@@ -1,13 +1,17 @@
 // Recording voice messages, and listening to them before they are sent.
+import {stayAwake} from './awake.js';
 import {local} from './controls.js';
 import {byId, toast} from './dom.js';
 import {clock} from './player.js';
 import {on, tab} from './socket.js';
+import {transport} from './transport.js';
 import {upload} from './upload.js';
 
 /**
  * A recording that is not sent yet.
  * @typedef {object} Take
+ * @property {string} id of its message
+ * @property {boolean} [discarded]
  * @property {(() => void) | null} stop releases the microphone; null afterwards
  * @property {Promise<Blob>} sound complete once the recording has stopped
  * @property {number} seconds
@@ -42,11 +46,29 @@ function stopListening() {
 }
 
 /**
+ * @param {string} peer
+ * @param {Take} take
+ * @param {Blob} sound as much as there is
+ */
+const keep = (peer, take, sound) =>
+  transport.keep({id: take.id, args: {peer}, files: [new File([sound], '')], seconds: take.seconds});
+
+/**
+ * Puts a recording of an earlier run into its conversation.
+ * @param {import('./upload.js').Unsent} unsent
+ */
+export function restoreTake({id, args, files, seconds = 0}) {
+  takes.set(String(args.peer), {id, seconds, stop: null, sound: Promise.resolve(files[0])});
+  show();
+}
+
+/**
+ * @param {string} peer
  * @param {MediaStream} microphone
  * @param {string} mimeType
  * @returns {Take}
  */
-function startTake(microphone, mimeType) {
+function startTake(peer, microphone, mimeType) {
   const recorder = new MediaRecorder(microphone, {mimeType, audioBitsPerSecond: 32000});
   const context = new AudioContext();
   const analyser = context.createAnalyser();
@@ -61,18 +83,32 @@ function startTake(microphone, mimeType) {
     if (take.seconds >= maxSeconds || recorder.state === 'inactive') end(take);
     show();
   }, 80);
+  /** @type {Blob[]} */
+  const pieces = [];
+  let keptSeconds = 0;
+  recorder.ondataavailable = ({data}) => {
+    pieces.push(data);
+    // Each time the whole recording is written, so a long one is kept less often.
+    const due = take.seconds > 1.02 * keptSeconds || document.hidden || recorder.state === 'inactive';
+    if (!due || take.discarded) return;
+    keptSeconds = take.seconds;
+    keep(peer, take, new Blob(pieces));
+  };
   /** @type {Take} */
   const take = {
+    id: crypto.randomUUID(),
     seconds: 0,
-    sound: new Promise((resolve) => recorder.ondataavailable = ({data}) => resolve(data)),
+    sound: new Promise((resolve) => recorder.onstop = () => resolve(new Blob(pieces, {type: mimeType}))),
     stop() {
+      stayAwake(take, false);
       if (recorder.state !== 'inactive') recorder.stop();
       microphone.getTracks().forEach((track) => track.stop());
       clearInterval(timer);
       context.close();
     },
   };
-  recorder.start();
+  recorder.start(1000);
+  stayAwake(take, true);
   return take;
 }
 
@@ -95,7 +131,7 @@ local.record = async () => {
   }
   if (peer !== tab.state.peer || here()) return microphone.getTracks().forEach((track) => track.stop());
   local.pause(byId('composer'));
-  takes.set(peer, startTake(microphone, type));
+  takes.set(peer, startTake(peer, microphone, type));
   show();
   byId('send-voice').focus();
 };
@@ -114,23 +150,35 @@ local.listen = async () => {
   preview.play().catch((error) => error.name === 'AbortError' || toast('The recording cannot be played'));
 };
 
-local.discard = () => {
-  end(here());
+/** Takes the open conversation's recording out of the composer. */
+function remove() {
+  const take = here();
+  if (take) take.discarded = true;
+  end(take);
   stopListening();
   takes.delete(tab.state.peer || '');
   show();
   byId('text').focus();
+  return take;
+}
+
+local.discard = () => {
+  const take = remove();
+  if (take) transport.drop(take.id);
 };
 
-local['send-voice'] = async (button) => {
+local['send-voice'] = async () => {
   const {peer = '', reply} = tab.state;
-  const take = here();
+  const take = remove();
   if (!take) return;
-  local.discard(button);
   const name = `voice ${new Date().toISOString().slice(0, 19).replace('T', ' ').replace(/:/g, '.')}.ogg`;
-  const error = await upload({peer, reply, voice: '1', id: crypto.randomUUID()}, [new File([await take.sound], name)]);
-  if (!error) return;
+  const sound = await take.sound;
+  const unsent = {id: take.id, args: {peer, reply, voice: '1', id: take.id}, files: [new File([sound], name)]};
+  await transport.keep(unsent);
+  const error = await upload(unsent.args, unsent.files);
+  if (!error) return transport.drop(take.id);
   toast(error);
+  keep(peer, take, sound);
   if (!takes.has(peer)) takes.set(peer, take);
   show();
 };

@@ -1,0 +1,237 @@
+// Part of the service worker: all notifications of the web app, its badge, and the reminder of unsent messages.
+//
+// A push message has marks, each with the place of a message in its mailbox and a tag. The legend, which the client
+// writes (webui/legend.go), turns those into chats. So no text from a node is ever shown.
+/* global sw, tellPages */
+
+/**
+ * @typedef {object} Legend
+ * @property {number} unread
+ * @property {number} unsent
+ * @property {{scope: string, chat: string, fetched: number}[]} mailboxes
+ * @property {Record<string, {name: string, unread: number, key?: string, group?: boolean}>} chats by their tag
+ */
+
+/**
+ * @typedef {object} Mark
+ * @property {string} scope
+ * @property {number} seq
+ * @property {string} chat '' if the legend does not know it
+ * @property {boolean} [joining] it is about joining a group, and no message
+ */
+
+/** @type {Legend} */
+const emptyLegend = {unread: 0, unsent: 0, mailboxes: [], chats: {}};
+
+// Cache Storage erases what is deleted from it, and IndexedDB does not.
+const notifyCache = 'notifications';
+const maxMarks = 1000;
+/** A chat's further messages within this time change its notification silently. */
+const alertEveryMs = 15000;
+/** The time that an app in the background gets to send its messages, before the user is reminded. */
+const sendPatienceMs = 15000;
+
+/**
+ * @template T
+ * @param {string} name
+ * @param {T} missing
+ * @returns {Promise<T>}
+ */
+const recall = (name, missing) => caches.match(`/${name}`, {cacheName: notifyCache})
+    .then((kept) => kept ? kept.json() : missing).catch(() => missing);
+
+/**
+ * Stores a value. If the storage is full, the old one must not stay in its place.
+ * @param {string} name
+ * @param {unknown} value
+ */
+const remember = (name, value) => caches.open(notifyCache).then((cache) =>
+  cache.put(`/${name}`, new Response(JSON.stringify(value))).catch(() => cache.delete(`/${name}`))).catch(() => {});
+
+/** @type {Promise<unknown>} */
+let notifying = Promise.resolve();
+
+/**
+ * Runs changes one at a time. Chromium can also lose a notification that is listed while it is being shown.
+ * @param {() => Promise<unknown>} change
+ */
+function serially(change) {
+  notifying = notifying.then(change).catch(() => {}); // the permission may be gone
+  return notifying;
+}
+
+/**
+ * @param {string} [tag]
+ * @returns {Promise<Notification[]>}
+ */
+const listed = (tag) => sw.registration.getNotifications({tag}).catch(() => []);
+
+/**
+ * Shows a notification in place of the one with its tag, which iOS does not do by itself.
+ * @param {string} title
+ * @param {NotificationOptions} options
+ */
+async function replace(title, options) {
+  const older = await listed(options.tag);
+  const now = Date.now();
+  const recent = options.tag !== 'call' && older.find(({data}) => data && now - data.alertedAt < alertEveryMs);
+  older.forEach((notification) => notification.close());
+  await sw.registration.showNotification(title, {...options, icon: '/app/icon.png', renotify: !recent,
+    silent: Boolean(recent), data: {...options.data, alertedAt: recent ? recent.data.alertedAt : now}});
+}
+
+/** @param {number} count */
+const setBadge = (count) => sw.navigator.setAppBadge && sw.navigator.setAppBadge(count).catch(() => {});
+
+/** @param {string} text in base64 */
+const bytesOf = (text) => Uint8Array.from(atob(text), (c) => c.charCodeAt(0));
+
+/**
+ * Returns the chat whose key made a tag, or ''; see docs/formats.md.
+ * @param {Legend} legend
+ * @param {Uint8Array} tag
+ */
+async function senderOf(legend, tag) {
+  const signed = Uint8Array.from([...new TextEncoder().encode('starling/v1/push-tag\0'), ...tag.subarray(0, 8)]);
+  const found = await Promise.all(Object.entries(legend.chats).map(async ([chat, {key}]) => {
+    if (!key) return '';
+    const hmac = await crypto.subtle.importKey('raw', bytesOf(key), {name: 'HMAC', hash: 'SHA-256'}, false, ['sign']);
+    const mac = new Uint8Array(await crypto.subtle.sign('HMAC', hmac, signed));
+    return mac.subarray(0, 4).every((byte, i) => byte === tag[8 + i]) ? chat : '';
+  }));
+  return found.find(Boolean) || '';
+}
+
+/**
+ * Returns the marks of a payload. One that is malformed, or from an older node, counts as one message.
+ * @param {Legend} legend
+ * @param {any} payload
+ * @returns {Promise<Mark[]>}
+ */
+async function marksOf(legend, payload) {
+  const marks = [];
+  try {
+    const scope = String(payload.scope);
+    const mailbox = legend.mailboxes.find((m) => m.scope === scope);
+    for (const [seq, tag] of payload.marks) {
+      const chat = mailbox ? mailbox.chat || await senderOf(legend, bytesOf(tag)) : '';
+      const direct = mailbox && !mailbox.chat;
+      const joining = tag === '' || Boolean(direct && chat && legend.chats[chat].group);
+      marks.push({scope, seq: Number(seq), chat, joining});
+    }
+  } catch (error) {
+    marks.length = 0;
+  }
+  return marks.length > 0 ? marks : [{scope: '', seq: Date.now(), chat: ''}];
+}
+
+/**
+ * Returns the marks of messages that the client does not have, each once.
+ * @param {Legend} legend
+ * @param {Mark[]} marks
+ */
+function unfetched(legend, marks) {
+  const fetched = new Map(legend.mailboxes.map((m) => [m.scope, m.fetched]));
+  const distinct = new Map(marks.map((mark) => [`${mark.scope} ${mark.seq}`, mark]));
+  return [...distinct.values()].filter(({scope, seq}) => seq > (fetched.get(scope) || 0)).slice(-maxMarks);
+}
+
+/** @param {any} payload */
+async function showPush(payload) {
+  if (payload.kind === 'test') {
+    await replace('Starling', {body: 'Notifications work', tag: 'test'});
+    return tellPages({pushed: 'test'});
+  }
+  const legend = await recall('legend', emptyLegend);
+  const about = (/** @type {string} */ chat) => legend.chats[chat] || {name: 'Starling', unread: 0};
+  const fresh = await marksOf(legend, payload);
+  if (payload.kind === 'call') {
+    const [{chat}] = fresh.slice(-1);
+    return replace(about(chat).name, {body: 'Incoming or missed call', tag: 'call', data: {chat, pushed: true}});
+  }
+  const marks = unfetched(legend, [...await recall('marks', []), ...fresh]);
+  await remember('marks', marks);
+  setBadge(legend.unread + marks.length);
+  for (const chat of new Set(fresh.map((mark) => mark.chat))) {
+    const count = about(chat).unread + marks.filter((mark) => mark.chat === chat && !mark.joining).length;
+    let body = count > 1 ? `${count} new messages` : 'New message';
+    if (fresh.some((mark) => mark.chat === chat && mark.joining)) {
+      const waiting = chat && !legend.mailboxes.some((mailbox) => mailbox.chat === chat);
+      body = waiting ? 'You have been let in' : 'Somebody has asked to join';
+    }
+    await replace(about(chat).name, {body, tag: chat || 'message', data: {chat, pushed: true}});
+  }
+}
+
+// Every push must show a notification: Safari ends the subscription of an app that shows none.
+sw.onpush = (/** @type {any} */ event) => event.waitUntil(serially(async () => {
+  const payload = await Promise.resolve().then(() => event.data.json()).catch(() => null);
+  await showPush(payload || {});
+}));
+
+/**
+ * Stores the client's legend, and closes the notifications that it has settled.
+ * @param {Legend} legend
+ * @param {boolean} visible the user sees the app
+ */
+async function adoptLegend(legend, visible) {
+  await remember('legend', legend);
+  const known = (/** @type {Mark} */ mark) => legend.mailboxes.some(({scope}) => scope === mark.scope);
+  const marks = unfetched(legend, await recall('marks', [])).filter((mark) => !visible || known(mark));
+  await remember('marks', marks);
+  setBadge(legend.unread + marks.length);
+  for (const notification of await listed()) {
+    const {tag, data} = notification;
+    const chat = legend.chats[tag];
+    const pushed = Boolean(data && data.pushed);
+    const read = chat && chat.unread === 0 && !marks.some((mark) => mark.chat === tag);
+    // The page removes the notification of a call that rings.
+    const seen = visible && !chat && tag !== 'test' && (tag !== 'call' || pushed);
+    if (read && (pushed || visible) || seen || tag === 'unsent' && legend.unsent === 0) notification.close();
+  }
+}
+
+const anyPageIsVisible = async () =>
+  (await sw.clients.matchAll()).some((/** @type {any} */ page) => page.visibilityState === 'visible');
+
+/** Reminds the user of messages that only the open app can send. */
+async function remind() {
+  await new Promise((resolve) => setTimeout(resolve, sendPatienceMs));
+  await serially(async () => {
+    const {unsent} = await recall('legend', emptyLegend);
+    if (unsent === 0 || await anyPageIsVisible() || (await listed('unsent')).length > 0) return;
+    const body = `Open Starling to send ${unsent === 1 ? 'your message' : `your ${unsent} messages`}`;
+    await replace('Starling', {body, tag: 'unsent'});
+  });
+}
+
+// The browser fires this event once it is online, also while the app is closed.
+sw.onsync = (/** @type {any} */ event) => event.waitUntil(remind());
+
+sw.addEventListener('message', (/** @type {any} */ event) => {
+  const {show, hide, legend, visible} = event.data;
+  if (show) event.waitUntil(serially(() => replace(show.title, show.options)));
+  if (hide) event.waitUntil(serially(async () => (await listed(hide)).forEach((shown) => shown.close())));
+  if (legend) event.waitUntil(serially(() => adoptLegend(legend, visible)));
+  if (legend && legend.unsent > 0 && (!visible || !navigator.onLine)) {
+    // Without Background Sync, the only moment for the reminder is now.
+    event.waitUntil(Promise.resolve().then(() => sw.registration.sync.register('unsent')).catch(remind));
+  }
+});
+
+// Only the client can register a new subscription, and a service worker cannot open its profile.
+sw.onpushsubscriptionchange = (/** @type {any} */ event) => event.waitUntil(serially(async () => {
+  await tellPages({resubscribed: true});
+  if (await anyPageIsVisible()) return;
+  await replace('Starling', {body: 'Open Starling to keep getting notifications', tag: 'renew'});
+}));
+
+// The tap is stored for the page to read: iOS starts a closed app at its first address, and drops early messages.
+sw.onnotificationclick = (/** @type {any} */ event) => event.waitUntil((async () => {
+  const {data} = event.notification;
+  event.notification.close();
+  if (data && 'chat' in data) await remember('tap', {chat: data.chat, at: Date.now()});
+  await tellPages({tapped: true});
+  const [page] = await sw.clients.matchAll();
+  return page ? page.focus() : sw.clients.openWindow('/');
+})());
