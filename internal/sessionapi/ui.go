@@ -38,3 +38,27 @@ type PageCommand struct {
 	Name  string `json:"name"`
 	Value any    `json:"value"`
 }
+
+// PageLegend lets the web app's service worker name the chats of push messages. It is stored outside the profile, and
+// has only the two counts unless notifications show names.
+type PageLegend struct {
+	Unread    int                       `json:"unread"`
+	Unsent    int                       `json:"unsent"`
+	Mailboxes []PageLegendMailbox       `json:"mailboxes"`
+	Chats     map[string]PageLegendChat `json:"chats"` // by the tag of their notification
+}
+
+// PageLegendMailbox is the mailbox of the account or of a group.
+type PageLegendMailbox struct {
+	Scope   []byte `json:"scope"`
+	Chat    string `json:"chat"` // the tag of a group
+	Fetched uint64 `json:"fetched"`
+}
+
+// PageLegendChat is a contact or a group.
+type PageLegendChat struct {
+	Name   string `json:"name"`
+	Unread int    `json:"unread"`
+	Key    []byte `json:"key,omitempty"` // of its push tags in the account's mailbox
+	Group  bool   `json:"group,omitempty"`
+}

@@ -96,7 +96,8 @@ func (s *Sender) notify(ctx context.Context, b *pushwire.Batch, t pushwire.Targe
 	}
 	sub := &r.Subscription
 	key := queueKey{scope: t.Scope, subscription: keyOf(sub)}
-	for _, key.kind = range []string{kindMessage, kindCall} {
+	for _, kind := range []string{kindMessage, kindCall} {
+		key.kind = kind
 		s.dequeue(key, t.Fetched)
 	}
 	byClass := classify(r, b.Signals, max(t.Fetched, s.limits.newest(t.Scope, time.Now())), now)

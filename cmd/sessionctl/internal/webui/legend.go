@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // derive returns a key that only this profile can compute, for a use in the browser's own storage.
@@ -31,28 +32,6 @@ func (a *account) tagOf(conversation string) string {
 	return base64.RawURLEncoding.EncodeToString(a.derive("tag " + conversation)[:12])
 }
 
-// A legend is the service worker's knowledge while the app is closed; see web/app/sw-notify.js. It is stored outside
-// the profile, and has only the two counts unless notifications show names.
-type legend struct {
-	Unread    int                   `json:"unread"`
-	Unsent    int                   `json:"unsent"`
-	Mailboxes []legendMailbox       `json:"mailboxes"`
-	Chats     map[string]legendChat `json:"chats"` // by tag
-}
-
-type legendMailbox struct {
-	Scope   []byte `json:"scope"`
-	Chat    string `json:"chat"` // the tag of a group
-	Fetched uint64 `json:"fetched"`
-}
-
-type legendChat struct {
-	Name   string `json:"name"`
-	Unread int    `json:"unread"`
-	Key    []byte `json:"key,omitempty"` // of its push tags in the account's mailbox
-	Group  bool   `json:"group,omitempty"`
-}
-
 func (k *call) tellLegend() error {
 	l, err := k.legend()
 	if err == nil {
@@ -61,8 +40,9 @@ func (k *call) tellLegend() error {
 	return err
 }
 
-func (k *call) legend() (l legend, err error) {
-	l = legend{Mailboxes: []legendMailbox{}, Chats: map[string]legendChat{}}
+// legend returns what the service worker needs while the app is closed; see web/app/sw-notify.js.
+func (k *call) legend() (l sessionapi.PageLegend, err error) {
+	l.Mailboxes, l.Chats = []sessionapi.PageLegendMailbox{}, map[string]sessionapi.PageLegendChat{}
 	var keys client.WebPushLegend
 	if k.namesInNotifications() {
 		if keys, err = k.c.WebPush().Legend(k.ctx); err != nil {
@@ -87,11 +67,13 @@ func (k *call) legend() (l legend, err error) {
 		}
 		tag = k.tagOf(conversation)
 		_, notGroup := ident.ParseGroupID(conversation)
-		l.Chats[tag] = legendChat{k.titleOf(conversation), unread[conversation], keys.TagKeys[conversation], notGroup == nil}
+		l.Chats[tag] = sessionapi.PageLegendChat{Name: k.titleOf(conversation), Unread: unread[conversation],
+			Key: keys.TagKeys[conversation], Group: notGroup == nil}
 		return tag
 	}
 	for _, m := range keys.Mailboxes {
-		l.Mailboxes = append(l.Mailboxes, legendMailbox{m.Scope, add(m.Group), m.Fetched})
+		l.Mailboxes = append(l.Mailboxes, sessionapi.PageLegendMailbox{Scope: m.Scope, Chat: add(m.Group),
+			Fetched: m.Fetched})
 	}
 	for conversation := range keys.TagKeys {
 		add(conversation)
