@@ -13,6 +13,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/sessionapi"
@@ -43,11 +44,12 @@ type tab struct {
 	sent     map[string][]sentFragment // by container
 	commands []sessionapi.PageCommand
 
-	dirty   atomic.Uint32
-	visible atomic.Value // string: view.Conversation, for other goroutines
-	woken   chan struct{}
-	ordered chan func() // actions that must not overtake each other
-	running sync.WaitGroup
+	dirty      atomic.Uint32
+	visible    atomic.Value // string: view.Conversation, for other goroutines
+	lastUpload atomic.Pointer[ident.MessageID]
+	woken      chan struct{}
+	ordered    chan func() // actions that must not overtake each other
+	running    sync.WaitGroup
 
 	mu     sync.Mutex
 	posted []func()

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/at-wat/ebml-go"
 	"github.com/at-wat/ebml-go/webm"
@@ -153,9 +154,27 @@ func (k *call) upload(r *http.Request) error {
 			thumbnails = append(thumbnails, picture)
 		}
 		k.ctx = service.WithThumbnails(k.ctx, thumbnails)
-		if _, err = files.Send(k.ctx, request); err == nil {
+		if k.args.Has("continues") {
+			k.awaitLastUpload()
+		}
+		var sent []service.Sent
+		if sent, err = files.Send(k.ctx, request); err == nil && len(sent) > 0 {
+			k.tab.lastUpload.Store(&sent[0].Receipt.ID)
 			k.sent()
 		}
 	}
 	return err
+}
+
+// albumPatience limits the wait of an album for the one before it.
+const albumPatience = 30 * time.Second
+
+// awaitLastUpload waits until the cluster has the tab's last message with files. The client uploads all files at once,
+// so the last and smallest album of a selection would arrive first.
+func (k *call) awaitLastUpload() {
+	ctx, stop := context.WithTimeout(k.ctx, albumPatience)
+	defer stop()
+	if last := k.tab.lastUpload.Load(); last != nil {
+		_, _ = k.c.Wait(ctx, *last, client.StateStored) // it returns at once if the device is offline
+	}
 }

@@ -198,7 +198,8 @@ async function sendEntries(entries, unscaled, args) {
     const own = i === 0 ? args : {peer: args.peer, at: args.at, id};
     // The browser's copy of a video has no metadata, although the client cannot tell that of WebM.
     const agreed = entries[0].file !== entries[0].original && !mayBePicture(entries[0].original) ? '1' : undefined;
-    return {id, files, args: {...own, agreed, thumbnail: entries.map((s) => s.thumbnail)}};
+    const continues = i > 0 && isPicture(files[0]) && isPicture(messages[i - 1].files[0]) ? '1' : undefined;
+    return {id, files, args: {...own, agreed, continues, thumbnail: entries.map((s) => s.thumbnail)}};
   });
   try {
     for (const message of unsent) await transport.keep(message);
