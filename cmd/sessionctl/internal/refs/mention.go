@@ -1,6 +1,7 @@
 package refs
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/plain"
 )
 
 // mention is a span of text, including the @, and the accounts that it matches.
@@ -22,21 +24,26 @@ const maxMentionSigns = 1000
 // findMentions finds the mentions in a text. After an @ it takes the longest whole name, or else a first
 // name, ignoring case. Nicknames take precedence. An @ inside a word, as in a mail address, is not a mention.
 func findMentions(text string, people []Named) (out []mention) {
-	for i, signs := 0, 0; i < len(text) && signs < maxMentionSigns; i++ {
-		if text[i] != '@' {
+	signs, done := 0, 0
+	for i, r := range text {
+		if i < done || r != '@' && r != '＠' {
 			continue
 		}
-		if before, _ := utf8.DecodeLastRuneInString(text[:i]); i > 0 && inWord(before) {
+		before, _ := utf8.DecodeLastRuneInString(text[:i])
+		if inWord(before) || plain.JoinsWords(before) && mailDomain.MatchString(text[i:]) {
 			continue
 		}
-		signs++
+		if signs++; signs > maxMentionSigns {
+			break
+		}
 		if m := mentionAt(i, text, people); len(m.who) > 0 {
-			out = append(out, m)
-			i = m.to - 1
+			out, done = append(out, m), m.to
 		}
 	}
 	return out
 }
+
+var mailDomain = regexp.MustCompile(`^@[\w-]{1,63}\.\w`)
 
 // mentionAt matches the name after the @ at from. If a contact renames themselves to another's first name
 // after being accepted, both match, so the name cannot be hijacked.
@@ -72,7 +79,8 @@ func mentionAt(from int, text string, people []Named) mention {
 func (m mention) longest(text string, people []Named, name func(*Named) string) mention {
 	for i := range people {
 		p, name := &people[i], name(&people[i])
-		rest, ok := cutFold(text[m.from+1:], name)
+		_, sign := utf8.DecodeRuneInString(text[m.from:])
+		rest, ok := cutFold(text[m.from+sign:], name)
 		if next, _ := utf8.DecodeRuneInString(rest); !ok || name == "" || rest != "" && inWord(next) {
 			continue
 		}
@@ -86,7 +94,10 @@ func (m mention) longest(text string, people []Named, name func(*Named) string) 
 	return m
 }
 
-func inWord(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) || r == '_' }
+// inWord reports whether r continues a word. In scripts without spaces any letter can begin the next.
+func inWord(r rune) bool {
+	return (unicode.IsLetter(r) || unicode.IsDigit(r) || r == '_') && !plain.JoinsWords(r)
+}
 
 // cutFold is strings.CutPrefix, ignoring case.
 func cutFold(s, prefix string) (rest string, ok bool) {

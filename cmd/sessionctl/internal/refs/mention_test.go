@@ -32,6 +32,9 @@ func TestMentions(t *testing.T) {
 		{"not in a mail address", "mail me: x@bob.example", "", ""},
 		{"each once", "@bob @Bob @bob", "Bob", ""},
 		{"other letters", "@żółw,", "Żółw", ""},
+		{"a full-width sign", "＠bob 元気？", "Bob", ""},
+		{"in a script without spaces", "ねえ@Bobさん、@carol님", "Bob carol", ""},
+		{"not in a Japanese mail address", "太郎@bob.example", "", ""},
 		{"at the end", "@", "", ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -39,11 +39,12 @@ var otherLink = regexp.MustCompile(`(?i)\b(?:starling:[\w/-]+|www\.[\pL\d])`)
 // findLinks returns the web addresses, group links and contact links in text.
 func findLinks(text string) (found []atom) {
 	add := func(start, end int) {
-		// A link may be followed by the end of a style that began before it.
-		for _, mark := range []string{"||", "`", "~", "_"} {
-			if strings.Contains(text[:start], mark) && !refs.IsLink(text[start:end]) {
-				end = start + len(strings.TrimRight(text[start:end], mark))
-			}
+		// A spoiler can end directly before more text.
+		if at := strings.Index(text[start:end], "||"); at >= 0 && strings.Contains(text[:start], "||") {
+			end = start + at
+		}
+		if !refs.IsLink(text[start:end]) {
+			end = start + len(withoutClosingMarks(text[:start], text[start:end], found))
 		}
 		if link := text[start:end]; hostOf(link) != "" || opensChat(link) {
 			found = append(found, atom{start, end, true})
@@ -65,6 +66,42 @@ func findLinks(text string) (found []atom) {
 		}
 	}
 	return found
+}
+
+// withoutClosingMarks removes from a link the ends of the styles that begin in the text before it.
+func withoutClosingMarks(before, link string, links []atom) string {
+	if !strings.ContainsAny(link, "`~_") {
+		return link
+	}
+	// Addresses contain no backquotes, but can end in the other marks.
+	open := map[byte]bool{'`': strings.Contains(before, "`"), '~': isOpen(before, "~", links), '_': isOpen(before, "_", links)}
+	for link != "" && open[link[len(link)-1]] {
+		last := link[len(link)-1]
+		link = link[:len(link)-1]
+		if last == '_' { // it is never doubled
+			open[last] = false
+		}
+	}
+	return link
+}
+
+// isOpen reports whether a style has begun in the last line of text, outside its links, and has not ended.
+func isOpen(text, mark string, links []atom) bool {
+	from := max(0, len(text)-maxAddress) // bounds the work for many links
+	from += strings.LastIndexByte(text[from:], '\n') + 1
+	for at := len(text) - 1; at >= from; at-- {
+		if text[at] != mark[0] {
+			continue
+		}
+		before, _ := utf8.DecodeLastRuneInString(text[:at])
+		after, _ := utf8.DecodeRuneInString(text[at+1:])
+		begins := isBoundary(before, mark) && !unicode.IsSpace(after)
+		ends := at > from && !unicode.IsSpace(before) && at+1 < len(text) && isBoundary(after, mark)
+		if (begins || ends) && !slices.ContainsFunc(links, func(a atom) bool { return a.start <= at && at < a.end }) {
+			return begins
+		}
+	}
+	return false
 }
 
 // Limits on links without a scheme, which bound the work for one message.
@@ -174,10 +211,10 @@ func (m markup) closing(mark string, begin, to int) (end int, closed bool) {
 }
 
 // isBoundary reports whether r may stand outside a mark. Marks inside a word or a formula are ordinary characters,
-// except in scripts that have no spaces.
+// except in scripts that have no spaces. A spoiler must hide its text anywhere.
 func isBoundary(r rune, mark string) bool {
-	unspaced := unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai)
-	return unspaced || !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '\\' && r != rune(mark[0])
+	inWord := (unicode.IsLetter(r) || unicode.IsDigit(r)) && !plain.JoinsWords(r)
+	return (!inWord || mark == "||") && r != '\\' && r != rune(mark[0])
 }
 
 // withoutMarkup returns text without its marks, and with its spoilers hidden.

@@ -31,17 +31,25 @@ func tagged(all []span) (out string) {
 
 func TestMarkup(t *testing.T) {
 	for text, want := range map[string]string{
-		"*a* **b** _c_ ~d~ ~~e~~ `f` ||g||": "<bold a> <bold b> <italic c> <struck d> <struck e> <mono f> <spoiler g>",
-		"(*_both_*), `*not*`":               "(<bold <italic both>>), <mono *not*>",
-		"```\na\n*b*\n```":                  "<block a\n*b*>",
-		"这是*重点*啊":                           "这是<bold 重点>啊",
-		"https://a.example/_x_/ _y_":        "<a https://a.example/_x_/> <italic y>",
-		"||https://a.example/x||":           "<spoiler <a https://a.example/x>>",
-		"*see www.a.example*":               "<bold see <a www.a.example>>",
-		"me@www.a.example starling:nothing": "",
-		"2*3*4, a * b * c, snake_case_name": "",
-		`¯\_(ツ)_/¯ ~5 to ~6, a || b || c`:   "",
-		"* one\n* two\n*three\nfour* ****":  "",
+		"*a* **b** _c_ ~d~ ~~e~~ `f` ||g||":                   "<bold a> <bold b> <italic c> <struck d> <struck e> <mono f> <spoiler g>",
+		"(*_both_*), `*not*`":                                 "(<bold <italic both>>), <mono *not*>",
+		"```\na\n*b*\n```":                                    "<block a\n*b*>",
+		"这是*重点*啊":                                             "这是<bold 重点>啊",
+		"https://a.example/_x_/ _y_":                          "<a https://a.example/_x_/> <italic y>",
+		"||https://a.example/x||":                             "<spoiler <a https://a.example/x>>",
+		"*see www.a.example*":                                 "<bold see <a www.a.example>>",
+		"||철수||입니다 *철수*가 un||believ||able":                    "<spoiler 철수>입니다 <bold 철수>가 un<spoiler believ>able",
+		"||https://a.example/x||です":                           "<spoiler <a https://a.example/x>>です",
+		"（https://a.example/a）を見て":                            "（<a https://a.example/a>）を見て",
+		"(https://a.example/a)と「https://a.example/b」です":       "(<a https://a.example/a>)と「<a https://a.example/b>」です",
+		"https://a.example/a؟نعم https://a.example/b！次":       "<a https://a.example/a>؟نعم <a https://a.example/b>！次",
+		"https://a.example/東京_(都)・A–B":                        "<a https://a.example/東京_(都)・A–B>",
+		"a_b _c_ https://a.example/_x https://a.example/y_":   "a_b <italic c> <a https://a.example/_x> <a https://a.example/y_>",
+		"_a_b https://a.example/x_ _~~https://a.example/y~~_": "<italic a_b <a https://a.example/x>> <italic <struck <a https://a.example/y>>>",
+		"me@www.a.example starling:nothing":                   "",
+		"2*3*4, a * b * c, snake_case_name":                   "",
+		`¯\_(ツ)_/¯ ~5 to ~6, a || b || c`:                     "",
+		"* one\n* two\n*three\nfour* ****":                    "",
 	} {
 		if want == "" {
 			want = text

@@ -1,6 +1,6 @@
 // The composer: text, drafts, styles, typing indicators, and the completion of mentions and emoji.
 import {fold, local, report} from './controls.js';
-import {all, byId, element, toast} from './dom.js';
+import {all, byId, element, isComposing, toast} from './dom.js';
 import {on, request, tab} from './socket.js';
 import {hasStaged, onStaged, sendStaged} from './staged.js';
 
@@ -154,10 +154,20 @@ local.insert = (button) => {
   request('dialog').then(() => text.focus());
 };
 
+/** Scripts that need no space before a mention, as in plain.JoinsWords. */
+const joining = ['Han', 'Hiragana', 'Katakana', 'Hangul', 'Thai', 'Lao', 'Khmer', 'Myanmar', 'Tibetan']
+    .map((script) => `\\p{sc=${script}}`).join('');
+const partialMention = new RegExp(`(?:^|[^\\p{L}\\p{N}_]|[ー${joining}])([@＠][^\\s@＠]*)$`, 'u');
+/** A name has three characters or its closing colon, so that :-P and :D are none. */
+const partialEmoji = /(?:^|\s)(:(?:[+-]1:?|\w[\w+-]{2,}:?|\w\w:))$/;
+/** Such as :DDD. */
+const longEmoticon = /^:(.)\1+$/i;
+
 /** Returns the mention or the emoji's name that is being typed at the caret, with its @ or colon, or ''. */
 function partial() {
-  const found = /(?:^|\s)(@[^\s@]*|:[\w+-]{2,}:?)$/.exec(text.value.slice(0, text.selectionStart));
-  return found ? found[1] : '';
+  const before = text.value.slice(0, text.selectionStart);
+  const found = partialMention.exec(before) || partialEmoji.exec(before);
+  return found && !longEmoticon.test(found[1]) ? found[1] : '';
 }
 
 /** @param {{label: string, value: string}[]} choices */
@@ -172,8 +182,8 @@ function suggest() {
   const typed = partial();
   const members = all('#members option').map((option) => ({
     label: option.textContent || '', value: `@${option.getAttribute('value')} `}));
-  offer(members.filter(({label}) => typed[0] === '@' && fold(label).includes(fold(typed.slice(1)))).slice(0, 6));
-  if (typed[0] === ':' && !/^:\d\d$/.test(typed)) request('emoji', {text: typed});
+  offer(members.filter(({label}) => /^[@＠]/.test(typed) && fold(label).includes(fold(typed.slice(1)))).slice(0, 6));
+  if (typed[0] === ':') request('emoji', {text: typed});
 }
 
 /** @param {string} value replaces what partial returns */
@@ -190,7 +200,9 @@ on('emoji', (/** @type {{typed: string, found: {Character: string, Name: string}
   if (typed.endsWith(':') && found.length) {
     // The user may have typed on meanwhile.
     const at = text.value.lastIndexOf(typed, text.selectionStart);
-    if (at >= 0) text.setRangeText(found[0].Character, at, at + typed.length, 'preserve');
+    const end = at + typed.length;
+    // With the caret at the end, 'preserve' would select the emoji, and the next key would replace it.
+    if (at >= 0) text.setRangeText(found[0].Character, at, end, text.selectionEnd === end ? 'end' : 'preserve');
     changed();
   } else if (typed === partial()) {
     offer(found.map(({Character, Name}) => ({label: `${Character} ${Name}`, value: Character})));
@@ -256,7 +268,7 @@ function steerSuggestions(key) {
 }
 
 text.addEventListener('keydown', (event) => {
-  if (event.isComposing || event.altKey) return;
+  if (isComposing(event) || event.altKey) return;
   const mark = styleKeys[event.shiftKey ? event.key.toUpperCase() : event.key.toLowerCase()];
   if (mark && (navigator.platform.startsWith('Mac') ? event.metaKey : event.ctrlKey)) {
     style(mark);

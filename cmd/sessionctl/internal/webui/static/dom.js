@@ -47,6 +47,13 @@ export function element(tag, attributes, ...children) {
   return made;
 }
 
+/**
+ * Reports whether a key belongs to an input method. Safari ends the composition before the key that confirms it, and
+ * marks that only by its code.
+ * @param {KeyboardEvent} event
+ */
+export const isComposing = (event) => event.isComposing || event.keyCode === 229;
+
 /** Reports whether a dialog of the server, or a menu, is open. */
 export const hasDialog = () => Boolean(byId('dialog').firstChild || byId('menu').firstChild);
 

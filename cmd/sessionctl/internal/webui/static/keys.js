@@ -1,6 +1,6 @@
 // Keyboard shortcuts, and lists that are one stop for the Tab key with the arrow keys inside.
 import {local, openMenu} from './controls.js';
-import {all, byId, within} from './dom.js';
+import {all, byId, isComposing, within} from './dom.js';
 import {on, request, tab} from './socket.js';
 
 const search = /** @type {HTMLInputElement} */ (byId('search'));
@@ -130,7 +130,7 @@ function onPage(event) {
 }
 
 addEventListener('keydown', (event) => {
-  if (event.isComposing || tab.state.screen !== 'main') return;
+  if (isComposing(event) || tab.state.screen !== 'main') return;
   const [dialog] = all('dialog[open]');
   if (dialog ? inDialog(event, dialog) : onPage(event)) event.preventDefault();
 });
