@@ -54,7 +54,7 @@ function restartOnce() {
   location.reload();
 }
 
-/** Starts the client, and returns when this tab has the profile. Only one tab can run it. */
+/** Starts the client. Only one tab can run it. */
 function startClient() {
   const tabs = new BroadcastChannel('starling');
   const started = new Worker(scriptURL('/app/worker.js'), {type: 'module'});
@@ -87,16 +87,13 @@ function startClient() {
     listed = true;
   });
   on('state', ({screen}) => screen === 'start' && shown());
-  return new Promise((resolve) => started.onmessage = ({data}) => {
+  started.onmessage = ({data}) => {
     locked = locked || data.locked;
-    if (data.locked) {
-      show('loading');
-      resolve(undefined); // the page's scripts load while the program does
-    }
+    if (data.locked && gate.dataset.show === 'elsewhere') show('loading');
     if (data.failed === 'closed') restartOnce();
     else if (data.failed) halt(data.failed, data.detail);
     if (data.waiting && !taking) show('elsewhere');
-  });
+  };
 }
 
 const retryEveryMs = 5000;
@@ -198,10 +195,10 @@ async function boot() {
   });
   if (!await useStoredVersion(stop)) return;
   const lastList = readLastList();
-  await startClient();
+  startClient();
   on('state', onState);
-  await import('../static/main.js');
-  if (showLastList(await lastList) && !stopped) show('');
+  await import('../static/main.js'); // the page's scripts load while the program does
+  if (showLastList(await lastList) && gate.dataset.show === 'loading') show('');
 }
 
 boot().catch((error) => halt('stopped', String(error)));
