@@ -145,6 +145,9 @@ func (o *oracle) judgeArrival(x *message, t transfer, a *account) {
 	if t.stored.until.Equal(never) {
 		// Only its own device owes a message that was never acknowledged.
 		sendable := !x.scheduled || entitled(transfer{t.from, t.to, span{x.queued, time.Now()}}, a)
+		if to := x.to.account; x.scheduled && to != nil && !to.deletion.from.IsZero() {
+			sendable = false // as after a block, its author gets a notice with the text
+		}
 		if slices.Contains(devices, x.from) && sendable && x.queued.Before(time.Now()) {
 			o.fail("lost", "%v is on no device of its author", x)
 		}
