@@ -60,6 +60,10 @@ func TestDeletedAccountEndsEverywhere(t *testing.T) {
 		if _, err := carol.Send(patient(t), alice.id(), client.Outgoing{Text: "hello?"}); !errors.Is(err, client.ErrNotFound) {
 			t.Errorf("a contact sends: got %v, want not found", err)
 		}
+		_, err := carol.Schedule(patient(t), alice.id(), client.Outgoing{Text: "later"}, time.Now().Add(time.Hour))
+		if !errors.Is(err, client.ErrNotFound) {
+			t.Errorf("a contact schedules a message: got %v, want not found", err)
+		}
 		sent := stranger.send(t, alice.id(), "hello?")
 		if _, err := stranger.Wait(patient(t), sent.ID, client.StateStored); !errors.Is(err, client.ErrNotFound) {
 			t.Errorf("an account that was not told sends: got %v, want not found", err)
@@ -80,7 +84,7 @@ func TestDeletedAccountEndsEverywhere(t *testing.T) {
 		if n := blobBytes(m, volumes); n > 0 {
 			t.Errorf("the nodes hold %d bytes of the backup, want none", n)
 		}
-		_, _, err := client.Restore(patient(t), config(t, m, "again"), words, client.RestoreOptions{NoWait: true})
+		_, _, err = client.Restore(patient(t), config(t, m, "again"), words, client.RestoreOptions{NoWait: true})
 		if !errors.Is(err, client.ErrNotFound) || !strings.Contains(err.Error(), "deleted") {
 			t.Errorf("restore: got %v, want that the account was deleted", err)
 		}

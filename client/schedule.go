@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -97,7 +98,12 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 	if err != nil {
 		return s, err
 	}
-	return s, c.changeDocuments(ctx, op, peer, func(_ *store.Tx, fx *core.Effects, now unixms.Time) error {
+	return s, c.changeDocuments(ctx, op, peer, func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
+		if id, ok := peer.(ident.AccountID); ok {
+			if p, err := c.people.Get(tx, id); err == nil && p.Certs.Deleted() {
+				return people.ErrDeleted(op, id)
+			}
+		}
 		fx.Then(c.scheduled.Fire)
 		if l := s.out.Link; l != nil && len(l.Picture) > 0 {
 			err := c.core.Docs.Set(now, devicesync.ScheduledPicture, string(m.ID[:]), l.Picture)
