@@ -34,7 +34,7 @@ func TestLostPhoneComesBackWithTheAddressAndThePhrase(t *testing.T) {
 	eval[bool](old, `window.print = () => {}, true`)
 	old.press("Print")
 	call(old, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Media: "print"})
-	old.sees("Starling recovery phrase of Alice", s.web.URL())
+	old.sees("Starling recovery phrase of Alice", s.web.URL(), strings.Fields(words)[23])
 	old.seesNo("Remind me later")
 	old.shot("phrase-print")
 	call(old, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Media: "screen"})

@@ -1,13 +1,19 @@
-// Prints the recovery phrase, or saves it as a text file. The page has both as a hidden sheet.
+// Prints the recovery phrase, or saves it as a text file. The page has a hidden sheet for both.
 import {local} from './controls.js';
 import {all} from './dom.js';
 import {on} from './socket.js';
 
 const keepDownloadMs = 60 * 1000;
 
-/** @param {HTMLElement} button */
+/**
+ * Returns a copy of the sheet beside a button, with the words filled in.
+ * @param {HTMLElement} button
+ */
 function sheetOf(button) {
-  return all('.sheet', button.closest('.card, form') || document)[0];
+  const screen = button.closest('.card, form') || document;
+  const sheet = /** @type {HTMLElement} */ (all('.sheet', screen)[0].cloneNode(true));
+  all('ol', sheet)[0].append(...all('.words li', screen).map((word) => word.cloneNode(true)));
+  return sheet;
 }
 
 function removeCopy() {
@@ -17,7 +23,7 @@ function removeCopy() {
 
 local['phrase-print'] = (button) => {
   removeCopy();
-  document.body.append(sheetOf(button).cloneNode(true));
+  document.body.append(sheetOf(button));
   document.body.toggleAttribute('data-printing', true);
   print();
 };
