@@ -332,9 +332,14 @@ func TestClosedAppNamesEachChatAndOpensIt(t *testing.T) {
 	if got := f.inWorker(`String(self.badge)`); got != "4" {
 		t.Errorf("got the badge %s, want 4", got)
 	}
+	scope := eval[string](f.outside, "("+f.stored("legend")+").mailboxes.find((m) => m.chat).scope")
+	f.push(fmt.Sprintf(`{"kind":"message","scope":%q,"marks":[[1,""]]}`, scope),
+		"Bob: 2 new messages", "Carol: New message", "Walkers: Somebody has asked to join")
+	bob.run("send", "Walkers", "Anyone?")
+	f.deliver("Bob: 2 new messages", "Carol: New message", "Walkers: 2 new messages")
 	for i, payload := range []string{`{"kind":"message"}`, `{"marks":7}`, `<b>`} { // from an older node, and malformed
 		body := []string{"New message", "2 new messages", "3 new messages"}[i]
-		f.push(payload, "Bob: 2 new messages", "Carol: New message", "Starling: "+body, "Walkers: New message")
+		f.push(payload, "Bob: 2 new messages", "Carol: New message", "Starling: "+body, "Walkers: 2 new messages")
 	}
 
 	// The app opens as on iOS, at the chat of the tap although another is newer.
@@ -343,11 +348,11 @@ func TestClosedAppNamesEachChatAndOpensIt(t *testing.T) {
 	p = f.openApp()
 	p.awaits("Dinner is ready")
 	p.until(`document.querySelector('#head').innerText.includes('Carol')`)
-	p.until(`document.title === 'Starling (3)'`)
-	f.shows("Bob: 2 new messages", "Walkers: New message")
+	p.until(`document.title === 'Starling (4)'`)
+	f.shows("Bob: 2 new messages", "Walkers: 2 new messages")
 	f.tapNotification("Bob")
 	p.sees("Are you asleep?", "Wake up")
-	p.until(`document.title === 'Starling (1)'`)
+	p.until(`document.title === 'Starling (2)'`)
 	p.press("Back to chats", "Walkers")
 	p.until(`document.title === 'Starling'`)
 	f.shows()
