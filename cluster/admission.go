@@ -64,6 +64,15 @@ func (n *Node) checkPass(ctx context.Context, pass []byte) (admitted func() bool
 	}
 }
 
+// standing returns what the roster says about the holder of a pass. Errors: as AdmitClient.
+func (n *Node) standing(pass []byte) (admission.Standing, error) {
+	d, _ := n.view.Current()
+	if d == nil {
+		return admission.Standing{}, fault.New(fault.Unavailable, "", "this node has no directory yet")
+	}
+	return n.dir.Roster().StandingOf(d.Params, admission.OpenPasses(pass, n.id)...)
+}
+
 // WatchAdmission calls changed whenever a client may have lost its admission, until ctx ends.
 func (n *Node) WatchAdmission(ctx context.Context, changed func()) {
 	for ctx.Err() == nil {

@@ -104,6 +104,11 @@ func (s enrollServer) Enroll(ctx context.Context, q *pb.EnrollRequest) (*pb.Enro
 	return &pb.EnrollResponse{}, withDetail(s.n.Enroll(ctx, q.GetChange()))
 }
 
+func (s enrollServer) Standing(_ context.Context, q *pb.StandingRequest) (*pb.StandingResponse, error) {
+	standing, err := s.n.standing(q.GetPass())
+	return &pb.StandingResponse{Id: standing.ID, Label: standing.Label, CanInvite: standing.CanInvite}, withDetail(err)
+}
+
 type directoryServer struct {
 	pb.UnimplementedDirectoriesServer
 	n *Node

@@ -227,10 +227,14 @@ With one node there is one copy of the data, and no anonymity from you: you cann
 messages, but the node can see who writes to whom. More nodes add copies and hide
 addresses, but in a small or quiet cluster timing still shows who talks to whom.
 
-Invite a friend:  %[1]s invite create --label NAME
+The admin key is %[2]s. Without it nobody can change the cluster, and
+it cannot be replaced: keep a copy or a backup on another machine.
+
+Invite a friend:  in the app, or sessionctl invite create
+Serve phones:     %[1]s web enable
 Add a node:       %[1]s join-token create
 Make a backup:    %[1]s backup save FILE
-`, cli.Typed("swarmd"))
+`, cli.Typed("swarmd"), plain.Line(key))
 	if a.configFile("") != made.File {
 		fmt.Fprintf(&b, "Add --config %s to these commands.\n", plain.Arg(made.File))
 	}

@@ -35,6 +35,7 @@ func TestFounderInvitesBacksUpAndRestores(t *testing.T) {
 	refuses("address already in use", append(create, o.home)...)
 	refuses("was left as it is", append(create, lost)...)
 	o.wants("starling:invite/", "invite", "create", "--label", "choir", "--uses", "20")
+	o.wants(`"can_invite":true`, "invite", "list", "--json") // the founder's
 	o.wants("saved", "backup", "save", file)
 	o.wants("complete and unaltered", "backup", "verify", file)
 	o.wants("club", "backup", "inspect", file)

@@ -87,13 +87,14 @@ func (a *app) inviteCreate() *cobra.Command {
 	v := &orderVerb{a: a}
 	var label, span string
 	var uses int
-	var qr bool
+	var qr, canInvite bool
 	c := &cobra.Command{
 		Use: "create", Short: "Print a link with which a friend creates an account", Args: cobra.NoArgs,
 		Long: `The link is all that a friend needs: paste it into the graphical client, or run "sessionctl init
 --invite LINK". It is shown once. On a terminal it is also drawn as a QR code. After "swarmd web
 enable" it also comes as an https link, which a phone opens.`,
 		Example: `  swarmd invite create --label bob
+  swarmd invite create --label mum --can-invite
   swarmd invite create --label choir --uses 20 --for 30d`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			life, err := cli.ParseAge("--for", span)
@@ -113,7 +114,7 @@ enable" it also comes as an https link, which a phone opens.`,
 			var link *admission.Link
 			err = v.sign(cmd.Context(), "create invitation",
 				func(ctx context.Context, admin *node.Admin, key private.SigningKey) (err error) {
-					link, err = admin.InviteUsers(ctx, key, label, uint16(uses), until)
+					link, err = admin.InviteUsers(ctx, key, label, uint16(uses), until, canInvite)
 					return err
 				})
 			if err != nil {
@@ -123,7 +124,7 @@ enable" it also comes as an https link, which a phone opens.`,
 			web := directory.WebLink(link.Cluster.AppURL(), link.Text())
 			if a.json {
 				return cli.WriteJSON(cmd.OutOrStdout(), "invite", map[string]any{"id": id, "web_link": web,
-					"link": link.Text(), "label": label, "uses": uses, "until": until.UnixMilli()})
+					"link": link.Text(), "label": label, "uses": uses, "until": until.UnixMilli(), "can_invite": canInvite})
 			}
 			if qr || cli.NewOutput(cmd.ErrOrStderr()).Screen() != nil {
 				cli.WriteQR(cmd.ErrOrStderr(), cmp.Or(web, link.Text()))
@@ -141,6 +142,7 @@ enable" it also comes as an https link, which a phone opens.`,
 	c.Flags().StringVar(&label, "label", "", "`TEXT` by which \"swarmd user list\" shows those who accept it")
 	c.Flags().IntVar(&uses, "uses", 1, "number of accounts that it admits")
 	c.Flags().StringVar(&span, "for", "7d", "its lifetime, a `DURATION` such as 12h or 30d")
+	c.Flags().BoolVar(&canInvite, "can-invite", false, "let the accounts that it admits invite others")
 	c.Flags().BoolVar(&qr, "qr", false, "draw the QR code even if stderr is no terminal")
 	return c
 }
@@ -164,24 +166,38 @@ func (v *orderVerb) sign(ctx context.Context, what string,
 	return nil
 }
 
-// changeRoster submits a revocation, unless this is a dry run, and reports it.
-func (v *orderVerb) changeRoster(cmd *cobra.Command, noun string, c admission.Change) error {
-	verb := "would revoke"
-	if !v.dryRun {
-		verb = "revoked"
-		if err := v.sign(cmd.Context(), "revoke "+noun,
-			func(ctx context.Context, admin *node.Admin, key private.SigningKey) error {
-				return admin.ChangeRoster(ctx, key, c)
-			}); err != nil {
+// revoke submits revocations, unless this is a dry run, and reports them. The first is the one that was asked for.
+func (v *orderVerb) revoke(cmd *cobra.Command, noun string, changes ...admission.Change) error {
+	verb := "revoked"
+	if v.dryRun {
+		verb = "would revoke"
+	}
+	var ids []string
+	for _, c := range changes {
+		if !v.dryRun {
+			if err := v.sign(cmd.Context(), "revoke "+noun+" "+c.Subject.ID(),
+				func(ctx context.Context, admin *node.Admin, key private.SigningKey) error {
+					return admin.ChangeRoster(ctx, key, c)
+				}); err != nil {
+				return err
+			}
+		}
+		ids = append(ids, c.Subject.ID())
+		if v.a.json {
+			continue
+		}
+		if _, err := fmt.Fprintf(cmd.OutOrStdout(), "%s %s %s\n", verb, noun, c.Subject.ID()); err != nil {
 			return err
 		}
 	}
-	if v.a.json {
-		return cli.WriteJSON(cmd.OutOrStdout(), noun+".revoke",
-			map[string]any{"id": c.Subject.ID(), "revoked": !v.dryRun})
+	if !v.a.json {
+		return nil
 	}
-	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s %s %s\n", verb, noun, c.Subject.ID())
-	return err
+	result := map[string]any{"id": ids[0], "revoked": !v.dryRun}
+	if len(ids) > 1 {
+		result["invitees"] = ids[1:]
+	}
+	return cli.WriteJSON(cmd.OutOrStdout(), noun+".revoke", result)
 }
 
 func (a *app) roster(ctx context.Context, t target) (*admission.Roster, error) {
@@ -202,6 +218,11 @@ func inviter(k admission.Key) string {
 		return "operator"
 	}
 	return k.ID()
+}
+
+// inviterLabel is like inviter, for people to read. labels is the result of Roster.Labels.
+func inviterLabel(k admission.Key, labels map[admission.Key]string) string {
+	return cmp.Or(plain.Line(labels[k]), inviter(k))
 }
 
 // pick returns the one item that typed names, by its ID, at least four digits of it, or its label.
@@ -239,15 +260,15 @@ func (a *app) inviteList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			rows := []map[string]any{}
+			rows, labels := []map[string]any{}, r.Labels()
 			w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
 			table := "ID\tSTATE\tUSED\tEXPIRES\tBY\tLABEL\n"
 			for _, i := range r.Invitations {
 				state := i.State(unixms.Of(time.Now()))
 				rows = append(rows, map[string]any{"id": i.Key.ID(), "label": i.Label, "state": state,
-					"uses": i.Uses, "used": i.Used, "until": i.Until, "by": inviter(i.By)})
+					"uses": i.Uses, "used": i.Used, "until": i.Until, "by": inviter(i.By), "can_invite": i.CanInvite})
 				table += fmt.Sprintf("%s\t%s\t%d of %d\t%s\t%s\t%s\n", i.Key.ID(), state, i.Used, i.Uses,
-					date(i.Until), inviter(i.By), cmp.Or(plain.Line(i.Label), "-"))
+					date(i.Until), inviterLabel(i.By, labels), cmp.Or(plain.Line(i.Label), "-"))
 			}
 			if a.json {
 				return cli.WriteJSON(cmd.OutOrStdout(), "invite.list", map[string]any{"invites": rows})
@@ -276,7 +297,7 @@ func (a *app) inviteRevoke() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return v.changeRoster(cmd, "invite", admission.Change{Verb: admission.Withdraw, Subject: i.Key})
+			return v.revoke(cmd, "invite", admission.Change{Verb: admission.Withdraw, Subject: i.Key})
 		},
 	}
 	v.flags(c)

@@ -20,11 +20,11 @@ import (
 )
 
 func (a *app) userCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "user", Short: "List and revoke users",
+	cmd := &cobra.Command{Use: "user", Short: "List, label and revoke users",
 		Long: `A user is the admission key of one account. Nodes are not told its account or mailbox, so
-users are shown by the label of their invitation. In a small or quiet cluster, anyone with a
-node's disk or a backup can still match labels to mailboxes by timing.`}
-	cmd.AddCommand(a.userList(), a.userRevoke())
+users are shown by a label, which each of them also sees in the app. In a small or quiet
+cluster, anyone with a node's disk or a backup can still match labels to mailboxes by timing.`}
+	cmd.AddCommand(a.userList(), a.userSet(), a.userRevoke())
 	return cmd
 }
 
@@ -36,7 +36,9 @@ func (a *app) userList() *cobra.Command {
 		InvitedBy string      `json:"invited_by,omitempty"`
 		RevokedAt unixms.Time `json:"revoked_at,omitempty"`
 		Reason    string      `json:"reason,omitempty"`
+		CanInvite bool        `json:"can_invite"`
 		left      bool
+		inviter   string
 	}
 	var t target
 	var all bool
@@ -48,14 +50,15 @@ func (a *app) userList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			rows := []row{}
+			rows, labels := []row{}, r.Labels()
 			for _, u := range r.Users {
-				by := inviter(u.InvitedBy)
-				if u.Via == (admission.Key{}) {
-					by = ""
+				listed := row{ID: u.Key.ID(), Label: labels[u.Key], JoinedAt: u.JoinedAt, RevokedAt: u.RevokedAt,
+					Reason: u.Reason, CanInvite: u.CanInvite, left: u.Left(), inviter: "-"}
+				if u.Via != (admission.Key{}) {
+					listed.InvitedBy, listed.inviter = inviter(u.InvitedBy), inviterLabel(u.InvitedBy, labels)
 				}
 				if all || u.RevokedAt == 0 {
-					rows = append(rows, row{u.Key.ID(), u.Label, u.JoinedAt, by, u.RevokedAt, u.Reason, u.Left()})
+					rows = append(rows, listed)
 				}
 			}
 			slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.JoinedAt, b.JoinedAt) })
@@ -70,10 +73,10 @@ func (a *app) userList() *cobra.Command {
 					state = "left"
 				} else if u.RevokedAt != 0 {
 					state = "revoked"
+				} else if u.CanInvite {
+					state = "admitted, can invite"
 				}
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", u.ID, state, date(u.JoinedAt),
-					cmp.Or(u.InvitedBy, "-"),
-					cmp.Or(plain.Line(u.Label), "-"))
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", u.ID, state, date(u.JoinedAt), u.inviter, plain.Line(u.Label))
 			}
 			return w.Flush()
 		},
@@ -86,11 +89,13 @@ func (a *app) userList() *cobra.Command {
 func (a *app) userRevoke() *cobra.Command {
 	v := &orderVerb{a: a}
 	var reason string
+	var withInvitees bool
 	c := &cobra.Command{
 		Use: "revoke ID", Short: "Exclude a user from the cluster", Args: cobra.ExactArgs(1),
 		Long: `All devices of the user lose their connections within a minute, and show the reason. The
 user's unused invitations end too. A new invitation from you lets the user return with the
-same account. A unique label can stand for the ID.`,
+same account. Those whom the user has invited stay, unless you pass --with-invitees. A label
+can stand for the ID.`,
 		Example: `  swarmd user revoke 3f2a81c0d4e7 --reason "left the club"`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := admission.CheckText("--reason", reason); err != nil {
@@ -100,13 +105,11 @@ same account. A unique label can stand for the ID.`,
 			if err != nil {
 				return err
 			}
-			u, err := pick(v, "user", args[0], r.Users,
-				func(u admission.User) (admission.Key, string) { return u.Key, u.Label })
+			u, err := v.pickUser(r, args[0])
 			if err != nil {
 				return err
 			}
-			if err := v.changeRoster(cmd, "user", admission.Change{Verb: admission.Revoke, Subject: u.Key,
-				Time: u.JoinedAt, Text: reason}); err != nil {
+			if err := v.revokeUser(cmd, r, u, reason, withInvitees); err != nil {
 				return err
 			}
 			for _, i := range r.Invitations {
@@ -124,7 +127,31 @@ same account. A unique label can stand for the ID.`,
 	}
 	v.flags(c)
 	c.Flags().StringVar(&reason, "reason", "", "`TEXT` that the user's devices show")
+	c.Flags().BoolVar(&withInvitees, "with-invitees", false, "also revoke those whom the user has invited, and theirs")
 	return c
+}
+
+// revokeUser revokes u, and either revokes or names the users whom u has invited.
+func (v *orderVerb) revokeUser(cmd *cobra.Command, r *admission.Roster, u admission.User, reason string,
+	withInvitees bool) error {
+	revocation := func(u admission.User) admission.Change {
+		return admission.Change{Verb: admission.Revoke, Subject: u.Key, Time: u.JoinedAt, Text: reason}
+	}
+	changes, labels := []admission.Change{revocation(u)}, r.Labels()
+	var staying []string
+	for _, invitee := range r.Invitees(u.Key) {
+		if withInvitees {
+			changes = append(changes, revocation(invitee))
+		} else {
+			staying = append(staying, plain.Line(labels[invitee.Key]))
+		}
+	}
+	if err := v.revoke(cmd, "user", changes...); err != nil || len(staying) == 0 {
+		return err
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "those whom the user has invited stay: %s\nto revoke them too: %s\n",
+		strings.Join(staying, ", "), v.commandLine("user revoke "+u.Key.ID()+" --with-invitees"))
+	return nil
 }
 
 func (a *app) admissionCommand() *cobra.Command {

@@ -46,17 +46,20 @@ func (r *Roster) Apply(c *Change, f *directory.ClusterFile, p directory.Params, 
 	if c.Cluster != f.ID {
 		return nil, fault.New(fault.Denied, "", "the request is for another cluster")
 	}
-	if !admin && (c.Verb == Withdraw || c.Verb == Revoke) {
+	if !admin && (c.Verb == Withdraw || c.Verb == Revoke || c.Verb == Set || c.Verb == InviteInviters) {
 		return nil, fault.New(fault.Denied, "", "the request is not signed by the cluster's admin key")
 	}
 	if c.listsDevices() && protocol < DevicesProtocol {
 		return nil, fault.Mismatch("list devices", "off until all nodes have protocol %d", DevicesProtocol)
 	}
+	if (c.Verb == Set || c.Verb == InviteInviters) && protocol < InvitersProtocol {
+		return nil, fault.Mismatch("change single users", "off until all nodes have protocol %d", InvitersProtocol)
+	}
 	next := *r
 	var changed bool
 	var err error
 	switch c.Verb {
-	case Invite:
+	case Invite, InviteInviters:
 		changed, err = next.invite(c, admin, p, now)
 	case Withdraw:
 		changed, err = next.withdraw(c)
@@ -68,6 +71,8 @@ func (r *Roster) Apply(c *Change, f *directory.ClusterFile, p directory.Params, 
 		changed, err = next.sponsor(c, now)
 	case Revoke:
 		changed, err = next.revoke(c, now)
+	case Set:
+		changed, err = next.set(c, now)
 	case Leave:
 		changed, err = next.leave(c, protocol, now)
 	case Devices:
@@ -104,7 +109,8 @@ func (r *Roster) Closed(p directory.Params, now unixms.Time) *Roster {
 // The methods below replace a slice before they change it, because earlier rosters share it.
 
 func (r *Roster) invite(c *Change, admin bool, p directory.Params, now unixms.Time) (bool, error) {
-	i := Invitation{Key: c.Subject, Label: c.Text, CreatedAt: now, Until: c.Time, Uses: c.Uses}
+	i := Invitation{Key: c.Subject, Label: c.Text, CreatedAt: now, Until: c.Time, Uses: c.Uses,
+		CanInvite: c.Verb == InviteInviters}
 	life := MaxLife
 	if !admin {
 		i.By, life = r.owner(c.Actor), MaxUserLife
@@ -149,9 +155,9 @@ func (r *Roster) mayInvite(actor Key, i *Invitation, p directory.Params, now uni
 			}
 		}
 	}
-	switch allowed := p.UserInvites(); {
+	switch allowed := r.allowance(i.By, p); {
 	case allowed == 0:
-		return fault.New(fault.Denied, "", "only the operator of this cluster may invite")
+		return fault.New(fault.Denied, "", "only the operator of this cluster may invite; ask them for that right")
 	case open+int(i.Uses) > allowed:
 		return fault.New(fault.Limited, "", "you may have %d unused invitations at a time, and have %d",
 			allowed, open)
@@ -193,13 +199,17 @@ func (r *Roster) redeem(c *Change, p directory.Params, now unixms.Time) (bool, e
 	case "expired":
 		return refuse("the invitation expired on " + i.Until.Time().UTC().Format("2006-01-02 at 15:04 UTC"))
 	}
-	if i.By != (Key{}) && p.UserInvites() == 0 {
+	if i.By != (Key{}) && r.allowance(i.By, p) == 0 {
 		return refuse("the operator no longer accepts invitations from users")
 	}
 	r.Invitations = slices.Clone(r.Invitations)
 	r.Invitations[at].Used++
 	r.dropDevices(c.Actor) // of a user who returns
-	return r.put(User{Key: c.Actor, Via: i.Key, InvitedBy: i.By, Label: i.Label, JoinedAt: now}, MaxUsers)
+	u := User{Key: c.Actor, Via: i.Key, InvitedBy: i.By, Label: i.Label, JoinedAt: now, CanInvite: i.CanInvite}
+	if before, returns := r.find(c.Actor); returns {
+		u.SetAt = r.Users[before].SetAt // so that no earlier Set can be replayed
+	}
+	return r.put(u, MaxUsers)
 }
 
 func (r *Roster) register(c *Change, p directory.Params, now unixms.Time) (bool, error) {

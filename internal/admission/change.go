@@ -51,6 +51,9 @@ const (
 	Leave    Verb = 7 // a new user whose account was not kept returns the invitation
 	Devices  Verb = 8 // a device of the user Subject lists the account's devices, or names its keeper
 	Reclaim  Verb = 9 // the keeper of the user Subject lists its devices and retires its key
+
+	Set            Verb = 10 // the admin gives the user Subject a label, and allows inviting if Uses is 1
+	InviteInviters Verb = 11 // the admin creates the invitation Subject, whose users may invite
 )
 
 // A Change is a request to change the roster of one cluster. Applying it twice has the effect of applying it
@@ -62,10 +65,10 @@ type Change struct {
 	Subject Key
 	// Time is the expiry for Invite and Sponsor. For Revoke it is the user's JoinedAt, so that the change
 	// cannot be replayed against a user who was invited again. For a list of devices it is when the account's
-	// generation began, so that an older list cannot replace a newer one.
+	// generation began, so that an older list cannot replace a newer one. For Set it orders the changes of a user.
 	Time unixms.Time
 	Uses uint16 // of an invitation
-	Text string // an invitation's label, or the reason for Revoke
+	Text string // a label, or the reason for Revoke
 
 	// Of Devices and Reclaim only.
 	Keeper Key   // zero: not known

@@ -3,8 +3,10 @@ package admission
 import (
 	"crypto/hmac"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/binary"
 	"io"
+	"strings"
 	"time"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -22,7 +24,15 @@ const (
 	labelToken = "starling/v1/admission-token\x00"
 	tokenBody  = 8 + 2 + 6 // expiry, uses, invitation
 	tokenSize  = tokenBody + 16
+
+	// groupsVersion is the format of a link that has Groups.
+	groupsVersion = 2
+	// groupPrefix begins the text of a group's link. The rest is base64url.
+	groupPrefix = "starling:group/"
 )
+
+// MaxLinkGroups limits Link.Groups, so that a phone can still scan the link.
+const MaxLinkGroups = 8
 
 // A Link is an invitation as its holder has it: the way to the cluster, and the secret to enter it.
 type Link struct {
@@ -31,6 +41,9 @@ type Link struct {
 	// Inviter and Token are set in a user's link. No node sees them.
 	Inviter ident.AccountID
 	Token   []byte
+	// Groups holds links of groups that a user's invitation leads to. InviterName is set only with them.
+	Groups      []string
+	InviterName string
 }
 
 // NewLink returns a link with a new secret, and the change that makes it valid once it is signed and applied.
@@ -53,14 +66,38 @@ func (l *Link) Redeem(user private.SigningKey) []byte {
 func (l *Link) Text() string {
 	var b cryptobyte.Builder
 	secret := l.Secret.Reveal()
-	b.AddUint8(formatVersion)
+	version := uint8(formatVersion)
+	if len(l.Groups) > 0 {
+		version = groupsVersion
+	}
+	b.AddUint8(version)
 	b.AddBytes(secret[:])
 	l.Cluster.Append(&b)
 	if l.Token != nil {
 		b.AddBytes(l.Inviter[:])
 		b.AddBytes(l.Token)
 	}
+	if version == groupsVersion {
+		b.AddUint16LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(l.InviterName)) })
+		for _, text := range l.Groups {
+			raw, _ := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(text, groupPrefix)) // this program made it
+			b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(raw) })
+		}
+	}
 	return directory.LinkText(linkPrefix, b.BytesOrPanic())
+}
+
+// readGroups reads the end of a link of groupsVersion.
+func (l *Link) readGroups(in *cryptobyte.String) bool {
+	var name, raw cryptobyte.String
+	if !in.ReadUint16LengthPrefixed(&name) {
+		return false
+	}
+	l.InviterName = string(name)
+	for len(l.Groups) < MaxLinkGroups && in.ReadUint8LengthPrefixed(&raw) {
+		l.Groups = append(l.Groups, groupPrefix+base64.RawURLEncoding.EncodeToString(raw))
+	}
+	return len(l.Groups) > 0
 }
 
 // IsLink reports whether s claims to be an invitation.
@@ -79,11 +116,12 @@ func ParseLink(s string) (*Link, error) {
 	l := new(Link)
 	var version uint8
 	var secret [private.Size]byte
-	if in.ReadUint8(&version) && version > formatVersion {
-		return nil, fault.Newer(op, int(version), formatVersion)
+	if in.ReadUint8(&version) && version > groupsVersion {
+		return nil, fault.Newer(op, int(version), groupsVersion)
 	}
-	if version != formatVersion || !in.CopyBytes(secret[:]) || !l.Cluster.Read(&in) ||
-		!in.Empty() && (!in.CopyBytes(l.Inviter[:]) || !in.ReadBytes(&l.Token, tokenSize) || !in.Empty()) {
+	if version == 0 || !in.CopyBytes(secret[:]) || !l.Cluster.Read(&in) ||
+		!in.Empty() && (!in.CopyBytes(l.Inviter[:]) || !in.ReadBytes(&l.Token, tokenSize)) ||
+		version == groupsVersion && !l.readGroups(&in) || !in.Empty() {
 		return nil, fault.New(fault.Invalid, op, "is malformed")
 	}
 	l.Secret = private.KeyOf(secret)

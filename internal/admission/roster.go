@@ -21,6 +21,8 @@ const (
 	// devicesVersion is the format of a roster that has keepers or devices, which nodes before DevicesProtocol
 	// cannot read.
 	devicesVersion = 2
+	// invitersVersion is the format of a roster that the verbs of InvitersProtocol have changed.
+	invitersVersion = 3
 )
 
 // A Roster lists a cluster's users and invitations. It is never modified: Apply returns a new one. The zero
@@ -43,6 +45,8 @@ type User struct {
 	JoinedAt  unixms.Time
 	RevokedAt unixms.Time // 0: not revoked
 	Reason    string      // of the revocation
+	CanInvite bool        // even if the cluster does not let all users invite
+	SetAt     unixms.Time // of the last Set; 0: there was none
 
 	Keeper    Key         // zero: not known
 	ListedAt  unixms.Time // of the list of devices; 0: there is none, and Key may invite
@@ -63,6 +67,7 @@ type Invitation struct {
 	CreatedAt, Until unixms.Time
 	Uses, Used       uint16
 	Withdrawn        bool
+	CanInvite        bool // of the users that it admits
 }
 
 // State returns "valid", "used", "revoked" or "expired".
@@ -166,10 +171,14 @@ func (r *Roster) Encode() []byte {
 		b.AddUint16(uint16(len(s)))
 		b.AddBytes([]byte(s))
 	}
-	version := uint8(formatVersion)
-	if r.hasDevices() {
-		version = devicesVersion
+	flag := func(set bool) {
+		if set {
+			b.AddUint8(1)
+		} else {
+			b.AddUint8(0)
+		}
 	}
+	version := r.version()
 	b.AddUint8(version)
 	b.AddUint64(r.Serial)
 	b.AddUint64(uint64(r.GraceUntil))
@@ -180,10 +189,14 @@ func (r *Roster) Encode() []byte {
 		b.AddUint64(uint64(u.RevokedAt))
 		text(u.Label)
 		text(u.Reason)
-		if version == devicesVersion {
+		if version >= devicesVersion {
 			b.AddBytes(u.Keeper[:])
 			b.AddUint64(uint64(u.ListedAt))
 			b.AddUint64(uint64(u.RetiredAt))
+		}
+		if version >= invitersVersion {
+			flag(u.CanInvite)
+			b.AddUint64(uint64(u.SetAt))
 		}
 	}
 	b.AddUint16(uint16(len(r.Invitations)))
@@ -193,19 +206,18 @@ func (r *Roster) Encode() []byte {
 		b.AddUint64(uint64(i.Until))
 		b.AddUint16(i.Uses)
 		b.AddUint16(i.Used)
-		withdrawn := uint8(0)
-		if i.Withdrawn {
-			withdrawn = 1
-		}
-		b.AddUint8(withdrawn)
+		flag(i.Withdrawn)
 		text(i.Label)
+		if version >= invitersVersion {
+			flag(i.CanInvite)
+		}
 	}
 	b.AddUint16(uint16(len(r.guests)))
 	for _, g := range r.guests {
 		b.AddBytes(slices.Concat(g.key[:], g.of[:]))
 		b.AddUint64(uint64(g.until))
 	}
-	if version == devicesVersion {
+	if version >= devicesVersion {
 		b.AddUint32(uint32(len(r.devices)))
 		for _, d := range r.devices {
 			b.AddBytes(slices.Concat(d.key[:], d.of[:]))
@@ -214,8 +226,27 @@ func (r *Roster) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
+// version returns the lowest format that can hold r, which the most nodes can read.
+func (r *Roster) version() uint8 {
+	switch {
+	case slices.ContainsFunc(r.Users, func(u User) bool { return u.CanInvite || u.SetAt != 0 }),
+		slices.ContainsFunc(r.Invitations, func(i Invitation) bool { return i.CanInvite }):
+		return invitersVersion
+	case r.hasDevices():
+		return devicesVersion
+	}
+	return formatVersion
+}
+
 func (r *Roster) hasDevices() bool {
 	return slices.ContainsFunc(r.Users, func(u User) bool { return u.Keeper != Key{} || u.ListedAt != 0 })
+}
+
+func readFlag(in *cryptobyte.String, set *bool) bool {
+	var b uint8
+	ok := in.ReadUint8(&b) && b <= 1
+	*set = b == 1
+	return ok
 }
 
 func (r *Roster) readDevices(in *cryptobyte.String) bool {
@@ -231,7 +262,7 @@ func (r *Roster) readDevices(in *cryptobyte.String) bool {
 		}
 		r.devices = append(r.devices, d)
 	}
-	return r.hasDevices()
+	return n == 0 || r.hasDevices()
 }
 
 // DecodeRoster reads the output of Encode. Errors: Invalid.
@@ -250,19 +281,19 @@ func DecodeRoster(p []byte) (*Roster, error) {
 		var u User
 		ok := in.CopyBytes(u.Key[:]) && in.CopyBytes(u.Via[:]) && in.CopyBytes(u.InvitedBy[:]) &&
 			readTime(&in, &u.JoinedAt) && readTime(&in, &u.RevokedAt) && readText(&in, &u.Label) &&
-			readText(&in, &u.Reason) && (version != devicesVersion ||
+			readText(&in, &u.Reason) && (version < devicesVersion ||
 			in.CopyBytes(u.Keeper[:]) && readTime(&in, &u.ListedAt) && readTime(&in, &u.RetiredAt)) &&
+			(version < invitersVersion || readFlag(&in, &u.CanInvite) && readTime(&in, &u.SetAt)) &&
 			(len(r.Users) == 0 || bytes.Compare(r.Users[len(r.Users)-1].Key[:], u.Key[:]) < 0)
 		r.Users = append(r.Users, u)
 		return ok
 	}
 	invitation := func() bool {
 		var i Invitation
-		var withdrawn uint8
 		ok := in.CopyBytes(i.Key[:]) && in.CopyBytes(i.By[:]) && readTime(&in, &i.CreatedAt) &&
 			readTime(&in, &i.Until) && in.ReadUint16(&i.Uses) && in.ReadUint16(&i.Used) &&
-			in.ReadUint8(&withdrawn) && withdrawn <= 1 && readText(&in, &i.Label)
-		i.Withdrawn = withdrawn == 1
+			readFlag(&in, &i.Withdrawn) && readText(&in, &i.Label) &&
+			(version < invitersVersion || readFlag(&in, &i.CanInvite))
 		r.Invitations = append(r.Invitations, i)
 		return ok
 	}
@@ -272,10 +303,10 @@ func DecodeRoster(p []byte) (*Roster, error) {
 		r.guests = append(r.guests, g)
 		return ok
 	}
-	if !in.ReadUint8(&version) || version != formatVersion && version != devicesVersion ||
-		!in.ReadUint64(&r.Serial) ||
+	if !in.ReadUint8(&version) || version > invitersVersion || !in.ReadUint64(&r.Serial) ||
 		!readTime(&in, &r.GraceUntil) || !each(MaxUsers, user) || !each(MaxInvitations, invitation) ||
-		!each(maxGuests, device) || version == devicesVersion && !r.readDevices(&in) || !in.Empty() {
+		!each(maxGuests, device) || version >= devicesVersion && !r.readDevices(&in) || !in.Empty() ||
+		version != r.version() {
 		return nil, fault.New(fault.Invalid, "decode roster", "is malformed")
 	}
 	return r, nil

@@ -37,6 +37,7 @@ type Founded struct {
 	Config     Config // with resolved paths
 	Cluster    *directory.ClusterFile
 	Invitation *admission.Link // the founder's; nil after Restore
+	LostWeb    string          // a web endpoint of the backup's cluster that the restored node does not serve
 }
 
 // Create writes the files of a new cluster of one node. After an error it has changed nothing.
@@ -74,6 +75,7 @@ func Create(ctx context.Context, f Founding) (*Founded, error) {
 	if err != nil {
 		return nil, err
 	}
+	invite.Verb = admission.InviteInviters
 	out, err := f.found(ctx, op, c, file, admin, key, func(n *Node) error {
 		return errors.Join(cluster.ClaimNew(n.cfg.DataDir),
 			safefile.Replace(filepath.Join(n.cfg.DataDir, founderFile), invite.Sign(admin)))

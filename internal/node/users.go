@@ -64,9 +64,10 @@ func (a *Admin) ChangeRoster(ctx context.Context, admin private.SigningKey, c ad
 	return a.ask(ctx, http.MethodPost, "roster", c.Sign(admin), new(struct{}))
 }
 
-// InviteUsers creates an invitation and returns its link. Errors: those of ChangeRoster.
+// InviteUsers creates an invitation and returns its link. With canInvite, the users that it admits may invite
+// others. Errors: those of ChangeRoster.
 func (a *Admin) InviteUsers(ctx context.Context, admin private.SigningKey, label string, uses uint16,
-	until time.Time) (*admission.Link, error) {
+	until time.Time, canInvite bool) (*admission.Link, error) {
 	cluster, err := a.Link(ctx)
 	if err != nil {
 		return nil, err
@@ -77,6 +78,9 @@ func (a *Admin) InviteUsers(ctx context.Context, admin private.SigningKey, label
 	link, change, err := admission.NewLink(rand.Reader, cluster, label, uses, unixms.Of(until))
 	if err != nil {
 		return nil, err
+	}
+	if canInvite {
+		change.Verb = admission.InviteInviters
 	}
 	return link, a.ChangeRoster(ctx, admin, change)
 }

@@ -40,8 +40,10 @@ func (s *State) RosterAfter(c *Enroll) (*admission.Roster, error) {
 		return nil, err
 	}
 	protocol := directory.Protocol(3)
-	if s.require("", admission.DevicesProtocol) == nil {
-		protocol = admission.DevicesProtocol
+	for _, later := range []directory.Protocol{admission.DevicesProtocol, admission.InvitersProtocol} {
+		if s.require("", later) == nil {
+			protocol = later
+		}
 	}
 	return s.Roster().Apply(change, s.signers.file, s.params, protocol, c.Now)
 }

@@ -21,6 +21,112 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type StandingRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The caller's pass for this node (docs/formats.md, "Users and invitations").
+	Pass          []byte `protobuf:"bytes,1,opt,name=pass,proto3" json:"pass,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StandingRequest) Reset() {
+	*x = StandingRequest{}
+	mi := &file_starling_v1_clients_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StandingRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StandingRequest) ProtoMessage() {}
+
+func (x *StandingRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_clients_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StandingRequest.ProtoReflect.Descriptor instead.
+func (*StandingRequest) Descriptor() ([]byte, []int) {
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *StandingRequest) GetPass() []byte {
+	if x != nil {
+		return x.Pass
+	}
+	return nil
+}
+
+type StandingResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID and the label by which the operator lists the user.
+	Id            string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Label         string `protobuf:"bytes,2,opt,name=label,proto3" json:"label,omitempty"`
+	CanInvite     bool   `protobuf:"varint,3,opt,name=can_invite,json=canInvite,proto3" json:"can_invite,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StandingResponse) Reset() {
+	*x = StandingResponse{}
+	mi := &file_starling_v1_clients_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StandingResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StandingResponse) ProtoMessage() {}
+
+func (x *StandingResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_clients_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StandingResponse.ProtoReflect.Descriptor instead.
+func (*StandingResponse) Descriptor() ([]byte, []int) {
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *StandingResponse) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *StandingResponse) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *StandingResponse) GetCanInvite() bool {
+	if x != nil {
+		return x.CanInvite
+	}
+	return false
+}
+
 type DirectoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Version that the caller has; 0: none.
@@ -31,7 +137,7 @@ type DirectoryRequest struct {
 
 func (x *DirectoryRequest) Reset() {
 	*x = DirectoryRequest{}
-	mi := &file_starling_v1_clients_proto_msgTypes[0]
+	mi := &file_starling_v1_clients_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -43,7 +149,7 @@ func (x *DirectoryRequest) String() string {
 func (*DirectoryRequest) ProtoMessage() {}
 
 func (x *DirectoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[0]
+	mi := &file_starling_v1_clients_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -56,7 +162,7 @@ func (x *DirectoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryRequest.ProtoReflect.Descriptor instead.
 func (*DirectoryRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{0}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *DirectoryRequest) GetNewerThan() uint64 {
@@ -80,7 +186,7 @@ type DirectoryResponse struct {
 
 func (x *DirectoryResponse) Reset() {
 	*x = DirectoryResponse{}
-	mi := &file_starling_v1_clients_proto_msgTypes[1]
+	mi := &file_starling_v1_clients_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -92,7 +198,7 @@ func (x *DirectoryResponse) String() string {
 func (*DirectoryResponse) ProtoMessage() {}
 
 func (x *DirectoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[1]
+	mi := &file_starling_v1_clients_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -105,7 +211,7 @@ func (x *DirectoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryResponse.ProtoReflect.Descriptor instead.
 func (*DirectoryResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{1}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *DirectoryResponse) GetNodeTimeMs() int64 {
@@ -139,7 +245,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_starling_v1_clients_proto_msgTypes[2]
+	mi := &file_starling_v1_clients_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -151,7 +257,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[2]
+	mi := &file_starling_v1_clients_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -164,7 +270,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{2}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *JoinRequest) GetRegister() []byte {
@@ -184,7 +290,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_starling_v1_clients_proto_msgTypes[3]
+	mi := &file_starling_v1_clients_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -196,7 +302,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[3]
+	mi := &file_starling_v1_clients_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -209,7 +315,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{3}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *JoinResponse) GetSecret() []byte {
@@ -227,7 +333,7 @@ type ClusterFileRequest struct {
 
 func (x *ClusterFileRequest) Reset() {
 	*x = ClusterFileRequest{}
-	mi := &file_starling_v1_clients_proto_msgTypes[4]
+	mi := &file_starling_v1_clients_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -239,7 +345,7 @@ func (x *ClusterFileRequest) String() string {
 func (*ClusterFileRequest) ProtoMessage() {}
 
 func (x *ClusterFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[4]
+	mi := &file_starling_v1_clients_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -252,7 +358,7 @@ func (x *ClusterFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterFileRequest.ProtoReflect.Descriptor instead.
 func (*ClusterFileRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{4}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{6}
 }
 
 type ClusterFileResponse struct {
@@ -265,7 +371,7 @@ type ClusterFileResponse struct {
 
 func (x *ClusterFileResponse) Reset() {
 	*x = ClusterFileResponse{}
-	mi := &file_starling_v1_clients_proto_msgTypes[5]
+	mi := &file_starling_v1_clients_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -277,7 +383,7 @@ func (x *ClusterFileResponse) String() string {
 func (*ClusterFileResponse) ProtoMessage() {}
 
 func (x *ClusterFileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[5]
+	mi := &file_starling_v1_clients_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -290,7 +396,7 @@ func (x *ClusterFileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterFileResponse.ProtoReflect.Descriptor instead.
 func (*ClusterFileResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{5}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ClusterFileResponse) GetClusterFile() []byte {
@@ -310,7 +416,7 @@ type EnrollRequest struct {
 
 func (x *EnrollRequest) Reset() {
 	*x = EnrollRequest{}
-	mi := &file_starling_v1_clients_proto_msgTypes[6]
+	mi := &file_starling_v1_clients_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -322,7 +428,7 @@ func (x *EnrollRequest) String() string {
 func (*EnrollRequest) ProtoMessage() {}
 
 func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[6]
+	mi := &file_starling_v1_clients_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -335,7 +441,7 @@ func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollRequest.ProtoReflect.Descriptor instead.
 func (*EnrollRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{6}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *EnrollRequest) GetChange() []byte {
@@ -353,7 +459,7 @@ type EnrollResponse struct {
 
 func (x *EnrollResponse) Reset() {
 	*x = EnrollResponse{}
-	mi := &file_starling_v1_clients_proto_msgTypes[7]
+	mi := &file_starling_v1_clients_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -365,7 +471,7 @@ func (x *EnrollResponse) String() string {
 func (*EnrollResponse) ProtoMessage() {}
 
 func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[7]
+	mi := &file_starling_v1_clients_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -378,14 +484,21 @@ func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollResponse.ProtoReflect.Descriptor instead.
 func (*EnrollResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{7}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{9}
 }
 
 var File_starling_v1_clients_proto protoreflect.FileDescriptor
 
 const file_starling_v1_clients_proto_rawDesc = "" +
 	"\n" +
-	"\x19starling/v1/clients.proto\x12\vstarling.v1\"1\n" +
+	"\x19starling/v1/clients.proto\x12\vstarling.v1\"%\n" +
+	"\x0fStandingRequest\x12\x12\n" +
+	"\x04pass\x18\x01 \x01(\fR\x04pass\"W\n" +
+	"\x10StandingResponse\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05label\x18\x02 \x01(\tR\x05label\x12\x1d\n" +
+	"\n" +
+	"can_invite\x18\x03 \x01(\bR\tcanInvite\"1\n" +
 	"\x10DirectoryRequest\x12\x1d\n" +
 	"\n" +
 	"newer_than\x18\x01 \x01(\x04R\tnewerThan\"z\n" +
@@ -407,9 +520,10 @@ const file_starling_v1_clients_proto_rawDesc = "" +
 	"\aClients\x12J\n" +
 	"\tDirectory\x12\x1d.starling.v1.DirectoryRequest\x1a\x1e.starling.v1.DirectoryResponse\x12P\n" +
 	"\vClusterFile\x12\x1f.starling.v1.ClusterFileRequest\x1a .starling.v1.ClusterFileResponse\x12;\n" +
-	"\x04Join\x12\x18.starling.v1.JoinRequest\x1a\x19.starling.v1.JoinResponse2P\n" +
+	"\x04Join\x12\x18.starling.v1.JoinRequest\x1a\x19.starling.v1.JoinResponse2\x99\x01\n" +
 	"\vEnrollments\x12A\n" +
-	"\x06Enroll\x12\x1a.starling.v1.EnrollRequest\x1a\x1b.starling.v1.EnrollResponseBAZ?github.com/starling-swarm/starling/proto/starling/v1;starlingv1b\x06proto3"
+	"\x06Enroll\x12\x1a.starling.v1.EnrollRequest\x1a\x1b.starling.v1.EnrollResponse\x12G\n" +
+	"\bStanding\x12\x1c.starling.v1.StandingRequest\x1a\x1d.starling.v1.StandingResponseBAZ?github.com/starling-swarm/starling/proto/starling/v1;starlingv1b\x06proto3"
 
 var (
 	file_starling_v1_clients_proto_rawDescOnce sync.Once
@@ -423,28 +537,32 @@ func file_starling_v1_clients_proto_rawDescGZIP() []byte {
 	return file_starling_v1_clients_proto_rawDescData
 }
 
-var file_starling_v1_clients_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_starling_v1_clients_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_starling_v1_clients_proto_goTypes = []any{
-	(*DirectoryRequest)(nil),    // 0: starling.v1.DirectoryRequest
-	(*DirectoryResponse)(nil),   // 1: starling.v1.DirectoryResponse
-	(*JoinRequest)(nil),         // 2: starling.v1.JoinRequest
-	(*JoinResponse)(nil),        // 3: starling.v1.JoinResponse
-	(*ClusterFileRequest)(nil),  // 4: starling.v1.ClusterFileRequest
-	(*ClusterFileResponse)(nil), // 5: starling.v1.ClusterFileResponse
-	(*EnrollRequest)(nil),       // 6: starling.v1.EnrollRequest
-	(*EnrollResponse)(nil),      // 7: starling.v1.EnrollResponse
+	(*StandingRequest)(nil),     // 0: starling.v1.StandingRequest
+	(*StandingResponse)(nil),    // 1: starling.v1.StandingResponse
+	(*DirectoryRequest)(nil),    // 2: starling.v1.DirectoryRequest
+	(*DirectoryResponse)(nil),   // 3: starling.v1.DirectoryResponse
+	(*JoinRequest)(nil),         // 4: starling.v1.JoinRequest
+	(*JoinResponse)(nil),        // 5: starling.v1.JoinResponse
+	(*ClusterFileRequest)(nil),  // 6: starling.v1.ClusterFileRequest
+	(*ClusterFileResponse)(nil), // 7: starling.v1.ClusterFileResponse
+	(*EnrollRequest)(nil),       // 8: starling.v1.EnrollRequest
+	(*EnrollResponse)(nil),      // 9: starling.v1.EnrollResponse
 }
 var file_starling_v1_clients_proto_depIdxs = []int32{
-	0, // 0: starling.v1.Clients.Directory:input_type -> starling.v1.DirectoryRequest
-	4, // 1: starling.v1.Clients.ClusterFile:input_type -> starling.v1.ClusterFileRequest
-	2, // 2: starling.v1.Clients.Join:input_type -> starling.v1.JoinRequest
-	6, // 3: starling.v1.Enrollments.Enroll:input_type -> starling.v1.EnrollRequest
-	1, // 4: starling.v1.Clients.Directory:output_type -> starling.v1.DirectoryResponse
-	5, // 5: starling.v1.Clients.ClusterFile:output_type -> starling.v1.ClusterFileResponse
-	3, // 6: starling.v1.Clients.Join:output_type -> starling.v1.JoinResponse
-	7, // 7: starling.v1.Enrollments.Enroll:output_type -> starling.v1.EnrollResponse
-	4, // [4:8] is the sub-list for method output_type
-	0, // [0:4] is the sub-list for method input_type
+	2, // 0: starling.v1.Clients.Directory:input_type -> starling.v1.DirectoryRequest
+	6, // 1: starling.v1.Clients.ClusterFile:input_type -> starling.v1.ClusterFileRequest
+	4, // 2: starling.v1.Clients.Join:input_type -> starling.v1.JoinRequest
+	8, // 3: starling.v1.Enrollments.Enroll:input_type -> starling.v1.EnrollRequest
+	0, // 4: starling.v1.Enrollments.Standing:input_type -> starling.v1.StandingRequest
+	3, // 5: starling.v1.Clients.Directory:output_type -> starling.v1.DirectoryResponse
+	7, // 6: starling.v1.Clients.ClusterFile:output_type -> starling.v1.ClusterFileResponse
+	5, // 7: starling.v1.Clients.Join:output_type -> starling.v1.JoinResponse
+	9, // 8: starling.v1.Enrollments.Enroll:output_type -> starling.v1.EnrollResponse
+	1, // 9: starling.v1.Enrollments.Standing:output_type -> starling.v1.StandingResponse
+	5, // [5:10] is the sub-list for method output_type
+	0, // [0:5] is the sub-list for method input_type
 	0, // [0:0] is the sub-list for extension type_name
 	0, // [0:0] is the sub-list for extension extendee
 	0, // [0:0] is the sub-list for field type_name
@@ -461,7 +579,7 @@ func file_starling_v1_clients_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_starling_v1_clients_proto_rawDesc), len(file_starling_v1_clients_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

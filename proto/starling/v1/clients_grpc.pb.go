@@ -213,7 +213,8 @@ var Clients_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	Enrollments_Enroll_FullMethodName = "/starling.v1.Enrollments/Enroll"
+	Enrollments_Enroll_FullMethodName   = "/starling.v1.Enrollments/Enroll"
+	Enrollments_Standing_FullMethodName = "/starling.v1.Enrollments/Standing"
 )
 
 // EnrollmentsClient is the client API for Enrollments service.
@@ -224,6 +225,8 @@ const (
 type EnrollmentsClient interface {
 	// Enroll brings a signed change of the roster of users to the directory, and returns once it is committed.
 	Enroll(ctx context.Context, in *EnrollRequest, opts ...grpc.CallOption) (*EnrollResponse, error)
+	// Standing returns what the roster says about the caller. Needs protocol 5.
+	Standing(ctx context.Context, in *StandingRequest, opts ...grpc.CallOption) (*StandingResponse, error)
 }
 
 type enrollmentsClient struct {
@@ -244,6 +247,16 @@ func (c *enrollmentsClient) Enroll(ctx context.Context, in *EnrollRequest, opts 
 	return out, nil
 }
 
+func (c *enrollmentsClient) Standing(ctx context.Context, in *StandingRequest, opts ...grpc.CallOption) (*StandingResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StandingResponse)
+	err := c.cc.Invoke(ctx, Enrollments_Standing_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // EnrollmentsServer is the server API for Enrollments service.
 // All implementations must embed UnimplementedEnrollmentsServer
 // for forward compatibility.
@@ -252,6 +265,8 @@ func (c *enrollmentsClient) Enroll(ctx context.Context, in *EnrollRequest, opts 
 type EnrollmentsServer interface {
 	// Enroll brings a signed change of the roster of users to the directory, and returns once it is committed.
 	Enroll(context.Context, *EnrollRequest) (*EnrollResponse, error)
+	// Standing returns what the roster says about the caller. Needs protocol 5.
+	Standing(context.Context, *StandingRequest) (*StandingResponse, error)
 	mustEmbedUnimplementedEnrollmentsServer()
 }
 
@@ -264,6 +279,9 @@ type UnimplementedEnrollmentsServer struct{}
 
 func (UnimplementedEnrollmentsServer) Enroll(context.Context, *EnrollRequest) (*EnrollResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Enroll not implemented")
+}
+func (UnimplementedEnrollmentsServer) Standing(context.Context, *StandingRequest) (*StandingResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Standing not implemented")
 }
 func (UnimplementedEnrollmentsServer) mustEmbedUnimplementedEnrollmentsServer() {}
 func (UnimplementedEnrollmentsServer) testEmbeddedByValue()                     {}
@@ -304,6 +322,24 @@ func _Enrollments_Enroll_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Enrollments_Standing_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StandingRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EnrollmentsServer).Standing(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Enrollments_Standing_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EnrollmentsServer).Standing(ctx, req.(*StandingRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Enrollments_ServiceDesc is the grpc.ServiceDesc for Enrollments service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -314,6 +350,10 @@ var Enrollments_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Enroll",
 			Handler:    _Enrollments_Enroll_Handler,
+		},
+		{
+			MethodName: "Standing",
+			Handler:    _Enrollments_Standing_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
