@@ -30,7 +30,7 @@ type Remover interface {
 }
 
 // RemoveNodes takes the steps of a removal at a node until the removal is complete or ctx ends. It runs where the
-// admin key is, which no node may see. progress is called with each plan.
+// admin key is, which no node may see. A node's own key can withdraw that node. progress is called with each plan.
 //
 // Errors: Unauthenticated (another cluster's key), and those of the Remover.
 func RemoveNodes(ctx context.Context, at Remover, admin private.SigningKey, r Removal,
@@ -43,7 +43,7 @@ func RemoveNodes(ctx context.Context, at Remover, admin private.SigningKey, r Re
 			if p.Done() {
 				return nil
 			}
-			if p.AdminKey != admin.Public() {
+			if p.AdminKey != admin.Public() && !r.isWithdrawalBy(admin) {
 				return fault.New(fault.Unauthenticated, opRemove, "the key is not this cluster's admin key")
 			}
 			if worked.IsZero() {
@@ -60,6 +60,11 @@ func RemoveNodes(ctx context.Context, at Remover, admin private.SigningKey, r Re
 			return err
 		}
 	}
+}
+
+func (r Removal) isWithdrawalBy(key private.SigningKey) bool {
+	public := key.Public()
+	return !r.Lost && slices.Equal(r.Nodes, []ident.NodeID{ident.NodeIDOf(public[:])})
 }
 
 func takeRemovalStep(ctx context.Context, at Remover, admin private.SigningKey, r Removal, p *RemovalPlan) error {

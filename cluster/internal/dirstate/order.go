@@ -144,7 +144,8 @@ func (t *Ticket) read(s *cryptobyte.String) bool {
 	return s.CopyBytes(t.Key[:]) && readTime(s, &t.Until) && s.ReadUint16(&t.Nodes)
 }
 
-// Operate carries an order. The cluster's admin key signs it, so that no node can forge one.
+// Operate carries an order. The cluster's admin key signs it, so that no node can forge one. A node's
+// key can only order that node's removal.
 type Operate struct {
 	Now       unixms.Time // the leader's
 	Order     []byte      // an encoded Order
@@ -182,10 +183,12 @@ func (r *Register) UseTicket(secret private.SigningKey) {
 func (s *State) operate(c *Operate) Result {
 	const op = "follow order"
 	o, ok := decodeOrder(c.Order)
-	switch {
-	case !ok:
+	if !ok {
 		return s.refuse(fault.New(fault.Invalid, op, "is malformed"))
-	case !ed25519.Verify(s.signers.file.AdminKey[:], append([]byte(labelOrder), c.Order...), c.Signature[:]):
+	}
+	byAdmin := c.signedBy(s.signers.file.AdminKey)
+	switch {
+	case !byAdmin && !s.isWithdrawal(o, c):
 		return s.refuse(fault.New(fault.Unauthenticated, op, "is not signed by the cluster's admin key"))
 	case o.Cluster != s.cluster:
 		return s.refuse(fault.New(fault.Denied, op, "is for cluster %s, want %s", o.Cluster, s.cluster))
@@ -236,8 +239,24 @@ func (s *State) operate(c *Operate) Result {
 	if err != nil {
 		return s.refuse(err)
 	}
-	s.applyOrder(o, c)
+	if byAdmin { // a node must not be able to make the admin's orders stale
+		s.applyOrder(o, c)
+	}
 	return s.reconcile(c.Now, changed)
+}
+
+func (c *Operate) signedBy(key [32]byte) bool {
+	return ed25519.Verify(key[:], append([]byte(labelOrder), c.Order...), c.Signature[:])
+}
+
+// WithdrawalProtocol is the protocol that all nodes need before a node can order its own removal.
+const WithdrawalProtocol directory.Protocol = 5
+
+// isWithdrawal reports whether an order removes only the node that has signed it.
+func (s *State) isWithdrawal(o *Order, c *Operate) bool {
+	n, listed := s.Node(o.Node)
+	return listed && (o.Verb == Remove || o.Verb == Shrink) && len(o.Others) == 0 &&
+		s.require("", WithdrawalProtocol) == nil && c.signedBy(n.Key)
 }
 
 func (s *State) applyOrder(o *Order, c *Operate) {

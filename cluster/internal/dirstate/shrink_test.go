@@ -34,6 +34,39 @@ func TestShrinkingWaitsForAllNodesButTheLost(t *testing.T) {
 	}
 }
 
+func TestNodeCanOrderOnlyItsOwnRemoval(t *testing.T) {
+	w := newTown(t, 1, 3)
+	serial := w.serial + 1000
+	byNode := func(o Order) error {
+		o.Cluster, o.Serial = w.f.ID, serial
+		c := NewOperate(nodeKey(1), &o)
+		c.Now = begin
+		if r := w.Apply(Encode(c)); r.Err != nil {
+			return r.Err
+		}
+		return nil
+	}
+	own := Order{Verb: Remove, Node: idOf(1)}
+	if err := byNode(own); !errors.Is(err, fault.Unauthenticated) {
+		t.Errorf("among earlier releases, which refuse it: got %v, want Unauthenticated", err)
+	}
+	for i := range 3 {
+		apply(t, w.State, register(w.f, i, 2, func(n *directory.Node) { n.Announce(WithdrawalProtocol) }))
+	}
+	for _, o := range []Order{{Verb: Remove, Node: idOf(2)}, {Verb: Undrain, Node: idOf(1)}, {Verb: Lost, Node: idOf(1)},
+		{Verb: Shrink, Node: idOf(1), Others: []ident.NodeID{idOf(2)}}} {
+		if err := byNode(o); !errors.Is(err, fault.Unauthenticated) {
+			t.Errorf("%+v: got %v, want Unauthenticated", o, err)
+		}
+	}
+	if err := byNode(own); err != nil || w.state(1) != directory.Draining {
+		t.Errorf("got %v and state %v, want the node draining", err, w.state(1))
+	}
+	if r := w.order(Order{Verb: Undrain, Node: idOf(1)}); r.Err != nil {
+		t.Errorf("the admin's order with an earlier serial: %v", r.Err)
+	}
+}
+
 // Orders arrive at any step of the moves that earlier ones and new nodes have started.
 func TestRemovalsKeepTheDirectoryValid(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
