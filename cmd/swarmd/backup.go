@@ -363,6 +363,7 @@ func (a *app) restore(cmd *cobra.Command, site *siteFlags, keys *backupKeys, f *
 		return err
 	}
 	link, moved := made.Cluster.Link().String(), !slices.Equal(made.Config.Advertise.Client, h.ClientAddrs)
+	warnAboutRestoredWeb(cmd.ErrOrStderr(), made)
 	if a.json {
 		return cli.WriteJSON(cmd.OutOrStdout(), "backup.restore", map[string]any{"cluster": h.Cluster.Name,
 			"cluster_id": h.Cluster.ID, "saved_at": h.SavedAt, "config": made.File, "link": link,
@@ -370,6 +371,9 @@ func (a *app) restore(cmd *cobra.Command, site *siteFlags, keys *backupKeys, f *
 	}
 	out := cmd.OutOrStdout()
 	fmt.Fprintf(out, "Restored cluster %q as of %s to %s.\n", h.Cluster.Name, date(h.SavedAt), site.Out)
+	if web := made.Config.Web; web.Enabled() {
+		fmt.Fprintf(out, "Phones reconnect once %s leads to this machine.\n", web.URL())
+	}
 	if moved {
 		fmt.Fprintf(out, "Its address has changed, so each device must run this once:\n\n"+
 			"  sessionctl sync pull --cluster %s\n\n", link)

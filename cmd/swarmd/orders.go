@@ -27,6 +27,7 @@ type orderVerb struct {
 	t        target
 	adminKey string
 	dryRun   bool
+	nodeKey  string // file of the node's own key, if that may sign in place of a missing admin key
 }
 
 func (v *orderVerb) flags(c *cobra.Command) {
@@ -57,8 +58,11 @@ func (v *orderVerb) keyFile() string {
 // key reads the admin key.
 func (v *orderVerb) key() (private.SigningKey, error) {
 	key, err := node.ReadIdentity(v.keyFile())
+	missing := errors.Is(err, fault.NotFound) && v.adminKey+v.a.getenv("SWARMD_ADMIN_KEY") == ""
 	switch {
-	case errors.Is(err, fault.NotFound) && v.adminKey+v.a.getenv("SWARMD_ADMIN_KEY") == "":
+	case missing && v.nodeKey != "":
+		return node.ReadIdentity(v.nodeKey)
+	case missing:
 		return key, &cli.Error{What: "sign the order", Exit: cli.ExitUsage, Code: "CFG-103",
 			Cause: errors.New("the cluster's admin key was not found; it is on the founder's machine, " +
 				"where swarmd create or init wrote it"),

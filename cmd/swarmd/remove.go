@@ -24,7 +24,8 @@ func (a *app) removeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "remove NODE...", Short: "Remove nodes from the cluster permanently", Args: cobra.MinimumNArgs(1),
 		Long: `The nodes' replicas move to other nodes first. If none can take them, the cluster keeps fewer
-copies, after a confirmation. From then on it rejects the nodes' keys.
+copies, after a confirmation. From then on it rejects the nodes' keys. To remove the node on
+which you run the command, you need no admin key.
 
 With --lost, the machines are gone for good and are removed at once, even if the remaining
 nodes are no majority. Name all of them, and run the command on a node that remains.
@@ -49,6 +50,11 @@ func (v *removeVerb) run(cmd *cobra.Command, args []string) error {
 	if r.Nodes, err = nodesOf(s, args); err != nil {
 		return err
 	}
+	if !v.lost && len(r.Nodes) == 1 && r.Nodes[0].String() == s.Node {
+		if loaded, err := v.a.load(v.t.file, nil); err == nil { // otherwise only the admin key serves
+			v.nodeKey = loaded.Config.IdentityFile
+		}
+	}
 	admin, err := v.a.admin(v.t)
 	if err != nil {
 		return err
@@ -58,6 +64,9 @@ func (v *removeVerb) run(cmd *cobra.Command, args []string) error {
 	case err != nil:
 		return cli.Fail("remove "+names(s, r.Nodes), err, v.commandLine("status"))
 	case !v.lost && !plan.Shrinks():
+		for _, line := range lostEndpoints(s, r.Nodes) {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+line)
+		}
 		return v.moveAway(cmd, s, r.Nodes)
 	case v.dryRun:
 		return v.printRemoval(cmd, s, r, plan)
@@ -158,7 +167,7 @@ func consequences(s *node.Status, r cluster.Removal, p *cluster.RemovalPlan) []s
 	if r.Lost && len(p.Restarted) == 0 {
 		lines = append(lines, "No mail is lost.")
 	}
-	return lines
+	return append(lines, lostEndpoints(s, r.Nodes)...)
 }
 
 func (v *removeVerb) printRemoval(cmd *cobra.Command, s *node.Status, r cluster.Removal, p *cluster.RemovalPlan) error {

@@ -60,6 +60,21 @@ func TestOperatorShrinksTheCluster(t *testing.T) {
 	o.until(func(s string) bool { return strings.Contains(s, "no problems") })
 }
 
+func TestOperatorWithdrawsTheirOwnNodeWithoutTheAdminKey(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	o := newOperator(t)
+	if err := os.Remove(filepath.Join(o.home, node.AdminKeyFile)); err != nil {
+		t.Fatal(err)
+	}
+	o.refuses(cli.ExitUsage, "admin key was not found", "node", "remove", "node-3", "--yes")
+	own := filepath.Join(filepath.Dir(o.config(1)), "node.key")
+	o.refuses(cli.ExitDenied, "admin key", "node", "remove", "node-3", "--yes", "--admin-key", own)
+	o.refuses(cli.ExitFailed, "admin key", "node", "drain", "node-1", "--admin-key", own)
+	o.wants(leftCluster, "node", "remove", "node-3", "--yes", "--config", o.config(3))
+	o.until(func(s string) bool { return strings.Contains(s, "no problems") })
+}
+
 func TestResetMakesRoomAndDeletesNothing(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()

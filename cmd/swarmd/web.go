@@ -182,8 +182,11 @@ func (a *app) awaitCertificate(cmd *cobra.Command, t target, state webgate.State
 		if s, err := a.ask(ctx, t); err == nil && s.Web != nil {
 			state = *s.Web
 		}
-		if state.Certificate != webgate.FromACME || state.Expires != 0 || state.Problem != "" ||
-			retry.Sleep(ctx, 500*time.Millisecond) != nil {
+		if state.Certificate != webgate.FromACME || state.Expires != 0 || state.Problem != "" {
+			return state
+		}
+		if retry.Sleep(ctx, 500*time.Millisecond) != nil {
+			state.Problem = "it has no certificate: the authority has not issued one yet"
 			return state
 		}
 	}
@@ -197,6 +200,9 @@ func webAdvice(web webgate.Config, running bool) string {
 	if web.BehindProxy {
 		lines = append(lines, fmt.Sprintf("Make the proxy forward %s to http://%s, with WebSockets and X-Forwarded-For.",
 			web.URL(), web.ListenAddr()))
+	}
+	if _, port, _ := net.SplitHostPort(web.ListenAddr()); web.Source() == webgate.FromACME && port != "443" {
+		lines = append(lines, "The certificate authority connects only to port 443: forward that to port "+port+".")
 	}
 	if !running {
 		lines = append(lines, "The node is not running. It serves the endpoint from its next start.")
@@ -270,7 +276,8 @@ func (a *app) printWeb(w io.Writer, s *webgate.State, others []string) error {
 	e := &cli.Error{What: "web endpoint " + s.URL, Cause: errors.New(plain.Line(s.Problem)), Code: "NET-110",
 		Exit: cli.ExitNetwork}
 	if s.Certificate == webgate.FromACME {
-		e.List = []string{"the name must lead to this machine, with TCP port 443 open; the node keeps trying"}
+		e.List = []string{"the name must lead to this machine, and its TCP port 443 to " + s.Listen,
+			"the node tries again after ever longer pauses; \"swarmd web enable\" tries at once"}
 	}
 	return e
 }

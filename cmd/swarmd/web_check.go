@@ -2,8 +2,12 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"io"
+	"slices"
 	"sync"
 
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/plain"
@@ -40,4 +44,44 @@ func checkWeb(ctx context.Context, s *node.Status) {
 				Try:  "swarmd web status   # on that node"})
 		}
 	}
+}
+
+// warnAboutRestoredWeb names what a restored node lacks to serve phones as the cluster did.
+func warnAboutRestoredWeb(w io.Writer, made *node.Founded) {
+	if err := made.Config.CheckWeb(made.Config.Web); err != nil {
+		fmt.Fprintf(w, "warning: phones stay offline until the web endpoint %s can start: %s\n",
+			made.Config.Web.URL(), plain.Line(err.Error()))
+	}
+	if made.LostWeb != "" {
+		fmt.Fprintf(w, "warning: phones use the web endpoint %s, whose settings are not in this backup; "+
+			"point its name at this machine and run: %s\n", made.LostWeb, node.EnableWebCommand(made.LostWeb))
+	}
+}
+
+// lostEndpoints describes what phones lose if the nodes with the given IDs leave.
+func lostEndpoints(s *node.Status, ids []ident.NodeID) (lines []string) {
+	var leaving, staying []string
+	for _, n := range s.Nodes {
+		switch {
+		case n.Web == "" || n.State == "removed":
+		case slices.ContainsFunc(ids, func(id ident.NodeID) bool { return id.String() == n.ID }):
+			leaving = append(leaving, n.Web)
+		default:
+			staying = append(staying, n.Web)
+		}
+	}
+	for _, web := range leaving {
+		var loss string
+		switch {
+		case len(staying) == 0:
+			loss = "No other node has a web endpoint, so all phones go offline."
+		case directory.AppURL([]string{web}) != "" && !slices.Contains(staying, web):
+			loss = "Phones that have the app from " + web + " get no more updates, and links to it stop working."
+		default:
+			continue
+		}
+		lines = append(lines, plain.Line(loss+" To prevent that, point the name at a node that stays, and run there: "+
+			node.EnableWebCommand(web)))
+	}
+	return lines
 }

@@ -152,12 +152,17 @@ func TestCertificateIsOrderedAndRenewed(t *testing.T) {
 	at := func(offset int) string { return fmt.Sprint("127.0.0.1:", base+offset) }
 	cert, key, _ := selfSigned(t)
 	config := must(json.Marshal(map[string]any{"pebble": map[string]any{"listenAddress": at(5), "certificate": cert,
-		"privateKey": key, "tlsPort": base + 4, "httpPort": base + 4, "certificateValidityPeriod": 30}}))
+		"privateKey": key, "tlsPort": base + 4, "httpPort": base + 4, "certificateValidityPeriod": 30,
+		"profiles": map[string]any{"default": map[string]any{"validityPeriod": 30}}}}))
+	dnsFlag := "-dns01"
+	if usage, _ := exec.Command("pebble-challtestsrv", "-help").CombinedOutput(); strings.Contains(string(usage), "-dnsserver") {
+		dnsFlag = "-dnsserver" // its name in later versions
+	}
 	for _, server := range []struct {
 		addr    string
 		command []string
 	}{
-		{at(7), []string{"pebble-challtestsrv", "-dns01", at(6), "-management", at(7), "-defaultIPv6=", "-http01=",
+		{at(7), []string{"pebble-challtestsrv", dnsFlag, at(6), "-management", at(7), "-defaultIPv6=", "-http01=",
 			"-https01=", "-tlsalpn01="}},
 		{at(5), []string{"pebble", "-dnsserver", at(6), "-config", writeFile(t, t.TempDir(), "pebble.json", config)}},
 	} {
@@ -176,7 +181,9 @@ func TestCertificateIsOrderedAndRenewed(t *testing.T) {
 		"--acme", "https://" + at(5) + "/dir"}
 	o.refuses(cli.ExitNetwork, "it has no certificate", enable...) // the ACME server is not trusted
 	o.wants("it has no certificate", "status")
-	o.wants("certificate from acme", append(enable, "--acme-roots", cert)...)
+	enable = append(enable, "--acme-roots", cert)
+	o.refuses(cli.ExitNetwork, "Failed to connect", append(enable, "--listen", "127.0.0.2:"+fmt.Sprint(base+4))...)
+	o.wants("certificate from acme", enable...)
 
 	served := func() string {
 		ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -37,7 +37,8 @@ type Header struct {
 	NodeName    string           `json:"node_name"`
 	PeerAddr    string           `json:"peer_addr"`
 	ClientAddrs []string         `json:"client_addrs"`
-	Swarms      []Swarm          `json:"swarms"` // in the order of their states
+	Web         json.RawMessage  `json:"web,omitempty"` // its web settings, if it has an endpoint
+	Swarms      []Swarm          `json:"swarms"`        // in the order of their states
 }
 
 // Swarm describes the state of one swarm.

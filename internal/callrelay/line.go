@@ -50,6 +50,7 @@ type line struct {
 	heard      time.Time
 	greeted    time.Time
 	searched   time.Time
+	searching  context.Context
 	stopSearch context.CancelFunc // nil unless a search is running
 }
 
@@ -79,10 +80,14 @@ func (l *line) maintain(ctx context.Context) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	silence := time.Since(l.heard)
-	if l.stopSearch == nil && silence > searchAfter+l.rtt ||
-		l.stopSearch != nil && time.Since(l.searched) > searchFor {
-		l.keepOnly(l.chosen)
-		l.search(ctx)
+	if l.stopSearch == nil && silence > searchAfter+l.rtt {
+		l.searching, l.stopSearch = context.WithCancel(ctx)
+		l.searched = time.Time{}
+	}
+	if l.stopSearch != nil && time.Since(l.searched) > searchFor {
+		// Dials in progress continue, because a proxy may need longer than searchFor.
+		l.closeUnchosen()
+		l.search(l.searching)
 	}
 	if silence >= greetEvery/2 || time.Since(l.greeted) >= keepAlive {
 		l.greeted = time.Now()
@@ -98,8 +103,12 @@ func (l *line) keepOnly(keep net.Conn) {
 		l.stopSearch()
 	}
 	l.chosen, l.stopSearch = keep, nil
+	l.closeUnchosen()
+}
+
+func (l *line) closeUnchosen() {
 	for conn := range l.conns {
-		if conn != keep {
+		if conn != l.chosen {
 			_ = conn.Close()
 			delete(l.conns, conn)
 		}
@@ -108,7 +117,6 @@ func (l *line) keepOnly(keep net.Conn) {
 
 // search opens new connections. l.mu is held.
 func (l *line) search(ctx context.Context) {
-	ctx, l.stopSearch = context.WithCancel(ctx)
 	l.searched = time.Now()
 	delay := time.Duration(0)
 	if l.dialer.UDP != nil {

@@ -28,6 +28,18 @@ func WebSocketURL(addr string) (string, bool) {
 	return socket + "://" + host + WebSocketPath, true
 }
 
+// WebHostPort returns the host:port of the web endpoint that a valid announcement names.
+func WebHostPort(addr string) string {
+	scheme, host, _ := strings.Cut(addr, "://")
+	switch {
+	case strings.Contains(host, ":"):
+		return host
+	case webSchemes[scheme] == "ws":
+		return host + ":80"
+	}
+	return host + ":443"
+}
+
 // IsLoopbackName reports whether browsers treat plain HTTP to host as secure.
 func IsLoopbackName(host string) bool { return host == "localhost" || host == "127.0.0.1" }
 

@@ -8,6 +8,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
@@ -15,7 +17,9 @@ import (
 	"github.com/starling-swarm/starling/internal/backup"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/unixms"
+	"github.com/starling-swarm/starling/internal/webgate"
 )
 
 // behindHeader lists, in the response with a backup, the swarms whose copy may be behind.
@@ -29,6 +33,11 @@ func (n *Node) openBackup(ctx context.Context, permit cluster.Permit) (io.Reader
 	}
 	h := backup.Header{SavedAt: unixms.Of(time.Now()), Cluster: n.file, NodeSeed: n.key.Seed().Reveal(),
 		NodeName: n.cfg.Name, PeerAddr: n.cfg.Advertise.Peer, ClientAddrs: n.cfg.Advertise.Client}
+	if web := n.webConfig(); web.Enabled() {
+		if h.Web, err = json.Marshal(web); err != nil {
+			return nil, nil, err
+		}
+	}
 	b, err := c.OpenBackup(ctx, permit)
 	if err != nil {
 		return nil, nil, err
@@ -149,7 +158,8 @@ func completeHeader(r io.Reader, admin private.SigningKey) (*backup.Header, erro
 
 // Restore writes a node that continues the cluster of a backup alone. states follows h in the backup, which
 // the caller should have verified. Without a Host, the node gets the addresses of the one that made the
-// backup. After an error it has changed nothing.
+// backup. It always gets that node's web settings, because phones are tied to the endpoint's name. After an error
+// it has changed nothing.
 //
 // Errors: Corrupt (the backup), and those of Create.
 func Restore(ctx context.Context, s Site, h *backup.Header, states io.Reader) (*Founded, error) {
@@ -173,15 +183,33 @@ func Restore(ctx context.Context, s Site, h *backup.Header, states io.Reader) (*
 	if err != nil {
 		return nil, err
 	}
+	if web := webgate.Defaults(); json.Unmarshal(h.Web, &web) == nil && len(c.validateWeb(web)) == 0 {
+		c.Web = web
+	}
+	lostWeb := mainEndpoint(id.Directory, c.Web.Announcement())
+	if lostWeb == c.Web.Announcement() {
+		lostWeb = ""
+	}
 	file := *h.Cluster
 	file.Bootstrap = onlyNode(id.Node, c)
-	return s.found(ctx, "restore cluster", c, &file, id.Admin, id.Node, func(n *Node) error {
+	if c.Web.Enabled() {
+		file.Bootstrap[0].ClientAddrs = append(slices.Clone(c.Advertise.Client), c.Web.Announcement())
+	}
+	made, err := s.found(ctx, "restore cluster", c, &file, id.Admin, id.Node, func(n *Node) error {
 		cfg := n.clusterConfig(new(dataDir), nil, nil)
 		if err := h.ReadSwarms(states, func(w backup.Swarm, state io.Reader) error {
 			return cluster.RestoreSwarm(cfg, w.ID, state)
 		}); err != nil {
 			return err
 		}
-		return cluster.RestoreDirectory(cfg, id.Admin, id.Signed, id.Roster)
+		if err := cluster.RestoreDirectory(cfg, id.Admin, id.Signed, id.Roster); err != nil || lostWeb == "" {
+			return err
+		}
+		return safefile.Replace(filepath.Join(n.cfg.DataDir, lostWebFile), []byte(lostWeb))
 	})
+	if err != nil {
+		return nil, err
+	}
+	made.LostWeb = lostWeb
+	return made, nil
 }

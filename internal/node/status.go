@@ -151,6 +151,7 @@ func (n *Node) Status(ctx context.Context) Status {
 		s.Problems = append(s.Problems, StatusProblem{"web endpoint " + s.Web.URL + ": " + s.Web.Problem,
 			"swarmd web status"})
 	}
+	n.reportLostWeb(&s)
 	return s
 }
 

@@ -72,6 +72,7 @@ func (e *webEndpoint) change(cfg webgate.Config) error {
 		return err
 	}
 	e.failed = nil
+	n.forgetLostWeb()
 	n.mu.Lock()
 	n.web = cfg
 	n.mu.Unlock()

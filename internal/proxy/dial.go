@@ -11,10 +11,19 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"time"
 
 	netproxy "golang.org/x/net/proxy"
 
 	"github.com/starling-swarm/starling/internal/fault"
+)
+
+const (
+	// DirectTimeout bounds a TCP connection to a node or a proxy.
+	DirectTimeout = 5 * time.Second
+	// Timeout bounds a connection through a proxy. Tor abandons a stalled circuit only after 10 s, and gives the
+	// same one to a client that retries sooner.
+	Timeout = 30 * time.Second
 )
 
 // DialFunc opens a TCP connection to host:port.
@@ -36,10 +45,14 @@ func (p *Proxy) Dial(ctx context.Context, direct DialFunc, addr string) (net.Con
 	if err != nil {
 		return nil, err
 	}
+	connecting, cancel := context.WithTimeout(ctx, DirectTimeout)
+	defer cancel()
 	if through == nil {
-		return direct(ctx, addr)
+		return direct(connecting, addr)
 	}
-	raw, err := direct(ctx, through.Host)
+	ctx, cancel = context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	raw, err := direct(connecting, through.Host)
 	if err != nil {
 		return nil, &Error{fault.Wrap(fault.Unavailable, "reach proxy "+p.String(), err)}
 	}

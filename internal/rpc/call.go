@@ -21,7 +21,7 @@ func DialCall(ctx context.Context, node *directory.Node, dial DialFunc) (net.Con
 	if len(node.ClientAddrs) == 0 {
 		return nil, fault.New(fault.Unavailable, "dial node "+node.ID.Short(), "has no client address")
 	}
-	return race(ctx, orNet(dial), node.ClientAddrs, dialTLS(nil, node.ID, protoCall))
+	return race(ctx, clientDial(dial), node.ClientAddrs, dialTLS(nil, node.ID, protoCall))
 }
 
 // dispatcher diverts connections from gRPC: those of browsers before their handshake, and those of the call relay

@@ -33,7 +33,7 @@ func Connect(ctx context.Context, want ident.NodeID, addrs []string, dial DialFu
 		return nil, fault.New(fault.Unavailable, "dial node "+want.Short(), "has no client address")
 	}
 	secure, err := race(ctx, func(ctx context.Context, network, addr string) (net.Conn, error) {
-		c, err := orNet(dial)(ctx, network, addr)
+		c, err := clientDial(dial)(ctx, network, addr)
 		if err != nil {
 			return nil, err
 		}

@@ -11,11 +11,13 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/machinenet"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/proxy"
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
 
@@ -43,7 +45,7 @@ func orNet(dial DialFunc) DialFunc {
 // Raft opens a Raft connection to the node want at addr. It gives up when ctx ends, and after 5 s. Errors:
 // Unavailable, Denied (another node answers there).
 func (d *PeerDialer) Raft(ctx context.Context, addr string, want ident.NodeID) (net.Conn, error) {
-	return dialPinned(ctx, d.dial, addr, dialTLS(d.id, want, protoRaft))
+	return dialPinned(ctx, d.dial, addr, dialTLS(d.id, want, protoRaft), handshakeTimeout)
 }
 
 // GRPC returns a connection to the node want. It connects when it is first used, and again by itself; resolve
@@ -55,7 +57,7 @@ func (d *PeerDialer) GRPC(want ident.NodeID, resolve func() (addr string,
 		if err != nil {
 			return nil, err
 		}
-		c, err := dialPinned(ctx, d.dial, addr, dialTLS(d.id, want, protoGRPC))
+		c, err := dialPinned(ctx, d.dial, addr, dialTLS(d.id, want, protoGRPC), handshakeTimeout)
 		if err != nil {
 			return nil, err
 		}
@@ -71,12 +73,18 @@ func DialNode(want ident.NodeID, addrs []string, dial DialFunc) (*grpc.ClientCon
 		return nil, fault.New(fault.Unavailable, "dial node "+want.Short(), "has no client address")
 	}
 	return newConn(want, func(ctx context.Context) (net.Conn, error) {
-		c, err := race(ctx, orNet(dial), addrs, dialTLS(nil, want, protoGRPC))
+		c, err := race(ctx, clientDial(dial), addrs, dialTLS(nil, want, protoGRPC))
 		if err != nil {
 			return nil, err
 		}
 		return withPreface(c), nil
-	})
+	}, connectWithin(proxy.Timeout+handshakeTimeout))
+}
+
+// connectWithin returns the option that bounds one attempt to connect, and paces the attempts.
+func connectWithin(limit time.Duration) grpc.DialOption {
+	return grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: limit,
+		Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 2 * time.Second}})
 }
 
 // newConn creates a gRPC connection over the connections that dial returns. opts override the defaults.
@@ -90,11 +98,7 @@ func newConn(want ident.NodeID, dial func(context.Context) (net.Conn, error),
 		grpc.WithIdleTimeout(0),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveTime, Timeout: keepaliveTimeout,
 			PermitWithoutStream: true}),
-		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2,
-				MaxDelay: 2 * time.Second},
-			MinConnectTimeout: 2 * handshakeTimeout,
-		}),
+		connectWithin(2 * handshakeTimeout),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)),
 		grpc.WithUnaryInterceptor(unaryFaults),
 		grpc.WithStreamInterceptor(streamFaults),
@@ -105,10 +109,11 @@ func newConn(want ident.NodeID, dial func(context.Context) (net.Conn, error),
 	return conn, nil
 }
 
-func dialPinned(ctx context.Context, dial DialFunc, addr string, cfg *tls.Config) (net.Conn, error) {
+func dialPinned(ctx context.Context, dial DialFunc, addr string, cfg *tls.Config,
+	connectTimeout time.Duration) (net.Conn, error) {
 	// Connecting and the handshake have separate timeouts. Both take long on a slow link, and one longer
 	// timeout would delay giving up on a dead address.
-	connecting, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	connecting, cancel := context.WithTimeout(ctx, connectTimeout)
 	raw, err := dial(connecting, "tcp", addr)
 	cancel()
 	if err != nil {
@@ -130,44 +135,6 @@ func dialPinned(ctx context.Context, dial DialFunc, addr string, cfg *tls.Config
 		return nil, fault.New(fault.Unavailable, "dial "+addr, "speaks %q, want %q", got, cfg.NextProtos[0])
 	}
 	return conn, nil
-}
-
-// race dials all addresses at once and returns the first connection that passes the pin.
-func race(ctx context.Context, dial DialFunc, addrs []string, cfg *tls.Config) (net.Conn, error) {
-	if addrs = Dialable(addrs); len(addrs) == 0 {
-		return nil, fault.New(fault.Unavailable, "dial node", "it has no address that this program can use")
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	type result struct {
-		conn net.Conn
-		err  error
-	}
-	results := make(chan result, len(addrs))
-	for _, addr := range addrs {
-		go func() {
-			conn, err := dialPinned(ctx, dial, addr, cfg)
-			results <- result{conn, err}
-		}()
-	}
-	var errs []error
-	for i := range addrs {
-		r := <-results
-		if r.err != nil {
-			errs = append(errs, r.err)
-			continue
-		}
-		cancel()
-		go func() { // close the other connections
-			for range len(addrs) - i - 1 {
-				if r := <-results; r.conn != nil {
-					_ = r.conn.Close()
-				}
-			}
-		}()
-		return r.conn, nil
-	}
-	return nil, errors.Join(errs...)
 }
 
 // FetchDirectory asks a node's client listener for a directory newer than the given version. The signed
@@ -216,4 +183,13 @@ func FetchClusterFile(ctx context.Context, conn grpc.ClientConnInterface) (*dire
 func Enroll(ctx context.Context, conn grpc.ClientConnInterface, change []byte) error {
 	_, err := pb.NewEnrollmentsClient(conn).Enroll(ctx, &pb.EnrollRequest{Change: change})
 	return FromStatus("", err)
+}
+
+// FetchStanding asks a node what the roster says about the holder of a pass. Errors: as FetchDirectory.
+func FetchStanding(ctx context.Context, conn grpc.ClientConnInterface, pass []byte) (admission.Standing, error) {
+	const maxAnswer = 1 << 10
+	resp, err := pb.NewEnrollmentsClient(conn).Standing(ctx, &pb.StandingRequest{Pass: pass},
+		grpc.MaxCallRecvMsgSize(maxAnswer))
+	return admission.Standing{ID: resp.GetId(), Label: resp.GetLabel(), CanInvite: resp.GetCanInvite()},
+		FromStatus("", err)
 }

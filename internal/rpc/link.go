@@ -13,16 +13,16 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// linkTimeout bounds fetching the cluster file that a link names.
+// linkTimeout bounds fetching the cluster file that a link names, once a node is connected.
 const linkTimeout = 10 * time.Second
 
 // FollowLink fetches the cluster file from the link's nodes and checks it against the link. Errors:
 // Unavailable.
 func FollowLink(ctx context.Context, link directory.Link, dial DialFunc) (*directory.ClusterFile, error) {
-	ctx, cancel := context.WithTimeout(ctx, linkTimeout)
-	defer cancel()
 	file, err := AskNodes(ctx, link.Bootstrap, dial,
 		func(ctx context.Context, conn grpc.ClientConnInterface) (*directory.ClusterFile, error) {
+			ctx, cancel := context.WithTimeout(ctx, linkTimeout)
+			defer cancel()
 			file, err := FetchClusterFile(ctx, conn)
 			if err != nil {
 				return nil, err
@@ -40,18 +40,24 @@ func FollowLink(ctx context.Context, link directory.Link, dial DialFunc) (*direc
 	if len(addrs) == 0 {
 		return nil, fault.New(fault.Unavailable, op, "it names no node with a web endpoint; ask for a new link")
 	}
-	// A closed port is the most common failure. Extract the cause from gRPC's verbose error text.
-	why := err.Error()
+	// A closed port is the most common failure. Give only the cause of the first address's error.
+	why, _, _ := strings.Cut(err.Error(), "\n")
+	_, unreached := errors.AsType[connectError](err)
 	switch {
-	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+	case errors.Is(err, context.DeadlineExceeded) || errors.Is(ctx.Err(), context.DeadlineExceeded):
 		why = "timed out"
-	case strings.Contains(why, "Error while dialing: "):
-		why = strings.Trim(why[strings.LastIndex(why, ": ")+1:], ` "`)
+	case unreached:
+		why = strings.TrimSpace(why[strings.LastIndex(why, ": ")+1:])
 	default:
 		return nil, fault.Wrap(fault.Unavailable, op, err)
 	}
 	return nil, fault.New(fault.Unavailable, op, "no connection to %q: %s", strings.Join(addrs, ", "), why)
 }
+
+// connectError is a failure to connect to a node, as opposed to a failed call.
+type connectError struct{ error }
+
+func (e connectError) Unwrap() error { return e.error }
 
 // AskNodes calls all nodes concurrently and returns the first successful result.
 func AskNodes[T any](ctx context.Context, nodes []directory.Bootstrap, dial DialFunc,
@@ -69,9 +75,9 @@ func AskNodes[T any](ctx context.Context, nodes []directory.Bootstrap, dial Dial
 	for _, b := range nodes {
 		go func() {
 			var r result
-			conn, err := DialNode(b.NodeID, b.ClientAddrs, dial)
+			conn, err := Connect(ctx, b.NodeID, b.ClientAddrs, dial)
 			if err != nil {
-				results <- result{err: err}
+				results <- result{err: connectError{fault.Wrap(fault.Unavailable, "", err)}}
 				return
 			}
 			defer conn.Close()

@@ -218,7 +218,7 @@ func (p *PeerListener) track(c net.Conn, id ident.NodeID) (*peerConn, Trust) {
 // links), Denied.
 func (p *PeerListener) DialLink(ctx context.Context, d *PeerDialer, addr string,
 	want ident.NodeID) (net.Conn, error) {
-	c, err := dialPinned(ctx, d.dial, addr, dialTLS(d.id, want, protoLink))
+	c, err := dialPinned(ctx, d.dial, addr, dialTLS(d.id, want, protoLink), handshakeTimeout)
 	if err != nil {
 		return nil, err
 	}

@@ -5,20 +5,8 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
-	"runtime"
 	"sync"
-
-	"github.com/starling-swarm/starling/internal/directory"
 )
-
-// Dialable returns the client addresses of a node that this program can dial: the web endpoints in a browser, and
-// the others elsewhere.
-func Dialable(addrs []string) []string {
-	if runtime.GOOS == "js" {
-		return directory.WebAddrs(addrs)
-	}
-	return directory.DirectAddrs(addrs)
-}
 
 // Take serves a connection that arrived through the web endpoint like one that the listener has accepted. The
 // limits apply to its RemoteAddr.

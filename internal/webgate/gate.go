@@ -10,11 +10,10 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
-	"golang.org/x/crypto/acme"
+	"github.com/mholt/acmez/v3"
 
 	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -28,6 +27,19 @@ type Env struct {
 	Take   func(net.Conn) // serves a connection as the client listener does, and closes it
 	Link   func() string  // returns the cluster link
 	Logger *slog.Logger
+
+	// DialACME connects to the certificate authority. Nil means the machine's network.
+	DialACME func(ctx context.Context, network, addr string) (net.Conn, error)
+}
+
+// A certSource keeps the endpoint's certificate current.
+type certSource interface {
+	// get is tls.Config.GetCertificate.
+	get(*tls.ClientHelloInfo) (*tls.Certificate, error)
+	// state returns the certificate in use, or nil; and the error of the last attempt to get a newer one.
+	state() (*x509.Certificate, error)
+	// run does the work that needs no request, until ctx ends.
+	run(ctx context.Context)
 }
 
 // A Gate is one configuration of the endpoint.
@@ -39,8 +51,6 @@ type Gate struct {
 	app         http.Handler
 
 	mu      sync.Mutex
-	leaf    *x509.Certificate // the newest one served
-	trouble error             // of the last attempt to get a certificate
 	stopped bool
 	sockets sync.WaitGroup
 }
@@ -60,9 +70,9 @@ func New(cfg Config, env Env) (g *Gate, err error) {
 	}
 	switch cfg.Source() {
 	case FromFiles:
-		g.certificate, err = fileSource(cfg)
+		g.certificate, err = newCertFiles(cfg)
 	case FromACME:
-		g.certificate, err = acmeSource(cfg, env.Dir)
+		g.certificate, err = newACMECerts(cfg, env)
 	case FromProxy:
 		g.proxies, err = cfg.proxies()
 	}
@@ -82,9 +92,9 @@ func (g *Gate) Serve(ctx context.Context, l net.Listener) error {
 	var watching sync.WaitGroup
 	if g.certificate != nil {
 		// Without HTTP/2, a connection has one request at a time, which the listener's limits rely on.
-		l = tls.NewListener(l, &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: g.getCertificate,
-			NextProtos: []string{"http/1.1", acme.ALPNProto}})
-		watching.Go(func() { g.watchCertificate(ctx) })
+		l = tls.NewListener(l, &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: g.certificate.get,
+			NextProtos: []string{"http/1.1", acmez.ACMETLS1Protocol}})
+		watching.Go(func() { g.certificate.run(ctx) })
 	}
 	failures := contain.NewLog(func(text string) { g.env.Logger.Error("web request failed", "error", text) })
 	server := &http.Server{Handler: failures.Handler(http.HandlerFunc(g.serveHTTP)), MaxHeaderBytes: 16 << 10,
@@ -108,21 +118,6 @@ func (g *Gate) Serve(ctx context.Context, l net.Listener) error {
 		return nil
 	}
 	return fault.Wrap(fault.Unavailable, "serve the web endpoint", err)
-}
-
-func (g *Gate) getCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	challenge := slices.Contains(hello.SupportedProtos, acme.ALPNProto)
-	g.mu.Lock()
-	missing := g.leaf == nil && g.trouble != nil
-	g.mu.Unlock()
-	if missing && !challenge { // visitors must not use up the authority's limit of failed orders
-		return nil, fault.New(fault.Unavailable, "", "no certificate yet")
-	}
-	cert, err := g.certificate(hello)
-	if err == nil && !challenge {
-		g.noteCertificate(cert, nil)
-	}
-	return cert, err
 }
 
 // linkPath serves the cluster link, with which a browser that has lost its data finds the cluster again. The client
@@ -160,25 +155,27 @@ func StateOf(c Config) State {
 // State returns the endpoint's state at time now.
 func (g *Gate) State(now time.Time) State {
 	s := StateOf(g.cfg)
-	if s.Certificate == FromFiles {
-		g.noteCertificate(g.certificate(nil))
+	if g.certificate == nil {
+		return s
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.leaf == nil {
-		if g.trouble != nil {
-			s.Problem = "it has no certificate: " + g.trouble.Error()
+	leaf, trouble := g.certificate.state()
+	if leaf == nil {
+		if trouble != nil {
+			s.Problem = "it has no certificate: " + trouble.Error()
 		}
 		return s
 	}
-	s.Expires = g.leaf.NotAfter.UnixMilli()
+	s.Expires = leaf.NotAfter.UnixMilli()
 	// Renewal is due when a third of the lifetime is left.
-	switch left := g.leaf.NotAfter.Sub(now); {
+	switch left := leaf.NotAfter.Sub(now); {
 	case left <= 0:
 		s.Problem = "its certificate has expired"
-	case left < min(g.leaf.NotAfter.Sub(g.leaf.NotBefore)/6, 15*24*time.Hour):
-		s.Problem = "its certificate expires on " + g.leaf.NotAfter.UTC().Format(time.DateOnly) +
+	case trouble != nil || left < min(leaf.NotAfter.Sub(leaf.NotBefore)/6, 15*24*time.Hour):
+		s.Problem = "its certificate expires on " + leaf.NotAfter.UTC().Format(time.DateOnly) +
 			" and has not been renewed"
+	}
+	if trouble != nil {
+		s.Problem += ": " + trouble.Error()
 	}
 	return s
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -56,7 +57,7 @@ func TestForwardedAddressIsBelievedOnlyFromAProxy(t *testing.T) {
 		}
 		got := ""
 		r := &http.Request{RemoteAddr: c.peer, Header: http.Header{"X-Forwarded-For": {c.forwarded}}}
-		if addr, ok := g.remoteAddr(r); ok {
+		if addr, problem := g.remoteAddr(r); problem == "" {
 			got = addr.String()
 		}
 		if got != c.want {
@@ -65,14 +66,14 @@ func TestForwardedAddressIsBelievedOnlyFromAProxy(t *testing.T) {
 	}
 }
 
-// writePair writes a certificate for a.example that is valid for 90 days from a time.
+// writePair writes a certificate for cfg.Host that is valid for 90 days from a time.
 func writePair(t *testing.T, cfg Config, from time.Time) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{DNSNames: []string{"a.example"}, NotBefore: from, NotAfter: from.AddDate(0, 0, 90)}
+	template := &x509.Certificate{DNSNames: []string{cfg.Host}, NotBefore: from, NotAfter: from.AddDate(0, 0, 90)}
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
@@ -94,8 +95,9 @@ func writePair(t *testing.T, cfg Config, from time.Time) {
 
 func TestCertificateFilesFollowRenewals(t *testing.T) {
 	dir, issued := t.TempDir(), time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	cfg := Config{Host: "b.example", Port: 443, NoApp: true, Cert: filepath.Join(dir, "c"), Key: filepath.Join(dir, "k")}
+	cfg := Config{Host: "a.example", Port: 443, NoApp: true, Cert: filepath.Join(dir, "c"), Key: filepath.Join(dir, "k")}
 	writePair(t, cfg, issued)
+	cfg.Host = "b.example"
 	if _, err := New(cfg, Env{}); err == nil || !strings.Contains(err.Error(), "not b.example") {
 		t.Fatalf("certificate of another name: got %v, want a refusal", err)
 	}
@@ -116,9 +118,46 @@ func TestCertificateFilesFollowRenewals(t *testing.T) {
 	if err := os.WriteFile(cfg.Key, []byte("half written"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := g.certificate(nil); err != nil {
+	if pair, err := g.certificate.get(nil); pair == nil || err != nil {
 		t.Errorf("during a renewal: got %v, want the old certificate", err)
 	}
+	expect(60, "failed to find any PEM data")
 	writePair(t, cfg, issued.AddDate(0, 0, 85))
 	expect(91, "")
+
+	other := cfg
+	other.Host = "b.example"
+	writePair(t, other, issued.AddDate(0, 0, 86))
+	expect(91, "not a.example")
+	if pair, _ := g.certificate.get(nil); pair.Leaf.VerifyHostname(cfg.Host) != nil {
+		t.Errorf("got a certificate for %v, want the last one for %s", pair.Leaf.DNSNames, cfg.Host)
+	}
+	if err := os.Remove(cfg.Cert); err != nil {
+		t.Fatal(err)
+	}
+	expect(91, "read certificate")
+}
+
+func TestCertificateFilesAreReadAsPeopleSaveThem(t *testing.T) {
+	dir := t.TempDir()
+	cfg := Config{Host: "a.example", Cert: filepath.Join(dir, "c"), Key: filepath.Join(dir, "k")}
+	writePair(t, cfg, time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))
+	cert, certErr := os.ReadFile(cfg.Cert)
+	key, keyErr := os.ReadFile(cfg.Key)
+	if err := errors.Join(certErr, keyErr); err != nil {
+		t.Fatal(err)
+	}
+	for name, save := range map[string]func(string) string{
+		"byte order mark":     func(s string) string { return "\ufeff" + s },
+		"no final line break": strings.TrimSpace,
+		"CRLF and indented":   func(s string) string { return "  " + strings.ReplaceAll(s, "\n", "\r\n  ") },
+	} {
+		both := save(string(cert)) + save(string(cert)) + save(string(key))
+		if err := os.WriteFile(cfg.Cert, []byte(both), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if pair, err := readPair(cfg.Cert, cfg.Cert, cfg.Host); err != nil || len(pair.Certificate) != 2 {
+			t.Errorf("%s: got %v, want a chain of two", name, err)
+		}
+	}
 }

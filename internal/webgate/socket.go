@@ -13,13 +13,23 @@ import (
 	"github.com/coder/websocket"
 )
 
+// problemHeader tells Probe why the endpoint refuses a request that should come from a reverse proxy.
+const problemHeader = "Starling-Problem"
+
+// Values of problemHeader.
+const (
+	unknownProxy   = "unknown-proxy"
+	noForwardedFor = "no-forwarded-for"
+)
+
 // connKey leads from a request's context to its connection.
 type connKey struct{}
 
 // serveSocket hands a WebSocket to the client listener, and returns when that has closed it.
 func (g *Gate) serveSocket(w http.ResponseWriter, r *http.Request) {
-	remote, ok := g.remoteAddr(r)
-	if !ok {
+	remote, problem := g.remoteAddr(r)
+	if problem != "" {
+		w.Header().Set(problemHeader, problem)
 		http.Error(w, "the request did not come through the reverse proxy, or lacks X-Forwarded-For",
 			http.StatusForbidden)
 		return
@@ -58,32 +68,35 @@ func (g *Gate) beginSocket() bool {
 	return !g.stopped
 }
 
-// remoteAddr returns the browser's address. Behind a proxy it is the last one in X-Forwarded-For that is not a
-// proxy's: the browser can write the earlier ones.
-func (g *Gate) remoteAddr(r *http.Request) (net.Addr, bool) {
+// remoteAddr returns the browser's address, or a value of problemHeader. Behind a proxy it is the last address in
+// X-Forwarded-For that is not a proxy's: the browser can write the earlier ones.
+func (g *Gate) remoteAddr(r *http.Request) (remote net.Addr, problem string) {
 	peer, err := netip.ParseAddrPort(r.RemoteAddr)
+	if err != nil {
+		return nil, unknownProxy
+	}
 	if g.proxies == nil {
-		return net.TCPAddrFromAddrPort(peer), err == nil
+		return net.TCPAddrFromAddrPort(peer), ""
 	}
 	isProxy := func(a netip.Addr) bool {
 		return slices.ContainsFunc(g.proxies, func(p netip.Prefix) bool { return p.Contains(a.Unmap()) })
 	}
 	addr := peer.Addr()
 	if !isProxy(addr) {
-		return nil, false
+		return nil, unknownProxy
 	}
 	for _, hop := range slices.Backward(strings.Split(strings.Join(r.Header.Values("X-Forwarded-For"), ","), ",")) {
 		hop = strings.TrimSpace(hop)
 		if withPort, err := netip.ParseAddrPort(hop); err == nil {
 			addr = withPort.Addr()
 		} else if addr, err = netip.ParseAddr(hop); err != nil {
-			return nil, false
+			return nil, noForwardedFor
 		}
 		if !isProxy(addr) {
 			break
 		}
 	}
-	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(addr, 0)), true
+	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(addr, 0)), ""
 }
 
 // socket is a WebSocket as a connection from the browser's address.
