@@ -216,6 +216,7 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 		Label: label, Logger: cfg.Logger, OnFailure: cfg.OnFailure,
 		Tunables: cfg.tunables, Patience: cfg.Patience, Clock: cfg.Clock, Wall: cfg.wall, Dial: route.dial,
 		DialUDP: route.dialUDP, ProxyError: route.proxyError,
+		Proxied: func() bool { return route.current().CoversCluster(cluster) },
 		Network: cfg.network})
 	if err != nil {
 		return nil, err

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
-	"net"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -17,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
-	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -26,46 +25,6 @@ import (
 // ErrNotAdmitted matches errors that mean that the cluster does not admit this user: an invitation is missing
 // or not valid, or the operator has revoked the user's access. Queued messages stay queued.
 var ErrNotAdmitted = fault.ErrNotAdmitted
-
-// IsClusterLink reports whether s claims to lead to a cluster: a cluster link, an invitation or a device link.
-func IsClusterLink(s string) bool {
-	return directory.IsLink(s) || admission.IsLink(s) || IsDeviceLink(s)
-}
-
-// WithLink returns cfg with the Cluster, and the Invitation or DeviceLink if there is one, of a link that
-// IsClusterLink accepts. It fetches the cluster file from the link's nodes through the proxy, and checks it against
-// the link. It does not use up the invitation. Errors: Invalid (a malformed link), Unavailable, and those
-// of ChooseProxy.
-func (cfg Config) WithLink(ctx context.Context, text string) (Config, error) {
-	link, err := directory.ParseLink(text)
-	cfg.Invitation, cfg.DeviceLink = "", ""
-	switch {
-	case IsDeviceLink(text):
-		var pairing *account.Pairing
-		if pairing, err = account.ParsePairing(text); err == nil {
-			link, cfg.DeviceLink = pairing.Cluster, text
-		}
-	case admission.IsLink(text):
-		var invitation *admission.Link
-		if invitation, err = admission.ParseLink(text); err == nil {
-			link, cfg.Invitation = invitation.Cluster, text
-		}
-	}
-	if err != nil {
-		return cfg, err
-	}
-	through, err := cfg.ChooseProxy()
-	if err != nil {
-		return cfg, err
-	}
-	route := newRoute(cfg, through)
-	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return route.dial(ctx, addr) }
-	cfg.Cluster, err = rpc.FollowLink(ctx, link, dial)
-	if trouble := route.proxyError(); err != nil && trouble != nil {
-		err = fault.Wrap(fault.Unavailable, "follow link", trouble)
-	}
-	return cfg, err
-}
 
 // invitation returns the parsed cfg.Invitation or nil, and sets cfg.Cluster from it if that is nil.
 func (cfg *Config) invitation(ctx context.Context) (l *admission.Link, err error) {
@@ -94,6 +53,8 @@ type InviteOptions struct {
 	Label string        // what the operator sees beside the users who accept it
 	Uses  int           // how many users may accept it; 0 means 1
 	For   time.Duration // its lifetime, at most 30 days; 0 means 7 days
+	// Groups are joined by each user who accepts it. This account must be an admin of them. At most 8.
+	Groups []ident.GroupID
 }
 
 // ClusterInvitation is an invitation to the cluster.
@@ -105,16 +66,19 @@ type ClusterInvitation struct {
 }
 
 // Invite creates an invitation to the cluster. Each user who accepts it becomes a contact of this account,
-// unless it removes a device first.
-// The operator learns which user made it, but not this account's ID. It needs Run.
+// unless it removes a device first, and joins o.Groups as by [Client.JoinGroup].
+// The operator learns which user made it, but neither this account's ID nor the groups. It needs Run.
 //
-// Errors: Denied (the operator does not let users invite), Limited (too many are unused), Invalid,
-// Unavailable.
+// Errors: Denied (the operator does not let this user invite, or it is no admin of a group), Limited (too many are
+// unused), Invalid, Unavailable, and those of [GroupHandle.CreateLink].
 func (c *Client) Invite(ctx context.Context, o InviteOptions) (ClusterInvitation, error) {
 	const op = "create invitation"
 	o.Uses, o.For = cmp.Or(o.Uses, 1), cmp.Or(o.For, admission.DefaultLife)
 	err := admission.CheckInvitation(o.Label, o.Uses, o.For, admission.MaxUserLife)
 	if err := cmp.Or(err, c.core.Keys.CheckActive(op)); err != nil {
+		return ClusterInvitation{}, err
+	}
+	if o.Groups, err = c.checkInvitationGroups(ctx, o.Groups); err != nil {
 		return ClusterInvitation{}, err
 	}
 	if err := c.WaitOnline(ctx); err != nil {
@@ -134,12 +98,16 @@ func (c *Client) Invite(ctx context.Context, o InviteOptions) (ClusterInvitation
 		}
 		return ClusterInvitation{}, err
 	}
+	// These come last, so that a refused invitation leaves no group link open.
+	if err := c.addGroupLinks(ctx, link, o.Groups, until.Time(), o.Uses); err != nil {
+		return ClusterInvitation{}, err
+	}
 	return ClusterInvitation{ID: change.Subject.ID(), Link: link.Text(), Uses: o.Uses, Until: until.Time()},
 		nil
 }
 
 // AcceptInvitation admits an existing account that the cluster does not admit. An account that it admits does
-// not use up the invitation. It needs Run. Errors: Invalid (a malformed link), Denied with [ErrNotAdmitted],
+// not use up the invitation, but also gets its contact and groups. It needs Run. Errors: Invalid (a malformed link), Denied with [ErrNotAdmitted],
 // Unavailable.
 func (c *Client) AcceptInvitation(ctx context.Context, link string) error {
 	const op = "accept invitation"
@@ -162,7 +130,10 @@ func (c *Client) AcceptInvitation(ctx context.Context, link string) error {
 		return err
 	}
 	c.core.Link.Retry()
-	return c.greetInviter(l)
+	if err := c.greetInviter(l); err != nil {
+		return err
+	}
+	return c.joinInvitedGroups(ctx)
 }
 
 // AdmitByPhrase lets this Client connect with the account's recovery phrase. A device that the phrase has removed
@@ -184,20 +155,34 @@ func (c *Client) tokenKey() (key private.SigningKey) {
 	return key
 }
 
-// greetInviter adds the inviting user as a contact, and queues the token that makes them add this account.
+// hasInviter reports whether an invitation is that of another account, which is not blocked.
+func (c *Client) hasInviter(l *admission.Link) bool {
+	return l.Token != nil && l.Inviter != c.core.Me && account.CheckID(l.Inviter) == nil && !c.people.Blocked(l.Inviter)
+}
+
+// acceptedKey returns the meta key that marks a user's invitation as accepted on this device.
+func acceptedKey(l *admission.Link) string {
+	return "accepted_" + admission.Key(l.Secret.Signing().Public()).ID()
+}
+
+// greetInviter adds the inviting user as a contact, queues the token that makes them add this account, and keeps
+// the invitation's group links.
 func (c *Client) greetInviter(l *admission.Link) error {
-	if l.Token == nil || l.Inviter == c.core.Me || account.CheckID(l.Inviter) != nil {
+	if !c.hasInviter(l) {
 		return nil
 	}
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		if c.people.Blocked(l.Inviter) {
-			return nil
-		}
+		tx.SetMeta(acceptedKey(l), []byte{1})
+		keepGroupLinks(tx, l)
+		fx.Then(c.upkeep.wake)
 		p, err := c.people.Get(tx, l.Inviter)
-		if err == nil {
-			_, err = c.people.Approve(tx, &p, unixms.Of(fx.Now))
-		}
 		if err != nil {
+			return err
+		}
+		if p.NameAt == 0 && l.InviterName != "" { // until the inviter's own profile arrives
+			c.people.SetName(tx, fx, &p, l.InviterName, 0)
+		}
+		if _, err := c.people.Approve(tx, &p, unixms.Of(fx.Now)); err != nil {
 			return err
 		}
 		fx.Emit(core.Event{Kind: core.EventContact, Contact: &l.Inviter})

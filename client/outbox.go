@@ -24,6 +24,9 @@ func (c *Client) Idle(ctx context.Context) error {
 			c.core.Log.Debug("contacts not told of the recovery", "error", err) // upkeep tries again
 		}
 	}
+	if err := c.joinInvitedGroups(ctx); err != nil {
+		return err
+	}
 	retries := time.NewTicker(idleRetry)
 	defer retries.Stop()
 	for {

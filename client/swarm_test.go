@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -88,6 +89,12 @@ func (s *swarm) Elsewhere(ident.MailboxID, ...ident.NodeID) {}
 func (s *swarm) Probe(context.Context) error { return nil }
 
 func (s *swarm) Enroll(context.Context, []byte) error { return errors.ErrUnsupported }
+
+func (s *swarm) Standing(context.Context) (admission.Standing, error) {
+	return admission.Standing{}, errors.ErrUnsupported
+}
+
+func (s *swarm) SetBootstrap([]directory.Bootstrap) {}
 
 func (s *swarm) Status() client.NetReport { return client.NetReport{Connected: true} }
 

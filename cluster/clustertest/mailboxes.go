@@ -14,6 +14,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/mailstore/storetest"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -104,6 +105,14 @@ func (m *Mailboxes) Probe(context.Context) error { return nil }
 
 // Enroll fails: there are no guards here, and no roster.
 func (m *Mailboxes) Enroll(context.Context, []byte) error { return errors.ErrUnsupported }
+
+// Standing fails: there is no roster.
+func (m *Mailboxes) Standing(context.Context) (admission.Standing, error) {
+	return admission.Standing{}, errors.ErrUnsupported
+}
+
+// SetBootstrap does nothing: there are no addresses.
+func (m *Mailboxes) SetBootstrap([]directory.Bootstrap) {}
 
 // Do executes a request. One that waits for a sequence number is retried until ctx ends, and then fails with
 // Unavailable.

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/terminal"
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/sessionapi"
@@ -112,6 +113,9 @@ func (a *app) finishInit(ctx context.Context, cfg client.Config) {
 		return
 	}
 	a.Say("The person who invited you is now your contact.")
+	if l, err := admission.ParseLink(cfg.Invitation); err == nil && len(l.Groups) > 0 {
+		a.Say("You also join their groups; \"%s conv list\" shows them.", a.Self())
+	}
 	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
 	defer cancel()
 	a.Start(ctx, a.Client)

@@ -24,9 +24,10 @@ func (a *app) inviteCommand() *cobra.Command {
 	}
 	var r sessionapi.InviteRequest
 	create := bind(a, &cobra.Command{
-		Use: "create", Args: exactly(), Example: "  sessionctl invite create --label carol --for 2d",
+		Use: "create", Args: exactly(), Example: "  sessionctl invite create --label carol --group family --for 2d",
 		Long: `create prints a link with which somebody creates an account in your cluster, if its operator
-lets users invite. The two of you then become contacts.`,
+lets you invite. The two of you then become contacts, and the newcomer joins the groups that
+you name.`,
 	}, (*service.Service).CreateInvite, withArgs(&r), func(w io.Writer, st render.Style,
 		i sessionapi.Invite) {
 		if render.IsTerminal(a.Err) {
@@ -38,14 +39,25 @@ lets users invite. The two of you then become contacts.`,
 			time.UnixMilli(i.Until).In(a.zone).Format("2006-01-02 at 15:04"))
 	})
 	create.Flags().StringVar(&r.Label, "label", "", "`TEXT` that the operator sees beside the new user")
+	create.Flags().StringArrayVar(&r.Groups, "group", nil, "`GROUP` that the new user joins, if you are its admin; repeatable")
 	create.Flags().IntVar(&r.Uses, "uses", 1, "number of accounts that it admits")
 	create.Flags().StringVar(&r.For, "for", "7d", "its lifetime, a `DURATION` of at most 30d")
+	status := bind(a, &cobra.Command{Use: "status", Args: exactly(), Example: "  sessionctl invite status"},
+		(*service.Service).InviteStatus, withArgs(new(sessionapi.NoParams)),
+		func(w io.Writer, st render.Style, s sessionapi.InviteStatus) {
+			may := "You may invite others."
+			if !s.CanInvite {
+				may = "To let you invite others, the operator runs: swarmd user set " + s.ID + " --can-invite"
+			}
+			fmt.Fprintf(w, "The operator lists you as %s (%s).\n%s\n", st.Bold(s.Label), s.ID, may)
+		})
 	var accept sessionapi.AcceptInviteRequest
-	c.AddCommand(create, bind(a, &cobra.Command{
+	c.AddCommand(create, status, bind(a, &cobra.Command{
 		Use: "accept LINK", Args: exactly("LINK"),
 		Example: "  sessionctl invite accept starling:invite/AQ3f...",
 		Long: `accept admits an existing account that the cluster refuses: its access was revoked, or the
-cluster was restored from an earlier backup. To create an account, use "init --invite".`,
+cluster was restored from an earlier backup. Any account gets the invitation's contact and
+groups. To create an account, use "init --invite".`,
 	}, (*service.Service).AcceptInvite, withArgs(&accept, &accept.Link), writeSummary))
 	return c
 }

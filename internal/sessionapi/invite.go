@@ -2,9 +2,10 @@ package sessionapi
 
 // InviteRequest asks for an invitation to the cluster.
 type InviteRequest struct {
-	Label string `json:"label" help:"what the operator sees beside the new user"`
-	Uses  int    `json:"uses" help:"number of accounts that it admits; 0 means 1"`
-	For   string `json:"for" help:"its lifetime, such as 12h or 30d; the default is 7d"`
+	Label  string   `json:"label" help:"what the operator sees beside the new user"`
+	Uses   int      `json:"uses" help:"number of accounts that it admits; 0 means 1"`
+	For    string   `json:"for" help:"its lifetime, such as 12h or 30d; the default is 7d"`
+	Groups []string `json:"groups" help:"groups that the new user joins; you must be an admin of them"`
 }
 
 // AcceptInviteRequest names an invitation to the cluster.
@@ -19,6 +20,13 @@ type Invite struct {
 	WebLink string `json:"web_link,omitempty"` // the same for a phone, if the cluster has a web app
 	Uses    int    `json:"uses"`
 	Until   int64  `json:"until"`
+}
+
+// InviteStatus is the account's entry in the operator's list of users.
+type InviteStatus struct {
+	ID        string `json:"id"`
+	Label     string `json:"label"`
+	CanInvite bool   `json:"can_invite"`
 }
 
 // DevicePairing is the link that "device link --qr" shows to a new device; kind device.pairing, on stderr.

@@ -73,7 +73,16 @@ func TestInvitationMadeInTheBrowserAdmitsAFriend(t *testing.T) {
 	p.screen("invite-refused")
 
 	must(t, club.SetLimit(t.Context(), "user-invites", 1))
+	p.press("Network", "How the operator lists you")
+	p.sees("You may invite friends")
+	p.screen("standing")
+	p.press("Close", "Profile")
+	alice.json("group", "create", "Choir")
 	p.press("Invite a friend")
+	p.sees("Which groups")
+	p.screen("invite-groups")
+	p.click("checkbox", "Choir")
+	p.press("Create link")
 	p.find("image", "QR code")
 	p.screen("invite")
 	link := eval[string](p, `document.querySelector('dialog').innerText.match(/starling:invite\S+/)[0]`)
@@ -87,4 +96,5 @@ func TestInvitationMadeInTheBrowserAdmitsAFriend(t *testing.T) {
 	friend.press("Create account")
 	friend.sees("Save your recovery phrase")
 	alice.eventually("Bob", "contact", "list")
+	alice.eventually("Bob", "group", "show", "Choir")
 }

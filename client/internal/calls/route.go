@@ -198,7 +198,7 @@ func (r *route) dial(ctx context.Context, id ident.NodeID) (*callrelay.Conn, err
 	if !listed {
 		return nil, fault.New(fault.Unavailable, "reach call relay "+id.Short(), "it has left the cluster")
 	}
-	ctx, stop := context.WithTimeout(ctx, dialWait)
+	ctx, stop := context.WithTimeout(ctx, dialWait+r.e.core.ProxyTime())
 	defer stop()
 	return callrelay.Dial(ctx, r.e.dialer, node, ticket, r.deliver)
 }

@@ -75,21 +75,26 @@ func (n *Network) identity() Identity {
 	return n.cfg.Identity()
 }
 
-// withPass adds the client's pass to the context of a new circuit. Only the signed directory can demand it,
-// because it lets a guard recognize the client at any address.
+// withPass adds the client's pass to the context of a new circuit.
 func (n *Network) withPass(ctx context.Context, p *plan) context.Context {
-	if !p.view.dir.Params.InviteOnly() {
-		return ctx
+	if pass := n.pass(p); pass != nil {
+		return cellstream.WithPass(ctx, pass)
 	}
+	return ctx
+}
+
+// pass returns the client's pass for p's guard, or nil. Only the signed directory can demand it, because it lets a
+// guard recognize the client at any address.
+func (n *Network) pass(p *plan) []byte {
 	id := n.identity()
-	if id.Key.IsZero() {
-		return ctx
+	if !p.view.dir.Params.InviteOnly() || id.Key.IsZero() {
+		return nil
 	}
 	pass := admission.Pass(id.Key, p.guard.id)
 	if n.hasSpare() && n.state.presentsSpare() {
 		pass = append(pass, admission.Pass(id.Spare, p.guard.id)...)
 	}
-	return cellstream.WithPass(ctx, pass)
+	return pass
 }
 
 // hasSpare reports whether the client has a spare key that all guards understand.

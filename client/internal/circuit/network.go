@@ -63,6 +63,9 @@ type Config struct {
 
 	Dial rpc.DialFunc // nil: the plain network
 
+	// ProxyTime returns the time that a proxy may add to a request on a new connection. Nil means none.
+	ProxyTime func() time.Duration
+
 	// DialUDP opens the sockets that show this machine's address; nothing is sent. Nil: a change of address is
 	// noticed only by the silence that follows.
 	DialUDP func(ctx context.Context, addr string) (net.Conn, error)
@@ -116,6 +119,7 @@ type Network struct {
 	mu        sync.Mutex // taken after stateFile.mu, never before
 	closed    bool
 	rng       *rand.Rand
+	bootstrap []directory.Bootstrap
 	view      *view            // nil before the first directory
 	fresh     chan struct{}    // closed and replaced on each new view and each failed fetch
 	rechecked notify.Broadcast // fired by Recheck
@@ -162,6 +166,7 @@ func New(cfg Config) (*Network, error) {
 		admission:    admissionState{refused: map[ident.NodeID]time.Time{}},
 	}
 	var err error
+	n.bootstrap = cfg.Cluster.Bootstrap
 	if n.state, err = openState(cfg.Dir, cfg.Cluster.ID); err != nil {
 		return nil, err
 	}

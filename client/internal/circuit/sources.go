@@ -35,12 +35,20 @@ func (n *Network) sources() (out []source) {
 			}
 		}
 	}
-	for _, b := range n.cfg.Cluster.Bootstrap {
+	for _, b := range n.bootstrap {
 		add(b.NodeID, b.ClientAddrs)
 	}
 	n.rng.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
 	slices.SortStableFunc(out, func(a, b source) int { return n.sourceRank(a) - n.sourceRank(b) })
 	return out
+}
+
+// SetBootstrap replaces the nodes of the cluster file, and asks them for the directory.
+func (n *Network) SetBootstrap(nodes []directory.Bootstrap) {
+	n.mu.Lock()
+	n.bootstrap = nodes
+	n.mu.Unlock()
+	n.refetch()
 }
 
 func (n *Network) sourceRank(s source) int {

@@ -179,12 +179,19 @@ func (n *Network) wantVersion(version uint64) {
 
 // fetch asks nodes until one has a directory that is no older than the current one.
 func (n *Network) fetch(ctx context.Context, within time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, within+n.proxyTime())
 	defer cancel()
 	if err := n.fetchFromAny(ctx, "fetch directory", n.sources(), n.fetchFrom); err != nil {
 		return err
 	}
 	return n.confirm(ctx)
+}
+
+func (n *Network) proxyTime() time.Duration {
+	if n.cfg.ProxyTime == nil {
+		return 0
+	}
+	return n.cfg.ProxyTime()
 }
 
 // Probe returns nil as soon as any node responds on its client listener. It asks them in turn without waiting

@@ -52,7 +52,7 @@ func (n *Network) confirm(ctx context.Context) error {
 		return nil // not expired, or not yet valid, which is checked elsewhere
 	}
 	need := min(len(v.dir.Nodes)/2+1, maxWitnesses)
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout+n.proxyTime())
 	defer cancel()
 	var mu sync.Mutex
 	var all sync.WaitGroup

@@ -67,7 +67,7 @@ func (c *Core) EnrollAsDevice(ctx context.Context, op string, change admission.C
 }
 
 func (c *Core) enroll(ctx context.Context, change []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, enrollPatience)
+	ctx, cancel := context.WithTimeout(ctx, enrollPatience+2*c.ProxyTime()) // for the directory, and a guard
 	defer cancel()
 	return c.Net.Enroll(ctx, change)
 }

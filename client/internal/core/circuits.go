@@ -16,7 +16,7 @@ type circuits struct{ *circuit.Network }
 func NewCircuits(cfg NetworkConfig) (Network, error) {
 	n, err := circuit.New(circuit.Config{
 		Cluster: cfg.Cluster, Dir: cfg.Dir, Mailbox: cfg.Mailbox, Logger: cfg.Logger, Clock: cfg.Clock,
-		Dial: onTCP(cfg.Dial), DialUDP: cfg.DialUDP, Identity: cfg.Identity,
+		Dial: onTCP(cfg.Dial), ProxyTime: cfg.ProxyTime, DialUDP: cfg.DialUDP, Identity: cfg.Identity,
 	})
 	if err != nil {
 		return nil, err

@@ -91,6 +91,7 @@ type Config struct {
 	DialUDP func(ctx context.Context, addr string) (net.Conn, error) // as in NetworkConfig
 	// returns why the last connection through a proxy failed; may be nil
 	ProxyError func() error
+	Proxied    func() bool                          // reports whether Dial leads through a proxy; nil: it does not
 	Network    func(NetworkConfig) (Network, error) // nil: NewCircuits
 }
 
@@ -195,7 +196,8 @@ func (c *Core) Resume() (err error) {
 // Reconnect replaces the network with a new one that has not been started.
 func (c *Core) Reconnect() (err error) {
 	c.Net, err = c.cfg.Network(NetworkConfig{Cluster: c.Cluster, Dir: c.Profile.Dir, Mailbox: c.Mailbox,
-		Logger: c.Log, Clock: c.cfg.Clock, Dial: c.cfg.Dial, DialUDP: c.cfg.DialUDP, Identity: c.Identity})
+		ProxyTime: c.ProxyTime,
+		Logger:    c.Log, Clock: c.cfg.Clock, Dial: c.cfg.Dial, DialUDP: c.cfg.DialUDP, Identity: c.Identity})
 	return err
 }
 

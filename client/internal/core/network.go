@@ -10,11 +10,13 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/circuit"
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/proxy"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -57,6 +59,10 @@ type Network interface {
 	// Enroll sends a signed roster change, retrying until ctx ends. Errors: Unavailable, the cluster's
 	// rejection.
 	Enroll(ctx context.Context, change []byte) error
+	// Standing returns what the roster says about this client. Errors: as circuit.Network.Standing.
+	Standing(ctx context.Context) (admission.Standing, error)
+	// SetBootstrap replaces the nodes of the cluster file, and asks them for the directory.
+	SetBootstrap(nodes []directory.Bootstrap)
 	// Status returns the state of the network for display.
 	Status() circuit.Status
 }
@@ -359,10 +365,18 @@ func (c *Core) watchSilence(ctx context.Context) error {
 	return why
 }
 
+// ProxyTime returns the time that a proxy may add to a request on a new connection.
+func (c *Core) ProxyTime() time.Duration {
+	if c.cfg.Proxied != nil && c.cfg.Proxied() {
+		return proxy.Timeout
+	}
+	return 0
+}
+
 // Diagnose explains to the user why requests fail, and reports whether any node responds. Errors:
 // Unavailable.
 func (c *Core) Diagnose(ctx context.Context) (why error, nodesAnswer bool) {
-	ctx, stop := context.WithTimeout(ctx, answerTimeout)
+	ctx, stop := context.WithTimeout(ctx, answerTimeout+c.ProxyTime())
 	defer stop()
 	if err := c.Net.Probe(ctx); errors.Is(err, fault.ErrVersion) {
 		return fault.Wrap(fault.Unavailable, "connect", err), false
@@ -380,12 +394,13 @@ func (c *Core) Diagnose(ctx context.Context) (why error, nodesAnswer bool) {
 
 // NetworkConfig configures a Network.
 type NetworkConfig struct {
-	Cluster  *directory.ClusterFile
-	Dir      string // where guards and the directory version are kept
-	Mailbox  ident.MailboxID
-	Identity func() circuit.Identity
-	Logger   *slog.Logger
-	Clock    func() time.Time                                         // this machine's clock; nil: time.Now
-	Dial     func(ctx context.Context, addr string) (net.Conn, error) // nil: TCP
-	DialUDP  func(ctx context.Context, addr string) (net.Conn, error) // nil: no UDP
+	Cluster   *directory.ClusterFile
+	Dir       string // where guards and the directory version are kept
+	Mailbox   ident.MailboxID
+	Identity  func() circuit.Identity
+	Logger    *slog.Logger
+	Clock     func() time.Time                                         // this machine's clock; nil: time.Now
+	Dial      func(ctx context.Context, addr string) (net.Conn, error) // nil: TCP
+	DialUDP   func(ctx context.Context, addr string) (net.Conn, error) // nil: no UDP
+	ProxyTime func() time.Duration                                     // as in circuit.Config
 }

@@ -77,7 +77,7 @@ func (c *Manager) running(ctx context.Context, f func() error) error {
 func (c *Manager) probe(ctx context.Context) error {
 	var why error
 	for _, within := range []time.Duration{probeTimeout, 4 * probeTimeout} {
-		limited, stop := context.WithTimeout(ctx, within)
+		limited, stop := context.WithTimeout(ctx, within+2*c.core.ProxyTime()) // for the directory, and a guard
 		err := c.core.Reach(limited)
 		stop()
 		if errors.Is(err, fault.ErrNotAdmitted) {

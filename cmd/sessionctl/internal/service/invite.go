@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -12,6 +13,8 @@ func inviteMethods() []*Method {
 	return []*Method{
 		method("invite.create", (*Service).CreateInvite, document("invite", itself[sessionapi.Invite]),
 			"Create a link that invites somebody to the cluster"),
+		method("invite.status", (*Service).InviteStatus, document("invite.status", itself[sessionapi.InviteStatus]),
+			"Show how the operator lists this account, and whether it may invite"),
 		method("invite.accept", (*Service).AcceptInvite, change(document("account", sessionapi.AccountOf)),
 			"Admit this account to the cluster again"),
 	}
@@ -27,11 +30,43 @@ func (s *Service) CreateInvite(ctx context.Context, r sessionapi.InviteRequest) 
 	if err != nil {
 		return sessionapi.Invite{}, err
 	}
+	o := client.InviteOptions{Label: r.Label, Uses: r.Uses, For: life}
+	if o.Groups, err = s.invitationGroups(ctx, r.Groups); err != nil {
+		return sessionapi.Invite{}, err
+	}
 	ctx, cancel := s.deadline(ctx)
 	defer cancel()
-	i, err := c.Invite(ctx, client.InviteOptions{Label: r.Label, Uses: r.Uses, For: life})
+	i, err := c.Invite(ctx, o)
 	return sessionapi.Invite{ID: i.ID, Link: i.Link, WebLink: c.WebLink(i.Link), Uses: i.Uses,
 		Until: i.Until.UnixMilli()}, s.sess.WrapError("create invitation", err)
+}
+
+// invitationGroups returns the IDs of the groups that the user has named.
+func (s *Service) invitationGroups(ctx context.Context, names []string) (ids []ident.GroupID, err error) {
+	for _, name := range names {
+		c, err := s.sess.OpenSynced(ctx)
+		if err != nil {
+			return nil, err
+		}
+		g, err := s.find(c).Group(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, g.ID)
+	}
+	return ids, nil
+}
+
+// InviteStatus asks the cluster for the account's entry in the list of users.
+func (s *Service) InviteStatus(ctx context.Context, _ sessionapi.NoParams) (sessionapi.InviteStatus, error) {
+	c, err := s.sess.Online(ctx)
+	if err != nil {
+		return sessionapi.InviteStatus{}, err
+	}
+	ctx, cancel := s.deadline(ctx)
+	defer cancel()
+	standing, err := c.Standing(ctx)
+	return sessionapi.InviteStatus(standing), s.sess.WrapError("ask the cluster", err)
 }
 
 // AcceptInvite admits the account by an invitation.

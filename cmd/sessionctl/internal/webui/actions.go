@@ -57,6 +57,7 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"storage.free":   (*call).freeStorage,
 		"start-at-login": (*call).setStartAtLogin, "invite": (*call).invite, "proxy": (*call).setProxy,
 
+		"standing": (*call).showStanding, "cluster.paste": (*call).pasteClusterLink, "cluster.use": (*call).useClusterLink,
 		"device.pair": (*call).pairDevice, "saved": func(*call) error { return nil },
 		"device.add": withPassword((*call).addDevice), "device.rename": op((*svc).RenameDevice),
 		"device.history": (*call).sendHistory, "device.revoke": op((*svc).RevokeDevice), "device.contest": (*call).contest,
@@ -288,14 +289,6 @@ func (k *call) createGroupLink() error {
 	made, err := perform(k, (*svc).CreateLink)
 	if err == nil {
 		k.showDialog("share", url.Values{"link": {made.Link.Link}})
-	}
-	return err
-}
-
-func (k *call) invite() error {
-	made, err := k.svc.CreateInvite(k.ctx, sessionapi.InviteRequest{})
-	if err == nil {
-		k.showDialog("invite", url.Values{"link": {made.Link}})
 	}
 	return err
 }

@@ -39,7 +39,7 @@ func (s *Server) follow(k *call) error {
 	case client.IsDeviceLink(link):
 		return cli.Usage("this device already has an account, so it cannot be linked to another")
 	case client.IsClusterLink(link):
-		k.toast("You already have an account, so the link was not used")
+		return k.offerClusterLink(s.cfg.Session.Client, link)
 	case opensChat(link):
 		k.showDialog("link", url.Values{"link": {link}})
 	default:

@@ -15,7 +15,7 @@ func (k *call) pairDevice() error {
 	if err != nil {
 		return err
 	}
-	k.showDialog("pair", url.Values{"link": {link}})
+	k.showDialog("pair", url.Values{"link": {link}, "move": k.args["move"]})
 	ctx, cancel := context.WithCancel(k.ctx)
 	shows := func(v *view) bool { return v.Dialog == "pair" && v.DialogArgs.Get("link") == link }
 	k.users.Go(func() {

@@ -38,6 +38,7 @@ type Config struct {
 	ForgetName func() error
 	Backups    BackupKeys
 	Desktop    Desktop // can be nil
+	Origin     string  // of the web app; "" on a desktop
 }
 
 // A Server serves one profile on one port of the loopback addresses.

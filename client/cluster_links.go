@@ -1,0 +1,173 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/rpc"
+)
+
+// IsClusterLink reports whether s claims to lead to a cluster: a cluster link, an invitation or a device link.
+func IsClusterLink(s string) bool {
+	return directory.IsLink(s) || admission.IsLink(s) || IsDeviceLink(s)
+}
+
+// WithLink returns cfg with the Cluster, and the Invitation or DeviceLink if there is one, of a link that
+// IsClusterLink accepts. It fetches the cluster file from the link's nodes through the proxy, and checks it against
+// the link. It does not use up the invitation. Errors: Invalid (a malformed link), Unavailable, and those
+// of ChooseProxy.
+func (cfg Config) WithLink(ctx context.Context, text string) (Config, error) {
+	link, err := clusterLinkIn(text)
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Invitation, cfg.DeviceLink = "", ""
+	switch {
+	case IsDeviceLink(text):
+		cfg.DeviceLink = text
+	case admission.IsLink(text):
+		cfg.Invitation = text
+	}
+	through, err := cfg.ChooseProxy()
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Cluster, err = newRoute(cfg, through).followLink(ctx, link)
+	return cfg, err
+}
+
+// clusterLinkIn returns the part of a cluster link, an invitation or a device link that leads to the cluster.
+func clusterLinkIn(text string) (directory.Link, error) {
+	switch {
+	case IsDeviceLink(text):
+		pairing, err := account.ParsePairing(text)
+		if err != nil {
+			return directory.Link{}, err
+		}
+		return pairing.Cluster, nil
+	case admission.IsLink(text):
+		invitation, err := admission.ParseLink(text)
+		if err != nil {
+			return directory.Link{}, err
+		}
+		return invitation.Cluster, nil
+	}
+	return directory.ParseLink(text)
+}
+
+// followLink fetches the cluster file that a link names.
+func (r *route) followLink(ctx context.Context, link directory.Link) (*directory.ClusterFile, error) {
+	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return r.dial(ctx, addr) }
+	file, err := rpc.FollowLink(ctx, link, dial)
+	if trouble := r.proxyError(); err != nil && trouble != nil {
+		err = fault.Wrap(fault.Unavailable, "follow link", trouble)
+	}
+	return file, err
+}
+
+// UpdateCluster takes the addresses of the nodes from a newer link of the account's cluster, which it needs after all
+// of them have moved. The link can be any that [IsClusterLink] accepts, and is not used up. It needs Run. Errors:
+// Denied (another cluster's link), and those of [Config.WithLink].
+func (c *Client) UpdateCluster(ctx context.Context, text string) error {
+	link, err := c.ownClusterLink(text)
+	if err != nil {
+		return err
+	}
+	file, err := c.route.followLink(ctx, link)
+	if err != nil {
+		return err
+	}
+	if _, err := c.core.Profile.Cluster(file, nil); err != nil {
+		return err
+	}
+	c.core.Net.SetBootstrap(file.Bootstrap)
+	c.core.Link.Retry()
+	return c.awaitAddresses(ctx, file.Link())
+}
+
+// ownClusterLink is clusterLinkIn for a link that must be of the account's cluster.
+func (c *Client) ownClusterLink(text string) (directory.Link, error) {
+	link, err := clusterLinkIn(text)
+	if err == nil && link.ID != c.core.Cluster.ID {
+		err = fault.New(fault.Denied, "use cluster link", "it is for another cluster than %q", c.core.Cluster.Name)
+	}
+	return link, err
+}
+
+// LinkNews describes what a cluster link or an invitation would change for an existing account.
+type LinkNews struct {
+	Addresses []string // of nodes, which this device does not know; see [Client.UpdateCluster]
+
+	// The effects of [Client.AcceptInvitation].
+	Admission bool // the cluster refuses the account now
+	Contact   bool // the inviter is no contact yet
+	Groups    int  // to join; 0 if this device has accepted the invitation before
+}
+
+// LinkNews inspects a link that [IsClusterLink] accepts, and sends nothing. Errors: Invalid, Denied (another
+// cluster's link).
+func (c *Client) LinkNews(ctx context.Context, text string) (news LinkNews, err error) {
+	link, err := c.ownClusterLink(text)
+	if err := errors.Join(err, ctx.Err()); err != nil {
+		return news, err
+	}
+	news.Addresses = c.unknownAddresses(link)
+	invitation, err := admission.ParseLink(text)
+	if err != nil {
+		return news, nil // another kind of link
+	}
+	_, refusal := c.core.Link.Get()
+	news.Admission = errors.Is(refusal, ErrNotAdmitted)
+	if !c.hasInviter(invitation) {
+		return news, nil
+	}
+	err = c.core.View(func(tx *store.Tx) error {
+		if tx.Meta(acceptedKey(invitation)) != nil {
+			return tx.Err()
+		}
+		inviter, err := c.people.Get(tx, invitation.Inviter)
+		news.Contact, news.Groups = !inviter.Approved, len(invitation.Groups)
+		return err
+	})
+	return news, err
+}
+
+// unknownAddresses returns the client addresses in a link that the directory does not have for their nodes.
+func (c *Client) unknownAddresses(link directory.Link) (unknown []string) {
+	d := c.core.Net.Directory()
+	for _, b := range link.Bootstrap {
+		var known []string
+		if d != nil {
+			if node, listed := d.Node(b.NodeID); listed {
+				known = node.ClientAddrs
+			}
+		}
+		for _, addr := range rpc.Dialable(b.ClientAddrs) {
+			if !slices.Contains(known, addr) {
+				unknown = append(unknown, addr)
+			}
+		}
+	}
+	return unknown
+}
+
+// awaitAddresses waits a moment for the directory that has a link's addresses, so that links which the client makes
+// next have them too.
+func (c *Client) awaitAddresses(ctx context.Context, link directory.Link) error {
+	const patience, poll = 5 * time.Second, 50 * time.Millisecond
+	for began := time.Now(); len(c.unknownAddresses(link)) > 0 && time.Since(began) < patience; {
+		if err := retry.Sleep(ctx, poll); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,96 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// An invitation to the cluster carries an ordinary link of each group that it leads to. The newcomer's profile keeps
+// these links until it has used them, so that closing the app after the first screen loses none.
+
+// metaGroupLink is the prefix of a meta key that ends with an unused group link.
+const metaGroupLink = "invited_to_"
+
+// checkInvitationGroups returns the distinct groups of an invitation, if this account can make links to them.
+func (c *Client) checkInvitationGroups(ctx context.Context, ids []ident.GroupID) (distinct []ident.GroupID, err error) {
+	const op = "create invitation"
+	for _, id := range ids {
+		g, err := c.Group(id).Get(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if g.Status != GroupJoined || g.Role != RoleAdmin {
+			return nil, fault.New(fault.Denied, op, "only an admin of group %q can invite to it", g.Name)
+		}
+		if !slices.Contains(distinct, id) {
+			distinct = append(distinct, id)
+		}
+	}
+	if len(distinct) > admission.MaxLinkGroups {
+		return nil, fault.New(fault.Invalid, op, "%d groups, want at most %d", len(distinct), admission.MaxLinkGroups)
+	}
+	return distinct, nil
+}
+
+// addGroupLinks adds this account's name and a new link of each group to an invitation.
+func (c *Client) addGroupLinks(ctx context.Context, l *admission.Link, ids []ident.GroupID, until time.Time,
+	uses int) error {
+	for _, id := range ids {
+		made, err := c.Group(id).CreateLink(ctx, until, uses, 0)
+		if err != nil {
+			return err
+		}
+		l.InviterName, l.Groups = c.Account().Name, append(l.Groups, made.Link)
+	}
+	return nil
+}
+
+// keepGroupLinks stores the group links of an accepted invitation for joinInvitedGroups.
+func keepGroupLinks(tx *store.Tx, l *admission.Link) {
+	for _, link := range l.Groups {
+		tx.SetMeta(metaGroupLink+link, []byte{1})
+	}
+}
+
+// joinInvitedGroups uses the stored group links. It keeps those that may work later.
+func (c *Client) joinInvitedGroups(ctx context.Context) error {
+	var links []string
+	if err := c.core.View(func(tx *store.Tx) error {
+		links = slices.Sorted(maps.Keys(tx.MetaUnder(metaGroupLink)))
+		return tx.Err()
+	}); err != nil {
+		return err
+	}
+	for _, link := range links {
+		if err := c.useGroupLink(ctx, link); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Client) useGroupLink(ctx context.Context, link string) error {
+	_, refusal := c.groups.JoinLink(ctx, link)
+	final := slices.Contains([]fault.Kind{fault.Invalid, fault.NotFound, fault.Denied, fault.Corrupt},
+		fault.KindOf(refusal))
+	if refusal != nil && (!final || ctx.Err() != nil || errors.Is(refusal, ErrNotAdmitted)) {
+		return refusal
+	}
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		if refusal != nil && tx.Meta(metaGroupLink+link) != nil {
+			fx.Emit(core.Event{Kind: core.EventNotice,
+				Text: "a group of your invitation could not be joined: " + refusal.Error()})
+		}
+		tx.DropMeta(metaGroupLink + link)
+		return tx.Err()
+	})
+}

@@ -1,0 +1,136 @@
+package webui
+
+import (
+	"errors"
+	"net/url"
+	"strconv"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// OwnGroups returns the groups to which the account can invite.
+func (p *page) OwnGroups() (out []person) {
+	for _, g := range p.groupsWithAdminRole() {
+		var c chat
+		p.describeChat(&c, client.Conversation{ID: g.ID.String(), Type: "group", Name: g.Name, Status: g.Status})
+		out = append(out, person{ID: g.ID.String(), Name: c.Title, Avatar: c.Avatar})
+	}
+	return out
+}
+
+func (k *call) groupsWithAdminRole() (out []client.Group) {
+	all, _ := k.c.Groups(k.ctx) // a failed store ends the process
+	for _, g := range all {
+		if g.Status == client.GroupJoined && g.Role == client.RoleAdmin {
+			out = append(out, g)
+		}
+	}
+	return out
+}
+
+// invite makes an invitation to the cluster, after asking which groups it leads to if there is a choice.
+func (k *call) invite() error {
+	if !k.args.Has("chosen") && len(k.groupsWithAdminRole()) > 0 {
+		k.showDialog("invite-groups", nil)
+		return nil
+	}
+	made, err := perform(k, (*svc).CreateInvite)
+	if err == nil {
+		k.showDialog("invite", url.Values{"link": {made.Link}, "groups": k.args["groups"]})
+	}
+	return err
+}
+
+// showStanding shows how the operator lists the account.
+func (k *call) showStanding() error {
+	s, err := perform(k, (*svc).InviteStatus)
+	if errors.Is(err, fault.NotFound) {
+		k.toast("Anyone can use this server, so its operator keeps no labels")
+		return nil
+	}
+	if err == nil {
+		k.showDialog("standing", url.Values{"label": {s.Label}, "invite": {strconv.FormatBool(s.CanInvite)}})
+	}
+	return err
+}
+
+// InvitedGroups returns the number of groups that a new account joins by its invitation.
+func (st start) InvitedGroups() int {
+	l, err := admission.ParseLink(st.config.Invitation)
+	if err != nil {
+		return 0
+	}
+	return len(l.Groups)
+}
+
+// offerClusterLink asks whether the account should use a cluster link or an invitation, if that has anything new.
+func (k *call) offerClusterLink(c *client.Client, link string) error {
+	news, err := c.LinkNews(k.ctx, link)
+	switch {
+	case errors.Is(err, fault.Denied):
+		return cli.Usage("you already have an account, and this link is for another server")
+	case err != nil:
+		return err
+	case len(news.Addresses) == 0 && !news.Contact && news.Groups == 0 && !news.Admission:
+		k.toast("You already have an account, so the link was not used")
+		return nil
+	}
+	k.showDialog("cluster-link", url.Values{"link": {link}, "address": news.Addresses,
+		"contact": {strconv.FormatBool(news.Contact)}, "groups": {strconv.Itoa(news.Groups)},
+		"admission": {strconv.FormatBool(news.Admission)}})
+	return nil
+}
+
+// pasteClusterLink is follow for a link that the user has entered in the settings.
+func (k *call) pasteClusterLink() error {
+	link := ident.Pasted(k.args.Get("link"))
+	if !client.IsClusterLink(link) || client.IsDeviceLink(link) {
+		return cli.Usage("paste the whole link; it contains starling:cluster/ or starling:invite/")
+	}
+	return k.offerClusterLink(k.c, link)
+}
+
+// useClusterLink uses the link that the user has agreed to.
+func (k *call) useClusterLink() error {
+	link := k.args.Get("link")
+	if err := k.c.UpdateCluster(k.ctx, link); err != nil {
+		return err
+	}
+	if admission.IsLink(link) {
+		if _, err := perform(k, (*svc).AcceptInvite); err != nil {
+			return err
+		}
+	}
+	if k.NewAppAddress() != "" {
+		k.showDialog("move", nil)
+		return nil
+	}
+	k.showDialog("", nil)
+	k.toast("The link was used")
+	return nil
+}
+
+// NewAppAddress returns the origin at which the cluster serves the web app, if this is a web app from another. Users
+// must trust its host, so only a node that the cluster file names can attract them.
+func (k *call) NewAppAddress() (address string) {
+	own := k.tab.srv.cfg.Origin
+	link, err := directory.ParseLink(k.c.ClusterLink())
+	if own == "" || err != nil {
+		return ""
+	}
+	for _, node := range link.Bootstrap {
+		app := directory.AppURL(node.ClientAddrs)
+		if app == own {
+			return ""
+		}
+		if _, named := k.c.ClusterFile().Signer(node.NodeID); named && address == "" {
+			address = app
+		}
+	}
+	return address
+}
