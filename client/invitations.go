@@ -53,8 +53,6 @@ type InviteOptions struct {
 	Label string        // what the operator sees beside the users who accept it
 	Uses  int           // how many users may accept it; 0 means 1
 	For   time.Duration // its lifetime, at most 30 days; 0 means 7 days
-	// Groups are joined by each user who accepts it. This account must be an admin of them. At most 8.
-	Groups []ident.GroupID
 }
 
 // ClusterInvitation is an invitation to the cluster.
@@ -66,19 +64,25 @@ type ClusterInvitation struct {
 }
 
 // Invite creates an invitation to the cluster. Each user who accepts it becomes a contact of this account,
-// unless it removes a device first, and joins o.Groups as by [Client.JoinGroup].
-// The operator learns which user made it, but neither this account's ID nor the groups. It needs Run.
+// unless it removes a device first.
+// The operator learns which user made it, but not this account's ID. It needs Run.
 //
-// Errors: Denied (the operator does not let this user invite, or it is no admin of a group), Limited (too many are
-// unused), Invalid, Unavailable, and those of [GroupHandle.CreateLink].
+// Errors: Denied (the operator does not let this user invite), Limited (too many are unused), Invalid,
+// Unavailable.
 func (c *Client) Invite(ctx context.Context, o InviteOptions) (ClusterInvitation, error) {
+	return c.InviteToGroups(ctx, o)
+}
+
+// InviteToGroups is like [Client.Invite], and each user who accepts the invitation also joins up to eight groups, as
+// by a link of each. Nodes are not told which. Errors: those of Invite and [GroupHandle.CreateLink].
+func (c *Client) InviteToGroups(ctx context.Context, o InviteOptions, groups ...ident.GroupID) (ClusterInvitation, error) {
 	const op = "create invitation"
 	o.Uses, o.For = cmp.Or(o.Uses, 1), cmp.Or(o.For, admission.DefaultLife)
 	err := admission.CheckInvitation(o.Label, o.Uses, o.For, admission.MaxUserLife)
 	if err := cmp.Or(err, c.core.Keys.CheckActive(op)); err != nil {
 		return ClusterInvitation{}, err
 	}
-	if o.Groups, err = c.checkInvitationGroups(ctx, o.Groups); err != nil {
+	if groups, err = c.checkInvitationGroups(ctx, groups); err != nil {
 		return ClusterInvitation{}, err
 	}
 	if err := c.WaitOnline(ctx); err != nil {
@@ -99,7 +103,7 @@ func (c *Client) Invite(ctx context.Context, o InviteOptions) (ClusterInvitation
 		return ClusterInvitation{}, err
 	}
 	// These come last, so that a refused invitation leaves no group link open.
-	if err := c.addGroupLinks(ctx, link, o.Groups, until.Time(), o.Uses); err != nil {
+	if err := c.addGroupLinks(ctx, link, groups, until.Time(), o.Uses); err != nil {
 		return ClusterInvitation{}, err
 	}
 	return ClusterInvitation{ID: change.Subject.ID(), Link: link.Text(), Uses: o.Uses, Until: until.Time()},

@@ -39,6 +39,7 @@ func (n *Node) RegisterPeer(s grpc.ServiceRegistrar) {
 func (n *Node) RegisterClient(s grpc.ServiceRegistrar) {
 	pb.RegisterClientsServer(s, clientServer{n: n})
 	pb.RegisterEnrollmentsServer(s, enrollServer{n: n})
+	pb.RegisterStandingsServer(s, standingServer{n: n})
 	grpc_health_v1.RegisterHealthServer(s, n.health)
 }
 
@@ -104,7 +105,12 @@ func (s enrollServer) Enroll(ctx context.Context, q *pb.EnrollRequest) (*pb.Enro
 	return &pb.EnrollResponse{}, withDetail(s.n.Enroll(ctx, q.GetChange()))
 }
 
-func (s enrollServer) Standing(_ context.Context, q *pb.StandingRequest) (*pb.StandingResponse, error) {
+type standingServer struct {
+	pb.UnimplementedStandingsServer
+	n *Node
+}
+
+func (s standingServer) Standing(_ context.Context, q *pb.StandingRequest) (*pb.StandingResponse, error) {
 	standing, err := s.n.standing(q.GetPass())
 	return &pb.StandingResponse{Id: standing.ID, Label: standing.Label, CanInvite: standing.CanInvite}, withDetail(err)
 }

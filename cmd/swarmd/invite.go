@@ -193,11 +193,8 @@ func (v *orderVerb) revoke(cmd *cobra.Command, noun string, changes ...admission
 	if !v.a.json {
 		return nil
 	}
-	result := map[string]any{"id": ids[0], "revoked": !v.dryRun}
-	if len(ids) > 1 {
-		result["invitees"] = ids[1:]
-	}
-	return cli.WriteJSON(cmd.OutOrStdout(), noun+".revoke", result)
+	return cli.WriteJSON(cmd.OutOrStdout(), noun+".revoke",
+		map[string]any{"id": ids[0], "revoked": !v.dryRun, "also_revoked": ids[1:]})
 }
 
 func (a *app) roster(ctx context.Context, t target) (*admission.Roster, error) {

@@ -188,7 +188,7 @@ func Enroll(ctx context.Context, conn grpc.ClientConnInterface, change []byte) e
 // FetchStanding asks a node what the roster says about the holder of a pass. Errors: as FetchDirectory.
 func FetchStanding(ctx context.Context, conn grpc.ClientConnInterface, pass []byte) (admission.Standing, error) {
 	const maxAnswer = 1 << 10
-	resp, err := pb.NewEnrollmentsClient(conn).Standing(ctx, &pb.StandingRequest{Pass: pass},
+	resp, err := pb.NewStandingsClient(conn).Standing(ctx, &pb.StandingRequest{Pass: pass},
 		grpc.MaxCallRecvMsgSize(maxAnswer))
 	return admission.Standing{ID: resp.GetId(), Label: resp.GetLabel(), CanInvite: resp.GetCanInvite()},
 		FromStatus("", err)

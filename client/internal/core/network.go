@@ -16,8 +16,6 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
-	"github.com/starling-swarm/starling/internal/proxy"
-	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -335,61 +333,6 @@ func (c *Core) WentOffline(cause error) {
 		errors.Is(cause, fault.ErrVersion) {
 		c.Link.Fail(cause) // waiting fixes neither a wrong clock nor a version mismatch
 	}
-}
-
-// answerTimeout is how long the nodes have to respond before the cluster counts as unreachable. A new
-// connection and a response take five round trips.
-const answerTimeout = 10 * time.Second
-
-// patienceFactor multiplies the patience for an extra wait when nodes respond but no circuit works, so that
-// paths around the broken nodes can be tried.
-const patienceFactor = 4
-
-// watchSilence waits for the cluster and returns the reason to give up, or nil if ctx ends first.
-func (c *Core) watchSilence(ctx context.Context) error {
-	patience := c.Tunables.Unreachable
-	if c.cfg.Patience > 0 {
-		patience = c.cfg.Patience
-	}
-	retry.Sleep(ctx, patience)
-	if ctx.Err() != nil {
-		return nil
-	}
-	why, answers := c.Diagnose(ctx)
-	if answers {
-		retry.Sleep(ctx, patienceFactor*patience)
-	}
-	if ctx.Err() != nil {
-		return nil
-	}
-	return why
-}
-
-// ProxyTime returns the time that a proxy may add to a request on a new connection.
-func (c *Core) ProxyTime() time.Duration {
-	if c.cfg.Proxied != nil && c.cfg.Proxied() {
-		return proxy.Timeout
-	}
-	return 0
-}
-
-// Diagnose explains to the user why requests fail, and reports whether any node responds. Errors:
-// Unavailable.
-func (c *Core) Diagnose(ctx context.Context) (why error, nodesAnswer bool) {
-	ctx, stop := context.WithTimeout(ctx, answerTimeout+c.ProxyTime())
-	defer stop()
-	if err := c.Net.Probe(ctx); errors.Is(err, fault.ErrVersion) {
-		return fault.Wrap(fault.Unavailable, "connect", err), false
-	} else if err != nil {
-		c.Log.Debug("no node answers", "error", err)
-		silent := fault.New(fault.Unavailable, "connect", "no node of cluster %q answers", c.Cluster.Name)
-		if c.cfg.ProxyError != nil {
-			silent.Cause = c.cfg.ProxyError()
-		}
-		return silent, false
-	}
-	return fault.New(fault.Unavailable, "connect",
-		"nodes of cluster %q answer, but no request gets through", c.Cluster.Name), true
 }
 
 // NetworkConfig configures a Network.

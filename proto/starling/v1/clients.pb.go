@@ -520,9 +520,10 @@ const file_starling_v1_clients_proto_rawDesc = "" +
 	"\aClients\x12J\n" +
 	"\tDirectory\x12\x1d.starling.v1.DirectoryRequest\x1a\x1e.starling.v1.DirectoryResponse\x12P\n" +
 	"\vClusterFile\x12\x1f.starling.v1.ClusterFileRequest\x1a .starling.v1.ClusterFileResponse\x12;\n" +
-	"\x04Join\x12\x18.starling.v1.JoinRequest\x1a\x19.starling.v1.JoinResponse2\x99\x01\n" +
+	"\x04Join\x12\x18.starling.v1.JoinRequest\x1a\x19.starling.v1.JoinResponse2P\n" +
 	"\vEnrollments\x12A\n" +
-	"\x06Enroll\x12\x1a.starling.v1.EnrollRequest\x1a\x1b.starling.v1.EnrollResponse\x12G\n" +
+	"\x06Enroll\x12\x1a.starling.v1.EnrollRequest\x1a\x1b.starling.v1.EnrollResponse2T\n" +
+	"\tStandings\x12G\n" +
 	"\bStanding\x12\x1c.starling.v1.StandingRequest\x1a\x1d.starling.v1.StandingResponseBAZ?github.com/starling-swarm/starling/proto/starling/v1;starlingv1b\x06proto3"
 
 var (
@@ -555,12 +556,12 @@ var file_starling_v1_clients_proto_depIdxs = []int32{
 	6, // 1: starling.v1.Clients.ClusterFile:input_type -> starling.v1.ClusterFileRequest
 	4, // 2: starling.v1.Clients.Join:input_type -> starling.v1.JoinRequest
 	8, // 3: starling.v1.Enrollments.Enroll:input_type -> starling.v1.EnrollRequest
-	0, // 4: starling.v1.Enrollments.Standing:input_type -> starling.v1.StandingRequest
+	0, // 4: starling.v1.Standings.Standing:input_type -> starling.v1.StandingRequest
 	3, // 5: starling.v1.Clients.Directory:output_type -> starling.v1.DirectoryResponse
 	7, // 6: starling.v1.Clients.ClusterFile:output_type -> starling.v1.ClusterFileResponse
 	5, // 7: starling.v1.Clients.Join:output_type -> starling.v1.JoinResponse
 	9, // 8: starling.v1.Enrollments.Enroll:output_type -> starling.v1.EnrollResponse
-	1, // 9: starling.v1.Enrollments.Standing:output_type -> starling.v1.StandingResponse
+	1, // 9: starling.v1.Standings.Standing:output_type -> starling.v1.StandingResponse
 	5, // [5:10] is the sub-list for method output_type
 	0, // [0:5] is the sub-list for method input_type
 	0, // [0:0] is the sub-list for extension type_name
@@ -581,7 +582,7 @@ func file_starling_v1_clients_proto_init() {
 			NumEnums:      0,
 			NumMessages:   10,
 			NumExtensions: 0,
-			NumServices:   2,
+			NumServices:   3,
 		},
 		GoTypes:           file_starling_v1_clients_proto_goTypes,
 		DependencyIndexes: file_starling_v1_clients_proto_depIdxs,

@@ -213,8 +213,7 @@ var Clients_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	Enrollments_Enroll_FullMethodName   = "/starling.v1.Enrollments/Enroll"
-	Enrollments_Standing_FullMethodName = "/starling.v1.Enrollments/Standing"
+	Enrollments_Enroll_FullMethodName = "/starling.v1.Enrollments/Enroll"
 )
 
 // EnrollmentsClient is the client API for Enrollments service.
@@ -225,8 +224,6 @@ const (
 type EnrollmentsClient interface {
 	// Enroll brings a signed change of the roster of users to the directory, and returns once it is committed.
 	Enroll(ctx context.Context, in *EnrollRequest, opts ...grpc.CallOption) (*EnrollResponse, error)
-	// Standing returns what the roster says about the caller. Needs protocol 5.
-	Standing(ctx context.Context, in *StandingRequest, opts ...grpc.CallOption) (*StandingResponse, error)
 }
 
 type enrollmentsClient struct {
@@ -247,16 +244,6 @@ func (c *enrollmentsClient) Enroll(ctx context.Context, in *EnrollRequest, opts 
 	return out, nil
 }
 
-func (c *enrollmentsClient) Standing(ctx context.Context, in *StandingRequest, opts ...grpc.CallOption) (*StandingResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(StandingResponse)
-	err := c.cc.Invoke(ctx, Enrollments_Standing_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // EnrollmentsServer is the server API for Enrollments service.
 // All implementations must embed UnimplementedEnrollmentsServer
 // for forward compatibility.
@@ -265,8 +252,6 @@ func (c *enrollmentsClient) Standing(ctx context.Context, in *StandingRequest, o
 type EnrollmentsServer interface {
 	// Enroll brings a signed change of the roster of users to the directory, and returns once it is committed.
 	Enroll(context.Context, *EnrollRequest) (*EnrollResponse, error)
-	// Standing returns what the roster says about the caller. Needs protocol 5.
-	Standing(context.Context, *StandingRequest) (*StandingResponse, error)
 	mustEmbedUnimplementedEnrollmentsServer()
 }
 
@@ -279,9 +264,6 @@ type UnimplementedEnrollmentsServer struct{}
 
 func (UnimplementedEnrollmentsServer) Enroll(context.Context, *EnrollRequest) (*EnrollResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Enroll not implemented")
-}
-func (UnimplementedEnrollmentsServer) Standing(context.Context, *StandingRequest) (*StandingResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method Standing not implemented")
 }
 func (UnimplementedEnrollmentsServer) mustEmbedUnimplementedEnrollmentsServer() {}
 func (UnimplementedEnrollmentsServer) testEmbeddedByValue()                     {}
@@ -322,24 +304,6 @@ func _Enrollments_Enroll_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Enrollments_Standing_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(StandingRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(EnrollmentsServer).Standing(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Enrollments_Standing_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(EnrollmentsServer).Standing(ctx, req.(*StandingRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // Enrollments_ServiceDesc is the grpc.ServiceDesc for Enrollments service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -351,9 +315,113 @@ var Enrollments_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "Enroll",
 			Handler:    _Enrollments_Enroll_Handler,
 		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "starling/v1/clients.proto",
+}
+
+const (
+	Standings_Standing_FullMethodName = "/starling.v1.Standings/Standing"
+)
+
+// StandingsClient is the client API for Standings service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Standings is the service of the client listener that tells users how the operator lists them. Needs protocol 5.
+type StandingsClient interface {
+	// Standing returns what the roster says about the caller.
+	Standing(ctx context.Context, in *StandingRequest, opts ...grpc.CallOption) (*StandingResponse, error)
+}
+
+type standingsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewStandingsClient(cc grpc.ClientConnInterface) StandingsClient {
+	return &standingsClient{cc}
+}
+
+func (c *standingsClient) Standing(ctx context.Context, in *StandingRequest, opts ...grpc.CallOption) (*StandingResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StandingResponse)
+	err := c.cc.Invoke(ctx, Standings_Standing_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// StandingsServer is the server API for Standings service.
+// All implementations must embed UnimplementedStandingsServer
+// for forward compatibility.
+//
+// Standings is the service of the client listener that tells users how the operator lists them. Needs protocol 5.
+type StandingsServer interface {
+	// Standing returns what the roster says about the caller.
+	Standing(context.Context, *StandingRequest) (*StandingResponse, error)
+	mustEmbedUnimplementedStandingsServer()
+}
+
+// UnimplementedStandingsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedStandingsServer struct{}
+
+func (UnimplementedStandingsServer) Standing(context.Context, *StandingRequest) (*StandingResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Standing not implemented")
+}
+func (UnimplementedStandingsServer) mustEmbedUnimplementedStandingsServer() {}
+func (UnimplementedStandingsServer) testEmbeddedByValue()                   {}
+
+// UnsafeStandingsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to StandingsServer will
+// result in compilation errors.
+type UnsafeStandingsServer interface {
+	mustEmbedUnimplementedStandingsServer()
+}
+
+func RegisterStandingsServer(s grpc.ServiceRegistrar, srv StandingsServer) {
+	// If the following call panics, it indicates UnimplementedStandingsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Standings_ServiceDesc, srv)
+}
+
+func _Standings_Standing_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StandingRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StandingsServer).Standing(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Standings_Standing_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StandingsServer).Standing(ctx, req.(*StandingRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Standings_ServiceDesc is the grpc.ServiceDesc for Standings service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Standings_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "starling.v1.Standings",
+	HandlerType: (*StandingsServer)(nil),
+	Methods: []grpc.MethodDesc{
 		{
 			MethodName: "Standing",
-			Handler:    _Enrollments_Standing_Handler,
+			Handler:    _Standings_Standing_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

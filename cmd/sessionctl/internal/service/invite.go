@@ -30,13 +30,13 @@ func (s *Service) CreateInvite(ctx context.Context, r sessionapi.InviteRequest) 
 	if err != nil {
 		return sessionapi.Invite{}, err
 	}
-	o := client.InviteOptions{Label: r.Label, Uses: r.Uses, For: life}
-	if o.Groups, err = s.invitationGroups(ctx, r.Groups); err != nil {
+	groups, err := s.invitationGroups(ctx, r.Groups)
+	if err != nil {
 		return sessionapi.Invite{}, err
 	}
 	ctx, cancel := s.deadline(ctx)
 	defer cancel()
-	i, err := c.Invite(ctx, o)
+	i, err := c.InviteToGroups(ctx, client.InviteOptions{Label: r.Label, Uses: r.Uses, For: life}, groups...)
 	return sessionapi.Invite{ID: i.ID, Link: i.Link, WebLink: c.WebLink(i.Link), Uses: i.Uses,
 		Until: i.Until.UnixMilli()}, s.sess.WrapError("create invitation", err)
 }
