@@ -35,6 +35,17 @@ func TestInvitationLeadsIntoAPrivateCluster(t *testing.T) {
 		}
 	}
 
+	// Carol's first message needs no command to learn that she was admitted to the group.
+	if err := c.SetLimit(t.Context(), "user-invites", 1); err != nil {
+		t.Fatal(err)
+	}
+	term.do("-p", "dave", "init", "--name", "Dave", "--invite", invite())
+	term.do("-p", "dave", "group", "create", "Family")
+	withGroup, _ := term.do("-p", "dave", "invite", "create", "--group", "family")["link"].(string)
+	term.do("-p", "carol", "init", "--name", "Carol", "--invite", withGroup)
+	term.do("-p", "dave", "sync", "pull")
+	term.do("-p", "carol", "send", "Family", "hello")
+
 	term.home = t.TempDir()
 	bob := term.sit(300, 30)
 	bob.sees("What do others call you?")

@@ -312,14 +312,25 @@ func (s *Service) checkAdmitted(ctx context.Context, c *client.Client, peer iden
 	if !ok {
 		return nil
 	}
-	g, err := c.Group(id).Get(ctx)
-	if _, held := view.JoinCause(g); err != nil || !held ||
-		g.Status != client.GroupWaiting && g.Status != client.GroupReturning {
+	if _, waits := awaitsAdmin(ctx, c, id); !waits {
+		return nil
+	}
+	if err := s.sess.SyncWithGroups(ctx, c); err != nil { // an admin may have answered since the last command
+		return err
+	}
+	g, waits := awaitsAdmin(ctx, c, id)
+	if !waits {
 		return nil
 	}
 	return cli.Fail("send to "+refs.SayGroup(g)+": queued until an admin lets this account in",
 		fault.New(fault.Unavailable, "", "%s", view.StatusText(g.Status)),
 		s.groupHint("join", g, " --wait joined --timeout 10m"))
+}
+
+func awaitsAdmin(ctx context.Context, c *client.Client, id ident.GroupID) (client.Group, bool) {
+	g, err := c.Group(id).Get(ctx)
+	_, held := view.JoinCause(g)
+	return g, err == nil && held && (g.Status == client.GroupWaiting || g.Status == client.GroupReturning)
 }
 
 func (s *Service) sendError(to recipient, state client.State, r client.Receipt, err error) error {
