@@ -9,7 +9,6 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/pushwire"
 )
 
@@ -126,19 +125,16 @@ func (h WebPushHandle) Legend(ctx context.Context) (WebPushLegend, error) {
 	found, err := h.c.push.Legend()
 	legend := WebPushLegend{TagKeys: map[string][]byte{}}
 	for _, m := range found.Mailboxes {
-		mailbox := WebPushMailbox{Scope: m.Scope.Short(), Fetched: uint64(m.Cursor)}
-		if m.Peer != h.c.core.Me.Key() {
-			mailbox.Group = ident.GroupID(m.Peer).String()
-		}
-		legend.Mailboxes = append(legend.Mailboxes, mailbox)
+		legend.Mailboxes = append(legend.Mailboxes,
+			WebPushMailbox{Scope: m.Scope.Short(), Group: m.Group, Fetched: uint64(m.Cursor)})
 	}
 	slices.SortFunc(legend.Mailboxes, func(a, b WebPushMailbox) int { return strings.Compare(a.Group, b.Group) })
 	for id, key := range found.Senders {
 		legend.TagKeys[id.String()] = key[:]
 	}
-	for _, id := range found.Groups {
+	for conversation, id := range found.Groups {
 		key := pushwire.JoinKey(id)
-		legend.TagKeys[id.String()] = key[:]
+		legend.TagKeys[conversation.String()] = key[:]
 	}
 	return legend, err
 }

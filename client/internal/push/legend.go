@@ -11,12 +11,14 @@ import (
 type Legend struct {
 	Mailboxes []Mailbox
 	Senders   map[ident.AccountID]pushwire.Key // contacts
-	Groups    []ident.GroupID                  // those that the account is in, or waits for
+	// Groups maps the conversations of groups that the account is in, or waits for, to the groups that continue them.
+	Groups map[ident.GroupID]ident.GroupID
 }
 
 // Mailbox is the mailbox of the account or of a group.
 type Mailbox struct {
 	Peer   ident.PeerKey
+	Group  string // the ID of its conversation; "" for the account's own mailbox
 	Scope  pushwire.Scope
 	Cursor envelope.Seq
 }
@@ -33,9 +35,9 @@ func (r *Registrar) Legend() (l Legend, err error) {
 			return l, err
 		}
 		scope := pushwire.ScopeOf(mailbox, r.entry(place{peer, r.core.Keys.Device()}))
-		l.Mailboxes = append(l.Mailboxes, Mailbox{peer, scope, cursor})
+		l.Mailboxes = append(l.Mailboxes, Mailbox{Peer: peer, Scope: scope, Cursor: cursor})
 	}
-	l.Senders = map[ident.AccountID]pushwire.Key{}
+	l.Senders, l.Groups = map[ident.AccountID]pushwire.Key{}, map[ident.GroupID]ident.GroupID{}
 	err = r.core.View(func(tx *store.Tx) error {
 		for _, id := range r.contacts() {
 			if key, _, ok := r.people.TagKeyOf(tx, id); ok {
@@ -43,8 +45,13 @@ func (r *Registrar) Legend() (l Legend, err error) {
 			}
 		}
 		for _, id := range tx.GroupIDs() {
-			if !r.groups.Ended(tx, id) {
-				l.Groups = append(l.Groups, id)
+			if !r.groups.Ended(tx, id) && r.groups.Newest(tx, id) == id {
+				l.Groups[r.groups.ConversationOf(id)] = id
+			}
+		}
+		for i, m := range l.Mailboxes {
+			if m.Peer != r.core.Me.Key() {
+				l.Mailboxes[i].Group = r.groups.ConversationOf(ident.GroupID(m.Peer)).String()
 			}
 		}
 		return tx.Err()
