@@ -108,8 +108,13 @@ func (w *world) checkPrivateCluster(cfg node.Config) {
 		all, err := alice.Groups(w.ctx())
 		w.must(err)
 		asked := func(g client.Group) bool { return g.Name == "choir" && g.Status == client.GroupWaiting }
-		if !slices.ContainsFunc(all, asked) {
-			w.Errorf("Alice's groups: got %+v, want the one that her other device has asked to join", all)
+		i := slices.IndexFunc(all, asked)
+		if i < 0 {
+			w.Fatalf("Alice's groups: got %+v, want the one that her other device has asked to join", all)
+		}
+		w.must(alice.Group(all[i].ID).Decline(w.ctx()))
+		if all, err = alice.Groups(w.ctx()); err != nil || slices.ContainsFunc(all, asked) {
+			w.Errorf("after canceling the request: got %+v, %v, want it gone", all, err)
 		}
 	}
 

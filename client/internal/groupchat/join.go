@@ -1,6 +1,7 @@
 package groupchat
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -26,6 +27,7 @@ import (
 //	join_look.go     Withdraw and Look
 //	enter.go         installing the keys
 //	rejoin.go        SeekKeys
+//	join_marks.go    requests of siblings of an earlier release
 
 var (
 	errOldLink = fault.New(fault.Denied, "join group",
@@ -65,6 +67,12 @@ func (c *Groups) Accept(ctx context.Context, id ident.GroupID) error {
 // Decline declines an invitation and notifies the inviter. It cancels a join in progress: if the account is admitted
 // anyway, it leaves. Errors: as for Accept.
 func (c *Groups) Decline(ctx context.Context, id ident.GroupID) error {
+	if err := cmp.Or(ctx.Err(), c.core.Keys.CheckActive("answer invitation")); err != nil {
+		return err
+	}
+	if shown, err := c.cancelMarkedJoin(id); shown || err != nil {
+		return err
+	}
 	return c.answerInvitation(ctx, id, func(tx *store.Tx, g *group) error {
 		in := g.invitation()
 		g.record.Decline(c.local(tx, g), c.core.NowMS())

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -148,16 +147,4 @@ func (old *oldMembership) migrateOutcome(r *membership.Record, l membership.Loca
 		r.Begin(gone.ID, nil, gone, l, now)
 		r.Fail(gone.ID, old.Cause)
 	}
-}
-
-// dropJoinMarks deletes the entries with which this device told siblings of earlier releases of its join request. They
-// would show the request for as long as the entries stay.
-func (c *Groups) dropJoinMarks(id ident.GroupID) (err error) {
-	me := c.core.Keys.Device()
-	for _, e := range c.core.Docs.Elements(devicesync.GroupAsking, string(id[:])) {
-		if bytes.HasPrefix(e, me[:]) {
-			err = errors.Join(err, c.core.Docs.Discard(devicesync.GroupAsking, string(id[:]), e))
-		}
-	}
-	return err
 }

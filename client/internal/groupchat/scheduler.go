@@ -148,7 +148,8 @@ func (c *Groups) resumeGroups() error {
 }
 
 func (c *Groups) resumeGroup(tx *store.Tx, fx *core.Effects, id ident.GroupID) error {
-	if err := errors.Join(c.dropJoinMarks(id), c.mergeDocument(tx, fx, id)); err != nil {
+	me := c.core.Keys.Device() // its marks are from before the upgrade
+	if err := errors.Join(c.dropJoinMarks(id, me[:]), c.mergeDocument(tx, fx, id)); err != nil {
 		return err
 	}
 	g, err := c.get(tx, id)

@@ -78,6 +78,10 @@ func (g *group) expire(own *bodyv1.Timer) *bodyv1.Timer {
 // Queue stores a group message and queues its delivery.
 func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 	m conv.Outgoing) (conv.Sent, error) {
+	if _, marked := c.viewMarkedJoin(tx, id); marked {
+		return conv.Sent{}, fault.New(fault.Denied, "send message",
+			"another device has asked to join the group: wait until an admin admits this account")
+	}
 	g, err := c.getNewest(tx, id)
 	if err != nil {
 		return conv.Sent{}, err

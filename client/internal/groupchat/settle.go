@@ -81,6 +81,11 @@ func (c *Groups) settle(tx *store.Tx, fx *core.Effects, g *group) error {
 	if g.view.Status == Outside && g.record.Term.Phase == membership.TermNone && len(g.record.Attempts) == 0 {
 		return c.forgetGroup(tx, fx, g)
 	}
+	if g.view.Status == Joined && was.Status != Joined { // the sibling that asked may stay offline
+		if err := c.dropJoinMarks(g.ID, nil); err != nil {
+			return err
+		}
+	}
 	c.certifyRequest(tx, g)
 	if g.unshared && c.core.Keys.ManyDevices() {
 		c.shareRecord(tx, g)

@@ -148,6 +148,10 @@ func (c *Groups) View(ctx context.Context, id ident.GroupID) (out View, err erro
 		return out, err
 	}
 	err = c.core.View(func(tx *store.Tx) error {
+		if v, ok := c.viewMarkedJoin(tx, id); ok {
+			out = v
+			return nil
+		}
 		g, err := c.getNewest(tx, id)
 		if err != nil {
 			return err
@@ -167,8 +171,10 @@ func (c *Groups) All(ctx context.Context) (out []View, err error) {
 		return nil, err
 	}
 	err = c.core.View(func(tx *store.Tx) error {
+		out = c.markedJoins(tx)
 		for g := range c.stored(tx) {
-			if g.view.Status != Outside && !c.replaced(tx, g.ID) {
+			_, marked := c.viewMarkedJoin(tx, g.ID)
+			if g.view.Status != Outside && !marked && !c.replaced(tx, g.ID) {
 				out = append(out, c.viewGroup(tx, g))
 			}
 		}
