@@ -1,9 +1,10 @@
 package pushtest
 
 import (
-	"crypto/hmac"
-	"crypto/sha256"
+	"bytes"
 	"encoding/json"
+
+	"github.com/starling-swarm/starling/internal/pushwire"
 )
 
 // Payload is the content of a push message of Starling.
@@ -24,10 +25,10 @@ func (m *Mark) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, &[]any{&
 
 // SentBy reports whether the mark's tag was made with a sender's key.
 func (m Mark) SentBy(key []byte) bool {
-	h := hmac.New(sha256.New, key)
-	h.Write([]byte("starling/v1/push-tag\x00"))
-	h.Write(m.Tag[:8])
-	return hmac.Equal(h.Sum(nil)[:4], m.Tag[8:])
+	var random [16]byte
+	copy(random[:], m.Tag)
+	tag := pushwire.NewTag(random, pushwire.Key(key), nil)
+	return bytes.Equal(tag[:pushwire.SenderTagSize], m.Tag)
 }
 
 // Decode parses the payload of m.
