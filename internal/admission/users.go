@@ -96,7 +96,7 @@ func (r *Roster) Invitees(of Key) (admitted []User) {
 	return admitted
 }
 
-// Standing is what a roster says about one user.
+// Standing is the part of a user's entry that the user may see.
 type Standing struct {
 	ID        string // as Key.ID
 	Label     string // as in Labels

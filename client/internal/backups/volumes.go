@@ -77,7 +77,7 @@ type allocator struct {
 	fresh []volume // chosen, and without objects so far
 }
 
-// chunkCost is what padding and the nodes' accounting add to a chunk, at most.
+// chunkCost bounds the bytes that padding and the nodes' accounting add to a chunk.
 const chunkCost = 2 << 10
 
 func cost(o catalog.Object) int { return int(o.Size) + o.Chunks()*chunkCost }

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// answerTimeout is how long the nodes have to respond before the cluster counts as unreachable. A new
+// answerTimeout bounds the wait for a response before the cluster counts as unreachable. A new
 // connection and a response take five round trips.
 const answerTimeout = 10 * time.Second
 

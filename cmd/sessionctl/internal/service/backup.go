@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
-// BackupWarning is what the user must know before turning the backup on.
+// BackupWarning is shown before the user turns the backup on.
 const BackupWarning = "Whoever has your recovery phrase can then read all your messages and files."
 
 func backupMethods() []*Method {
