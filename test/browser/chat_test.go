@@ -218,10 +218,10 @@ func TestGroupsAreManaged(t *testing.T) {
 	must(t, cmd.Run())
 	restored.start("listen", "--json")
 	time.Sleep(time.Minute) // a new device first waits for the account's other devices to hand over the keys
-	a.sees("waiting for your approval")
+	a.sees("asks to return")
 	a.screen("approval")
 	a.press("Approve")
-	a.seesNo("waiting for your approval")
+	a.seesNo("asks to return")
 
 	c.press("Chat menu", "Details", "Leave group", "Leave")
 	c.sees("You left this group")

@@ -61,7 +61,9 @@ func TestInvitationIsNotSpentWhereTheAccountWouldBeLost(t *testing.T) {
 	p.fill("Your name", "Alice")
 	p.press("Create account")
 	p.awaits("Save your recovery phrase")
-	p.press("Remind me later", "Skip", "Settings", "Network")
+	p.press("Remind me later", "Skip")
+	p.sees("it is your only device") // the banner moves the buttons
+	p.press("Settings", "Network")
 	p.linksToSource()
 }
 
