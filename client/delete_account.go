@@ -119,7 +119,7 @@ func (c *Client) withdrawFrom(ctx context.Context, g Group) error {
 	return nil
 }
 
-// heirOf returns the other member with the highest role who has been in the group for longest.
+// heirOf returns the next admin: the longest-standing other member of the highest role.
 func heirOf(g Group, me ident.AccountID) (heir GroupMember, found bool) {
 	others := slices.DeleteFunc(slices.Clone(g.Members), func(m GroupMember) bool {
 		return m.Account == me || m.Status != "member"

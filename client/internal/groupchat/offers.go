@@ -25,7 +25,7 @@ const (
 	drawnFor = 7 * groupDay
 )
 
-// An answerer says who accepts an invitation.
+// An answerer identifies the party that accepts an invitation.
 type answerer int
 
 const (

@@ -156,7 +156,7 @@ func (w *world) idleWait() int {
 	return -1
 }
 
-// enumerate plays all histories of a length from a world, and returns the number of distinct states.
+// enumerate runs every history of the given length, and returns the number of distinct states.
 func enumerate(t *testing.T, start *world, length int) int {
 	type history struct {
 		*world

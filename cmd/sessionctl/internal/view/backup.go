@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 )
 
-// BackupContents says what a history backup has.
+// BackupContents describes the contents of a history backup.
 func BackupContents(b client.Backup) string {
 	return fmt.Sprintf("%s and %s (%s)", render.Count(b.Messages, "message"), render.Count(b.Files, "file"),
 		render.Size(b.Bytes))

@@ -69,7 +69,7 @@ const videoBits = (seconds, limit) => Math.min(mostVideoBits, 0.7 * 8 * limit / 
 export const canShrink = (seconds, limit) => format() !== '' && videoBits(seconds, limit) >= leastVideoBits;
 
 /**
- * Plays a video unseen and records it, which needs no code for containers. It waits while the page is hidden.
+ * Re-encodes a video by recording its playback, which needs no muxer. It waits while the page is hidden.
  * @param {File} file
  * @param {number} limit bytes
  * @param {number} reduction the share of the usual pixels and bit rate
