@@ -150,6 +150,7 @@ type Client struct {
 	upkeep    upkeep           // periodic maintenance
 	bus       bus              // event subscribers
 	scheduled notify.Broadcast // the scheduled messages changed
+	preferred notify.Broadcast // a preference was set
 
 	ran     atomic.Bool
 	invited bool // Create has used an invitation

@@ -31,8 +31,13 @@ func (c *Client) SetPreference(ctx context.Context, name, value string) error {
 	if len(value) > maxPreference {
 		return fault.New(fault.Invalid, "keep preference", "%d bytes, want at most %d", len(value), maxPreference)
 	}
+	defer c.preferred.Fire()
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetMeta(store.MetaPreference+name, []byte(value))
 		return tx.Err()
 	})
 }
+
+// PreferencesChanged returns a channel that is closed at the next call of SetPreference. Obtain it before reading the
+// preferences.
+func (c *Client) PreferencesChanged() <-chan struct{} { return c.preferred.Watch() }

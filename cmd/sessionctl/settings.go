@@ -32,6 +32,7 @@ func (a *app) settingsCommand() *cobra.Command {
 			Example: `  sessionctl settings set receipts off
   sessionctl settings set quiet on
   sessionctl settings set download-size 25MB
+  sessionctl settings set language de
   sessionctl settings set proxy socks5://127.0.0.1:9050
   sessionctl settings set player "mpv --no-video"`,
 		}, (*service.Service).SetSetting, withArgs(&r, &r.Name, &r.Value), writeSummary))

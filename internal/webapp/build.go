@@ -22,6 +22,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/licenses"
+	"github.com/starling-swarm/starling/internal/locale"
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
@@ -30,6 +31,7 @@ const (
 	module     = "github.com/starling-swarm/starling"
 	programDir = "cmd/sessionctl/web"
 	pageDir    = "cmd/sessionctl/internal/webui/static"
+	localeDir  = "internal/locale"
 )
 
 const brotliSuffix = ".br"
@@ -95,6 +97,9 @@ func gather(ctx context.Context, root string) (map[string][]byte, error) {
 			return nil, err
 		}
 	}
+	if err := addMessages(files, os.DirFS(filepath.Join(root, localeDir))); err != nil {
+		return nil, err
+	}
 	temp, err := os.MkdirTemp("", "starling-web")
 	if err != nil {
 		return nil, err
@@ -124,6 +129,22 @@ func gather(ctx context.Context, root string) (map[string][]byte, error) {
 	}
 	files["app/wasm_exec.js"], err = os.ReadFile(filepath.Join(goroot, "lib", "wasm", "wasm_exec.js"))
 	return files, err
+}
+
+// addMessages adds the translations that the page and the service worker need without the program.
+func addMessages(files map[string][]byte, catalogs fs.FS) error {
+	page, worker := map[string][]byte{}, map[string][]byte{}
+	for name, source := range files {
+		if strings.HasPrefix(name, "app/sw") {
+			worker[name] = source
+		} else {
+			page[name] = source
+		}
+	}
+	ofPage, pageErr := locale.Script(catalogs, page)
+	ofWorker, workerErr := locale.Script(catalogs, worker)
+	files["static/messages.js"], files["app/sw-messages.js"] = []byte("export "+ofPage), []byte(ofWorker)
+	return errors.Join(pageErr, workerErr)
 }
 
 // withoutInlining applies to Starling's own packages, whose time is spent in the libraries that they call. It saves 6%

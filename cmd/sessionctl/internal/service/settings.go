@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/locale"
 	"github.com/starling-swarm/starling/internal/proxy"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
@@ -25,6 +26,17 @@ type preference struct {
 
 // proxySetting is the preference that the client itself stores and applies.
 const proxySetting = "proxy"
+
+// LanguageSetting is the preference for the language of the graphical client: auto, or the tag of a catalog.
+const LanguageSetting = "language"
+
+func languageValues() string {
+	values := "auto"
+	for _, l := range locale.Languages() {
+		values += ", " + l.Tag
+	}
+	return values
+}
 
 var preferences = []preference{
 	{"pictures", "auto", "how to draw pictures in the terminal: auto, " + strings.Join(picture.Ways(), ", "),
@@ -39,6 +51,7 @@ var preferences = []preference{
 	{proxySetting, "off", "connect only through this socks5, socks5h, http or https proxy: a URL, off", nil},
 	{downloadSetting, "", `largest file that "chat" and "ui" download unasked, and a daemon or bot once this is set: ` +
 		"a size, off, default", nil},
+	{LanguageSetting, "auto", "language of the graphical client; auto follows the browser: " + languageValues(), nil},
 	{"recorder", "", `command for "record" and calls; it writes Ogg Opus to stdout until interrupted`,
 		nil},
 }
@@ -164,6 +177,12 @@ func (s *Service) setPreference(ctx context.Context, p preference,
 			return out, cli.Usage("settings set: %v", err)
 		}
 		save = func(c *client.Client) error { return c.SetProxy(ctx, value) }
+	case LanguageSetting:
+		if l := locale.Find(value); l != nil {
+			value = l.Tag
+		} else if value != "auto" {
+			return out, cli.Usage("settings set %s %s: want one of %s", p.name, render.Printable(value), languageValues())
+		}
 	case downloadSetting:
 		bytes, err := parseDownloadSize(value)
 		if err != nil {

@@ -16,13 +16,14 @@ import (
 
 // Preferences of this device.
 const (
-	prefSetup    = "ui-setup"   // the remaining step after creating the account: phrase, confirm or username
-	prefUnsaved  = "ui-unsaved" // the user has not confirmed the recovery phrase
-	prefSeen     = "ui-seen"    // Unix milliseconds of the newest dismissed device event
-	prefTheme    = "ui-theme"   // light or dark; "": the system's
-	prefNotify   = "ui-notify"  // off, none, name or text; "": see notifyDetail
-	prefOffered  = "ui-offered" // the user has answered the offer of push notifications
-	prefSecret   = "ui-secret"  // see derive
+	prefSetup    = "ui-setup"    // the remaining step after creating the account: phrase, confirm or username
+	prefUnsaved  = "ui-unsaved"  // the user has not confirmed the recovery phrase
+	prefSeen     = "ui-seen"     // Unix milliseconds of the newest dismissed device event
+	prefTheme    = "ui-theme"    // light or dark; "": the system's
+	prefNotify   = "ui-notify"   // off, none, name or text; "": see notifyDetail
+	prefOffered  = "ui-offered"  // the user has answered the offer of push notifications
+	prefSecret   = "ui-secret"   // see derive
+	prefLanguage = "ui-language" // of the browser that was used last, for notifications
 	prefSpelling = "ui-spelling"
 	prefTone     = "ui-tone" // one of skinTones; "": none
 	prefLock     = "ui-lock" // minutes without use until the profile is locked; "": never
@@ -74,6 +75,7 @@ func newAccount(s *Server, c *client.Client) *account {
 func (a *account) run() {
 	a.users.Go(a.watchCalls)
 	a.users.Go(a.lockWhenIdle)
+	a.users.Go(a.followPreferences)
 	a.users.Go(func() {
 		for e := range a.events {
 			a.srv.failures.Try("announce an event", func() { a.apply(e) })

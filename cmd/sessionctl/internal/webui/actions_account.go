@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -20,7 +21,8 @@ func (k *call) set() error {
 	case slices.Contains([]string{prefTheme, prefNotify, prefOffered, prefSpelling, prefTone, prefLock}, name):
 		defer k.srv.redraw()
 		return k.c.SetPreference(k.ctx, name, value)
-	case name == "links" || name == "download-size" || slices.Contains(client.SettingNames(), name):
+	case name == "links" || name == "download-size" || name == service.LanguageSetting ||
+		slices.Contains(client.SettingNames(), name):
 		return op((*svc).SetSetting)(k)
 	}
 	return fault.New(fault.Denied, "", "the setting %q can be changed only on the command line", name)

@@ -71,7 +71,7 @@ func (k *call) show(conversation string) {
 // dispatch runs a request. It is called in the tab's goroutine.
 func (t *tab) dispatch(r request) {
 	finish := func(err error) {
-		t.command("done", map[string]any{"n": r.N, "error": describe(err), "ask": needsConsent(err)})
+		t.command("done", map[string]any{"n": r.N, "error": t.describe(err), "ask": needsConsent(err)})
 	}
 	if change := viewActions[r.Do]; change != nil {
 		k, done := t.begin(t.ctx, r.Args)
@@ -127,7 +127,7 @@ func (t *tab) dispatch(r request) {
 	select {
 	case t.ordered <- run:
 	default:
-		finish(fault.New(fault.Limited, "", "too many messages are waiting; try again"))
+		finish(problem("Too many messages are waiting; try again"))
 	}
 }
 

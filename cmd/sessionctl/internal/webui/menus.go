@@ -12,7 +12,8 @@ import (
 func (p *page) menus() []fragment {
 	reactions := p.QuickReactions()
 	// The page cannot change the content of a template, so the key changes with it.
-	return []fragment{{"chat", "menu-chat", nil}, {strings.Join(reactions, ""), "menu-message", reactions}}
+	tag := p.language().Tag
+	return []fragment{{tag, "menu-chat", nil}, {tag + strings.Join(reactions, ""), "menu-message", reactions}}
 }
 
 // words collects the words whose conditions hold.

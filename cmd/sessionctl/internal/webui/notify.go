@@ -179,7 +179,7 @@ func (a *account) announceRequests(id ident.GroupID) {
 	if !fresh {
 		return
 	}
-	const text = "Somebody has asked to join"
+	text := a.background().T("Somebody has asked to join")
 	if n, ok := a.worded(id.String(), text, text, false); ok {
 		a.notify(n)
 	}

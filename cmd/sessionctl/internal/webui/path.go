@@ -10,7 +10,7 @@ import (
 // hop is a server on the way to the account's mailbox.
 type hop struct {
 	Node        ident.NodeID
-	Role, Knows string
+	Role, Knows string // IDs of messages
 }
 
 // hopsOf describes each server of a circuit once. In a small cluster, one server has several parts.
@@ -19,14 +19,15 @@ func hopsOf(c client.Circuit) (hops []hop) {
 		if node.IsZero() || slices.ContainsFunc(hops, func(h hop) bool { return h.Node == node }) {
 			continue
 		}
-		h := hop{node, "Relay", "Knows the servers before and after it."}
+		h := hop{node, msg("Relay"), msg("Knows the servers before and after it.")}
 		switch entry, storage := node == c.Path[0], node == c.Storage; {
 		case entry && storage:
-			h.Role, h.Knows = "Entry and storage server", "Knows your address and your mailbox, and can see whom you write to."
+			h.Role = msg("Entry and storage server")
+			h.Knows = msg("Knows your address and your mailbox, and can see whom you write to.")
 		case entry:
-			h.Role, h.Knows = "Entry server", "Knows your address, and when you send and receive."
+			h.Role, h.Knows = msg("Entry server"), msg("Knows your address, and when you send and receive.")
 		case storage:
-			h.Role, h.Knows = "Storage server", "Holds your encrypted mailbox, and sees when mail arrives."
+			h.Role, h.Knows = msg("Storage server"), msg("Holds your encrypted mailbox, and sees when mail arrives.")
 		}
 		hops = append(hops, h)
 	}

@@ -6,11 +6,9 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
-	"html/template"
 	"net/url"
 	"regexp"
 	"slices"
-	"sync"
 
 	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -64,10 +62,6 @@ type sentFragment struct {
 	sum uint64
 }
 
-var templates = sync.OnceValue(func() *template.Template {
-	return template.Must(template.New("").Funcs(functions).ParseFS(files, "templates/*.html"))
-})
-
 var hashSeed = maphash.MakeSeed()
 
 // render returns the patches for the parts of the page that differ from what the tab has.
@@ -81,6 +75,9 @@ func (t *tab) render(dirty parts) (patches []patch) {
 		}
 	}
 	one := func(container, name string) { put(container, fragment{name, name, p}) }
+	if p.chooseLanguage() {
+		dirty = everything
+	}
 	p.load()
 	p.runErrand()
 	if p.Start.Step != "" {
@@ -106,7 +103,7 @@ func (t *tab) render(dirty parts) (patches []patch) {
 		for _, container := range []string{"banners", "side", "head", "notice", "foot", "page", "details"} {
 			put(container, fragment{t.view.Conversation + t.view.Page, container, p})
 		}
-		if name := "dialog-" + t.view.Dialog; templates().Lookup(name) != nil {
+		if name := "dialog-" + t.view.Dialog; templates(t.language()).Lookup(name) != nil {
 			put("dialog", fragment{name + string(rune('a'+t.view.generation%26)), name, p})
 		} else {
 			put("dialog")
@@ -158,7 +155,7 @@ var templatePlace = regexp.MustCompile(`^template: \w+\.html:\d+:\d+`)
 // execute replaces the content of buf with the output of a template, and reports whether that succeeded.
 func (t *tab) execute(buf *bytes.Buffer, name string, data any) bool {
 	buf.Reset()
-	err := contain.Run(func() error { return templates().ExecuteTemplate(buf, name, data) })
+	err := contain.Run(func() error { return templates(t.language()).ExecuteTemplate(buf, name, data) })
 	if err == nil || errors.Is(err, fault.NotFound) || errors.Is(err, context.Canceled) {
 		return err == nil
 	}

@@ -21,7 +21,7 @@ func (k *call) toggleSelected(v *view) {
 	case i >= 0:
 		v.Selected = slices.Delete(v.Selected, i, i+1)
 	case len(v.Selected) == maxSelected:
-		k.toast("You cannot select more messages at once")
+		k.toast(k.T("You cannot select more messages at once"))
 	default:
 		v.Selected = append(v.Selected, ref)
 	}

@@ -158,6 +158,9 @@ func serveStatic(w http.ResponseWriter, r *http.Request) {
 		name = "index.html"
 	}
 	body, err := fs.ReadFile(files, "static/"+name)
+	if name == "messages.js" {
+		body, err = scriptMessages()
+	}
 	if err != nil {
 		http.NotFound(w, r)
 		return

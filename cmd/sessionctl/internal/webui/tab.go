@@ -14,6 +14,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/locale"
 	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/sessionapi"
@@ -40,6 +41,10 @@ type tab struct {
 
 	presence presence // guarded by srv.mu
 
+	browserLanguage string // the tag of the catalog that suits the browser best
+	chosenLanguage  string // the setting, as it was last known
+	shownIn         atomic.Pointer[locale.Language]
+
 	view     view
 	sent     map[string][]sentFragment // by container
 	commands []sessionapi.PageCommand
@@ -55,12 +60,14 @@ type tab struct {
 	posted []func()
 }
 
-// request is a message from the page. The first one has only Key, Zone and Args.
+// request is a message from the page. The first one has no N or Do, and only it has the other fields besides Args.
 type request struct {
-	Key, Zone string
-	N         int // echoed in the command "done"
-	Do        string
-	Args      url.Values
+	Key, Zone                       string
+	BrowserLanguage, ChosenLanguage string
+
+	N    int // echoed in the command "done"
+	Do   string
+	Args url.Values
 }
 
 // Close codes that the page knows.
@@ -124,6 +131,8 @@ func (s *Server) serveTab(ctx context.Context, conn Socket, admit func(key strin
 	if zone, err := time.LoadLocation(hello.Zone); err == nil && hello.Zone != "" {
 		t.zone = zone
 	}
+	t.browserLanguage, t.chosenLanguage = hello.BrowserLanguage, hello.ChosenLanguage
+	t.shownIn.Store(locale.Choose(t.chosenLanguage, t.browserLanguage))
 	s.mu.Lock()
 	admitted := admit(hello.Key)
 	if admitted {

@@ -36,11 +36,11 @@ func (p *page) Day(t time.Time) template.HTML {
 	t = t.In(p.tab.zone)
 	switch {
 	case sameDay(t, p.Now):
-		return "Today"
+		return p.H("Today")
 	case sameDay(t, p.Now.AddDate(0, 0, -1)):
-		return "Yesterday"
+		return p.H("Yesterday")
 	case sameDay(t, p.Now.AddDate(0, 0, 1)):
-		return "Tomorrow"
+		return p.H("Tomorrow")
 	case t.Year() == p.Now.Year():
 		return asDay.of(t)
 	}
@@ -48,7 +48,9 @@ func (p *page) Day(t time.Time) template.HTML {
 }
 
 // Moment formats a day and a time.
-func (p *page) Moment(t time.Time) template.HTML { return p.Day(t) + " at " + p.Clock(t) }
+func (p *page) Moment(t time.Time) template.HTML {
+	return p.H("{day} at {time}", "day", p.Day(t), "time", p.Clock(t))
+}
 
 // brief formats a time for the list of conversations.
 func (p *page) brief(t time.Time) template.HTML {

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/locale"
 )
 
 type fixedAddr struct{ net.Listener }
@@ -72,7 +73,7 @@ func TestTemplatesNameOnlyWhatExists(t *testing.T) {
 			name == "follow"
 	})
 	check(`data-do="dialog" data-name="([\w-]+)"`,
-		func(name string) bool { return templates().Lookup("dialog-"+name) != nil })
+		func(name string) bool { return templates(locale.Choose()).Lookup("dialog-"+name) != nil })
 	check(`icon "([\w-]+)"`, func(name string) bool {
 		return strings.Contains(html,
 			`<symbol id="i-`+name+`"`)

@@ -36,6 +36,14 @@ func describeFailure(err error) string {
 	return describe(err)
 }
 
+// describe words an error in the tab's language.
+func (t *tab) describe(err error) string {
+	if p, ok := errors.AsType[*problemError](err); ok {
+		return t.language().Text(p.id, p.args...)
+	}
+	return describe(err)
+}
+
 // describe words an error for the page, without the command's name and hints. It returns "" for nil.
 func describe(err error) string {
 	if err == nil {

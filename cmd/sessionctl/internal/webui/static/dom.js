@@ -1,4 +1,5 @@
 // Finding elements, and patching the server's HTML into them.
+import {locales, onLanguage} from './language.js';
 
 /**
  * The children of a container: their keys in order, and the HTML of those that changed.
@@ -110,17 +111,35 @@ export function confirm(title, text, refusal, consent) {
 const policy = window.trustedTypes ? window.trustedTypes.createPolicy('view', {createHTML: (html) => html}) : null;
 
 /**
- * The forms of times.go, in the browser's locale.
- * @type {Record<string, Intl.DateTimeFormat>}
+ * The forms of times.go.
+ * @type {Record<string, Intl.DateTimeFormatOptions>}
  */
 const timeForms = {
-  clock: new Intl.DateTimeFormat([], {timeStyle: 'short'}),
-  weekday: new Intl.DateTimeFormat([], {weekday: 'short'}),
-  day: new Intl.DateTimeFormat([], {weekday: 'short', day: 'numeric', month: 'long'}),
-  date: new Intl.DateTimeFormat([], {dateStyle: 'long'}),
-  shortDay: new Intl.DateTimeFormat([], {day: 'numeric', month: 'short'}),
-  shortDate: new Intl.DateTimeFormat([], {dateStyle: 'medium'}),
+  clock: {timeStyle: 'short'},
+  weekday: {weekday: 'short'},
+  day: {weekday: 'short', day: 'numeric', month: 'long'},
+  date: {dateStyle: 'long'},
+  shortDay: {day: 'numeric', month: 'short'},
+  shortDate: {dateStyle: 'medium'},
 };
+
+/** @type {Record<string, Intl.DateTimeFormat>} */
+let timeFormats = {};
+
+/** @param {ParentNode} root */
+function formatTimes(root) {
+  for (const time of all('[data-form]', root)) {
+    const {form = ''} = time.dataset;
+    const at = new Date(Number(time.dataset.time));
+    if (!timeFormats[form]) timeFormats[form] = new Intl.DateTimeFormat(locales(), timeForms[form]);
+    if (!isNaN(at.getTime())) time.textContent = timeFormats[form].format(at);
+  }
+}
+
+onLanguage(() => {
+  timeFormats = {};
+  formatTimes(document);
+});
 
 /**
  * @param {string} html
@@ -129,10 +148,7 @@ const timeForms = {
 function parse(html) {
   const template = document.createElement('template');
   template.innerHTML = policy ? policy.createHTML(html) : html;
-  for (const time of all('[data-form]', template.content)) {
-    const at = new Date(Number(time.dataset.time));
-    if (!isNaN(at.getTime())) time.textContent = timeForms[time.dataset.form || ''].format(at);
-  }
+  formatTimes(template.content);
   return /** @type {Element} */ (template.content.firstElementChild);
 }
 

@@ -1,5 +1,6 @@
 // The connection to the client process: admission, requests, and commands.
 import {askToSend, clear, patch} from './dom.js';
+import {chooseLanguage, language} from './language.js';
 import {transport} from './transport.js';
 
 /** @typedef {Record<string, string | string[] | undefined>} Args */
@@ -101,6 +102,7 @@ const storedKey = 'starling-page-key';
 let lastPeer = '';
 
 on('done', finish);
+on('language', chooseLanguage);
 on('hello', (files) => tab.files = files);
 on('rekey', (key) => localStorage.setItem(storedKey, key));
 on('state', (state) => {
@@ -140,7 +142,8 @@ function connect() {
     if (socket) return opening.close();
     socket = opening;
     const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-    socket.send(JSON.stringify({key: localStorage.getItem(storedKey), zone, args: {peer: [lastPeer]}}));
+    socket.send(JSON.stringify({key: localStorage.getItem(storedKey), zone, args: {peer: [lastPeer]},
+      browserLanguage: language.browser, chosenLanguage: language.chosen}));
     pending.forEach(({text}) => opening.send(text));
   };
   opening.onmessage = receive;

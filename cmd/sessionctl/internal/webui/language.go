@@ -1,0 +1,110 @@
+package webui
+
+import (
+	"html/template"
+	"io/fs"
+	"maps"
+	"sync"
+
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/internal/locale"
+)
+
+// msg marks the ID of a message that is translated later, so that the catalog's test finds it.
+func msg(id string) string { return id }
+
+// language returns the language of the call's tab or, without a tab, that of notifications.
+func (k *call) language() *locale.Language {
+	if k.tab == nil {
+		return locale.Choose(k.preference(service.LanguageSetting), k.preference(prefLanguage))
+	}
+	return k.tab.language()
+}
+
+func (t *tab) language() *locale.Language {
+	if l := t.shownIn.Load(); l != nil {
+		return l
+	}
+	return locale.Choose()
+}
+
+// T returns a message as text; see locale.Language.Text.
+func (k *call) T(id string, args ...any) string { return k.language().Text(id, args...) }
+
+// H returns a message as HTML, like the function T of the templates.
+func (k *call) H(id string, args ...any) template.HTML { return k.language().HTML(id, args...) }
+
+// background returns a call for work that no tab has asked for.
+func (a *account) background() *call { return &call{account: a, ctx: a.ctx} }
+
+// chooseLanguage applies the setting to the tab, and reports whether its language has changed. While the profile is
+// locked, the setting that the page remembers applies.
+func (p *page) chooseLanguage() bool {
+	t := p.tab
+	if p.account != nil {
+		t.chosenLanguage = p.preference(service.LanguageSetting)
+		t.srv.mu.Lock()
+		inUse := t.srv.lastUsed == t
+		t.srv.mu.Unlock()
+		if own := locale.Choose(t.browserLanguage); inUse && own != locale.Choose(p.preference(prefLanguage)) {
+			_ = p.c.SetPreference(p.ctx, prefLanguage, own.Tag) // the next rendering tries again
+		}
+	}
+	now := locale.Choose(t.chosenLanguage, t.browserLanguage)
+	t.command("language", t.chosenLanguage)
+	return t.shownIn.Swap(now) != now
+}
+
+// followPreferences redraws the tabs when a command changes the language.
+func (a *account) followPreferences() {
+	for known := ""; ; {
+		changed := a.c.PreferencesChanged()
+		if now := a.preference(service.LanguageSetting); now != known {
+			known = now
+			a.srv.redraw()
+		}
+		select {
+		case <-changed:
+		case <-a.ctx.Done():
+			return
+		}
+	}
+}
+
+// A problemError is an error that is worded for the page.
+type problemError struct {
+	id   string
+	args []any
+}
+
+// problem returns an error that the page shows as a message of the catalog.
+func problem(id string, args ...any) error { return &problemError{id, args} }
+
+func (e *problemError) Error() string { return locale.Choose().Text(e.id, e.args...) }
+
+// parsedTemplates holds a function that returns the templates, for each language that is in use.
+var parsedTemplates sync.Map
+
+// templates returns the templates in a language.
+func templates(l *locale.Language) *template.Template {
+	parse, ok := parsedTemplates.Load(l)
+	if !ok {
+		parse, _ = parsedTemplates.LoadOrStore(l, sync.OnceValue(func() *template.Template {
+			bound := maps.Clone(functions)
+			bound["T"] = l.HTML
+			return template.Must(template.New("").Funcs(bound).ParseFS(files, "templates/*.html"))
+		}))
+	}
+	return parse.(func() *template.Template)()
+}
+
+// scriptMessages returns static/messages.js. The web app has it from its build.
+var scriptMessages = sync.OnceValues(func() ([]byte, error) {
+	sources := map[string][]byte{}
+	names, _ := fs.Glob(files, "static/*") // the pattern is valid
+	for _, name := range names {
+		sources[name], _ = files.ReadFile(name) // it is embedded
+	}
+	script, err := locale.Script(locale.Files(), sources)
+	return []byte("export " + script), err
+})
