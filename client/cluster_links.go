@@ -74,22 +74,48 @@ func (r *route) followLink(ctx context.Context, link directory.Link) (*directory
 	return file, err
 }
 
+// ErrNewAdmin is in the chain of the error for a link or a directory whose admin key this device does not trust. The
+// cluster may have continued under a new link; see [Client.AcceptNewLink].
+var ErrNewAdmin = directory.ErrOtherAdmins
+
 // UpdateCluster takes the addresses of the nodes from a newer link of the account's cluster, which it needs after all
 // of them have moved. The link can be any that [IsClusterLink] accepts, and is not used up. It needs Run. Errors:
-// Denied (another cluster's link), and those of [Config.WithLink].
+// Denied (another cluster's link, or with [ErrNewAdmin]), and those of [Config.WithLink].
 func (c *Client) UpdateCluster(ctx context.Context, text string) error {
 	link, err := c.ownClusterLink(text)
 	if err != nil {
 		return err
 	}
+	if link.AdminKey != c.ClusterFile().RootKey() {
+		return fault.Wrap(fault.Denied, "use cluster link", ErrNewAdmin)
+	}
+	return c.useLink(ctx, link)
+}
+
+// AcceptNewLink is UpdateCluster for a link that may name another admin key, which then replaces all that the device
+// trusts. Operators who have lost their admin keys and most signers continue a cluster in this way, but anybody can
+// make such a link: call it only if the user trusts the link's source. Errors: those of UpdateCluster.
+func (c *Client) AcceptNewLink(ctx context.Context, text string) error {
+	link, err := c.ownClusterLink(text)
+	if err != nil {
+		return err
+	}
+	return c.useLink(ctx, link)
+}
+
+// useLink pins the cluster file that a link names.
+func (c *Client) useLink(ctx context.Context, link directory.Link) error {
 	file, err := c.route.followLink(ctx, link)
 	if err != nil {
 		return err
 	}
-	if _, err := c.core.Profile.Cluster(file, nil); err != nil {
+	if err := c.core.Profile.SetCluster(file); err != nil {
 		return err
 	}
-	c.core.Net.SetBootstrap(file.Bootstrap)
+	if file.RootKey() != c.ClusterFile().RootKey() {
+		c.succeeded.Store(file)
+	}
+	c.core.Net.SetCluster(file)
 	c.core.Link.Retry()
 	return c.awaitAddresses(ctx, file.Link())
 }
@@ -106,6 +132,7 @@ func (c *Client) ownClusterLink(text string) (directory.Link, error) {
 // LinkNews describes what a cluster link or an invitation would change for an existing account.
 type LinkNews struct {
 	Addresses []string // of nodes, which this device does not know; see [Client.UpdateCluster]
+	NewAdmin  bool     // the link names another admin key; see [Client.AcceptNewLink]
 
 	// The effects of [Client.AcceptInvitation].
 	Admission bool // the cluster refuses the account now
@@ -120,7 +147,7 @@ func (c *Client) LinkNews(ctx context.Context, text string) (news LinkNews, err 
 	if err := errors.Join(err, ctx.Err()); err != nil {
 		return news, err
 	}
-	news.Addresses = c.unknownAddresses(link)
+	news.Addresses, news.NewAdmin = c.unknownAddresses(link), link.AdminKey != c.ClusterFile().RootKey()
 	invitation, err := admission.ParseLink(text)
 	if err != nil {
 		return news, nil // another kind of link

@@ -11,7 +11,7 @@ import (
 
 // currentLink returns the cluster's link with the nodes of the newest known directory.
 func (c *Client) currentLink() directory.Link {
-	return c.core.Cluster.Current(c.core.Net.Directory(), ident.NodeID{}).Link()
+	return c.ClusterFile().Current(c.core.Net.Directory(), ident.NodeID{}).Link()
 }
 
 // ClusterLink returns the link with which another device, also a browser, finds the account's cluster.

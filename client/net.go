@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/ident"
@@ -45,4 +46,4 @@ type Circuit struct {
 
 // ClusterFile returns the file of the account's cluster. Another device needs its Link to find the account. The
 // caller must not change it.
-func (c *Client) ClusterFile() *ClusterFile { return c.core.Cluster }
+func (c *Client) ClusterFile() *ClusterFile { return cmp.Or(c.succeeded.Load(), c.core.Cluster) }

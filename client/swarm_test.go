@@ -94,7 +94,7 @@ func (s *swarm) Standing(context.Context) (admission.Standing, error) {
 	return admission.Standing{}, errors.ErrUnsupported
 }
 
-func (s *swarm) SetBootstrap([]directory.Bootstrap) {}
+func (s *swarm) SetCluster(*directory.ClusterFile) {}
 
 func (s *swarm) Status() client.NetReport { return client.NetReport{Connected: true} }
 

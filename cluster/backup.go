@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"crypto/ed25519"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -25,7 +24,7 @@ import (
 // writes. Each is taken after the backup began, so it has every write that was acknowledged before. The exception is
 // a swarm without a majority, of which the backup has the best remaining copy.
 
-// Permit is the admin key's authorization for one node to read all swarms. If none were required, any node
+// Permit is an admin key's authorization for one node to read all swarms. If none were required, any node
 // could read mailboxes that it does not host.
 type Permit = wire.Permit
 
@@ -48,9 +47,9 @@ func SignPermit(admin private.SigningKey, cluster ident.ClusterID, node ident.No
 }
 
 func (n *Node) checkPermit(from ident.NodeID, p Permit) error {
-	file := n.cfg.ClusterFile
-	if !ed25519.Verify(file.AdminKey[:], permitBytes(file.ID, from, p.SignedAt), p.Signature) {
-		return fault.New(fault.Denied, "back up", "the request is not signed by the cluster's admin key")
+	admins := n.view.Admins()
+	if !admins.AnySigned(permitBytes(admins.Cluster, from, p.SignedAt), p.Signature) {
+		return fault.New(fault.Denied, "back up", "the request %s", admins.NotAdmin())
 	}
 	if n.now().Sub(p.SignedAt.Time()).Abs() > permitLife {
 		return fault.New(fault.Denied, "back up", "the request is more than an hour old: check the clocks")

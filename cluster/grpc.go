@@ -77,7 +77,7 @@ func (s clientServer) Directory(_ context.Context, q *pb.DirectoryRequest) (*pb.
 	}
 	resp.Version = d.Version
 	if d.Version > q.GetNewerThan() {
-		resp.SignedDirectory = signed.Encode()
+		resp.SignedDirectory, resp.Charters = signed.EncodeApart()
 	}
 	return resp, nil
 }

@@ -23,8 +23,9 @@ type Removal struct {
 // RemovalPlan describes what is left to do of a Removal. It follows from the cluster's present state alone, so an
 // interrupted removal can be repeated.
 type RemovalPlan struct {
-	Cluster  ident.ClusterID  `json:"cluster"`
-	AdminKey directory.HexKey `json:"admin_key"`
+	Cluster   ident.ClusterID      `json:"cluster"`
+	AdminKey  directory.HexKey     `json:"admin_key"` // the root key, which may be revoked
+	AdminKeys []directory.AdminKey `json:"admin_keys"`
 
 	Copies      int             `json:"copies"`       // of a swarm afterwards; 0 if it does not fall
 	ShortPaths  bool            `json:"short_paths"`  // the limit "grow" will be set, or clients would find no path
@@ -66,8 +67,8 @@ func (n *Node) PlanRemoval(ctx context.Context, r Removal) (*RemovalPlan, error)
 	if err != nil {
 		return nil, err
 	}
-	p := &RemovalPlan{Cluster: n.cfg.ClusterFile.ID, AdminKey: n.cfg.ClusterFile.AdminKey,
-		NodesBefore: len(dirview.ActiveNodes(v.d))}
+	p := &RemovalPlan{Cluster: n.cfg.ClusterFile.ID, AdminKey: n.cfg.ClusterFile.RootKey(),
+		AdminKeys: n.view.Admins().Keys, NodesBefore: len(dirview.ActiveNodes(v.d))}
 	p.NodesAfter = p.NodesBefore - len(v.pending)
 	if len(v.pending) == 0 {
 		p.Waiting = v.leaderlessSwarm()

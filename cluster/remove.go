@@ -43,7 +43,7 @@ func RemoveNodes(ctx context.Context, at Remover, admin private.SigningKey, r Re
 			if p.Done() {
 				return nil
 			}
-			if p.AdminKey != admin.Public() && !r.isWithdrawalBy(admin) {
+			if !p.accepts(admin.Public()) && !r.isWithdrawalBy(admin) {
 				return fault.New(fault.Unauthenticated, opRemove, "the key is not this cluster's admin key")
 			}
 			if worked.IsZero() {
@@ -60,6 +60,14 @@ func RemoveNodes(ctx context.Context, at Remover, admin private.SigningKey, r Re
 			return err
 		}
 	}
+}
+
+// accepts reports whether key may carry out the removal.
+func (p *RemovalPlan) accepts(key directory.HexKey) bool {
+	if len(p.AdminKeys) == 0 { // the node runs an earlier release
+		return key == p.AdminKey
+	}
+	return directory.Admins{Keys: p.AdminKeys}.Operates(key)
 }
 
 func (r Removal) isWithdrawalBy(key private.SigningKey) bool {

@@ -73,32 +73,42 @@ func RestoreDirectory(cfg Config, admin private.SigningKey, backup *directory.Si
 			return err
 		}
 	}
-	number := restoredSet(file.Newest(backup.Sets).Number, now)
-	sign := func(number, group uint32) directory.SignerSet {
-		s := directory.SignerSet{Number: number, Group: group, Signers: []directory.HexKey{self.Key}, T: 1}
+	d.Params.SetRestoredAt(unixms.Of(now) - 1)
+	if err := directory.FindLimit("grow").Set(&d.Params, 1); err != nil {
+		return err
+	}
+	signed, err := signAlone(file, d, backup, admin, cfg.Identity, now)
+	if err != nil {
+		return err
+	}
+	return errors.Join(safefile.Replace(filepath.Join(cfg.Dir, rosterFile), dirservice.EncodeRoster(roster)),
+		safefile.Replace(filepath.Join(cfg.Dir, viewFile), dirview.Encode(signed)))
+}
+
+// signAlone makes d the successor of last, with node as its only signer.
+func signAlone(file *directory.ClusterFile, d *directory.Directory, last *directory.Signed, admin,
+	node private.SigningKey, now time.Time) (signed *directory.Signed, err error) {
+	number := restoredSet(file.Newest(last.Sets).Number, now)
+	sign := func(number uint32) directory.SignerSet {
+		s := directory.SignerSet{Number: number, Group: number, Signers: []directory.HexKey{node.Public()}, T: 1}
 		s.Votes = []directory.Signature{s.Vote(file.ID, directory.AdminSigner, admin)}
 		return s
 	}
 	// The first set signs the directory below. The second orders a recovery from it, which the node carries
 	// out when it starts, as for swarmd recover-directory.
-	recovery := number + directory.AdminSets
-	signed := &directory.Signed{Sets: []directory.SignerSet{sign(number, number), sign(recovery, recovery)}}
-	d.Version, d.Previous = uint64(number)*directory.VersionsPerSet, directory.Digest(backup.Body)
+	signed = &directory.Signed{Charters: last.Charters,
+		Sets: []directory.SignerSet{sign(number), sign(number + directory.AdminSets)}}
+	d.Version, d.Previous = uint64(number)*directory.VersionsPerSet, directory.Digest(last.Body)
 	d.IssuedAt = unixms.Of(now) - 1 // the node's registration needs a later time
 	d.ValidUntil = d.IssuedAt.Add(directory.Validity)
-	d.Params.SetRestoredAt(d.IssuedAt)
-	if err := directory.FindLimit("grow").Set(&d.Params, 1); err != nil {
-		return err
-	}
 	if signed.Body, err = d.Encode(); err != nil {
-		return err
+		return nil, err
 	}
-	signed.Signatures = []directory.Signature{{Sig: directory.Sign(cfg.Identity, signed.Body)}}
+	signed.Signatures = []directory.Signature{{Sig: directory.Sign(node, signed.Body)}}
 	if _, err := file.Verify(signed); err != nil {
-		return fault.Wrap(fault.Denied, "sign the restored directory", err)
+		return nil, fault.Wrap(fault.Denied, "sign the directory", err)
 	}
-	return errors.Join(safefile.Replace(filepath.Join(cfg.Dir, rosterFile), dirservice.EncodeRoster(roster)),
-		safefile.Replace(filepath.Join(cfg.Dir, viewFile), dirview.Encode(signed)))
+	return signed, nil
 }
 
 // restoredSet returns the number of the signer set of a cluster that is restored now from a backup whose

@@ -111,8 +111,8 @@ func (m *Mailboxes) Standing(context.Context) (admission.Standing, error) {
 	return admission.Standing{}, errors.ErrUnsupported
 }
 
-// SetBootstrap does nothing: there are no addresses.
-func (m *Mailboxes) SetBootstrap([]directory.Bootstrap) {}
+// SetCluster does nothing: there are no addresses.
+func (m *Mailboxes) SetCluster(*directory.ClusterFile) {}
 
 // Do executes a request. One that waits for a sequence number is retried until ctx ends, and then fails with
 // Unavailable.

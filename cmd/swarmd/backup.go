@@ -24,9 +24,9 @@ import (
 
 func (a *app) backupCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "backup", Short: "Back up and restore the whole cluster",
-		Long: `A backup is one file, encrypted with age. It holds all mailboxes, the users, the admin key
-and this node's key, and restores the cluster on one machine after all nodes are lost. FILE
-may be - for stdout or stdin.`}
+		Long: `A backup is one file, encrypted with age. It holds all mailboxes, the users, this node's key
+and the admin key that saved it, unless that is export-only. It restores the cluster on one
+machine after all nodes are lost. FILE may be - for stdout or stdin.`}
 	cmd.AddCommand(a.backupSave(), a.backupRead("verify", "Check that a backup is complete and unaltered"),
 		a.backupRead("inspect", "Describe a backup without reading all of it"), a.backupRestore())
 	return cmd
@@ -42,7 +42,10 @@ has lost its majority it saves the best remaining copy, and warns that it may be
 
 Without --recipient or --passphrase-file, the backup is encrypted to backup.pub beside the
 admin key. The first backup creates that file and its private key, backup.key. Move
-backup.key to another machine: saving does not need it.`,
+backup.key to another machine: saving does not need it.
+
+For scheduled backups, create export.key in the node's directory with "swarmd admin add
+--export-only". This command then prefers it to admin.key.`,
 		Example: `  swarmd backup save club.backup
   swarmd backup save - --recipient age1... > club.backup`,
 		RunE: func(cmd *cobra.Command, args []string) error { return v.saveBackup(cmd, &keys, args[0]) },
@@ -61,6 +64,7 @@ func (v *orderVerb) saveBackup(cmd *cobra.Command, keys *backupKeys, path string
 	if err != nil {
 		return err
 	}
+	v.preferExportKey()
 	key, err := v.key()
 	if err != nil {
 		return err
@@ -194,13 +198,17 @@ func (a *app) describeBackup(w io.Writer, verb string, h *backup.Header, state s
 	if a.json {
 		return cli.WriteJSON(w, "backup."+verb, map[string]any{"cluster": h.Cluster.Name,
 			"cluster_id": h.Cluster.ID, "saved_at": h.SavedAt, "node": h.NodeName, "peer_addr": h.PeerAddr,
-			"nodes": nodes, "users": users, "swarms": h.Swarms, "bytes": h.Size(), "verified": state != ""})
+			"nodes": nodes, "users": users, "swarms": h.Swarms, "bytes": h.Size(), "verified": state != "",
+			"has_admin_key": h.HasAdminKey()})
 	}
 	_, err = fmt.Fprintf(w, "cluster   %s (%s)\nsaved at  %s, on %s at %s\ncontents  %s in %s; %s, %s\n",
 		plain.Line(h.Cluster.Name), h.Cluster.ID.String()[:8], date(h.SavedAt), plain.Line(h.NodeName),
 		plain.Line(h.PeerAddr), node.Bytes(uint64(h.Size())), count(len(h.Swarms), "swarm"),
 		count(users, "user"),
 		count(nodes, "node"))
+	if err == nil && !h.HasAdminKey() {
+		_, err = fmt.Fprintln(w, "needs     an admin key to restore")
+	}
 	if err == nil && state != "" {
 		_, err = fmt.Fprintln(w, state)
 	}

@@ -19,6 +19,7 @@ import (
 
 func (a *app) backupRestore() *cobra.Command {
 	var keys backupKeys
+	var admin restoreAdmin
 	site := siteFlags{Site: new(node.Site)}
 	c := &cobra.Command{
 		Use: "restore FILE", Short: "Restore the cluster on this machine", Args: cobra.ExactArgs(1),
@@ -43,11 +44,12 @@ Elsewhere they need the new link once.`,
 				return cli.Fail("open backup", err)
 			}
 			defer release()
-			return a.restore(cmd, &site, &keys, f, ids)
+			return a.restore(cmd, &site, &keys, &admin, f, ids)
 		},
 	}
 	site.add(c, " (default: as in the backup)")
 	keys.readFlags(c)
+	admin.flags(c)
 	return c
 }
 
@@ -79,23 +81,27 @@ func rereadable(cmd *cobra.Command, path string) (f *os.File, release func(), er
 	return temp, release, nil
 }
 
-func (a *app) restore(cmd *cobra.Command, site *siteFlags, keys *backupKeys, f *os.File,
+func (a *app) restore(cmd *cobra.Command, site *siteFlags, keys *backupKeys, admin *restoreAdmin, f *os.File,
 	ids []age.Identity) error {
 	open := func() (*backup.Header, io.Reader, error) {
 		return openBackup(io.NewSectionReader(f, 0, math.MaxInt64), ids)
 	}
 	h, states, err := open()
-	if err == nil {
-		err = verifyBackup(cmd, h, states)
+	if err != nil {
+		return backupError(err)
 	}
-	if err == nil {
+	by, err := admin.choose(h, cmd.Flags().Arg(0))
+	if err != nil {
+		return err
+	}
+	if err = verifyBackup(cmd, h, states); err == nil {
 		h, states, err = open()
 	}
 	if err != nil {
 		return backupError(err)
 	}
 	p := newMeter(cmd, "restoring")
-	made, err := node.Restore(cmd.Context(), *site.Site, h, p.reader(states, h.Size()))
+	made, err := node.Restore(cmd.Context(), *site.Site, by, h, p.reader(states, h.Size()))
 	p.stop()
 	if errors.Is(err, fault.Corrupt) {
 		return backupError(err)
@@ -107,6 +113,9 @@ func (a *app) restore(cmd *cobra.Command, site *siteFlags, keys *backupKeys, f *
 	}
 	link, moved := made.Cluster.Link().String(), !slices.Equal(made.Config.Advertise.Client, h.ClientAddrs)
 	warnAboutRestoredWeb(cmd.ErrOrStderr(), made)
+	if by.Admin.Public() != h.Cluster.AdminKey {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+needUpgrade)
+	}
 	if a.json {
 		return cli.WriteJSON(cmd.OutOrStdout(), "backup.restore", map[string]any{"cluster": h.Cluster.Name,
 			"cluster_id": h.Cluster.ID, "saved_at": h.SavedAt, "config": made.File, "link": link,
@@ -117,7 +126,9 @@ func (a *app) restore(cmd *cobra.Command, site *siteFlags, keys *backupKeys, f *
 	if web := made.Config.Web; web.Enabled() {
 		fmt.Fprintf(out, "Phones reconnect once %s leads to this machine.\n", web.URL())
 	}
-	if moved {
+	if by.NewLink {
+		fmt.Fprintf(out, "Each device must accept its new link, in the app or with:\n\n  sessionctl net accept %s\n\n", link)
+	} else if moved {
 		fmt.Fprintf(out, "Its address has changed, so each device must run this once:\n\n"+
 			"  sessionctl sync pull --cluster %s\n\n", link)
 	}

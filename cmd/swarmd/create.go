@@ -227,12 +227,13 @@ With one node there is one copy of the data, and no anonymity from you: you cann
 messages, but the node can see who writes to whom. More nodes add copies and hide
 addresses, but in a small or quiet cluster timing still shows who talks to whom.
 
-The admin key is %[2]s. Without it nobody can change the cluster, and
-it cannot be replaced: keep a copy or a backup on another machine.
+The admin key is %[2]s. Changes to the cluster need it: keep a copy
+on another machine, and give a second key to someone you trust.
 
 Invite a friend:  in the app, or sessionctl invite create
 Serve phones:     %[1]s web enable
 Add a node:       %[1]s join-token create
+Add an admin:     %[1]s admin add NAME --out FILE
 Make a backup:    %[1]s backup save FILE
 `, cli.Typed("swarmd"), plain.Line(key))
 	if a.configFile("") != made.File {

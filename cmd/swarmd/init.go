@@ -169,7 +169,7 @@ func chownTree(dir string, uid, gid int) error {
 	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 		// A node that is broken into must not get these.
 		name := filepath.Base(path)
-		if err != nil || name == node.AdminKeyFile || name == backupKeyFile || name == backupPublicFile {
+		if err != nil || name == node.AdminKeyFile || name == exportKeyFile || name == backupKeyFile || name == backupPublicFile {
 			return err
 		}
 		return os.Lchown(path, uid, gid)

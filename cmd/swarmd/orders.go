@@ -39,7 +39,7 @@ func (v *orderVerb) flags(c *cobra.Command) {
 func (v *orderVerb) keyFlags(c *cobra.Command) {
 	v.t.socketFlags(c)
 	c.Flags().StringVar(&v.adminKey, "admin-key", "",
-		"the cluster's admin key `FILE`, which is never sent to "+
+		"an admin key `FILE`, which is never sent to "+
 			"a node (default $SWARMD_ADMIN_KEY, then admin.key in or beside the node's directory)")
 }
 
@@ -66,6 +66,7 @@ func (v *orderVerb) key() (private.SigningKey, error) {
 		return key, &cli.Error{What: "sign the order", Exit: cli.ExitUsage, Code: "CFG-103",
 			Cause: errors.New("the cluster's admin key was not found; it is on the founder's machine, " +
 				"where swarmd create or init wrote it"),
+			List:  []string{"if no admin key is left, see: swarmd admin recover --help"},
 			Needs: []string{"--admin-key", "admin.key"}}
 	case err != nil:
 		return key, cli.Fail("read the admin key", err)

@@ -52,7 +52,7 @@ both the client and the mailbox.`,
 	add("watch", a.statusCommand(), a.nodeCommand(), a.swarmCommand(), a.healthCommand(), a.checkCommand(),
 		a.faultCommand())
 	add("users", a.inviteCommand(), a.userCommand(), a.admissionCommand(), a.linkCommand(), a.webCommand())
-	add("repair", a.tokenCommand(), a.backupCommand(), a.limitCommand(), a.signerCommand(),
+	add("repair", a.tokenCommand(), a.backupCommand(), a.limitCommand(), a.adminCommand(), a.signerCommand(),
 		a.recoverCommand(), a.resetCommand())
 	add("", cli.ManCommand("8"), cli.VersionCommand())
 	a.explainNoAnswer(root)

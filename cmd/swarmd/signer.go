@@ -268,7 +268,7 @@ func (v *signerVerb) run(cmd *cobra.Command, s *node.Status, c node.SignerChange
 				"admin key")
 			return err
 		}
-	} else if err := v.sign(ctx, admin, next); err != nil {
+	} else if err := v.sign(ctx, cmd, admin, next); err != nil {
 		return err
 	}
 	return v.wait(cmd, next)
@@ -285,7 +285,7 @@ func (v *signerVerb) countUnreachable(s *node.Status, set *directory.SignerSet) 
 }
 
 // sign signs the set with the admin key and hands it to the node.
-func (v *signerVerb) sign(ctx context.Context, admin *node.Admin, set *directory.SignerSet) error {
+func (v *signerVerb) sign(ctx context.Context, cmd *cobra.Command, admin *node.Admin, set *directory.SignerSet) error {
 	key, err := v.key()
 	if err != nil {
 		return err
@@ -294,6 +294,7 @@ func (v *signerVerb) sign(ctx context.Context, admin *node.Admin, set *directory
 	if err != nil {
 		return cli.Fail("list the signers", err)
 	}
+	v.warnOfEarlierClients(cmd, set, key.Public())
 	set.Votes = []directory.Signature{set.Vote(s.Cluster, directory.AdminSigner, key)}
 	if err := admin.AppointSigners(ctx, set); err != nil {
 		return cli.Fail("change the signers", err)

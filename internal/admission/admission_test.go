@@ -54,7 +54,7 @@ func (c *club) want(kind error, signed []byte) {
 	change, err := OpenChange(signed)
 	if err == nil {
 		var next *Roster
-		if next, err = c.Apply(change, c.file, c.params, c.protocol, c.now); err == nil {
+		if next, err = c.Apply(change, c.file.Admins(nil), c.params, c.protocol, c.now); err == nil {
 			c.Roster = next
 		}
 	}

@@ -40,14 +40,14 @@ const (
 //
 // Errors: Denied (the actor may not do this, or the invitation is not valid), Unauthenticated (the actor is
 // no user), NotFound, Invalid, Limited.
-func (r *Roster) Apply(c *Change, f *directory.ClusterFile, p directory.Params, protocol directory.Protocol,
+func (r *Roster) Apply(c *Change, admins directory.Admins, p directory.Params, protocol directory.Protocol,
 	now unixms.Time) (*Roster, error) {
-	admin := c.Actor == Key(f.AdminKey)
-	if c.Cluster != f.ID {
+	admin := admins.Operates(directory.HexKey(c.Actor))
+	if c.Cluster != admins.Cluster {
 		return nil, fault.New(fault.Denied, "", "the request is for another cluster")
 	}
 	if !admin && (c.Verb == Withdraw || c.Verb == Revoke || c.Verb == Set || c.Verb == InviteInviters) {
-		return nil, fault.New(fault.Denied, "", "the request is not signed by the cluster's admin key")
+		return nil, fault.New(fault.Denied, "", "the request %s", admins.NotAdmin())
 	}
 	if c.listsDevices() && protocol < DevicesProtocol {
 		return nil, fault.Mismatch("list devices", "off until all nodes have protocol %d", DevicesProtocol)

@@ -29,9 +29,9 @@ const (
 type Header struct {
 	SavedAt   unixms.Time            `json:"saved_at"` // everything acknowledged before is in the backup
 	Cluster   *directory.ClusterFile `json:"cluster"`
-	Directory []byte                 `json:"directory"` // an encoded directory.Signed
-	Roster    []byte                 `json:"roster"`    // an encoded admission.Roster
-	AdminSeed directory.HexKey       `json:"admin_seed"`
+	Directory []byte                 `json:"directory"`  // an encoded directory.Signed
+	Roster    []byte                 `json:"roster"`     // an encoded admission.Roster
+	AdminSeed directory.HexKey       `json:"admin_seed"` // zero if an export-only key saved the backup
 	// The node that made the backup. Restoring its key lets clients find the cluster at the same address.
 	NodeSeed    directory.HexKey `json:"node_seed"`
 	NodeName    string           `json:"node_name"`
@@ -103,8 +103,12 @@ type Identity struct {
 	Directory   *directory.Directory
 	Signed      *directory.Signed
 	Roster      *admission.Roster
-	Admin, Node private.SigningKey
+	Admins      directory.Admins
+	Admin, Node private.SigningKey // Admin only if Header.HasAdminKey
 }
+
+// HasAdminKey reports whether the backup holds an admin key.
+func (h *Header) HasAdminKey() bool { return h.AdminSeed != directory.HexKey{} }
 
 // Open checks that the parts of h belong to one cluster, and decodes them. Errors: Corrupt.
 func (h *Header) Open() (id Identity, err error) {
@@ -113,6 +117,7 @@ func (h *Header) Open() (id Identity, err error) {
 		id.Signed, err = directory.DecodeSigned(h.Directory)
 	}
 	if err == nil {
+		id.Admins = h.Cluster.Admins(id.Signed.Charters)
 		id.Directory, err = h.Cluster.Verify(id.Signed)
 	}
 	if err == nil {
@@ -122,7 +127,7 @@ func (h *Header) Open() (id Identity, err error) {
 	switch {
 	case err != nil:
 		return id, fault.Wrap(fault.Corrupt, op, err)
-	case id.Admin.Public() != h.Cluster.AdminKey:
+	case h.HasAdminKey() && !id.Admins.Operates(id.Admin.Public()):
 		return id, fault.New(fault.Corrupt, op, "its admin key is another cluster's")
 	case len(h.Swarms) == 0 || !slices.EqualFunc(h.Swarms, id.Directory.Swarms, same):
 		return id, fault.New(fault.Corrupt, op, "it does not have the swarms of its directory")

@@ -42,6 +42,27 @@ type ClusterFile struct {
 	Salt      HexKey      `json:"salt"`
 	Bootstrap []Bootstrap `json:"bootstrap"`
 	Digest    *HexKey     `json:"directory_digest,omitempty"`
+	// Successor replaces AdminKey and all charters in a cluster that continues under a new link. The ID does not cover
+	// it, so only a link that the user has accepted vouches for it.
+	Successor *HexKey `json:"successor,omitempty"`
+}
+
+// RootKey returns the admin key from which all authority over the cluster derives.
+func (f *ClusterFile) RootKey() HexKey {
+	if f.Successor != nil {
+		return *f.Successor
+	}
+	return f.AdminKey
+}
+
+// SucceededBy returns a copy of f with the given root key.
+func (f *ClusterFile) SucceededBy(root HexKey) *ClusterFile {
+	out := *f
+	out.Successor = nil
+	if root != f.AdminKey {
+		out.Successor = &root
+	}
+	return &out
 }
 
 // Bootstrap is a node that a new client can contact first.
@@ -201,13 +222,13 @@ func (f *ClusterFile) Signer(id ident.NodeID) (int, bool) {
 // Link is the short form of a cluster file: enough to fetch the rest from a bootstrap node and to check it.
 type Link struct {
 	ID        ident.ClusterID
-	AdminKey  HexKey
+	AdminKey  HexKey // the file's RootKey
 	Bootstrap []Bootstrap
 }
 
 // Link returns the link to f with its first three bootstrap nodes.
 func (f *ClusterFile) Link() Link {
-	return Link{ID: f.ID, AdminKey: f.AdminKey, Bootstrap: f.Bootstrap[:min(len(f.Bootstrap), linkBootstrap)]}
+	return Link{ID: f.ID, AdminKey: f.RootKey(), Bootstrap: f.Bootstrap[:min(len(f.Bootstrap), linkBootstrap)]}
 }
 
 // String returns "starling:cluster/" and base64url of version u8 | id 32 | admin key 32 | count u8 | for each
@@ -339,15 +360,18 @@ func (f *ClusterFile) outdated(d *Directory) bool {
 	})
 }
 
-// Accept checks that f is the cluster file that the link names. Errors: Denied (it is another cluster's), and
-// those of Check.
+// Accept checks that f is the cluster file that the link names. Errors: Denied (it is another cluster's, or has
+// another root key), and those of Check.
 func (l Link) Accept(f *ClusterFile) error {
 	if err := f.Check(); err != nil {
 		return err
 	}
-	if f.ID != l.ID || f.AdminKey != l.AdminKey {
-		return fault.New(fault.Denied, "follow cluster link", "node returned the file of cluster %s, want %s",
-			f.ID, l.ID)
+	const op = "follow cluster link"
+	if f.ID != l.ID {
+		return fault.New(fault.Denied, op, "node returned the file of cluster %s, want %s", f.ID, l.ID)
+	}
+	if f.RootKey() != l.AdminKey {
+		return fault.New(fault.Denied, op, "the cluster has another admin key than the link: ask for its new link")
 	}
 	return nil
 }

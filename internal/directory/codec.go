@@ -58,11 +58,11 @@ func (d *Directory) Encode() ([]byte, error) {
 	}
 	b.AddUint16(uint16(len(d.Nodes)))
 	for i := range d.Nodes {
-		var options Options
+		var e extension
 		if i == 0 {
-			options = d.Params.Options
+			e = d.extension()
 		}
-		d.Nodes[i].withOptions(options).Append(&b)
+		d.Nodes[i].withExtension(e).Append(&b)
 	}
 	b.AddUint16(uint16(len(d.Swarms)))
 	for i := range d.Swarms {
@@ -256,9 +256,9 @@ func decode(body []byte, legacy bool) (*Directory, error) {
 		if !n.read(&s, legacy) {
 			return bad("has a malformed node")
 		}
-		if options := n.takeOptions(); len(d.Nodes) == 0 {
-			d.Params.Options = options
-		} else if options != (Options{}) {
+		if e := n.takeExtension(); len(d.Nodes) == 0 {
+			d.setExtension(e)
+		} else if e != (extension{}) {
 			return bad("has options in a node other than the first")
 		}
 		d.Nodes = append(d.Nodes, n)

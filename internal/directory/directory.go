@@ -158,6 +158,8 @@ type Directory struct {
 	// The highest swarm ID ever used, if that swarm is retired; IDs are not reused. 0: it is the last of Swarms.
 	LastSwarm ident.SwarmID
 	Moving    *SlotMove // nil: no slots move
+	// The charter in force. The signers attest it, so that no node can withhold a revocation.
+	Charter CharterID
 }
 
 // Signature is one signer's signature: its index in the set of signers, and the bytes.
@@ -168,6 +170,7 @@ type Signature struct {
 
 // Signed is a directory in its wire form, with signatures.
 type Signed struct {
+	Charters   []Charter   // all changes of the admin keys, in order
 	Sets       []SignerSet // the chain from the cluster file's signers to this version's, and on to the newest
 	Body       []byte      // an encoded Directory
 	Signatures []Signature

@@ -341,6 +341,9 @@ func FuzzDecode(f *testing.F) {
 func FuzzDecodeSigned(f *testing.F) {
 	f.Add(signedBy(f, testDirectory(testFile(f, 3), 7), 0, 2).Encode())
 	file := testFile(f, 3)
+	chartered := signedBy(f, testDirectory(file, 7), 0, 2)
+	chartered.Charters = []Charter{byKey(file, charter(file, nil, nil, "bob", "xport"), "admin")}
+	f.Add(chartered.Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := DecodeSigned(b)
 		if err != nil {

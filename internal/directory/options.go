@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -137,36 +138,57 @@ func (o *Options) Read(s *cryptobyte.String) bool {
 	return *o != Options{}
 }
 
-// firstOptionGroup begins a range of numbers that no Raft group has. A directory encodes its Options as the
-// first node's Rebuilt entries for that range, because clients of protocol 2 refuse any new field.
-const firstOptionGroup = protocolGroup - ident.SwarmID(len(Options{}))
+// extension holds the fields that a directory has gained since protocol 2: its Charter and then its Options. It is
+// encoded as the first node's Rebuilt entries for a range of numbers that no Raft group has, because clients of
+// protocol 2 refuse any new field.
+type extension [charterWords + len(Options{})]uint16
 
-func isOption(r Rebuilt) bool { return r.Group >= firstOptionGroup && r.Group < protocolGroup }
+const (
+	charterWords        = len(CharterID{}) / 2
+	firstExtensionGroup = protocolGroup - ident.SwarmID(len(extension{}))
+)
 
-// withOptions returns a copy of n that carries o, and no options that the node announced itself.
-func (n Node) withOptions(o Options) *Node {
-	n.Rebuilt = slices.DeleteFunc(slices.Clone(n.Rebuilt), isOption)
+func (d *Directory) extension() (e extension) {
+	for i := range charterWords {
+		e[i] = binary.BigEndian.Uint16(d.Charter[2*i:])
+	}
+	copy(e[charterWords:], d.Params.Options[:])
+	return e
+}
+
+func (d *Directory) setExtension(e extension) {
+	for i := range charterWords {
+		binary.BigEndian.PutUint16(d.Charter[2*i:], e[i])
+	}
+	d.Params.Options = Options(e[charterWords:])
+}
+
+func isExtension(r Rebuilt) bool { return r.Group >= firstExtensionGroup && r.Group < protocolGroup }
+
+// withExtension returns a copy of n that carries o, and no such entries that the node announced itself.
+func (n Node) withExtension(o extension) *Node {
+	n.Rebuilt = slices.DeleteFunc(slices.Clone(n.Rebuilt), isExtension)
 	at := slices.IndexFunc(n.Rebuilt, func(r Rebuilt) bool { return r.Group >= protocolGroup })
 	if at < 0 {
 		at = len(n.Rebuilt)
 	}
 	for i, value := range slices.Backward(o[:]) {
 		if value != 0 {
-			r := Rebuilt{Group: firstOptionGroup + ident.SwarmID(i), Times: value}
+			r := Rebuilt{Group: firstExtensionGroup + ident.SwarmID(i), Times: value}
 			n.Rebuilt = slices.Insert(n.Rebuilt, at, r)
 		}
 	}
 	return &n
 }
 
-// takeOptions reverses withOptions.
-func (n *Node) takeOptions() (o Options) {
+// takeExtension reverses withExtension.
+func (n *Node) takeExtension() (o extension) {
 	for _, r := range n.Rebuilt {
-		if isOption(r) {
-			o[r.Group-firstOptionGroup] = r.Times
+		if isExtension(r) {
+			o[r.Group-firstExtensionGroup] = r.Times
 		}
 	}
-	if n.Rebuilt = slices.DeleteFunc(n.Rebuilt, isOption); len(n.Rebuilt) == 0 {
+	if n.Rebuilt = slices.DeleteFunc(n.Rebuilt, isExtension); len(n.Rebuilt) == 0 {
 		n.Rebuilt = nil
 	}
 	return o

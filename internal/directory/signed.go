@@ -32,14 +32,22 @@ func signedBytes(body []byte) []byte {
 	return append([]byte(labelSign), body...)
 }
 
-// signedVersion is the version of the encoding of a signed directory.
-const signedVersion = 2
+// Versions of the encoding of a signed directory.
+const (
+	signedVersion    = 2
+	charteredVersion = 3 // only if there are charters, which needs CharterProtocol
+)
 
-// Encode returns version u8 | sets of signers | body bytes[u32] | count u8 | for each signature: signer u8 |
-// 64 bytes.
+// Encode returns version u8 | charters, in version 3 | sets of signers | body bytes[u32] | count u8 | for each
+// signature: signer u8 | 64 bytes.
 func (s *Signed) Encode() []byte {
 	var b cryptobyte.Builder
-	b.AddUint8(signedVersion)
+	if len(s.Charters) == 0 {
+		b.AddUint8(signedVersion)
+	} else {
+		b.AddUint8(charteredVersion)
+		AppendCharters(&b, s.Charters)
+	}
 	AppendSets(&b, s.Sets)
 	b.AddUint32LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(s.Body) })
 	appendSignatures(&b, s.Signatures)
@@ -61,10 +69,13 @@ func DecodeSigned(b []byte) (*Signed, error) {
 	case version == legacyVersion:
 		return nil, fault.Mismatch("decode signed directory",
 			"the node runs protocol 1, this program needs %d: upgrade swarmd on all nodes", BaseProtocol)
-	case version > signedVersion:
-		return nil, fault.Newer("decode signed directory", int(version), signedVersion)
-	case version != signedVersion:
+	case version > charteredVersion:
+		return nil, fault.Newer("decode signed directory", int(version), charteredVersion)
+	case version < signedVersion:
 		return bad("has an unknown version")
+	}
+	if version == charteredVersion && (!ReadCharters(&p, &s.Charters) || len(s.Charters) == 0) {
+		return bad("has a malformed list of charters")
 	}
 	if !ReadSets(&p, &s.Sets) {
 		return bad("has a malformed list of signers")
@@ -80,13 +91,17 @@ func DecodeSigned(b []byte) (*Signed, error) {
 
 // Verify returns the directory in s if it belongs to this cluster and enough signers of its version have
 // signed exactly these bytes. Those are the founders, or their successors by the sets in s. Verify checks
-// neither the time (CheckTime) nor earlier versions (CheckNewer).
+// neither the time (CheckTime) nor earlier versions (CheckNewer, CheckSuccession).
 //
 // Errors: Denied (too few valid signatures, another cluster, or a broken chain of sets), Invalid (format),
 // Stale (sets out of order).
 func (f *ClusterFile) Verify(s *Signed) (*Directory, error) {
 	const op = "verify directory"
-	if err := f.CheckSets(s.Sets); err != nil {
+	admins, err := f.checkCharters(s.Charters)
+	if err != nil {
+		return nil, err
+	}
+	if err := admins.CheckSets(s.Sets); err != nil {
 		return nil, err
 	}
 	number, ok := versionOf(s.Body)
@@ -94,7 +109,7 @@ func (f *ClusterFile) Verify(s *Signed) (*Directory, error) {
 		return nil, fault.New(fault.Denied, op, "has no version")
 	}
 	set := f.SetOf(s.Sets, number)
-	if set == nil {
+	if set == nil || set.Number < admins.Since.Number {
 		return nil, fault.New(fault.Denied, op, "signers of version %d are not known", number)
 	}
 	valid := 0
@@ -117,6 +132,9 @@ func (f *ClusterFile) Verify(s *Signed) (*Directory, error) {
 	}
 	if d.Cluster != f.ID {
 		return nil, fault.New(fault.Denied, op, "is of cluster %s, want %s", d.Cluster, f.ID)
+	}
+	if _, ok := f.after(s.Charters, d.Charter); !ok {
+		return nil, fault.New(fault.Denied, op, "lacks a change of the admin keys")
 	}
 	return d, nil
 }

@@ -32,7 +32,7 @@ const (
 )
 
 // SignerSet lists the signers from some version on. Set 0 is in the cluster file. Each later set is signed by
-// its predecessor or by the admin key.
+// its predecessor or by an admin key.
 type SignerSet struct {
 	Number uint32
 	// Group is the number of the set that founded the directory's Raft group; 0: the cluster's founders. If it
@@ -115,24 +115,30 @@ func (s *SignerSet) Vote(cluster ident.ClusterID, signer uint8, key private.Sign
 	return Signature{Signer: signer, Sig: key.Sign(s.body(cluster))}
 }
 
-// Valid reports whether v is a valid vote for s by an eligible voter.
+// Valid is Admins.Valid under the root key.
 func (f *ClusterFile) Valid(s, before *SignerSet, v Signature) bool {
-	key := f.AdminKey
-	switch {
-	case s.ByAdmin() != (v.Signer == AdminSigner):
-		return false
-	case s.ByAdmin():
-	case int(v.Signer) < len(before.Signers):
-		key = before.Signers[v.Signer]
-	default:
-		return false
+	return f.Admins(nil).Valid(s, before, v)
+}
+
+// Valid reports whether v is a valid vote for s by an eligible voter.
+func (a Admins) Valid(s, before *SignerSet, v Signature) bool {
+	if s.ByAdmin() {
+		return a.Ordered(s, v)
 	}
-	return ed25519.Verify(key[:], s.body(f.ID), v.Sig[:])
+	return int(v.Signer) < len(before.Signers) &&
+		ed25519.Verify(before.Signers[v.Signer][:], s.body(a.Cluster), v.Sig[:])
+}
+
+// Ordered reports whether v is an admin key's signature of s. Unless s.ByAdmin, that only orders the signers to vote.
+func (a Admins) Ordered(s *SignerSet, v Signature) bool {
+	return v.Signer == AdminSigner && a.Signed(s.body(a.Cluster), v.Sig[:])
 }
 
 // MayFollow checks that s can follow the set before it, once it has enough votes. Errors: Invalid (malformed),
 // Stale (its number is not higher), Denied (the change needs the admin key).
-func (f *ClusterFile) MayFollow(s, before *SignerSet) error {
+func (*ClusterFile) MayFollow(s, before *SignerSet) error { return s.mayFollow(before) }
+
+func (s *SignerSet) mayFollow(before *SignerSet) error {
 	const op = "check signers"
 	if err := s.Check(); err != nil {
 		return err
@@ -148,10 +154,13 @@ func (f *ClusterFile) MayFollow(s, before *SignerSet) error {
 	return nil
 }
 
+// Follows is Admins.Follows under the root key. Errors: Invalid, Stale, Denied.
+func (f *ClusterFile) Follows(s, before *SignerSet) error { return f.Admins(nil).Follows(s, before) }
+
 // Follows checks that s follows the set before it, with enough votes. Errors: those of MayFollow, and Denied
 // (too few votes).
-func (f *ClusterFile) Follows(s, before *SignerSet) error {
-	if err := f.MayFollow(s, before); err != nil {
+func (a Admins) Follows(s, before *SignerSet) error {
+	if err := s.mayFollow(before); err != nil {
 		return err
 	}
 	need, valid := int(before.T), 0
@@ -159,9 +168,12 @@ func (f *ClusterFile) Follows(s, before *SignerSet) error {
 		need = 1
 	}
 	for i, v := range s.Votes {
-		if (i == 0 || s.Votes[i-1].Signer < v.Signer) && f.Valid(s, before, v) {
+		if (i == 0 || s.Votes[i-1].Signer < v.Signer) && a.Valid(s, before, v) {
 			valid++
 		}
+	}
+	if valid < need && s.ByAdmin() {
+		return otherAdmins("check signers", "set %d has no valid signature", s.Number)
 	}
 	if valid < need {
 		return fault.New(fault.Denied, "check signers", "set %d has %d valid signatures, want %d", s.Number,
@@ -170,18 +182,29 @@ func (f *ClusterFile) Follows(s, before *SignerSet) error {
 	return nil
 }
 
-// CheckSets checks that each set follows the one before it. The first must follow the founders or be signed by
-// the admin key. Errors: those of Follows; Invalid (too many sets).
-func (f *ClusterFile) CheckSets(sets []SignerSet) error {
+// CheckSets is Admins.CheckSets under the root key. Errors: Invalid, Stale, Denied.
+func (f *ClusterFile) CheckSets(sets []SignerSet) error { return f.Admins(nil).CheckSets(sets) }
+
+// CheckSets checks that each set after a.Since follows the one before it, or is signed by an admin key. Earlier sets
+// are left for clients that know no charters, and must not be trusted. Errors: those of Follows; Invalid (too many
+// sets).
+func (a Admins) CheckSets(sets []SignerSet) error {
 	if len(sets) > MaxSets {
 		return fault.New(fault.Invalid, "check signers", "%d sets, want at most %d", len(sets), MaxSets)
 	}
-	before := f.Founders()
+	before := a.Since
 	for i := range sets {
-		if err := f.Follows(&sets[i], before); err != nil {
+		s := &sets[i]
+		if before == a.Since && a.Since.Number > 0 && (s.Number < a.Since.Number || s.Same(a.Since)) {
+			if s.Number == a.Since.Number {
+				before = s
+			}
+			continue
+		}
+		if err := a.Follows(s, before); err != nil {
 			return err
 		}
-		before = &sets[i]
+		before = s
 	}
 	return nil
 }

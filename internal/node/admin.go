@@ -38,6 +38,7 @@ func (p *parts) serveAdmin(ctx context.Context) error {
 	mux.HandleFunc("GET /v1/ready", p.readyz)
 	mux.HandleFunc("POST /v1/fault", p.setFault)
 	p.handleSigners(mux)
+	p.handleAdmins(mux)
 	p.handleOrders(mux)
 	p.handleUsers(mux)
 	p.handleWeb(mux)

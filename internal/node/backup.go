@@ -145,15 +145,23 @@ func (a *Admin) Backup(ctx context.Context, admin private.SigningKey) (*Backup, 
 	return &Backup{Header: h, States: res.Body, Behind: res.Header.Values(behindHeader)}, nil
 }
 
-// completeHeader reads the header that a node wrote, and adds the admin key.
+// completeHeader reads the header that a node wrote, and adds the admin key unless it can only export.
 func completeHeader(r io.Reader, admin private.SigningKey) (*backup.Header, error) {
 	h, err := backup.ReadHeader(r)
 	if err != nil {
 		return nil, err
 	}
-	h.AdminSeed = admin.Seed().Reveal()
-	_, err = h.Open()
+	id, err := h.Open()
+	if err == nil && id.Admins.Operates(admin.Public()) {
+		h.AdminSeed = admin.Seed().Reveal()
+	}
 	return h, err
+}
+
+// Restorer is the authority by which a cluster is restored.
+type Restorer struct {
+	Admin   private.SigningKey
+	NewLink bool // Admin is not among the backup's admin keys, and replaces them under a new link
 }
 
 // Restore writes a node that continues the cluster of a backup alone. states follows h in the backup, which
@@ -162,7 +170,7 @@ func completeHeader(r io.Reader, admin private.SigningKey) (*backup.Header, erro
 // it has changed nothing.
 //
 // Errors: Corrupt (the backup), and those of Create.
-func Restore(ctx context.Context, s Site, h *backup.Header, states io.Reader) (*Founded, error) {
+func Restore(ctx context.Context, s Site, by Restorer, h *backup.Header, states io.Reader) (*Founded, error) {
 	id, err := h.Open()
 	if err != nil {
 		return nil, err
@@ -191,18 +199,24 @@ func Restore(ctx context.Context, s Site, h *backup.Header, states io.Reader) (*
 		lostWeb = ""
 	}
 	file := *h.Cluster
+	if by.NewLink {
+		file = *file.SucceededBy(by.Admin.Public())
+		if id.Signed, err = cluster.Resign(&file, id.Signed, by.Admin, id.Node); err != nil {
+			return nil, err
+		}
+	}
 	file.Bootstrap = onlyNode(id.Node, c)
 	if c.Web.Enabled() {
 		file.Bootstrap[0].ClientAddrs = append(slices.Clone(c.Advertise.Client), c.Web.Announcement())
 	}
-	made, err := s.found(ctx, "restore cluster", c, &file, id.Admin, id.Node, func(n *Node) error {
+	made, err := s.found(ctx, "restore cluster", c, &file, by.Admin, id.Node, func(n *Node) error {
 		cfg := n.clusterConfig(new(dataDir), nil, nil)
 		if err := h.ReadSwarms(states, func(w backup.Swarm, state io.Reader) error {
 			return cluster.RestoreSwarm(cfg, w.ID, state)
 		}); err != nil {
 			return err
 		}
-		if err := cluster.RestoreDirectory(cfg, id.Admin, id.Signed, id.Roster); err != nil || lostWeb == "" {
+		if err := cluster.RestoreDirectory(cfg, by.Admin, id.Signed, id.Roster); err != nil || lostWeb == "" {
 			return err
 		}
 		return safefile.Replace(filepath.Join(n.cfg.DataDir, lostWebFile), []byte(lostWeb))

@@ -30,7 +30,7 @@ func foundEmbedded(ctx context.Context, cfg EmbeddedConfig, plan Plan) (*directo
 	if cfg.Backup == nil {
 		made, err = Create(ctx, Founding{Site: site, Cluster: cfg.Name, Open: !cfg.InviteOnly, KeepDays: cfg.KeepDays})
 	} else if h, err = backup.ReadHeader(cfg.Backup); err == nil {
-		made, err = Restore(ctx, site, h, cfg.Backup)
+		made, err = Restore(ctx, site, Restorer{Admin: private.KeyOf(h.AdminSeed).Signing()}, h, cfg.Backup)
 	}
 	if err != nil {
 		return nil, err

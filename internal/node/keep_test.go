@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +19,9 @@ func TestStatusSuggestsMoreKeepDaysUntilTheyAreRaised(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			s.Suggestions = slices.DeleteFunc(s.Suggestions, func(p node.StatusProblem) bool {
+				return strings.Contains(p.Try, "admin add")
+			})
 			return s
 		}
 		s := status()

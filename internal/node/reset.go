@@ -19,7 +19,7 @@ import (
 // asidePrefix begins the names of the directories to which Reset moves a node's files.
 const asidePrefix = "before-reset-"
 
-// ErrRunning is in the chain of the error for resetting a node that runs.
+// ErrRunning is in the chain of the error for changing the files of a node that runs.
 var ErrRunning = errors.New("the node is running")
 
 // Remains are the files of a node, which keep another from being written in its place.

@@ -143,6 +143,7 @@ func (n *Node) Status(ctx context.Context) Status {
 		return s
 	}
 	s.add(c.Status(ctx))
+	s.reportAdmins(n.adminKeys(c))
 	if s.LastBackup != 0 {
 		s.BackupAgeMS = new(max(0, c.Now().UnixMilli()-s.LastBackup))
 	}

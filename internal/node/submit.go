@@ -14,7 +14,7 @@ const electionWait = 7 * time.Second
 
 // submitAcrossElection calls submit until it succeeds, fails for good, or electionWait has passed. A node serves
 // clients, and reports that it is ready, while the directory elects a leader.
-func submitAcrossElection(ctx context.Context, submit func(context.Context, []byte) error, command []byte) error {
+func submitAcrossElection[T any](ctx context.Context, submit func(context.Context, T) error, command T) error {
 	deadline := time.Now().Add(electionWait)
 	for pause := time.Duration(0); ; {
 		err := submit(ctx, command)

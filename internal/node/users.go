@@ -72,8 +72,8 @@ func (a *Admin) InviteUsers(ctx context.Context, admin private.SigningKey, label
 	if err != nil {
 		return nil, err
 	}
-	if cluster.AdminKey != admin.Public() {
-		return nil, errForeignAdmin()
+	if err := a.requireAdmin(ctx, cluster, admin); err != nil {
+		return nil, err
 	}
 	link, change, err := admission.NewLink(rand.Reader, cluster, label, uses, unixms.Of(until))
 	if err != nil {

@@ -150,7 +150,7 @@ func FetchDirectory(ctx context.Context, conn grpc.ClientConnInterface,
 	if len(resp.GetSignedDirectory()) == 0 {
 		return nil, nodeTime, nil
 	}
-	signed, err = directory.DecodeSigned(resp.GetSignedDirectory())
+	signed, err = directory.DecodeApart(resp.GetSignedDirectory(), resp.GetCharters())
 	return signed, nodeTime, err
 }
 

@@ -13,6 +13,11 @@ type AcceptInviteRequest struct {
 	Link string `json:"link" required:"true" help:"the invitation's link"`
 }
 
+// NewLinkRequest names a new link of the account's cluster.
+type NewLinkRequest struct {
+	Link string `json:"link" required:"true" help:"the cluster's new link"`
+}
+
 // Invite is an invitation to the cluster.
 type Invite struct {
 	ID      string `json:"id"`

@@ -2,7 +2,6 @@ package stories
 
 import (
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -45,10 +44,7 @@ func healthy(t *testing.T, w *swarmtest.World, count int) {
 // wipe deletes the data of a stopped node, and leaves its key and configuration.
 func wipe(t *testing.T, w *swarmtest.World, i int) {
 	t.Helper()
-	plan := node.Plan{Out: w.Dir()}
-	loaded, err := node.Load(node.Layers{File: filepath.Join(plan.NodeDir(i+1), node.ConfigFile)})
-	must(t, "load the configuration", err)
-	must(t, "delete the data", os.RemoveAll(loaded.Config.DataDir))
+	must(t, "delete the data", os.RemoveAll(nodeConfig(t, w, i).DataDir))
 }
 
 // The ways in which a machine makes room for its successor.

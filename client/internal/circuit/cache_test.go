@@ -23,7 +23,7 @@ func TestUnreadableCachedDirectoryIsDroppedButItsVersionStillCounts(t *testing.T
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n.Directory() != nil || n.state.seen() != 12 {
-		t.Errorf("got directory %v and version %d, want none and 12", n.Directory(), n.state.seen())
+	if n.Directory() != nil || n.state.seen(n.cfg.Cluster) != 12 {
+		t.Errorf("got directory %v and version %d, want none and 12", n.Directory(), n.state.seen(n.cfg.Cluster))
 	}
 }

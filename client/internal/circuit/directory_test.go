@@ -150,3 +150,42 @@ func TestStateOfAnotherClusterIsDenied(t *testing.T) {
 		}
 	})
 }
+
+func TestClientThatHasSeenARevocationRefusesTheKey(t *testing.T) {
+	testenv.Bubble(t, func(t *testing.T) {
+		c, dir := five(t), t.TempDir()
+		open := func() *Network {
+			n, err := New(Config{Cluster: c.file, Dir: dir, Dial: c.dial})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return n
+		}
+		revocation := directory.Charter{Keys: []directory.AdminKey{{Name: "bob", Key: newKey(t).Public()}}}
+		revocation.Votes = []directory.Signature{revocation.Vote(c.file.ID, directory.AdminSigner, c.admin)}
+		revoked := *c.signed
+		revoked.Charters = []directory.Charter{revocation}
+		n := open()
+		v, err := n.verify(&revoked)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := n.accept(v); err != nil {
+			t.Fatal(err)
+		}
+
+		thief, d := newKey(t), *c.dir
+		set := directory.SignerSet{Number: directory.AdminSets, Signers: []directory.HexKey{thief.Public()}, T: 1}
+		set.Votes = []directory.Signature{set.Vote(c.file.ID, directory.AdminSigner, c.admin)}
+		d.Version = directory.AdminSets * directory.VersionsPerSet
+		body, err := d.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		forged := &directory.Signed{Sets: []directory.SignerSet{set}, Body: body,
+			Signatures: []directory.Signature{{Sig: directory.Sign(thief, body)}}}
+		if _, err := open().verify(forged); !errors.Is(err, directory.ErrOtherAdmins) {
+			t.Errorf("after a restart: got %v, want ErrOtherAdmins", err)
+		}
+	})
+}

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
@@ -45,6 +46,9 @@ func (n *Network) followDirectory(ctx context.Context) error {
 			n.mu.Lock()
 			n.announce(err)
 			n.mu.Unlock()
+			if errors.Is(err, directory.ErrOtherAdmins) {
+				n.endAll(fault.Wrap(fault.Unavailable, "use circuit", directory.ErrOtherAdmins))
+			}
 			n.log.Debug("directory not fetched", "error", err)
 			next, gap = delay/2+n.jitter(delay/2), min(delay, fetchGapMax)
 			delay = retry.Double(delay, 0, fetchRetryMax)
@@ -106,7 +110,7 @@ func (n *Network) proxyTime() time.Duration {
 
 // Probe returns nil as soon as any node responds on its client listener. It asks them in turn without waiting
 // for slow ones. Errors: Unavailable once every known node has failed, or when ctx ends; fault.ErrVersion if
-// the responding nodes run an incompatible release.
+// the responding nodes run an incompatible release, directory.ErrOtherAdmins if they have a new link.
 func (n *Network) Probe(ctx context.Context) error {
 	select {
 	case <-n.started:
@@ -121,8 +125,8 @@ func (n *Network) probe(ctx context.Context, except ident.NodeID) error {
 	others := slices.DeleteFunc(n.sources(), func(s source) bool { return s.id == except })
 	have := uint64(math.MaxUint64) // no directory is that new, so none is sent
 	n.mu.Lock()
-	if n.view == nil || errors.Is(n.missed, fault.ErrVersion) {
-		have = 0 // only a directory shows the node's version
+	if n.view == nil || isForeign(n.missed) {
+		have = 0 // only a directory shows the node's version and admins
 	}
 	n.mu.Unlock()
 	return n.fetchFromAny(ctx, "reach cluster", others, func(ctx context.Context, s source) error {
@@ -133,12 +137,17 @@ func (n *Network) probe(ctx context.Context, except ident.NodeID) error {
 		defer done()
 		signed, _, err := rpc.FetchDirectory(ctx, conn, have)
 		if signed != nil {
-			if _, err := n.verify(signed); errors.Is(err, fault.ErrVersion) {
+			if _, err := n.verify(signed); isForeign(err) {
 				return err
 			}
 		}
 		return err
 	})
+}
+
+// isForeign reports whether err refuses a directory for a cause that only the user can remove.
+func isForeign(err error) bool {
+	return errors.Is(err, fault.ErrVersion) || errors.Is(err, directory.ErrOtherAdmins)
 }
 
 // fetchFromAny calls ask for one node after another, moving on when one fails or is slow, until one succeeds.
@@ -198,8 +207,8 @@ func (n *Network) fetchFrom(ctx context.Context, s source) error {
 	}
 	defer done()
 	var have uint64
-	if d := n.Directory(); d != nil {
-		have = d.Version
+	if _, v := n.trusted(); v != nil {
+		have = v.dir.Version
 	}
 	signed, nodeTime, err := rpc.FetchDirectory(ctx, conn, have)
 	if err == nil && signed == nil && have > 0 {

@@ -101,6 +101,8 @@ type Info struct {
 
 // Network reaches the mailboxes of a cluster through the onion network. It is safe for concurrent use.
 type Network struct {
+	accepting sync.Mutex // orders calls of accept
+
 	cfg   Config
 	log   *slog.Logger
 	clock *clock
@@ -119,11 +121,11 @@ type Network struct {
 	mu        sync.Mutex // taken after stateFile.mu, never before
 	closed    bool
 	rng       *rand.Rand
-	bootstrap []directory.Bootstrap
-	view      *view            // nil before the first directory
-	fresh     chan struct{}    // closed and replaced on each new view and each failed fetch
-	rechecked notify.Broadcast // fired by Recheck
-	missed    error            // error of the newest fetch, or nil
+	cluster   *directory.ClusterFile // cfg.Cluster, or a newer file of the same cluster
+	view      *view                  // nil before the first directory
+	fresh     chan struct{}          // closed and replaced on each new view and each failed fetch
+	rechecked notify.Broadcast       // fired by Recheck
+	missed    error                  // error of the newest fetch, or nil
 	// the current directory, if it has expired and was extended
 	witnessed    witnessed
 	wake         chan struct{} // asks the directory loop to fetch now
@@ -166,10 +168,11 @@ func New(cfg Config) (*Network, error) {
 		admission:    admissionState{refused: map[ident.NodeID]time.Time{}},
 	}
 	var err error
-	n.bootstrap = cfg.Cluster.Bootstrap
+	n.cluster = cfg.Cluster
 	if n.state, err = openState(cfg.Dir, cfg.Cluster.ID); err != nil {
 		return nil, err
 	}
+	n.state.k.trust(cfg.Cluster)
 	n.penalties = loadPenalties(n.state.k.Passed, n.clock.local())
 	if s := n.state.signed(); s != nil {
 		if n.view, err = n.verify(s); err != nil {

@@ -261,6 +261,21 @@ func (n *Network) closeAll() {
 	clear(n.pool)
 }
 
+// endAll ends all circuits with the given cause.
+func (n *Network) endAll(cause error) {
+	n.mu.Lock()
+	var all []*openCircuit
+	for _, s := range n.pool {
+		if s.c != nil {
+			all = append(all, s.c)
+		}
+	}
+	n.mu.Unlock()
+	for _, c := range all {
+		c.end(cause)
+	}
+}
+
 // Status returns the state of the network for display.
 func (n *Network) Status() Status {
 	n.mu.Lock()

@@ -48,15 +48,7 @@ func (n *Network) recoverFromJump() {
 	n.clock.doubt()
 	n.mu.Lock()
 	clear(n.clockSamples)
-	var all []*openCircuit
-	for _, s := range n.pool {
-		if s.c != nil {
-			all = append(all, s.c)
-		}
-	}
 	n.mu.Unlock()
-	for _, c := range all {
-		c.end(fault.New(fault.Unavailable, "use circuit", "the machine slept, or its clock was set"))
-	}
+	n.endAll(fault.New(fault.Unavailable, "use circuit", "the machine slept, or its clock was set"))
 	n.refetch()
 }

@@ -35,7 +35,7 @@ func (n *Network) sources() (out []source) {
 			}
 		}
 	}
-	for _, b := range n.bootstrap {
+	for _, b := range n.cluster.Bootstrap {
 		add(b.NodeID, b.ClientAddrs)
 	}
 	n.rng.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
@@ -43,12 +43,23 @@ func (n *Network) sources() (out []source) {
 	return out
 }
 
-// SetBootstrap replaces the nodes of the cluster file, and asks them for the directory.
-func (n *Network) SetBootstrap(nodes []directory.Bootstrap) {
+// SetCluster replaces the cluster file, and asks its nodes for the directory. With another root key, the next
+// directory need not follow the present one.
+func (n *Network) SetCluster(file *directory.ClusterFile) {
 	n.mu.Lock()
-	n.bootstrap = nodes
+	n.cluster, n.missed = file, nil
 	n.mu.Unlock()
 	n.refetch()
+}
+
+// trusted returns the cluster file, and the current view unless it was verified under another root key.
+func (n *Network) trusted() (*directory.ClusterFile, *view) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.view == nil || n.view.file.RootKey() != n.cluster.RootKey() {
+		return n.cluster, nil
+	}
+	return n.cluster, n.view
 }
 
 func (n *Network) sourceRank(s source) int {

@@ -34,7 +34,24 @@ type savedState struct {
 	Sample     paths.Sample   `json:"sample"`               // guards and middles
 	Passed     []savedPenalty `json:"passed,omitempty"`     // guards that failed recently
 	Registered bool           `json:"registered,omitempty"` // see Identity.Lasting
-	Spare      bool           `json:"spare,omitempty"`      // see Identity.Spare
+	// the cluster file's, when Version was seen
+	Successor *directory.HexKey `json:"successor,omitempty"`
+	Spare     bool              `json:"spare,omitempty"` // see Identity.Spare
+}
+
+// under reports whether Version and Directory were seen under the root key of file.
+func (k *savedState) under(file *directory.ClusterFile) bool {
+	if k.Successor == nil {
+		return file.Successor == nil
+	}
+	return *k.Successor == file.RootKey()
+}
+
+// trust forgets what was seen under another root key than that of file.
+func (k *savedState) trust(file *directory.ClusterFile) {
+	if !k.under(file) {
+		k.Successor, k.Version, k.Directory = file.Successor, 0, nil
+	}
 }
 
 // stateFile is a profile's persistent network state.
@@ -108,10 +125,13 @@ func (s *stateFile) signed() *directory.Signed {
 	return d
 }
 
-// seen returns the newest version seen.
-func (s *stateFile) seen() uint64 {
+// seen returns the newest version seen under the root key of file.
+func (s *stateFile) seen(file *directory.ClusterFile) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !s.k.under(file) {
+		return 0
+	}
 	return s.k.Version
 }
 

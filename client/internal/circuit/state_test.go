@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
@@ -30,15 +31,15 @@ func TestDamagedStateIsFetchedAgain(t *testing.T) {
 		if err := os.WriteFile(path, damaged, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if s, err := openState(dir, cluster); err != nil || s.seen() != 0 {
-			t.Errorf("bit %d: got version %d, %v, want a new file", at, s.seen(), err)
+		if s, err := openState(dir, cluster); err != nil || s.seen(new(directory.ClusterFile)) != 0 {
+			t.Errorf("bit %d: got version %d, %v, want a new file", at, s.seen(new(directory.ClusterFile)), err)
 		}
 	}
 	if err := os.WriteFile(path, whole[:bytes.IndexByte(whole, '\n')], 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if s, err := openState(dir, cluster); err != nil || s.seen() != 12 {
-		t.Errorf("file of an earlier version: got version %d, %v, want 12", s.seen(), err)
+	if s, err := openState(dir, cluster); err != nil || s.seen(new(directory.ClusterFile)) != 12 {
+		t.Errorf("file of an earlier version: got version %d, %v, want 12", s.seen(new(directory.ClusterFile)), err)
 	}
 }
 

@@ -16,6 +16,7 @@ type view struct {
 	dir    *directory.Directory
 	digest [32]byte
 	signed *directory.Signed
+	file   *directory.ClusterFile // that verified it
 
 	mu   sync.Mutex
 	keys map[keyID]*onion.PublicKey
@@ -28,7 +29,8 @@ type keyID struct {
 
 // verify checks a directory against the cluster file and against what this profile has seen.
 func (n *Network) verify(s *directory.Signed) (*view, error) {
-	d, err := n.cfg.Cluster.Verify(s)
+	file, have := n.trusted()
+	d, err := file.Verify(s)
 	if err != nil {
 		return nil, err
 	}
@@ -36,10 +38,16 @@ func (n *Network) verify(s *directory.Signed) (*view, error) {
 		return nil, fault.New(fault.Unavailable, "check directory", "directory predates the cluster's "+
 			"upgrade")
 	}
-	if err := d.CheckNewer(n.state.seen()); err != nil && !n.restored(d) {
+	if err := d.CheckNewer(n.state.seen(file)); err != nil && !n.restored(d) {
 		return nil, err
 	}
-	return &view{dir: d, digest: directory.Digest(s.Body), signed: s, keys: map[keyID]*onion.PublicKey{}}, nil
+	if have != nil {
+		if err := file.CheckSuccession(have.signed, s); err != nil {
+			return nil, err
+		}
+	}
+	return &view{dir: d, digest: directory.Digest(s.Body), signed: s, file: file,
+		keys: map[keyID]*onion.PublicKey{}}, nil
 }
 
 // hopKey returns the node's onion key for the period.
@@ -71,8 +79,20 @@ func (v *view) hopKey(id ident.NodeID, period uint32) (onion.HopKey, error) {
 // accept installs a verified directory unless a newer one has arrived. It writes it to disk first, so that a
 // restart cannot fall back to an older one.
 func (n *Network) accept(v *view) error {
+	n.accepting.Lock()
+	defer n.accepting.Unlock()
+	file, have := n.trusted()
+	if v.file.RootKey() != file.RootKey() { // the user has accepted a new link since v was verified
+		return nil
+	}
+	if have != nil && have.dir.Version < v.dir.Version { // another node's answer may have come in between
+		if err := file.CheckSuccession(have.signed, v.signed); err != nil {
+			return err
+		}
+	}
 	restored := n.restored(v.dir)
 	err := n.state.update(func(k *savedState) bool {
+		k.trust(file)
 		if v.dir.Version <= k.Version && len(k.Directory) > 0 && !restored {
 			return false
 		}
@@ -84,7 +104,7 @@ func (n *Network) accept(v *view) error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.view == nil || n.view.dir.Version < v.dir.Version || restored {
+	if have == nil || have.dir.Version < v.dir.Version || restored {
 		n.view = v
 		n.announce(nil)
 	}
@@ -107,6 +127,10 @@ func (n *Network) current(ctx context.Context) (*view, error) {
 		v, fresh, missed := n.view, n.fresh, n.missed
 		n.mu.Unlock()
 		err := missed
+		if errors.Is(missed, directory.ErrOtherAdmins) { // the nodes of v now serve someone whom the user has not accepted
+			n.refetch()
+			return nil, fault.Wrap(fault.Unavailable, "find cluster", directory.ErrOtherAdmins)
+		}
 		if v != nil {
 			if err := n.clock.check(); err != nil {
 				n.refetch()

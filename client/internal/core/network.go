@@ -59,8 +59,8 @@ type Network interface {
 	Enroll(ctx context.Context, change []byte) error
 	// Standing returns what the roster says about this client. Errors: as circuit.Network.Standing.
 	Standing(ctx context.Context) (admission.Standing, error)
-	// SetBootstrap replaces the nodes of the cluster file, and asks them for the directory.
-	SetBootstrap(nodes []directory.Bootstrap)
+	// SetCluster replaces the cluster file, and asks its nodes for the directory.
+	SetCluster(file *directory.ClusterFile)
 	// Status returns the state of the network for display.
 	Status() circuit.Status
 }
@@ -152,11 +152,11 @@ func (l *LinkState) failLocked(cause error) {
 	}
 }
 
-// Retry withdraws a refusal of admission, so that callers wait for the next attempt.
+// Retry withdraws a refusal of admission or of the cluster's admins, so that callers wait for the next attempt.
 func (l *LinkState) Retry() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if errors.Is(l.cause, fault.ErrNotAdmitted) {
+	if errors.Is(l.cause, fault.ErrNotAdmitted) || errors.Is(l.cause, directory.ErrOtherAdmins) {
 		l.cause = nil
 	}
 }
@@ -330,8 +330,8 @@ func (c *Core) WentOffline(cause error) {
 		c.Link.Fail(cause)
 	}
 	if errors.Is(cause, fault.Denied) && c.Net.Status().Skew.Abs() > refusedSkew ||
-		errors.Is(cause, fault.ErrVersion) {
-		c.Link.Fail(cause) // waiting fixes neither a wrong clock nor a version mismatch
+		errors.Is(cause, fault.ErrVersion) || errors.Is(cause, directory.ErrOtherAdmins) {
+		c.Link.Fail(cause) // waiting fixes none of these
 	}
 }
 

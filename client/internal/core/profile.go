@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
 
 	"github.com/gofrs/flock"
 
@@ -270,20 +271,27 @@ func (p *Profile) Cluster(given *directory.ClusterFile, keys *Keyring) (*directo
 		return nil, fault.New(fault.Denied, "open profile",
 			"the profile belongs to cluster %q (%s), not to %q (%s)",
 			old.Name, old.ID.String()[:8], given.Name, given.ID.String()[:8])
+	case old != nil && old.RootKey() != given.RootKey(): // only the user may change it; see SetCluster
+		return old, nil
 	case old == nil && keys != nil:
 		if m, err := account.MailboxOf(keys.Account(), given.ID); err != nil || m != keys.Mailbox() {
 			return nil, errors.Join(err, fault.New(fault.Denied, "open profile",
 				"the profile belongs to another cluster than %q (%s)", given.Name, given.ID.String()[:8]))
 		}
 	}
-	b, err := json.Marshal(given)
-	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, "open profile", err)
-	}
-	if string(b) == string(pinned) {
+	if reflect.DeepEqual(given, old) {
 		return given, nil
 	}
-	return given, p.db.Update(func(tx *store.Tx) error {
+	return given, p.SetCluster(given)
+}
+
+// SetCluster pins a file of the profile's cluster, whatever its root key.
+func (p *Profile) SetCluster(file *directory.ClusterFile) error {
+	b, err := json.Marshal(file)
+	if err != nil {
+		return fault.Wrap(fault.Invalid, "store cluster file", err)
+	}
+	return p.db.Update(func(tx *store.Tx) error {
 		tx.SetMeta(store.MetaCluster, b)
 		return nil
 	})

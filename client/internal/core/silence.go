@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/proxy"
 	"github.com/starling-swarm/starling/internal/retry"
@@ -53,6 +54,8 @@ func (c *Core) Diagnose(ctx context.Context) (why error, nodesAnswer bool) {
 	defer stop()
 	if err := c.Net.Probe(ctx); errors.Is(err, fault.ErrVersion) {
 		return fault.Wrap(fault.Unavailable, "connect", err), false
+	} else if errors.Is(err, directory.ErrOtherAdmins) {
+		return fault.Wrap(fault.Unavailable, "connect", directory.ErrOtherAdmins), false
 	} else if err != nil {
 		c.Log.Debug("no node answers", "error", err)
 		silent := fault.New(fault.Unavailable, "connect", "no node of cluster %q answers", c.Cluster.Name)

@@ -44,6 +44,11 @@ func (svc *Service) NextSigners(ctx context.Context, c SignerChange) (*directory
 			return nil, fault.New(fault.Invalid, "recover directory", "this node must be one of the signers")
 		}
 	}
+	// Clients before directory.CharterProtocol follow the signers' votes, but no admin key other than the first.
+	hasCharter := svc.view.Admins().Charter != directory.CharterID{}
+	if hasCharter && !c.Recover && !c.Renew && svc.signersCanVote(ctx, now, set) {
+		set.Number = now.Number + 1
+	}
 	return set, set.Check()
 }
 
@@ -183,7 +188,7 @@ func (svc *Service) AppointSigners(ctx context.Context, set *directory.SignerSet
 	if signed == nil {
 		return fault.New(fault.Unavailable, "recover directory", "this node has no directory")
 	}
-	if err := svc.cfg.ClusterFile.Follows(set, svc.view.SignerSet()); err != nil {
+	if err := svc.view.Admins().Follows(set, svc.view.SignerSet()); err != nil {
 		return err
 	}
 	next := *signed

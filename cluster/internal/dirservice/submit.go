@@ -125,7 +125,7 @@ func (svc *Service) checkSubmitter(from ident.NodeID, c dirstate.Command) error 
 		}
 		return nil
 	case *dirstate.Sign, *dirstate.Appoint, *dirstate.Operate, *dirstate.Report, *dirstate.Absent,
-		*dirstate.SlotReport, *dirstate.Enroll:
+		*dirstate.SlotReport, *dirstate.Enroll, *dirstate.Amend:
 		return nil
 	}
 	return fault.New(fault.Denied, "submit directory command", "only the leader may propose a %T", c)

@@ -36,12 +36,13 @@ const (
 	kindSlots    commandKind = 9
 	kindThaw     commandKind = 10
 	kindEnroll   commandKind = 11 // roster.go
+	kindAmend    commandKind = 12 // charters.go
 	kindAppoint  commandKind = 64 // signers.go
 	kindRecover  commandKind = 65 // recover.go
 )
 
 // Command is one of Found, Register, Sign, Reissue, Operate, Report, Absent, SlotReport, Thaw, Enroll,
-// Appoint and Recover.
+// Amend, Appoint and Recover.
 type Command interface {
 	kind() commandKind
 	body(b *cryptobyte.Builder)
@@ -180,6 +181,10 @@ func Decode(p []byte) (Command, error) {
 	case kindAppoint:
 		a := new(Appoint)
 		ok = a.Set.Read(&s)
+		c = a
+	case kindAmend:
+		a := new(Amend)
+		ok = a.Charter.Read(&s)
 		c = a
 	case kindRecover:
 		r := new(Recover)

@@ -170,7 +170,7 @@ func (c *Operate) read(s *cryptobyte.String) bool {
 // NewOperate signs an order with the cluster's admin key.
 func NewOperate(admin private.SigningKey, o *Order) *Operate {
 	c := &Operate{Order: o.Encode()}
-	c.Signature = admin.Sign(append([]byte(labelOrder), c.Order...))
+	c.Signature = admin.Sign(c.message())
 	return c
 }
 
@@ -186,10 +186,10 @@ func (s *State) operate(c *Operate) Result {
 	if !ok {
 		return s.refuse(fault.New(fault.Invalid, op, "is malformed"))
 	}
-	byAdmin := c.signedBy(s.signers.file.AdminKey)
+	byAdmin := s.Admins().Signed(c.message(), c.Signature[:])
 	switch {
 	case !byAdmin && !s.isWithdrawal(o, c):
-		return s.refuse(fault.New(fault.Unauthenticated, op, "is not signed by the cluster's admin key"))
+		return s.refuse(fault.New(fault.Unauthenticated, op, "%s", s.Admins().NotAdmin()))
 	case o.Cluster != s.cluster:
 		return s.refuse(fault.New(fault.Denied, op, "is for cluster %s, want %s", o.Cluster, s.cluster))
 	case unixms.Time(o.Serial).Time().Sub(c.Now.Time()).Abs() > orderSlack:
@@ -245,9 +245,7 @@ func (s *State) operate(c *Operate) Result {
 	return s.reconcile(c.Now, changed)
 }
 
-func (c *Operate) signedBy(key [32]byte) bool {
-	return ed25519.Verify(key[:], append([]byte(labelOrder), c.Order...), c.Signature[:])
-}
+func (c *Operate) message() []byte { return append([]byte(labelOrder), c.Order...) }
 
 // WithdrawalProtocol is the protocol that all nodes need before a node can order its own removal.
 const WithdrawalProtocol directory.Protocol = 5
@@ -256,7 +254,7 @@ const WithdrawalProtocol directory.Protocol = 5
 func (s *State) isWithdrawal(o *Order, c *Operate) bool {
 	n, listed := s.Node(o.Node)
 	return listed && (o.Verb == Remove || o.Verb == Shrink) && len(o.Others) == 0 &&
-		s.require("", WithdrawalProtocol) == nil && c.signedBy(n.Key)
+		s.require("", WithdrawalProtocol) == nil && ed25519.Verify(n.Key[:], c.message(), c.Signature[:])
 }
 
 func (s *State) applyOrder(o *Order, c *Operate) {

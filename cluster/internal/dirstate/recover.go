@@ -138,7 +138,7 @@ func (s *State) adoptDirectory(recovery []byte) error {
 		s.nodes = append(s.nodes, m)
 	}
 	s.ordered = uint64(d.IssuedAt) // prevents the replay of earlier orders
-	s.signers.sets = signed.Sets
+	s.signers.charters, s.signers.sets = signed.Charters, signed.Sets
 	number := d.Version
 	if signed.Legacy() {
 		number += directory.UpgradeGap

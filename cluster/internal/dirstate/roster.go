@@ -45,7 +45,7 @@ func (s *State) RosterAfter(c *Enroll) (*admission.Roster, error) {
 			protocol = later
 		}
 	}
-	return s.Roster().Apply(change, s.signers.file, s.params, protocol, c.Now)
+	return s.Roster().Apply(change, s.Admins(), s.params, protocol, c.Now)
 }
 
 func (s *State) enroll(c *Enroll) Result {

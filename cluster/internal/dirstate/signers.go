@@ -10,16 +10,19 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// signers holds the signer sets that succeeded the cluster file's, and the proposed ones.
+// signers holds the signer sets and the charters that succeeded the cluster file, and the proposed ones.
 type signers struct {
 	file *directory.ClusterFile
 	sets []directory.SignerSet
 	// with too few votes yet; no signer has a vote in two of them
 	proposed []directory.SignerSet
+
+	charters []directory.Charter
+	ballots  []directory.Charter // like proposed
 }
 
-// Appoint carries votes for the next signer set: a current signer's, or the admin key's, which is sufficient
-// alone.
+// Appoint carries votes for the next signer set: a current signer's, or an admin key's. That is sufficient for a set
+// whose number belongs to the admin keys. For any other set it orders the signers to vote.
 type Appoint struct{ Set directory.SignerSet }
 
 func (*Appoint) kind() commandKind            { return kindAppoint }
@@ -74,12 +77,14 @@ func (s *State) Successor(voter uint8, keys []directory.HexKey) (directory.Signe
 
 // appoint counts votes, and makes a set the newest once it has enough.
 func (s *State) appoint(c *Appoint) Result {
-	now, file, set := s.Signers(), s.signers.file, c.Set
+	now, admins, set := s.Signers(), s.Admins(), c.Set
 	if err := s.eligible(&set); err != nil {
 		return s.refuse(err)
 	}
-	set.Votes = slices.DeleteFunc(slices.Clone(set.Votes),
-		func(v directory.Signature) bool { return !file.Valid(&set, now, v) })
+	set.Votes = slices.DeleteFunc(slices.Clone(set.Votes), func(v directory.Signature) bool {
+		orders := len(s.signers.charters) > 0 && admins.Ordered(&set, v) // earlier replicas know no such order
+		return !orders && !admins.Valid(&set, now, v)
+	})
 	if len(set.Votes) == 0 {
 		return s.refuse(fault.New(fault.Denied, "change signers", "no voter signed set %d",
 			set.Number))
@@ -88,8 +93,7 @@ func (s *State) appoint(c *Appoint) Result {
 	var others []directory.SignerSet
 	for _, p := range s.signers.proposed {
 		same := p.Same(&set)
-		p.Votes = slices.DeleteFunc(slices.Clone(p.Votes),
-			func(v directory.Signature) bool { return hasVoted(cast, v.Signer) })
+		p.Votes = withoutVoters(p.Votes, cast)
 		switch {
 		case same:
 			set.Votes = append(set.Votes, p.Votes...)
@@ -97,14 +101,14 @@ func (s *State) appoint(c *Appoint) Result {
 			others = append(others, p)
 		}
 	}
-	slices.SortFunc(set.Votes, func(a, b directory.Signature) int { return int(a.Signer) - int(b.Signer) })
-	set.Votes = slices.CompactFunc(set.Votes, func(a, b directory.Signature) bool { return a.Signer == b.Signer })
-	if file.Follows(&set, now) != nil { // too few votes yet
+	set.Votes = sortedVotes(set.Votes)
+	if admins.Follows(&set, now) != nil { // too few votes yet
 		s.signers.proposed = append(others, set)
 		return s.unchanged()
 	}
+	set.Votes = slices.DeleteFunc(set.Votes, func(v directory.Signature) bool { return !admins.Valid(&set, now, v) })
 	s.signers.sets = append(slices.Clone(directory.Needed(s.signers.sets, s.signedNo)), set)
-	s.signers.proposed = nil
+	s.signers.proposed, s.signers.ballots = nil, nil
 	return s.reconcile(s.clock, true) // a former signer may now be removed
 }
 
@@ -131,6 +135,34 @@ func hasVoted(votes []directory.Signature, signer uint8) bool {
 	return slices.ContainsFunc(votes, func(v directory.Signature) bool { return v.Signer == signer })
 }
 
+// withoutVoters returns a copy of votes without those of the signers in cast.
+func withoutVoters(votes, cast []directory.Signature) []directory.Signature {
+	return slices.DeleteFunc(slices.Clone(votes), func(v directory.Signature) bool { return hasVoted(cast, v.Signer) })
+}
+
+// sortedVotes sorts votes by signer, and keeps one of each.
+func sortedVotes(votes []directory.Signature) []directory.Signature {
+	slices.SortFunc(votes, func(a, b directory.Signature) int { return int(a.Signer) - int(b.Signer) })
+	return slices.CompactFunc(votes, func(a, b directory.Signature) bool { return a.Signer == b.Signer })
+}
+
+// orderedSigners returns the signers that an admin key has ordered, or nil if there is no such order or it names a new
+// signer that is not alive.
+func (s *State) orderedSigners() []directory.HexKey {
+	at := slices.IndexFunc(s.signers.proposed,
+		func(p directory.SignerSet) bool { return hasVoted(p.Votes, directory.AdminSigner) })
+	if at < 0 {
+		return nil
+	}
+	set := &s.signers.proposed[at]
+	for _, id := range Without(set.Nodes(), s.Signers().Nodes()) {
+		if n, listed := s.Node(id); !listed || n.State != directory.Alive {
+			return nil
+		}
+	}
+	return set.Signers
+}
+
 // nextVersion returns the current version plus one, or the first version of the newest signer set if higher.
 func (s *State) nextVersion() uint64 {
 	return max(s.Version()+1, uint64(s.Signers().Number)*directory.VersionsPerSet)
@@ -151,8 +183,11 @@ func (s *State) withRole(n directory.Node) directory.Node {
 // dead, drained or removed signer is replaced by the highest-ranked other node. If there is none it stays,
 // unless it is being removed; the next node to join then makes the number odd again, since an even number
 // tolerates no more losses than one less. A cluster that grows drops a second signer instead. The result is
-// deterministic, so no member has to propose it.
+// deterministic, so no member has to propose it. An admin key's order takes precedence.
 func (s *State) WantedSigners() []directory.HexKey {
+	if ordered := s.orderedSigners(); ordered != nil {
+		return ordered
+	}
 	now := s.Signers()
 	wanted := slices.Clone(now.Signers)
 	for i, id := range now.Nodes() {

@@ -15,6 +15,10 @@ const snapshotVersion = 4
 // optionsVersion adds directory.Options. It is written only if one is set, which needs protocol 3.
 const optionsVersion = 5
 
+// chartersVersion has a flag for the options, and adds charters and ballots. It is written only if there are any, which
+// needs directory.CharterProtocol.
+const chartersVersion = 6
+
 // MaxSnapshot is the size in bytes of the largest snapshot.
 const MaxSnapshot = (keepVersions + 4) * directory.MaxSize
 
@@ -22,10 +26,19 @@ const MaxSnapshot = (keepVersions + 4) * directory.MaxSize
 func (s *State) Snapshot() []byte {
 	var b cryptobyte.Builder
 	version := uint8(snapshotVersion)
-	if s.params.Options != (directory.Options{}) {
+	hasOptions := s.params.Options != (directory.Options{})
+	switch {
+	case len(s.signers.charters)+len(s.signers.ballots) > 0:
+		version = chartersVersion
+	case hasOptions:
 		version = optionsVersion
 	}
 	b.AddUint8(version)
+	if version == chartersVersion {
+		b.AddUint8(flag(hasOptions))
+		directory.AppendCharters(&b, s.signers.charters)
+		directory.AppendCharters(&b, s.signers.ballots)
+	}
 	b.AddBytes(s.cluster[:])
 	s.signers.append(&b)
 	b.AddUint32LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(s.recovery) })
@@ -34,7 +47,7 @@ func (s *State) Snapshot() []byte {
 	b.AddUint16(s.wantSwarms)
 	b.AddUint8(s.replication)
 	s.params.AppendAll(&b)
-	if version == optionsVersion {
+	if hasOptions {
 		s.params.Options.Append(&b)
 	}
 	b.AddUint64(uint64(s.clock))
@@ -86,12 +99,20 @@ func (s *State) Restore(p []byte) error {
 	var version, founded uint8
 	var nodes, swarms, slots uint16
 	var recovery uint32
-	if !in.ReadUint8(&version) || version < 2 || version > optionsVersion || !in.CopyBytes(n.cluster[:]) ||
+	if !in.ReadUint8(&version) || version < 2 || version > chartersVersion {
+		return bad
+	}
+	hasOptions := flag(version == optionsVersion)
+	if version == chartersVersion && (!in.ReadUint8(&hasOptions) || hasOptions > 1 ||
+		!directory.ReadCharters(&in, &n.signers.charters) || !directory.ReadCharters(&in, &n.signers.ballots)) {
+		return bad
+	}
+	if !in.CopyBytes(n.cluster[:]) ||
 		!n.signers.read(&in) || !in.ReadUint32(&recovery) || recovery > maxRecovery ||
 		!in.ReadBytes(&n.recovery, int(recovery)) || !in.ReadUint8(&founded) || founded > 1 ||
 		!in.ReadUint16(&n.expect) || !in.ReadUint16(&n.wantSwarms) || !in.ReadUint8(&n.replication) ||
 		!n.params.Read(&in) || version > 2 && !n.params.ReadBounds(&in) ||
-		version == optionsVersion && !n.params.Options.Read(&in) ||
+		hasOptions == 1 && !n.params.Options.Read(&in) ||
 		!readTime(&in, &n.clock) || !in.ReadUint16(&nodes) || nodes > directory.MaxNodes {
 		return bad
 	}

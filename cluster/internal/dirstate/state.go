@@ -95,8 +95,8 @@ func (s *State) Signed() *directory.Signed {
 	if s.signed == nil {
 		return nil
 	}
-	return &directory.Signed{Sets: directory.Needed(s.signers.sets, s.signedNo), Body: s.signed.Body,
-		Signatures: s.signed.Signatures}
+	return &directory.Signed{Charters: s.signers.charters, Sets: directory.Needed(s.signers.sets, s.signedNo),
+		Body: s.signed.Body, Signatures: s.signed.Signatures}
 }
 
 // Open reports whether nodes that only know the cluster secret may still register.
@@ -175,6 +175,8 @@ func (s *State) Apply(command []byte) Result {
 		return s.commit(c.Now)
 	case *Appoint:
 		return s.appoint(c)
+	case *Amend:
+		return s.amend(c)
 	case *Operate:
 		return s.operate(c)
 	case *Report:
@@ -232,6 +234,10 @@ func (s *State) register(c *Register) Result {
 		if len(s.nodes) == directory.MaxNodes {
 			return s.refuse(fault.New(fault.Limited, op, "the directory lists %d nodes already",
 				len(s.nodes)))
+		}
+		if len(s.signers.charters) > 0 && d.Node.Protocol() < directory.CharterProtocol {
+			return s.refuse(fault.New(fault.Denied, op, "its release cannot follow the cluster's admin keys: "+
+				"upgrade swarmd"))
 		}
 		if !founds {
 			if err := s.admit(op, c, max(s.clock, c.Now)); err != nil {
@@ -342,7 +348,7 @@ func (s *State) commit(now unixms.Time) Result {
 	d := directory.Directory{
 		Cluster: s.cluster, Version: s.nextVersion(), IssuedAt: s.clock,
 		ValidUntil: s.clock.Add(directory.Validity),
-		Params:     s.params, Swarms: s.swarms, Slots: s.slots, Moving: s.moving,
+		Params:     s.params, Swarms: s.swarms, Slots: s.slots, Moving: s.moving, Charter: s.Admins().Charter,
 	}
 	if s.lastSwarm != d.Newest() {
 		d.LastSwarm = s.lastSwarm

@@ -17,6 +17,15 @@ func (v *View) SignerSet() *directory.SignerSet {
 	return v.file.Newest(signed.Sets)
 }
 
+// Admins returns the newest known admin keys.
+func (v *View) Admins() directory.Admins {
+	_, signed := v.Current()
+	if signed == nil {
+		return v.file.Admins(nil)
+	}
+	return v.file.Admins(signed.Charters)
+}
+
 // SignerNodes returns the nodes of the newest signer set.
 func (v *View) SignerNodes() []ident.NodeID { return v.SignerSet().Nodes() }
 

@@ -119,11 +119,10 @@ func (v *View) Version() uint64 {
 	return 0
 }
 
-// Adopt verifies and stores a newer directory or signer set. It ignores anything that is not newer.
+// Adopt verifies and stores a newer directory, signer set or charter. It ignores anything that is not newer.
 func (v *View) Adopt(signed *directory.Signed) error {
 	// Each version arrives from several signers, and again with each further signature.
-	if _, have := v.Current(); have != nil && bytes.Equal(have.Body, signed.Body) &&
-		v.file.Newest(signed.Sets).Number <= v.file.Newest(have.Sets).Number {
+	if _, have := v.Current(); have != nil && bytes.Equal(have.Body, signed.Body) && !v.appoints(have, signed) {
 		return nil
 	}
 	d, err := v.file.Verify(signed)
@@ -133,18 +132,14 @@ func (v *View) Adopt(signed *directory.Signed) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if now := v.now.Load(); now != nil {
-		have, come := v.file.Newest(now.signed.Sets).Number, v.file.Newest(signed.Sets).Number
-		switch {
-		case d.Version <= now.dir.Version && come <= have:
+		if d.Version <= now.dir.Version && !v.appoints(now.signed, signed) {
 			return nil
-		case d.Version < now.dir.Version:
-			signed = &directory.Signed{Sets: signed.Sets, Body: now.signed.Body,
-				Signatures: now.signed.Signatures}
-		case come < have:
-			signed = &directory.Signed{Sets: now.signed.Sets, Body: signed.Body,
-				Signatures: signed.Signatures}
 		}
+		signed = v.merge(now, verified{d, signed})
 		if d, err = v.file.Verify(signed); err != nil {
+			return err
+		}
+		if err := v.file.CheckSuccession(now.signed, signed); err != nil {
 			return err
 		}
 	}
@@ -158,6 +153,26 @@ func (v *View) Adopt(signed *directory.Signed) error {
 	v.past = append(v.past[max(0, len(v.past)+1-historySize):], &light)
 	v.changed.Fire()
 	return nil
+}
+
+// appoints reports whether next has newer signers or more charters than have.
+func (v *View) appoints(have, next *directory.Signed) bool {
+	return v.file.Newest(next.Sets).Number > v.file.Newest(have.Sets).Number || len(next.Charters) > len(have.Charters)
+}
+
+// merge returns the newer of each part of two directories.
+func (v *View) merge(have *verified, next verified) *directory.Signed {
+	out := *next.signed
+	if next.dir.Version < have.dir.Version {
+		out.Body, out.Signatures = have.signed.Body, have.signed.Signatures
+	}
+	if v.file.Newest(out.Sets).Number < v.file.Newest(have.signed.Sets).Number {
+		out.Sets = have.signed.Sets
+	}
+	if next.dir.AdminSet() <= have.dir.AdminSet() && len(out.Charters) < len(have.signed.Charters) {
+		out.Charters = have.signed.Charters // only a recovery or a restore can drop charters
+	}
+	return &out
 }
 
 // Earlier returns an earlier directory, or nil if it is not in the history. Of its nodes, only their common

@@ -23,7 +23,7 @@ func versions(t *testing.T, n, signatures int) (*directory.ClusterFile, []*direc
 	for i := range 5 {
 		keys = append(keys, signingKeyOf(fmt.Sprint("node", i)).Public())
 	}
-	f, err := directory.NewClusterFile("test", [32]byte{1}, keys, 0, [32]byte{2}, nil)
+	f, err := directory.NewClusterFile("test", signingKeyOf("admin").Public(), keys, 0, [32]byte{2}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,4 +123,32 @@ func TestDamagedDirectoryIsFetchedAgain(t *testing.T) {
 
 func signingKeyOf(seed string) private.SigningKey {
 	return private.KeyOf(sha256.Sum256([]byte(seed))).Signing()
+}
+
+func TestViewKeepsARevocation(t *testing.T) {
+	f, signed := versions(t, 2, 4)
+	v, err := Open(f, filepath.Join(t.TempDir(), "directory.bin"), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	first, second := signingKeyOf("admin"), signingKeyOf("bob")
+	revocation := directory.Charter{Keys: []directory.AdminKey{{Name: "bob", Key: second.Public()}}}
+	revocation.Votes = []directory.Signature{revocation.Vote(f.ID, directory.AdminSigner, first)}
+	revoked := *signed[0]
+	revoked.Charters = []directory.Charter{revocation}
+	for _, s := range []*directory.Signed{signed[0], &revoked, signed[1]} { // the last was signed before the revocation
+		if err := v.Adopt(s); err != nil {
+			t.Fatal(err)
+		}
+	}
+	set := directory.SignerSet{Number: directory.AdminSets, Group: directory.AdminSets, Signers: f.Signers[:1], T: 1}
+	set.Votes = []directory.Signature{set.Vote(f.ID, directory.AdminSigner, first)}
+	seized := *signed[1]
+	seized.Sets = []directory.SignerSet{set}
+	if err := v.Adopt(&seized); !errors.Is(err, fault.Denied) {
+		t.Errorf("a recovery by the revoked key: got %v, want denied", err)
+	}
+	if v.Version() != 2 || v.Admins().Operates(first.Public()) || !v.Admins().Operates(second.Public()) {
+		t.Errorf("got version %d and keys %v, want 2 and only the second key", v.Version(), v.Admins().Keys)
+	}
 }

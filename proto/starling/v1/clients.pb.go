@@ -180,8 +180,10 @@ type DirectoryResponse struct {
 	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	// An encoded signed directory (docs/formats.md, section 4); empty if version is not newer than newer_than.
 	SignedDirectory []byte `protobuf:"bytes,3,opt,name=signed_directory,json=signedDirectory,proto3" json:"signed_directory,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The changes of the admin keys that belong to signed_directory, apart from it for the sake of earlier clients.
+	Charters      []byte `protobuf:"bytes,4,opt,name=charters,proto3" json:"charters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DirectoryResponse) Reset() {
@@ -231,6 +233,13 @@ func (x *DirectoryResponse) GetVersion() uint64 {
 func (x *DirectoryResponse) GetSignedDirectory() []byte {
 	if x != nil {
 		return x.SignedDirectory
+	}
+	return nil
+}
+
+func (x *DirectoryResponse) GetCharters() []byte {
+	if x != nil {
+		return x.Charters
 	}
 	return nil
 }
@@ -501,12 +510,13 @@ const file_starling_v1_clients_proto_rawDesc = "" +
 	"can_invite\x18\x03 \x01(\bR\tcanInvite\"1\n" +
 	"\x10DirectoryRequest\x12\x1d\n" +
 	"\n" +
-	"newer_than\x18\x01 \x01(\x04R\tnewerThan\"z\n" +
+	"newer_than\x18\x01 \x01(\x04R\tnewerThan\"\x96\x01\n" +
 	"\x11DirectoryResponse\x12 \n" +
 	"\fnode_time_ms\x18\x01 \x01(\x03R\n" +
 	"nodeTimeMs\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12)\n" +
-	"\x10signed_directory\x18\x03 \x01(\fR\x0fsignedDirectory\")\n" +
+	"\x10signed_directory\x18\x03 \x01(\fR\x0fsignedDirectory\x12\x1a\n" +
+	"\bcharters\x18\x04 \x01(\fR\bcharters\")\n" +
 	"\vJoinRequest\x12\x1a\n" +
 	"\bregister\x18\x01 \x01(\fR\bregister\"&\n" +
 	"\fJoinResponse\x12\x16\n" +

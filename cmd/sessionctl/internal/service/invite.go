@@ -85,3 +85,28 @@ func (s *Service) AcceptInvite(ctx context.Context,
 	s.lingerLater(c)
 	return changed(c.Account(), "cluster %s admits this account", c.Account().ClusterName)
 }
+
+// AcceptNewLink follows the cluster to a new link, after asking if that changes its admin key.
+func (s *Service) AcceptNewLink(ctx context.Context, r sessionapi.NewLinkRequest) (out Change[client.Account], err error) {
+	c, err := s.sess.Online(ctx)
+	if err != nil {
+		return out, err
+	}
+	news, err := c.LinkNews(ctx, r.Link)
+	if err != nil {
+		return out, s.sess.WrapError("accept link", err)
+	}
+	if news.NewAdmin {
+		err := s.ui.Permit("Whoever made this link will run your cluster from now on. They cannot read your messages, " +
+			"but can watch and block your traffic. Did it come from an operator whom you trust?")
+		if err != nil {
+			return out, err
+		}
+	}
+	ctx, cancel := s.deadline(ctx)
+	defer cancel()
+	if err := c.AcceptNewLink(ctx, r.Link); err != nil {
+		return out, s.sess.WrapError("accept link", err)
+	}
+	return changed(c.Account(), "this device follows the new link of cluster %s", c.Account().ClusterName)
+}

@@ -38,6 +38,8 @@ func accountMethods() []*Method {
 			allow(ScopeRead, "")),
 		method("net.path", (*Service).NetStatus, netDoc,
 			"Show the relays of each circuit, and any relaxed path rules"),
+		method("net.accept", (*Service).AcceptNewLink, change(document("account", sessionapi.AccountOf)),
+			"Follow the cluster to a new link, with another admin key or address"),
 	}
 }
 

@@ -65,6 +65,11 @@ func (s *Session) FinalError(ctx context.Context, err error) error {
 		e := cli.Describe(err)
 		e.Code, e.Exit, e.Try = "VER-100", cli.ExitVersion, []string{"sessionctl version"}
 		return e
+	case errors.Is(err, client.ErrNewAdmin):
+		e := cli.Describe(err)
+		e.Try = nil
+		e.List = []string{`if an operator whom you trust has sent a new link, give it to "sessionctl net accept"`}
+		return e
 	case errors.Is(err, client.ErrNotAdmitted) && s.Client != nil:
 		e := cli.Describe(err)
 		e.Code, e.Exit, e.Try = "KEY-110", cli.ExitDenied, nil
