@@ -288,23 +288,10 @@ func receiptLimit(x *message) limit {
 	if to != nil && age >= retention && x.from.account.blockedSince(to, x.queued.Add(retention)) {
 		return limitExpiry // a blocked account is not asked to repeat an expired receipt
 	}
-	if to != nil && to.replacedSince(x.queued) && !mustHaveConfirmed(x) {
-		return limitRemovedSender // of the receipt
-	}
 	if to != nil && !to.trusts[x.from.account] { // no receipt replaces the copy that the siblings lack
 		return writeLimit(x.from, x.queued)
 	}
 	return noLimit
-}
-
-// mustHaveConfirmed reports whether a device that got x from a contact had the opportunity to send its receipt.
-func mustHaveConfirmed(x *message) bool {
-	m, to := x.from.model, x.to.account
-	t := transfer{x.from, x.to, span{x.queued, m.journal.storedBy(x)}}
-	return to.trusts[x.from.account] && !x.from.account.replacedSince(x.queued) &&
-		slices.ContainsFunc(to.devices, func(d *device) bool {
-			return m.journal.everShown(x, []*device{d}) && couldFetch(d, t, never)
-		})
 }
 
 // unverifiedLimit returns the limit by which a shows x as an unverified request: only a removed device had the

@@ -212,7 +212,11 @@ func (o *oracle) judgeState(x *message, t transfer) {
 		case s.state == client.StateFailed && scheduleLimit(x, t, d) != noLimit:
 		case s.state == client.StateFailed && missedResendLimit(x, d) != noLimit:
 		case s.state == client.StateFailed && arrived && receiptLimit(x) == noLimit && o.resentLimit(t) == noLimit:
-			o.fail("false-failure", "%v arrived and is failed on %s: %v", x, d, s.cause)
+			kind := "false-failure"
+			if to := x.to.account; to != nil && to.replacedSince(x.queued) && !to.trusts[author] {
+				kind = "restored-request-failed"
+			}
+			o.fail(kind, "%v arrived and is failed on %s: %v", x, d, s.cause)
 		case s.state == client.StateFailed && !mayFail:
 			o.fail("needless-failure", "%v is failed on %s: %v", x, d, s.cause)
 		}

@@ -80,7 +80,10 @@ func (r *round) merge(ctx context.Context) error {
 		r.Restore.Messages = merged
 		r.reportRestore()
 	}
-	return r.importAll(ctx, differing)
+	if err := r.importAll(ctx, differing); err != nil || !r.restoring() {
+		return err
+	}
+	return r.save(r.histories.ConfirmRestored)
 }
 
 // importAll fetches each few parts while it imports those before.

@@ -1,11 +1,14 @@
 package histories
 
 import (
+	"time"
+
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync/history"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // A history backup has the records of a history. Package backups decides which, and where they are stored.
@@ -43,6 +46,41 @@ func (c *Histories) ImportLasting(tx *store.Tx, fx *core.Effects, records []byte
 	}
 	if im.changed && im.unsent.Message != (ident.MessageID{}) { // its device may be gone: see failOrphans
 		c.core.Doubt(tx, fx)
+	}
+	return tx.Err()
+}
+
+// restoredReceipts is how many messages of each contact ConfirmRestored confirms.
+const restoredReceipts = 100
+
+// ConfirmRestored queues delivery receipts for the last messages of each contact. The lost device may have backed one
+// up before it could confirm it, and its sender would take it for lost.
+func (c *Histories) ConfirmRestored(tx *store.Tx, fx *core.Effects) error {
+	now := unixms.Of(fx.Now)
+	since := now.Add(-time.Duration(c.core.KeepDays()) * core.Day)
+	for conversation, last := range tx.ConversationTimes() {
+		peer, err := ident.ParseAccountID(conversation)
+		if err != nil || peer == c.core.Me || last < since || c.people.Blocked(peer) {
+			continue
+		}
+		recent, err := tx.Messages(store.Query{Conversation: conversation, Sender: &peer, Since: since, Newest: true,
+			Limit: restoredReceipts})
+		if err != nil {
+			return err
+		}
+		var ids []ident.MessageID
+		for _, m := range recent {
+			if !m.Request && !m.Notice {
+				ids = append(ids, m.ID)
+			}
+		}
+		if len(ids) == 0 {
+			continue
+		}
+		if err := c.convs.QueueReceipts(tx, peer, bodyv1.Receipt_KIND_DELIVERED, ids, now); err != nil {
+			return err
+		}
+		fx.Kick(peer)
 	}
 	return tx.Err()
 }
