@@ -19,7 +19,6 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -332,8 +331,7 @@ func (c *Client) sendAccepted(tx *store.Tx, p *people.Person, now unixms.Time) e
 	body := &bodyv1.Body{Kind: &bodyv1.Body_RequestResponse{
 		RequestResponse: &bodyv1.RequestResponse{Accepted: true}}}
 	c.people.AttachProfile(tx, p, body)
-	return c.queueQuiet(tx, p.Account, body, now.Time().Add(retry.Jitter(c.core.Tunables.ReceiptMin,
-		c.core.Tunables.ReceiptMax)))
+	return c.queueQuiet(tx, p.Account, body, now.Time())
 }
 
 // announceProfile queues this account's profile for all its contacts, which otherwise get it with the next message.

@@ -34,8 +34,6 @@ func (cfg *Config) SetNetwork(wrap func(core.Network) core.Network) {
 // Hurry shortens the delays of cfg's clients: their purpose is to be long.
 func (cfg *Config) Hurry() {
 	p := core.DefaultTunables
-	p.CopyMin, p.CopyMax = time.Millisecond, 5*time.Millisecond
-	p.ReceiptMin, p.ReceiptMax = time.Millisecond, 5*time.Millisecond
 	p.GroupAsk, p.GroupAnswer, p.GroupAlone, p.GroupPatience = 50*time.Millisecond, 20*time.Millisecond,
 		100*time.Millisecond, 2*time.Second
 	p.Coalesce = 10 * time.Millisecond
@@ -58,11 +56,6 @@ func (cfg *Config) Impatient() { cfg.tunables.Unreachable = 100 * time.Milliseco
 
 // Gather makes changes of cfg's clients' documents wait for each other so long.
 func (cfg *Config) Gather(d time.Duration) { cfg.tunables.Coalesce = d }
-
-// DelayReceipts makes receipts wait for d.
-func (cfg *Config) DelayReceipts(d time.Duration) {
-	cfg.tunables.ReceiptMin, cfg.tunables.ReceiptMax = d, d+1
-}
 
 // SnapshotEvery makes cfg's clients write a snapshot when there are n deltas.
 func (cfg *Config) SnapshotEvery(n int) { cfg.tunables.SnapshotDeltas = n }

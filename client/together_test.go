@@ -90,16 +90,17 @@ func TestReceiptsOfAStreamLeaveTogether(t *testing.T) {
 		alice, _ := create(t, m, "Alice")
 		bob, _ := create(t, m, "Bob")
 		befriend(t, alice, bob)
+		must(t, bob.Set(t.Context(), "quiet", true)) // receipts wait for the next round
 		must(t, bob.Idle(patient(t)))
 		bob.stop()
 		var taken []int
 		bob.cfg.SetNetwork(func(client.Network) client.Network { return counting{m, &taken, nil} })
-		bob.cfg.DelayReceipts(time.Second)
 		bob = bob.reopen(t)
 		var sent []ident.MessageID
 		for i := range 30 {
 			sent = append(sent, alice.send(t, bob.id(), fmt.Sprint("message ", i)).ID)
 		}
+		time.Sleep(11 * time.Minute)
 		for _, id := range sent {
 			_, err := alice.Wait(patient(t), id, client.StateDelivered)
 			must(t, err)

@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -26,9 +25,7 @@ func (c *Conversations) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bod
 	now unixms.Time) error {
 	for part := range slices.Chunk(ids, content.MaxReceiptIDs) {
 		r := &bodyv1.Receipt{Kind: kind, At: int64(now)}
-		leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: now,
-			Due: unixms.Of(now.Time().Add(retry.Jitter(c.core.Tunables.ReceiptMin,
-				c.core.Tunables.ReceiptMax)))}
+		leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: now, Due: now}
 		if kind == bodyv1.Receipt_KIND_DELIVERED && c.core.Quiet() {
 			leg.Due = core.NextRound(now)
 		}

@@ -19,12 +19,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Tunables holds the client's timeouts and limits, including the random delays that prevent a node that hosts
-// two mailboxes from correlating their traffic by time.
+// Tunables holds the client's timeouts and limits.
 type Tunables struct {
-	// delay from a sent message to its copy for the account's other devices; none by default
-	CopyMin, CopyMax       time.Duration
-	ReceiptMin, ReceiptMax time.Duration // delay from a message to its receipt; none by default
 	// how long the cluster may be silent before waiting callers fail
 	Unreachable time.Duration
 	// delay from receiving envelopes to confirming them with another replica

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/devicesync"
-	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -27,5 +26,5 @@ func (c *Core) CopyDue(now unixms.Time) unixms.Time {
 	if c.Quiet() {
 		return NextRound(now)
 	}
-	return now.Add(retry.Jitter(c.Tunables.CopyMin, c.Tunables.CopyMax))
+	return now
 }
