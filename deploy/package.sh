@@ -4,7 +4,7 @@
 #
 #   deploy/package.sh [OS/ARCH]...    without arguments: all platforms
 #
-#   VERSION   such as 1.2.0 (default: the commit's tag, or 0.0.0 with its date and hash)
+#   VERSION   such as 1.2.0 (default: the commit's tag, or the next release with the commit's date and hash)
 #   OUT       directory for the files (default bin/release)
 #
 # The same commit, VERSION and Go release give the same bytes. Needs git, GNU tar, gzip, and zip for Windows.
@@ -29,8 +29,9 @@ cd "$root"
 umask 022
 export TZ=UTC LC_ALL=C CGO_ENABLED=0 GOAMD64=v1 GOARM=7 GOARM64=v8.0
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+next=$(sed -n 's/^var Number = "\([0-9.]*\).*/\1/p' internal/version/version.go)
 VERSION=${VERSION:-$(git describe --tags --exact-match 2>/dev/null ||
-  git log -1 --abbrev=12 --date=format-local:%Y%m%d%H%M%S --format=0.0.0-%cd.g%h)}
+  git log -1 --abbrev=12 --date=format-local:%Y%m%d%H%M%S --format="$next-%cd.g%h")}
 VERSION=${VERSION#v}
 [[ $VERSION =~ ^[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]+)?$ ]] ||
   die "version \"$VERSION\": want one like 1.2.0 or 1.2.0-rc.1"
@@ -41,7 +42,7 @@ trap 'rm -rf "$work"' EXIT
 mkdir -p "$out" "$work/release"
 
 desktop=cmd/sessionctl/internal/desktop
-release="-s -w -X $(go list -m)/internal/cli.release=$VERSION"
+release="-s -w -X $(go list -m)/internal/version.Number=$VERSION"
 
 # add_launcher OS/ARCH DIR: adds what starts the graphical client without a terminal.
 add_launcher() {
@@ -50,6 +51,10 @@ add_launcher() {
     windows/*)
       GOOS=windows GOARCH=${1#*/} go build -trimpath -o "$2/Starling.exe" \
         -ldflags "$release -H=windowsgui -X main.launcherBuild=yes" ./cmd/sessionctl
+      GOBIN=$work/tools go install github.com/tc-hib/go-winres@v0.3.3
+      cp deploy/packages/windows.json cmd/sessionctl/web/app/icon.png "$work/tools"
+      "$work/tools/go-winres" patch --in "$work/tools/windows.json" --no-backup \
+        --product-version "$VERSION" --file-version "$VERSION" "$2/Starling.exe"
       ;;
     darwin/*)
       local contents=$2/Starling.app/Contents

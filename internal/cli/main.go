@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -17,6 +16,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+
+	"github.com/starling-swarm/starling/internal/version"
 )
 
 // help shows examples first: most readers look for a line to copy.
@@ -67,8 +68,7 @@ func Main(ctx context.Context, root *cobra.Command, args []string, stdin io.Read
 	root.SetUsageTemplate(text)
 	root.CompletionOptions.HiddenDefaultCmd = false
 	prepare(root, &ran)
-	v := ReadVersion()
-	root.Version = v.Version + " " + v.Go
+	root.Version = ReadVersion().String()
 	root.SetVersionTemplate("{{.Name}} {{.Version}}\n")
 	root.SetArgs(args)
 	root.SetIn(stdin)
@@ -160,21 +160,17 @@ type Version struct {
 	Go      string `json:"go"`
 }
 
-// release is the version that deploy/package.sh sets with the linker.
-var release string
+// String returns the version, the Go release and, if it is known, the commit.
+func (v Version) String() string { return strings.TrimSpace(v.Version + " " + v.Go + " " + v.Commit) }
 
 // ReadVersion returns the version that the build recorded.
 func ReadVersion() Version {
-	v := Version{Version: "dev"}
+	v := Version{Version: version.Number}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return v
 	}
 	v.Go = info.GoVersion
-	if m := info.Main.Version; m != "" && m != "(devel)" {
-		v.Version = m
-	}
-	v.Version = cmp.Or(release, v.Version)
 	for _, s := range info.Settings {
 		if s.Key == "vcs.revision" && len(s.Value) >= 12 {
 			v.Commit = s.Value[:12]
@@ -194,7 +190,7 @@ func VersionCommand() *cobra.Command {
 			if asJSON, _ := cmd.Flags().GetBool("json"); asJSON {
 				return WriteJSON(cmd.OutOrStdout(), "version", v)
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s %s %s\n", cmd.Root().Name(), v.Version, v.Go)
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), cmd.Root().Name(), v)
 			return err
 		},
 	}
