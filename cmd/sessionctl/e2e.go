@@ -36,7 +36,11 @@ type e2eOptions struct {
 	junit   string
 	seed    uint64
 	faults  bool
+	quick   bool
 }
+
+// quickScenarios are those of --quick: linking, direct messages and a group, each on several devices.
+var quickScenarios = []string{"link-by-code", "message", "read", "group-own-devices"}
 
 func (a *app) e2eCommand() *cobra.Command {
 	c := &cobra.Command{
@@ -56,16 +60,17 @@ func (a *app) e2eCommand() *cobra.Command {
 	})
 	var o e2eOptions
 	run := &cobra.Command{
-		Use:   "run [NAME...] [--devices N,N] [--faults] [--junit FILE] [--seed N]",
+		Use:   "run [NAME...] [--quick] [--devices N,N] [--faults] [--junit FILE] [--seed N]",
 		Short: "Run scenarios on an embedded cluster of 5 nodes, or on --cluster",
 		Long: `run runs the named scenarios, or all of them, with real clients through the onion network,
 once for each number of devices. P50 and P95 are convergence times: from a change being on
-one device's disk to the event on the others.
+one device's disk to the event on the others. All scenarios take minutes; --quick checks
+messages, two devices and a group in seconds.
 
 With --faults, which needs an embedded cluster, each scenario runs again while the node
 that leads the account's mailbox is killed and leadership moves. The exit code is 7 if a
 scenario fails.`,
-		Example: `  sessionctl e2e run
+		Example: `  sessionctl e2e run --quick
   sessionctl e2e run --devices 2 --faults
   sessionctl e2e run random --seed 42 --json
   sessionctl e2e run --cluster cluster.json --junit report.xml`,
@@ -78,6 +83,15 @@ scenario fails.`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.names = args
+			if o.quick && len(args) > 0 {
+				return cli.Usage("--quick chooses the scenarios: name none, or leave it out")
+			}
+			if o.quick {
+				o.names = quickScenarios
+			}
+			if o.quick && !cmd.Flags().Changed("devices") {
+				o.devices = []int{2}
+			}
 			if !cmd.Flags().Changed("seed") {
 				o.seed = uint64(rand.Uint32())
 			}
@@ -86,6 +100,7 @@ scenario fails.`,
 	}
 	f := run.Flags()
 	f.IntSliceVar(&o.devices, "devices", []int{2, 3}, "numbers of devices: `N,N`")
+	f.BoolVar(&o.quick, "quick", false, "run only a first check, with two devices")
 	f.StringVar(&o.junit, "junit", "", "also write the results to `FILE`, for build servers")
 	f.Uint64Var(&o.seed, "seed", 0,
 		"seed `N` for the random scenarios; by default a new one, which is printed")

@@ -2,6 +2,7 @@
 #
 # GO_IMAGE is where they are built: any image with Go at /usr/local/go/bin or on PATH and a shell. Where no registry can
 # be reached, ./standin-go-image.sh makes one from this machine's toolchain. GOPROXY is passed on to go.
+# COMPRESS=false leaves out the web app's Brotli files, which take minutes and help only over a real network.
 ARG GO_IMAGE=golang
 
 FROM ${GO_IMAGE} AS build
@@ -12,7 +13,8 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 RUN go build -ldflags "-s -w" -o /out/ ./cmd/swarmd ./cmd/sessionctl
-RUN /out/swarmd web build --out /web
+ARG COMPRESS=true
+RUN if [ "$COMPRESS" = true ]; then /out/swarmd web build --out /web; else /out/swarmd web build --out /web --no-compress; fi
 
 FROM scratch
 COPY --from=build /out/ /usr/bin/

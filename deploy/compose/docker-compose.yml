@@ -40,6 +40,7 @@ services:
       args:
         GO_IMAGE: ${GO_IMAGE:-golang}
         GOPROXY: ${GOPROXY:-}
+        COMPRESS: "false"
     command:
       - init
       - --for=compose

@@ -2,7 +2,7 @@
 # sees its clients' addresses and the machine's firewall applies to its ports.
 
 x-swarmd: &swarmd
-  image: starling/swarmd:local
+  image: starling/swarmd:host
   network_mode: host
   environment:
     SWARMD_CONFIG: /node/swarmd.yaml

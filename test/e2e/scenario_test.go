@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/internal/testenv"
 )
@@ -52,7 +53,14 @@ func TestDevicesStayInStepInContainers(t *testing.T) {
 		t.Skip("builds an image and starts five containers; run with -containers")
 	}
 	t.Parallel()
-	devicesStayInStep(t, new(compose))
+	c := new(compose)
+	devicesStayInStep(t, c)
+	checker := &device{t: t, bin: binary(t, "sessionctl"), home: t.TempDir(), cluster: c.ClusterFile(), name: "check"}
+	began := time.Now()
+	if run := checker.do("e2e", "run", "--quick"); run["passed"] != 4.0 {
+		t.Errorf("e2e run --quick: got %v, want four scenarios passed", run)
+	}
+	t.Logf("e2e run --quick took %v", time.Since(began))
 }
 
 // burst is how many messages are under way while a node dies, and while one is cut off.
