@@ -13,7 +13,7 @@ import (
 // warmUp messages go first and do not count: they build circuits and fetch keys.
 const warmUp = 20
 
-// Deliver sends n texts of size bytes, one after the other, from one new account to another, and measures the
+// Deliver sends n texts of size bytes, one after the other, from one new account to its contact, and measures the
 // time from Send to the recipient's event.
 func (r *Run) Deliver(ctx context.Context, n, size int) (doc sessionapi.BenchDeliver, err error) {
 	var used traffic
@@ -58,7 +58,7 @@ func deliver(ctx context.Context, from, to *testuser.User, text string) (time.Du
 	return got.Sub(began), err
 }
 
-// pair creates a sender and a recipient.
+// pair creates a sender and a recipient who are contacts, so that the sender needs no stamps.
 func (r *Run) pair(ctx context.Context,
 	sender client.Config) (from, to *testuser.User, leave func(), err error) {
 	if from, _, err = testuser.New(ctx, "sender", "Sender", sender); err != nil {
@@ -68,5 +68,22 @@ func (r *Run) pair(ctx context.Context,
 		from.Leave()
 		return nil, nil, nil, err
 	}
-	return from, to, func() { to.Leave(); from.Leave() }, nil
+	leave = func() {
+		to.Leave()
+		from.Leave()
+	}
+	if err := introduce(ctx, from, to); err != nil {
+		leave()
+		return nil, nil, nil, err
+	}
+	return from, to, leave, nil
+}
+
+// introduce has two accounts write to each other, which makes them contacts and exchanges their access keys.
+func introduce(ctx context.Context, a, b *testuser.User) error {
+	if _, err := deliver(ctx, a, b, "hello"); err != nil {
+		return err
+	}
+	_, err := deliver(ctx, b, a, "hello")
+	return err
 }
