@@ -1,17 +1,14 @@
 package model
 
 import (
-	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/starling-swarm/starling/client"
 )
 
-// This file holds every excuse that the oracle accepts. docs/guarantees.md lists them for users.
+// This file and limits_groups_test.go hold every excuse that the oracle accepts. LIMITS.md states them in words.
 
 // A limit is a documented exception to the promises.
 type limit string
@@ -372,139 +369,21 @@ func fileLimit(x *message) limit {
 	return noLimit
 }
 
-// standingLimit returns the limit by which d may be out of its account although no user removed it.
-func standingLimit(d *device) limit {
-	warning := fmt.Sprintf("your device %q has been offline", d.name)
-	warned := slices.ContainsFunc(d.account.devices, func(e *device) bool {
-		return slices.ContainsFunc(d.model.journal.noticesOf(e), func(n string) bool { return strings.Contains(n, warning) })
-	})
-	if warned && d.longestAbsence() > d.model.keep {
-		return limitExpiry
-	}
-	return noLimit
-}
-
-// longestAbsence returns the longest time in which d has had no opportunity to fetch.
-func (d *device) longestAbsence() (longest time.Duration) {
-	last := d.born
-	for _, s := range d.online {
-		if until := earlier(s.until, time.Now()); until.Sub(s.from) >= opportunity {
-			longest, last = max(longest, s.from.Sub(last)), until
-		}
-	}
-	return max(longest, time.Since(last))
-}
-
-// departureLimit returns the limit by which a group may still list an account that has left it. views holds the
-// group as each device shows it that has its keys.
-func departureLimit(s *membership, views []client.Group) limit {
-	if s.left.by == nil || s.certain.isOpen() {
-		return noLimit
-	}
-	hasAdmin := slices.ContainsFunc(views, func(v client.Group) bool { return v.Role == client.RoleAdmin })
-	if !hasAdmin || s.left.by.removed() && time.Since(s.left.at) >= max(s.left.by.model.keep, 30*day) {
-		return limitFormerMember
-	}
-	return noLimit
-}
-
-// joinLimit returns the limit by which an account that shows a status may not know that it has joined g.
-func (m *model) joinLimit(a *account, g *group, status client.GroupStatus) limit {
-	if status == client.GroupWaiting || status == client.GroupReturning {
-		return noLimit
-	}
-	if status == "" && g.created.by.account == a && writeLimit(g.created.by, g.created.at) != noLimit {
-		return limitRemovedSender
-	}
-	admitted := g.member(a).admitted
-	for _, d := range a.devices {
-		if d.Client == nil || !d.removed() || g.member(a).certain.isOpen() {
-			continue
-		}
-		shown := m.groupOn(d, g).Status
-		unshared := !d.removedAt.Before(admitted) && writeLimit(d, admitted) != noLimit
-		if shown == client.GroupWaiting || shown == client.GroupJoined && unshared {
-			return limitRemovedSender
-		}
-	}
-	return m.unsharedJoinLimit(a, g)
-}
-
-// unsharedJoinLimit returns the limit by which no device of a knows g: the one that joined by a link was removed
-// before it could tell its siblings.
-func (m *model) unsharedJoinLimit(a *account, g *group) limit {
-	joined := g.member(a).joined
-	knows := func(d *device) bool { return m.groupOn(d, g).Status != "" }
-	if joined.by == nil || !joined.by.removed() || slices.ContainsFunc(a.current(), knows) {
-		return noLimit
-	}
-	return writeLimit(joined.by, joined.at)
-}
-
-// root returns the device that created or recovered the account, and from which d descends by links.
-func (d *device) root() *device {
-	for d.parent != nil {
-		d = d.parent
-	}
-	return d
-}
-
-// mayHaveLostRequest reports whether d's last request to rejoin may have been lost in a recovery of an admin's account.
-func mayHaveLostRequest(admin, d *device) bool {
-	recovered := admin.root()
-	return recovered != admin.account.devices[0] && recovered.born.After(d.root().born) &&
-		time.Since(recovered.born) < rejoinInterval
-}
-
-// knowsAdmin reports whether d's account must have learned of an admin's promotion. After a recovery, that takes an
-// earlier device that had the opportunity, and was not itself waiting for the keys of g.
-func (m *model) knowsAdmin(d *device, g *group, admin *membership) bool {
-	recovered := d.root()
-	if recovered == d.account.devices[0] || admin.promoted.IsZero() {
-		return true
-	}
-	return slices.ContainsFunc(d.account.devices, func(e *device) bool {
-		if e.Client != nil && m.groupOn(e, g).Status == client.GroupReturning {
-			return false
-		}
-		return e.online.heldFor(opportunity, admin.promoted).Before(recovered.born)
-	})
-}
-
-// lostKeysLimit returns the limit by which a neither reads nor writes in g: only removed devices have its keys.
-func (m *model) lostKeysLimit(a *account, g *group) limit {
-	mayHaveKeys := func(d *device) bool { return m.groupOn(d, g).Status != client.GroupReturning }
-	if slices.ContainsFunc(a.devices, (*device).removed) && !slices.ContainsFunc(a.current(), mayHaveKeys) {
-		return limitRejoin
-	}
-	return noLimit
-}
-
-// rejoinLimit returns the limit by which a member's device may lack the group's keys. admins holds the group
-// as each admin's device that it can reach shows it.
-func rejoinLimit(a *account, own client.Group, admins []client.Group) limit {
-	if own.Status != client.GroupReturning {
-		return noLimit
-	}
-	if len(admins) == 0 || slices.ContainsFunc(admins, func(v client.Group) bool { return holds(v, a) }) {
-		return limitRejoin
-	}
-	return noLimit
-}
-
 func TestLimitsAreTheDocumentedOnes(t *testing.T) {
-	document, err := os.ReadFile("../../docs/guarantees.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(document), "\n## Limits of convergence\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	var documented []limit
-	for _, item := range strings.Split(section, "\n- **")[1:] {
-		name, _, _ := strings.Cut(item, ".**")
-		documented = append(documented, limit(name))
-	}
-	if !slices.Equal(documented, limits) {
-		t.Errorf("docs/guarantees.md: got the limits %q, want %q", documented, limits)
+	for path, heading := range map[string]string{"../../docs/guarantees.md": "\n## Limits of convergence\n", "LIMITS.md": "\n"} {
+		document, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, section, _ := strings.Cut(string(document), heading)
+		section, _, _ = strings.Cut(section, "\n## ")
+		var documented []limit
+		for _, item := range strings.Split(section, "\n- **")[1:] {
+			name, _, _ := strings.Cut(item, ".**")
+			documented = append(documented, limit(name))
+		}
+		if !slices.Equal(documented, limits) {
+			t.Errorf("%s: got the limits %q, want %q", path, documented, limits)
+		}
 	}
 }
