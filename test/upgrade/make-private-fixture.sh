@@ -32,6 +32,12 @@ node=$!
 timeout 60 sh -c 'until swarmd health --ready --config cluster/node-1/swarmd.yaml; do sleep 0.5; done' >/dev/null 2>&1
 if [ -x ../bin/subscribe ]; then operator web enable --no-app --host localhost --port 7704; fi
 
+if [ -f ../src/cmd/swarmd/admin.go ]; then # the directory and the restore then verify only with their charters
+  operator admin add second --out ../second.key
+  operator admin revoke founder --admin-key ../second.key
+  mv ../second.key cluster/node-1/admin.key
+fi
+
 declare -A id
 for who in alice bob carol; do id[$who]=$(create_account $who --invite "$(invitation $who)"); done
 invitation dave >dave.link
