@@ -15,7 +15,7 @@ func TestEarlierClientsOutlastTheFirstAdminKey(t *testing.T) {
 	key, config := filepath.Join(l.dir, "second.key"), l.config(1)
 	l.ok(current, "swarmd", "admin", "add", "second", "--out", key, "--config", config)
 	l.ok(current, "swarmd", "admin", "revoke", "founder", "--admin-key", key, "--config", config)
-	l.ok(current, "swarmd", "signer", "replace", "node-3", "node-4", "--admin-key", key, "--config", config)
+	l.ok(current, "swarmd", "signer", "remove", "node-4", "node-5", "--admin-key", key, "--config", config)
 	l.ok(old, "sessionctl", "-p", "carol", "init", "--name", "carol") // it has to verify the new directory
 	l.ok(old, "sessionctl", "-p", "alice", "send", "bob", "from the earlier release")
 	l.ok(current, "sessionctl", "-p", "bob", "send", "alice", "from the current release")
