@@ -75,6 +75,9 @@ func (w *worker) ask(ctx context.Context, a membership.Attempt) error {
 		}
 	}
 	gone, err := w.storeRequest(ctx, in, a.Request.Body)
+	if errors.Is(err, fault.Denied) && w.isDisbanded(ctx, in) {
+		return w.failJoin(a, causeDisbanded)
+	}
 	if err != nil {
 		return err
 	}
@@ -90,6 +93,18 @@ func (w *worker) ask(ctx context.Context, a membership.Attempt) error {
 		g.askedAt = time.Now()
 		return nil
 	})
+}
+
+const causeDisbanded = "the group was disbanded"
+
+// isDisbanded reports whether the log of an invitation's group can be read, and ends with a disband.
+func (w *worker) isDisbanded(ctx context.Context, in *groups.Invitation) bool {
+	log, err := w.fetchNewest(ctx, in.ReadKey(), 0, 0)
+	if err != nil || len(log) == 0 {
+		return false
+	}
+	last, err := envelope.DecodeCommit(log[len(log)-1].Body)
+	return err == nil && last.Kind == envelope.CommitDisband
 }
 
 // storeRequest stores a join request, and reports whether its invitation was revoked or has expired. A single
@@ -128,7 +143,7 @@ func (w *worker) applyLogWhileJoining(ctx context.Context, batch []envelope.Enve
 			return w.warn(err.Error())
 		}
 		if c.Kind == envelope.CommitDisband {
-			return w.failJoin(*current, "the group was disbanded")
+			return w.failJoin(*current, causeDisbanded)
 		}
 	}
 	for _, a := range all {
