@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/notify"
 )
 
 // A Conn is a client's allocation at a relay. It is safe for concurrent use.
@@ -85,11 +86,11 @@ func (c *Conn) receive(b []byte) bool {
 	c.mu.Unlock()
 	switch {
 	case kind == callwire.TypeRefusal:
-		Offer(c.opened, callwire.Refusal(rest[0]).Err())
+		notify.Offer(c.opened, callwire.Refusal(rest[0]).Err())
 	case newCookie: // perhaps a NAT has changed the address of this very connection
 		c.line.send(c.greet())
 	case fresh && f.Op == callwire.OpReady:
-		Offer(c.opened, nil)
+		notify.Offer(c.opened, nil)
 	case fresh && f.Op == callwire.OpData:
 		c.deliver(f.Payload)
 	}

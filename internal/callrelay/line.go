@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/callwire"
 	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
@@ -187,7 +188,7 @@ func (l *line) send(b []byte) {
 	l.mu.Lock()
 	conn := l.chosen
 	if conn == nil {
-		Offer(l.pending, b)
+		notify.Offer(l.pending, b)
 	}
 	l.mu.Unlock()
 	if conn != nil {

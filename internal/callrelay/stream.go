@@ -9,26 +9,12 @@ import (
 
 	"github.com/starling-swarm/starling/internal/callwire"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/notify"
 )
 
 // maxQueued is how many datagrams wait for a stream or for a line that is not open yet. Late audio is
 // useless, so the oldest are dropped.
 const maxQueued = 64
-
-// Offer appends v to a queue without blocking. If the queue is full, it drops the oldest element.
-func Offer[T any](queue chan T, v T) {
-	for {
-		select {
-		case queue <- v:
-			return
-		default:
-		}
-		select {
-		case <-queue:
-		default:
-		}
-	}
-}
 
 // A stream gives a TLS connection the semantics of a UDP socket: each Read returns one datagram, and Write
 // never blocks. It keeps the slice that Write is given.
@@ -62,7 +48,7 @@ func (s *stream) Read(b []byte) (int, error) {
 }
 
 func (s *stream) Write(b []byte) (int, error) {
-	Offer(s.out, b)
+	notify.Offer(s.out, b)
 	return len(b), nil
 }
 

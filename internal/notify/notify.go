@@ -38,3 +38,18 @@ func Wake(ch chan<- struct{}) {
 	default:
 	}
 }
+
+// Offer appends v to a queue without blocking. If the queue is full, it drops the oldest element.
+func Offer[T any](queue chan T, v T) {
+	for {
+		select {
+		case queue <- v:
+			return
+		default:
+		}
+		select {
+		case <-queue:
+		default:
+		}
+	}
+}

@@ -6,8 +6,8 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/callstate"
 	"github.com/starling-swarm/starling/client/internal/rtc"
-	"github.com/starling-swarm/starling/internal/callrelay"
 	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/retry"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -64,7 +64,7 @@ func (c *Call) reflect(echo *rtc.Endpoint, route *route) {
 	for {
 		select {
 		case p := <-echo.Audio:
-			callrelay.Offer(queue, delayed{p.Data, time.Now().Add(EchoDelay)})
+			notify.Offer(queue, delayed{p.Data, time.Now().Add(EchoDelay)})
 		case f := <-echo.Video:
 			echo.WriteVideo(f.Data)
 		case <-echo.KeyFrameWanted:

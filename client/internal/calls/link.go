@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/client/internal/callsdp"
 	"github.com/starling-swarm/starling/client/internal/callstate"
-	"github.com/starling-swarm/starling/internal/callrelay"
 	"github.com/starling-swarm/starling/internal/callwire"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
@@ -132,7 +131,7 @@ func (l *link) receive(datagram []byte) bool {
 	l.stats.BytesReceived += int64(len(datagram))
 	switch kind {
 	case callwire.KindMedia:
-		callrelay.Offer(l.in, packet)
+		notify.Offer(l.in, packet)
 	case callwire.KindStatus:
 		if s, ok := callwire.DecodeStatus(packet); ok && s.Time >= l.status.Time {
 			l.applyStatus(s)

@@ -12,7 +12,6 @@ import (
 	"github.com/pion/webrtc/v4/pkg/media/samplebuilder"
 
 	"github.com/starling-swarm/starling/client/call"
-	"github.com/starling-swarm/starling/internal/callrelay"
 	"github.com/starling-swarm/starling/internal/notify"
 )
 
@@ -85,7 +84,7 @@ func (s *session) readTrack(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
 	}
 	for p, _, err := track.ReadRTP(); err == nil; p, _, err = track.ReadRTP() {
 		if len(p.Payload) > 0 {
-			callrelay.Offer(s.endpoint.Audio, call.AudioPacket{From: s.link.Account(), Link: s.link.ID(),
+			notify.Offer(s.endpoint.Audio, call.AudioPacket{From: s.link.Account(), Link: s.link.ID(),
 				Seq: p.SequenceNumber, Data: p.Payload})
 		}
 	}

@@ -16,9 +16,9 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/starling-swarm/starling/client/call"
-	"github.com/starling-swarm/starling/internal/callrelay"
 	"github.com/starling-swarm/starling/internal/callwire"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/notify"
 )
 
 const (
@@ -78,7 +78,7 @@ func (b *Bridge) read() {
 				_, _ = b.link.WriteTo(reply, b.link.RemoteAddr()) // it fails only when the link is closed
 			}
 		} else if a := b.owner.Load(); a != nil {
-			callrelay.Offer(a.in, append([]byte(nil), buf[:n]...))
+			notify.Offer(a.in, append([]byte(nil), buf[:n]...))
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (a *allocation) WriteTo(b []byte, to net.Addr) (int, error) {
 		return a.Link.WriteTo(b, to)
 	}
 	for _, reply := range replies {
-		callrelay.Offer(a.in, reply)
+		notify.Offer(a.in, reply)
 	}
 	return len(b), nil
 }
