@@ -58,10 +58,12 @@ func (e *Endpoint) each(do func(*session)) {
 	}
 }
 
-// WriteAudio sends an Opus packet, unless it is malformed.
+// WriteAudio pads and sends an Opus packet, unless it is malformed. The tunnel pads too, but a peer that lends it
+// to its relay receives the bare packet.
 func (e *Endpoint) WriteAudio(packet []byte) {
 	if d := opus.Duration(packet); d > 0 {
-		e.each(func(s *session) { s.writeAudio(packet, d) })
+		padded := opus.Pad(packet)
+		e.each(func(s *session) { s.writeAudio(padded, d) })
 	}
 }
 

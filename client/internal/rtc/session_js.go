@@ -15,7 +15,7 @@ type session struct {
 }
 
 func newSession(*Endpoint, call.Link) (*session, error) {
-	return nil, fault.New(fault.Unavailable, "start media", "the web app cannot make calls")
+	return nil, fault.New(fault.Unavailable, "start media", "in a browser, the page must supply the media")
 }
 
 func (*session) writeAudio([]byte, time.Duration) {}

@@ -12,6 +12,7 @@ import (
 	"github.com/pion/webrtc/v4/pkg/media/samplebuilder"
 
 	"github.com/starling-swarm/starling/client/call"
+	"github.com/starling-swarm/starling/internal/media/opus"
 	"github.com/starling-swarm/starling/internal/notify"
 )
 
@@ -85,7 +86,7 @@ func (s *session) readTrack(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
 	for p, _, err := track.ReadRTP(); err == nil; p, _, err = track.ReadRTP() {
 		if len(p.Payload) > 0 {
 			notify.Offer(s.endpoint.Audio, call.AudioPacket{From: s.link.Account(), Link: s.link.ID(),
-				Seq: p.SequenceNumber, Data: p.Payload})
+				Seq: p.SequenceNumber, Data: opus.Unpad(p.Payload)})
 		}
 	}
 }
