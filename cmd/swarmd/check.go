@@ -18,7 +18,8 @@ func (a *app) checkCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "check", Short: "Test the nodes' ports, or check stored data for damage", Args: cobra.NoArgs,
 		Long: `Tries the ports of every other node, and has other nodes try this one's. Connects to each
-web endpoint as a browser would. Exits with code 3 if a port is blocked or a node does not answer.`,
+web endpoint as a browser would, and notes where phones cannot call. Exits with code 3 if a
+port is blocked or a node does not answer.`,
 		Example: "  swarmd check\n  swarmd check disk",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.checkPorts(cmd, t) },
 	}
@@ -46,12 +47,13 @@ func (a *app) checkPorts(cmd *cobra.Command, t target) error {
 		return err
 	}
 	alone := len(s.Ports) == 0
-	checkWeb(cmd.Context(), s)
+	notes := checkWeb(cmd.Context(), s)
 	closed := slices.ContainsFunc(s.Ports, func(p node.PortCheck) bool { return !p.Open })
 	out := cmd.OutOrStdout()
 	switch {
 	case a.json:
-		err = cli.WriteJSON(out, "check", map[string]any{"ports": s.Ports, "problems": s.Problems})
+		err = cli.WriteJSON(out, "check", map[string]any{"ports": s.Ports, "problems": s.Problems,
+			"notes": append([]string{}, notes...)})
 	case len(s.Ports) > 0:
 		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w, "ADDRESS\tPROTOCOL\tFOR\tTRIED FROM\tRESULT")
@@ -64,6 +66,9 @@ func (a *app) checkPorts(cmd *cobra.Command, t target) error {
 				plain.Line(nameOf(s, p.From)), result)
 		}
 		err = errors.Join(w.Flush(), printProblems(out, s.Problems))
+		for _, note := range notes {
+			fmt.Fprintf(out, "note: %s\n", note)
+		}
 	}
 	if alone && !a.json && err == nil {
 		_, err = fmt.Fprintln(out, `There is no other node to try this one's ports. To try the port for users,

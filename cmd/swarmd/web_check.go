@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -14,8 +16,9 @@ import (
 	"github.com/starling-swarm/starling/internal/webgate"
 )
 
-// checkWeb connects to the web endpoints of all nodes as a browser would, and adds the results to s.
-func checkWeb(ctx context.Context, s *node.Status) {
+// checkWeb connects to the web endpoints of all nodes as a browser would, and adds the results to s. It returns notes
+// on the limits of phones' calls, which are no faults.
+func checkWeb(ctx context.Context, s *node.Status) (notes []string) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var nodes []node.NodeStatus
@@ -24,13 +27,16 @@ func checkWeb(ctx context.Context, s *node.Status) {
 			nodes = append(nodes, n)
 		}
 	}
-	errs := make([]error, len(nodes))
+	errs, callErrs := make([]error, len(nodes)), make([]error, len(nodes))
 	var probing sync.WaitGroup
 	for i, n := range nodes {
 		probing.Go(func() {
 			var id ident.NodeID
 			if errs[i] = id.UnmarshalText([]byte(n.ID)); errs[i] == nil {
 				errs[i] = webgate.Probe(ctx, n.Web, id, nil)
+			}
+			if errs[i] == nil {
+				callErrs[i] = webgate.ProbeTURN(ctx, n.Web, nil)
 			}
 		})
 	}
@@ -43,7 +49,30 @@ func checkWeb(ctx context.Context, s *node.Status) {
 				What: plain.Line("browsers cannot reach node " + n.Short() + " at " + n.Web + ": " + errs[i].Error()),
 				Try:  "swarmd web status   # on that node"})
 		}
+		if callErrs[i] != nil {
+			notes = append(notes, plain.Line(explainPhoneCalls(s, n, callErrs[i])))
+		}
 	}
+	return notes
+}
+
+// explainPhoneCalls describes what phones lose at a node whose web endpoint carries no calls.
+func explainPhoneCalls(s *node.Status, n node.NodeStatus, cause error) string {
+	if errors.Is(cause, webgate.ErrNoCalls) {
+		return "phones cannot call through node " + n.Short() + ": calls.enabled is off there"
+	}
+	why := "its web endpoint does not carry calls: " + cause.Error()
+	if errors.Is(cause, webgate.ErrOnlyHTTP) {
+		why = "a reverse proxy, or a release before 0.5, carries no calls at " + n.Web +
+			"; to change that, give the node the port and a certificate of its own"
+	}
+	if slices.ContainsFunc(s.Ports, func(p node.PortCheck) bool {
+		return p.Node == n.ID && p.Purpose == "calls" && !p.Open
+	}) {
+		return "phones cannot call through node " + n.Short() + ": its UDP port is blocked, and " + why
+	}
+	return "phones can call through node " + n.Short() + " only from networks that let UDP reach " +
+		cmp.Or(n.ClientAddrs...) + ": " + why
 }
 
 // warnAboutRestoredWeb names what a restored node lacks to serve phones as the cluster did.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/internal/webgate"
 )
@@ -81,6 +82,9 @@ func TestReverseProxySamples(t *testing.T) {
 			if c.want != "" {
 				return
 			}
+			if err := webgate.ProbeTURN(t.Context(), "wss://"+front, roots); err != webgate.ErrOnlyHTTP {
+				t.Errorf("calls through the proxy: got %v, want %v", err, webgate.ErrOnlyHTTP)
+			}
 			link := strings.TrimSpace(o.wants("starling:invite/", "invite", "create"))
 			account, _, err := client.Create(t.Context(), client.Config{Dir: t.TempDir(), Invitation: link}, "Alice")
 			if err != nil {
@@ -90,5 +94,23 @@ func TestReverseProxySamples(t *testing.T) {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+func TestCheckExplainsWherePhonesCannotCall(t *testing.T) {
+	n := node.NodeStatus{ID: strings.Repeat("a", 64), Web: "https://chat.example.net", ClientAddrs: []string{"a.example:7700"}}
+	blocked := &node.Status{Ports: []node.PortCheck{{Node: n.ID, Purpose: "calls"}}}
+	for _, c := range []struct {
+		status *node.Status
+		cause  error
+		want   string
+	}{
+		{new(node.Status), webgate.ErrOnlyHTTP, "only from networks that let UDP reach a.example:7700: a reverse proxy"},
+		{blocked, webgate.ErrOnlyHTTP, "cannot call through node aaaaaaaa: its UDP port is blocked, and a reverse proxy"},
+		{new(node.Status), webgate.ErrNoCalls, "calls.enabled is off"},
+	} {
+		if got := explainPhoneCalls(c.status, n, c.cause); !strings.Contains(got, c.want) {
+			t.Errorf("got %q, want %q in it", got, c.want)
+		}
 	}
 }

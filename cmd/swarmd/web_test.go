@@ -101,7 +101,9 @@ func TestOperatorEnablesTheWebApp(t *testing.T) {
 	if got := string(must(io.ReadAll(page.Body))); got != "the app" {
 		t.Errorf("got page %q, want the app", got)
 	}
-	o.wants("browsers", "check")
+	if out := o.wants("browsers", "check"); strings.Contains(out, "note:") {
+		t.Errorf("got %s, want no limit on calls", out)
+	}
 	var invite struct {
 		Link    string `json:"link"`
 		WebLink string `json:"web_link"`
@@ -121,6 +123,9 @@ func TestOperatorEnablesTheWebApp(t *testing.T) {
 	o.until(func(s string) bool { return strings.Contains(s, shared) })
 	if err := webgate.Probe(t.Context(), shared, link.Cluster.Bootstrap[0].NodeID, roots); err != nil {
 		t.Errorf("browser on the shared port: %v", err)
+	}
+	if err := webgate.ProbeTURN(t.Context(), shared, roots); err != nil {
+		t.Errorf("a browser's call on the shared port: %v", err)
 	}
 	if _, err := rpc.FollowLink(t.Context(), link.Cluster, nil); err != nil {
 		t.Errorf("installed client on the shared port: %v", err)

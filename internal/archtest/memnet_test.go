@@ -17,6 +17,9 @@ func TestOnlyTestsImportFakes(t *testing.T) {
 		if slices.Contains(p.Imports, module+"/internal/hostile") {
 			t.Errorf("%s imports internal/hostile: only tests put a liar into a node", p.rel())
 		}
+		if slices.Contains(p.Imports, module+"/internal/turnbridge/turntest") {
+			t.Errorf("%s imports internal/turnbridge/turntest: the only clients of a bridge are browsers", p.rel())
+		}
 		if slices.Contains(p.Imports, module+"/internal/webpush/pushtest") {
 			t.Errorf("%s imports internal/webpush/pushtest: programs send to real push services", p.rel())
 		}

@@ -1,3 +1,5 @@
+//go:build !js
+
 package callrelay
 
 import (
@@ -28,6 +30,8 @@ type allocation struct {
 	pathName      string
 	opened, heard time.Time
 	up, down      *rate.Limiter
+	loans         map[uint32]*loan // by link; nil unless the client lends its tunnels
+	sealed        uint32           // the highest counter of a loan that has ended
 }
 
 // usage counts the open allocations and the unexpired used tickets of one client address.
@@ -58,7 +62,7 @@ func (r *Relay) fromClient(id callwire.TicketID, b []byte, from path) bool {
 		return r.allocate(id, b, from)
 	}
 	f, fresh, ok := a.leg.Open(b)
-	if ok && f.Op != callwire.OpData && f.Nonce != a.nonce {
+	if ok && f.Op.HasNonce() && f.Nonce != a.nonce {
 		r.refuse(id, callwire.RefusedUsed, from)
 		return false
 	}
@@ -82,12 +86,21 @@ func (r *Relay) fromClient(id callwire.TicketID, b []byte, from path) bool {
 	case callwire.OpClose:
 		r.release(a)
 	case callwire.OpData:
-		if r.admit(a.up, len(f.Payload)) {
-			r.stats.Forwarded += uint64(len(f.Payload))
-			r.forward(f)
+		r.accept(a, f)
+	case callwire.OpLoan:
+		if a.up.AllowN(time.Now(), len(f.Payload)) {
+			r.borrow(a, f.Payload)
 		}
 	}
 	return true
+}
+
+// accept forwards a client's payload, within its rate.
+func (r *Relay) accept(a *allocation, f callwire.Frame) {
+	if r.admit(a.up, len(f.Payload)) {
+		r.stats.Forwarded += uint64(len(f.Payload))
+		r.forward(f)
+	}
 }
 
 func (a *allocation) ready() {
@@ -135,6 +148,9 @@ func (r *Relay) refuse(id callwire.TicketID, why callwire.Refusal, to path) {
 }
 
 func (r *Relay) release(a *allocation) {
+	for _, l := range a.loans {
+		r.endLoan(l, callwire.EndSilently)
+	}
 	delete(r.byID, a.ticket.ID)
 	delete(r.bySlot, a.ticket.Slot)
 	r.count(a.client, -1, 0)
@@ -152,7 +168,16 @@ func (r *Relay) admit(bucket *rate.Limiter, size int) bool {
 
 // deliver passes a payload to the client of a slot on this node.
 func (r *Relay) deliver(f callwire.Frame) {
-	if a := r.bySlot[f.To.Slot]; a != nil && r.admit(a.down, len(f.Payload)) {
+	a := r.bySlot[f.To.Slot]
+	if a == nil || !r.admit(a.down, len(f.Payload)) {
+		return
+	}
+	if a.loans == nil {
 		a.path.write(a.leg.Seal(callwire.Frame{Op: callwire.OpData, Payload: f.Payload}))
+	}
+	for _, l := range a.loans {
+		if r.open(l, f.Payload) {
+			return
+		}
 	}
 }

@@ -45,10 +45,17 @@ func inWorld(t *testing.T, limits Limits, test func(*testing.T, *world)) {
 			w.relays = append(w.relays, r)
 			socket, errUDP := host.ListenPacket("udp", ":7700")
 			listener, errTCP := host.Listen("tcp", ":7700")
-			if err := errors.Join(errUDP, errTCP); err != nil {
+			web, errWeb := host.Listen("tcp", ":443")
+			if err := errors.Join(errUDP, errTCP, errWeb); err != nil {
 				t.Fatal(err)
 			}
-			t.Cleanup(func() { _ = listener.Close() })
+			t.Cleanup(func() { _ = errors.Join(listener.Close(), web.Close()) })
+			wg.Go(func() {
+				for conn, err := web.Accept(); err == nil; conn, err = web.Accept() {
+					served := conn
+					wg.Go(func() { r.ServeTURN(t.Context(), served) })
+				}
+			})
 			wg.Go(func() { r.Run(t.Context(), socket) })
 			wg.Go(func() {
 				for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {

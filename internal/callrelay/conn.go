@@ -27,6 +27,7 @@ type Conn struct {
 	leg     *callwire.Leg
 	hello   callwire.Frame
 	refused bool
+	report  func(callwire.Report) // nil: reports are dropped
 }
 
 // Dial opens an allocation with a ticket of the node. deliver receives each payload that is sent to the
@@ -83,6 +84,7 @@ func (c *Conn) receive(b []byte) bool {
 		c.hello.Cookie = callwire.Cookie(rest)
 	}
 	c.refused = !fresh && (c.refused || kind == callwire.TypeRefusal)
+	report := c.report
 	c.mu.Unlock()
 	switch {
 	case kind == callwire.TypeRefusal:
@@ -93,6 +95,10 @@ func (c *Conn) receive(b []byte) bool {
 		notify.Offer(c.opened, nil)
 	case fresh && f.Op == callwire.OpData:
 		c.deliver(f.Payload)
+	case fresh && f.Op == callwire.OpReport && report != nil:
+		if r, ok := callwire.DecodeReport(f.Payload); ok {
+			report(r)
+		}
 	}
 	return fresh || kind == callwire.TypeRetry
 }
@@ -108,6 +114,19 @@ func (c *Conn) Address() callwire.Address {
 // Send sends a payload of at most callwire.MaxPayload bytes without blocking. It can be lost.
 func (c *Conn) Send(to callwire.Address, payload []byte) {
 	c.send(callwire.Frame{Op: callwire.OpData, To: to, Payload: payload})
+}
+
+// Lend begins, renews or ends a loan without blocking. It can be lost. From the first loan on, the relay delivers no
+// payloads.
+func (c *Conn) Lend(l callwire.Loan) {
+	c.send(callwire.Frame{Op: callwire.OpLoan, Payload: l.Encode()})
+}
+
+// OnReport sets the function that receives the answers to loans. It must not block.
+func (c *Conn) OnReport(report func(callwire.Report)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.report = report
 }
 
 // Lost reports whether the relay has ended the allocation, or an answer is overdue by more than patience.

@@ -50,6 +50,7 @@ type line struct {
 	rtt        time.Duration // an upper bound, taken when the connection was chosen
 	heard      time.Time
 	greeted    time.Time
+	maintained time.Time
 	searched   time.Time
 	searching  context.Context
 	stopSearch context.CancelFunc // nil unless a search is running
@@ -80,7 +81,11 @@ func (l *line) run(ctx context.Context) {
 func (l *line) maintain(ctx context.Context) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	silence := time.Since(l.heard)
+	silence := l.silence()
+	l.maintained = time.Now()
+	if !l.heard.IsZero() {
+		l.heard = l.maintained.Add(-silence)
+	}
 	if l.stopSearch == nil && silence > searchAfter+l.rtt {
 		l.searching, l.stopSearch = context.WithCancel(ctx)
 		l.searched = time.Time{}
@@ -96,6 +101,15 @@ func (l *line) maintain(ctx context.Context) {
 			_, _ = conn.Write(l.greet())
 		}
 	}
+}
+
+// silence returns how long the relay has not been heard. It omits the time for which maintain is overdue: a process
+// that did not run, such as a browser's busy worker, has neither asked nor read. l.mu is held.
+func (l *line) silence() time.Duration {
+	if due := l.maintained.Add(greetEvery); !l.heard.IsZero() && time.Now().After(due) {
+		return max(due.Sub(l.heard), 0)
+	}
+	return time.Since(l.heard)
 }
 
 // keepOnly ends the search and closes all other connections. l.mu is held.
@@ -201,5 +215,5 @@ func (l *line) state() (silence time.Duration, tls bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, tls = l.chosen.(*stream)
-	return max(time.Since(l.heard)-l.rtt, 0), tls
+	return max(l.silence()-l.rtt, 0), tls
 }

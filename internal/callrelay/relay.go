@@ -1,3 +1,5 @@
+//go:build !js
+
 package callrelay
 
 import (
@@ -14,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/turnbridge"
 )
 
 // idleAfter is how long an allocation, a trunk or a TLS connection lasts without an authentic datagram.
@@ -36,6 +39,8 @@ type Config struct {
 	Directory func() *directory.Directory // the newest; nil before the first
 	Dialer    Dialer                      // reaches other relays
 	Limits    Limits
+	// Streams reports whether the web endpoint passes connections to ServeTURN. It must not block. Nil means never.
+	Streams func() bool
 }
 
 // Stats holds a relay's counters. None identifies a call or a client.
@@ -51,6 +56,7 @@ type Relay struct {
 	cfg    Config
 	self   callwire.NodePrefix
 	issuer callwire.Issuer // new with each start, so that no ticket outlives the record of its use
+	turn   *turnbridge.Server
 	wg     sync.WaitGroup
 
 	mu      sync.Mutex
@@ -72,7 +78,7 @@ func New(cfg Config) *Relay {
 	r := &Relay{cfg: cfg, self: callwire.PrefixOf(ident.NodeIDOf(public[:])),
 		byID: map[callwire.TicketID]*allocation{}, bySlot: map[callwire.Slot]*allocation{},
 		used: map[callwire.TicketID]netip.Prefix{}, clients: map[netip.Prefix]usage{},
-		trunks: map[callwire.NodePrefix]*trunk{}}
+		trunks: map[callwire.NodePrefix]*trunk{}, turn: turnbridge.NewServer(turnAllocations)}
 	rand.Read(r.issuer[:])
 	return r
 }
@@ -117,6 +123,9 @@ func (r *Relay) Run(ctx context.Context, socket net.PacketConn) {
 		case <-ctx.Done():
 			r.mu.Lock()
 			r.ctx = nil
+			for _, a := range r.byID {
+				r.release(a)
+			}
 			r.mu.Unlock()
 			return
 		}
@@ -133,14 +142,19 @@ type path struct {
 func (p path) name() string { return p.addr.Network() + " " + p.addr.String() }
 
 func (r *Relay) serveUDP(socket net.PacketConn) {
-	buf := make([]byte, callwire.MaxDatagram+1)
+	buf := make([]byte, turnbridge.MaxMessage)
 	for {
 		n, from, err := socket.ReadFrom(buf)
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if err == nil { // other errors concern a single datagram
-			r.handle(buf[:n], path{from, func(b []byte) { _, _ = socket.WriteTo(b, from) }})
+		reply := func(b []byte) { _, _ = socket.WriteTo(b, from) }
+		switch {
+		case err != nil: // it concerns a single datagram
+		case turnbridge.IsMessage(buf[:n]):
+			r.turn.Receive(buf[:n], from, reply)
+		default:
+			r.handle(buf[:n], path{from, reply})
 		}
 	}
 }

@@ -43,6 +43,7 @@ func derive(secret []byte, info string, size int) []byte {
 type duplex struct {
 	out, in cipher.AEAD
 	sent    uint32
+	last    uint32 // the highest counter that may be sent
 	seen    replaydetector.ReplayDetector
 }
 
@@ -54,7 +55,7 @@ func newDuplex(keys []byte, initiator bool) duplex {
 	if !initiator {
 		first, second = second, first
 	}
-	return duplex{out: first, in: second, seen: replaydetector.New(replayWindow, math.MaxUint32)}
+	return duplex{out: first, in: second, last: math.MaxUint32, seen: replaydetector.New(replayWindow, math.MaxUint32)}
 }
 
 func nonceOf(counter []byte) []byte {
@@ -63,7 +64,7 @@ func nonceOf(counter []byte) []byte {
 
 // seal returns header, a counter and the ciphertext. It returns nil once the counter is exhausted.
 func (d *duplex) seal(header, plain []byte) []byte {
-	if d.sent == math.MaxUint32 {
+	if d.sent >= d.last {
 		return nil
 	}
 	d.sent++

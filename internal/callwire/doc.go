@@ -5,6 +5,8 @@
 //   - A [Tunnel] encrypts and pads the packets between two devices, with a post-quantum key that they agree
 //     on by mail. Its datagrams are the payload of the other two layers.
 //
+// The web app leaves its end of a tunnel to its relay, with a [Loan].
+//
 // The package is pure, and none of its types is safe for concurrent use. Layouts and keys: docs/formats.md,
 // section "Calls".
 package callwire

@@ -49,7 +49,14 @@ const (
 	OpReady Op = 2 // answers OpHello
 	OpData  Op = 3
 	OpClose Op = 4 // ends an allocation
+
+	// These exist on legs, from protocol 5.
+	OpLoan   Op = 5 // an encoded Loan
+	OpReport Op = 6 // an encoded Report
 )
+
+// HasNonce reports whether the frames of an operation have a nonce and a cookie, instead of a payload.
+func (op Op) HasNonce() bool { return op == OpHello || op == OpReady || op == OpClose }
 
 // A Frame is the plaintext of a datagram on a leg or a trunk.
 type Frame struct {
@@ -57,15 +64,17 @@ type Frame struct {
 	Nonce   [8]byte // OpHello, OpReady: chosen by the greeter, for as long as it uses the ticket or trunk
 	Cookie  Cookie  // OpHello on a leg
 	To      Address // OpData
-	Payload []byte  // OpData: at most MaxPayload bytes
+	Payload []byte  // OpData, OpLoan, OpReport: at most MaxPayload bytes
 }
 
 // encode omits the node of f.To unless withNode is set: a trunk ends at that node.
 func (f *Frame) encode(withNode bool) []byte {
 	op := []byte{byte(f.Op)}
 	switch {
-	case f.Op != OpData:
+	case f.Op.HasNonce():
 		return slices.Concat(op, f.Nonce[:], f.Cookie[:])
+	case f.Op != OpData:
+		return slices.Concat(op, f.Payload)
 	case withNode:
 		return slices.Concat(op, f.To.Node[:], f.To.Slot[:], f.Payload)
 	}
@@ -77,17 +86,20 @@ func decodeFrame(b []byte, withNode bool) (f Frame, ok bool) {
 		return f, false
 	}
 	f.Op, b = Op(b[0]), b[1:]
-	if f.Op != OpData {
-		if f.Op < OpHello || f.Op > OpClose || len(b) != len(f.Nonce)+len(f.Cookie) {
-			return Frame{}, false
-		}
+	switch {
+	case f.Op.HasNonce() && len(b) == len(f.Nonce)+len(f.Cookie):
 		f.Nonce, f.Cookie = [8]byte(b), Cookie(b[8:])
 		return f, true
+	case f.Op == OpData:
+		if withNode {
+			b = b[copy(f.To.Node[:], b):]
+		}
+		f.Payload = b[copy(f.To.Slot[:], b):]
+	case withNode && (f.Op == OpLoan || f.Op == OpReport):
+		f.Payload = b
+	default:
+		return Frame{}, false
 	}
-	if withNode {
-		b = b[copy(f.To.Node[:], b):]
-	}
-	f.Payload = b[copy(f.To.Slot[:], b):]
 	return f, len(f.Payload) > 0 && len(f.Payload) <= MaxPayload
 }
 

@@ -10,6 +10,7 @@ const (
 	Muted Flags = 1 << iota
 	Camera
 	Screen
+	Suspended // the browser or the system has taken the microphone away
 )
 
 // A Status is sent through a tunnel several times a second. It is the sign of life, and it announces a new

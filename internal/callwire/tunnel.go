@@ -86,31 +86,40 @@ func (o *Offer) Complete(answerKey, context []byte) (*Tunnel, error) {
 // A Tunnel is one end of the link between two devices.
 type Tunnel struct {
 	duplex
+	keys          TunnelKeys
 	outTag, inTag []byte // tell apart the tunnels that share an allocation
 
+	floor                    uint32 // counters up to it are replays
 	first, highest, received uint32
+	skipped                  uint32 // counters between the leases of the peer's relays
 	part                     []byte // half of a packet
 	partOf                   uint32 // the counter of that packet's head
 	partKind                 Kind
 }
 
 func newTunnel(export func(string, int) ([]byte, error), inviter bool) (*Tunnel, error) {
-	keys, err := export("", 64+2*tagSize)
+	keys, err := export("", len(TunnelKeys{}))
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, "derive call keys", err)
 	}
 	defer clear(keys)
-	t := &Tunnel{duplex: newDuplex(keys, inviter), outTag: bytes.Clone(keys[64 : 64+tagSize]),
-		inTag: bytes.Clone(keys[64+tagSize:])}
+	return tunnelOf(TunnelKeys(keys), inviter), nil
+}
+
+func tunnelOf(keys TunnelKeys, inviter bool) *Tunnel {
+	t := &Tunnel{duplex: newDuplex(keys[:], inviter), keys: keys}
+	t.outTag, t.inTag = t.keys[64:64+tagSize], t.keys[64+tagSize:]
 	if !inviter {
 		t.outTag, t.inTag = t.inTag, t.outTag
 	}
-	return t, nil
+	return t
 }
 
-// Seal returns the one or two datagrams for a packet, and none if it exceeds MaxPacket.
+// Seal returns the one or two datagrams for a packet. It returns none if that exceeds MaxPacket, or if fewer than two
+// counters are left.
 func (t *Tunnel) Seal(kind Kind, packet []byte) [][]byte {
 	switch {
+	case uint64(t.sent)+2 > uint64(t.last):
 	case len(packet) <= maxPiece:
 		return [][]byte{t.piece(kind, packet)}
 	case len(packet) <= MaxPacket && kind == KindMedia:
@@ -134,7 +143,7 @@ func (t *Tunnel) Open(b []byte) (kind Kind, packet []byte, ok bool) {
 		return 0, nil, false
 	}
 	plain, counter, fresh := t.open(b, tagSize)
-	if !fresh || len(plain) < plainHeader {
+	if !fresh || counter <= t.floor || len(plain) < plainHeader {
 		return 0, nil, false
 	}
 	kind, size := Kind(plain[0]), int(binary.BigEndian.Uint16(plain[1:]))
@@ -143,6 +152,9 @@ func (t *Tunnel) Open(b []byte) (kind Kind, packet []byte, ok bool) {
 	}
 	if t.received == 0 || counter < t.first {
 		t.first = counter
+	}
+	if t.received > 0 && counter > t.highest && counter-t.highest > leaseGap {
+		t.skipped += counter - t.highest - 1
 	}
 	t.highest, t.received = max(t.highest, counter), t.received+1
 	packet = plain[plainHeader : plainHeader+size]
@@ -176,5 +188,5 @@ func (t *Tunnel) Counts() (expected, received uint32) {
 	if t.received == 0 {
 		return 0, 0
 	}
-	return t.highest - t.first + 1, t.received
+	return t.highest - t.first + 1 - t.skipped, t.received
 }

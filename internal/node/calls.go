@@ -54,6 +54,10 @@ func (n *Node) newCallRelay(c *cluster.Node) *callrelay.Relay {
 		},
 		Limits: callrelay.Limits{Allocations: cfg.Max, PerAddress: cfg.PerAddress, Rate: cfg.Kbits * 1000,
 			Duration: cfg.MaxDuration},
+		Streams: func() bool {
+			web := n.webConfig()
+			return web.Enabled() && !web.BehindProxy
+		},
 	})
 }
 
@@ -63,6 +67,14 @@ func (p *parts) takeCall() func(net.Conn) {
 		return nil
 	}
 	return p.calls.TakeStream
+}
+
+// serveTURN returns the function that serves browsers' TURN connections, or nil.
+func (p *parts) serveTURN() func(context.Context, net.Conn) {
+	if p.calls == nil {
+		return nil
+	}
+	return p.calls.ServeTURN
 }
 
 // probeCalls implements cluster.Config.ProbeCalls. Only a relay has the keys to greet another.

@@ -84,7 +84,8 @@ func (e *webEndpoint) change(cfg webgate.Config) error {
 func (e *webEndpoint) start(cfg webgate.Config) error {
 	n := e.parts.node
 	gate, err := webgate.New(cfg, webgate.Env{Dir: filepath.Join(n.cfg.DataDir, "acme"), Take: e.parts.client.Take,
-		Link: func() string { return e.parts.cluster.ClusterFile().Link().String() }, Logger: n.log})
+		Link: func() string { return e.parts.cluster.ClusterFile().Link().String() }, TURN: e.parts.serveTURN(),
+		Logger: n.log})
 	if err != nil {
 		return err
 	}

@@ -1,5 +1,6 @@
 // Package webgate is a node's web endpoint: an HTTPS listener that serves the files of the web app, and a WebSocket
-// that leads to the node's own client listener and nowhere else.
+// that leads to the node's own client listener and nowhere else. A connection that begins as TURN does goes to the
+// node's call relay.
 //
 // The WebSocket carries the same pinned TLS connection as the client port, so the endpoint accepts every origin and
 // authenticates nobody. Its certificate comes from ACME or from files, or a reverse proxy ends TLS.

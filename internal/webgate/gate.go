@@ -28,6 +28,9 @@ type Env struct {
 	Link   func() string  // returns the cluster link
 	Logger *slog.Logger
 
+	// TURN serves the media of a call on a connection until that or ctx ends. Nil means that the node relays no calls.
+	TURN func(ctx context.Context, conn net.Conn)
+
 	// DialACME connects to the certificate authority. Nil means the machine's network.
 	DialACME func(ctx context.Context, network, addr string) (net.Conn, error)
 }
@@ -95,6 +98,9 @@ func (g *Gate) Serve(ctx context.Context, l net.Listener) error {
 		l = tls.NewListener(l, &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: g.certificate.get,
 			NextProtos: []string{"http/1.1", acmez.ACMETLS1Protocol}})
 		watching.Go(func() { g.certificate.run(ctx) })
+	}
+	if !g.cfg.BehindProxy {
+		l = turnListener{Listener: l, gate: g, ctx: ctx}
 	}
 	failures := contain.NewLog(func(text string) { g.env.Logger.Error("web request failed", "error", text) })
 	server := &http.Server{Handler: failures.Handler(http.HandlerFunc(g.serveHTTP)), MaxHeaderBytes: 16 << 10,

@@ -2,7 +2,6 @@ package webgate
 
 import (
 	"context"
-	"crypto/tls"
 	"net"
 	"net/http"
 	"net/netip"
@@ -42,20 +41,33 @@ func (g *Gate) serveSocket(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		return // Accept has answered
 	}
-	raw := r.Context().Value(connKey{}).(net.Conn)
-	if secure, ok := raw.(*tls.Conn); ok {
-		raw = secure.NetConn()
-	}
+	raw := rawConn(r.Context().Value(connKey{}).(net.Conn))
 	_ = raw.SetDeadline(time.Time{}) // fails only on a closed connection
-	if stranger, ok := raw.(interface{ Admit() }); ok {
-		stranger.Admit() // from here on the client listener limits it
-	}
+	admit(raw)                       // from here on the client listener limits it
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	g.env.Take(&socket{websocket.NetConn(ctx, ws, websocket.MessageBinary), remote, cancel})
 	<-ctx.Done()
 	_ = raw.Close() // first, because a closing handshake would wait for the peer
 	_ = ws.CloseNow()
+}
+
+// rawConn returns the listener's connection below conn.
+func rawConn(conn net.Conn) net.Conn {
+	for {
+		layer, ok := conn.(interface{ NetConn() net.Conn })
+		if !ok {
+			return conn
+		}
+		conn = layer.NetConn()
+	}
+}
+
+// admit frees a connection from the listener's limits on strangers.
+func admit(conn net.Conn) {
+	if stranger, ok := rawConn(conn).(interface{ Admit() }); ok {
+		stranger.Admit()
+	}
 }
 
 // beginSocket counts a socket, unless Serve is ending.
