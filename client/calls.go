@@ -57,6 +57,7 @@ func (c *Client) IncomingCall(ctx context.Context) (*Call, error) {
 	for {
 		changed := c.CallChanged()
 		if current := c.CurrentCall(); current != nil && current.Info().State == call.Ringing {
+			current.Ring()
 			return current, nil
 		}
 		select {
@@ -77,6 +78,10 @@ func (c *Client) GroupCalls(ctx context.Context) ([]call.Room, error) {
 
 // Info returns the call's state and statistics. After the end it returns their last values.
 func (c *Call) Info() call.Info { return c.inner.Info() }
+
+// Ring tells the caller that this device rings, unless it has done so or the call is no longer ringing. It is needed
+// only with [Config.ManualRinging]; IncomingCall calls it.
+func (c *Call) Ring() { c.inner.Ring() }
 
 // Answer accepts a ringing call. No relay sees this device's address before that. Errors: NotFound (it no
 // longer rings).
@@ -112,12 +117,15 @@ func (c *Call) ended() error { return fault.New(fault.NotFound, "", "%s", c.Info
 // SetSending tells the participants whether this device is muted and what its video shows.
 func (c *Call) SetSending(s call.Sending) { c.inner.SetSending(s) }
 
+// SetSuspended tells the participants whether the browser or the system has interrupted the call on this device.
+func (c *Call) SetSuspended(on bool) { c.inner.SetSuspended(on) }
+
 // silence is an Opus packet with 20 ms of silence.
 var silence = []byte{0xf8, 0xff, 0xfe}
 
 // WriteAudio sends an Opus packet to the connected participants without blocking. The caller paces the
-// packets. Packets above 160 bytes are not padded, so their sizes show to the relays; use 20 ms at a constant
-// bit rate. While the call is muted, silence is sent instead.
+// packets. They are padded to 164 bytes. Larger ones show their sizes to the relays, so use a constant bit rate
+// for those. While the call is muted, silence is sent instead.
 func (c *Call) WriteAudio(packet []byte) {
 	if c.inner.Muted() {
 		packet = silence

@@ -100,6 +100,9 @@ type Config struct {
 	// through Dial, so that they never bypass a proxy. The client also opens and closes one about every second,
 	// without sending, to notice when its local address changes.
 	DialUDP func(ctx context.Context, addr string) (net.Conn, error)
+	// ManualRinging keeps the client from telling a caller that this device rings. The program then calls [Call.Ring]
+	// once it has alerted the user.
+	ManualRinging bool
 	// Patience is how long the cluster may be silent before waiting calls fail with Unavailable; 0 means a
 	// few seconds.
 	Patience time.Duration
@@ -246,6 +249,7 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	c.devices = devices.New(k, c.people, c.in, c.groups, c.histories, c.backups, c.docs, c.upkeep.wake, c.syncMailboxes)
 	c.names = usernames.New(k, c.people, c.in, c.docs, c.announceProfile)
 	c.calls = calls.New(k, c.people, c.convs, c.in, c.groups, route.dial, route.dialUDP)
+	c.calls.ManualRinging = cfg.ManualRinging
 	c.push = push.New(k, c.people, c.groups, c.in.Sync)
 	c.out.OnAsked(c.upkeep.wake)
 	c.out.Register(store.DeliveryQueued, outbox.Deliverer{Try: c.deliverQueued})

@@ -3,6 +3,7 @@
 package call
 
 import (
+	"errors"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/ident"
@@ -58,6 +59,12 @@ var reasonTexts = map[Reason]string{
 // Text describes r for people.
 func (r Reason) Text() string { return reasonTexts[r] }
 
+// Causes of NoRelay in the web app.
+var (
+	ErrNoWebRelay = errors.New("no node with a web endpoint relays the calls of phones")
+	ErrUDPNeeded  = errors.New("UDP does not reach the relay, and its reverse proxy carries no calls")
+)
+
 // Sending describes what a participant sends.
 type Sending struct{ Muted, Camera, Screen bool }
 
@@ -85,10 +92,12 @@ type Info struct {
 
 	StartedAt, ConnectedAt, EndedAt time.Time // zero: not yet
 
-	Sending      Sending
-	Relay        ident.NodeID // the only node that sees this device's address in the call
-	Transport    string       // to the relay: "udp" or "tls"
-	Notes        []string     // protections that this cluster is too small for
+	Sending   Sending
+	Relay     ident.NodeID // the only node that sees this device's address in the call
+	Transport string       // to the relay: "udp" or "tls"
+	// Lent is set in the web app, whose relay ends the tunnel. That relay sees more than others; see docs/calls.md.
+	Lent         bool
+	Notes        []string // protections that this cluster is too small for
 	Participants []Participant
 }
 
@@ -110,6 +119,9 @@ type Participant struct {
 	State   State
 	Sending Sending
 	Stats   Stats
+
+	Lent      bool // as in Info
+	Suspended bool // its browser or system has interrupted the call
 }
 
 // Stats are the counters of the connection to one participant. They count the datagrams of the tunnel.

@@ -122,6 +122,9 @@ func writeCallPath(w io.Writer, d *sessionapi.CallInfo) {
 		}
 		t.Write(w)
 	}
+	for _, remark := range d.Remarks() {
+		fmt.Fprintln(w, render.Printable(remark))
+	}
 	for _, note := range d.Notes {
 		fmt.Fprintln(w, "small cluster:", note)
 	}

@@ -69,6 +69,8 @@ type CallParticipant struct {
 	Lost          int64  `json:"lost"`
 	BytesSent     int64  `json:"bytes_sent"`
 	BytesReceived int64  `json:"bytes_received"`
+	Lent          bool   `json:"lent,omitempty" jsonschema:"it uses the web app, whose relay sees more; see docs/calls.md"`
+	Suspended     bool   `json:"suspended,omitempty" jsonschema:"its browser has interrupted the call"`
 }
 
 // CallOf returns the document for a call at a time, without names.
@@ -84,9 +86,24 @@ func CallOf(i call.Info, now time.Time) CallInfo {
 		s := p.Stats
 		return CallParticipant{AccountID: p.Account.String(), State: string(p.State), Muted: p.Sending.Muted,
 			Camera: p.Sending.Camera, Screen: p.Sending.Screen, RTTMS: s.RTT.Milliseconds(), Sent: s.Sent,
-			Received: s.Received, Lost: s.Lost, BytesSent: s.BytesSent, BytesReceived: s.BytesReceived}
+			Received: s.Received, Lost: s.Lost, BytesSent: s.BytesSent, BytesReceived: s.BytesReceived,
+			Lent: p.Lent, Suspended: p.Suspended}
 	})
 	return d
+}
+
+// Remarks returns what the user should know about the other participants.
+func (d *CallInfo) Remarks() (lines []string) {
+	for _, p := range d.Participants {
+		if p.Lent {
+			lines = append(lines, p.Name+" uses the web app: its relay cannot listen, but sees who is muted and "+
+				"the headers of packets")
+		}
+		if p.Suspended {
+			lines = append(lines, "the browser of "+p.Name+" has suspended the call")
+		}
+	}
+	return lines
 }
 
 // CallRecord is the content of a call's row.

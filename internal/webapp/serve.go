@@ -25,7 +25,7 @@ const SumsFile = "SHA256SUMS"
 const (
 	pageSources = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; " +
 		"media-src 'self' blob:; connect-src 'self'; worker-src 'self'; manifest-src 'self'; base-uri 'none'; " +
-		"form-action 'none'; require-trusted-types-for 'script'; trusted-types view workers"
+		"form-action 'none'; require-trusted-types-for 'script'; trusted-types view workers padding"
 	pagePolicy   = pageSources + "; frame-ancestors 'none'"
 	workerPolicy = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; " +
 		"connect-src 'self' wss: ws://localhost:* ws://127.0.0.1:*"

@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 
 	"github.com/starling-swarm/starling/internal/media/speech"
@@ -24,12 +26,7 @@ import (
 // and the test fails if anything uses it.
 func isolated(t *testing.T) bool {
 	desktopOnly(t, "calls or launcher")
-	needBrowser(t)
-	for _, tool := range []string{"espeak-ng", "sox", "vpxdec", "ffmpeg", "nft"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("call tests need %s, which is not installed", tool)
-		}
-	}
+	needCallTools(t)
 	if !testenv.InNamespace(t) {
 		return false
 	}
@@ -43,6 +40,15 @@ func isolated(t *testing.T) bool {
 		}
 	})
 	return true
+}
+
+func needCallTools(t *testing.T) {
+	needBrowser(t)
+	for _, tool := range []string{"espeak-ng", "sox", "vpxdec", "ffmpeg", "nft"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Skipf("call tests need %s, which is not installed", tool)
+		}
+	}
 }
 
 func shell(t *testing.T, script string, args ...string) string {
@@ -88,11 +94,9 @@ func understood(t *testing.T, where string, heard, said []float32) {
 	}
 }
 
-// phone opens the user's page with a microphone that plays wav, unprocessed, and shows the chat with a peer.
-func (u *user) phone(wav, peer string) *page {
-	_, url := u.serve()
-	p := newBrowser(u.t, chromedp.Flag("use-file-for-fake-audio-capture", wav)).open(url)
-	eval[bool](p, `window.connections = [];
+// watchMedia is a script that collects a page's peer connections, and leaves its microphone unprocessed.
+const watchMedia = `if (navigator.mediaDevices) {
+		window.connections = [];
 		window.RTCPeerConnection = class extends RTCPeerConnection {
 			constructor(c) { super(c); connections.push(this); }
 		};
@@ -101,7 +105,14 @@ func (u *user) phone(wav, peer string) *page {
 		devices.getUserMedia = (c) => window.refuse ? Promise.reject(new Error('refused')) :
 			capture(c.audio ? {audio: {...c.audio, ...raw}} : {video: {...c.video, width: 480, height: 270,
 				frameRate: 12}});
-		true`)
+	}`
+
+// phone opens the user's page with a microphone that plays wav, and shows the chat with a peer.
+func (u *user) phone(wav, peer string) *page {
+	_, url := u.serve()
+	b := newBrowser(u.t, chromedp.Flag("use-file-for-fake-audio-capture", wav))
+	b.script = watchMedia
+	p := b.open(url)
 	p.press(peer)
 	return p
 }
@@ -159,6 +170,22 @@ func (p *page) decodes(n int) {
 
 func (p *page) connected() { p.until(`document.querySelector('#call-clock')`) }
 
+// tryToLeave reloads a page that is in a call, and answers the browser's question.
+func (p *page) tryToLeave(agree bool) {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.ctx, patience)
+	defer cancel()
+	questions := chromedp.Events(ctx, cdppage.JavascriptDialogOpening)
+	eval[bool](p, "setTimeout(() => location.reload()), true")
+	for question, err := range questions {
+		if err != nil || question.Type != "beforeunload" {
+			p.t.Fatalf("got %+v, %v, want a question before leaving", question, err)
+		}
+		call(p, cdppage.HandleJavaScriptDialog, cdppage.HandleJavaScriptDialogParams{Accept: agree})
+		return
+	}
+}
+
 func TestCallBetweenTwoBrowsers(t *testing.T) {
 	testenv.Long(t)
 	if !isolated(t) {
@@ -210,8 +237,11 @@ func TestCallBetweenTwoBrowsers(t *testing.T) {
 	b.press("Back to chats")
 	b.say("still there?")
 	b.screen("call-bar")
-	a.do(chromedp.Reload())
+	a.tryToLeave(false)
+	b.until(`document.querySelector('.others .screen video')`)
+	a.tryToLeave(true)
 	b.sees("The call has ended", "Incoming video call, 0:")
+	a.awaits("still there?")
 	a.press("Bob")
 	a.sees("Outgoing video call, 0:", "still there?")
 	b.screen("call-rows")

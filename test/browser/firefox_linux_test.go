@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -42,12 +43,24 @@ user_pref("media.navigator.permission.disabled", true);
 // openInFirefox serves the user's profile to Firefox. The test must be isolated. Without an X display, Firefox is
 // headless.
 func (u *user) openInFirefox(t *testing.T, display string) *foxTab {
+	f := startFirefox(t, needFirefox(t), display, "", nil)
+	_, url := u.serve()
+	f.navigate(url)
+	return f
+}
+
+func needFirefox(t *testing.T) string {
 	path, err := exec.LookPath("firefox-esr")
 	if err != nil {
 		t.Skip("firefox-esr is not installed")
 	}
+	return path
+}
+
+// startFirefox opens an empty tab, with further preferences. It reaches the browser with client, which can be nil.
+func startFirefox(t *testing.T, path, display, preferences string, client *http.Client) *foxTab {
 	profile := t.TempDir()
-	must(t, os.WriteFile(filepath.Join(profile, "user.js"), []byte(foxPreferences), 0o600))
+	must(t, os.WriteFile(filepath.Join(profile, "user.js"), []byte(foxPreferences+preferences), 0o600))
 	cmd := exec.Command(path, "--no-remote", "--profile", profile, "--remote-debugging-port", "0")
 	if display == "" {
 		cmd.Args = append(cmd.Args, "--headless")
@@ -67,15 +80,17 @@ func (u *user) openInFirefox(t *testing.T, display string) *foxTab {
 	}
 	go func() { _, _ = io.Copy(io.Discard, stderr) }()
 	f := &foxTab{t: t}
-	f.conn, _, err = websocket.Dial(t.Context(), address+"/session", nil)
+	f.conn, _, err = websocket.Dial(t.Context(), address+"/session", &websocket.DialOptions{HTTPClient: client})
 	must(t, err)
 	f.conn.SetReadLimit(-1)
 	t.Cleanup(func() { _ = f.conn.CloseNow() })
-	f.call("session.new", object{"capabilities": object{}})
+	f.call("session.new", object{"capabilities": object{"alwaysMatch": object{"acceptInsecureCerts": true}}})
 	f.context = f.call("browsingContext.create", object{"type": "tab"})["context"].(string)
-	_, url := u.serve()
-	f.call("browsingContext.navigate", object{"context": f.context, "url": url, "wait": "complete"})
 	return f
+}
+
+func (f *foxTab) navigate(url string) {
+	f.call("browsingContext.navigate", object{"context": f.context, "url": url, "wait": "complete"})
 }
 
 func (f *foxTab) call(method string, params object) object {

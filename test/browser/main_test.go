@@ -3,6 +3,7 @@ package browser
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -80,6 +81,7 @@ type user struct {
 	home       string
 	id, phrase string
 	env        []string // of its commands; nil: this process's
+	program    string   // "": this tree's sessionctl
 }
 
 // newDevice returns a profile without an account.
@@ -114,7 +116,7 @@ func friends(t testing.TB) (alice, bob *user) {
 }
 
 func (u *user) command(args ...string) *exec.Cmd {
-	cmd := exec.Command(shared.sessionctl, append([]string{"--home", u.home}, args...)...)
+	cmd := exec.Command(cmp.Or(u.program, shared.sessionctl), append([]string{"--home", u.home}, args...)...)
 	cmd.Env = u.env
 	return cmd
 }

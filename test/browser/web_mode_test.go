@@ -63,7 +63,19 @@ func (u *user) openWeb(options ...chromedp.ExecAllocatorOption) *page {
 }
 
 // linkTo links the browser that open starts to the user's account, from the command line.
-func (u *user) linkTo(open func(link string) *page) *page {
+func (u *user) linkTo(open func(link string) *page) (p *page) {
+	u.t.Helper()
+	u.pair(func(link string) {
+		p = open(link)
+		p.awaits("Add Starling to your home screen")
+		p.press("Continue in this browser", "I made this link: add this device")
+	})
+	p.until(`document.body.dataset.screen === 'main'`)
+	return p
+}
+
+// pair shows a device link, and waits until the device to which follow gives it has joined.
+func (u *user) pair(follow func(link string)) {
 	u.t.Helper()
 	pairing := u.command("device", "link", "--qr", "--yes", "--json")
 	shown, err := pairing.StderrPipe()
@@ -76,13 +88,9 @@ func (u *user) linkTo(open func(link string) *page) *page {
 	if !ok {
 		u.t.Fatalf("device link: got %v, want a web link", first)
 	}
-	p := open(link)
-	p.awaits("Add Starling to your home screen")
-	p.press("Continue in this browser", "I made this link: add this device")
+	follow(link)
 	rest, _ := io.ReadAll(lines)
 	if err := pairing.Wait(); err != nil {
 		u.t.Fatalf("device link: %v\n%s", err, rest)
 	}
-	p.until(`document.body.dataset.screen === 'main'`)
-	return p
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/rtc"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/browsercall"
 	"github.com/starling-swarm/starling/internal/callwire"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -34,6 +35,7 @@ type Call struct {
 	cancel context.CancelFunc
 	wake   chan struct{} // a link or the route has news
 	flags  atomic.Uint32 // callwire.Flags
+	paused atomic.Bool   // see SetSuspended
 
 	Packets *rtc.Endpoint // unused if the user has supplied the media
 	Done    chan struct{}
@@ -44,6 +46,7 @@ type Call struct {
 	outgoing, video, test bool
 	announced             bool // the others may know this device's address
 	unaccepted            bool // the callee has never shown that it accepts this account
+	rang                  bool // the caller was told that this device rings
 	media                 call.Media
 	members               []*member   // exactly one, unless room is set
 	room                  *attendance // nil unless it is a group call
@@ -69,6 +72,9 @@ func (c *Call) use(opts call.Options) {
 	if c.media = opts.Media; c.media == nil {
 		c.media = c.Packets
 	}
+	if m, ok := c.media.(browsercall.Lender); ok {
+		c.route.lends.Store(m.Lends())
+	}
 	if opts.Video {
 		c.flags.Store(uint32(callwire.Camera))
 	}
@@ -86,24 +92,37 @@ func (c *Call) begin() {
 func (c *Call) run() {
 	tick := time.NewTicker(tickEvery)
 	defer tick.Stop()
-	for {
+	for last := time.Now(); ; {
 		select {
 		case <-tick.C:
 		case <-c.wake:
 		case <-c.ctx.Done():
 			return
 		}
-		c.route.sendStatus(callwire.Flags(c.flags.Load()))
+		c.route.sendStatus(c.statusFlags())
 		c.e.locked(func() {
+			late := time.Since(last) - 2*tickEvery
+			last = time.Now()
 			if c.final == nil {
-				c.tick()
+				c.tick(late)
 				c.settle()
 			}
 		})
 	}
 }
 
-func (c *Call) tick() {
+func (c *Call) statusFlags() callwire.Flags {
+	flags := callwire.Flags(c.flags.Load())
+	if c.paused.Load() {
+		flags |= callwire.Suspended
+	}
+	return flags
+}
+
+func (c *Call) tick(late time.Duration) {
+	if c.route.lends.Load() {
+		c.tickLender(late)
+	}
 	address, relayed := c.route.address()
 	for _, m := range c.members {
 		m.tick(relayed)
@@ -147,10 +166,10 @@ func (c *Call) settle() {
 		c.emit(string(state))
 	}
 	same := func(a, b call.Participant) bool {
-		return a.Link == b.Link && a.State == b.State && a.Sending == b.Sending
+		return a.Link == b.Link && a.State == b.State && a.Sending == b.Sending && a.Suspended == b.Suspended
 	}
 	if old, info := c.shown, c.info(); old.State != state || old.Rings != info.Rings || old.ID != info.ID ||
-		old.Sending != info.Sending || old.Relay != info.Relay ||
+		old.Sending != info.Sending || old.Relay != info.Relay || old.Transport != info.Transport ||
 		!slices.EqualFunc(old.Participants, info.Participants, same) {
 		c.shown = info
 		c.e.Changed.Fire()
@@ -201,7 +220,7 @@ func (c *Call) info() call.Info {
 		return *c.final
 	}
 	info := call.Info{ID: c.id, Peer: c.peer, Outgoing: c.outgoing, Video: c.video, Test: c.test,
-		State: c.state(), Cause: c.cause, StartedAt: c.startedAt.Time(),
+		State: c.state(), Cause: c.cause, StartedAt: c.startedAt.Time(), Lent: c.route.lends.Load(),
 		Sending: sendingOf(callwire.Flags(c.flags.Load()))}
 	if c.room != nil {
 		info.Reason, info.ConnectedAt = c.room.reason, c.room.joinedAt
@@ -215,9 +234,10 @@ func (c *Call) info() call.Info {
 	}
 	for _, m := range c.members {
 		if m.link != nil && (c.room != nil || m.link.hasTunnel()) {
-			sending, stats := m.link.report()
+			flags, stats := m.link.report()
 			info.Participants = append(info.Participants, call.Participant{Account: m.account,
-				Link: m.link.id, State: m.State, Sending: sending, Stats: stats})
+				Link: m.link.id, State: m.State, Sending: sendingOf(flags), Stats: stats, Lent: m.lends,
+				Suspended: flags&callwire.Suspended != 0})
 		}
 	}
 	c.route.describe(&info)
@@ -275,6 +295,15 @@ func (c *Call) Answer(opts call.Options) (err error) {
 	return err
 }
 
+// Ring tells the caller that this device rings.
+func (c *Call) Ring() {
+	c.e.locked(func() {
+		if c.final == nil && c.state() == call.Ringing && !c.rang {
+			c.e.update(c.queueRinging)
+		}
+	})
+}
+
 // Hangup ends, cancels or declines the call.
 func (c *Call) Hangup() {
 	c.e.locked(func() {
@@ -295,6 +324,12 @@ func (c *Call) SetSending(s call.Sending) {
 		}
 	}
 	c.flags.Store(uint32(flags))
+	notify.Wake(c.wake)
+}
+
+// SetSuspended tells the participants whether the call is interrupted on this device.
+func (c *Call) SetSuspended(on bool) {
+	c.paused.Store(on)
 	notify.Wake(c.wake)
 }
 

@@ -48,6 +48,8 @@ type Calls struct {
 	off     sync.Map // ident.NodeID to the time.Time at which it said that it relays no calls
 
 	Changed notify.Broadcast // the current call has changed, or there is another
+	// ManualRinging leaves it to Call.Ring to tell a caller that this device rings. Set it before Resume.
+	ManualRinging bool
 
 	mu      sync.Mutex
 	running bool

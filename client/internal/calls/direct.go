@@ -176,8 +176,16 @@ func (c *Call) ring(in invitation) {
 			return err
 		}
 		tx.SetMeta(metaRinging, saved)
-		return c.queueSignal(tx, fx, c.members[0], &bodyv1.CallSignal{Kind: bodyv1.CallSignal_KIND_RINGING})
+		if c.e.ManualRinging {
+			return tx.Err()
+		}
+		return c.queueRinging(tx, fx)
 	})
+}
+
+func (c *Call) queueRinging(tx *store.Tx, fx *core.Effects) error {
+	c.rang = true
+	return c.queueSignal(tx, fx, c.members[0], &bodyv1.CallSignal{Kind: bodyv1.CallSignal_KIND_RINGING})
 }
 
 func (c *Call) answer(opts call.Options) {

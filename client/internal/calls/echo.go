@@ -21,7 +21,12 @@ func (c *Call) startTest() {
 	e, echo := c.e, rtc.NewEndpoint()
 	near := c.newMember(callstate.Dial(time.Now(), c.self, callstate.RingFor), e.core.Me, c.id)
 	far, route := c.newMember(nil, e.core.Me, c.id), e.newRoute(c.wake)
-	far.route, far.media = route, echo
+	far.route = route
+	if c.route.lends.Load() {
+		route.lends.Store(true) // the page is the far end too, because a browser's client has no WebRTC
+	} else {
+		far.media = echo
+	}
 	c.members = []*member{near}
 	near.send = func(offer *bodyv1.CallSignal) {
 		var self callstate.Endpoint

@@ -76,7 +76,7 @@ func (c *Call) tickGroup(address callwire.Address, relayed bool) {
 	a, now := c.room, time.Now()
 	since := now.Sub(a.announced)
 	if relayed && (since >= joinEvery || since >= rejoinAfter && (a.again || address != c.address)) {
-		s := &bodyv1.CallSignal{Kind: bodyv1.CallSignal_KIND_JOIN, Address: address.Bytes()}
+		s := &bodyv1.CallSignal{Kind: bodyv1.CallSignal_KIND_JOIN, Address: address.Bytes(), Lent: c.route.lends.Load()}
 		if !c.announced {
 			s.Record = &bodyv1.CallRecord{Group: true, Video: c.video}
 		}
@@ -212,6 +212,7 @@ func (c *Call) inviteMember(p presence) {
 	rand.Read(id[:])
 	m := c.newMember(callstate.Dial(time.Now(), c.self, callstate.ConnectWithin), p.Account, id)
 	m.Peer, c.members = p.Endpoint, append(c.members, m)
+	m.noteLending(p.Lent)
 	c.invite(m)
 }
 

@@ -43,6 +43,7 @@ type link struct {
 	readBy      *deadline.Deadline
 	done        chan struct{}
 	born        time.Time
+	loan        *loan // nil unless the relay runs the tunnel
 
 	mu     sync.Mutex
 	tunnel *callwire.Tunnel // nil before the key agreement and after the end
@@ -65,6 +66,9 @@ func (r *route) newLink(id int, account ident.AccountID, offerer bool) *link {
 	if !offerer {
 		l.local, l.peer = l.peer, l.local
 	}
+	if r.lends.Load() {
+		l.loan = &loan{state: callwire.LoanState{Link: uint32(id), Version: 1, Inviter: offerer}}
+	}
 	r.attach(l)
 	return l
 }
@@ -73,6 +77,10 @@ func (l *link) connect(t *callwire.Tunnel, to callwire.Address) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.tunnel, l.to = t, to
+	if l.loan != nil {
+		l.loan.terms.Keys = t.Keys()
+		l.amend()
+	}
 }
 
 // redirect applies an address from mail, unless the tunnel itself has newer news.
@@ -87,7 +95,7 @@ func (l *link) redirect(to callwire.Address) {
 // send seals and sends a packet. l.mu is held.
 func (l *link) send(kind callwire.Kind, packet []byte) {
 	conn := l.route.conn.Load()
-	if l.tunnel == nil || conn == nil {
+	if l.tunnel == nil || conn == nil || l.loan != nil {
 		return
 	}
 	for _, datagram := range l.tunnel.Seal(kind, packet) {
@@ -103,6 +111,11 @@ func (l *link) clock() uint32 { return uint32(time.Since(l.born).Milliseconds())
 func (l *link) sendStatus(flags callwire.Flags, address callwire.Address) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.loan != nil {
+		l.loan.state.Flags = flags
+		l.renew()
+		return
+	}
 	if l.tunnel == nil {
 		return
 	}
@@ -118,7 +131,7 @@ func (l *link) sendStatus(flags callwire.Flags, address callwire.Address) {
 func (l *link) receive(datagram []byte) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.tunnel == nil {
+	if l.tunnel == nil || l.loan != nil {
 		return false
 	}
 	kind, packet, ok := l.tunnel.Open(datagram)
@@ -137,12 +150,16 @@ func (l *link) receive(datagram []byte) bool {
 			l.applyStatus(s)
 		}
 	case callwire.KindBye:
-		if !l.seen.bye {
-			l.seen.bye = true
-			notify.Wake(l.route.wake)
-		}
+		l.noteBye()
 	}
 	return true
+}
+
+func (l *link) noteBye() {
+	if !l.seen.bye {
+		l.seen.bye = true
+		notify.Wake(l.route.wake)
+	}
 }
 
 func (l *link) applyStatus(s callwire.Status) {
@@ -183,10 +200,10 @@ func (l *link) observe() observations {
 	return l.seen
 }
 
-func (l *link) report() (call.Sending, call.Stats) {
+func (l *link) report() (callwire.Flags, call.Stats) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return sendingOf(l.status.Flags), l.stats
+	return l.status.Flags, l.stats
 }
 
 // destination returns the peer's address, once the key agreement is complete.
@@ -204,7 +221,14 @@ func (l *link) hasTunnel() bool {
 // hangup ends the tunnel. The goodbye is repeated against loss.
 func (l *link) hangup(goodbye bool) {
 	l.mu.Lock()
-	if goodbye {
+	switch {
+	case l.loan != nil:
+		l.loan.state.Ending, l.loan.terms = callwire.EndSilently, callwire.Terms{}
+		if goodbye {
+			l.loan.state.Ending = callwire.EndWithBye
+		}
+		l.renew()
+	case goodbye:
 		for range 3 {
 			l.send(callwire.KindBye, nil)
 		}

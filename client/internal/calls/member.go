@@ -23,6 +23,7 @@ type member struct {
 	route   *route
 	media   call.Media // nil: the call's
 	send    func(*bodyv1.CallSignal)
+	lends   bool // it lends its end of the tunnel to its relay
 
 	invitation *bodyv1.CallSignal // received, and not yet answered
 	offer      *callwire.Offer    // sent, and not yet answered
@@ -86,7 +87,11 @@ func (c *Call) failMember(m *member, why call.Reason, cause error) {
 func (c *Call) negotiate(m *member, describe func(context.Context) (string, error),
 	then func(*bodyv1.CallSignal)) {
 	c.e.wg.Go(func() {
-		ctx, stop := context.WithTimeout(m.ctx, callstate.ConnectWithin-tickEvery)
+		lends, limit := m.route.lends.Load(), callstate.ConnectWithin-tickEvery
+		if lends {
+			limit += lenderTime
+		}
+		ctx, stop := context.WithTimeout(m.ctx, limit)
 		defer stop()
 		var media *bodyv1.CallMedia
 		var address callwire.Address
@@ -95,7 +100,7 @@ func (c *Call) negotiate(m *member, describe func(context.Context) (string, erro
 		if err == nil {
 			media, err = callsdp.Parse(sdp)
 		}
-		if err == nil {
+		if err == nil || lends && m.route.conn.Load() == nil { // the page of a lender waits for the relay
 			why = call.NoRelay
 			address, err = m.route.await(ctx)
 		}
@@ -106,7 +111,7 @@ func (c *Call) negotiate(m *member, describe func(context.Context) (string, erro
 			case err != nil:
 				c.failMember(m, why, err)
 			default:
-				then(&bodyv1.CallSignal{Media: media, Address: address.Bytes()})
+				then(&bodyv1.CallSignal{Media: media, Address: address.Bytes(), Lent: lends})
 			}
 			c.settle()
 		})
@@ -134,6 +139,7 @@ func (c *Call) accept(m *member) {
 	in := m.invitation
 	m.invitation = nil
 	m.Answer(time.Now())
+	m.noteLending(in.GetLent())
 	tunnel, key, err := callwire.Accept(in.GetKey(), c.keyContext(m))
 	if err != nil {
 		c.failMember(m, call.NoPeer, err)
@@ -156,6 +162,7 @@ func (c *Call) accepted(m *member, s *bodyv1.CallSignal) bool {
 		return false
 	}
 	m.offer = nil
+	m.noteLending(s.GetLent())
 	tunnel, err := offer.Complete(s.GetKey(), c.keyContext(m))
 	if err != nil {
 		c.failMember(m, call.NoPeer, err)

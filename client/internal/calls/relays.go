@@ -46,13 +46,18 @@ func (e *Calls) notesOn(relay ident.NodeID) (notes []string) {
 	return notes
 }
 
-// candidates returns the device's relays, best first: one that works, and that no other participant uses.
-func (r *route) candidates() []ident.NodeID {
+// usable returns the relays to which the device may show its address.
+func (r *route) usable() []ident.NodeID {
 	all := slices.DeleteFunc(r.e.relays(), func(id ident.NodeID) bool {
 		since, off := r.e.off.Load(id)
-		return off && time.Since(since.(time.Time)) < offFor
+		return off && time.Since(since.(time.Time)) < offFor || r.lends.Load() && !r.e.canLendTo(id)
 	})
-	all = all[:min(len(all), maxRelays)]
+	return all[:min(len(all), maxRelays)]
+}
+
+// candidates returns the device's relays, best first: one that works, and that no other participant uses.
+func (r *route) candidates() []ident.NodeID {
+	all := slices.DeleteFunc(r.usable(), r.shuns)
 	r.mu.Lock()
 	others := append(r.peerRelays(), r.others...)
 	r.mu.Unlock()

@@ -37,6 +37,7 @@ type presence struct {
 	Endpoint callstate.Endpoint `json:"endpoint"`
 	Address  callwire.Address   `json:"address"`
 	At       unixms.Time        `json:"at"`
+	Lent     bool               `json:"lent,omitempty"`
 }
 
 func (r *room) expire(at unixms.Time) {
@@ -137,9 +138,9 @@ func (e *Calls) updateRoom(tx *store.Tx, fx *core.Effects, m groupchat.Signal, s
 			r.Present = slices.Delete(r.Present, i, i+1)
 		}
 	case i < 0 && before < call.MaxParticipants:
-		r.Present = append(r.Present, presence{m.Sender, senderOf(s), addressOf(s), at})
+		r.Present = append(r.Present, presence{m.Sender, senderOf(s), addressOf(s), at, s.GetLent()})
 	case same || i >= 0 && first: // only a device's first join takes the place of another device
-		r.Present[i] = presence{m.Sender, senderOf(s), addressOf(s), at}
+		r.Present[i] = presence{m.Sender, senderOf(s), addressOf(s), at, s.GetLent()}
 	}
 	if before == 0 && len(r.Present) == 1 {
 		r.ID, r.Video = idOf(s), s.GetRecord().GetVideo()

@@ -33,6 +33,8 @@ type route struct {
 	wake   chan struct{} // the call's
 	hurry  chan struct{}
 	wanted atomic.Bool // no relay sees the device's address before the user has acted
+	lends  atomic.Bool // the relay runs the tunnels
+	stuck  atomic.Bool // the last attempt found no candidate
 	conn   atomic.Pointer[callrelay.Conn]
 	links  atomic.Pointer[[]*link]
 	opened notify.Broadcast
@@ -45,11 +47,15 @@ type route struct {
 	others  []callwire.NodePrefix // the relays of the other participants
 	trouble error                 // of the last attempt
 	notes   []string              // about the relay of conn
+
+	reached map[ident.NodeID]callwire.Transport // how the page of a device that lends has last reached each relay
+	shunned []ident.NodeID
 }
 
 func (e *Calls) newRoute(wake chan struct{}) *route {
 	r := &route{e: e, wake: wake, hurry: make(chan struct{}, 1), tickets: map[ident.NodeID]*pendingTicket{},
-		failed: map[ident.NodeID]time.Time{}}
+		failed: map[ident.NodeID]time.Time{}, reached: map[ident.NodeID]callwire.Transport{}}
+	r.lends.Store(inBrowser)
 	r.links.Store(new([]*link))
 	return r
 }
@@ -114,6 +120,9 @@ func (r *route) address() (callwire.Address, bool) {
 	if conn == nil {
 		return callwire.Address{}, false
 	}
+	if r.lends.Load() {
+		return conn.Address(), !conn.Lost(lenderLostAfter) && !r.shuns(conn.Node())
+	}
 	return conn.Address(), !conn.Lost(relayLostAfter)
 }
 
@@ -167,7 +176,9 @@ func (r *route) allocate(ctx context.Context) {
 		r.failed[old.Node()] = time.Now()
 	}
 	var err error = fault.New(fault.Unavailable, "choose call relay", "no node of the cluster relays calls")
-	for _, node := range r.candidates() {
+	candidates := r.candidates()
+	r.stuck.Store(len(candidates) == 0)
+	for _, node := range candidates {
 		var conn *callrelay.Conn
 		if conn, err = r.dial(ctx, node); err != nil {
 			r.failed[node] = time.Now()
@@ -204,6 +215,7 @@ func (r *route) dial(ctx context.Context, id ident.NodeID) (*callrelay.Conn, err
 }
 
 func (r *route) replace(conn *callrelay.Conn) {
+	conn.OnReport(func(report callwire.Report) { r.onReport(conn, report) })
 	notes := r.e.notesOn(conn.Node())
 	r.mu.Lock()
 	r.notes, r.trouble = notes, nil
@@ -224,6 +236,11 @@ func (r *route) describe(info *call.Info) {
 	}
 	r.mu.Lock()
 	info.Relay, info.Transport, info.Notes = conn.Node(), conn.Transport(), slices.Clone(r.notes)
+	if r.reached[conn.Node()] == callwire.ByUDP { // the page's media, whatever the leg uses
+		info.Transport = "udp"
+	} else if r.lends.Load() {
+		info.Transport = "tls"
+	}
 	r.mu.Unlock()
 	if !info.Test && slices.Contains(r.peerRelays(), conn.Address().Node) {
 		info.Notes = append(info.Notes, "another participant uses the same relay, which sees both addresses")

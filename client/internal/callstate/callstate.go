@@ -74,6 +74,9 @@ func (m *Machine) connect(now time.Time, from call.State) bool {
 	return true
 }
 
+// Postpone extends the deadline of the current state.
+func (m *Machine) Postpone(d time.Duration) { m.deadline = m.deadline.Add(d) }
+
 // PeerRings applies that a device of the callee rings.
 func (m *Machine) PeerRings() { m.Rings = m.State == call.Calling }
 

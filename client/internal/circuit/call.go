@@ -26,6 +26,7 @@ func (n *Network) CallRelays() []ident.NodeID {
 		order = k.Sample.Guarded(d, n.ownSwarm(d), directory.Period(n.Now()))
 		return false
 	})
+	order = dialable(d, order)
 	if len(order) == 0 {
 		return nil
 	}

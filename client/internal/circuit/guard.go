@@ -70,10 +70,7 @@ func (n *Network) pickGuard(v *view, own []ident.NodeID, period uint32,
 	if err != nil {
 		return nil, err
 	}
-	order = slices.DeleteFunc(order, func(id ident.NodeID) bool {
-		node, _ := v.dir.Node(id)
-		return len(rpc.Dialable(node.ClientAddrs)) == 0
-	})
+	order = dialable(v.dir, order)
 	if len(order) == 0 {
 		return nil, fault.New(fault.Unavailable, "pick guard",
 			"the directory lists no node that accepts clients")
@@ -97,6 +94,14 @@ func (n *Network) pickGuard(v *view, own []ident.NodeID, period uint32,
 		}
 	}
 	return n.guardLocked(v, best)
+}
+
+// dialable removes the nodes that this program cannot connect to.
+func dialable(d *directory.Directory, nodes []ident.NodeID) []ident.NodeID {
+	return slices.DeleteFunc(nodes, func(id ident.NodeID) bool {
+		node, _ := d.Node(id)
+		return len(rpc.Dialable(node.ClientAddrs)) == 0
+	})
 }
 
 // connectGuard returns the guard that pickGuard chooses with its connection. While the client's line is down it

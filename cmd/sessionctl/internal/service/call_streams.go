@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -260,13 +261,21 @@ func hasListener(c *client.Call) bool {
 // reportStates tells the user of each change until the call or ctx ends.
 func (s *Service) reportStates(ctx context.Context, c *client.Client, current *client.Call) {
 	last, noted := "", map[string]bool{}
+	var remarks []string
 	for {
 		changed := c.CallChanged()
 		info := current.Info()
-		if line := stateLine(DescribeCall(ctx, c, info), info.Rings); line != last && line != "" {
+		d := DescribeCall(ctx, c, info)
+		if line := stateLine(d, info.Rings); line != last && line != "" {
 			last = line
 			s.ui.Say("%s", line)
 		}
+		for _, remark := range d.Remarks() {
+			if !slices.Contains(remarks, remark) {
+				s.ui.Say("%s", remark)
+			}
+		}
+		remarks = d.Remarks()
 		for _, note := range info.Notes {
 			if !noted[note] {
 				noted[note] = true

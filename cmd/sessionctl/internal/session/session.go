@@ -58,6 +58,9 @@ type Session struct {
 	// Dial is client.Config.Dial.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
+	// ManualRinging is client.Config.ManualRinging.
+	ManualRinging bool
+
 	// Label names this device; "": PROFILE@HOST, or the host name for the default profile.
 	Label   string
 	Timeout time.Duration // set by the user; 0: each operation's default
@@ -225,7 +228,7 @@ func (s *Session) followPasted(ctx context.Context, cfg client.Config, pasted st
 // config returns the client configuration of an existing profile.
 func (s *Session) config() client.Config {
 	cfg := client.Config{Dir: s.ProfileDir(), Logger: s.Logger, Proxy: s.Proxy, Getenv: s.Getenv, Dial: s.Dial,
-		OnFailure: s.reportFailure}
+		OnFailure: s.reportFailure, ManualRinging: s.ManualRinging}
 	if s.Timeout > 0 {
 		cfg.Patience = s.Timeout + patienceBeyond
 	}

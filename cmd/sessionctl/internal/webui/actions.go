@@ -68,9 +68,8 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 	}
 	if inBrowser {
 		maps.Copy(actions, pushActions)
-	} else {
-		maps.Copy(actions, callActions)
 	}
+	maps.Copy(actions, callActions)
 }
 
 // orderedActions run one at a time, in the order of the page's requests. "saved" only waits for the others.

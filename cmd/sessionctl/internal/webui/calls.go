@@ -2,10 +2,11 @@ package webui
 
 import (
 	"context"
+	"errors"
+	"net/url"
 	"strconv"
 	"sync"
-
-	"github.com/starling-swarm/starling/internal/notify"
+	"sync/atomic"
 
 	"github.com/starling-swarm/starling/client"
 	calls "github.com/starling-swarm/starling/client/call"
@@ -16,22 +17,22 @@ import (
 
 // callActions are added to actions.
 var callActions = map[string]func(*call) error{
-	"call.start":  (*call).startCall,
-	"call.answer": (*call).answerCall,
-	"call.hangup": (*call).hangup,
+	"call.start":   (*call).startCall,
+	"call.answer":  (*call).answerCall,
+	"call.hangup":  (*call).hangup,
+	"call.ringing": (*call).noteRinging,
 	"call.described": withSession(func(k *call, s *pageSession) {
-		s.reply(k.args.Get("sdp"),
-			k.args.Get("error"))
+		s.reply(k.args.Get("sdp"), k.args.Get("error"))
 	}),
-	"call.connected": withSession(func(_ *call, s *pageSession) {
-		s.connected.Store(true)
-		s.link.Connected()
-	}),
-	"call.failed": withSession(func(_ *call, s *pageSession) { notify.Wake(s.failed) }),
+	"call.connected":   withSession(func(_ *call, s *pageSession) { s.Connected() }),
+	"call.failed":      withSession(func(_ *call, s *pageSession) { s.Failed() }),
+	"call.unreachable": withSession(func(_ *call, s *pageSession) { s.Unreachable() }),
 }
 
 // phone is the part of an account that knows which tab has the microphone and camera.
 type phone struct {
+	quiet atomic.Bool // the page sends no audio
+
 	mu       sync.Mutex
 	owner    *tab // nil unless a tab is in the current call
 	current  *client.Call
@@ -49,6 +50,9 @@ func (a *account) watchCalls() {
 		if c := a.c.CurrentCall(); c != nil {
 			if info := c.Info(); info.State == calls.Ringing {
 				ringing = &info
+				if a.srv.cfg.Desktop != nil { // it rings or notifies even without a window
+					c.Ring()
+				}
 			}
 		}
 		b.update(a, ringing)
@@ -78,9 +82,25 @@ func (k *call) startCall() error {
 	return err
 }
 
+// namedCall returns the current call if the argument id names it, or nil.
+func (k *call) namedCall() *client.Call {
+	if c := k.c.CurrentCall(); c != nil && c.Info().ID.String() == k.args.Get("id") {
+		return c
+	}
+	return nil
+}
+
+// noteRinging tells the caller that the page has alerted the user.
+func (k *call) noteRinging() error {
+	if c := k.namedCall(); c != nil {
+		c.Ring()
+	}
+	return nil
+}
+
 func (k *call) answerCall() error {
-	ringing := k.c.CurrentCall()
-	if ringing == nil || ringing.Info().ID.String() != k.args.Get("id") {
+	ringing := k.namedCall()
+	if ringing == nil {
 		return fault.New(fault.NotFound, "", "the call has ended")
 	}
 	err := ringing.Answer(k.callOptions())
@@ -115,12 +135,26 @@ func (k *call) own(c *client.Call) {
 		if info.Reason != calls.Cancelled { // the user has just done that
 			t.tell("call-ended", map[string]any{"text": sentence(text), "dropped": info.Reason != calls.HungUp})
 		}
+		if why := obstacleOf(info.Cause); why != "" {
+			t.post(func() { t.dispatch(request{Do: "dialog", Args: url.Values{"name": {"call-failed"}, "why": {why}}}) })
+		}
 		t.invalidate(frame)
 	})
 }
 
+// obstacleOf returns the argument of the dialog that explains a cause, or "" if there is none.
+func obstacleOf(cause error) string {
+	switch {
+	case errors.Is(cause, calls.ErrUDPNeeded):
+		return "proxy"
+	case errors.Is(cause, calls.ErrNoWebRelay):
+		return "relay"
+	}
+	return ""
+}
+
 func (k *call) hangup() error {
-	if c := k.c.CurrentCall(); c != nil && c.Info().ID.String() == k.args.Get("id") {
+	if c := k.namedCall(); c != nil {
 		c.Hangup()
 	}
 	return nil
@@ -141,6 +175,8 @@ func (k *call) setSending(*view) {
 	if c := k.phone.ownCall(k.tab); c != nil {
 		on := func(name string) bool { return k.args.Get(name) != "" }
 		c.SetSending(calls.Sending{Muted: on("muted"), Camera: on("camera"), Screen: on("screen")})
+		c.SetSuspended(on("suspended"))
+		k.phone.quiet.Store(on("quiet"))
 	}
 }
 

@@ -68,6 +68,7 @@ type Server struct {
 
 // New returns a Server for a listener on 127.0.0.1, and one on the same port of ::1 if the machine has that.
 func New(cfg Config, listeners ...net.Listener) *Server {
+	cfg.Session.ManualRinging = true // see noteRinging
 	return &Server{cfg: cfg, failures: cfg.Session.Failures(), listeners: listeners, codes: map[string]time.Time{}, pageKey: rand.Text(),
 		tabs: map[string]*tab{}}
 }
@@ -111,7 +112,7 @@ func (s *Server) Serve(ctx context.Context, ready func()) error {
 
 const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; " +
 	"media-src 'self' blob:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; " +
-	"require-trusted-types-for 'script'; trusted-types view"
+	"require-trusted-types-for 'script'; trusted-types view padding"
 
 func (s *Server) handler() http.Handler {
 	mux := http.NewServeMux()

@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 )
 
-// inBrowser reports whether this is the web app, which runs in a browser's worker. It has no calls, link previews
-// or proxy.
+// inBrowser reports whether this is the web app, which runs in a browser's worker. It has no link previews or
+// proxy.
 const inBrowser = runtime.GOOS == "js"
 
 // Start is Serve for the web app, which has no listener. It opens the profile if it can, and returns the handler of

@@ -147,7 +147,8 @@ async function showPush(payload) {
   const fresh = await marksOf(legend, payload);
   if (payload.kind === 'call') {
     const [{chat}] = fresh.slice(-1);
-    return replace(about(chat).name, {body: 'Incoming or missed call', tag: 'call', data: {chat, pushed: true}});
+    return replace(about(chat).name, {body: 'Incoming or missed call', tag: 'call', data: {chat, pushed: true},
+      requireInteraction: true, vibrate: [400, 200, 400, 200, 400]});
   }
   const marks = unfetched(legend, [...await recall('marks', []), ...fresh]);
   await remember('marks', marks);

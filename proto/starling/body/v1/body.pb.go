@@ -2385,7 +2385,9 @@ type CallSignal struct {
 	// What the sender knows of the call.
 	Record *CallRecord `protobuf:"bytes,9,opt,name=record,proto3" json:"record,omitempty"`
 	// The sender's account began the call.
-	Caller        bool `protobuf:"varint,10,opt,name=caller,proto3" json:"caller,omitempty"`
+	Caller bool `protobuf:"varint,10,opt,name=caller,proto3" json:"caller,omitempty"`
+	// In an offer, an answer or a join: the sender lends its end of the tunnel to its relay, as the web app does.
+	Lent          bool `protobuf:"varint,11,opt,name=lent,proto3" json:"lent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2486,6 +2488,13 @@ func (x *CallSignal) GetRecord() *CallRecord {
 func (x *CallSignal) GetCaller() bool {
 	if x != nil {
 		return x.Caller
+	}
+	return false
+}
+
+func (x *CallSignal) GetLent() bool {
+	if x != nil {
+		return x.Lent
 	}
 	return false
 }
@@ -3041,7 +3050,7 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\bgroup_id\x18\x01 \x01(\fR\agroupId\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\fR\arequest\x12\x18\n" +
 	"\awelcome\x18\x03 \x01(\fR\awelcome\x12\x14\n" +
-	"\x05ended\x18\x04 \x01(\x04R\x05ended\"\xa9\x04\n" +
+	"\x05ended\x18\x04 \x01(\x04R\x05ended\"\xbd\x04\n" +
 	"\n" +
 	"CallSignal\x125\n" +
 	"\x04kind\x18\x01 \x01(\x0e2!.starling.body.v1.CallSignal.KindR\x04kind\x12\x17\n" +
@@ -3054,7 +3063,8 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\x05media\x18\b \x01(\v2\x1b.starling.body.v1.CallMediaR\x05media\x124\n" +
 	"\x06record\x18\t \x01(\v2\x1c.starling.body.v1.CallRecordR\x06record\x12\x16\n" +
 	"\x06caller\x18\n" +
-	" \x01(\bR\x06caller\"\xd5\x01\n" +
+	" \x01(\bR\x06caller\x12\x12\n" +
+	"\x04lent\x18\v \x01(\bR\x04lent\"\xd5\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +

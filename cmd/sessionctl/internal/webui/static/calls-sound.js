@@ -5,8 +5,24 @@ let shared = null;
 
 function context() {
   shared = shared || new AudioContext();
-  shared.resume(); // a page may not play before its first click; see mayPlay
+  shared.resume().catch(() => {}); // a page may not play before its first click; see mayPlay
   return shared;
+}
+
+/** Lets the page play tones from now on. WebKit allows that only if this runs during a tap. */
+export function unlock() {
+  context();
+}
+
+/**
+ * Returns a track that repeats another a second later.
+ * @param {MediaStream} stream
+ */
+export function delayed(stream) {
+  const audio = context();
+  const out = audio.createMediaStreamDestination();
+  audio.createMediaStreamSource(stream).connect(new DelayNode(audio, {delayTime: 1})).connect(out);
+  return out.stream.getTracks()[0];
 }
 
 /** Reports whether the browser lets this page play sound. */

@@ -1,9 +1,14 @@
 // The controls of a call, its ringing, and the choice of devices. The server renders the screens.
-import {capture, choose, chosen, mute, muted, peers, release, sources, stop, tracks} from './calls-media.js';
-import {chime, level, tone} from './calls-sound.js';
+import {protect} from './calls-device.js';
+import {focusCall, restoreFocus} from './calls-keys.js';
+import {
+  capture, choose, chosen, isSuspended, mute, muted, peers, release, sources, stop, switchCamera, tracks,
+} from './calls-media.js';
+import {chime, level, mayPlay, tone, unlock} from './calls-sound.js';
 import {local} from './controls.js';
 import {all, element, toast} from './dom.js';
 import {on, request} from './socket.js';
+import {transport} from './transport.js';
 
 /**
  * What the server says about the call after each rendering.
@@ -29,6 +34,14 @@ let ticker = 0;
 function resize(size) {
   document.body.dataset.call = size;
   if (size !== 'full') dispatchEvent(new Event('focus')); // the conversation is visible again
+  else request('used'); // its answer makes history.js record the screen
+}
+
+/** Shows the chats, with the call as a bar above them. */
+export function leaveCallScreen() {
+  if (document.body.dataset.call !== 'full') return;
+  resize('bar');
+  all('#call .about').forEach((button) => button.focus({preventScroll: true}));
 }
 
 /** @param {boolean | MediaStreamTrack | null} on */
@@ -36,19 +49,31 @@ const flag = (on) => on ? '1' : '';
 
 /** The number of reports that the client has yet to confirm. Until then its state may be older than this page's. */
 let reports = 0;
+/** Whether the browser has stopped the page's scripts, or is about to. */
+let frozen = false;
 
-function report() {
-  const silent = muted || !tracks.microphone;
-  reports++;
-  request('call.sending', {muted: flag(silent), camera: flag(tracks.camera), screen: flag(tracks.screen)})
-    .then(() => reports--);
+for (const name of ['freeze', 'resume']) {
+  document.addEventListener(name, () => {
+    frozen = name === 'freeze';
+    if (call && call.here) report();
+  });
 }
 
-const cameraRefused = () => toast('Starling cannot use a camera. Connect one, and allow it in the address bar.');
+function report() {
+  const {microphone, camera, screen} = tracks;
+  const suspended = frozen || isSuspended();
+  document.body.toggleAttribute('data-call-suspended', suspended);
+  reports++;
+  request('call.sending', {muted: flag(muted || !microphone), camera: flag(camera && !camera.muted),
+    screen: flag(screen), suspended: flag(suspended), quiet: flag(suspended || !microphone)}).then(() => reports--);
+}
+
+const cameraRefused = () => toast('Starling cannot use a camera. Connect one, and allow it in the browser.');
 
 // A button with data-id answers that call; one with data-peer starts a call or joins a group's.
 local.call = ({dataset}) => {
   if (call && call.state !== 'ringing') return toast('You are already in a call');
+  unlock();
   if (!starting) begin({...dataset}, ++attempts);
 };
 
@@ -91,12 +116,22 @@ async function begin({id, peer, video, listen}, attempt) {
   if (error) toast(error);
 }
 
-local['call-resize'] = () => resize(document.body.dataset.call === 'full' ? 'bar' : 'full');
+local['call-resize'] = () => document.body.dataset.call === 'full' ? leaveCallScreen() : resize('full');
+
+addEventListener('keydown', (event) => {
+  if (event.key !== 'Escape' || document.body.dataset.call !== 'full' || document.querySelector('dialog[open]')) return;
+  event.stopPropagation(); // it would close the conversation behind the call
+  leaveCallScreen();
+}, {capture: true});
+
+local['call-resume'] = () => capture('microphone').catch(() => toast('Another app is using the microphone'));
+
+local['call-switch'] = () => switchCamera().catch(cameraRefused);
 
 local['call-mute'] = () => {
   if (tracks.microphone) return mute(!muted);
   mute(false);
-  capture('microphone').catch(() => toast('Connect a microphone, and allow it in the address bar.'));
+  capture('microphone').catch(() => toast('Connect a microphone, and allow it in the browser.'));
 };
 
 local['call-camera'] = () => tracks.camera ? release('camera') : capture('camera').catch(cameraRefused);
@@ -115,6 +150,7 @@ function attach() {
     if (peer && shown !== peer.video) video.srcObject = peer.video;
     else if (!peer && (shown ? shown.getTracks()[0] : null) !== own) video.srcObject = own && new MediaStream([own]);
     video.muted = true;
+    if (own) video.toggleAttribute('data-back', own.getSettings().facingMode === 'environment');
     if (video.srcObject && video.paused) video.play().catch(() => {}); // its stream was replaced meanwhile
   }
 }
@@ -124,7 +160,9 @@ sources.addEventListener('change', () => {
   attach();
   if (call && call.here) report();
 });
-sources.addEventListener('unreachable', () => toast('The browser finds no network, or its settings block WebRTC.'));
+sources.addEventListener('unreachable', (event) => toast(/** @type {CustomEvent<boolean>} */ (event).detail ?
+  'This network seems to block UDP, which calls need with this server.' :
+  'The browser does not reach the relay. The network or the browser’s settings may block calls.'));
 
 function tick() {
   const loudness = level(tracks.microphone).toFixed(2);
@@ -141,6 +179,19 @@ function announce(now) {
   else if (now.state === 'ringing') tone(now.alerts && !starting ? 'ring' : '');
   else tone(!now.here ? '' : now.rings ? 'ringback' : now.state === 'reconnecting' ? 'reconnecting' : '');
 }
+
+/** The ID of the last call whose caller was told that it rings. */
+let confirmed = '';
+
+/** Tells the caller that the call rings, once the user can see or hear it. */
+function confirmRinging() {
+  if (!call || call.state !== 'ringing' || call.id === confirmed) return;
+  if (document.hidden && !(call.alerts && mayPlay()) && transport.permission() !== 'granted') return;
+  confirmed = call.id;
+  request('call.ringing', {id: call.id});
+}
+
+document.addEventListener('visibilitychange', confirmRinging);
 
 /** A modal dialog would make the buttons of a ringing call inert, so meanwhile dialogs are not modal. */
 function keepAnswerInReach() {
@@ -160,14 +211,17 @@ function update(now) {
   const before = call;
   call = now;
   announce(now);
+  confirmRinging();
   const here = Boolean(now && now.here);
+  protect(now && here ? now.id : '');
   connectedAt = now && now.elapsed >= 0 ? performance.now() - now.elapsed : 0;
   if (here !== Boolean(before && before.here)) {
     clearInterval(ticker);
     resize(here ? 'full' : '');
     if (here) ticker = setInterval(tick, 100);
     else stop();
-    if (here) all('#call .mic').forEach((button) => button.focus({preventScroll: true}));
+    if (here) focusCall();
+    else restoreFocus();
     tick();
   } else if (here && now && before && now.muted !== before.muted && now.muted !== muted && !reports) {
     if (tracks.microphone) mute(now.muted); // by "sessionctl call mute"

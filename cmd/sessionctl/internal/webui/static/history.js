@@ -1,5 +1,6 @@
 // The browser's Back button and reloading. Each entry of its history holds the server's token for a place, and
-// whether a dialog was open there.
+// whether a dialog or the screen of a call was open there.
+import {leaveCallScreen} from './calls.js';
 import {hasDialog} from './dom.js';
 import {closeMenu} from './menus.js';
 import {on, request, tab} from './socket.js';
@@ -23,7 +24,7 @@ let returning = 0;
 function record() {
   const {screen, place, home} = tab.state;
   if (screen !== 'main' || !place || leaving || returning) return;
-  const now = {place, dialog: hasDialog()};
+  const now = {place, dialog: hasDialog() || document.body.dataset.call === 'full'};
   const last = entry();
   if (!last) {
     // Back leads to the list of chats first, also if a tap has skipped that while the app started.
@@ -47,6 +48,7 @@ async function show(closing) {
   if (!last) return;
   returning++;
   if (closing) closeMenu();
+  if (closing) leaveCallScreen();
   await request('return', {place: last.place});
   returning--;
   if (!returning && tab.state.place !== last.place) history.replaceState(null, ''); // it is from an earlier run
