@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -68,7 +69,7 @@ func (h MessageHandle) react(ctx context.Context, r *bodyv1.Reaction) (Message, 
 	return h.change(ctx, "react to", func(s *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		if m.Deleted || m.Notice {
 			return nil, fault.New(fault.Invalid, "react to "+m.ID.Short(),
-				"the message was deleted or is a group notice")
+				"the message was deleted or is a group notice").Because(reason.MessageGone)
 		}
 		return &bodyv1.Body{Kind: &bodyv1.Body_Reaction{Reaction: r}}, nil
 	})
@@ -79,14 +80,15 @@ func (h MessageHandle) react(ctx context.Context, r *bodyv1.Reaction) (Message, 
 func (h MessageHandle) Edit(ctx context.Context, text string) (Message, error) {
 	if plain.Blank(text) || len(text) > content.MaxText || !utf8.ValidString(text) {
 		return Message{}, fault.New(fault.Invalid, "edit message", "want a text of at most %d bytes of UTF-8",
-			content.MaxText)
+			content.MaxText).Because(reason.TextTooLong)
 	}
 	return h.change(ctx, "edit", func(s *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		switch {
 		case !m.Mine:
 			return nil, fault.New(fault.Denied, "edit "+m.ID.Short(), "the message has another author")
 		case m.Deleted:
-			return nil, fault.New(fault.Invalid, "edit "+m.ID.Short(), "the message was deleted")
+			return nil, fault.New(fault.Invalid, "edit "+m.ID.Short(), "the message was deleted").
+				Because(reason.MessageGone)
 		}
 		old := new(bodyv1.Text)
 		var expire *bodyv1.Timer // an edit must not outlive its message
@@ -166,7 +168,7 @@ func (h MessageHandle) change(ctx context.Context, op string,
 	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		m, ok := tx.MessageOf(ref.Author, ref.ID)
 		if !ok {
-			return fault.New(fault.NotFound, op+" "+ref.ID.Short(), "no such message")
+			return fault.New(fault.NotFound, op+" "+ref.ID.Short(), "no such message").Because(reason.MessageGone)
 		}
 		peer, err := ident.ParsePeer(m.Conversation)
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/rpc"
 )
@@ -124,7 +125,8 @@ func (c *Client) useLink(ctx context.Context, link directory.Link) error {
 func (c *Client) ownClusterLink(text string) (directory.Link, error) {
 	link, err := clusterLinkIn(text)
 	if err == nil && link.ID != c.core.Cluster.ID {
-		err = fault.New(fault.Denied, "use cluster link", "it is for another cluster than %q", c.core.Cluster.Name)
+		err = fault.New(fault.Denied, "use cluster link", "it is for another cluster than %q", c.core.Cluster.Name).
+			Because(reason.OtherCluster)
 	}
 	return link, err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // Contact is another account that this one knows.
@@ -160,7 +161,7 @@ func (c *Client) checkNick(ctx context.Context, id ident.AccountID, nick string)
 		return "", err
 	}
 	if id == c.core.Me {
-		return "", fault.New(fault.Invalid, op, "the ID is your own account")
+		return "", fault.New(fault.Invalid, op, "the ID is your own account").Because(reason.OwnAccount)
 	}
 	if nick == "" {
 		return "", nil
@@ -176,7 +177,7 @@ func (c *Client) checkNick(ctx context.Context, id ident.AccountID, nick string)
 	for _, o := range contacts {
 		if o.Nick != "" && o.ID != id && naming.Alike(o.Nick, nick) {
 			return "", fault.New(fault.Invalid, op, "%q is, or looks like, the petname %q of %s", nick,
-				o.Nick, o.ID)
+				o.Nick, o.ID).Because(reason.NicknameTaken)
 		}
 	}
 	return nick, nil

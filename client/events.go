@@ -38,7 +38,7 @@ const (
 	EventGroup   EventKind = "group"   // the state of Event.Group changed
 	EventOnline  EventKind = "online"  // the inbox subscription is live
 	EventOffline EventKind = "offline" // the subscription ended; Event.Cause
-	EventNotice  EventKind = "notice"  // a message to show to the user once; Event.Text
+	EventNotice  EventKind = "notice"  // a message to show to the user once: Event.Text, and maybe as Event.Cause
 	// EventDisk reports that the local disk is full (Event.Cause is set) or has space again. Failed writes
 	// are retried automatically.
 	EventDisk EventKind = "disk"
@@ -110,6 +110,8 @@ func (c *Client) event(tx *store.Tx, f core.Event) Event {
 		Cause: f.Cause, Text: f.Text,
 		Conversation: f.Conversation}
 	switch {
+	case f.Reason != nil:
+		e.Cause = &fault.Error{Kind: fault.Unavailable, Detail: f.Text, Reason: f.Reason}
 	case f.Row != nil && f.Kind == core.EventState:
 		r := c.receiptOf(tx, *f.Row)
 		e.Receipt = &r

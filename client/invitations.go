@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -43,7 +44,7 @@ func (cfg *Config) invitation(ctx context.Context) (l *admission.Link, err error
 func checkInvitation(l *admission.Link, cluster *directory.ClusterFile) error {
 	if l.Cluster.ID != cluster.ID {
 		return fault.NotAdmitted(fault.Denied, "accept invitation", "it is for another cluster than %q",
-			cluster.Name)
+			cluster.Name).Because(reason.OtherCluster)
 	}
 	return nil
 }

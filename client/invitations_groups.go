@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // An invitation to the cluster carries an ordinary link of each group that it leads to. The newcomer's profile keeps
@@ -29,14 +30,16 @@ func (c *Client) checkInvitationGroups(ctx context.Context, ids []ident.GroupID)
 			return nil, err
 		}
 		if g.Status != GroupJoined || g.Role != RoleAdmin {
-			return nil, fault.New(fault.Denied, op, "only an admin of group %q can invite to it", g.Name)
+			return nil, fault.New(fault.Denied, op, "only an admin of group %q can invite to it", g.Name).
+				Because(reason.NotAdmin)
 		}
 		if !slices.Contains(distinct, id) {
 			distinct = append(distinct, id)
 		}
 	}
 	if len(distinct) > admission.MaxLinkGroups {
-		return nil, fault.New(fault.Invalid, op, "%d groups, want at most %d", len(distinct), admission.MaxLinkGroups)
+		return nil, fault.New(fault.Invalid, op, "%d groups, want at most %d", len(distinct), admission.MaxLinkGroups).
+			Because(reason.TooManyGroups)
 	}
 	return distinct, nil
 }
@@ -88,7 +91,8 @@ func (c *Client) useGroupLink(ctx context.Context, link string) error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		if refusal != nil && tx.Meta(metaGroupLink+link) != nil {
 			fx.Emit(core.Event{Kind: core.EventNotice,
-				Text: "a group of your invitation could not be joined: " + refusal.Error()})
+				Text:   "a group of your invitation could not be joined: " + refusal.Error(),
+				Reason: reason.Of(reason.InvitedGroupFailed, "cause", refusal)})
 		}
 		tx.DropMeta(metaGroupLink + link)
 		return tx.Err()

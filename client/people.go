@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -92,7 +93,7 @@ func (h ContactHandle) Unblock(ctx context.Context) error {
 
 func (h ContactHandle) setBlocked(ctx context.Context, on bool) error {
 	if h.id == h.c.core.Me {
-		return fault.New(fault.Invalid, "block", "the ID is your own account")
+		return fault.New(fault.Invalid, "block", "the ID is your own account").Because(reason.OwnAccount)
 	}
 	return h.change(ctx, "block", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
 		if p, err := h.c.people.Get(tx, h.id); err == nil && p.Approved && on {
@@ -110,7 +111,7 @@ func (h ContactHandle) setBlocked(ctx context.Context, on bool) error {
 func (h ContactHandle) Remove(ctx context.Context) error {
 	c, id := h.c, h.id
 	if id == c.core.Me {
-		return fault.New(fault.Invalid, "remove contact", "the ID is your own account")
+		return fault.New(fault.Invalid, "remove contact", "the ID is your own account").Because(reason.OwnAccount)
 	}
 	c.tryConfirm(ctx, id)
 	return h.change(ctx, "remove contact", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
@@ -265,5 +266,6 @@ func (c *Client) requester(tx *store.Tx, id ident.AccountID) (people.Person, err
 	if len(rows) > 0 && rows[0].Request || !p.Approved && tx.HasUnverified(id) {
 		return p, nil
 	}
-	return p, fault.New(fault.NotFound, "find request", "%s has no open request", core.Short(id))
+	return p, fault.New(fault.NotFound, "find request", "%s has no open request", core.Short(id)).
+		Because(reason.NoRequest)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -30,10 +31,10 @@ func (h MessageHandle) pin(ctx context.Context, in ident.Peer, p *bodyv1.Pin) (M
 				"conversation")
 		case s.InGroup && !s.Moderates:
 			return nil, fault.New(fault.Denied, "pin "+m.ID.Short(),
-				"only moderators and admins of the group can pin messages")
+				"only moderators and admins of the group can pin messages").Because(reason.NotAdmin)
 		case !p.Remove && (m.Deleted || m.Notice):
 			return nil, fault.New(fault.Invalid, "pin "+m.ID.Short(),
-				"the message was deleted or is a group notice")
+				"the message was deleted or is a group notice").Because(reason.MessageGone)
 		}
 		p.Message = conv.Refs(conv.Ref(h.ref))[0]
 		return &bodyv1.Body{Kind: &bodyv1.Body_Pin{Pin: p}}, nil

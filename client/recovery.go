@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/devicesync/phrase"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // CheckPhrase reports whether words are this account's recovery phrase. Errors: Invalid (mistyped; see
@@ -50,7 +51,8 @@ func (c *Client) KeptPhrase() (string, error) {
 func loadPhrase(f *secrets.File) (entropy private.Key, err error) {
 	b, err := f.Load()
 	if errors.Is(err, fault.NotFound) {
-		return entropy, fault.New(fault.NotFound, "show recovery phrase", "the phrase is not stored on this device")
+		return entropy, fault.New(fault.NotFound, "show recovery phrase", "the phrase is not stored on this device").
+			Because(reason.PhraseNotKept)
 	}
 	if err != nil {
 		return entropy, core.DamageOf(core.PhraseFile, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -121,7 +122,7 @@ func (h MessageHandle) Cancel(ctx context.Context) (Message, error) {
 func (c *Client) unsent(tx *store.Tx, op string, ref Ref) (m store.Message, peer ident.Peer, err error) {
 	m, ok := tx.MessageOf(ref.Author, ref.ID)
 	if !ok {
-		return m, nil, fault.New(fault.NotFound, op, "no such message")
+		return m, nil, fault.New(fault.NotFound, op, "no such message").Because(reason.MessageGone)
 	}
 	if err := checkUnsent(op, &m); err != nil {
 		return m, nil, err
@@ -154,7 +155,8 @@ func outgoingOf(m *store.Message) (out Outgoing, err error) {
 		text = body.GetEdit().GetText()
 	}
 	if text == nil {
-		return out, fault.New(fault.Invalid, "resend "+m.ID.Short(), "only texts can be sent again")
+		return out, fault.New(fault.Invalid, "resend "+m.ID.Short(), "only texts can be sent again").
+			Because(reason.OnlyTextsResent)
 	}
 	out.Mentions, out.files, out.Link = content.Mentioned(text), text.GetAttachments(), linkOf(text)
 	out.Automatic = text.GetAutomatic()

@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
@@ -62,12 +63,15 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 	}
 	switch files, now := len(m.Files)+len(m.Forward) > 0, c.core.Net.Now(); {
 	case !at.After(now):
-		return Scheduled{}, fault.New(fault.Invalid, op, "%s has passed", at.Format(time.RFC3339))
+		return Scheduled{}, fault.New(fault.Invalid, op, "%s has passed", at.Format(time.RFC3339)).
+			Because(reason.TimePassed)
 	case files && at.Sub(now) > filesWithin:
 		return Scheduled{}, fault.New(fault.Invalid, op,
-			"a message with files can be scheduled at most 7 days ahead, because its files wait on the nodes")
+			"a message with files can be scheduled at most 7 days ahead, because its files wait on the nodes").
+			Because(reason.FilesScheduledLate)
 	case files && m.Keep != 0 && at.Sub(now) >= m.Keep:
-		return Scheduled{}, fault.New(fault.Invalid, op, "the message's files would have expired by then")
+		return Scheduled{}, fault.New(fault.Invalid, op, "the message's files would have expired by then").
+			Because(reason.FilesScheduledLate)
 	}
 	if err := c.checkOutgoing(peer, &m); err != nil {
 		return Scheduled{}, err
@@ -88,7 +92,7 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 	}
 	if err == nil && len(b) > devicesync.MaxValue {
 		err = fault.New(fault.Invalid, op, "the message is %d bytes too long to be scheduled",
-			len(b)-devicesync.MaxValue)
+			len(b)-devicesync.MaxValue).Because(reason.TextTooLong)
 	}
 	if err == nil && len(m.Files)+len(m.Forward) > 0 {
 		if err = c.noteFiles(ctx, &s); err == nil {
@@ -135,7 +139,7 @@ func (c *Client) Unschedule(ctx context.Context, id ident.MessageID) error {
 		b, ok := c.core.Docs.Get(devicesync.ScheduledMessage, string(id[:]))
 		if !ok {
 			return fault.New(fault.NotFound, op, "no scheduled message has the ID %s; it may have been sent",
-				id.Short())
+				id.Short()).Because(reason.AlreadySent)
 		}
 		s, _ = decodeScheduled(id, b)
 		return c.core.Docs.Remove(now, devicesync.Scheduled, string(id[:]))
@@ -340,7 +344,8 @@ func (c *Client) sendScheduled(ctx context.Context, s *Scheduled) error {
 			fx.Kick(s.Peer, c.core.Me)
 			if refused != nil {
 				fx.Emit(core.Event{Kind: core.EventNotice, Text: "a scheduled message was not sent: " +
-					refused.Error() + ". Its text: " + s.Text})
+					refused.Error() + ". Its text: " + s.Text,
+					Reason: reason.Of(reason.ScheduledFailed, "cause", refused, "text", s.Text)})
 				return nil
 			}
 			if _, sent := tx.MessageOf(c.core.Me, s.ID); !sent && len(s.out.files) > 0 {

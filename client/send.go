@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -123,7 +124,7 @@ func (c *Client) checkOutgoing(peer ident.Peer, m *Outgoing) error {
 		return fault.New(fault.Invalid, "send message", "the text is empty")
 	case len(m.Text) > content.MaxText:
 		return fault.New(fault.Invalid, "send message", "text of %d bytes, want at most %d", len(m.Text),
-			content.MaxText)
+			content.MaxText).Because(reason.TextTooLong)
 	case !utf8.ValidString(m.Text):
 		return fault.New(fault.Invalid, "send message", "the text is not UTF-8")
 	}

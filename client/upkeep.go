@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync/history"
 	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -129,7 +130,8 @@ func (c *Client) tellOfEarlierMail(tx *store.Tx, fx *core.Effects) {
 		return
 	}
 	fx.Emit(core.Event{Kind: core.EventNotice,
-		Text: "messages from before this device was linked are available only if another device sends its history"})
+		Text:   "messages from before this device was linked are available only if another device sends its history",
+		Reason: reason.Of(reason.HistoryMissing)})
 }
 
 func (c *Client) noteOnline(context.Context) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/username"
 )
 
@@ -207,7 +208,7 @@ func (h UsernameHandle) Transfer(ctx context.Context, to ident.AccountID) error 
 		return h.err
 	}
 	if to == c.core.Me {
-		return fault.New(fault.Invalid, op, "the recipient is your own account")
+		return fault.New(fault.Invalid, op, "the recipient is your own account").Because(reason.OwnAccount)
 	}
 	if err := c.checkWrite(op, to); err != nil {
 		return err

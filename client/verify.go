@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -29,7 +30,8 @@ type Safety struct {
 func (h ContactHandle) Safety(ctx context.Context) (Safety, error) {
 	c, id := h.c, h.id
 	if id == c.core.Me {
-		return Safety{}, fault.New(fault.Invalid, "verify contact", "the ID is your own account")
+		return Safety{}, fault.New(fault.Invalid, "verify contact", "the ID is your own account").
+			Because(reason.OwnAccount)
 	}
 	if err := account.CheckID(id); err != nil {
 		return Safety{}, err

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/pushwire"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // WebPushHandle controls the Web Push notifications of this device, which runs in a browser. They tell it of messages
@@ -189,31 +190,37 @@ func (h WebPushHandle) Test(ctx context.Context) error {
 }
 
 func explainOutcome(o pushwire.Outcome, host string) error {
-	fail := func(step WebPushStep, kind fault.Kind, format string, args ...any) error {
-		return &WebPushError{Step: step, Expired: o.Step() == pushwire.Expired, Cause: fault.New(kind, "", format, args...)}
+	fail := func(step WebPushStep, cause *fault.Error) error {
+		return &WebPushError{Step: step, Expired: o.Step() == pushwire.Expired, Cause: cause}
 	}
 	switch o.Step() {
 	case pushwire.Accepted:
 		return nil
 	case pushwire.NoPushNode:
-		return fail(WebPushNode, fault.Unavailable, "none of the nodes that send notifications answers")
+		return fail(WebPushNode, fault.New(fault.Unavailable, "", "none of the nodes that send notifications answers"))
 	case pushwire.Off:
-		return fail(WebPushNode, fault.Denied, "the operator has turned notifications off with push.enabled")
+		return fail(WebPushNode, fault.New(fault.Denied, "", "the operator has turned notifications off with push.enabled").
+			Because(reason.PushNotOffered))
 	case pushwire.Unreadable:
-		return fail(WebPushNode, fault.Corrupt, "it cannot read the registration: turn notifications off and on again")
+		return fail(WebPushNode, fault.New(fault.Corrupt, "",
+			"it cannot read the registration: turn notifications off and on again").Because(reason.PushRegistration))
 	case pushwire.UnknownHost:
-		return fail(WebPushNode, fault.Denied, "it does not know the push service %s: ask the operator to add that to "+
-			"push.hosts", host)
+		return fail(WebPushNode, fault.New(fault.Denied, "",
+			"it does not know the push service %s: ask the operator to add that to push.hosts", host).
+			Because(reason.PushServiceUnknown, "host", host))
 	case pushwire.Throttled:
-		return fail(WebPushNode, fault.Limited, "it has sent too many notifications: try again in a few minutes")
+		return fail(WebPushNode, fault.New(fault.Limited, "",
+			"it has sent too many notifications: try again in a few minutes").Because(reason.TooOften))
 	case pushwire.Unreachable:
-		return fail(WebPushService, fault.Unavailable, "the node cannot reach %s: the operator must allow outgoing HTTPS",
-			host)
+		return fail(WebPushService, fault.New(fault.Unavailable, "",
+			"the node cannot reach %s: the operator must allow outgoing HTTPS", host).
+			Because(reason.PushServiceUnreachable, "host", host))
 	case pushwire.Expired:
-		return fail(WebPushService, fault.NotFound, "the service at %s no longer knows the subscription", host)
+		return fail(WebPushService, fault.New(fault.NotFound, "", "the service at %s no longer knows the subscription", host).
+			Because(reason.PushRegistration))
 	case pushwire.Refused:
-		return fail(WebPushService, fault.Denied, "the service at %s refused it with status %d (%s)", host, o.Status(),
-			http.StatusText(o.Status()))
+		return fail(WebPushService, fault.New(fault.Denied, "", "the service at %s refused it with status %d (%s)", host,
+			o.Status(), http.StatusText(o.Status())).Because(reason.PushRefused, "host", host, "status", o.Status()))
 	}
-	return fail(WebPushNode, fault.Corrupt, "its answer %d is unknown", o.Step())
+	return fail(WebPushNode, fault.New(fault.Corrupt, "", "its answer %d is unknown", o.Step()))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // LinkPrefix begins the text of a link.
@@ -128,7 +129,7 @@ func linkSum(b []byte) []byte {
 // ParseLink parses the output of Text, tolerating what ident.Pasted does. Errors: Invalid.
 func ParseLink(text string) (*Link, error) {
 	invalid := func(format string, args ...any) (*Link, error) {
-		return nil, fault.New(fault.Invalid, "read group link", format, args...)
+		return nil, fault.New(fault.Invalid, "read group link", format, args...).Because(reason.BrokenLink)
 	}
 	coded, ok := ident.PastedLink(text, LinkPrefix)
 	if !ok {

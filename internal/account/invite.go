@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -62,7 +63,7 @@ func inviteSum(raw []byte) string {
 // ParseInvite parses an invitation. Errors: Invalid (malformed or mistyped).
 func ParseInvite(s string) (i Invite, err error) {
 	bad := func(format string, args ...any) (Invite, error) {
-		return Invite{}, fault.New(fault.Invalid, "read invitation", format, args...)
+		return Invite{}, fault.New(fault.Invalid, "read invitation", format, args...).Because(reason.BrokenLink)
 	}
 	if len(s) > 1<<10 {
 		return bad("the invitation is too long")

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 const pairingPrefix = "starling:device/"
@@ -58,7 +59,7 @@ func ParsePairing(s string) (*Pairing, error) {
 		return nil, fault.Newer(op, int(version), formatVersion)
 	}
 	if version != formatVersion || !in.CopyBytes(p.seed[:]) || !p.Cluster.Read(&in) || !in.Empty() {
-		return nil, fault.New(fault.Invalid, op, "is malformed")
+		return nil, fault.New(fault.Invalid, op, "is malformed").Because(reason.BrokenLink)
 	}
 	return p, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/plain"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -122,7 +123,7 @@ func ParseLink(s string) (*Link, error) {
 	if version == 0 || !in.CopyBytes(secret[:]) || !l.Cluster.Read(&in) ||
 		!in.Empty() && (!in.CopyBytes(l.Inviter[:]) || !in.ReadBytes(&l.Token, tokenSize)) ||
 		version == groupsVersion && !l.readGroups(&in) || !in.Empty() {
-		return nil, fault.New(fault.Invalid, op, "is malformed")
+		return nil, fault.New(fault.Invalid, op, "is malformed").Because(reason.BrokenLink)
 	}
 	l.Secret = private.KeyOf(secret)
 	return l, nil

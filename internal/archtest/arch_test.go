@@ -74,7 +74,7 @@ func under(path string, trees ...string) bool {
 
 var (
 	leaves = []string{"internal/fault", "internal/ident", "internal/envelope", "internal/directory",
-		"internal/private", "internal/unixms"}
+		"internal/private", "internal/unixms", "internal/reason"}
 	pure = []string{"internal/media",
 		"internal/account", "cluster/internal/statemachine", "cluster/internal/dirstate", "onionrouter/onion",
 		"onionrouter/paths", "devicesync", "groups", "client/internal/content", "internal/naming",

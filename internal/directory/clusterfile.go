@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // Limits of a cluster file.
@@ -284,15 +285,17 @@ func LinkText(prefix string, body []byte) string {
 func LinkBody(op, prefix, s string) (cryptobyte.String, error) {
 	text, ok := ident.PastedLink(s, prefix)
 	if !ok || len(s) > 8192 {
-		return nil, fault.New(fault.Invalid, op, "does not begin with %s, or is too long", prefix)
+		return nil, fault.New(fault.Invalid, op, "does not begin with %s, or is too long", prefix).
+			Because(reason.BrokenLink)
 	}
 	raw, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil || len(raw) < 5 {
-		return nil, fault.New(fault.Invalid, op, "is not base64url, or is cut off")
+		return nil, fault.New(fault.Invalid, op, "is not base64url, or is cut off").Because(reason.BrokenLink)
 	}
 	body := raw[:len(raw)-4]
 	if sum := sha256.Sum256(body); !bytes.Equal(sum[:4], raw[len(body):]) {
-		return nil, fault.New(fault.Invalid, op, "is cut off or mistyped: its checksum does not match")
+		return nil, fault.New(fault.Invalid, op, "is cut off or mistyped: its checksum does not match").
+			Because(reason.BrokenLink)
 	}
 	return body, nil
 }
@@ -313,11 +316,11 @@ func ParseLink(s string) (l Link, err error) {
 	case err != nil:
 		return Link{}, err
 	case !p.ReadUint8(&version) || version != linkFormatVersion:
-		return Link{}, fault.New(fault.Invalid, op, "has an unknown version")
+		return Link{}, fault.New(fault.Invalid, op, "has an unknown version").Because(reason.BrokenLink)
 	case !l.Read(&p):
-		return Link{}, fault.New(fault.Invalid, op, "is malformed")
+		return Link{}, fault.New(fault.Invalid, op, "is malformed").Because(reason.BrokenLink)
 	case !p.Empty():
-		return Link{}, fault.New(fault.Invalid, op, "has bytes after its end")
+		return Link{}, fault.New(fault.Invalid, op, "has bytes after its end").Because(reason.BrokenLink)
 	}
 	return l, nil
 }

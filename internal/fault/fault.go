@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // Kind classifies an error by what the caller should do next. The numbers are part of the wire format: append
@@ -56,6 +58,8 @@ type Error struct {
 	Detail string // why it failed, with got and want
 	Cause  error  // may be nil
 
+	Reason *reason.Reason // identifies an error that people can meet; it is not sent to other nodes
+
 	RetryAfter time.Duration // Limited: when to try again; zero means the caller's own back-off
 	Head       uint64        // Stale: the sequence number that the condition met
 	Version    uint64        // WrongSwarm: a directory version that knows better
@@ -69,6 +73,24 @@ func New(kind Kind, op, format string, args ...any) *Error {
 // Wrap returns an Error of the given kind around cause.
 func Wrap(kind Kind, op string, cause error) *Error {
 	return &Error{Kind: kind, Op: op, Cause: cause}
+}
+
+// Because sets the error's Reason, and returns e.
+func (e *Error) Because(id reason.ID, values ...any) *Error {
+	e.Reason = reason.Of(id, values...)
+	return e
+}
+
+// ReasonOf returns the outermost Reason in err's chain, or nil.
+func ReasonOf(err error) *reason.Reason {
+	e, ok := errors.AsType[*Error](err)
+	switch {
+	case !ok:
+		return nil
+	case e.Reason != nil:
+		return e.Reason
+	}
+	return ReasonOf(e.Cause)
 }
 
 func (e *Error) Error() string {

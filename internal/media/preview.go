@@ -13,6 +13,7 @@ import (
 	_ "golang.org/x/image/webp"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 const (
@@ -76,7 +77,8 @@ func encodeWithin(img image.Image, size int) []byte {
 func Shown(b []byte, side, most int) (*image.RGBA, error) {
 	p, ok := inspect(b)
 	if !ok {
-		return nil, fault.New(fault.Invalid, "show picture", "not a JPEG, PNG, GIF, WebP or BMP file")
+		return nil, fault.New(fault.Invalid, "show picture", "not a JPEG, PNG, GIF, WebP or BMP file").
+			Because(reason.BadPicture)
 	}
 	return p.decode(side, most)
 }
@@ -137,11 +139,11 @@ func jpegCost(frame []byte, progressive bool) float64 {
 func (p picture) decode(side, most int) (*image.RGBA, error) {
 	if p.pixels > int64(most) || float64(p.pixels)*p.cost > maxDecoded {
 		return nil, fault.New(fault.Invalid, "show picture", "it has %d x %d pixels, want at most %d in all",
-			p.size.X, p.size.Y, min(most, int(maxDecoded/p.cost)))
+			p.size.X, p.size.Y, min(most, int(maxDecoded/p.cost))).Because(reason.BadPicture)
 	}
 	img, _, err := image.Decode(bytes.NewReader(p.data))
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "show picture", "it is damaged")
+		return nil, fault.New(fault.Invalid, "show picture", "it is damaged").Because(reason.BadPicture)
 	}
 	// The exact filter would read every pixel of a photo, and the fast one alone would alias.
 	return turned(scaled(scaled(img, max(side, 768), draw.ApproxBiLinear), side, draw.BiLinear), p.orientation), nil

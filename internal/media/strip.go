@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // MaxPicture is the largest picture that is read, in bytes.
@@ -41,11 +42,13 @@ type Cleaned struct {
 // between JPEG segments and a missing end marker. Errors: Invalid.
 func Clean(b []byte) (Cleaned, error) {
 	if len(b) > MaxPicture {
-		return Cleaned{}, fault.New(fault.Invalid, "clean picture", "it is larger than %d MiB", MaxPicture>>20)
+		return Cleaned{}, fault.New(fault.Invalid, "clean picture", "it is larger than %d MiB", MaxPicture>>20).
+			Because(reason.BadPicture)
 	}
 	s := stripper{in: b, out: make([]byte, 0, len(b)+1024)}
 	if !s.strip() {
-		return Cleaned{}, fault.New(fault.Invalid, "clean picture", "not a complete JPEG, PNG, GIF or WebP file")
+		return Cleaned{}, fault.New(fault.Invalid, "clean picture", "not a complete JPEG, PNG, GIF or WebP file").
+			Because(reason.BadPicture)
 	}
 	if len(s.in) > 0 {
 		s.note(foundTrailer)

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/text/secure/precis"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // Max is the maximum length of a name in characters. In UTF-8 that is up to 256 bytes.
@@ -30,7 +31,7 @@ var idLike = regexp.MustCompile(`^0[35][0-9A-Fa-f]{6,}…?$`)
 func Check(op, name string) (string, error) {
 	name = strings.Join(strings.Fields(name), " ")
 	if why := wrong(name); why != "" {
-		return "", fault.New(fault.Invalid, op, "the name %+q %s", name, why)
+		return "", fault.New(fault.Invalid, op, "the name %+q %s", name, why).Because(reason.BadName, "limit", Max)
 	}
 	return name, nil
 }

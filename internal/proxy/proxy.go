@@ -16,6 +16,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // Off is the text that Parse takes for direct connections.
@@ -57,7 +58,7 @@ func Broken(err error) *Proxy { return &Proxy{err: err} }
 func parseURL(op, text string) (*url.URL, error) {
 	invalid := func(why string) error {
 		return fault.New(fault.Invalid, op, "%s; want a URL such as socks5://127.0.0.1:9050 or "+
-			"http://user:password@host:3128", why)
+			"http://user:password@host:3128", why).Because(reason.BadProxy, "example", "socks5://127.0.0.1:9050")
 	}
 	if len(text) > maxURL {
 		return nil, invalid("it is too long")

@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // The length of a name, in characters.
@@ -39,15 +40,15 @@ func Parse(typed string) (Name, error) {
 		switch {
 		case 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z', '0' <= r && r <= '9', r == '_', r == '-':
 		case unicode.IsSpace(r):
-			return "", fault.New(fault.Invalid, op, "it contains a space; %s", rule)
+			return "", fault.New(fault.Invalid, op, "it contains a space; %s", rule).Because(reason.BadUsername)
 		case r > unicode.MaxASCII: // the code point exposes a look-alike
-			return "", fault.New(fault.Invalid, op, "it contains %q (%U); %s", r, r, rule)
+			return "", fault.New(fault.Invalid, op, "it contains %q (%U); %s", r, r, rule).Because(reason.BadUsername)
 		default:
-			return "", fault.New(fault.Invalid, op, "it contains %q; %s", r, rule)
+			return "", fault.New(fault.Invalid, op, "it contains %q; %s", r, rule).Because(reason.BadUsername)
 		}
 	}
 	if len(s) < MinLength || len(s) > MaxLength {
-		return "", fault.New(fault.Invalid, op, "its length is %d; %s", len(s), rule)
+		return "", fault.New(fault.Invalid, op, "its length is %d; %s", len(s), rule).Because(reason.BadUsername)
 	}
 	return Name(strings.ToLower(s)), nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/sealedfile"
 )
@@ -160,7 +161,8 @@ func (d *fetching) read(ctx context.Context, mailbox ident.MailboxID, i int) (se
 		})
 	if errors.Is(err, fault.NotFound) {
 		err = fault.New(fault.NotFound, "fetch file", "no node has the file any more: ask the sender to "+
-			"send it again, or run \"device history-send\" on one of your devices that has it")
+			"send it again, or run \"device history-send\" on one of your devices that has it").
+			Because(reason.FileExpired)
 	}
 	return sealed, err
 }

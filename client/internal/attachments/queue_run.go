@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
@@ -171,7 +172,8 @@ func (r *queueRun) setFull(full bool) {
 	q.mu.Unlock()
 	if full && !was {
 		r.c.core.Announce(core.Event{Kind: core.EventNotice, Text: "files are not downloaded, because this device " +
-			"is nearly out of space: free some before they expire"})
+			"is nearly out of space: free some before they expire",
+			Reason: reason.Of(reason.DownloadsPaused)})
 	}
 }
 

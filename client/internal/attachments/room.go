@@ -1,13 +1,17 @@
 package attachments
 
-import "github.com/starling-swarm/starling/internal/fault"
+import (
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
+)
 
 // Downloads leave a tenth of the disk or the browser's quota free, and at most maxReserve bytes, so that messages
 // can still be stored. One that the user waits for may take all but a tenth of that.
 const maxReserve = 500e6
 
 // ErrNoRoom means that a download would leave too little space.
-var ErrNoRoom = fault.New(fault.Limited, "fetch file", "the disk is full, or nearly so: free some space")
+var ErrNoRoom = fault.New(fault.Limited, "fetch file", "the disk is full, or nearly so: free some space").
+	Because(reason.DiskFull)
 
 // Space returns how many bytes may still be written to the profile's disk, and its size. ok is false if the system
 // does not tell.

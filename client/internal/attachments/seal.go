@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/sealedfile"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
@@ -55,7 +56,7 @@ func (c *Attachments) params() (p directory.Params) {
 func TooLarge(name string, limit int64) error {
 	return fault.New(fault.Invalid, "send file",
 		"%q is larger than %d bytes (%.4g MiB), the limit of this cluster",
-		name, limit, float64(limit)/(1<<20))
+		name, limit, float64(limit)/(1<<20)).Because(reason.FileTooLarge, "file", name, "limit", limit>>20)
 }
 
 // Seal encrypts a file into the profile and syncs it to disk. to describes the file; Seal fills in its

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -22,7 +23,7 @@ var errOff = fault.New(fault.NotFound, "back up", "the backup is off")
 
 func errNoKey(op string) error {
 	return fault.New(fault.Denied, op, "this device lacks the account's earlier messages or the key of their backup: "+
-		"use a device that has them")
+		"use a device that has them").Because(reason.BackupNotHeld)
 }
 
 // Turn turns the backup on or off. Run then writes it, and finishes an erasure that fails here. Errors: Denied,

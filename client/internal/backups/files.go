@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // filesAtOnce is the number of files that a recovery downloads at a time.
@@ -241,7 +242,8 @@ func (d *download) finish(ctx context.Context) error {
 	}
 	if d.noRoom {
 		d.core.Announce(core.Event{Kind: core.EventNotice,
-			Text: "the rest of the backup's files waits, because this device is nearly out of space"})
+			Text:   "the rest of the backup's files waits, because this device is nearly out of space",
+			Reason: reason.Of(reason.FilesWait)})
 		return d.save(nil)
 	}
 	t := d.Restore
@@ -250,7 +252,8 @@ func (d *download) finish(ctx context.Context) error {
 	return d.save(func(_ *store.Tx, fx *core.Effects) error {
 		if lost := max(t.Total-t.Messages, 0); lost+d.lost > 0 {
 			fx.Emit(core.Event{Kind: core.EventNotice, Text: fmt.Sprintf("the backup is restored, but the cluster no "+
-				"longer had %d of its messages and %d of its files", lost, d.lost)})
+				"longer had %d of its messages and %d of its files", lost, d.lost),
+				Reason: reason.Of(reason.BackupDamaged, "messages", lost, "files", d.lost)})
 		}
 		return nil
 	})

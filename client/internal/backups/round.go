@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -63,7 +64,8 @@ func (r *round) run(ctx context.Context, polite bool) error {
 		s.Cause = err.Error()
 		if s.stale(r.core.NowMS()) && !s.ToldStale {
 			s.ToldStale = true
-			fx.Emit(core.Event{Kind: core.EventNotice, Text: "the backup of your messages is out of date: " + s.Cause})
+			fx.Emit(core.Event{Kind: core.EventNotice, Text: "the backup of your messages is out of date: " + s.Cause,
+				Reason: reason.Of(reason.BackupStale)})
 		}
 		saveJSON(tx, store.MetaBackup, s)
 		return tx.Err()

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/histories"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -192,7 +193,8 @@ func (t *texts) pack(e catalog.Entry) (u upload, err error) {
 func (r *round) noteLeft(count *uint32, left int, what string) {
 	if r.Summary.MessagesLeft+r.Summary.FilesLeft == 0 && left > 0 {
 		r.core.Announce(core.Event{Kind: core.EventNotice, Text: "the backup has no more space on the cluster, so " +
-			what + " are left out: ask the operator for more"})
+			what + " are left out: ask the operator for more",
+			Reason: reason.Of(reason.BackupFull)})
 	}
 	*count = uint32(left)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/media"
+	"github.com/starling-swarm/starling/internal/reason"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -44,7 +45,8 @@ func Fit(t *bodyv1.Text) (*bodyv1.Text, error) {
 	room := MaxEncodedText - proto.Size(t)
 	if room < 0 {
 		return nil, fault.New(fault.Invalid, op, "the text and the names of its %d files are %d bytes too long "+
-			"together: shorten the text or send fewer files", len(t.GetAttachments()), -room)
+			"together: shorten the text or send fewer files", len(t.GetAttachments()), -room).
+			Because(reason.MessageTooLong)
 	}
 	for _, a := range t.GetAttachments() {
 		preview, ok := previews[a]

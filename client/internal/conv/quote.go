@@ -4,6 +4,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -21,7 +22,8 @@ func Quote(tx *store.Tx, in ident.Peer, id ident.MessageID, author *ident.Accoun
 		}
 	}
 	if first == nil {
-		return nil, fault.New(fault.NotFound, "reply to "+id.Short(), "no such message in the conversation")
+		return nil, fault.New(fault.NotFound, "reply to "+id.Short(), "no such message in the conversation").
+			Because(reason.MessageGone)
 	}
 	return &bodyv1.Quote{MessageId: id[:], Author: first.Sender[:]}, nil
 }

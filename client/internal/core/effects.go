@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // Event describes a change or an occurrence in terms of the store. Internal packages emit Events; package
@@ -24,6 +25,7 @@ type Event struct {
 	Conversation string
 	Text         string
 	Cause        error
+	Reason       *reason.Reason // of an EventNotice without a Row; it is not logged
 }
 
 // EventKind is the type of an event. The kinds match the events of package client and are documented there.

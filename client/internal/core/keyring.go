@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -109,7 +110,8 @@ func (k *Keyring) Authority() (a Authority, err error) {
 		case s.Revoked():
 			err = errRevoked("sign request", s)
 		case !ok:
-			err = fault.New(fault.Denied, "sign request", "this device is not part of the account")
+			err = fault.New(fault.Denied, "sign request", "this device is not part of the account").
+				Because(reason.DeviceRemoved)
 		default:
 			a = Authority{k: k, public: key.Public()}
 		}
@@ -164,18 +166,21 @@ func (k *Keyring) Deleted() (deleted bool) {
 
 func errRevoked(op string, s *account.State) error {
 	if s.Deleted() {
-		return fault.New(fault.Denied, op, "the account was deleted with its recovery phrase")
+		return fault.New(fault.Denied, op, "the account was deleted with its recovery phrase").
+			Because(reason.OwnAccountDeleted)
 	}
 	if days := s.SilentBeforeRemoval(); days >= account.SilentDays(directory.MinKeepDays) {
 		return fault.New(fault.Denied, op, "this device was revoked after it had been offline for %d days: "+
-			"link it again with \"sessionctl device link\", which keeps its messages", days)
+			"link it again with \"sessionctl device link\", which keeps its messages", days).
+			Because(reason.DeviceExpired)
 	}
-	return fault.New(fault.Denied, op, "this device was revoked")
+	return fault.New(fault.Denied, op, "this device was revoked").Because(reason.DeviceRemoved)
 }
 
 func errCopied(op string) error {
 	return fault.New(fault.Denied, op,
-		"this profile is a copy, and another copy of it is in use: one device cannot be in two places")
+		"this profile is a copy, and another copy of it is in use: one device cannot be in two places").
+		Because(reason.ProfileCopied)
 }
 
 // Copied reports whether another copy of the profile holds this device.

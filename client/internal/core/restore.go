@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -36,7 +37,8 @@ var errAwaitsKeys = fault.New(fault.Unavailable, "open mailbox",
 
 var errForked = fault.New(fault.Unavailable, "open mailbox",
 	"the cluster was restored from a backup, and another device has changed the account's keys without knowing "+
-		`this device's: run "sessionctl restore --no-wait" here with the recovery phrase, which keeps the history`)
+		`this device's: run "sessionctl restore --no-wait" here with the recovery phrase, which keeps the history`).
+	Because(reason.KeysForked)
 
 // The values of store.MetaRestoring.
 const (
@@ -157,7 +159,8 @@ func (c *Core) checkRestore(ctx context.Context) error {
 			tx.SetNumber(store.MetaRestoreTime, uint64(unixms.Of(fx.Now)))
 		}
 		if found > lostToken {
-			fx.Emit(Event{Kind: EventNotice, Text: restoreNotice})
+			fx.Emit(Event{Kind: EventNotice, Text: restoreNotice,
+				Reason: reason.Of(reason.ClusterRestored)})
 		}
 		return tx.Err()
 	}); err != nil || !c.Profile.Restoring() {
@@ -215,7 +218,8 @@ func (c *Core) explainLostKeys(ctx context.Context) error {
 	}
 	return errors.Join(errForked, c.Update(func(tx *store.Tx, fx *Effects) error {
 		tx.SetNumber(store.MetaRestoring, restoringForked)
-		fx.Emit(Event{Kind: EventNotice, Text: errForked.Detail})
+		fx.Emit(Event{Kind: EventNotice, Text: errForked.Detail,
+			Reason: errForked.Reason})
 		return tx.Err()
 	}))
 }

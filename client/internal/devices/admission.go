@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // A removed device keeps the account's admission key. So the devices tell a cluster that requires invitations
@@ -88,13 +89,16 @@ func (c *Manager) publishRemoval(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
+	id := reason.RemovalUnreported
 	text := "the removed device can still use the cluster and invite to it until this device has told the cluster: "
 	if errors.Is(err, fault.Denied) {
+		id = reason.RemovalRefused
 		text = "the removed device can still use the cluster; ask its operator to revoke your access and invite " +
 			"you again: "
 	}
 	return c.core.Update(func(_ *store.Tx, fx *core.Effects) error {
-		fx.Emit(core.Event{Kind: core.EventNotice, Text: text + err.Error()})
+		fx.Emit(core.Event{Kind: core.EventNotice, Text: text + err.Error(),
+			Reason: reason.Of(id)})
 		return nil
 	})
 }

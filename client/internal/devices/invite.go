@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
@@ -26,7 +27,8 @@ func (c *Manager) readOffer(ctx context.Context, i account.Invite) (*account.Off
 	blob, err := onetime.Read(ctx, c.core, box.Purpose, box.Mailbox, account.OfferKey)
 	if errors.Is(err, fault.NotFound) {
 		return nil, fault.New(fault.NotFound, "link device",
-			"no device is waiting with this invitation: it was used, or the new device never connected")
+			"no device is waiting with this invitation: it was used, or the new device never connected").
+			Because(reason.NoWaitingDevice)
 	}
 	if err != nil {
 		return nil, err
@@ -69,7 +71,7 @@ func (c *Manager) answer(ctx context.Context, i account.Invite, o *account.Offer
 	if errors.Is(err, fault.Stale) {
 		return fault.New(fault.Exists, "link device",
 			"the invitation has already been answered: if the new device does not show your account, "+
-				"revoke %s", o.Device)
+				"revoke %s", o.Device).Because(reason.CodeUsed)
 	}
 	if errors.Is(err, fault.NotFound) {
 		return nil // the new device has emptied the mailbox: it has the answer
@@ -120,7 +122,7 @@ func (c *Manager) Link(ctx context.Context, invite string) (id ident.DeviceID, e
 	if !i.For(c.core.Cluster.ID) {
 		return id, fault.New(fault.Denied, "link device",
 			"the new device is in another cluster than %q (%s)", c.core.Cluster.Name,
-			c.core.Cluster.ID.String()[:8])
+			c.core.Cluster.ID.String()[:8]).Because(reason.OtherCluster)
 	}
 	var offer *account.Offer
 	g, first := errgroup.WithContext(ctx)

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
@@ -46,7 +47,7 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 			}
 			return fault.New(fault.Denied, "join account",
 				"account %s accepted the invitation, but this profile belongs to %s",
-				core.Short(a.Account), core.Short(of))
+				core.Short(a.Account), core.Short(of)).Because(reason.OtherAccount)
 		}
 		if o.Pairing != nil {
 			if err := c.core.Profile.Joiner().Replace(j.Marshal()); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -98,7 +99,8 @@ func (c *Manager) findLink(code string) (req *account.LinkRequest, err error) {
 				return err
 			}
 		}
-		return fault.New(fault.NotFound, "approve device", "no pending request has code %s", code)
+		return fault.New(fault.NotFound, "approve device", "no pending request has code %s", code).
+			Because(reason.NoWaitingDevice)
 	})
 	return req, err
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // These functions decide whether Create, Restore and Join may use a directory. They never overwrite or remove
@@ -98,7 +99,8 @@ func ProfileForRestore(dir, password string, id ident.AccountID) (*core.Profile,
 	case errors.Is(err, fault.NotFound) && stage == core.StageReady:
 		if of := p.Account(); of != id && of != (ident.AccountID{}) {
 			return nil, errors.Join(fault.New(fault.Denied, "restore account",
-				"%q has the messages of another account, %s", dir, core.Short(of)), p.Close())
+				"%q has the messages of another account, %s", dir, core.Short(of)).
+				Because(reason.OtherAccount), p.Close())
 		}
 		return p, nil
 	}

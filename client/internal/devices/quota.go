@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -144,7 +145,8 @@ func (c *Manager) CheckQuota(ctx context.Context) error {
 			fx.Emit(core.Event{Kind: core.EventNotice,
 				Text: fmt.Sprintf("this account's mailbox is %d %% full. When it is full, messages to you "+
 					"stay queued with their senders. The cluster's operator can raise the quota",
-					info.Filled)})
+					info.Filled),
+				Reason: reason.Of(reason.MailboxFilling, "percent", info.Filled)})
 		}
 		return tx.Err()
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
@@ -31,7 +32,7 @@ func (c *Manager) restore(ctx context.Context, root *account.Root,
 	}
 	if len(account.OpenCerts(c.core.Me, certs)) == 0 {
 		return false, fault.New(fault.NotFound, "restore account", "cluster %q has no account of this phrase",
-			c.core.Cluster.Name)
+			c.core.Cluster.Name).Because(reason.NoAccountOfPhrase)
 	}
 	if chain, _ := account.ChainOfLog(c.core.Me, account.OpenCerts(c.core.Me, certs)); chain.Deleted() {
 		return false, people.ErrDeleted("restore account", c.core.Me)

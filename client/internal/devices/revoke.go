@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // RootOf returns the root key of a phrase, which must be this account's.
@@ -25,7 +26,7 @@ func (c *Manager) RootOf(words string) (*account.Root, error) {
 	if root.ID() != c.core.Me {
 		root.Wipe()
 		return nil, fault.New(fault.Denied, "read recovery phrase",
-			"the phrase belongs to another account than %s", core.Short(c.core.Me))
+			"the phrase belongs to another account than %s", core.Short(c.core.Me)).Because(reason.OtherPhrase)
 	}
 	return root, nil
 }

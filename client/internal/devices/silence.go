@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -105,7 +106,8 @@ func (c *Manager) WarnOfSilence(ctx context.Context) error {
 			fx.Emit(core.Event{Kind: core.EventAccount, Text: "devices"}, core.Event{Kind: core.EventNotice,
 				Text: fmt.Sprintf("your device %q has been offline for %d days: open Starling on it before %s, "+
 					"or it will be removed from the account", naming.Clean(d.Label), now.Day()-d.LastSeen,
-					t.Add(warningTime).UTC().Format(time.DateOnly))})
+					t.Add(warningTime).UTC().Format(time.DateOnly)),
+				Reason: reason.Of(reason.DeviceSilent, "device", naming.Clean(d.Label), "date", t.Add(warningTime))})
 		}
 		return tx.Err()
 	})

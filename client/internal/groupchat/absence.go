@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -147,5 +148,5 @@ func (w *worker) caughtUp() error {
 // so there may have been none.
 func (c *Groups) noticeMissed(fx *core.Effects, g *group, from, to time.Time) {
 	c.emitNotice(fx, g, "this device was offline for too long: messages sent "+core.Period(from, to)+
-		" have expired and may be missing")
+		" have expired and may be missing", reason.Of(reason.GroupMessagesMissed, "from", from, "to", to))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // maxHistory is the maximum number of days of history that a new member can get.
@@ -147,7 +148,8 @@ func (c *Groups) Add(ctx context.Context, id ident.GroupID, history int, account
 			}
 		}
 		if len(fresh) == 0 {
-			return nil, fault.New(fault.Exists, "add to group", "all of them are already members")
+			return nil, fault.New(fault.Exists, "add to group", "all of them are already members").
+				Because(reason.AlreadyMembers)
 		}
 		return c.wantInvitations(uint16(history), fresh)
 	})
@@ -217,7 +219,7 @@ func (c *Groups) SetRole(ctx context.Context, id ident.GroupID, account ident.Ac
 			return nil, nil
 		case account == c.core.Me:
 			return nil, fault.New(fault.Denied, "set role", "you cannot lower your own role: ask another "+
-				"admin")
+				"admin").Because(reason.OwnRole)
 		}
 		return []pendingChange{wantChange(groups.Change{Kind: groups.KindRole,
 			Targets: []groups.Target{{Account: account, Joined: m.Joined}}, Role: want})}, nil
@@ -263,7 +265,8 @@ func (c *Groups) Approve(ctx context.Context, id ident.GroupID, account ident.Ac
 			}
 		}
 		if !found {
-			return nil, fault.New(fault.NotFound, "approve", "%s has no pending request", core.Short(account))
+			return nil, fault.New(fault.NotFound, "approve", "%s has no pending request", core.Short(account)).
+				Because(reason.NoRequest)
 		}
 		if m := g.state.Member(account); m != nil && history > 0 {
 			grantSince(tx, g, m, c.core.Net.Now().Add(-time.Duration(history)*24*time.Hour))

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // pendingChange is a group change requested by this device. It is stored as JSON until it is committed.
@@ -163,10 +164,10 @@ func (c *Groups) changeGroup(ctx context.Context, id ident.GroupID, by changer, 
 		switch {
 		case !g.opens():
 			return fault.New(fault.Denied, "change group",
-				"this account is not a member, or this device lacks the group's keys")
+				"this account is not a member, or this device lacks the group's keys").Because(reason.NotMember)
 		case by != byMember && !g.state.Admin():
 			return fault.New(fault.Denied, "change group",
-				"this account is not an admin of the group: ask an admin")
+				"this account is not an admin of the group: ask an admin").Because(reason.NotAdmin)
 		}
 		all, err := plan(tx, g)
 		if err != nil {
@@ -271,7 +272,8 @@ func (c *Groups) forgetSentChanges(tx *store.Tx, g *group) {
 // giveUp drops a change that can never succeed. If it has no waiter, the user gets a notice.
 func (c *Groups) giveUp(tx *store.Tx, fx *core.Effects, g *group, ch store.GroupChange, cause error) {
 	if !c.forgetChange(tx, ch, cause) {
-		c.emitNotice(fx, g, "a pending change was canceled: "+failureText(cause))
+		c.emitNotice(fx, g, "a pending change was canceled: "+failureText(cause),
+			reason.Of(reason.GroupChangeFailed, "cause", cause))
 	}
 	c.changed(fx, g.ID)
 }

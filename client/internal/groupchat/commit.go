@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
@@ -43,7 +44,7 @@ type attempt struct {
 func (c *Groups) propose(tx *store.Tx, g *group, ch groups.Change) (*attempt, error) {
 	key, ok := g.state.AdminKey()
 	if !ok {
-		return nil, fault.New(fault.Denied, "change group", "this account is not an admin")
+		return nil, fault.New(fault.Denied, "change group", "this account is not an admin").Because(reason.NotAdmin)
 	}
 	now := c.core.Net.Now()
 	p, err := g.state.ProposeWithout(rand.Reader, now, withMissedDays(tx, g, ch, now), shutOut(tx, g))

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // Anyone with a link to a public group can join under the ID of another account, which never vouched for that
@@ -102,6 +103,6 @@ func (c *Groups) forged(tx *store.Tx, fx *core.Effects, g *group, id ident.Accou
 	if g.admin() {
 		text += ", and is removed"
 	}
-	c.emitNotice(fx, g, text)
+	c.emitNotice(fx, g, text, reason.Of(reason.GroupMemberForged, "name", core.Short(id)))
 	return c.removeForged(tx, g)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
@@ -130,7 +131,7 @@ func (w *worker) checkFork(ctx context.Context, e envelope.Envelope,
 		w.c.emitNotice(fx, g, w.c.people.Name(tx, m.Sender)+
 			" writes with a different group log, but the nodes agree with this device: either the cluster was "+
 			"restored from a copy, or one of that member's devices has a fault. Its further claims about the "+
-			"log are ignored")
+			"log are ignored", reason.Of(reason.GroupMemberFaulty, "name", w.c.people.Name(tx, m.Sender)))
 	})
 }
 
@@ -162,12 +163,16 @@ func (c *Groups) warn(tx *store.Tx, fx *core.Effects, g *group, text string) {
 	}
 	g.Warning = text
 	c.save(tx, g)
-	c.emitNotice(fx, g, text)
+	c.emitNotice(fx, g, text, reason.In(text))
 }
 
-// emitNotice emits a one-time notice about a group.
-func (c *Groups) emitNotice(fx *core.Effects, g *group, text string) {
-	fx.Emit(core.Event{Kind: core.EventNotice, Group: new(c.ConversationOf(g.ID)), Text: "group " + g.Name + ": " + text})
+// emitNotice emits a one-time notice about a group. why can be nil.
+func (c *Groups) emitNotice(fx *core.Effects, g *group, text string, why *reason.Reason) {
+	e := core.Event{Kind: core.EventNotice, Group: new(c.ConversationOf(g.ID)), Text: "group " + g.Name + ": " + text}
+	if why != nil {
+		e.Reason = reason.Of(reason.InGroup, "group", g.Name, "cause", why)
+	}
+	fx.Emit(e)
 	c.changed(fx, g.ID)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -281,7 +282,7 @@ func (c *Groups) enterHandedOver(h store.GroupHandover, s *groups.State, place p
 		}
 		if role := s.Admission().LostRole; role != 0 && s.Member(c.core.Me).Role < role && h.Welcome {
 			c.emitNotice(fx, g, "this account had lost its keys and was readmitted as an ordinary member: "+
-				"ask an admin to restore its role of "+string(roleOf(role)))
+				"ask an admin to restore its role of "+string(roleOf(role)), reason.Of(reason.GroupRoleLost))
 		}
 		if fresh {
 			c.announceKeys(tx, g)

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -31,11 +32,13 @@ import (
 
 var (
 	errOldLink = fault.New(fault.Denied, "join group",
-		"the link is older than the removal of this account: ask for a new one")
+		"the link is older than the removal of this account: ask for a new one").Because(reason.GroupLinkOutdated)
 	errInvitedSinceLink = fault.New(fault.Denied, "join group",
-		"the link is older than the removal of this account: accept the invitation to the group instead")
+		"the link is older than the removal of this account: accept the invitation to the group instead").
+		Because(reason.GroupLinkOutdated)
 	errStillLeaving = fault.New(fault.Denied, "join group",
-		"this account has left the group, and no admin has confirmed that yet: ask an admin for a new link")
+		"this account has left the group, and no admin has confirmed that yet: ask an admin for a new link").
+		Because(reason.GroupLinkOutdated)
 )
 
 // begin adds an attempt with new keys to g's record, and returns it. The caller must settle the group.
@@ -99,7 +102,8 @@ func (c *Groups) answerInvitation(ctx context.Context, id ident.GroupID, answer 
 			return err
 		}
 		if g.view.Status != Invited && g.view.Status != Waiting {
-			return fault.New(fault.NotFound, "answer invitation", "the group has no pending invitation")
+			return fault.New(fault.NotFound, "answer invitation", "the group has no pending invitation").
+				Because(reason.NoRequest)
 		}
 		if err := answer(tx, g); err != nil {
 			return err
@@ -169,7 +173,8 @@ func (g *group) usable(link membership.Invitation, now unixms.Time) (bool, error
 	case g.lives() && (outdated || link.Expires <= now):
 		return false, nil
 	case link.Expires <= now:
-		return false, fault.New(fault.NotFound, "join group", "the link has expired: ask for a new one")
+		return false, fault.New(fault.NotFound, "join group", "the link has expired: ask for a new one").
+			Because(reason.GroupLinkClosed)
 	case outdated && g.view.Status == Invited:
 		return false, errInvitedSinceLink
 	case outdated, g.view.Status == Disbanded:

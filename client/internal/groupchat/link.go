@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -95,7 +96,8 @@ func (g *group) roomForLink(now time.Time) error {
 	}
 	if doors >= groups.MaxDoors {
 		return fault.New(fault.Limited, "make group link",
-			"a public group can have at most %d open links: close one first", groups.MaxDoors)
+			"a public group can have at most %d open links: close one first", groups.MaxDoors).
+			Because(reason.TooManyGroupLinks)
 	}
 	return nil
 }
@@ -167,7 +169,8 @@ func (c *Groups) fetchLink(ctx context.Context,
 	blob, err := boxOf(link).Get(ctx, c.core, onetime.Key{})
 	if errors.Is(err, fault.NotFound) {
 		return nil, nil, fault.New(fault.NotFound, "join group",
-			"the link was closed, is used up, has expired, or belongs to another cluster: ask for a new one")
+			"the link was closed, is used up, has expired, or belongs to another cluster: ask for a new one").
+			Because(reason.GroupLinkClosed)
 	}
 	if err != nil {
 		return nil, nil, err

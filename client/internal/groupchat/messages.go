@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -72,7 +73,8 @@ func (c *Groups) groupBody(tx *store.Tx, fx *core.Effects, g *group, m *groups.M
 			env.StoredAt), Change: m.ID}, InGroup: true, Moderates: g.moderatedBy(m.Sender) && !replaced}
 	if pin := body.GetPin(); pin != nil && s.By == c.core.Me && !s.Moderates && env.Seq > g.HeadSeq {
 		if c.convs.RevertPin(tx, fx, s, pin) {
-			c.emitNotice(fx, g, "a change to the pinned messages was undone: this account is no longer a moderator")
+			c.emitNotice(fx, g, "a change to the pinned messages was undone: this account is no longer a moderator",
+				reason.Of(reason.GroupPinUndone))
 		}
 	}
 	if c.convs.ApplyChange(tx, fx, s, body, m.Body) {

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // A fork is a state and a log of the nodes that lacks its newest commits.
@@ -132,7 +133,8 @@ func (w *worker) abandonBranch(tx *store.Tx, fx *core.Effects, g *group, f *fork
 		tx.SealDelivery(leg.ID, nil, 0)
 	}
 	w.c.emitNotice(fx, g, "the cluster has lost recent changes of the group in a restore: this device continues "+
-		"with the group as the cluster has it, and admins who saw those changes repeat them")
+		"with the group as the cluster has it, and admins who saw those changes repeat them",
+		reason.Of(reason.ClusterRestored))
 	w.c.changed(fx, g.ID)
 	w.c.core.Doubt(tx, fx)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -73,7 +74,7 @@ func (c *Groups) sealGroup(tx *store.Tx, id ident.GroupID, m outgoing) (out seal
 		return out, err
 	}
 	if !g.opens() {
-		return out, fault.New(fault.Denied, "send to group", "this account is not a member")
+		return out, fault.New(fault.Denied, "send to group", "this account is not a member").Because(reason.NotMember)
 	}
 	mailbox, err := account.GroupMailboxOf(id, c.core.Cluster.ID)
 	if err != nil {

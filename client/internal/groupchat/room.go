@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -38,7 +39,7 @@ func (c *Groups) noteRoom(id ident.GroupID, outcome error) error {
 			return orNoGroup(err)
 		case full && !isFull(tx, id):
 			tx.SetGroupTask(store.GroupTask{Group: id, Kind: taskFull, Due: store.Held})
-			c.emitNotice(fx, g, fullNotice)
+			c.emitNotice(fx, g, fullNotice, reason.Of(reason.GroupFull))
 		case !full && isFull(tx, id) && !tx.HasPostponed(id.Key(), unixms.Of(fx.Now)): // a short message may have fit
 			tx.DropGroupTasks(id, taskFull)
 			c.changed(fx, id)
@@ -84,7 +85,7 @@ func (c *Groups) adminKeyAtHead(ctx context.Context, id ident.GroupID) (key seed
 		}
 		if !g.admin() {
 			return fault.New(fault.Denied, "clear group's mailbox",
-				"this account is not an admin of the group: ask an admin")
+				"this account is not an admin of the group: ask an admin").Because(reason.NotAdmin)
 		}
 		key.seed, _ = g.state.AdminKey()
 		return nil
@@ -167,7 +168,8 @@ func (w *worker) checkDropped(ctx context.Context, key seedKey, batch []envelope
 		if g.opens() {
 			markRead(tx, g.ID, dropped)
 			w.c.emitNotice(fx, g, "its mailbox was full: messages sent "+core.Period(last.at.Time(), dropped.at.Time())+
-				" were dropped before this device fetched them, and may be missing")
+				" were dropped before this device fetched them, and may be missing",
+				reason.Of(reason.GroupMessagesMissed, "from", last.at.Time(), "to", dropped.at.Time()))
 		}
 	})
 }

@@ -2,6 +2,7 @@ package groupchat
 
 import (
 	"bytes"
+	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -194,7 +196,8 @@ func (c *Groups) announce(tx *store.Tx, fx *core.Effects, g *group, was membersh
 	before, _ := membership.Decode(stored) // a new group has had no attempts
 	for id, a := range g.record.Attempts {
 		if old, known := before.Attempts[id]; known && old.Failure == "" && a.Failure != "" {
-			c.emitNotice(fx, g, "cannot join: "+a.Failure)
+			c.emitNotice(fx, g, "cannot join: "+a.Failure,
+				reason.Of(reason.GroupJoinFailed, "cause", errors.New(a.Failure)))
 			break
 		}
 	}

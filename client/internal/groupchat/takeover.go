@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -69,7 +70,8 @@ func (c *Groups) noteActive(tx *store.Tx, fx *core.Effects, g *group, at unixms.
 	w.Active = at
 	w.save(tx, g.ID)
 	if _, is := w.Pending(at); was && !is && at <= claim.Due() {
-		c.emitNotice(fx, g, "an admin has returned, so "+c.nameOf(tx, claim.By)+" does not take over")
+		c.emitNotice(fx, g, "an admin has returned, so "+c.nameOf(tx, claim.By)+" does not take over",
+			reason.Of(reason.TakeOverEnded))
 	}
 }
 
@@ -96,7 +98,7 @@ func (c *Groups) tellAbandoned(tx *store.Tx, fx *core.Effects, g *group) {
 	w.Told = w.Active
 	w.save(tx, g.ID)
 	c.emitNotice(fx, g, fmt.Sprintf("no admin has been active for %d days: a member can take over",
-		c.core.NowMS().Sub(w.Active)/groupDay))
+		c.core.NowMS().Sub(w.Active)/groupDay), reason.Of(reason.GroupAbandoned))
 }
 
 // learnActive reads the log of a group that this device entered before it watched admins.
@@ -181,7 +183,8 @@ func (c *Groups) TakeOver(ctx context.Context, id ident.GroupID) error {
 	now, absence := c.core.NowMS(), succession.Absence(c.core.Keep())
 	switch _, pending := watch.Pending(now); {
 	case s == nil:
-		return fault.New(fault.Denied, op, "this account is not a member, or this device lacks the group's keys")
+		return fault.New(fault.Denied, op, "this account is not a member, or this device lacks the group's keys").
+			Because(reason.NotMember)
 	case s.Admin():
 		return fault.New(fault.Exists, op, "this account is an admin already")
 	case s.Form() == groups.FormPublic:
@@ -195,7 +198,7 @@ func (c *Groups) TakeOver(ctx context.Context, id ident.GroupID) error {
 	}
 	if !absent {
 		return fault.New(fault.Denied, op, "an admin has been active in the last %d days: ask them to promote you",
-			absence/groupDay)
+			absence/groupDay).Because(reason.AdminActive)
 	}
 	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		c.setTask(tx, id, taskTakeOver, succession.Notice+claimMargin, nil)
@@ -236,9 +239,10 @@ func (c *Groups) awaitClaim(ctx context.Context, id ident.GroupID) error {
 			claim, pending := w.Pending(now)
 			switch {
 			case pending && claim.By != c.core.Me:
-				return fault.New(fault.Exists, op, "%s is taking it over already", c.nameOf(tx, claim.By))
+				return fault.New(fault.Exists, op, "%s is taking it over already", c.nameOf(tx, claim.By)).
+					Because(reason.TakenOver)
 			case !pending && w.Active != 0 && !w.Abandoned(now, c.core.Keep()):
-				return fault.New(fault.Denied, op, "an admin has just returned")
+				return fault.New(fault.Denied, op, "an admin has just returned").Because(reason.AdminActive)
 			}
 			waits = !pending
 			return nil
@@ -270,9 +274,10 @@ func (c *Groups) completeTakeOver(ctx context.Context, e store.GroupTask) error 
 	claim, pending := watch.Pending(now.Add(claimMargin))
 	switch {
 	case s == nil || claim.By != c.core.Me || claim.At <= watch.Active || c.newest(e.Group) != e.Group:
-		return c.endTakeOver(e, "")
+		return c.endTakeOver(e, "", "")
 	case !pending:
-		return c.endTakeOver(e, "your take-over has lapsed, because this device was offline in its second week: start it again")
+		return c.endTakeOver(e, reason.TakeOverLapsed,
+			"your take-over has lapsed, because this device was offline in its second week: start it again")
 	case now < claim.Due().Add(claimMargin): // the announcement was delayed
 		return c.task(e, func(tx *store.Tx, _ *group) error {
 			c.setTask(tx, e.Group, taskTakeOver, claim.Due().Add(claimMargin).Sub(now), nil)
@@ -285,7 +290,7 @@ func (c *Groups) completeTakeOver(ctx context.Context, e store.GroupTask) error 
 		return err
 	}
 	if !absent {
-		return c.endTakeOver(e, "an admin has been active, so you do not take over")
+		return c.endTakeOver(e, reason.TakeOverEnded, "an admin has been active, so you do not take over")
 	}
 	genesis, err := groups.NewGenesis(rand.Reader)
 	if err != nil {
@@ -303,11 +308,11 @@ func (c *Groups) completeTakeOver(ctx context.Context, e store.GroupTask) error 
 	})
 }
 
-func (c *Groups) endTakeOver(e store.GroupTask, why string) error {
+func (c *Groups) endTakeOver(e store.GroupTask, id reason.ID, why string) error {
 	return c.runIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *group) error {
 		tx.DropGroupTasks(g.ID, taskTakeOver)
 		if why != "" {
-			c.emitNotice(fx, g, why)
+			c.emitNotice(fx, g, why, reason.Of(id))
 		}
 		return tx.Err()
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -125,7 +126,9 @@ func (c *Groups) countWanted(tx *store.Tx, fx *core.Effects, g *group, who ident
 			fx.Emit(core.Event{Kind: core.EventNotice, Group: new(c.ConversationOf(g.ID)),
 				Text: "group " + g.state.Info().Name + ": " +
 					name + " keeps forcing key changes in the group. They are now delayed more and more " +
-					"for this member; remove the member to stop them"})
+					"for this member; remove the member to stop them",
+				Reason: reason.Of(reason.InGroup, "group", g.state.Info().Name, "cause",
+					reason.Of(reason.GroupKeysForced, "name", name))})
 		}
 	}
 	note := binary.BigEndian.AppendUint64([]byte{byte(min(n, 255))}, uint64(unixms.Of(fx.Now.Add(pause))))

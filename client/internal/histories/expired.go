@@ -4,9 +4,11 @@ import (
 	"context"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync/history"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // A device that has seen no offer behaves as if it was linked without history, so no repair sends it the earlier
@@ -37,4 +39,20 @@ func (c *Histories) sendAgain(ctx context.Context, to ident.DeviceID) bool {
 		c.core.Log.Debug("expired history not sent again", "error", err)
 	}
 	return err == nil
+}
+
+// giveUp ends a transfer that has expired or cannot be trusted.
+func (r *receiving) giveUp() error {
+	r.h.Stage = store.HistoryDone
+	if err := r.save(); err != nil {
+		return err
+	}
+	if !r.m.Repair {
+		r.c.core.Announce(core.Event{Kind: core.EventNotice,
+			Text: "the history that another device sent has expired: run \"device history-send\" on that device " +
+				"again",
+			Reason: reason.Of(reason.HistoryExpired)})
+	}
+	r.emitProgress()
+	return nil
 }

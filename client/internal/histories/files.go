@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync/history"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
@@ -169,7 +170,8 @@ func (r *receiving) fetchFiles(ctx context.Context, i uint32, told *history.File
 	if int64(told.Size) > r.c.files.Room() {
 		if !r.toldFull && !r.m.Repair {
 			r.c.core.Announce(core.Event{Kind: core.EventNotice, Text: "the rest of the history's files waits, " +
-				"because this device is nearly out of space"})
+				"because this device is nearly out of space",
+				Reason: reason.Of(reason.FilesWait)})
 		}
 		r.toldFull = true
 		return attachments.ErrNoRoom

@@ -31,6 +31,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -224,7 +225,8 @@ func (c *Histories) EmitRecovered() error {
 	if err == nil && tell {
 		c.core.Announce(core.Event{Kind: core.EventNotice,
 			Text: "this account was recovered with its phrase: contacts and settings are restored, but " +
-				"earlier messages cannot be fetched, because only the earlier devices could decrypt them"})
+				"earlier messages cannot be fetched, because only the earlier devices could decrypt them",
+			Reason: reason.Of(reason.HistoryLost)})
 	}
 	return err
 }

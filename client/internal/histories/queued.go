@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -65,7 +66,8 @@ func (c *Histories) failOrphans(tx *store.Tx, fx *core.Effects) {
 	}
 	if len(orphans) > 0 {
 		fx.Emit(core.Event{Kind: core.EventNotice, Text: "messages that were queued on a removed device " +
-			"may not have been sent: they are marked as failed, and you can resend them"})
+			"may not have been sent: they are marked as failed, and you can resend them",
+			Reason: reason.Of(reason.QueuedElsewhere)})
 	}
 	tx.PruneQueuedElsewhere()
 }

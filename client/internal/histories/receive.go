@@ -241,21 +241,6 @@ func (r *receiving) fetchMissing(ctx context.Context) error {
 	return full
 }
 
-// giveUp ends a transfer that has expired or cannot be trusted.
-func (r *receiving) giveUp() error {
-	r.h.Stage = store.HistoryDone
-	if err := r.save(); err != nil {
-		return err
-	}
-	if !r.m.Repair {
-		r.c.core.Announce(core.Event{Kind: core.EventNotice,
-			Text: "the history that another device sent has expired: run \"device history-send\" on that device " +
-				"again"})
-	}
-	r.emitProgress()
-	return nil
-}
-
 func (r *receiving) save() error {
 	return storeFailure(r.c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SaveHistoryIn(&r.h)

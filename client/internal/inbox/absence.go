@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -36,7 +37,8 @@ func (c *Inbox) NoteOnline(askDevices func(*store.Tx)) error {
 		if oldest := now.Add(-time.Duration(days) * core.Day); last < oldest {
 			fx.Emit(core.Event{Kind: core.EventNotice, Text: fmt.Sprintf("this device was offline for %d days, "+
 				"and messages expire after %d: those sent %s may be missing; %s",
-				now.Sub(last)/core.Day, days, core.Period(last.Time(), oldest.Time()), remedy)})
+				now.Sub(last)/core.Day, days, core.Period(last.Time(), oldest.Time()), remedy),
+				Reason: reason.Of(reason.LongOffline, "from", last.Time(), "to", oldest.Time())})
 		}
 		return tx.Err()
 	})

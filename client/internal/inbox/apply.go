@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -49,7 +50,8 @@ func (c *Inbox) unopened(tx *store.Tx, fx *core.Effects, o *opened) {
 			c.core.Doubt(tx, fx)
 			fx.Emit(core.Event{Kind: core.EventNotice,
 				Text: "a message could not be opened: it was encrypted to a key that this device does not " +
-					"have or has erased"})
+					"have or has erased",
+				Reason: reason.Of(reason.Undecryptable)})
 		}
 	}
 	if errors.Is(o.err, fault.NotFound) && o.env.Namespace == envelope.Sync {

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -181,7 +182,8 @@ func (o *Outbox) failUndelivered(tx *store.Tx, fx *core.Effects, ids []ident.Mes
 	}
 	for peer, n := range failed {
 		name := cmp.Or(o.people.Name(tx, peer), core.Short(peer))
-		fx.Emit(core.Event{Kind: core.EventNotice, Contact: &peer, Text: expiredNotice(n, name)})
+		fx.Emit(core.Event{Kind: core.EventNotice, Contact: &peer, Text: expiredNotice(n, name),
+			Reason: reason.Of(reason.Unconfirmed, "name", name)})
 	}
 }
 

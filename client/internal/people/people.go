@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/internal/username"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
@@ -177,7 +178,7 @@ func (c *People) SetBlocked(tx *store.Tx, id ident.AccountID, on bool, now unixm
 
 // ErrBlocked returns the Denied error for op on an account that the user has blocked.
 func ErrBlocked(op string, id ident.AccountID) error {
-	return fault.New(fault.Denied, op, "%s is blocked: unblock them first", core.Short(id))
+	return fault.New(fault.Denied, op, "%s is blocked: unblock them first", core.Short(id)).Because(reason.Blocked)
 }
 
 // Contested reports whether an account must not be written to: its recovery was contested, and it has not
@@ -194,7 +195,7 @@ func (c *People) Contested(p *store.Peer) bool {
 func ErrContested(id ident.AccountID) error {
 	return fault.New(fault.Denied, "send to "+core.Short(id),
 		"the account is contested: one of its devices reports that somebody else has restored it; compare "+
-			"safety numbers first (contact verify)")
+			"safety numbers first (contact verify)").Because(reason.Contested)
 }
 
 // Name returns an account's display name: the user's nickname for it, or else its own name.

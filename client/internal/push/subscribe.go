@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/pushwire"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -43,7 +44,7 @@ func (r *Registrar) Unavailable() error {
 		return err
 	}
 	if r.core.Quiet() {
-		return fault.New(fault.Denied, op, "quiet mode is on, and excludes them")
+		return fault.New(fault.Denied, op, "quiet mode is on, and excludes them").Because(reason.PushQuiet)
 	}
 	switch d := r.core.Net.Directory(); {
 	case d == nil:
@@ -51,7 +52,8 @@ func (r *Registrar) Unavailable() error {
 	case d.Protocol() < directory.PushProtocol:
 		return d.Require(op, directory.PushProtocol)
 	case !d.Pushes():
-		return fault.New(fault.Denied, op, "the cluster has no web endpoint: ask its operator to run swarmd web enable")
+		return fault.New(fault.Denied, op, "the cluster has no web endpoint: ask its operator to run swarmd web enable").
+			Because(reason.PushNotOffered)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package usernames
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -11,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/username"
 )
 
@@ -61,9 +63,11 @@ func (n *Names) Lookup(ctx context.Context, name username.Name) (*username.Recor
 	case err != nil:
 		return nil, err
 	case e.record == nil:
-		return nil, fault.New(fault.NotFound, "", "nobody has the username @%s", name)
+		return nil, fault.New(fault.NotFound, "", "nobody has the username @%s", name).
+			Because(reason.NoUsername, "username", "@"+fmt.Sprint(name))
 	case e.record.Until <= n.core.NowMS():
-		return nil, fault.New(fault.NotFound, "", "the username @%s has expired", name)
+		return nil, fault.New(fault.NotFound, "", "the username @%s has expired", name).
+			Because(reason.NoUsername, "username", "@"+fmt.Sprint(name))
 	}
 	return e.record, nil
 }

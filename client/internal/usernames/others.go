@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/internal/username"
 )
@@ -74,7 +75,7 @@ func (n *Names) Resolve(ctx context.Context, name username.Name) (ident.AccountI
 		return pin, nil
 	case r.Name != name:
 		return pin, fault.New(fault.NotFound, "", "nobody has the username @%s; did you mean @%s?", name,
-			r.Name)
+			r.Name).Because(reason.UsernameMistyped, "username", "@"+fmt.Sprint(r.Name))
 	}
 	return r.Account, n.Pin(r)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/username"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -40,9 +41,11 @@ func errNotHeld(name username.Name) error {
 
 func errTaken(name username.Name, e entry) error {
 	if e.record != nil && e.record.Name != name {
-		return fault.New(fault.Exists, "", "@%s looks too much like @%s, which is taken", name, e.record.Name)
+		return fault.New(fault.Exists, "", "@%s looks too much like @%s, which is taken", name, e.record.Name).
+			Because(reason.UsernameAlike, "username", "@"+fmt.Sprint(e.record.Name))
 	}
-	return fault.New(fault.Exists, "", "the username @%s is taken", name)
+	return fault.New(fault.Exists, "", "the username @%s is taken", name).
+		Because(reason.UsernameTaken, "username", "@"+fmt.Sprint(name))
 }
 
 // Claim implements client.UsernameHandle.Claim.
@@ -215,7 +218,8 @@ func (n *Names) handleOffer(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error
 	if m.From.Approved { // a stranger's offer only appears in the list
 		fx.Emit(core.Event{Kind: core.EventNotice, Contact: &m.Sender,
 			Text: fmt.Sprintf("%s offers you the username @%s; claim it to accept", core.Short(m.Sender),
-				name)})
+				name),
+			Reason: reason.Of(reason.UsernameOffered, "username", "@"+fmt.Sprint(name))})
 	}
 	return tx.Err()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/internal/username"
@@ -198,20 +199,20 @@ func (n *Names) maintain(ctx context.Context, h Holding) (err error) {
 	if err != nil {
 		return err
 	}
-	var notice string
+	var notice core.Event
 	_, err = n.change(h.Name, func(now *Holding) {
 		if now.State == h.State && now.Since == h.Since { // no other device has changed it meanwhile
 			notice = n.conclude(now, e)
 		}
 	})
-	if err == nil && notice != "" {
-		n.core.Announce(core.Event{Kind: core.EventNotice, Text: notice})
+	if err == nil && notice.Text != "" {
+		n.core.Announce(notice)
 	}
 	return err
 }
 
 // conclude updates h from the entry of its reconciled mailbox, and returns a notice for the user, if any.
-func (n *Names) conclude(h *Holding, e entry) (notice string) {
+func (n *Names) conclude(h *Holding, e entry) (notice core.Event) {
 	var holder ident.AccountID
 	if e.record != nil {
 		holder = e.record.Account
@@ -229,7 +230,8 @@ func (n *Names) conclude(h *Holding, e entry) (notice string) {
 		}
 	case h.State == Offered && holder == h.Peer:
 		h.State = transferred
-		return fmt.Sprintf("%s has accepted the username @%s", core.Short(holder), h.Name)
+		return core.Event{Kind: core.EventNotice, Reason: reason.Of(reason.UsernameAccepted, "username", "@"+string(h.Name)),
+			Text: fmt.Sprintf("%s has accepted the username @%s", core.Short(holder), h.Name)}
 	case holder == n.core.Me: // another device has added a key that has not arrived yet
 	default:
 		h.State, h.Peer = Lost, holder
@@ -237,10 +239,11 @@ func (n *Names) conclude(h *Holding, e entry) (notice string) {
 		if e.record != nil {
 			leadsTo = "another account, " + holder.String()
 		}
-		return fmt.Sprintf("your username @%s leads to %s: tell people to use your account ID until it is resolved",
-			h.Name, leadsTo)
+		return core.Event{Kind: core.EventNotice, Reason: reason.Of(reason.UsernameLost, "username", "@"+string(h.Name)),
+			Text: fmt.Sprintf("your username @%s leads to %s: tell people to use your account ID until it is resolved",
+				h.Name, leadsTo)}
 	}
-	return ""
+	return notice
 }
 
 // withdrawOffer records that the key in an open offer has been replaced.
@@ -254,7 +257,8 @@ func (n *Names) withdrawOffer(name username.Name) error {
 	if withdrawn && err == nil {
 		n.core.Announce(core.Event{Kind: core.EventNotice,
 			Text: fmt.Sprintf("the transfer of @%s was cancelled because a device was removed; repeat it",
-				name)})
+				name),
+			Reason: reason.Of(reason.TransferCancelled, "username", "@"+fmt.Sprint(name))})
 	}
 	return err
 }

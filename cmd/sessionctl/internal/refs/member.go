@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/username"
 )
 
@@ -46,7 +47,7 @@ func (f Finder) Member(ctx context.Context, g client.Group, s string) (ident.Acc
 	id, err := resolve(ctx, f, s, f.Client.ResolvePeer) // an ID, a link, or "me"
 	if errors.Is(err, fault.NotFound) {
 		e := cli.Fail("nobody in "+SayGroup(g)+" is called "+render.Printable(s),
-			fault.New(fault.NotFound, "", "no contact has that name either"))
+			fault.New(fault.NotFound, "", "no contact has that name either").Because(reason.NoPeer))
 		names := make([]string, len(people))
 		for i, p := range people {
 			names[i] = p.Label()

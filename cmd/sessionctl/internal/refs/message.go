@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // Message reads a reference to a message: last, last:PEER, or an ID or its first 7 or more digits, optionally
@@ -147,5 +148,5 @@ func (f Finder) lastMessage(ctx context.Context, ref string) (client.Message, er
 
 func (f Finder) noMessage(ref string) error {
 	return cli.Fail("no such message "+render.Printable(ref),
-		fault.New(fault.NotFound, "", "it is not stored on this device"), f.Self+" log")
+		fault.New(fault.NotFound, "", "it is not stored on this device").Because(reason.MessageGone), f.Self+" log")
 }

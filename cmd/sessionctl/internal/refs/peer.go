@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/username"
 )
 
@@ -171,7 +172,7 @@ func (f Finder) noPeer(ctx context.Context, s string, err error,
 	case IsGroupLink(s):
 		e.Try = []string{f.Self + " group join " + render.Printable(s)}
 	case errors.Is(err, fault.NotFound):
-		e.Cause = fault.New(fault.NotFound, "", "not among your contacts or groups")
+		e.Cause = fault.New(fault.NotFound, "", "not among your contacts or groups").Because(reason.NoPeer)
 		if len(f.Only) > 0 {
 			return e
 		}

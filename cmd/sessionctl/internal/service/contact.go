@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 	"github.com/starling-swarm/starling/internal/username"
 )
@@ -62,7 +63,7 @@ func (s *Service) AddContact(ctx context.Context,
 	return changed(p, "%s is a contact", refs.Say(refs.ContactName(p)))
 }
 
-var errNoAccount = fault.New(fault.NotFound, "", "no such account in this cluster")
+var errNoAccount = fault.New(fault.NotFound, "", "no such account in this cluster").Because(reason.NoAccount)
 
 // changePeer resolves a name with find, applies change, and leaves the flush to Finish.
 func changePeer[P ident.Peer, T any](ctx context.Context, s *Service, what, name string,

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -208,7 +209,8 @@ func (s *Service) Export(ctx context.Context,
 		v.Save = func(f client.Attachment, dir string) string {
 			path, err := c.SaveAttachment(ctx, f, dir)
 			if err != nil {
-				s.ui.Warn("file %s was not exported: %v", render.Printable(f.Name), err)
+				s.warn(reason.Of(reason.FileNotExported, "file", f.Name, "cause", err),
+					"file %s was not exported: %v", render.Printable(f.Name), err)
 			}
 			return path
 		}
@@ -252,7 +254,8 @@ func (s *Service) ExportArchive(ctx context.Context, id ident.Peer, w io.Writer)
 		}
 		in, err := c.SeekAttachment(ctx, f)
 		if err != nil {
-			s.ui.Warn("file %s was not exported: %v", render.Printable(f.Name), err)
+			s.warn(reason.Of(reason.FileNotExported, "file", f.Name, "cause", err),
+				"file %s was not exported: %v", render.Printable(f.Name), err)
 			return nil
 		}
 		return in

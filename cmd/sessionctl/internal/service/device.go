@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -39,7 +40,8 @@ func (s *Service) ApproveDevice(ctx context.Context,
 			d, err := c.Approve(ctx, refs.PlainCode(r.Code))
 			if errors.Is(err, fault.NotFound) {
 				err = cli.Fail("device approve", fault.New(fault.NotFound, "",
-					"no device is waiting with the code %s", render.Printable(r.Code)), s.hint("device list"))
+					"no device is waiting with the code %s", render.Printable(r.Code)).
+					Because(reason.NoWaitingDevice), s.hint("device list"))
 			}
 			return d, err
 		})
@@ -146,7 +148,8 @@ const followWait = 3 * time.Second
 func (s *Service) warnOfExposedGroups(ctx context.Context, c *client.Client) {
 	all, err := c.Groups(context.WithoutCancel(ctx))
 	if err != nil {
-		s.ui.Warn("the removed device may still read your groups: %v", err)
+		s.warn(reason.Of(reason.GroupsExposed),
+			"the removed device may still read your groups: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, followWait)
 	defer cancel()
@@ -163,7 +166,8 @@ func (s *Service) warnOfExposedGroups(ctx context.Context, c *client.Client) {
 		}
 	}
 	if len(names) > 0 {
-		s.ui.Warn("the removed device can still read %s: a group gets new keys when one of its admins is online",
+		s.warn(reason.Of(reason.GroupsExposed),
+			"the removed device can still read %s: a group gets new keys when one of its admins is online",
 			strings.Join(names, ", "))
 	}
 }

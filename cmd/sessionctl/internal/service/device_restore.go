@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // awaitedLabels returns the labels of the devices that have not been online since a restore of the cluster.
@@ -34,9 +35,10 @@ func (s *Service) warnAfterRestore(ctx context.Context, c *client.Client) (warne
 	if err != nil || len(labels) == 0 {
 		return false, err
 	}
-	s.ui.Warn("the cluster was restored from a backup, and these devices have not been online since: %s. If one of "+
-		"them knows newer keys, changing devices now locks it out until you enter the recovery phrase there. "+
-		"Bring them online first if you can", strings.Join(labels, ", "))
+	s.warn(reason.Of(reason.DevicesAwaited, "devices", strings.Join(labels, ", ")),
+		"the cluster was restored from a backup, and these devices have not been online since: %s. If one of "+
+			"them knows newer keys, changing devices now locks it out until you enter the recovery phrase there. "+
+			"Bring them online first if you can", strings.Join(labels, ", "))
 	return true, nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -110,7 +111,8 @@ func (s *Service) requestJoin(ctx context.Context, c *client.Client, ref string)
 		return g, nil
 	}
 	return g, cli.Fail("group join "+refs.SayGroup(g)+": "+view.MembershipText(g),
-		fault.New(fault.Denied, "", "an admin must invite this account again"), readmitHint(c, g))
+		fault.New(fault.Denied, "", "an admin must invite this account again").
+			Because(reason.GroupLinkOutdated), readmitHint(c, g))
 }
 
 // awaitJoin waits until the account is admitted or refused: until ctx ends if wait is set, otherwise briefly.

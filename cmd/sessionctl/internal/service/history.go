@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 	"github.com/starling-swarm/starling/internal/stall"
 )
@@ -163,9 +164,11 @@ func (s *Service) reportHistoryUpload(ctx context.Context, c *client.Client, d c
 		s.ui.Say("uploaded %s for %s", historySize(t), label)
 		s.warnOfSkippedFiles(t)
 	case err == nil || errors.Is(err, context.Canceled):
-		s.ui.Warn("uploaded %s for %s; the next command sends the rest", historyProgressText(t), label)
+		s.warn(reason.Of(reason.HistoryContinues),
+			"uploaded %s for %s; the next command sends the rest", historyProgressText(t), label)
 	default:
-		s.ui.Warn("the history was not transferred: %v", err)
+		s.warn(reason.Of(reason.HistoryFailed, "cause", err),
+			"the history was not transferred: %v", err)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/media"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -142,10 +143,11 @@ func (s *Service) thumbnail(what string, r sessionapi.AvatarRequest) ([]byte, er
 	switch {
 	case width == 0:
 		return nil, cli.Fail(what, fault.New(fault.Invalid, "", "%s is not a JPEG, PNG, GIF or WebP picture",
-			r.File))
+			r.File).Because(reason.BadPicture))
 	case small == nil:
 		return nil, cli.Fail(what, fault.New(fault.Invalid, "",
-			"%s (%d x %d pixels) is damaged or too large to decode; scale it down", r.File, width, height))
+			"%s (%d x %d pixels) is damaged or too large to decode; scale it down", r.File, width, height).
+			Because(reason.BadPicture))
 	}
 	return small, nil
 }
@@ -177,7 +179,8 @@ func (s *Service) previewLink(ctx context.Context, text string) *client.Link {
 	})
 	stop()
 	if err != nil {
-		s.ui.Warn("no link preview: %v", err)
+		s.warn(reason.Of(reason.NoPreview, "cause", err),
+			"no link preview: %v", err)
 		return nil
 	}
 	return &client.Link{URL: link, Title: truncate(page.Title, client.MaxTitle),

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/media"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/scratch"
 )
 
@@ -45,7 +46,8 @@ type fileSet struct {
 	limit   int64 // bytes of the largest file that can be sent
 	files   []client.File
 	closers []io.Closer
-	unclean []string // why files keep their metadata
+	unclean []string         // why files keep their metadata
+	asked   []*reason.Reason // the same for the graphical client
 }
 
 // add appends a file. The result is valid until the next call.
@@ -90,7 +92,7 @@ func (set *fileSet) consent(ctx context.Context) error {
 	case reasons == "" || ctx.Value(consentKey{}) != nil:
 		return nil
 	case set.s.interactive:
-		return ConsentError(reasons)
+		return fault.Wrap(fault.Invalid, "", ConsentError(reasons)).Because(reason.Several, "lines", set.asked)
 	}
 	for _, reason := range set.unclean {
 		set.s.ui.Warn("%s", reason)
@@ -116,7 +118,8 @@ func (set *fileSet) prepare(file *client.File, original bool) (changed bool, err
 	}
 	// The client may learn of a higher limit before it sends, and would then accept the file uncleaned.
 	tooLarge := fault.New(fault.Invalid, "send file", "%q is larger than %d bytes (%.4g MiB), the limit of this cluster",
-		file.Name, set.limit, float64(set.limit)/(1<<20))
+		file.Name, set.limit, float64(set.limit)/(1<<20)).
+		Because(reason.FileTooLarge, "file", file.Name, "limit", set.limit>>20)
 	if file.Size > set.limit {
 		return false, tooLarge
 	}
@@ -151,6 +154,7 @@ func (set *fileSet) prepare(file *client.File, original bool) (changed bool, err
 func (set *fileSet) keepsMetadata(file *client.File, why string) {
 	set.unclean = append(set.unclean, render.Printable(file.Name)+
 		": its metadata (location, time, camera) cannot be removed: "+why)
+	set.asked = append(set.asked, reason.Of(reason.KeepsMetadata, "file", file.Name))
 }
 
 func (set *fileSet) cleanPicture(file *client.File, in *scratch.Spool, original bool) ([]string, error) {

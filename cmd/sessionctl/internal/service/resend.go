@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -33,7 +34,7 @@ func (s *Service) Forward(ctx context.Context, r sessionapi.ForwardRequest) ([]S
 	}
 	if m.Deleted || m.Notice != nil {
 		return nil, cli.Fail("forward", fault.New(fault.Invalid, "",
-			"message %s was deleted or is a group notice", m.ID.Short()))
+			"message %s was deleted or is a group notice", m.ID.Short()).Because(reason.MessageGone))
 	}
 	to, err := s.findRecipients(ctx, c, r.To)
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -122,7 +123,7 @@ func (s *Service) parseSend(r sessionapi.SendRequest) (out client.Outgoing, stat
 		return out, 0, cli.Usage("send: the text is empty")
 	case len(r.Text) > client.MaxText:
 		return out, 0, cli.Fail("send", fault.New(fault.Invalid, "", "the text is longer than %d bytes",
-			client.MaxText))
+			client.MaxText).Because(reason.TextTooLong))
 	case len(r.Files) > client.MaxFiles:
 		return out, 0, cli.Fail("send", fault.New(fault.Invalid, "", "%d files, want at most %d in one message",
 			len(r.Files), client.MaxFiles))
@@ -205,7 +206,8 @@ func (s *Service) withMentions(ctx context.Context, c *client.Client, to ident.P
 	var ambiguous []string
 	out.Mentions, ambiguous = refs.Mentioned(out.Text, refs.PeopleOf(ctx, c, g))
 	for _, name := range ambiguous {
-		s.ui.Warn("%s matches several members, so it mentions nobody", render.Printable(name))
+		s.warn(reason.Of(reason.MentionAmbiguous, "name", name),
+			"%s matches several members, so it mentions nobody", render.Printable(name))
 	}
 	return out
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/webpage"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -37,6 +38,8 @@ type UI interface {
 type Unattended struct {
 	Yes    bool              // confirm destructive operations
 	OnWarn func(text string) // receives warnings; nil discards them
+	// OnReason, if set, receives the warnings that have an identifier instead of OnWarn.
+	OnReason func(*reason.Reason)
 }
 
 // Warn implements UI.
@@ -76,6 +79,15 @@ func (Unattended) Progress(string, func() (int, int, string)) func() { return fu
 
 // ProgressOfBytes implements UI.
 func (Unattended) ProgressOfBytes(string, func() (int64, int64)) func() { return func() {} }
+
+// warn gives a warning that the graphical client can translate.
+func (s *Service) warn(why *reason.Reason, format string, args ...any) {
+	if u, ok := s.ui.(Unattended); ok && u.OnReason != nil {
+		u.OnReason(why)
+	} else {
+		s.ui.Warn(format, args...)
+	}
+}
 
 // Config is the environment of a Service.
 type Config struct {

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/locale"
 	"github.com/starling-swarm/starling/internal/proxy"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -202,7 +203,8 @@ func (s *Service) setPreference(ctx context.Context, p preference,
 		return out, err
 	}
 	if inUse := c.Net().Proxy; p.name == proxySetting && !v.On && inUse != "" {
-		s.ui.Warn("the environment still names the proxy %s", inUse)
+		s.warn(reason.Of(reason.ProxyInEnvironment, "proxy", inUse),
+			"the environment still names the proxy %s", inUse)
 	}
 	return changed(v, "%s is %s on this device", p.name, SettingText(v))
 }

@@ -1,0 +1,172 @@
+package reason
+
+// Links and accounts.
+const (
+	BrokenLink       ID = "broken-link"
+	OtherCluster     ID = "other-cluster"
+	OwnAccount       ID = "own-account"
+	NoAccount        ID = "no-account"
+	NoPeer           ID = "no-peer"
+	Blocked          ID = "blocked"
+	Contested        ID = "contested"
+	BadName          ID = "bad-name"
+	NicknameTaken    ID = "nickname-taken"
+	BadUsername      ID = "bad-username"
+	UsernameTaken    ID = "username-taken"
+	UsernameAlike    ID = "username-alike"
+	NoUsername       ID = "no-username"
+	UsernameMistyped ID = "username-mistyped"
+	BadProxy         ID = "bad-proxy"
+)
+
+// Devices and recovery.
+const (
+	NoAccountOfPhrase ID = "no-account-of-phrase"
+	OtherPhrase       ID = "other-phrase"
+	OtherAccount      ID = "other-account"
+	PhraseNotKept     ID = "phrase-not-kept"
+	NoWaitingDevice   ID = "no-waiting-device"
+	CodeUsed          ID = "code-used"
+	DeviceRemoved     ID = "device-removed"
+	DeviceExpired     ID = "device-expired"
+	OwnAccountDeleted ID = "own-account-deleted"
+	ProfileCopied     ID = "profile-copied"
+	KeysForked        ID = "keys-forked"
+	BackupNotHeld     ID = "backup-not-held"
+)
+
+// Messages and files.
+const (
+	TextTooLong        ID = "text-too-long"
+	MessageTooLong     ID = "message-too-long"
+	MessageGone        ID = "message-gone"
+	OnlyTextsResent    ID = "only-texts-resent"
+	TimePassed         ID = "time-passed"
+	FilesScheduledLate ID = "files-scheduled-late"
+	AlreadySent        ID = "already-sent"
+	FileTooLarge       ID = "file-too-large"
+	FileExpired        ID = "file-expired"
+	KeepsMetadata      ID = "keeps-metadata"
+	DiskFull           ID = "disk-full"
+	BadPicture         ID = "bad-picture"
+)
+
+// Groups.
+const (
+	NotAdmin          ID = "not-admin"
+	NotMember         ID = "not-member"
+	AlreadyMembers    ID = "already-members"
+	OwnRole           ID = "own-role"
+	NoRequest         ID = "no-request"
+	GroupLinkClosed   ID = "group-link-closed"
+	GroupLinkOutdated ID = "group-link-outdated"
+	TooManyGroupLinks ID = "too-many-group-links"
+	TooManyGroups     ID = "too-many-groups"
+	AdminActive       ID = "admin-active"
+	TakenOver         ID = "taken-over"
+)
+
+// Push notifications.
+const (
+	PushQuiet              ID = "push-quiet"
+	PushNotOffered         ID = "push-not-offered"
+	PushServiceUnknown     ID = "push-service-unknown"
+	PushServiceUnreachable ID = "push-service-unreachable"
+	PushRefused            ID = "push-refused"
+	PushRegistration       ID = "push-registration"
+	TooOften               ID = "too-often"
+)
+
+// Notices.
+const (
+	HistoryMissing      ID = "history-missing"
+	HistoryExpired      ID = "history-expired"
+	HistoryLost         ID = "history-lost"
+	DownloadsPaused     ID = "downloads-paused"
+	FilesWait           ID = "files-wait"
+	InvitedGroupFailed  ID = "invited-group-failed"
+	ScheduledFailed     ID = "scheduled-failed"
+	BackupStale         ID = "backup-stale"
+	BackupFull          ID = "backup-full"
+	BackupDamaged       ID = "backup-damaged"
+	QueuedElsewhere     ID = "queued-elsewhere"
+	Unconfirmed         ID = "unconfirmed"
+	LongOffline         ID = "long-offline"
+	Undecryptable       ID = "undecryptable"
+	ClusterRestored     ID = "cluster-restored"
+	RemovalUnreported   ID = "removal-unreported"
+	RemovalRefused      ID = "removal-refused"
+	DeviceSilent        ID = "device-silent"
+	MailboxFilling      ID = "mailbox-filling"
+	UsernameOffered     ID = "username-offered"
+	UsernameAccepted    ID = "username-accepted"
+	UsernameLost        ID = "username-lost"
+	TransferCancelled   ID = "transfer-cancelled"
+	InGroup             ID = "in-group"
+	GroupKeysForced     ID = "group-keys-forced"
+	GroupMemberFaulty   ID = "group-member-faulty"
+	GroupMemberForged   ID = "group-member-forged"
+	GroupMessagesMissed ID = "group-messages-missed"
+	GroupChangeFailed   ID = "group-change-failed"
+	GroupRoleLost       ID = "group-role-lost"
+	GroupPinUndone      ID = "group-pin-undone"
+	GroupFull           ID = "group-full"
+	GroupJoinFailed     ID = "group-join-failed"
+	GroupAbandoned      ID = "group-abandoned"
+	TakeOverEnded       ID = "take-over-ended"
+	TakeOverLapsed      ID = "take-over-lapsed"
+)
+
+// Warnings of operations.
+const (
+	DevicesAwaited     ID = "devices-awaited"
+	GroupsExposed      ID = "groups-exposed"
+	MentionAmbiguous   ID = "mention-ambiguous"
+	HistoryFailed      ID = "history-failed"
+	HistoryContinues   ID = "history-continues"
+	FileNotExported    ID = "file-not-exported"
+	NoPreview          ID = "no-preview"
+	ProxyInEnvironment ID = "proxy-in-environment"
+)
+
+// Refusals of nodes.
+const (
+	InvitationUnknown  ID = "invitation-unknown"
+	InvitationUsed     ID = "invitation-used"
+	InvitationRevoked  ID = "invitation-revoked"
+	InvitationExpired  ID = "invitation-expired"
+	InvitationNeeded   ID = "invitation-needed"
+	MayNotInvite       ID = "may-not-invite"
+	TooManyInvitations ID = "too-many-invitations"
+	AccessRevokedFor   ID = "access-revoked-for"
+	AccessRevoked      ID = "access-revoked"
+	ClockWrong         ID = "clock-wrong"
+)
+
+// Stored causes of messages and groups.
+const (
+	MessageExpired     ID = "message-expired"
+	MessageUnconfirmed ID = "message-unconfirmed"
+	RecipientRestored  ID = "recipient-restored"
+	RecipientDeleted   ID = "recipient-deleted"
+	QueuedOnRemoved    ID = "queued-on-removed"
+	LostByCluster      ID = "lost-by-cluster"
+	FileGone           ID = "file-gone"
+	GroupForked        ID = "group-forked"
+	GroupKeysUnknown   ID = "group-keys-unknown"
+	GroupKeysLost      ID = "group-keys-lost"
+	GroupKeysRequested ID = "group-keys-requested"
+)
+
+// The state of the network.
+const (
+	OneCopy          ID = "one-copy"
+	TwoCopies        ID = "two-copies"
+	NoAnonymity      ID = "no-anonymity"
+	TwoRelays        ID = "two-relays"
+	DirectoryExpired ID = "directory-expired"
+	PathRelated      ID = "path-related"
+	PathStores       ID = "path-stores"
+	PathShort        ID = "path-short"
+	PathExposed      ID = "path-exposed"
+)
