@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/desktop"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/webui"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/clictx"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -161,7 +163,7 @@ func (a *app) runDesktop(ctx context.Context, atLogin bool) error {
 	}
 	return a.servePage(ctx, listeners, true, func(ctx context.Context, w *window) {
 		if atLogin && w.server.IsLocked() {
-			w.Notify("start", "Starling", "Enter your password to receive messages", false,
+			w.Notify("start", "Starling", webui.LockedNotice(systemLanguage()), false,
 				func() { _ = w.server.Show("", "") })
 		}
 		w.background.Go(func() {
@@ -204,4 +206,10 @@ func (a *app) changeLauncher(verb string, change func(desktop.App) (string, erro
 	return a.Answer("desktop.launcher", doc, func(w io.Writer, st render.Style) {
 		fmt.Fprintf(w, "%s %sed %s\n", st.Green("✓"), verb, render.Printable(doc.File))
 	})
+}
+
+// systemLanguage returns the language of a POSIX locale, such as de_DE, or "".
+func systemLanguage() string {
+	tag, _, _ := strings.Cut(cmp.Or(os.Getenv("LC_ALL"), os.Getenv("LC_MESSAGES"), os.Getenv("LANG")), ".")
+	return tag
 }

@@ -207,6 +207,7 @@ func (p *page) seesNo(text string) {
 type control struct {
 	role, name string
 	id         cdp.BackendNodeID
+	focused    bool
 }
 
 // controls returns what assistive technology finds on the page, in reading order.
@@ -228,7 +229,8 @@ func (p *page) controls() (all []control) {
 			return
 		}
 		if !n.Ignored {
-			all = append(all, control{value(n.Role), value(n.Name), n.BackendDOMNodeID})
+			focused := slices.ContainsFunc(n.Properties, func(p *accessibility.Property) bool { return p.Name == "focused" })
+			all = append(all, control{value(n.Role), value(n.Name), n.BackendDOMNodeID, focused})
 		}
 		for _, child := range n.ChildIDs {
 			walk(byID[child])
@@ -339,9 +341,8 @@ var needsName = []string{"button", "link", "textbox", "searchbox", "checkbox", "
 	"slider",
 	"spinbutton", "option", "image", "dialog", "progressbar", "meter"}
 
-// screen checks that every control has a name. With -shots, it also
-// saves the screen in four widths.
-func (p *page) screen(name string) {
+// checkNames checks that every control has a name.
+func (p *page) checkNames(name string) {
 	p.t.Helper()
 	for _, c := range p.controls() {
 		if c.name == "" && slices.Contains(needsName, c.role) {
@@ -349,6 +350,12 @@ func (p *page) screen(name string) {
 				call(p, dom.GetOuterHTML, dom.GetOuterHTMLParams{BackendNodeID: c.id}).OuterHTML)
 		}
 	}
+}
+
+// screen is checkNames. With -shots, it also saves the screen in four widths.
+func (p *page) screen(name string) {
+	p.t.Helper()
+	p.checkNames(name)
 	if *shots == "" {
 		return
 	}

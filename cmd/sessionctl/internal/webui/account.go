@@ -3,15 +3,16 @@ package webui
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // Preferences of this device.
@@ -25,8 +26,9 @@ const (
 	prefSecret   = "ui-secret"   // see derive
 	prefLanguage = "ui-language" // of the browser that was used last, for notifications
 	prefSpelling = "ui-spelling"
-	prefTone     = "ui-tone" // one of skinTones; "": none
-	prefLock     = "ui-lock" // minutes without use until the profile is locked; "": never
+	prefHelpKey  = "ui-help-key" // off: the key ? does not open the list of shortcuts
+	prefTone     = "ui-tone"     // one of skinTones; "": none
+	prefLock     = "ui-lock"     // minutes without use until the profile is locked; "": never
 )
 
 // account is an open profile, with the state that only its events carry.
@@ -51,7 +53,7 @@ type account struct {
 	offline   error // why; nil while connected or connecting
 	online    bool
 	diskFull  bool
-	notices   []string             // until they are dismissed
+	notices   []notice             // until they are dismissed
 	typing    map[string]time.Time // by conversation: until when
 	pictures  map[string][]byte    // cache of avatars
 	names     map[string]namesakes // cache, by group; "": the contacts
@@ -60,6 +62,14 @@ type account struct {
 	pushFault string    // why the browser has no working subscription
 	usedAt    time.Time // when the user last did something in a tab
 }
+
+// A notice is a message of the client for a banner.
+type notice struct {
+	text string         // in English; it identifies the notice
+	why  *reason.Reason // can be nil
+}
+
+func (n notice) is(id reason.ID) bool { return n.why != nil && n.why.ID == id }
 
 func newAccount(s *Server, c *client.Client) *account {
 	a := &account{srv: s, c: c, me: c.Account().ID,
@@ -119,9 +129,11 @@ func (a *account) apply(e client.Event) {
 	case client.EventMessage:
 		delete(a.typing, conversation)
 	case client.EventNotice:
-		if text := plain.Text(e.Text); e.Message == nil && !slices.Contains(a.notices, text) &&
-			!strings.HasPrefix(text, pausedNotice) {
-			a.notices = append(a.notices[max(0, len(a.notices)+1-maxNotices):], text)
+		n := notice{plain.Text(e.Text), fault.ReasonOf(e.Cause)}
+		known := slices.ContainsFunc(a.notices, func(o notice) bool { return o.text == n.text })
+		// Paused downloads have a banner that ends by itself.
+		if e.Message == nil && !known && !n.is(reason.DownloadsPaused) {
+			a.notices = append(a.notices[max(0, len(a.notices)+1-maxNotices):], n)
 		}
 	case client.EventContact, client.EventGroup, client.EventAccount, client.EventGap:
 		clear(a.pictures)
@@ -129,7 +141,8 @@ func (a *account) apply(e client.Event) {
 	}
 	a.mu.Unlock()
 	// The state of the connection is cheap to draw, and explains what follows.
-	if parts == frame || !a.burst.defers() {
+	inBurst := parts != frame && a.burst.defers()
+	if !inBurst {
 		a.srv.each(func(t *tab) {
 			if conversation != "" && conversation != t.showing() {
 				t.invalidate(parts &^ thread)
@@ -140,7 +153,7 @@ func (a *account) apply(e client.Event) {
 	}
 	switch m := e.Message; {
 	case m != nil && (e.Kind == client.EventMessage || e.Kind == client.EventNotice):
-		a.announce(m)
+		a.background().announce(m, inBurst)
 	case m != nil && m.Deleted:
 		a.withdraw(conversation)
 	case e.Kind == client.EventGroup && e.Group != nil:

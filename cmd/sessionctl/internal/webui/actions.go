@@ -9,7 +9,6 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
-	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
@@ -184,11 +183,11 @@ func (k *call) saveDraft() error {
 
 func (k *call) forward() error {
 	if len(k.args["peer"]) == 0 {
-		return cli.Usage("choose at least one conversation")
+		return problem("Choose at least one conversation")
 	}
 	err := forEachMessage(op((*svc).Forward))(k)
 	if err == nil {
-		k.toast("Forwarded")
+		k.toast(k.T("Forwarded"))
 	}
 	return err
 }
@@ -205,14 +204,14 @@ func (k *call) markPlayed() error {
 func (k *call) write() error {
 	typed := refs.LinkIn(k.args.Get("name"))
 	if client.IsClusterLink(typed) {
-		return cli.Usage("this link is for people without an account, and you have one")
+		return problem("This link is for people without an account, and you have one")
 	}
 	if opensChat(typed) {
 		k.showDialog("link", url.Values{"link": {typed}})
 		return nil
 	}
 	if refs.IsGroupLink(typed) {
-		return cli.Usage(brokenLink)
+		return errBrokenLink
 	}
 	if isBareName(typed) {
 		known, err := k.known(typed)
@@ -263,7 +262,12 @@ func (k *call) safety() error {
 	return nil
 }
 
+var errNoName = problem("Enter a name")
+
 func (k *call) createGroup() error {
+	if strings.TrimSpace(k.args.Get("name")) == "" {
+		return errNoName
+	}
 	return withMembers(func(k *call) error {
 		g, err := perform(k, (*svc).CreateGroup)
 		if err == nil {
@@ -274,6 +278,9 @@ func (k *call) createGroup() error {
 }
 
 func (k *call) setGroupInfo() error {
+	if strings.TrimSpace(k.args.Get("name")) == "" {
+		return errNoName
+	}
 	g, err := perform(k, (*svc).ShowGroup)
 	if err == nil && g.Name != k.args.Get("name") {
 		err = op((*svc).RenameGroup)(k)

@@ -8,9 +8,9 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
-	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/proxy"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -18,7 +18,7 @@ import (
 func (k *call) set() error {
 	name, value := k.args.Get("name"), k.args.Get("value")
 	switch {
-	case slices.Contains([]string{prefTheme, prefNotify, prefOffered, prefSpelling, prefTone, prefLock}, name):
+	case slices.Contains([]string{prefTheme, prefNotify, prefOffered, prefSpelling, prefHelpKey, prefTone, prefLock}, name):
 		defer k.srv.redraw()
 		return k.c.SetPreference(k.ctx, name, value)
 	case name == "links" || name == "download-size" || name == service.LanguageSetting ||
@@ -29,6 +29,9 @@ func (k *call) set() error {
 }
 
 func (k *call) setProxy() error {
+	if _, err := proxy.Parse(k.args.Get("proxy")); err != nil {
+		return err
+	}
 	defer k.srv.redraw()
 	_, err := k.svc.SetSetting(k.ctx, sessionapi.SettingRequest{Name: "proxy", Value: k.args.Get("proxy")})
 	return err
@@ -50,7 +53,7 @@ func (k *call) advanceSetup() error {
 		for i, n := range askedWords(k.me) {
 			if typed := k.args["word"]; i >= len(typed) ||
 				!strings.EqualFold(strings.TrimSpace(typed[i]), strings.Fields(kept)[n-1]) {
-				return cli.Usage("that is not word number %d; go back and check your copy", n)
+				return problem("That is not word number {number}; go back and check your copy", "number", n)
 			}
 		}
 		if err := k.forgetPhrase(); err != nil {
@@ -79,7 +82,7 @@ func (k *call) showPhrase() error {
 func (k *call) checkPhrase() error {
 	err := k.c.CheckPhrase(k.args.Get("phrase"))
 	if err == nil {
-		k.toast("These words restore this account")
+		k.toast(k.T("These words restore this account"))
 	}
 	return err
 }
@@ -102,7 +105,7 @@ func (k *call) addDevice() (err error) {
 			NoHistory: noHistory})
 	}
 	if err == nil {
-		k.toast("The device is linked")
+		k.toast(k.T("The device is linked"))
 	}
 	return err
 }
@@ -110,7 +113,7 @@ func (k *call) addDevice() (err error) {
 func (k *call) sendHistory() error {
 	err := op((*svc).SendHistory)(k)
 	if err == nil {
-		k.toast("Your messages are on their way to that device")
+		k.toast(k.T("Your messages are on their way to that device"))
 	}
 	return err
 }
@@ -118,7 +121,7 @@ func (k *call) sendHistory() error {
 func (k *call) contest() error {
 	_, err := k.svc.Contest(k.ctx, sessionapi.NoParams{})
 	if err == nil {
-		k.toast("Your contacts were warned")
+		k.toast(k.T("Your contacts were warned"))
 	}
 	return err
 }
@@ -131,23 +134,23 @@ func (k *call) dismiss() error {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.notices = slices.DeleteFunc(k.notices, func(text string) bool { return text == k.args.Get("text") })
+	k.notices = slices.DeleteFunc(k.notices, func(n notice) bool { return n.text == k.args.Get("text") })
 	return nil
 }
 
 func (k *call) setPassword() error {
 	password := k.args.Get("new")
 	if password != k.args.Get("again") {
-		return cli.Usage("the two new passwords differ")
+		return problem("The two new passwords differ")
 	}
 	if err := k.c.SetPassword(k.args.Get("password"), password, ""); err != nil {
 		return err
 	}
 	k.srv.redraw()
 	if password == "" {
-		k.toast("Password removed")
+		k.toast(k.T("Password removed"))
 	} else {
-		k.toast("Password set")
+		k.toast(k.T("Password set"))
 	}
 	return nil
 }

@@ -12,7 +12,6 @@ import (
 	"filippo.io/age"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
@@ -29,7 +28,7 @@ type pendingBackup struct{ id, password, passphrase string }
 func (k *call) prepareBackup() error {
 	b := &pendingBackup{rand.Text(), k.args.Get("password"), k.args.Get("passphrase")}
 	if b.passphrase == "" || b.passphrase != k.args.Get("again") {
-		return cli.Usage("enter the same passphrase twice")
+		return problem("Enter the same passphrase twice")
 	}
 	k.mu.Lock()
 	k.backup = b
@@ -49,7 +48,7 @@ func serveBackup(k *call, w http.ResponseWriter, r *http.Request) {
 	}
 	offerDownload(w, time.Now().Format("Starling 2006-01-02.age"))
 	if err := k.exportProfile(w, b); err != nil {
-		k.toast("The profile was not exported. " + describe(err))
+		k.toast(k.T("The profile was not exported. {cause}", "cause", k.tab.describe(err)))
 		panic(http.ErrAbortHandler) // so that the browser keeps no partial file
 	}
 }
@@ -85,8 +84,10 @@ func (s *Server) serveImport(w http.ResponseWriter, r *http.Request) {
 	err := s.runProfileAction(nil, func(*Server, *call) error { return s.importProfile(r) })
 	_, _ = io.Copy(io.Discard, r.Body) // a browser reads no response before it has sent everything
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	_, _ = io.WriteString(w, describe(err))
+	_, _ = io.WriteString(w, t.describe(err))
 }
+
+var errNoExport = problem("The file is damaged, or is not an exported profile")
 
 func (s *Server) importProfile(r *http.Request) error {
 	parts, err := r.MultipartReader()
@@ -109,14 +110,16 @@ func (s *Server) importProfile(r *http.Request) error {
 	opened, err := age.Decrypt(file, ids...)
 	switch {
 	case errors.As(err, new(*age.NoIdentityMatchError)):
-		return fault.New(fault.Denied, "", "the passphrase is wrong")
+		return problem("The passphrase is wrong")
 	case errors.Is(err, fault.Limited):
-		return err
+		return problem("This device has too little free memory for the passphrase")
 	case err != nil:
-		return fault.New(fault.Invalid, "", "the file is damaged, or is not an exported profile")
+		return errNoExport
 	}
-	if err := client.Import(s.cfg.Session.ProfileDir(), opened); err != nil {
-		return cli.UserFile(err)
+	if err := client.Import(s.cfg.Session.ProfileDir(), opened); errors.Is(err, fault.Corrupt) {
+		return errNoExport
+	} else if err != nil {
+		return err
 	}
 	return s.openOrAsk()
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // A call is one action, request or rendering of a tab. It keeps the profile open while it runs.
@@ -36,7 +37,8 @@ func (t *tab) begin(ctx context.Context, args url.Values) (k *call, done func())
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(a.ctx, cancel)
 	// The page has asked for confirmation already.
-	ui := service.Unattended{Yes: true, OnWarn: func(text string) { k.toast(advice(text)) }}
+	ui := service.Unattended{Yes: true, OnWarn: func(text string) { k.toast(k.wording().explainText(text)) },
+		OnReason: func(why *reason.Reason) { k.toast(k.wording().explain(why)) }}
 	k.ctx, k.svc = ctx, t.srv.cfg.Service.Interactive(ui).With(&uploads{}, t.zone)
 	return k, func() {
 		stop()
@@ -53,9 +55,8 @@ func (k *call) then(change func(*view)) {
 	})
 }
 
-func (k *call) toast(text string) {
-	k.tab.post(func() { k.tab.command("toast", sentence(text)) })
-}
+// toast shows a text that is translated already.
+func (k *call) toast(text string) { k.tab.tell("toast", text) }
 
 // showDialog opens a dialog with values that an action has computed.
 func (k *call) showDialog(name string, args url.Values) {
@@ -136,7 +137,7 @@ func (s *Server) attempt(name string, action func() error) error {
 	err := contain.Run(action)
 	if p, ok := errors.AsType[*contain.Panic](err); ok {
 		s.failures.Note("action "+name, p.Error())
-		return fault.New(fault.Internal, "", "that failed because of an error in Starling")
+		return problem("That failed because of an error in Starling")
 	}
 	return err
 }
@@ -147,7 +148,7 @@ func runAction(k *call, name string) error {
 		return fault.New(fault.NotFound, "", "there is no action %q", name)
 	}
 	if k.account == nil {
-		return fault.New(fault.Denied, "", "the profile is locked")
+		return problem("Starling is locked")
 	}
 	return action(k)
 }

@@ -130,7 +130,7 @@ func (k *call) own(c *client.Call) {
 		info := c.Info()
 		text := info.Reason.Text()
 		if info.Reason == calls.NoAnswer && info.Cause != nil {
-			text = describe(info.Cause)
+			text = t.describe(info.Cause)
 		}
 		if info.Reason != calls.Cancelled { // the user has just done that
 			t.tell("call-ended", map[string]any{"text": sentence(text), "dropped": info.Reason != calls.HungUp})

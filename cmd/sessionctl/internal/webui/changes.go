@@ -3,12 +3,9 @@ package webui
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/plain"
 )
 
@@ -43,44 +40,11 @@ func (p *page) changeLines(window []client.Message, older, newer bool) map[int][
 
 func (p *page) changeText(change client.ContactChange) string {
 	if change.Timer != nil {
-		return timerText(p.Name(change.By), *change.Timer)
+		return narrator{p.call, p.Conversation}.timer(change.By, *change.Timer)
 	}
 	if change.NewName == "" {
-		return fmt.Sprintf("“%s” removed their name", plain.Line(change.OldName))
+		return p.T("“{name}” removed their name", "name", plain.Line(change.OldName))
 	}
-	return fmt.Sprintf("“%s” changed their name to “%s”", plain.Line(change.OldName), plain.Line(change.NewName))
-}
-
-func timerText(by string, t client.Timer) string {
-	switch {
-	case t.After == 0:
-		return by + " turned off disappearing messages"
-	case t.AfterRead:
-		return by + " set messages to disappear " + longSpan(t.After) + " after reading"
-	}
-	return by + " set messages to disappear after " + longSpan(t.After)
-}
-
-// noticeText returns the sentence of a notice, with namesakes marked.
-func (p *page) noticeText(m *client.Message) string {
-	text, done := m.Text, ""
-	if m.Notice.Kind == client.NoticeTimer {
-		text = spellDurations(text)
-	}
-	for _, id := range append([]ident.AccountID{m.Notice.By}, m.Notice.Members...) {
-		if id == p.me || id == (ident.AccountID{}) {
-			continue
-		}
-		name := refs.Called(p.ctx, p.c, id)
-		before, after, found := strings.Cut(text, naming.Spoken(name))
-		if !found {
-			continue
-		}
-		shown := p.nameIn(p.ctx, m.Conversation, id)
-		if shown == plain.Line(name) {
-			shown = naming.Spoken(name)
-		}
-		done, text = done+before+shown, after
-	}
-	return sentence(done + text)
+	return p.T("“{name}” changed their name to “{text}”", "name", plain.Line(change.OldName),
+		"text", plain.Line(change.NewName))
 }

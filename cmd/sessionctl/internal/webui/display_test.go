@@ -39,7 +39,7 @@ func TestAnyTextIsSplitAndSummarized(t *testing.T) {
 				t.Errorf("%q: got %q, want all of it but marks", text, got)
 			}
 		}
-		line := summaryOf(&client.Message{Text: text})
+		line := (&call{tab: &tab{}}).summaryOf(&client.Message{Text: text})
 		if !utf8.ValidString(line) || line != plain.Line(line) {
 			t.Errorf("%q: got the summary %q, want one printable line", text, line)
 		}
@@ -110,7 +110,7 @@ func TestAnyTextIsShownEverywhere(t *testing.T) {
 				all.Write(one.Bytes())
 				p.Avatar(bob.id(), text)
 				lookOf(text)
-				advice(text)
+				p.Explain(text)
 			}
 		})
 		checkEscaped(t, all.String())

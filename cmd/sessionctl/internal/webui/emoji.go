@@ -12,12 +12,12 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// emojiGroup is a tab of the emoji picker.
+// emojiGroup is a tab of the emoji picker. Its Name is Unicode's, and the ID of a message.
 type emojiGroup struct{ Name, Symbol string }
 
-var emojiGroups = []emojiGroup{{"Common", "🕘"}, {"Smileys & Emotion", "😀"}, {"People & Body", "👋"},
-	{"Animals & Nature", "🐻"}, {"Food & Drink", "🍎"}, {"Travel & Places", "🚲"}, {"Activities", "⚽"},
-	{"Objects", "💡"}, {"Symbols", "🔣"}, {"Flags", "🏁"}}
+var emojiGroups = []emojiGroup{{msg("Common"), "🕘"}, {msg("Smileys & Emotion"), "😀"}, {msg("People & Body"), "👋"},
+	{msg("Animals & Nature"), "🐻"}, {msg("Food & Drink"), "🍎"}, {msg("Travel & Places"), "🚲"},
+	{msg("Activities"), "⚽"}, {msg("Objects"), "💡"}, {msg("Symbols"), "🔣"}, {msg("Flags"), "🏁"}}
 
 var commonEmoji = strings.Fields("👍 ❤️ 😂 🎉 🙏 😊 😍 🥰 😮 😢 😭 😅 🤣 😉 🙂 😀 😎 🤔 🙄 😬 😴 🤗 🥳 😇 " +
 	"👏 🙌 👌 💪 👋 🤞 👀 👎 🔥 ✨ 💯 ✅ ❌ ⭐ ☕ 🍻")
@@ -142,11 +142,15 @@ func (p *page) QuickReactions() (out []string) {
 	return out
 }
 
-// toneChoices returns a hand in each skin tone, named by the tone.
-func toneChoices() []emoji {
-	choices := []emoji{{Character: "✋"}}
+// toneChoice is a hand in a skin tone, with the ID of its label.
+type toneChoice struct{ Character, Name, Label string }
+
+func toneChoices() []toneChoice {
+	labels := []string{msg("Skin tone: light"), msg("Skin tone: medium-light"), msg("Skin tone: medium"),
+		msg("Skin tone: medium-dark"), msg("Skin tone: dark")}
+	choices := []toneChoice{{"✋", "", msg("Skin tone: none")}}
 	for i, tone := range skinTones {
-		choices = append(choices, emoji{Character: "✋" + string(rune(0x1f3fb+i)), Name: tone})
+		choices = append(choices, toneChoice{"✋" + string(rune(0x1f3fb+i)), tone, labels[i]})
 	}
 	return choices
 }

@@ -16,7 +16,7 @@ func serveExport(k *call, w http.ResponseWriter, r *http.Request) {
 	}
 	offerDownload(w, "Starling chat "+peer.Short()+".zip")
 	if err := k.svc.ExportArchive(k.ctx, peer, w); err != nil && r.Context().Err() == nil {
-		k.toast("The export is incomplete. " + describe(err))
+		k.toast(k.T("The export is incomplete. {cause}", "cause", k.tab.describe(err)))
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // kindOf returns how a file is presented: as a picture, voice, audio, video or file. It rests on what the sender
@@ -40,7 +42,7 @@ func (k *call) attachment(id string) (m client.Message, f client.Attachment, err
 	m, err = k.message(ref)
 	i, numberErr := strconv.Atoi(number)
 	if err != nil || numberErr != nil || i < 0 || i >= len(m.Attachments) || m.Request {
-		return m, f, fault.New(fault.NotFound, "", "the file is gone")
+		return m, f, fault.New(fault.NotFound, "", "the file is gone").Because(reason.FileGone)
 	}
 	return m, m.Attachments[i], nil
 }
@@ -92,7 +94,7 @@ func serveFile(k *call, w http.ResponseWriter, r *http.Request) {
 			in, err := k.c.SeekAttachment(k.ctx, f)
 			if err != nil {
 				if r.Context().Err() == nil {
-					k.toast(f.Name + ": " + describe(err))
+					k.toast(k.language().Isolate(plain.Line(f.Name)) + ": " + k.tab.describe(err))
 				}
 				w.WriteHeader(http.StatusNoContent) // the browser stays on the page and saves nothing
 				return

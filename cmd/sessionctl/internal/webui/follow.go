@@ -7,7 +7,6 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/internal/admission"
-	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
@@ -15,7 +14,7 @@ import (
 // Anybody can send a link, and any site can open one. A link therefore only leads to a screen that says what it does,
 // and a button on that screen does it.
 
-var errBusy = cli.Usage("the link was not used; finish this step or go back, and then open it again")
+var errBusy = problem("The link was not used; finish this step or go back, and then open it again")
 
 // follow handles a link with which the app was opened. Unlike the profileActions, it interrupts nothing.
 func (s *Server) follow(k *call) error {
@@ -29,7 +28,7 @@ func (s *Server) follow(k *call) error {
 	case !s.takesLinks():
 		return errBusy
 	case !hasAccount && opensChat(link):
-		return cli.Usage("this link leads to a chat; set up your account first, and then open it again")
+		return problem("This link leads to a chat; set up your account first, and then open it again")
 	case !hasAccount:
 		err := s.chooseCluster(&call{ctx: k.ctx, args: url.Values{"link": {link}}})
 		if inBrowser && isUnanswered(err) {
@@ -37,13 +36,13 @@ func (s *Server) follow(k *call) error {
 		}
 		return err
 	case client.IsDeviceLink(link):
-		return cli.Usage("this device already has an account, so it cannot be linked to another")
+		return problem("This device already has an account, so it cannot be linked to another")
 	case client.IsClusterLink(link):
 		return k.offerClusterLink(s.cfg.Session.Client, link)
 	case opensChat(link):
 		k.showDialog("link", url.Values{"link": {link}})
 	default:
-		return cli.Usage("that is not a Starling link")
+		return problem("That is not a Starling link")
 	}
 	return nil
 }
@@ -58,7 +57,7 @@ func (s *Server) takesLinks() bool {
 // showOffer asks whether to use a device link. Nothing is sent meanwhile.
 func (s *Server) showOffer(link string) error {
 	if !refs.IsLink(link) {
-		return cli.Usage(brokenLink)
+		return errBrokenLink
 	}
 	s.setStart(func(st *start) {
 		st.Back = "cluster"
@@ -76,7 +75,7 @@ func (s *Server) acceptOffer(k *call) error {
 	shown := s.start
 	s.mu.Unlock()
 	if shown.Step != "offer" || shown.Offer != k.args.Get("link") {
-		return cli.Usage("the link was not used; open it again")
+		return problem("The link was not used; open it again")
 	}
 	paired, err := s.cfg.Session.ConfigFor(k.ctx, shown.Offer)
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/admission"
-	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -50,7 +49,7 @@ func (k *call) invite() error {
 func (k *call) showStanding() error {
 	s, err := perform(k, (*svc).InviteStatus)
 	if errors.Is(err, fault.NotFound) {
-		k.toast("Anyone can use this server, so its operator keeps no labels")
+		k.toast(k.T("Anyone can use this server, so its operator keeps no labels"))
 		return nil
 	}
 	if err == nil {
@@ -73,11 +72,11 @@ func (k *call) offerClusterLink(c *client.Client, link string) error {
 	news, err := c.LinkNews(k.ctx, link)
 	switch {
 	case errors.Is(err, fault.Denied):
-		return cli.Usage("you already have an account, and this link is for another server")
+		return problem("You already have an account, and this link is for another server")
 	case err != nil:
 		return err
 	case len(news.Addresses) == 0 && !news.Contact && news.Groups == 0 && !news.Admission:
-		k.toast("You already have an account, so the link was not used")
+		k.toast(k.T("You already have an account, so the link was not used"))
 		return nil
 	}
 	k.showDialog("cluster-link", url.Values{"link": {link}, "address": news.Addresses,
@@ -90,7 +89,7 @@ func (k *call) offerClusterLink(c *client.Client, link string) error {
 func (k *call) pasteClusterLink() error {
 	link := ident.Pasted(k.args.Get("link"))
 	if !client.IsClusterLink(link) || client.IsDeviceLink(link) {
-		return cli.Usage("paste the whole link; it contains starling:cluster/ or starling:invite/")
+		return problem("Paste the whole link; it contains starling:cluster/ or starling:invite/")
 	}
 	return k.offerClusterLink(k.c, link)
 }
@@ -111,7 +110,7 @@ func (k *call) useClusterLink() error {
 		return nil
 	}
 	k.showDialog("", nil)
-	k.toast("The link was used")
+	k.toast(k.T("The link was used"))
 	return nil
 }
 

@@ -3,7 +3,6 @@ package webui
 import (
 	"html/template"
 	"io/fs"
-	"maps"
 	"sync"
 
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
@@ -71,16 +70,29 @@ func (a *account) followPreferences() {
 	}
 }
 
-// A problemError is an error that is worded for the page.
-type problemError struct {
-	id   string
-	args []any
+// LockedNotice returns the notification for a profile that waits for its password. Its setting cannot be read yet.
+func LockedNotice(tag string) string {
+	return wording{Language: locale.Choose(tag)}.T("Enter your password to receive messages")
 }
 
-// problem returns an error that the page shows as a message of the catalog.
-func problem(id string, args ...any) error { return &problemError{id, args} }
+// languageChoice is a value of the setting language.
+type languageChoice struct {
+	Tag, Name string
+	Chosen    bool
+}
 
-func (e *problemError) Error() string { return locale.Choose().Text(e.id, e.args...) }
+// Languages returns the choices for the setting language.
+func (p *page) Languages() []languageChoice {
+	chosen := locale.Find(p.tab.chosenLanguage)
+	all := []languageChoice{{"auto", p.T("Follow the browser"), chosen == nil}}
+	for _, l := range locale.Languages() {
+		all = append(all, languageChoice{l.Tag, l.Name(), l == chosen})
+	}
+	return all
+}
+
+// IsEnglish reports whether the page is in English, the only language of the names of emoji.
+func (p *page) IsEnglish() bool { return p.language().Tag == locale.English }
 
 // parsedTemplates holds a function that returns the templates, for each language that is in use.
 var parsedTemplates sync.Map
@@ -90,9 +102,8 @@ func templates(l *locale.Language) *template.Template {
 	parse, ok := parsedTemplates.Load(l)
 	if !ok {
 		parse, _ = parsedTemplates.LoadOrStore(l, sync.OnceValue(func() *template.Template {
-			bound := maps.Clone(functions)
-			bound["T"] = l.HTML
-			return template.Must(template.New("").Funcs(bound).ParseFS(files, "templates/*.html"))
+			set := template.New("").Funcs(functions).Funcs(wording{Language: l}.functions())
+			return template.Must(set.ParseFS(files, "templates/*.html"))
 		}))
 	}
 	return parse.(func() *template.Template)()

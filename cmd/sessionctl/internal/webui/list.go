@@ -27,11 +27,12 @@ type listRow struct {
 	Typing, Selected bool
 	Fleeting         bool  // the last message disappears
 	Seq              int64 // of the message that was found
+	Unsupported      bool
 }
 
 // substitute implements replaceable.
 func (r *listRow) substitute() any {
-	s := &listRow{When: r.When, Text: unsupported, Selected: r.Selected, Seq: r.Seq}
+	s := &listRow{When: r.When, Unsupported: true, Selected: r.Selected, Seq: r.Seq}
 	s.ID, s.Title, s.Avatar, s.Unread = r.ID, r.Title, r.Avatar, r.Unread
 	return s
 }
@@ -121,7 +122,7 @@ func (p *page) listRow(v client.Conversation) *listRow {
 	if last, _ := p.svc.Messages(p.ctx, client.Filter{Conversation: v.ID, Newest: true,
 		Limit: 1}); len(last) > 0 {
 		if !p.srv.failures.Try("preview message "+last[0].ID.Short(), func() { p.describeLast(row, &last[0]) }) {
-			row.Text = unsupported
+			row.Unsupported = true
 		}
 	}
 	return row
@@ -163,7 +164,7 @@ func (p *page) searchResults(all []client.Conversation) (out []fragment) {
 		}
 	}
 	if len(found) > 0 {
-		heading("Conversations")
+		heading(p.T("Conversations"))
 		out = append(out, found...)
 	}
 	r := sessionapi.SearchRequest{Words: []string{p.Search}, Number: p.Rows + listPage}
@@ -172,13 +173,13 @@ func (p *page) searchResults(all []client.Conversation) (out []fragment) {
 	}
 	hits, _ := p.svc.Search(p.ctx, r) // what cannot be searched for has no hits
 	if len(hits) > 0 {
-		heading("Messages")
+		heading(p.T("Messages"))
 	}
 	for _, m := range slices.Backward(hits) {
 		v := byID[m.Conversation]
-		row := &listRow{When: p.brief(m.SentAt), Seq: m.Seq, Found: []hit{{Text: unsupported}}}
+		row := &listRow{When: p.brief(m.SentAt), Seq: m.Seq, Found: []hit{{Text: p.T(unsupported)}}}
 		p.srv.failures.Try("show found message "+m.ID.Short(), func() {
-			row.Found = highlight(excerpt(summaryOf(&m), withoutMarkup(m.Text), p.Search), p.Search)
+			row.Found = highlight(excerpt(p.summaryOf(&m), withoutMarkup(m.Text), p.Search), p.Search)
 		})
 		p.describeChat(&row.chat, client.Conversation{ID: m.Conversation, Type: v.Type, Name: v.Name})
 		if m.Mine || v.Type == "group" {

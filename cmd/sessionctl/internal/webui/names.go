@@ -6,11 +6,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
-	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/plain"
@@ -56,9 +56,7 @@ func (a *account) namesakesIn(ctx context.Context, conversation string) namesake
 			n.add(m.Name, m.Account)
 		}
 	} else {
-		for _, own := range []string{"You", "Note to self", a.c.Account().Name} {
-			n.add(own, a.me)
-		}
+		n.add(a.c.Account().Name, a.me)
 		people, _ := a.c.People(ctx) // a failed store ends the process
 		for _, p := range people {
 			n.add(p.Label(), ident.AccountID(p.ID.Key()))
@@ -70,31 +68,46 @@ func (a *account) namesakesIn(ctx context.Context, conversation string) namesake
 	return n
 }
 
+// ownLabels holds, for each language in use, the looks of the labels under which the page shows the user.
+var ownLabels sync.Map
+
+func (k *call) isOwnLabel(look string) bool {
+	labels, ok := ownLabels.Load(k.language())
+	if !ok {
+		labels = []string{lookOf(k.T("You")), lookOf(k.T("Note to self"))}
+		ownLabels.Store(k.language(), labels)
+	}
+	return slices.Contains(labels.([]string), look)
+}
+
 // markedCells is the width to which a marked name is cut, so that its mark stays visible.
 const markedCells = 16
 
 // nameIn returns what to call an account in a conversation. If its name looks like that of a contact or of
 // another member, it is followed by its former name and its username or ID. The user's nicknames need no mark.
-func (a *account) nameIn(ctx context.Context, conversation string, id ident.AccountID) string {
-	if id == a.me {
-		return "You"
+func (k *call) nameIn(ctx context.Context, conversation string, id ident.AccountID) string {
+	if id == k.me {
+		return k.T("You")
 	}
-	contact, _ := a.c.Contact(id).Get(ctx) // a group's member may be unknown
+	contact, _ := k.c.Contact(id).Get(ctx) // a group's member may be unknown
 	contact.ID = id
 	name := plain.Line(refs.ContactName(contact))
 	look := lookOf(name)
-	if contact.Nick != "" ||
-		!a.namesakesIn(ctx, "").hasOther(look, id) && !a.namesakesIn(ctx, conversation).hasOther(look, id) {
+	ambiguous := k.isOwnLabel(look) || k.namesakesIn(ctx, "").hasOther(look, id) ||
+		k.namesakesIn(ctx, conversation).hasOther(look, id)
+	if contact.Nick != "" || !ambiguous {
 		return name
 	}
 	mark := refs.ShortAccount(id)
 	if contact.Username != "" {
 		mark = "@" + contact.Username
 	}
+	name = render.Shorten(strings.NewReplacer("(", "[", ")", "]").Replace(name), markedCells)
 	if contact.Known != "" && lookOf(contact.Known) != look {
-		mark = "was " + render.Shorten(plain.Line(contact.Known), markedCells) + ", " + mark
+		return k.T("{name} (was {earlier}, {mark})", "name", name,
+			"earlier", render.Shorten(plain.Line(contact.Known), markedCells), "mark", mark)
 	}
-	return render.Shorten(strings.NewReplacer("(", "[", ")", "]").Replace(name), markedCells) + " (" + mark + ")"
+	return k.language().Isolate(name) + " (" + k.language().Isolate(mark) + ")"
 }
 
 // Name returns what to call an account in the open conversation.
@@ -128,7 +141,7 @@ func (k *call) known(typed string) (ident.Peer, error) {
 	case 1:
 		return found[0], nil
 	}
-	return nil, cli.Usage("several of your contacts and groups match “%s”; choose one from the list", typed)
+	return nil, problem("Several of your contacts and groups match “{name}”; choose one from the list", "name", typed)
 }
 
 // resembling returns the peers that typed may mean. A whole name takes precedence over parts of others, unless its
@@ -171,7 +184,7 @@ func (k *call) typedMembers(list string) (members []string, err error) {
 			return nil, err
 		}
 		if _, isPerson := peer.(ident.AccountID); !isPerson {
-			return nil, cli.Usage("no contact is called “%s”; write a username with its @", name)
+			return nil, problem("No contact is called “{name}”; write a username with its @", "name", name)
 		}
 		members = append(members, peer.String())
 	}

@@ -2,8 +2,6 @@ package webui
 
 import (
 	"context"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -83,12 +81,12 @@ func (a *account) namesInNotifications() bool {
 }
 
 // titleOf returns the name of a conversation for a notification.
-func (a *account) titleOf(conversation string) string {
+func (k *call) titleOf(conversation string) string {
 	switch peer, _ := ident.ParsePeer(conversation); peer := peer.(type) {
 	case ident.AccountID:
-		return a.nameIn(a.ctx, "", peer)
+		return k.nameIn(k.ctx, "", peer)
 	case ident.GroupID:
-		if g, _ := a.c.Group(peer).Get(a.ctx); g.Name != "" {
+		if g, _ := k.c.Group(peer).Get(k.ctx); g.Name != "" {
 			return plain.Line(g.Name)
 		}
 	}
@@ -102,9 +100,9 @@ func (a *account) worded(conversation, kind, text string, stranger bool) (n noti
 	if detail == "none" || detail == "off" || stranger {
 		return n, detail != "off"
 	}
-	n.Title = a.titleOf(conversation)
+	n.Title = a.background().titleOf(conversation)
 	if detail == "text" {
-		n.Body = strings.TrimPrefix(text, n.Title+": ")
+		n.Body = text
 	}
 	return n, true
 }
@@ -112,61 +110,101 @@ func (a *account) worded(conversation, kind, text string, stranger bool) (n noti
 // recentCall is the age up to which a group call is worth joining.
 const recentCall = 5 * time.Minute
 
-// announces reports whether a message in a conversation could be read aloud or notified. It saves the lookups for each
-// message of a backlog.
-func (s *Server) announces(conversation string) bool {
+// notifies reports whether a notification could be shown now. It saves the lookups for each message of a backlog.
+func (s *Server) notifies() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.lastUsed != nil && s.lastUsed.showing() == conversation {
-		return true
-	}
 	if s.bestTab(func(p presence) bool { return p.attended }) != nil {
 		return false
 	}
 	return s.cfg.Desktop != nil || s.bestTab(func(p presence) bool { return p.canNotify }) != nil
 }
 
+// reader returns the tab whose screen reader should announce a message, or nil. A backlog of other conversations
+// would drown everything else.
+func (s *Server) reader(conversation string, inBurst bool) *tab {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t := s.lastUsed; t != nil && (t.showing() == conversation || t.presence.focused && !inBurst) {
+		return t
+	}
+	return nil
+}
+
+// An announcement describes a message: without its content, with it, and also with its author.
+type announcement struct{ kind, text, attributed string }
+
+// announcementOf returns false for a message that is not announced.
+func (k *call) announcementOf(m *client.Message) (announcement, bool) {
+	from := k.nameIn(k.ctx, m.Conversation, m.From)
+	attributed := func(text string) string { return k.language().Isolate(from) + ": " + k.language().Isolate(text) }
+	if m.Notice == nil {
+		text := k.summary(m)
+		return announcement{k.T("New message"), text, attributed(text)}, true
+	}
+	switch c := m.Notice.Call; {
+	case c != nil && c.Missed():
+		missed := k.T("Missed call")
+		return announcement{missed, missed, attributed(missed)}, true
+	case c != nil && c.Group && time.Since(m.SentAt) < recentCall:
+		started := k.T("{name} started a call", "name", from)
+		return announcement{k.T("A group call has started"), started, started}, true
+	}
+	return announcement{}, false
+}
+
 // announce tells the user of another's message, of a missed call, or of a group call.
-func (a *account) announce(m *client.Message) {
+func (k *call) announce(m *client.Message, inBurst bool) {
 	peer, err := ident.ParsePeer(m.Conversation)
-	if m.Mine || m.From == a.me || err != nil || !a.srv.announces(m.Conversation) {
+	reader, notifies := k.srv.reader(m.Conversation, inBurst), k.srv.notifies()
+	if m.Mine || m.From == k.me || err != nil || reader == nil && !notifies {
 		return
 	}
-	from := a.nameIn(a.ctx, m.Conversation, m.From)
-	kind, text := "New message", from+": "+a.summary(m)
-	if m.Notice != nil {
-		switch c := m.Notice.Call; {
-		case c != nil && c.Missed():
-			kind, text = "Missed call", "Missed call"
-		case c != nil && c.Group && time.Since(m.SentAt) < recentCall:
-			kind, text = "A group call has started", from+" started a call"
-		default:
-			return
-		}
+	v, _ := k.c.Conversation(peer).Get(k.ctx)
+	muted := v.MutedUntil.After(time.Now()) && !m.MentionsMe
+	if reader != nil && (!muted || reader.showing() == m.Conversation) {
+		(&call{account: k.account, tab: reader, ctx: k.ctx}).readAloud(m, v.Type == "group")
 	}
-	v, _ := a.c.Conversation(peer).Get(a.ctx)
-	if v.MutedUntil.After(time.Now()) && !m.MentionsMe {
+	if muted || !notifies {
+		return
+	}
+	a, ok := k.announcementOf(m)
+	if !ok {
 		return
 	}
 	if inBrowser && m.Notice == nil && v.Unread > 1 {
-		kind = strconv.Itoa(v.Unread) + " new messages"
+		a.kind = k.T("{count} new messages", "count", v.Unread)
 	}
-	a.srv.each(func(t *tab) {
-		if t == a.srv.lastUsed && t.showing() == m.Conversation {
-			t.tell("read-aloud", text)
-		}
-	})
-	if m.Disappears || v.Timer.After != 0 { // the system would keep it longer than the conversation does
-		text = kind
+	switch {
+	case m.Disappears || v.Timer.After != 0: // the system would keep it longer than the conversation does
+		a.text = a.kind
+	case v.Type == "group":
+		a.text = a.attributed
 	}
-	if n, ok := a.worded(m.Conversation, kind, text, m.Request); ok {
-		a.notify(n)
+	if n, ok := k.worded(m.Conversation, a.kind, a.text, m.Request); ok {
+		k.notify(n)
+	}
+}
+
+// readAloud gives a message to the screen reader of the call's tab.
+func (k *call) readAloud(m *client.Message, inGroup bool) {
+	a, ok := k.announcementOf(m)
+	switch {
+	case !ok:
+	case k.tab.showing() == m.Conversation:
+		k.tab.tell("read-aloud", a.attributed)
+	case m.Request:
+		k.tab.tell("read-aloud", k.T("New message request"))
+	case inGroup:
+		k.tab.tell("read-aloud", k.T("In {group}: {text}", "group", k.titleOf(m.Conversation), "text", a.attributed))
+	default:
+		k.tab.tell("read-aloud", k.T("In another chat: {text}", "text", a.attributed))
 	}
 }
 
 // announceRequests tells an admin of the requests to join or to rejoin that have begun to wait for approval.
 func (a *account) announceRequests(id ident.GroupID) {
-	if !a.srv.announces(id.String()) {
+	if !a.srv.notifies() {
 		return
 	}
 	g, _ := a.c.Group(id).Get(a.ctx) // one that is gone has no requests
@@ -229,7 +267,8 @@ func (b *bell) update(a *account, ringing *calls.Info) {
 	case ringing != nil && ringing.ID != b.id:
 		b.id = ringing.ID
 		// With notifications off it names nobody, but it is the only way to a closed window.
-		n, _ := a.worded(ringing.Peer.String(), "Incoming call", "Incoming call", false)
+		text := a.background().T("Incoming call")
+		n, _ := a.worded(ringing.Peer.String(), text, text, false)
 		n.Tag, n.Urgent = callTag, true
 		a.notify(n)
 	}

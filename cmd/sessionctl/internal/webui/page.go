@@ -121,6 +121,7 @@ func (p *page) state() map[string]any {
 	s := map[string]any{"screen": "main", "pane": "list", "theme": p.Pref(prefTheme),
 		"spelling": p.Pref(prefSpelling) == "on", "fileLimit": p.c.FileLimit(), "searchHere": p.SearchHere}
 	s["ringsOnlyHere"] = p.Desktop() == nil && !inBrowser
+	s["helpKey"] = p.Pref(prefHelpKey) != "off"
 	s["uploading"] = p.isUploading()
 	s["place"], s["home"] = p.placeToken(p.view), p.placeToken(&view{})
 	if p.Page != "" {
@@ -177,12 +178,12 @@ func (p *page) describeChat(c *chat, v client.Conversation) {
 	c.Conversation, c.Title, c.Muted = v, plain.Line(v.Name), v.MutedUntil.After(p.Now)
 	switch id, err := ident.ParseAccountID(v.ID); {
 	case v.Type == "self":
-		c.Title, c.Avatar = "Note to self", avatar{Icon: "note"}
+		c.Title, c.Avatar = p.T("Note to self"), avatar{Icon: "note"}
 		return
 	case err == nil:
 		c.Title = p.nameIn(p.ctx, "", id)
 	case c.Title == "":
-		c.Title = "Group"
+		c.Title = p.T("Group")
 	}
 	c.Avatar = p.Avatar(v.ID, c.Title)
 	if v.Type == "group" {
@@ -220,6 +221,12 @@ type person struct {
 	Role, Status       string // in a group
 	IsMe               bool
 }
+
+var memberLabels = map[string]string{"invited": msg("Invited"), "removing": msg("Being removed"),
+	string(client.RoleAdmin): msg("Admin"), string(client.RoleModerator): msg("Moderator")}
+
+// Label returns the ID of the message for a member's status or role, or "" for an ordinary member.
+func (who person) Label() string { return cmp.Or(memberLabels[who.Status], memberLabels[who.Role]) }
 
 // Person describes an account.
 func (p *page) Person(id ident.AccountID) person {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
-	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/proxy"
@@ -153,7 +152,7 @@ func (s *Server) goToStep(step string) {
 	})
 }
 
-var errOpen = fault.New(fault.Exists, "", "this profile already has an account")
+var errOpen = problem("This profile already has an account")
 
 // chooseProxy sets the proxy of the profile that is about to be created. It does nothing for an empty field.
 func (s *Server) chooseProxy(k *call) error {
@@ -182,7 +181,7 @@ func (s *Server) chooseCluster(k *call) error {
 	}
 	link := refs.LinkIn(k.args.Get("link"))
 	if !client.IsClusterLink(link) {
-		return cli.Usage("paste the whole link; it begins with starling:invite/ or starling:cluster/")
+		return problem("Paste the whole link; it begins with starling:invite/ or starling:cluster/")
 	}
 	if client.IsDeviceLink(link) {
 		return s.showOffer(link)
@@ -308,7 +307,7 @@ func (s *Server) reopen(password string) error {
 // checkOwned returns an error unless this process can close the profile.
 func (s *Server) checkOwned() error {
 	if sess := s.cfg.Session; sess.Forwarded || sess.Client == nil {
-		return fault.New(fault.Denied, "", "another program has this profile open; stop it first")
+		return problem("Another program has this profile open; stop it first")
 	}
 	return nil
 }
@@ -319,7 +318,7 @@ func (s *Server) lock(*call) error {
 		return err
 	}
 	if s.cfg.Session.Client.CheckPassword("") == nil {
-		return fault.New(fault.Invalid, "", "set a password first")
+		return problem("Set a password first")
 	}
 	s.closeProfile(start{Step: "locked"})
 	s.cfg.Session.Password = ""

@@ -34,7 +34,8 @@ type pushView struct {
 // Push returns the state of this device's push notifications.
 func (p *page) Push() (pushView, error) {
 	state, err := p.c.WebPush().Get(p.ctx)
-	return pushView{On: state.Endpoint != "", Unavailable: explainPush(state.Unavailable), Fault: p.PushFault()}, err
+	return pushView{On: state.Endpoint != "", Unavailable: p.tab.describe(state.Unavailable),
+		Fault: p.PushFault()}, err
 }
 
 // PushFault returns why notifications are on but do not work, or "".
@@ -73,14 +74,6 @@ func (k *call) checkPush() error {
 	return err
 }
 
-// explainPush keeps the detail of a failure, which describe replaces if something does not answer.
-func explainPush(err error) string {
-	if f, ok := errors.AsType[*fault.Error](err); ok && f.Op == "" && f.Detail != "" {
-		return sentence(f.Detail)
-	}
-	return describe(err)
-}
-
 // tellPush gives the page what it needs to subscribe, and to notice that the browser's subscription has changed.
 func (k *call) tellPush() error {
 	state, err := k.c.WebPush().Get(k.ctx)
@@ -110,7 +103,7 @@ func (k *call) subscribe() error {
 	ctx, stop := context.WithTimeout(k.ctx, pushTimeout)
 	defer stop()
 	if k.c.Flush(ctx) != nil {
-		k.toast("notifications begin once this device has reached the servers")
+		k.toast(k.T("Notifications begin once this device has reached the servers"))
 	}
 	return nil
 }
@@ -123,7 +116,7 @@ func (k *call) testPush() error {
 	defer stop()
 	err := k.c.WebPush().Test(ctx)
 	if failure, ok := errors.AsType[*client.WebPushError](err); ok {
-		k.tab.tell("push-failed", map[string]any{"step": failure.Step, "why": explainPush(failure.Cause),
+		k.tab.tell("push-failed", map[string]any{"step": failure.Step, "why": k.tab.describe(failure.Cause),
 			"expired": failure.Expired})
 		return nil
 	}

@@ -8,10 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
-	views "github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
-	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
@@ -51,8 +48,9 @@ func (s *Server) deleteAccount(k *call) error {
 	if err := s.checkOwned(); err != nil {
 		return err
 	}
-	if !strings.EqualFold(strings.TrimSpace(k.args.Get("confirm")), "delete") {
-		return cli.Usage("type “delete” to confirm")
+	typed, word := strings.TrimSpace(k.args.Get("confirm")), k.T("delete#the word that confirms deleting the account")
+	if !strings.EqualFold(typed, word) && !strings.EqualFold(typed, "delete") {
+		return problem("Type “{word}” to confirm", "word", word)
 	}
 	confirmed := s.cfg.Service.Interactive(service.Unattended{Yes: true})
 	if _, err := confirmed.DeleteAccount(s.ctx, k.args.Get("phrase")); err != nil {
@@ -61,7 +59,7 @@ func (s *Server) deleteAccount(k *call) error {
 	s.closeProfile(start{Step: "busy"})
 	sess.Password = ""
 	err := os.RemoveAll(sess.ProfileDir())
-	k.toast("Your account was deleted")
+	k.toast(k.T("Your account was deleted"))
 	return cmp.Or(err, s.openOrAsk())
 }
 
@@ -74,18 +72,36 @@ func (p *page) Address() string {
 // historyBackup is the state of the account's backup, in words.
 type historyBackup struct {
 	client.Backup
-	Age, Contents string
-	Warnings      []string
+	Contents string
+	Warnings []string
 }
 
 // Backup returns the state of the history backup.
 func (p *page) Backup() (historyBackup, error) {
 	b, err := p.c.Backup().Get(p.ctx)
-	return historyBackup{b, render.Ago(b.At, p.Now), views.BackupContents(b), views.BackupWarnings(b)}, err
+	return historyBackup{b, p.backupContents(b), p.backupWarnings(b)}, err
 }
 
-// BackupWarning returns what the user must know before turning the backup on.
-func (p *page) BackupWarning() string { return service.BackupWarning }
+func (k *call) backupContents(b client.Backup) string {
+	return k.T("{messages} and {files} ({size})", "messages", k.T("{count} messages", "count", b.Messages),
+		"files", k.T("{count} files", "count", b.Files), "size", k.wording().size(b.Bytes))
+}
+
+func (k *call) backupWarnings(b client.Backup) (lines []string) {
+	add := func(applies bool, text string) {
+		if applies {
+			lines = append(lines, text)
+		}
+	}
+	add(b.Stale, k.T("The backup is more than two days old: newer messages would be lost with your devices"))
+	add(b.Erasing, k.T("The backup is not completely erased yet"))
+	add(b.MessagesLeft > 0, k.T("Old messages that are left out for lack of space: {count}", "count", b.MessagesLeft))
+	add(b.FilesLeft > 0, k.T("Files that are left out for lack of space: {count}. The operator can allow more",
+		"count", b.FilesLeft))
+	add(b.FilesAbsent > 0, k.T("Files that are left out because they are not downloaded: {count}", "count", b.FilesAbsent))
+	add(b.Cause != "", k.T("The last attempt failed. {cause}", "cause", k.wording().explainText(b.Cause)))
+	return lines
+}
 
 func (k *call) switchBackup() error {
 	if k.args.Get("value") == "on" {
@@ -97,7 +113,7 @@ func (k *call) switchBackup() error {
 func (k *call) backUpNow() error {
 	done, err := perform(k, (*svc).BackupNow)
 	if err == nil {
-		k.toast(done.Summary)
+		k.toast(k.T("Backed up {contents}", "contents", k.backupContents(done.Value)))
 	}
 	return err
 }

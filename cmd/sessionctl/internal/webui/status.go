@@ -3,10 +3,10 @@ package webui
 import (
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // status is the state of the connection and of the device.
@@ -14,12 +14,12 @@ type status struct {
 	client.NetStatus
 	Online, DiskFull bool
 	Offline          string // why
-	Notices          []string
+	Notices          []shownNotice
 	Hops             []hop // to the account's mailbox
 }
 
-// missingHistory begins the client's notice for a new device, which a history from another device makes obsolete.
-const missingHistory = "messages from before this device was linked"
+// shownNotice is a notice in the page's language, with the text by which it is dismissed.
+type shownNotice struct{ Text, Key string }
 
 // Status returns the state of the connection.
 func (p *page) Status() status {
@@ -33,13 +33,28 @@ func (p *page) Status() status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if slices.ContainsFunc(transfers, func(t client.HistoryTransfer) bool { return !t.Outgoing }) {
-		p.notices = slices.DeleteFunc(p.notices, func(text string) bool { return strings.HasPrefix(text, missingHistory) })
+		// A history from another device makes this notice obsolete.
+		p.notices = slices.DeleteFunc(p.notices, func(n notice) bool { return n.is(reason.HistoryMissing) })
 	}
-	s.Online, s.DiskFull, s.Notices = p.online, p.diskFull, slices.Clone(p.notices)
-	if p.offline != nil {
-		s.Offline = describe(p.offline)
+	s.Online, s.DiskFull, s.Offline = p.online, p.diskFull, p.tab.describe(p.offline)
+	for _, n := range p.notices {
+		text := p.Explain(n.text)
+		if n.why != nil {
+			text = p.wording().explain(n.why)
+		}
+		s.Notices = append(s.Notices, shownNotice{text, n.text})
 	}
 	return s
+}
+
+// NetworkNotes returns the notes of the connection, each once. Offline has the cause of a failure already.
+func (p *page) NetworkNotes(s status) (notes []string) {
+	for _, note := range s.Notes {
+		if text := p.Explain(note); !slices.Contains(notes, text) && (s.Offline == "" || reason.In(note) != nil) {
+			notes = append(notes, text)
+		}
+	}
+	return notes
 }
 
 // alarm is a change of the account's devices that this device did not make.

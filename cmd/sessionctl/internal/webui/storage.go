@@ -1,13 +1,11 @@
 package webui
 
 import (
-	"fmt"
 	"html/template"
 	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
@@ -30,7 +28,8 @@ type chatSpace struct {
 func (p *page) Storage() (s storage, err error) {
 	s.Storage, err = p.c.Storage(p.ctx)
 	for _, space := range s.Conversations {
-		row := chatSpace{FileSpace: space.FileSpace, ID: space.Conversation, Title: "Group", Avatar: avatar{Icon: "group"}}
+		row := chatSpace{FileSpace: space.FileSpace, ID: space.Conversation, Title: p.T("Group"),
+			Avatar: avatar{Icon: "group"}}
 		if c, err := p.Chat(row.ID); err == nil {
 			row.Title, row.Avatar = c.Title, c.Avatar
 		}
@@ -59,7 +58,7 @@ func (p *page) Freeable(conversation string) (f freeable, err error) {
 func (k *call) freeStorage() error {
 	freed, err := perform(k, (*service.Service).FreeStorage)
 	if err == nil {
-		k.toast(fmt.Sprintf("Freed %s", render.Size(freed.Value.Bytes)))
+		k.toast(k.T("Freed {size}", "size", k.wording().size(freed.Value.Bytes)))
 	}
 	return err
 }
@@ -73,11 +72,13 @@ type sizeChoice struct {
 // DownloadSizes returns the choices for the setting download-size, one of which is its value.
 func (p *page) DownloadSizes() ([]sizeChoice, error) {
 	current, err := p.svc.GetSetting(p.ctx, sessionapi.NameRequest{Name: "download-size"})
-	all := []sizeChoice{{Value: "off", Title: "Never"}, {Value: "5MB", Title: "Up to 5 MB"},
-		{Value: "25MB", Title: "Up to 25 MB"}, {Value: "100MiB", Title: "Up to 100 MB"}}
+	upTo := func(size string) string { return p.T("Up to {size}", "size", size) }
+	megabytes := func(n int) string { return upTo(p.T("{number} MB", "number", n)) }
+	all := []sizeChoice{{Value: "off", Title: p.T("Never")}, {Value: "5MB", Title: megabytes(5)},
+		{Value: "25MB", Title: megabytes(25)}, {Value: "100MiB", Title: megabytes(100)}}
 	i := slices.IndexFunc(all, func(c sizeChoice) bool { return c.Value == current.Value })
 	if i < 0 {
-		i, all = len(all), append(all, sizeChoice{Value: current.Value, Title: "Up to " + current.Value})
+		i, all = len(all), append(all, sizeChoice{Value: current.Value, Title: upTo(current.Value)})
 	}
 	all[i].Chosen = true
 	return all, err
@@ -90,17 +91,14 @@ func (p *page) expiry(a client.Attachment) template.HTML {
 	case a.Downloaded:
 		return ""
 	case left <= 0:
-		return "Expired"
+		return p.H("Expired")
 	case sameDay(at, p.Now):
-		return "Expires at " + asClock.of(at)
+		return p.H("Expires at {time}", "time", asClock.of(at))
 	case left < 300*24*time.Hour:
-		return "Expires " + asShortDay.of(at)
+		return p.H("Expires {date}", "date", asShortDay.of(at))
 	}
-	return "Expires " + asShortDate.of(at)
+	return p.H("Expires {date}", "date", asShortDate.of(at))
 }
-
-// pausedNotice begins the client's notice that files wait for space. A banner that ends by itself replaces it.
-const pausedNotice = "files are not downloaded"
 
 // DownloadsPaused reports whether files wait for space.
 func (p *page) DownloadsPaused() bool { return p.c.DownloadsPaused() }

@@ -21,20 +21,23 @@ import (
 )
 
 var functions = template.FuncMap{
-	"line": oneLine, "text": plain.Text, "sentence": sentence, "count": render.Count,
-	"fields": strings.Fields, "inBrowser": func() bool { return inBrowser },
-	"bytes": render.Size,
-	"size":  func(n uint64) string { return render.Size(int64(n)) },
-	"length": func(d time.Duration) string {
-		return fmt.Sprintf("%d:%02d", d/time.Minute,
-			d/time.Second%60)
-	},
-	"ms":      func(d time.Duration) int64 { return d.Milliseconds() },
+	"line": oneLine, "text": plain.Text, "sentence": sentence, "fields": strings.Fields,
+	"inBrowser": func() bool { return inBrowser },
+	"length":    clockLength, "ms": time.Duration.Milliseconds,
 	"list":    func(items ...any) []any { return items },
-	"members": views.CountMembers, "span": longSpan, "timer": timerValue, "host": hostOf,
+	"members": views.CountMembers, "timer": timerValue, "host": hostOf,
 	"icon": icon, "qr": qrPath, "wave": wavePath, "emoji": emojiOf, "tones": toneChoices,
-	"advice": advice, "describe": describe, "address": webAddress, "opensChat": opensChat, "isGroupLink": refs.IsGroupLink,
+	"address": webAddress, "opensChat": opensChat, "isGroupLink": refs.IsGroupLink,
 	"emojiGroups": func() []emojiGroup { return emojiGroups },
+}
+
+// sentence capitalizes a text and makes it safe to show.
+func sentence(text string) string {
+	text = plain.Text(text)
+	if text != "" && text[0] < 0x80 {
+		text = strings.ToUpper(text[:1]) + text[1:]
+	}
+	return text
 }
 
 // webAddress adds the scheme that people leave out before www.
@@ -60,34 +63,34 @@ func hostOf(link string) string {
 }
 
 // unsupported is the summary of a message that cannot be shown.
-const unsupported = "This message cannot be shown"
+var unsupported = msg("This message cannot be shown")
 
 // summary returns a message as one short line, or a placeholder if that fails.
-func (a *account) summary(m *client.Message) string {
-	line := unsupported
-	a.srv.failures.Try("summarize message "+m.ID.Short(), func() { line = summaryOf(m) })
+func (k *call) summary(m *client.Message) string {
+	line := k.T(unsupported)
+	k.srv.failures.Try("summarize message "+m.ID.Short(), func() { line = k.summaryOf(m) })
 	return line
 }
 
-func summaryOf(m *client.Message) string {
+func (k *call) summaryOf(m *client.Message) string {
 	text := shorten(oneLine(withoutMarkup(m.Text)))
 	switch {
 	case m.Deleted:
-		return "This message was deleted"
+		return k.T("This message was deleted")
 	case m.Unsupported:
-		return unsupported
+		return k.T(unsupported)
 	case len(m.Attachments) == 0:
 		return text
 	}
 	switch f := m.Attachments[0]; kindOf(f) {
 	case "picture":
-		return "📷 " + cmp.Or(text, "Photo")
+		return "📷 " + cmp.Or(text, k.T("Photo"))
 	case "voice":
-		return "🎤 " + cmp.Or(text, "Voice message")
+		return "🎤 " + cmp.Or(text, k.T("Voice message"))
 	case "audio":
 		return "🎵 " + cmp.Or(text, plain.Line(f.Name))
 	case "video":
-		return "🎥 " + cmp.Or(text, "Video")
+		return "🎥 " + cmp.Or(text, k.T("Video"))
 	default:
 		return "📎 " + cmp.Or(text, plain.Line(f.Name))
 	}
@@ -96,19 +99,6 @@ func summaryOf(m *client.Message) string {
 func oneLine(text string) string { return plain.Line(strings.Join(strings.Fields(text), " ")) }
 
 func shorten(line string) string { return render.Shorten(line, 140) }
-
-// longSpan formats a timer's duration in its largest whole unit.
-func longSpan(d time.Duration) string {
-	for _, u := range []struct {
-		name string
-		size time.Duration
-	}{{"week", 7 * 24 * time.Hour}, {"day", 24 * time.Hour}, {"hour", time.Hour}, {"minute", time.Minute}} {
-		if d%u.size == 0 {
-			return render.Count(int(d/u.size), u.name)
-		}
-	}
-	return render.Count(int(d/time.Second), "second")
-}
 
 // timerValue returns a timer as the service reads it.
 func timerValue(t client.Timer) string {

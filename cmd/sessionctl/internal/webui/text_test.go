@@ -1,16 +1,12 @@
 package webui
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/admission"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
 )
@@ -96,24 +92,6 @@ func TestHighlightIgnoresAccents(t *testing.T) {
 	want := []hit{{"Die ", false}, {"Straße", true}, {" zum ", false}, {"Cafe\u0301", true}, {"!", false}}
 	if got := highlight("Die Straße zum Cafe\u0301!", "café STRASSE"); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("got %v, want %v", got, want)
-	}
-}
-
-func TestErrorsShowNoInternals(t *testing.T) {
-	_, badLink := admission.ParseLink("starling:invite/A")
-	for want, err := range map[string]error{
-		sentence(brokenLink):                      badLink,
-		sentence(noAnswer):                        fmt.Errorf("send: %w", context.DeadlineExceeded),
-		"Use circuit: the servers did not answer": errors.New("use circuit: call /starling.v1.Onion/Circuit: EOF"),
-		"Try again in 1 day":                      fault.New(fault.Limited, "send", "try again in 24h0m0s"),
-		"Compare safety numbers first": fault.New(fault.Denied, "send",
-			"compare safety numbers first (contact verify)"),
-		"2 files were left out": errors.New("2 files were left out; run this on the device that has them: " +
-			"sessionctl device history-send --files-limit MB"),
-	} {
-		if got := describe(err); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
 	}
 }
 

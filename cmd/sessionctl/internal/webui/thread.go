@@ -70,6 +70,9 @@ const maxInline = 10 << 20
 // URL returns the address of the file's preview, its content, or its download.
 func (f file) URL(kind string) string { return f.Base + kind + "/" + f.ID }
 
+// IsExpired reports whether the file is neither on this device nor on the nodes.
+func (f file) IsExpired() bool { return !f.Downloaded && !f.ExpiresAt.After(time.Now()) }
+
 // maxDrawn is the number of pixels above which a conversation draws a smaller copy of a picture.
 const maxDrawn = 1_000_000
 
@@ -210,10 +213,10 @@ func (p *page) fullBubble(m *client.Message, transfers []client.FileTransfer) *b
 	b.Spans = spans(m.Text, mentioned, !m.Request)
 	b.Large = len(m.Attachments) == 0 && m.ReplyTo == nil && isFewEmoji(m.Text)
 	if m.Mine && m.State == client.StateFailed {
-		b.Problem = describeFailure(m.Cause)
+		b.Problem = p.tab.describe(m.Cause)
 	}
 	if m.ReplyTo != nil {
-		b.Quote = &quote{Text: "Original message not found"}
+		b.Quote = &quote{Text: p.T("Original message not found")}
 		if found, _ := p.svc.Messages(p.ctx, client.Filter{Conversation: m.Conversation, ID: m.ReplyTo,
 			From: m.ReplyToAuthor, Limit: 1}); len(found) > 0 {
 			b.Quote = &quote{p.Name(found[0].From), p.summary(&found[0]), found[0].Seq}
@@ -264,11 +267,12 @@ func (p *page) file(m *client.Message, i int) file {
 
 func (p *page) reactions(m *client.Message) (out []reaction) {
 	for _, r := range m.Reactions {
+		who := p.language().Isolate(p.Name(r.From))
 		i := slices.IndexFunc(out, func(o reaction) bool { return o.Emoji == r.Emoji })
 		if i < 0 {
-			i, out = len(out), append(out, reaction{Emoji: r.Emoji, Who: p.Name(r.From)})
+			i, out = len(out), append(out, reaction{Emoji: r.Emoji, Who: who})
 		} else if out[i].Count < 8 {
-			out[i].Who += ", " + p.Name(r.From)
+			out[i].Who += p.T(", #between the names in a list") + who
 		}
 		out[i].Count++
 		out[i].Mine = out[i].Mine || r.From == p.me

@@ -47,6 +47,9 @@ func (p *page) Day(t time.Time) template.HTML {
 	return asDate.of(t)
 }
 
+// Date formats a day by its date, for a sentence in which "Today" would not fit.
+func (p *page) Date(t time.Time) template.HTML { return asDate.of(t.In(p.tab.zone)) }
+
 // Moment formats a day and a time.
 func (p *page) Moment(t time.Time) template.HTML {
 	return p.H("{day} at {time}", "day", p.Day(t), "time", p.Clock(t))

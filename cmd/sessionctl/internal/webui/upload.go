@@ -53,8 +53,7 @@ func (u *uploads) Open(string) (*process.File, error) {
 	}
 	b, err := io.ReadAll(io.LimitReader(part, u.room+1))
 	if u.room -= int64(len(b)); err == nil && u.room < 0 {
-		err = fault.New(fault.Invalid, "", "the files are larger than %d MiB; send fewer at once",
-			media.MaxPicture>>20)
+		err = problem("The files are larger than {limit} MiB; send fewer at once", "limit", media.MaxPicture>>20)
 	}
 	if err == nil && u.voice {
 		b, err = repackVoice(b)
@@ -82,7 +81,7 @@ func repackVoice(recording []byte) ([]byte, error) {
 	}
 	tracks := file.Segment.Tracks.TrackEntry
 	if err != nil || len(tracks) != 1 || tracks[0].CodecID != "A_OPUS" {
-		return nil, fault.New(fault.Invalid, "", "the browser's recording is not WebM with Opus audio")
+		return nil, problem("This browser cannot record voice messages.")
 	}
 	var packets [][]byte
 	for _, cluster := range file.Segment.Cluster {
@@ -107,7 +106,7 @@ func serveUpload(k *call, w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Starling-Ask", "1")
 	}
 	_, _ = io.Copy(io.Discard, r.Body) // a browser reads no response before it has sent everything
-	_, _ = io.WriteString(w, describe(err))
+	_, _ = io.WriteString(w, k.tab.describe(err))
 }
 
 func (k *call) upload(r *http.Request) error {

@@ -102,13 +102,18 @@ func TestContrast(t *testing.T) {
 	for backgrounds, texts := range map[string]string{
 		"bg side raised soft": "text dim accent danger t0 t1 t2 t3 t4 t5 t6 t7",
 		"own":                 "on-own on-own-dim", "danger-fill": "on-own", "warning alarm": "text",
+		"soft raised side bg": "edge",
 	} {
 		for background := range strings.FieldsSeq(backgrounds) {
 			for text := range strings.FieldsSeq(texts) {
 				for theme, name := range []string{"light", "dark"} {
 					a, b := luminance(text, theme)+0.05, luminance(background, theme)+0.05
-					if ratio := max(a, b) / min(a, b); ratio < 4.5 {
-						t.Errorf("%s: %s on %s has %.2f to 1, want 4.5", name, text, background, ratio)
+					want := 4.5
+					if text == "edge" { // of a control, and no text
+						want = 3
+					}
+					if ratio := max(a, b) / min(a, b); ratio < want {
+						t.Errorf("%s: %s on %s has %.2f to 1, want %.1f", name, text, background, ratio, want)
 					}
 				}
 			}

@@ -1,6 +1,7 @@
 // Starts the web app: the stored version, the client's worker, and then the graphical client's page.
 import {local} from '../static/controls.js';
 import {toast} from '../static/dom.js';
+import {t} from '../static/language.js';
 import {on, request, tab} from '../static/socket.js';
 import {connectPage} from './bridge.js';
 import {actions, ask, gate, scriptURL, show} from './gate.js';
@@ -48,7 +49,7 @@ const restartEveryMs = 60 * 1000;
 function restartOnce() {
   const key = 'starling-restarted';
   if (Date.now() - Number(sessionStorage.getItem(key)) < restartEveryMs) {
-    return halt('stopped', 'The browser has closed the app’s files.');
+    return halt('stopped', t('The browser has closed the app’s files.'));
   }
   sessionStorage.setItem(key, String(Date.now()));
   location.reload();
@@ -70,7 +71,7 @@ function startClient() {
     show('loading');
     tabs.postMessage('yield');
     // A frozen tab does not answer. Closing it frees the profile.
-    setTimeout(() => locked || show('elsewhere', 'The other tab does not answer. Close it.'), yieldPatienceMs);
+    setTimeout(() => locked || show('elsewhere', t('The other tab does not answer. Close it.')), yieldPatienceMs);
   };
   tabs.onmessage = () => halt('elsewhere');
   // A page that the browser keeps for its Back button would hold the profile's files.
@@ -139,7 +140,7 @@ async function followHomeLink() {
 local['restore-here'] = async () => {
   const link = await homeLink();
   const error = link ? await request('start.cluster', {link}) :
-    'This site did not answer with its server link. Check your connection, or paste the link.';
+    t('This site did not answer with its server link. Check your connection, or paste the link.');
   if (error) toast(error);
   else request('start.step', {name: 'restore'});
 };

@@ -1,5 +1,6 @@
 // Connects the page to the client's worker, in place of a WebSocket and HTTP.
 import {toast, within} from '../static/dom.js';
+import {t} from '../static/language.js';
 import {transport} from '../static/transport.js';
 
 /** @typedef {import('./exchange.js').FileRequest} FileRequest */
@@ -127,7 +128,7 @@ const keepDownloadMs = 60 * 1000;
  * @param {string} url
  */
 async function save(url) {
-  const slow = setTimeout(() => toast('Downloading…'), 500);
+  const slow = setTimeout(() => toast(t('Downloading…')), 500);
   const response = await fetch(url);
   const blob = await response.blob().finally(() => clearTimeout(slow));
   if (response.status === 204) return; // the server has told the user why
@@ -150,7 +151,7 @@ export function connectPage(worker) {
     const link = within(event, 'a[href^="/f/"]');
     if (!link) return;
     event.preventDefault();
-    save(link.getAttribute('href') || '').catch(() => toast('The file could not be saved'));
+    save(link.getAttribute('href') || '').catch(() => toast(t('The file could not be saved')));
   }, true);
   const resume = () => document.hidden || worker.postMessage({resume: true});
   const {connection} = /** @type {any} */ (navigator);

@@ -1,5 +1,6 @@
 // The screens in body.html, which cover the page while the client does not run.
 import {all, byId, toast, within} from '../static/dom.js';
+import {t} from '../static/language.js';
 
 export const gate = byId('gate');
 
@@ -12,7 +13,7 @@ export const actions = {reload: () => location.reload()};
 addEventListener('click', (event) => {
   const button = within(event, '[data-gate]');
   const action = button && actions[button.dataset.gate || ''];
-  if (action) Promise.resolve(action()).catch(() => toast('The browser refused that'));
+  if (action) Promise.resolve(action()).catch(() => toast(t('The browser refused that')));
 });
 
 /**
@@ -21,10 +22,16 @@ addEventListener('click', (event) => {
  * @param {string} [detail] for whoever helps the user
  */
 export function show(name, detail = '') {
+  const changed = gate.dataset.show !== name;
+  const hadFocus = gate.contains(document.activeElement);
   gate.hidden = name === '';
   gate.dataset.show = name;
   all('section', gate).forEach((section) => section.classList.toggle('shown', section.dataset.for === name));
   byId('gate-detail').textContent = detail;
+  if (!changed || name === 'loading' || name === '' && !hadFocus) return;
+  // The focus makes a screen reader speak the new screen.
+  const [first] = name ? all('.shown h1', gate) : [...all('#start [autofocus]'), ...all('#start h1, #side button')];
+  if (first) first.focus();
 }
 
 /**

@@ -3,6 +3,7 @@
 // It is encrypted under a key that is replaced with each change, and stored apart from it. A profile with a password
 // has none, and the text of a disappearing message is left out.
 import {all, byId} from '../static/dom.js';
+import {t} from '../static/language.js';
 import {on, patchLocally, tab} from '../static/socket.js';
 
 /** @typedef {{theme: string, patches: import('../static/dom.js').Patch[]}} LastList */
@@ -101,6 +102,7 @@ export function showLastList(list) {
   if (!list || tab.state.screen) return false;
   document.documentElement.dataset.theme = list.theme;
   Object.assign(document.body.dataset, {screen: 'main', pane: 'list', updating: ''});
+  document.body.style.setProperty('--updating', JSON.stringify(t('Updating…')));
   patchLocally(list.patches);
   return true;
 }

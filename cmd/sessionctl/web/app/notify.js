@@ -1,4 +1,5 @@
 // The page's side of the service worker's notifications (sw-notify.js): their legend, and what follows a tap.
+import {language} from '../static/language.js';
 import {noteInput} from '../static/presence.js';
 import {on, request, tab} from '../static/socket.js';
 import {transport} from '../static/transport.js';
@@ -31,7 +32,7 @@ function askForLegend() {
 on('unread', () => legendTimer = legendTimer || setTimeout(askForLegend, legendEveryMs));
 
 on('legend', (/** @type {Legend} */ legend) => {
-  const message = {legend, visible: !document.hidden};
+  const message = {legend, visible: !document.hidden, language: language.tag};
   if (JSON.stringify(message) !== told) tell(message);
   told = JSON.stringify(message);
 });

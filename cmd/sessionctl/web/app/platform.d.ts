@@ -17,7 +17,8 @@ interface PrivateDirectory {
   removeEntry(name: string): Promise<void>;
 }
 
-// The build defines this for the service worker.
+// The build defines these for the service worker.
+declare const messages: typeof import('../static/messages.js').messages;
 declare const release: {
   version: string;
   files: Record<string, {sha256: string; size: number; headers: Record<string, string>}>;

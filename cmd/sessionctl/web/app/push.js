@@ -2,6 +2,7 @@
 import {reportPresence} from '../static/attention.js';
 import {local, report} from '../static/controls.js';
 import {toast} from '../static/dom.js';
+import {t} from '../static/language.js';
 import {on, request, tab} from '../static/socket.js';
 import {transport} from '../static/transport.js';
 
@@ -21,7 +22,7 @@ let known = {key: '', endpoint: '', renew: false, available: false};
 on('push', (state) => known = state);
 
 const supported = 'PushManager' in window && 'Notification' in window;
-const blocked = 'The browser blocks notifications. Allow them in its settings for this app.';
+const blocked = () => t('The browser blocks notifications. Allow them in its settings for this app.');
 
 const pushManager = async () => (await navigator.serviceWorker.ready).pushManager;
 
@@ -71,7 +72,8 @@ async function subscribe(fresh) {
     if (endpoint === known.endpoint) return '';
     return await request('push.on', {endpoint, p256dh: keys.p256dh, auth: keys.auth, origin: location.origin});
   } catch (error) {
-    return `The browser could not subscribe at its push service: ${/** @type {Error} */ (error).message}`;
+    return t('The browser could not subscribe at its push service: {detail}',
+        {detail: /** @type {Error} */ (error).message});
   }
 }
 
@@ -98,7 +100,7 @@ async function reconcile() {
   const allowed = await permitted();
   if (!known.endpoint) return unsubscribe();
   if (!allowed) {
-    toast('Notifications are off, because the browser no longer allows them');
+    toast(t('Notifications are off, because the browser no longer allows them'));
     noteFault('');
     await request('push.off');
   } else if (known.available) {
@@ -126,10 +128,12 @@ on('push-expired', (endpoint) => {
 
 /** @returns {Promise<string>} the error's text, or '' */
 async function turnOn() {
-  if (!supported) return 'This browser has no push notifications. On an iPhone, add the app to the Home Screen first.';
+  if (!supported) {
+    return t('This browser has no push notifications. On an iPhone, add the app to the Home Screen first.');
+  }
   // Safari asks only during the tap, so nothing may be awaited before.
   await Notification.requestPermission();
-  if (!await permitted()) return blocked;
+  if (!await permitted()) return blocked();
   return await inTurn(() => subscribe(true)) || '';
 }
 
@@ -144,7 +148,7 @@ const whileBusy = (action) => (source) => {
   action(source).finally(() => source.ariaBusy = null);
 };
 
-local['push-on'] = whileBusy(async () => toast(await turnOn() || 'Notifications are on'));
+local['push-on'] = whileBusy(async () => toast(await turnOn() || t('Notifications are on')));
 
 local['push-off'] = (button) => inTurn(async () => {
   noteFault('');
@@ -163,7 +167,7 @@ on('push-failed', (failure) => refusal = failure);
  * @returns {Promise<Failure | null>}
  */
 async function test(fresh) {
-  if (!await permitted()) return {step: 'permission', why: blocked};
+  if (!await permitted()) return {step: 'permission', why: blocked()};
   const why = known.available ? await subscribe(fresh) : '';
   noteFault(why);
   if (why) return {step: 'subscription', why};
@@ -174,12 +178,12 @@ async function test(fresh) {
   const failure = /** @type {Failure | null} */ (refusal);
   if (failure) return failure.expired && !fresh ? test(true) : failure;
   if (await Promise.race([arrived, new Promise((resolve) => setTimeout(resolve, deliveryPatienceMs))])) return null;
-  return {step: 'delivery', why: 'The push service took the notification, but this device has not shown it. Check ' +
-    'the system’s settings for notifications and for saving battery.'};
+  return {step: 'delivery', why: t('The push service took the notification, but this device has not shown it. Check ' +
+    'the system’s settings for notifications and for saving battery.')};
 }
 
 local['push-test'] = whileBusy(async () => {
-  toast('Sending a test notification…');
+  toast(t('Sending a test notification…'));
   const failure = await inTurn(() => test(false));
   if (failure === undefined) return;
   const {step = '', why = ''} = failure || {};

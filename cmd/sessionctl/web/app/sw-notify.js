@@ -2,7 +2,7 @@
 //
 // A push message has marks, each with the place of a message in its mailbox and a tag. The legend, which the client
 // writes (webui/legend.go), turns those into chats. So no text from a node is ever shown.
-/* global sw, tellPages */
+/* global sw, tellPages, messages */
 
 /**
  * @typedef {object} Legend
@@ -47,6 +47,20 @@ const recall = (name, missing) => caches.match(`/${name}`, {cacheName: notifyCac
  */
 const remember = (name, value) => caches.open(notifyCache).then((cache) =>
   cache.put(`/${name}`, new Response(JSON.stringify(value))).catch(() => cache.delete(`/${name}`))).catch(() => {});
+
+/**
+ * Returns a message in the language that the page had last. The build defines the constant messages.
+ * @param {string} id
+ * @param {{count: number}} [values]
+ */
+async function t(id, values = {count: 0}) {
+  const {count} = values;
+  const tag = await recall('language', 'en');
+  const place = messages.ids.indexOf(id);
+  const message = messages.texts[tag] && messages.texts[tag][place] || messages.texts.en[place] || id;
+  const forms = typeof message === 'string' ? {other: message} : message;
+  return (forms[new Intl.PluralRules(tag).select(count)] || forms.other).replace('{count}', String(count));
+}
 
 /** @type {Promise<unknown>} */
 let notifying = Promise.resolve();
@@ -139,7 +153,7 @@ function unfetched(legend, marks) {
 /** @param {any} payload */
 async function showPush(payload) {
   if (payload.kind === 'test') {
-    await replace('Starling', {body: 'Notifications work', tag: 'test'});
+    await replace('Starling', {body: await t('Notifications work'), tag: 'test'});
     return tellPages({pushed: 'test'});
   }
   const legend = await recall('legend', emptyLegend);
@@ -147,7 +161,8 @@ async function showPush(payload) {
   const fresh = await marksOf(legend, payload);
   if (payload.kind === 'call') {
     const [{chat}] = fresh.slice(-1);
-    return replace(about(chat).name, {body: 'Incoming or missed call', tag: 'call', data: {chat, pushed: true},
+    const body = await t('Incoming or missed call');
+    return replace(about(chat).name, {body, tag: 'call', data: {chat, pushed: true},
       requireInteraction: true, vibrate: [400, 200, 400, 200, 400]});
   }
   const marks = unfetched(legend, [...await recall('marks', []), ...fresh]);
@@ -155,10 +170,10 @@ async function showPush(payload) {
   setBadge(legend.unread + marks.length);
   for (const chat of new Set(fresh.map((mark) => mark.chat))) {
     const count = about(chat).unread + marks.filter((mark) => mark.chat === chat && !mark.joining).length;
-    let body = count > 1 ? `${count} new messages` : 'New message';
+    let body = count > 1 ? await t('{count} new messages', {count}) : await t('New message');
     if (fresh.some((mark) => mark.chat === chat && mark.joining)) {
       const waiting = chat && !legend.mailboxes.some((mailbox) => mailbox.chat === chat);
-      body = waiting ? 'You have been let in' : 'Somebody has asked to join';
+      body = waiting ? await t('You have been let in') : await t('Somebody has asked to join');
     }
     await replace(about(chat).name, {body, tag: chat || 'message', data: {chat, pushed: true}});
   }
@@ -201,7 +216,8 @@ async function remind() {
   await serially(async () => {
     const {unsent} = await recall('legend', emptyLegend);
     if (unsent === 0 || await anyPageIsVisible() || (await listed('unsent')).length > 0) return;
-    const body = `Open Starling to send ${unsent === 1 ? 'your message' : `your ${unsent} messages`}`;
+    const body = unsent === 1 ? await t('Open Starling to send your message') :
+      await t('Open Starling to send your {count} messages', {count: unsent});
     await replace('Starling', {body, tag: 'unsent'});
   });
 }
@@ -210,7 +226,8 @@ async function remind() {
 sw.onsync = (/** @type {any} */ event) => event.waitUntil(remind());
 
 sw.addEventListener('message', (/** @type {any} */ event) => {
-  const {show, hide, legend, visible} = event.data;
+  const {show, hide, legend, visible, language} = event.data;
+  if (language) event.waitUntil(serially(() => remember('language', language)));
   if (show) event.waitUntil(serially(() => replace(show.title, show.options)));
   if (hide) event.waitUntil(serially(async () => (await listed(hide)).forEach((shown) => shown.close())));
   if (legend) event.waitUntil(serially(() => adoptLegend(legend, visible)));
@@ -224,7 +241,7 @@ sw.addEventListener('message', (/** @type {any} */ event) => {
 sw.onpushsubscriptionchange = (/** @type {any} */ event) => event.waitUntil(serially(async () => {
   await tellPages({resubscribed: true});
   if (await anyPageIsVisible()) return;
-  await replace('Starling', {body: 'Open Starling to keep getting notifications', tag: 'renew'});
+  await replace('Starling', {body: await t('Open Starling to keep getting notifications'), tag: 'renew'});
 }));
 
 // The tap is stored for the page to read: iOS starts a closed app at its first address, and drops early messages.

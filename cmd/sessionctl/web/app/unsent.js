@@ -4,6 +4,7 @@
 // was lost.
 import {addToDraft} from '../static/composer.js';
 import {confirm, toast} from '../static/dom.js';
+import {isolate, t} from '../static/language.js';
 import {on, request} from '../static/socket.js';
 import {transport} from '../static/transport.js';
 import {upload} from '../static/upload.js';
@@ -82,8 +83,10 @@ async function reportLoss({args, files, pending}, why) {
   const names = pending || files.map((file) => file.name);
   await request('open', {peer: args.peer});
   if (args.text) addToDraft(String(args.peer), String(args.text));
-  const advice = `Attach ${names.length === 1 ? 'it' : 'them'} again.${args.text ? ' Your text is in the draft.' : ''}`;
-  await confirm('A message was not sent', `${why}: ${names.join(', ')}\n${advice}`, '', 'OK');
+  const advice = names.length === 1 ? t('Attach it again.') : t('Attach them again.');
+  const draft = args.text ? ` ${t('Your text is in the draft.')}` : '';
+  const text = `${why}: ${names.map(isolate).join(', ')}\n${advice}${draft}`;
+  await confirm(t('A message was not sent'), text, '', t('OK'));
 }
 
 /** @param {Unsent} unsent */
@@ -91,10 +94,11 @@ async function resume(unsent) {
   if (unsent.seconds !== undefined) {
     restoreTake(unsent);
     await request('open', {peer: unsent.args.peer});
-    return toast('This recording has not been sent');
+    return toast(t('This recording has not been sent'));
   }
   // The client ignores a message whose ID it has.
-  const error = unsent.pending ? 'Starling was closed while it prepared this' : await upload(unsent.args, unsent.files);
+  const error = unsent.pending ? t('Starling was closed while it prepared this') :
+    await upload(unsent.args, unsent.files);
   if (error) await reportLoss(unsent, error);
   await transport.drop(unsent.id);
 }

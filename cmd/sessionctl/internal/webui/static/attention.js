@@ -1,7 +1,8 @@
 // Getting the user's attention: notifications, the title, and the window itself.
 import {mayPlay} from './calls-sound.js';
 import {local} from './controls.js';
-import {byId, toast} from './dom.js';
+import {announce, byId, toast} from './dom.js';
+import {t} from './language.js';
 import {isAttended, noteInput, onAttendance} from './presence.js';
 import {on, request, tab} from './socket.js';
 import {transport} from './transport.js';
@@ -13,7 +14,7 @@ let mark = '';
 
 // The title is kept in the browser's history, so it names nobody.
 function showTitle() {
-  const title = ringing ? 'Incoming call – Starling' : unread ? `Starling (${unread})` : 'Starling';
+  const title = ringing ? `${t('Incoming call')} – Starling` : unread ? `Starling (${unread})` : 'Starling';
   document.title = mark ? `${title} ${mark}` : title;
 }
 
@@ -58,7 +59,8 @@ on('state', ({screen}) => {
 local['allow-notifications'] = async () => {
   if (permission() === 'default') await Notification.requestPermission();
   reportPresence();
-  if (permission() !== 'granted') toast('The browser blocks notifications. Allow them in its settings for this page.');
+  if (permission() === 'granted') return;
+  toast(t('The browser blocks notifications. Allow them in its settings for this page.'));
 };
 
 let asked = false;
@@ -71,13 +73,7 @@ byId('text').addEventListener('keydown', ({key}) => {
   }
 });
 
-let liveTimer = 0;
-
-on('read-aloud', (text) => {
-  byId('live').textContent = text;
-  clearTimeout(liveTimer);
-  liveTimer = setTimeout(() => byId('live').textContent = '', 1000); // the message may disappear
-});
+on('read-aloud', announce);
 
 /**
  * The functions that remove the notification of each chat, and that of a call, by tag.

@@ -1,6 +1,7 @@
 // Choosing files: the picker, the camera, pasting and dropping.
 import {local, report} from './controls.js';
 import {byId, toast} from './dom.js';
+import {t} from './language.js';
 import {tab} from './socket.js';
 import {stage} from './staged.js';
 import {transport} from './transport.js';
@@ -33,7 +34,7 @@ local.import = async (form) => {
     const xhr = transport.upload();
     xhr.open('POST', `${tab.files}import`);
     xhr.onload = () => resolve(xhr.responseText);
-    xhr.onerror = () => resolve('The file could not be read');
+    xhr.onerror = () => resolve(t('The file could not be read'));
     xhr.send(new FormData(/** @type {HTMLFormElement} */ (form)));
   }));
   form.removeAttribute('aria-busy');

@@ -1,6 +1,7 @@
 // The composer: text, drafts, styles, typing indicators, and the completion of mentions and emoji.
 import {fold, local, report} from './controls.js';
-import {all, byId, element, isComposing, toast} from './dom.js';
+import {all, announce, byId, element, isComposing, toast} from './dom.js';
+import {t} from './language.js';
 import {on, request, tab} from './socket.js';
 import {hasStaged, onStaged, sendStaged} from './staged.js';
 
@@ -27,7 +28,7 @@ onStaged(showButtons);
 /** @param {string} value */
 function setText(value) {
   text.value = value;
-  suggestions.hidden = true;
+  offer([]);
   byId('styles').hidden = true;
   showButtons();
 }
@@ -124,7 +125,8 @@ async function send(at) {
   const {reply, edit} = tab.state;
   const args = {peer, reply, edit, at, text: text.value.trim(), id: crypto.randomUUID()};
   if (!args.text && (edit || !hasStaged())) return '';
-  if (new TextEncoder().encode(args.text).length > 65536) return 'The text is too long. Attach it as a file instead.';
+  const tooLong = new TextEncoder().encode(args.text).length > 65536;
+  if (tooLong) return t('The text is too long. Attach it as a file instead.');
   tab.state.reply = '';
   typedAt = 0;
   setText('');
@@ -143,7 +145,7 @@ local.send = async () => {
 
 local.schedule = async (form) => {
   const at = new Date(String(new FormData(/** @type {HTMLFormElement} */ (form)).get('at')));
-  const error = at.getTime() > Date.now() ? await send(at.toISOString()) : 'Choose a time in the future.';
+  const error = at.getTime() > Date.now() ? await send(at.toISOString()) : t('Choose a time in the future.');
   if (error) report(form, error);
   else request('dialog');
 };
@@ -170,12 +172,23 @@ function partial() {
   return found && !longEmoticon.test(found[1]) ? found[1] : '';
 }
 
+/** @param {number} at the place of the suggestion that Enter takes */
+function selectSuggestion(at) {
+  all('button', suggestions).forEach((option, i) => option.ariaSelected = String(i === at));
+  text.setAttribute('aria-activedescendant', `suggestion-${at}`);
+}
+
 /** @param {{label: string, value: string}[]} choices */
 function offer(choices) {
-  const option = {'class': 'item', 'role': 'option', 'tabindex': '-1', 'data-local': 'complete'};
+  const before = suggestions.textContent;
+  const option = {'class': 'item', 'role': 'option', 'tabindex': '-1', 'data-local': 'complete', 'translate': 'no'};
   suggestions.replaceChildren(...choices.map(({label, value}, i) =>
-    element('button', {...option, 'aria-selected': `${!i}`, 'data-value': value}, label)));
+    element('button', {...option, 'id': `suggestion-${i}`, 'data-value': value}, label)));
   suggestions.hidden = choices.length === 0;
+  if (choices.length === 0) return text.removeAttribute('aria-activedescendant');
+  selectSuggestion(0);
+  if (suggestions.textContent === before) return;
+  announce(t('{count} suggestions. Enter inserts {name}.', {count: choices.length, name: choices[0].label}));
 }
 
 function suggest() {
@@ -260,10 +273,22 @@ function steerSuggestions(key) {
   const options = all('button', suggestions);
   const at = options.findIndex((option) => option.ariaSelected === 'true');
   if (key === 'Enter' || key === 'Tab') options[at].click();
-  else if (key === 'Escape') suggestions.hidden = true;
-  else if (key !== 'ArrowDown' && key !== 'ArrowUp') return false;
-  const next = (at + (key === 'ArrowDown' ? 1 : options.length - 1)) % options.length;
-  options.forEach((option, i) => option.ariaSelected = String(i === next));
+  else if (key === 'Escape') offer([]);
+  else if (key === 'ArrowDown') selectSuggestion((at + 1) % options.length);
+  else if (key === 'ArrowUp') selectSuggestion((at + options.length - 1) % options.length);
+  else return false;
+  return true;
+}
+
+/**
+ * Pages through the messages, unless the draft has pages itself.
+ * @param {KeyboardEvent} event
+ * @returns {boolean} whether the key was used
+ */
+function scrollThread({key, shiftKey, ctrlKey}) {
+  const direction = {PageUp: -1, PageDown: 1}[key];
+  if (!direction || shiftKey || ctrlKey || text.scrollHeight > text.clientHeight + 1) return false;
+  byId('scroller').scrollBy(0, direction * 0.85 * byId('scroller').clientHeight);
   return true;
 }
 
@@ -275,7 +300,7 @@ text.addEventListener('keydown', (event) => {
   } else if (suggestions.hidden || !steerSuggestions(event.key)) {
     if (event.key === 'Enter' && !event.shiftKey) local.send(text);
     else if (event.key === 'ArrowUp' && !text.value) request('edit');
-    else return;
+    else if (!scrollThread(event)) return;
   }
   event.preventDefault();
   event.stopPropagation();

@@ -1,6 +1,7 @@
 // Buttons, forms and dialogs. An element with data-do runs that action on the server, with its other data
 // attributes as arguments. One with data-local runs a function that a module has registered.
 import {all, byId, hasDialog, toast, within} from './dom.js';
+import {t} from './language.js';
 import {closeMenu, showMenu} from './menus.js';
 import {on, request} from './socket.js';
 
@@ -77,7 +78,9 @@ addEventListener('click', (event) => {
   if (!source) return;
   if (source.getAttribute('href') === '#') event.preventDefault();
   const {copy, local: name, do: action} = source.dataset;
-  if (copy) navigator.clipboard.writeText(copy).then(() => toast('Copied'), () => toast('The browser refused to copy'));
+  if (copy) {
+    navigator.clipboard.writeText(copy).then(() => toast(t('Copied')), () => toast(t('The browser refused to copy')));
+  }
   if (name) local[name](source);
   if (action) run(source);
 });
@@ -146,7 +149,8 @@ addEventListener('input', ({target: input}) => {
 function place(menu) {
   const margin = 8;
   const {offsetWidth: width, offsetHeight: height} = menu;
-  const left = anchor.left + width + margin < innerWidth ? anchor.left : anchor.right - width;
+  const rightwards = document.dir === 'rtl' ? anchor.right - width < margin : anchor.left + width + margin < innerWidth;
+  const left = Math.min(rightwards ? anchor.left : anchor.right - width, innerWidth - width - margin);
   const top = anchor.bottom + height + margin < innerHeight ? anchor.bottom + 4 : anchor.top - height - 4;
   menu.style.left = `${Math.max(margin, left)}px`;
   menu.style.top = `${Math.max(margin, top)}px`;

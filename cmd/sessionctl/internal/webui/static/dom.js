@@ -1,5 +1,5 @@
 // Finding elements, and patching the server's HTML into them.
-import {locales, onLanguage} from './language.js';
+import {locales, onLanguage, t} from './language.js';
 
 /**
  * The children of a container: their keys in order, and the HTML of those that changed.
@@ -58,6 +58,16 @@ export const isComposing = (event) => event.isComposing || event.keyCode === 229
 /** Reports whether a dialog of the server, or a menu, is open. */
 export const hasDialog = () => Boolean(byId('dialog').firstChild || byId('menu').firstChild);
 
+/**
+ * Has a screen reader speak a text. It does not stay on the page, because a message may disappear.
+ * @param {string} text
+ */
+export function announce(text) {
+  const region = all('dialog[open] .live').pop() || byId('live');
+  const line = region.appendChild(element('p', {translate: 'no'}, text));
+  setTimeout(() => line.remove(), 1000);
+}
+
 let toastTimer = 0;
 
 /**
@@ -69,6 +79,7 @@ export function toast(text) {
   box.textContent = text;
   box.togglePopover(false);
   box.togglePopover(true);
+  announce(text);
   clearTimeout(toastTimer);
   toastTimer = setTimeout(() => {
     box.togglePopover(false);
@@ -80,7 +91,8 @@ export function toast(text) {
  * Asks whether to send files that keep their metadata.
  * @param {string} reason
  */
-export const askToSend = (reason) => confirm('This may reveal your location', reason, 'Don’t send', 'Send anyway');
+export const askToSend = (reason) =>
+  confirm(t('This may reveal your location'), reason, t('Don’t send'), t('Send anyway'));
 
 /**
  * Shows a dialog, and returns whether the user has agreed.
@@ -141,6 +153,9 @@ onLanguage(() => {
   formatTimes(document);
 });
 
+/** What a browser that translates the page must not send to its maker. */
+const privateText = 'bdi, code, textarea, datalist, .text, .code, .digits, .sheet';
+
 /**
  * @param {string} html
  * @returns {Element}
@@ -149,6 +164,7 @@ function parse(html) {
   const template = document.createElement('template');
   template.innerHTML = policy ? policy.createHTML(html) : html;
   formatTimes(template.content);
+  all(privateText, template.content).forEach((part) => part.translate = false);
   return /** @type {Element} */ (template.content.firstElementChild);
 }
 

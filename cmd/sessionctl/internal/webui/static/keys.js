@@ -1,6 +1,7 @@
 // Keyboard shortcuts, and lists that are one stop for the Tab key with the arrow keys inside.
 import {local, openMenu} from './controls.js';
 import {all, byId, isComposing, within} from './dom.js';
+import {mirrored} from './language.js';
 import {on, request, tab} from './socket.js';
 
 const search = /** @type {HTMLInputElement} */ (byId('search'));
@@ -63,6 +64,8 @@ local['search-here'] = () => startSearch(true);
 byId('search-here').addEventListener('click', () => search.value ? startSearch(false) : endSearch());
 search.addEventListener('input', () => request('search', {text: search.value}));
 byId('list').addEventListener('click', () => document.body.toggleAttribute('data-searching', false));
+// A row that the keyboard has focused would otherwise keep the focus from the composer after a click.
+byId('list').addEventListener('pointerdown', () => all('#list :focus').forEach((row) => row.blur()));
 on('state', (state) => state.screen === 'main' || (search.value = ''));
 
 /**
@@ -70,7 +73,8 @@ on('state', (state) => state.screen === 'main' || (search.value = ''));
  * @param {HTMLElement} dialog
  * @returns {boolean} whether the key was used
  */
-function inDialog({key, target}, dialog) {
+function inDialog(event, dialog) {
+  const [key, target] = [mirrored(event.key), event.target];
   if (target instanceof HTMLVideoElement) return false;
   const arrow = all('[data-arrow]', dialog).find((button) => button.dataset.arrow === key);
   const along = {ArrowLeft: 'ArrowUp', ArrowRight: 'ArrowDown'}[key];
@@ -113,7 +117,7 @@ function onPage(event) {
     escape();
   } else if (typing === search && (key === 'ArrowDown' || key === 'Enter') && chats.length) {
     chats[0][key === 'Enter' ? 'click' : 'focus']();
-  } else if (key === '?' && !typing) {
+  } else if ((key === '?' || key === '؟') && !typing && tab.state.helpKey) {
     request('dialog', {name: 'keys'});
   } else if (key === 'Enter' && event.target instanceof HTMLElement && event.target.matches('.msg[data-menu]')) {
     openMenu(event.target, all('.bubble', event.target)[0].getBoundingClientRect());

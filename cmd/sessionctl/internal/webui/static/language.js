@@ -47,6 +47,13 @@ function patternOf(id, count = 0) {
   return typeof message === 'string' ? message : message[new Intl.PluralRules(tag).select(count)] || message.other;
 }
 
+/**
+ * Returns the arrow key that has the same meaning in a layout from left to right.
+ * @param {string} key
+ */
+export const mirrored = (key) =>
+  document.dir === 'rtl' && {ArrowLeft: 'ArrowRight', ArrowRight: 'ArrowLeft'}[key] || key;
+
 const directionControls = /[\u202a-\u202e\u2066-\u2069]/g;
 const rightToLeft = /[\u0590-\u08ff\u200f\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}]/u;
 

@@ -4,6 +4,7 @@ import './attention.js';
 import './calls.js';
 import './choose.js';
 import './composer.js';
+import './focus.js';
 import './history.js';
 import './keys.js';
 import './phone.js';

@@ -1,6 +1,7 @@
 // Touch screens: long press, swipe to reply, and the on-screen keyboard.
 import {local, openMenu, report} from './controls.js';
 import {all, byId, within} from './dom.js';
+import {t} from './language.js';
 import {noteInput} from './presence.js';
 import {request, tab} from './socket.js';
 
@@ -121,6 +122,6 @@ local.paste = async (button) => {
     /** @type {HTMLInputElement} */ (form.querySelector('input')).value = await navigator.clipboard.readText();
     form.requestSubmit();
   } catch (error) {
-    report(form, 'The browser did not allow pasting. Touch and hold the field instead.');
+    report(form, t('The browser did not allow pasting. Touch and hold the field instead.'));
   }
 };

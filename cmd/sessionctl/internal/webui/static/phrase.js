@@ -1,6 +1,7 @@
 // Prints the recovery phrase, or saves it as a text file. The page has a hidden sheet for both.
 import {local} from './controls.js';
 import {all} from './dom.js';
+import {t} from './language.js';
 import {on} from './socket.js';
 
 const keepDownloadMs = 60 * 1000;
@@ -38,7 +39,7 @@ local['phrase-save'] = (button) => {
     all('li', part).map((word) => word.textContent).join(' ') : part.textContent);
   const link = document.createElement('a');
   link.href = URL.createObjectURL(new Blob([paragraphs.join('\n\n'), '\n'], {type: 'text/plain;charset=utf-8'}));
-  link.download = 'Starling recovery phrase.txt';
+  link.download = `${t('Starling recovery phrase#the name of a file')}.txt`;
   link.click();
   setTimeout(() => URL.revokeObjectURL(link.href), keepDownloadMs);
 };

@@ -1,6 +1,7 @@
 // Playing voice messages and sound files. One plays at a time, and goes on in other conversations.
 import {local} from './controls.js';
 import {all, byId, toast, within} from './dom.js';
+import {t} from './language.js';
 import {on, request} from './socket.js';
 
 /** @param {number} seconds */
@@ -31,7 +32,7 @@ function draw(voice, at, playing) {
   const share = Math.min(1, at / length(voice) || 0);
   voice.classList.toggle('playing', playing);
   voice.style.setProperty('--played', `${100 * share}%`);
-  all('button', voice)[0].ariaLabel = `${playing ? 'Pause' : 'Play'} ${voice.dataset.title}`;
+  all('button', voice)[0].ariaLabel = voice.dataset[playing ? 'pause' : 'play'] || '';
   all('time', voice)[0].textContent = length(voice) ? clock(at || length(voice)) : '';
   /** @type {HTMLInputElement} */ (voice.querySelector('input')).valueAsNumber = 1000 * share;
 }
@@ -61,7 +62,7 @@ local.play = (button) => {
   if (!audio.paused) return audio.pause();
   const isVoice = Number(ms) > 0;
   audio.play().then(() => isVoice ? request('played', {message}) : '')
-    .catch((error) => error.name === 'AbortError' || toast('This sound cannot be played'));
+    .catch((error) => error.name === 'AbortError' || toast(t('This sound cannot be played')));
 };
 
 local.pause = () => audio.pause();

@@ -1,6 +1,7 @@
 // Reads a QR code with the camera into the first field of a form. The user still submits the form.
 import {local, report} from './controls.js';
 import {element} from './dom.js';
+import {t} from './language.js';
 import {on} from './socket.js';
 import {upload} from './upload.js';
 
@@ -26,7 +27,8 @@ local.scan = async (button) => {
   const form = /** @type {HTMLFormElement} */ (button.closest('form'));
   const holder = /** @type {HTMLElement} */ (form.querySelector('.scanner'));
   if (holder.firstChild) return holder.replaceChildren();
-  const video = /** @type {HTMLVideoElement} */ (element('video', {'aria-label': 'Camera', 'playsinline': ''}));
+  const video = /** @type {HTMLVideoElement} */ (
+    element('video', {'aria-label': t('Camera'), 'playsinline': ''}));
   scanning = {video, field: /** @type {HTMLInputElement} */ (form.querySelector('input'))};
   holder.append(video);
   /** @type {MediaStream | undefined} */
@@ -40,7 +42,8 @@ local.scan = async (button) => {
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
   } catch (error) {
-    if (video.isConnected) report(form, 'The camera cannot be used. Allow it in the address bar, or paste the text.');
+    const advice = t('The camera cannot be used. Allow it in the address bar, or paste the text.');
+    if (video.isConnected) report(form, advice);
   }
   video.remove();
   if (stream) stream.getTracks().forEach((track) => track.stop());

@@ -1,13 +1,14 @@
 // Passing links and files to other apps, through the system's sheet.
 import {local} from './controls.js';
 import {toast} from './dom.js';
+import {t} from './language.js';
 
 document.body.toggleAttribute('data-can-share', 'share' in navigator);
 
 /** @param {Error} error */
 function explain({name}) {
-  if (name === 'NotAllowedError') toast('The browser did not allow that. Try again, or save the file.');
-  else if (name !== 'AbortError') toast('That could not be shared');
+  if (name === 'NotAllowedError') toast(t('The browser did not allow that. Try again, or save the file.'));
+  else if (name !== 'AbortError') toast(t('That could not be shared'));
 }
 
 local['share-link'] = ({dataset}) => navigator.share({text: dataset.link}).catch(explain);
@@ -29,7 +30,7 @@ local['share-file'] = async ({dataset: {src = '', name = '', type}}) => {
       if (!response.ok) throw new Error(`status ${response.status}`);
       file = new File([await response.blob()], name, {type});
     }
-    if (!navigator.canShare({files: [file]})) return toast('This kind of file cannot be shared. Save it instead.');
+    if (!navigator.canShare({files: [file]})) return toast(t('This kind of file cannot be shared. Save it instead.'));
     fetched.set(src, file);
     await navigator.share({files: [file]});
     fetched.clear();

@@ -1,6 +1,6 @@
 // The connection to the client process: admission, requests, and commands.
 import {askToSend, clear, patch} from './dom.js';
-import {chooseLanguage, language} from './language.js';
+import {chooseLanguage, language, t} from './language.js';
 import {transport} from './transport.js';
 
 /** @typedef {Record<string, string | string[] | undefined>} Args */
@@ -23,6 +23,7 @@ import {transport} from './transport.js';
  * @property {boolean} [canWrite]
  * @property {boolean} [panel]
  * @property {boolean} [spelling]
+ * @property {boolean} [helpKey] the key ? opens the list of shortcuts
  * @property {boolean} [searchHere]
  * @property {boolean} [selecting]
  * @property {boolean} [uploading]
@@ -84,9 +85,9 @@ export function request(action, args = {}) {
   return new Promise((resolve) => {
     const text = JSON.stringify({n: ++counter, do: action, args: asLists(args)});
     const repeat = action === 'send' || action === 'draft';
-    if (!socket && !repeat) return resolve('Starling is not connected, so that was not done');
+    if (!socket && !repeat) return resolve(t('Starling is not connected, so that was not done'));
     pending.set(counter, {text, repeat, resolve: (error, ask) => resolve(!ask ? error :
-      askToSend(error).then((yes) => yes ? request(action, {...args, agreed: '1'}) : 'Not sent'))});
+      askToSend(error).then((yes) => yes ? request(action, {...args, agreed: '1'}) : t('Not sent')))});
     if (socket) socket.send(text);
   });
 }
@@ -132,8 +133,6 @@ export function patchLocally(patches) {
 const unknownKey = 4001;
 const dismissed = [unknownKey, 4002];
 
-const interruption = 'The connection was interrupted, so your last action may not have been done';
-
 /** Connects, unless the page is connected. */
 function connect() {
   if (socket) return;
@@ -151,7 +150,8 @@ function connect() {
     if (socket && socket !== opening) return;
     const interrupted = socket && !dismissed.includes(code);
     socket = null;
-    pending.forEach(({repeat}, n) => repeat || finish({n, error: interruption}));
+    const error = t('The connection was interrupted, so your last action may not have been done');
+    pending.forEach(({repeat}, n) => repeat || finish({n, error}));
     clear();
     emit('state', {screen: 'ended'});
     if (interrupted) setTimeout(connect, 300);

@@ -1,6 +1,7 @@
 // Files that wait in the composer, and the messages that they become.
 import {stayAwake} from './awake.js';
 import {byId, confirm, element, toast} from './dom.js';
+import {t} from './language.js';
 import {isPicture, mayBePicture, reducePicture} from './pictures.js';
 import {clock} from './player.js';
 import {on, tab} from './socket.js';
@@ -65,10 +66,11 @@ const toBase64 = (bytes) => btoa(Array.from(bytes, (byte) => String.fromCharCode
 const fileLimit = () => tab.state.fileLimit || Infinity;
 
 /** @param {File} file */
-const tooLarge = (file) => `${file.name} is larger than ${Math.floor(fileLimit() / 2 ** 20)} MiB`;
+const tooLarge = (file) =>
+  t('{file} is larger than {limit} MiB', {file: file.name, limit: Math.floor(fileLimit() / 2 ** 20)});
 
 /** @param {Staged} entry */
-const addBar = (entry) => entry.tile.appendChild(element('progress', {'aria-label': 'Preparing'}));
+const addBar = (entry) => entry.tile.appendChild(element('progress', {'aria-label': t('Preparing')}));
 
 /**
  * Offers a smaller copy of a video that is too large, and makes it.
@@ -76,9 +78,11 @@ const addBar = (entry) => entry.tile.appendChild(element('progress', {'aria-labe
  * @param {number} seconds
  */
 async function offerToShrink(entry, seconds) {
-  const text = `${tooLarge(entry.original)}, the limit of these servers.\n` +
-    `Making a smaller copy takes as long as the video (${clock(seconds)}). Keep Starling open meanwhile.`;
-  if (!await confirm('Send a smaller copy?', text, 'Don’t send', 'Make it smaller')) return unstage([entry]);
+  const text = t('{file} is larger than {limit} MiB, the limit of these servers.',
+      {file: entry.original.name, limit: Math.floor(fileLimit() / 2 ** 20)}) + '\n' +
+    t('Making a smaller copy takes as long as the video ({length}). Keep Starling open meanwhile.',
+        {length: clock(seconds)});
+  if (!await confirm(t('Send a smaller copy?'), text, t('Don’t send'), t('Make it smaller'))) return unstage([entry]);
   const bar = addBar(entry);
   stayAwake(entry, true);
   const copy = await shrinkVideo(entry.original, fileLimit(), entry.removal.signal,
@@ -118,8 +122,9 @@ export function stage(files) {
   const {peer, canWrite} = tab.state;
   if (!peer || !canWrite || !files) return;
   for (const file of Array.from(files)) {
-    const remove = element('button', {'class': 'icon', 'aria-label': `Remove ${file.name}`}, '×');
-    const tile = element('div', {class: 'staged'}, element('bdi', {class: 'name'}, file.name), remove);
+    const remove = element('button', {'class': 'icon', 'aria-label': t('Remove {name}', {name: file.name})}, '×');
+    const tile = element('div', {class: 'staged', translate: 'no'},
+        element('bdi', {class: 'name'}, file.name), remove);
     /** @type {Staged} */
     const entry = {original: file, file, thumbnail: '', peer, tile, ready: Promise.resolve(),
       removal: new AbortController()};
@@ -170,7 +175,7 @@ function intoMessages(entries, unscaled) {
 async function uploadMessage(message, args) {
   const entries = message.entries.filter((s) => staged.includes(s));
   const files = message.files.filter((_, i) => entries.includes(message.entries[i]));
-  if (entries.length === 0) return args.text ? 'Not sent' : '';
+  if (entries.length === 0) return args.text ? t('Not sent') : '';
   const bars = entries.map(addBar);
   const error = await upload({...args, thumbnail: entries.map((s) => s.thumbnail)}, files, (xhr) => {
     entries.forEach((s) => s.abort = () => xhr.abort());
@@ -212,7 +217,7 @@ async function sendEntries(entries, unscaled, args) {
       }
       await transport.drop(unsent[i].id);
     }
-    return messages.length === 0 ? 'Not sent' : '';
+    return messages.length === 0 ? t('Not sent') : '';
   } finally {
     for (const id of [firstID, ...unsent.map((message) => message.id)]) transport.drop(id);
   }

@@ -1,5 +1,6 @@
 // Uploading files to the client process.
 import {askToSend} from './dom.js';
+import {t} from './language.js';
 import {asLists, tab} from './socket.js';
 import {transport} from './transport.js';
 
@@ -31,9 +32,9 @@ export function upload(args, files, watch) {
     const xhr = transport.upload();
     xhr.open('POST', `${tab.files}upload`);
     xhr.onload = () => resolve(!xhr.getResponseHeader('Starling-Ask') ? xhr.responseText :
-      askToSend(xhr.responseText).then((yes) => yes ? upload({...args, agreed: '1'}, files, watch) : 'Not sent'));
-    xhr.onabort = () => resolve('Not sent');
-    xhr.onerror = () => resolve('The file could not be read');
+      askToSend(xhr.responseText).then((yes) => yes ? upload({...args, agreed: '1'}, files, watch) : t('Not sent')));
+    xhr.onabort = () => resolve(t('Not sent'));
+    xhr.onerror = () => resolve(t('The file could not be read'));
     if (watch) watch(xhr);
     xhr.send(body);
   });

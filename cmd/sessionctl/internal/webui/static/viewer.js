@@ -1,6 +1,7 @@
 // The viewer of pictures and videos: loading, zoom, swiping and copying.
 import {local} from './controls.js';
 import {all, toast, within} from './dom.js';
+import {mirrored, t} from './language.js';
 
 /**
  * Shows whether the viewer's file has loaded.
@@ -88,7 +89,8 @@ addEventListener('touchend', ({changedTouches: {0: finger}}) => {
   const [along, across] = [finger.clientX - swipeStart.clientX, finger.clientY - swipeStart.clientY];
   swipeStart = null;
   if (Math.abs(along) < Math.max(swipePx, 2 * Math.abs(across))) return;
-  all(`.viewer [data-arrow="${along > 0 ? 'ArrowLeft' : 'ArrowRight'}"]`).forEach((button) => button.click());
+  const arrow = mirrored(along > 0 ? 'ArrowLeft' : 'ArrowRight');
+  all(`.viewer [data-arrow="${arrow}"]`).forEach((button) => button.click());
 });
 
 /**
@@ -109,8 +111,8 @@ async function asPNG(url) {
 local['copy-picture'] = async ({dataset}) => {
   try {
     await navigator.clipboard.write([new ClipboardItem({'image/png': asPNG(dataset.src || '')})]);
-    toast('Copied');
+    toast(t('Copied'));
   } catch (error) {
-    toast('The picture could not be copied');
+    toast(t('The picture could not be copied'));
   }
 };

@@ -2,6 +2,7 @@
 import {stayAwake} from './awake.js';
 import {local} from './controls.js';
 import {byId, toast} from './dom.js';
+import {t} from './language.js';
 import {clock} from './player.js';
 import {on, tab} from './socket.js';
 import {transport} from './transport.js';
@@ -33,7 +34,7 @@ function show() {
   classList.toggle('recording', Boolean(take));
   classList.toggle('stopped', Boolean(take && !take.stop));
   classList.toggle('listening', !preview.paused);
-  byId('listen').ariaLabel = preview.paused ? 'Listen to the recording' : 'Pause the recording';
+  byId('listen').ariaLabel = preview.paused ? t('Listen to the recording') : t('Pause the recording');
   if (take) byId('recorded').textContent = clock(preview.paused ? take.seconds : preview.currentTime);
 }
 for (const name of ['timeupdate', 'play', 'pause']) preview.addEventListener(name, show);
@@ -122,12 +123,12 @@ function end(take) {
 local.record = async () => {
   const {peer = ''} = tab.state;
   const type = 'audio/webm;codecs=opus';
-  if (!MediaRecorder.isTypeSupported(type)) return toast('This browser cannot record voice messages.');
+  if (!MediaRecorder.isTypeSupported(type)) return toast(t('This browser cannot record voice messages.'));
   let microphone;
   try {
     microphone = await navigator.mediaDevices.getUserMedia({audio: {channelCount: 1}});
   } catch (error) {
-    return toast('Starling cannot use a microphone. Connect one, and allow it in the browser.');
+    return toast(t('Starling cannot use a microphone. Connect one, and allow it in the browser.'));
   }
   if (peer !== tab.state.peer || here()) return microphone.getTracks().forEach((track) => track.stop());
   local.pause(byId('composer'));
@@ -147,7 +148,7 @@ local.listen = async () => {
   if (!take || !preview.paused) return preview.pause();
   const sound = await take.sound;
   if (!preview.src) preview.setAttribute('src', URL.createObjectURL(sound));
-  preview.play().catch((error) => error.name === 'AbortError' || toast('The recording cannot be played'));
+  preview.play().catch((error) => error.name === 'AbortError' || toast(t('The recording cannot be played')));
 };
 
 /** Takes the open conversation's recording out of the composer. */
