@@ -191,6 +191,9 @@ func (l *link) Connected() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.seen.connected = true
+	if l.seen.heard.IsZero() { // the page of a lender has heard the peer before the relay's next report
+		l.seen.heard = time.Now()
+	}
 	notify.Wake(l.route.wake)
 }
 

@@ -6,8 +6,24 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/starling-swarm/starling/client/call"
+	"github.com/starling-swarm/starling/client/internal/callstate"
 	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/ident"
 )
+
+func TestPageMayConnectBeforeTheRelayReportsThePeer(t *testing.T) {
+	r := new(Calls).newRoute(make(chan struct{}, 1))
+	r.lends.Store(true)
+	m := &member{Machine: callstate.Ring(time.Now(), callstate.Endpoint{1}, callstate.Endpoint{2}),
+		link: r.newLink(1, ident.AccountID{}, false)}
+	m.Answer(time.Now())
+	m.link.Connected()
+	m.tick(true)
+	if m.State == call.Ended {
+		t.Errorf("the call has ended with %s", m.Reason)
+	}
+}
 
 func TestCongestionIsDistinguishedFromRandomLoss(t *testing.T) {
 	const (
