@@ -65,6 +65,13 @@ var (
 	ErrUDPNeeded  = errors.New("UDP does not reach the relay, and its reverse proxy carries no calls")
 )
 
+// The texts in Info.Notes.
+const (
+	NoteGuard   = "the relay is also this device's guard, so the other side learns the guard"
+	NoteMailbox = "the relay also stores this account's mailbox, and can link it to this address"
+	NoteShared  = "another participant uses the same relay, which sees both addresses"
+)
+
 // Sending describes what a participant sends.
 type Sending struct{ Muted, Camera, Screen bool }
 

@@ -104,6 +104,8 @@ func TestPhoneCallSurvivesTrouble(t *testing.T) {
 	alice, bob := users[0], users[1]
 	p, network := s.phone(alice, wav, "Bob")
 
+	eval[bool](p, `import('/static/calls-media.js').then(({sources}) =>
+		sources.addEventListener('unreachable', () => window.complained = true)).then(() => true)`)
 	other, heard := bob.talk(long, "start", alice.id)
 	p.answers(t)
 	p.recordPlayback() // both jitter buffers settle
@@ -144,6 +146,10 @@ func TestPhoneCallSurvivesTrouble(t *testing.T) {
 		t.Errorf("the terminal reports %v, want a loan, and no loss for the counters between two relays", peer)
 	}
 
+	if eval[bool](p, "Boolean(window.complained)") {
+		t.Error("the page has reported that it does not reach its relay")
+	}
+
 	// The phone calls from there, and its network changes while it rings.
 	p.press("Voice call")
 	p.sees("Calling…")
@@ -161,7 +167,7 @@ func TestPhoneCallSurvivesTrouble(t *testing.T) {
 	other.endsWith(t, "hung_up")
 }
 
-func TestPhonesAndAnOlderTerminalInAGroupCall(t *testing.T) {
+func TestPhonesCallAnOlderReleaseAndMeetItInAGroup(t *testing.T) {
 	testenv.Long(t)
 	s := newMobileSite(t, 1)
 	if s == nil {
@@ -198,6 +204,17 @@ func TestPhonesAndAnOlderTerminalInAGroupCall(t *testing.T) {
 	awaitSound(t, heard)
 	a.press("Hang up")
 	other.endsWith(t, "hung_up")
+
+	desktop := carol.phone(wav, "Alice")
+	a.press("Video call")
+	desktop.press("Answer with video")
+	for _, p := range []*page{a, desktop} {
+		p.decodes(1)
+		p.hearsAll(1)
+	}
+	a.press("Hang up")
+	desktop.sees("The call has ended")
+	desktop.close()
 
 	b, _ := s.phone(bob, wav, "Band")
 	_, heard = carol.talk(long, "start", group)

@@ -80,6 +80,11 @@ func TestPhoneCallScreen(t *testing.T) {
 	eval[string](p, "window.front = sending(1).label")
 	p.press("Switch camera")
 	p.until("sending(1) && sending(1).label !== front")
+	eval[bool](p, `sending(1).getSettings = () => ({facingMode: 'user'}); // as a phone's camera
+		const capture = navigator.mediaDevices.getUserMedia;
+		navigator.mediaDevices.getUserMedia = (c) => (window.asked = c, capture(c)); true`)
+	p.press("Switch camera")
+	p.until(`window.asked?.video.facingMode === 'environment' && sending(1)?.readyState === 'live'`)
 	if text := p.details(); !strings.Contains(text, "your relay learns more") {
 		t.Errorf("the phone's details are %q, want a note on its relay", text)
 	}

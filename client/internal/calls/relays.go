@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/internal/callwire"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -37,11 +38,11 @@ func (e *Calls) relays() []ident.NodeID {
 // notesOn says which protections are lost by using a relay.
 func (e *Calls) notesOn(relay ident.NodeID) (notes []string) {
 	if all := e.relays(); len(all) > 0 && all[len(all)-1] == relay {
-		notes = append(notes, "the relay is also this device's guard, so the other side learns the guard")
+		notes = append(notes, call.NoteGuard)
 	}
 	swarm, ok := e.core.Net.Directory().SwarmOf(e.core.Mailbox)
 	if ok && slices.Contains(swarm.Replicas, relay) {
-		notes = append(notes, "the relay also stores this account's mailbox, and can link it to this address")
+		notes = append(notes, call.NoteMailbox)
 	}
 	return notes
 }

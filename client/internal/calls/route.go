@@ -243,7 +243,7 @@ func (r *route) describe(info *call.Info) {
 	}
 	r.mu.Unlock()
 	if !info.Test && slices.Contains(r.peerRelays(), conn.Address().Node) {
-		info.Notes = append(info.Notes, "another participant uses the same relay, which sees both addresses")
+		info.Notes = append(info.Notes, call.NoteShared)
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/client"
 	calls "github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
@@ -36,7 +35,7 @@ type phone struct {
 	mu       sync.Mutex
 	owner    *tab // nil unless a tab is in the current call
 	current  *client.Call
-	note     string // about privacy, during the first call
+	first    bool // the call is the first of this device, and so shows a note on privacy
 	sessions map[int]*pageSession
 }
 
@@ -101,7 +100,7 @@ func (k *call) noteRinging() error {
 func (k *call) answerCall() error {
 	ringing := k.namedCall()
 	if ringing == nil {
-		return fault.New(fault.NotFound, "", "the call has ended")
+		return problem("The call has ended")
 	}
 	err := ringing.Answer(k.callOptions())
 	if err == nil {
@@ -113,9 +112,9 @@ func (k *call) answerCall() error {
 // own gives a call to the tab. It ends when the tab closes or the profile is locked.
 func (k *call) own(c *client.Call) {
 	p, t, a := &k.phone, k.tab, k.account
-	note := service.CallPrivacyNote(k.ctx, k.c)
+	first := service.CallPrivacyNote(k.ctx, k.c) != ""
 	p.mu.Lock()
-	p.owner, p.current, p.note = t, c, note
+	p.owner, p.current, p.first = t, c, first
 	p.mu.Unlock()
 	k.then(func(v *view) { v.openDialog("", nil) })
 	a.users.Go(func() {
@@ -128,12 +127,8 @@ func (k *call) own(c *client.Call) {
 		}
 		p.mu.Unlock()
 		info := c.Info()
-		text := info.Reason.Text()
-		if info.Reason == calls.NoAnswer && info.Cause != nil {
-			text = t.describe(info.Cause)
-		}
 		if info.Reason != calls.Cancelled { // the user has just done that
-			t.tell("call-ended", map[string]any{"text": sentence(text), "dropped": info.Reason != calls.HungUp})
+			t.tell("call-ended", map[string]any{"text": k.T(endingOf(info)), "dropped": info.Reason != calls.HungUp})
 		}
 		if why := obstacleOf(info.Cause); why != "" {
 			t.post(func() { t.dispatch(request{Do: "dialog", Args: url.Values{"name": {"call-failed"}, "why": {why}}}) })

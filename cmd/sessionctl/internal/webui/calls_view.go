@@ -1,6 +1,8 @@
 package webui
 
 import (
+	"cmp"
+	"strings"
 	"time"
 
 	calls "github.com/starling-swarm/starling/client/call"
@@ -9,13 +11,14 @@ import (
 // callView is the data of the template "call".
 type callView struct {
 	calls.Info
-	Chat   *chat
-	Title  string
-	Status string // "" while the clock runs
-	Here   bool   // this tab has the microphone
-	Note   string
-	Me     person
-	Tiles  []tile
+	Chat    *chat
+	Title   string
+	Status  string   // "" while the clock runs
+	Here    bool     // this tab has the microphone
+	First   bool     // see phone.first
+	Caveats []string // Notes, translated
+	Me      person
+	Tiles   []tile
 }
 
 // A tile shows another participant.
@@ -38,30 +41,30 @@ func (p *page) Call() *callView {
 	}
 	v.Title = v.Chat.Title
 	if v.Test {
-		v.Title, v.Chat.Avatar = "Test call", avatar{Icon: "phone"}
+		v.Title, v.Chat.Avatar = p.T("Test call"), avatar{Icon: "phone"}
 	}
 	p.phone.mu.Lock()
-	v.Note = p.phone.note
+	v.First = p.phone.first
 	p.phone.mu.Unlock()
 	for _, other := range v.Participants {
 		t := tile{p.Person(other.Account), other, other.Sending.Camera || other.Sending.Screen}
 		if v.Test {
-			t.Name, t.Avatar = "You, a second later", v.Chat.Avatar
+			t.Name, t.Avatar = p.T("You, a second later"), v.Chat.Avatar
 		}
 		v.Tiles = append(v.Tiles, t)
 	}
-	if v.Unaccepted {
-		v.Note = v.Title + " has not accepted you as a contact yet, so the call may not ring. Send a message first"
+	for _, note := range v.Notes {
+		v.Caveats = append(v.Caveats, p.T(callCaveats[note]))
 	}
 	switch {
 	case v.State == calls.Calling && v.Rings:
-		v.Status = "Ringing…"
+		v.Status = p.T("Ringing…")
 	case v.State == calls.Calling && !v.Test:
-		v.Status = "Calling…"
+		v.Status = p.T("Calling…")
 	case v.State == calls.Calling || v.State == calls.Connecting:
-		v.Status = "Connecting…"
+		v.Status = p.T("Connecting…")
 	case v.State == calls.Reconnecting:
-		v.Status = "Reconnecting…"
+		v.Status = p.T("Reconnecting…")
 	}
 	return v
 }
@@ -90,18 +93,48 @@ func (p *page) callFragments() []fragment {
 	return []fragment{{name, name, v}}
 }
 
-// Room returns the participants of the open group's call, unless this device is one of them.
-func (p *page) Room() (out []person, err error) {
+// Room returns the names of the participants of the open group's call, unless this device is one of them.
+func (p *page) Room() (string, error) {
 	if c := p.c.CurrentCall(); c != nil && c.Info().Peer.String() == p.Conversation {
-		return nil, nil
+		return "", nil
 	}
+	var names []string
 	rooms, err := p.c.GroupCalls(p.ctx)
 	for _, r := range rooms {
 		if r.Group.String() == p.Conversation {
 			for _, id := range r.Members {
-				out = append(out, p.Person(id))
+				names = append(names, p.language().Isolate(p.Person(id).Name))
 			}
 		}
 	}
-	return out, err
+	return strings.Join(names, p.T(", #between the names in a list")), err
+}
+
+var callCaveats = map[string]string{
+	calls.NoteGuard: msg("There are few servers: the relay is also this device’s first server, so the other side " +
+		"learns which that is."),
+	calls.NoteMailbox: msg("There are few servers: the relay also stores this account’s mailbox, and can link it to " +
+		"this address."),
+	calls.NoteShared: msg("There are few servers: another participant uses the same relay, which sees both addresses."),
+}
+
+var callEndings = map[calls.Reason]string{
+	calls.Declined:  msg("The call was declined"),
+	calls.Busy:      msg("They are in another call"),
+	calls.NoAnswer:  msg("Nobody answered"),
+	calls.Elsewhere: msg("Another of your devices took the call"),
+	calls.NoRelay:   msg("This device could not reach a call relay"),
+	calls.NoPeer:    msg("The other side did not connect"),
+	calls.NoMedia:   msg("The relays work, but the browser could not set up audio"),
+	calls.Lost:      msg("The connection was lost#in a call"),
+	calls.Removed:   msg("You are no longer in this conversation"),
+	calls.Full:      msg("The call already has 8 participants"),
+}
+
+// endingOf returns the message for the end of a call.
+func endingOf(info calls.Info) string {
+	if info.Reason == calls.NoAnswer && info.Cause != nil {
+		return msg("They have not accepted you as a contact yet, so the call did not ring")
+	}
+	return cmp.Or(callEndings[info.Reason], msg("The call has ended"))
 }

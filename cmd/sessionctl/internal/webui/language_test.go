@@ -42,9 +42,6 @@ func TestTemplatesHaveNoTextOutsideTheCatalog(t *testing.T) {
 	names, _ := fs.Glob(files, "templates/*.html")
 	for _, name := range names {
 		source := read(t, name)
-		if name == "templates/calls.html" && !strings.Contains(source, "{{T ") {
-			continue
-		}
 		var found [][]string
 		for _, action := range templateAction.FindAllString(source, -1) {
 			if !strings.HasPrefix(action, "{{/*") {

@@ -246,8 +246,10 @@ function open(link, {TURN: turn, Echo: echo}) {
   connection.ontrack = (event) => receive(peer, event);
   connection.onicecandidate = ({candidate}) => candidate && candidate.candidate && clearTimeout(peer.search);
   connection.onconnectionstatechange = () => {
-    if (connection.connectionState === 'failed') request('call.failed', {link}); // the client restarts ICE
-    if (connection.connectionState !== 'connected') return;
+    const state = connection.connectionState;
+    // The client restarts ICE. It notices a lost path by itself, but only slowly if the page sends no audio.
+    if (state === 'failed' || state === 'disconnected' && !tracks.microphone) request('call.failed', {link});
+    if (state !== 'connected') return;
     request('call.connected', {link});
     peers.forEach(send);
   };

@@ -6,7 +6,8 @@ import {
 } from './calls-media.js';
 import {chime, level, mayPlay, tone, unlock} from './calls-sound.js';
 import {local} from './controls.js';
-import {all, element, toast} from './dom.js';
+import {all, byId, element, toast} from './dom.js';
+import {onLanguage, t} from './language.js';
 import {on, request} from './socket.js';
 import {transport} from './transport.js';
 
@@ -68,11 +69,11 @@ function report() {
     screen: flag(screen), suspended: flag(suspended), quiet: flag(suspended || !microphone)}).then(() => reports--);
 }
 
-const cameraRefused = () => toast('Starling cannot use a camera. Connect one, and allow it in the browser.');
+const cameraRefused = () => toast(t('Starling cannot use a camera. Connect one, and allow it in the browser.'));
 
 // A button with data-id answers that call; one with data-peer starts a call or joins a group's.
 local.call = ({dataset}) => {
-  if (call && call.state !== 'ringing') return toast('You are already in a call');
+  if (call && call.state !== 'ringing') return toast(t('You are already in a call'));
   unlock();
   if (!starting) begin({...dataset}, ++attempts);
 };
@@ -124,21 +125,23 @@ addEventListener('keydown', (event) => {
   leaveCallScreen();
 }, {capture: true});
 
-local['call-resume'] = () => capture('microphone').catch(() => toast('Another app is using the microphone'));
+local['call-resume'] = () => capture('microphone').catch(() => toast(t('Another app is using the microphone')));
 
 local['call-switch'] = () => switchCamera().catch(cameraRefused);
 
 local['call-mute'] = () => {
   if (tracks.microphone) return mute(!muted);
   mute(false);
-  capture('microphone').catch(() => toast('Connect a microphone, and allow it in the browser.'));
+  capture('microphone')
+    .catch(() => toast(t('Starling cannot use a microphone. Connect one, and allow it in the browser.')));
 };
 
 local['call-camera'] = () => tracks.camera ? release('camera') : capture('camera').catch(cameraRefused);
 
 local['call-screen'] = () => {
   if (tracks.screen) return release('screen');
-  capture('screen').catch((error) => error.name === 'NotAllowedError' || toast('This browser cannot share the screen'));
+  capture('screen')
+    .catch((error) => error.name === 'NotAllowedError' || toast(t('This browser cannot share the screen')));
 };
 
 /** Gives each video element its stream. */
@@ -161,8 +164,8 @@ sources.addEventListener('change', () => {
   if (call && call.here) report();
 });
 sources.addEventListener('unreachable', (event) => toast(/** @type {CustomEvent<boolean>} */ (event).detail ?
-  'This network seems to block UDP, which calls need with this server.' :
-  'The browser does not reach the relay. The network or the browser’s settings may block calls.'));
+  t('This network seems to block UDP, which calls need with this server.') :
+  t('The browser does not reach the relay. The network or the browser’s settings may block calls.')));
 
 function tick() {
   const loudness = level(tracks.microphone).toFixed(2);
@@ -238,15 +241,23 @@ on('call-ended', ({text, dropped}) => {
 on('patched', keepAnswerInReach);
 on('state', ({screen}) => screen !== 'main' && call && update(null));
 
+function wordHint() {
+  byId('sidebar').dataset.silence = t('Click anywhere, so that the browser lets calls ring.');
+}
+
+wordHint();
+onLanguage(wordHint);
+
 async function listDevices() {
   const devices = await navigator.mediaDevices.enumerateDevices();
   for (const select of /** @type {HTMLSelectElement[]} */ (all('select[data-kind]'))) {
     const kind = select.dataset.kind || '';
     const own = devices.filter((device) => device.kind === kind && device.deviceId && device.deviceId !== 'default');
-    select.replaceChildren(element('option', {value: ''}, 'Default'),
-      ...own.map(({deviceId, label}, i) => element('option', {value: deviceId}, label || `Device ${i + 1}`)));
+    select.replaceChildren(element('option', {value: ''}, t('Default#microphone, camera or speaker')),
+      ...own.map(({deviceId, label}, i) =>
+        element('option', {value: deviceId}, label || t('Device {number}', {number: i + 1}))));
     select.value = own.some(({deviceId}) => deviceId === chosen(kind)) ? chosen(kind) : '';
-    select.onchange = () => choose(kind, select.value).catch(() => toast('Starling cannot use that device'));
+    select.onchange = () => choose(kind, select.value).catch(() => toast(t('Starling cannot use that device')));
   }
 }
 
