@@ -75,13 +75,13 @@ func (k *call) offerClusterLink(c *client.Client, link string) error {
 		return problem("You already have an account, and this link is for another server")
 	case err != nil:
 		return err
-	case len(news.Addresses) == 0 && !news.Contact && news.Groups == 0 && !news.Admission:
+	case len(news.Addresses) == 0 && !news.Contact && news.Groups == 0 && !news.Admission && !news.NewAdmin:
 		k.toast(k.T("You already have an account, so the link was not used"))
 		return nil
 	}
 	k.showDialog("cluster-link", url.Values{"link": {link}, "address": news.Addresses,
 		"contact": {strconv.FormatBool(news.Contact)}, "groups": {strconv.Itoa(news.Groups)},
-		"admission": {strconv.FormatBool(news.Admission)}})
+		"admission": {strconv.FormatBool(news.Admission)}, "admin": {strconv.FormatBool(news.NewAdmin)}})
 	return nil
 }
 
@@ -97,7 +97,11 @@ func (k *call) pasteClusterLink() error {
 // useClusterLink uses the link that the user has agreed to.
 func (k *call) useClusterLink() error {
 	link := k.args.Get("link")
-	if err := k.c.UpdateCluster(k.ctx, link); err != nil {
+	use := k.c.UpdateCluster
+	if k.args.Get("admin") == "true" { // the dialog has warned of it
+		use = k.c.AcceptNewLink
+	}
+	if err := use(k.ctx, link); err != nil {
 		return err
 	}
 	if admission.IsLink(link) {

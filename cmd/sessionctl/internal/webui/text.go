@@ -11,6 +11,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/starling-swarm/starling/internal/version"
+
 	"golang.org/x/net/idna"
 
 	"github.com/starling-swarm/starling/client"
@@ -23,6 +25,7 @@ import (
 var functions = template.FuncMap{
 	"line": oneLine, "text": plain.Text, "sentence": sentence, "fields": strings.Fields,
 	"inBrowser": func() bool { return inBrowser },
+	"version":   func() string { return version.Number },
 	"length":    clockLength, "ms": time.Duration.Milliseconds,
 	"list":    func(items ...any) []any { return items },
 	"members": views.CountMembers, "timer": timerValue, "host": hostOf,
