@@ -48,7 +48,11 @@ func (p *page) tabKey() { p.key("Tab", 9) }
 func (p *page) auditKeyboard(screen string) {
 	p.t.Helper()
 	p.audit(screen, "watchFocus")
-	for range eval[int](p, "audit.stops().length") + 3 { // the browser's own controls take a turn too
+	// The browser's own controls take a turn too, and so does each part of a date.
+	for range eval[int](p, `audit.stops().length + (document.querySelector('[type="datetime-local"]') ? 10 : 3)`) {
+		p.tabKey()
+	}
+	if eval[bool](p, "document.activeElement === document.body") {
 		p.tabKey()
 	}
 	p.audit(screen, "unreached")

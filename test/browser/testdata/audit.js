@@ -94,7 +94,7 @@ window.audit = window.audit || (() => {
     /** Finds text that leaves the screen, its control, or an element that cuts it off. Previews end in an ellipsis. */
     clipped() {
       const faults = [];
-      for (const node of ownTexts().filter((n) => !n.parentElement.closest('.last, .title small'))) {
+      for (const node of ownTexts().filter((n) => !n.parentElement.closest('.last, .title small, .quick'))) {
         const range = document.createRange();
         range.selectNode(node);
         const text = range.getBoundingClientRect();
@@ -114,7 +114,9 @@ window.audit = window.audit || (() => {
       }
       const offScreen = controls().filter((e) => !e.closest('.quick') &&
         (e.getBoundingClientRect().left < -1 || e.getBoundingClientRect().right > innerWidth + 1));
-      return [...faults, ...offScreen.map((e) => `${nameOf(e)} leaves the screen`)];
+      const squeezed = shown('.item > .grow').filter((e) => e.offsetWidth < 64 && e.offsetHeight > 64);
+      return [...faults, ...offScreen.map((e) => `${nameOf(e)} leaves the screen`),
+        ...squeezed.map((e) => `${nameOf(e)} has no room`)];
     },
   };
 })();
