@@ -175,8 +175,8 @@ func (tr *tour) chats(p *page, alice *user) {
 }
 
 func (tr *tour) settings(p *page, alice *user) {
-	for _, name := range []string{"index", "profile", "privacy", "notifications", "appearance", "storage", "devices",
-		"security", "network"} {
+	for _, name := range []string{"index", "profile", "privacy", "notifications", "calls", "appearance", "storage",
+		"devices", "security", "network"} {
 		p.ask("page", "name", name)
 		tr.check(p, "page-"+name, ".settings")
 	}
