@@ -1,3 +1,7 @@
+// The web app does without schemas, which keeps their library out of its download.
+
+//go:build !js
+
 package service
 
 import (

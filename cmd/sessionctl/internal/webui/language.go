@@ -103,19 +103,19 @@ func templates(l *locale.Language) *template.Template {
 	if !ok {
 		parse, _ = parsedTemplates.LoadOrStore(l, sync.OnceValue(func() *template.Template {
 			set := template.New("").Funcs(functions).Funcs(wording{Language: l}.functions())
-			return template.Must(set.ParseFS(files, "templates/*.html"))
+			return template.Must(set.ParseFS(templateFiles, "templates/*.html"))
 		}))
 	}
 	return parse.(func() *template.Template)()
 }
 
 // scriptMessages returns static/messages.js. The web app has it from its build.
-var scriptMessages = sync.OnceValues(func() ([]byte, error) {
+func scriptMessages() ([]byte, error) {
 	sources := map[string][]byte{}
-	names, _ := fs.Glob(files, "static/*") // the pattern is valid
+	names, _ := fs.Glob(staticFiles, "static/*") // the pattern is valid
 	for _, name := range names {
-		sources[name], _ = files.ReadFile(name) // it is embedded
+		sources[name], _ = staticFiles.ReadFile(name) // it is embedded
 	}
 	script, err := locale.Script(locale.Files(), sources)
 	return []byte("export " + script), err
-})
+}

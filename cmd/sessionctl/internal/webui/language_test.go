@@ -39,7 +39,7 @@ var (
 
 // It covers the states that the pseudo-language's tour in test/browser does not reach.
 func TestTemplatesHaveNoTextOutsideTheCatalog(t *testing.T) {
-	names, _ := fs.Glob(files, "templates/*.html")
+	names, _ := fs.Glob(templateFiles, "templates/*.html")
 	for _, name := range names {
 		source := read(t, name)
 		var found [][]string

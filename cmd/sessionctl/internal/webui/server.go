@@ -22,8 +22,13 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
 )
 
-//go:embed static templates
-var files embed.FS
+// They are two variables so that the web app, whose host serves the static files, links only the templates.
+var (
+	//go:embed static
+	staticFiles embed.FS
+	//go:embed templates
+	templateFiles embed.FS
+)
 
 // Config is the environment of a Server.
 type Config struct {
@@ -158,7 +163,7 @@ func serveStatic(w http.ResponseWriter, r *http.Request) {
 	if name == "" {
 		name = "index.html"
 	}
-	body, err := fs.ReadFile(files, "static/"+name)
+	body, err := fs.ReadFile(staticFiles, "static/"+name)
 	if name == "messages.js" {
 		body, err = scriptMessages()
 	}

@@ -2,11 +2,11 @@ package webui
 
 import (
 	"context"
-	"io/fs"
 	"math"
 	"net"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -42,9 +42,9 @@ func TestLaunchCodeExpires(t *testing.T) {
 
 func read(t *testing.T, pattern string) (all string) {
 	t.Helper()
-	names, _ := fs.Glob(files, pattern)
+	names, _ := filepath.Glob(pattern)
 	for _, name := range names {
-		b, _ := files.ReadFile(name)
+		b, _ := os.ReadFile(name)
 		all += string(b)
 	}
 	return all
