@@ -153,7 +153,7 @@ document.querySelectorAll('#list mark').length === %d)`,
 	p.keys(kb.Escape)
 
 	p.press("Back to all chats", "Choir")
-	p.sees("disappearing messages: 1 day")
+	p.sees("You set messages to disappear after 1 day")
 	p.press("Chat menu", "Delete chat…", "Delete chat")
 	p.seesNo("Choir")
 	p.press("New chat", "Choir")
