@@ -144,6 +144,7 @@ type mobile struct {
 	subnet    string // the first three bytes
 	addresses int    // how many it has had
 	only443   atomic.Bool
+	stalls    atomic.Int64 // packets that a busy machine has delayed audibly
 
 	mu    sync.Mutex
 	audio map[bool]map[int]int // by whether the phone sent it: how many Opus packets had each size
@@ -207,6 +208,9 @@ func (m *mobile) carry(from, to *os.File, sent bool) {
 	go func() {
 		for f := range flights {
 			time.Sleep(time.Until(f.due))
+			if time.Since(f.due) > mobileDelay {
+				m.stalls.Add(1)
+			}
 			_, _ = to.Write(f.packet)
 		}
 	}()
@@ -250,6 +254,19 @@ func (m *mobile) observe(message []byte, sent bool) {
 		defer m.mu.Unlock()
 		m.audio[sent][len(rtp)]++
 	}
+}
+
+// calmly returns a recording during which the link has kept its delay, or else the fifth.
+func (m *mobile) calmly(record func() []float32) (heard []float32) {
+	for range 5 {
+		before := m.stalls.Load()
+		heard = record()
+		if m.stalls.Load() == before {
+			break
+		}
+		m.t.Log("the machine has stalled the phone's link during the recording")
+	}
+	return heard
 }
 
 // sawOneSize checks that UDP has carried audio in both directions since the last check, each in packets of one size.

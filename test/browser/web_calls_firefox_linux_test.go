@@ -111,7 +111,7 @@ func TestPhoneWithFirefoxCalls(t *testing.T) {
 	f.sees("Incoming voice call")
 	soundFollows(t, "Answer", packets, func() { f.click(`[aria-label="Answer"]`) })
 	time.Sleep(6 * time.Second) // all of the speech passes, and both jitter buffers settle
-	understood(t, "in Firefox", f.recordPlayback(), said)
+	understood(t, "in Firefox", network.calmly(f.recordPlayback), said)
 	understood(t, "from Firefox", readPCM(t, heard), said)
 	f.click(".mic")
 	awaitRecording(t, heard, false)

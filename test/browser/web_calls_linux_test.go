@@ -109,7 +109,7 @@ func TestPhoneCallSurvivesTrouble(t *testing.T) {
 	other, heard := bob.talk(long, "start", alice.id)
 	p.answers(t)
 	p.recordPlayback() // both jitter buffers settle
-	understood(t, "on the phone", p.hears(), said)
+	understood(t, "on the phone", network.calmly(p.hears), said)
 	understood(t, "in the terminal", readPCM(t, heard), said)
 	network.sawOneSize()
 	if stats := bob.run("call", "stats"); !strings.Contains(stats, "Alice uses the web app") {
@@ -121,7 +121,7 @@ func TestPhoneCallSurvivesTrouble(t *testing.T) {
 	p.occupyWorker(12 * time.Second)
 	eval[bool](p, `window.busy = true; import('/static/socket.js').then(({request}) =>
 		setTimeout(() => request('used').then(() => busy = false), 500)), true`)
-	understood(t, "while the worker is busy", p.hears(), said)
+	understood(t, "while the worker is busy", network.calmly(p.hears), said)
 	awaitSound(t, heard)
 	t.Logf("the worker is still busy: %t", eval[bool](p, "busy"))
 	p.until("!busy")
@@ -158,7 +158,7 @@ func TestPhoneCallSurvivesTrouble(t *testing.T) {
 	other, heard = bob.talk(long, "answer", "--wait", "1m")
 	p.connected()
 	p.recordPlayback()
-	understood(t, "by TLS", p.hears(), said)
+	understood(t, "by TLS", network.calmly(p.hears), said)
 	awaitSound(t, heard)
 	if details := p.details(); !strings.Contains(details, "UDP is blocked") {
 		t.Errorf("got the details %q, want TLS", details)
@@ -193,7 +193,7 @@ func TestPhonesCallAnOlderReleaseAndMeetItInAGroup(t *testing.T) {
 	other, heard := carol.talk(long, "start", alice.id)
 	a.answers(t)
 	a.recordPlayback()
-	understood(t, "on the phone", a.hears(), said)
+	understood(t, "on the phone", network.calmly(a.hears), said)
 	understood(t, "in the older terminal", readPCM(t, heard), said)
 	a.soundFollows(t, "a new address", network.changeAddress)
 	awaitSound(t, heard)

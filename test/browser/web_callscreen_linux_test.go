@@ -96,8 +96,8 @@ func TestPhoneCallScreen(t *testing.T) {
 	}
 	p.press("Camera")
 	desktop.press("Camera")
-	understood(t, "on the phone", p.hears(), said)
-	understood(t, "on the desktop", desktop.hears(), said)
+	understood(t, "on the phone", network.calmly(p.hears), said)
+	understood(t, "on the desktop", network.calmly(desktop.hears), said)
 	network.sawOneSize()
 
 	eval[bool](p, "interrupt()")
@@ -138,6 +138,6 @@ func TestPhoneCallScreen(t *testing.T) {
 	p.connected()
 	eval[bool](p, "connections.pop(), true") // the far end
 	p.recordPlayback()
-	understood(t, "the echo", p.hears(), said)
+	understood(t, "the echo", network.calmly(p.hears), said)
 	p.press("Hang up")
 }
