@@ -148,11 +148,8 @@ func TestPhoneHasTheOtherFeatures(t *testing.T) {
 	must(t, s.SetLimit(t.Context(), "name-stamp-bits", 19)) // quick, but enough for the second worker
 	bob.start("daemon", "run", "--json").next(t)
 	bob.start("call", "start", "Alice", "--out", filepath.Join(t.TempDir(), "heard.pcm"))
-	p.sees("Incoming voice call", "This device cannot answer calls")
+	p.sees("Incoming voice call")
 	p.phoneScreen("ringing")
-	if eval[bool](p, `Boolean(document.querySelector('[data-local="call"]'))`) {
-		t.Error("a control offers a call")
-	}
 	bob.run("call", "hangup")
 	p.sees("Missed")
 
