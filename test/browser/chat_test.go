@@ -236,7 +236,8 @@ func TestEverythingWorksByKeyboard(t *testing.T) {
 		t.Helper()
 		p.until("document.activeElement.matches('" + selector + "')")
 	}
-	for range 5 { // profile, new chat, settings, search, the list
+	// Profile, new chat, settings, search, the list. The web app's offer of notifications comes before them.
+	for range 5 + eval[int](p, `document.querySelectorAll('#banners button').length`) {
 		p.keys(kb.Tab)
 	}
 	focused(".row")
