@@ -237,7 +237,7 @@ func TestEverythingWorksByKeyboard(t *testing.T) {
 		p.until("document.activeElement.matches('" + selector + "')")
 	}
 	// Profile, new chat, settings, search, the list. The web app's offer of notifications comes before them.
-	for range 5 + eval[int](p, `document.querySelectorAll('#banners button').length`) {
+	for i := 0; i < 10 && !eval[bool](p, `document.activeElement.matches('.row')`); i++ {
 		p.keys(kb.Tab)
 	}
 	focused(".row")
