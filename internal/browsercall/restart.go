@@ -14,8 +14,8 @@ const (
 	quietFor     = 8 * time.Second
 	restartEvery = 4 * time.Second
 	// gatherFor is longer than a page waits before it calls the bridge unreachable.
-	gatherFor = 6 * time.Second
-	giveUpAfter  = 30 * time.Second
+	gatherFor   = 6 * time.Second
+	giveUpAfter = 30 * time.Second
 )
 
 // watch restarts ICE when the bridge has moved, when the page has lost its way there, as after a change of its address,
