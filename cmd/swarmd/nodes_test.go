@@ -120,7 +120,7 @@ func TestOperatorLetsNodesComeAndGo(t *testing.T) {
 	o := newOperator(t)
 	home, config := o.home, o.config
 
-	o.wants("mailbox-bytes: 67108864, was 33554432", "limit", "set", "mailbox-bytes=67108864",
+	o.wants("mailbox-bytes: 67108864, was 536870912", "limit", "set", "mailbox-bytes=67108864",
 		"circuits-per-address=4096")
 	if code, _, errs := o.types("limit", "set", "mailbox-bytes=1"); code != cli.ExitUsage {
 		t.Errorf("a mailbox of a byte: exit %d, %s", code, errs)

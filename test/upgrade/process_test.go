@@ -186,7 +186,7 @@ func (l *lab) raiseKeepDays(old, current release) {
 	l.until("keep-days is raised", func() bool {
 		_, _, exit := l.run(current, "swarmd", "limit", "set", "keep-days=90", "--config", l.config(1), "--admin-key",
 			filepath.Join(l.dir, "admin.key"))
-		return exit == 0 && !strings.Contains(status(), "suggestion")
+		return exit == 0 && !strings.Contains(status(), "limit set keep-days")
 	})
 	for _, want := range []string{`"file-days":90`, `"mailbox-bytes":536870912`} {
 		if s := status("--json"); !strings.Contains(s, want) {
