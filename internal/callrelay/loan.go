@@ -18,7 +18,7 @@ const (
 	turnAllocations = 8
 
 	statusEvery = 200 * time.Millisecond
-	// presentFor is how long the relay sends statuses for a device from which it hears nothing.
+	// presentFor is the idle timeout after which the relay stops sending statuses for a device.
 	presentFor = time.Second
 	// closedAfter is the silence after which a client whose page has released its allocation is taken to be closed.
 	// The browser ends the worker with the page, before it can say goodbye.

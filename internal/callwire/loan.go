@@ -13,7 +13,7 @@ import (
 type TunnelKeys [64 + 2*tagSize]byte
 
 const (
-	// leaseSpan is how many datagrams a relay may seal ahead of its last report: two minutes at the default rate.
+	// leaseSpan is the number of datagrams that a relay may seal after its last report: two minutes at the default rate.
 	leaseSpan = 1 << 18
 	// leaseGap is the least jump of a counter that is taken for a change of relay, and not for loss.
 	leaseGap = leaseSpan / 8

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// udpHeadStart is how long a stream waits for the tunnel while the browser also has an allocation by UDP.
+	// udpHeadStart delays a stream's use of the tunnel while the browser also has an allocation by UDP.
 	udpHeadStart = 400 * time.Millisecond
-	// consentFor is how long a browser receives after it last sent (RFC 7675). Its address may have a new owner.
+	// consentFor is the consent timeout of RFC 7675. After it, a silent browser's address may have a new owner.
 	consentFor = 30 * time.Second
 )
 

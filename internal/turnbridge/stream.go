@@ -18,7 +18,7 @@ import (
 const (
 	// admitWithin is the time that a connection has to make an allocation.
 	admitWithin = 10 * time.Second
-	// maxQueued is how many messages wait for a slow connection: a key frame and the speech beside it. Late media
+	// maxQueued limits the send queue of a slow connection to a key frame and the speech beside it. Late media
 	// is useless, so the oldest are dropped.
 	maxQueued = 256
 )

@@ -50,7 +50,7 @@ func (c *Histories) ImportLasting(tx *store.Tx, fx *core.Effects, records []byte
 	return tx.Err()
 }
 
-// restoredReceipts is how many messages of each contact ConfirmRestored confirms.
+// restoredReceipts is the maximum number of receipts that ConfirmRestored queues for a contact.
 const restoredReceipts = 100
 
 // ConfirmRestored queues delivery receipts for the last messages of each contact. The lost device may have backed one

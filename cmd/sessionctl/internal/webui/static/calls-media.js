@@ -229,7 +229,7 @@ function receive(peer, {track, transceiver}) {
   const stream = new MediaStream([track]);
   if (peer.echo) transceiver.sender.replaceTrack(track.kind === 'audio' ? delayed(stream) : track);
   if (track.kind === 'video') return peer.video.addTrack(track);
-  peer.speaker.muted = peer.echo; // Chromium decodes only what an element plays
+  peer.speaker.muted = peer.echo; // Chromium decodes a track only while an element plays it
   peer.speaker.srcObject = stream;
   route(peer.speaker);
   play();
