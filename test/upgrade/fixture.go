@@ -24,6 +24,7 @@ const (
 	SecondRelease = "82236e3"
 	ThirdRelease  = "51a4ce5"
 	FourthRelease = "a7eee73"
+	FifthRelease  = "b187518"
 )
 
 // fixtureDir returns the directory of the fixtures. They are not embedded, because they are not part of the module.

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
@@ -175,11 +177,9 @@ func (l *lab) hasOnce(r release, profile string, texts []string) {
 	})
 }
 
-// raiseKeepDays follows the suggestion of an upgraded cluster's status, and checks that both clients still work.
-func (l *lab) raiseKeepDays(old, current release) {
-	status := func(args ...string) string {
-		return l.ok(current, "swarmd", append([]string{"status", "--config", l.config(1)}, args...)...)
-	}
+// raiseKeepDays follows the suggestion of an upgraded cluster's status.
+func (l *lab) raiseKeepDays(current release) {
+	status := func() string { return l.ok(current, "swarmd", "status", "--config", l.config(1)) }
 	if s := status(); !strings.Contains(s, "swarmd limit set keep-days=90") {
 		l.Errorf("status does not suggest more keep-days:\n%s", s)
 	}
@@ -188,8 +188,12 @@ func (l *lab) raiseKeepDays(old, current release) {
 			filepath.Join(l.dir, "admin.key"))
 		return exit == 0 && !strings.Contains(status(), "limit set keep-days")
 	})
+}
+
+// checkLimits checks that an upgraded cluster has the limits of a new one, and that both clients work with them.
+func (l *lab) checkLimits(old, current release) {
 	for _, want := range []string{`"file-days":90`, `"mailbox-bytes":536870912`} {
-		if s := status("--json"); !strings.Contains(s, want) {
+		if s := l.ok(current, "swarmd", "status", "--config", l.config(1), "--json"); !strings.Contains(s, want) {
 			l.Errorf("status lacks %s:\n%s", want, s)
 		}
 	}
@@ -204,13 +208,13 @@ func (l *lab) raiseKeepDays(old, current release) {
 
 func TestRollingUpgradeUnderLoadLosesNothing(t *testing.T) {
 	testenv.Long(t)
-	for _, commit := range []string{SecondRelease, ThirdRelease, FourthRelease} {
-		t.Run(commit, func(t *testing.T) { upgradeUnderLoad(t, commit) })
+	for _, from := range recorded[1:] { // the first release has no rolling upgrade
+		t.Run(from.commit, func(t *testing.T) { upgradeUnderLoad(t, from) })
 	}
 }
 
-func upgradeUnderLoad(t *testing.T, commit string) {
-	old, current := build(t, commit), build(t, "")
+func upgradeUnderLoad(t *testing.T, from formats) {
+	old, current := build(t, from.commit), build(t, "")
 	l := newLab(t, old)
 	l.pair(old, "old", current, "new")
 	l.ok(old, "sessionctl", "-p", "old", "group", "create", "team", "new")
@@ -271,8 +275,9 @@ func upgradeUnderLoad(t *testing.T, commit string) {
 			l.ok(current, "swarmd", "web", "enable", "--config", l.config(n), "--no-app", "--host", "localhost", "--port",
 				fmt.Sprint(testenv.Ports(t, 1)))
 		}
-		if s := status(n); i < 4 && !strings.Contains(s, "upgrade swarmd on node") {
-			t.Errorf("status does not name the nodes that are left:\n%s", s)
+		behind := from.protocol < directory.CurrentProtocol
+		if s := status(n); i < 4 && strings.Contains(s, "upgrade swarmd on node") != behind {
+			t.Errorf("status names nodes to upgrade: got %v, want %v:\n%s", !behind, behind, s)
 		}
 	}
 	underLoad()
@@ -281,12 +286,20 @@ func upgradeUnderLoad(t *testing.T, commit string) {
 	t.Logf("the old client sent %d messages, the new one %d", len(sent[0]), len(sent[1]))
 	l.hasOnce(current, "new", sent[0])
 	l.hasOnce(old, "old", sent[1])
-	l.raiseKeepDays(old, current)
+	if from.protocol < 5 { // later clusters are created with 90 days
+		l.raiseKeepDays(current)
+	}
+	l.checkLimits(old, current)
 	l.hasOnce(current, "old", append(sent[0], sent[1]...))
 	l.until("status has no problems", func() bool { return strings.Contains(status(1), "no problems") })
 
 	last := order[4] + 1 // the earlier release would reject the first node's web settings before it reads the data
 	l.stop(last, syscall.SIGTERM)
+	if from.layout == node.DataVersion { // an unchanged layout promises that the earlier release can read the data
+		l.start(old, last)
+		l.ready(old, last)
+		return
+	}
 	data := filepath.Join(filepath.Dir(l.config(last)), "data")
 	before := Hashes(t, data)
 	_, stderr, exit := l.run(old, "swarmd", "run", "--config", l.config(last))

@@ -1,0 +1,58 @@
+package upgrade
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/starling-swarm/starling/internal/directory"
+)
+
+// formats holds the versions that decide how the nodes of a release are upgraded.
+type formats struct {
+	commit   string
+	protocol directory.Protocol
+	layout   int
+}
+
+// recorded lists the releases, oldest first.
+var recorded = []formats{
+	{FirstRelease, 1, 1},
+	{SecondRelease, 2, 2},
+	{ThirdRelease, 3, 2},
+	{FourthRelease, 4, 3},
+	{FifthRelease, 5, 4},
+}
+
+func TestEveryReleaseIsRecorded(t *testing.T) {
+	read := func(path string) string {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	rows := regexp.MustCompile(`(?m)^\| [\d.]+ \| [0-9a-f]{7} \|.*`).FindAllString(read("../../docs/upgrading.md"), -1)
+	if len(rows) != len(recorded) {
+		t.Fatalf("docs/upgrading.md: got %d releases, want %d", len(rows), len(recorded))
+	}
+	for i, r := range recorded {
+		if want := fmt.Sprintf("| %s | %d | %d", r.commit, r.protocol, r.layout); !strings.Contains(rows[i], want) {
+			t.Errorf("docs/upgrading.md: got the row %q, want %q in it", rows[i], want)
+		}
+		paths := []string{"../compat/testdata/" + r.commit, "testdata/" + r.commit + ".tar.zst"}
+		if r.protocol >= 3 { // earlier clusters have neither invitations nor backups
+			paths = append(paths, "testdata/private/"+r.commit+".tar.zst")
+		}
+		for _, path := range paths {
+			if _, err := os.Stat(path); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	if newest := recorded[len(recorded)-1].commit; !strings.Contains(read("../../.ci/long"), "/^"+newest+"$") {
+		t.Errorf(".ci/long quick does not upgrade from the newest release, %s", newest)
+	}
+}
