@@ -21,6 +21,7 @@ type Copy struct {
 	Mailboxes uint64 // as of the last flush, like Envelopes; the log may hold more
 	Envelopes uint64
 	Others    []ReplicaStatus // the end of the log of each other replica that answers
+	Damage    string          // why the replica is stopped; empty if it is not
 }
 
 // AcceptCopy restarts a swarm that has no leader from this node's copy. The other replicas are rebuilt from
@@ -33,34 +34,40 @@ func (n *Node) AcceptCopy(ctx context.Context, id ident.SwarmID, dryRun bool) (*
 	if d, _ := n.view.Current(); d == nil || !n.view.IsReplica(id, n.id) {
 		return nil, fault.New(fault.NotFound, op, "this node has no replica of it")
 	}
-	r := n.swarms.Replica(id)
-	if r == nil {
-		return nil, fault.New(fault.Unavailable, op, "its replica is not open")
-	}
-	if _, leader, known, _ := r.Role(); known {
-		return nil, fault.New(fault.Denied, op, "node %s leads it, so damaged replicas are rebuilt "+
-			"automatically",
-			leader.Short())
-	}
-	left, err := n.swarms.CopyOf(r)
-	if err != nil {
-		return nil, err
-	}
-	c := &Copy{Swarm: id, Aside: left.Aside, Entry: left.Entry, Term: left.Term, Mailboxes: left.Mailboxes,
-		Envelopes: left.Envelopes}
 	d, _ := n.view.Current()
 	w, _ := d.Swarm(id)
 	asking, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	others := groupStatus(id, w.Replicas, n.peers.Ask(asking, w.Replicas, wire.Peer.BriefStatus))
+	r, leader, led := n.swarms.Replica(id), others.Leader, !others.Leader.IsZero()
+	if r != nil {
+		_, leader, led, _ = r.Role()
+	}
+	if led {
+		return nil, fault.New(fault.Denied, op, "node %s leads it, so damaged replicas are rebuilt automatically",
+			leader.Short())
+	}
+	left, err := n.swarms.CopyOf(id)
+	if err != nil {
+		return nil, err
+	}
+	c := &Copy{Swarm: id, Aside: left.Aside, Damage: left.Damage, Entry: left.Entry, Term: left.Term,
+		Mailboxes: left.Mailboxes, Envelopes: left.Envelopes}
 	_ = n.askLastTerms(ctx, &others) // the operator sees a term that is not known
 	for _, s := range others.Replicas {
 		if s.Node != n.id {
 			c.Others = append(c.Others, s)
 		}
 	}
-	if !dryRun && !r.Accept() {
-		return nil, fault.New(fault.Unavailable, op, "its replica is being closed, try again")
+	switch {
+	case dryRun:
+	case r == nil:
+		err = n.sup.AcceptStopped(ctx, id)
+	case !r.Accept():
+		err = fault.New(fault.Unavailable, op, "its replica is being closed, try again")
+	}
+	if err != nil {
+		return nil, err
 	}
 	return c, nil
 }

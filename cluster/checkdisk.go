@@ -42,6 +42,10 @@ func (n *Node) parts() (out []supervisor.Part) {
 			supervisor.Part{Name: filepath.Join("swarms", id.String(), "mail"), Check: r.Store().Check})
 		add(id, r.Raft())
 	}
+	for _, g := range n.sup.StoppedSwarms() {
+		out = append(out, supervisor.Part{Name: filepath.Join("swarms", g.Group.String()),
+			Check: func(func(int) error) error { return n.sup.Stopped(g.Group) }})
+	}
 	slices.SortFunc(out, func(a, b supervisor.Part) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }

@@ -187,6 +187,9 @@ func (n *Node) Ready() error {
 		if !slices.Contains(w.Replicas, n.id) {
 			continue
 		}
+		if n.sup.Stopped(w.ID) != nil {
+			return fault.New(fault.Unavailable, op, "the replica of swarm %s is stopped: see swarmd status", w.ID)
+		}
 		r := n.swarms.Replica(w.ID)
 		if r == nil {
 			return fault.New(fault.Unavailable, op, "the replica of swarm %s is not open yet", w.ID)

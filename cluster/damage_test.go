@@ -140,7 +140,7 @@ func TestDamagedStoresAreRebuilt(t *testing.T) {
 	}
 }
 
-func TestStatusNamesAReplicaThatIsRebuilt(t *testing.T) {
+func TestReplicaStaysStoppedUntilOthersCanRebuildIt(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
@@ -150,7 +150,14 @@ func TestStatusNamesAReplicaThatIsRebuilt(t *testing.T) {
 		}
 		c.nodes[1].crash() // so that nobody can take the replica in
 		c.hurt.start()
+		c.waitForProblem(t, c.nodes[0].node, "swarm 2: its replica here is stopped")
+		time.Sleep(time.Minute)
+		if k, _ := c.hurt.node.sup.Meta().Get(2); k.Times > 0 {
+			t.Error("the replica has given up its name")
+		}
+		c.nodes[1].start()
 		c.waitForProblem(t, c.nodes[0].node, "swarm 2: its replica here was damaged")
+		c.waitReady()
 	})
 }
 
@@ -294,7 +301,7 @@ func TestOperatorAcceptsTheLastCopy(t *testing.T) {
 				c.waitForProblem(t, last.node, "swarm 1 rejects writes: most of its replicas")
 				m, seqs := c.boxes[1], c.seqs[1]
 				copied, err := last.node.AcceptCopy(t.Context(), 1, true)
-				if err != nil || copied.Aside != (name == "damaged") || len(copied.Others) != 2 {
+				if err != nil || (copied.Damage != "") != (name == "damaged") || len(copied.Others) != 2 {
 					t.Fatalf("dry run: got %+v, %v", copied, err)
 				}
 				if _, err := last.node.AcceptCopy(t.Context(), 1, false); err != nil {

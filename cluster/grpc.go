@@ -28,6 +28,7 @@ import (
 func (n *Node) RegisterPeer(s grpc.ServiceRegistrar) {
 	pb.RegisterDirectoriesServer(s, directoryServer{n: n})
 	pb.RegisterSwarmsServer(s, swarmServer{n: n})
+	pb.RegisterReplicasServer(s, replicaServer{n: n})
 	pb.RegisterNodesServer(s, nodeServer{n: n})
 	pb.RegisterUpkeepServer(s, upkeepServer{n: n})
 	pb.RegisterNotificationsServer(s, notificationServer{n: n})
@@ -211,6 +212,45 @@ func (s upkeepServer) Backup(q *pb.BackupRequest, out grpc.ServerStreamingServer
 	}
 	defer r.Close()
 	return withDetail(wire.SendBackup(out, sum, r))
+}
+
+type replicaServer struct {
+	pb.UnimplementedReplicasServer
+	n *Node
+}
+
+func (s replicaServer) OfferSnapshot(ctx context.Context, q *pb.OfferSnapshotRequest) (*pb.OfferSnapshotResponse, error) {
+	offer, err := wire.ReadSnapshotOffer(q)
+	if err != nil {
+		return nil, err
+	}
+	from, _ := rpc.PeerOf(ctx)
+	r, err := s.n.swarms.ReplicaForMember(from, ident.SwarmID(q.GetSwarm()))
+	if err != nil {
+		return nil, err
+	}
+	fetched, err := r.HandleOffer(ctx, from, offer)
+	return &pb.OfferSnapshotResponse{Fetched: fetched}, err
+}
+
+func (s replicaServer) Outline(q *pb.OutlineRequest, out grpc.ServerStreamingServer[pb.OutlineResponse]) error {
+	from, _ := rpc.PeerOf(out.Context())
+	r, err := s.n.swarms.ReplicaForMember(from, ident.SwarmID(q.GetSwarm()))
+	if err != nil {
+		return err
+	}
+	return r.Store().ReadOutline(q.GetName(), q.GetOffset(), wire.OutlineWriter{Stream: out})
+}
+
+func (s replicaServer) Records(q *pb.RecordsRequest, out grpc.ServerStreamingServer[pb.RecordsResponse]) error {
+	from, _ := rpc.PeerOf(out.Context())
+	r, err := s.n.swarms.ReplicaForMember(from, ident.SwarmID(q.GetSwarm()))
+	if err != nil {
+		return err
+	}
+	return wire.SendRecords(out, func(row func([]byte) error) error {
+		return r.Store().Records(q.GetReferences(), q.GetHeaders(), row)
+	})
 }
 
 type notificationServer struct {

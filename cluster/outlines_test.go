@@ -132,7 +132,7 @@ func TestFollowerCatchesUpWhileFilesArrive(t *testing.T) {
 	})
 }
 
-func TestReplicaWithADamagedFileIsRebuiltInPlace(t *testing.T) {
+func TestReplicaWithADamagedLogIsRebuiltInPlace(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
@@ -144,9 +144,11 @@ func TestReplicaWithADamagedFileIsRebuiltInPlace(t *testing.T) {
 		c.snapshot(t)
 		before := testenv.DiskUsage(hurt.cfg.Dir)
 		flipMiddle(t, hurt.mailFiles(t, "segments/*")[1])
-		if err := hurt.node.CheckDisk(t.Context(), func(Checked) {}); err != nil {
+		hurt.crash()
+		if err := os.Truncate(hurt.mailFiles(t, "../raft/log/wal-meta.db")[0], 10); err != nil {
 			t.Fatal(err)
 		}
+		hurt.start()
 		await(t, "the replica to vote again", func() bool {
 			k, _ := hurt.node.sup.Meta().Get(1)
 			return k.Times == 1 && k.Voter
@@ -155,7 +157,7 @@ func TestReplicaWithADamagedFileIsRebuiltInPlace(t *testing.T) {
 		if missing := missingChunks(t, hurt.node, 0, largeState+1); missing > 0 {
 			t.Errorf("%d chunks are missing", missing)
 		}
-		// The new replica has a log segment, a tree and one photo of its own.
+		// The new replica has a log segment and a tree of its own.
 		if grown := testenv.DiskUsage(hurt.cfg.Dir) - before; grown > 5*mb {
 			t.Errorf("the disk has %d bytes more, want the intact files shared with the damaged copy", grown)
 		}
@@ -170,12 +172,15 @@ func TestSingleNodeSurvivesDamageToAnyFileOfItsStore(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	blocks := func(t *testing.T, path string) { spoilAt(t, path, 1000) }
 	for name, test := range map[string]struct {
 		pattern string
 		harm    func(*testing.T, string)
 		lost    int
 	}{
-		"a bit of an old file":    {"segments/*1.seg", flipMiddle, 1},
+		"a bit of an old file":    {"segments/*1.seg", flipMiddle, 0},
+		"blocks of an old file":   {"segments/*1.seg", blocks, 4},
+		"blocks of a recent file": {"segments/*2.seg", blocks, 0},
 		"a bit of a recent file":  {"segments/*2.seg", flipMiddle, 0},
 		"the tree":                {"mailboxes.db", harm, 0},
 		"no tree":                 {"mailboxes.db", remove, 0},
@@ -205,12 +210,16 @@ func TestSingleNodeSurvivesDamageToAnyFileOfItsStore(t *testing.T) {
 					return damage
 				}
 				n.start()
+				if name == "no segment of old files" {
+					n.acceptLoss(t, "missing: 0000000001.seg")
+				}
 				c.waitReady()
 				check()
 				if damage := check(); damage != "" {
 					t.Errorf("after the repair: got %s", damage)
 				}
-				if got := hasProblem(t, n.node, "were lost to a damaged disk"); got != (test.lost > 0) {
+				if got := hasProblem(t, n.node, fmt.Sprintf("(parts of files or history backups: %d)", test.lost)); got != (test.lost > 0) ||
+					got != hasProblem(t, n.node, "were lost") {
 					t.Errorf("status reports a loss: got %t, want %t", got, test.lost > 0)
 				}
 				// The snapshot is whole again: it replaces the tree.

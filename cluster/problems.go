@@ -107,21 +107,25 @@ func (w *SwarmStatus) majorityLost(d *directory.Directory) (p Problem, ok bool) 
 	var empty []string
 	for _, r := range w.Replicas {
 		e, listed := d.Node(r.Node)
-		if r.Known && r.Last == 0 && listed && e.ReplicaIncarnation(w.ID) != e.Incarnation<<16 {
+		if r.Stopped || r.Known && r.Last == 0 && listed && e.ReplicaIncarnation(w.ID) != e.Incarnation<<16 {
 			empty = append(empty, r.Node.Short())
 		}
 	}
 	if !w.Leader.IsZero() || len(w.Replicas)-len(empty) > len(w.Replicas)/2 {
 		return p, false
 	}
+	try := "swarmd swarm accept " + w.ID.String() + " --dry-run"
+	if len(w.Replicas) == 1 {
+		return Problem{What: "swarm " + w.ID.String() + " is stopped: its only replica is damaged", Try: try}, true
+	}
 	left := "no other node has a copy"
 	if best := w.bestCopy(); best.Last > 0 {
 		left = "node " + best.Node.Short() + " has the log up to entry " + strconv.FormatUint(best.Last, 10)
 	}
 	return Problem{What: "swarm " + w.ID.String() + " rejects writes: most of its replicas, on " +
-		strings.Join(empty, " and ") + ", were damaged and set aside; " + left +
+		strings.Join(empty, " and ") + ", are damaged; " + left +
 		"; start the nodes that are down, or accept the best copy on its node",
-		Try: "swarmd swarm accept " + w.ID.String() + " --dry-run"}, true
+		Try: try}, true
 }
 
 // blockedMoves reports replicas that must leave their node and have no destination.
@@ -212,6 +216,9 @@ func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
 			continue
 		case !known && len(a.Problems) == 0:
 			p.What = fmt.Sprintf("%s is running, but its replica of swarm %s is not", name, l.group)
+		case g.Fetch.Total > 0:
+			p.What = fmt.Sprintf("%s: its replica of swarm %s is fetching the data that it missed: keep the other "+
+				"replicas running until it has caught up", name, l.group)
 		case known && g.Applied < l.want:
 			p.What = fmt.Sprintf("%s: its replica of swarm %s is %d entries behind and is not catching "+
 				"up: its disk or network is too slow", name, l.group, l.want-g.Applied)

@@ -75,6 +75,11 @@ type ReplicaStatus struct {
 	Lag     uint64 // behind the furthest replica
 
 	LastTerm uint64 // of the entry Last, while the swarm has no leader; 0 if it is not known
+
+	Stopped bool // damage keeps it closed, so it counts as empty
+	// While it fetches a snapshot: the bytes that it has of those that it lacked, and an estimate or 0.
+	FetchedBytes, FetchTotalBytes uint64
+	FetchLeft                     time.Duration
 }
 
 // Problem describes something that needs an operator's attention, and a command to run.
@@ -174,7 +179,9 @@ func groupStatus(id ident.SwarmID, members []ident.NodeID,
 				func(g wire.GroupStatus) bool { return g.Group == id }); i >= 0 {
 				g := a.Groups[i]
 				r.Known, r.Leads, r.Applied = true, g.Leads, g.Applied
-				r.Last, r.LastTerm = g.Last, g.LastTerm
+				r.Last, r.LastTerm, r.Stopped = g.Last, g.LastTerm, g.Stopped
+				r.FetchedBytes, r.FetchTotalBytes = g.Fetch.Bytes, g.Fetch.Total
+				r.FetchLeft = time.Duration(g.Fetch.SecondsLeft) * time.Second
 				furthest = max(furthest, g.Applied)
 				if g.Leads {
 					w.Leader = node

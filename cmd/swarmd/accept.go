@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/plain"
 )
 
 // acceptCommand is the operator's decision after most replicas of a swarm were lost.
@@ -26,7 +27,10 @@ nodes return or you run this command.
 
 Run it with --dry-run on each node that has a copy, then with --yes on the node with the
 highest term and, of several, the highest entry. The other replicas are rebuilt from that
-copy. Mail that the copy lacks is lost.`,
+copy. Mail that the copy lacks is lost.
+
+On a single node, it accepts the loss of files that are missing, truncated or unreadable.
+If you still have those files, put them back instead.`,
 		Args:    cobra.ExactArgs(1),
 		Example: "  swarmd swarm accept 2 --dry-run --config ./home/node-1/swarmd.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -68,7 +72,9 @@ copy. Mail that the copy lacks is lost.`,
 func copyText(c *node.SwarmCopy, dryRun bool) string {
 	var b strings.Builder
 	state := "whole"
-	if c.Damaged {
+	if c.Damage != "" {
+		state = "damaged; its readable part will be used\ndamage     " + plain.Line(c.Damage)
+	} else if c.Damaged {
 		state = "damaged and set aside; its readable part will be used"
 	}
 	fmt.Fprintf(&b, "copy       %s\nterm       %s\nentry      %d\nmailboxes  %d\nenvelopes  %d\n", state,
@@ -78,15 +84,18 @@ func copyText(c *node.SwarmCopy, dryRun bool) string {
 		case !o.Answered:
 			fmt.Fprintf(&b, "other      node %s does not answer: its copy may have more\n", o.Node.Short())
 		case o.Entry == 0:
-			fmt.Fprintf(&b, "other      node %s has no data, or has set its copy aside\n", o.Node.Short())
+			fmt.Fprintf(&b, "other      node %s has no data, or a damaged copy\n", o.Node.Short())
 		default:
 			fmt.Fprintf(&b, "other      node %s is at entry %d, term %s\n", o.Node.Short(), o.Entry, termText(o.Term))
 		}
 	}
-	if dryRun {
+	switch {
+	case dryRun:
 		fmt.Fprintf(&b, "nothing was changed; swarmd swarm accept %s --yes restarts the swarm from this "+
 			"copy\n", c.Swarm)
-	} else {
+	case len(c.Others) == 0:
+		fmt.Fprintf(&b, "swarm %s restarts from this copy; swarmd status shows any loss\n", c.Swarm)
+	default:
 		fmt.Fprintf(&b, "swarm %s restarts from this copy; the other replicas will be rebuilt from it\n",
 			c.Swarm)
 	}

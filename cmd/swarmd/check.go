@@ -28,7 +28,7 @@ port is blocked or a node does not answer.`,
 		Use:   "disk",
 		Short: "Verify all of a node's data against its checksums",
 		Long: `Reads the node's logs, snapshots and mailboxes and verifies their checksums. A running node
-does the check itself and repairs damage from other replicas; it also checks once a week
+does the check itself and repairs the damage that it can; it also checks once a week
 without being asked. The data of a stopped node is only read. Exits with code 7 if anything
 is damaged.`,
 		Example: "  swarmd check disk --config ./home/node-1/swarmd.yaml",
@@ -132,6 +132,5 @@ func (a *app) checkDisk(cmd *cobra.Command, t target) error {
 		return err
 	}
 	return &cli.Error{What: "damage in " + count(damaged, "part") + " of the node's data; a running node " +
-		"repairs " +
-		"it from the other replicas", Code: "STO-104", Exit: cli.ExitDisk, Try: []string{try}}
+		"repairs it, or says in its status why it cannot", Code: "STO-104", Exit: cli.ExitDisk, Try: []string{try}}
 }

@@ -168,6 +168,10 @@ func findSwarm(s *node.Status, id string) (map[string]any, string) {
 		for _, r := range sw.Replicas {
 			state := "does not answer"
 			switch {
+			case r.Stopped:
+				state = "stopped by damage: see swarmd status"
+			case r.Progress() != "":
+				state = "catches up, " + r.Progress()
 			case r.Known && r.Leader:
 				state = fmt.Sprintf("leads, position %d", r.Applied)
 			case r.Known:

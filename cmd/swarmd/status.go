@@ -217,7 +217,9 @@ func printSwarms(w io.Writer, s *node.Status) error {
 		var replicas []string
 		for _, r := range sw.Replicas {
 			text := r.Short() + " ?"
-			if r.Known {
+			if r.Stopped {
+				text = r.Short() + " stopped"
+			} else if r.Known {
 				text = fmt.Sprintf("%s %d", r.Short(), r.Applied)
 				if r.Lag > 0 {
 					text += fmt.Sprintf(" -%d", r.Lag)

@@ -17,7 +17,7 @@ const (
 	// BaseProtocol is the protocol of nodes that announce none.
 	BaseProtocol Protocol = 2
 	// CurrentProtocol is the protocol of this release.
-	CurrentProtocol Protocol = 5
+	CurrentProtocol Protocol = 6
 )
 
 // protocolGroup is a number that no Raft group has. A node announces its protocol as the entry of

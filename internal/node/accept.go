@@ -18,9 +18,10 @@ type AcceptCopy struct {
 // SwarmCopy describes the data that a node still has of a swarm.
 type SwarmCopy struct {
 	Swarm     ident.SwarmID `json:"swarm"`
-	Damaged   bool          `json:"damaged"` // it was set aside; its readable part is used
-	Entry     uint64        `json:"entry"`   // log index of its mailboxes
-	Term      uint64        `json:"term"`    // of that entry
+	Damaged   bool          `json:"damaged"`          // its readable part is used
+	Damage    string        `json:"damage,omitempty"` // why its replica is stopped, if it is
+	Entry     uint64        `json:"entry"`            // log index of its mailboxes
+	Term      uint64        `json:"term"`             // of that entry
 	Mailboxes uint64        `json:"mailboxes"`
 	Envelopes uint64        `json:"envelopes"`
 	Others    []OtherCopy   `json:"others"`
@@ -45,8 +46,8 @@ func (p *parts) acceptCopy(w http.ResponseWriter, r *http.Request) {
 		answer(w, nil, err)
 		return
 	}
-	out := SwarmCopy{Swarm: c.Swarm, Damaged: c.Aside, Entry: c.Entry, Term: c.Term, Mailboxes: c.Mailboxes,
-		Envelopes: c.Envelopes, Others: []OtherCopy{}}
+	out := SwarmCopy{Swarm: c.Swarm, Damaged: c.Aside || c.Damage != "", Damage: c.Damage, Entry: c.Entry, Term: c.Term,
+		Mailboxes: c.Mailboxes, Envelopes: c.Envelopes, Others: []OtherCopy{}}
 	for _, o := range c.Others {
 		out.Others = append(out.Others, OtherCopy{Node: o.Node, Answered: o.Known, Entry: o.Last, Term: o.LastTerm})
 	}

@@ -34,8 +34,8 @@ import (
 // DataVersion is the version of the layout of a node's data directory. A node refuses a newer one.
 // Version 1 is ambiguous: it was written for both the first layout and the second. Version 3 has the files of version 2,
 // which may hold the commands and records of protocol 4. Version 4 adds the record of the last backup, and gossip
-// addresses to the record of the peers.
-const DataVersion = 4
+// addresses to the record of the peers. Version 5 adds spares, parity and unfinished transfers to the mailbox stores.
+const DataVersion = 5
 
 // ErrNewerData is in the chain of the error for a data directory that a newer swarmd has written.
 var ErrNewerData = fault.ErrNewer

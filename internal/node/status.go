@@ -113,6 +113,29 @@ type ReplicaStatus struct {
 	Leader  bool   `json:"leader"`
 	Applied uint64 `json:"applied"`
 	Lag     uint64 `json:"lag"`
+
+	Stopped bool `json:"stopped,omitempty"` // damage keeps it closed
+	// While it fetches a snapshot: the bytes that it has of those that it lacked, and an estimate.
+	FetchedBytes    uint64 `json:"fetched_bytes,omitempty"`
+	FetchTotalBytes uint64 `json:"fetch_total_bytes,omitempty"`
+	FetchLeftMS     int64  `json:"fetch_left_ms,omitempty"`
+}
+
+// Progress describes the fetch of a snapshot, or returns "" if there is none.
+func (r ReplicaStatus) Progress() string {
+	text := Bytes(r.FetchedBytes) + " of " + Bytes(r.FetchTotalBytes)
+	switch left := time.Duration(r.FetchLeftMS) * time.Millisecond; {
+	case r.FetchTotalBytes == 0:
+		return ""
+	case r.FetchedBytes >= r.FetchTotalBytes:
+		return text + ", verifying"
+	case left == 0:
+		return text
+	case left > 10*time.Minute:
+		return text + ", about " + strings.TrimSuffix(left.Round(time.Minute).String(), "0s") + " left"
+	default:
+		return text + ", about " + left.String() + " left"
+	}
 }
 
 // StatusProblem describes something that needs an operator's attention.
@@ -207,7 +230,7 @@ func (s *Status) add(c cluster.Status) {
 		}
 		for _, r := range sw.Replicas {
 			out.Replicas = append(out.Replicas, ReplicaStatus{r.Node.String(), r.Known, r.Leads,
-				r.Applied, r.Lag})
+				r.Applied, r.Lag, r.Stopped, r.FetchedBytes, r.FetchTotalBytes, r.FetchLeft.Milliseconds()})
 		}
 		s.Swarms = append(s.Swarms, out)
 	}
@@ -227,6 +250,11 @@ func (s *Status) add(c cluster.Status) {
 	for i := range s.Swarms {
 		if move := s.move(&s.Swarms[i]); move != "" {
 			s.Moves = append(s.Moves, move)
+		}
+		for _, r := range s.Swarms[i].Replicas {
+			if r.Progress() != "" && r.Node != s.Swarms[i].Joining {
+				s.Moves = append(s.Moves, s.Swarms[i].Title()+": "+s.titleOf(r.Node)+" catches up; "+r.Progress())
+			}
 		}
 	}
 	if m := c.Moving; m != nil {
@@ -265,9 +293,14 @@ func (s *Status) move(w *SwarmStatus) string {
 			text += ", to replace " + s.titleOf(w.Leaving)
 		}
 		i := slices.IndexFunc(w.Replicas, func(r ReplicaStatus) bool { return r.Node == w.Joining })
-		if r := w.Replicas[i]; !r.Known {
+		switch r := w.Replicas[i]; {
+		case r.Progress() != "":
+			return text + "; " + r.Progress()
+		case !r.Known:
 			return text + "; not started yet"
-		} else if r.Lag > 0 {
+		case r.Lag > 0 && r.Applied == 0:
+			return text + "; waiting for the leader"
+		case r.Lag > 0:
 			return fmt.Sprintf("%s; %d of %d entries", text, r.Applied, r.Applied+r.Lag)
 		}
 		return text + "; it has caught up"

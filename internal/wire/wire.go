@@ -277,6 +277,14 @@ type GroupStatus struct {
 	Entry              *[32]byte       // digest of the entry that was asked for; nil: its log has none
 	EntryTerm          uint64          // term of that entry; 0: not known
 	Receipt            []byte          // nil, or ReceiptSize bytes that only the node itself can verify
+	Stopped            bool            // damage keeps it closed
+	Fetch              FetchStatus
+}
+
+// FetchStatus is the progress of a replica that fetches a snapshot. It is zero for any other.
+type FetchStatus struct {
+	Bytes, Total uint64
+	SecondsLeft  uint32 // 0: not known
 }
 
 // SnapshotStatus summarizes a replica's newest snapshot. Index is 0 if it has none.
@@ -321,7 +329,8 @@ func StatusProto(s *NodeStatus) *pb.StatusResponse {
 	for _, g := range s.Groups {
 		m := &pb.GroupStatus{Group: uint32(g.Group), Leader: g.Leads, Applied: g.Applied,
 			Last: g.Last, LastTerm: g.LastTerm, Committed: g.Committed, Full: g.Full, Tight: g.Tight,
-			EntryTerm: g.EntryTerm, Receipt: g.Receipt, SnapshotChecksum: g.SnapshotChecksum}
+			EntryTerm: g.EntryTerm, Receipt: g.Receipt, SnapshotChecksum: g.SnapshotChecksum, Stopped: g.Stopped,
+			FetchedBytes: g.Fetch.Bytes, FetchTotalBytes: g.Fetch.Total, FetchSecondsLeft: g.Fetch.SecondsLeft}
 		if !g.Leader.IsZero() {
 			m.LeaderNode = g.Leader[:]
 		}
@@ -354,7 +363,9 @@ func ReadStatus(p *pb.StatusResponse) (*NodeStatus, error) {
 	for _, m := range p.GetGroups() {
 		g := GroupStatus{Group: ident.SwarmID(m.GetGroup()), Leads: m.GetLeader(), Applied: m.GetApplied(),
 			Last: m.GetLast(), Committed: m.GetCommitted(), Full: m.GetFull(), Tight: m.GetTight(),
-			LastTerm: m.GetLastTerm(), EntryTerm: m.GetEntryTerm(), SnapshotChecksum: m.GetSnapshotChecksum()}
+			LastTerm: m.GetLastTerm(), EntryTerm: m.GetEntryTerm(), SnapshotChecksum: m.GetSnapshotChecksum(),
+			Stopped: m.GetStopped(),
+			Fetch:   FetchStatus{Bytes: m.GetFetchedBytes(), Total: m.GetFetchTotalBytes(), SecondsLeft: m.GetFetchSecondsLeft()}}
 		if b := m.GetReceipt(); len(b) == ReceiptSize {
 			g.Receipt = b
 		} else if len(b) > 0 {

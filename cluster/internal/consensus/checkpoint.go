@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // A snapshot replaces a replica's whole state, so it must not be accepted from the leader alone. All replicas
@@ -136,24 +137,43 @@ func (g *Group) captured(taken chan error) {
 
 // confirm checks the leader's snapshot against those of the other replicas.
 func (g *Group) confirm(c *raft.InstallSnapshotRequest) error {
-	if g.cfg.Validator == nil {
-		return nil
+	at := Position{Term: c.LastLogTerm, Index: c.LastLogIndex}
+	if c.Size == 0 && g.snaps.fetchedAt(at) != nil {
+		return nil // Fetch has confirmed it
 	}
-	if own := g.Snapshot(); own.Index == c.LastLogIndex && own.Term == c.LastLogTerm && own.HasDigest() {
-		g.snaps.expect(&own) // the answer to an earlier call was lost, or the file was copied by hand
-		return nil
-	}
-	want, err := g.cfg.Validator.Snapshot(nodeOf(raft.ServerID(c.ID)), c.LastLogIndex, c.LastLogTerm)
-	if err == nil && want != nil && want.Size != uint64(c.Size) {
-		err = fault.New(fault.Unavailable, "", "has %d bytes, want %d", c.Size, want.Size)
-	}
+	want, err := g.confirmedSum(nodeOf(raft.ServerID(c.ID)), at, uint64(c.Size))
 	if err == nil {
 		g.snaps.expect(want)
-		return nil
+	}
+	return err
+}
+
+// confirmedSum returns the Sum that a leader's snapshot must have, or nil if any is acceptable. Errors: Unavailable.
+func (g *Group) confirmedSum(leader ident.NodeID, at Position, size uint64) (*Sum, error) {
+	if g.cfg.Validator == nil {
+		return nil, nil
+	}
+	if own := g.Snapshot(); own.Index == at.Index && own.Term == at.Term && own.HasDigest() {
+		return &own, nil // the answer to an earlier call was lost, or the file was copied by hand
+	}
+	want, err := g.cfg.Validator.Snapshot(leader, at.Index, at.Term)
+	if err == nil && want != nil && want.Size != size {
+		err = fault.New(fault.Unavailable, "", "has %d bytes, want %d", size, want.Size)
+	}
+	if err == nil {
+		return want, nil
 	}
 	err = fault.New(fault.Unavailable, g.op("install snapshot in"), "%s: %v", unconfirmed, err)
-	g.cfg.Logger.Warn("replica cannot catch up", "leader", nodeOf(raft.ServerID(c.ID)), "err", err)
-	return err
+	g.cfg.Logger.Warn("replica cannot catch up", "leader", leader, "err", err)
+	return nil, err
+}
+
+// checkSnapshotIsAhead refuses a snapshot that would undo committed entries. Errors: Unavailable.
+func (g *Group) checkSnapshotIsAhead(index uint64) error {
+	if now := g.Committed(); index < now {
+		return fault.New(fault.Unavailable, g.op("install snapshot in"), "ends at entry %d, this replica has %d", index, now)
+	}
+	return nil
 }
 
 // snapshotFailure records why a follower rejected a snapshot that it needs.

@@ -13,7 +13,7 @@
 //   - slow elections in a new group or after a leader has exited (bootstrap.go, failover.go);
 //   - a leader whose disk hangs (diskwatch.go), and writes after a failed fsync (logstore.go);
 //   - retention in bytes instead of entries (logstore.go, retention.go);
-//   - snapshots of a large state that are not copies of it (keeper.go, schedule.go);
+//   - snapshots of a large state that are not copies of it (keeper.go, schedule.go, fetch.go);
 //   - the cost of idle groups (quiescence.go);
 //   - faulty peers (validate.go, checkpoint.go, terms.go) and rolled-back disks (history.go).
 //
@@ -24,6 +24,7 @@
 package consensus
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -159,6 +160,11 @@ type Config struct {
 	// BeforeSend, if not nil, is called before a large snapshot is sent to a follower, and can postpone that with
 	// an error. See ReadyToConfirm.
 	BeforeSend func(to ident.NodeID, index, term uint64) error
+	// Offer, if not nil, asks a follower to Fetch a large kept snapshot, and reports within seconds whether it has. It is
+	// called until then. See ErrCannotFetch.
+	Offer func(ctx context.Context, to ident.NodeID, o SnapshotOffer) (fetched bool, err error)
+	// LastCopy is set if the group has no other replica, which could supply entries that this one has lost.
+	LastCopy bool
 
 	// a follower starts an election after 1 to 2 times this (1.5 s)
 	HeartbeatTimeout time.Duration

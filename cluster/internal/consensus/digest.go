@@ -78,17 +78,20 @@ func ReadyToConfirm(index, term uint64, others []*Sum, replicas int) error {
 	return nil
 }
 
-// beforeSend postpones a large snapshot that the follower would reject. Raft tries again.
-func (g *Group) beforeSend(to raft.ServerID, c *raft.InstallSnapshotRequest) error {
+// beforeSend postpones a large snapshot that the follower would reject; Raft tries again. It reports whether the follower
+// has fetched the state.
+func (g *Group) beforeSend(to raft.ServerID, c *raft.InstallSnapshotRequest) (fetched bool, _ error) {
 	if g.cfg.BeforeSend == nil || c.Size <= snapshotPrefix+smallState {
-		return nil
+		return false, nil
 	}
 	err := g.cfg.BeforeSend(nodeOf(to), c.LastLogIndex, c.LastLogTerm)
 	switch {
+	case err == nil:
+		return g.offer(to, c)
 	case errors.Is(err, errDigesting):
 		g.snaps.use()
 	case errors.Is(err, errDiffers):
 		g.sentSnapshot(to, err)
 	}
-	return err
+	return false, err
 }

@@ -1,14 +1,17 @@
 package consensus
 
 import (
+	"errors"
 	"io"
+	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
+	"strconv"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
@@ -17,7 +20,7 @@ const newGroupTermJump = 1 << 16
 
 // ForceNewGroup makes a replica the only member of its group, under the name cfg.Self. Use it when a majority
 // has lost its data, and then call Open. The new state is that of cfg.FSM plus whatever is readable of the
-// snapshots and the log, which may include uncommitted entries.
+// snapshots and the log, which may include uncommitted entries. A log that has lost entries is set aside.
 //
 // Errors: Corrupt (no state is readable), Internal.
 func ForceNewGroup(cfg Config) error {
@@ -54,7 +57,7 @@ func ReplayLog(cfg Config, uncommitted bool) (commands [][]byte, err error) {
 	if err := restoreIfEmpty(cfg); err != nil {
 		return nil, err
 	}
-	entries, err := (&Group{cfg: cfg}).replayLog(limit)
+	entries, err := (&Group{cfg: cfg}).replayLog(limit, os.ReadFile)
 	for _, l := range entries {
 		if l.Type == raft.LogCommand {
 			some, _ := decodeEntry(l.Data) // not every entry has commands
@@ -69,7 +72,7 @@ func ReplayLog(cfg Config, uncommitted bool) (commands [][]byte, err error) {
 // Errors: Corrupt, and those of the disk.
 func ExportLog(cfg Config) (sum Sum, _ io.ReadCloser, err error) {
 	g := &Group{cfg: cfg, snaps: &snapshotStore{keeper: cfg.FSM.(Keeper)}}
-	if _, err := g.replayLog(math.MaxUint64); err != nil {
+	if _, err := g.replayLog(math.MaxUint64, os.ReadFile); err != nil {
 		return sum, nil, err
 	}
 	state, err := cfg.FSM.Snapshot()
@@ -90,12 +93,22 @@ func ExportLog(cfg Config) (sum Sum, _ io.ReadCloser, err error) {
 	return sum, r, nil
 }
 
-// replayLog applies the readable entries up to limit to the FSM, and returns all readable entries.
-func (g *Group) replayLog(limit uint64) (readable map[uint64]*raft.Log, err error) {
-	a := &adapter{fsm: g.cfg.FSM, onUndecodable: g.skipUndecodable,
+// replayer returns an adapter that applies entries while Raft does not run.
+func (g *Group) replayer() *adapter {
+	return &adapter{fsm: g.cfg.FSM, onUndecodable: g.skipUndecodable,
 		halted: func() bool { return false }, onCheck: func(*raft.Log) {},
 		captured: func(chan error) {}}
-	if readable, err = readIntactEntries(filepath.Join(g.cfg.Dir, "log")); err != nil {
+}
+
+// replayLog applies the intact entries up to limit to the FSM, and returns all intact entries.
+func (g *Group) replayLog(limit uint64, readFile func(string) ([]byte, error)) (map[uint64]*raft.Log, error) {
+	a, readable := g.replayer(), make(map[uint64]*raft.Log)
+	if _, err := scanLog(filepath.Join(g.cfg.Dir, "log"), readFile, func(l *raft.Log) {
+		l.Extensions = nil
+		if had := readable[l.Index]; had == nil || l.Term >= had.Term {
+			readable[l.Index] = l
+		}
+	}); err != nil {
 		return nil, err
 	}
 	// The files may still hold the end of a tail that a later leader overwrote. Terms never decrease in a log.
@@ -116,7 +129,8 @@ func (g *Group) forceNewGroup() (err error) {
 	if err := restoreIfEmpty(g.cfg); err != nil {
 		return err
 	}
-	if _, err := g.replayLog(math.MaxUint64); err != nil {
+	readAround := func(path string) ([]byte, error) { return disk.ReadAround(path), nil }
+	if _, err := g.replayLog(math.MaxUint64, readAround); err != nil {
 		return err
 	}
 	index, term := g.cfg.FSM.Applied()
@@ -133,6 +147,12 @@ func (g *Group) forceNewGroup() (err error) {
 	}
 	if err := g.snapshotAlone(index, term); err != nil {
 		return err
+	}
+	if _, complete := RemainsOf(g.cfg.Dir).Reach(index); !complete {
+		aside := dirs[1] + ".damaged-" + strconv.FormatUint(uint64(g.cfg.Self.Incarnation), 10)
+		if err := os.Rename(dirs[1], aside); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
 	for _, dir := range dirs {
 		if err := os.RemoveAll(dir); err != nil {
@@ -200,34 +220,4 @@ func (g *Group) snapshotAlone(index, term uint64) error {
 		return err
 	}
 	return file.Close()
-}
-
-// readIntactEntries returns every entry of a log that has a valid checksum, regardless of other damage.
-func readIntactEntries(dir string) (map[uint64]*raft.Log, error) {
-	files, err := filepath.Glob(filepath.Join(dir, "*.wal"))
-	if err != nil {
-		return nil, err
-	}
-	slices.Sort(files) // by their first entry: a later segment replaces what was deleted of an earlier one
-	found := make(map[uint64]*raft.Log)
-	for _, path := range files {
-		b, err := os.ReadFile(path)
-		if err != nil {
-			return nil, err
-		}
-		b = b[:len(b)&^(frameHeader-1)]
-		for at := segmentHeader; at+frameHeader <= len(b); {
-			l, size := entryAt(b[at:])
-			if l == nil {
-				at += frameHeader
-				continue
-			}
-			at += size
-			l.Extensions = nil
-			if had := found[l.Index]; had == nil || l.Term >= had.Term {
-				found[l.Index] = l
-			}
-		}
-	}
-	return found, nil
 }

@@ -28,6 +28,8 @@ type adapter struct {
 	// committed, if not nil, is called with the last index of each batch before it is applied.
 	committed func(index uint64)
 
+	restoredName string // of the last kept state that was restored
+
 	mu   sync.Mutex
 	held *captured // the state at the last checkpoint; nil once Raft has it
 	late bool      // it was dropped, see holdLimit
@@ -151,7 +153,7 @@ func (a *adapter) Restore(r io.ReadCloser) error {
 	}
 	var err error
 	if kept, ok := r.(*keptReader); ok {
-		err = kept.store.keeper.RestoreKept(kept.name)
+		err = a.restoreKept(kept, number(0))
 	} else {
 		err = a.fsm.Restore(r)
 	}
@@ -163,4 +165,17 @@ func (a *adapter) Restore(r io.ReadCloser) error {
 			term, number(0), number(1))
 	}
 	return a.restored(number(2), number(3))
+}
+
+// restoreKept restores a kept state, unless the FSM has just done so. A leader repeats a call that took too long, and the
+// repetition must be quick.
+func (a *adapter) restoreKept(kept *keptReader, applied uint64) error {
+	if now, _ := a.fsm.Applied(); now == applied && a.restoredName == kept.name {
+		return nil
+	}
+	if err := kept.store.keeper.RestoreKept(kept.name); err != nil {
+		return err
+	}
+	a.restoredName = kept.name
+	return nil
 }

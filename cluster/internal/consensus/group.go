@@ -150,7 +150,14 @@ func (g *Group) open() (err error) {
 	if err != nil {
 		return err
 	}
+	// A last write whose block was zeroed looks torn, but it had been acknowledged.
+	if committed := readCommitFile(g.cfg.Dir); g.cfg.LastCopy && committed > max(last, snapshot) {
+		return fault.New(fault.Corrupt, g.op("open"), "its log ends at entry %d, but %d was committed", last, committed)
+	}
 	g.commits = openCommitFile(g.cfg.Dir, last)
+	if g.cfg.Offer != nil && !g.cfg.LastCopy && conf.NoSnapshotRestoreOnStart {
+		g.applyCommitted()
+	}
 	if g.stream, err = g.cfg.Mux.open(g.cfg.Group, g.cfg.Self, g.handleHeartbeat); err != nil {
 		return err
 	}
@@ -213,8 +220,8 @@ func (g *Group) checkHistory(snapshot uint64) error {
 		return fault.New(fault.Corrupt, g.op("open"), "its log is empty, but had entries before")
 	case first > snapshot+1:
 		return fault.New(fault.Corrupt, g.op("open"),
-			"its log begins with entry %d, its snapshot ends with %d",
-			first, snapshot)
+			"a snapshot in %s is missing or damaged: the log begins with entry %d, the newest ends with %d",
+			g.snaps.dir, first, snapshot)
 	case any:
 		return g.log.wrote()
 	}

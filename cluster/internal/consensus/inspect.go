@@ -60,7 +60,7 @@ func inspect(dir string, t *walMeta, repair bool, read func(bytes int) error) er
 func inspectSegment(dir string, info types.SegmentInfo, made uint64, repair bool) error {
 	name := segment.FileName(info)
 	damaged := func(format string, args ...any) error {
-		return fault.New(fault.Corrupt, "read log segment "+name, format, args...)
+		return fault.New(fault.Corrupt, "read log segment "+filepath.Join(dir, name), format, args...)
 	}
 	open := info.SealTime.IsZero()
 	path := filepath.Join(dir, name)

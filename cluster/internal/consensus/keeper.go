@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"github.com/hashicorp/raft-wal/segment"
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/safefile"
@@ -61,15 +60,21 @@ func (s *snapshotStore) keep(c captured) (_ *keptState, err error) {
 	if k.Size > smallState && s.allKeep != nil && s.allKeep() {
 		return k, nil
 	}
-	r, err := s.openKept(k)
-	if err == nil {
-		k.digest, err = digestOfState(r, nil)
-		_ = r.Close()
-	}
-	if err != nil {
+	if err := s.addDigest(k, nil); err != nil {
 		return nil, errors.Join(err, s.keeper.Drop(k.Name))
 	}
 	return k, nil
+}
+
+// addDigest reads a kept state and sets its digest. read is as for meteredReader.
+func (s *snapshotStore) addDigest(k *keptState, read func(bytes int) error) error {
+	r, err := s.openKept(k)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	k.digest, err = digestOfState(r, read)
+	return err
 }
 
 // keptReader reads the prefix and the state of a kept snapshot.
@@ -172,28 +177,4 @@ func (s *snapshotStore) spaceToInstall(size uint64) uint64 {
 		return 2 * size // the copy, and the state restored from it
 	}
 	return size - min(size, s.keeper.Reusable())
-}
-
-// Sources says from what the closed replica in dir can refill an empty FSM: from the kept state that its log
-// continues, if it has one, and whether from its own files alone.
-func Sources(dir string) (kept string, alone bool) {
-	headers, _ := (&snapshotStore{dir: filepath.Join(dir, "snapshots")}).headers() // Open reports an error
-	if len(headers) > 0 && headers[0].kept == nil {
-		return "", true
-	}
-	if len(headers) > 0 {
-		kept = headers[0].kept.Name
-	}
-	log, err := new(walMeta).Load(filepath.Join(dir, "log"))
-	if err != nil || len(log.Segments) == 0 || log.Segments[0].MinIndex > 1 {
-		return kept, false
-	}
-	// An empty log begins at entry 1 too, so the entry itself must be there.
-	f, err := os.Open(filepath.Join(dir, "log", segment.FileName(log.Segments[0])))
-	if err != nil {
-		return kept, false
-	}
-	defer f.Close()
-	written, err := readWrites(f, int64(log.Segments[0].SizeLimit)+MaxEntry)
-	return kept, err == nil && (written.entries > 0 || len(headers) == 0)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// keptSink writes one snapshot of a Keeper: either with keep, or from the leader with Write. It holds
+// keptSink writes one snapshot of a Keeper: with keep, from the leader with Write, or with a fetched state. It holds
 // snapshotStore.writing until it is closed or cancelled.
 type keptSink struct {
 	store *snapshotStore
@@ -87,9 +87,27 @@ func (k *keptSink) finish() error {
 		}
 	}
 	if k.state == nil {
-		return fault.New(fault.Corrupt, "receive snapshot", "it is empty")
+		return k.finishFetched()
 	}
 	return k.store.writeKept(&k.meta, k.state)
+}
+
+// finishFetched writes the file of a snapshot whose state was fetched. That may be in use already, if the leader repeats
+// its call, so a failure must not drop it.
+func (k *keptSink) finishFetched() error {
+	state := k.store.fetchedAt(Position{Term: k.meta.Term, Index: k.meta.Index})
+	if state == nil {
+		return fault.New(fault.Corrupt, "receive snapshot", "it is empty")
+	}
+	if err := k.store.keeper.CheckKept(state.Name, func(int) error { return nil }); err != nil {
+		k.store.fetched.Store(nil) // another snapshot may have pruned it
+		return err
+	}
+	if err := k.store.writeKept(&k.meta, state); err != nil {
+		return err
+	}
+	k.state = state
+	return nil
 }
 
 // endReceiving ends the stream with an error, or nil, and returns the outcome of receive.

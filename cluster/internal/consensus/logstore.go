@@ -3,6 +3,8 @@ package consensus
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -59,6 +61,11 @@ type logStore struct {
 }
 
 func openLog(cfg Config, log hclog.Logger, onFatal func(error), crowded func()) (*logStore, error) {
+	// A new log would take the place of one that the operator may still put back.
+	meta := filepath.Join(cfg.Dir, "log", walMetaFile)
+	if _, err := os.Stat(meta); cfg.Wrote && errors.Is(err, fs.ErrNotExist) {
+		return nil, fault.New(fault.Corrupt, "open log", "%s is missing", meta)
+	}
 	w, err := openWAL(filepath.Join(cfg.Dir, "log"), cfg.WALSegmentBytes, log, nil, cfg.Disk)
 	if err != nil {
 		return nil, err

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -43,9 +45,11 @@ type snapshotStore struct {
 	added func(index, term uint64) // called when a snapshot is complete, if not nil
 	lost  func(error)              // called when a damaged snapshot was set aside, if not nil
 
-	keeper  Keeper        // nil: snapshots are copies
-	allKeep func() bool   // see Config
-	writing chan struct{} // holds a token while a keptSink is open, whose state must not be pruned
+	lastCopy bool                         // an unreadable snapshot is an error, and is not set aside
+	keeper   Keeper                       // nil: snapshots are copies
+	allKeep  func() bool                  // see Config
+	writing  chan struct{}                // holds a token while a keptSink is open, whose state must not be pruned
+	fetched  atomic.Pointer[fetchedState] // the last result of Group.Fetch
 
 	mu       sync.Mutex
 	latest   summary   // of the newest snapshot; zero if unknown
@@ -67,7 +71,7 @@ func (c *Config) openSnapshots(subdirectory string) (*snapshotStore, error) {
 		return nil, err
 	}
 	s.keeper, _ = c.FSM.(Keeper)
-	s.allKeep = c.AllKeep
+	s.allKeep, s.lastCopy = c.AllKeep, c.LastCopy
 	return s, nil
 }
 
@@ -243,7 +247,7 @@ func (s *snapshotStore) headers() (headers []*header, _ error) {
 			headers = append(headers, h)
 		case errors.Is(err, fault.Corrupt):
 			_ = s.setAside(id, err)
-		case errors.Is(err, fault.ErrNewer):
+		case errors.Is(err, fault.ErrNewer), s.lastCopy && !errors.Is(err, fs.ErrNotExist):
 			return nil, err
 		}
 	}
@@ -289,9 +293,18 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	}
 	if err != nil {
 		_ = f.Close()
+		if isIOError(err) && s.lastCopy {
+			return nil, nil, err
+		}
 		return nil, nil, s.setAside(id, fault.Wrap(fault.Corrupt, op, err))
 	}
 	return meta, r, nil
+}
+
+// isIOError reports whether a read has failed, which is no proof that the file is damaged.
+func isIOError(err error) bool {
+	_, is := errors.AsType[*fs.PathError](err)
+	return is
 }
 
 // stateReader reads the state of a verified snapshot. A disk may return different bytes on the second read,
@@ -332,7 +345,7 @@ func (s *snapshotStore) open(id string) (*header, *os.File, error) {
 	h, err := readSnapshotHeader(f)
 	if err != nil {
 		_ = f.Close()
-		if errors.Is(err, fault.ErrNewer) {
+		if errors.Is(err, fault.ErrNewer) || isIOError(err) && s.lastCopy {
 			return nil, nil, err
 		}
 		return nil, nil, fault.Wrap(fault.Corrupt, op, err)

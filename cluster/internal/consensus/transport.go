@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"io"
@@ -56,8 +57,8 @@ type filters struct {
 	preVote func(*raft.RequestPreVoteRequest) *raft.RequestPreVoteResponse
 	// returns why a call is rejected; nil accepts all calls
 	validate func(call any) error
-	// returns why a snapshot is not sent yet, if not nil
-	beforeSend func(to raft.ServerID, req *raft.InstallSnapshotRequest) error
+	// returns why a snapshot is not sent yet, or whether the follower has its state already; may be nil
+	beforeSend func(to raft.ServerID, req *raft.InstallSnapshotRequest) (fetched bool, err error)
 	// called with the result of sending a snapshot, if not nil
 	sent func(to raft.ServerID, err error)
 	// called when an answer's term was lowered, if not nil; see terms.go
@@ -243,8 +244,12 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *
 func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	if t.beforeSend != nil {
-		if err := t.beforeSend(id, req); err != nil {
+		fetched, err := t.beforeSend(id, req)
+		if err != nil {
 			return err
+		}
+		if fetched {
+			req.Size, data = 0, bytes.NewReader(nil)
 		}
 	}
 	err := t.NetworkTransport.InstallSnapshot(id, to, req, resp, data)

@@ -300,8 +300,8 @@ func (g *Group) validateSnapshot(c *raft.InstallSnapshotRequest) error {
 		return fault.New(fault.Denied, op, "has version %d, want %d", c.SnapshotVersion,
 			raft.SnapshotVersionMax)
 	}
-	if now := g.Committed(); c.LastLogIndex < now {
-		return fault.New(fault.Unavailable, op, "ends at entry %d, this replica has %d", c.LastLogIndex, now)
+	if err := g.checkSnapshotIsAhead(c.LastLogIndex); err != nil {
+		return err
 	}
 	if _, err := g.validateMembers(Offer{Leader: nodeOf(raft.ServerID(c.ID)), Index: c.LastLogIndex}, nil,
 		c.Configuration); err != nil {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -72,7 +73,7 @@ func (t *walMeta) Load(dir string) (types.PersistentState, error) {
 		return types.PersistentState{}, err
 	default:
 		if t.now, err = decodeWALMeta(b); err != nil {
-			return types.PersistentState{}, err
+			return types.PersistentState{}, fmt.Errorf("%s: %w", path, err)
 		}
 	}
 	t.path = path

@@ -45,6 +45,7 @@ func (svc *Service) openDirectory(ctx context.Context, set *directory.SignerSet)
 		WALSegmentBytes: svc.cfg.WALSegmentBytes, Logger: svc.cfg.Logger, OnFatal: g.fail, Disk: svc.disk,
 		CheckInterval: svc.cfg.CheckInterval,
 		Wrote:         k.Wrote, OnWrite: func() error { return svc.sup.RecordWrite(id) },
+		LastCopy: svc.sup.IsLastCopy(id),
 		Required: svc.sup.RequiredAtOpen(ctx, k),
 	})
 	if err != nil {

@@ -17,14 +17,16 @@ const day = 24 * time.Hour
 // lives holds the longest lifetime of each expiry class; one more class holds longer-lived and permanent envelopes.
 // Envelopes with similar arrival times and lifetimes share a segment, which can then be deleted without copying.
 // Each class costs one sync per flush, so there are few.
-var lives = []time.Duration{time.Hour, 2 * day, 14 * day, 90 * day, 400 * day}
+var lives = [...]time.Duration{time.Hour, 2 * day, 14 * day, 90 * day, 400 * day}
+
+const permanentClass = uint8(len(lives))
 
 func classOf(stored []byte) uint8 {
 	life, ends := statemachine.LifeOf(stored[:len(stored)-4])
 	if !ends {
-		return uint8(len(lives))
+		return permanentClass
 	}
-	class, _ := slices.BinarySearch(lives, life)
+	class, _ := slices.BinarySearch(lives[:], life)
 	return uint8(class)
 }
 
@@ -41,9 +43,10 @@ type appender struct {
 
 // tail is an open segment.
 type tail struct {
-	id   uint32
-	file *os.File
-	out  *bufio.Writer
+	id     uint32
+	file   *os.File
+	out    *bufio.Writer // writes to file and parity
+	parity *parity
 }
 
 func newAppender(in *segments, table segmentTable, tails map[uint8]uint32) *appender {
@@ -67,8 +70,7 @@ func (a *appender) append(key, stored []byte) (pointer, error) {
 	s := a.after[t.id]
 	p := pointer{t.id, s.size, uint32(recordHeader + len(key) + len(stored))}
 	a.after[t.id] = segment{class, s.size + p.length, s.live + p.length}
-	head := appendU32(t.out.AvailableBuffer(), uint32(len(key))<<24|uint32(len(stored)))
-	_, _ = t.out.Write(append(head, key...)) // bufio errors are sticky
+	_, _ = t.out.Write(appendRecordHead(t.out.AvailableBuffer(), key, len(stored))) // bufio errors are sticky
 	_, err := t.out.Write(stored)
 	if err == nil && s.size/syncStep != (s.size+p.length)/syncStep {
 		err = t.file.Sync()
@@ -76,14 +78,15 @@ func (a *appender) append(key, stored []byte) (pointer, error) {
 	return p, err
 }
 
-// open opens the tail of a class, or creates the next one. A sparse segment takes no more records, because compact
-// skips those that grow, and a quiet swarm needs years to fill one.
+// open opens the tail of a class, or creates the next one.
 func (a *appender) open(class uint8) (*tail, error) {
 	if err := a.finish(class); err != nil {
 		return nil, err
 	}
 	id, flags := a.tails[class], os.O_WRONLY
-	if s, ok := a.after[id]; !ok || s.size >= a.segments.full || s.isSparse(sparseShare) {
+	sum, ok := a.resume(id)
+	if !ok {
+		sum = new(parity)
 		id, flags = a.segments.next(), flags|os.O_CREATE|os.O_EXCL
 		a.made = append(a.made, id)
 	}
@@ -94,9 +97,21 @@ func (a *appender) open(class uint8) (*tail, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &tail{id, f, bufio.NewWriterSize(io.NewOffsetWriter(f, int64(a.after[id].size)), 128<<10)}
+	out := io.MultiWriter(io.NewOffsetWriter(f, int64(a.after[id].size)), sum)
+	t := &tail{id, f, bufio.NewWriterSize(out, 128<<10), sum}
 	a.tails[class], a.files[class] = id, t
 	return t, nil
+}
+
+// resume returns the parity of a segment that can take more records. A sparse one cannot, because compact skips those
+// that grow, and a quiet swarm needs years to fill one. Nor can one that has lost its end.
+func (a *appender) resume(id uint32) (*parity, bool) {
+	s, ok := a.after[id]
+	if !ok || s.size >= a.segments.full || s.isSparse(sparseShare) || fileSize(a.segments.path(id)) < uint64(s.size) {
+		return nil, false
+	}
+	p := a.segments.loadParity(id)
+	return p, a.segments.extendParity(id, p, s.size) == nil && p.size == s.size
 }
 
 // finish syncs and closes the open segment of a class, if there is one.
@@ -106,7 +121,11 @@ func (a *appender) finish(class uint8) error {
 		return nil
 	}
 	delete(a.files, class)
-	return errors.Join(t.out.Flush(), t.file.Sync(), t.file.Close())
+	if err := errors.Join(t.out.Flush(), t.file.Sync(), t.file.Close()); err != nil {
+		return err
+	}
+	a.segments.saveParity(t.id, t.parity)
+	return nil
 }
 
 // sync makes all appended records durable.

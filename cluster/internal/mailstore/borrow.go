@@ -6,20 +6,15 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
 // Clone creates a store with the current state in the empty directory dir. The two share their segments as for
 // Borrow. Errors: those of Keep, Open and RestoreKept.
 func (s *Store) Clone(dir string) (*Store, error) {
-	snapshot, err := s.Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	defer snapshot.Release()
-	kept, err := snapshot.Keep()
+	kept, err := s.keepState()
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +50,7 @@ func Borrow(dir, from string) error {
 		}
 		for _, file := range append(files, outlinePath("", name)) {
 			err := linkOrCopy(filepath.Join(from, file), filepath.Join(dir, file))
-			if err != nil && kindOfReadError(err) != fault.Corrupt {
+			if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EIO) {
 				return classified("borrow snapshots", err)
 			}
 		}

@@ -3,6 +3,7 @@ package mailstore
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -25,57 +26,77 @@ const (
 
 var errGaveWay = fault.New(fault.Unavailable, "check mailbox store", "it is too busy: try again later")
 
-// Check verifies the tree and all its segments while the store is in use. It calls read with the size of each read;
-// read may block to limit the rate, and its error ends the check. Errors: Corrupt (the store has then failed),
-// Unavailable (closed, being restored, or too busy), and those of read.
+// Check verifies the tree and all segments while the store is in use, and heals damaged records. It calls read with the
+// size of each read; read may block to limit the rate, and its error ends the check.
+//
+// Errors: Corrupt (there was damage; the store has failed if it cannot heal it), Unavailable (closed, being restored,
+// or too busy), and those of read.
 func (s *Store) Check(read func(bytes int) error) (err error) {
-	for range checkTries {
-		if err = s.check(read); !errors.Is(err, errGaveWay) {
-			break
-		}
-	}
-	switch {
-	case errors.Is(err, berrors.ErrDatabaseNotOpen):
-		return errLeaving()
-	case errors.Is(err, fault.Corrupt):
-		_ = s.fail(err)
-	}
-	return err
-}
-
-func (s *Store) check(read func(bytes int) error) error {
-	if err := s.failed.Load(); err != nil {
-		return err
-	}
-	s.mu.RLock()
-	db := s.db
-	s.mu.RUnlock()
 	whileOpen := func(n int) error {
 		if s.leaving.Load() {
 			return errLeaving()
 		}
 		return read(n)
 	}
-	table, err := db.check(func(n int) error {
+	for range checkTries {
+		if err = s.checkTree(whileOpen); !errors.Is(err, errGaveWay) {
+			break
+		}
+	}
+	if err == nil {
+		err = s.checkSegments(whileOpen)
+	}
+	if errors.Is(err, berrors.ErrDatabaseNotOpen) {
+		return errLeaving()
+	}
+	return err
+}
+
+func (s *Store) checkTree(read func(bytes int) error) error {
+	if err := s.failed.Load(); err != nil {
+		return err
+	}
+	_, err := s.database().check(func(n int) error {
 		if since := s.flushing.Load(); since != nil && time.Since(*since) > giveWay {
 			return errGaveWay
 		}
-		return whileOpen(n)
+		return read(n)
 	})
-	if err != nil {
-		return err
+	if errors.Is(err, fault.Corrupt) {
+		_ = s.fail(err)
 	}
-	// A large store takes hours, so segments are not pinned, and those that leave the tree meanwhile do not count.
-	for id, segment := range table {
-		err := s.segments.verify(id, segment.size, whileOpen)
-		if errors.Is(err, fault.Corrupt) && !s.segments.inTree(id) {
-			continue
-		}
-		if err != nil {
+	return err
+}
+
+// checkSegments pins no segment while it waits for read, because a large store takes hours. One that is deleted
+// meanwhile has no records to heal.
+func (s *Store) checkSegments(read func(bytes int) error) error {
+	var failing []uint32
+	for id, segment := range s.segments.listed() {
+		switch err := s.segments.verify(id, segment.size, read); {
+		case errors.Is(err, fault.Corrupt):
+			failing = append(failing, id)
+		case err != nil:
 			return err
+		default:
+			unpin := s.segments.pin()
+			s.segments.renewParity(id, segment.size)
+			unpin()
 		}
 	}
-	return nil
+	slices.Sort(failing)
+	found, err := s.healOrFail(failing)
+	if errors.Is(err, errPostponed) {
+		s.suspect(found...)
+		return fmt.Errorf("%w; %w", s.segments.describe(found), err)
+	}
+	if err == nil {
+		err = s.protect(s.database())
+	}
+	if err == nil && len(found) > 0 {
+		return fault.New(fault.Corrupt, "read "+s.segments.dir, "damaged, and no data is lost: %s", nameSegments(found))
+	}
+	return err
 }
 
 func errLeaving() error {
@@ -85,33 +106,51 @@ func errLeaving() error {
 // readAtOpen limits the bytes of segments that Open verifies.
 const readAtOpen = 20 << 20
 
-// checkAtOpen verifies the size of each segment of the tree, and the records of the newest ones or of all.
-func (s *segments) checkAtOpen(all bool) error {
-	table, left := s.treeTable(), int64(readAtOpen)
+// checkAtOpen verifies the size of each segment of the tree, and the records of the newest ones. A store with peers
+// heals the damage while it is in use.
+func (s *Store) checkAtOpen() error {
+	table, newest, left := s.segments.treeTable(), make(segmentTable), int64(readAtOpen)
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(table))) {
-		size := table[id].size
-		left -= int64(size)
-		if all || left >= 0 {
-			if err := s.verify(id, size, unmetered); err != nil {
-				return err
-			}
-			continue
-		}
-		st, err := os.Stat(s.path(id))
-		if err == nil && st.Size() < int64(size) {
-			err = fault.New(fault.Corrupt, "", "has %d bytes, want %d", st.Size(), size)
-		}
-		if err != nil {
-			return unreadable(id, err)
+		if left -= int64(table[id].size); left >= 0 {
+			newest[id] = table[id]
 		}
 	}
-	return nil
+	failing, err := s.segments.failing(newest, unmetered)
+	if err != nil {
+		return err
+	}
+	incomplete := s.segments.incomplete(table)
+	switch {
+	case len(s.peers()) > 0:
+		s.suspect(slices.Concat(failing, incomplete)...)
+		return nil
+	case len(incomplete) > 0:
+		return s.segments.describe(incomplete)
+	}
+	_, damaged, err := s.healSegments(failing)
+	if damaged = inTree(damaged); len(damaged) > 0 {
+		return s.segments.describe(segmentsOf(damaged))
+	}
+	return err
+}
+
+// failing returns the segments of a table that are damaged anywhere, in order. Errors: Internal, and those of read.
+func (s *segments) failing(table segmentTable, read func(bytes int) error) (ids []uint32, _ error) {
+	for _, id := range slices.Sorted(maps.Keys(table)) {
+		if err := s.verify(id, table[id].size, read); errors.Is(err, fault.Corrupt) {
+			ids = append(ids, id)
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return ids, nil
 }
 
 // CheckFile verifies the closed store in dir and its outlines, without changing them. Errors: Corrupt, Unavailable
 // (in use), and those of read.
 func CheckFile(dir string, read func(bytes int) error) error {
-	table, err := checkTree(filepath.Join(dir, fileName), read)
+	path := filepath.Join(dir, fileName)
+	table, err := checkTree(path, read)
 	if err != nil {
 		return err
 	}
@@ -119,27 +158,37 @@ func CheckFile(dir string, read func(bytes int) error) error {
 	if err != nil {
 		return err
 	}
-	return checkOutlines(dir, names, table, read)
-}
-
-// checkOutlines verifies outlines of the closed store in dir, their segments, and the segments in table.
-func checkOutlines(dir string, names []string, table segmentTable, read func(bytes int) error) error {
 	for _, name := range names {
 		listed, err := checkOutline(dir, name, read)
 		if err != nil {
 			return err
 		}
-		for id, s := range listed {
-			if s.size > table[id].size {
-				table[id] = s
+		table.cover(listed)
+	}
+	files := &segments{dir: filepath.Join(dir, segmentsDir), tree: table}
+	failing, err := files.failing(table, read)
+	if err != nil || len(failing) == 0 {
+		return err
+	}
+	db, err := openBolt(path, os.O_RDONLY, nil)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	var found []uint32
+	for batch := range slices.Chunk(failing, surveyed) {
+		damaged, err := damagedIn(db, files, batch)
+		if err != nil {
+			return err
+		}
+		for _, id := range batch {
+			if slices.Contains(segmentsOf(damaged), id) || *files.syndrome(id) != (syndrome{}) {
+				found = append(found, id)
 			}
 		}
 	}
-	files := &segments{dir: filepath.Join(dir, segmentsDir)}
-	for id, s := range table {
-		if err := files.verify(id, s.size, read); err != nil {
-			return err
-		}
+	if len(found) > 0 {
+		return files.describe(found)
 	}
 	return nil
 }
@@ -147,6 +196,9 @@ func checkOutlines(dir string, names []string, table segmentTable, read func(byt
 // checkTree verifies a file that no process has open for writing, and returns its segments. Errors: Corrupt,
 // Unavailable (in use), and those of read.
 func checkTree(path string, read func(bytes int) error) (segmentTable, error) {
+	if !exists(path) {
+		return nil, fault.New(fault.Corrupt, "open mailbox store", "%s is missing", path)
+	}
 	if size := fileSize(path); size < uint64(2*os.Getpagesize()) {
 		return nil, fault.New(fault.Corrupt, "open mailbox store", "%s has %d bytes", path, size)
 	}
@@ -193,6 +245,9 @@ func checkRows(p *pages, root uint64) (segmentTable, error) {
 		switch {
 		case bytes.Equal(bucket, bucketSegments):
 			return table.add(key, stored)
+		case bytes.Equal(bucket, bucketSpares):
+			_, err := verifyChecksum(statemachine.TableMail, key, stored)
+			return err
 		case isPointer(t, stored):
 			to, err := decodePointer(key, stored)
 			pointed[to.segment] += to.length

@@ -3,10 +3,10 @@ package mailstore
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"maps"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -24,8 +24,6 @@ const (
 
 	// maxCopied limits the bytes that one flush copies.
 	maxCopied = 8 << 20
-	// compactPause is the time between two flushes that only compact.
-	compactPause = time.Second
 	// A compacted segment stays until the next snapshot. On a tight disk, compaction waits for that once such
 	// segments have maxHeldTight bytes plus twice the size of the outline.
 	maxHeldTight = 64 << 20
@@ -39,7 +37,8 @@ func (s *Store) sparse(table segmentTable, writing int) []uint32 {
 		free = float64(room.Free)
 	}
 	ids := table.sparse(free, s.segments.full)
-	if len(ids) == 0 || s.salvaging || !d.Spares(uint64(writing+maxCopied)+uint64(s.segments.full)) {
+	if len(ids) == 0 || s.repairing || len(s.suspects.list()) > 0 ||
+		!d.Spares(uint64(writing+maxCopied)+uint64(s.segments.full)) {
 		return nil
 	}
 	if o := s.segments.newestOutline(); o != nil && d.Room().Tight && s.segments.held() >= maxHeldTight+2*o.Bytes {
@@ -76,33 +75,17 @@ func (t segmentTable) sparse(free float64, slack uint32) (ids []uint32) {
 // Compact starts to compact segments in the background if any need it. Flushes do so themselves; call it when the
 // disk's free space has changed.
 func (s *Store) Compact() {
-	if len(s.sparse(s.segments.treeTable(), 0)) > 0 && s.compacting.CompareAndSwap(false, true) {
-		time.AfterFunc(compactPause, s.compactStep)
+	if len(s.sparse(s.segments.treeTable(), 0)) > 0 {
+		s.flushSoon()
 	}
 }
 
-// compactStep starts a flush, because no entry may arrive that would. The end of any flush calls Compact again.
-func (s *Store) compactStep() {
-	s.compacting.Store(false)
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	p := &s.pending
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch {
-	case s.leaving.Load() || s.failed.Load() != nil:
-	case p.leaving != nil:
-		s.Compact() // that flush may be past its own call
-	case len(s.sparse(s.segments.treeTable(), p.fresh.bytes)) > 0:
-		s.beginFlush(func(error) {})
-	}
-}
-
-// compact copies the live records out of segments until it has copied budget bytes.
-func (w *writer) compact(ids []uint32, budget int) error {
+// compact copies the live records out of segments until it has copied budget bytes. It leaves damaged records where
+// they are, and returns their segments.
+func (w *writer) compact(ids []uint32, budget int) (damaged []uint32, _ error) {
 	b, err := w.table(statemachine.TableMail)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, id := range ids {
 		s := w.after[id]
@@ -114,19 +97,44 @@ func (w *writer) compact(ids []uint32, budget int) error {
 		}
 		budget -= int(s.live)
 		w.after[id] = segment{s.class, s.size, 0} // so nothing is appended to it
-		left := s.live
-		err := w.segments.scan(id, s.size, func(at pointer, key, stored []byte) error {
-			if !bytes.Equal(b.Get(key), at.encode(key, stored)) {
-				return nil
+		var failed error
+		move := func(at pointer, key, stored []byte) error {
+			if bytes.Equal(b.Get(key), at.encode(key, stored)) {
+				s.live -= at.length
+				failed = w.put(b, statemachine.TableMail, change{key: key, stored: stored})
 			}
-			left -= at.length
-			return w.put(b, statemachine.TableMail, change{key: key, stored: stored})
-		})
-		if err == nil && left != 0 {
+			return failed
+		}
+		err := w.segments.scan(id, s.size, move)
+		if failed == nil && errors.Is(err, fault.Corrupt) {
+			err = w.eachIntact(id, move)
+		} else if err == nil && s.live != 0 {
 			err = fault.New(fault.Corrupt, "write mailbox store", "rows of segment %d are not pointed to", id)
 		}
 		if err != nil {
-			return err
+			return nil, err
+		}
+		w.after[id] = s
+		if s.live != 0 {
+			damaged = append(damaged, id)
+		}
+	}
+	return damaged, nil
+}
+
+// eachIntact is segments.scan for a segment with damage, behind which only the tree can find the records.
+func (w *writer) eachIntact(id uint32, record func(at pointer, key, stored []byte) error) error {
+	records, err := collectInTree(w.tx, nil, func(_ []byte, at pointer) bool { return at.segment == id })
+	if err != nil {
+		return err
+	}
+	files := resolver{segments: w.segments}
+	defer files.close()
+	for _, r := range records {
+		if b, _ := files.read(r.at); r.isIntact(b) {
+			if err := record(r.at, r.key, b[len(r.head()):]); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -138,7 +138,10 @@ func TestDamageUnderARunningStoreTakesItOutOfUse(t *testing.T) {
 	acc := storetest.NewAccount("history")
 	inbox := []envelope.Namespace{envelope.Inbox}
 	body := bytes.Repeat([]byte{39}, 100) // inside the newest message
-	flipBody := func(t *testing.T, path string) { flipIn(t, filepath.Dir(path), body) }
+	flipBody := func(t *testing.T, path string) {
+		removeParity(t, filepath.Dir(path))
+		flipIn(t, filepath.Dir(path), body)
+	}
 	noSegments := func(t *testing.T, path string) {
 		for _, segment := range segmentsOf(t, filepath.Dir(path)) {
 			if err := os.Remove(segment); err != nil {
@@ -154,7 +157,7 @@ func TestDamageUnderARunningStoreTakesItOutOfUse(t *testing.T) {
 		}
 	}
 	for name, damage := range map[string]func(*testing.T, string){
-		"a flipped bit": flipBody, "cut to two pages": cut(2 * 4096), "cut to nothing": cut(0),
+		"a flipped bit without parity": flipBody, "cut to two pages": cut(2 * 4096), "cut to nothing": cut(0),
 		"no segments": noSegments,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -219,6 +222,11 @@ func TestCheckFindsDamageInUnreadData(t *testing.T) {
 		t.Errorf("got %v and damage %v, want the check stopped", err, told)
 	}
 	flipIn(t, dir, bytes.Repeat([]byte{30}, 100))
+	if err := s.Check(count); !errors.Is(err, fault.Corrupt) || len(told) > 0 || s.Check(count) != nil {
+		t.Errorf("a deleted record: got %v and damage %v, want corrupt once, and the store in use", err, told)
+	}
+	removeParity(t, dir)
+	flipIn(t, dir, bytes.Repeat([]byte{39}, 100))
 	if err := s.Check(count); !errors.Is(err, fault.Corrupt) || len(told) != 1 {
 		t.Errorf("got %v and damage %v, want corrupt, and told once", err, told)
 	}
@@ -246,13 +254,13 @@ func TestDiscardedStoreIsReplaced(t *testing.T) {
 	if _, err := mailstore.Open(dir, mailstore.Options{}); !errors.Is(err, fault.Corrupt) {
 		t.Fatalf("got %v, want corrupt", err)
 	}
-	if _, err := mailstore.Repair(dir, mailstore.Sources{Log: true}); err != nil {
+	if err := mailstore.Repair(t.Context(), dir, mailstore.Options{}, mailstore.Sources{Log: true, LogAlone: true}); err != nil {
 		t.Fatal(err)
 	}
 	if index, _ := open(t, dir).Applied(); index != 0 {
 		t.Errorf("got applied %d, want an empty store", index)
 	}
-	if _, err := os.Stat(path + ".damaged"); err != nil {
+	if _, err := os.Stat(filepath.Join(dir, "aside", mailstore.FileName)); err != nil {
 		t.Errorf("the damaged file is gone: %v", err)
 	}
 }

@@ -35,9 +35,6 @@ func SetSchema(t *testing.T, path string, version uint16) {
 	}
 }
 
-// Flush returns when all that was applied is on disk.
-func (s *Store) Flush() error { return s.flush() }
-
 // Edit runs fn as an entry of its own on the tables.
 func (s *Store) Edit(fn func(statemachine.Tx)) error {
 	s.pending.mu.Lock()
@@ -139,4 +136,9 @@ func ReadTrailer(b []byte) ([]byte, error) {
 		return nil, err
 	}
 	return o.encode(), nil
+}
+
+// DropSpares makes the tree look like one of schema 5.
+func (s *Store) DropSpares() error {
+	return s.db.Update(func(tx *bbolt.Tx) error { return tx.DeleteBucket(bucketSpares) })
 }

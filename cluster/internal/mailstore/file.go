@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"time"
 
@@ -22,20 +23,41 @@ const (
 	fileName = "mailboxes.db"
 
 	// schema is the version of the row format. A store with a higher version is refused. Versions from
-	// oldestSchema on are read unchanged; schema 3 has all envelopes in the tree. An older store counts as
+	// oldestSchema on are read unchanged; schema 3 has all envelopes in the tree, and 5 no spares. An older store counts as
 	// damaged and is rebuilt from a snapshot and the log.
-	schema       = 5
+	schema       = 6
 	oldestSchema = 3
-
-	// mapSize is the initial size of the memory mapping: 4 GiB, or 64 MiB on 32-bit systems. Growing a mapping
-	// waits for all readers, including snapshots, so it should be rare, and address space is free.
-	mapSize = min(4<<30, math.MaxInt>>5)
 
 	// growBy is the increment of the file size. The file is sparse until its pages are written.
 	growBy = 1 << 20
 
 	lockWait = 200 * time.Millisecond
 )
+
+// mapSize returns the initial size of the memory mapping on a system. Growing a mapping waits for all readers, including
+// snapshots, so it should be rare. Address space is free, except on 32-bit systems, and on Windows, where bbolt gives
+// the file the size of its mapping.
+func mapSize(goos string) int {
+	if goos == "windows" {
+		return 4 << 20
+	}
+	return min(4<<30, math.MaxInt>>5)
+}
+
+// trimFile cuts off the unused end of a verified file that release 0.5 or earlier grew to 4 GiB on Windows.
+func trimFile(path string) error {
+	size := int64(fileSize(path))
+	if size != 4<<30 {
+		return nil
+	}
+	if err := viewFile(path, func(tx *bbolt.Tx) error {
+		size = min(size, tx.Size()+growBy)
+		return nil
+	}); err != nil {
+		return err
+	}
+	return classified("open mailbox store", os.Truncate(path, size))
+}
 
 // The metadata bucket and its keys.
 var (
@@ -98,6 +120,9 @@ func openFile(path string, in *segments) (*database, error) {
 	if _, err := checkTree(path, unmetered); err != nil {
 		return nil, err
 	}
+	if err := trimFile(path); err != nil {
+		return nil, err
+	}
 	return openBolt(path, os.O_RDWR, in)
 }
 
@@ -108,7 +133,7 @@ func openBolt(path string, access int, in *segments) (*database, error) {
 	err := guard("open mailbox store", func() (err error) {
 		d.DB, err = bbolt.Open(path, 0o600, &bbolt.Options{
 			Timeout: lockWait, ReadOnly: access == os.O_RDONLY,
-			FreelistType: bbolt.FreelistMapType, NoFreelistSync: true, InitialMmapSize: mapSize,
+			FreelistType: bbolt.FreelistMapType, NoFreelistSync: true, InitialMmapSize: mapSize(runtime.GOOS),
 			OpenFile: func(name string, flag int, perm os.FileMode) (_ *os.File, err error) {
 				d.file, err = os.OpenFile(name, flag, perm)
 				return d.file, err
@@ -162,8 +187,7 @@ func checkSchema(tx *bbolt.Tx) error {
 	return nil
 }
 
-// reload loads the cached state from the file and removes the segments that nothing lists. No write may be in
-// progress.
+// reload loads the cached state from the file. No write may be in progress.
 func (s *Store) reload() error {
 	return guard("open mailbox store", func() error {
 		return s.db.view(func(tx *bbolt.Tx) error {
@@ -183,7 +207,8 @@ func (s *Store) reload() error {
 			if err = cmp.Or(r.err, err); err != nil {
 				return err
 			}
-			return s.segments.load(table)
+			s.segments.setTree(table)
+			return nil
 		})
 	})
 }

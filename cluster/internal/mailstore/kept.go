@@ -6,12 +6,11 @@ import (
 	"io"
 	"path/filepath"
 
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
 // OpenKept returns the stream of a kept snapshot. It stays readable after Prune. Reading verifies every row, and
-// damage to a segment that the store uses fails the store. Errors, also of Read: Corrupt, Internal.
+// heals damaged records. Errors, also of Read: Corrupt, Unavailable (a peer may have the record), Internal.
 func (s *Store) OpenKept(name string) (io.ReadCloser, error) {
 	unpin := s.segments.pin()
 	in, err := openOutline(s.dir, name)
@@ -19,14 +18,17 @@ func (s *Store) OpenKept(name string) (io.ReadCloser, error) {
 		unpin()
 		return nil, err
 	}
-	r := &keptReader{store: s, in: in, files: resolver{segments: &s.segments}, unpin: unpin}
+	r := &keptReader{in: in, files: resolver{segments: &s.segments}, unpin: unpin}
+	r.files.heal = func(_ []byte, at pointer) error {
+		_, err := s.healOrFail([]uint32{at.segment})
+		return err
+	}
 	r.out = snapshotFormat.newWriter(&r.ready, in.index, in.term)
 	return r, nil
 }
 
 // keptReader converts an outline to the stream of its snapshot.
 type keptReader struct {
-	store *Store
 	in    *outlineReader
 	files resolver
 	unpin func()
@@ -57,24 +59,13 @@ func (r *keptReader) copyRow() error {
 		return io.EOF
 	}
 	value, err := r.files.value(t, key, stored)
-	if err == nil {
-		return r.out.row(t, key, value)
+	if errors.Is(err, errPostponed) {
+		return errHealing()
 	}
-	if errors.Is(err, fault.Corrupt) && isPointer(t, stored) {
-		if p, bad := decodePointer(key, stored); bad == nil {
-			r.store.checkSegment(p.segment)
-		}
+	if err != nil {
+		return err
 	}
-	return err
-}
-
-// checkSegment fails the store if it uses a segment that is damaged, because the next snapshot would have the same
-// damage.
-func (s *Store) checkSegment(id uint32) {
-	err := s.segments.verify(id, s.segments.treeTable()[id].size, unmetered)
-	if errors.Is(err, fault.Corrupt) && s.segments.inTree(id) {
-		_ = s.fail(err)
-	}
+	return r.out.row(t, key, value)
 }
 
 func (r *keptReader) Close() error {
@@ -102,8 +93,9 @@ func (s *Store) Drop(name string) error {
 	return nil
 }
 
-// Prune drops all kept snapshots but one.
+// Prune drops all kept snapshots but one, and the files of a Fetch that has ended.
 func (s *Store) Prune(keep string) error {
+	s.DiscardFetched()
 	names, err := outlineNames(s.dir)
 	for _, name := range names {
 		if name != keep {

@@ -175,10 +175,11 @@ func TestBorrowedSnapshotIsReusedExceptWhereItIsDamaged(t *testing.T) {
 	defer s.Close()
 	borrowed := filesOf(t, dir).inSegments()
 	must(t, s.Restore(bytes.NewReader(stream)))
-	wantRows(t, s, rows)
-	if got := filesOf(t, dir).inSegments() - borrowed; got > 21*rowSize {
-		t.Errorf("wrote %d bytes, want only the 20 rows of two segments", got)
+	if got := filesOf(t, dir).inSegments() - borrowed; got > 12*rowSize {
+		t.Errorf("wrote %d bytes, want only the 11 damaged rows", got)
 	}
+	must(t, s.Prune(""))
+	wantRows(t, s, rows)
 }
 
 func TestAnyDamageOfAnOutlineIsFound(t *testing.T) {
@@ -262,17 +263,34 @@ func TestLastCopyLosesOnlyItsDamagedEnvelopes(t *testing.T) {
 		name := rapid.SampledFrom(paths).Draw(t, "segment")[len(source)+1:]
 		b := bytes.Clone(whole[name])
 		at, most := rapid.IntRange(0, len(b)-1).Draw(t, "byte"), 1
-		if rapid.Bool().Draw(t, "cut") {
+		cut := rapid.Bool().Draw(t, "cut")
+		if cut {
 			b, most = b[:at], 40
 		} else {
 			b[at] ^= 1
 		}
 		must(t, os.WriteFile(filepath.Join(dir, name), b, 0o600))
-		if _, err := mailstore.Repair(dir, mailstore.Sources{Kept: kept.Name, Replicas: true}); !errors.Is(err, fault.Corrupt) {
-			t.Fatalf("with other replicas: got %v, want corrupt", err)
+		must(t, os.RemoveAll(filepath.Join(dir, "parity")))
+		lost := 0
+		repair := func(from mailstore.Sources) error {
+			from.Kept = kept.Name
+			from.OnLoss = func(loss mailstore.Loss) error {
+				lost += loss[envelope.Inbox]
+				return nil
+			}
+			return mailstore.Repair(t.Context(), dir, mailstore.Options{}, from)
 		}
-		lost, err := mailstore.Repair(dir, mailstore.Sources{Kept: kept.Name})
-		must(t, err)
+		withOthers := repair(mailstore.Sources{})
+		if lost > 0 {
+			t.Fatal("envelopes were given up although there are other replicas")
+		}
+		if err := repair(mailstore.Sources{LastCopy: true}); cut != errors.Is(err, fault.Corrupt) || cut && lost > 0 {
+			t.Fatalf("without the operator: got %v and %d lost, want to stop only for a truncated file", err, lost)
+		}
+		must(t, repair(mailstore.Sources{LastCopy: true, Accepted: true}))
+		if lost > 0 && !errors.Is(withOthers, fault.Corrupt) {
+			t.Fatalf("with other replicas: got %v, want corrupt", withOthers)
+		}
 		s = openSmall(t, dir)
 		defer s.Close()
 		must(t, s.Audit())

@@ -11,19 +11,17 @@
 // envelopes. Each envelope is thus on disk once. A segment stays until neither the tree nor an outline lists it.
 //
 // Damaged data is never served. Open reads the tree and the newest segments, Check reads everything, every read
-// verifies the row's checksum, and a panic or fault in bbolt counts as damage. Open and Restore return Corrupt; a
+// verifies the row's checksum, and a panic or fault in bbolt counts as damage. A damaged record is healed in
+// place, from a spare, from parity or from a peer (heal.go). For other damage, Open and Restore return Corrupt; a
 // store in use calls Options.OnFatal and then fails every call with Corrupt. See Repair.
 //
 // Rows, outlines and the snapshot stream: docs/formats.md, section 8.
 package mailstore
 
 import (
-	"cmp"
+	"context"
 	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"sync"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -34,7 +32,6 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -60,9 +57,14 @@ type Options struct {
 	SegmentBytes uint32
 	// Signatures, if not nil, caches the requests that were verified before they entered the log.
 	Signatures *Signatures
-	Disk       *disk.Disk // monitor of the store's disk; may be nil
-	// Thorough makes Open read all segments. Set it after the store has reported damage.
-	Thorough bool
+	Disk       *disk.Disk   // monitor of the store's disk; may be nil
+	Logger     *slog.Logger // nil discards
+	// Peers, if not nil, returns the other replicas of the swarm.
+	Peers func() []Peer
+	// Exists says that the store was created before, and Applied that it has reached an entry. A tree that is missing or
+	// behind is then Corrupt.
+	Exists  bool
+	Applied uint64
 }
 
 // Store is one replica's mailboxes. All methods may be called concurrently, but ApplyBatch and Restore only
@@ -73,15 +75,22 @@ type Store struct {
 	budget     *Budget
 	counted    atomic.Bool // included in budget.stores
 	signatures *Signatures
+	logger     *slog.Logger
+	peers      func() []Peer
+	ctx        context.Context // of requests to peers; ends when the store closes
+	cancel     context.CancelFunc
+	unpin      func() // allows the deletion of segments, once the store has passed its checks
 
-	mu sync.RWMutex // guards db against Restore and Close; taken before pending.mu
+	mu rwLock // guards db against Restore and Close; taken before pending.mu
 	db *database
 
 	pending  pending
 	segments segments
+	suspects suspects
+	incoming incoming
 
-	compacting  atomic.Bool                 // a step of compaction is scheduled
-	salvaging   bool                        // segments may be damaged, so none is compacted
+	scheduled   atomic.Bool                 // see flushSoon
+	repairing   bool                        // Repair has it, so nothing runs in the background
 	leaving     atomic.Bool                 // Restore or Close needs the file, so Check must abort
 	flushing    atomic.Pointer[time.Time]   // start of the running flush; nil: none
 	onDisk      atomic.Uint64               // the last entry in the file
@@ -91,53 +100,6 @@ type Store struct {
 	index, term atomic.Uint64
 }
 
-// Open opens or creates the store in dir, which must exist. It reads the tree and the newest segments, where a
-// crash is most likely to have done damage.
-//
-// Errors: Invalid (ErrNewer), Corrupt (see Repair), Unavailable (in use by another process), Internal.
-func Open(dir string, o Options) (*Store, error) {
-	s, err := openTree(dir, o)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.segments.checkAtOpen(o.Thorough); err != nil {
-		_ = s.Crash() // nothing was written
-		return nil, err
-	}
-	s.Compact()
-	return s, nil
-}
-
-// openTree is Open without the check of segments.
-func openTree(dir string, o Options) (*Store, error) {
-	s := &Store{dir: dir, path: filepath.Join(dir, fileName), onFatal: o.OnFatal, signatures: o.Signatures,
-		budget: cmp.Or(o.Budget, &Budget{Bytes: 8 << 20}), pending: pending{disk: o.Disk}}
-	s.segments.dir, s.segments.full = filepath.Join(dir, segmentsDir), cmp.Or(o.SegmentBytes, 16<<20)
-	if err := errors.Join(removeIfThere(s.path+".restore"), os.MkdirAll(s.segments.dir, 0o700),
-		os.MkdirAll(filepath.Join(dir, outlinesDir), 0o700), safefile.SyncDir(dir)); err != nil {
-		return nil, fault.Wrap(fault.Internal, "open mailbox store", err)
-	}
-	if _, err := os.Stat(s.path); errors.Is(err, fs.ErrNotExist) {
-		if err := makeFile(s.path); err != nil {
-			return nil, classified("create mailbox store", err)
-		}
-	}
-	var err error
-	if s.db, err = openFile(s.path, &s.segments); err != nil {
-		return nil, err
-	}
-	if err = s.loadOutlines(); err == nil {
-		err = s.reload()
-	}
-	if err != nil {
-		_ = s.db.Close() // nothing was written
-		return nil, err
-	}
-	s.counted.Store(true)
-	s.budget.stores.Add(1)
-	return s, nil
-}
-
 // ApplyBatch applies entries in order and returns each command's statemachine.Result. Readers see the effects
 // at once; they are on disk after the next flush. Entries at or below Applied are skipped and give a nil slice.
 // On failure, nothing since the last flush reaches the disk, every Result has the error, and the store has
@@ -145,18 +107,17 @@ func openTree(dir string, o Options) (*Store, error) {
 func (s *Store) ApplyBatch(entries []Batch) [][]any {
 	results := make([][]any, len(entries))
 	if err := s.apply(entries, results); err != nil {
-		f := s.fail(err)
 		for i, e := range entries {
 			results[i] = make([]any, len(e.Commands))
 			for j := range results[i] {
-				results[i][j] = statemachine.Result{Err: f}
+				results[i][j] = statemachine.Result{Err: err}
 			}
 		}
 	}
 	return results
 }
 
-func (s *Store) apply(entries []Batch, results [][]any) error {
+func (s *Store) apply(entries []Batch, results [][]any) *fault.Error {
 	if err := s.failed.Load(); err != nil {
 		return err
 	}
@@ -165,7 +126,7 @@ func (s *Store) apply(entries []Batch, results [][]any) error {
 	s.pending.makeRoom(s.share())
 	s.pending.mu.Lock()
 	defer s.pending.mu.Unlock()
-	return guard("apply commands", func() error {
+	err := guard("apply commands", func() error {
 		return s.withRows(func(under *rows) {
 			r := &edits{rows: under}
 			m := statemachine.New(r)
@@ -191,6 +152,10 @@ func (s *Store) apply(entries []Batch, results [][]any) error {
 			s.flushIfDue()
 		})
 	})
+	if err != nil {
+		return s.fail(err) // with the lock held, so that nobody reads or flushes half of an entry
+	}
+	return nil
 }
 
 // detach copies the envelope bodies of a response out of the transaction's memory.
@@ -230,20 +195,32 @@ func (s *Store) note(clock unixms.Time, config statemachine.Config, index, term 
 
 // view runs fn on a consistent state.
 func (s *Store) view(fn func(*statemachine.View)) *fault.Error {
-	if err := s.failed.Load(); err != nil {
-		return err
-	}
+	return s.viewRows(func(r *rows) { fn(statemachine.NewView(r)) })
+}
+
+func (s *Store) viewRows(fn func(*rows)) *fault.Error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	s.pending.mu.RLock()
 	defer s.pending.mu.RUnlock()
-	err := guard("read mailbox store", func() error {
-		return s.withRows(func(r *rows) { fn(statemachine.NewView(r)) })
-	})
+	if err := s.failed.Load(); err != nil {
+		return err
+	}
+	err := guard("read mailbox store", func() error { return s.withRows(fn) })
+	if errors.Is(err, errPostponed) {
+		return errHealing()
+	}
 	if err != nil {
 		return s.fail(err)
 	}
 	return nil
+}
+
+// database returns the open file, which a restore may close at any time.
+func (s *Store) database() *database {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.db
 }
 
 // fail marks the store as failed, reports the first failure to onFatal, and returns the error for callers.
@@ -274,6 +251,8 @@ func (s *Store) Crash() error { return s.close(false) }
 
 func (s *Store) close(flush bool) (err error) {
 	s.leaving.Store(true)
+	s.Interrupt()
+	s.suspects.running.Wait()
 	if s.counted.Swap(false) {
 		s.budget.stores.Add(-1)
 	}

@@ -27,10 +27,11 @@ func (c change) void() bool { return c.stored == nil && !c.below }
 // memtable holds changed rows until they are flushed. A nil memtable is empty.
 type memtable struct {
 	arena
-	tables [statemachine.TableCount]index
-	bytes  int      // size of all changes, including overwritten ones
-	freed  int      // segment bytes that the changes free
-	at     position // after the last entry
+	tables  [statemachine.TableCount]index
+	bytes   int // size of all changes, including overwritten ones
+	freed   int // segment bytes that the changes free
+	urgency urgency
+	at      position // after the last entry
 }
 
 // index locates the changes of one table. Most are never read in key order before the flush, so they are sorted

@@ -222,15 +222,25 @@ func openOutline(dir, name string) (_ *outlineReader, err error) {
 
 func (r *outlineReader) close() { _ = r.file.Close() } // opened read-only
 
-// kindOfReadError classifies an error from a file of the store. Running out of descriptors or memory is not damage.
-// A newer version is, because the node's layout has the version of these files.
-func kindOfReadError(err error) fault.Kind {
-	for _, damage := range []error{fs.ErrNotExist, io.EOF, io.ErrUnexpectedEOF, syscall.EIO, fault.Corrupt, ErrNewer} {
-		if errors.Is(err, damage) {
-			return fault.Corrupt
+// rowsOfOutline returns a function that produces the rows of an outline of the store in dir.
+func rowsOfOutline(dir, name string) func(rowFunc) error {
+	return func(row rowFunc) error {
+		in, err := openOutline(dir, name)
+		if err != nil {
+			return err
 		}
+		defer in.close()
+		return in.each(row)
 	}
-	return fault.Internal
+}
+
+// kindOfReadError classifies an error from a file of the store. Corrupt starts a repair, which gives up nothing for an
+// I/O error. Running out of descriptors or memory says nothing about the file.
+func kindOfReadError(err error) fault.Kind {
+	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM) {
+		return fault.Internal
+	}
+	return fault.Corrupt
 }
 
 // checkOutline verifies an outline, and returns the segments that it lists.

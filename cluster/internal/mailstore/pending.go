@@ -2,7 +2,6 @@ package mailstore
 
 import (
 	"math/rand/v2"
-	"sync"
 
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
@@ -13,7 +12,7 @@ import (
 type pending struct {
 	disk *disk.Disk
 
-	mu      sync.RWMutex // held exclusively by ApplyBatch, shared by readers
+	mu      rwLock // held exclusively by ApplyBatch, shared by readers
 	fresh   *memtable
 	dueAt   float64       // fraction of the store's budget share at which fresh is flushed
 	leaving *memtable     // the memtable being flushed; nil: none

@@ -132,16 +132,18 @@ type Stats struct {
 
 // Stats returns the store's statistics. Errors: Corrupt.
 func (s *Store) Stats() (st Stats, err error) {
-	ferr := s.view(func(v *statemachine.View) {
-		for slot := range ident.Slot(ident.SlotCount) {
-			sum := v.Slot(slot)
-			st.Mailboxes += sum.Mailboxes
-			st.Envelopes += sum.Count
-			st.Bytes += sum.Bytes
-		}
-	})
-	if ferr != nil {
+	if ferr := s.view(func(v *statemachine.View) { st = statsOf(v) }); ferr != nil {
 		return Stats{}, ferr
 	}
 	return st, nil
+}
+
+func statsOf(v *statemachine.View) (st Stats) {
+	for slot := range ident.Slot(ident.SlotCount) {
+		sum := v.Slot(slot)
+		st.Mailboxes += sum.Mailboxes
+		st.Envelopes += sum.Count
+		st.Bytes += sum.Bytes
+	}
+	return st
 }

@@ -2,14 +2,13 @@ package mailstore
 
 import (
 	"bytes"
-	"cmp"
 	"io"
 
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 )
 
 // Receive keeps the snapshot in a stream without changing the state; see RestoreKept. It points to the envelopes
-// that the newest outline has too, so that a replica needs space only for those that it has missed.
+// that an outline has too, so that a replica needs space only for those that it has missed.
 //
 // Errors: Corrupt (a damaged or cut stream), Invalid (of a newer version), Limited (disk space), Internal.
 func (s *Store) Receive(r io.Reader) (Kept, error) {
@@ -19,10 +18,11 @@ func (s *Store) Receive(r io.Reader) (Kept, error) {
 	}
 	defer s.segments.pin()()
 	v := &receiver{appender: newAppender(&s.segments, make(segmentTable), make(map[uint8]uint32)),
-		known: s.openKnown(), room: roomMeter{disk: s.pending.disk}}
+		known: s.openKnown(), own: resolver{segments: &s.segments}, room: roomMeter{disk: s.pending.disk}}
 	defer func() {
 		v.close()
 		v.known.close()
+		v.own.close()
 		s.segments.retire(v.made)
 	}()
 	return s.writeOutline(position{index: in.index, term: in.term}, v.after, func(row rowFunc) error {
@@ -43,7 +43,8 @@ func (s *Store) Receive(r io.Reader) (Kept, error) {
 // receiver stores the envelopes of a snapshot.
 type receiver struct {
 	*appender
-	known *known
+	known known
+	own   resolver
 	room  roomMeter
 }
 
@@ -52,10 +53,7 @@ func (v *receiver) store(t statemachine.Table, key, row []byte) ([]byte, error) 
 	if staysInline(t, row) {
 		return row, nil
 	}
-	if p, ok := v.known.find(key, row); ok {
-		s := v.known.in.segments[p.segment]
-		s.live = v.after[p.segment].live + p.length
-		v.after[p.segment] = s
+	if p, ok := v.reuse(key, row); ok {
 		return p.encode(key, row), nil
 	}
 	if err := v.room.take(len(row)); err != nil {
@@ -65,60 +63,17 @@ func (v *receiver) store(t statemachine.Table, key, row []byte) ([]byte, error) 
 	return p.encode(key, row), err
 }
 
-// known looks up envelopes in an outline, in the order of their keys. It ignores whatever is damaged.
-type known struct {
-	in     *outlineReader // nil: there is none
-	files  resolver
-	intact map[uint32]bool // by segment
-
-	ended       bool
-	table       statemachine.Table // of the current row
-	key, stored []byte
-}
-
-func (s *Store) openKnown() *known {
-	k := &known{files: resolver{segments: &s.segments}, intact: make(map[uint32]bool), ended: true}
-	if o := s.segments.newestOutline(); o != nil {
-		if in, err := openOutline(s.dir, o.Name); err == nil {
-			k.in, k.ended = in, false
-		}
+// reuse returns the place of an intact record that equals a row of TableMail, and counts it as live.
+func (v *receiver) reuse(key, row []byte) (pointer, bool) {
+	size := pointer{length: uint32(recordHeader + len(key) + len(row))}
+	r := &record{key: key, stored: size.encode(key, row), at: size}
+	at, in, ok := v.known.find(r)
+	if !ok {
+		return at, false
 	}
-	return k
-}
-
-// find returns the location of a record that equals a row of TableMail.
-func (k *known) find(key, row []byte) (p pointer, ok bool) {
-	const t = statemachine.TableMail
-	for !k.ended && cmp.Or(cmp.Compare(k.table, t), bytes.Compare(k.key, key)) < 0 {
-		var err error
-		k.table, k.key, k.stored, err = k.in.row()
-		k.ended = err != nil || k.table == 0
+	if b, _ := v.own.read(at); !r.isIntact(b) || !bytes.HasSuffix(b, row) {
+		return at, false
 	}
-	if !bytes.Equal(k.key, key) || !isPointer(k.table, k.stored) || weight(k.stored) != weight(row) {
-		return p, false
-	}
-	p, err := decodePointer(key, k.stored)
-	if err != nil || !k.isIntact(p.segment) {
-		return p, false
-	}
-	value, err := k.files.value(t, key, k.stored)
-	return p, err == nil && bytes.Equal(value, row[:len(row)-crc32Size])
-}
-
-// isIntact reports whether all records of a segment are, as checks and compaction require.
-func (k *known) isIntact(id uint32) bool {
-	intact, checked := k.intact[id]
-	if !checked {
-		s, listed := k.in.segments[id]
-		intact = listed && k.files.segments.verify(id, s.size, unmetered) == nil
-		k.intact[id] = intact
-	}
-	return intact
-}
-
-func (k *known) close() {
-	k.files.close()
-	if k.in != nil {
-		k.in.close()
-	}
+	v.after.point(at, in)
+	return at, true
 }

@@ -1,125 +1,173 @@
 package mailstore
 
 import (
-	"bytes"
+	"context"
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
-	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/safefile"
 )
 
-// Sources says from what a replica can refill an empty store.
+// Sources says from what, besides Options.Peers, a replica can repair its store, and what it may give up.
 type Sources struct {
 	Kept     string // the kept snapshot that its log continues; "": none
-	Log      bool   // its log, with a snapshot that is not kept here if it needs one
-	Replicas bool   // other replicas
+	Log      bool   // the log is intact, and continues the snapshot
+	LogAlone bool   // it needs no kept snapshot to do so
+
+	// LastCopy is set if no other replica could rebuild this one. It then gives up a few envelopes that are provably
+	// destroyed, and with Accepted all that it cannot read.
+	LastCopy, Accepted bool
+	// OnLoss is called before envelopes are given up. Its error prevents that.
+	OnLoss func(Loss) error
 }
 
-// Repair prepares the damaged store in dir for another Open.
+// Loss counts the envelopes that a repair gives up.
+type Loss map[envelope.Namespace]int
+
+// maxUnasked is the most bytes that a last copy gives up without the operator. More looks like an unfinished copy of a
+// file, not like a bad block.
+const maxUnasked = 1 << 20
+
+// Repair reads all of the closed store in dir, and prepares it for an Open without Options.Applied. It tries these in
+// turn: healing its records, going back to the snapshot so that the log is applied again, and giving up envelopes.
+// It leaves the records of peers that do not answer to the open store.
 //
-// If the replica can refill the store from its own files, Repair renames the tree to mailboxes.db.damaged, for
-// inspection, and Open creates an empty one. If only other replicas have the damaged envelopes, it returns Corrupt.
-// If nothing has them, it deletes them and the kept snapshots, and returns their number.
+// If it fails, the operator can still put missing files back: it has created none in their place, except with data from
+// a peer, and deleted none.
 //
-// Errors: Corrupt, Internal.
-func Repair(dir string, from Sources) (lost int, err error) {
-	const op = "repair mailbox store"
-	err = checkOutlines(dir, []string{from.Kept}, make(segmentTable), unmetered)
+// Errors: Corrupt (names the files), Invalid (ErrNewer), Unavailable (in use), Internal.
+func Repair(ctx context.Context, dir string, o Options, from Sources) error {
+	o.OnFatal = nil
+	r := &repair{ctx: ctx, dir: dir, options: o, Sources: from}
+	if names, _ := outlineNames(dir); from.Kept == "" && from.Accepted && len(names) > 0 {
+		r.Kept = names[len(names)-1] // the file that names it is lost too
+	}
+	r.outlined, r.outlineErr = checkOutline(dir, r.Kept, unmetered)
+	r.files.dir, r.files.tree = filepath.Join(dir, segmentsDir), r.outlined
+	err := r.run()
+	if r.store != nil {
+		err = errors.Join(err, r.store.Crash())
+	}
+	return classified("repair mailbox store", err)
+}
+
+// repair is one call of Repair.
+type repair struct {
+	Sources
+	ctx     context.Context
+	dir     string
+	options Options
+	store   *Store // nil if the tree is not open
+
+	outlined   segmentTable // the segments of Kept
+	outlineErr error
+	files      segments // with those as its tree
+}
+
+func (r *repair) run() error {
+	err := r.open()
 	switch {
 	case !errors.Is(err, fault.Corrupt):
-	case from.Log:
-		err = os.RemoveAll(filepath.Join(dir, outlinesDir))
-	case !from.Replicas:
-		if lost, err = salvage(dir); !errors.Is(err, fault.Corrupt) {
-			return lost, classified(op, err)
-		}
-		err = nil // the tree is damaged too; one that is restored from the snapshot can be salvaged
+	case r.Log && r.LogAlone:
+		return r.restartFromLog()
+	case r.outlineErr != nil && r.LogAlone && r.Accepted:
+		return r.restartFromLog()
+	case r.outlineErr != nil:
+		return fault.New(fault.Corrupt, "", "%v; no intact snapshot in %s can replace it", err, outlinesDir)
+	case r.awaitsFiles():
+		return fault.New(fault.Corrupt, "", "%v; %v", err, r.files.describe(r.files.incomplete(r.outlined)))
+	case !r.Log && !r.Accepted: // the tree may be the only copy of later entries
+		return fault.New(fault.Corrupt, "", "%v; the log cannot replace it", err)
+	default:
+		err = r.restartFromSnapshot()
 	}
 	if err != nil {
-		return 0, classified(op, err)
+		return err
 	}
-	path := filepath.Join(dir, fileName)
-	if err := safefile.Rename(path, path+".damaged"); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return 0, classified(op, err)
-	}
-	return 0, nil
+	return r.repairSegments()
 }
 
-// salvage empties the damaged segments of the closed store in dir, and returns how many envelopes were unreadable.
-func salvage(dir string) (int, error) {
-	s, err := openTree(dir, Options{})
-	if err != nil {
-		return 0, err
+func (r *repair) open() (err error) {
+	if r.store, err = openTree(r.ctx, r.dir, r.options); err == nil {
+		r.store.repairing = true
 	}
-	defer s.Crash()
-	s.salvaging = true
-	damaged := make(map[uint32]bool)
-	for id, segment := range s.segments.treeTable() {
-		err := s.segments.verify(id, segment.size, unmetered)
-		damaged[id] = errors.Is(err, fault.Corrupt)
-		if err != nil && !damaged[id] {
-			return 0, err
-		}
-	}
-	var lost []statemachine.Lost
-	for from := []byte{}; from != nil; {
-		if err := s.rewrite(func(e *edits) { from = e.rescue(from, damaged, &lost) }); err != nil {
-			return 0, err
-		}
-	}
-	if err := s.rewrite(func(e *edits) { statemachine.New(e).Forget(lost) }); err != nil {
-		return 0, err
-	}
-	return len(lost), s.Prune("")
-}
-
-// rescue writes the readable envelopes of damaged segments again, and adds the others to lost. It starts at a key,
-// and returns the key at which to continue, or nil at the end.
-func (e *edits) rescue(from []byte, damaged map[uint32]bool, lost *[]statemachine.Lost) (next []byte) {
-	const t = statemachine.TableMail
-	for e.pending.fresh.bytes < maxCopied {
-		found := e.seek(t, from)
-		if found.key == nil {
-			return nil
-		}
-		from = append(bytes.Clone(found.key), 0)
-		if !isPointer(t, found.stored) {
-			continue
-		}
-		p, _ := decodePointer(found.key, found.stored) // openTree has verified it
-		if !damaged[p.segment] {
-			continue
-		}
-		switch value, err := e.files.value(t, found.key, found.stored); {
-		case err == nil:
-			e.Put(t, found.key, value)
-		case errors.Is(err, fault.Corrupt):
-			*lost = append(*lost, statemachine.Lost{Key: bytes.Clone(found.key), Size: p.valueSize(found.key)})
-		default:
-			e.Fail(err)
-			return nil
-		}
-	}
-	return from
-}
-
-// rewrite changes rows without an entry, and flushes them. Nothing else may use the store.
-func (s *Store) rewrite(change func(*edits)) error {
-	p := &s.pending
-	p.mu.Lock()
-	err := s.withRows(func(r *rows) {
-		e := &edits{rows: r}
-		change(e)
-		p.fresh.at.sum += e.sum
-	})
-	if err == nil {
-		s.beginFlush(func(failed error) { err = failed })
-	}
-	p.mu.Unlock()
-	p.await()
 	return err
+}
+
+// awaitsFiles reports whether the snapshot lacks files that only the operator can supply or give up.
+func (r *repair) awaitsFiles() bool {
+	alone := r.options.Peers == nil || len(r.options.Peers()) == 0
+	return alone && !r.Accepted && !(r.Log && r.LogAlone) && len(r.files.incomplete(r.outlined)) > 0
+}
+
+func (r *repair) repairSegments() error {
+	s := r.store
+	// A stopped replica tries again every few seconds, so this case must not read the whole store.
+	if ids := s.segments.incomplete(s.segments.treeTable()); len(ids) > 0 && r.awaitsFiles() {
+		return s.segments.describe(ids)
+	}
+	failing, err := s.segments.failing(s.segments.listed(), func(int) error { return r.ctx.Err() })
+	if err != nil {
+		return err
+	}
+	_, left, err := s.healSegments(failing)
+	if errors.Is(err, errPostponed) && !r.Accepted {
+		return r.ctx.Err()
+	}
+	if err != nil && !errors.Is(err, errPostponed) {
+		return err
+	}
+	snapshotIntact := r.outlineErr == nil && !slices.ContainsFunc(left, func(d *record) bool {
+		return d.at.offset < r.outlined[d.at.segment].size
+	})
+	left = inTree(left)
+	switch {
+	case len(left) == 0:
+		for _, id := range s.segments.incomplete(s.segments.treeTable()) {
+			s.segments.pad(id, s.segments.treeTable()[id].size)
+		}
+		return nil
+	case r.Log && snapshotIntact:
+		return r.restartFromSnapshot()
+	case r.Log && r.LogAlone:
+		return r.restartFromLog()
+	case !r.LastCopy || !r.Accepted && !s.isSmallLoss(left):
+		return s.segments.describe(segmentsOf(left))
+	}
+	return s.salvage(segmentsOf(left), r.OnLoss)
+}
+
+func inTree(records []*record) []*record {
+	return slices.DeleteFunc(records, func(r *record) bool { return !r.inTree })
+}
+
+// emptyTree sets the tree aside, and opens an empty one.
+func (r *repair) emptyTree() error {
+	if r.store != nil {
+		if err := r.store.Crash(); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(os.MkdirAll(r.dir, 0o700), setAside(r.dir, filepath.Join(r.dir, fileName))); err != nil {
+		return err
+	}
+	r.options.Exists, r.options.Applied = false, 0
+	return r.open()
+}
+
+func (r *repair) restartFromSnapshot() error {
+	if err := r.emptyTree(); err != nil {
+		return err
+	}
+	return r.store.RestoreKept(r.Kept)
+}
+
+func (r *repair) restartFromLog() error {
+	if err := r.emptyTree(); err != nil {
+		return err
+	}
+	return setAside(r.dir, filepath.Join(r.dir, outlinesDir))
 }

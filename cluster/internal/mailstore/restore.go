@@ -24,7 +24,7 @@ func (s *Store) Restore(r io.Reader) error {
 	return errors.Join(s.RestoreKept(kept.Name), s.Drop(kept.Name))
 }
 
-// RestoreKept replaces the whole state with a kept snapshot. It reads and writes no segment. The new file is
+// RestoreKept replaces the whole state with a kept snapshot. It reads only permanent records. The new file is
 // complete and on disk before it takes the old one's name: on an error, and after a crash at any point, the store
 // holds one of the two states. Errors: Corrupt, Internal.
 func (s *Store) RestoreKept(name string) error {
@@ -53,7 +53,7 @@ func (s *Store) RestoreKept(name string) error {
 	}
 	s.failed.Store(nil) // the damaged state was replaced
 	_ = old.Close()     // its file is already unlinked
-	return nil
+	return s.protect(db)
 }
 
 // swap renames the file next to the store's path and opens it.

@@ -74,7 +74,7 @@ var _ statemachine.Reader = (*rows)(nil)
 // withRows runs fn on the newest state and returns the first read error. The caller holds pending.mu.
 func (s *Store) withRows(fn func(*rows)) error {
 	return s.db.view(func(tx *bbolt.Tx) error {
-		r := &rows{tx: tx, pending: &s.pending, files: resolver{segments: &s.segments}}
+		r := &rows{tx: tx, pending: &s.pending, files: s.resolver(tx)}
 		defer r.files.close()
 		fn(r)
 		return r.err
@@ -138,6 +138,7 @@ func (r *rows) value(t statemachine.Table, of row) (value []byte) {
 	var err error
 	switch {
 	case of.stored == nil:
+	case r.err != nil && isPointer(t, of.stored): // it would wait for the peers again
 	case of.inFile:
 		value, err = r.files.value(t, of.key, of.stored)
 	default:
@@ -228,5 +229,8 @@ func (e *edits) change(t statemachine.Table, key, value []byte) {
 	}
 	stored := e.pending.fresh.put(t, key, value, old.stored != nil)
 	e.sum += weight(stored) - weight(old.stored)
+	if t == statemachine.TableMail && stored != nil {
+		e.pending.fresh.urgency = max(e.pending.fresh.urgency, urgencyOf(key, stored))
+	}
 	e.saw(t, row{key: key, stored: stored})
 }

@@ -3,8 +3,10 @@ package mailstore
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -23,6 +25,7 @@ type segments struct {
 	tree     segmentTable        // of the newest tree; replaced, never changed
 	outlines map[string]*outline // by name
 	retired  map[uint32]bool     // files that are not in tree, and that no flush is writing
+	staged   map[uint32]bool     // files with records of an unfinished Fetch
 }
 
 func (s *segments) path(id uint32) string {
@@ -54,14 +57,15 @@ func (s *segments) update(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.retired == nil {
-		s.retired, s.outlines = make(map[uint32]bool), make(map[string]*outline)
+		s.retired, s.staged, s.outlines = make(map[uint32]bool), make(map[uint32]bool), make(map[string]*outline)
 	}
 	change()
 	if s.pins > 0 {
 		return
 	}
 	for id := range s.retired {
-		if s.outlined(id) == 0 {
+		if s.outlined(id) == 0 && !s.staged[id] {
+			_ = os.Remove(s.parityPath(id))
 			_ = os.Remove(s.path(id)) // on failure, the next Open removes it
 			delete(s.retired, id)
 		}
@@ -82,23 +86,43 @@ func (s *segments) pin() (unpin func()) {
 	return sync.OnceFunc(func() { s.update(func() { s.pins-- }) })
 }
 
-// load is setTree for a file that was just opened. It also retires the files that a crash has left. No write may be
+// load retires the files that the tree does not list, and returns those that no outline lists either. No write may be
 // in progress.
-func (s *segments) load(tree segmentTable) error {
+func (s *segments) load() (unlisted []uint32, _ error) {
 	files, err := os.ReadDir(s.dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s.update(func() {
 		for _, f := range files {
 			var id uint32
-			if _, err := fmt.Sscanf(f.Name(), segmentFormat, &id); err == nil {
-				s.last, s.retired[id] = max(s.last, id), true
+			if _, err := fmt.Sscanf(f.Name(), segmentFormat, &id); err != nil || s.tree[id].size > 0 {
+				continue
+			}
+			s.last, s.retired[id] = max(s.last, id), true
+			if s.outlined(id) == 0 {
+				unlisted = append(unlisted, id)
 			}
 		}
-		s.setTreeLocked(tree)
 	})
-	return nil
+	return unlisted, nil
+}
+
+// stage keeps segments that the tree does not list until unstage. See Store.Fetch.
+func (s *segments) stage(ids []uint32) {
+	s.update(func() {
+		for _, id := range ids {
+			s.retired[id], s.staged[id] = true, true
+		}
+	})
+}
+
+func (s *segments) unstage() { s.update(func() { clear(s.staged) }) }
+
+func (s *segments) stagedIDs() []uint32 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Sorted(maps.Keys(s.staged))
 }
 
 // setTree records the segments of a tree that is on disk.
@@ -155,9 +179,16 @@ func (s *segments) treeTable() segmentTable {
 	return s.tree
 }
 
-func (s *segments) inTree(id uint32) bool {
-	_, ok := s.treeTable()[id]
-	return ok
+// listed returns the segments of the tree and of all outlines.
+func (s *segments) listed() segmentTable {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := make(segmentTable)
+	all.cover(s.tree)
+	for _, o := range s.outlines {
+		all.cover(o.segments)
+	}
+	return all
 }
 
 // held returns the bytes of the segments that only outlines list.

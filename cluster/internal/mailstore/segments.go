@@ -3,6 +3,7 @@ package mailstore
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -54,6 +55,21 @@ func (t segmentTable) add(key, stored []byte) error {
 	return nil
 }
 
+// cover makes t list the segments of another table at least as far as that does.
+func (t segmentTable) cover(other segmentTable) {
+	for id, s := range other {
+		if s.size > t[id].size {
+			t[id] = s
+		}
+	}
+}
+
+// point counts a record of an existing segment as live.
+func (t segmentTable) point(at pointer, in segment) {
+	had := t[at.segment]
+	t[at.segment] = segment{class: in.class, size: max(had.size, in.size), live: had.live + at.length}
+}
+
 func decodeSegment(b []byte) segment {
 	return segment{class: b[0], size: binary.BigEndian.Uint32(b[1:]), live: binary.BigEndian.Uint32(b[5:])}
 }
@@ -101,6 +117,20 @@ func decodePointer(key, stored []byte) (p pointer, err error) {
 		return p, fault.New(fault.Corrupt, "read mailbox store", "the pointer of row %x is damaged", key)
 	}
 	return p, nil
+}
+
+// pointerIn returns the pointer in a stored row, if that is an intact one.
+func pointerIn(t statemachine.Table, key, stored []byte) (pointer, bool) {
+	if !isPointer(t, stored) {
+		return pointer{}, false
+	}
+	p, err := decodePointer(key, stored)
+	return p, err == nil
+}
+
+// appendRecordHead appends the part of a record that precedes its row.
+func appendRecordHead(b, key []byte, rowSize int) []byte {
+	return append(appendU32(b, uint32(len(key))<<24|uint32(rowSize)), key...)
 }
 
 // unreadable classifies an error from a segment file.
@@ -169,6 +199,7 @@ const maxOpen = 16
 // resolver follows the segment pointers of one transaction. It must be closed.
 type resolver struct {
 	segments *segments
+	heal     func(key []byte, at pointer) error // tries to heal a damaged record; may be nil
 	open     map[uint32]*os.File
 	last     []byte  // the last read; returned values alias it, so it is never reused
 	lastAt   pointer // location of last
@@ -183,6 +214,19 @@ func (r *resolver) value(t statemachine.Table, key, stored []byte) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
+	value, err := r.valueAt(p, key, stored)
+	if r.heal == nil || !errors.Is(err, fault.Corrupt) {
+		return value, err
+	}
+	healErr := r.heal(key, p)
+	r.close()
+	if value, err = r.valueAt(p, key, stored); err != nil {
+		return nil, errors.Join(err, healErr)
+	}
+	return value, nil
+}
+
+func (r *resolver) valueAt(p pointer, key, stored []byte) ([]byte, error) {
 	record, err := r.read(p)
 	if err != nil {
 		return nil, unreadable(p.segment, err)
@@ -192,7 +236,7 @@ func (r *resolver) value(t statemachine.Table, key, stored []byte) ([]byte, erro
 		return nil, unreadable(p.segment, fault.New(fault.Corrupt, "", "row %x is not at its recorded "+
 			"offset", key))
 	}
-	return verifyChecksum(t, key, row)
+	return verifyChecksum(statemachine.TableMail, key, row)
 }
 
 // readAhead bounds the bytes that are read beyond a record.
@@ -241,4 +285,5 @@ func (r *resolver) close() {
 	for _, f := range r.open {
 		_ = f.Close() // opened read-only
 	}
+	r.open, r.last = nil, nil
 }

@@ -223,6 +223,8 @@ func TestAnyDamageOfASegmentIsFound(t *testing.T) {
 	testenv.Slow(t)
 	dir, _, _, _ := filled(t)
 	whole, paths := filesOf(t, dir), segmentsOf(t, dir)
+	parity := filepath.Join(t.TempDir(), "parity")
+	must(t, os.Rename(filepath.Join(dir, "parity"), parity))
 	rapid.Check(t, func(t *rapid.T) {
 		name := rapid.SampledFrom(paths).Draw(t, "segment")[len(dir)+1:]
 		harmed, b := maps.Clone(whole), bytes.Clone(whole[name])
@@ -237,7 +239,8 @@ func TestAnyDamageOfASegmentIsFound(t *testing.T) {
 			delete(harmed, name)
 		}
 		harmed.writeTo(t, dir)
-		if _, err := mailstore.Open(dir, mailstore.Options{}); !errors.Is(err, fault.Corrupt) {
+		must(t, os.CopyFS(filepath.Join(dir, "parity"), os.DirFS(parity)))
+		if err := mailstore.CheckFile(dir, unmetered); !errors.Is(err, fault.Corrupt) {
 			t.Fatalf("got %v, want corrupt", err)
 		}
 	})

@@ -24,9 +24,6 @@ type Snapshot struct {
 // Snapshot captures the current state for Keep or Persist, which wait until that state has been flushed. The
 // caller must release it.
 func (s *Store) Snapshot() (*Snapshot, error) {
-	if err := s.failed.Load(); err != nil {
-		return nil, err
-	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	p, db := &s.pending, s.db
@@ -37,6 +34,9 @@ func (s *Store) Snapshot() (*Snapshot, error) {
 	defer p.mu.Unlock()
 	if p.lost != nil {
 		return nil, p.lost
+	}
+	if err := s.failed.Load(); err != nil {
+		return nil, err
 	}
 	snap := &Snapshot{store: s, at: p.fresh.at, ready: make(chan struct{}), unpin: func() {}}
 	hold := func(err error) {
@@ -61,6 +61,16 @@ func (s *Store) Snapshot() (*Snapshot, error) {
 	return snap, nil
 }
 
+// keepState keeps a snapshot of the current state.
+func (s *Store) keepState() (Kept, error) {
+	snapshot, err := s.Snapshot()
+	if err != nil {
+		return Kept{}, err
+	}
+	defer snapshot.Release()
+	return snapshot.Keep()
+}
+
 // Applied returns the entry that the snapshot was taken after.
 func (s *Snapshot) Applied() (index, term uint64) { return s.at.index, s.at.term }
 
@@ -76,9 +86,9 @@ func (s *Snapshot) Release() {
 // Persist writes the snapshot's stream to w. Equal states give equal bytes. Errors: Corrupt (a damaged row),
 // and those of w.
 func (s *Snapshot) Persist(w io.Writer) error {
-	files := resolver{segments: &s.store.segments}
-	defer files.close()
 	return s.read(func() error {
+		files := s.store.resolver(s.tx)
+		defer files.close()
 		return snapshotFormat.writeTables(w, s.tx, s.at, statemachine.TableCount, files.value)
 	})
 }

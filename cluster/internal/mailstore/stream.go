@@ -203,6 +203,19 @@ func (i *streamReader) row() (t statemachine.Table, key, value []byte, err error
 	return statemachine.Table(i.table), key, value, nil
 }
 
+// each calls row with each remaining row.
+func (i *streamReader) each(row rowFunc) error {
+	for {
+		t, key, value, err := i.row()
+		if err != nil || t == 0 {
+			return err
+		}
+		if err := row(t, key, value); err != nil {
+			return err
+		}
+	}
+}
+
 func (i *streamReader) end() error {
 	p, err := i.read(8)
 	if err != nil {

@@ -72,10 +72,15 @@ func (w *writer) put(b *bbolt.Bucket, t statemachine.Table, c change) error {
 	if err != nil {
 		return err
 	}
+	if isVital(c.key, w.after[p.segment].class) {
+		if err := w.setSpare(c.key, c.stored); err != nil {
+			return err
+		}
+	}
 	return b.Put(c.key, p.encode(c.key, c.stored))
 }
 
-// release subtracts a record that is no longer referenced from its segment's live bytes.
+// release subtracts a record that is no longer referenced from its segment's live bytes, and deletes its spare.
 func (w *writer) release(key, stored []byte) error {
 	p, err := decodePointer(key, stored)
 	if err != nil {
@@ -88,6 +93,9 @@ func (w *writer) release(key, stored []byte) error {
 	}
 	s.live -= p.length
 	w.after[p.segment] = s
+	if isVital(key, s.class) {
+		return w.setSpare(key, nil)
+	}
 	return nil
 }
 

@@ -32,36 +32,45 @@ type Config struct {
 	Neighbours func() []ident.NodeID // returns the nodes that gossip sees
 }
 
-// Client calls other nodes, over one connection for each. It is safe for concurrent use.
+// Client calls other nodes, over one connection for each, and another for bulk data. It is safe for concurrent use.
 type Client struct {
 	cfg    Config
 	asking singleflight.Group // see SharedStatus
 
 	mu     sync.Mutex
-	conns  map[ident.NodeID]*grpc.ClientConn
+	conns  map[link]*grpc.ClientConn
 	closed bool
+}
+
+// link identifies a connection.
+type link struct {
+	node ident.NodeID
+	bulk bool
 }
 
 // New returns a Client without connections.
 func New(cfg Config) *Client {
-	return &Client{cfg: cfg, conns: make(map[ident.NodeID]*grpc.ClientConn)}
+	return &Client{cfg: cfg, conns: make(map[link]*grpc.ClientConn)}
 }
 
 // Conn returns the shared connection to a node. The caller must not close it.
-func (c *Client) Conn(id ident.NodeID) (*grpc.ClientConn, error) {
+func (c *Client) Conn(id ident.NodeID) (*grpc.ClientConn, error) { return c.conn(link{node: id}) }
+
+func (c *Client) conn(l link) (*grpc.ClientConn, error) {
+	id := l.node
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
 		return nil, fault.New(fault.Unavailable, "dial node "+id.Short(), "this node is stopping")
 	}
-	if conn, ok := c.conns[id]; ok {
+	if conn, ok := c.conns[l]; ok {
 		return conn, nil
 	}
 	conn, err := c.cfg.Dialer.GRPC(id, func() (string, error) { return c.cfg.Addr(id) })
 	if err != nil {
 		return nil, err
 	}
-	c.conns[id] = conn
+	c.conns[l] = conn
 	return conn, nil
 }
 
@@ -78,9 +87,9 @@ func (c *Client) DialRaft(ctx context.Context, id ident.NodeID) (net.Conn, error
 func (c *Client) Retain(member func(ident.NodeID) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for id, conn := range c.conns {
-		if !member(id) {
-			delete(c.conns, id)
+	for l, conn := range c.conns {
+		if !member(l.node) {
+			delete(c.conns, l)
 			go conn.Close() // Close waits for the connection's callbacks
 		}
 	}
@@ -126,5 +135,11 @@ func (c *Client) AwaitNew(ctx context.Context, nodes []ident.NodeID) {
 // Peer returns a client of a node's peer service.
 func (c *Client) Peer(id ident.NodeID) (wire.Peer, error) {
 	conn, err := c.Conn(id)
+	return wire.Peer{Conn: conn}, err
+}
+
+// BulkPeer is Peer on a connection of its own, so that small calls do not queue behind a large transfer.
+func (c *Client) BulkPeer(id ident.NodeID) (wire.Peer, error) {
+	conn, err := c.conn(link{node: id, bulk: true})
 	return wire.Peer{Conn: conn}, err
 }

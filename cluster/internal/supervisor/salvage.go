@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -70,20 +71,34 @@ func (sv *Supervisor) retiredCopies() (out []string) {
 	return out
 }
 
-// ReportLoss records that damage has destroyed envelopes of which a swarm had no other copy. Status shows that until
-// the operator dismisses it.
-func (sv *Supervisor) ReportLoss(id ident.SwarmID, envelopes int) error {
-	report := fmt.Sprintf("swarm %s: on %s, envelopes were lost to a damaged disk: %d; check the disk", id,
-		sv.cfg.Clock.Now().UTC().Format(time.DateOnly), envelopes)
-	sv.cfg.Logger.Error("damaged envelopes are lost", "swarm", id, "envelopes", envelopes)
-	return safefile.Replace(filepath.Join(sv.ReplicaDir(id), lossFile), []byte(report))
+// ReportLoss records that damage has destroyed data of which a swarm had no other copy. Status shows that, and earlier
+// reports, until the operator dismisses them.
+func (sv *Supervisor) ReportLoss(id ident.SwarmID, what string) error {
+	const maxReports = 4
+	path := filepath.Join(sv.ReplicaDir(id), lossFile)
+	reports := append(readReports(path), fmt.Sprintf("swarm %s: on %s, %s; check the disk", id,
+		sv.cfg.Clock.Now().UTC().Format(time.DateOnly), what))
+	text := strings.Join(reports[max(len(reports)-maxReports, 0):], "\n")
+	sv.cfg.Logger.Error("data is lost", "swarm", id, "what", what)
+	return sv.cfg.Disk.Create(func() error { return safefile.Replace(path, []byte(text)) })
+}
+
+// HasLoss reports whether the operator has yet to dismiss a report of ReportLoss.
+func (sv *Supervisor) HasLoss(id ident.SwarmID) bool {
+	return Exists(filepath.Join(sv.ReplicaDir(id), lossFile))
+}
+
+// readReports returns the lines of a lossFile, which may be missing or damaged.
+func readReports(path string) []string {
+	b, _ := os.ReadFile(path)
+	return strings.FieldsFunc(strings.ToValidUTF8(string(b), "?"), unicode.IsControl)
 }
 
 // SalvageProblems reports lost envelopes, and the copies that had entries which the cluster lost.
 func (sv *Supervisor) SalvageProblems() (out []string) {
 	losses, _ := fs.Glob(os.DirFS(sv.cfg.Dir), "swarms/*/"+lossFile) // fails only for a malformed pattern
 	for _, name := range losses {
-		if report, err := os.ReadFile(filepath.Join(sv.cfg.Dir, name)); err == nil {
+		for _, report := range readReports(filepath.Join(sv.cfg.Dir, name)) {
 			out = append(out, fmt.Sprintf("%s; to dismiss this, delete %s in the data directory", report, name))
 		}
 	}

@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -41,19 +42,31 @@ func (sv *Supervisor) clearDegraded(group ident.SwarmID) bool {
 	return had
 }
 
-// Problems reports the node's degraded replicas.
+// Problems reports the node's degraded and stopped replicas.
 func (sv *Supervisor) Problems() (out []string) {
 	sv.mu.Lock()
 	defer sv.mu.Unlock()
 	for group, t := range sv.degraded {
-		name := "swarm " + group.String()
-		if IsDirectory(group) {
-			name = "directory"
+		if _, stopped := sv.stops[group]; !stopped {
+			out = append(out, fmt.Sprintf("%s: %s (since %s)", titleOf(group), t.what, t.since.UTC().Format(time.RFC3339)))
 		}
-		out = append(out, fmt.Sprintf("%s: %s (since %s)", name, t.what, t.since.UTC().Format(time.RFC3339)))
 	}
 	slices.Sort(out)
+	// Other nodes get only the beginning of a long text, so the remedy stands alone.
+	for _, group := range slices.Sorted(maps.Keys(sv.stops)) {
+		why := sv.stops[group].why
+		out = append(out, fmt.Sprintf("%s: its replica here is stopped: %v", titleOf(group), why),
+			titleOf(group)+": "+sv.remedy(group, why))
+	}
 	return out
+}
+
+// titleOf names a group in a status.
+func titleOf(group ident.SwarmID) string {
+	if IsDirectory(group) {
+		return "directory"
+	}
+	return "swarm " + group.String()
 }
 
 // ErrIfDiskHung returns Unavailable while the disk hangs, so that the caller tries another replica.
@@ -74,10 +87,7 @@ func stateStatus(g *consensus.Group) *wire.SnapshotStatus {
 // GroupStatus returns what any replica reports in the node's status, and its problems.
 func (sv *Supervisor) GroupStatus(id ident.SwarmID, g *consensus.Group,
 	fsm consensus.FSM) (_ wire.GroupStatus, problems []string) {
-	name := "swarm " + id.String()
-	if IsDirectory(id) {
-		name = "directory"
-	}
+	name := titleOf(id)
 	if p, ok := rollbackProblem(g); ok {
 		problems = append(problems, name+": "+p)
 	}

@@ -3,7 +3,6 @@ package supervisor
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -20,8 +19,7 @@ import (
 // Each replica opens, fails and is rebuilt independently of the node's others. A replica whose data is
 // missing or damaged gives up its name and its vote: the node sets the remains aside, announces the next
 // incarnation in the directory, and opens an empty replica. The leader adds that as a learner, promotes it,
-// and removes the old name (reconfigure.go). If a majority is lost there is no leader, and the empty replicas
-// wait.
+// and removes the old name (reconfigure.go). If the others have no majority, it stops instead (stopped.go).
 
 const (
 	// Bounds of the delay between two attempts to open a replica.
@@ -45,38 +43,55 @@ type Replica interface {
 	Crash()
 }
 
-// Supervise keeps the node's replica of a group open until ctx ends. It fails only if the node must stop.
+// Supervise keeps the node's replica of a group open until ctx ends. It fails only if the node must stop. forceNew
+// restarts the group from the closed replica; it may give up unreadable data if the operator has accepted that.
 func (sv *Supervisor) Supervise(ctx context.Context, group ident.SwarmID, open func() (Replica, error),
-	forceNew func() error) error {
+	forceNew func(accepted bool) error) error {
+	defer sv.setStopped(group, nil)
 	for pause := minOpenPause; ctx.Err() == nil; pause = retry.Double(pause, minOpenPause, maxOpenPause) {
 		began := time.Now()
 		r, err := open()
-		damaged := errors.Is(err, fault.Corrupt)
-		if err == nil {
+		opening, opened := time.Since(began), err == nil
+		if opened {
+			sv.setStopped(group, nil)
 			if err = sv.runReplica(ctx, group, r); err == nil {
 				return nil
 			}
-			// Damage on disk is found again when the replica reopens. A diverged state is not.
-			damaged = errors.Is(err, ErrDiverged) || errors.Is(err, ErrForked)
-		}
-		if time.Since(began) > time.Minute {
-			pause = minOpenPause
+			if time.Since(began) > time.Minute {
+				pause = minOpenPause
+			}
 		}
 		switch {
 		case errors.Is(err, fault.ErrNewer):
 			return err
-		case errors.Is(err, consensus.ErrWithdrawn):
+		case ctx.Err() != nil && !opened, errors.Is(err, consensus.ErrWithdrawn):
 			err = nil
-		case errors.Is(err, ErrAccepted):
-			err = forceNew()
-		case damaged:
+		case errors.Is(err, ErrAccepted), errors.Is(err, ErrBestCopy):
+			err = forceNew(errors.Is(err, ErrAccepted))
+		case errors.Is(err, ErrDiverged), errors.Is(err, ErrForked):
+			err = sv.rebuild(group, err)
+		case opened: // damage on disk is found again when the replica reopens
+			sv.cfg.Logger.Error("replica has failed", "swarm", group, "err", err)
+			sv.SetDegraded(group, "its replica here has failed and is opened again: "+err.Error())
+			err = nil
+		case isDamage(err) && sv.othersCanRebuild(group):
 			err = sv.rebuild(group, err)
 		}
-		if err != nil && ctx.Err() == nil {
-			sv.cfg.Logger.Error("cannot open replica", "swarm", group, "err", err)
-			sv.SetDegraded(group, "cannot open its replica here, retrying: "+err.Error())
+		wait := pause
+		if err != nil {
+			wait = max(pause, opening) // an attempt may read the whole disk
 		}
-		retry.Wait(ctx, nil, pause)
+		select {
+		case outcome := <-sv.setStopped(group, err):
+			err := forceNew(true)
+			if err == nil {
+				sv.setStopped(group, nil)
+			}
+			outcome <- err
+			pause = 0
+		case <-time.After(wait):
+		case <-ctx.Done():
+		}
 	}
 	return nil
 }
@@ -152,11 +167,11 @@ func (sv *Supervisor) ServerID(group ident.SwarmID) consensus.ServerID {
 // replica takes the name in the directory, or the next one if its data is gone too.
 func (sv *Supervisor) PrepareOpen(group ident.SwarmID) (Record, error) {
 	k, ok := sv.meta.Get(group)
-	_, err := os.Stat(filepath.Join(sv.RaftDir(group), "log"))
-	there := err == nil
+	log := filepath.Join(sv.RaftDir(group), "log")
+	there := Exists(log)
 	switch {
-	case k.Wrote && !there:
-		return k, fault.New(fault.Corrupt, "open replica of swarm "+group.String(), "its log is missing")
+	case !there && (k.Wrote || !ok && sv.meta.lost && !IsDirectory(group) && sv.IsLastCopy(group)):
+		return k, fault.New(fault.Corrupt, "open replica of swarm "+group.String(), "its log is missing: %s", log)
 	case k.Rebuilding() && !sv.joins(group) && !sv.IsDegraded(group):
 		sv.SetDegraded(group, "its replica here was damaged and is rebuilt from the others")
 	}
@@ -186,6 +201,9 @@ func (sv *Supervisor) RecordWrite(group ident.SwarmID) error {
 
 // ErrAccepted closes a replica so that its swarm is restarted from this node's copy.
 var ErrAccepted = errors.New("the operator accepts this copy")
+
+// ErrBestCopy is ErrAccepted without the operator, for a copy that is known to have everything that is left.
+var ErrBestCopy = errors.New("the swarm restarts from this copy")
 
 // IsFatal reports whether a replica's disk error must stop the node. Damage affects only the replica. After a
 // full disk the replica is reopened, and recovers the failed write from the logs.

@@ -51,6 +51,7 @@ type Supervisor struct {
 
 	mu        sync.Mutex
 	degraded  map[ident.SwarmID]condition
+	stops     map[ident.SwarmID]stop
 	histories map[ident.SwarmID]historyState
 }
 
@@ -65,7 +66,7 @@ func New(cfg Config) (*Supervisor, error) {
 	secret := cfg.Identity.Sign([]byte(receiptLabel)) // Ed25519 signatures are deterministic
 	return &Supervisor{cfg: cfg, meta: meta, receiptKey: sha256.Sum256(secret[:]),
 		retired: make(chan struct{}, 1), degraded: make(map[ident.SwarmID]condition),
-		histories: make(map[ident.SwarmID]historyState)}, nil
+		stops: make(map[ident.SwarmID]stop), histories: make(map[ident.SwarmID]historyState)}, nil
 }
 
 // Meta returns the metadata of the node's replicas.

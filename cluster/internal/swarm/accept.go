@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -15,50 +16,56 @@ import (
 
 // Copy describes the data that a node still has of a swarm. See cluster.Copy.
 type Copy struct {
-	Aside                             bool // the copy was set aside as damaged
+	Aside                             bool   // the copy was set aside as damaged
+	Damage                            string // why its replica is stopped
 	Term, Entry, Mailboxes, Envelopes uint64
 }
 
 // Accept asks the supervisor to make this replica the only member of its swarm. It reports false if the
 // replica is being closed for another reason.
-func (r *Replica) Accept() bool {
-	select {
-	case r.damage <- supervisor.ErrAccepted:
-		return true
-	default:
-		return false
+func (r *Replica) Accept() bool { return r.closeFor(supervisor.ErrAccepted) }
+
+// CopyOf describes this node's open or stopped replica of a swarm or, during a rebuild, its damaged copy.
+// Errors: Corrupt (there is none), Unavailable.
+func (svc *Service) CopyOf(id ident.SwarmID) (*Copy, error) {
+	op := "accept copy of swarm " + id.String()
+	k, _ := svc.sup.Meta().Get(id)
+	r, why, aside := svc.Replica(id), svc.sup.Stopped(id), svc.sup.LastDamagedCopy(id)
+	switch {
+	case r == nil && why == nil:
+		return nil, fault.New(fault.Unavailable, op, "its replica is not open")
+	case k.Rebuilding() && aside != "":
+		c := closedCopy(aside)
+		c.Aside = true
+		return c, nil
+	case r == nil:
+		c := closedCopy(svc.sup.ReplicaDir(id))
+		c.Damage = why.Error()
+		return c, nil
 	}
+	last := r.group.LastPosition()
+	if k.Rebuilding() && last.Index == 0 {
+		return nil, fault.New(fault.Corrupt, op, "this node has no copy of it")
+	}
+	st, err := r.store.Stats()
+	return &Copy{Term: last.Term, Entry: last.Index, Mailboxes: st.Mailboxes, Envelopes: st.Envelopes}, err
 }
 
-// CopyOf describes this node's replica of a swarm or, during a rebuild, its damaged copy.
-func (svc *Service) CopyOf(r *Replica) (*Copy, error) {
-	last := r.group.LastPosition()
-	store, c := r.store, &Copy{Term: last.Term, Entry: last.Index}
-	if k, _ := svc.sup.Meta().Get(r.id); k.Rebuilding() {
-		aside := svc.sup.LastDamagedCopy(r.id)
-		if aside == "" {
-			return nil, fault.New(fault.Corrupt, "accept copy of swarm "+r.id.String(),
-				"this node has no copy of it")
-		}
-		var err error
-		c.Aside = true
-		if store, err = mailstore.Open(filepath.Join(aside, "mail"), mailstore.Options{}); err != nil {
-			if errors.Is(err, fault.Corrupt) {
-				return c, nil // its snapshots and log may be enough
-			}
-			return nil, err
-		}
-		defer store.Close()
-		c.Entry, c.Term = store.Applied()
+// closedCopy describes the readable part of the replica in dir.
+func closedCopy(dir string) *Copy {
+	raft := filepath.Join(dir, "raft")
+	applied, term, st, err := mailstore.Inspect(supervisor.MailDirOf(raft))
+	if err != nil {
+		_, applied = consensus.NewestKept(raft) // its snapshot may be enough
 	}
-	st, err := store.Stats()
-	c.Mailboxes, c.Envelopes = st.Mailboxes, st.Envelopes
-	return c, err
+	log := consensus.RemainsOf(raft)
+	last, _ := log.Reach(applied)
+	return &Copy{Term: max(term, log.Term(last)), Entry: last, Mailboxes: st.Mailboxes, Envelopes: st.Envelopes}
 }
 
 // forceNewSwarm restarts a swarm from this node's closed copy. The replica that opens next is the only
-// member, and adds the others.
-func (svc *Service) forceNewSwarm(id ident.SwarmID) error {
+// member, and adds the others. Unless the operator has accepted it, no unreadable file is given up.
+func (svc *Service) forceNewSwarm(ctx context.Context, id ident.SwarmID, accepted bool) (err error) {
 	op := "accept copy of swarm " + id.String()
 	dir := svc.sup.ReplicaDir(id)
 	k, _ := svc.sup.Meta().Get(id)
@@ -69,22 +76,39 @@ func (svc *Service) forceNewSwarm(id ident.SwarmID) error {
 		if err := safefile.Rename(aside, dir); err != nil {
 			return fault.Wrap(fault.Internal, op, err)
 		}
+		k.Voter = true // so that it is not taken for an unfinished rebuild
+		if err := svc.sup.Meta().Put(k); err != nil {
+			return err
+		}
+	}
+	store, err := svc.openStore(ctx, id, mailstore.Options{Exists: true}, mailstore.Sources{LastCopy: true, Accepted: accepted})
+	if errors.Is(err, fault.Corrupt) && accepted {
+		return fault.New(fault.Corrupt, op, "too little is left of it: put its files back, accept another node's copy, "+
+			"or use `swarmd backup restore`: %v", err)
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, store.Close()) }()
+	applied, _ := store.Applied()
+	if last, complete := consensus.RemainsOf(svc.sup.RaftDir(id)).Reach(applied); !complete {
+		if !accepted {
+			return fault.New(fault.Corrupt, op, "its log cannot be read after entry %d", last)
+		}
+		if err := svc.sup.ReportLoss(id, "any messages, files and other writes after "+
+			store.Clock().Time().UTC().Format("2006-01-02 15:04")+" UTC may have been lost with a damaged log"); err != nil {
+			return err
+		}
 	}
 	if err := svc.sup.Meta().Put(supervisor.Record{Group: id, Times: k.Times + 1, Voter: true}); err != nil {
 		return err
 	}
-	store, err := svc.openStore(id, mailstore.Options{Thorough: true}, true)
-	if err != nil {
-		return err
-	}
-	err = consensus.ForceNewGroup(consensus.Config{Group: id, Self: svc.sup.ServerID(id),
-		Dir: svc.sup.RaftDir(id),
+	if err := consensus.ForceNewGroup(consensus.Config{Group: id, Self: svc.sup.ServerID(id), Dir: svc.sup.RaftDir(id),
 		FSM: NewFSM(store, svc.now), Mux: svc.mux, WALSegmentBytes: svc.cfg.WALSegmentBytes,
-		Logger: svc.cfg.Logger})
-	if err := errors.Join(err, store.Close()); err != nil {
+		Logger: svc.cfg.Logger}); err != nil {
 		return err
 	}
-	svc.cfg.Logger.Warn("the operator accepted this node's copy of a swarm", "swarm", id)
+	svc.cfg.Logger.Warn("the swarm restarts from this node's copy", "swarm", id)
 	svc.cfg.Directory.Reregister()
 	return svc.sup.RecordWrite(id)
 }

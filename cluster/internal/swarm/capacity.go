@@ -67,6 +67,11 @@ func (r *Replica) compactWhenTight(ctx context.Context) {
 		if r.svc.disk.Room().Tight {
 			r.store.Compact()
 		}
+		if r.svc.disk.Room().Level >= disk.Low && r.CaughtUp() && !r.svc.sup.HasLoss(r.id) {
+			if err := r.store.EmptyAside(); err != nil {
+				r.svc.cfg.Logger.Warn("cannot delete files that were set aside", "swarm", r.id, "err", err)
+			}
+		}
 		select {
 		case <-changes:
 		case <-ctx.Done():

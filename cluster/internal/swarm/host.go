@@ -89,7 +89,7 @@ func (svc *Service) Host(ctx context.Context, prepare func(*directory.Directory)
 					defer close(done)
 					return svc.sup.Supervise(own, id,
 						func() (supervisor.Replica, error) { return svc.openReplica(own, id) },
-						func() error { return svc.forceNewSwarm(id) })
+						func(accepted bool) error { return svc.forceNewSwarm(own, id, accepted) })
 				})
 			}
 		}

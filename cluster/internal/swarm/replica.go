@@ -3,7 +3,6 @@ package swarm
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,6 +26,7 @@ type Replica struct {
 	// limits the requests in flight through the log
 	signatures *mailstore.Signatures
 	order      ordering
+	fetches    fetches
 
 	mu            sync.Mutex
 	leadership    chan struct{}    // non-nil while this replica serves as leader; closed after
@@ -57,16 +57,17 @@ func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica
 		return nil, err
 	}
 	r := &Replica{svc: svc, id: id, signatures: new(mailstore.Signatures), damage: make(chan error, 1),
-		watches: make(map[*leaderWatch]struct{}), done: make(chan struct{})}
-	_, suspect := svc.suspect.Load(id)
+		watches: make(map[*leaderWatch]struct{}), done: make(chan struct{}),
+		fetches: fetches{wrong: make(map[ident.NodeID]int)}}
 	onFatal := func(err error) {
 		if errors.Is(err, fault.Corrupt) {
 			svc.suspect.Store(id, true)
 		}
 		r.Fail(err)
 	}
-	options := mailstore.Options{OnFatal: onFatal, Signatures: r.signatures, Thorough: suspect}
-	if r.store, err = svc.openStore(id, options, slices.Equal(w.Replicas, []ident.NodeID{svc.id})); err != nil {
+	options := mailstore.Options{OnFatal: onFatal, Signatures: r.signatures, Exists: k.Wrote}
+	lastCopy := svc.sup.IsLastCopy(id)
+	if r.store, err = svc.openStore(ctx, id, options, mailstore.Sources{LastCopy: lastCopy}); err != nil {
 		return nil, err
 	}
 	r.fsm = NewFSM(r.store, svc.now)
@@ -78,10 +79,11 @@ func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica
 		BeforeSend: func(to ident.NodeID, index, term uint64) error {
 			return svc.sup.PrepareTransfer(id, v.replicas(), to, index, term)
 		},
+		Offer: r.offer, LastCopy: lastCopy,
 		RetainBytes:   svc.cfg.RetainBytes,
 		CheckInterval: svc.cfg.CheckInterval,
 		Mux:           svc.mux, WALSegmentBytes: svc.cfg.WALSegmentBytes, Logger: svc.cfg.Logger,
-		OnFatal: r.Fail,
+		OnFatal: r.logFailed,
 		Disk:    svc.disk,
 		Wrote:   k.Wrote, OnWrite: func() error { return svc.sup.RecordWrite(id) },
 		Required: svc.sup.RequiredAtOpen(ctx, k),
@@ -95,6 +97,13 @@ func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica
 	}
 	if err != nil {
 		_ = r.store.Close()
+		if errors.Is(err, fault.Corrupt) && len(w.Members()) == 1 {
+			applied, _ := r.store.Applied()
+			if last, complete := consensus.RemainsOf(svc.sup.RaftDir(id)).Reach(applied); complete && last > 0 {
+				svc.cfg.Logger.Error("raft files are damaged, but no entry is lost: check the disk", "swarm", id, "err", err)
+				return nil, supervisor.ErrBestCopy
+			}
+		}
 		return nil, err
 	}
 	svc.mu.Lock()
@@ -111,6 +120,14 @@ func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica
 	return r, nil
 }
 
+// logFailed handles an error from the replica's log. The memtable may be all that is left of a damaged entry.
+func (r *Replica) logFailed(err error) {
+	if errors.Is(err, fault.Corrupt) {
+		_ = r.store.Flush() // the store reports its own failure
+	}
+	r.Fail(err)
+}
+
 // Fail handles an error from the replica's log or store. A failed write stops the node.
 func (r *Replica) Fail(err error) {
 	if supervisor.IsFatal(err) {
@@ -120,11 +137,14 @@ func (r *Replica) Fail(err error) {
 	r.closeFor(err)
 }
 
-// closeFor asks the supervisor to close the replica because of err.
-func (r *Replica) closeFor(err error) {
+// closeFor asks the supervisor to close the replica because of err. It reports false if an earlier error is already
+// closing it.
+func (r *Replica) closeFor(err error) bool {
 	select {
 	case r.damage <- err:
-	default: // an earlier error is already closing it
+		return true
+	default:
+		return false
 	}
 }
 
@@ -209,13 +229,17 @@ func (r *Replica) Crash() {
 		delete(r.svc.replicas, r.id)
 	}
 	r.svc.mu.Unlock()
+	r.store.Interrupt()
 	r.group.Crash()
+	r.fetches.close()
 	_ = r.store.Crash() // releases the file lock
 }
 
 // close stops the replica gracefully.
 func (r *Replica) close() error {
+	r.store.Interrupt()
 	err := r.group.Close()
+	r.fetches.close()
 	if e := r.store.Close(); err == nil {
 		err = e
 	}

@@ -31,7 +31,12 @@ func (svc *Service) AddStatus(s *wire.NodeStatus) {
 		if g.Leads {
 			led = append(led, r)
 		}
+		g.Fetch = r.fetches.progress.status()
 		s.Groups = append(s.Groups, g)
+		if files := r.store.Healing(); files != "" {
+			s.Problems = append(s.Problems, fmt.Sprintf("swarm %s: damaged or missing segments are being repaired; keep "+
+				"the other replicas running, and check the disk: %s", r.id, files))
+		}
 		if t := r.stalled.Load(); g.Leads && t != nil && time.Since(t.since) > StalledAfter {
 			s.Problems = append(s.Problems, fmt.Sprintf("swarm %s: incoming slots have been stalled for "+
 				"%s: %s; the move is retried until you cancel it with swarmd swarm halt", r.id,
@@ -43,6 +48,7 @@ func (svc *Service) AddStatus(s *wire.NodeStatus) {
 		}
 		s.Problems = append(s.Problems, problems...)
 	}
+	s.Groups = append(s.Groups, svc.sup.StoppedSwarms()...)
 	s.Problems = append(s.Problems, svc.clockProblems(led)...)
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
@@ -26,7 +27,7 @@ func (r *Replica) surviveRemovals(ctx context.Context) {
 		d, _ := r.svc.view.Current()
 		w, listed := d.Swarm(r.id)
 		if listed && r.isStranded(d) {
-			if r.hasBestCopy(w) && r.Accept() {
+			if r.hasBestCopy(w) && r.closeFor(supervisor.ErrBestCopy) {
 				return
 			}
 			retry.Wait(ctx, viewed, survivalInterval)

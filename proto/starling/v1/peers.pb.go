@@ -1096,6 +1096,12 @@ type GroupStatus struct {
 	LastTerm uint64 `protobuf:"varint,14,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"`
 	// Sum over the rows of the newest snapshot, which replicas that are in order agree on. Zero: there is none.
 	SnapshotChecksum uint64 `protobuf:"fixed64,15,opt,name=snapshot_checksum,json=snapshotChecksum,proto3" json:"snapshot_checksum,omitempty"`
+	// The replica is closed, because its files are damaged and no other replica can rebuild it.
+	Stopped bool `protobuf:"varint,16,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	// While the replica fetches a snapshot: the bytes that it has of those that it lacked, and an estimate or zero.
+	FetchedBytes     uint64 `protobuf:"varint,17,opt,name=fetched_bytes,json=fetchedBytes,proto3" json:"fetched_bytes,omitempty"`
+	FetchTotalBytes  uint64 `protobuf:"varint,18,opt,name=fetch_total_bytes,json=fetchTotalBytes,proto3" json:"fetch_total_bytes,omitempty"`
+	FetchSecondsLeft uint32 `protobuf:"varint,19,opt,name=fetch_seconds_left,json=fetchSecondsLeft,proto3" json:"fetch_seconds_left,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -1231,6 +1237,34 @@ func (x *GroupStatus) GetLastTerm() uint64 {
 func (x *GroupStatus) GetSnapshotChecksum() uint64 {
 	if x != nil {
 		return x.SnapshotChecksum
+	}
+	return 0
+}
+
+func (x *GroupStatus) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
+}
+
+func (x *GroupStatus) GetFetchedBytes() uint64 {
+	if x != nil {
+		return x.FetchedBytes
+	}
+	return 0
+}
+
+func (x *GroupStatus) GetFetchTotalBytes() uint64 {
+	if x != nil {
+		return x.FetchTotalBytes
+	}
+	return 0
+}
+
+func (x *GroupStatus) GetFetchSecondsLeft() uint32 {
+	if x != nil {
+		return x.FetchSecondsLeft
 	}
 	return 0
 }
@@ -1851,6 +1885,358 @@ func (x *NotifyResponse) GetOutcomes() []uint32 {
 	return nil
 }
 
+type OfferSnapshotRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Swarm uint32                 `protobuf:"varint,1,opt,name=swarm,proto3" json:"swarm,omitempty"`
+	// The last entry in the snapshot.
+	Index uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	Term  uint64 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	// The 32 bytes before the state.
+	Prefix []byte `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// Name of the outline, and the bytes of its stream without and with the records.
+	Outline       string `protobuf:"bytes,5,opt,name=outline,proto3" json:"outline,omitempty"`
+	OutlineBytes  uint64 `protobuf:"varint,6,opt,name=outline_bytes,json=outlineBytes,proto3" json:"outline_bytes,omitempty"`
+	StateBytes    uint64 `protobuf:"varint,7,opt,name=state_bytes,json=stateBytes,proto3" json:"state_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OfferSnapshotRequest) Reset() {
+	*x = OfferSnapshotRequest{}
+	mi := &file_starling_v1_peers_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OfferSnapshotRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OfferSnapshotRequest) ProtoMessage() {}
+
+func (x *OfferSnapshotRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_peers_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OfferSnapshotRequest.ProtoReflect.Descriptor instead.
+func (*OfferSnapshotRequest) Descriptor() ([]byte, []int) {
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *OfferSnapshotRequest) GetSwarm() uint32 {
+	if x != nil {
+		return x.Swarm
+	}
+	return 0
+}
+
+func (x *OfferSnapshotRequest) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *OfferSnapshotRequest) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *OfferSnapshotRequest) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
+func (x *OfferSnapshotRequest) GetOutline() string {
+	if x != nil {
+		return x.Outline
+	}
+	return ""
+}
+
+func (x *OfferSnapshotRequest) GetOutlineBytes() uint64 {
+	if x != nil {
+		return x.OutlineBytes
+	}
+	return 0
+}
+
+func (x *OfferSnapshotRequest) GetStateBytes() uint64 {
+	if x != nil {
+		return x.StateBytes
+	}
+	return 0
+}
+
+type OfferSnapshotResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The follower has fetched and verified the snapshot. Raft's call to install it then carries no data.
+	Fetched       bool `protobuf:"varint,1,opt,name=fetched,proto3" json:"fetched,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OfferSnapshotResponse) Reset() {
+	*x = OfferSnapshotResponse{}
+	mi := &file_starling_v1_peers_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OfferSnapshotResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OfferSnapshotResponse) ProtoMessage() {}
+
+func (x *OfferSnapshotResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_peers_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OfferSnapshotResponse.ProtoReflect.Descriptor instead.
+func (*OfferSnapshotResponse) Descriptor() ([]byte, []int) {
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *OfferSnapshotResponse) GetFetched() bool {
+	if x != nil {
+		return x.Fetched
+	}
+	return false
+}
+
+type OutlineRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Swarm uint32                 `protobuf:"varint,1,opt,name=swarm,proto3" json:"swarm,omitempty"`
+	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Bytes that the caller already has.
+	Offset        uint64 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OutlineRequest) Reset() {
+	*x = OutlineRequest{}
+	mi := &file_starling_v1_peers_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OutlineRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OutlineRequest) ProtoMessage() {}
+
+func (x *OutlineRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_peers_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OutlineRequest.ProtoReflect.Descriptor instead.
+func (*OutlineRequest) Descriptor() ([]byte, []int) {
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *OutlineRequest) GetSwarm() uint32 {
+	if x != nil {
+		return x.Swarm
+	}
+	return 0
+}
+
+func (x *OutlineRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *OutlineRequest) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+type OutlineResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OutlineResponse) Reset() {
+	*x = OutlineResponse{}
+	mi := &file_starling_v1_peers_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OutlineResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OutlineResponse) ProtoMessage() {}
+
+func (x *OutlineResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_peers_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OutlineResponse.ProtoReflect.Descriptor instead.
+func (*OutlineResponse) Descriptor() ([]byte, []int) {
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *OutlineResponse) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+type RecordsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Swarm uint32                 `protobuf:"varint,1,opt,name=swarm,proto3" json:"swarm,omitempty"`
+	// At most 4,096 times the key of an envelope, followed by any replica's pointer to it.
+	References [][]byte `protobuf:"bytes,2,rep,name=references,proto3" json:"references,omitempty"`
+	// Leave out the bodies and checksums.
+	Headers       bool `protobuf:"varint,3,opt,name=headers,proto3" json:"headers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordsRequest) Reset() {
+	*x = RecordsRequest{}
+	mi := &file_starling_v1_peers_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordsRequest) ProtoMessage() {}
+
+func (x *RecordsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_peers_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordsRequest.ProtoReflect.Descriptor instead.
+func (*RecordsRequest) Descriptor() ([]byte, []int) {
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *RecordsRequest) GetSwarm() uint32 {
+	if x != nil {
+		return x.Swarm
+	}
+	return 0
+}
+
+func (x *RecordsRequest) GetReferences() [][]byte {
+	if x != nil {
+		return x.References
+	}
+	return nil
+}
+
+func (x *RecordsRequest) GetHeaders() bool {
+	if x != nil {
+		return x.Headers
+	}
+	return false
+}
+
+type RecordsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Rows with their checksums. An empty one stands for a record that this replica lacks.
+	Rows          [][]byte `protobuf:"bytes,1,rep,name=rows,proto3" json:"rows,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordsResponse) Reset() {
+	*x = RecordsResponse{}
+	mi := &file_starling_v1_peers_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordsResponse) ProtoMessage() {}
+
+func (x *RecordsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_peers_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordsResponse.ProtoReflect.Descriptor instead.
+func (*RecordsResponse) Descriptor() ([]byte, []int) {
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *RecordsResponse) GetRows() [][]byte {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
 var File_starling_v1_peers_proto protoreflect.FileDescriptor
 
 const file_starling_v1_peers_proto_rawDesc = "" +
@@ -1934,7 +2320,7 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\n" +
 	"free_bytes\x18\n" +
 	" \x01(\x04R\tfreeBytes\x12$\n" +
-	"\x0elast_backup_ms\x18\v \x01(\x03R\flastBackupMs\"\xd7\x03\n" +
+	"\x0elast_backup_ms\x18\v \x01(\x03R\flastBackupMs\"\xf0\x04\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\bR\x06leader\x12\x1f\n" +
@@ -1953,7 +2339,11 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"entry_term\x18\f \x01(\x04R\tentryTerm\x12\x18\n" +
 	"\areceipt\x18\r \x01(\fR\areceipt\x12\x1b\n" +
 	"\tlast_term\x18\x0e \x01(\x04R\blastTerm\x12+\n" +
-	"\x11snapshot_checksum\x18\x0f \x01(\x06R\x10snapshotChecksum\"f\n" +
+	"\x11snapshot_checksum\x18\x0f \x01(\x06R\x10snapshotChecksum\x12\x18\n" +
+	"\astopped\x18\x10 \x01(\bR\astopped\x12#\n" +
+	"\rfetched_bytes\x18\x11 \x01(\x04R\ffetchedBytes\x12*\n" +
+	"\x11fetch_total_bytes\x18\x12 \x01(\x04R\x0ffetchTotalBytes\x12,\n" +
+	"\x12fetch_seconds_left\x18\x13 \x01(\rR\x10fetchSecondsLeft\"f\n" +
 	"\x0eSnapshotStatus\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
@@ -1992,7 +2382,32 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x06sealed\x18\x02 \x01(\fR\x06sealed\x12\x18\n" +
 	"\afetched\x18\x03 \x01(\x04R\afetched\",\n" +
 	"\x0eNotifyResponse\x12\x1a\n" +
-	"\boutcomes\x18\x01 \x03(\rR\boutcomes2\x92\x01\n" +
+	"\boutcomes\x18\x01 \x03(\rR\boutcomes\"\xce\x01\n" +
+	"\x14OfferSnapshotRequest\x12\x14\n" +
+	"\x05swarm\x18\x01 \x01(\rR\x05swarm\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
+	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x16\n" +
+	"\x06prefix\x18\x04 \x01(\fR\x06prefix\x12\x18\n" +
+	"\aoutline\x18\x05 \x01(\tR\aoutline\x12#\n" +
+	"\routline_bytes\x18\x06 \x01(\x04R\foutlineBytes\x12\x1f\n" +
+	"\vstate_bytes\x18\a \x01(\x04R\n" +
+	"stateBytes\"1\n" +
+	"\x15OfferSnapshotResponse\x12\x18\n" +
+	"\afetched\x18\x01 \x01(\bR\afetched\"R\n" +
+	"\x0eOutlineRequest\x12\x14\n" +
+	"\x05swarm\x18\x01 \x01(\rR\x05swarm\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
+	"\x06offset\x18\x03 \x01(\x04R\x06offset\"%\n" +
+	"\x0fOutlineResponse\x12\x12\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"`\n" +
+	"\x0eRecordsRequest\x12\x14\n" +
+	"\x05swarm\x18\x01 \x01(\rR\x05swarm\x12\x1e\n" +
+	"\n" +
+	"references\x18\x02 \x03(\fR\n" +
+	"references\x12\x18\n" +
+	"\aheaders\x18\x03 \x01(\bR\aheaders\"%\n" +
+	"\x0fRecordsResponse\x12\x12\n" +
+	"\x04rows\x18\x01 \x03(\fR\x04rows2\x92\x01\n" +
 	"\vDirectories\x12A\n" +
 	"\x06Submit\x12\x1a.starling.v1.SubmitRequest\x1a\x1b.starling.v1.SubmitResponse\x12@\n" +
 	"\x05Watch\x12\x19.starling.v1.WatchRequest\x1a\x1a.starling.v1.WatchResponse0\x012\xdc\x01\n" +
@@ -2007,7 +2422,11 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x06Backup\x12\x1a.starling.v1.BackupRequest\x1a\x1b.starling.v1.BackupResponse0\x01\x12>\n" +
 	"\x05Reach\x12\x19.starling.v1.ReachRequest\x1a\x1a.starling.v1.ReachResponse2R\n" +
 	"\rNotifications\x12A\n" +
-	"\x06Notify\x12\x1a.starling.v1.NotifyRequest\x1a\x1b.starling.v1.NotifyResponseBAZ?github.com/starling-swarm/starling/proto/starling/v1;starlingv1b\x06proto3"
+	"\x06Notify\x12\x1a.starling.v1.NotifyRequest\x1a\x1b.starling.v1.NotifyResponse2\xf2\x01\n" +
+	"\bReplicas\x12V\n" +
+	"\rOfferSnapshot\x12!.starling.v1.OfferSnapshotRequest\x1a\".starling.v1.OfferSnapshotResponse\x12F\n" +
+	"\aOutline\x12\x1b.starling.v1.OutlineRequest\x1a\x1c.starling.v1.OutlineResponse0\x01\x12F\n" +
+	"\aRecords\x12\x1b.starling.v1.RecordsRequest\x1a\x1c.starling.v1.RecordsResponse0\x01BAZ?github.com/starling-swarm/starling/proto/starling/v1;starlingv1b\x06proto3"
 
 var (
 	file_starling_v1_peers_proto_rawDescOnce sync.Once
@@ -2021,39 +2440,45 @@ func file_starling_v1_peers_proto_rawDescGZIP() []byte {
 	return file_starling_v1_peers_proto_rawDescData
 }
 
-var file_starling_v1_peers_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_starling_v1_peers_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_starling_v1_peers_proto_goTypes = []any{
-	(*SubmitRequest)(nil),   // 0: starling.v1.SubmitRequest
-	(*SubmitResponse)(nil),  // 1: starling.v1.SubmitResponse
-	(*WatchRequest)(nil),    // 2: starling.v1.WatchRequest
-	(*WatchResponse)(nil),   // 3: starling.v1.WatchResponse
-	(*ExportRequest)(nil),   // 4: starling.v1.ExportRequest
-	(*ExportResponse)(nil),  // 5: starling.v1.ExportResponse
-	(*ForwardRequest)(nil),  // 6: starling.v1.ForwardRequest
-	(*ForwardResponse)(nil), // 7: starling.v1.ForwardResponse
-	(*FollowRequest)(nil),   // 8: starling.v1.FollowRequest
-	(*FollowOpen)(nil),      // 9: starling.v1.FollowOpen
-	(*FollowResponse)(nil),  // 10: starling.v1.FollowResponse
-	(*StatusRequest)(nil),   // 11: starling.v1.StatusRequest
-	(*StatusResponse)(nil),  // 12: starling.v1.StatusResponse
-	(*GroupStatus)(nil),     // 13: starling.v1.GroupStatus
-	(*SnapshotStatus)(nil),  // 14: starling.v1.SnapshotStatus
-	(*RosterRequest)(nil),   // 15: starling.v1.RosterRequest
-	(*RosterResponse)(nil),  // 16: starling.v1.RosterResponse
-	(*BackupRequest)(nil),   // 17: starling.v1.BackupRequest
-	(*BackupResponse)(nil),  // 18: starling.v1.BackupResponse
-	(*ReachRequest)(nil),    // 19: starling.v1.ReachRequest
-	(*ReachResponse)(nil),   // 20: starling.v1.ReachResponse
-	(*NotifyRequest)(nil),   // 21: starling.v1.NotifyRequest
-	(*NotifySignal)(nil),    // 22: starling.v1.NotifySignal
-	(*NotifyTarget)(nil),    // 23: starling.v1.NotifyTarget
-	(*NotifyResponse)(nil),  // 24: starling.v1.NotifyResponse
-	(*Fault)(nil),           // 25: starling.v1.Fault
+	(*SubmitRequest)(nil),         // 0: starling.v1.SubmitRequest
+	(*SubmitResponse)(nil),        // 1: starling.v1.SubmitResponse
+	(*WatchRequest)(nil),          // 2: starling.v1.WatchRequest
+	(*WatchResponse)(nil),         // 3: starling.v1.WatchResponse
+	(*ExportRequest)(nil),         // 4: starling.v1.ExportRequest
+	(*ExportResponse)(nil),        // 5: starling.v1.ExportResponse
+	(*ForwardRequest)(nil),        // 6: starling.v1.ForwardRequest
+	(*ForwardResponse)(nil),       // 7: starling.v1.ForwardResponse
+	(*FollowRequest)(nil),         // 8: starling.v1.FollowRequest
+	(*FollowOpen)(nil),            // 9: starling.v1.FollowOpen
+	(*FollowResponse)(nil),        // 10: starling.v1.FollowResponse
+	(*StatusRequest)(nil),         // 11: starling.v1.StatusRequest
+	(*StatusResponse)(nil),        // 12: starling.v1.StatusResponse
+	(*GroupStatus)(nil),           // 13: starling.v1.GroupStatus
+	(*SnapshotStatus)(nil),        // 14: starling.v1.SnapshotStatus
+	(*RosterRequest)(nil),         // 15: starling.v1.RosterRequest
+	(*RosterResponse)(nil),        // 16: starling.v1.RosterResponse
+	(*BackupRequest)(nil),         // 17: starling.v1.BackupRequest
+	(*BackupResponse)(nil),        // 18: starling.v1.BackupResponse
+	(*ReachRequest)(nil),          // 19: starling.v1.ReachRequest
+	(*ReachResponse)(nil),         // 20: starling.v1.ReachResponse
+	(*NotifyRequest)(nil),         // 21: starling.v1.NotifyRequest
+	(*NotifySignal)(nil),          // 22: starling.v1.NotifySignal
+	(*NotifyTarget)(nil),          // 23: starling.v1.NotifyTarget
+	(*NotifyResponse)(nil),        // 24: starling.v1.NotifyResponse
+	(*OfferSnapshotRequest)(nil),  // 25: starling.v1.OfferSnapshotRequest
+	(*OfferSnapshotResponse)(nil), // 26: starling.v1.OfferSnapshotResponse
+	(*OutlineRequest)(nil),        // 27: starling.v1.OutlineRequest
+	(*OutlineResponse)(nil),       // 28: starling.v1.OutlineResponse
+	(*RecordsRequest)(nil),        // 29: starling.v1.RecordsRequest
+	(*RecordsResponse)(nil),       // 30: starling.v1.RecordsResponse
+	(*Fault)(nil),                 // 31: starling.v1.Fault
 }
 var file_starling_v1_peers_proto_depIdxs = []int32{
-	25, // 0: starling.v1.ForwardResponse.fault:type_name -> starling.v1.Fault
+	31, // 0: starling.v1.ForwardResponse.fault:type_name -> starling.v1.Fault
 	9,  // 1: starling.v1.FollowRequest.open:type_name -> starling.v1.FollowOpen
-	25, // 2: starling.v1.FollowResponse.end:type_name -> starling.v1.Fault
+	31, // 2: starling.v1.FollowResponse.end:type_name -> starling.v1.Fault
 	13, // 3: starling.v1.StatusResponse.groups:type_name -> starling.v1.GroupStatus
 	14, // 4: starling.v1.GroupStatus.snapshot:type_name -> starling.v1.SnapshotStatus
 	14, // 5: starling.v1.GroupStatus.state:type_name -> starling.v1.SnapshotStatus
@@ -2070,18 +2495,24 @@ var file_starling_v1_peers_proto_depIdxs = []int32{
 	17, // 16: starling.v1.Upkeep.Backup:input_type -> starling.v1.BackupRequest
 	19, // 17: starling.v1.Upkeep.Reach:input_type -> starling.v1.ReachRequest
 	21, // 18: starling.v1.Notifications.Notify:input_type -> starling.v1.NotifyRequest
-	1,  // 19: starling.v1.Directories.Submit:output_type -> starling.v1.SubmitResponse
-	3,  // 20: starling.v1.Directories.Watch:output_type -> starling.v1.WatchResponse
-	7,  // 21: starling.v1.Swarms.Forward:output_type -> starling.v1.ForwardResponse
-	10, // 22: starling.v1.Swarms.Follow:output_type -> starling.v1.FollowResponse
-	5,  // 23: starling.v1.Swarms.Export:output_type -> starling.v1.ExportResponse
-	12, // 24: starling.v1.Nodes.Status:output_type -> starling.v1.StatusResponse
-	16, // 25: starling.v1.Upkeep.Roster:output_type -> starling.v1.RosterResponse
-	18, // 26: starling.v1.Upkeep.Backup:output_type -> starling.v1.BackupResponse
-	20, // 27: starling.v1.Upkeep.Reach:output_type -> starling.v1.ReachResponse
-	24, // 28: starling.v1.Notifications.Notify:output_type -> starling.v1.NotifyResponse
-	19, // [19:29] is the sub-list for method output_type
-	9,  // [9:19] is the sub-list for method input_type
+	25, // 19: starling.v1.Replicas.OfferSnapshot:input_type -> starling.v1.OfferSnapshotRequest
+	27, // 20: starling.v1.Replicas.Outline:input_type -> starling.v1.OutlineRequest
+	29, // 21: starling.v1.Replicas.Records:input_type -> starling.v1.RecordsRequest
+	1,  // 22: starling.v1.Directories.Submit:output_type -> starling.v1.SubmitResponse
+	3,  // 23: starling.v1.Directories.Watch:output_type -> starling.v1.WatchResponse
+	7,  // 24: starling.v1.Swarms.Forward:output_type -> starling.v1.ForwardResponse
+	10, // 25: starling.v1.Swarms.Follow:output_type -> starling.v1.FollowResponse
+	5,  // 26: starling.v1.Swarms.Export:output_type -> starling.v1.ExportResponse
+	12, // 27: starling.v1.Nodes.Status:output_type -> starling.v1.StatusResponse
+	16, // 28: starling.v1.Upkeep.Roster:output_type -> starling.v1.RosterResponse
+	18, // 29: starling.v1.Upkeep.Backup:output_type -> starling.v1.BackupResponse
+	20, // 30: starling.v1.Upkeep.Reach:output_type -> starling.v1.ReachResponse
+	24, // 31: starling.v1.Notifications.Notify:output_type -> starling.v1.NotifyResponse
+	26, // 32: starling.v1.Replicas.OfferSnapshot:output_type -> starling.v1.OfferSnapshotResponse
+	28, // 33: starling.v1.Replicas.Outline:output_type -> starling.v1.OutlineResponse
+	30, // 34: starling.v1.Replicas.Records:output_type -> starling.v1.RecordsResponse
+	22, // [22:35] is the sub-list for method output_type
+	9,  // [9:22] is the sub-list for method input_type
 	9,  // [9:9] is the sub-list for extension type_name
 	9,  // [9:9] is the sub-list for extension extendee
 	0,  // [0:9] is the sub-list for field type_name
@@ -2112,9 +2543,9 @@ func file_starling_v1_peers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_starling_v1_peers_proto_rawDesc), len(file_starling_v1_peers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   25,
+			NumMessages:   31,
 			NumExtensions: 0,
-			NumServices:   5,
+			NumServices:   6,
 		},
 		GoTypes:           file_starling_v1_peers_proto_goTypes,
 		DependencyIndexes: file_starling_v1_peers_proto_depIdxs,

@@ -766,3 +766,202 @@ var Notifications_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "starling/v1/peers.proto",
 }
+
+const (
+	Replicas_OfferSnapshot_FullMethodName = "/starling.v1.Replicas/OfferSnapshot"
+	Replicas_Outline_FullMethodName       = "/starling.v1.Replicas/Outline"
+	Replicas_Records_FullMethodName       = "/starling.v1.Replicas/Records"
+)
+
+// ReplicasClient is the client API for Replicas service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Replicas lets the members of a swarm fetch stored data from each other, to catch up and to repair damage. Only members
+// may call it. Needs protocol 6 on both nodes. Layouts: docs/formats.md, section 8.7.
+type ReplicasClient interface {
+	// OfferSnapshot makes a follower fetch its leader's snapshot. It returns when that is done, or after a few seconds.
+	// The follower gives up unless the leader keeps calling.
+	OfferSnapshot(ctx context.Context, in *OfferSnapshotRequest, opts ...grpc.CallOption) (*OfferSnapshotResponse, error)
+	// Outline sends the stream of a snapshot's outline.
+	Outline(ctx context.Context, in *OutlineRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[OutlineResponse], error)
+	// Records sends one row for each reference, in order.
+	Records(ctx context.Context, in *RecordsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RecordsResponse], error)
+}
+
+type replicasClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewReplicasClient(cc grpc.ClientConnInterface) ReplicasClient {
+	return &replicasClient{cc}
+}
+
+func (c *replicasClient) OfferSnapshot(ctx context.Context, in *OfferSnapshotRequest, opts ...grpc.CallOption) (*OfferSnapshotResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(OfferSnapshotResponse)
+	err := c.cc.Invoke(ctx, Replicas_OfferSnapshot_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *replicasClient) Outline(ctx context.Context, in *OutlineRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[OutlineResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Replicas_ServiceDesc.Streams[0], Replicas_Outline_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[OutlineRequest, OutlineResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Replicas_OutlineClient = grpc.ServerStreamingClient[OutlineResponse]
+
+func (c *replicasClient) Records(ctx context.Context, in *RecordsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RecordsResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Replicas_ServiceDesc.Streams[1], Replicas_Records_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[RecordsRequest, RecordsResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Replicas_RecordsClient = grpc.ServerStreamingClient[RecordsResponse]
+
+// ReplicasServer is the server API for Replicas service.
+// All implementations must embed UnimplementedReplicasServer
+// for forward compatibility.
+//
+// Replicas lets the members of a swarm fetch stored data from each other, to catch up and to repair damage. Only members
+// may call it. Needs protocol 6 on both nodes. Layouts: docs/formats.md, section 8.7.
+type ReplicasServer interface {
+	// OfferSnapshot makes a follower fetch its leader's snapshot. It returns when that is done, or after a few seconds.
+	// The follower gives up unless the leader keeps calling.
+	OfferSnapshot(context.Context, *OfferSnapshotRequest) (*OfferSnapshotResponse, error)
+	// Outline sends the stream of a snapshot's outline.
+	Outline(*OutlineRequest, grpc.ServerStreamingServer[OutlineResponse]) error
+	// Records sends one row for each reference, in order.
+	Records(*RecordsRequest, grpc.ServerStreamingServer[RecordsResponse]) error
+	mustEmbedUnimplementedReplicasServer()
+}
+
+// UnimplementedReplicasServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedReplicasServer struct{}
+
+func (UnimplementedReplicasServer) OfferSnapshot(context.Context, *OfferSnapshotRequest) (*OfferSnapshotResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method OfferSnapshot not implemented")
+}
+func (UnimplementedReplicasServer) Outline(*OutlineRequest, grpc.ServerStreamingServer[OutlineResponse]) error {
+	return status.Error(codes.Unimplemented, "method Outline not implemented")
+}
+func (UnimplementedReplicasServer) Records(*RecordsRequest, grpc.ServerStreamingServer[RecordsResponse]) error {
+	return status.Error(codes.Unimplemented, "method Records not implemented")
+}
+func (UnimplementedReplicasServer) mustEmbedUnimplementedReplicasServer() {}
+func (UnimplementedReplicasServer) testEmbeddedByValue()                  {}
+
+// UnsafeReplicasServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ReplicasServer will
+// result in compilation errors.
+type UnsafeReplicasServer interface {
+	mustEmbedUnimplementedReplicasServer()
+}
+
+func RegisterReplicasServer(s grpc.ServiceRegistrar, srv ReplicasServer) {
+	// If the following call panics, it indicates UnimplementedReplicasServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Replicas_ServiceDesc, srv)
+}
+
+func _Replicas_OfferSnapshot_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(OfferSnapshotRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ReplicasServer).OfferSnapshot(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Replicas_OfferSnapshot_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ReplicasServer).OfferSnapshot(ctx, req.(*OfferSnapshotRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Replicas_Outline_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(OutlineRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(ReplicasServer).Outline(m, &grpc.GenericServerStream[OutlineRequest, OutlineResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Replicas_OutlineServer = grpc.ServerStreamingServer[OutlineResponse]
+
+func _Replicas_Records_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(RecordsRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(ReplicasServer).Records(m, &grpc.GenericServerStream[RecordsRequest, RecordsResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Replicas_RecordsServer = grpc.ServerStreamingServer[RecordsResponse]
+
+// Replicas_ServiceDesc is the grpc.ServiceDesc for Replicas service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Replicas_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "starling.v1.Replicas",
+	HandlerType: (*ReplicasServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "OfferSnapshot",
+			Handler:    _Replicas_OfferSnapshot_Handler,
+		},
+	},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "Outline",
+			Handler:       _Replicas_Outline_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "Records",
+			Handler:       _Replicas_Records_Handler,
+			ServerStreams: true,
+		},
+	},
+	Metadata: "starling/v1/peers.proto",
+}
