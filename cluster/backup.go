@@ -21,8 +21,8 @@ import (
 )
 
 // A backup consists of Raft snapshots, which outlast later ones while they are read: a slow reader delays no
-// writes. Each is taken after the backup began, so it has every write that was acknowledged before. The exception is
-// a swarm without a majority, of which the backup has the best remaining copy.
+// writes. Each is taken after the backup began, so it has every write that was acknowledged before. A swarm without a majority,
+// or whose disks are full, can take none. The backup then has the store and the log of its best replica.
 
 // Permit is an admin key's authorization for one node to read all swarms. If none were required, any node
 // could read mailboxes that it does not host.
@@ -62,7 +62,7 @@ type Backup struct {
 	Directory *directory.Signed
 	Roster    *admission.Roster
 	Swarms    []SwarmSnapshot
-	Behind    []ident.SwarmID // swarms without a majority, whose copy may lack acknowledged writes
+	Behind    []ident.SwarmID // swarms without a working majority, whose copy may lack acknowledged writes
 
 	closers []func()
 }
@@ -137,22 +137,29 @@ func (n *Node) openBackup(ctx context.Context, p Permit, b *Backup) error {
 // addSwarm has a swarm's leader take a snapshot. It opens this node's copy if there is one, and otherwise the
 // leader's once another replica has the same.
 func (n *Node) addSwarm(ctx context.Context, p Permit, w *directory.Swarm, b *Backup) error {
-	local := n.swarms.Replica(w.ID)
-	if local != nil && local.Raft().IsLeader() {
-		sum, r, err := n.leaderSnapshot(ctx, n.id, w.ID, p)
-		if err != nil {
-			return err
-		}
-		b.add(w.ID, sum, r, func() { _ = r.Close() })
-		return nil
-	}
 	asking, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	answers := n.peers.Ask(asking, w.Members(), wire.Peer.BriefStatus)
-	leader := groupStatus(w.ID, w.Members(), answers).Leader
-	if leader.IsZero() {
-		answers[n.id] = n.briefStatus()
-		return n.addLastCopy(ctx, p, w, groupStatus(w.ID, w.Members(), answers), b)
+	answers[n.id] = n.briefStatus()
+	isFull := func(node ident.NodeID) bool {
+		g, _ := peers.GroupIn(answers[node], w.ID)
+		return g.Full
+	}
+	working := 0
+	for _, node := range w.Replicas {
+		if g, _ := peers.GroupIn(answers[node], w.ID); g.Last > 0 && !g.Full {
+			working++
+		}
+	}
+	status, local := groupStatus(w.ID, w.Members(), answers), n.swarms.Replica(w.ID)
+	leader := status.Leader
+	switch {
+	case working <= len(w.Replicas)/2 && (leader.IsZero() || slices.ContainsFunc(w.Replicas, isFull)):
+		return n.addBestCopy(ctx, p, w, status, b)
+	case local != nil && local.Raft().IsLeader():
+		return n.addOwn(ctx, p, w.ID, false, b)
+	case leader.IsZero():
+		return fault.New(fault.Unavailable, "", "it has no leader")
 	}
 	peer, err := n.peers.Peer(leader)
 	if err != nil {
@@ -161,7 +168,7 @@ func (n *Node) addSwarm(ctx context.Context, p Permit, w *directory.Swarm, b *Ba
 	stream, end := context.WithCancel(ctx)
 	b.closers = append(b.closers, end)
 	began := time.Now()
-	sum, remote, err := peer.Backup(stream, w.ID, p)
+	sum, remote, err := peer.Backup(stream, w.ID, p, false)
 	if err != nil {
 		return err
 	}
@@ -174,7 +181,7 @@ func (n *Node) addSwarm(ctx context.Context, p Permit, w *directory.Swarm, b *Ba
 				return nil
 			}
 		}
-		if (local == nil || !local.CaughtUp()) && n.confirmed(w, leader, sum) {
+		if (local == nil || !local.CaughtUp() || isFull(n.id)) && n.confirmed(w, leader, sum) {
 			b.add(w.ID, sum, remote, end)
 			return nil
 		}
@@ -186,38 +193,38 @@ func (n *Node) addSwarm(ctx context.Context, p Permit, w *directory.Swarm, b *Ba
 		leader.Short())
 }
 
-// addLastCopy adds the best log of a swarm that has lost its majority.
-func (n *Node) addLastCopy(ctx context.Context, p Permit, w *directory.Swarm, status SwarmStatus, b *Backup) error {
+// addBestCopy adds a replica of a swarm that cannot take a snapshot. This node's own has all acknowledged writes if it
+// could win an election. Nothing confirms any other.
+func (n *Node) addBestCopy(ctx context.Context, p Permit, w *directory.Swarm, status SwarmStatus, b *Backup) error {
 	if err := n.askLastTerms(ctx, &status); err != nil {
 		return err
 	}
-	copies := 0
-	for _, r := range status.Replicas {
-		if r.Last > 0 && slices.Contains(w.Replicas, r.Node) {
-			copies++
+	own, votes := status.replica(n.id).end(), 0
+	for _, node := range w.Replicas {
+		if r := status.replica(node); r.Last > 0 && !own.Before(r.end()) {
+			votes++
 		}
 	}
+	// Of two replicas, each has acknowledged every write.
+	pair := len(w.Members()) == 2 && len(w.Replicas) == 2 && votes == 1 && !n.sup.IsDegraded(w.ID) &&
+		!slices.ContainsFunc(status.Replicas, func(r ReplicaStatus) bool { return r.Last == 0 || r.Applied > own.Index })
+	if votes > len(w.Replicas)/2 || pair {
+		return n.addOwn(ctx, p, w.ID, true, b)
+	}
 	best := status.bestCopy()
-	switch {
-	case best.Last == 0:
+	if best.Last == 0 {
 		return fault.New(fault.Unavailable, "", "no node that answers has a copy of it")
-	case copies > len(w.Replicas)/2:
-		return fault.New(fault.Unavailable, "", "it has no leader")
 	}
 	b.Behind = append(b.Behind, w.ID)
 	if best.Node == n.id {
-		sum, state, err := n.leaderSnapshot(ctx, n.id, w.ID, p)
-		if err == nil {
-			b.add(w.ID, sum, state, func() { _ = state.Close() })
-		}
-		return err
+		return n.addOwn(ctx, p, w.ID, true, b)
 	}
 	peer, err := n.peers.Peer(best.Node)
 	if err != nil {
 		return err
 	}
 	stream, end := context.WithCancel(ctx)
-	sum, state, err := peer.Backup(stream, w.ID, p)
+	sum, state, err := peer.Backup(stream, w.ID, p, true)
 	if err != nil {
 		end()
 		return err
@@ -236,10 +243,19 @@ func (n *Node) confirmed(w *directory.Swarm, leader ident.NodeID, sum wire.Snaps
 	return len(w.Replicas) == 1
 }
 
-// leaderSnapshot takes and opens a snapshot of a swarm that this node leads. If the swarm has no leader, it opens
-// this node's copy.
-func (n *Node) leaderSnapshot(ctx context.Context, from ident.NodeID, id ident.SwarmID,
-	p Permit) (wire.SnapshotStatus, io.ReadCloser, error) {
+// addOwn adds the result of openState.
+func (n *Node) addOwn(ctx context.Context, p Permit, id ident.SwarmID, ownCopy bool, b *Backup) error {
+	sum, state, err := n.openState(ctx, n.id, id, p, ownCopy)
+	if err == nil {
+		b.add(id, sum, state, func() { _ = state.Close() })
+	}
+	return err
+}
+
+// openState takes and opens a snapshot of a swarm that this node leads. With ownCopy, or if the swarm has no leader, it
+// opens this node's copy.
+func (n *Node) openState(ctx context.Context, from ident.NodeID, id ident.SwarmID,
+	p Permit, ownCopy bool) (wire.SnapshotStatus, io.ReadCloser, error) {
 	err := n.checkPermit(from, p)
 	r := n.swarms.Replica(id)
 	if err == nil && r == nil {
@@ -248,8 +264,8 @@ func (n *Node) leaderSnapshot(ctx context.Context, from ident.NodeID, id ident.S
 	if err != nil {
 		return wire.SnapshotStatus{}, nil, err
 	}
-	if _, led := r.Raft().Leader(); !led {
-		sum, state, err := r.OpenLastCopy()
+	if _, led := r.Raft().Leader(); !led || ownCopy {
+		sum, state, err := r.OpenCopy()
 		return wire.SnapshotStatus(sum), state, err
 	}
 	if err := r.Raft().Barrier(ctx); err != nil {
@@ -257,6 +273,9 @@ func (n *Node) leaderSnapshot(ctx context.Context, from ident.NodeID, id ident.S
 	}
 	acknowledged, _ := r.Store().Applied()
 	if err := r.Raft().TakeSnapshot(ctx); err != nil {
+		if from == n.id && ctx.Err() == nil { // its outline may not fit on the disk
+			return n.openState(ctx, from, id, p, true)
+		}
 		return wire.SnapshotStatus{}, nil, fault.Wrap(fault.Unavailable, "take snapshot", err)
 	}
 	if r.Raft().Snapshot().Index < acknowledged {

@@ -16,9 +16,14 @@ import (
 func (w *SwarmStatus) bestCopy() ReplicaStatus {
 	logs := make(map[ident.NodeID]consensus.Position)
 	for _, r := range w.Replicas {
-		logs[r.Node] = consensus.Position{Term: r.LastTerm, Index: r.Last}
+		logs[r.Node] = r.end()
 	}
 	return w.replica(swarm.BestLog(logs))
+}
+
+// end returns the position of the last entry of a replica.
+func (r ReplicaStatus) end() consensus.Position {
+	return consensus.Position{Term: r.LastTerm, Index: r.Last}
 }
 
 // replica returns the status of a node's replica, or the zero value if it has none.

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/sealedfile"
 	"github.com/starling-swarm/starling/internal/testenv"
@@ -56,10 +57,15 @@ func (p photo) upload(t testing.TB, n *Node, life time.Duration) error {
 }
 
 // chunksIn returns how many of the photo's chunks a node's replica of swarm 1 has, and fails if one is wrong.
-func (p photo) chunksIn(t testing.TB, n *Node) (count int) {
+func (p photo) chunksIn(t testing.TB, n *Node) int {
+	t.Helper()
+	return p.chunksInStore(t, n.swarms.Replica(1).Store())
+}
+
+func (p photo) chunksInStore(t testing.TB, s *mailstore.Store) (count int) {
 	t.Helper()
 	for after, more := envelope.Seq(0), true; more; {
-		page, _ := n.swarms.Replica(1).Store().ReadAfter(p.id, []envelope.Namespace{envelope.Blobs}, after, 0, 0)
+		page, _ := s.ReadAfter(p.id, []envelope.Namespace{envelope.Blobs}, after, 0, 0)
 		for _, e := range page.Envelopes {
 			if !bytes.Equal(e.Body, p.chunk(int(binary.BigEndian.Uint32(e.Key[12:]))-1).Body) {
 				t.Fatalf("chunk %x has changed", e.Key)

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -19,14 +20,7 @@ import (
 func TestNodesSurviveCompletelyFullDisks(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	small := make([]string, 2)
-	for i := range small {
-		small[i] = t.TempDir()
-		if err := syscall.Mount("tmpfs", small[i], "tmpfs", 0, "size=160m"); err != nil {
-			t.Skipf("a small disk cannot be made here: %v", err)
-		}
-		t.Cleanup(func() { _ = syscall.Unmount(small[i], syscall.MNT_DETACH) })
-	}
+	small := []string{smallDisk(t), smallDisk(t)}
 	c := prepareCluster(t, 3, 3, func(i int, cfg *Config) {
 		cfg.roomEvery = 100 * time.Millisecond
 		if i < len(small) {
@@ -82,4 +76,38 @@ func TestNodesSurviveCompletelyFullDisks(t *testing.T) {
 		return resp.Err() == nil
 	})
 	checkAll(t, m.fetch(t, c.nodes[0].node, seqs[1]), seqs)
+}
+
+func TestBackupOfANodeWithoutAFreeByte(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	small := smallDisk(t)
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startForPhotos(t, 1, func(_ int, cfg *Config) { cfg.Dir = filepath.Join(small, "data") })
+		n := c.nodes[0]
+		uploadPhotos(t, n.node, 0, 2, time.Hour)
+		c.snapshot(t)
+		uploadPhotos(t, n.node, 2, 4, time.Hour)
+		for step, before := range []func(){func() {}, func() {}, func() { n.crash(); n.start() }} {
+			_ = os.WriteFile(filepath.Join(small, fmt.Sprint("filler", step)), make([]byte, 160<<20), 0o600)
+			before()
+			time.Sleep(20 * time.Second)
+			if got, behind := backedUpChunks(t, n, 4); got != 4*photoChunks || behind {
+				t.Errorf("step %d: got %d chunks and a warning %t", step, got, behind)
+			}
+		}
+		if room := n.node.disk.Room(); room.Free > 0 {
+			t.Errorf("got %v: the test missed its case", room)
+		}
+	})
+}
+
+// smallDisk mounts a file system of 160 MiB.
+func smallDisk(t *testing.T) string {
+	dir := t.TempDir()
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=160m"); err != nil {
+		t.Skipf("a small disk cannot be made here: %v", err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
+	return dir
 }

@@ -205,8 +205,8 @@ func (s upkeepServer) Reach(ctx context.Context, q *pb.ReachRequest) (*pb.ReachR
 // Backup sends a fresh snapshot to the node that the admin key has permitted.
 func (s upkeepServer) Backup(q *pb.BackupRequest, out grpc.ServerStreamingServer[pb.BackupResponse]) error {
 	from, _ := rpc.PeerOf(out.Context())
-	sum, r, err := s.n.leaderSnapshot(out.Context(), from, ident.SwarmID(q.GetSwarm()),
-		Permit{SignedAt: unixms.Time(q.GetSignedAtMs()), Signature: q.GetPermit()})
+	sum, r, err := s.n.openState(out.Context(), from, ident.SwarmID(q.GetSwarm()),
+		Permit{SignedAt: unixms.Time(q.GetSignedAtMs()), Signature: q.GetPermit()}, q.GetOwnCopy())
 	if err != nil {
 		return withDetail(err)
 	}

@@ -118,7 +118,7 @@ func (v *orderVerb) saveBackup(cmd *cobra.Command, keys *backupKeys, path string
 		return cli.Fail("save backup", err)
 	}
 	for _, id := range behind {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: swarm %s has no majority; its copy in this backup may be behind\n",
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: swarm %s has no working majority; its copy in this backup may be behind\n",
 			plain.Line(id))
 	}
 	if err := admin.RecordBackup(cmd.Context(), cluster.BackupRecord{SavedAt: h.SavedAt, HasKey: byDefault}); err != nil {

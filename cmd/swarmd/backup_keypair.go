@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"filippo.io/age"
 
@@ -76,6 +77,9 @@ func (p backupKeyPair) create() ([]age.Recipient, error) {
 	}
 	if err == nil {
 		err = p.writePublic(publicKeys([]age.Identity{id}))
+	}
+	if errors.Is(err, syscall.ENOSPC) {
+		return nil, cli.Fail("create the backup key", err, "swarmd backup save /other/disk/cluster.backup --passphrase-file /other/disk/passphrase")
 	}
 	if err != nil {
 		return nil, cli.Fail("create the backup key", err)

@@ -21,11 +21,12 @@ type Permit struct {
 const backupChunk = 64 << 10
 
 // Backup makes a swarm's leader take a snapshot, and returns its description and its bytes. The stream lives
-// until ctx ends.
-func (p Peer) Backup(ctx context.Context, swarm ident.SwarmID, permit Permit) (SnapshotStatus, io.Reader,
+// until ctx ends. With ownCopy, any replica sends all that it has instead.
+func (p Peer) Backup(ctx context.Context, swarm ident.SwarmID, permit Permit, ownCopy bool) (SnapshotStatus, io.Reader,
 	error) {
 	s, err := pb.NewUpkeepClient(p.Conn).Backup(ctx,
-		&pb.BackupRequest{Swarm: uint32(swarm), SignedAtMs: int64(permit.SignedAt), Permit: permit.Signature})
+		&pb.BackupRequest{Swarm: uint32(swarm), SignedAtMs: int64(permit.SignedAt), Permit: permit.Signature,
+			OwnCopy: ownCopy})
 	if err != nil {
 		return SnapshotStatus{}, nil, err
 	}

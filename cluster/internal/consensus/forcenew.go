@@ -67,32 +67,6 @@ func ReplayLog(cfg Config, uncommitted bool) (commands [][]byte, err error) {
 	return commands, err
 }
 
-// ExportLog applies the rest of the log in cfg.Dir to cfg.FSM, which is a Keeper with a copy of the replica's state,
-// and returns the result as OpenSnapshot would. It does not change the replica, which may be running.
-// Errors: Corrupt, and those of the disk.
-func ExportLog(cfg Config) (sum Sum, _ io.ReadCloser, err error) {
-	g := &Group{cfg: cfg, snaps: &snapshotStore{keeper: cfg.FSM.(Keeper)}}
-	if _, err := g.replayLog(math.MaxUint64, os.ReadFile); err != nil {
-		return sum, nil, err
-	}
-	state, err := cfg.FSM.Snapshot()
-	if err != nil {
-		return sum, nil, err
-	}
-	defer state.Release()
-	sum.Index, sum.Term = cfg.FSM.Applied()
-	kept, err := g.snaps.keep(captured{Snapshot: state, index: sum.Index, term: sum.Term})
-	if err != nil {
-		return sum, nil, err
-	}
-	sum.Size, sum.Digest = snapshotPrefix+kept.Size, kept.digest
-	r, err := g.snaps.openKept(kept)
-	if err != nil {
-		return sum, nil, err
-	}
-	return sum, r, nil
-}
-
 // replayer returns an adapter that applies entries while Raft does not run.
 func (g *Group) replayer() *adapter {
 	return &adapter{fsm: g.cfg.FSM, onUndecodable: g.skipUndecodable,

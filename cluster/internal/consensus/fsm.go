@@ -133,8 +133,11 @@ func (c captured) Persist(to raft.SnapshotSink) error {
 	return fault.New(fault.Internal, "write snapshot", "into a %T", to)
 }
 
-func (c captured) prefix() (prefix []byte) {
-	for _, n := range []uint64{c.index, c.term, c.index, c.term} {
+func (c captured) prefix() []byte { return StatePrefix(c.index, c.term) }
+
+// StatePrefix returns the bytes that precede the state of an FSM at an entry, in a snapshot or a backup.
+func StatePrefix(index, term uint64) (prefix []byte) {
+	for _, n := range []uint64{index, term, index, term} {
 		prefix = binary.BigEndian.AppendUint64(prefix, n)
 	}
 	return prefix

@@ -94,6 +94,27 @@ func (g *Group) Unapplied(yield func(command []byte) bool) {
 	}
 }
 
+// EachBatch calls apply as an FSM would be called for the entries after an index, committed or not.
+// Errors: Unavailable (the log has changed or is damaged), and those of apply.
+func (g *Group) EachBatch(after uint64, apply func(Batch) error) error {
+	for last := g.raft.LastIndex(); after < last; after++ {
+		var l raft.Log
+		if err := g.log.read(after+1, &l); err != nil {
+			return fault.Wrap(fault.Unavailable, g.op("read log of"), err)
+		}
+		b := Batch{Index: l.Index, Term: l.Term}
+		if l.Type == raft.LogCommand {
+			b.Commands, _ = decodeEntry(l.Data) // not every entry has commands
+		} else if l.Type != raft.LogConfiguration {
+			continue
+		}
+		if err := apply(b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 const commitFileName = "committed"
 
 // commitFile stores a lower bound of the commit index, as index u64 | CRC-32C u32. It is overwritten in

@@ -11,26 +11,6 @@ import (
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
-// Clone creates a store with the current state in the empty directory dir. The two share their segments as for
-// Borrow. Errors: those of Keep, Open and RestoreKept.
-func (s *Store) Clone(dir string) (*Store, error) {
-	kept, err := s.keepState()
-	if err != nil {
-		return nil, err
-	}
-	if err := errors.Join(Borrow(dir, s.dir), s.Drop(kept.Name)); err != nil {
-		return nil, err
-	}
-	clone, err := Open(dir, Options{Disk: s.pending.disk})
-	if err != nil {
-		return nil, err
-	}
-	if err := clone.RestoreKept(kept.Name); err != nil {
-		return nil, errors.Join(err, clone.Crash())
-	}
-	return clone, nil
-}
-
 // Borrow gives the store in dir, which is closed and has no tree yet, the kept snapshots of the store in from. The
 // two share the files if the file system has hard links. from may be damaged, or in use.
 func Borrow(dir, from string) error {

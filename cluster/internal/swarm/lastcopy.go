@@ -1,7 +1,10 @@
 package swarm
 
 import (
+	"context"
+	"crypto/sha256"
 	"errors"
+	"hash"
 	"io"
 	"io/fs"
 	"os"
@@ -12,59 +15,68 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// OpenLastCopy returns everything that a replica without a leader has, in the format of a snapshot. It replays the
-// log into a store of its own, because the replica applies nothing until a leader commits it.
+// OpenCopy returns everything that this replica has, committed or not, in the format of a snapshot. It needs no leader
+// and writes nothing to the disk. Reading fails once the replica closes.
 //
 // Errors: Unavailable, Corrupt, and those of the disk.
-func (r *Replica) OpenLastCopy() (sum consensus.Sum, _ io.ReadCloser, err error) {
-	op := "read the copy of swarm " + r.id.String()
-	c := new(lastCopy)
-	if c.dir, err = os.MkdirTemp(r.svc.sup.ReplicaDir(r.id), lastCopyDir); err != nil {
-		return sum, nil, fault.Wrap(fault.Internal, op, err)
-	}
-	defer func() {
-		if err != nil {
-			_ = c.Close()
-		}
-	}()
-	if c.store, err = r.store.Clone(c.dir); err != nil {
-		return sum, nil, err
-	}
-	sum, c.ReadCloser, err = consensus.ExportLog(consensus.Config{Group: r.id, Dir: r.svc.sup.RaftDir(r.id),
-		FSM: NewFSM(c.store, r.svc.now), Logger: r.svc.cfg.Logger})
+func (r *Replica) OpenCopy() (consensus.Sum, io.ReadCloser, error) {
+	fork, err := r.store.Fork()
 	if err != nil {
-		return sum, nil, err
+		return consensus.Sum{}, nil, err
 	}
-	if sum.Index == 0 {
-		return sum, nil, fault.New(fault.Unavailable, op, "it is empty")
+	persist := func(w io.Writer) error {
+		if _, err := w.Write(consensus.StatePrefix(fork.Applied())); err != nil {
+			return err
+		}
+		return fork.Persist(w)
 	}
-	return sum, c, nil
+	digest := &countingHash{Hash: sha256.New()}
+	if err = r.applyLog(fork); err == nil {
+		err = persist(digest)
+	}
+	if err != nil {
+		fork.Release()
+		return consensus.Sum{}, nil, err
+	}
+	sum := consensus.Sum{Size: digest.size, Digest: [32]byte(digest.Sum(nil))}
+	sum.Index, sum.Term = fork.Applied()
+	state, w := io.Pipe()
+	go func() {
+		defer fork.Release()
+		stop := context.AfterFunc(fork.Context(), func() { w.CloseWithError(consensus.ErrClosed) })
+		defer stop()
+		w.CloseWithError(persist(w))
+	}()
+	return sum, state, nil
 }
 
-// lastCopyDir is the prefix of the directories of OpenLastCopy.
-const lastCopyDir = "last-copy"
-
-// lastCopy reads a state from a temporary store.
-type lastCopy struct {
-	io.ReadCloser
-	store *mailstore.Store
-	dir   string
+// applyLog applies the rest of the replica's log to a fork of its store.
+func (r *Replica) applyLog(fork *mailstore.Fork) error {
+	applied, _ := fork.Applied()
+	if err := r.group.EachBatch(applied, func(b consensus.Batch) error { return fork.Apply(mailstore.Batch(b)) }); err != nil {
+		return err
+	}
+	if applied, _ = fork.Applied(); applied == 0 {
+		return fault.New(fault.Unavailable, "read the copy of swarm "+r.id.String(), "it is empty")
+	}
+	return nil
 }
 
-// Close deletes the store.
-func (c *lastCopy) Close() (err error) {
-	if c.ReadCloser != nil {
-		err = c.ReadCloser.Close()
-	}
-	if c.store != nil {
-		err = errors.Join(err, c.store.Crash())
-	}
-	return errors.Join(err, os.RemoveAll(c.dir))
+// countingHash is a hash that counts its input.
+type countingHash struct {
+	hash.Hash
+	size uint64
 }
 
-// removeLastCopies deletes the temporary stores that a crash has left in a replica's directory.
+func (h *countingHash) Write(b []byte) (int, error) {
+	h.size += uint64(len(b))
+	return h.Hash.Write(b)
+}
+
+// removeLastCopies deletes the temporary stores that a crash during a backup of release 0.5 has left in a replica's
+// directory.
 func removeLastCopies(dir string) (err error) {
-	names, _ := fs.Glob(os.DirFS(dir), lastCopyDir+"*") // fails only for a malformed pattern
+	names, _ := fs.Glob(os.DirFS(dir), "last-copy*") // fails only for a malformed pattern
 	for _, name := range names {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
 	}

@@ -1436,7 +1436,9 @@ type BackupRequest struct {
 	// Unix milliseconds when the permit was signed.
 	SignedAtMs int64 `protobuf:"varint,2,opt,name=signed_at_ms,json=signedAtMs,proto3" json:"signed_at_ms,omitempty"`
 	// The admin key's signature over the cluster, the calling node and signed_at_ms.
-	Permit        []byte `protobuf:"bytes,3,opt,name=permit,proto3" json:"permit,omitempty"`
+	Permit []byte `protobuf:"bytes,3,opt,name=permit,proto3" json:"permit,omitempty"`
+	// Send all that this replica has instead of taking a snapshot, as one without a leader does. Needs protocol 6.
+	OwnCopy       bool `protobuf:"varint,4,opt,name=own_copy,json=ownCopy,proto3" json:"own_copy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1490,6 +1492,13 @@ func (x *BackupRequest) GetPermit() []byte {
 		return x.Permit
 	}
 	return nil
+}
+
+func (x *BackupRequest) GetOwnCopy() bool {
+	if x != nil {
+		return x.OwnCopy
+	}
+	return false
 }
 
 type BackupResponse struct {
@@ -2353,12 +2362,13 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\n" +
 	"newer_than\x18\x01 \x01(\x04R\tnewerThan\"(\n" +
 	"\x0eRosterResponse\x12\x16\n" +
-	"\x06roster\x18\x01 \x01(\fR\x06roster\"_\n" +
+	"\x06roster\x18\x01 \x01(\fR\x06roster\"z\n" +
 	"\rBackupRequest\x12\x14\n" +
 	"\x05swarm\x18\x01 \x01(\rR\x05swarm\x12 \n" +
 	"\fsigned_at_ms\x18\x02 \x01(\x03R\n" +
 	"signedAtMs\x12\x16\n" +
-	"\x06permit\x18\x03 \x01(\fR\x06permit\"]\n" +
+	"\x06permit\x18\x03 \x01(\fR\x06permit\x12\x19\n" +
+	"\bown_copy\x18\x04 \x01(\bR\aownCopy\"]\n" +
 	"\x0eBackupResponse\x127\n" +
 	"\bsnapshot\x18\x01 \x01(\v2\x1b.starling.v1.SnapshotStatusR\bsnapshot\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"o\n" +

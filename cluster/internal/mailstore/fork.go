@@ -1,0 +1,98 @@
+package mailstore
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"io"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+)
+
+// Fork is a private copy of a store's state that needs no disk space: a read transaction, with a memtable over it. The
+// store cannot close until the Fork is released. It is for one goroutine at a time.
+type Fork struct {
+	store   *Store
+	tx      *bbolt.Tx
+	unpin   func()
+	pending pending
+}
+
+// Fork returns a copy of the state on disk. The log has the entries after it. Errors: Unavailable (closed), Corrupt.
+func (s *Store) Fork() (*Fork, error) {
+	f := &Fork{store: s, unpin: s.segments.pin()}
+	err := guard("read mailbox store", func() (err error) {
+		if f.tx, err = s.database().begin(false); err != nil {
+			return err
+		}
+		at, err := readApplied(f.tx)
+		f.pending.renew(at)
+		return err
+	})
+	if err != nil {
+		f.Release()
+		return nil, s.fail(err)
+	}
+	return f, nil
+}
+
+// Release frees the copy.
+func (f *Fork) Release() {
+	if f.tx != nil {
+		_ = f.tx.Rollback() // loses nothing for a read transaction
+	}
+	f.unpin()
+}
+
+// Context ends when the store is about to close. The Fork should then be released.
+func (f *Fork) Context() context.Context { return f.store.ctx }
+
+// Applied returns the last entry in the copy.
+func (f *Fork) Applied() (index, term uint64) {
+	return f.pending.fresh.at.index, f.pending.fresh.at.term
+}
+
+func (f *Fork) withRows(fn func(*rows)) error {
+	return guard("read mailbox store", func() error {
+		r := &rows{tx: f.tx, pending: &f.pending, files: f.store.resolver(f.tx)}
+		defer r.files.close()
+		fn(r)
+		return r.err
+	})
+}
+
+// Apply applies the next entry to the copy. Errors: Corrupt, Internal.
+func (f *Fork) Apply(e Batch) error {
+	return f.withRows(func(r *rows) {
+		m := statemachine.New(&edits{rows: r})
+		for _, c := range e.Commands {
+			m.Apply(c, false)
+		}
+		f.pending.fresh.at = position{index: e.Index, term: e.Term}
+	})
+}
+
+// Persist is Snapshot.Persist for the copy.
+func (f *Fork) Persist(w io.Writer) error {
+	buffered := bufio.NewWriterSize(w, streamBuffer)
+	index, term := f.Applied()
+	out := snapshotFormat.newWriter(buffered, index, term)
+	err := f.withRows(func(r *rows) {
+		for t := statemachine.Table(1); t < statemachine.TableCount; t++ {
+			key, value := r.Next(t, nil)
+			for ; key != nil && r.err == nil; key, value = r.Next(t, append(bytes.Clone(key), 0)) {
+				r.err = cmp.Or(out.row(t, key, value), f.Context().Err())
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if err := out.end(); err != nil {
+		return err
+	}
+	return buffered.Flush()
+}
