@@ -107,9 +107,10 @@ func (a *app) rootCommand() *cobra.Command {
 		Long: `sessionctl sends and receives private messages through a Starling cluster.
 
 An account lives in a profile (-p NAME) and is known by its account ID, which begins with
-05. Only the recipients can read a message, contacts never learn your IP address, and no node
-is told the sender. But in a small or quiet cluster an operator, or anyone with a node's disk or
-a backup, can work out who talks to whom.
+05. Messages are end-to-end encrypted, contacts never learn your IP address, and no node
+is told the sender. But whoever serves the web app could read what its users send and receive.
+And in a small or quiet cluster an operator, or anyone with a node's disk or a backup,
+can work out who talks to whom.
 
 Without a command it shows what is unread, or helps you create an account.`,
 		Example: "  sessionctl demo                                # a local cluster with three users\n" +

@@ -223,8 +223,8 @@ func (a *app) reportCreate(cmd *cobra.Command, made *node.Founded) error {
 	}
 	writePorts(cmd.Context(), &b, made.Config)
 	fmt.Fprintf(&b, `
-With one node there is one copy of the data, and no anonymity from you: you cannot read
-messages, but the node can see who writes to whom. More nodes add copies and hide
+With one node there is one copy of the data, and no anonymity from you: messages are
+encrypted, but the node can see who writes to whom. More nodes add copies and hide
 addresses, but in a small or quiet cluster timing still shows who talks to whom.
 
 The admin key is %[2]s. Changes to the cluster need it: keep a copy

@@ -29,8 +29,11 @@ func newRoot(environ []string) *cobra.Command {
 		Use:   "swarmd",
 		Short: "Run and operate the nodes of a private messenger",
 		Long: `swarmd runs a node of a Starling cluster and provides the operator's commands. A cluster
-stores end-to-end encrypted messages, and relays them over three hops so that no node sees
-both the client and the mailbox.`,
+stores end-to-end encrypted messages, and relays them over up to three hops.
+
+In a small cluster one node may see both a client's address and its mailbox, and in a small or
+quiet one an operator can work out who talks to whom. Whoever serves the web app could read
+what its users send and receive.`,
 		Example: `  swarmd create --cluster club --host a.example.net    create a cluster on this machine
   swarmd invite create --label bob                     print the link that a friend needs
   swarmd dev                                           run 5 nodes in this process

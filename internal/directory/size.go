@@ -90,8 +90,7 @@ func (d *Directory) Caveats() (out []string) {
 	}
 	switch d.ShortestPath() {
 	case 1:
-		out = append(out, "this cluster is too small for anonymity: its operator cannot read messages, but "+
-			"can see who writes to whom, and when")
+		out = append(out, "this cluster is too small for anonymity: its operator can see who writes to whom, and when")
 	case 2:
 		out = append(out, "while a node of this cluster is down or slow, paths have two relays instead of "+
 			"three, and those two together can see who writes to whom")

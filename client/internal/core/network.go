@@ -23,8 +23,8 @@ import (
 // carry it.
 type SignFunc = circuit.SignFunc
 
-// Network is the client's interface to the cluster: requests and subscriptions that reach a mailbox without
-// any node learning both ends.
+// Network is the client's interface to the cluster: requests and subscriptions that reach a mailbox through
+// relays. In a small cluster, one node may see both ends.
 type Network interface {
 	// Run owns the network's goroutines and returns when they have ended.
 	Run(ctx context.Context) error

@@ -161,7 +161,7 @@ func (s *story) say(from *testuser.User, to *testuser.User, text string, screens
 
 func (s *story) talk() error {
 	s.title("They talk")
-	if err := s.say(s.phone, s.bob, "Hello Bob! No server can read this, or knows that it is from me.", s.bob,
+	if err := s.say(s.phone, s.bob, "Hello Bob! This is encrypted, and no server is told it is from me.", s.bob,
 		s.laptop); err != nil {
 		return err
 	}

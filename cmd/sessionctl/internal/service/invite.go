@@ -97,8 +97,9 @@ func (s *Service) AcceptNewLink(ctx context.Context, r sessionapi.NewLinkRequest
 		return out, s.sess.WrapError("accept link", err)
 	}
 	if news.NewAdmin {
-		err := s.ui.Permit("Whoever made this link will run your cluster from now on. They cannot read your messages, " +
-			"but can watch and block your traffic. Did it come from an operator whom you trust?")
+		err := s.ui.Permit("Whoever made this link will run your cluster from now on. They can watch and block " +
+			"your traffic, and could read the messages of anyone who uses a web app that they serve. " +
+			"Did it come from an operator whom you trust?")
 		if err != nil {
 			return out, err
 		}

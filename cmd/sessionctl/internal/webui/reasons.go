@@ -171,7 +171,7 @@ var reasonMessages = map[reason.ID]string{
 	reason.OneCopy: msg("This cluster keeps one copy of its data: if that disk fails, everything since " +
 		"the last backup is lost"),
 	reason.TwoCopies: msg("This cluster keeps two copies of its data, and stops while either node is down"),
-	reason.NoAnonymity: msg("This cluster is too small for anonymity: its operator cannot read messages, but " +
+	reason.NoAnonymity: msg("This cluster is too small for anonymity: its operator " +
 		"can see who writes to whom, and when"),
 	reason.TwoRelays: msg("While a node of this cluster is down or slow, paths have two relays instead of " +
 		"three, and those two together can see who writes to whom"),
