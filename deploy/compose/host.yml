@@ -30,6 +30,8 @@ services:
         GO_IMAGE: ${GO_IMAGE:-golang}
         GOPROXY: ${GOPROXY:-}
     profiles: [operator]
+    # "backup restore -" copies its input to /tmp. That is a volume, because a backup may not fit in memory.
+    volumes: ["node:/node", "/tmp"]
     user: "0:0"
     cap_add: [CHOWN, DAC_OVERRIDE]
 

@@ -6,7 +6,7 @@ section: net
 maintainer: The Starling maintainers
 license: AGPL-3.0-or-later
 description: Client of the Starling private messenger
-recommends: [xdg-utils]
+recommends: [ca-certificates, xdg-utils]
 rpm:
   buildhost: starling # the default, the machine's name, is not reproducible
 contents:

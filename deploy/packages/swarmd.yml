@@ -6,6 +6,7 @@ section: net
 maintainer: The Starling maintainers
 license: AGPL-3.0-or-later
 description: Server of the Starling private messenger
+recommends: [ca-certificates]
 rpm:
   buildhost: starling # the default, the machine's name, is not reproducible
 contents:

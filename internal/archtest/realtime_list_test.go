@@ -42,6 +42,7 @@ var realTimeInGate = map[string][]string{
 
 // skippedWithoutFlag lists the tests that, like long ones, run only on request.
 var skippedWithoutFlag = map[string][]string{
-	"client":   {"TestLargeProfile"},
-	"test/e2e": {"TestChaos", "TestImagesAreBuilt", "TestDevicesStayInStepInContainers", "TestHostingGuide"},
+	"client": {"TestLargeProfile"},
+	"test/e2e": {"TestChaos", "TestImagesAreBuilt", "TestDevicesStayInStepInContainers", "TestHostingGuide",
+		"TestPublicAuthoritiesAreTrustedInContainers", "TestPipedBackupIsReadInContainers"},
 }
