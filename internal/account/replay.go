@@ -24,7 +24,7 @@ func (s *State) Replay(rng io.Reader, group []byte,
 	change := envelope.SetAuthority{Change: envelope.Rotate, Key: cert.Auth}
 	var key []byte
 	switch {
-	case cert.Kind == CertRotate && s.gen != nil:
+	case cert.Kind == CertRotate && s.gen != nil && cert.G == s.gen.g+1:
 		seed := s.gen.auth.seed()
 		key = seed[:]
 	case cert.Kind != CertRotate && mailboxKey != nil:

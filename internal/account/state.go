@@ -290,9 +290,10 @@ func (s *State) Skip(g ident.Generation) bool {
 	return true
 }
 
-// catchUpBoxKeys moves on to the announced key if a skipped generation has made it the current one.
+// catchUpBoxKeys moves on to the announced key if a skipped generation has made it the current one. A mailbox
+// that was created again by a recover lacks even the certificates of such generations.
 func (s *State) catchUpBoxKeys(rng io.Reader, g ident.Generation, body []byte) error {
-	if s.gen == nil || s.revoked || s.seen == s.gen.g {
+	if s.gen == nil || s.revoked || g == s.gen.g+1 {
 		return nil
 	}
 	p, _, err := openGroup(s.account, g, body, []*boxKey{&s.after})
