@@ -18,8 +18,12 @@ import (
 // Messages queued for one mailbox, for example after an hour offline, are sent in one request: the nodes store
 // all of them in order, or none. Special cases are left to deliver.
 
-// batchable reports whether a delivery can be sent in a batch: it is sealed mail with no failed attempt.
+// batchable reports whether a delivery can be sent in a batch: it is sealed mail with no failed attempt, or a journal
+// entry that was never tried.
 func batchable(leg store.Delivery, now time.Time) bool {
+	if isJournal(leg) {
+		return leg.Sealed == nil
+	}
 	mail := leg.Kind == store.DeliveryMessage || leg.Kind == store.DeliveryReceipt || leg.Kind == store.DeliveryGroup
 	return mail && leg.Sealed != nil && leg.Attempts <= 0 && !core.SealExpired(leg, now)
 }
@@ -29,7 +33,11 @@ func batchable(leg store.Delivery, now time.Time) bool {
 func fitBatch(legs []store.Delivery, now time.Time) []store.Delivery {
 	size := 0
 	for i, leg := range legs {
-		if size += len(leg.Sealed); i > 0 && (size > account.MaxBlob || !batchable(leg, now)) {
+		size += len(leg.Sealed)
+		if isJournal(leg) {
+			size += len(leg.Body)*5/4 + 1024 // the most that sealing pads it to
+		}
+		if i > 0 && (size > account.MaxBlob || !batchable(leg, now) || isJournal(leg) != isJournal(legs[0])) {
 			return legs[:i]
 		}
 	}
@@ -119,4 +127,19 @@ func (o *Outbox) senderOf(first store.Delivery,
 		}
 		return o.core.MailAfter(ctx, core.PurposeSend, p.Mailbox(), p.AccessKey(), after, mail...)
 	}, nil
+}
+
+func isJournal(leg store.Delivery) bool { return leg.Kind == store.DeliveryJournal }
+
+// deliverJournal seals journal entries and stores them with one request. A new device gets one for each week of the
+// account's life, and linking waits for what is queued behind them.
+func (o *Outbox) deliverJournal(ctx context.Context, legs []store.Delivery) (ident.Path, error) {
+	var puts []envelope.Op
+	for _, leg := range legs {
+		if err := o.sealOwn(&leg); err != nil {
+			return ident.Path{}, err
+		}
+		puts = append(puts, envelope.Store{Namespace: envelope.Sync, TTL: o.life(leg), Body: leg.Sealed})
+	}
+	return o.storeCopies(ctx, puts...)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/content"
@@ -193,14 +194,7 @@ func (o *Outbox) DeliverOwn(ctx context.Context, leg store.Delivery) (path ident
 			}
 		}
 		put := envelope.Store{Namespace: envelope.Sync, TTL: o.life(leg), Body: leg.Sealed}
-		var resp *envelope.Response
-		resp, path, err = o.core.OwnRequest(ctx, &envelope.Request{Ops: []envelope.Op{put}})
-		if err == nil && resp.Results[0].More {
-			return path, o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-				o.core.NoteDropped(tx, fx)
-				return tx.Err()
-			})
-		}
+		path, err = o.storeCopies(ctx, put)
 		if !errors.Is(err, fault.Stale) && !errors.Is(err, fault.Denied) {
 			return path, err
 		}
@@ -212,6 +206,18 @@ func (o *Outbox) DeliverOwn(ctx context.Context, leg store.Delivery) (path ident
 		leg.Sealed = nil
 	}
 	return path, err
+}
+
+// storeCopies stores copies in the account's own mailbox, and records it if older ones gave way.
+func (o *Outbox) storeCopies(ctx context.Context, puts ...envelope.Op) (ident.Path, error) {
+	resp, path, err := o.core.OwnRequest(ctx, &envelope.Request{Ops: puts})
+	if err != nil || !slices.ContainsFunc(resp.Results, func(r envelope.Result) bool { return r.More }) {
+		return path, err
+	}
+	return path, o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		o.core.NoteDropped(tx, fx)
+		return tx.Err()
+	})
 }
 
 // life returns the TTL of a delivery's envelope, in seconds.

@@ -75,10 +75,10 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 		o.Register(kind, Deliverer{Try: o.deliverInbox, DeniedForGood: true, Namespace: envelope.Inbox})
 	}
 	for _, kind := range []store.DeliveryKind{store.DeliveryCopy, store.DeliveryAnnounce,
-		store.DeliveryFetched,
-		store.DeliveryJournal, store.DeliveryCall} {
+		store.DeliveryFetched, store.DeliveryCall} {
 		o.Register(kind, Deliverer{Try: o.DeliverOwn, Namespace: envelope.Sync})
 	}
+	o.Register(store.DeliveryJournal, Deliverer{Try: o.DeliverOwn, TryAll: o.deliverJournal, Namespace: envelope.Sync})
 	o.Register(store.DeliveryDraft, Deliverer{Try: o.DeliverOwn})
 	o.Register(store.DeliveryRecheck, Deliverer{Try: o.recheck})
 	o.Register(store.DeliverySummary, Deliverer{Try: o.DeliverOwn})
@@ -96,7 +96,7 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 type Deliverer struct {
 	// Try makes one attempt and returns the path of the acknowledged store.
 	Try func(context.Context, store.Delivery) (ident.Path, error)
-	// TryAll, if not nil, stores several sealed deliveries with one request, in order, or none. After an error each
+	// TryAll, if not nil, stores several deliveries with one request, in order, or none. After an error each
 	// is tried by itself.
 	TryAll func(context.Context, []store.Delivery) (ident.Path, error)
 	// Done, if not nil, runs in the transaction that records the acknowledgement.
