@@ -128,6 +128,7 @@ type Account struct {
 	Copied      bool   // another copy of this profile is in use: Join makes this one a device of its own
 	Replaced    bool   // a recovery excluded this device: see Contest and Join
 	Deleted     bool   // the account was deleted, which revokes all devices
+	KeysLost    bool   // the cluster lacks this device's keys until another device stores them, or Restore with NoWait
 	Link        string // the share link, with which others add this account
 	WebLink     string // the same as [Client.WebLink] gives it
 }
@@ -365,8 +366,9 @@ func (c *Client) Account() Account {
 	a.Label, a.Generation, a.Revoked = c.core.Keys.Summary()
 	a.Copied, a.Deleted = c.core.Keys.Copied(), c.core.Keys.Deleted()
 	c.core.Keys.Read(func(s *account.State) { _, a.Replaced = s.Contestable() })
-	c.core.View(func(*store.Tx) error {
+	c.core.View(func(tx *store.Tx) error {
 		a.Name, a.Username = c.core.ProfileName(), c.mainUsername()
+		a.KeysLost = !a.Revoked && core.KeysLost(tx)
 		return nil
 	})
 	return a

@@ -24,7 +24,8 @@ type RestoreOptions struct {
 
 // Restore adds this device to the account of a recovery phrase. It asks the account's devices and waits until
 // one approves or ctx ends. With NoWait it recovers the account instead, with this device as its only one. An
-// interrupted call is resumed by the next.
+// interrupted call is resumed by the next. A profile with [Account.KeysLost] needs NoWait, and keeps its history and
+// the devices that it knows.
 //
 // Errors: Invalid (a mistyped phrase; the chain holds *phrase.WordError or a sibling), NotFound (the cluster
 // has no such account), Stale (no device can be asked: use NoWait), Exists (the directory holds a profile),

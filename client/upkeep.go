@@ -114,7 +114,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 		// Deletions must outlast the window in which devices compare their records, and any absence.
 		tx.ForgetChanges(min(history.WindowStart(c.core.NowMS()).Add(-core.Day), c.core.NowMS().Add(-c.core.Memory())))
 		tx.ForgetUnverified(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
-		tx.PruneJournal(unixms.Of(c.core.Net.Now().Add(-core.JournalLife)))
+		c.core.PruneJournal(tx)
 		c.tellOfEarlierMail(tx, fx)
 		return tx.Err()
 	}))

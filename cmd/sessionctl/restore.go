@@ -37,6 +37,9 @@ the account at once, which contacts can see, and fetches its messages if "backup
 Without --words-file, restore prompts for the words. Run it again to resume an
 interrupted restore.
 
+If a device reports that the cluster has lost the account's keys, run it with --no-wait in
+that profile, which keeps its messages.
+
 Name the cluster with --cluster: its link, or any invitation to it, even a used one.`,
 		Example: `  sessionctl -p laptop restore --words-file phrase.txt
   sessionctl -p laptop restore --words-file - --no-wait < phrase.txt`,

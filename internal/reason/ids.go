@@ -32,6 +32,7 @@ const (
 	OwnAccountDeleted ID = "own-account-deleted"
 	ProfileCopied     ID = "profile-copied"
 	KeysForked        ID = "keys-forked"
+	KeysLost          ID = "keys-lost"
 	BackupNotHeld     ID = "backup-not-held"
 )
 

@@ -183,7 +183,7 @@ func (tr *tour) settings(p *page, alice *user) {
 	for _, name := range []string{"rename", "proxy", "username", "release", "device-add", "relink", "device-rename",
 		"revoke", "phrase-ask", "phrase-check", "password", "backup", "backup-ready", "resume", "standing",
 		"cluster-paste", "cluster-link", "move", "pair-confirm", "push", "push-test", "backup-on", "backup-off",
-		"account-delete"} {
+		"account-delete", "reinstate"} {
 		tr.dialog(p, name, "username", "alice", "label", "Телефон", "check", "1234 5678", "step", "delivery")
 	}
 	p.ask("dialog", "name", "moved", "was", alice.id, "now", alice.id)

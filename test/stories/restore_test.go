@@ -318,7 +318,7 @@ func TestGroupsComeBackAfterARestore(t *testing.T) {
 	}
 }
 
-func TestPhraseReinstatesAnAccountThatCannotReplay(t *testing.T) {
+func TestOldAccountComesBackWithoutItsPhrase(t *testing.T) {
 	restoreStory(t, func(t *testing.T, w *swarmtest.World) {
 		bob := create(t, w, "bob")
 		restore := w.Backup(t)
@@ -327,17 +327,11 @@ func TestPhraseReinstatesAnAccountThatCannotReplay(t *testing.T) {
 		alice.writes(t, bob.id(), "before")
 		bob.gets(t, "before")
 		quit(t, alice, bob)
-		w.Off(t, 46*24*time.Hour) // longer than devices keep their journal
+		w.Off(t, 46*24*time.Hour) // longer than devices keep the journal of a group
 		alice.reopen(t)
 		quit(t, alice)
 		restore()
 
-		if _, err := alice.pull(t); err == nil || !strings.Contains(err.Error(), "recovery phrase") {
-			t.Fatalf("pull: got %v, want the advice to use the recovery phrase", err)
-		}
-		c, _, err := client.Restore(patient(t), alice.cfg, alice.words, client.RestoreOptions{NoWait: true})
-		must(t, "restore", err)
-		must(t, "close", c.Close())
 		pullAll(t, alice)
 		alice.reopen(t)
 		bob.reopen(t)

@@ -268,11 +268,13 @@ func (c *Core) Begin(ctx context.Context, change *account.Change, key account.Si
 	}
 }
 
-// afterAdoption announces the device's next key to the other devices and runs the OnAdopted callbacks.
+// afterAdoption sends the other devices this one's next key and the permit of its recovery, and runs the OnAdopted
+// callbacks.
 func (c *Core) afterAdoption(a *account.Adoption) error {
 	return c.Update(func(tx *store.Tx, fx *Effects) error {
 		if a.Announce {
 			tx.AddDelivery(&store.Delivery{Kind: store.DeliveryAnnounce, Peer: c.Me.Key(), SentAt: c.NowMS()})
+			c.sharePermit(tx, fx, a.G)
 		}
 		fx.Kick(c.Me)
 		for _, f := range c.hooks.adopted {

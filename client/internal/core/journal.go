@@ -2,9 +2,7 @@ package core
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
-	"slices"
 	"time"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -22,8 +20,8 @@ import (
 // group commits of this device. A cluster that is restored from a backup accepts only the keys of that time,
 // so these requests are replayed in order. The keys in the journal are superseded and decrypt nothing.
 
-// JournalLife is how long entries are kept. It is less than the 60 days for which nodes remember the hash of
-// a permanent envelope, by which Replay recognizes the entries that they still have.
+// JournalLife is how long the entries of groups are kept. It is less than the 60 days for which nodes remember the
+// hash of a permanent envelope, by which Replay recognizes the entries that they still have.
 const JournalLife = 45 * 24 * time.Hour
 
 // AddJournal records requests, the last of which appends entry number index to the log of their mailbox.
@@ -39,30 +37,24 @@ func (c *Core) ProposeJournal(tx *store.Tx, signer []byte, requests ...*envelope
 }
 
 func (c *Core) journalEntry(index uint64, signer []byte, requests []*envelope.Request) store.JournalEntry {
+	return store.JournalEntry{Mailbox: requests[0].Mailbox, Index: index, At: c.NowMS(), Signer: signer,
+		Requests: encodeRequests(requests...)}
+}
+
+func encodeRequests(requests ...*envelope.Request) []byte {
 	var b cryptobyte.Builder
 	for _, r := range requests {
 		b.AddUint24LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(r.Encode()) })
 	}
-	return store.JournalEntry{Mailbox: requests[0].Mailbox, Index: index, At: c.NowMS(), Signer: signer,
-		Requests: b.BytesOrPanic()}
+	return b.BytesOrPanic()
 }
 
-// journalGeneration records generation g, which this device is about to adopt from its device group.
-func (c *Core) journalGeneration(g ident.Generation, group []byte) (err error) {
-	var r *envelope.Request
-	var signer []byte
-	c.Keys.Read(func(s *account.State) {
-		if next, _ := s.Next(); next == g && s.Fits(g, group) {
-			r, signer, err = s.Replay(rand.Reader, group, c.mailboxKey.Load())
-		}
-	})
-	if err != nil || r == nil {
-		return err
-	}
-	return c.UpdateLazy(func(tx *store.Tx, _ *Effects) error {
-		c.AddJournal(tx, uint64(g), signer, r)
+func (c *Core) journalOf(mailbox ident.MailboxID) (entries []store.JournalEntry, err error) {
+	err = c.View(func(tx *store.Tx) error {
+		entries = tx.Journal(mailbox)
 		return tx.Err()
 	})
+	return entries, err
 }
 
 // decodeJournal returns the requests of e and their signer, or false if e is malformed.
@@ -82,19 +74,15 @@ func (c *Core) decodeJournal(e store.JournalEntry) (requests []*envelope.Request
 	return requests, key, true
 }
 
-// Replay stores the journal entries of a mailbox that the cluster lacks. It returns false if some were
+// Replay stores the journal entries of a group's mailbox that the cluster lacks. It returns false if some were
 // refused, as they are until another device has replayed the entries before them. Errors: Unavailable.
 func (c *Core) Replay(ctx context.Context, mailbox ident.MailboxID) (complete bool, err error) {
-	var entries []store.JournalEntry
-	if err := c.View(func(tx *store.Tx) error {
-		entries = tx.Journal(mailbox)
-		return tx.Err()
-	}); err != nil {
+	entries, err := c.journalOf(mailbox)
+	if err != nil {
 		return false, err
 	}
 	complete = true
 	for _, e := range entries {
-		// A refusal does not end the loop: a later recover may not need this entry.
 		if err := c.replayEntry(ctx, e); refuses(err) && !errors.Is(err, fault.Limited) {
 			c.Log.Debug("journal entry refused", "index", e.Index, "error", err)
 			complete = false
@@ -111,14 +99,12 @@ func (c *Core) replayEntry(ctx context.Context, e store.JournalEntry) error {
 		return nil
 	}
 	last := requests[len(requests)-1]
-	// Each device encrypts a certificate differently, so a generation is recognized by its device group.
-	marker, _ := findStore(last, envelope.Devices, envelope.GroupLog)
-	put, at := findStore(last, envelope.Certs, envelope.GroupLog)
+	put, at := findStore(last, envelope.GroupLog)
 	if at < 0 {
 		return nil
 	}
-	have, err := c.Have(ctx, PurposeInbox, e.Mailbox, marker.Namespace,
-		envelope.HashOf(e.Mailbox, marker.Namespace, marker.Key, marker.Body))
+	have, err := c.Have(ctx, PurposeInbox, e.Mailbox, put.Namespace,
+		envelope.HashOf(e.Mailbox, put.Namespace, put.Key, put.Body))
 	if err != nil || have[0] {
 		return err
 	}
@@ -127,24 +113,37 @@ func (c *Core) replayEntry(ctx context.Context, e store.JournalEntry) error {
 			return err
 		}
 	}
-	if change, _ := last.AuthorityChange(); change != nil && change.Change != envelope.Rotate {
-		c.Admit(e.Mailbox, &put)
-	}
-	// The entries before this one have new sequence numbers. A first refusal names the current one; the
-	// signer and the hash in a commit still ensure the order.
-	put.IfHead = new(envelope.Seq)
-	last.Ops[at] = put
-	if _, _, err = c.Request(ctx, PurposeInbox, last, key); errors.Is(err, fault.Stale) {
-		*put.IfHead = HeadOf(err)
-		_, _, err = c.Request(ctx, PurposeInbox, last, key)
-	}
+	_, err = c.appendToLog(ctx, last, at, key, 0)
 	return err
 }
 
-// findStore returns r's first store to one of the namespaces and its position, -1 if there is none.
-func findStore(r *envelope.Request, namespaces ...envelope.Namespace) (envelope.Store, int) {
+// appendToLog sends r, whose operation number at stores a certificate or commit, and returns the log's new head.
+// head is a guess of the present one.
+func (c *Core) appendToLog(ctx context.Context, r *envelope.Request, at int, key account.Signer,
+	head envelope.Seq) (envelope.Seq, error) {
+	put := r.Ops[at].(envelope.Store)
+	if change, _ := r.AuthorityChange(); change != nil && change.Change != envelope.Rotate {
+		c.Admit(r.Mailbox, &put)
+	}
+	// The entries before this one have new sequence numbers. A first refusal names the current one; the
+	// signer and the hash in a commit still ensure the order.
+	put.IfHead = &head
+	r.Ops[at] = put
+	resp, _, err := c.Request(ctx, PurposeInbox, r, key)
+	if errors.Is(err, fault.Stale) {
+		*put.IfHead = HeadOf(err)
+		resp, _, err = c.Request(ctx, PurposeInbox, r, key)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return resp.CertsHead, nil
+}
+
+// findStore returns r's first store to a namespace and its position, -1 if there is none.
+func findStore(r *envelope.Request, ns envelope.Namespace) (envelope.Store, int) {
 	for i, op := range r.Ops {
-		if put, ok := op.(envelope.Store); ok && slices.Contains(namespaces, put.Namespace) {
+		if put, ok := op.(envelope.Store); ok && put.Namespace == ns {
 			return put, i
 		}
 	}
@@ -167,18 +166,21 @@ func (c *Core) ShareJournal(tx *store.Tx, fx *Effects) error {
 // ShareJournalOf is ShareJournal for one mailbox.
 func (c *Core) ShareJournalOf(tx *store.Tx, fx *Effects, m ident.MailboxID) {
 	for _, e := range tx.Journal(m) {
-		if !c.shared(e) {
-			continue
+		if c.shared(e) {
+			c.shareEntry(tx, fx, e)
 		}
-		var body cryptobyte.Builder
-		body.AddUint64(e.Index)
-		body.AddUint64(uint64(e.At))
-		body.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(e.Signer) })
-		body.AddBytes(e.Requests)
-		tx.AddDelivery(&store.Delivery{Kind: store.DeliveryJournal, Peer: c.Me.Key(), SentAt: unixms.Of(fx.Now),
-			Body: body.BytesOrPanic()})
 	}
 	fx.Kick(c.Me)
+}
+
+func (c *Core) shareEntry(tx *store.Tx, fx *Effects, e store.JournalEntry) {
+	var body cryptobyte.Builder
+	body.AddUint64(e.Index)
+	body.AddUint64(uint64(e.At))
+	body.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(e.Signer) })
+	body.AddBytes(e.Requests)
+	tx.AddDelivery(&store.Delivery{Kind: store.DeliveryJournal, Peer: c.Me.Key(), SentAt: unixms.Of(fx.Now),
+		Body: body.BytesOrPanic()})
 }
 
 // ApplyJournalCopy stores an entry that ShareJournal sent, unless this device has its own.
@@ -196,7 +198,7 @@ func (c *Core) ApplyJournalCopy(tx *store.Tx, _ *Effects, body []byte, storedAt 
 		return nil
 	}
 	e.Mailbox = requests[0].Mailbox
-	known := slices.ContainsFunc(tx.Journal(e.Mailbox), func(k store.JournalEntry) bool { return k.Index == e.Index })
+	_, known := tx.JournalEntry(e.Mailbox, e.Index)
 	if !known && c.shared(e) && e.Index <= uint64(c.generation()) {
 		tx.PutJournal(e)
 	}

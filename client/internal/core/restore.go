@@ -35,6 +35,12 @@ var errAwaitsKeys = fault.New(fault.Unavailable, "open mailbox",
 	"the cluster does not know this device's keys, probably because it was restored from a backup: "+
 		"bring the account's other devices online, or restore the account from its recovery phrase")
 
+var errKeysLost = fault.New(fault.Unavailable, "open mailbox",
+	"the cluster has lost the account's keys, and this device cannot store them again: bring the account's other "+
+		`devices online; if that does not help, run "sessionctl restore --no-wait" with the recovery phrase on the `+
+		"device that was used last, which keeps the history").
+	Because(reason.KeysLost)
+
 var errForked = fault.New(fault.Unavailable, "open mailbox",
 	"the cluster was restored from a backup, and another device has changed the account's keys without knowing "+
 		`this device's: run "sessionctl restore --no-wait" here with the recovery phrase, which keeps the history`).
@@ -44,6 +50,7 @@ var errForked = fault.New(fault.Unavailable, "open mailbox",
 const (
 	restoringKeys   = 1 // the mailbox may not know this device's keys
 	restoringForked = 2 // it has a conflicting generation instead
+	restoringStuck  = 3 // it lacks generations that are not in this device's journal
 )
 
 // restoreCheck is the state of the check in one process.
@@ -167,7 +174,11 @@ func (c *Core) checkRestore(ctx context.Context) error {
 		return err
 	}
 	if found == lostKeys {
-		if _, err := c.Replay(ctx, c.Mailbox); err != nil {
+		if err := c.replayAccount(ctx); err != nil {
+			return err
+		}
+		// Another device may have created the mailbox again from a later recover, without this device's generation.
+		if _, err := c.catchUp(ctx, 0); err != nil {
 			return err
 		}
 		if found, err = c.findLoss(ctx); err != nil {
@@ -181,6 +192,9 @@ func (c *Core) checkRestore(ctx context.Context) error {
 		return err
 	}
 	return c.Update(func(tx *store.Tx, fx *Effects) error {
+		if KeysLost(tx) {
+			fx.Emit(Event{Kind: EventAccount, Text: "devices"})
+		}
 		tx.SetNumber(store.MetaRestoring, 0)
 		for _, key := range []string{store.MetaWitnessRead, store.MetaWitnessToken, store.MetaUnchecked} {
 			tx.SetMeta(key, nil)
@@ -194,7 +208,7 @@ func (c *Core) checkRestore(ctx context.Context) error {
 	})
 }
 
-// explainLostKeys returns why the account's generations cannot be replayed. It reports a fork to the user once.
+// explainLostKeys returns why the account's generations cannot be replayed. It tells the user each reason once.
 func (c *Core) explainLostKeys(ctx context.Context) error {
 	if c.Number(store.MetaRestoring) == restoringForked {
 		return errForked
@@ -203,26 +217,26 @@ func (c *Core) explainLostKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	theirs, err := account.ChainOfLog(c.Me, account.OpenCerts(c.Me, certs))
-	if err != nil {
-		return errAwaitsKeys
+	state, why := uint64(restoringStuck), errKeysLost
+	if theirs, err := account.ChainOfLog(c.Me, account.OpenCerts(c.Me, certs)); err == nil {
+		c.Keys.Read(func(s *account.State) {
+			if own, ok := s.Chain(); ok && own.ForksFrom(theirs) {
+				state, why = restoringForked, errForked
+			}
+		})
 	}
-	forked := false
-	c.Keys.Read(func(s *account.State) {
-		if own, ok := s.Chain(); ok {
-			forked = own.ForksFrom(theirs)
-		}
-	})
-	if !forked {
-		return errAwaitsKeys
+	if c.Number(store.MetaRestoring) == state {
+		return why
 	}
-	return errors.Join(errForked, c.Update(func(tx *store.Tx, fx *Effects) error {
-		tx.SetNumber(store.MetaRestoring, restoringForked)
-		fx.Emit(Event{Kind: EventNotice, Text: errForked.Detail,
-			Reason: errForked.Reason})
+	return errors.Join(why, c.Update(func(tx *store.Tx, fx *Effects) error {
+		tx.SetNumber(store.MetaRestoring, state)
+		fx.Emit(Event{Kind: EventNotice, Text: why.Detail, Reason: why.Reason})
 		return tx.Err()
 	}))
 }
+
+// KeysLost reports whether the mailbox does not accept this device, and its journal has not changed that.
+func KeysLost(tx *store.Tx) bool { return tx.Number(store.MetaRestoring) > restoringKeys }
 
 // noteDirectory records the restore that the directory states, and returns the loss that it implies if this
 // device has not seen it before. The admin key also replaces the signers after the loss of machines, and in the

@@ -24,7 +24,11 @@ import (
 func (c *Manager) restore(ctx context.Context, root *account.Root,
 	o RestoreOptions) (recovered bool, err error) {
 	if c.core.Profile.Restoring() && c.core.Resume() == nil && !inactive(c.core.Keys) {
-		return true, c.reinstate(ctx, root, o.NoWait)
+		// Another device may have recovered the account meanwhile. A recovery from older keys would exclude it.
+		c.core.TryCatchUpOwn(ctx)
+		if !inactive(c.core.Keys) {
+			return true, c.reinstate(ctx, root, o.NoWait)
+		}
 	}
 	certs, err := c.core.ReadCerts(ctx, 0, 0)
 	if err != nil {

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"math"
+
 	"github.com/ncruces/go-sqlite3"
 	"golang.org/x/crypto/cryptobyte"
 
@@ -98,8 +100,22 @@ func (tx *Tx) DropProposals(m ident.MailboxID) {
 }
 
 // Journal returns the entries of a mailbox in the order of its log.
-func (tx *Tx) Journal(m ident.MailboxID) (out []JournalEntry) {
-	tx.Query("SELECT n, at, signer, requests FROM journal WHERE mailbox = ? ORDER BY n", []any{m[:]},
+func (tx *Tx) Journal(m ident.MailboxID) []JournalEntry {
+	return tx.journalRange(m, 0, math.MaxInt64)
+}
+
+// JournalEntry returns one entry of a mailbox, or false if there is none at index.
+func (tx *Tx) JournalEntry(m ident.MailboxID, index uint64) (JournalEntry, bool) {
+	found := tx.journalRange(m, int64(index), int64(index))
+	if len(found) == 0 {
+		return JournalEntry{}, false
+	}
+	return found[0], true
+}
+
+func (tx *Tx) journalRange(m ident.MailboxID, first, last int64) (out []JournalEntry) {
+	tx.Query("SELECT n, at, signer, requests FROM journal WHERE mailbox = ? AND n BETWEEN ? AND ? ORDER BY n",
+		[]any{m[:], first, last},
 		func(s *sqlite3.Stmt) bool {
 			out = append(out, JournalEntry{Mailbox: m, Index: uint64(s.ColumnInt64(0)), At: timeOf(s, 1),
 				Signer: s.ColumnBlob(2, nil), Requests: s.ColumnBlob(3, nil)})
@@ -117,9 +133,14 @@ func (tx *Tx) JournalMailboxes() (out []ident.MailboxID) {
 	return out
 }
 
-// PruneJournal deletes the entries and proposals made before an instant.
-func (tx *Tx) PruneJournal(before unixms.Time) {
-	tx.Exec("DELETE FROM journal WHERE at < ?", before)
+// DropJournalEntry deletes one entry of a mailbox.
+func (tx *Tx) DropJournalEntry(m ident.MailboxID, index uint64) {
+	tx.Exec("DELETE FROM journal WHERE mailbox = ? AND n = ?", m[:], index)
+}
+
+// PruneJournal deletes the entries and proposals made before an instant, except the entries of one mailbox.
+func (tx *Tx) PruneJournal(before unixms.Time, except ident.MailboxID) {
+	tx.Exec("DELETE FROM journal WHERE at < ? AND mailbox != ?", before, except[:])
 	tx.Exec("DELETE FROM proposals WHERE at < ?", before)
 }
 

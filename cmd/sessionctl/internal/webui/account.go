@@ -131,8 +131,8 @@ func (a *account) apply(e client.Event) {
 	case client.EventNotice:
 		n := notice{plain.Text(e.Text), fault.ReasonOf(e.Cause)}
 		known := slices.ContainsFunc(a.notices, func(o notice) bool { return o.text == n.text })
-		// Paused downloads have a banner that ends by itself.
-		if e.Message == nil && !known && !n.is(reason.DownloadsPaused) {
+		// Paused downloads and lost keys have a banner that ends by itself.
+		if e.Message == nil && !known && !n.is(reason.DownloadsPaused) && !n.is(reason.KeysLost) {
 			a.notices = append(a.notices[max(0, len(a.notices)+1-maxNotices):], n)
 		}
 	case client.EventContact, client.EventGroup, client.EventAccount, client.EventGap:

@@ -240,7 +240,7 @@ func (s *Server) join(ctx context.Context, cfg client.Config) error {
 }
 
 // relink makes a removed device, or a copy of one, a device of the account again. It keeps its messages. With a
-// recovery phrase it needs no other device.
+// recovery phrase it needs no other device, and also repairs an account whose keys the cluster has lost.
 func (s *Server) relink(k *call) error {
 	sess, password, words := s.cfg.Session, k.args.Get("password"), k.args.Get("phrase")
 	if err := s.checkOwned(); err != nil {

@@ -35,6 +35,8 @@ var reasonMessages = map[reason.ID]string{
 	reason.ProfileCopied:     msg("Another copy of this profile is in use, so this one cannot send or receive."),
 	reason.KeysForked: msg("The server was restored from a backup, and another device has changed your keys " +
 		"since. Restore the account here with your recovery phrase, which keeps your messages"),
+	reason.KeysLost: msg("The server has lost your account’s keys. Open Starling on your other devices. " +
+		"If that does not help, enter your recovery phrase on the device that you used last."),
 	reason.BackupNotHeld: msg("This device cannot read or write the backup, because it lacks the earlier " +
 		"messages."),
 
