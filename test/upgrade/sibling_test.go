@@ -1,0 +1,17 @@
+package upgrade
+
+import (
+	"os/exec"
+	"testing"
+
+	"github.com/starling-swarm/starling/internal/testenv"
+)
+
+// Months pass only in fake time, so both releases must be in one process. testdata/sibling has the story.
+func TestOldAccountIsRestoredWithASiblingOfTheFifthRelease(t *testing.T) {
+	testenv.Long(t)
+	out, err := exec.CommandContext(t.Context(), "bash", "testdata/sibling/run.sh", FifthRelease, t.TempDir()).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+}
