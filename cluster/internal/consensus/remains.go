@@ -46,9 +46,14 @@ type Remains struct {
 func RemainsOf(dir string) *Remains {
 	r := &Remains{terms: make(map[uint64]uint64), end: readCommitFile(dir)}
 	log := filepath.Join(dir, "log")
-	committed := r.end
+	committed, first := r.end, uint64(0)
+	if state, err := new(walMeta).Load(log); err == nil && len(state.Segments) > 0 {
+		first = state.Segments[0].MinIndex // the file still has the deleted entries before it
+	}
 	damagedEnd, err := scanLog(log, os.ReadFile, func(l *raft.Log) {
-		r.terms[l.Index] = max(r.terms[l.Index], l.Term)
+		if l.Index >= first {
+			r.terms[l.Index] = max(r.terms[l.Index], l.Term)
+		}
 		r.end = max(r.end, l.Index)
 	})
 	if h := newestHeader(dir); h != nil {
