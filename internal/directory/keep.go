@@ -104,6 +104,7 @@ func (p Params) formerKeepDays(now unixms.Time) uint64 {
 // records whether keep-days is lowered.
 func (p Params) Replacing(old Params, now unixms.Time) Params {
 	p.SetRestoredAt(old.RestoredAt())
+	p.SetLosses(old.Losses())
 	p.Options[optionLoweredOn] = old.Options[optionLoweredOn]
 	p.Options[optionLoweredFrom] = old.Options[optionLoweredFrom]
 	if p.keepDays() < old.keepDays() {

@@ -24,7 +24,7 @@ const (
 	optionGraceDays
 	optionFileSpace
 	optionKeepDays
-	optionChosen      // which limits the operator has set to their default of protocol 4, as bits
+	optionChosen      // which limits the operator has set to their default of protocol 4, as bits; and Losses
 	optionLoweredOn   // the day on which keep-days was last lowered, as in unixms.Time.Day
 	optionLoweredFrom // the highest value of keep-days that still mattered on that day
 	optionIdleYears
@@ -34,7 +34,7 @@ const (
 // optionRestored is the first of the three elements that hold Params.RestoredAt, high bits first.
 const optionRestored = len(Options{}) - 3
 
-// RestoredAt returns when the cluster was last restored from a backup, or 0 if it never was.
+// RestoredAt returns when the cluster was last restored from a backup or lost the end of a log, or 0.
 func (p Params) RestoredAt() (t unixms.Time) {
 	for _, n := range p.Options[optionRestored:] {
 		t = t<<16 | unixms.Time(n)
@@ -48,6 +48,18 @@ func (p *Params) SetRestoredAt(t unixms.Time) {
 		p.Options[i] = uint16(t)
 		t >>= 16
 	}
+}
+
+// lossesShift is the position of Params.Losses in optionChosen. Earlier releases ignore these bits.
+const lossesShift = 4
+
+// Losses counts, modulo 4096, how often the only replica of a swarm has lost data.
+func (p Params) Losses() uint16 { return p.Options[optionChosen] >> lossesShift }
+
+// SetLosses sets the result of Losses.
+func (p *Params) SetLosses(n uint16) {
+	chosen := p.Options[optionChosen] & (1<<lossesShift - 1)
+	p.Options[optionChosen] = n<<lossesShift | chosen
 }
 
 // DefaultNameStampBits makes a claim take about 5 s of one core.

@@ -104,6 +104,16 @@ func (svc *Service) HandleSubmission(ctx context.Context, q Submission) (uint64,
 		c.Now = unixms.Of(svc.now())
 	case *dirstate.Enroll:
 		return g.enroll(ctx, c)
+	case *dirstate.Loss:
+		// A member of an earlier release would refuse the entry, and so stall the log.
+		d, _ := svc.view.Current()
+		if d == nil {
+			return 0, fault.New(fault.Unavailable, "submit directory command", "the cluster is not bootstrapped yet")
+		}
+		if err := dirstate.RequireLosses(d); err != nil {
+			return 0, err
+		}
+		c.Now = unixms.Of(svc.now())
 	case *dirstate.Operate:
 		c.Now = unixms.Of(svc.now())
 	}
@@ -125,7 +135,7 @@ func (svc *Service) checkSubmitter(from ident.NodeID, c dirstate.Command) error 
 		}
 		return nil
 	case *dirstate.Sign, *dirstate.Appoint, *dirstate.Operate, *dirstate.Report, *dirstate.Absent,
-		*dirstate.SlotReport, *dirstate.Enroll, *dirstate.Amend:
+		*dirstate.SlotReport, *dirstate.Enroll, *dirstate.Amend, *dirstate.Loss:
 		return nil
 	}
 	return fault.New(fault.Denied, "submit directory command", "only the leader may propose a %T", c)

@@ -37,12 +37,13 @@ const (
 	kindThaw     commandKind = 10
 	kindEnroll   commandKind = 11 // roster.go
 	kindAmend    commandKind = 12 // charters.go
+	kindLoss     commandKind = 13 // loss.go
 	kindAppoint  commandKind = 64 // signers.go
 	kindRecover  commandKind = 65 // recover.go
 )
 
 // Command is one of Found, Register, Sign, Reissue, Operate, Report, Absent, SlotReport, Thaw, Enroll,
-// Amend, Appoint and Recover.
+// Amend, Loss, Appoint and Recover.
 type Command interface {
 	kind() commandKind
 	body(b *cryptobyte.Builder)
@@ -129,6 +130,8 @@ func MadeAt(c Command) unixms.Time {
 		return c.Now
 	case *Operate:
 		return c.Now
+	case *Loss:
+		return c.Now
 	case *Enroll:
 		return c.Now
 	}
@@ -198,6 +201,10 @@ func Decode(p []byte) (Command, error) {
 		r := new(Report)
 		ok = r.read(&s)
 		c = r
+	case kindLoss:
+		l := new(Loss)
+		ok = l.read(&s)
+		c = l
 	case kindSlots:
 		r := new(SlotReport)
 		ok = r.read(&s)

@@ -181,6 +181,8 @@ func (s *State) Apply(command []byte) Result {
 		return s.operate(c)
 	case *Report:
 		return s.report(c)
+	case *Loss:
+		return s.loss(c)
 	case *Absent:
 		return s.absent(c)
 	case *SlotReport:

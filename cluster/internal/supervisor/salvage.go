@@ -29,6 +29,8 @@ const (
 	reportFile = "report.txt"
 	// lossFile is the report of ReportLoss, in the replica's directory.
 	lossFile = "lost.txt"
+	// These empty files are beside it until the directory states the loss.
+	pendingLossFile, pendingRollbackFile = "loss.pending", "rollback.pending"
 
 	salvageRetry = time.Minute
 )
@@ -74,13 +76,39 @@ func (sv *Supervisor) retiredCopies() (out []string) {
 // ReportLoss records that damage has destroyed data of which a swarm had no other copy. Status shows that, and earlier
 // reports, until the operator dismisses them.
 func (sv *Supervisor) ReportLoss(id ident.SwarmID, what string) error {
+	return sv.reportLoss(id, pendingLossFile, what)
+}
+
+// ReportRollback is ReportLoss for the loss of a swarm's newest writes.
+func (sv *Supervisor) ReportRollback(id ident.SwarmID, what string) error {
+	return sv.reportLoss(id, pendingRollbackFile, what)
+}
+
+func (sv *Supervisor) reportLoss(id ident.SwarmID, marker, what string) error {
 	const maxReports = 4
 	path := filepath.Join(sv.ReplicaDir(id), lossFile)
 	reports := append(readReports(path), fmt.Sprintf("swarm %s: on %s, %s; check the disk", id,
 		sv.cfg.Clock.Now().UTC().Format(time.DateOnly), what))
 	text := strings.Join(reports[max(len(reports)-maxReports, 0):], "\n")
 	sv.cfg.Logger.Error("data is lost", "swarm", id, "what", what)
-	return sv.cfg.Disk.Create(func() error { return safefile.Replace(path, []byte(text)) })
+	return sv.cfg.Disk.Create(func() error {
+		if err := safefile.Replace(filepath.Join(sv.ReplicaDir(id), marker), nil); err != nil {
+			return err
+		}
+		return safefile.Replace(path, []byte(text))
+	})
+}
+
+// PendingLoss reports whether devices have yet to be told of a loss, and whether that is a rollback.
+func (sv *Supervisor) PendingLoss(id ident.SwarmID) (pending, rollback bool) {
+	rollback = Exists(filepath.Join(sv.ReplicaDir(id), pendingRollbackFile))
+	return rollback || Exists(filepath.Join(sv.ReplicaDir(id), pendingLossFile)), rollback
+}
+
+// ClearPendingLoss resets PendingLoss. If a crash undoes that, devices only check their data once more.
+func (sv *Supervisor) ClearPendingLoss(id ident.SwarmID) error {
+	return errors.Join(os.RemoveAll(filepath.Join(sv.ReplicaDir(id), pendingLossFile)),
+		os.RemoveAll(filepath.Join(sv.ReplicaDir(id), pendingRollbackFile)))
 }
 
 // HasLoss reports whether the operator has yet to dismiss a report of ReportLoss.

@@ -95,7 +95,7 @@ func (svc *Service) forceNewSwarm(ctx context.Context, id ident.SwarmID, accepte
 		if !accepted {
 			return fault.New(fault.Corrupt, op, "its log cannot be read after entry %d", last)
 		}
-		if err := svc.sup.ReportLoss(id, "any messages, files and other writes after "+
+		if err := svc.sup.ReportRollback(id, "any messages, files and other writes after "+
 			store.Clock().Time().UTC().Format("2006-01-02 15:04")+" UTC may have been lost with a damaged log"); err != nil {
 			return err
 		}

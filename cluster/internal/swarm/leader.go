@@ -67,6 +67,7 @@ func (r *Replica) lead(ctx context.Context, changes <-chan struct{}) {
 	room.Go(func() { r.followDirectory(ctx) })
 	room.Go(func() { r.importSlots(ctx) })
 	room.Go(func() { r.notifyDevices(ctx) })
+	room.Go(func() { r.announceLoss(ctx) })
 	tick := time.NewTicker(expireEvery)
 	defer tick.Stop()
 	for ticks := 1; ; ticks++ {
