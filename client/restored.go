@@ -52,6 +52,7 @@ func (c *Client) storeLostData(ctx context.Context) error {
 	if stage == restoreDone {
 		return nil
 	}
+	detected := c.core.Number(store.MetaRestoredAt)
 	next, err := c.replayGroups(ctx)
 	if err != nil {
 		return err
@@ -70,7 +71,9 @@ func (c *Client) storeLostData(ctx context.Context) error {
 			c.files.Reupload(tx, fx)
 			c.out.RecheckAll(tx, fx)
 		}
-		tx.SetNumber(store.MetaRestore, next)
+		if tx.Number(store.MetaRestoredAt) == detected { // otherwise another loss needs all steps again
+			tx.SetNumber(store.MetaRestore, next)
+		}
 		return tx.Err()
 	})
 	if err == nil && next != restoreDone {

@@ -94,6 +94,7 @@ const (
 	Unconfirmed         ID = "unconfirmed"
 	LongOffline         ID = "long-offline"
 	Undecryptable       ID = "undecryptable"
+	ClusterDamaged      ID = "cluster-damaged"
 	ClusterRestored     ID = "cluster-restored"
 	RemovalUnreported   ID = "removal-unreported"
 	RemovalRefused      ID = "removal-refused"

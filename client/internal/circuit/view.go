@@ -118,6 +118,13 @@ func (n *Network) announce(err error) {
 	n.fresh = make(chan struct{})
 }
 
+// Fetched returns a channel that is closed when the result of Directory may have changed.
+func (n *Network) Fetched() <-chan struct{} {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.fresh
+}
+
 // current returns a directory that is usable now. If there is none, it waits for the next fetch and fails
 // with Unavailable if that yields none. The caller decides whether the cluster is unreachable.
 func (n *Network) current(ctx context.Context) (*view, error) {

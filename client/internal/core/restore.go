@@ -23,13 +23,16 @@ import (
 // asks whether the mailbox still knows them. Nodes remember a hash even after the envelope is deleted.
 //
 // A backup of a running cluster can hold both witnesses and lack later writes to other mailboxes. The signed
-// directory therefore states when such a backup was restored.
+// directory therefore states when such a backup was restored. It also counts the losses to damaged disks, which
+// can hit any envelope. Those undo no change of keys, so they postpone none.
 
 // RestoreWindow is how long after a restore a device waits for others to store their data again.
 const RestoreWindow = 14 * 24 * time.Hour
 
 const restoreNotice = "the cluster has lost recent data, probably because it was restored from a backup: " +
 	"this device stores its keys, settings, group changes and undelivered messages again"
+
+const damageNotice = "the cluster has lost data to a damaged disk: this device stores again what is missing of its own"
 
 var errAwaitsKeys = fault.New(fault.Unavailable, "open mailbox",
 	"the cluster does not know this device's keys, probably because it was restored from a backup: "+
@@ -55,9 +58,10 @@ const (
 
 // restoreCheck is the state of the check in one process.
 type restoreCheck struct {
-	due   atomic.Bool
-	turn  chan struct{} // held during a check
-	woken chan struct{}
+	due    atomic.Bool
+	losses atomic.Uint32 // the directory's count when noteLosses last ran
+	turn   chan struct{} // held during a check
+	woken  chan struct{}
 }
 
 // witnessSize is the size of an encoded witness: namespace u16 | hash 32 | u64 time until which nodes
@@ -99,7 +103,11 @@ func (c *Core) ScheduleRestoreCheck() {
 // RunRestoreChecks runs the checks that are due until ctx ends.
 func (c *Core) RunRestoreChecks(ctx context.Context) error {
 	for {
+		fetched := c.directoryFetched()
+		c.noteLosses()
 		select {
+		case <-fetched:
+			continue
 		case <-c.restore.woken:
 		case <-ctx.Done():
 			return ctx.Err()
@@ -119,6 +127,28 @@ func (c *Core) RunRestoreChecks(ctx context.Context) error {
 	}
 }
 
+// directoryFetched returns a channel that is closed when the directory may have changed, or nil if the network does
+// not report that.
+func (c *Core) directoryFetched() <-chan struct{} {
+	if n, ok := c.Net.(interface{ Fetched() <-chan struct{} }); ok {
+		return n.Fetched()
+	}
+	return nil
+}
+
+// noteLosses makes a check due if the directory's count of losses has changed.
+func (c *Core) noteLosses() {
+	d := c.Net.Directory()
+	if d == nil {
+		return
+	}
+	losses := uint32(d.Params.Losses())
+	if c.restore.losses.Swap(losses) != losses {
+		c.restore.due.Store(true)
+		notify.Wake(c.restore.woken)
+	}
+}
+
 // OnRestored registers a function for the transaction that follows a restore, once the mailbox accepts this
 // device's keys.
 func (c *Core) OnRestored(f func(*store.Tx, *Effects) error) {
@@ -135,6 +165,7 @@ func (c *Core) CheckRestore(ctx context.Context) error {
 	case <-ctx.Done():
 		return fault.Wrap(fault.Unavailable, "check mailbox", ctx.Err())
 	}
+	c.noteLosses()
 	if !c.restore.due.Swap(false) || c.Keys.CheckActive("") != nil {
 		return nil
 	}
@@ -152,7 +183,13 @@ func (c *Core) checkRestore(ctx context.Context) error {
 		return err
 	}
 	if err := c.UpdateLazy(func(tx *store.Tx, fx *Effects) error {
+		damaged := c.noteDamage(tx)
 		stated := c.noteDirectory(tx)
+		notice := Event{Kind: EventNotice, Text: restoreNotice, Reason: reason.Of(reason.ClusterRestored)}
+		if damaged && stated != lostMail {
+			notice = Event{Kind: EventNotice, Text: damageNotice, Reason: reason.Of(reason.ClusterDamaged)}
+			stated = lostMail
+		}
 		found = max(found, stated)
 		if len(tx.Meta(store.MetaUnchecked)) > 0 {
 			tx.SetMeta(store.MetaUnchecked, nil)
@@ -166,8 +203,7 @@ func (c *Core) checkRestore(ctx context.Context) error {
 			tx.SetNumber(store.MetaRestoreTime, uint64(unixms.Of(fx.Now)))
 		}
 		if found > lostToken {
-			fx.Emit(Event{Kind: EventNotice, Text: restoreNotice,
-				Reason: reason.Of(reason.ClusterRestored)})
+			fx.Emit(notice)
 		}
 		return tx.Err()
 	}); err != nil || !c.Profile.Restoring() {
@@ -237,6 +273,17 @@ func (c *Core) explainLostKeys(ctx context.Context) error {
 
 // KeysLost reports whether the mailbox does not accept this device, and its journal has not changed that.
 func KeysLost(tx *store.Tx) bool { return tx.Number(store.MetaRestoring) > restoringKeys }
+
+// noteDamage records the directory's count of losses, and reports whether it has changed since an earlier connection.
+// Call it before noteDirectory.
+func (c *Core) noteDamage(tx *store.Tx) bool {
+	d := c.Net.Directory()
+	if d == nil || uint64(d.Params.Losses()) == tx.Number(store.MetaLosses) {
+		return false
+	}
+	tx.SetNumber(store.MetaLosses, uint64(d.Params.Losses()))
+	return tx.Number(store.MetaAdminSets) != 0
+}
 
 // noteDirectory records the restore that the directory states, and returns the loss that it implies if this
 // device has not seen it before. The admin key also replaces the signers after the loss of machines, and in the

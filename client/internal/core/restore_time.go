@@ -8,8 +8,8 @@ import (
 )
 
 // RestoreTime returns when the cluster was last restored, or 0. For a restore that the directory does not state,
-// it is the time at which this device noticed it. No single node can cause a result, so it may delay changes of
-// keys.
+// it is the time at which this device noticed it. No single replica of several can cause a result, so it may delay
+// changes of keys.
 func (c *Core) RestoreTime(tx *store.Tx) unixms.Time {
 	t := unixms.Time(tx.Number(store.MetaRestoreTime))
 	if d := c.Net.Directory(); d != nil {

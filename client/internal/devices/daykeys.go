@@ -81,6 +81,7 @@ func (c *Manager) PublishDayKeys(ctx context.Context) error {
 func (c *Manager) publishDays(ctx context.Context, days int) error {
 	now := c.core.Net.Now()
 	_, g, _ := c.core.Keys.Summary()
+	noted, lastLoss := c.core.Number(store.MetaRecordsUntil), c.core.Number(store.MetaRestoredAt)
 	until := c.publishedUntil()
 	var have map[uint32]bool
 	if until == 0 {
@@ -115,7 +116,10 @@ func (c *Manager) publishDays(ctx context.Context, days int) error {
 		return err
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetNumber(store.MetaRecordsUntil, uint64(g)<<32|uint64(last))
+		// A loss that was noticed meanwhile may include the records that this round has skipped.
+		if tx.Number(store.MetaRecordsUntil) >= noted && tx.Number(store.MetaRestoredAt) == lastLoss {
+			tx.SetNumber(store.MetaRecordsUntil, uint64(g)<<32|uint64(last))
+		}
 		return nil
 	})
 }

@@ -22,6 +22,7 @@ const (
 	MetaUnchecked    = "witness/unchecked" // the witnesses from before the current connection
 	MetaRestoring    = "restoring"         // not 0: the cluster was restored and may not know this device's keys
 	MetaAdminSets    = "witness/signers"   // 1 + the directory's AdminSet at the last check
+	MetaLosses       = "witness/losses"    // the directory's count of losses at the last check
 	MetaNoFloor      = "no_floor"          // the ID of this device, if it is to have messages from before it joined
 	MetaDoubtAt      = "doubt_at"          // when the devices last had a reason to differ; read by package histories
 	MetaRestoredAt   = "restored_at"       // when the last restore was detected

@@ -97,7 +97,8 @@ var reasonMessages = map[reason.ID]string{
 		"can send them again"),
 	reason.LongOffline: msg("This device was offline for so long that messages sent between {from} and {to} " +
 		"may be missing"),
-	reason.Undecryptable: msg("A message could not be opened, because this device does not have its key"),
+	reason.Undecryptable:  msg("A message could not be opened, because this device does not have its key"),
+	reason.ClusterDamaged: msg("The server has lost data to a damaged disk. This device stores what it has again"),
 	reason.ClusterRestored: msg("The server has lost recent data, probably because it was restored from a " +
 		"backup. This device stores what it has again"),
 	reason.RemovalUnreported: msg("The removed device can still use the server until this device has reached it"),
