@@ -98,6 +98,11 @@ func (n *Node) Status(ctx context.Context) Status {
 	if d == nil {
 		s.Problems = append(s.Problems, Problem{What: "there is no signed directory yet: " +
 			n.Ready().Error(), Try: "swarmd status --watch"})
+		if n.sup.Meta().Lost() {
+			s.Problems = append(s.Problems, Problem{What: "this node's data is missing from " + n.cfg.Dir +
+				": stop it and put the data back, or start the other nodes; if no node has it, restore a backup",
+				Try: "swarmd backup restore --help"})
+		}
 		s.addPorts(n.checkEntry(ctx))
 		return s
 	}

@@ -247,17 +247,19 @@ func (d *dataDir) claim(op, ran string, want dataInfo, log *slog.Logger) error {
 		d.info, d.damaged = want, body
 		return nil // commit writes it, once the other files are known to be of this release
 	}
+	// None of these files has a checksum, so a flipped bit looks like another owner.
+	const ifDamaged = "; if node.json is damaged, delete it"
 	switch {
 	case d.info.V < 1:
-		return fault.New(fault.Corrupt, op, "version %d", d.info.V)
+		return fault.New(fault.Corrupt, op, "version %d"+ifDamaged, d.info.V)
 	case d.info.Node != want.Node:
-		return fault.New(fault.Denied, op, "belongs to node %s, the identity is %s", d.info.Node.Short(),
-			want.Node.Short())
+		return fault.New(fault.Denied, op, "belongs to node %s, the identity is %s"+ifDamaged+
+			"; if the key is, restore it from a backup", d.info.Node.Short(), want.Node.Short())
 	case d.info.Cluster != want.Cluster:
-		return fault.New(fault.Denied, op, "belongs to cluster %s, but the cluster file is for %s",
+		return fault.New(fault.Denied, op, "belongs to cluster %s, but the cluster file is for %s"+ifDamaged,
 			d.info.Cluster, want.Cluster)
 	case d.info.Incarnation != want.Incarnation:
-		return fault.New(fault.Denied, op, "belongs to incarnation %d, the configuration says %d",
+		return fault.New(fault.Denied, op, "belongs to incarnation %d, the configuration says %d"+ifDamaged,
 			d.info.Incarnation, want.Incarnation)
 	}
 	return nil

@@ -3,8 +3,11 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
 	"log/slog"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -101,7 +104,7 @@ func New(cfg Config, opts Options) (*Node, error) {
 	}
 	var err error
 	if n.file, err = ReadClusterFile(cfg.ClusterFile); err != nil {
-		return nil, err
+		return nil, withRemedy(cfg, err, "or from another node")
 	}
 	if n.ticket, err = ReadSecret(cfg.JoinFile); err != nil && !errors.Is(err, fault.NotFound) {
 		return nil, err
@@ -109,15 +112,24 @@ func New(cfg Config, opts Options) (*Node, error) {
 	// A node with a join token gets the secret when it runs for the first time.
 	if n.secret, err = ReadSecret(cfg.SecretFile); err != nil &&
 		(n.ticket.IsZero() || !errors.Is(err, fault.NotFound)) {
-		return nil, err
+		return nil, withRemedy(cfg, err, "or from another node")
 	}
 	if n.key, err = identity(cfg.IdentityFile, cfg.DataDir); err != nil {
-		return nil, err
+		return nil, withRemedy(cfg, err, "or replace the node")
 	}
 	pub := n.key.Public()
 	n.id = ident.NodeIDOf(pub[:])
 	n.log = n.log.With("node", cfg.Name)
 	return n, nil
+}
+
+// withRemedy adds the remedy to the error for a damaged or missing file of a node that has run before.
+func withRemedy(cfg Config, err error, otherwise string) error {
+	if _, ranErr := os.Stat(cfg.IdentityFile + ".ran"); ranErr != nil || errors.Is(err, ErrKeyGone) ||
+		errors.Is(err, fs.ErrPermission) || errors.Is(err, fault.ErrNewer) {
+		return err
+	}
+	return fmt.Errorf("%w: restore it from a backup, %s", err, otherwise)
 }
 
 // ID returns the node's ID.

@@ -157,7 +157,7 @@ func (a *accident) strike(t *testing.T, pattern, harm string) {
 		at := random.IntN(max(len(bytes.TrimRight(b, "\x00")), 1))
 		switch harm {
 		case "flipped":
-			b[at] ^= 1 << random.IntN(8)
+			b[at] ^= 1 // after which most text still parses
 		case "zeroed":
 			at &^= 4095
 			clear(b[at:min(at+4096, len(b))])
@@ -246,7 +246,7 @@ func (a *accident) followRemedies(t *testing.T) (done []string) {
 		case says("if node.json is damaged, delete it") && exists(filepath.Join(a.saved, "data", "node.json")):
 			done = append(done, "delete node.json")
 			a.restart(t, func() { must(t, "delete", os.Remove(filepath.Join(a.dir, "data", "node.json"))) })
-		case says("from your copy") && !exists(filepath.Join(a.saved, "data")):
+		case says("restore it from a backup") && !exists(filepath.Join(a.saved, "data")):
 			done = append(done, "restore the file")
 			a.restart(t, func() { a.putBack(t, true) })
 		case says("swarmd recover-directory"):

@@ -33,6 +33,12 @@ type Replica struct {
 // openDirectory opens this node's replica of the directory. In a new cluster it bootstraps the group.
 func (svc *Service) openDirectory(ctx context.Context, set *directory.SignerSet) (*Replica, error) {
 	id := supervisor.DirectoryGroup(set.Group)
+	// The group of a recovery is new, even if this node has lost its records of the others.
+	if k, had := svc.sup.Meta().Get(id); !had && set.Group > 0 && len(svc.directoryFounders(set)) > 0 {
+		if err := svc.sup.Meta().Put(k); err != nil {
+			return nil, err
+		}
+	}
 	k, err := svc.sup.PrepareOpen(id)
 	if err != nil {
 		return nil, err
@@ -205,6 +211,18 @@ func (g *Replica) checkProofs(s *dirstate.State) (err error) {
 		return err == nil
 	})
 	return err
+}
+
+// hasOtherSecret reports whether this node has registered with another cluster secret than it has now.
+func (g *Replica) hasOtherSecret() (other bool) {
+	own := g.svc.cfg.Identity.Public()
+	g.fsm.with(func(s *dirstate.State) {
+		s.Proofs(func(key, proof [32]byte) bool {
+			other = key == own && proof != Proof(g.svc.cfg.Secret, g.svc.cfg.ClusterFile.ID, key)
+			return key != own
+		})
+	})
+	return other
 }
 
 // members returns the signers under their incarnations in the directory. An unregistered signer has its

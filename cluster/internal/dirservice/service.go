@@ -96,6 +96,10 @@ func (svc *Service) AddStatus(s *wire.NodeStatus) {
 	if g := svc.replica.Load(); g != nil {
 		status, problems := svc.sup.GroupStatus(supervisor.DirectoryGroup(g.foundingSet), g.group, g.fsm)
 		s.Groups, s.Problems = append(s.Groups, status), append(s.Problems, problems...)
+		if g.hasOtherSecret() {
+			s.Problems = append(s.Problems, "it cannot sign the directory, because its file cluster.secret has changed: "+
+				"restore it from a backup, or from another node")
+		}
 	}
 }
 

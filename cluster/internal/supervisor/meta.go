@@ -152,6 +152,12 @@ func (m *Meta) lossState() (lost, unsure bool) {
 	return m.lost, m.unsure
 }
 
+// Lost reports whether the node is known to have lost its records at some time.
+func (m *Meta) Lost() bool {
+	lost, _ := m.lossState()
+	return lost
+}
+
 // SetLost records whether the node had replicas before its data directory was created.
 func (m *Meta) SetLost(lost bool) error {
 	m.mu.Lock()

@@ -19,7 +19,7 @@ import (
 
 // rebuild abandons a damaged replica and prepares for its successor. why is the damage.
 func (sv *Supervisor) rebuild(group ident.SwarmID, why error) error {
-	k, _ := sv.meta.Get(group)
+	k := sv.RecordOf(group)
 	next := Record{Group: group, Times: k.Times + 1}
 	if next.Times == 0 {
 		return fault.New(fault.Internal, "rebuild replica of swarm "+group.String(),

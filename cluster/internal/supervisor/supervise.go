@@ -170,19 +170,15 @@ func (sv *Supervisor) PrepareOpen(group ident.SwarmID) (Record, error) {
 	log := filepath.Join(sv.RaftDir(group), "log")
 	there := Exists(log)
 	switch {
-	case !there && (k.Wrote || !ok && sv.meta.lost && !IsDirectory(group) && sv.IsLastCopy(group)):
+	case !there && (k.Wrote || !ok && sv.meta.Lost() && !sv.othersCanRebuild(group)):
 		return k, fault.New(fault.Corrupt, "open replica of swarm "+group.String(), "its log is missing: %s", log)
 	case k.Rebuilding() && !sv.joins(group) && !sv.IsDegraded(group):
 		sv.SetDegraded(group, "its replica here was damaged and is rebuilt from the others")
 	}
-	if ok || !sv.meta.lost {
+	if ok || !sv.meta.Lost() {
 		return k, nil
 	}
-	if d, _ := sv.cfg.View.Current(); d != nil {
-		if e, listed := d.Node(sv.cfg.Self); listed && e.Incarnation == sv.cfg.Incarnation {
-			k.Times = uint16(e.ReplicaIncarnation(group))
-		}
-	}
+	k = sv.RecordOf(group)
 	k.Wrote = there
 	if !there {
 		k.Times++
@@ -190,6 +186,17 @@ func (sv *Supervisor) PrepareOpen(group ident.SwarmID) (Record, error) {
 	}
 	defer sv.cfg.Reregister() // the directory may have a different count by now
 	return k, sv.meta.Put(k)
+}
+
+// RecordOf returns the record of a replica. If that may have been lost, it has the name that the directory lists.
+func (sv *Supervisor) RecordOf(group ident.SwarmID) Record {
+	k, ok := sv.meta.Get(group)
+	if d, _ := sv.cfg.View.Current(); d != nil && !ok && sv.meta.Lost() {
+		if e, listed := d.Node(sv.cfg.Self); listed && e.Incarnation == sv.cfg.Incarnation {
+			k.Times = uint16(e.ReplicaIncarnation(group))
+		}
+	}
+	return k
 }
 
 // RecordWrite must be called before the first write to a replica's log is acknowledged.
