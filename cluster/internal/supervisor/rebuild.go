@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,16 +12,47 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
+// LastTimes returns the highest Record.Times that the node has used for a group. The directory remembers it if the record
+// was lost, or replaced by an older copy.
+func (sv *Supervisor) LastTimes(group ident.SwarmID) uint16 {
+	k, _ := sv.meta.Get(group)
+	if d, _ := sv.cfg.View.Current(); d != nil {
+		if e, listed := d.Node(sv.cfg.Self); listed && e.Incarnation == sv.cfg.Incarnation {
+			return max(k.Times, uint16(e.ReplicaIncarnation(group)))
+		}
+	}
+	return k.Times
+}
+
+var errReplaced = errors.New("its files are from before its last rebuild")
+
+// watchName returns errReplaced once the directory lists a later name for this node's replica of it. Package swarm does the
+// same for its replicas, whose names also change when they move.
+func (sv *Supervisor) watchName(ctx context.Context, group ident.SwarmID, _ *consensus.Group) error {
+	for IsDirectory(group) && ctx.Err() == nil {
+		viewed := sv.cfg.View.Changes()
+		if k, _ := sv.meta.Get(group); sv.LastTimes(group) > k.Times && !sv.IsLastCopy(group) {
+			return errReplaced
+		}
+		select {
+		case <-viewed:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
 // rebuild abandons a damaged replica and prepares for its successor. why is the damage.
 func (sv *Supervisor) rebuild(group ident.SwarmID, why error) error {
-	k := sv.RecordOf(group)
-	next := Record{Group: group, Times: k.Times + 1}
+	k, _ := sv.meta.Get(group)
+	next := Record{Group: group, Times: sv.LastTimes(group) + 1}
 	if next.Times == 0 {
 		return fault.New(fault.Internal, "rebuild replica of swarm "+group.String(),
 			"it was rebuilt %d times, which is the limit", k.Times)

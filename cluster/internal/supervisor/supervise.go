@@ -68,7 +68,7 @@ func (sv *Supervisor) Supervise(ctx context.Context, group ident.SwarmID, open f
 			err = nil
 		case errors.Is(err, ErrAccepted), errors.Is(err, ErrBestCopy):
 			err = forceNew(errors.Is(err, ErrAccepted))
-		case errors.Is(err, ErrDiverged), errors.Is(err, ErrForked):
+		case errors.Is(err, ErrDiverged), errors.Is(err, ErrForked), errors.Is(err, errReplaced):
 			err = sv.rebuild(group, err)
 		case opened: // damage on disk is found again when the replica reopens
 			sv.cfg.Logger.Error("replica has failed", "swarm", group, "err", err)
@@ -103,9 +103,9 @@ func (sv *Supervisor) runReplica(ctx context.Context, group ident.SwarmID, r Rep
 	defer running.Wait()
 	defer cancel()
 	running.Go(func() { r.Run(ctx) })
-	diverged := make(chan error, 2)
+	diverged := make(chan error, 3)
 	for _, watch := range []func(context.Context, ident.SwarmID, *consensus.Group) error{
-		sv.compare, sv.watchHistory,
+		sv.compare, sv.watchHistory, sv.watchName,
 	} {
 		running.Go(func() {
 			if err := watch(ctx, group, r.Raft()); err != nil {
@@ -178,7 +178,7 @@ func (sv *Supervisor) PrepareOpen(group ident.SwarmID) (Record, error) {
 	if ok || !sv.meta.Lost() {
 		return k, nil
 	}
-	k = sv.RecordOf(group)
+	k.Times = sv.LastTimes(group)
 	k.Wrote = there
 	if !there {
 		k.Times++
@@ -186,17 +186,6 @@ func (sv *Supervisor) PrepareOpen(group ident.SwarmID) (Record, error) {
 	}
 	defer sv.cfg.Reregister() // the directory may have a different count by now
 	return k, sv.meta.Put(k)
-}
-
-// RecordOf returns the record of a replica. If that may have been lost, it has the name that the directory lists.
-func (sv *Supervisor) RecordOf(group ident.SwarmID) Record {
-	k, ok := sv.meta.Get(group)
-	if d, _ := sv.cfg.View.Current(); d != nil && !ok && sv.meta.Lost() {
-		if e, listed := d.Node(sv.cfg.Self); listed && e.Incarnation == sv.cfg.Incarnation {
-			k.Times = uint16(e.ReplicaIncarnation(group))
-		}
-	}
-	return k
 }
 
 // RecordWrite must be called before the first write to a replica's log is acknowledged.

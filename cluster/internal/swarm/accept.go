@@ -100,7 +100,7 @@ func (svc *Service) forceNewSwarm(ctx context.Context, id ident.SwarmID, accepte
 			return err
 		}
 	}
-	if err := svc.sup.Meta().Put(supervisor.Record{Group: id, Times: svc.sup.RecordOf(id).Times + 1, Voter: true}); err != nil {
+	if err := svc.sup.Meta().Put(supervisor.Record{Group: id, Times: svc.sup.LastTimes(id) + 1, Voter: true}); err != nil {
 		return err
 	}
 	if err := consensus.ForceNewGroup(consensus.Config{Group: id, Self: svc.sup.ServerID(id), Dir: svc.sup.RaftDir(id),
