@@ -42,7 +42,7 @@ func signerRenewalProblems(set *directory.SignerSet) []Problem {
 func signerProblems(set *directory.SignerSet, d *directory.Directory, led bool, away []string,
 	ifLost string) []Problem {
 	start, until := "; start "+strings.Join(away, " or ")+ifLost, d.ValidUntil.Time().Add(directory.Grace)
-	if len(away) == 0 {
+	if ifLost == "" { // all nodes run, and report why a replica does not
 		start = ""
 	}
 	late := ": nodes cannot join, leave or move, and after " + until.UTC().Format("2006-01-02 15:04") +

@@ -63,7 +63,7 @@ func TestEveryDamageEndsWorkingOrWithARemedy(t *testing.T) {
 				}
 				t.Run(fmt.Sprintf("%d %s %s", nodes, kind, harm), func(t *testing.T) {
 					testenv.LongExcept(t, "1_segments_put_back", "1_segments_zeroed", "1_log_flipped",
-						"2_segments_truncated", "2_votes_missing", "3_tree_zeroed")
+						"2_segments_truncated", "2_all_data_missing", "3_tree_zeroed")
 					swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1, InviteOnly: true}, func(t *testing.T, w *swarmtest.World) {
 						a := prepareAccident(t, w, nodes)
 						a.strike(t, nodeFiles[kind], harm)
@@ -281,6 +281,9 @@ func (a *accident) judge(t *testing.T, destroyed bool) {
 	w := a.w
 	if problems := statusProblems(t, w, 0); problems != "" && !destroyed {
 		t.Errorf("got a loss: %s", problems)
+	}
+	if roster, err := w.Roster(patient(t)); err != nil || roster.Admitted() != 3 {
+		t.Fatalf("got roster %+v, %v, want three users", roster, err)
 	}
 	must(t, "change the directory", w.SetLimit(patient(t), "keep-days", 100))
 	if len(w.Nodes()) == 3 {

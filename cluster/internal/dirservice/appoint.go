@@ -198,6 +198,7 @@ func (svc *Service) AppointSigners(ctx context.Context, set *directory.SignerSet
 
 // recovery proposes the initial state of a recovered directory group.
 func (g *Replica) recovery(ctx context.Context) error {
+	g.svc.fetchLostRoster(ctx)
 	_, signed := g.svc.view.Current()
 	parts, err := dirstate.Recovery(unixms.Of(g.svc.now()), signed, g.svc.Roster(),
 		func(key [32]byte) [32]byte {

@@ -12,10 +12,12 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
+	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/safefile"
@@ -116,13 +118,26 @@ func (svc *Service) FetchRoster(ctx context.Context) {
 	if d, _ := svc.view.Current(); d == nil || d.Protocol() < 3 || svc.followsLog() {
 		return
 	}
+	svc.fetchRosterFrom(ctx, svc.view.SignerNodes())
+}
+
+// fetchLostRoster takes the roster from the other nodes' caches if this node has lost it. A recovery without it would
+// lock all users out.
+func (svc *Service) fetchLostRoster(ctx context.Context) {
+	if d, _ := svc.view.Current(); d.Params.InviteOnly() && svc.Roster().Serial == 0 {
+		svc.fetchRosterFrom(ctx, dirstate.Without(dirview.ActiveNodes(d), []ident.NodeID{svc.id}))
+	}
+}
+
+// fetchRosterFrom adopts a newer roster that two of the nodes have, or the only one.
+func (svc *Service) fetchRosterFrom(ctx context.Context, nodes []ident.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
-	signers, have := svc.view.SignerNodes(), svc.Roster().Serial
+	have := svc.Roster().Serial
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	votes := make(map[string]int)
-	for _, id := range signers {
+	for _, id := range nodes {
 		if id == svc.id {
 			continue
 		}
@@ -137,7 +152,7 @@ func (svc *Service) FetchRoster(ctx context.Context) {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if votes[string(b)]++; votes[string(b)] == min(2, len(signers)) {
+			if votes[string(b)]++; votes[string(b)] == min(2, len(nodes)) {
 				if r, err := admission.DecodeRoster(b); err == nil {
 					svc.adoptRoster(r)
 					cancel()

@@ -171,7 +171,7 @@ func (sv *Supervisor) PrepareOpen(group ident.SwarmID) (Record, error) {
 	there := Exists(log)
 	switch {
 	case !there && (k.Wrote || !ok && sv.meta.Lost() && !sv.othersCanRebuild(group)):
-		return k, fault.New(fault.Corrupt, "open replica of swarm "+group.String(), "its log is missing: %s", log)
+		return k, fault.New(fault.Corrupt, "open replica", "its log is missing: %s", log)
 	case k.Rebuilding() && !sv.joins(group) && !sv.IsDegraded(group):
 		sv.SetDegraded(group, "its replica here was damaged and is rebuilt from the others")
 	}
