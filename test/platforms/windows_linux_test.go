@@ -51,6 +51,10 @@ func TestWindows(t *testing.T) {
 		w.passes(t, "cluster/internal/mailstore", "Snapshot|Restore")
 	})
 
+	t.Run("stores are small and are repaired", func(t *testing.T) {
+		w.passes(t, "cluster/internal/mailstore", "Small|Trimmed|Vital|SetAside|PeerIsDown")
+	})
+
 	cluster := swarmtest.Start(t, node.EmbeddedConfig{Nodes: 3, Swarms: 1})
 	link := cluster.ClusterFile().Link().String()
 	alice, bob := sessionctl.with("--profile", "alice"), built(t, runtime.GOARCH, "sessionctl")

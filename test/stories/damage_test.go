@@ -62,8 +62,8 @@ func TestEveryDamageEndsWorkingOrWithARemedy(t *testing.T) {
 					continue
 				}
 				t.Run(fmt.Sprintf("%d %s %s", nodes, kind, harm), func(t *testing.T) {
-					testenv.LongExcept(t, "1_segments_put_back", "1_segments_zeroed", "1_log_flipped",
-						"2_segments_truncated", "2_all_data_missing", "3_tree_zeroed")
+					testenv.LongExcept(t, "1_segments_put_back", "1_segments_missing", "1_segments_zeroed",
+						"1_log_flipped", "2_segments_truncated", "2_all_data_missing", "3_tree_zeroed")
 					swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1, InviteOnly: true}, func(t *testing.T, w *swarmtest.World) {
 						a := prepareAccident(t, w, nodes)
 						a.strike(t, nodeFiles[kind], harm)
@@ -256,7 +256,7 @@ func (a *accident) followRemedies(t *testing.T) (done []string) {
 			done = append(done, swarm[0])
 			id, _ := strconv.Atoi(swarm[1])
 			err := a.w.AcceptCopy(patient(t), len(a.w.Nodes())-1, ident.SwarmID(id))
-			if text = fmt.Sprint(err); !says("swarmd backup restore") {
+			if !strings.Contains(fmt.Sprint(err), "swarmd backup restore") {
 				must(t, "accept", err)
 				break
 			}
