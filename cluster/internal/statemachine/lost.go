@@ -16,6 +16,8 @@ type Lost struct {
 
 // Forget removes envelopes as if they had never been stored, without reading them. lost is in the order of its keys.
 // It is no command, so only the last copy of a swarm may call it.
+//
+// Authorities and heads stay. A certificate takes the rest of its log with it, which could pass for an older chain.
 func (m *Machine) Forget(lost []Lost) {
 	slots := make(map[ident.Slot]bool)
 	for len(lost) > 0 {
@@ -54,17 +56,60 @@ func (m *Machine) forgetIn(box *mailbox, lost []Lost) {
 			copy(e.key[:], k[ownerSize+2:])
 		}
 	})
+	certs := box.head(envelope.Certs).count
 	body := make([]byte, envelope.MaxBody) // only its length counts
 	for _, l := range lost {
 		_, ns, seq, _ := splitMailKey(l.Key)
 		e := known[string(l.Key)]
 		e.body = body[:l.Size-mailHeader]
-		m.remove(box, ns, seq, e)
-		if d, ok := m.dup(box.owner, e.hash); ok {
-			m.forget(box, e.hash, d) // so that a device can store it again
-		}
+		m.erase(box, ns, seq, e)
+	}
+	if box.head(envelope.Certs).count < certs {
+		m.forgetCerts(box)
 	}
 	m.save(box)
+}
+
+// forgetCerts empties a certificate log that has only readable envelopes.
+func (m *Machine) forgetCerts(box *mailbox) {
+	m.eachIn(TableDup, box.owner.key(), func(k, v []byte) {
+		d, _ := decodeDup(v)
+		if d.ns != envelope.Certs {
+			return
+		}
+		if e, ok := m.mail(box.owner, d.ns, d.seq); ok {
+			m.erase(box, d.ns, d.seq, &e)
+		}
+	})
+}
+
+// erase removes an envelope and its hash, so that a device can store it again.
+func (m *Machine) erase(box *mailbox, ns envelope.Namespace, seq envelope.Seq, e *mail) {
+	m.remove(box, ns, seq, e)
+	if d, ok := m.dup(box.owner, e.hash); ok {
+		m.forget(box, e.hash, d)
+	}
+}
+
+// skipsLostCommit reports whether the commits above after have a gap or lack the newest one. Members would take the
+// latter for a restored log, and return to the keys of a removed member.
+func (v *View) skipsLostCommit(box *mailbox, after envelope.Seq) bool {
+	log := box.head(envelope.GroupLog)
+	if box.group == nil || uint64(log.count) >= box.group.index || after >= log.seq {
+		return false
+	}
+	if after == 0 {
+		return true
+	}
+	var last uint64
+	for e := range v.liveEnvelopes(box.owner, []envelope.Namespace{envelope.GroupLog}, after) {
+		c, err := envelope.DecodeCommit(e.Body)
+		if err != nil || last != 0 && c.Index != last+1 {
+			return true
+		}
+		last = c.Index
+	}
+	return last != box.group.index
 }
 
 // recomputeDigest sets a slot's digest from its envelopes. That of a lost envelope cannot be subtracted, because no

@@ -2,6 +2,7 @@ package statemachine
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -200,6 +201,9 @@ func (x *run) retrieve(op envelope.Retrieve) (envelope.Result, *fault.Error) {
 		if err := mayRead(x.party, ns, x.box); err != nil {
 			return envelope.Result{}, err
 		}
+	}
+	if slices.Contains(op.Namespaces, envelope.GroupLog) && x.skipsLostCommit(x.box, op.After) {
+		return envelope.Result{}, fault.New(fault.Invalid, "read group log", envelope.LostCommits)
 	}
 	p := x.View.page(x.box, op.Namespaces, op.After, limit(int(op.MaxCount), envelope.MaxPageCount),
 		limit(int(op.MaxBytes), envelope.MaxPage), x.space)
