@@ -42,7 +42,7 @@ type Pending struct {
 type changePlan struct {
 	kind     CertKind
 	g        ident.Generation
-	prev     *Cert    // nil: genesis
+	prev     *Cert    // nil: genesis, or the certificates are lost
 	ask      *certKey // nil: genesis, recover
 	root     *Root    // nil: rotate
 	devices  []Device
@@ -308,6 +308,9 @@ func (s *State) build(rng io.Reader, plan changePlan, now time.Time) (*Change, e
 	defer gs.wipe()
 	created := unixms.Of(now)
 	var prevHash [32]byte
+	if plan.kind == CertRecover {
+		prevHash = unknownPrev
+	}
 	if plan.prev != nil {
 		prevHash = plan.prev.Hash()
 		if !plan.prev.ahead(created) {

@@ -53,7 +53,10 @@ func (p *Params) SetRestoredAt(t unixms.Time) {
 // lossesShift is the position of Params.Losses in optionChosen. Earlier releases ignore these bits.
 const lossesShift = 4
 
-// Losses counts, modulo 4096, how often the only replica of a swarm has lost data.
+// LossesModulus is the value at which Params.Losses wraps around.
+const LossesModulus = 1 << (16 - lossesShift)
+
+// Losses counts how often the only replica of a swarm has lost data.
 func (p Params) Losses() uint16 { return p.Options[optionChosen] >> lossesShift }
 
 // SetLosses sets the result of Losses.

@@ -156,6 +156,7 @@ const (
 	FileGone           ID = "file-gone"
 	GroupForked        ID = "group-forked"
 	GroupKeysUnknown   ID = "group-keys-unknown"
+	GroupLogLost       ID = "group-log-lost"
 	GroupKeysLost      ID = "group-keys-lost"
 	GroupKeysRequested ID = "group-keys-requested"
 )

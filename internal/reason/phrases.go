@@ -40,6 +40,7 @@ var phrases = []struct {
 	{"the nodes return a group log that differs", GroupForked},
 	{"the nodes return a different group log", GroupForked},
 	{"the cluster does not know the group's current keys", GroupKeysUnknown},
+	{"has lost a part of the group's log", GroupLogLost},
 	{"and the group has no other admin", GroupKeysLost},
 	{"the admins were asked to admit the account again", GroupKeysRequested},
 	{"this cluster keeps one copy", OneCopy},

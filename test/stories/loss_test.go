@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/internal/webpush/pushtest"
 )
 
@@ -80,5 +81,99 @@ func TestRunningDevicesStoreAgainAfterEachLoss(t *testing.T) {
 		phone := alice.recoversOn(t, w, "phone")
 		time.Sleep(time.Minute)
 		phone.wantTexts(t, g, "You created the group “band”", "You invited bob", "You added bob", "read", "waiting")
+	})
+}
+
+// doubleFaultStory plays a story in which lose destroys every envelope and its spare.
+func doubleFaultStory(t *testing.T, story func(t *testing.T, w *swarmtest.World, lose func())) {
+	testenv.Slow(t)
+	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *swarmtest.World) {
+		w.Honest = false
+		story(t, w, func() { loseFiles(t, w, "segments", "parity", "mailboxes.db") })
+	})
+}
+
+func TestOnlyACurrentDeviceStoresLostCertificatesAgain(t *testing.T) {
+	doubleFaultStory(t, func(t *testing.T, w *swarmtest.World, lose func()) {
+		alice, bob := create(t, w, "alice"), create(t, w, "bob")
+		alice.knows(t, bob)
+		aliceID := alice.id()
+		laptop, stolen := alice.join(t, w, "laptop"), alice.join(t, w, "stolen")
+		alice.claims(t, "alice")
+		quit(t, laptop, stolen)
+		must(t, "revoke", alice.Device(stolen.device).Revoke(patient(t)))
+		quit(t, alice)
+		lose()
+
+		stolen.reopen(t)
+		laptop.reopen(t)
+		stranger := create(t, w, "stranger")
+		time.Sleep(time.Minute)
+		bob.writes(t, aliceID, "from a contact")
+		stranger.writes(t, aliceID, "from a stranger")
+		time.Sleep(time.Minute)
+		alice.reopen(t)
+		time.Sleep(6 * time.Minute)
+		for _, d := range []*device{alice, laptop} {
+			d.wantTexts(t, bob.id(), "from a contact")
+			d.wantTexts(t, stranger.id(), "from a stranger")
+		}
+		stolen.wantTexts(t, bob.id())
+		stolen.wantTexts(t, stranger.id())
+		stranger.finds(t, "alice", alice)
+		if contacts, err := alice.recoversOn(t, w, "phone").Contacts(t.Context()); err != nil || len(contacts) != 1 {
+			t.Errorf("the restored account has contacts %v, %v, want Bob", contacts, err)
+		}
+	})
+}
+
+func TestPhraseRecoversAnAccountWithoutCertificates(t *testing.T) {
+	testenv.Long(t)
+	doubleFaultStory(t, func(t *testing.T, w *swarmtest.World, lose func()) {
+		alice, bob := create(t, w, "alice"), create(t, w, "bob")
+		befriend(t, alice, bob)
+		quit(t, alice)
+		lose()
+		_, _, err := client.Restore(patient(t), config(t, w, "phone"), alice.words, client.RestoreOptions{})
+		if err == nil || !strings.Contains(err.Error(), "--no-wait") {
+			t.Fatalf("restore with approval: got %v, want the advice to use --no-wait", err)
+		}
+		phone := alice.recoversOn(t, w, "phone")
+		bob.writes(t, phone.id(), "welcome back")
+		phone.gets(t, "welcome back")
+	})
+}
+
+func TestGroupWithALostLogKeepsItsMembersAndAdmitsNone(t *testing.T) {
+	testenv.Long(t)
+	doubleFaultStory(t, func(t *testing.T, w *swarmtest.World, lose func()) {
+		alice, bob, removed := create(t, w, "alice"), create(t, w, "bob"), create(t, w, "removed")
+		bob.knows(t, alice)
+		removed.knows(t, alice)
+		g := alice.founds(t, bob)
+		must(t, "add", alice.Group(g).Add(patient(t), 0, removed.id()))
+		removed.sees(t, g, "in", joined(3))
+		quit(t, removed)
+		must(t, "remove", alice.Group(g).Remove(patient(t), removed.id()))
+		bob.sees(t, g, "two are left", joined(2))
+		lose()
+		removed.reopen(t)
+		time.Sleep(8 * time.Minute)
+		const remedy = "create a new group"
+		if got := alice.notices(t); !strings.Contains(strings.Join(got, "\n"), remedy) {
+			t.Errorf("got notices %q, want one with %q", got, remedy)
+		}
+		alice.writes(t, g, "secret")
+		bob.gets(t, "secret")
+
+		dave := create(t, w, "dave")
+		dave.knows(t, alice)
+		must(t, "add", alice.Group(g).Add(patient(t), 0, dave.id()))
+		dave.sees(t, g, "it is told", func(g client.Group) bool { return strings.Contains(g.Warning, remedy) })
+		dave.writes(t, alice.founds(t, dave), "hello")
+		alice.gets(t, "hello")
+		if got := removed.texts(t, g.String()); slices.Contains(got, "secret") {
+			t.Errorf("the removed member has %q", got)
+		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/notify"
@@ -188,7 +189,9 @@ func (c *Core) checkRestore(ctx context.Context) error {
 		notice := Event{Kind: EventNotice, Text: restoreNotice, Reason: reason.Of(reason.ClusterRestored)}
 		if damaged && stated != lostMail {
 			notice = Event{Kind: EventNotice, Text: damageNotice, Reason: reason.Of(reason.ClusterDamaged)}
-			stated = lostMail
+			if found != lostKeys { // otherwise keys were undone too, and new ones have to wait
+				stated = lostMail
+			}
 		}
 		found = max(found, stated)
 		if len(tx.Meta(store.MetaUnchecked)) > 0 {
@@ -222,6 +225,8 @@ func (c *Core) checkRestore(ctx context.Context) error {
 		} else if found == lostKeys {
 			return c.explainLostKeys(ctx)
 		}
+	} else if err := c.repairKeys(ctx); err != nil {
+		return err
 	}
 	// Certificates that were stored again have new sequence numbers, on which writes are conditional.
 	if _, err := c.catchUp(ctx, 0); err != nil {
@@ -274,15 +279,17 @@ func (c *Core) explainLostKeys(ctx context.Context) error {
 // KeysLost reports whether the mailbox does not accept this device, and its journal has not changed that.
 func KeysLost(tx *store.Tx) bool { return tx.Number(store.MetaRestoring) > restoringKeys }
 
-// noteDamage records the directory's count of losses, and reports whether it has changed since an earlier connection.
-// Call it before noteDirectory.
+// noteDamage records the directory's count of losses, and reports whether it has risen since an earlier connection.
+// A restore can lower it. Call it before noteDirectory.
 func (c *Core) noteDamage(tx *store.Tx) bool {
 	d := c.Net.Directory()
 	if d == nil || uint64(d.Params.Losses()) == tx.Number(store.MetaLosses) {
 		return false
 	}
-	tx.SetNumber(store.MetaLosses, uint64(d.Params.Losses()))
-	return tx.Number(store.MetaAdminSets) != 0
+	was, now := tx.Number(store.MetaLosses), uint64(d.Params.Losses())
+	tx.SetNumber(store.MetaLosses, now)
+	risen := (now-was)%directory.LossesModulus < directory.LossesModulus/2
+	return risen && tx.Number(store.MetaAdminSets) != 0
 }
 
 // noteDirectory records the restore that the directory states, and returns the loss that it implies if this

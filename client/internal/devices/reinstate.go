@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // reinstate recovers the account with its current devices on a restored cluster, when no device can replay
@@ -37,4 +38,22 @@ func (c *Manager) reinstate(ctx context.Context, root *account.Root, noWait bool
 		return err
 	}
 	return c.noteRecovery()
+}
+
+// headOfLostCerts returns the head of a certificate log that was found empty. Errors: NotFound (there is no such
+// account), Stale (noWait is not set), Unavailable.
+func (c *Manager) headOfLostCerts(ctx context.Context, noWait bool) (envelope.Seq, error) {
+	resp, _, err := c.core.Request(ctx, core.PurposeInbox, &envelope.Request{Mailbox: c.core.Mailbox,
+		Ops: []envelope.Op{envelope.Info{}}}, nil)
+	switch {
+	case err != nil && !core.IsGone(err):
+		return 0, err
+	case err != nil, resp.CertsHead == 0:
+		return 0, fault.New(fault.NotFound, "restore account", "cluster %q has no account of this phrase",
+			c.core.Cluster.Name).Because(reason.NoAccountOfPhrase)
+	case !noWait:
+		return 0, fault.New(fault.Stale, "restore account", "the cluster has lost the account's keys: bring one of its "+
+			"devices online and try again or, if none is left, recover the account instead (--no-wait)")
+	}
+	return resp.CertsHead, nil
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
@@ -34,9 +33,11 @@ func (c *Manager) restore(ctx context.Context, root *account.Root,
 	if err != nil {
 		return false, err
 	}
+	var lostHead envelope.Seq
 	if len(account.OpenCerts(c.core.Me, certs)) == 0 {
-		return false, fault.New(fault.NotFound, "restore account", "cluster %q has no account of this phrase",
-			c.core.Cluster.Name).Because(reason.NoAccountOfPhrase)
+		if lostHead, err = c.headOfLostCerts(ctx, o.NoWait); err != nil {
+			return false, err
+		}
 	}
 	if chain, _ := account.ChainOfLog(c.core.Me, account.OpenCerts(c.core.Me, certs)); chain.Deleted() {
 		return false, people.ErrDeleted("restore account", c.core.Me)
@@ -55,6 +56,9 @@ func (c *Manager) restore(ctx context.Context, root *account.Root,
 		s.LearnCerts(certs)
 		g = s.G()
 		_, pending = s.Pending()
+		if lostHead != 0 && g == 0 {
+			return s.RecoverWithoutCerts(rand.Reader, root, c.generationOfNow(), lostHead, c.core.Net.Now())
+		}
 		return nil
 	})
 	if err != nil {

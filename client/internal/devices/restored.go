@@ -49,6 +49,9 @@ func (c *Manager) Awaited(tx *store.Tx) (out []ident.DeviceID) {
 // lostGenerations returns a number that no generation undone by a restore has reached, or 0 if there can be none.
 // Contacts accept a recovery only above the generation that they know.
 func (c *Manager) lostGenerations() (g ident.Generation) {
+	if d := c.core.Net.Directory(); d != nil && d.Params.Losses() != 0 {
+		return c.generationOfNow() // a device may have stored only a part of the lost certificates again
+	}
 	head := c.core.LastCertAt()
 	c.core.View(func(tx *store.Tx) error {
 		if head < c.core.RestoreTime(tx) {

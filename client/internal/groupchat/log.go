@@ -92,6 +92,10 @@ func (w *worker) fetchAll(ctx context.Context, key account.Signer, ns envelope.N
 	}
 }
 
+var errLostCommits = fault.New(fault.Corrupt, "read group log",
+	"the cluster has lost a part of the group's log to a damaged disk, so nobody can join: "+
+		"an admin has to create a new group")
+
 func (w *worker) fetchPage(ctx context.Context, key account.Signer, ns envelope.Namespace, after,
 	head envelope.Seq) (page envelope.Result, err error) {
 	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
@@ -99,6 +103,10 @@ func (w *worker) fetchPage(ctx context.Context, key account.Signer, ns envelope.
 	r := &envelope.Request{Mailbox: w.mailbox, MinSeq: head,
 		Ops: []envelope.Op{envelope.Retrieve{Namespaces: []envelope.Namespace{ns}, After: after}}}
 	resp, _, err := w.c.core.Request(ctx, core.PurposeInbox, r, key)
+	if refusal, ok := errors.AsType[*fault.Error](err); ok && refusal.Detail == envelope.LostCommits {
+		w.c.core.Net.Elsewhere(w.mailbox) // one replica of several may lie
+		return page, errLostCommits
+	}
 	if err != nil {
 		return page, err
 	}

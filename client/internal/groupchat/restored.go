@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -166,6 +167,14 @@ func (w *worker) settleLog(ctx context.Context, l *lag) (settled bool, err error
 		return true, w.repeatNotes(ctx)
 	}
 	key, log, err := w.fetchWithAnyKey(ctx, own)
+	if errors.Is(err, errLostCommits) && w.c.core.NowMS().Sub(l.since) >= replayPatience { // several replicas had their turn
+		if err := w.repeatNotes(ctx); err != nil {
+			return false, err
+		}
+		return true, w.note(func(_ *store.Tx, fx *core.Effects, g *group) {
+			w.c.emitNotice(fx, g, errLostCommits.Detail, reason.Of(reason.GroupLogLost))
+		})
+	}
 	if err != nil {
 		return false, err
 	}

@@ -257,6 +257,10 @@ func (c *People) learnPerson(tx *store.Tx, fx *core.Effects, id ident.AccountID,
 		p.CertsHead = pub.Head // the head may decrease, but the chain never shrinks
 	}
 	if p.Certs == nil {
+		if d := c.core.Net.Directory(); d != nil && d.Params.Losses() != 0 {
+			return fault.New(fault.Unavailable, "look up "+core.Short(id),
+				"the cluster has lost the account's keys: one of its devices has to come online")
+		}
 		return fault.New(fault.NotFound, "look up "+core.Short(id), "the account has no certificate")
 	}
 	if r := BestRecord(id, p.Certs, pub.Days, pub.Now); r != nil && (p.DayKey == nil ||

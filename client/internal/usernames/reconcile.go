@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -100,12 +102,30 @@ func (n *Names) reconcile(ctx context.Context, h *Holding, progress func(done, t
 			return e, err
 		}
 		resp, _, err := n.core.Request(ctx, core.PurposeSend, r, key)
+		if act == create && h.owned() && errors.Is(err, fault.Stale) {
+			n.refill(ctx, h)
+		}
 		if ctx.Err() != nil {
 			return e, ctx.Err()
 		}
 		written, refusal = 0, err
 		if err == nil {
 			written = resp.Results[len(resp.Results)-1].Seq
+		}
+	}
+}
+
+// refill stores a record in a mailbox that has lost it to a damaged disk, and has kept one of h's keys as its authority.
+// The caller reads the result.
+func (n *Names) refill(ctx context.Context, h *Holding) {
+	for _, key := range slices.Backward(h.keys) {
+		lost := entry{stored: new(envelope.Envelope), record: &username.Record{Authority: key.signer().Public()}}
+		r, err := n.replaceRequest(h, lost)
+		if err == nil {
+			_, _, err = n.core.Request(ctx, core.PurposeSend, r, key.signer())
+		}
+		if !errors.Is(err, fault.Denied) {
+			return
 		}
 	}
 }

@@ -166,6 +166,7 @@ var reasonMessages = map[reason.ID]string{
 		"Changes may be hidden from you; ask other members what they see"),
 	reason.GroupKeysUnknown: msg("The server does not know the current keys of the group. Messages wait until an " +
 		"admin is online"),
+	reason.GroupLogLost: msg("The server has lost a part of this group, so nobody can join. An admin has to create a new group"),
 	reason.GroupKeysLost: msg("None of your reachable devices has the keys of this group, and it has no other " +
 		"admin. Only a device that still has them can restore access"),
 	reason.GroupKeysRequested: msg("None of your reachable devices has the keys of this group. The admins were " +
