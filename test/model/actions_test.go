@@ -139,6 +139,7 @@ var actions = []*action{
 	control("shrink", classNodes, 1, shrinkCluster, spareNode),
 	control("lose", classNodes, 1, loseNode, spareNode),
 	control("lose-others", classNodes, 1, loseOtherNodes, fullCopy),
+	control("damage", classNodes, 1, damageDisk, healthyNode, oneOf(sortedKeys(repairable)...)),
 	control("sleep", scriptsOnly, 0, sleep, duration()),
 	control("downtime", classDays, 4, passDowntime, duration("7h", "20h", "30h", "3d")),
 	control("downtime", classMonths, 1, passDowntime, duration("10d", "15d", "31d", "100d")),
@@ -146,6 +147,7 @@ var actions = []*action{
 	control("keep-days", scriptsOnly, 0, setKeepDays, param{"DAYS", parseNumber, always()}),
 	control("backup", classRestores, 4, takeBackup, backupKind),
 	control("restore", classRestores, 3, restoreBackup, savedBackup),
+	control("destroy", classRestores, 2, destroySegments, singleNode),
 	control("reckless", scriptsOnly, 0, ignoreWarnings, anyDevice),
 	operation("reinstate", scriptsOnly, 0, reinstateAccount, anyDevice),
 
