@@ -375,3 +375,14 @@ func (x *step) wake() {
 	x.events = append(x.events, statemachine.Event{Kind: statemachine.AuthorityChanged, Mailbox: x.b.id,
 		Authority: x.b.authority})
 }
+
+// lacksCommits reports whether the removal of an idle group has begun with commits that a reader wants.
+func (x *step) lacksCommits(after envelope.Seq) bool {
+	left := uint64(0)
+	for _, e := range x.b.mail {
+		if e.Namespace == envelope.GroupLog {
+			left++
+		}
+	}
+	return left < x.b.group.last.Index && (after == 0 || left == 0 && after < x.b.heads[envelope.GroupLog])
+}

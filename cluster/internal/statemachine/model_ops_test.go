@@ -190,6 +190,9 @@ func (x *step) retrieve(op envelope.Retrieve) (res envelope.Result, err *fault.E
 			return res, err
 		}
 	}
+	if x.reads && slices.Contains(op.Namespaces, envelope.GroupLog) && x.lacksCommits(op.After) {
+		return res, kindError(fault.Invalid)
+	}
 	maxCount, maxBytes := int(op.MaxCount), int(op.MaxBytes)
 	if maxCount == 0 {
 		maxCount = envelope.MaxPageCount

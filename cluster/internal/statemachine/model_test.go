@@ -105,7 +105,7 @@ func (m *model) request(r *envelope.Request,
 	if ferr != nil {
 		return answer(envelope.Refuse(ferr), live)
 	}
-	x := &step{m: m, who: who, cap: cap, whole: r.Mode == envelope.All}
+	x := &step{m: m, who: who, cap: cap, whole: r.Mode == envelope.All, reads: r.ReadOnly()}
 	switch {
 	case live != nil:
 		x.b = live.copy()
@@ -236,6 +236,7 @@ type step struct {
 	retry   bool
 	changed bool
 	whole   bool
+	reads   bool   // the request changes nothing
 	log     string // what the operation before did to a group's log: "", "again", "new"
 	events  []statemachine.Event
 

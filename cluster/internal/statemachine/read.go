@@ -202,7 +202,8 @@ func (x *run) retrieve(op envelope.Retrieve) (envelope.Result, *fault.Error) {
 			return envelope.Result{}, err
 		}
 	}
-	if slices.Contains(op.Namespaces, envelope.GroupLog) && x.skipsLostCommit(x.box, op.After) {
+	// A write must have the same effect on replicas of earlier releases, which lack this check.
+	if x.readOnly && slices.Contains(op.Namespaces, envelope.GroupLog) && x.skipsLostCommit(x.box, op.After) {
 		return envelope.Result{}, fault.New(fault.Invalid, "read group log", envelope.LostCommits)
 	}
 	p := x.View.page(x.box, op.Namespaces, op.After, limit(int(op.MaxCount), envelope.MaxPageCount),

@@ -186,13 +186,14 @@ type run struct {
 	*View
 	m          *Machine // nil: a read outside of the log
 	id         ident.MailboxID
-	box        *mailbox                 // nil: no such mailbox
-	party                               // the signer
-	fresh      bool                     // box was made by this request, and has no authority yet
-	born       bool                     // box was made by this request
-	genesisKey [32]byte                 // born: the authority that the genesis names
-	certsSeen  bool                     // the request's certificate is in the log already: this is a retry
-	whole      bool                     // mode all
+	box        *mailbox // nil: no such mailbox
+	party               // the signer
+	fresh      bool     // box was made by this request, and has no authority yet
+	born       bool     // box was made by this request
+	genesisKey [32]byte // born: the authority that the genesis names
+	certsSeen  bool     // the request's certificate is in the log already: this is a retry
+	whole      bool     // mode all
+	readOnly   bool
 	change     envelope.AuthorityChange // the request's change to an account's authority; 0: none
 	appended   appended                 // the previous operation's effect on the log
 	dirty      bool                     // box changed
@@ -295,7 +296,7 @@ func (x *run) prepare(r *envelope.Request, change *envelope.SetAuthority) *fault
 
 // perform runs the operations. If it returns false, the caller must roll them all back.
 func (x *run) perform(r *envelope.Request) (*envelope.Response, bool) {
-	x.whole = r.Mode == envelope.All
+	x.whole, x.readOnly = r.Mode == envelope.All, r.ReadOnly()
 	resp := &envelope.Response{Failed: -1}
 	for i, op := range r.Ops {
 		var saved mailbox
