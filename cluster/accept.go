@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 
+	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -21,13 +22,13 @@ type Copy struct {
 	Mailboxes uint64 // as of the last flush, like Envelopes; the log may hold more
 	Envelopes uint64
 	Others    []ReplicaStatus // the end of the log of each other replica that answers
-	Damage    string          // why the replica is stopped; empty if it is not
+	Damage    string          // the known damage; empty if there is none
 }
 
 // AcceptCopy restarts a swarm that has no leader from this node's copy. The other replicas are rebuilt from
 // it, so anything that it lacks is lost. With dryRun it only describes the copy.
 //
-// Errors: NotFound (no replica here), Denied (the swarm has a leader), Corrupt (the copy is unreadable),
+// Errors: NotFound (no replica here), Denied (the swarm has a leader, or a better copy than this stopped one), Corrupt (the copy is unreadable),
 // Unavailable.
 func (n *Node) AcceptCopy(ctx context.Context, id ident.SwarmID, dryRun bool) (*Copy, error) {
 	op := "accept copy of swarm " + id.String()
@@ -59,8 +60,11 @@ func (n *Node) AcceptCopy(ctx context.Context, id ident.SwarmID, dryRun bool) (*
 			c.Others = append(c.Others, s)
 		}
 	}
-	switch {
+	switch best := others.bestCopy(); {
 	case dryRun:
+	case r == nil && best.Last > 0 && !best.end().Before(consensus.Position{Term: c.Term, Index: c.Entry}):
+		err = fault.New(fault.Denied, op, "it is damaged, and node %s has all its entries: accept the copy there",
+			best.Node.Short())
 	case r == nil:
 		err = n.sup.AcceptStopped(ctx, id)
 	case !r.Accept():

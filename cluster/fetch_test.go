@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/starling-swarm/starling/cluster/internal/mailstore"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/testenv"
@@ -154,6 +156,36 @@ func TestOnlyMembersOfASwarmFetchItsRecords(t *testing.T) {
 					t.Errorf("member %t: got %v", member, err)
 				}
 			}
+		}
+	})
+}
+
+// There are more of them than one request names.
+func TestFollowerFetchesManySmallMessages(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		const count, size = 2*mailstore.MaxReferences + 100, 600
+		var sent atomic.Int64
+		c, leader, behind := startWithLaggard(t, 2, 0, func(m proto.Message) {
+			if _, ok := m.(*pb.RecordsResponse); ok {
+				sent.Add(int64(proto.Size(m)))
+			}
+		})
+		m := newMailbox("alice")
+		m.genesis(t, leader.node)
+		for i := range count {
+			store := envelope.Store{Namespace: envelope.Sync, TTL: 3600, Body: append(body(i), make([]byte, size)...)[:size]}
+			if err := m.do(t, leader.node, m.own, 0, store).Err(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.snapshot(t)
+		behind.start()
+		c.waitReady()
+		got, want := behind.node.swarms.Replica(1).Raft().Snapshot(), leader.node.swarms.Replica(1).Raft().Snapshot()
+		if got.Size != want.Size || sent.Load() < count*size || sent.Load() > count*size*12/10 {
+			t.Errorf("got snapshot %+v after %d bytes of records, want %+v after about %d", got, sent.Load(), want, count*size)
 		}
 	})
 }

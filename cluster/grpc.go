@@ -244,13 +244,15 @@ func (s replicaServer) Outline(q *pb.OutlineRequest, out grpc.ServerStreamingSer
 
 func (s replicaServer) Records(q *pb.RecordsRequest, out grpc.ServerStreamingServer[pb.RecordsResponse]) error {
 	from, _ := rpc.PeerOf(out.Context())
-	r, err := s.n.swarms.ReplicaForMember(from, ident.SwarmID(q.GetSwarm()))
-	if err != nil {
-		return err
-	}
 	return wire.SendRecords(out, func(row func([]byte) error) error {
-		return r.Store().Records(q.GetReferences(), q.GetHeaders(), row)
+		return s.n.swarms.Records(from, ident.SwarmID(q.GetSwarm()), q.GetReferences(), q.GetHeaders(), row)
 	})
+}
+
+func (s replicaServer) ConfirmLoss(ctx context.Context, q *pb.ConfirmLossRequest) (*pb.ConfirmLossResponse, error) {
+	from, _ := rpc.PeerOf(ctx)
+	signature, err := s.n.swarms.ConfirmLoss(from, q.GetCommand())
+	return &pb.ConfirmLossResponse{Signature: signature[:]}, err
 }
 
 type notificationServer struct {

@@ -4,11 +4,15 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/swarm"
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
@@ -130,4 +134,118 @@ func (n *testNode) acceptLoss(t *testing.T, text string) {
 	if _, err := n.node.AcceptCopy(t.Context(), 1, false); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// flipInLog damages the entry of a node's log that has some bytes.
+func (n *testNode) flipInLog(t *testing.T, part []byte) {
+	t.Helper()
+	for _, path := range n.mailFiles(t, "../raft/log/*.wal") {
+		b, err := os.ReadFile(path)
+		if at := bytes.Index(b, part); at >= 0 {
+			b[at] ^= 1
+			if err := errors.Join(err, os.WriteFile(path, b, 0o600)); err != nil {
+				t.Fatal(err)
+			}
+			return
+		}
+	}
+	t.Fatal("the log has no such entry")
+}
+
+func TestTwoReplicasSurviveTwoFaults(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	remove := func(t *testing.T, path string) {
+		if err := os.RemoveAll(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// Photo 0 has expired, but neither node has flushed that. Photo 1 is in the second segment.
+	for name, test := range map[string]struct {
+		harm         func(t *testing.T, a, b *testNode)
+		accept, lost bool
+	}{
+		"expired mail on both": {harm: func(t *testing.T, a, b *testNode) {
+			spoilAt(t, a.mailFiles(t, "segments/*")[0], 100_000)
+			spoilAt(t, b.mailFiles(t, "segments/*")[0], 600_000)
+		}},
+		"a bit of a log, and the other's segment": {harm: func(t *testing.T, a, b *testNode) {
+			a.flipInLog(t, body(0))
+			remove(t, b.mailFiles(t, "segments/*")[1])
+		}},
+		"a whole log, and the other's segment": {accept: true, harm: func(t *testing.T, a, b *testNode) {
+			remove(t, a.mailFiles(t, "../raft/log")[0])
+			remove(t, b.mailFiles(t, "segments/*")[1])
+		}},
+		"a whole replica, and the other's segment": {accept: true, lost: true, harm: func(t *testing.T, a, b *testNode) {
+			remove(t, filepath.Join(a.cfg.Dir, "swarms"))
+			remove(t, b.mailFiles(t, "segments/*")[1])
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			testenv.Bubble(t, func(t *testing.T) {
+				c := startForPhotos(t, 2, nil)
+				a, b, m := c.nodes[0], c.nodes[1], newMailbox("alice")
+				for i, life := range []time.Duration{time.Minute, 24 * time.Hour} {
+					uploadPhotos(t, a.node, i, i+1, life)
+					c.snapshot(t)
+				}
+				m.genesis(t, a.node)
+				m.send(t, a.node, 0)
+				time.Sleep(90 * time.Second)
+				a.crash()
+				b.crash()
+				test.harm(t, a, b)
+				for _, n := range c.nodes {
+					n.start()
+					time.Sleep(15 * time.Second)
+				}
+				if test.accept {
+					if _, err := a.node.AcceptCopy(t.Context(), 1, false); err == nil {
+						t.Fatal("the worse copy was accepted")
+					}
+					if _, err := b.node.AcceptCopy(t.Context(), 1, false); err != nil {
+						t.Fatal(err)
+					}
+				}
+				time.Sleep(time.Minute)
+				c.waitReady()
+				c.holds(t, m, 1)
+				for _, n := range c.nodes {
+					d, _ := n.node.Directory()
+					if missing := missingChunks(t, n.node, 1, 2); (missing > 0) != test.lost || (d.Params.Losses() == 1) != test.lost {
+						t.Errorf("got %d chunks missing and %d losses in the directory", missing, d.Params.Losses())
+					}
+				}
+				d, _ := a.node.Directory()
+				lie := dirstate.Encode(dirstate.NewLoss(b.cfg.Identity, d, 1, true))
+				if _, err := a.node.swarms.ConfirmLoss(b.cfg.id(), lie); !errors.Is(err, fault.Denied) {
+					t.Errorf("an intact replica confirms a loss: got %v, want denied", err)
+				}
+			})
+		})
+	}
+}
+
+func TestDamagedSurvivorOfTwoCanBeAccepted(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startForPhotos(t, 2, nil)
+		n := c.nodes[0]
+		uploadPhotos(t, n.node, 0, 1, time.Minute)
+		c.snapshot(t)
+		time.Sleep(90 * time.Second) // its log has an entry that needs the damaged records
+		n.crash()
+		c.nodes[1].crash()
+		spoilAt(t, n.mailFiles(t, "segments/*")[0], 100_000)
+		n.start()
+		time.Sleep(time.Minute)
+		if got, err := n.node.AcceptCopy(t.Context(), 1, false); err != nil || !strings.Contains(got.Damage, "1.seg") {
+			t.Fatalf("got %+v, %v, want the damaged file named", got, err)
+		}
+		time.Sleep(time.Minute)
+		newMailbox("alice").genesis(t, n.node)
+	})
 }

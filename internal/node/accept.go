@@ -19,7 +19,7 @@ type AcceptCopy struct {
 type SwarmCopy struct {
 	Swarm     ident.SwarmID `json:"swarm"`
 	Damaged   bool          `json:"damaged"`          // its readable part is used
-	Damage    string        `json:"damage,omitempty"` // why its replica is stopped, if it is
+	Damage    string        `json:"damage,omitempty"` // the known damage
 	Entry     uint64        `json:"entry"`            // log index of its mailboxes
 	Term      uint64        `json:"term"`             // of that entry
 	Mailboxes uint64        `json:"mailboxes"`

@@ -41,6 +41,18 @@ func (p Peer) OfferSnapshot(ctx context.Context, swarm ident.SwarmID, o Snapshot
 	return resp.GetFetched(), err
 }
 
+// ConfirmLoss returns a replica's signature for an encoded statement of a loss.
+func (p Peer) ConfirmLoss(ctx context.Context, command []byte) (signature [64]byte, _ error) {
+	resp, err := pb.NewReplicasClient(p.Conn).ConfirmLoss(ctx, &pb.ConfirmLossRequest{Command: command})
+	if err != nil {
+		return signature, err
+	}
+	if len(resp.GetSignature()) != len(signature) {
+		return signature, bad("confirmation has a malformed signature")
+	}
+	return [64]byte(resp.GetSignature()), nil
+}
+
 // Outline writes the stream of a snapshot's outline from an offset on.
 func (p Peer) Outline(ctx context.Context, swarm ident.SwarmID, name string, offset uint64, to io.Writer) error {
 	q := &pb.OutlineRequest{Swarm: uint32(swarm), Name: name, Offset: offset}

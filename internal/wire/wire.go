@@ -278,6 +278,7 @@ type GroupStatus struct {
 	EntryTerm          uint64          // term of that entry; 0: not known
 	Receipt            []byte          // nil, or ReceiptSize bytes that only the node itself can verify
 	Stopped            bool            // damage keeps it closed
+	YieldsAt           uint64          // see supervisor.YieldError; 0: it does not
 	Fetch              FetchStatus
 }
 
@@ -329,7 +330,7 @@ func StatusProto(s *NodeStatus) *pb.StatusResponse {
 	for _, g := range s.Groups {
 		m := &pb.GroupStatus{Group: uint32(g.Group), Leader: g.Leads, Applied: g.Applied,
 			Last: g.Last, LastTerm: g.LastTerm, Committed: g.Committed, Full: g.Full, Tight: g.Tight,
-			EntryTerm: g.EntryTerm, Receipt: g.Receipt, SnapshotChecksum: g.SnapshotChecksum, Stopped: g.Stopped,
+			EntryTerm: g.EntryTerm, Receipt: g.Receipt, SnapshotChecksum: g.SnapshotChecksum, Stopped: g.Stopped, YieldsAt: g.YieldsAt,
 			FetchedBytes: g.Fetch.Bytes, FetchTotalBytes: g.Fetch.Total, FetchSecondsLeft: g.Fetch.SecondsLeft}
 		if !g.Leader.IsZero() {
 			m.LeaderNode = g.Leader[:]
@@ -364,8 +365,8 @@ func ReadStatus(p *pb.StatusResponse) (*NodeStatus, error) {
 		g := GroupStatus{Group: ident.SwarmID(m.GetGroup()), Leads: m.GetLeader(), Applied: m.GetApplied(),
 			Last: m.GetLast(), Committed: m.GetCommitted(), Full: m.GetFull(), Tight: m.GetTight(),
 			LastTerm: m.GetLastTerm(), EntryTerm: m.GetEntryTerm(), SnapshotChecksum: m.GetSnapshotChecksum(),
-			Stopped: m.GetStopped(),
-			Fetch:   FetchStatus{Bytes: m.GetFetchedBytes(), Total: m.GetFetchTotalBytes(), SecondsLeft: m.GetFetchSecondsLeft()}}
+			Stopped: m.GetStopped(), YieldsAt: m.GetYieldsAt(),
+			Fetch: FetchStatus{Bytes: m.GetFetchedBytes(), Total: m.GetFetchTotalBytes(), SecondsLeft: m.GetFetchSecondsLeft()}}
 		if b := m.GetReceipt(); len(b) == ReceiptSize {
 			g.Receipt = b
 		} else if len(b) > 0 {

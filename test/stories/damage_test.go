@@ -87,6 +87,8 @@ func mayNeedOperator(nodes int, kind, harm string) bool {
 		return false
 	case slices.Contains([]string{"key", "secret", "cluster file", "owner"}, kind):
 		return true
+	case nodes == 2 && (kind == "log" || kind == "votes" || kind == "snapshots"):
+		return harm == "missing" || harm == "truncated"
 	case kind == "segments":
 		return nodes == 1 && (harm == "missing" || harm == "truncated")
 	}

@@ -165,6 +165,8 @@ type Config struct {
 	Offer func(ctx context.Context, to ident.NodeID, o SnapshotOffer) (fetched bool, err error)
 	// LastCopy is set if the group has no other replica, which could supply entries that this one has lost.
 	LastCopy bool
+	// ApplyAtOpen makes Open apply the entries that are known to be committed, instead of waiting for a leader.
+	ApplyAtOpen bool
 
 	// a follower starts an election after 1 to 2 times this (1.5 s)
 	HeartbeatTimeout time.Duration

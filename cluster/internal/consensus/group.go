@@ -155,7 +155,7 @@ func (g *Group) open() (err error) {
 		return fault.New(fault.Corrupt, g.op("open"), "its log ends at entry %d, but %d was committed", last, committed)
 	}
 	g.commits = openCommitFile(g.cfg.Dir, last)
-	if g.cfg.Offer != nil && !g.cfg.LastCopy && conf.NoSnapshotRestoreOnStart {
+	if g.cfg.ApplyAtOpen && conf.NoSnapshotRestoreOnStart {
 		g.applyCommitted()
 	}
 	if g.stream, err = g.cfg.Mux.open(g.cfg.Group, g.cfg.Self, g.handleHeartbeat); err != nil {

@@ -36,6 +36,9 @@ func newestHeader(dir string) *header {
 
 // Remains describes the entries that can be read of a log.
 type Remains struct {
+	Committed uint64 // a lower bound of the commit index
+	AllFiles  bool   // none is missing, truncated or unreadable
+
 	terms   map[uint64]uint64 // by index
 	end     uint64            // the last entry that is known to have existed
 	endless bool              // later ones may have existed
@@ -44,9 +47,10 @@ type Remains struct {
 
 // RemainsOf reads the log of the replica in dir.
 func RemainsOf(dir string) *Remains {
-	r := &Remains{terms: make(map[uint64]uint64), end: readCommitFile(dir)}
+	r := &Remains{terms: make(map[uint64]uint64), Committed: readCommitFile(dir)}
+	r.end = r.Committed
 	log := filepath.Join(dir, "log")
-	committed, first := r.end, uint64(0)
+	first := uint64(0)
 	if state, err := new(walMeta).Load(log); err == nil && len(state.Segments) > 0 {
 		first = state.Segments[0].MinIndex // the file still has the deleted entries before it
 	}
@@ -62,8 +66,9 @@ func RemainsOf(dir string) *Remains {
 			r.copied = h.Index
 		}
 	}
-	r.endless = err != nil || !hasAllFiles(log) ||
-		(damagedEnd || committed == 0) && CheckLog(dir, func(int) error { return nil }) != nil
+	r.AllFiles = err == nil && hasAllFiles(log)
+	r.endless = !r.AllFiles ||
+		(damagedEnd || r.Committed == 0) && CheckLog(dir, func(int) error { return nil }) != nil
 	return r
 }
 

@@ -18,14 +18,19 @@ const labelLoss = "starling/v1/swarm-loss\x00"
 // lossProtocol introduced Loss.
 const lossProtocol directory.Protocol = 6
 
-// Loss states that the only replica of a swarm has lost data, so that devices store again what they have.
+// Loss states that the last copy of a swarm has lost data, so that devices store again what they have.
 type Loss struct {
 	Now       unixms.Time // the leader's
 	Swarm     ident.SwarmID
-	Version   uint64   // of the directory that it changes, so that it applies once
-	Rollback  bool     // the newest writes are lost, which may include changes of keys
-	Key       [32]byte // of the replica's node
-	Signature [64]byte // by Key, over label, cluster, swarm, version and rollback
+	Version   uint64    // of the directory that it changes, so that it applies once
+	Rollback  bool      // the newest writes are lost, which may include changes of keys
+	Witnesses []Witness // a majority of the swarm's replicas
+}
+
+// Witness is a replica's signature over label, cluster, swarm, version and rollback.
+type Witness struct {
+	Key       [32]byte // of its node
+	Signature [64]byte
 }
 
 func (*Loss) kind() commandKind { return kindLoss }
@@ -43,14 +48,21 @@ func (c *Loss) statement(b *cryptobyte.Builder) {
 func (c *Loss) body(b *cryptobyte.Builder) {
 	b.AddUint64(uint64(c.Now))
 	c.statement(b)
-	b.AddBytes(c.Key[:])
-	b.AddBytes(c.Signature[:])
+	for _, w := range c.Witnesses {
+		b.AddBytes(w.Key[:])
+		b.AddBytes(w.Signature[:])
+	}
 }
 
 func (c *Loss) read(s *cryptobyte.String) bool {
 	var rollback uint8
 	ok := readTime(s, &c.Now) && s.ReadUint32((*uint32)(&c.Swarm)) && s.ReadUint64(&c.Version) &&
-		s.ReadUint8(&rollback) && rollback <= 1 && s.CopyBytes(c.Key[:]) && s.CopyBytes(c.Signature[:])
+		s.ReadUint8(&rollback) && rollback <= 1
+	for ok && !s.Empty() && len(c.Witnesses) < directory.MaxReplicas {
+		var w Witness
+		ok = s.CopyBytes(w.Key[:]) && s.CopyBytes(w.Signature[:])
+		c.Witnesses = append(c.Witnesses, w)
+	}
 	c.Rollback = rollback == 1
 	return ok
 }
@@ -65,9 +77,19 @@ func (c *Loss) signed(cluster ident.ClusterID) []byte {
 
 // NewLoss returns a node's signed statement of a loss, which applies only while d is the current directory.
 func NewLoss(key private.SigningKey, d *directory.Directory, swarm ident.SwarmID, rollback bool) *Loss {
-	c := &Loss{Swarm: swarm, Version: d.Version, Rollback: rollback, Key: key.Public()}
-	c.Signature = key.Sign(c.signed(d.Cluster))
+	c := &Loss{Swarm: swarm, Version: d.Version, Rollback: rollback}
+	c.Witnesses = []Witness{c.Sign(key, d.Cluster)}
 	return c
+}
+
+// Sign returns a node's signature for c.
+func (c *Loss) Sign(key private.SigningKey, cluster ident.ClusterID) Witness {
+	return Witness{Key: key.Public(), Signature: key.Sign(c.signed(cluster))}
+}
+
+// SignedBy reports whether a signature for c is valid.
+func (c *Loss) SignedBy(w Witness, cluster ident.ClusterID) bool {
+	return ed25519.Verify(w.Key[:], c.signed(cluster), w.Signature[:])
 }
 
 // RequireLosses returns nil if the nodes of d can decode a Loss. Errors: Invalid with fault.ErrVersion.
@@ -80,22 +102,25 @@ func (s *State) loss(c *Loss) Result {
 	if err := RequireLosses(s.listing()); err != nil {
 		return s.refuse(err)
 	}
-	reporter := []ident.NodeID{ident.NodeIDOf(c.Key[:])}
-	hasOthers := func(w directory.Swarm) bool { return !slices.Equal(w.Replicas, reporter) }
+	var reporters []ident.NodeID
+	for _, w := range c.Witnesses {
+		reporters = append(reporters, ident.NodeIDOf(w.Key[:]))
+	}
+	lacksMajority := func(w directory.Swarm) bool { return 2*len(Without(w.Replicas, reporters)) >= len(w.Replicas) }
 	i := slices.IndexFunc(s.swarms, func(w directory.Swarm) bool { return w.ID == c.Swarm })
 	switch {
 	case i < 0:
 		return s.refuse(fault.New(fault.NotFound, op, "the directory does not list it"))
-	case hasOthers(s.swarms[i]):
-		return s.refuse(fault.New(fault.Denied, op, "the reporter is not its only replica"))
-	case !ed25519.Verify(c.Key[:], c.signed(s.cluster), c.Signature[:]):
-		return s.refuse(fault.New(fault.Unauthenticated, op, "is not signed by the reporter"))
+	case lacksMajority(s.swarms[i]):
+		return s.refuse(fault.New(fault.Denied, op, "the reporters are no majority of its replicas"))
+	case slices.ContainsFunc(c.Witnesses, func(w Witness) bool { return !c.SignedBy(w, s.cluster) }):
+		return s.refuse(fault.New(fault.Unauthenticated, op, "is not signed by the reporters"))
 	case c.Version != s.Version():
 		return s.refuse(fault.New(fault.Stale, op, "is for version %d, have %d", c.Version, s.Version()))
 	}
 	s.params.SetLosses(s.params.Losses() + 1)
-	// A restore postpones new keys in all swarms. Only a node that could refuse them all anyway may state one.
-	if c.Rollback && !slices.ContainsFunc(s.swarms, hasOthers) {
+	// A restore postpones new keys in all swarms. Only nodes that could refuse them all anyway may state one.
+	if c.Rollback && !slices.ContainsFunc(s.swarms, lacksMajority) {
 		s.params.SetRestoredAt(max(c.Now, s.params.RestoredAt()))
 	}
 	return s.commit(c.Now)

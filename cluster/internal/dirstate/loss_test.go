@@ -55,7 +55,8 @@ func TestOnlyALastCopyStatesALoss(t *testing.T) {
 	}{
 		"one of two":    {2, ofThisRelease, func(*Loss) {}, fault.Denied},
 		"one of three":  {3, ofThisRelease, func(*Loss) {}, fault.Denied},
-		"another node":  {1, ofThisRelease, func(c *Loss) { c.Key = nodeKey(9).Public() }, fault.Denied},
+		"one twice":     {2, ofThisRelease, func(c *Loss) { c.Witnesses = append(c.Witnesses, c.Witnesses...) }, fault.Denied},
+		"another node":  {1, ofThisRelease, func(c *Loss) { c.Witnesses[0].Key = nodeKey(9).Public() }, fault.Denied},
 		"altered":       {1, ofThisRelease, func(c *Loss) { c.Rollback = true }, fault.Unauthenticated},
 		"unknown swarm": {1, ofThisRelease, func(c *Loss) { c.Swarm = 99 }, fault.NotFound},
 		"protocol 5":    {1, upgraded, func(*Loss) {}, fault.Invalid},

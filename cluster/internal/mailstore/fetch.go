@@ -199,7 +199,7 @@ func (f *fetcher) walk(inline rowFunc, pointed func(*record, place) error) (posi
 	}
 	var own known
 	if f.reuse {
-		own = f.store.openKnown()
+		own = openKnown(f.store.dir)
 	}
 	defer own.close()
 	staged := &f.store.incoming

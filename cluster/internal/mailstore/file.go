@@ -39,7 +39,7 @@ const (
 // the file the size of its mapping.
 func mapSize(goos string) int {
 	if goos == "windows" {
-		return 4 << 20
+		return 2 << 20
 	}
 	return min(4<<30, math.MaxInt>>5)
 }

@@ -313,3 +313,33 @@ func TestTreeThatWindowsHasGrownIsTrimmed(t *testing.T) {
 		t.Errorf("got %d bytes, %v, want a small file with the same state", st.Size(), err)
 	}
 }
+
+// The record could be healed if the disk gave its parity.
+func TestNothingIsGivenUpWhileReadsFail(t *testing.T) {
+	dir, _, _, want := filled(t)
+	flipIn(t, dir, bytes.Repeat([]byte{39}, 100))
+	path := filepath.Join(dir, "parity", "0000000001.par")
+	must(t, errors.Join(os.Rename(path, path+"-away"), os.Mkdir(path, 0o700)))
+	from := mailstore.Sources{LastCopy: true, OnLoss: func(mailstore.Loss) error { return nil }}
+	if err := mailstore.Repair(t.Context(), dir, mailstore.Options{}, from); !errors.Is(err, fault.Corrupt) {
+		t.Fatalf("got %v, want corrupt", err)
+	}
+	must(t, errors.Join(os.Remove(path), os.Rename(path+"-away", path)))
+	if !bytes.Equal(snapshot(t, open(t, dir)), want) {
+		t.Error("the state has changed")
+	}
+}
+
+func TestSparesAreTakenFromADamagedTree(t *testing.T) {
+	dir, rows := t.TempDir(), map[byte][]byte{1: rowOf(1, 0), 2: rowOf(2, 0)}
+	s := openSmall(t, dir)
+	change(t, s, rows)
+	kept, _ := keep(t, s)
+	must(t, errors.Join(s.Close(), os.RemoveAll(filepath.Join(dir, "segments"))))
+	removeParity(t, dir)
+	flip(t, filepath.Join(dir, mailstore.FileName), 16, 0xff)
+	flip(t, filepath.Join(dir, mailstore.FileName), int64(os.Getpagesize())+16, 0xff)
+	must(t, mailstore.Repair(t.Context(), dir, mailstore.Options{}, mailstore.Sources{Kept: kept.Name, LastCopy: true,
+		Accepted: true, OnLoss: func(loss mailstore.Loss) error { return fmt.Errorf("lost %v", loss) }}))
+	wantRows(t, open(t, dir), rows)
+}

@@ -19,11 +19,11 @@ type outlineCursor struct {
 	key, stored []byte
 }
 
-// openKnown opens the outlines, newest first. The result must be closed.
-func (s *Store) openKnown() (k known) {
-	names, _ := outlineNames(s.dir) // nothing is known then
+// openKnown opens the outlines of the store in dir, newest first. The result must be closed.
+func openKnown(dir string) (k known) {
+	names, _ := outlineNames(dir) // nothing is known then
 	for _, name := range slices.Backward(names) {
-		if in, err := openOutline(s.dir, name); err == nil {
+		if in, err := openOutline(dir, name); err == nil {
 			k = append(k, &outlineCursor{outlineReader: in})
 		}
 	}

@@ -46,12 +46,12 @@ func (s *segments) parityPath(id uint32) string {
 func (s *segments) loadParity(id uint32) *parity {
 	p := new(parity)
 	f, err := os.Open(s.parityPath(id))
-	if err != nil {
+	if s.counted(err) != nil {
 		return p
 	}
 	defer f.Close()
 	b := make([]byte, 4+stripeSize+crc32Size)
-	if _, err := io.ReadFull(f, b); err != nil {
+	if _, err := io.ReadFull(f, b); s.counted(err) != nil {
 		return p
 	}
 	if _, err := verifyChecksum(metaTable, appendU32(nil, id), b); err != nil {
@@ -86,7 +86,7 @@ func (s *segments) extendParity(id uint32, p *parity, size uint32) error {
 	defer f.Close()
 	missing := int64(size - p.size)
 	_, err = io.CopyN(p, io.NewSectionReader(f, int64(p.size), missing), missing)
-	return err
+	return s.counted(err)
 }
 
 // completeParity makes the saved parity cover size bytes of a segment, if these can be read.

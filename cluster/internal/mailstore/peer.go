@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"maps"
+	"path/filepath"
 	"slices"
 
 	"go.etcd.io/bbolt"
@@ -49,6 +51,39 @@ func request(ctx context.Context, from Peer, records []*record, headers bool, go
 //
 // Errors: Invalid, Unavailable, and those of row.
 func (s *Store) Records(references [][]byte, headers bool, row func([]byte) error) error {
+	defer s.segments.pin()()
+	return serveRecords(&s.segments, s, references, headers, row)
+}
+
+// KeptRecords is Store.Records for the outlines of the store in dir, which may be closed, damaged or under repair.
+func KeptRecords(dir string, references [][]byte, headers bool, row func([]byte) error) error {
+	return serveRecords(&segments{dir: filepath.Join(dir, segmentsDir)}, closedStore(dir), references, headers, row)
+}
+
+// locator finds another replica's records in a store.
+type locator interface {
+	locate([]*record) (map[*record]pointer, error)
+	suspect(segments ...uint32)
+}
+
+// closedStore is the locator of a store's directory.
+type closedStore string
+
+func (closedStore) suspect(...uint32) {}
+
+func (dir closedStore) locate(records []*record) (map[*record]pointer, error) {
+	outlines := openKnown(string(dir))
+	defer outlines.close()
+	places := make(map[*record]pointer)
+	for _, r := range slices.SortedFunc(slices.Values(records), func(a, b *record) int { return bytes.Compare(a.key, b.key) }) {
+		if at, _, ok := outlines.find(r); ok {
+			places[r] = at
+		}
+	}
+	return places, nil
+}
+
+func serveRecords(in *segments, s locator, references [][]byte, headers bool, row func([]byte) error) error {
 	const op = "read records"
 	if len(references) > MaxReferences {
 		return fault.New(fault.Invalid, op, "got %d references, want at most %d", len(references), MaxReferences)
@@ -62,8 +97,7 @@ func (s *Store) Records(references [][]byte, headers bool, row func([]byte) erro
 		}
 		records[i] = &record{key: b[:split], stored: b[split:], at: at}
 	}
-	defer s.segments.pin()()
-	files := resolver{segments: &s.segments}
+	files := resolver{segments: in}
 	defer files.close()
 	read := func(r *record, at pointer) []byte {
 		if b, _ := files.read(at); r.isIntact(b) {
@@ -115,15 +149,9 @@ func (s *Store) locate(records []*record) (map[*record]pointer, error) {
 	if err != nil || len(missing) == 0 {
 		return places, err
 	}
-	outlines := s.openKnown()
-	defer outlines.close()
-	slices.SortFunc(missing, func(a, b *record) int { return bytes.Compare(a.key, b.key) })
-	for _, r := range missing {
-		if at, _, ok := outlines.find(r); ok {
-			places[r] = at
-		}
-	}
-	return places, nil
+	kept, err := closedStore(s.dir).locate(missing)
+	maps.Copy(places, kept)
+	return places, err
 }
 
 // ReadOutline writes the stream of a kept snapshot's outline from an offset on. Errors: Corrupt (damaged or missing),

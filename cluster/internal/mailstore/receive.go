@@ -18,7 +18,7 @@ func (s *Store) Receive(r io.Reader) (Kept, error) {
 	}
 	defer s.segments.pin()()
 	v := &receiver{appender: newAppender(&s.segments, make(segmentTable), make(map[uint8]uint32)),
-		known: s.openKnown(), own: resolver{segments: &s.segments}, room: roomMeter{disk: s.pending.disk}}
+		known: openKnown(s.dir), own: resolver{segments: &s.segments}, room: roomMeter{disk: s.pending.disk}}
 	defer func() {
 		v.close()
 		v.known.close()

@@ -42,7 +42,8 @@ const maxUnasked = 1 << 20
 func Repair(ctx context.Context, dir string, o Options, from Sources) error {
 	o.OnFatal = nil
 	r := &repair{ctx: ctx, dir: dir, options: o, Sources: from}
-	if names, _ := outlineNames(dir); from.Kept == "" && from.Accepted && len(names) > 0 {
+	unverified := exists(filepath.Join(dir, incomingDir))
+	if names, _ := outlineNames(dir); from.Kept == "" && from.Accepted && len(names) > 0 && !unverified {
 		r.Kept = names[len(names)-1] // the file that names it is lost too
 	}
 	r.outlined, r.outlineErr = checkOutline(dir, r.Kept, unmetered)
@@ -137,7 +138,16 @@ func (r *repair) repairSegments() error {
 	case !r.LastCopy || !r.Accepted && !s.isSmallLoss(left):
 		return s.segments.describe(segmentsOf(left))
 	}
-	return s.salvage(segmentsOf(left), r.OnLoss)
+	ids := segmentsOf(left)
+	for _, id := range s.segments.byState(ids)[damagedFile] { // rescue sets the others aside
+		_ = os.Link(s.segments.path(id), asidePath(r.dir, s.segments.path(id))) // not all file systems can
+	}
+	if r.Accepted {
+		if left, err = s.rescue(ids); err != nil {
+			return err
+		}
+	}
+	return s.giveUp(ids, left, r.OnLoss)
 }
 
 func inTree(records []*record) []*record {

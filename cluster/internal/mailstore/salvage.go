@@ -2,10 +2,14 @@ package mailstore
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 
+	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/fault"
 )
@@ -20,32 +24,71 @@ func (s *Store) isSmallLoss(damaged []*record) bool {
 		}
 	}
 	ids := segmentsOf(damaged)
-	return len(s.segments.byState(ids)[damagedFile]) == len(ids)
+	return len(s.segments.byState(ids)[damagedFile]) == len(ids) && s.segments.ioErrors.Load() == 0
 }
 
-// salvage gives up the records of some segments that cannot be healed, and deletes the outlines, which have them too.
-// Nothing else may use the store.
-func (s *Store) salvage(ids []uint32, onLoss func(Loss) error) error {
-	// Spares and parity heal only whole files. The others keep their damaged bytes where they are.
+// rescue heals all that is left of some segments whose files will not be put back, and returns the other records of the
+// tree. Nothing else may use the store.
+func (s *Store) rescue(ids []uint32) ([]*record, error) {
+	// Spares and parity heal only whole files.
 	for state, some := range s.segments.byState(ids) {
+		if state == damagedFile {
+			continue
+		}
 		for _, id := range some {
-			if state == damagedFile {
-				_ = os.Link(s.segments.path(id), asidePath(s.dir, s.segments.path(id))) // not all file systems can
-			} else if err := s.segments.replace(id); err != nil {
-				return err
+			if err := s.segments.replace(id); err != nil {
+				return nil, err
 			}
 		}
 	}
 	_, left, err := s.healSegments(ids)
 	if err != nil && !errors.Is(err, errPostponed) {
-		return err
+		return nil, err
 	}
-	if err := s.ctx.Err(); err != nil {
-		return err
+	s.findSparesAside(left)
+	p := &patcher{store: s}
+	s.healLocally(p, left)
+	p.close()
+	failed := s.segments.ioErrors.Load()
+	left, err = s.segments.damaged(inTree(left))
+	if err == nil && s.segments.ioErrors.Load() > failed {
+		err = fault.New(fault.Unavailable, "read "+s.segments.dir, "reads fail at random: move the data to a sound disk")
 	}
+	return left, cmp.Or(err, s.ctx.Err())
+}
+
+// findSparesAside searches the trees that were set aside for the spares of records. Their pages cannot be trusted, but
+// a page has each key directly before its row.
+func (s *Store) findSparesAside(records []*record) {
+	wanted, table, keySize := make(map[string]*record), s.segments.treeTable(), 0
+	for _, r := range records {
+		if isVital(r.key, table[r.at.segment].class) {
+			wanted[string(r.key)], keySize = r, len(r.key) // all keys have one size
+		}
+	}
+	if len(wanted) == 0 {
+		return
+	}
+	names, _ := fs.Glob(os.DirFS(s.dir), asideDir+"/"+fileName+"*") // fails only for a malformed pattern
+	for _, name := range names {
+		for b := disk.ReadAround(filepath.Join(s.dir, name)); len(b) > keySize; b = b[1:] {
+			r := wanted[string(b[:keySize])]
+			if r == nil {
+				continue
+			}
+			if row := b[keySize:min(int(r.at.length)-recordHeader, len(b))]; r.matches(row) {
+				r.spare = bytes.Clone(row)
+			}
+		}
+	}
+}
+
+// giveUp removes the records that are left damaged in some segments, and deletes the outlines, which have them too.
+// Nothing else may use the store.
+func (s *Store) giveUp(ids []uint32, left []*record, onLoss func(Loss) error) error {
 	var lost []statemachine.Lost
 	loss := make(Loss)
-	for _, r := range inTree(left) {
+	for _, r := range left {
 		if r.matches(r.spare) {
 			return fault.New(fault.Internal, "write "+s.segments.path(r.at.segment), "the disk is full or fails")
 		}

@@ -3,11 +3,13 @@ package mailstore
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -18,6 +20,8 @@ import (
 type segments struct {
 	dir  string
 	full uint32 // size in bytes at which a segment is full
+
+	ioErrors atomic.Int64 // counts failed reads, after which a record that seems lost may not be
 
 	mu       sync.Mutex
 	last     uint32              // the highest number so far
@@ -38,10 +42,18 @@ func (s *segments) open(id uint32, flags int) (*os.File, error) {
 	for pause := time.Millisecond; ; pause = retry.Double(pause, 0, maxPause) {
 		f, err := os.OpenFile(s.path(id), flags, 0o600)
 		if !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) || pause == maxPause {
-			return f, err
+			return f, s.counted(err)
 		}
 		time.Sleep(pause)
 	}
+}
+
+// counted counts an error of the disk, and returns it.
+func (s *segments) counted(err error) error {
+	if _, ofDisk := errors.AsType[*fs.PathError](err); ofDisk && !errors.Is(err, fs.ErrNotExist) {
+		s.ioErrors.Add(1)
+	}
+	return err
 }
 
 // next returns the number of a new segment.

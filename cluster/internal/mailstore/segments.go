@@ -260,7 +260,7 @@ func (r *resolver) read(p pointer) ([]byte, error) {
 	b := make([]byte, size)
 	n, err := f.ReadAt(b, int64(p.offset))
 	if n < int(p.length) {
-		return nil, err
+		return nil, r.segments.counted(err)
 	}
 	r.last, r.lastAt = b[:n], p
 	return b[:p.length], nil

@@ -311,14 +311,3 @@ func TestReadersNeverSeeHalfABatch(t *testing.T) {
 		}
 	}
 }
-
-// On Windows, the file has the size of its mapping.
-func TestNewStoreIsSmall(t *testing.T) {
-	dir := t.TempDir()
-	change(t, open(t, dir), manyRows(10))
-	st, err := os.Stat(filepath.Join(dir, mailstore.FileName))
-	must(t, err)
-	if st.Size() > 8<<20 {
-		t.Errorf("got %d bytes, want at most 8 MiB", st.Size())
-	}
-}

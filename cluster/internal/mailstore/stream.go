@@ -130,7 +130,7 @@ type streamReader struct {
 }
 
 func damagedStream(format string, args ...any) error {
-	return fault.New(fault.Corrupt, "restore mailbox store", format, args...)
+	return fault.New(fault.Corrupt, "read snapshot", format, args...)
 }
 
 func (i *streamReader) read(n int) ([]byte, error) {

@@ -25,6 +25,16 @@ type stop struct {
 	accept chan chan error // receives the operator's decision, with a channel for its outcome
 }
 
+// YieldError stops a replica whose log no operator can put back. Another that has its committed entries may restart the
+// group without it.
+type YieldError struct {
+	Committed uint64
+	Damage    error
+}
+
+func (e *YieldError) Error() string { return e.Damage.Error() }
+func (e *YieldError) Unwrap() error { return e.Damage }
+
 // replicasOf returns the nodes that should have a vote in a group.
 func (sv *Supervisor) replicasOf(group ident.SwarmID) []ident.NodeID {
 	if IsDirectory(group) {
@@ -55,7 +65,7 @@ func (sv *Supervisor) othersCanRebuild(group ident.SwarmID) bool {
 	s, stopped := sv.stopOf(group)
 	intact := 0
 	for _, g := range sv.cfg.Peers.GroupStatuses(statusGroup(group), replicas, sv.cfg.Self, wire.Peer.BriefStatus) {
-		if g.Leads && stopped && time.Since(s.since) > staleLeadership { // the operator has accepted that copy
+		if g.Leads && stopped && time.Since(s.since) > staleLeadership { // the group has restarted from that copy
 			return true
 		}
 		if g.Last > 0 {
@@ -105,7 +115,11 @@ func (sv *Supervisor) StoppedSwarms() (out []wire.GroupStatus) {
 	defer sv.mu.Unlock()
 	for group, s := range sv.stops {
 		if !IsDirectory(group) && isDamage(s.why) {
-			out = append(out, wire.GroupStatus{Group: group, Stopped: true, Snapshot: new(wire.SnapshotStatus)})
+			g := wire.GroupStatus{Group: group, Stopped: true, Snapshot: new(wire.SnapshotStatus)}
+			if yield, ok := errors.AsType[*YieldError](s.why); ok {
+				g.YieldsAt = yield.Committed
+			}
+			out = append(out, g)
 		}
 	}
 	return out

@@ -17,7 +17,7 @@ import (
 // Copy describes the data that a node still has of a swarm. See cluster.Copy.
 type Copy struct {
 	Aside                             bool   // the copy was set aside as damaged
-	Damage                            string // why its replica is stopped
+	Damage                            string // the known damage
 	Term, Entry, Mailboxes, Envelopes uint64
 }
 
@@ -48,7 +48,11 @@ func (svc *Service) CopyOf(id ident.SwarmID) (*Copy, error) {
 		return nil, fault.New(fault.Corrupt, op, "this node has no copy of it")
 	}
 	st, err := r.store.Stats()
-	return &Copy{Term: last.Term, Entry: last.Index, Mailboxes: st.Mailboxes, Envelopes: st.Envelopes}, err
+	c := &Copy{Term: last.Term, Entry: last.Index, Mailboxes: st.Mailboxes, Envelopes: st.Envelopes}
+	if files := r.store.Healing(); files != "" {
+		c.Damage = "other replicas have yet to supply records of " + files
+	}
+	return c, err
 }
 
 // closedCopy describes the readable part of the replica in dir.
@@ -81,7 +85,8 @@ func (svc *Service) forceNewSwarm(ctx context.Context, id ident.SwarmID, accepte
 			return err
 		}
 	}
-	store, err := svc.openStore(ctx, id, mailstore.Options{Exists: true}, mailstore.Sources{LastCopy: true, Accepted: accepted})
+	may := mailstore.Sources{LastCopy: accepted || svc.sup.IsLastCopy(id), Accepted: accepted}
+	store, err := svc.openStore(ctx, id, mailstore.Options{Exists: true}, may)
 	if errors.Is(err, fault.Corrupt) && accepted {
 		return fault.New(fault.Corrupt, op, "too little is left of it: put its files back, accept another node's copy, "+
 			"or use `swarmd backup restore`: %v", err)

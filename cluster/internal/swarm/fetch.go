@@ -67,17 +67,38 @@ func (p storePeer) Outline(ctx context.Context, name string, offset uint64, to i
 	return peer.Outline(ctx, p.swarm, name, offset, to)
 }
 
-// ReplicaForMember returns the replica of a swarm for a call from another of its members. Errors: Denied, Unavailable.
-func (svc *Service) ReplicaForMember(from ident.NodeID, id ident.SwarmID) (*Replica, error) {
+// admitMember refuses a call about a swarm unless it is from one of its members. Errors: Denied, Unavailable.
+func (svc *Service) admitMember(from ident.NodeID, id ident.SwarmID) error {
 	op := "serve replica of swarm " + id.String()
 	if !svc.view.IsReplica(id, from) {
-		return nil, fault.New(fault.Denied, op, "node %s is no member of it", from.Short())
+		return fault.New(fault.Denied, op, "node %s is no member of it", from.Short())
+	}
+	return svc.sup.ErrIfDiskHung(op)
+}
+
+// ReplicaForMember returns the replica of a swarm for a call from another of its members. Errors: Denied, Unavailable.
+func (svc *Service) ReplicaForMember(from ident.NodeID, id ident.SwarmID) (*Replica, error) {
+	if err := svc.admitMember(from, id); err != nil {
+		return nil, err
 	}
 	r := svc.Replica(id)
 	if r == nil {
-		return nil, fault.New(fault.Unavailable, op, "it is not open")
+		return nil, fault.New(fault.Unavailable, "serve replica of swarm "+id.String(), "it is not open")
 	}
-	return r, svc.sup.ErrIfDiskHung(op)
+	return r, nil
+}
+
+// Records is mailstore.Store.Records for another member of a swarm. A closed replica answers too, because it may be
+// waiting for the caller.
+func (svc *Service) Records(from ident.NodeID, id ident.SwarmID, references [][]byte, headers bool,
+	row func([]byte) error) error {
+	if err := svc.admitMember(from, id); err != nil {
+		return err
+	}
+	if r := svc.Replica(id); r != nil {
+		return r.store.Records(references, headers, row)
+	}
+	return mailstore.KeptRecords(supervisor.MailDirOf(svc.sup.RaftDir(id)), references, headers, row)
 }
 
 // offer implements consensus.Config.Offer.

@@ -67,6 +67,7 @@ func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica
 	}
 	options := mailstore.Options{OnFatal: onFatal, Signatures: r.signatures, Exists: k.Wrote}
 	lastCopy := svc.sup.IsLastCopy(id)
+	_, failedBefore := svc.suspect.Load(id)
 	if r.store, err = svc.openStore(ctx, id, options, mailstore.Sources{LastCopy: lastCopy}); err != nil {
 		return nil, err
 	}
@@ -80,6 +81,8 @@ func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica
 			return svc.sup.PrepareTransfer(id, v.replicas(), to, index, term)
 		},
 		Offer: r.offer, LastCopy: lastCopy,
+		// An entry may need a damaged record. Without a leader the replica stays open, so that its copy can be accepted.
+		ApplyAtOpen:   !lastCopy && !failedBefore,
 		RetainBytes:   svc.cfg.RetainBytes,
 		CheckInterval: svc.cfg.CheckInterval,
 		Mux:           svc.mux, WALSegmentBytes: svc.cfg.WALSegmentBytes, Logger: svc.cfg.Logger,
@@ -97,12 +100,8 @@ func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica
 	}
 	if err != nil {
 		_ = r.store.Close()
-		if errors.Is(err, fault.Corrupt) && len(w.Members()) == 1 {
-			applied, _ := r.store.Applied()
-			if last, complete := consensus.RemainsOf(svc.sup.RaftDir(id)).Reach(applied); complete && last > 0 {
-				svc.cfg.Logger.Error("raft files are damaged, but no entry is lost: check the disk", "swarm", id, "err", err)
-				return nil, supervisor.ErrBestCopy
-			}
+		if errors.Is(err, fault.Corrupt) {
+			err = r.remedyForLog(w, err)
 		}
 		return nil, err
 	}
@@ -118,6 +117,21 @@ func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica
 	}
 	svc.cfg.Changed.Fire()
 	return r, nil
+}
+
+// remedyForLog returns the error that makes the supervisor handle damage to the Raft files. Up to two replicas cannot
+// elect a leader that would rebuild this one, but the swarm can restart from a copy that lacks nothing.
+func (r *Replica) remedyForLog(w *directory.Swarm, damage error) error {
+	applied, _ := r.store.Applied()
+	log := consensus.RemainsOf(r.svc.sup.RaftDir(r.id))
+	switch last, complete := log.Reach(applied); {
+	case len(w.Members()) == 1 && complete && last > 0:
+		r.svc.cfg.Logger.Error("raft files are damaged, but no entry is lost: check the disk", "swarm", r.id, "err", damage)
+		return supervisor.ErrBestCopy
+	case isPair(w) && log.AllFiles:
+		return &supervisor.YieldError{Committed: max(applied, log.Committed), Damage: damage}
+	}
+	return damage
 }
 
 // logFailed handles an error from the replica's log. The memtable may be all that is left of a damaged entry.

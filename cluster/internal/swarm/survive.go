@@ -21,13 +21,15 @@ import (
 const survivalInterval = time.Second
 
 // surviveRemovals accepts this replica's copy if removed nodes took the majority with them, and no other is better.
+// It also does if the other replica of two has lost its log.
 func (r *Replica) surviveRemovals(ctx context.Context) {
 	for ctx.Err() == nil {
 		viewed, changes := r.svc.view.Changes(), r.group.LeaderChanges()
 		d, _ := r.svc.view.Current()
 		w, listed := d.Swarm(r.id)
-		if listed && r.isStranded(d) {
-			if r.hasBestCopy(w) && r.closeFor(supervisor.ErrBestCopy) {
+		_, led := r.group.Leader()
+		if stranded := listed && r.isStranded(d); stranded || listed && !led && isPair(w) {
+			if (stranded && r.hasBestCopy(w) || r.partnerYields(w)) && r.closeFor(supervisor.ErrBestCopy) {
 				return
 			}
 			retry.Wait(ctx, viewed, survivalInterval)
@@ -39,6 +41,25 @@ func (r *Replica) surviveRemovals(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// isPair reports whether a swarm has two replicas, and no other joins or leaves.
+func isPair(w *directory.Swarm) bool { return len(w.Replicas) == 2 && len(w.Members()) == 2 }
+
+// partnerYields reports whether the other replica of two has given up its log, and this one has all that was committed.
+// Two voters commit nothing alone, so only a rollback of this node's disk can prevent that.
+func (r *Replica) partnerYields(w *directory.Swarm) bool {
+	servers, _, err := r.group.Servers()
+	votes := err == nil && len(servers) == 2 && slices.Contains(servers, consensus.Server{ID: r.svc.sup.ServerID(r.id)})
+	if _, rolledBack := r.group.MissingEntry(); rolledBack || !votes || !isPair(w) {
+		return false
+	}
+	for _, g := range r.svc.peers.GroupStatuses(r.id, w.Replicas, r.svc.id, wire.Peer.BriefStatus) {
+		if g.YieldsAt > 0 && g.YieldsAt <= r.group.LastPosition().Index {
+			return true
+		}
+	}
+	return false
 }
 
 // isStranded reports whether this replica has no leader and its group has lost its majority to removals.

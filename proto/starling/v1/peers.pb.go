@@ -1102,8 +1102,11 @@ type GroupStatus struct {
 	FetchedBytes     uint64 `protobuf:"varint,17,opt,name=fetched_bytes,json=fetchedBytes,proto3" json:"fetched_bytes,omitempty"`
 	FetchTotalBytes  uint64 `protobuf:"varint,18,opt,name=fetch_total_bytes,json=fetchTotalBytes,proto3" json:"fetch_total_bytes,omitempty"`
 	FetchSecondsLeft uint32 `protobuf:"varint,19,opt,name=fetch_seconds_left,json=fetchSecondsLeft,proto3" json:"fetch_seconds_left,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// If not zero, the stopped replica's log is beyond repair, and had committed up to this entry. The other replica of two
+	// restarts the swarm if it has that.
+	YieldsAt      uint64 `protobuf:"varint,20,opt,name=yields_at,json=yieldsAt,proto3" json:"yields_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GroupStatus) Reset() {
@@ -1265,6 +1268,13 @@ func (x *GroupStatus) GetFetchTotalBytes() uint64 {
 func (x *GroupStatus) GetFetchSecondsLeft() uint32 {
 	if x != nil {
 		return x.FetchSecondsLeft
+	}
+	return 0
+}
+
+func (x *GroupStatus) GetYieldsAt() uint64 {
+	if x != nil {
+		return x.YieldsAt
 	}
 	return 0
 }
@@ -1894,6 +1904,95 @@ func (x *NotifyResponse) GetOutcomes() []uint32 {
 	return nil
 }
 
+type ConfirmLossRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An encoded directory command of the kind loss.
+	Command       []byte `protobuf:"bytes,1,opt,name=command,proto3" json:"command,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfirmLossRequest) Reset() {
+	*x = ConfirmLossRequest{}
+	mi := &file_starling_v1_peers_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfirmLossRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfirmLossRequest) ProtoMessage() {}
+
+func (x *ConfirmLossRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_peers_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfirmLossRequest.ProtoReflect.Descriptor instead.
+func (*ConfirmLossRequest) Descriptor() ([]byte, []int) {
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *ConfirmLossRequest) GetCommand() []byte {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
+type ConfirmLossResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Signature     []byte                 `protobuf:"bytes,1,opt,name=signature,proto3" json:"signature,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfirmLossResponse) Reset() {
+	*x = ConfirmLossResponse{}
+	mi := &file_starling_v1_peers_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfirmLossResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfirmLossResponse) ProtoMessage() {}
+
+func (x *ConfirmLossResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_peers_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfirmLossResponse.ProtoReflect.Descriptor instead.
+func (*ConfirmLossResponse) Descriptor() ([]byte, []int) {
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *ConfirmLossResponse) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
 type OfferSnapshotRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Swarm uint32                 `protobuf:"varint,1,opt,name=swarm,proto3" json:"swarm,omitempty"`
@@ -1912,7 +2011,7 @@ type OfferSnapshotRequest struct {
 
 func (x *OfferSnapshotRequest) Reset() {
 	*x = OfferSnapshotRequest{}
-	mi := &file_starling_v1_peers_proto_msgTypes[25]
+	mi := &file_starling_v1_peers_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1924,7 +2023,7 @@ func (x *OfferSnapshotRequest) String() string {
 func (*OfferSnapshotRequest) ProtoMessage() {}
 
 func (x *OfferSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[25]
+	mi := &file_starling_v1_peers_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1937,7 +2036,7 @@ func (x *OfferSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*OfferSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{25}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *OfferSnapshotRequest) GetSwarm() uint32 {
@@ -1999,7 +2098,7 @@ type OfferSnapshotResponse struct {
 
 func (x *OfferSnapshotResponse) Reset() {
 	*x = OfferSnapshotResponse{}
-	mi := &file_starling_v1_peers_proto_msgTypes[26]
+	mi := &file_starling_v1_peers_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2011,7 +2110,7 @@ func (x *OfferSnapshotResponse) String() string {
 func (*OfferSnapshotResponse) ProtoMessage() {}
 
 func (x *OfferSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[26]
+	mi := &file_starling_v1_peers_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2024,7 +2123,7 @@ func (x *OfferSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*OfferSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{26}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *OfferSnapshotResponse) GetFetched() bool {
@@ -2046,7 +2145,7 @@ type OutlineRequest struct {
 
 func (x *OutlineRequest) Reset() {
 	*x = OutlineRequest{}
-	mi := &file_starling_v1_peers_proto_msgTypes[27]
+	mi := &file_starling_v1_peers_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2058,7 +2157,7 @@ func (x *OutlineRequest) String() string {
 func (*OutlineRequest) ProtoMessage() {}
 
 func (x *OutlineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[27]
+	mi := &file_starling_v1_peers_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2071,7 +2170,7 @@ func (x *OutlineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutlineRequest.ProtoReflect.Descriptor instead.
 func (*OutlineRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{27}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *OutlineRequest) GetSwarm() uint32 {
@@ -2104,7 +2203,7 @@ type OutlineResponse struct {
 
 func (x *OutlineResponse) Reset() {
 	*x = OutlineResponse{}
-	mi := &file_starling_v1_peers_proto_msgTypes[28]
+	mi := &file_starling_v1_peers_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2116,7 +2215,7 @@ func (x *OutlineResponse) String() string {
 func (*OutlineResponse) ProtoMessage() {}
 
 func (x *OutlineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[28]
+	mi := &file_starling_v1_peers_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2129,7 +2228,7 @@ func (x *OutlineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutlineResponse.ProtoReflect.Descriptor instead.
 func (*OutlineResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{28}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *OutlineResponse) GetData() []byte {
@@ -2152,7 +2251,7 @@ type RecordsRequest struct {
 
 func (x *RecordsRequest) Reset() {
 	*x = RecordsRequest{}
-	mi := &file_starling_v1_peers_proto_msgTypes[29]
+	mi := &file_starling_v1_peers_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2164,7 +2263,7 @@ func (x *RecordsRequest) String() string {
 func (*RecordsRequest) ProtoMessage() {}
 
 func (x *RecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[29]
+	mi := &file_starling_v1_peers_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2177,7 +2276,7 @@ func (x *RecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordsRequest.ProtoReflect.Descriptor instead.
 func (*RecordsRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{29}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RecordsRequest) GetSwarm() uint32 {
@@ -2211,7 +2310,7 @@ type RecordsResponse struct {
 
 func (x *RecordsResponse) Reset() {
 	*x = RecordsResponse{}
-	mi := &file_starling_v1_peers_proto_msgTypes[30]
+	mi := &file_starling_v1_peers_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2223,7 +2322,7 @@ func (x *RecordsResponse) String() string {
 func (*RecordsResponse) ProtoMessage() {}
 
 func (x *RecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[30]
+	mi := &file_starling_v1_peers_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2236,7 +2335,7 @@ func (x *RecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordsResponse.ProtoReflect.Descriptor instead.
 func (*RecordsResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{30}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RecordsResponse) GetRows() [][]byte {
@@ -2329,7 +2428,7 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\n" +
 	"free_bytes\x18\n" +
 	" \x01(\x04R\tfreeBytes\x12$\n" +
-	"\x0elast_backup_ms\x18\v \x01(\x03R\flastBackupMs\"\xf0\x04\n" +
+	"\x0elast_backup_ms\x18\v \x01(\x03R\flastBackupMs\"\x8d\x05\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\bR\x06leader\x12\x1f\n" +
@@ -2352,7 +2451,8 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\astopped\x18\x10 \x01(\bR\astopped\x12#\n" +
 	"\rfetched_bytes\x18\x11 \x01(\x04R\ffetchedBytes\x12*\n" +
 	"\x11fetch_total_bytes\x18\x12 \x01(\x04R\x0ffetchTotalBytes\x12,\n" +
-	"\x12fetch_seconds_left\x18\x13 \x01(\rR\x10fetchSecondsLeft\"f\n" +
+	"\x12fetch_seconds_left\x18\x13 \x01(\rR\x10fetchSecondsLeft\x12\x1b\n" +
+	"\tyields_at\x18\x14 \x01(\x04R\byieldsAt\"f\n" +
 	"\x0eSnapshotStatus\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
@@ -2392,7 +2492,11 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x06sealed\x18\x02 \x01(\fR\x06sealed\x12\x18\n" +
 	"\afetched\x18\x03 \x01(\x04R\afetched\",\n" +
 	"\x0eNotifyResponse\x12\x1a\n" +
-	"\boutcomes\x18\x01 \x03(\rR\boutcomes\"\xce\x01\n" +
+	"\boutcomes\x18\x01 \x03(\rR\boutcomes\".\n" +
+	"\x12ConfirmLossRequest\x12\x18\n" +
+	"\acommand\x18\x01 \x01(\fR\acommand\"3\n" +
+	"\x13ConfirmLossResponse\x12\x1c\n" +
+	"\tsignature\x18\x01 \x01(\fR\tsignature\"\xce\x01\n" +
 	"\x14OfferSnapshotRequest\x12\x14\n" +
 	"\x05swarm\x18\x01 \x01(\rR\x05swarm\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
@@ -2432,11 +2536,12 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x06Backup\x12\x1a.starling.v1.BackupRequest\x1a\x1b.starling.v1.BackupResponse0\x01\x12>\n" +
 	"\x05Reach\x12\x19.starling.v1.ReachRequest\x1a\x1a.starling.v1.ReachResponse2R\n" +
 	"\rNotifications\x12A\n" +
-	"\x06Notify\x12\x1a.starling.v1.NotifyRequest\x1a\x1b.starling.v1.NotifyResponse2\xf2\x01\n" +
+	"\x06Notify\x12\x1a.starling.v1.NotifyRequest\x1a\x1b.starling.v1.NotifyResponse2\xc4\x02\n" +
 	"\bReplicas\x12V\n" +
 	"\rOfferSnapshot\x12!.starling.v1.OfferSnapshotRequest\x1a\".starling.v1.OfferSnapshotResponse\x12F\n" +
 	"\aOutline\x12\x1b.starling.v1.OutlineRequest\x1a\x1c.starling.v1.OutlineResponse0\x01\x12F\n" +
-	"\aRecords\x12\x1b.starling.v1.RecordsRequest\x1a\x1c.starling.v1.RecordsResponse0\x01BAZ?github.com/starling-swarm/starling/proto/starling/v1;starlingv1b\x06proto3"
+	"\aRecords\x12\x1b.starling.v1.RecordsRequest\x1a\x1c.starling.v1.RecordsResponse0\x01\x12P\n" +
+	"\vConfirmLoss\x12\x1f.starling.v1.ConfirmLossRequest\x1a .starling.v1.ConfirmLossResponseBAZ?github.com/starling-swarm/starling/proto/starling/v1;starlingv1b\x06proto3"
 
 var (
 	file_starling_v1_peers_proto_rawDescOnce sync.Once
@@ -2450,7 +2555,7 @@ func file_starling_v1_peers_proto_rawDescGZIP() []byte {
 	return file_starling_v1_peers_proto_rawDescData
 }
 
-var file_starling_v1_peers_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_starling_v1_peers_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_starling_v1_peers_proto_goTypes = []any{
 	(*SubmitRequest)(nil),         // 0: starling.v1.SubmitRequest
 	(*SubmitResponse)(nil),        // 1: starling.v1.SubmitResponse
@@ -2477,18 +2582,20 @@ var file_starling_v1_peers_proto_goTypes = []any{
 	(*NotifySignal)(nil),          // 22: starling.v1.NotifySignal
 	(*NotifyTarget)(nil),          // 23: starling.v1.NotifyTarget
 	(*NotifyResponse)(nil),        // 24: starling.v1.NotifyResponse
-	(*OfferSnapshotRequest)(nil),  // 25: starling.v1.OfferSnapshotRequest
-	(*OfferSnapshotResponse)(nil), // 26: starling.v1.OfferSnapshotResponse
-	(*OutlineRequest)(nil),        // 27: starling.v1.OutlineRequest
-	(*OutlineResponse)(nil),       // 28: starling.v1.OutlineResponse
-	(*RecordsRequest)(nil),        // 29: starling.v1.RecordsRequest
-	(*RecordsResponse)(nil),       // 30: starling.v1.RecordsResponse
-	(*Fault)(nil),                 // 31: starling.v1.Fault
+	(*ConfirmLossRequest)(nil),    // 25: starling.v1.ConfirmLossRequest
+	(*ConfirmLossResponse)(nil),   // 26: starling.v1.ConfirmLossResponse
+	(*OfferSnapshotRequest)(nil),  // 27: starling.v1.OfferSnapshotRequest
+	(*OfferSnapshotResponse)(nil), // 28: starling.v1.OfferSnapshotResponse
+	(*OutlineRequest)(nil),        // 29: starling.v1.OutlineRequest
+	(*OutlineResponse)(nil),       // 30: starling.v1.OutlineResponse
+	(*RecordsRequest)(nil),        // 31: starling.v1.RecordsRequest
+	(*RecordsResponse)(nil),       // 32: starling.v1.RecordsResponse
+	(*Fault)(nil),                 // 33: starling.v1.Fault
 }
 var file_starling_v1_peers_proto_depIdxs = []int32{
-	31, // 0: starling.v1.ForwardResponse.fault:type_name -> starling.v1.Fault
+	33, // 0: starling.v1.ForwardResponse.fault:type_name -> starling.v1.Fault
 	9,  // 1: starling.v1.FollowRequest.open:type_name -> starling.v1.FollowOpen
-	31, // 2: starling.v1.FollowResponse.end:type_name -> starling.v1.Fault
+	33, // 2: starling.v1.FollowResponse.end:type_name -> starling.v1.Fault
 	13, // 3: starling.v1.StatusResponse.groups:type_name -> starling.v1.GroupStatus
 	14, // 4: starling.v1.GroupStatus.snapshot:type_name -> starling.v1.SnapshotStatus
 	14, // 5: starling.v1.GroupStatus.state:type_name -> starling.v1.SnapshotStatus
@@ -2505,24 +2612,26 @@ var file_starling_v1_peers_proto_depIdxs = []int32{
 	17, // 16: starling.v1.Upkeep.Backup:input_type -> starling.v1.BackupRequest
 	19, // 17: starling.v1.Upkeep.Reach:input_type -> starling.v1.ReachRequest
 	21, // 18: starling.v1.Notifications.Notify:input_type -> starling.v1.NotifyRequest
-	25, // 19: starling.v1.Replicas.OfferSnapshot:input_type -> starling.v1.OfferSnapshotRequest
-	27, // 20: starling.v1.Replicas.Outline:input_type -> starling.v1.OutlineRequest
-	29, // 21: starling.v1.Replicas.Records:input_type -> starling.v1.RecordsRequest
-	1,  // 22: starling.v1.Directories.Submit:output_type -> starling.v1.SubmitResponse
-	3,  // 23: starling.v1.Directories.Watch:output_type -> starling.v1.WatchResponse
-	7,  // 24: starling.v1.Swarms.Forward:output_type -> starling.v1.ForwardResponse
-	10, // 25: starling.v1.Swarms.Follow:output_type -> starling.v1.FollowResponse
-	5,  // 26: starling.v1.Swarms.Export:output_type -> starling.v1.ExportResponse
-	12, // 27: starling.v1.Nodes.Status:output_type -> starling.v1.StatusResponse
-	16, // 28: starling.v1.Upkeep.Roster:output_type -> starling.v1.RosterResponse
-	18, // 29: starling.v1.Upkeep.Backup:output_type -> starling.v1.BackupResponse
-	20, // 30: starling.v1.Upkeep.Reach:output_type -> starling.v1.ReachResponse
-	24, // 31: starling.v1.Notifications.Notify:output_type -> starling.v1.NotifyResponse
-	26, // 32: starling.v1.Replicas.OfferSnapshot:output_type -> starling.v1.OfferSnapshotResponse
-	28, // 33: starling.v1.Replicas.Outline:output_type -> starling.v1.OutlineResponse
-	30, // 34: starling.v1.Replicas.Records:output_type -> starling.v1.RecordsResponse
-	22, // [22:35] is the sub-list for method output_type
-	9,  // [9:22] is the sub-list for method input_type
+	27, // 19: starling.v1.Replicas.OfferSnapshot:input_type -> starling.v1.OfferSnapshotRequest
+	29, // 20: starling.v1.Replicas.Outline:input_type -> starling.v1.OutlineRequest
+	31, // 21: starling.v1.Replicas.Records:input_type -> starling.v1.RecordsRequest
+	25, // 22: starling.v1.Replicas.ConfirmLoss:input_type -> starling.v1.ConfirmLossRequest
+	1,  // 23: starling.v1.Directories.Submit:output_type -> starling.v1.SubmitResponse
+	3,  // 24: starling.v1.Directories.Watch:output_type -> starling.v1.WatchResponse
+	7,  // 25: starling.v1.Swarms.Forward:output_type -> starling.v1.ForwardResponse
+	10, // 26: starling.v1.Swarms.Follow:output_type -> starling.v1.FollowResponse
+	5,  // 27: starling.v1.Swarms.Export:output_type -> starling.v1.ExportResponse
+	12, // 28: starling.v1.Nodes.Status:output_type -> starling.v1.StatusResponse
+	16, // 29: starling.v1.Upkeep.Roster:output_type -> starling.v1.RosterResponse
+	18, // 30: starling.v1.Upkeep.Backup:output_type -> starling.v1.BackupResponse
+	20, // 31: starling.v1.Upkeep.Reach:output_type -> starling.v1.ReachResponse
+	24, // 32: starling.v1.Notifications.Notify:output_type -> starling.v1.NotifyResponse
+	28, // 33: starling.v1.Replicas.OfferSnapshot:output_type -> starling.v1.OfferSnapshotResponse
+	30, // 34: starling.v1.Replicas.Outline:output_type -> starling.v1.OutlineResponse
+	32, // 35: starling.v1.Replicas.Records:output_type -> starling.v1.RecordsResponse
+	26, // 36: starling.v1.Replicas.ConfirmLoss:output_type -> starling.v1.ConfirmLossResponse
+	23, // [23:37] is the sub-list for method output_type
+	9,  // [9:23] is the sub-list for method input_type
 	9,  // [9:9] is the sub-list for extension type_name
 	9,  // [9:9] is the sub-list for extension extendee
 	0,  // [0:9] is the sub-list for field type_name
@@ -2553,7 +2662,7 @@ func file_starling_v1_peers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_starling_v1_peers_proto_rawDesc), len(file_starling_v1_peers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   31,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   6,
 		},

@@ -771,6 +771,7 @@ const (
 	Replicas_OfferSnapshot_FullMethodName = "/starling.v1.Replicas/OfferSnapshot"
 	Replicas_Outline_FullMethodName       = "/starling.v1.Replicas/Outline"
 	Replicas_Records_FullMethodName       = "/starling.v1.Replicas/Records"
+	Replicas_ConfirmLoss_FullMethodName   = "/starling.v1.Replicas/ConfirmLoss"
 )
 
 // ReplicasClient is the client API for Replicas service.
@@ -787,6 +788,8 @@ type ReplicasClient interface {
 	Outline(ctx context.Context, in *OutlineRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[OutlineResponse], error)
 	// Records sends one row for each reference, in order.
 	Records(ctx context.Context, in *RecordsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RecordsResponse], error)
+	// ConfirmLoss signs the caller's statement that the swarm has lost data, if this replica has lost its copy too.
+	ConfirmLoss(ctx context.Context, in *ConfirmLossRequest, opts ...grpc.CallOption) (*ConfirmLossResponse, error)
 }
 
 type replicasClient struct {
@@ -845,6 +848,16 @@ func (c *replicasClient) Records(ctx context.Context, in *RecordsRequest, opts .
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Replicas_RecordsClient = grpc.ServerStreamingClient[RecordsResponse]
 
+func (c *replicasClient) ConfirmLoss(ctx context.Context, in *ConfirmLossRequest, opts ...grpc.CallOption) (*ConfirmLossResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ConfirmLossResponse)
+	err := c.cc.Invoke(ctx, Replicas_ConfirmLoss_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ReplicasServer is the server API for Replicas service.
 // All implementations must embed UnimplementedReplicasServer
 // for forward compatibility.
@@ -859,6 +872,8 @@ type ReplicasServer interface {
 	Outline(*OutlineRequest, grpc.ServerStreamingServer[OutlineResponse]) error
 	// Records sends one row for each reference, in order.
 	Records(*RecordsRequest, grpc.ServerStreamingServer[RecordsResponse]) error
+	// ConfirmLoss signs the caller's statement that the swarm has lost data, if this replica has lost its copy too.
+	ConfirmLoss(context.Context, *ConfirmLossRequest) (*ConfirmLossResponse, error)
 	mustEmbedUnimplementedReplicasServer()
 }
 
@@ -877,6 +892,9 @@ func (UnimplementedReplicasServer) Outline(*OutlineRequest, grpc.ServerStreaming
 }
 func (UnimplementedReplicasServer) Records(*RecordsRequest, grpc.ServerStreamingServer[RecordsResponse]) error {
 	return status.Error(codes.Unimplemented, "method Records not implemented")
+}
+func (UnimplementedReplicasServer) ConfirmLoss(context.Context, *ConfirmLossRequest) (*ConfirmLossResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ConfirmLoss not implemented")
 }
 func (UnimplementedReplicasServer) mustEmbedUnimplementedReplicasServer() {}
 func (UnimplementedReplicasServer) testEmbeddedByValue()                  {}
@@ -939,6 +957,24 @@ func _Replicas_Records_Handler(srv interface{}, stream grpc.ServerStream) error 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Replicas_RecordsServer = grpc.ServerStreamingServer[RecordsResponse]
 
+func _Replicas_ConfirmLoss_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ConfirmLossRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ReplicasServer).ConfirmLoss(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Replicas_ConfirmLoss_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ReplicasServer).ConfirmLoss(ctx, req.(*ConfirmLossRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Replicas_ServiceDesc is the grpc.ServiceDesc for Replicas service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -949,6 +985,10 @@ var Replicas_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "OfferSnapshot",
 			Handler:    _Replicas_OfferSnapshot_Handler,
+		},
+		{
+			MethodName: "ConfirmLoss",
+			Handler:    _Replicas_ConfirmLoss_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
