@@ -3,6 +3,7 @@ package devices
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"slices"
 	"time"
 
@@ -70,7 +71,15 @@ func (c *Manager) PublishDayKeys(ctx context.Context) error {
 		if c.publishedUntil() >= today+uint32(keep) {
 			return nil
 		}
-		if err := c.publishDays(ctx, account.RecordsAhead(keep)); err != nil {
+		_, before, _ := c.core.Keys.Summary()
+		err := c.publishDays(ctx, account.RecordsAhead(keep))
+		if errors.Is(err, fault.Stale) { // the device may have read a sibling's certificate, and be about to adopt its keys
+			c.core.TryCatchUpOwn(ctx)
+			if _, after, _ := c.core.Keys.Summary(); after != before {
+				continue
+			}
+		}
+		if err != nil {
 			return err
 		}
 	}
