@@ -22,6 +22,8 @@ func isVital(key []byte, class uint8) bool {
 	switch statemachine.NamespaceOf(key) {
 	case envelope.Inbox, envelope.GroupMail, envelope.Blobs:
 		return false
+	case envelope.Devices, envelope.GroupSlots:
+		return true // also once they are superseded: a device that was away takes a missing one for its removal
 	case envelope.Name, envelope.Contest:
 		return true
 	}
