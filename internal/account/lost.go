@@ -15,7 +15,7 @@ var unknownPrev = [32]byte{31: 1}
 // MissingCerts returns the stores that complete this device's chain, if the certificate log has none or only its
 // beginning. The caller sets IfHead. Errors: Internal (rng failed).
 func (s *State) MissingCerts(rng io.Reader, log []envelope.Envelope) (stores []envelope.Store, err error) {
-	if s.chain == nil {
+	if s.chain == nil || s.gen == nil {
 		return nil, nil
 	}
 	missing := s.chain.certs
@@ -26,6 +26,9 @@ func (s *State) MissingCerts(rng io.Reader, log []envelope.Envelope) (stores []e
 		missing = missing[stored.G()-missing[0].G+1:]
 	}
 	for _, cert := range missing {
+		if cert.G > s.gen.g {
+			break // without its device group and its change of authority, it would lock all devices out
+		}
 		body, err := wrapRecord(rng, s.account, envelope.Certs, [envelope.KeySize]byte{}, cert.raw)
 		if err != nil {
 			return nil, err
