@@ -144,6 +144,7 @@ func TestAnyAdminFinishesAReturn(t *testing.T) {
 		for _, d := range []*device{alice, carol} {
 			d.in(t, id, "bob's wish", asksToReturn(bob.id()))
 		}
+		time.Sleep(time.Second) // the admins first shut out the lost device
 		armed.Store(true)
 		go alice.Group(id).Approve(t.Context(), bob.id()) //nolint:errcheck // it dies
 		select {

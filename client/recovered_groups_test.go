@@ -80,3 +80,35 @@ func TestAdminRemovesADeletedAccountThatHadLostItsKeys(t *testing.T) {
 		})
 	})
 }
+
+// A command exits as soon as its client is idle.
+func TestShortCommandsShutOutALostDevice(t *testing.T) {
+	testenv.Slow(t)
+	for _, how := range []string{"recovery", "removal with the phrase"} {
+		t.Run(how, func(t *testing.T) {
+			onCurrent(t, func(t *testing.T, m mailboxes) {
+				alice, _ := create(t, m, "Alice")
+				lost, words := create(t, m, "Bob")
+				bob := link(t, m, lost, words, "laptop")
+				link(t, m, lost, words, "tablet")
+				approve(t, alice, lost)
+				id := alice.group(t, "club").ID
+				alice.let(t, id, lost)
+				time.Sleep(time.Minute)
+				loot := lost.Steal(id)
+				lost.stop()
+				if how == "recovery" {
+					bob = recovered(t, m, words, "new phone")
+				} else {
+					must(t, bob.Device(lost.Account().Device).Expel(patient(t), words))
+				}
+				must(t, bob.Idle(patient(t)))
+				bob.stop()
+				time.Sleep(time.Second)
+				if err := loot.Read(patient(t), alice.Client); err == nil {
+					t.Error("the lost device's keys still fetch the group's messages")
+				}
+			})
+		})
+	}
+}

@@ -329,21 +329,13 @@ func (s *State) replayTo(log []*commit, at int, o *opened,
 		keys = s.walkBack(log, &o.all)
 	}
 	for i := begin; i < len(log); i++ {
-		c, t := log[i], r.last
-		all, past := keys[c.Generation], t.past
-		if all == nil {
-			return nil, fault.New(fault.Unavailable, "enter group",
-				"no commit carries the keys of generation %d yet: an admin must make one", c.Generation)
-		}
-		if c.Generation > 1 && c.Generation != t.core.gen && c.Kind != KindDisband {
-			past = after(past, keys[c.Generation-1])
-		}
-		t, err := s.shared.take(&s.place, t.core, c, all, past)
+		c := log[i]
+		t, err := s.replayCommit(r.last, c, keys)
 		if err != nil {
 			return nil, err
 		}
 		r.before, r.last, r.end = r.last.core, t, i
-		s.noteAdmission(r, c, all)
+		s.noteAdmission(r, c, keys[c.Generation])
 		if i == at {
 			r.slot = t
 		}
@@ -353,6 +345,19 @@ func (s *State) replayTo(log []*commit, at int, o *opened,
 	}
 	return nil, fault.New(fault.Denied, "enter group",
 		"no member with these keys joined in generation %d", o.g)
+}
+
+// replayCommit applies the commit that follows t. keys holds the member secrets of the generations.
+func (s *State) replayCommit(t *taken, c *commit, keys map[ident.GroupGeneration]*secret) (*taken, error) {
+	all, past := keys[c.Generation], t.past
+	if all == nil {
+		return nil, fault.New(fault.Unavailable, "enter group",
+			"no commit carries the keys of generation %d yet: an admin must make one", c.Generation)
+	}
+	if c.Generation > 1 && c.Generation != t.core.gen && c.Kind != KindDisband {
+		past = after(past, keys[c.Generation-1])
+	}
+	return s.shared.take(&s.place, t.core, c, all, past)
 }
 
 // forgetBefore erases days that the self-join's invitation does not share, except those since a guest was

@@ -88,17 +88,11 @@ func (o *oracle) awaitsRejoin(d *device, g *group) bool {
 	if g == nil {
 		return false
 	}
-	// Requests and their answers are mail, which a block stops in both directions.
 	var admins []client.Group
 	for _, e := range o.members {
 		v := o.views[e].groups[g]
-		blocked := d.account.blockedSince(e.account, d.born) || e.account.blockedSince(d.account, d.born)
 		if v.Status != client.GroupJoined || v.Role != client.RoleAdmin {
 			continue
-		}
-		if blocked { // a device without keys may know no other admin
-			admins = nil
-			break
 		}
 		if o.knowsAdmin(d, g, g.member(e.account)) && !mayHaveLostRequest(e, d) {
 			admins = append(admins, v)

@@ -29,10 +29,7 @@ func (o *oracle) judgeRemovedDevice(d *device) {
 		switch g := x.to.group; {
 		case g == nil && t.stored.from.After(d.removedAt):
 			o.fail("removed-device-reads", "%s shows %v", d, x)
-		case g == nil || !t.stored.from.After(o.rekeyedBy(g, d)):
-		case d.excluded:
-			o.fail("excluded-device-reads-group", "%s shows %v", d, x)
-		default:
+		case g != nil && t.stored.from.After(o.rekeyedBy(g, d)):
 			o.fail("removed-device-reads-group", "%s shows %v", d, x)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/stall"
@@ -174,7 +175,10 @@ func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *group, b before) e
 		c.scheduleRekey(tx, g)
 	}
 	if me := g.state.Member(c.core.Me); me != nil {
-		c.leafTaken(tx, g.ID, b.leafNumber(c.core.Me), me.LeafNumber)
+		c.leafTaken(tx, g.ID, b.member(c.core.Me).LeafNumber, me.LeafNumber)
+	}
+	if b.member(c.core.Me).Role != groups.Admin { // this commit may be its promotion
+		c.checkRecoveriesSoon(tx, g)
 	}
 	c.noteDepartures(tx, g, b)
 	if err := c.welcomeBack(tx, g, b); err != nil {

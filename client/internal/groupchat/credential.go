@@ -286,6 +286,9 @@ func (c *Groups) recheckMember(k vouchKey, confirmed bool) error {
 		if m == nil || m.Joined != k.joined {
 			return nil
 		}
+		if c.uncheckedRecovery(tx, g, m) != nil {
+			c.checkRecoveriesSoon(tx, g)
+		}
 		chain, current, err := c.groupChain(tx, k.account)
 		good, known := vouched(chain, k.group, m)
 		if current && confirmed && farAhead(chain, m) {

@@ -37,5 +37,5 @@
 //	changes.go, commit.go, steps.go, backoff.go  this device's pending changes
 //	invite.go, sent.go, link.go, admit.go        invitations, and which messages a new member can read
 //	admin.go, requests.go, void_joins.go         requests and joins of others
-//	readmit.go, recovered.go                     their rejoins
+//	readmit.go, recovered*.go                    their rejoins and recoveries
 package groupchat

@@ -87,6 +87,7 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	in.OnReceipt(e.invitationsDelivered)
 	out.OnLost(e.invitationLost)
 	p.OnReplaced(e.removeDeleted)
+	p.OnReplaced(e.onRecovered)
 	out.Register(store.DeliveryGroup, outbox.Deliverer{Try: e.deliver, TryAll: e.deliverAll, DeniedForGood: true,
 		Namespace: envelope.GroupMail})
 	out.Register(store.DeliveryErase, outbox.Deliverer{Try: e.deliverErase})

@@ -65,6 +65,7 @@ func (c *Groups) enter(tx *store.Tx, fx *core.Effects, g *group, s *groups.State
 	}
 	c.scheduleGroup(tx, g)
 	c.judgeReturns(tx, g.ID)
+	c.checkRecoveriesSoon(tx, g)
 	c.changed(fx, g.ID)
 	return tx.Err()
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
-	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -306,29 +305,13 @@ func (c *Groups) approveRejoins(ctx context.Context, e store.GroupTask) error {
 // dropOutdatedReturns drops the rejoin requests that were sent before their account's current membership began.
 // An admin who was offline finds them late, and granting one would replace keys that are in use.
 func (c *Groups) dropOutdatedReturns(ctx context.Context, id ident.GroupID) error {
-	var key seedKey
-	var head envelope.Seq
-	err := c.core.View(func(tx *store.Tx) error {
-		g, err := c.get(tx, id)
-		if err == nil && g.admin() {
-			key, head = seedKey{g.state.ReadKey()}, g.HeadSeq
-		}
-		return orNoGroup(err)
-	})
-	if err != nil {
-		return core.WrapStoreError(err)
+	// A device that has just entered would take the members of later commits for strangers.
+	log, err := c.appliedLog(ctx, id)
+	if err != nil || len(log) == 0 {
+		return err
 	}
 	w, err := c.passingWorker(id)
-	if err != nil || head == 0 {
-		return err
-	}
-	log, err := w.fetchLog(ctx, key, 0, head)
 	if err != nil {
-		return err
-	}
-	// A device that has just entered would take the members of later commits for strangers.
-	c.pool.hurry(id)
-	if err := w.waitIndex(ctx, uint64(len(log))); err != nil {
 		return err
 	}
 	return w.note(func(tx *store.Tx, fx *core.Effects, g *group) {

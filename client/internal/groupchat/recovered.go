@@ -141,12 +141,7 @@ func readmissionAt(tx *store.Tx) (at time.Time) {
 // recoveredAt returns when an account was last recovered, or the zero time. It uses the nodes' timestamps,
 // because anyone with the phrase controls the time in the certificate.
 func (c *Groups) recoveredAt(ctx context.Context, id ident.AccountID) (at time.Time, err error) {
-	p, err := c.people.Lookup(id)
-	if err != nil {
-		return at, err
-	}
-	certs, _, err := c.core.ReadAll(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: p.Mailbox(),
-		Namespaces: []envelope.Namespace{envelope.Certs}, MinSeq: p.CertsHead, Current: true})
+	certs, err := c.readCerts(ctx, id)
 	for _, e := range certs {
 		for _, l := range account.OpenCerts(id, []envelope.Envelope{e}) {
 			if l.Cert.Kind == account.CertRecover {
@@ -155,4 +150,15 @@ func (c *Groups) recoveredAt(ctx context.Context, id ident.AccountID) (at time.T
 		}
 	}
 	return at, err
+}
+
+// readCerts returns an account's whole certificate log.
+func (c *Groups) readCerts(ctx context.Context, id ident.AccountID) ([]envelope.Envelope, error) {
+	p, err := c.people.Lookup(id)
+	if err != nil {
+		return nil, err
+	}
+	certs, _, err := c.core.ReadAll(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: p.Mailbox(),
+		Namespaces: []envelope.Namespace{envelope.Certs}, MinSeq: p.CertsHead, Current: true})
+	return certs, err
 }

@@ -49,8 +49,8 @@ func (c *Groups) askDevices(e store.GroupTask) error {
 		case c.core.Keys.ManyDevices():
 			wait = c.core.Tunables.GroupPatience
 			c.addKeyRequest(tx, e.Group)
-		case spare:
-			wait = 0 // a lost device remains an admin until then
+		case spare, c.recoveredAlone():
+			wait = 0 // a lost device keeps its access until then
 		}
 		next := taskReturn
 		if spare {
@@ -59,6 +59,16 @@ func (c *Groups) askDevices(e store.GroupTask) error {
 		c.setReturnTask(tx, g, next, wait)
 		return tx.Err()
 	})
+}
+
+// recoveredAlone reports whether the account's newest generation is a recovery that has excluded all other devices. No
+// handover can be on its way then.
+func (c *Groups) recoveredAlone() (alone bool) {
+	c.core.Keys.Read(func(s *account.State) {
+		chain, ok := s.Chain()
+		alone = ok && chain.Head().ReplacesDevices()
+	})
+	return alone
 }
 
 // stopAwaitingDevices shortens the wait that askDevices began, after the account's other devices were removed.
@@ -81,7 +91,11 @@ func (c *Groups) addKeyRequest(tx *store.Tx, id ident.GroupID) {
 func (c *Groups) askAgain(tx *store.Tx, id ident.GroupID) {
 	if _, trying := tx.GroupTask(id, taskSpare); !trying {
 		tx.DropGroupTasks(id, taskReturn)
-		c.addTask(tx, id, taskAsk, c.core.Tunables.GroupAsk)
+		wait := c.core.Tunables.GroupAsk
+		if c.recoveredAlone() {
+			wait = 0
+		}
+		c.addTask(tx, id, taskAsk, wait)
 	}
 }
 

@@ -257,16 +257,17 @@ func (c *Groups) eraseGroup(ctx context.Context, e store.GroupTask) error {
 		g.state.Erase(groups.Day(t)-groupKeyDays, t)
 		c.saveState(tx, g)
 		c.setTask(tx, e.Group, taskErase, groupDay, nil)
+		c.checkRecoveriesSoon(tx, g) // the first certificates that are seen of an account cause no event
 		return errors.Join(c.tidyGroup(tx, g), c.retire(tx, g), c.settle(tx, fx, g))
 	})
 }
 
-// leafNumber is the number of a member's leaf key before the commit.
-func (b *before) leafNumber(id ident.AccountID) uint32 {
+// member returns a member as it was before the commit, or a zero Member.
+func (b *before) member(id ident.AccountID) *groups.Member {
 	for _, m := range b.Members {
 		if m.Account == id {
-			return m.LeafNumber
+			return m
 		}
 	}
-	return 0
+	return new(groups.Member)
 }

@@ -48,6 +48,10 @@ const (
 	taskUrgent = "urgent" // rotate the leaf key and rekey now: a device was revoked (urgent.go)
 	taskRekey  = "rekey"  // start a generation
 	taskLook   = "look"   // withdraw the joins for which nobody waits, and look for their admission (join_look.go)
+	// shut out the keys of members whose accounts were recovered (recovered_check.go)
+	taskRecoveries = "recoveries"
+	// marker, followed by an account: Note is the generation of the last recovery that taskRecoveries has checked
+	taskChecked = "checked/"
 	// renew the invitations that a lost device may not have sent (invite.go)
 	taskReinvite = "reinvite"
 	// marker: until it is due, other members' urgent leaf keys start no generation
@@ -228,6 +232,8 @@ func (c *Groups) runTask(ctx context.Context, e store.GroupTask) error {
 		return c.askAdmins(ctx, e)
 	case taskJudge:
 		return c.approveRejoins(ctx, e)
+	case taskRecoveries:
+		return c.checkRecoveries(ctx, e)
 	case taskLook:
 		return c.review(ctx, e)
 	case taskLeaf, taskUrgent:

@@ -246,11 +246,15 @@ func (c *Groups) forgetGroup(tx *store.Tx, fx *core.Effects, g *group) error {
 	return tx.Err()
 }
 
-// CountBusy returns the number of changes, joins, withdrawals and take-overs that this device has yet to store.
+// pressingTasks are those that must not wait for the next start: the device would miss its turn in a take-over, or a
+// removed device would keep its access.
+var pressingTasks = []string{taskTakeOver, taskAsk, taskReturn, taskSpare, taskJudge, taskRecoveries, taskUrgent}
+
+// CountBusy returns the number of changes, joins, withdrawals and pressing tasks that this device has yet to complete.
 func (c *Groups) CountBusy(tx *store.Tx) int {
 	n := tx.CountGroupChanges()
-	for _, e := range tx.GroupTasks() { // a device that is rarely online must not miss its turn
-		if (e.Kind == taskTakeOver || strings.HasPrefix(e.Kind, taskFollow)) && e.Due <= c.core.NowMS() {
+	for _, e := range tx.GroupTasks() {
+		if (slices.Contains(pressingTasks, e.Kind) || strings.HasPrefix(e.Kind, taskFollow)) && e.Due <= c.core.NowMS() {
 			n++
 		}
 	}

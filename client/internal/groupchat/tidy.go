@@ -46,9 +46,11 @@ func (c *Groups) tidyGroup(tx *store.Tx, g *group) error {
 				tx.DropGroupTasks(g.ID, e.Kind)
 			}
 		}
-		if who, ok := strings.CutPrefix(e.Kind, taskDoubted); ok {
-			if id, err := ident.ParseAccountID(who); err != nil || g.state.Member(id) == nil {
-				tx.DropGroupTasks(g.ID, e.Kind)
+		for _, kind := range []string{taskDoubted, taskChecked} {
+			if who, ok := strings.CutPrefix(e.Kind, kind); ok {
+				if id, err := ident.ParseAccountID(who); err != nil || g.state.Member(id) == nil {
+					tx.DropGroupTasks(g.ID, e.Kind)
+				}
 			}
 		}
 	}

@@ -105,6 +105,9 @@ func (c *Inbox) applyBody(tx *store.Tx, fx *core.Effects, o *opened, body *bodyv
 		if in.Verified && body.GetReceipt().GetKind() == bodyv1.Receipt_KIND_DELIVERED {
 			return c.handleReceipt(tx, fx, m)
 		}
+		if take := c.handlers.mail[kindOf(body)]; take != nil && in.Verified && content.PassesBlock(body) {
+			return take(tx, fx, m)
+		}
 		return tx.Err()
 	}
 	if take := c.handlers.unverified[kindOf(body)]; take != nil {

@@ -66,7 +66,7 @@ func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, e
 		return false, err
 	case gone:
 		return false, o.withdraw(leg)
-	case blocked:
+	case blocked && !passesBlock(leg.Body):
 		return false, o.markFailed(leg, people.ErrBlocked("send message "+leg.Message.Short(),
 			ident.AccountID(leg.Peer)))
 	case deleted:
@@ -90,6 +90,11 @@ func (o *Outbox) refuse(leg store.Delivery, cause error) error {
 		return o.markFailed(leg, cause)
 	}
 	return o.markDelayed(leg, cause)
+}
+
+func passesBlock(raw []byte) bool {
+	body, _ := content.DecodeBody(raw)
+	return content.PassesBlock(body)
 }
 
 func isText(raw []byte) bool {
