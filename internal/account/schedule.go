@@ -40,6 +40,12 @@ func (s *State) RotationDue(now time.Time) (at time.Time, ok bool) {
 	return s.chain.Head().Created.Add(rotateAfter + turn(s.account, s.gen.g, s.device)).Time(), true
 }
 
+// ReusesSlotKey reports whether the key that opened this generation's device slot is kept for the next one, because the
+// generation's author had no announcement from this device. The device's own rotation replaces that key.
+func (s *State) ReusesSlotKey() bool {
+	return slices.ContainsFunc(s.devices, func(d Device) bool { return d.ID == s.device && slices.Equal(d.box, d.next) })
+}
+
 // turn spreads the devices of a generation over rotateSpread.
 func turn(id ident.AccountID, g ident.Generation, device ident.DeviceID) time.Duration {
 	h := sha256.New()

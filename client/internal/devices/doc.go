@@ -38,6 +38,7 @@ func New(c *core.Core, p *people.People, in *inbox.Inbox, g *groupchat.Groups, h
 	b *backups.Backups, docs *docsync.Syncer, wakeUpkeep func(), syncAll func(context.Context) error) *Manager {
 	m := &Manager{core: c, people: p, in: in, groups: g, histories: h, backups: b, docs: docs, wakeUpkeep: wakeUpkeep,
 		syncAll: syncAll, publishing: make(chan struct{}, 1)}
+	c.OnAdopted(m.noteSlotKey)
 	in.OnFilling(wakeUpkeep)
 	h.OnMissed(g.ShareRecords)
 	in.OnLink(m.handleLinkRequest)

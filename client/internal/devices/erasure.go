@@ -21,13 +21,14 @@ const (
 // FetchedKey is the key of the instant up to which another device has fetched.
 func FetchedKey(d ident.DeviceID) string { return fetchedKey + "/" + d.String() }
 
-// RotateIfDue starts the next generation when it is this device's turn, and removes silent devices.
+// RotateIfDue starts the next generation when it is this device's turn or its slot key is old, and removes silent devices.
 func (c *Manager) RotateIfDue(ctx context.Context) error {
 	var was ident.Generation
 	due := func(t time.Time) (is bool) {
+		old := c.slotKeyIsOld(t)
 		c.core.Keys.Read(func(s *account.State) {
 			at, ok := s.RotationDue(t)
-			was, is = s.G(), ok && !t.Before(at)
+			was, is = s.G(), ok && (old || !t.Before(at))
 		})
 		return is
 	}
