@@ -97,7 +97,9 @@ func (c *Client) Grow(n int) error {
 func (c *Client) HistoryRecipients() (devices []ident.DeviceID, err error) {
 	err = c.core.View(func(*store.Tx) error {
 		for _, subject := range c.core.Docs.Subjects(devicesync.Histories) {
-			devices = append(devices, ident.DeviceID([]byte(subject)))
+			if _, ok := c.core.Docs.Get(devicesync.HistorySender, subject); ok {
+				devices = append(devices, ident.DeviceID([]byte(subject)))
+			}
 		}
 		return nil
 	})

@@ -209,6 +209,9 @@ const greetingDelay = 7 * 24 * time.Hour
 func (c *Client) handleInvited(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	token := m.Body.GetInvited().GetToken()
 	until, uses, ok := admission.OpenToken(c.tokenKey(), token)
+	if !ok {
+		c.core.Keys.Read(func(s *account.State) { until, uses, ok = admission.OpenToken(s.EarlierTokenKey(), token) })
+	}
 	if !ok || m.From.Approved || m.Envelope.StoredAt > until.Add(greetingDelay) {
 		return tx.Err()
 	}

@@ -99,7 +99,8 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 		c.noteOnline, c.joinInvitedGroups, c.storeLostData, c.Mend, c.devices.PublishDayKeys, c.announceRecovery,
 		c.people.RefreshCerts,
 		c.out.PollRecipients, c.devices.CheckOwnContest, c.devices.PublishDevices,
-		c.docs.CatchUp, c.docs.RepeatRemovals, c.docs.PublishAccess, c.docs.SnapshotIfDue,
+		c.docs.CatchUp, c.docs.RepeatRemovals, c.docs.PublishAccess, c.docs.OfferRenewals, c.docs.SnapshotIfDue,
+		c.docs.DropSpentKeys,
 		c.devices.WarnOfSilence, c.devices.RotateIfDue, c.devices.EraseSeeds, c.devices.CollectTombstones, c.devices.CheckQuota,
 		func(ctx context.Context) error { return c.out.FailExpired(ctx, c.in.Sync) },
 	} {

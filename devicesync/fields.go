@@ -103,6 +103,8 @@ var (
 	HistorySender = Field{Histories, 1, Latest} // the ID of the device that sends the subject its history
 	// the largest int64, less the time in Unix milliseconds from which the subject may have messages
 	HistoryLimit = Field{Histories, 2, Highest}
+	// the subject's signed statement that it understands renewals of the data key
+	DeviceRenews = Field{Histories, 3, Latest}
 
 	SettingReceipts = Field{Settings, 1, Latest}
 	SettingTyping   = Field{Settings, 2, Latest}

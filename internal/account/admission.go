@@ -9,7 +9,11 @@ import (
 // phrase and is on every device, but only ever travels encrypted. So all devices agree on the result, and
 // neither contacts nor nodes can link it to the account.
 func admissionKey(vaultPK []byte, cluster ident.ClusterID) private.SigningKey {
-	return private.KeyOf(derive(vaultPK, labelAdmission, cluster[:]...)).Signing()
+	return private.KeyOf(admissionSeed(vaultPK, cluster)).Signing()
+}
+
+func admissionSeed(vaultPK []byte, cluster ident.ClusterID) [32]byte {
+	return derive(vaultPK, labelAdmission, cluster[:]...)
 }
 
 // AdmissionKey returns the key by which a cluster admits the account.
@@ -39,7 +43,7 @@ func (s *State) DeviceKey() private.SigningKey { return private.KeyOf(s.sign.see
 func (d *Device) Key() [32]byte { return d.sign }
 
 // HasRemoved reports whether the account has ever removed a device or was recovered.
-func (s *State) HasRemoved() bool { return len(s.vault) > 0 && s.vault[0].gen > 1 }
+func (s *State) HasRemoved() bool { return s.tokenSeed() != admissionSeed(s.vaultPK, s.cluster) }
 
 // TokenKey returns the key that authenticates the tokens in the account's invitations. It changes whenever a device
 // is removed. Until then it is the AdmissionKey, which is all that earlier releases accept.
@@ -47,7 +51,26 @@ func (s *State) TokenKey() private.SigningKey {
 	if !s.HasRemoved() {
 		return s.AdmissionKey()
 	}
-	return private.KeyOf(derive(s.vault[0].key.b[:], labelTokenKey)).Signing()
+	return private.KeyOf(s.tokenSeed()).Signing()
+}
+
+func (s *State) tokenSeed() [32]byte {
+	if mask := s.vaultEntry(maskGen); mask != nil {
+		return maskToken(mask.key.b, &s.vault[0])
+	}
+	return s.unmaskedTokenSeed()
+}
+
+func (s *State) unmaskedTokenSeed() [32]byte {
+	if s.VaultGen() <= 1 {
+		return admissionSeed(s.vaultPK, s.cluster)
+	}
+	return derive(s.vault[0].key.b[:], labelTokenKey)
+}
+
+// EarlierTokenKey returns the TokenKey of a sibling with an earlier release, which differs if that joined after a renewal.
+func (s *State) EarlierTokenKey() private.SigningKey {
+	return private.KeyOf(s.unmaskedTokenSeed()).Signing()
 }
 
 // GuestKey returns the key by which a cluster admits the new device until it has the account's.

@@ -1,8 +1,10 @@
 package account
 
 import (
+	"bytes"
 	"crypto/sha512"
 	"crypto/subtle"
+	"encoding/binary"
 	"io"
 	"slices"
 
@@ -22,6 +24,33 @@ type BackupRecord struct {
 	Summary []byte           // every device of the account can read it
 	Holders []ident.DeviceID // the devices that can read Index, as the phrase can
 	Index   []byte           // nil if the reader cannot
+
+	// Renewing has the devices whose slots also need the newest data key. OpenBackup leaves it empty.
+	Renewing []ident.DeviceID
+	// DataKey is the generation of that key, or 0 if no slot needs one. SealBackup ignores it.
+	DataKey ident.Generation
+}
+
+// slotsVersion is that of slots which can need a data key.
+const slotsVersion = 2
+
+// indexNonce returns the nonce of an index, whose key is used only once. It names the data key of the slots, because
+// earlier releases must read the record and accept no new field.
+func indexNonce(gen ident.Generation) []byte {
+	nonce := make([]byte, 24)
+	nonce[0] = slotsVersion
+	binary.BigEndian.PutUint32(nonce[1:], uint32(gen))
+	return nonce
+}
+
+// dataKeyOf returns the generation that a sealed index names, or 0 if it has the random nonce of an earlier release.
+func dataKeyOf(index []byte) ident.Generation {
+	p := cryptobyte.String(index)
+	var gen ident.Generation
+	if !p.Skip(1) || !p.ReadUint32((*uint32)(&gen)) || !bytes.HasPrefix(index, indexNonce(gen)) {
+		return 0
+	}
+	return gen
 }
 
 // backupOverhead is the length of a backup record without its padded plaintext.
@@ -36,7 +65,7 @@ func (s *State) backupContext() (key [32]byte, aad []byte) {
 // SealBackup encrypts r under a new key. Errors: Denied (this device is not part of the account), NotFound (a holder
 // is not), Invalid (too long, or a holder's key is not valid), Internal (rng failed).
 func (s *State) SealBackup(rng io.Reader, r BackupRecord) ([]byte, error) {
-	if s.gen == nil || s.revoked {
+	if s.gen == nil || s.revoked || len(s.vault) == 0 {
 		return nil, fault.New(fault.Denied, "seal backup record", "this device is not part of the account")
 	}
 	key, err := newSecret(rng)
@@ -49,11 +78,15 @@ func (s *State) SealBackup(rng io.Reader, r BackupRecord) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	slots, err := s.backupSlots(rng, &key, r.Holders)
+	slots, err := s.backupSlots(rng, &key, r.Holders, r.Renewing)
 	if err != nil {
 		return nil, err
 	}
-	index, err := sealBytes(rng, key.b, aad, r.Index)
+	var dataKey ident.Generation
+	if len(r.Renewing) > 0 {
+		dataKey = s.VaultGen()
+	}
+	index, err := sealBytes(bytes.NewReader(indexNonce(dataKey)), key.b, aad, r.Index)
 	if err != nil {
 		return nil, err
 	}
@@ -74,9 +107,9 @@ func (s *State) SealBackup(rng io.Reader, r BackupRecord) ([]byte, error) {
 	return append([]byte{formatVersion}, sealed...), err
 }
 
-// backupSlots encrypts key to the signing keys of devices. Their other keys change every week, and a device that is
-// offline could not announce one.
-func (s *State) backupSlots(rng io.Reader, key *secret, holders []ident.DeviceID) ([]byte, error) {
+// backupSlots encrypts key to the signing keys of devices, which keeps their siblings out. Those keys never change, so
+// the slots of renewing devices also need the data key, which keeps old copies of the devices out.
+func (s *State) backupSlots(rng io.Reader, key *secret, holders, renewing []ident.DeviceID) ([]byte, error) {
 	const op = "seal backup record"
 	seed, err := newSecret(rng)
 	if err != nil {
@@ -97,6 +130,9 @@ func (s *State) backupSlots(rng io.Reader, key *secret, holders []ident.DeviceID
 		shared, err := own.exchange([32]byte(point.BytesMontgomery()))
 		if err != nil {
 			return nil, fault.Wrap(fault.Invalid, op, err)
+		}
+		if slices.Contains(renewing, id) {
+			shared = append(shared, s.vault[0].key.b[:]...)
 		}
 		slot := maskBackupKey(key.b, shared, public, id)
 		out = slices.Concat(out, id[:], slot[:])
@@ -138,30 +174,38 @@ func (s *State) OpenBackup(body []byte, root *Root) (*BackupRecord, error) {
 		return nil, bad
 	}
 	r := &BackupRecord{Summary: summary, Holders: make([]ident.DeviceID, n)}
-	var key []byte
+	var own *[32]byte
 	for i := range r.Holders {
 		var slot [32]byte
 		if !p.CopyBytes(r.Holders[i][:]) || !p.CopyBytes(slot[:]) {
 			return nil, bad
 		}
 		if r.Holders[i] == s.device {
-			key = s.openBackupSlot(slot, ephemeral)
+			own = &slot
 		}
 	}
-	if root != nil {
+	r.DataKey = dataKeyOf(p)
+	switch {
+	case root != nil:
 		vault := root.vaultKey()
-		if key, err = vault.open(aad, wrap); err != nil {
+		key, err := vault.open(aad, wrap)
+		if err != nil || len(key) != 32 {
 			return nil, bad
 		}
-	}
-	if len(key) == 32 {
 		r.Index, err = openBytes(op, [32]byte(key), aad, p)
+		return r, err
+	case own != nil:
+		for _, key := range s.openBackupSlot(*own, ephemeral, r.DataKey) {
+			if index, err := openBytes(op, key, aad, p); err == nil {
+				r.Index = index
+			}
+		}
 	}
-	return r, err
+	return r, nil
 }
 
-// openBackupSlot returns the key in this device's slot, or nil.
-func (s *State) openBackupSlot(slot, ephemeral [32]byte) []byte {
+// openBackupSlot returns the keys that this device's slot may hold. Its writer may not have known that the device renews.
+func (s *State) openBackupSlot(slot, ephemeral [32]byte, dataKey ident.Generation) [][32]byte {
 	seed := s.sign.seed()
 	scalar := sha512.Sum512(seed[:]) // as Ed25519 derives it
 	own := newDHKey([32]byte(scalar[:32]))
@@ -169,6 +213,9 @@ func (s *State) openBackupSlot(slot, ephemeral [32]byte) []byte {
 	if err != nil {
 		return nil
 	}
-	key := maskBackupKey(slot, shared, ephemeral, s.device)
-	return key[:]
+	keys := [][32]byte{maskBackupKey(slot, shared, ephemeral, s.device)}
+	if k := s.vaultEntry(dataKey); k != nil && !isMask(*k) {
+		keys = append(keys, maskBackupKey(slot, append(shared, k.key.b[:]...), ephemeral, s.device))
+	}
+	return keys
 }

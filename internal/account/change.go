@@ -127,15 +127,13 @@ func (s *State) RecoverAbove(rng io.Reader, root *Root, lost ident.Generation, n
 
 // begin builds a change, signed by the phrase, whose only device is this one.
 func (s *State) begin(rng io.Reader, root *Root, plan changePlan, now time.Time) error {
-	data, err := newSecret(rng)
-	if err != nil {
+	if err := s.addDataKey(rng, &plan, false); err != nil {
 		return err
 	}
 	vaultKeyPair := root.vaultKey()
 	mailboxKey := root.MailboxKey(s.cluster)
 	plan.root, plan.signer = root, mailboxKey.Public()
 	plan.vaultPK = vaultKeyPair.public()
-	plan.vault, plan.newVault = mergeVaultKeys([]vaultKey{{gen: plan.g, key: data}}, s.vault), true
 	plan.devices = []Device{{
 		ID: s.device, Label: s.label, AddedAt: unixms.Of(now), LastSeen: Day(now),
 		sign: s.sign.public(), box: s.box.public(), next: s.after.public(),
@@ -155,6 +153,7 @@ type Rotation struct {
 	Rename map[ident.DeviceID]string // new labels
 	Remove []ident.DeviceID          // also rotates the data key of the documents
 	Silent []ident.DeviceID          // like Remove, for inactive devices (State.Silent)
+	Renew  bool                      // rotates the data key without a removal
 }
 
 // Rotate builds the next generation, signed by the current one. The caller must first read the sync namespace to
@@ -216,12 +215,10 @@ func (s *State) rotate(rng io.Reader, plan changePlan, r Rotation, now time.Time
 	if err := s.rotateDevices(&plan, r, now); err != nil {
 		return nil, err
 	}
-	if len(r.Remove)+len(r.Silent) > 0 {
-		data, err := newSecret(rng)
-		if err != nil {
+	if removes := len(r.Remove)+len(r.Silent) > 0; removes || r.Renew {
+		if err := s.addDataKey(rng, &plan, !removes); err != nil {
 			return nil, err
 		}
-		plan.vault, plan.newVault = mergeVaultKeys([]vaultKey{{gen: plan.g, key: data}}, s.vault), true
 	}
 	return s.build(rng, plan, now)
 }
@@ -451,7 +448,7 @@ func (s *State) LearnVault(root *Root, wrap []byte) error {
 	var version uint8
 	var k vaultKey
 	if !p.ReadUint8(&version) || version != formatVersion || !p.ReadUint32((*uint32)(&k.gen)) ||
-		len(p) != slotSize {
+		len(p) != slotSize || isMask(k) {
 		return fault.New(fault.Corrupt, "open vault wrap", "malformed")
 	}
 	vault := root.vaultKey()

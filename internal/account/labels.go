@@ -59,6 +59,7 @@ const (
 	labelDocument   = "starling/v1/document\x00"
 	labelBackup     = "starling/v1/history-backup-record\x00"
 	labelBackupSlot = "starling/v1/history-backup-slot\x00"
+	labelRenewal    = "starling/v1/renewal\x00"
 	labelDeleted    = "starling/v1/deleted\x00"
 	labelSafety     = "starling/v1/safety\x00"
 )
@@ -73,7 +74,7 @@ var labels = []string{
 	labelLinkText, labelLinkOffer, labelLinkMailbox, labelLinkAuthority, labelLinkWrap, labelLinkAnswer,
 	labelContest, labelVouch, labelSafetyHead,
 	labelCopy, labelAnnounce, labelFetched, labelTurn, labelFence, labelDocument, labelSafety,
-	labelBackup, labelBackupSlot, labelDeleted,
+	labelBackup, labelBackupSlot, labelRenewal, labelDeleted,
 }
 
 // derive is HKDF-SHA256 without salt, 32 bytes: docs/formats.md, section 5.

@@ -309,17 +309,6 @@ func (s *State) catchUpBoxKeys(rng io.Reader, g ident.Generation, body []byte) e
 	return nil
 }
 
-// takeVault adds unknown data keys, and sets the key that they are wrapped to. Only the phrase may change a
-// known key: otherwise a dishonest device could lock the phrase or the other devices out of the documents, or
-// have them sealed to a key that it still holds after its removal.
-func (s *State) takeVault(c *Cert, p *groupPayload) {
-	if s.vaultPK == nil || c.RootSigned() {
-		s.vaultPK = p.vaultPK
-	}
-	fresh := slices.DeleteFunc(slices.Clone(p.vault), func(k vaultKey) bool { return k.gen > p.g })
-	s.vault = mergeVaultKeys(s.vault, fresh)
-}
-
 // keepLastSeen raises each LastSeen in devices to this device's value, if that is later than the author's.
 func (s *State) keepLastSeen(devices []Device) {
 	for i := range devices {
@@ -389,18 +378,6 @@ func diffDevices(old, now []Device) (added []Device, removed []ident.DeviceID) {
 		}
 	}
 	return added, removed
-}
-
-// mergeVaultKeys returns keys plus those of known from other generations, newest first, up to maxVaultKeys.
-func mergeVaultKeys(keys, known []vaultKey) []vaultKey {
-	out := slices.Clone(keys)
-	for _, k := range known {
-		if !slices.ContainsFunc(out, func(o vaultKey) bool { return o.gen == k.gen }) {
-			out = append(out, k)
-		}
-	}
-	slices.SortFunc(out, func(a, b vaultKey) int { return int(int64(b.gen) - int64(a.gen)) })
-	return out[:min(len(out), maxVaultKeys)]
 }
 
 // Began reports whether the certificate that c stores is part of the log.

@@ -274,13 +274,13 @@ func (s *State) OpenDocument(blob []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(s.vault, func(k vaultKey) bool { return k.gen == gen })
-	if i < 0 {
+	k := s.vaultEntry(gen)
+	if k == nil || isMask(*k) {
 		return nil, fault.New(fault.NotFound, "open document", "this device lacks the data key of "+
 			"generation %d",
 			gen)
 	}
-	plain, err := openBytes("open document", s.vault[i].key.b, groupContext(labelDocument, s.account, gen),
+	plain, err := openBytes("open document", k.key.b, groupContext(labelDocument, s.account, gen),
 		blob[documentHeader:])
 	if err != nil {
 		return nil, err

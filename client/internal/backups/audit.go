@@ -52,7 +52,7 @@ func (r *round) audit(ctx context.Context) error {
 			return err
 		}
 	}
-	r.AuditedAt, r.Audited, r.Probe = r.core.NowMS(), 0, false
+	r.AuditedAt, r.Audited, r.Probe, r.ProbeFiles = r.core.NowMS(), 0, false, false
 	return r.save(nil)
 }
 
@@ -76,7 +76,7 @@ func (r *round) auditVolume(ctx context.Context, v volume, objects []catalog.Obj
 		chunks -= o.Chunks()
 	}
 	suspects := slices.DeleteFunc(slices.Clone(objects), func(o catalog.Object) bool {
-		return chunks >= 0 && (o.Bulk || !r.Probe)
+		return chunks >= 0 && !r.ProbeFiles && (o.Bulk || !r.Probe)
 	})
 	contents, err := r.getAll(ctx, suspects)
 	if err != nil {

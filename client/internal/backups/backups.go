@@ -135,7 +135,7 @@ func (b *Backups) untilDue() (wait time.Duration) {
 		case s.Doubts != tx.Number(store.MetaBackupDoubts):
 			wait = 0
 		case !s.Summary.On && len(s.Index.Eras) == 0:
-		case s.Holder && !slices.Equal(s.Holders, b.holders(tx, &s)), s.Next.Sub(now) > roundEvery:
+		case b.needsSlots(tx, &s), s.Next.Sub(now) > roundEvery:
 			wait = 0
 		default:
 			wait = s.Next.Sub(now)
@@ -184,6 +184,11 @@ func (b *Backups) devices() (ids []ident.DeviceID) {
 		}
 	})
 	return ids
+}
+
+// needsSlots reports whether this device has to store the record again, for other holders or a new data key.
+func (b *Backups) needsSlots(tx *store.Tx, s *state) bool {
+	return s.Holder && (b.behind(s) || !slices.Equal(s.Holders, b.holders(tx, s)))
 }
 
 // holders returns the devices that are to have the key: those that have it, and those that may have all its messages.

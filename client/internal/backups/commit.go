@@ -171,9 +171,12 @@ func (r *round) storeRecord(ctx context.Context) error {
 	r.Summary.Writer, r.Summary.Saved = r.Device, max(r.core.NowMS(), r.Summary.Saved+1)
 	// The request is built again if the account's devices change, so a removed one never gets the new key.
 	resp, err := r.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
-		var holders []ident.DeviceID
+		var holders, renewing []ident.DeviceID
 		err := r.core.View(func(tx *store.Tx) error {
 			holders = r.holders(tx, &r.state)
+			if r.Summary.On { // otherwise the record leads to nothing, and must open for ever
+				renewing = r.core.RenewingDevices()
+			}
 			return tx.Err()
 		})
 		if err != nil {
@@ -188,7 +191,11 @@ func (r *round) storeRecord(ctx context.Context) error {
 		put := envelope.Store{Namespace: envelope.Vault, Key: account.BackupKey(), IfHead: new(r.head)}
 		r.core.Keys.Read(func(s *account.State) {
 			put.Body, err = s.SealBackup(rand.Reader, account.BackupRecord{Summary: r.Summary.Encode(),
-				Holders: holders, Index: r.Index.Encode()})
+				Holders: holders, Index: r.Index.Encode(), Renewing: renewing})
+			r.DataKey = 0
+			if len(renewing) > 0 {
+				r.DataKey = s.VaultGen()
+			}
 		})
 		return &envelope.Request{Ops: []envelope.Op{put}}, err
 	})

@@ -165,7 +165,7 @@ func (r *round) open(ctx context.Context, root *account.Root) error {
 	}); err != nil {
 		return err
 	}
-	e, err := r.core.OwnKey(ctx, envelope.Vault, account.BackupKey(), func(*envelope.Envelope) bool { return false })
+	e, err := r.readRecord(ctx)
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (r *round) open(ctx context.Context, root *account.Root) error {
 	}
 	repair := r.adopt(found)
 	if err := r.core.View(func(tx *store.Tx) error {
-		repair = repair || r.Holder && !slices.Equal(r.Holders, r.holders(tx, &r.state))
+		repair = repair || r.needsSlots(tx, &r.state)
 		return tx.Err()
 	}); err != nil {
 		return err
@@ -199,7 +199,7 @@ func (b *Backups) decode(body []byte, root *account.Root) (s state, err error) {
 	if s.Summary, err = catalog.DecodeSummary(record.Summary); err != nil {
 		return state{}, err
 	}
-	s.Holders, s.Holder = record.Holders, record.Index != nil
+	s.Holders, s.Holder, s.DataKey = record.Holders, record.Index != nil, record.DataKey
 	if s.Holder {
 		if s.Index, err = catalog.DecodeIndex(record.Index); err != nil {
 			return state{}, err
@@ -212,13 +212,17 @@ func (b *Backups) decode(body []byte, root *account.Root) (s state, err error) {
 // back an old one, and any device of the account can delete or overwrite it.
 func (r *round) adopt(found state) (repair bool) {
 	known := r.Summary
-	if r.Holder && known.On && !found.Holder {
+	undone := found.Summary.On && found.Summary.Switched < known.Switched
+	if r.Holder && !found.Holder && (known.On || undone) {
+		// Volumes from the time of a dropped key have chunks that this device does not know, so counting proves nothing.
+		r.ProbeFiles = r.ProbeFiles || r.behind(&found)
 		r.Summary.Saved = max(known.Saved, found.Summary.Saved)
 		r.doubt()
 		return true
 	}
 	held := r.Holder
 	r.Summary, r.Holders, r.Holder, r.Index = found.Summary, found.Holders, found.Holder, found.Index
+	r.DataKey = found.DataKey
 	if !held || !found.Holder || found.Summary.Saved >= known.Saved {
 		return false
 	}

@@ -20,14 +20,16 @@ type state struct {
 	Holders []ident.DeviceID `json:"holders"`
 	Holder  bool             `json:"holder"` // this device has Index
 	Index   catalog.Index    `json:"index"`
+	DataKey ident.Generation `json:"data_key"` // that its slots need; 0: none
 
 	Hint   uint64      `json:"hint"`   // devicesync.SettingBackup at that time
 	Doubts uint64      `json:"doubts"` // store.MetaBackupDoubts at that time
 	Next   unixms.Time `json:"next"`   // when the next round is due
 
-	AuditedAt unixms.Time `json:"audited_at"`
-	Audited   int         `json:"audited"` // volumes that the current audit has passed
-	Probe     bool        `json:"probe"`   // the audit must read all but the files
+	AuditedAt  unixms.Time `json:"audited_at"`
+	Audited    int         `json:"audited"`     // volumes that the current audit has passed
+	Probe      bool        `json:"probe"`       // the audit must read all but the files
+	ProbeFiles bool        `json:"probe_files"` // and the files too
 
 	// Loose has the objects that a commit may have orphaned, or failed to adopt. The next commit deletes them.
 	Loose []catalog.Object `json:"loose"`

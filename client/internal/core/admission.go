@@ -55,7 +55,8 @@ func (c *Core) Enroll(ctx context.Context, op string, change []byte) error {
 func (c *Core) EnrollAsDevice(ctx context.Context, op string, change admission.Change) error {
 	var shared, own private.SigningKey
 	var mayBeListed bool
-	c.Keys.Read(func(s *account.State) { shared, own, mayBeListed = s.AdmissionKey(), s.DeviceKey(), s.HasRemoved() })
+	// A sibling of an earlier release lists the devices after any change of the data key.
+	c.Keys.Read(func(s *account.State) { shared, own, mayBeListed = s.AdmissionKey(), s.DeviceKey(), s.VaultGen() > 1 })
 	err := c.enroll(ctx, change.Sign(shared))
 	if mayBeListed && errors.Is(err, fault.Denied) {
 		// If the cluster does not know the device's key, the first refusal has the reason.

@@ -3,6 +3,8 @@ package core
 import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -53,4 +55,15 @@ func (c *Core) ProfileName() string {
 func (c *Core) Setting(f devicesync.Field) bool {
 	b, ok := c.Docs.Get(f, "")
 	return !ok && f != devicesync.SettingQuiet || devicesync.IsTrue(b)
+}
+
+// RenewingDevices returns the devices that understand renewals of the data key. It must be called in a transaction.
+func (c *Core) RenewingDevices() (ids []ident.DeviceID) {
+	c.Keys.Read(func(s *account.State) {
+		ids = s.Renewing(func(d ident.DeviceID) []byte {
+			proof, _ := c.Docs.Get(devicesync.DeviceRenews, string(d[:]))
+			return proof
+		})
+	})
+	return ids
 }

@@ -53,12 +53,13 @@ func (c *Manager) publishKeeper(ctx context.Context, root *account.Root) error {
 	return nil
 }
 
-// listing returns an unsigned change with the account's current devices, or with none if it has never removed one.
-func (c *Manager) listing(verb admission.Verb) admission.Change {
+// listing returns an unsigned change with the account's current devices, or with none if it has never removed one and
+// they are not listed. An earlier release lists them after a renewal of the data key too.
+func (c *Manager) listing(verb admission.Verb, listed bool) admission.Change {
 	change := admission.Change{Verb: verb, Cluster: c.core.Cluster.ID}
 	c.core.Keys.Read(func(s *account.State) {
 		change.Subject = s.AdmissionKey().Public()
-		if cert, ok := s.Cert(); ok && s.HasRemoved() {
+		if cert, ok := s.Cert(); ok && (listed || s.HasRemoved()) {
 			change.Time = cert.Created
 			for _, d := range s.Devices() {
 				change.Keys = append(change.Keys, d.Key())
@@ -73,7 +74,7 @@ func (c *Manager) reclaim(ctx context.Context, root *account.Root) error {
 	if err := c.noteKeeper(root); err != nil {
 		return err
 	}
-	signed := c.listing(admission.Reclaim).Sign(root.KeeperKey(c.core.Cluster.ID))
+	signed := c.listing(admission.Reclaim, true).Sign(root.KeeperKey(c.core.Cluster.ID))
 	if err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		tx.SetMeta(metaReclaim, signed)
 		return tx.Err()
@@ -121,15 +122,15 @@ func (c *Manager) publishDevices(ctx context.Context) error {
 	if !c.core.InviteOnly() {
 		return nil
 	}
-	list := c.listing(admission.Devices)
-	var reclaim, told []byte
+	var keeper, reclaim, told []byte
 	if err := c.core.View(func(tx *store.Tx) error {
-		copy(list.Keeper[:], tx.Meta(metaKeeper))
-		reclaim, told = tx.Meta(metaReclaim), tx.Meta(metaListed)
+		keeper, reclaim, told = tx.Meta(metaKeeper), tx.Meta(metaReclaim), tx.Meta(metaListed)
 		return tx.Err()
 	}); err != nil {
 		return err
 	}
+	list := c.listing(admission.Devices, len(told) > len(admission.Key{}))
+	copy(list.Keeper[:], keeper)
 	want := slices.Concat(list.Keeper[:], reclaim)
 	for _, k := range list.Keys {
 		want = append(want, k[:]...)

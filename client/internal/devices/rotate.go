@@ -95,6 +95,9 @@ func (c *Manager) tryRotate(ctx context.Context, r account.Rotation) (*account.C
 	if err != nil {
 		return nil, err
 	}
+	if r.Renew, err = c.renews(ctx, r); err != nil {
+		return nil, err
+	}
 	c.core.Keys.Read(func(s *account.State) {
 		change, err = s.Rotate(rand.Reader, r, c.core.Net.Now())
 	})

@@ -43,12 +43,20 @@ func (c *Syncer) SnapshotIfDue(ctx context.Context) error {
 		max(gen, 1) >= vaultGen {
 		return err
 	}
+	if max(gen, 1) < vaultGen {
+		// The snapshot must replace every delta under the old key, unless another device's has done so.
+		if err := c.in.Sync(ctx); err != nil || c.core.Number(store.MetaSnapshotGen) >= uint64(vaultGen) {
+			return err
+		}
+	}
 	return c.WriteSnapshot(ctx)
 }
 
 // WriteSnapshot writes a snapshot of all acknowledged state. It merges the newest snapshot first, which may
 // hold entries that this device lacks.
 func (c *Syncer) WriteSnapshot(ctx context.Context) error {
+	var vaultGen ident.Generation // no part is under an older key, even if the key changes meanwhile
+	c.core.Keys.Read(func(s *account.State) { vaultGen = s.VaultGen() })
 	// A snapshot covers only confirmed deltas, and the next one may not be due for a long time.
 	if err := c.in.Confirm(ctx); err != nil {
 		return err
@@ -101,14 +109,10 @@ func (c *Syncer) WriteSnapshot(ctx context.Context) error {
 		}
 		m.Parts = append(m.Parts, hash)
 	}
-	var vaultGen ident.Generation
 	_, err = c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
 		var body []byte
 		var err error
-		c.core.Keys.Read(func(s *account.State) {
-			vaultGen = s.VaultGen()
-			body, err = s.SealDocument(rand.Reader, m.Encode())
-		})
+		c.core.Keys.Read(func(s *account.State) { body, err = s.SealDocument(rand.Reader, m.Encode()) })
 		ops := []envelope.Op{envelope.Store{Namespace: envelope.Vault, Key: devicesync.ManifestKey(),
 			IfHead: &head, Body: body}}
 		return &envelope.Request{Ops: append(ops, deletes(deltas, old)...)}, err

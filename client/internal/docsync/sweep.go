@@ -2,6 +2,7 @@ package docsync
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -115,12 +116,8 @@ func (c *Syncer) KeepAfterSnapshot(upTo envelope.Seq) func(*envelope.Envelope) b
 // generationOf reports whether k is the key of a generation from first to last.
 func generationOf(k [envelope.KeySize]byte, key func(ident.Generation) [envelope.KeySize]byte,
 	first, last ident.Generation) bool {
-	for g := first; g <= last; g++ {
-		if k == key(g) {
-			return true
-		}
-	}
-	return false
+	g := ident.Generation(binary.BigEndian.Uint32(k[len(k)-4:]))
+	return k == key(g) && first <= g && g <= last
 }
 
 func (c *Syncer) hashOf(e *envelope.Envelope) envelope.Hash {

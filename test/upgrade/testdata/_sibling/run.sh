@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Usage: run.sh COMMIT EMPTY-DIRECTORY
-# Runs story_test.go, which imports the working tree and, below the path "earlier", the given commit.
+# Runs the tests beside it, which import the working tree and, below the path "earlier", the given commit.
 set -euo pipefail
 
 module=github.com/starling-swarm/starling
@@ -16,5 +16,5 @@ sed -i 's/vfsName = "starling"/vfsName = "earlier"/' client/internal/store/pages
 cp "$root/go.mod" "$root/go.sum" .
 go mod edit -module "$module/earlier" -require "$module@v0.0.0" -replace "$module=$root"
 mkdir story
-cp "$here/story_test.go" story
+cp "$here"/*_test.go story
 go test -count=1 -trimpath ./story

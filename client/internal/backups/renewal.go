@@ -1,0 +1,39 @@
+package backups
+
+import (
+	"context"
+	"slices"
+
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// A slot needs the account's data key as well as its device's key. Each object has a random key, so a copy of a profile
+// that misses a renewal reads no later object, and only the record has to be stored again.
+
+// behind reports whether the record's slots need an older data key than the newest.
+func (b *Backups) behind(s *state) (is bool) {
+	b.core.Keys.Read(func(keys *account.State) { is = s.DataKey != 0 && s.DataKey < keys.VaultGen() })
+	return is
+}
+
+// AllowRenewal reports whether every holder, however long it is away, could still open the record after a renewal of the
+// data key. Errors: Denied, Unavailable.
+func (b *Backups) AllowRenewal(ctx context.Context) (bool, error) {
+	e, err := b.readRecord(ctx)
+	if err != nil {
+		return false, err
+	}
+	if e == nil {
+		return true, nil
+	}
+	found, _ := b.decode(e.Body, nil) // an unreadable record has no holders
+	held := slices.ContainsFunc(b.devices(), func(d ident.DeviceID) bool { return slices.Contains(found.Holders, d) })
+	return !held || !b.behind(&found), nil
+}
+
+// readRecord returns the envelope of the record as two replicas have it, or nil.
+func (b *Backups) readRecord(ctx context.Context) (*envelope.Envelope, error) {
+	return b.core.OwnKey(ctx, envelope.Vault, account.BackupKey(), func(*envelope.Envelope) bool { return false })
+}
