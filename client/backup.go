@@ -16,6 +16,9 @@ func (c *Client) Backup() BackupHandle { return BackupHandle{c} }
 // Backup is the state of the history backup. A change is published as an EventAccount with the text "backup".
 type Backup struct {
 	On bool
+	// Paused is set if a device that has since been removed turned the backup on, while a current one was excluded or
+	// offline. That may have been an intruder, so nothing is uploaded: ask the user, and call TurnOn or TurnOff.
+	Paused bool
 	// Held is set if this device can read and write the backup. One that was linked without history cannot.
 	Held  bool
 	At    time.Time // up to which it has all messages; zero until the first backup is complete
@@ -42,7 +45,7 @@ func (h BackupHandle) Get(ctx context.Context) (Backup, error) {
 	return Backup{On: s.On, Held: s.On && s.Holder, At: s.At.Time(), Stale: s.Stale, Messages: int(s.Messages),
 		Files: int(s.Files), Bytes: int64(s.Bytes), Limit: s.Limit, MessagesLeft: int(s.MessagesLeft),
 		FilesLeft: int(s.FilesLeft), FilesAbsent: int(s.FilesAbsent), Erasing: s.Erasing,
-		Restoring: s.Restore != nil && !s.Restore.Done, Cause: s.Cause}, err
+		Restoring: s.Restore != nil && !s.Restore.Done, Cause: s.Cause, Paused: s.Paused}, err
 }
 
 // Refresh reads what the account's other devices have written. It needs Run. Errors: Denied (this device was revoked),
@@ -63,7 +66,7 @@ func (h BackupHandle) TurnOn(ctx context.Context) error { return h.c.backups.Tur
 func (h BackupHandle) TurnOff(ctx context.Context) error { return h.c.backups.Turn(ctx, false) }
 
 // Now brings the backup up to date. If it is interrupted, the backup is whole and keeps most of the progress. It needs
-// Run. Errors: NotFound (the backup is off), Denied (this device cannot write it), Limited (the cluster is full),
+// Run. Errors: NotFound (the backup is off), Denied (it is paused, or this device cannot write it), Limited (the cluster is full),
 // Unavailable.
 func (h BackupHandle) Now(ctx context.Context) error { return h.c.backups.Now(ctx) }
 

@@ -299,7 +299,7 @@ func (c *Client) Run(ctx context.Context) error {
 		return fault.New(fault.Exists, "run client", "a client runs once: open the profile again")
 	}
 	err := c.core.RetryWhileDiskFull(ctx, func() error {
-		if err := c.histories.EmitRecovered(); err != nil {
+		if err := c.devices.ReportRecovery(); err != nil {
 			return err
 		}
 		return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {

@@ -18,6 +18,11 @@ type Devices struct {
 	Devices []Device
 	Pending []PendingLink
 	Events  []DeviceEvent
+
+	// Leftovers has the changes of the devices that this one has removed, until [Client.DismissLeftovers].
+	Leftovers []Leftover
+	// BackupPaused is [Backup.Paused], which also needs the user's answer.
+	BackupPaused bool
 }
 
 // Device is one device of the account.
@@ -103,6 +108,15 @@ func (c *Client) Devices(ctx context.Context) (Devices, error) {
 		}
 		return nil
 	})
+	if err != nil {
+		return out, err
+	}
+	backup, err := c.backups.Status()
+	if err != nil {
+		return out, err
+	}
+	out.BackupPaused = backup.Paused
+	out.Leftovers, err = c.leftovers(ctx, out.Devices)
 	return out, err
 }
 
@@ -218,7 +232,8 @@ func (h DeviceHandle) Revoke(ctx context.Context) error {
 
 // Expel uses the recovery phrase, which outranks the account's keys, to revoke a lost or stolen device. If
 // the thief has already revoked this device, Expel recovers the account for this device alone, and the client
-// must then be opened again. Contacts see a recovery. It needs Run.
+// must then be opened again. Contacts see a recovery. The device's scheduled messages and recent verifications are
+// undone: see [Leftover]. It needs Run.
 //
 // Errors: Invalid (a mistyped phrase, or this device), Denied (another account's phrase), NotFound (no such
 // device), Unavailable.

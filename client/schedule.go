@@ -319,6 +319,9 @@ func (c *Client) sendDue(ctx context.Context) error {
 		return err
 	}
 	all, err := c.Scheduled(ctx)
+	if c.devices.Auditing() {
+		return fault.New(fault.Unavailable, "send scheduled messages", "a device is being removed, which may cancel them")
+	}
 	for _, s := range all {
 		// Messages of other devices are due later, so one that is not due may precede one that is.
 		if err == nil && !c.dueAt(&s).After(c.core.Net.Now()) {

@@ -113,6 +113,8 @@ var (
 	SettingQuiet    = Field{Settings, 5, Latest} // unlike the others, off if absent
 	// when the history backup was last turned on or off, in Unix milliseconds
 	SettingBackup = Field{Settings, 6, Highest}
+	// a backup that was turned on up to this time, in Unix milliseconds, waits for the user's answer
+	SettingBackupPaused = Field{Settings, 7, Latest}
 )
 
 // Limits of the encodings.

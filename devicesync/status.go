@@ -69,3 +69,23 @@ func (r *Replica) Writers(doc Doc, subject string) (devices []ident.DeviceID) {
 	}
 	return devices
 }
+
+// Written returns the clock at which a Latest field got its value or, if it has none, at which its subject was removed. It
+// is zero if there is neither.
+func (r *Replica) Written(f Field, subject string) Clock {
+	if e := r.read(key{field: f, subject: subject}); e != nil {
+		return e.clock
+	}
+	return r.removedAt(subjectKey{f.Doc, subject})
+}
+
+// AllSubjects is like Subjects, but includes those that were removed.
+func (r *Replica) AllSubjects(doc Doc) (subjects []string) {
+	for k := range r.subjects {
+		if k.doc == doc {
+			subjects = append(subjects, k.name)
+		}
+	}
+	slices.Sort(subjects)
+	return subjects
+}

@@ -91,6 +91,11 @@ func (a *app) chat(cmd *cobra.Command, args []string, plain bool) error {
 	}
 	env := tea.EnvMsg(screen.Env)
 	asSlashCommands := strings.NewReplacer(a.Self()+" ", "/", cmp.Or(a.Program, "sessionctl")+" ", "/")
+	devices, err := c.Devices(ctx)
+	if err != nil {
+		return err
+	}
+	a.note = cmp.Or(chat.ReviewNote(devices), a.note)
 	o := chat.Options{
 		Conversation: conversation, Dir: a.Dir, Note: a.note, ASCII: chat.ASCII(env.Getenv), Now: a.now,
 		Alert: func(e client.Event) string {

@@ -31,11 +31,12 @@ func (a *app) deviceCommand() *cobra.Command {
 	}
 	var rename sessionapi.DeviceRenameRequest
 	c.AddCommand(a.deviceLinkCommand(), a.deviceApproveCommand(), a.historySendCommand(),
-		a.deviceRevokeCommand(),
+		a.deviceRevokeCommand(), a.deviceReviewedCommand(),
 		a.deviceContestCommand(), a.deviceResumeCommand(),
 		bind(a, listCommand("device"), (*service.Service).ListDevices, noParams,
 			func(w io.Writer, st render.Style, all client.Devices) {
 				view.WriteDevices(w, st, all, a.Self(), a.now())
+				view.WriteReview(w, st, all, a.Self())
 			}),
 		bind(a, &cobra.Command{
 			Use: "rename DEVICE LABEL",
@@ -202,7 +203,10 @@ Use --lost if someone else may have the device. The removal is then signed with 
 recovery phrase, which overrides any device. A cluster that requires invitations stops
 admitting the device, and ends your unused invitations. If the thief has already removed this
 device, --lost restores the account to this device alone. Contacts see that the account was
-restored.`,
+restored.
+
+revoke then lists what the device changed in its last 30 days. --lost also cancels its
+scheduled messages and its recent verifications of contacts.`,
 		Example: `  sessionctl device revoke tablet
   sessionctl device revoke 3f2a9c01 --lost --words-file phrase.txt`,
 		Args: exactly("DEVICE"),
@@ -210,14 +214,14 @@ restored.`,
 			r := sessionapi.DeviceRequest{Device: args[0]}
 			if !lost && wordsFile == "" {
 				d, err := a.svc.RevokeDevice(cmd.Context(), r)
-				return show(a, cmd, d, err, writeSummary)
+				return a.showRemoval(cmd, d, err)
 			}
 			phrase, err := a.ReadPhrase(wordsFile)
 			if err = cmp.Or(err, service.CheckPhrase(phrase)); err != nil {
 				return err
 			}
 			d, err := a.svc.RevokeLostDevice(cmd.Context(), r, phrase)
-			return show(a, cmd, d, err, writeSummary)
+			return a.showRemoval(cmd, d, err)
 		},
 	}
 	c.Flags().BoolVar(&lost, "lost", false, "the device was lost or stolen: sign with the recovery phrase")

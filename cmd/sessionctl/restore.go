@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,6 +105,9 @@ func (a *app) restore(cmd *cobra.Command, cfg client.Config, words string, o cli
 	if err != nil {
 		return err
 	}
+	if recovered {
+		doc.Backup = new(sessionapi.BackupOf(backup))
+	}
 	if recovered && !backup.On {
 		doc.Missing = []string{"messages"}
 	}
@@ -119,7 +123,11 @@ func (a *app) restore(cmd *cobra.Command, cfg client.Config, words string, o cli
 			fmt.Fprintln(w, "  Contacts and settings were restored. Earlier messages were not: only the "+
 				"devices that received them could decrypt them.")
 		}
+		if recovered {
+			fmt.Fprintf(w, "  The backup is %s.\n", view.BackupState(backup))
+		}
 	})
+	err = cmp.Or(err, a.showReview(cmd.Context()))
 	a.Next("%s contact list", a.Self())
 	if recovered {
 		a.svc.AwaitBackup(cmd.Context())

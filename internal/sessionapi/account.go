@@ -41,6 +41,7 @@ type Restored struct {
 	Name      string `json:"name,omitempty"`
 
 	Missing []string `json:"missing,omitempty"` // what could not be restored
+	Backup  *Backup  `json:"backup,omitempty"`  // after a recovery
 }
 
 // RestorePending is what a device shows while it waits for another one to approve it; kind restore.pending,

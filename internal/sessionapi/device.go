@@ -7,6 +7,17 @@ type Devices struct {
 	Devices []Device      `json:"devices"`
 	Pending []PendingLink `json:"pending"`
 	Events  []DeviceEvent `json:"events"`
+
+	Leftovers    []Leftover `json:"leftovers,omitempty"`
+	BackupPaused bool       `json:"backup_paused,omitempty"`
+}
+
+// Leftover is a change that a removed device made. client.Leftover lists the kinds.
+type Leftover struct {
+	Kind   string `json:"kind"`
+	ID     string `json:"id,omitempty"`
+	Name   string `json:"name,omitempty"`
+	Undone bool   `json:"undone"`
 }
 
 // Device is one installation of an account; kind device.
@@ -48,7 +59,10 @@ func DeviceOf(d client.Device) Device {
 
 // DevicesOf returns the document for all devices of an account.
 func DevicesOf(ds client.Devices) Devices {
-	doc := Devices{Devices: []Device{}, Pending: []PendingLink{}, Events: []DeviceEvent{}}
+	doc := Devices{Devices: []Device{}, Pending: []PendingLink{}, Events: []DeviceEvent{}, BackupPaused: ds.BackupPaused}
+	for _, l := range ds.Leftovers {
+		doc.Leftovers = append(doc.Leftovers, Leftover(l))
+	}
 	for _, d := range ds.Devices {
 		doc.Devices = append(doc.Devices, DeviceOf(d))
 	}

@@ -89,9 +89,33 @@ func TestEveryScreenIsAccessibleTranslatedAndFits(t *testing.T) {
 			tr.setUp(p, alice)
 			tr.chats(p, alice)
 			tr.settings(p, alice)
+			tr.takeBack()
 			tr.checkComplete()
 		})
 	}
+}
+
+// takeBack answers the questions that a thief of the phrase leaves behind.
+func (tr *tour) takeBack() {
+	owner, thief := newUser(tr.t, "Алиса"), newDevice(tr.t)
+	words := filepath.Join(tr.t.TempDir(), "words")
+	if err := os.WriteFile(words, []byte(owner.phrase), 0o600); err != nil {
+		tr.t.Fatal(err)
+	}
+	thief.run("--cluster", shared.cluster.ClusterFile().Link().String(), "restore", "--no-wait", "--words-file", words)
+	thief.run("backup", "on")
+	thief.run("settings", "set", "receipts", "off")
+	thief.run("account", "rename", "Ева")
+	owner.run("device", "revoke", "thief", "--words-file", words)
+
+	p := tr.open(owner)
+	tr.check(p, "backup-paused", `.banner [data-name="backup-off"]`)
+	p.ask("backup.switch", "value", "off")
+	p.until(`!document.querySelector('.banner [data-name="backup-off"]')`)
+	p.ask("page", "name", "devices")
+	tr.check(p, "leftovers", ".leftovers")
+	p.ask("device.reviewed")
+	p.until(`!document.querySelector('.leftovers')`)
 }
 
 func (tr *tour) setUp(p *page, alice *user) {

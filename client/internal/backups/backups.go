@@ -129,7 +129,7 @@ func (b *Backups) untilDue() (wait time.Duration) {
 	_ = b.core.View(func(tx *store.Tx) error { // a store that fails ends the client
 		s, now := b.load(tx), b.core.NowMS()
 		switch {
-		case s.Hint != b.core.Docs.Number(devicesync.SettingBackup, ""):
+		case s.Hint != b.core.Docs.Number(devicesync.SettingBackup, ""), s.Paused != b.questioned(&s):
 			wait = 0
 		case s.Summary.Switched == 0:
 		case s.Doubts != tx.Number(store.MetaBackupDoubts):
@@ -188,7 +188,7 @@ func (b *Backups) devices() (ids []ident.DeviceID) {
 
 // needsSlots reports whether this device has to store the record again, for other holders or a new data key.
 func (b *Backups) needsSlots(tx *store.Tx, s *state) bool {
-	return s.Holder && (b.behind(s) || !slices.Equal(s.Holders, b.holders(tx, s)))
+	return s.Holder && !s.Paused && (b.behind(s) || !slices.Equal(s.Holders, b.holders(tx, s)))
 }
 
 // holders returns the devices that are to have the key: those that have it, and those that may have all its messages.

@@ -39,13 +39,8 @@ func (b *Backups) Turn(ctx context.Context, on bool) error {
 		if err := r.open(ctx, nil); err != nil {
 			return err
 		}
-		if on != r.Summary.On {
-			if err := r.claim(on); err != nil {
-				return err
-			}
-			r.turnTo(on, max(r.core.NowMS(), r.Summary.Switched+1, unixms.Time(r.Hint)+1))
-			r.Cause, r.Restore = "", nil
-			if err := r.storeRecord(ctx); err != nil {
+		if on != r.Summary.On || r.Paused {
+			if err := r.choose(ctx, on); err != nil {
 				return err
 			}
 		}
@@ -54,6 +49,26 @@ func (b *Backups) Turn(ctx context.Context, on bool) error {
 		}
 		return r.dropEras(ctx)
 	})
+}
+
+// choose stores the user's choice, which also ends a pause.
+func (r *round) choose(ctx context.Context, on bool) error {
+	switch {
+	case on != r.Summary.On:
+		if err := r.claim(on); err != nil {
+			return err
+		}
+		r.Restore = nil
+	case !r.Holder:
+		return errNoKey("change backup")
+	}
+	r.turnTo(on, max(r.core.NowMS(), r.Summary.Switched+1, unixms.Time(r.Hint)+1))
+	r.Cause, r.Paused = "", false
+	r.Chosen, r.Followed = r.choice(), r.choice()
+	if err := r.storeRecord(ctx); err != nil {
+		return err
+	}
+	return r.core.Update(func(tx *store.Tx, _ *core.Effects) error { return r.question(tx, 0) })
 }
 
 // claim checks that this device may turn the backup on or off, and makes it a holder. It must not have fewer messages
@@ -103,6 +118,8 @@ func (b *Backups) Now(ctx context.Context) error {
 			return err
 		case !r.Summary.On:
 			return errOff
+		case r.Paused:
+			return errPaused
 		case !r.Holder:
 			return errNoKey("back up")
 		}
@@ -136,7 +153,7 @@ func (b *Backups) Refresh(ctx context.Context) error {
 // Share gives the key to the devices that have just got this one's history, and takes it from removed ones. The user
 // may discard this device at once. Run repairs a failure.
 func (b *Backups) Share(ctx context.Context) {
-	if s, err := b.current(); err != nil || !s.Summary.On {
+	if s, err := b.current(); err != nil || !s.Summary.On && b.untilDue() > 0 {
 		return
 	}
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)

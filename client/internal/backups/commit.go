@@ -66,9 +66,9 @@ func (r *round) add(ctx context.Context, uploads ...upload) error {
 	return err
 }
 
-// flush commits the batch unless it is empty.
+// flush commits the batch unless it is empty, or the backup is paused.
 func (r *round) flush(ctx context.Context) error {
-	if len(r.batch.add)+len(r.batch.drop) == 0 {
+	if len(r.batch.add)+len(r.batch.drop) == 0 || r.Paused {
 		return nil
 	}
 	return r.commit(ctx)

@@ -87,7 +87,8 @@ func (r *round) work(ctx context.Context, polite bool) error {
 		if err := r.dropEras(ctx); err != nil {
 			return err
 		}
-	case polite && r.Summary.Writer != r.Device && r.core.NowMS().Sub(r.Summary.Saved).Abs() < busyFor:
+	case r.Paused && !r.restoring():
+	case polite && !r.Paused && r.Summary.Writer != r.Device && r.core.NowMS().Sub(r.Summary.Saved).Abs() < busyFor:
 		r.Next = r.core.NowMS().Add(busyFor)
 		return r.save(nil)
 	default:
@@ -122,6 +123,9 @@ func (r *round) update(ctx context.Context, began unixms.Time) error {
 	}
 	if err := r.merge(ctx); err != nil {
 		return err
+	}
+	if r.Paused {
+		return r.restoreFiles(ctx)
 	}
 	if err := r.audit(ctx); err != nil {
 		return err
@@ -177,13 +181,14 @@ func (r *round) open(ctx context.Context, root *account.Root) error {
 		}
 	}
 	repair := r.adopt(found)
-	if err := r.core.View(func(tx *store.Tx) error {
+	if err := r.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		err := r.checkConsent(tx, fx)
 		repair = repair || r.needsSlots(tx, &r.state)
-		return tx.Err()
+		return err
 	}); err != nil {
 		return err
 	}
-	if repair {
+	if repair && !r.Paused {
 		return r.storeRecord(ctx)
 	}
 	return r.save(r.keepPages)
@@ -213,7 +218,8 @@ func (b *Backups) decode(body []byte, root *account.Root) (s state, err error) {
 func (r *round) adopt(found state) (repair bool) {
 	known := r.Summary
 	undone := found.Summary.On && found.Summary.Switched < known.Switched
-	if r.Holder && !found.Holder && (known.On || undone) {
+	answered := r.Paused && found.Summary.Switched > known.Switched
+	if r.Holder && !found.Holder && !answered && (known.On || undone) {
 		// Volumes from the time of a dropped key have chunks that this device does not know, so counting proves nothing.
 		r.ProbeFiles = r.ProbeFiles || r.behind(&found)
 		r.Summary.Saved = max(known.Saved, found.Summary.Saved)

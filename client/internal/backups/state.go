@@ -22,6 +22,10 @@ type state struct {
 	Index   catalog.Index    `json:"index"`
 	DataKey ident.Generation `json:"data_key"` // that its slots need; 0: none
 
+	Followed unixms.Time `json:"followed"` // the choice that this profile follows, also as an earlier device
+	Chosen   unixms.Time `json:"chosen"`   // the last choice that the user made here
+	Paused   bool        `json:"paused"`   // the record's choice waits for the user
+
 	Hint   uint64      `json:"hint"`   // devicesync.SettingBackup at that time
 	Doubts uint64      `json:"doubts"` // store.MetaBackupDoubts at that time
 	Next   unixms.Time `json:"next"`   // when the next round is due
@@ -43,8 +47,14 @@ type state struct {
 
 // load returns the state. A missing or damaged one is zero, which only makes a round read the backup again.
 func (b *Backups) load(tx *store.Tx) (s state) {
-	if json.Unmarshal(tx.Meta(store.MetaBackup), &s) != nil || s.Device != b.core.Keys.Device() {
-		return state{Device: b.core.Keys.Device()}
+	if json.Unmarshal(tx.Meta(store.MetaBackup), &s) != nil {
+		s = state{}
+	}
+	if s.Followed == 0 && !s.Paused { // earlier releases follow every choice
+		s.Followed = s.choice()
+	}
+	if s.Device != b.core.Keys.Device() {
+		return state{Device: b.core.Keys.Device(), Followed: s.Followed}
 	}
 	return s
 }
@@ -94,6 +104,8 @@ func (r *round) see(e catalog.Entry, watch uint64) {
 type Status struct {
 	catalog.Summary
 	Holder  bool
+	Paused  bool
+	Own     bool // it was turned on on this device
 	Stale   bool
 	Erasing bool // it is off, but some of it may still be on the nodes
 	Limit   int64
@@ -105,11 +117,11 @@ type Status struct {
 func (b *Backups) Status() (Status, error) {
 	s, err := b.current()
 	return Status{Summary: s.Summary, Holder: s.Holder, Stale: s.stale(b.core.NowMS()), Limit: b.limit(), Cause: s.Cause,
-		Erasing: !s.Summary.On && len(s.Index.Eras) > 0, Restore: s.Restore}, err
+		Erasing: !s.Summary.On && len(s.Index.Eras) > 0, Restore: s.Restore, Paused: s.Paused, Own: s.Chosen == s.choice()}, err
 }
 
 func (s *state) stale(now unixms.Time) bool {
-	return s.Summary.On && now.Sub(max(s.Summary.At, s.Summary.Switched)) > staleAfter
+	return s.Summary.On && !s.Paused && now.Sub(max(s.Summary.At, s.Summary.Switched)) > staleAfter
 }
 
 // limit returns the bytes that the operator allows a backup.

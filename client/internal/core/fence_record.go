@@ -75,6 +75,9 @@ func lastFenceRecord(tx *store.Tx) (p fenceRecord) {
 	return p
 }
 
+// LastWriter returns the device as which this profile last wrote to the cluster, or zero.
+func LastWriter(tx *store.Tx) ident.DeviceID { return lastFenceRecord(tx).device }
+
 // WasCopied reports whether the profile of a newly linked device was a displaced copy before. It may then
 // hold messages that no other device has.
 func (c *Core) WasCopied() (was bool) {

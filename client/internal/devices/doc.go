@@ -30,6 +30,7 @@ type Manager struct {
 	wakeUpkeep func()
 	syncAll    func(context.Context) error
 	publishing chan struct{} // held by PublishDayKeys
+	auditing   chan struct{} // held during a removal and its audit
 }
 
 // New returns a Manager. It calls wakeUpkeep when one of its periodic jobs has work, and syncAll to apply
@@ -37,7 +38,7 @@ type Manager struct {
 func New(c *core.Core, p *people.People, in *inbox.Inbox, g *groupchat.Groups, h *histories.Histories,
 	b *backups.Backups, docs *docsync.Syncer, wakeUpkeep func(), syncAll func(context.Context) error) *Manager {
 	m := &Manager{core: c, people: p, in: in, groups: g, histories: h, backups: b, docs: docs, wakeUpkeep: wakeUpkeep,
-		syncAll: syncAll, publishing: make(chan struct{}, 1)}
+		syncAll: syncAll, publishing: make(chan struct{}, 1), auditing: make(chan struct{}, 1)}
 	c.OnAdopted(m.noteSlotKey)
 	in.OnFilling(wakeUpkeep)
 	h.OnMissed(g.ShareRecords)

@@ -3,6 +3,7 @@ package devices
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/internal/account"
@@ -37,7 +38,7 @@ func (c *Manager) reinstate(ctx context.Context, root *account.Root, noWait bool
 	if err := c.storeChange(ctx, change, key); err != nil {
 		return err
 	}
-	return c.noteRecovery()
+	return errors.Join(c.noteRecovery(), c.core.Update(scheduleBackupNotice))
 }
 
 // headOfLostCerts returns the head of a certificate log that was found empty. Errors: NotFound (there is no such

@@ -67,6 +67,9 @@ func (c *Manager) restore(ctx context.Context, root *account.Root,
 	switch {
 	case g > 0: // an earlier call has joined already
 	case pending || o.NoWait:
+		if err := c.auditRecovery(); err != nil {
+			return false, err
+		}
 		if err := c.recover(ctx, root); err != nil {
 			return false, err
 		}
@@ -83,7 +86,10 @@ func (c *Manager) restore(ctx context.Context, root *account.Root,
 	if err := c.loadAccountState(ctx, root, o.Name); err != nil || !c.core.Keys.WasRecovered() {
 		return false, err
 	}
-	return true, c.recoverHistory(ctx, root)
+	if err := c.recoverHistory(ctx, root); err != nil {
+		return true, err
+	}
+	return true, c.finishAudit()
 }
 
 // recoverHistory gives a device that has recovered the account the right to its messages and the key of their backup, and
@@ -298,6 +304,9 @@ func (c *Manager) loadAccountState(ctx context.Context, root *account.Root, name
 			if err := c.docs.SetName(tx, name, c.core.NowMS()); err != nil {
 				return err
 			}
+		}
+		if err := c.backups.Joined(tx); err != nil {
+			return err
 		}
 		if recovered {
 			return c.docs.RenewAccess(tx, fx) // the excluded devices have the old one

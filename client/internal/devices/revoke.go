@@ -73,11 +73,13 @@ func (c *Manager) recoverThis(ctx context.Context, root *account.Root) error {
 			return nil
 		})
 	}
-	if err := unshared(1); err != nil {
+	if err := errors.Join(unshared(1), c.auditRecovery()); err != nil {
 		return err
 	}
-	if err := c.recover(ctx, root); err != nil {
-		return err
+	if _, _, revoked := c.core.Keys.Summary(); revoked { // otherwise an interrupted call has done it
+		if err := c.recover(ctx, root); err != nil {
+			return err
+		}
 	}
 	if err := c.noteRecovery(); err != nil {
 		return err
@@ -100,6 +102,10 @@ func (c *Manager) recoverThis(ctx context.Context, root *account.Root) error {
 
 // Revoke implements client.DeviceHandle.Revoke.
 func (c *Manager) Revoke(ctx context.Context, id ident.DeviceID) error {
+	return c.audited(ctx, id, false, func() error { return c.revoke(ctx, id) })
+}
+
+func (c *Manager) revoke(ctx context.Context, id ident.DeviceID) error {
 	if err := c.syncAll(ctx); err != nil {
 		return err
 	}
@@ -125,15 +131,18 @@ func (c *Manager) Expel(ctx context.Context, id ident.DeviceID, words string) er
 	defer root.Wipe()
 	c.UseKeeper(root)
 	defer c.core.LoadIdentity()
-	if err := c.expel(ctx, root, id); err != nil {
-		return err
-	}
-	return c.reclaim(ctx, root)
+	return c.audited(ctx, id, true, func() error {
+		if err := c.expel(ctx, root, id); err != nil {
+			return err
+		}
+		return c.reclaim(ctx, root)
+	})
 }
 
 func (c *Manager) expel(ctx context.Context, root *account.Root, id ident.DeviceID) error {
 	err := c.syncAll(ctx)
-	if _, _, revoked := c.core.Keys.Summary(); revoked {
+	interrupted := c.core.Number(store.MetaUnshared) > 0 && !c.core.Keys.ManyDevices()
+	if _, _, revoked := c.core.Keys.Summary(); revoked || interrupted {
 		return c.recoverThis(ctx, root)
 	}
 	if err != nil && !core.Superseded(err) { // the phrase also outranks an unknown newer authority

@@ -31,7 +31,9 @@ func (r *Registrar) Own() (sub *pushwire.Subscription, exposed bool) {
 	device := r.core.Keys.Device()
 	since := r.core.Docs.ChangedAt(devicesync.PushSubscription, string(device[:]))
 	r.core.Keys.Read(func(s *account.State) {
-		exposed = slices.ContainsFunc(s.Tombstones(), func(t account.Tombstone) bool { return t.At > since })
+		// A recovery leaves no tombstones of the devices that it did not know.
+		exposed = s.RecoveredAt() > since ||
+			slices.ContainsFunc(s.Tombstones(), func(t account.Tombstone) bool { return t.At > since })
 	})
 	sub = r.subscriptions()[device]
 	return sub, exposed && sub != nil

@@ -48,6 +48,17 @@ func (n *Names) pinned(name username.Name) (id ident.AccountID) {
 	return id
 }
 
+// Spelling returns the own or pinned name that has a skeleton, or else the skeleton. Call it inside a transaction.
+func (n *Names) Spelling(skeleton string) string {
+	if h := n.holding(skeleton); h.Name != "" {
+		return string(h.Name)
+	}
+	if pin, _ := n.core.Docs.Get(devicesync.NamePin, skeleton); len(pin) > len(ident.AccountID{}) {
+		return string(pin[len(ident.AccountID{}):])
+	}
+	return skeleton
+}
+
 func (n *Names) setPin(r *username.Record) error {
 	return n.core.Docs.Set(n.core.NowMS(), devicesync.NamePin, r.Name.Skeleton(),
 		append(r.Account[:], r.Name...))

@@ -36,6 +36,8 @@ func (m *Model) accountMenu() *menu {
 		aboutDevices := "approve, rename, revoke"
 		if n := len(devices.Pending); n > 0 {
 			aboutDevices = render.Count(n, "link request")
+		} else if ReviewNote(devices) != "" {
+			aboutDevices = "changes to review"
 		}
 		return append([]row{
 			page("Requests", render.Count(len(requests), "request"), m.requestsMenu),
@@ -165,6 +167,7 @@ func (m *Model) devicesMenu() *menu {
 		if err != nil {
 			return nil, err
 		}
+		out = m.reviewRows(all)
 		for _, p := range all.Pending {
 			out = append(out, m.asks(p.Label+" asks to be linked", "since "+render.Clock(p.AskedAt, now),
 				"code on its screen", func(code string) task {

@@ -88,6 +88,9 @@ type groups interface {
 }
 
 type devices interface {
+	BackupOn(context.Context, sessionapi.NoParams) (service.Change[client.Backup], error)
+	BackupOff(context.Context, sessionapi.NoParams) (service.Change[client.Backup], error)
+	DismissLeftovers(context.Context, sessionapi.NoParams) (service.Change[client.Devices], error)
 	ListDevices(context.Context, sessionapi.NoParams) (client.Devices, error)
 	ApproveDevice(context.Context, sessionapi.DeviceApproveRequest) (service.DeviceChange, error)
 	LinkDevice(context.Context, sessionapi.DeviceLinkRequest) (service.DeviceChange, error)

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/reason"
@@ -30,6 +31,11 @@ func (s *Service) ListDevices(ctx context.Context, _ sessionapi.NoParams) (clien
 		return client.Devices{}, err
 	}
 	return c.Devices(ctx)
+}
+
+// LocalDevices is ListDevices for a command that has just changed the devices. It does no network I/O.
+func (s *Service) LocalDevices(ctx context.Context) (client.Devices, error) {
+	return s.sess.Client.Devices(ctx)
 }
 
 // ApproveDevice links the device that shows the given code. Finish transfers the history to it.
@@ -189,7 +195,9 @@ func (s *Service) RevokeLostDevice(ctx context.Context, r sessionapi.DeviceReque
 		return DeviceChange{}, s.sess.WrapError("device revoke", err)
 	}
 	d, err := s.find(c).Device(ctx, r.Device)
-	if err != nil {
+	// An excluded device does not know the intruder's, and removes all others anyway.
+	unknown := err != nil && c.Account().Revoked
+	if err != nil && !unknown {
 		return DeviceChange{}, err
 	}
 	defer s.ui.Waiting("removing the device")()
@@ -199,7 +207,29 @@ func (s *Service) RevokeLostDevice(ctx context.Context, r sessionapi.DeviceReque
 	d.Status = "revoked"
 	s.warnOfExposedGroups(ctx, c)
 	s.lingerLater(c)
-	return changed(d, "removed %s  %s; contacts see that the account was restored", d.Label, d.ID)
+	backup, err := c.Backup().Get(context.WithoutCancel(ctx))
+	if err != nil {
+		return DeviceChange{}, err
+	}
+	removed := d.Label + "  " + d.ID.String()
+	if unknown {
+		removed = "all other devices"
+	}
+	return changed(d, "removed %s; contacts see that the account was restored; the backup is %s", removed,
+		view.BackupState(backup))
+}
+
+// DismissLeftovers clears the list of the changes that removed devices made.
+func (s *Service) DismissLeftovers(ctx context.Context, _ sessionapi.NoParams) (out Change[client.Devices], err error) {
+	c, err := s.sess.Open(ctx)
+	if err != nil {
+		return out, err
+	}
+	if err := c.DismissLeftovers(ctx); err != nil {
+		return out, err
+	}
+	all, err := c.Devices(ctx)
+	return Change[client.Devices]{all, "cleared the list of changes"}, err
 }
 
 // ContestWithPhrase is Contest on a device that the cluster no longer admits. Like RevokeLostDevice, it is not in

@@ -19,6 +19,8 @@ func accountMethods() []*Method {
 		method("settings.set", (*Service).SetSetting, change(settingDoc), "Change a setting"),
 		method("device.list", (*Service).ListDevices, document("device.list", sessionapi.DevicesOf),
 			"List your devices, link requests and device events"),
+		method("device.reviewed", (*Service).DismissLeftovers, change(document("device.list", sessionapi.DevicesOf)),
+			"Clear the list of a removed device's changes"),
 		method("device.approve", (*Service).ApproveDevice, deviceDoc, "Link the device that shows a code"),
 		method("device.link", (*Service).LinkDevice, deviceDoc, "Link a device without the recovery phrase"),
 		method("device.rename", (*Service).RenameDevice, deviceDoc, "Change a device's label"),

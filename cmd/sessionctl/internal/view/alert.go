@@ -88,6 +88,8 @@ func (a *Alerts) Text(ctx context.Context, c *client.Client, e client.Event) str
 		return a.invited(ctx, c, e.Message) // other notices appear in the conversation
 	case e.Kind == client.EventNotice && a.Joining && e.Group != nil && !isMember(ctx, c, *e.Group):
 		return ""
+	case e.Kind == client.EventNotice && answersRemoval(e):
+		return ""
 	case e.Kind == client.EventNotice:
 		return render.PrintableText(e.Text) // it can contain names chosen by others
 	case e.Kind == client.EventDisk && e.Cause != nil:

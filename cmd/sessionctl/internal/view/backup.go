@@ -44,6 +44,8 @@ func WriteBackup(w io.Writer, st render.Style, b client.Backup, self string, now
 	switch {
 	case !b.On:
 		fmt.Fprintf(w, "The backup is off: your messages exist only on your devices. Turn it on: %s backup on\n", self)
+	case b.Paused:
+		writePaused(w, self)
 	case b.At.IsZero():
 		fmt.Fprintf(w, "The backup is on, but not complete yet. Finish it: %s backup now\n", self)
 	default:

@@ -131,8 +131,9 @@ func (a *account) apply(e client.Event) {
 	case client.EventNotice:
 		n := notice{plain.Text(e.Text), fault.ReasonOf(e.Cause)}
 		known := slices.ContainsFunc(a.notices, func(o notice) bool { return o.text == n.text })
-		// Paused downloads and lost keys have a banner that ends by itself.
-		if e.Message == nil && !known && !n.is(reason.DownloadsPaused) && !n.is(reason.KeysLost) {
+		// These have a banner that ends by itself.
+		lasting := n.is(reason.DownloadsPaused) || n.is(reason.KeysLost) || n.is(reason.BackupPaused) || n.is(reason.Leftovers)
+		if e.Message == nil && !known && !lasting {
 			a.notices = append(a.notices[max(0, len(a.notices)+1-maxNotices):], n)
 		}
 	case client.EventContact, client.EventGroup, client.EventAccount, client.EventGap:

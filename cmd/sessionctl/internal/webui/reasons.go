@@ -86,6 +86,10 @@ var reasonMessages = map[reason.ID]string{
 	reason.FilesWait:          msg("The remaining files wait, because this device is nearly out of space"),
 	reason.InvitedGroupFailed: msg("A group of your invitation could not be joined: {cause}"),
 	reason.ScheduledFailed:    msg("A scheduled message was not sent: {cause}. Its text: {text}"),
+	reason.BackupOn:           msg("The backup is on: whoever has your recovery phrase can read your messages and files."),
+	reason.BackupOff:          msg("The backup is off: your messages exist only on your devices."),
+	reason.BackupPaused:       msg("A former device turned the backup on. Nothing is uploaded until you say whether that was you."),
+	reason.Leftovers:          msg("A former device has changed your account."),
 	reason.BackupStale:        msg("Your backup is more than two days old."),
 	reason.BackupFull: msg("The backup has no more space, so some of your history is left out; ask the " +
 		"operator for more"),

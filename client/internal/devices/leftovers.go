@@ -1,0 +1,201 @@
+package devices
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// The kinds of leftovers, which client.Leftover describes.
+const (
+	LeftProfile      = "profile"
+	LeftSetting      = "setting"
+	LeftContact      = "contact"
+	LeftBlock        = "block"
+	LeftVerification = "verification"
+	LeftUsername     = "username"
+	LeftScheduled    = "scheduled"
+	LeftDevice       = "device"
+	LeftPush         = "push"
+	LeftBackup       = "backup"
+	LeftLink         = "link"
+)
+
+// A Leftover is a change that a removed device made.
+type Leftover struct {
+	Kind    string           `json:"kind"`
+	Field   devicesync.Field `json:"field"`
+	Subject []byte           `json:"subject"`
+	Message []byte           `json:"message,omitempty"` // the value of a scheduled message
+	Undone  bool             `json:"undone"`
+}
+
+// A remedy says how the phrase undoes a change.
+type remedy int
+
+const (
+	report   remedy = iota // it stays: undoing it could lose a contact that the owner made on a lost device
+	rollBack               // it gets its value from before the exclusion, if that is known
+	withdraw               // it is cleared: it grants trust, or acts in the owner's name
+)
+
+type watchedField struct {
+	devicesync.Field
+	kind   string
+	remedy remedy
+	absent []byte // the value that means the same as none
+}
+
+var watchedFields = []watchedField{
+	{devicesync.ProfileName, LeftProfile, report, nil},
+	{devicesync.ProfilePicture, LeftProfile, report, nil},
+	{devicesync.ProfileUsername, LeftProfile, report, nil},
+	{devicesync.SettingReceipts, LeftSetting, rollBack, devicesync.Bool(true)},
+	{devicesync.SettingTyping, LeftSetting, rollBack, devicesync.Bool(true)},
+	{devicesync.SettingRequests, LeftSetting, rollBack, devicesync.Bool(true)},
+	{devicesync.SettingCalls, LeftSetting, rollBack, devicesync.Bool(true)},
+	{devicesync.SettingQuiet, LeftSetting, rollBack, devicesync.Bool(false)},
+	{devicesync.ContactApproved, LeftContact, report, nil},
+	{devicesync.ContactName, LeftContact, report, nil},
+	{devicesync.ContactNick, LeftContact, report, nil},
+	{devicesync.ContactTimer, LeftContact, report, nil},
+	{devicesync.ContactBlocked, LeftBlock, report, nil},
+	{devicesync.ContactVerified, LeftVerification, withdraw, devicesync.Uint(0)},
+	{devicesync.NameHolding, LeftUsername, report, nil},
+	{devicesync.NamePin, LeftUsername, rollBack, nil},
+	{devicesync.ScheduledMessage, LeftScheduled, withdraw, nil},
+	{devicesync.HistorySender, LeftDevice, report, nil},
+	{devicesync.PushSubscription, LeftPush, withdraw, nil},
+}
+
+func (f watchedField) key(subject string) string {
+	return fmt.Sprintf("%d.%d.%x", f.Doc, f.No, subject)
+}
+
+func (f watchedField) value(docs *devicesync.Replica, subject string) []byte {
+	if n := docs.Number(f.Field, subject); n > 0 {
+		return devicesync.Uint(n)
+	}
+	if value, ok := docs.Get(f.Field, subject); ok {
+		return value
+	}
+	return f.absent
+}
+
+// suspectFor is how long before its removal a device may have been in other hands. Nobody knows when it was stolen.
+const suspectFor = 30 * core.Day
+
+// An audit says which changes a removal puts in doubt.
+type audit struct {
+	After  ident.Generation `json:"after"`  // the generation before the removal
+	Device ident.DeviceID   `json:"device"` // that the user named; zero: none
+	Self   ident.DeviceID   `json:"self"`   // this profile's earlier device, if it has become a new one
+	Phrase bool             `json:"phrase"` // it is a recovery
+	// Before has the watched fields as an excluded device knew them, and is otherwise empty. Unlike the writers that the
+	// documents name, an intruder cannot forge it.
+	Before map[string][]byte `json:"before"`
+}
+
+// watchedValues returns the value for audit.Before. Call it inside a transaction.
+func (c *Manager) watchedValues() map[string][]byte {
+	values := map[string][]byte{}
+	for _, f := range watchedFields {
+		for _, subject := range c.core.Docs.AllSubjects(f.Doc) {
+			values[f.key(subject)] = f.value(c.core.Docs, subject)
+		}
+	}
+	return values
+}
+
+func (c *Manager) inAccount(id ident.DeviceID) (in bool) {
+	c.core.Keys.Read(func(s *account.State) { _, in = core.FindDevice(s, id) })
+	return in
+}
+
+// isSibling reports whether a subject is the ID of another current device.
+func (c *Manager) isSibling(subject string) bool {
+	me := c.core.Keys.Device()
+	return len(subject) == len(me) && subject != string(me[:]) && c.inAccount(ident.DeviceID([]byte(subject)))
+}
+
+// suspects reports whether the audit is about a device. A recovery is about all that are gone.
+func (c *Manager) suspects(a *audit, d ident.DeviceID) bool {
+	if d == (ident.DeviceID{}) || d == a.Self || c.inAccount(d) {
+		return false
+	}
+	return d == a.Device || a.Phrase
+}
+
+// findLeftovers returns what the audit's devices left behind, and undoes some of it if the user gave the phrase.
+func (c *Manager) findLeftovers(tx *store.Tx, fx *core.Effects, a *audit) (found []Leftover, err error) {
+	now := unixms.Of(fx.Now)
+	var touched []devicesync.Touched
+	for _, f := range watchedFields {
+		for _, subject := range c.core.Docs.AllSubjects(f.Doc) {
+			l, value := c.examine(a, f, subject, now)
+			if l == nil {
+				continue
+			}
+			found = append(found, *l)
+			if !l.Undone {
+				continue
+			}
+			touched = append(touched, devicesync.Touched{Doc: f.Doc, Subject: subject})
+			if f.kind == LeftScheduled {
+				err = c.core.Docs.Remove(now, f.Doc, subject)
+			} else {
+				err = c.core.Docs.Set(now, f.Field, subject, value)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	for _, e := range tx.DeviceEvents() {
+		recent := e.Kind == "linked" && now.Sub(e.At) < suspectFor
+		if recent && e.By != nil && c.suspects(a, *e.By) && c.isSibling(string(e.Device[:])) {
+			found = append(found, Leftover{Kind: LeftDevice, Subject: slices.Clone(e.Device[:])})
+		}
+	}
+	return found, c.docs.ApplyMerged(tx, fx, touched)
+}
+
+// examine returns the leftover in one field, or nil, and the value that undoes it.
+func (c *Manager) examine(a *audit, f watchedField, subject string, now unixms.Time) (l *Leftover, undo []byte) {
+	me := c.core.Keys.Device()
+	value, written := f.value(c.core.Docs, subject), c.core.Docs.Written(f.Field, subject)
+	before, known := a.Before[f.key(subject)]
+	if !known {
+		before = f.absent
+	}
+	_, set := c.core.Docs.Get(f.Field, subject)
+	changed := len(a.Before) > 0 && !bytes.Equal(before, value)
+	recent := now.Sub(written.Wall) < suspectFor || f.kind == LeftScheduled
+	// The removal of a contact covers all its fields, but is reported once.
+	suspect := recent && c.suspects(a, written.Device) && (set || f.Field == devicesync.ContactApproved)
+	switch {
+	case !changed && !suspect,
+		f.remedy == withdraw && bytes.Equal(value, f.absent),
+		f.kind == LeftDevice && !c.isSibling(subject),
+		f.kind == LeftPush && !c.isSibling(subject) && subject != string(me[:]):
+		return nil, nil
+	}
+	l = &Leftover{Kind: f.kind, Field: f.Field, Subject: []byte(subject)}
+	if f.kind == LeftScheduled {
+		l.Message = value
+	}
+	if f.remedy == withdraw {
+		// No honest device subscribes for another.
+		l.Undone = changed || a.Phrase && written.Device == a.Device || f.kind == LeftPush
+		return l, f.absent
+	}
+	l.Undone = changed && f.remedy == rollBack
+	return l, before
+}

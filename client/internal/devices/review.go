@@ -1,0 +1,173 @@
+package devices
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// The device that removes others puts their changes before the user. It stores an audit before the removal, so that the
+// next start completes it after a crash.
+
+// Keys in the store's table meta; the values are JSON.
+const (
+	metaAudit  = "review/audit"
+	metaReview = "review"
+)
+
+// A Review has the leftovers that the user has not dismissed.
+type Review struct {
+	At        unixms.Time `json:"at"` // of the last removal; 0: there is nothing to review
+	Leftovers []Leftover  `json:"leftovers"`
+
+	Untold   bool `json:"untold"`   // its notices are due
+	Recovery bool `json:"recovery"` // they include the state of the backup
+}
+
+// LoadReview returns the open review. A damaged one is empty.
+func LoadReview(tx *store.Tx) (r Review) {
+	if json.Unmarshal(tx.Meta(metaReview), &r) != nil {
+		return Review{}
+	}
+	return r
+}
+
+// DismissReview ends the open review.
+func DismissReview(tx *store.Tx, fx *core.Effects) error {
+	tx.DropMeta(metaReview)
+	fx.Emit(core.Event{Kind: core.EventAccount, Text: "devices"})
+	return tx.Err()
+}
+
+func saveJSON(tx *store.Tx, key string, v any) error {
+	b, err := json.Marshal(v)
+	tx.SetMeta(key, b)
+	return errors.Join(err, tx.Err())
+}
+
+// Auditing reports whether a removal is under way, so that the documents may have changes that are about to be undone.
+func (c *Manager) Auditing() bool { return len(c.auditing) > 0 }
+
+// audited runs the removal of a device, and then reviews what it left behind.
+func (c *Manager) audited(ctx context.Context, id ident.DeviceID, phrase bool, remove func() error) error {
+	select {
+	case c.auditing <- struct{}{}:
+		defer func() { <-c.auditing }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	_, g, _ := c.core.Keys.Summary()
+	if err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		return saveJSON(tx, metaAudit, audit{After: g, Device: id, Phrase: phrase})
+	}); err != nil {
+		return err
+	}
+	err := remove()
+	if err == nil {
+		c.backups.Share(ctx)
+	}
+	if reviewErr := errors.Join(c.finishAudit(), c.tellOfReview()); err == nil {
+		return reviewErr
+	}
+	return err
+}
+
+// auditRecovery records the documents before a recovery loads what was written without this profile.
+func (c *Manager) auditRecovery() error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		var a audit
+		if json.Unmarshal(tx.Meta(metaAudit), &a) == nil && a.Before != nil {
+			return nil // an interrupted attempt may have loaded some already
+		}
+		a = audit{Device: a.Device, Self: core.LastWriter(tx), Phrase: true, Before: c.watchedValues()}
+		return saveJSON(tx, metaAudit, a)
+	})
+}
+
+// finishAudit turns the stored audit into a review, or drops it if its removal failed.
+func (c *Manager) finishAudit() error {
+	backup, err := c.backups.Status()
+	if err != nil {
+		return err
+	}
+	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		var a audit
+		if json.Unmarshal(tx.Meta(metaAudit), &a) != nil {
+			return tx.Err()
+		}
+		tx.DropMeta(metaAudit)
+		if _, g, revoked := c.core.Keys.Summary(); revoked || g <= a.After {
+			return tx.Err()
+		}
+		found, err := c.findLeftovers(tx, fx, &a)
+		if err != nil {
+			return err
+		}
+		now := unixms.Of(fx.Now)
+		// A recovery has a notice of its own for this.
+		if !a.Phrase && backup.On && !backup.Paused && !backup.Own && now.Sub(backup.Switched) < suspectFor {
+			found = append(found, Leftover{Kind: LeftBackup})
+		}
+		fx.Emit(core.Event{Kind: core.EventAccount, Text: "devices"})
+		return saveJSON(tx, metaReview, Review{At: now, Leftovers: append(LoadReview(tx).Leftovers, found...),
+			Untold: true, Recovery: a.Phrase})
+	})
+}
+
+// scheduleBackupNotice is for a recovery that removes no device.
+func scheduleBackupNotice(tx *store.Tx, _ *core.Effects) error {
+	r := LoadReview(tx)
+	r.Untold, r.Recovery = true, true
+	return saveJSON(tx, metaReview, r)
+}
+
+// tellOfReview emits the notices of a new review.
+func (c *Manager) tellOfReview() error {
+	backup, err := c.backups.Status()
+	if err != nil {
+		return err
+	}
+	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		r := LoadReview(tx)
+		if !r.Untold {
+			return tx.Err()
+		}
+		if r.Recovery {
+			fx.Emit(backup.Notice())
+		}
+		var kinds []string
+		for _, l := range r.Leftovers {
+			if !slices.Contains(kinds, l.Kind) {
+				kinds = append(kinds, l.Kind)
+			}
+		}
+		if len(kinds) > 0 {
+			fx.Emit(core.Event{Kind: core.EventNotice, Reason: reason.Of(reason.Leftovers),
+				Text: "a former device has changed the account (" + strings.Join(kinds, ", ") + "): review that in the list of devices"})
+		}
+		r.Untold = false
+		return saveJSON(tx, metaReview, r)
+	})
+}
+
+// ReportRecovery emits the notices of a recovery or removal from before the client ran, and completes an interrupted audit.
+func (c *Manager) ReportRecovery() error {
+	if err := c.histories.EmitRecovered(); err != nil {
+		return err
+	}
+	select {
+	case c.auditing <- struct{}{}:
+		defer func() { <-c.auditing }()
+		return errors.Join(c.finishAudit(), c.tellOfReview())
+	default: // the removal that is under way does it
+		return nil
+	}
+}

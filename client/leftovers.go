@@ -1,0 +1,104 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/devices"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/naming"
+)
+
+// A Leftover is something that a removed device changed in its last 30 days, or while this device was excluded. The
+// device that removed it lists them in [Devices], for the user to check. Its Kind is one of:
+//
+//	"profile"       the account's name, picture or shown username
+//	"setting"       the setting Name
+//	"contact"       the contact ID was added, renamed or removed, or got another timer
+//	"block"         the account ID was blocked or unblocked
+//	"verification"  the contact ID was marked as verified
+//	"username"      the own username Name, or the account that another's stands for
+//	"scheduled"     the scheduled message ID, whose text is Name
+//	"device"        the device ID was linked, or was sent a history
+//	"push"          the address to which notifications for the device ID go
+//	"backup"        the backup was turned on
+//	"link"          the group ID has an open link, which the removed device may know
+type Leftover struct {
+	Kind   string
+	ID     string // or ""
+	Name   string // for display; it may be the intruder's choice
+	Undone bool
+}
+
+// DismissLeftovers empties Devices.Leftovers. It undoes nothing.
+func (c *Client) DismissLeftovers(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return c.core.Update(devices.DismissReview)
+}
+
+// linksListedFor covers the three days for which a recovered account waits for its groups, and only then sees their links.
+const linksListedFor = 7 * core.Day
+
+func (c *Client) leftovers(ctx context.Context, all []Device) (out []Leftover, err error) {
+	var review devices.Review
+	err = c.core.View(func(tx *store.Tx) error {
+		review = devices.LoadReview(tx)
+		listed := map[Leftover]bool{}
+		for _, stored := range review.Leftovers {
+			if l := c.leftover(tx, stored, all); !listed[l] {
+				listed[l] = true
+				out = append(out, l)
+			}
+		}
+		return tx.Err()
+	})
+	if err != nil || c.core.NowMS().Sub(review.At) > linksListedFor {
+		return out, err
+	}
+	groups, err := c.Groups(ctx)
+	for _, g := range groups {
+		if g.Role == RoleAdmin && slices.ContainsFunc(g.Links, func(l GroupLink) bool { return l.Link == "" }) {
+			out = append(out, Leftover{Kind: devices.LeftLink, ID: g.ID.String(), Name: g.Name})
+		}
+	}
+	return out, err
+}
+
+// leftover names the subject of l. Its writer may have given it any length.
+func (c *Client) leftover(tx *store.Tx, l devices.Leftover, all []Device) Leftover {
+	out := Leftover{Kind: l.Kind, Undone: l.Undone}
+	switch l.Kind {
+	case devices.LeftProfile:
+		out.Name = c.core.ProfileName()
+	case devices.LeftSetting:
+		for _, s := range settings {
+			if s.field == l.Field {
+				out.Name = s.name
+			}
+		}
+	case devices.LeftContact, devices.LeftBlock, devices.LeftVerification:
+		var id ident.AccountID
+		copy(id[:], l.Subject)
+		p := c.contact(tx, id)
+		out.ID, out.Name = id.String(), cmp.Or(p.Nick, p.Name, core.Short(id))
+	case devices.LeftUsername:
+		out.Name = naming.Clean(c.names.Spelling(string(l.Subject)))
+	case devices.LeftScheduled:
+		var id ident.MessageID
+		copy(id[:], l.Subject)
+		s, _ := decodeScheduled(id, l.Message)
+		out.ID, out.Name = id.String(), s.Text
+	case devices.LeftDevice, devices.LeftPush:
+		for _, d := range all {
+			if string(d.ID[:]) == string(l.Subject) {
+				out.ID, out.Name = d.ID.String(), d.Label
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,36 @@
+package chat
+
+import (
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
+)
+
+// ReviewNote returns the note with which chat starts if former devices have left something to decide, or "".
+func ReviewNote(all client.Devices) string {
+	switch {
+	case all.BackupPaused:
+		return "the backup is paused: answer under Account, Devices"
+	case len(all.Leftovers) > 0:
+		return "review a former device's changes under Account, Devices"
+	}
+	return ""
+}
+
+// reviewRows asks about a paused backup, and lists the changes of former devices.
+func (m *Model) reviewRows(all client.Devices) (out []row) {
+	if all.BackupPaused {
+		out = append(out, row{left: "A former device turned the backup on. Was that you?", head: true},
+			m.confirms("Turn it off", "it was not me", "Erase the backup?", change(m.svc.BackupOff, none)),
+			m.confirms("Back up my messages", "it was me", "Let whoever has your phrase read all messages?",
+				change(m.svc.BackupOn, none)),
+			row{})
+	}
+	if len(all.Leftovers) == 0 {
+		return out
+	}
+	out = append(out, row{left: "Changes by a former device", head: true})
+	for _, l := range all.Leftovers {
+		out = append(out, row{left: view.LeftoverText(l)})
+	}
+	return append(out, m.does("Clear this list", "undoes nothing", change(m.svc.DismissLeftovers, none)), row{})
+}

@@ -1,0 +1,40 @@
+package webui
+
+import "github.com/starling-swarm/starling/client"
+
+var leftoverKinds = map[string]string{
+	"profile":      msg("Changed your profile"),
+	"setting":      msg("Changed a setting"),
+	"contact":      msg("Added, changed or removed a contact"),
+	"block":        msg("Blocked or unblocked"),
+	"verification": msg("Marked a contact as verified"),
+	"username":     msg("Changed or looked up a username"),
+	"scheduled":    msg("Scheduled a message"),
+	"device":       msg("Linked a device or sent it the history"),
+	"push":         msg("Redirected notifications"),
+	"backup":       msg("May have turned the backup on"),
+	"link":         msg("May know an open group link"),
+}
+
+var settingTitles = map[string]string{
+	"calls": msg("Calls"), "quiet": msg("Quiet mode"), "receipts": msg("Read receipts"),
+	"requests": msg("Message requests"), "typing": msg("Typing indicators"),
+}
+
+// shownLeftover is a change of a former device, in words.
+type shownLeftover struct {
+	client.Leftover
+	What string
+}
+
+// Leftovers returns the changes that the user has yet to review.
+func (p *page) Leftovers() (out []shownLeftover, err error) {
+	all, err := p.Devices()
+	for _, l := range all.Leftovers {
+		if l.Kind == "setting" {
+			l.Name = p.T(settingTitles[l.Name])
+		}
+		out = append(out, shownLeftover{l, p.T(leftoverKinds[l.Kind])})
+	}
+	return out, err
+}
