@@ -102,7 +102,8 @@ shows an invitation as a QR code and as text, and waits. A revoked device can re
 the same way.
 
 On a device of the account, run link INVITATION to admit the new one; - reads the
-invitation from stdin.
+invitation from stdin. The new device gets full access to the account, so at a terminal
+link asks first.
 
 With --qr it works the other way round, which suits a phone: a device of the account shows a
 link, and the new one scans it or runs link LINK. Both then show a code to compare.
@@ -140,6 +141,11 @@ The new device receives this device's messages, and then its files, unless you p
 			if client.IsDeviceLink(r.Invitation) {
 				return a.join(cmd, r.Invitation)
 			}
+			if !qr { // pair has asked
+				if err := a.agreeToLink(r.NoHistory); err != nil {
+					return err
+				}
+			}
 			d, err := a.svc.LinkDevice(cmd.Context(), r)
 			return show(a, cmd, d, err, writeSummary)
 		},
@@ -150,8 +156,18 @@ The new device receives this device's messages, and then its files, unless you p
 	return c
 }
 
+func (a *app) agreeToLink(noHistory bool) error {
+	return a.Agree(service.LinkWarning(noHistory) + " Link it?")
+}
+
 func (a *app) deviceApproveCommand() *cobra.Command {
 	var r sessionapi.DeviceApproveRequest
+	approve := func(s *service.Service, ctx context.Context, r sessionapi.DeviceApproveRequest) (service.DeviceChange, error) {
+		if err := a.agreeToLink(r.NoHistory); err != nil {
+			return service.DeviceChange{}, err
+		}
+		return s.ApproveDevice(ctx, r)
+	}
 	c := bind(a, &cobra.Command{
 		Use: "approve CODE",
 		Long: `approve admits a device to the account. Read CODE from the new device's own screen, never
@@ -161,7 +177,7 @@ The new device receives this device's messages, and then its files, unless you p
 --no-history or --no-files.`,
 		Example: "  sessionctl device approve 7K2M-9QXD",
 		Args:    exactly("CODE"),
-	}, (*service.Service).ApproveDevice, withArgs(&r, &r.Code), writeSummary)
+	}, approve, withArgs(&r, &r.Code), writeSummary)
 	historyFlags(c, &r.NoHistory, &r.HistoryFiles)
 	return c
 }

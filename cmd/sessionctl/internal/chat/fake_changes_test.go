@@ -127,6 +127,10 @@ func (f *fake) ApproveDevice(_ context.Context,
 	return record[client.Device](f, "ApproveDevice", r)
 }
 
+func (f *fake) LinkDevice(_ context.Context, r sessionapi.DeviceLinkRequest) (service.Change[client.Device], error) {
+	return record[client.Device](f, "LinkDevice", r)
+}
+
 func (f *fake) RevokeDevice(_ context.Context,
 	r sessionapi.DeviceRequest) (service.Change[client.Device], error) {
 	return record[client.Device](f, "RevokeDevice", r)

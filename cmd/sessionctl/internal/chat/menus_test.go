@@ -104,7 +104,7 @@ func TestMenusCallTheService(t *testing.T) {
 		{b, []string{"f3", "enter", "b"}, "DeclineRequest {" + c + " true}"},
 		{b, []string{"f3", "down", "enter", "b", "enter", "down", "enter", "Bobby", "enter"},
 			"SetNick {" + b + " Bobby}"},
-		{b, []string{"f3", "down", "down", "enter", "enter", "7K2M-9QXD", "enter"},
+		{b, []string{"f3", "down", "down", "enter", "enter", "7K2M-9QXD", "enter", "down", "enter"},
 			"ApproveDevice {7K2M-9QXD false {false <nil>}}"},
 		{b, []string{"f3", "down", "down", "enter", "end", "up", "x", "down", "enter"},
 			"RevokeDevice {02000000000000000000000000000000}"},
@@ -118,6 +118,18 @@ func TestMenusCallTheService(t *testing.T) {
 		d.press(tt.keys...)
 		d.did(tt.want)
 	}
+}
+
+func TestLinkingADeviceNeedsAgreement(t *testing.T) {
+	d := withCommands(t, bob.String())
+	d.press("f3", "down", "down", "enter", "end", "enter", "INVITATION", "enter")
+	if !strings.Contains(d.frame(), "full access") {
+		t.Errorf("got no warning:\n%s", d.frame())
+	}
+	d.press("enter")
+	d.did()
+	d.press("enter", "down", "enter")
+	d.did("LinkDevice {INVITATION  false {false <nil>}}")
 }
 
 func TestCommandsMayHaveQuotes(t *testing.T) {

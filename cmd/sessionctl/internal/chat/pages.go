@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	tea "charm.land/bubbletea/v2"
+	"github.com/charmbracelet/x/ansi"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
@@ -169,7 +171,7 @@ func (m *Model) devicesMenu() *menu {
 		}
 		out = m.reviewRows(all)
 		for _, p := range all.Pending {
-			out = append(out, m.asks(p.Label+" asks to be linked", "since "+render.Clock(p.AskedAt, now),
+			out = append(out, m.links(p.Label+" asks to be linked", "since "+render.Clock(p.AskedAt, now),
 				"code on its screen", func(code string) task {
 					return change(m.svc.ApproveDevice, sessionapi.DeviceApproveRequest{Code: code})
 				}))
@@ -177,11 +179,27 @@ func (m *Model) devicesMenu() *menu {
 		for _, d := range all.Devices {
 			out = append(out, m.deviceRow(d, now))
 		}
-		return append(out, row{}, m.asks("Link a new device", "run there: sessionctl device link", "invitation",
+		return append(out, row{}, m.links("Link a new device", "run there: sessionctl device link", "invitation",
 			func(text string) task {
 				return change(m.svc.LinkDevice, sessionapi.DeviceLinkRequest{Invitation: text})
 			})), nil
 	}}
+}
+
+// links is a row that asks for a device's code, and warns before it links the device.
+func (m *Model) links(left, right, prompt string, with func(typed string) task) row {
+	return m.asksThen(left, right, prompt, func(typed string) func() tea.Cmd {
+		return func() tea.Cmd {
+			var rows []row
+			for line := range strings.SplitSeq(ansi.Wordwrap(service.LinkWarning(false), m.width-4, ""), "\n") {
+				rows = append(rows, row{left: line, paint: paintWarning})
+			}
+			rows = append(rows, row{}, row{left: "no", choose: m.back},
+				row{left: "yes, link it", choose: m.closes(left, "", with(typed)).choose})
+			return m.show(&menu{title: "Link this device?", wide: true, hint: "esc cancels",
+				fill: func(string) ([]row, error) { return rows, nil }})
+		}
+	})
 }
 
 func (m *Model) deviceRow(d client.Device, now time.Time) row {

@@ -156,11 +156,16 @@ func (m *Model) closes(left, right string, t task) row {
 
 // asks is a row that prompts for a text and then runs a task with it.
 func (m *Model) asks(left, right, prompt string, with func(typed string) task) row {
+	return m.asksThen(left, right, prompt, func(typed string) func() tea.Cmd { return m.closes(left, "", with(typed)).choose })
+}
+
+// asksThen is like asks, but next returns the handler of Enter.
+func (m *Model) asksThen(left, right, prompt string, next func(typed string) func() tea.Cmd) row {
 	fill := func(typed string) ([]row, error) {
 		if typed == "" {
 			return []row{{left: "type it and press enter"}}, nil
 		}
-		return []row{{left: typed, right: "enter confirms", choose: m.closes(left, "", with(typed)).choose}}, nil
+		return []row{{left: typed, right: "enter confirms", choose: next(typed)}}, nil
 	}
 	return row{left: left, right: right, choose: func() tea.Cmd {
 		return m.show(&menu{title: left, ask: asking(prompt + ": "), hint: "esc cancels", fill: fill})

@@ -38,6 +38,15 @@ func (s *Service) LocalDevices(ctx context.Context) (client.Devices, error) {
 	return s.sess.Client.Devices(ctx)
 }
 
+// LinkWarning is shown to a user before ApproveDevice or LinkDevice, who may have been sent the code by someone else.
+func LinkWarning(noHistory bool) string {
+	gets := "full access to your account, and your messages and files"
+	if noHistory {
+		gets = "full access to your account"
+	}
+	return "The new device gets " + gets + ". Link only a device of your own, never one whose code someone has sent you."
+}
+
 // ApproveDevice links the device that shows the given code. Finish transfers the history to it.
 func (s *Service) ApproveDevice(ctx context.Context,
 	r sessionapi.DeviceApproveRequest) (DeviceChange, error) {
