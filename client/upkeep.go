@@ -98,7 +98,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	for _, task := range []func(context.Context) error{
 		c.noteOnline, c.joinInvitedGroups, c.storeLostData, c.Mend, c.devices.PublishDayKeys, c.announceRecovery,
 		c.people.RefreshCerts,
-		c.out.PollRecipients, c.devices.CheckOwnContest, c.devices.PublishDevices,
+		c.in.SendOwed, c.out.PollRecipients, c.devices.CheckOwnContest, c.devices.PublishDevices,
 		c.docs.CatchUp, c.docs.RepeatRemovals, c.docs.PublishAccess, c.docs.OfferRenewals, c.docs.SnapshotIfDue,
 		c.docs.DropSpentKeys,
 		c.devices.WarnOfSilence, c.devices.RotateIfDue, c.devices.EraseSeeds, c.devices.CollectTombstones, c.devices.CheckQuota,

@@ -26,8 +26,8 @@ func (c *Conversations) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bod
 	for part := range slices.Chunk(ids, content.MaxReceiptIDs) {
 		r := &bodyv1.Receipt{Kind: kind, At: int64(now)}
 		leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: now, Due: now}
-		if kind == bodyv1.Receipt_KIND_DELIVERED && c.core.Quiet() {
-			leg.Due = core.NextRound(now)
+		if kind == bodyv1.Receipt_KIND_DELIVERED || kind == bodyv1.Receipt_KIND_MISSING {
+			leg.Due = c.core.CopyDue(now)
 		}
 		rand.Read(leg.Message[:])
 		for _, l := range tx.OpenDeliveries(to.Key(), store.DeliveryReceipt) {

@@ -21,10 +21,20 @@ func NextRound(now unixms.Time) unixms.Time {
 	return unixms.Of(now.Time().Truncate(QuietPeriod).Add(QuietPeriod))
 }
 
-// CopyDue returns when a copy for the account's other devices is due. Call it inside a transaction.
+// CopyDue returns when a copy for the account's other devices, or an automatic answer, is due. Call it inside a
+// transaction.
 func (c *Core) CopyDue(now unixms.Time) unixms.Time {
 	if c.Quiet() {
 		return NextRound(now)
+	}
+	return now
+}
+
+// AnswerTime returns the time that an automatic answer states. In quiet mode that is the last round, so that it does not
+// show when the question was fetched. Call it inside a transaction.
+func (c *Core) AnswerTime(now unixms.Time) unixms.Time {
+	if c.Quiet() {
+		return NextRound(now).Add(-QuietPeriod)
 	}
 	return now
 }

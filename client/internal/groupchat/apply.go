@@ -71,7 +71,7 @@ func (w *worker) refused(ctx context.Context, e envelope.Envelope, wish slotRequ
 	}
 	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
 	defer stop()
-	if err := w.c.syncOwn(ctx); err != nil {
+	if err := w.c.in.Sync(ctx); err != nil {
 		return err
 	}
 	w.unopenedSlot = e.Seq

@@ -218,7 +218,7 @@ func (c *Groups) awaitRejoin(ctx context.Context, id ident.GroupID) error {
 		case <-moved:
 		case <-timeout:
 			stall.Extend(ctx, rejoinWait)
-			if err := c.syncOwn(ctx); err != nil {
+			if err := c.in.Sync(ctx); err != nil {
 				return err
 			}
 			if err := c.ApplyHandovers(ctx)[id]; err != nil {

@@ -48,8 +48,8 @@ type Groups struct {
 	core      *core.Core
 	people    *people.People
 	convs     *conv.Conversations
+	in        *inbox.Inbox
 	out       *outbox.Outbox
-	syncOwn   func(context.Context) error // fetches and applies the account's own mailbox
 	scheduler scheduler
 
 	known map[ident.GroupID]*group // cache of the store; cleared when a transaction fails
@@ -75,7 +75,7 @@ type Groups struct {
 
 // New returns a Groups and registers its handlers with c, in and out.
 func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox, out *outbox.Outbox) *Groups {
-	e := &Groups{core: c, people: p, convs: r, out: out, syncOwn: in.Sync, known: map[ident.GroupID]*group{},
+	e := &Groups{core: c, people: p, convs: r, in: in, out: out, known: map[ident.GroupID]*group{},
 		workers: map[ident.GroupID]*worker{}, started: make(chan struct{}),
 		pool: circuitPool{most: c.GroupCapacity, least: c.Tunables.Quiet,
 			held: map[ident.GroupID]*lease{}},

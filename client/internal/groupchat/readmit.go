@@ -34,7 +34,7 @@ func (c *Groups) welcomeBack(tx *store.Tx, g *group, b before) error {
 			continue
 		}
 		tx.DropGroupTasks(g.ID, taskBack+m.Account.String())
-		if err := c.welcome(tx, g, m.Account); err != nil {
+		if err := c.sendGroupControl(tx, m.Account, welcomeOf(g)); err != nil {
 			return err
 		}
 	}
@@ -143,21 +143,21 @@ func (c *Groups) refuseReturns(tx *store.Tx, g *group, removed []ident.AccountID
 			continue
 		}
 		tx.DropGroupAsk(ask.N)
-		if err := c.refuseReturn(tx, g, ask.Account); err != nil {
+		if err := c.sendGroupControl(tx, ask.Account, refusalOf(tx, g, ask.Account)); err != nil {
 			return err
 		}
 	}
 	return tx.Err()
 }
 
-// refuseReturn tells an account that asked to rejoin that it was removed. Without keys it cannot find that out.
-func (c *Groups) refuseReturn(tx *store.Tx, g *group, id ident.AccountID) error {
-	return c.sendGroupControl(tx, id, &bodyv1.GroupReturn{GroupId: g.ID[:], Ended: endedMembership(tx, g, id)})
+// refusalOf returns the answer that tells an account that it was removed. Without keys it cannot find that out.
+func refusalOf(tx *store.Tx, g *group, id ident.AccountID) *bodyv1.GroupReturn {
+	return &bodyv1.GroupReturn{GroupId: g.ID[:], Ended: endedMembership(tx, g, id)}
 }
 
-// welcome sends a readmitted account the data that locates its slot.
-func (c *Groups) welcome(tx *store.Tx, g *group, id ident.AccountID) error {
-	return c.sendGroupControl(tx, id, &bodyv1.GroupReturn{GroupId: g.ID[:], Welcome: g.state.Welcome()})
+// welcomeOf returns the answer with which a readmitted account locates its slot.
+func welcomeOf(g *group) *bodyv1.GroupReturn {
+	return &bodyv1.GroupReturn{GroupId: g.ID[:], Welcome: g.state.Welcome()}
 }
 
 // returnAsked stores a member's newest rejoin request, held until approveRejoins or an admin approves it.
@@ -175,7 +175,7 @@ func (c *Groups) returnAsked(tx *store.Tx, fx *core.Effects, g *group, from iden
 		waits = true
 	}
 	if _, _, err := g.state.OpenReturn(from, request); errors.Is(err, fault.Exists) {
-		return c.welcome(tx, g, from) // another admin was faster, or the welcome was lost
+		return c.answerUnseen(tx, from, welcomeOf(g)) // another admin was faster, or the welcome was lost
 	} else if err != nil {
 		c.core.Log.Debug("return not taken", "error", err)
 		return tx.Err()

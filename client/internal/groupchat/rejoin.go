@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -205,12 +206,26 @@ func (c *Groups) sendGroupControl(tx *store.Tx, to ident.AccountID, r *bodyv1.Gr
 
 // sendControl queues a direct message that no conversation shows.
 func (c *Groups) sendControl(tx *store.Tx, to ident.AccountID, b *bodyv1.Body) error {
+	return c.queueControl(tx, to, b, c.core.NowMS(), c.core.NowMS())
+}
+
+// answerUnseen answers a rejoin request that changes nothing, within the limits of inbox.Inbox.MayAnswer. An account
+// that gets no answer repeats its request.
+func (c *Groups) answerUnseen(tx *store.Tx, to ident.AccountID, r *bodyv1.GroupReturn) error {
+	if !c.in.MayAnswer(tx, to) {
+		return tx.Err()
+	}
+	now := c.core.NowMS()
+	body := &bodyv1.Body{Kind: &bodyv1.Body_GroupReturn{GroupReturn: r}}
+	return c.queueControl(tx, to, body, c.core.AnswerTime(now), c.core.CopyDue(now))
+}
+
+func (c *Groups) queueControl(tx *store.Tx, to ident.AccountID, b *bodyv1.Body, sentAt, due unixms.Time) error {
 	body, err := proto.Marshal(b)
 	if err != nil {
 		return err
 	}
-	leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: c.core.NowMS(), Body: body,
-		Due: c.core.NowMS()}
+	leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: sentAt, Body: body, Due: due}
 	rand.Read(leg.Message[:])
 	tx.AddDelivery(&leg)
 	c.core.Kick(to)
@@ -230,7 +245,7 @@ func (c *Groups) applyRejoin(tx *store.Tx, fx *core.Effects, m *inbox.Mail) erro
 	case len(r.GetRequest()) > 0 && g.state == nil && g.view.Status == Returning:
 		keepReturn(tx, g.ID, from, r.GetRequest(), m.Envelope.StoredAt)
 	case len(r.GetRequest()) > 0 && g.opens() && g.state.Member(from) == nil && endedMembership(tx, g, from) != 0:
-		return c.refuseReturn(tx, g, from)
+		return c.answerUnseen(tx, from, refusalOf(tx, g, from))
 	case !g.awaitsWelcome() || !slices.Contains(c.groupAdmins(g.ID), from):
 	case r.GetEnded() != 0:
 		return c.applyRefusal(tx, fx, g, r.GetEnded())

@@ -142,13 +142,26 @@ func (c *Groups) handleInvitationMail(tx *store.Tx, fx *core.Effects, m *inbox.M
 		}
 		return c.noteReach(tx, fx, g, m.Sender, ReachDeclined)
 	}
-	if m.From.Approved {
-		fx.Delivered(m.Sender, m.ID)
-	}
 	in, err := groups.DecodeInvitation(b.GetInvitation())
 	if err != nil || m.Sender == c.core.Me || m.Sender != in.Inviter {
-		return nil
+		c.in.AcknowledgeUnseen(tx, fx, m, m.ID)
+		return tx.Err()
 	}
-	return c.receiveInvitation(tx, fx, m.From, in, heldInvitation{Invitation: b.GetInvitation(),
+	before := c.statusIn(tx, in.Group)
+	err = c.receiveInvitation(tx, fx, m.From, in, heldInvitation{Invitation: b.GetInvitation(),
 		Predecessor: b.GetPredecessor(), At: min(m.Envelope.StoredAt, unixms.Of(fx.Now))})
+	if c.statusIn(tx, in.Group) == before {
+		c.in.AcknowledgeUnseen(tx, fx, m, m.ID)
+	} else if m.From.Approved {
+		fx.Delivered(m.Sender, m.ID)
+	}
+	return err
+}
+
+func (c *Groups) statusIn(tx *store.Tx, id ident.GroupID) Status {
+	g, err := c.get(tx, id)
+	if err != nil {
+		return Outside
+	}
+	return g.view.Status
 }

@@ -189,7 +189,7 @@ func (c *Groups) hearFromDevices(ctx context.Context) error {
 	}
 	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
 	defer stop()
-	return c.syncOwn(ctx)
+	return c.in.Sync(ctx)
 }
 
 // onAdopted updates all groups for a new generation of the account. A device may have been removed, and the

@@ -82,7 +82,7 @@ func (c *Inbox) applyBody(tx *store.Tx, fx *core.Effects, o *opened, body *bodyv
 			sentAt := content.Capped(in.SentAt, o.env.StoredAt)
 			if old, ok := tx.MessageOf(in.Sender, in.ID); ok && old.SentAt < sentAt && p.Approved &&
 				!c.people.Blocked(in.Sender) {
-				fx.Delivered(in.Sender, in.ID)
+				c.AcknowledgeUnseen(tx, fx, &Mail{Incoming: in, From: p}, in.ID)
 			}
 			c.convs.Duplicate(tx, fx, &store.Message{ID: in.ID, Sender: in.Sender, Conversation: in.Sender.String(),
 				MailboxSeq: o.env.Seq, StoredAt: o.env.StoredAt, SentAt: sentAt})
@@ -141,6 +141,7 @@ func (c *Inbox) queueReceipts(tx *store.Tx, fx *core.Effects) error {
 			unixms.Of(fx.Now)); err != nil {
 			return err
 		}
+		c.queueOwed(tx, fx, peer) // they reveal nothing more
 		fx.Kick(peer)
 	}
 	return nil

@@ -44,7 +44,9 @@ func (c *Inbox) handleMessage(tx *store.Tx, fx *core.Effects, in *Mail) error {
 	} else {
 		c.convs.EmitMessage(tx, fx, m)
 	}
-	if p.Approved {
+	if m.Deleted { // its deletion came first
+		c.AcknowledgeUnseen(tx, fx, in, in.ID)
+	} else if p.Approved {
 		fx.Delivered(in.Sender, in.ID)
 	}
 	return tx.Err()

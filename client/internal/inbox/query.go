@@ -1,6 +1,11 @@
 package inbox
 
 import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -8,19 +13,112 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
+// An answer shows that a device is online. The user sees the messages that cause receipts, but not a query, a
+// repetition or a useless invitation. An account therefore gets answers to such mail only in a few short turns.
+
+const (
+	turnLength  = time.Minute // so that the parts of one query, or several resent messages, share a turn
+	turnsAtOnce = 3
+	turnEvery   = 8 * time.Hour
+	// blockedEvery replaces turnEvery for a blocked account, which only needs to learn of its standing in a group.
+	blockedEvery = 7 * core.Day
+	// maxOwed limits the receipts that wait for an account's next turn. The oldest are dropped.
+	maxOwed = 4 * content.MaxReceiptIDs
+)
+
+// Prefixes in the store's table meta, each followed by an account.
+const (
+	metaTurn     = "answers/turn/"     // when its last turn began
+	metaRefilled = "answers/refilled/" // when it has turnsAtOnce again
+	metaOwed     = "answers/owed/"     // the message IDs that wait for its next turn
+)
+
+// MayAnswer reports whether an account may now get an answer to mail that the user does not see, and counts that
+// answer. In quiet mode the caller must delay it until the next round.
+func (c *Inbox) MayAnswer(tx *store.Tx, to ident.AccountID) bool {
+	now := c.core.NowMS()
+	turn := unixms.Time(tx.Number(metaTurn + to.String()))
+	refilled := max(unixms.Time(tx.Number(metaRefilled+to.String())), now)
+	switch {
+	case turn > now.Add(turnLength), turn < c.core.RestoreTime(tx): // the clock was wrong, or the answers were lost
+		refilled = now
+	case now.Sub(turn) < turnLength:
+		return true
+	case refilled.Sub(now) > (turnsAtOnce-1)*turnEvery, c.people.Blocked(to) && now.Sub(turn) < blockedEvery:
+		return false
+	}
+	tx.SetNumber(metaTurn+to.String(), uint64(now))
+	tx.SetNumber(metaRefilled+to.String(), uint64(refilled.Add(turnEvery)))
+	return true
+}
+
 // answerQuery tells an approved contact which of their messages have arrived.
 func (c *Inbox) answerQuery(tx *store.Tx, fx *core.Effects, m *Mail) error {
-	if !m.From.Approved || c.people.Blocked(m.Sender) {
-		return tx.Err()
+	c.AcknowledgeUnseen(tx, fx, m, idsOf(m.Body.GetReceipt())...)
+	return tx.Err()
+}
+
+// AcknowledgeUnseen answers m, which the user does not see, with the receipts of ids in its sender's next turn. Only
+// approved contacts get receipts.
+func (c *Inbox) AcknowledgeUnseen(tx *store.Tx, fx *core.Effects, m *Mail, ids ...ident.MessageID) {
+	if !m.From.Approved || m.Sender == c.core.Me || c.people.Blocked(m.Sender) || len(ids) == 0 {
+		return
 	}
-	var missing []ident.MessageID
-	for _, id := range idsOf(m.Body.GetReceipt()) {
-		if _, shown := tx.MessageOf(m.Sender, id); shown || tx.WasSeen(m.Sender, id) {
-			fx.Delivered(m.Sender, id)
-		} else {
-			missing = append(missing, id)
+	all := slices.DeleteFunc(owedTo(tx, m.Sender), func(id ident.MessageID) bool { return slices.Contains(ids, id) })
+	all = append(all, ids...)
+	var owed []byte
+	for _, id := range all[max(len(all)-maxOwed, 0):] {
+		owed = append(owed, id[:]...)
+	}
+	tx.SetMeta(metaOwed+m.Sender.String(), owed)
+	if c.MayAnswer(tx, m.Sender) {
+		c.queueOwed(tx, fx, m.Sender)
+	}
+}
+
+func owedTo(tx *store.Tx, to ident.AccountID) (ids []ident.MessageID) {
+	const size = len(ident.MessageID{})
+	for b := tx.Meta(metaOwed + to.String()); len(b) >= size; b = b[size:] {
+		ids = append(ids, ident.MessageID(b))
+	}
+	return ids
+}
+
+// queueOwed queues the receipts that wait for an account's turn.
+func (c *Inbox) queueOwed(tx *store.Tx, fx *core.Effects, to ident.AccountID) {
+	byKind := map[bodyv1.Receipt_Kind][]ident.MessageID{}
+	for _, id := range owedTo(tx, to) {
+		kind := bodyv1.Receipt_KIND_MISSING
+		if _, shown := tx.MessageOf(to, id); shown || tx.WasSeen(to, id) {
+			kind = bodyv1.Receipt_KIND_DELIVERED
+		}
+		byKind[kind] = append(byKind[kind], id)
+	}
+	if len(byKind) == 0 {
+		return
+	}
+	tx.DropMeta(metaOwed + to.String())
+	for kind, ids := range byKind {
+		if err := c.convs.QueueReceipts(tx, to, kind, ids, c.core.AnswerTime(unixms.Of(fx.Now))); err != nil {
+			c.core.Log.Debug("receipts not queued", "error", err)
 		}
 	}
-	fx.Kick(m.Sender)
-	return c.convs.QueueReceipts(tx, m.Sender, bodyv1.Receipt_KIND_MISSING, missing, unixms.Of(fx.Now))
+	fx.Kick(to)
+}
+
+// SendOwed queues the receipts of the accounts whose turn has come. It returns only store errors.
+func (c *Inbox) SendOwed(context.Context) error {
+	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		for text := range tx.MetaUnder(metaOwed) {
+			id, _ := ident.ParseAccountID(text) // Get rejects the zero ID
+			p, err := c.people.Get(tx, id)
+			switch {
+			case err != nil || !p.Approved || c.people.Blocked(id):
+				tx.DropMeta(metaOwed + text)
+			case c.MayAnswer(tx, id):
+				c.queueOwed(tx, fx, id)
+			}
+		}
+		return tx.Err()
+	})
 }
