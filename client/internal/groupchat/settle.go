@@ -264,6 +264,9 @@ func (c *Groups) CountBusy(tx *store.Tx) int {
 		if joins || withdraws || g.view.Status == Waiting && !g.asked() {
 			n++
 		}
+		if e, ok := tx.GroupTask(g.ID, taskRekey); ok && e.Due <= c.core.NowMS() {
+			n += len(urgentAsks(tx, g))
+		}
 	}
 	return n
 }
