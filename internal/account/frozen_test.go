@@ -74,11 +74,19 @@ type frozen struct {
 	Sender   string       `json:"envelope_sender"`
 	Body     string       `json:"envelope_body"`
 
+	// The recipient's keys from State, whose encoding docs/formats.md does not specify.
+	Recipient  string   `json:"envelope_recipient"`
+	Generation uint32   `json:"envelope_recipient_generation"`
+	Day        uint32   `json:"envelope_day"`
+	DaySeed    hexBytes `json:"envelope_day_seed"`
+
 	Link     hexBytes `json:"link_request"`
 	Code     string   `json:"link_code"`
 	Copy     hexBytes `json:"copy"`
 	Document hexBytes `json:"document"`
 	Safety   string   `json:"safety_number"`
+	Peer     string   `json:"safety_number_peer"`
+	Chain    string   `json:"chain_number_of_gencert_recover"`
 }
 
 func testRandom(seed byte) *rand.ChaCha8 { return rand.NewChaCha8([32]byte{seed}) }
@@ -129,7 +137,8 @@ func (f *frozen) derived(t *testing.T) {
 		record.raw); err != nil {
 		t.Fatal(err)
 	}
-	f.Safety = SafetyNumber(id, NewRoot(private.KeyOf([32]byte{9})).ID())
+	peer := NewRoot(private.KeyOf([32]byte{9})).ID()
+	f.Peer, f.Safety, f.Chain = peer.String(), SafetyNumber(id, peer), ChainNumber(id, peer, recovered)
 }
 
 func sum(b []byte) []byte {
@@ -172,6 +181,8 @@ func (f *frozen) sealed(t *testing.T) {
 	e := bob.send(bob.devices[0], alice, "frozen hello", 0, now)
 	f.State, f.Envelope, f.Seq, f.StoredAt, f.Sender, f.Body = s.Marshal(), e.Body, e.Seq, e.StoredAt,
 		bob.id.String(), "frozen hello"
+	seed, _ := s.gen.ck.seedOf(f.FirstDay)
+	f.Recipient, f.Generation, f.Day, f.DaySeed = alice.id.String(), uint32(s.G()), f.FirstDay, seed.b[:]
 	fresh, err := NewDevice(testRandom(5), alice.id, testCluster, "third", now)
 	if err != nil {
 		t.Fatal(err)
