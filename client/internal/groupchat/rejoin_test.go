@@ -161,6 +161,7 @@ func TestOutdatedRejoinRequestIsIgnored(t *testing.T) {
 		ok(t, "remove", alice.Remove(patient(t), id, Remove, bob.id()))
 		bob.in(t, id, "the removal", status(Removed))
 		alice.let(t, id, bob)
+		time.Sleep(time.Second) // until she has applied the removal, Carol also shows three members
 		want := carol.in(t, id, "bob is in", members(3)).Commits
 		close(open)
 		time.Sleep(10 * time.Minute)
