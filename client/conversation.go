@@ -134,6 +134,11 @@ func (h ConversationHandle) FirstUnread(ctx context.Context) (seq int64, err err
 
 func (h ConversationHandle) markRead(ctx context.Context, last *Ref) (n int, err error) {
 	c, peer := h.c, h.peer
+	if id, direct := peer.(ident.AccountID); direct {
+		if err := c.in.CheckRequest(ctx, id); err != nil {
+			return 0, err
+		}
+	}
 	c.tryConfirm(ctx, peer)
 	err = c.changeDocuments(ctx, "mark as read", peer, func(tx *store.Tx, fx *core.Effects,
 		now unixms.Time) error {

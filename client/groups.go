@@ -282,7 +282,14 @@ func (g GroupHandle) TakeOver(ctx context.Context) error { return g.c.groups.Tak
 
 // Accept accepts an invitation; the account joins as soon as the cluster answers. Errors: NotFound (no open
 // invitation).
-func (g GroupHandle) Accept(ctx context.Context) error { return g.c.groups.Accept(ctx, g.id) }
+func (g GroupHandle) Accept(ctx context.Context) error {
+	if from, ok := g.c.groups.Inviter(g.id); ok {
+		if err := g.c.in.CheckRequest(ctx, from); err != nil {
+			return err
+		}
+	}
+	return g.c.groups.Accept(ctx, g.id)
+}
 
 // Decline discards an invitation and notifies its sender. It cancels a join that any device of the account has begun,
 // and the account leaves if it is admitted anyway. Errors: NotFound (no open invitation).

@@ -57,7 +57,7 @@ type Message struct {
 	FromName      string // the sender's nickname or profile name; may be empty
 	Mine          bool
 	Request       bool // the sender is not approved
-	Unverified    bool // in a group: the sender's key is not verified yet
+	Unverified    bool // the sender's key is not verified yet, or may be a removed device's
 	Unsupported   bool // this version cannot show it: its kind is unknown, or it could not be decoded
 	Text          string
 	SentAt        time.Time // by the sender's clock

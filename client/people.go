@@ -20,8 +20,8 @@ type Request struct {
 	Contact  Contact
 	Messages int
 	Last     Message
-	// Claimed reports that the mail is not yet verified to be from Contact, who may be approved. It moves
-	// into the conversation once verified, and is deleted if forged.
+	// Claimed reports that the mail is not verified to be from Contact, who may be approved. It moves into the
+	// conversation once verified, is deleted if forged, and stays if a removed device may have written it.
 	Claimed bool
 }
 
@@ -185,8 +185,7 @@ func (c *Client) Requests(ctx context.Context) (out []Request, err error) {
 				claimed := c.contact(tx, id)
 				claimed.Username = "" // the sender is not verified
 				out = append(out, Request{Contact: claimed, Messages: r.Count, Claimed: true,
-					Last: Message{From: id, FromName: c.people.Name(tx, id), Request: true, Unverified: true,
-						Text: r.Last.Text, SentAt: r.Last.SentAt.Time(), ReceivedAt: r.Last.ReceivedAt.Time()}})
+					Last: c.claimedMessage(tx, r.Last)})
 			}
 		}
 		return tx.Err()
@@ -195,10 +194,42 @@ func (c *Client) Requests(ctx context.Context) (out []Request, err error) {
 	return out, err
 }
 
+func (c *Client) claimedMessage(tx *store.Tx, m store.UnverifiedMessage) Message {
+	return Message{ID: m.ID, Conversation: m.Sender.String(), From: m.Sender, FromName: c.people.Name(tx, m.Sender),
+		Request: true, Unverified: true, Text: m.Text, SentAt: m.SentAt.Time(), ReceivedAt: m.ReceivedAt.Time()}
+}
+
+// Claimed returns the texts in the account's name that are in no conversation, oldest first. See [Request.Claimed].
+func (h ContactHandle) Claimed(ctx context.Context) (out []Message, err error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	err = h.c.core.View(func(tx *store.Tx) error {
+		for _, m := range tx.UnverifiedTexts(h.id) {
+			out = append(out, h.c.claimedMessage(tx, m))
+		}
+		return tx.Err()
+	})
+	return out, err
+}
+
+// CheckRequest looks up whether a removed device wrote the account's request, and marks such messages as Unverified.
+// The lookup can reveal to the sender that this device is online, so call it when the user opens the request. Accepting
+// it or marking it as read does so too. Without a connection, the lookup is made later.
+func (h ContactHandle) CheckRequest(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return h.c.in.CheckRequest(ctx, h.id)
+}
+
 // Accept approves the sender of a request and notifies them. Errors: NotFound (no request), Denied (they are
 // blocked).
 func (h ContactHandle) Accept(ctx context.Context) (out Contact, err error) {
 	c := h.c
+	if err := h.CheckRequest(ctx); err != nil {
+		return out, err
+	}
 	err = h.change(ctx, "accept request", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
 		if c.people.Blocked(h.id) {
 			return people.ErrBlocked("accept request", h.id)

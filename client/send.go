@@ -212,12 +212,7 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 // that sending needs no second transaction.
 func (c *Client) queueMail(tx *store.Tx, p *people.Person, leg store.Delivery, now time.Time) error {
 	if p.Sealable(now) && leg.Due != store.Held {
-		blob, err := c.people.SealFor(p, account.Outgoing{ID: leg.Message, SentAt: leg.SentAt,
-			Body: leg.Body}, now)
-		switch {
-		case err == nil:
-			leg.Sealed, leg.Certs = blob, uint64(p.CertsHead)
-		case errors.Is(err, fault.Invalid), errors.Is(err, fault.Denied):
+		if err := c.people.SealFor(p, &leg, now); errors.Is(err, fault.Invalid) || errors.Is(err, fault.Denied) {
 			return err
 		}
 	}

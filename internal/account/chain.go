@@ -90,12 +90,8 @@ func extends(prev, next *Cert) error {
 // recover, grows with each certificate that extends it, and restarts at a recover of a higher generation. Other
 // entries are skipped. Errors: NotFound (there is no chain).
 func ChainOfLog(id ident.AccountID, log []LoggedCert) (*Chain, error) {
-	var c *Chain
-	for _, l := range log {
-		if l.Cert.Account == id {
-			c, _ = c.follow(l.Cert)
-		}
-	}
+	chains, _ := Log{}.Follow(id, log)
+	c := chains.Last()
 	if c == nil {
 		return nil, fault.New(fault.NotFound, "verify certificates",
 			"no such account: no certificate is signed by it")
@@ -118,6 +114,9 @@ func (c *Chain) follow(next *Cert) (*Chain, bool) {
 // Account returns the chain's account.
 func (c *Chain) Account() ident.AccountID { return c.certs[0].Account }
 
+// First returns the genesis or recover with which the chain begins.
+func (c *Chain) First() *Cert { return c.certs[0] }
+
 // Head returns the newest certificate.
 func (c *Chain) Head() *Cert { return c.certs[len(c.certs)-1] }
 
@@ -139,14 +138,15 @@ func (c *Chain) Cert(g ident.Generation) (*Cert, bool) {
 // ForksFrom reports whether the chains have different certificates of one generation.
 func (c *Chain) ForksFrom(other *Chain) bool {
 	for _, cert := range other.certs {
-		if _, known := c.Cert(cert.G); known && !c.holds(cert) {
+		if _, known := c.Cert(cert.G); known && !c.Holds(cert) {
 			return true
 		}
 	}
 	return false
 }
 
-func (c *Chain) holds(d *Cert) bool {
+// Holds reports whether d is one of the chain's certificates.
+func (c *Chain) Holds(d *Cert) bool {
 	e, ok := c.Cert(d.G)
 	return ok && e.Hash() == d.Hash()
 }
@@ -179,7 +179,7 @@ func fromLastGap(certs []*Cert) []*Cert {
 }
 
 // Extend returns c extended by certs, and the resulting events. certs may begin anywhere up to the successor of
-// c's head, or with a recover above it. Certificates that c already holds are skipped, and a fork from c is
+// c's head, or with a recover that is later than c's start. Certificates that c already holds are skipped, and a fork from c is
 // refused as fault.Corrupt. c is not modified.
 func (c *Chain) Extend(certs []*Cert) (*Chain, []Event, error) {
 	head := c.Head()
@@ -189,7 +189,7 @@ func (c *Chain) Extend(certs []*Cert) (*Chain, []Event, error) {
 			break
 		}
 	}
-	for len(certs) > 0 && c.holds(certs[0]) {
+	for len(certs) > 0 && c.Holds(certs[0]) {
 		certs = certs[1:]
 	}
 	if len(certs) == 0 {
@@ -208,9 +208,10 @@ func (c *Chain) Extend(certs []*Cert) (*Chain, []Event, error) {
 		}
 		return next.trim(), eventsOf(certs), nil
 	}
-	// Not a continuation: only a recovery above the pinned head may restart the chain. Even as the direct
-	// successor it need not name that head, because the phrase outranks any holder of ask_g.
-	if certs[0].G <= head.G || certs[0].Kind != CertRecover {
+	// Not a continuation: only a recovery may restart the chain. It need not name or exceed the head, because the
+	// phrase outranks any holder of ask_g.
+	start := certs[0]
+	if start.Kind != CertRecover || start.G <= c.First().G || start.Created < c.First().Created && !start.isMark() {
 		return nil, nil, fault.New(fault.Corrupt, "extend certificates",
 			"generation %d does not follow the pinned %d", certs[0].G, head.G)
 	}
@@ -231,16 +232,20 @@ func (c *Chain) trim() *Chain {
 	return c
 }
 
-func eventsOf(certs []*Cert) []Event {
-	var out []Event
+// Event returns the change that the certificate makes.
+func (c *Cert) Event() Event {
+	kind := EventRotated
+	if c.isMark() {
+		kind = EventDeleted
+	} else if c.Kind == CertRecover {
+		kind = EventRecovered
+	}
+	return Event{Kind: kind, G: c.G, At: c.Created}
+}
+
+func eventsOf(certs []*Cert) (out []Event) {
 	for _, c := range certs {
-		kind := EventRotated
-		if c.isMark() {
-			kind = EventDeleted
-		} else if c.Kind == CertRecover {
-			kind = EventRecovered
-		}
-		out = append(out, Event{Kind: kind, G: c.G, At: c.Created})
+		out = append(out, c.Event())
 	}
 	return out
 }

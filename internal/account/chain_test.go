@@ -96,23 +96,25 @@ func TestPinnedChainOnlyAdvances(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fork2 := f.cert(CertRecover, 2, c1, nil, f.root)
+	r2 := f.cert(CertRecover, 2, c1, nil, f.root)
+	fork2 := f.cert(CertRotate, 2, c1, ptr(f.gen(1)), f.root)
 	for name, c := range map[string]struct {
 		certs  []*Cert
 		g      ident.Generation
 		events int
 		bad    bool
 	}{
-		"nothing":                     {nil, 2, 0, false},
-		"what is known":               {[]*Cert{c1, c2}, 2, 0, false},
-		"an older head":               {[]*Cert{c1}, 2, 0, false},
-		"the next":                    {[]*Cert{c3}, 3, 1, false},
-		"the whole log":               {[]*Cert{c1, c2, c3}, 3, 1, false},
-		"over a recovery":             {[]*Cert{c3, r4, c5}, 5, 3, false},
-		"a recovery with a gap":       {[]*Cert{r4, c5}, 5, 2, false},
-		"a rotate with a gap":         {[]*Cert{c5}, 2, 0, true},
-		"a fork at the head":          {[]*Cert{fork2}, 2, 0, true},
-		"a fork below, then above it": {[]*Cert{fork2, f.rotate(fork2)}, 2, 0, true},
+		"nothing":               {nil, 2, 0, false},
+		"what is known":         {[]*Cert{c1, c2}, 2, 0, false},
+		"an older head":         {[]*Cert{c1}, 2, 0, false},
+		"the next":              {[]*Cert{c3}, 3, 1, false},
+		"the whole log":         {[]*Cert{c1, c2, c3}, 3, 1, false},
+		"over a recovery":       {[]*Cert{c3, r4, c5}, 5, 3, false},
+		"a recovery with a gap": {[]*Cert{r4, c5}, 5, 2, false},
+		"a rotate with a gap":   {[]*Cert{c5}, 2, 0, true},
+		"a recovery that the head does not follow": {[]*Cert{r2}, 2, 1, false},
+		"a fork at the head":                       {[]*Cert{fork2}, 2, 0, true},
+		"a fork below, then above it":              {[]*Cert{fork2, f.rotate(fork2)}, 2, 0, true},
 	} {
 		got, events, err := pin.Extend(c.certs)
 		if c.bad {

@@ -72,7 +72,7 @@ func (k *Contest) Against(chain, before *Chain) bool {
 	if !ok || c.Kind != CertRecover || c.Hash() != k.Cert {
 		return false
 	}
-	return c.Prev == k.By.Hash() || before != nil && before.holds(k.By)
+	return c.Prev == k.By.Hash() || before != nil && before.Holds(k.By)
 }
 
 // Contestable returns the recovery that excluded this device, or false if there is none.

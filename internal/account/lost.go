@@ -20,7 +20,7 @@ func (s *State) MissingCerts(rng io.Reader, log []envelope.Envelope) (stores []e
 	}
 	missing := s.chain.certs
 	if stored, err := ChainOfLog(s.account, OpenCerts(s.account, log)); err == nil {
-		if !s.chain.holds(stored.Head()) {
+		if !s.chain.Holds(stored.Head()) {
 			return nil, nil
 		}
 		missing = missing[stored.G()-missing[0].G+1:]

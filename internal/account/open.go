@@ -22,7 +22,8 @@ type Incoming struct {
 	SeenG    ident.Generation // the highest generation of this account that the sender knows
 	Body     []byte
 	Key      DayVersion   // the day key that opened it
-	Verified bool         // the sender's authentication was checked against Chain
+	Verified bool         // a generation of Chain wrote it, and still counted when it was stored
+	Late     bool         // keys of the sender wrote it that no longer counted, or that Chain excludes
 	Chain    *Chain       // the sender's chain, including the message's certificates; nil if unknown
 	Events   []Event      // changes to the sender's chain that the message revealed
 	Record   *EpochRecord // the sender's day record, if included and signed by Chain's head
@@ -37,6 +38,7 @@ type opened struct {
 
 	keys                     *dayKeys
 	version                  DayVersion
+	storedAt                 unixms.Time
 	export, info, enc, plain []byte
 	tag                      []byte
 }
@@ -45,8 +47,8 @@ type opened struct {
 // are missing, the message is returned with Verified false: fetch them and call Open again, or keep it as a
 // request.
 //
-// Errors: NotFound (no key of this device opens it), Unauthenticated (the sender's authentication is wrong: drop
-// it), Corrupt (the envelope or its plaintext is malformed).
+// Errors: NotFound (no key of this device opens it), Unauthenticated (the sender's authentication does not match
+// that chain), Corrupt (the envelope or its plaintext is malformed).
 func (s *State) Open(e envelope.Envelope, chainOf func(ident.AccountID) *Chain) (*Incoming, error) {
 	return s.Finish(s.Trial(e), chainOf)
 }
@@ -72,7 +74,7 @@ func (s *State) Trial(e envelope.Envelope) *Trial {
 	for _, v := range s.candidates(e) {
 		if keys, ok := s.dayKeys(v); ok {
 			t.untried = append(t.untried, opened{keys: keys, version: v, info: messageInfo(s.account, v),
-				enc: e.Body[1 : 1+kemEncSize]})
+				enc: e.Body[1 : 1+kemEncSize], storedAt: e.StoredAt})
 		}
 	}
 	return t
@@ -191,59 +193,6 @@ func readIntroduction(b cryptobyte.String) (*introduction, error) {
 		i.record, err = DecodeEpochRecord(record)
 	}
 	return i, err
-}
-
-func (s *State) authenticate(o *opened, chainOf func(ident.AccountID) *Chain) (*Incoming, error) {
-	in := &Incoming{
-		Sender: o.sender, SenderG: o.senderG, ID: o.id, SentAt: o.sentAt, SeenG: o.seenG,
-		Body: o.body, Key: o.version,
-	}
-	if o.senderG == 0 {
-		return s.authenticateLink(o, in)
-	}
-	if o.sender == s.account {
-		in.Chain = s.chain
-	} else {
-		in.Chain = chainOf(o.sender)
-	}
-	if in.Chain == nil && CheckID(o.sender) != nil {
-		return nil, fault.New(fault.Corrupt, "open message", "the sender is not a valid account")
-	}
-	s.mergeSenderChain(o, in)
-	if in.Chain == nil {
-		return in, nil
-	}
-	if o.record != nil && in.Chain.CheckRecord(o.record) == nil {
-		in.Record = o.record
-	}
-	cert, ok := in.Chain.Cert(o.senderG)
-	if !ok {
-		return in, nil
-	}
-	shared, err := o.keys.ax.exchange(cert.Sx)
-	if err != nil || !hmac.Equal(o.tag, messageTag(shared, o.export, o.info, o.enc, o.plain)) {
-		return nil, fault.New(fault.Unauthenticated, "open message", "account %s did not write it",
-			o.sender.String()[:10])
-	}
-	in.Verified = true
-	return in, nil
-}
-
-// mergeSenderChain adds the message's certificates to the sender's chain. It ignores those that contradict the
-// pinned chain; a message that needs them stays unverified.
-func (s *State) mergeSenderChain(o *opened, in *Incoming) {
-	if len(o.certs) == 0 || o.sender == s.account {
-		return
-	}
-	if in.Chain == nil {
-		if c, err := VerifyChain(o.sender, o.certs); err == nil {
-			in.Chain = c
-		}
-		return
-	}
-	if c, events, err := in.Chain.Extend(o.certs); err == nil {
-		in.Chain, in.Events = c, events
-	}
 }
 
 func (s *State) authenticateLink(o *opened, in *Incoming) (*Incoming, error) {

@@ -5,6 +5,8 @@
 // Every node of an embedded cluster has a Liar (node.EmbeddedConfig.Storage), which is honest until Lie
 // selects its node. Every returns a lie for each field of each message that a client reads. It finds them by
 // reflection, so new fields are covered automatically.
+//
+// A Thief writes with the keys of a device that was removed from its account.
 package hostile
 
 import (

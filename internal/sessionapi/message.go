@@ -13,7 +13,7 @@ type Message struct {
 	From         string       `json:"from" jsonschema:"the author's account ID"`
 	FromName     string       `json:"from_name"`
 	Request      bool         `json:"request" jsonschema:"the author is not a contact"`
-	Unverified   bool         `json:"unverified,omitempty" jsonschema:"the author's key is not checked yet"`
+	Unverified   bool         `json:"unverified,omitempty" jsonschema:"the author's key is not checked yet, or was replaced"`
 	Unsupported  bool         `json:"unsupported,omitempty" jsonschema:"this version cannot show its content"`
 	Text         string       `json:"text" jsonschema:"empty if it is deleted or has only files"`
 	SentAt       Millis       `json:"sent_at"`

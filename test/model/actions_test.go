@@ -117,6 +117,8 @@ var actions = []*action{
 	operation("relink", scriptsOnly, 0, relinkDevice, onlineDevice, sibling, newDevice),
 	operation("revoke", classRevoke, 3, revokeDevice, onlineDevice, sibling),
 	operation("expel", scriptsOnly, 0, revokeLostDevice, onlineDevice, sibling),
+	operation("thief-rotate", classRevoke, 4, rotateAsThief, stolenDevice, otherAccount),
+	operation("thief-write", classRevoke, 12, writeAsThief, powerlessDevice, trustingAccount),
 	operation("recover", classRecover, 1, recoverAccount, reachableAccount, newDevice),
 	operation("back-up", classRecover, 4, backUpHistory, onlineDevice),
 	operation("back-up-off", classRecover, 1, eraseBackup, onlineDevice),

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/hostile"
 )
 
 // A device is a profile and its process. While it is off, its Client is open but does not run, so that users
@@ -21,8 +22,9 @@ type device struct {
 	model   *model
 	config  client.Config
 
-	stop func() // ends Run; nil while the device is off
-	heal func() // reconnects it; nil unless it is cut off
+	stop  func()         // ends Run; nil while the device is off
+	thief *hostile.Thief // has its keys from before its removal, or is nil
+	heal  func()         // reconnects it; nil unless it is cut off
 
 	born      time.Time
 	parent    *device // the device that linked it, or nil
@@ -257,6 +259,7 @@ func revokeDevice(ctx context.Context, m *model, c *call) error {
 	if m.warned(ctx, c.device) {
 		return errWarned
 	}
+	m.steal(c.other)
 	return noteRemoval(c, c.device.Device(c.other.Account().Device).Revoke(ctx))
 }
 
@@ -264,6 +267,7 @@ func revokeLostDevice(ctx context.Context, m *model, c *call) error {
 	if m.warned(ctx, c.device) {
 		return errWarned
 	}
+	m.steal(c.other)
 	return noteRemoval(c, c.device.Device(c.other.Account().Device).Expel(ctx, c.device.account.phrase))
 }
 
@@ -283,6 +287,9 @@ func recoverAccount(ctx context.Context, m *model, c *call) (err error) {
 	}
 	if m.isAdmin(c.account) {
 		m.faults.backedUp = time.Time{} // no device may be left that can repeat the group's changes
+	}
+	for _, old := range c.account.current() {
+		m.steal(old)
 	}
 	d := m.newDevice(c.account, c.name)
 	d.Client, _, err = client.Restore(ctx, d.config, c.account.phrase, client.RestoreOptions{NoWait: true})

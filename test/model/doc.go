@@ -58,6 +58,7 @@
 //   - nothing that was deleted or has expired returns;
 //   - a removed device shows nothing that was written after it lost access, and no device anything from before its
 //     history limit;
+//   - a thief with its keys can neither write in the account's name nor keep the owner's mail from being verified;
 //   - no operation hangs, Run never fails, and no work remains queued.
 //
 // Its only excuses are in limits_test.go, and docs/guarantees.md lists them. TestOracleFindsSabotages builds

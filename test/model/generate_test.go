@@ -108,6 +108,7 @@ func (m *model) epilogue(classes []string) string {
 			}
 		}
 		steps = append(steps, "sleep 70s", fmt.Sprint("downtime ", m.keep+day))
+		steps = append(steps, m.thievesEpilogue()...)
 	}
 	if len(steps) == 0 {
 		return ""

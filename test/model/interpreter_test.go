@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/hostile"
 	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
@@ -51,6 +52,7 @@ type model struct {
 	keep     time.Duration // the lowest keep-days so far
 
 	rollbacks []rollback
+	ends      *hostile.Ends
 
 	mu       sync.Mutex
 	findings []finding
@@ -70,9 +72,12 @@ func withModel(t *testing.T, s setup, story func(m *model)) (out outcome) {
 	log := newTranscript(t)
 	// One swarm per cluster is the cheapest; on five nodes a second one separates the accounts.
 	cfg := node.EmbeddedConfig{Nodes: s.nodes, Swarms: 1 + s.nodes/5, KeepDays: s.keepDays, Logger: log.logger("nodes")}
+	ends := new(hostile.Ends)
+	cfg.Storage = ends.Storage
 	swarmtest.SerialBubble(t, cfg, func(t *testing.T, w *swarmtest.World) {
+		w.Honest = true
 		m := &model{t: t, world: w, transcript: log, journal: newJournal(), played: script{setup: s},
-			keep: time.Duration(s.keepDays) * day}
+			keep: time.Duration(s.keepDays) * day, ends: ends}
 		w.Net.Shape(memnet.Quality{Delay: linkDelay})
 		// The default proof of work for a username takes seconds of a processor.
 		m.must("set the cost of usernames", w.SetLimit(t.Context(), "name-stamp-bits", 1))

@@ -15,6 +15,7 @@ func (o *oracle) judgeMessage(x *message) {
 		if o.views[d].readable(x) {
 			o.judgeAccess(x, t, d)
 			o.judgeRemoval(x, t, d)
+			o.judgeMark(x, d)
 		}
 	}
 	for _, a := range o.accounts {

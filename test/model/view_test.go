@@ -50,10 +50,11 @@ type view struct {
 
 // shown is a message on a device.
 type shown struct {
-	fields map[string]string
-	state  client.State
-	cause  error
-	files  []client.Attachment
+	fields  map[string]string
+	state   client.State
+	cause   error
+	files   []client.Attachment
+	doubted bool // it is a direct message that is marked as unverified
 }
 
 // readable reports whether the device shows more of x than a deletion mark.
@@ -163,7 +164,7 @@ func (m *model) observeConversations(d *device, v *view) {
 		if x := m.messageWithID(msg.ID); x != nil {
 			m.journal.noteMessage(d, &msg)
 			v.messages[x] = m.describeMessage(msg)
-		} else if msg.Notice == nil && msg.Text != "" && !m.announcesTakeOver(msg) {
+		} else if msg.Notice == nil && msg.Text != "" && !isMarkedForgery(msg) && !m.announcesTakeOver(msg) {
 			v.unknown = append(v.unknown, msg.Text)
 		}
 	}
@@ -184,6 +185,7 @@ func (m *model) describeMessage(msg client.Message) *shown {
 	s := &shown{fields: map[string]string{}, state: msg.State, cause: msg.Cause, files: msg.Attachments}
 	setFact(s.fields, fieldDeleted, flag(msg.Deleted))
 	setFact(s.fields, fieldText, msg.Text)
+	s.doubted = msg.Unverified && msg.Conversation == msg.From.String()
 	if msg.ReplyTo != nil {
 		s.fields[fieldReply] = m.labelOf(*msg.ReplyTo)
 	}

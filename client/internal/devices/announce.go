@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Mail that was stored for the devices that a recovery has replaced is lost. Its senders learn of the recovery from
-// any message, so the new device sends each contact an empty one.
+// A recovery ends the mail from and to the devices that it excludes. Contacts learn of it from any message, so the
+// recovering device sends each an empty one.
 
 // scheduleAnnouncements notes that all contacts are to be told of a recovery.
 func (c *Manager) scheduleAnnouncements() error {

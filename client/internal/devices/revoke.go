@@ -45,7 +45,10 @@ func (c *Manager) tryExpel(ctx context.Context, root *account.Root, id ident.Dev
 	if err := c.storeChange(ctx, change, key); err != nil {
 		return err
 	}
-	return c.noteRecovery()
+	if err := c.noteRecovery(); err != nil {
+		return err
+	}
+	return c.scheduleAnnouncements()
 }
 
 // noteRecovery records a recovery by this device, and replaces the access key that the excluded devices know.

@@ -84,6 +84,7 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	in.OnCopy(account.CopyGroup, e.applyOwnCopy)
 	in.OnMail((*bodyv1.Body_GroupReturn)(nil), e.applyRejoin)
 	in.OnMail((*bodyv1.Body_GroupInvitation)(nil), e.handleInvitationMail)
+	e.people.OnLate(e.dropLateOffers)
 	in.OnReceipt(e.invitationsDelivered)
 	out.OnLost(e.invitationLost)
 	p.OnReplaced(e.removeDeleted)

@@ -91,6 +91,8 @@ func (im *importer) message(rec *history.Message) {
 	if !im.c.convs.Admit(im.tx, im.fx, &m) {
 		return
 	}
+	// The other device may not have read the sender's certificate log, which this one has.
+	m.Unverified = m.Unverified || m.Request && im.tx.HasUnverifiedCopy(m.Sender, m.ID)
 	var added bool
 	switch {
 	case im.backup:

@@ -16,7 +16,7 @@ import (
 // apply applies one opened envelope to the store. Undecryptable envelopes are dropped, and malformed ones are
 // dropped or leave a placeholder, so any error ends the transaction.
 func (c *Inbox) apply(tx *store.Tx, fx *core.Effects, o *opened) error {
-	c.reverify(tx, o)
+	c.judge(tx, o)
 	switch {
 	case o.err != nil:
 		c.unopened(tx, fx, o)
@@ -25,10 +25,8 @@ func (c *Inbox) apply(tx *store.Tx, fx *core.Effects, o *opened) error {
 		c.handlers.link(tx, fx, o.in.Link)
 		return tx.Err()
 	case o.in != nil:
-		if o.in.Verified { // first apply the sender's held messages, which are older
-			if _, _, err := c.applyVerified(tx, fx, o.in.Sender, o.in.Chain, nil, 0); err != nil {
-				return err
-			}
+		if err := c.applyOlder(tx, fx, o); err != nil {
+			return err
 		}
 		return c.applyMail(tx, fx, o)
 	case o.doc != nil:
@@ -38,6 +36,18 @@ func (c *Inbox) apply(tx *store.Tx, fx *core.Effects, o *opened) error {
 		return c.core.Contain(c.core.Me, o.env, func() error { return take(tx, fx, o.copy, o.env.StoredAt) })
 	}
 	return nil // a kind from another version
+}
+
+// applyOlder applies the held messages that the certificates in o verify.
+func (c *Inbox) applyOlder(tx *store.Tx, fx *core.Effects, o *opened) error {
+	if !o.in.Verified {
+		return nil
+	}
+	if err := c.people.LearnSender(tx, fx, o.in, o.env.StoredAt); err != nil {
+		return err
+	}
+	_, _, err := c.applyVerified(tx, fx, o.in.Sender, o.replaced, 0)
+	return err
 }
 
 // unopened records an envelope that this device cannot decrypt. Mail for a key that it lacks is counted, and
@@ -77,20 +87,14 @@ func (c *Inbox) applyBody(tx *store.Tx, fx *core.Effects, o *opened, body *bodyv
 		return err
 	}
 	if in.Verified {
+		if tx.DropUnverifiedCopies(in.Sender, in.ID) {
+			fx.Emit(core.Event{Kind: core.EventContact, Contact: &in.Sender})
+		}
 		if !tx.Seen(in.Sender, in.ID, unixms.Of(fx.Now)) {
-			// Only the sender can make a copy with a later time, so a node gets no receipt by replaying one.
-			sentAt := content.Capped(in.SentAt, o.env.StoredAt)
-			if old, ok := tx.MessageOf(in.Sender, in.ID); ok && old.SentAt < sentAt && p.Approved &&
-				!c.people.Blocked(in.Sender) {
-				c.AcknowledgeUnseen(tx, fx, &Mail{Incoming: in, From: p}, in.ID)
-			}
-			c.convs.Duplicate(tx, fx, &store.Message{ID: in.ID, Sender: in.Sender, Conversation: in.Sender.String(),
-				MailboxSeq: o.env.Seq, StoredAt: o.env.StoredAt, SentAt: sentAt})
+			c.applyRepetition(tx, fx, &Mail{Incoming: in, From: p, Body: body, Envelope: o.env})
 			return tx.Err()
 		}
-		c.people.LearnSender(tx, fx, &p, in)
-	}
-	if in.Verified { // also of a blocked sender, whose next message then causes no notification
+		// Also for a blocked sender, whose next message then causes no notification.
 		c.people.LearnTagKey(tx, in.Sender, body.GetTagKey())
 	}
 	if len(body.GetTagKey()) > 0 {
@@ -116,6 +120,7 @@ func (c *Inbox) applyBody(tx *store.Tx, fx *core.Effects, o *opened, body *bodyv
 	if !in.Verified {
 		return c.holdUnverified(tx, fx, m)
 	}
+	capDates(body, o.env.StoredAt)
 	c.people.LearnProfile(tx, fx, &m.From, body.GetProfile())
 	if body.GetProfile() != nil && c.handlers.profile != nil {
 		if err := c.handlers.profile(tx, fx, m); err != nil {
@@ -129,6 +134,40 @@ func (c *Inbox) applyBody(tx *store.Tx, fx *core.Effects, o *opened, body *bodyv
 		return take(tx, fx, m)
 	}
 	return c.handlers.rest(tx, fx, m)
+}
+
+// applyRepetition applies a verified message that has arrived before.
+func (c *Inbox) applyRepetition(tx *store.Tx, fx *core.Effects, m *Mail) {
+	sentAt := content.Capped(m.SentAt, m.Envelope.StoredAt)
+	old, shown := tx.MessageOf(m.Sender, m.ID)
+	// Only the sender can make a copy with a later time, so a node gets no receipt by replaying one.
+	if shown && old.SentAt < sentAt && m.From.Approved && !c.people.Blocked(m.Sender) {
+		c.AcknowledgeUnseen(tx, fx, m, m.ID)
+	}
+	c.unmark(tx, fx, m)
+	c.convs.Duplicate(tx, fx, &store.Message{ID: m.ID, Sender: m.Sender, Conversation: m.Sender.String(),
+		MailboxSeq: m.Envelope.Seq, StoredAt: m.Envelope.StoredAt, SentAt: sentAt})
+}
+
+// unmark clears the mark of an unverified message that has arrived again, verified.
+func (c *Inbox) unmark(tx *store.Tx, fx *core.Effects, m *Mail) {
+	old, shown := tx.MessageOf(m.Sender, m.ID)
+	if shown && old.Unverified && old.Conversation == m.Sender.String() && old.Text == m.Body.GetText().GetText() {
+		old.Unverified = false
+		tx.SaveMessage(&old)
+		c.convs.EmitUpdate(tx, fx, old)
+	}
+}
+
+// capDates limits the dates of a sender's profile and access key. The later date wins, so a device could otherwise set
+// values that outlast its removal.
+func capDates(body *bodyv1.Body, storedAt unixms.Time) {
+	if p := body.GetProfile(); p != nil {
+		p.ChangedAt = min(p.ChangedAt, int64(storedAt))
+	}
+	if a := body.GetAccess(); a != nil {
+		a.Since = min(a.Since, int64(storedAt))
+	}
 }
 
 // queueReceipts queues delivery receipts for messages from approved contacts.

@@ -1,8 +1,8 @@
 // Package inbox receives mail. It subscribes to the account's mailbox, decrypts envelopes, and passes them in
 // order to the handler registered for their kind (handlers.go). The cursor advances in the same transaction.
 //
-// A message whose sender's certificates are not known yet is held outside any conversation until they are
-// fetched (verify.go), and delays no other mail. The package owns the rows of those unverified messages.
+// A message counts only if its sender's generation did when it was stored (sender.go). Any other is held outside
+// conversations (verify.go), and delays no other mail. The package owns the rows of those unverified messages.
 package inbox
 
 import (
@@ -268,6 +268,9 @@ func (c *Inbox) applySegment(ctx context.Context, envs []envelope.Envelope) erro
 	}
 	if err := c.open(all); err != nil {
 		return &core.StoreError{Cause: err}
+	}
+	if err := c.checkSenders(ctx, all); err != nil {
+		return err
 	}
 	c.lookAhead(ctx, all)
 	return c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {

@@ -2,84 +2,76 @@ package inbox
 
 import (
 	"context"
-	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
-	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/internal/account"
-	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// A recovery replaces an account's chain. Mail that was stored before it is verified with the replaced chain: the one
-// that this device had pinned, or else the one in the account's certificate log.
-
-// fetchReplacedCerts returns an account's whole certificate log if mail from before its recovery is held.
-func (c *Inbox) fetchReplacedCerts(ctx context.Context, id ident.AccountID) ([]account.LoggedCert, error) {
-	p, err := c.people.Lookup(id)
-	if err != nil || p.Certs == nil {
-		return nil, err
-	}
-	first := p.Certs.Certs()[0]
-	if first.Kind != account.CertRecover {
-		return nil, nil
-	}
-	needed := false
-	err = c.core.View(func(tx *store.Tx) error {
-		needed = slices.ContainsFunc(tx.UnverifiedFrom(id), func(m store.UnverifiedMessage) bool {
-			e, err := envelope.DecodeEnvelope(m.Envelope)
-			return err == nil && e.StoredAt <= first.Created
-		})
-		return tx.Err()
-	})
-	if err != nil || !needed {
-		return nil, err
-	}
-	public, err := c.people.FetchPublic(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: p.Mailbox(), Current: true})
-	if core.IsGone(err) {
-		return nil, nil
-	}
-	return account.OpenCerts(id, public.Certs), err
+// A replacedChain is a chain that a recovery has ended. It verifies the mail that was stored until then.
+type replacedChain struct {
+	*account.Chain
+	ended unixms.Time
 }
 
-// verifyBeforeRecovery verifies o if it was stored before its sender's account was recovered. log may be nil.
-func (c *Inbox) verifyBeforeRecovery(tx *store.Tx, o *opened, log []account.LoggedCert) {
-	p, err := c.people.Get(tx, o.in.Sender)
-	if err != nil || p.Certs == nil {
-		return
+// fetchReplaced returns an account's replaced chains, if it was recovered since a time. The chain that this device had
+// pinned may lack removals, so the log's takes its place, unless a restore has shortened or changed that.
+func (c *Inbox) fetchReplaced(ctx context.Context, id ident.AccountID, since unixms.Time) ([]replacedChain, error) {
+	p, err := c.people.Lookup(id)
+	if err != nil || !recoveredSince(&p, since) {
+		return nil, err
 	}
-	recovery := p.Certs.Certs()[0]
-	if o.in.SenderG >= recovery.G || o.env.StoredAt > recovery.Created {
-		return
+	public, err := c.people.FetchPublic(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: p.Mailbox()})
+	if err != nil && !core.IsGone(err) {
+		return nil, err
 	}
-	replaced, _ := account.UnmarshalChain(p.Before) // nil if none was pinned
-	if logged := loggedChain(o, log); logged != nil && (replaced == nil || !logged.ForksFrom(replaced)) {
-		replaced = logged
+	log, _ := account.Log{}.Follow(id, account.OpenCerts(id, public.Certs))
+	before, _ := account.UnmarshalChain(p.Before) // nil if none was pinned
+	starts := []*account.Cert{p.Certs.First()}
+	var chains []*account.Chain
+	for _, chain := range log {
+		starts = append(starts, chain.First())
+		switch {
+		case p.Certs.Holds(chain.First()):
+		case before == nil || !before.Holds(chain.First()):
+			chains = append(chains, chain)
+		case chain.Holds(before.Head()):
+			before = chain
+		}
 	}
-	if replaced == nil {
-		return
+	if before != nil {
+		chains = append(chains, before)
 	}
+	var replaced []replacedChain
+	for _, chain := range chains {
+		ended := starts[0].Created
+		for _, start := range starts {
+			if start.G > chain.First().G {
+				ended = min(ended, start.Created)
+			}
+		}
+		replaced = append(replaced, replacedChain{chain, ended})
+	}
+	return replaced, nil
+}
+
+// verifyBeforeRecovery judges o by the replaced chain that it was written under, if there is one.
+func (c *Inbox) verifyBeforeRecovery(o *opened, p *people.Person) {
 	c.core.Keys.Read(func(s *account.State) {
-		if in, err := s.Open(o.env, c.chains(tx, replaced)); err == nil && in.Verified {
-			// The replaced chain must not come back, however far an excluded device has extended it.
-			in.Chain, in.Events, in.Record, in.SeenG = p.Certs, nil, nil, 0
-			o.in = in
+		for _, r := range o.replaced {
+			in, err := s.Finish(o.trial, func(ident.AccountID) *account.Chain { return r.Chain })
+			if err != nil || !in.Chain.Holds(r.First()) {
+				continue
+			}
+			if in.Verified && o.env.StoredAt <= r.ended {
+				// The replaced chain must not come back, however far an excluded device has extended it.
+				in.Chain, in.Events, in.Record, in.SeenG = p.Certs, nil, nil, 0
+				o.in = in
+				return
+			}
+			o.in.Late = o.in.Late || in.Verified || in.Late
 		}
 	})
-}
-
-// loggedChain returns the chain of log that has the generation of o's sender, or nil if there is none or a recovery
-// had ended it before o was stored.
-func loggedChain(o *opened, log []account.LoggedCert) *account.Chain {
-	end := slices.IndexFunc(log, func(l account.LoggedCert) bool {
-		return l.Cert.Kind == account.CertRecover && l.Cert.G > o.in.SenderG
-	})
-	if end < 0 || o.env.StoredAt > log[end].Cert.Created {
-		return nil
-	}
-	chain, err := account.ChainOfLog(o.in.Sender, log[:end])
-	if err != nil || chain.G() < o.in.SenderG {
-		return nil
-	}
-	return chain
 }

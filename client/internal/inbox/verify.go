@@ -70,6 +70,9 @@ func (l *lookups) open(id ident.AccountID) bool {
 	return !l.over[id]
 }
 
+// retrying reports whether the first lookup of an account has left mail unverified.
+func (l *lookups) retrying(id ident.AccountID) bool { return !l.open(id) }
+
 // Verify wakes the verifier, because the claimed sender of held mail may have become a contact.
 func (c *Inbox) Verify() { c.lookups.moved.Fire() }
 
@@ -135,14 +138,10 @@ func (c *Inbox) verify(ctx context.Context, id ident.AccountID, room chan struct
 // fetchCerts fetches an account's certificates and applies its held mail. It drops mail as forged only after a second
 // read, from the swarm's leader, has not verified it either.
 func (c *Inbox) fetchCerts(ctx context.Context, id ident.AccountID) (proven bool, left int, err error) {
-	p, err := c.people.Lookup(id)
-	if err != nil {
-		return false, 0, err
-	}
 	ctx, stop := stall.WithTimeout(ctx, people.VerifyTimeout)
 	defer stop()
-	err = c.people.Fetch(ctx, id, p.CertsHead)
-	if err != nil && !core.IsGone(err) {
+	err = c.people.Check(ctx, id)
+	if !answered(err) {
 		return false, 0, err
 	}
 	proven, left, err = c.applyHeld(ctx, id, 0)
@@ -151,7 +150,7 @@ func (c *Inbox) fetchCerts(ctx context.Context, id ident.AccountID) (proven bool
 	}
 	before := unixms.Of(c.core.Net.Now().Add(-settled))
 	err = c.people.FetchCurrent(ctx, id)
-	if err != nil && !core.IsGone(err) {
+	if !answered(err) {
 		return proven, left, err
 	}
 	provenNow, left, err := c.applyHeld(ctx, id, before)
@@ -161,12 +160,12 @@ func (c *Inbox) fetchCerts(ctx context.Context, id ident.AccountID) (proven bool
 // applyHeld runs applyVerified with the stored certificates of an account.
 func (c *Inbox) applyHeld(ctx context.Context, id ident.AccountID, before unixms.Time) (proven bool, left int,
 	err error) {
-	log, err := c.fetchReplacedCerts(ctx, id)
+	replaced, err := c.fetchReplaced(ctx, id, 0)
 	if err != nil {
 		return false, 0, err
 	}
 	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		proven, left, err = c.applyVerified(tx, fx, id, nil, log, before)
+		proven, left, err = c.applyVerified(tx, fx, id, replaced, before)
 		if err != nil {
 			return err
 		}
@@ -181,40 +180,67 @@ func (c *Inbox) mayAwaitReplay(tx *store.Tx, storedAt unixms.Time) bool {
 	return storedAt < c.core.SuspectedAt(tx) && c.core.SuspectsRestore(tx)
 }
 
-// applyVerified applies the held mail of an account that chain verifies, or the stored chain if chain is nil.
-// Mail that fails verification is dropped as forged if it was stored earlier than before; left counts the
-// remainder. log is the result of fetchReplacedCerts, or nil. It returns only store errors.
-func (c *Inbox) applyVerified(tx *store.Tx, fx *core.Effects, id ident.AccountID, chain *account.Chain,
-	log []account.LoggedCert, before unixms.Time) (proven bool, left int, err error) {
+// applyVerified applies the held mail of an account that its certificates verify. Of the other mail that was stored
+// earlier than before, it drops the forged and keeps the text of the late; left counts the remainder. It returns only
+// store errors.
+func (c *Inbox) applyVerified(tx *store.Tx, fx *core.Effects, id ident.AccountID, replaced []replacedChain,
+	before unixms.Time) (proven bool, left int, err error) {
 	for _, claim := range tx.UnverifiedFrom(id) {
 		e, err := envelope.DecodeEnvelope(claim.Envelope)
 		if err != nil {
 			tx.DropUnverified(claim.Seq)
 			continue
 		}
-		o := opened{env: e}
-		c.core.Keys.Read(func(s *account.State) { o.in, o.err = s.Open(e, c.chains(tx, chain)) })
-		if o.err == nil && !o.in.Verified {
-			c.verifyBeforeRecovery(tx, &o, log)
-		}
+		o := opened{env: e, replaced: replaced}
+		c.core.Keys.Read(func(s *account.State) { o.trial = s.Trial(e) })
+		c.authenticate(tx, &o)
+		c.judge(tx, &o)
 		switch {
-		case fault.KindOf(o.err) == fault.NotFound:
-			tx.DropUnverifiedEnvelope(e.Seq)
-		case o.err == nil && !o.in.Verified && (e.StoredAt >= before || c.mayAwaitReplay(tx, e.StoredAt)):
-			left++
-		default:
-			tx.DropUnverified(e.Seq)
-			if o.err != nil || !o.in.Verified {
-				c.core.Log.Debug("forged message dropped", "sender", core.Short(id), "error", o.err)
-				continue
-			}
+		case o.err == nil && o.in.Verified:
 			proven = true
+			tx.DropUnverified(e.Seq)
+			if err := c.people.LearnSender(tx, fx, o.in, e.StoredAt); err != nil {
+				return proven, left, err
+			}
 			if err := c.applyMail(tx, fx, &o); err != nil {
 				return proven, left, err
 			}
+		case o.err == nil && (o.unchecked || e.StoredAt >= before || c.mayAwaitReplay(tx, e.StoredAt)):
+			left++
+		case o.err == nil && o.in.Late, fault.KindOf(o.err) == fault.NotFound:
+			tx.DropUnverifiedEnvelope(e.Seq)
+		default:
+			tx.DropUnverified(e.Seq)
+			c.core.Log.Debug("forged message dropped", "sender", core.Short(id), "error", o.err)
 		}
 	}
 	return proven, left, tx.Err()
+}
+
+// CheckRequest reads the certificate log of a stranger whose mail the user has opened or is about to accept. If that
+// fails, upkeep reads it later. It returns only store errors.
+func (c *Inbox) CheckRequest(ctx context.Context, id ident.AccountID) error {
+	p, err := c.people.Lookup(id)
+	if err != nil || p.Approved && p.UncheckedAt == 0 {
+		return nil //nolint:nilerr // an invalid ID has no request
+	}
+	due := false
+	err = c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+		p, err := c.people.Get(tx, id)
+		if err != nil || c.people.Blocked(id) {
+			return err
+		}
+		due = c.people.Recheck(tx, &p) || len(tx.UnverifiedFrom(id)) > 0
+		c.people.Save(tx, p)
+		return tx.Err()
+	})
+	if online, _ := c.core.Link.Get(); err != nil || !due || !online {
+		return err
+	}
+	if _, _, err := c.fetchCerts(ctx, id); err != nil {
+		c.core.Log.Debug("request not checked", "error", err)
+	}
+	return nil
 }
 
 // holdUnverified stores mail from an unverified sender outside any conversation.
@@ -225,7 +251,10 @@ func (c *Inbox) holdUnverified(tx *store.Tx, fx *core.Effects, m *Mail) error {
 		MailboxSeq: env.Seq, StoredAt: env.StoredAt}) {
 		return tx.Err() // the account's own certificates precede its mail in this mailbox
 	}
-	tx.AddUnverified(store.UnverifiedMessage{Seq: env.Seq, Sender: m.Sender, Text: text,
+	if tx.WasSeen(m.Sender, m.ID) {
+		return tx.Err()
+	}
+	tx.AddUnverified(store.UnverifiedMessage{Seq: env.Seq, Sender: m.Sender, ID: m.ID, Text: text,
 		SentAt: content.Capped(m.SentAt, env.StoredAt), ReceivedAt: unixms.Of(fx.Now),
 		Envelope: env.Encode()})
 	if text != "" {

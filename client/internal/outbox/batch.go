@@ -80,6 +80,10 @@ func (o *Outbox) launch(ctx context.Context, requests *sync.WaitGroup, legs []st
 		if ok, err = o.checkSendable(ctx, leg); !ok { // withdrawing it may have dropped later ones too
 			break
 		}
+		if o.senderSuperseded(leg) && o.sealMail(ctx, &leg, 0) != nil {
+			alone = 1 // its own attempt reports the error
+			break
+		}
 		f.legs, f.size = append(f.legs, leg), f.size+len(leg.Sealed)
 	}
 	if err == nil && len(f.legs) > 0 { // withdraw must know which messages may have been stored
@@ -92,7 +96,7 @@ func (o *Outbox) launch(ctx context.Context, requests *sync.WaitGroup, legs []st
 	}
 	if err != nil || len(f.legs) == 0 {
 		stop()
-		return nil, 0, err
+		return nil, alone, err
 	}
 	if n := len(f.legs); n > 1 && n == len(legs) && o.deliverers[legs[0].Kind].TryAll == nil {
 		f.last = new(envelope.HashOf(mailbox, envelope.Inbox, [envelope.KeySize]byte{}, f.legs[n-1].Sealed))

@@ -90,7 +90,7 @@ func (o *Outbox) retryAtOtherReplica(ctx context.Context, d Deliverer, leg store
 // the message was sealed for, it is sealed again under the same message ID.
 func (o *Outbox) deliverInbox(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
 	minSeq := envelope.Seq(0)
-	if core.SealExpired(leg, o.core.Net.Now()) {
+	if core.SealExpired(leg, o.core.Net.Now()) || o.senderSuperseded(leg) {
 		leg.Sealed = nil
 	}
 	for range 4 {
@@ -115,6 +115,13 @@ func (o *Outbox) deliverInbox(ctx context.Context, leg store.Delivery) (path ide
 	}
 	return path, fault.New(fault.Unavailable, "send message "+leg.Message.Short(),
 		"the recipient's keys keep changing")
+}
+
+// senderSuperseded reports whether a delivery is mail that an earlier generation of this account authenticates. Its
+// recipient could not tell it from a removed device's. The renewal of the fencing token has adopted any new generation.
+func (o *Outbox) senderSuperseded(leg store.Delivery) bool {
+	_, g, _ := o.core.Keys.Summary()
+	return o.deliverers[leg.Kind].Namespace == envelope.Inbox && leg.SenderG != g
 }
 
 // mailOf returns the operation that stores a sealed delivery in the recipient's inbox.
@@ -160,16 +167,13 @@ func (o *Outbox) trySeal(leg *store.Delivery, now time.Time) (done bool, err err
 		if body := tx.DeliveryBody(leg.ID); body != nil {
 			leg.Body = body // the body can change until it is sealed
 		}
-		blob, err := o.people.SealFor(&p, account.Outgoing{ID: leg.Message, SentAt: leg.SentAt,
-			Body: leg.Body}, now)
-		if err != nil {
+		if err := o.people.SealFor(&p, leg, now); err != nil {
 			if errors.Is(err, fault.Stale) {
 				return errNoDayKey(ident.AccountID(leg.Peer))
 			}
 			return err
 		}
-		leg.Sealed, leg.Certs = blob, uint64(p.CertsHead)
-		tx.SealDelivery(leg.ID, blob, uint64(p.CertsHead))
+		tx.SealMail(leg)
 		o.people.Save(tx, p)
 		return nil
 	})

@@ -51,7 +51,7 @@ func (o *Outbox) recipientChanged(tx *store.Tx, fx *core.Effects, cert *account.
 }
 
 // senderChanged resends the direct messages that this device authenticated with the generation before a's
-// although that existed. Recipients who knew of it have rejected them.
+// although that existed. Recipients who knew of it show them as unverified.
 func (o *Outbox) senderChanged(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
 	var cert *account.Cert
 	o.core.Keys.Read(func(s *account.State) {
@@ -62,8 +62,10 @@ func (o *Outbox) senderChanged(tx *store.Tx, fx *core.Effects, a *account.Adopti
 	if cert == nil {
 		return nil
 	}
+	deadline := account.Deadline([]account.Event{cert.Event()})
+	late := func(stored unixms.Time) bool { return stored > deadline || o.core.Undone(tx, cert.Created, stored) }
 	for _, peer := range undeliveredAccounts(tx) {
-		o.resendIf(tx, fx, peer, func(stored unixms.Time) bool { return o.core.Undone(tx, cert.Created, stored) })
+		o.resendIf(tx, fx, peer, late)
 	}
 	return tx.Err()
 }

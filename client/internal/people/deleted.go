@@ -20,18 +20,11 @@ func (c *People) LearnMark(tx *store.Tx, fx *core.Effects, mark *account.Chain) 
 	if err != nil || p.Certs.Deleted() || p.Certs == nil && !p.Approved {
 		return err
 	}
-	p.Certs = mark
-	c.noteChanges(tx, fx, &p, deletionOf(mark))
+	if err := c.pin(tx, fx, &p, mark, []account.Event{mark.Head().Event()}); err != nil {
+		return err
+	}
 	c.Save(tx, p)
 	return tx.Err()
-}
-
-// deletionOf returns the event of a chain that ends with the mark, or none.
-func deletionOf(chain *account.Chain) []account.Event {
-	if !chain.Deleted() {
-		return nil
-	}
-	return []account.Event{{Kind: account.EventDeleted, G: chain.G(), At: chain.Head().Created}}
 }
 
 // OnReplaced registers f for an account whose devices a recovery or a deletion has ended. Call it before Run.

@@ -21,11 +21,12 @@ import (
 type People struct {
 	core *core.Core
 	// wakeUpkeep signals that a certificate refresh is pending.
-	onGeneration func(*store.Tx, *core.Effects, *account.Cert)
-
 	wakeUpkeep func()
-	onReplaced []func(*store.Tx, *core.Effects, ident.AccountID, account.Event)
-	approved   func(*store.Tx, ident.AccountID, unixms.Time) error // see OnApproved
+
+	onGeneration func(*store.Tx, *core.Effects, *account.Cert)
+	onLate       func(*store.Tx, *core.Effects, ident.AccountID, unixms.Time) error
+	onReplaced   []func(*store.Tx, *core.Effects, ident.AccountID, account.Event)
+	approved     func(*store.Tx, ident.AccountID, unixms.Time) error // see OnApproved
 
 	mu       sync.Mutex
 	known    map[ident.AccountID]Person

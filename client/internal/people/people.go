@@ -17,22 +17,26 @@ import (
 )
 
 // LearnSender stores the sender's certificates and day key from a verified message.
-func (c *People) LearnSender(tx *store.Tx, fx *core.Effects, p *Person, in *account.Incoming) {
-	changed := false
-	if in.Chain != nil && (p.Certs == nil || in.Chain.G() > p.Certs.G()) {
-		c.noteGeneration(tx, fx, p.Certs, in.Chain)
-		p.Certs, changed = in.Chain, true
-		c.noteChanges(tx, fx, p, in.Events)
+func (c *People) LearnSender(tx *store.Tx, fx *core.Effects, in *account.Incoming, storedAt unixms.Time) error {
+	p, err := c.Get(tx, in.Sender)
+	if err != nil {
+		return err
+	}
+	if p.Certs == nil || len(in.Events) > 0 {
+		if err := c.pin(tx, fx, &p, in.Chain, in.Events); err != nil {
+			return err
+		}
+	}
+	if p.Account != c.core.Me && !c.Follows(&p) {
+		p.UncheckedAt = max(p.UncheckedAt, storedAt)
 	}
 	if in.Record != nil && (p.DayKey == nil || p.DayKey.Version().Less(in.Record.Version())) {
-		p.DayKey, changed = in.Record, true
+		p.DayKey = in.Record
 	}
-	if in.SeenG > p.KnowsG {
-		p.KnowsG, changed = in.SeenG, true
-	}
-	if changed {
-		c.Save(tx, *p)
-	}
+	// A sender that claimed to know later generations would never be sent the true ones.
+	p.KnowsG = max(p.KnowsG, min(in.SeenG, in.Key.G))
+	c.Save(tx, p)
+	return tx.Err()
 }
 
 // LearnProfile applies the profile that an account sent.
@@ -42,7 +46,8 @@ func (c *People) LearnProfile(tx *store.Tx, fx *core.Effects, p *Person, pr *bod
 	}
 	// A linked device receives names, but no pictures, from the device that linked it.
 	seen := tx.SetPicture(p.Account, pr.GetPicture().GetPreview(), unixms.Time(pr.GetChangedAt()))
-	if unixms.Time(pr.GetChangedAt()) <= p.NameAt {
+	// Profiles from before a recovery all have its date.
+	if at := unixms.Time(pr.GetChangedAt()); at < p.NameAt || at == p.NameAt && naming.Clean(pr.GetName()) == p.Name {
 		if id := p.Account; seen {
 			fx.Emit(core.Event{Kind: core.EventContact, Contact: &id})
 		}
@@ -94,6 +99,12 @@ const maxBeside = 80_000
 // and reports whether it did. Call it only inside a transaction.
 func (c *People) AddProfile(tx *store.Tx, b *bodyv1.Body, told unixms.Time) bool {
 	name, at := c.core.ProfileName(), unixms.Time(tx.Number(store.MetaProfileChanged))
+	c.core.Keys.Read(func(s *account.State) {
+		// A device that a recovery has excluded may have sent another profile.
+		if chain, ok := s.Chain(); ok && chain.First().Kind == account.CertRecover {
+			at = max(at, chain.First().Created)
+		}
+	})
 	picture, _ := c.core.Docs.Get(devicesync.ProfilePicture, "")
 	stored, hadUsername := c.core.Docs.Get(devicesync.ProfileUsername, "")
 	shown, _ := username.Parse(string(stored)) // another device wrote it; an invalid name counts as none

@@ -52,8 +52,9 @@ type Delivery struct {
 	Message  ident.MessageID
 	SentAt   unixms.Time
 	Body     []byte
-	Sealed   []byte // nil: not encrypted yet
-	Certs    uint64 // head of the certificate log that Sealed was made for
+	Sealed   []byte           // nil: not encrypted yet
+	Certs    uint64           // head of the certificate log that Sealed was made for
+	SenderG  ident.Generation // the own generation that authenticates Sealed, if that is mail for an inbox
 	Due      unixms.Time
 	Attempts int          // that failed; -1: none did, but it was sent in a batch
 	AckedBy  ident.NodeID // the storage node that acknowledged it last, or see NoteReceipt; zero: nobody did
@@ -68,13 +69,13 @@ func (tx *Tx) AddDelivery(l *Delivery) {
 	if l.Body == nil {
 		l.Body = []byte{}
 	}
-	tx.Exec("INSERT INTO outbox (kind, peer, message, sent_at, body, sealed, certs, due) "+
-		"VALUES (?,?,?,?,?,?,?,?)",
-		int(l.Kind), l.Peer[:], l.Message[:], l.SentAt, l.Body, sealed, l.Certs, l.Due)
+	tx.Exec("INSERT INTO outbox (kind, peer, message, sent_at, body, sealed, certs, due, sender_g) "+
+		"VALUES (?,?,?,?,?,?,?,?,?)",
+		int(l.Kind), l.Peer[:], l.Message[:], l.SentAt, l.Body, sealed, l.Certs, l.Due, l.SenderG)
 	l.ID = tx.db.conn.LastInsertRowID()
 }
 
-const deliveryColumns = "leg, kind, peer, message, sent_at, body, sealed, certs, due, attempts, acked_by"
+const deliveryColumns = "leg, kind, peer, message, sent_at, body, sealed, certs, due, attempts, acked_by, sender_g"
 
 func scanDelivery(s *sqlite3.Stmt) (l Delivery) {
 	l.ID, l.Kind = s.ColumnInt64(0), DeliveryKind(s.ColumnInt(1))
@@ -86,6 +87,7 @@ func scanDelivery(s *sqlite3.Stmt) (l Delivery) {
 	}
 	l.Certs, l.Due, l.Attempts = uint64(s.ColumnInt64(7)), timeOf(s, 8), s.ColumnInt(9)
 	copy(l.AckedBy[:], s.ColumnRawBlob(10))
+	l.SenderG = ident.Generation(s.ColumnInt64(11))
 	return l
 }
 
@@ -153,6 +155,11 @@ func (tx *Tx) SealDelivery(id int64, sealed []byte, certs uint64) {
 		b = sealed
 	}
 	tx.Exec("UPDATE outbox SET sealed = ?, certs = ? WHERE leg = ?", b, certs, id)
+}
+
+// SealMail is SealDelivery for mail to an inbox.
+func (tx *Tx) SealMail(l *Delivery) {
+	tx.Exec("UPDATE outbox SET sealed = ?, certs = ?, sender_g = ? WHERE leg = ?", l.Sealed, l.Certs, l.SenderG, l.ID)
 }
 
 // DelayDelivery makes a delivery due at an instant and counts an attempt.

@@ -24,6 +24,10 @@ type Peer struct {
 	Record    []byte
 	ToldAt    unixms.Time
 
+	LoggedG     ident.Generation // the newest generation of Chain that their certificate log has shown
+	CheckedAt   unixms.Time      // when two replicas last showed the end of that log
+	UncheckedAt unixms.Time      // when the newest mail was stored that awaits a read of it
+
 	Before      []byte
 	ContestedAt unixms.Time
 
@@ -31,8 +35,18 @@ type Peer struct {
 	AccessSince unixms.Time
 }
 
+// schema32 adds what is needed to tell which generations of an account still count. No pinned chain is taken to be
+// from the log, so the next read of the log corrects it.
+const schema32 = `
+ALTER TABLE peers ADD COLUMN logged_g INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE peers ADD COLUMN checked_at INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE peers ADD COLUMN unchecked_at INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE claims ADD COLUMN id BLOB;
+ALTER TABLE outbox ADD COLUMN sender_g INTEGER NOT NULL DEFAULT 0;
+`
+
 const peerColumns = "account, approved, named, name, name_at, chain, certs_head, knows_g, floor_g, " +
-	"floor_day, record, told_at, before, contested_at, access, access_since"
+	"floor_day, record, told_at, before, contested_at, access, access_since, logged_g, checked_at, unchecked_at"
 
 func scanPeer(s *sqlite3.Stmt) (p Peer) {
 	copy(p.Account[:], s.ColumnRawBlob(0))
@@ -47,6 +61,7 @@ func scanPeer(s *sqlite3.Stmt) (p Peer) {
 		p.Access = private.KeyOf([private.Size]byte(b))
 	}
 	p.AccessSince = timeOf(s, 15)
+	p.LoggedG, p.CheckedAt, p.UncheckedAt = ident.Generation(s.ColumnInt64(16)), timeOf(s, 17), timeOf(s, 18)
 	return p
 }
 
@@ -83,16 +98,17 @@ func (tx *Tx) SavePeer(p *Peer) {
 		access = seed[:]
 	}
 	tx.Exec("INSERT INTO peers ("+peerColumns+
-		") VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?) ON CONFLICT (account) DO UPDATE SET "+
+		") VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?) ON CONFLICT (account) DO UPDATE SET "+
 		"approved = excluded.approved, named = excluded.named, name = excluded.name, "+
 		"name_at = excluded.name_at, chain = excluded.chain, certs_head = excluded.certs_head, "+
 		"knows_g = excluded.knows_g, floor_g = excluded.floor_g, floor_day = excluded.floor_day, "+
 		"record = excluded.record, told_at = excluded.told_at, before = excluded.before, "+
 		"contested_at = excluded.contested_at, access = excluded.access, "+
-		"access_since = excluded.access_since",
+		"access_since = excluded.access_since, logged_g = excluded.logged_g, "+
+		"checked_at = excluded.checked_at, unchecked_at = excluded.unchecked_at",
 		p.Account[:], p.Approved, p.Named, p.Name, p.NameAt, blob(p.Chain), p.CertsHead, p.KnowsG, p.FloorG,
 		p.FloorDay, blob(p.Record), p.ToldAt, blob(p.Before), p.ContestedAt,
-		access, p.AccessSince)
+		access, p.AccessSince, p.LoggedG, p.CheckedAt, p.UncheckedAt)
 }
 
 // Picture returns an account's profile picture, or nil if it has none.

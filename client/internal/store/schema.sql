@@ -86,7 +86,8 @@ CREATE TABLE claims (
   text        TEXT NOT NULL,
   sent_at     INTEGER NOT NULL,
   received_at INTEGER NOT NULL,
-  envelope    BLOB                  -- NULL: nothing opens it any more
+  envelope    BLOB,                 -- NULL: it can never be verified
+  id          BLOB                  -- of the message; NULL in rows of earlier releases
 );
 CREATE INDEX claims_by_sender ON claims (sender, seq);
 
@@ -102,7 +103,8 @@ CREATE TABLE outbox (
   certs     INTEGER NOT NULL DEFAULT 0,
   due       INTEGER NOT NULL,    -- not before; Unix milliseconds
   attempts  INTEGER NOT NULL DEFAULT 0,
-  acked_by  BLOB                 -- the storage node that acknowledged it, or else the recipient
+  acked_by  BLOB,                -- the storage node that acknowledged it, or else the recipient
+  sender_g  INTEGER NOT NULL DEFAULT 0 -- the own generation that authenticates sealed mail
 );
 -- Deliveries are as large as messages.
 CREATE INDEX outbox_to_leave ON outbox (peer, leg, due) WHERE due <= 4611686018427387904; -- toLeave
@@ -137,7 +139,10 @@ CREATE TABLE peers (
   before       BLOB,                        -- pinned before their last recovery: contests may come from there
   contested_at INTEGER NOT NULL DEFAULT 0,  -- when their last recovery was contested; 0: it was not
   access       BLOB,                        -- the access key that they gave this account
-  access_since INTEGER NOT NULL DEFAULT 0
+  access_since INTEGER NOT NULL DEFAULT 0,
+  logged_g     INTEGER NOT NULL DEFAULT 0,  -- the newest generation of chain that their log has shown
+  checked_at   INTEGER NOT NULL DEFAULT 0,  -- when two replicas last showed the end of that log
+  unchecked_at INTEGER NOT NULL DEFAULT 0   -- when the newest mail was stored that awaits a read of it
 ) WITHOUT ROWID;
 CREATE TABLE peer_events (
   account BLOB NOT NULL, kind TEXT NOT NULL, g INTEGER NOT NULL, at INTEGER NOT NULL,

@@ -14,10 +14,11 @@ import (
 type UnverifiedMessage struct {
 	Seq        envelope.Seq // in the own mailbox
 	Sender     ident.AccountID
+	ID         ident.MessageID
 	Text       string // "": it has no text to show
 	SentAt     unixms.Time
 	ReceivedAt unixms.Time
-	Envelope   []byte // kept for verification; nil: its key is erased, so it can never be verified
+	Envelope   []byte // kept for verification; nil: it is late or its key is erased, so it can never be verified
 }
 
 // Limits on unverified messages, per claimed sender and in total. The oldest are evicted, strangers' first. A
@@ -29,8 +30,8 @@ const (
 
 // AddUnverified stores c, replacing any message with its sequence number, which a node may have fabricated.
 func (tx *Tx) AddUnverified(c UnverifiedMessage) {
-	tx.Exec("INSERT OR REPLACE INTO claims (seq, sender, text, sent_at, received_at, envelope) "+
-		"VALUES (?,?,?,?,?,?)", c.Seq, c.Sender[:], c.Text, c.SentAt, c.ReceivedAt, null(c.Envelope))
+	tx.Exec("INSERT OR REPLACE INTO claims (seq, sender, text, sent_at, received_at, envelope, id) "+
+		"VALUES (?,?,?,?,?,?,?)", c.Seq, c.Sender[:], c.Text, c.SentAt, c.ReceivedAt, null(c.Envelope), c.ID[:])
 	tx.Exec("DELETE FROM claims WHERE sender = ? AND seq <= (SELECT seq FROM claims WHERE sender = ? "+
 		"ORDER BY seq DESC LIMIT 1 OFFSET ?)", c.Sender[:], c.Sender[:], maxUnverifiedPerSender)
 	var n int
@@ -99,12 +100,64 @@ func (tx *Tx) UnverifiedRows() (out []UnverifiedRow) {
 // DropUnverified deletes an unverified message.
 func (tx *Tx) DropUnverified(seq envelope.Seq) { tx.Exec("DELETE FROM claims WHERE seq = ?", seq) }
 
+// HasUnverifiedCopy reports whether a message is held as unverified.
+func (tx *Tx) HasUnverifiedCopy(sender ident.AccountID, id ident.MessageID) (has bool) {
+	tx.Query("SELECT 1 FROM claims WHERE sender = ? AND id = ?", []any{sender[:], id[:]}, func(*sqlite3.Stmt) bool {
+		has = true
+		return false
+	})
+	return has
+}
+
+// DropUnverifiedCopies deletes the unverified copies of a message.
+func (tx *Tx) DropUnverifiedCopies(sender ident.AccountID, id ident.MessageID) bool {
+	return tx.Exec("DELETE FROM claims WHERE sender = ? AND id = ?", sender[:], id[:]) > 0
+}
+
+// UnverifiedTexts returns a claimed sender's messages that have a text, oldest first and without their envelopes.
+func (tx *Tx) UnverifiedTexts(sender ident.AccountID) (out []UnverifiedMessage) {
+	tx.Query("SELECT text, sent_at, received_at, id FROM claims WHERE sender = ? AND text <> '' ORDER BY seq",
+		[]any{sender[:]}, func(s *sqlite3.Stmt) bool {
+			m := UnverifiedMessage{Sender: sender, Text: s.ColumnText(0), SentAt: timeOf(s, 1), ReceivedAt: timeOf(s, 2)}
+			copy(m.ID[:], s.ColumnRawBlob(3))
+			out = append(out, m)
+			return true
+		})
+	return out
+}
+
+// NewestRequest returns when the newest message of an account's request was stored, or 0.
+func (tx *Tx) NewestRequest(sender ident.AccountID) (at unixms.Time) {
+	tx.Query("SELECT coalesce(max(stored_at), 0) FROM messages WHERE conversation = ? AND request = 1",
+		[]any{sender.String()}, func(s *sqlite3.Stmt) bool {
+			at = timeOf(s, 0)
+			return false
+		})
+	return at
+}
+
+// MarkUnverified marks and returns the direct messages of a sender that were stored after one time and by another. It
+// includes earlier ones that are edited, because the time of storing of an edit is not kept.
+func (tx *Tx) MarkUnverified(sender ident.AccountID, after, by unixms.Time) (marked []Message) {
+	tx.Query("SELECT "+messageColumns+" FROM messages WHERE conversation = ? AND mine = 0 AND deleted = 0 "+
+		"AND unverified = 0 AND (stored_at > ? OR edited = 1) AND stored_at <= ?",
+		[]any{sender.String(), after, by}, func(s *sqlite3.Stmt) bool {
+			marked = append(marked, scanMessage(s))
+			return true
+		})
+	for i := range marked {
+		marked[i].Unverified = true
+		tx.SaveMessage(&marked[i])
+	}
+	return marked
+}
+
 // ForgetUnverified deletes the unverified messages received before a time.
 func (tx *Tx) ForgetUnverified(before unixms.Time) {
 	tx.Exec("DELETE FROM claims WHERE received_at < ?", before)
 }
 
-// DropUnverifiedEnvelope keeps only the text of an unverified message that can no longer be decrypted.
+// DropUnverifiedEnvelope keeps only the text of an unverified message that can never be verified.
 func (tx *Tx) DropUnverifiedEnvelope(seq envelope.Seq) {
 	tx.Exec("DELETE FROM claims WHERE seq = ? AND text = ''", seq)
 	tx.Exec("UPDATE claims SET envelope = NULL WHERE seq = ?", seq)

@@ -76,7 +76,8 @@ func TestOldConversationsLoseUnverifiedMessages(t *testing.T) {
 			tx.Exec("DROP " + later)
 		}
 		for _, later := range []string{"messages DROP COLUMN placed", "history_chunks DROP COLUMN files",
-			"history_in DROP COLUMN files"} {
+			"history_in DROP COLUMN files", "peers DROP COLUMN logged_g", "peers DROP COLUMN checked_at",
+			"peers DROP COLUMN unchecked_at", "outbox DROP COLUMN sender_g"} {
 			tx.Exec("ALTER TABLE " + later)
 		}
 		for _, earlier := range []string{"status", "invitation", "keys", "request", "asked", "past", "cause"} {

@@ -98,16 +98,22 @@ func (m *Model) requestsMenu() *menu {
 			all, err := m.svc.ListRequests(m.ctx, none)
 			for _, r := range all {
 				id, name := r.Contact.ID.String(), refs.Say(refs.ContactName(r.Contact))
+				open := func() tea.Cmd { return m.open(id, 0) }
 				if r.Claimed {
 					name = "claims to be " + name
+					open = m.does(name, "", report(m.svc.ShowRequest, sessionapi.PeerRequest{Peer: id}, m.writeRequest)).choose
 				}
 				do := m.requestRows(id, m.does)
 				out = append(out, row{left: name + ": " + r.Last.Text, right: when(r.Last.SentAt, now),
-					choose: func() tea.Cmd { return m.open(id, 0) },
+					choose: open,
 					keys:   map[string]func() tea.Cmd{"a": do[0].choose, "d": do[1].choose, "b": do[2].choose}})
 			}
 			return out, err
 		}}
+}
+
+func (m *Model) writeRequest(w io.Writer, st render.Style, all []client.Message) {
+	view.WriteRequest(w, st, all, m.now())
 }
 
 func (m *Model) contactsMenu() *menu {

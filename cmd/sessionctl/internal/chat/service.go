@@ -64,6 +64,7 @@ type contacts interface {
 	Unblock(context.Context, sessionapi.PeerRequest) (service.Change[client.Contact], error)
 	RemoveContact(context.Context, sessionapi.PeerRequest) (service.Change[sessionapi.Removed], error)
 	VerifyContact(context.Context, sessionapi.ContactVerifyRequest) (service.Safety, error)
+	ShowRequest(context.Context, sessionapi.PeerRequest) ([]client.Message, error)
 	ListRequests(context.Context, sessionapi.NoParams) ([]client.Request, error)
 	AcceptRequest(context.Context, sessionapi.PeerRequest) (service.Change[client.Contact], error)
 	DeclineRequest(context.Context, sessionapi.DeclineRequest) (service.Change[sessionapi.Removed], error)

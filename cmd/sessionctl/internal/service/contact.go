@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
@@ -175,6 +176,28 @@ func (s *Service) ListRequests(ctx context.Context, _ sessionapi.NoParams) ([]cl
 		return nil, err
 	}
 	return c.Requests(ctx)
+}
+
+// ShowRequest checks the sender of a request, and returns its messages and all unverified ones in that name.
+func (s *Service) ShowRequest(ctx context.Context, r sessionapi.PeerRequest) ([]client.Message, error) {
+	c, err := s.sess.OpenCached(ctx)
+	if err != nil {
+		return nil, err
+	}
+	id, err := s.find(c).Requester(ctx, r.Peer)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.Contact(id).CheckRequest(ctx); err != nil {
+		return nil, err
+	}
+	newest, err := c.Messages(ctx, client.Filter{Conversation: id.String(), Newest: true, Limit: defaultPage})
+	if err != nil {
+		return nil, err
+	}
+	newest = slices.DeleteFunc(newest, func(m client.Message) bool { return !m.Request })
+	claimed, err := c.Contact(id).Claimed(ctx)
+	return append(newest, claimed...), err
 }
 
 // AcceptRequest makes the sender of a message request a contact.

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
@@ -49,6 +50,11 @@ func (s *Service) Log(ctx context.Context, r sessionapi.LogRequest) (out Log, er
 			return out, err
 		}
 		f.Conversation = id.String()
+		if sender, direct := id.(ident.AccountID); direct {
+			if err := c.Contact(sender).CheckRequest(ctx); err != nil {
+				return out, err
+			}
+		}
 	}
 	if r.Around != "" {
 		m, err := s.find(c).Message(ctx, r.Around)

@@ -64,6 +64,8 @@ func contactMethods() []*Method {
 		method("unblock", (*Service).Unblock, change(contactDoc), "Accept messages from a blocked account again"),
 		method("request.list", (*Service).ListRequests, document("request.list", sessionapi.RequestsOf),
 			"List message requests, newest first", allow(ScopeRead, "")),
+		method("request.show", (*Service).ShowRequest, list(array, messageDoc),
+			"Check the sender of a request, and show its messages", allow(ScopeRead, "peer")),
 		method("request.accept", (*Service).AcceptRequest, change(contactDoc),
 			"Make the sender of a request a contact, and notify them"),
 		method("request.decline", (*Service).DeclineRequest,

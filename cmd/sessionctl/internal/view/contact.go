@@ -3,6 +3,7 @@ package view
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -78,6 +79,20 @@ func WriteRequests(w io.Writer, requests []client.Request, namesake func(client.
 			r.Contact.ID.String(), handle(r.Contact))
 	}
 	t.Write(w)
+}
+
+// WriteRequest prints the messages of one request.
+func WriteRequest(w io.Writer, st render.Style, all []client.Message, now time.Time) {
+	if len(all) == 0 {
+		fmt.Fprintln(w, "no request")
+	}
+	for _, m := range all {
+		WriteMessage(w, st, m, Place{}, now)
+	}
+	if slices.ContainsFunc(all, func(m client.Message) bool { return m.Unverified }) {
+		fmt.Fprintln(w)
+		fmt.Fprintln(w, st.Dim("unverified: it may be forged, or come from a device that was removed from the account"))
+	}
 }
 
 // WriteSafety prints a safety number.

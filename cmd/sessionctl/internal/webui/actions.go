@@ -37,7 +37,8 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"link.accept": (*call).acceptLink,
 		"write":       (*call).write, "nick": op((*svc).SetNick), "safety": (*call).safety,
 		"block": op((*svc).Block), "unblock": op((*svc).Unblock), "accept": op((*svc).AcceptRequest),
-		"decline": leaving(op((*svc).DeclineRequest)), "contact.remove": leaving(op((*svc).RemoveContact)),
+		"request.check": op((*svc).ShowRequest),
+		"decline":       leaving(op((*svc).DeclineRequest)), "contact.remove": leaving(op((*svc).RemoveContact)),
 
 		"group.create": (*call).createGroup, "group.join": op((*svc).JoinGroup),
 		"group.decline": leaving(op((*svc).DeclineInvitation)), "group.info": (*call).setGroupInfo,

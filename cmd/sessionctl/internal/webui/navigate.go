@@ -18,6 +18,10 @@ var viewActions = map[string]func(*call, *view){
 			v.openDialog(name, k.args)
 		}
 	},
+	"claim": func(k *call, v *view) {
+		v.openDialog("claim", k.args)
+		k.checkRequest()
+	},
 	"page": func(k *call, v *view) {
 		v.openDialog("", nil)
 		v.Page = k.args.Get("name")
@@ -92,11 +96,14 @@ func (k *call) open(v *view) {
 	if id == "" {
 		return
 	}
+	about, _ := k.svc.ShowConversation(k.ctx, sessionapi.PeerRequest{Peer: id}) // it may have no message yet
+	if about.Request && about.Type == "direct" {
+		k.checkRequest()
+	}
 	if v.anchor != 0 {
 		k.tab.command("reveal", map[string]any{"seq": v.anchor, "flash": true})
 		return
 	}
-	about, _ := k.svc.ShowConversation(k.ctx, sessionapi.PeerRequest{Peer: id}) // it may have no message yet
 	if about.Unread > 0 && !k.args.Has("end") {
 		v.firstNew, _ = k.c.Conversation(peer).FirstUnread(k.ctx) // a failed store ends the process
 		v.newCount = about.Unread

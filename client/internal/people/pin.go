@@ -1,0 +1,112 @@
+package people
+
+import (
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// Only an account's certificate log shows that a generation has ended. A contact's log is read before its mail is
+// applied. Reading a stranger's would reveal that this device is online, so that waits for the user, and the mail that
+// then turns out to be late is marked.
+
+// clockSlack is how far the network's time may go back without voiding the reads of logs.
+const clockSlack = time.Hour
+
+// Follows reports whether p's log is read without an action of the user. Call it only inside a transaction.
+func (c *People) Follows(p *Person) bool {
+	return (p.Approved || p.Named) && p.Account != c.core.Me && !c.Blocked(p.Account)
+}
+
+// Covers reports whether p's log was read recently enough to judge mail that was stored at a time.
+func (p *Person) Covers(storedAt, now unixms.Time) bool {
+	return min(storedAt, now) < p.CheckedAt.Add(account.SenderGrace) && p.CheckedAt <= now.Add(clockSlack)
+}
+
+// Recheck schedules a read of p's log if mail was applied without one, and reports whether it did. The caller saves p.
+func (c *People) Recheck(tx *store.Tx, p *Person) bool {
+	if p.CheckedAt == 0 { // requests also come with a history, or from an earlier release
+		p.UncheckedAt = max(p.UncheckedAt, tx.NewestRequest(p.Account))
+	}
+	if p.UncheckedAt == 0 {
+		return false
+	}
+	tx.AddCertRefresh(store.CertRefresh{Account: p.Account})
+	c.wakeUpkeep()
+	return true
+}
+
+// OnLate registers f for an account whose mail was applied although it was stored after a deadline. Call it before Run.
+func (c *People) OnLate(f func(tx *store.Tx, fx *core.Effects, from ident.AccountID, deadline unixms.Time) error) {
+	c.onLate = f
+}
+
+// OnGeneration registers f for the oldest certificate of each update of a known account's chain. Call it before
+// Run.
+func (c *People) OnGeneration(f func(*store.Tx, *core.Effects, *account.Cert)) { c.onGeneration = f }
+
+// pin replaces p's chain, and applies the changes that lead to it. The caller saves p.
+func (c *People) pin(tx *store.Tx, fx *core.Effects, p *Person, chain *account.Chain, changes []account.Event) error {
+	before := p.Certs
+	p.Certs = chain
+	if before == nil || len(changes) == 0 {
+		c.noteChanges(tx, fx, p, changes)
+		return tx.Err()
+	}
+	common := chain.Common(before)
+	if common == 0 {
+		p.Before = p.Chain
+		if logged := before.UpTo(p.LoggedG); logged != nil {
+			p.Before = logged.Marshal()
+		}
+	}
+	if common < before.G() { // the numbers of the abandoned generations are used again
+		p.DayKey, p.FloorG, p.FloorDay = nil, 0, 0
+		p.KnowsG = 0 // the remaining devices may lack this account's certificates
+	}
+	p.LoggedG = min(p.LoggedG, common)
+	p.ToldAt = 0 // a new device may lack this account's picture
+	c.noteChanges(tx, fx, p, changes)
+	first, _ := chain.Cert(max(common+1, chain.First().G))
+	c.onGeneration(tx, fx, first)
+	return c.markLate(tx, fx, p, max(account.Deadline(changes), p.CheckedAt))
+}
+
+// markLate marks the unchecked mail that was stored after the deadline of the chain that has verified it.
+func (c *People) markLate(tx *store.Tx, fx *core.Effects, p *Person, deadline unixms.Time) error {
+	if p.UncheckedAt <= deadline {
+		return tx.Err()
+	}
+	for _, m := range tx.MarkUnverified(p.Account, deadline, p.UncheckedAt) {
+		fx.Emit(core.Event{Kind: core.EventUpdate, Row: &m})
+	}
+	p.NameAt, p.AccessSince = 0, 0 // the owner's values may be older
+	return c.onLate(tx, fx, p.Account, deadline)
+}
+
+// replacements names the events that end an account's devices.
+var replacements = map[account.EventKind]string{account.EventRecovered: "recovered", account.EventDeleted: "deleted"}
+
+// noteChanges records the recoveries and the deletion of an account. A recovery clears the verified mark, because anyone
+// with the phrase can perform one.
+func (c *People) noteChanges(tx *store.Tx, fx *core.Effects, p *Person, changes []account.Event) {
+	for _, e := range changes {
+		kind, id := replacements[e.Kind], p.Account
+		if kind == "" || !tx.AddPeerEvent(id, store.PeerEvent{Kind: kind, G: e.G, At: e.At}) {
+			continue
+		}
+		if e.Kind == account.EventRecovered {
+			c.unverify(tx, id)
+			tx.AddCertRefresh(store.CertRefresh{Account: id})
+			c.wakeUpkeep()
+		}
+		for _, f := range c.onReplaced {
+			f(tx, fx, id, e)
+		}
+		fx.Emit(core.Event{Kind: core.EventContact, Contact: &id, Text: kind})
+	}
+}
