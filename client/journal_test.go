@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 
-// journalStory plays a story on mailboxes that keep mail for 90 days.
+// journalStory runs a story on mailboxes that keep mail for 90 days.
 func journalStory(t *testing.T, story func(t *testing.T, m mailboxes)) {
 	testenv.Slow(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {

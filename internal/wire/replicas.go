@@ -82,7 +82,7 @@ func (p Peer) Records(ctx context.Context, swarm ident.SwarmID, references [][]b
 	})
 }
 
-// stallLimit is how long a stream may deliver no message. That allows lines down to about 25 kbit/s.
+// stallLimit is the longest silence of a stream. That allows lines down to about 25 kbit/s.
 const stallLimit = time.Minute
 
 // receiveAll makes a streaming call, and passes each message to got.

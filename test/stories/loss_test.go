@@ -84,7 +84,7 @@ func TestRunningDevicesStoreAgainAfterEachLoss(t *testing.T) {
 	})
 }
 
-// doubleFaultStory plays a story in which lose destroys every envelope and its spare.
+// doubleFaultStory runs a story in which lose destroys every envelope and its spare.
 func doubleFaultStory(t *testing.T, story func(t *testing.T, w *swarmtest.World, lose func())) {
 	testenv.Slow(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *swarmtest.World) {

@@ -96,7 +96,7 @@ func dropDeviceGroup(tx *store.Tx, e store.JournalEntry) {
 	}
 }
 
-// storedCerts is what a replay knows of the certificate log on the nodes.
+// storedCerts holds the part of the certificate log that a replay has read or stored.
 type storedCerts struct {
 	hashes map[[32]byte]bool
 	head   envelope.Seq

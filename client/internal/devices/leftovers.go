@@ -37,7 +37,7 @@ type Leftover struct {
 	Undone  bool             `json:"undone"`
 }
 
-// A remedy says how the phrase undoes a change.
+// A remedy is the treatment of a change by a recovery.
 type remedy int
 
 const (

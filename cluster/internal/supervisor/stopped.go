@@ -128,7 +128,7 @@ func (sv *Supervisor) StoppedSwarms() (out []wire.GroupStatus) {
 // isDamage reports whether a replica's files are damaged, missing or unreadable.
 func isDamage(err error) bool { return errors.Is(err, fault.Corrupt) || errors.Is(err, syscall.EIO) }
 
-// remedy says how the operator starts a stopped replica again.
+// remedy returns the steps with which the operator starts a stopped replica again.
 func (sv *Supervisor) remedy(group ident.SwarmID, why error) string {
 	const putBack = "it starts by itself once its files are back and readable; if they are lost, "
 	switch {
