@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"math"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/hostile"
@@ -262,56 +264,55 @@ func TestPostdatedProfileDoesNotOutlastItsDevice(t *testing.T) {
 	})
 }
 
-func TestMailWaitsForAnUnavailableLog(t *testing.T) {
-	amongFriends(t, func(t *testing.T, m mailboxes, n *silentAbout, alice, bob *device) {
-		s := &theft{T: t, m: m, alice: alice, bob: bob}
-		s.skip(25 * time.Hour)
-		n.set.Store(true)
-		s.bob.send(t, s.alice.id(), "one")
-		time.Sleep(time.Minute)
-		s.alice.wantFrom(t, s.bob.id(), []string{"hi"}, []string{"one"})
-		n.set.Store(false)
-		s.alice.message(t, "one")
-		n.set.Store(true)
-		s.bob.send(t, s.alice.id(), "two")
-		time.Sleep(time.Second)
-		s.alice.wantFrom(t, s.bob.id(), []string{"hi", "one", "two"}, nil)
+func TestPostdatedRotationGainsNoDay(t *testing.T) {
+	afterTheft(t, func(s *theft) {
+		keys := s.thief.Keys
+		change, err := keys.Rotate(rand.Reader, account.Rotation{}, time.Now().Add(23*time.Hour))
+		must(s, err)
+		authority, _ := keys.Authority()
+		resp, _, err := s.m.Do(s.Context(), "", keys.Mailbox(), change.Request.Encode(), core.SignWith(authority))
+		must(s, err)
+		must(s, resp.Err())
+		s.remove("revoke")
+		s.skip(24 * time.Hour)
+		s.write(s.bob, hostile.Text("send money"))
+		s.bob.wantFrom(s, s.alice.id(), []string{"hello"}, []string{"send money"})
 	})
 }
 
-// postdating is a node that adds 30 hours to the times of the mail in its first subscription.
-type postdating struct {
-	client.Network
-	used atomic.Bool
-}
-
-func (n *postdating) Subscribe(ctx context.Context, m ident.MailboxID, build func() []byte, sign client.SignFunc,
-	handle func(envelope.Envelope) error) error {
-	lies := !n.used.Swap(true)
-	return n.Network.Subscribe(ctx, m, build, sign, func(e envelope.Envelope) error {
-		if lies && e.Namespace == envelope.Inbox {
-			e.StoredAt = e.StoredAt.Add(30 * time.Hour)
-		}
-		return handle(e)
-	})
-}
-
-func TestOneNodeCannotMakeMailLate(t *testing.T) {
+// The thief asks an admin who is no contact to replace Alice's keys with its own.
+func TestRemovedDeviceCannotRejoinAGroup(t *testing.T) {
 	for _, how := range []string{"revoke", "lost"} {
-		t.Run(how, func(t *testing.T) {
-			afterTheft(t, func(s *theft) {
-				s.bob.kill(s)
-				sent := s.alice.send(s, s.bob.id(), "one")
-				_, err := s.alice.Message(client.Ref{Author: s.alice.id(), ID: sent.ID}).Edit(s.Context(), "edited")
-				must(s, err)
-				s.remove(how)
-				s.alice.kill(s)
-				time.Sleep(31 * time.Hour)
-				s.bob.cfg.SetNetwork(func(client.Network) client.Network { return &postdating{Network: s.m} })
-				s.bob = s.bob.reopen(s)
-				time.Sleep(5 * time.Minute)
-				s.bob.wantFrom(s, s.thief.Keys.Account(), []string{"hello", "edited"}, nil)
+		for _, rotations := range []int{0, 2} {
+			t.Run(fmt.Sprint(how, "/", rotations), func(t *testing.T) {
+				afterTheft(t, func(s *theft) {
+					carol, _ := create(s, s.m, "Carol")
+					id := s.bob.group(s.T, "team").ID
+					befriend(s, s.bob, carol)
+					s.bob.add(s.T, id, s.alice)
+					s.bob.add(s.T, id, carol)
+					time.Sleep(time.Minute)
+					must(s, s.bob.Group(id).SetRole(patient(s), carol.id(), client.RoleAdmin))
+					s.remove(how)
+					time.Sleep(10 * time.Minute)
+					before, err := carol.Group(id).Get(s.Context())
+					must(s, err)
+					for range rotations {
+						must(s, s.thief.Rotate())
+					}
+					keys, err := groups.NewKeys(rand.Reader)
+					must(s, err)
+					credential, err := s.thief.Keys.Vouch(groups.CredentialBytes(id, s.alice.id(), keys.SignPublic()))
+					must(s, err)
+					s.write(carol, &bodyv1.Body{Kind: &bodyv1.Body_GroupReturn{GroupReturn: &bodyv1.GroupReturn{
+						GroupId: id[:], Request: groups.NewReturn(id, s.alice.id(), keys, credential)}}})
+					after, err := carol.Group(id).Get(s.Context())
+					must(s, err)
+					if after.Commits != before.Commits || len(after.Pending) > 0 {
+						s.Errorf("got %d commits and pending %+v, want %d and none", after.Commits, after.Pending, before.Commits)
+					}
+				})
 			})
-		})
+		}
 	}
 }

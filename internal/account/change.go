@@ -310,7 +310,7 @@ func (s *State) build(rng io.Reader, plan changePlan, now time.Time) (*Change, e
 	}
 	if plan.prev != nil {
 		prevHash = plan.prev.Hash()
-		if plan.kind == CertRotate && !plan.prev.ahead(created) { // a recovery's date ends the mail of older keys
+		if plan.prev.Created <= created.Add(maxSkew) { // a later date would prolong a removed device's power
 			created = max(created, plan.prev.Created)
 		}
 	}

@@ -80,8 +80,12 @@ func (c *Manager) EraseSeeds(ctx context.Context) error {
 		return err
 	}
 	// Received messages are committed without a sync, but must be on disk before their keys are erased. An
-	// empty Update syncs the earlier transactions.
-	if err := c.core.Update(func(_ *store.Tx, _ *core.Effects) error { return nil }); err != nil {
+	// Update syncs the earlier transactions.
+	needed := false
+	if err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		needed = c.in.NeedsKeys(tx)
+		return tx.Err()
+	}); err != nil || needed {
 		return err
 	}
 	acked, err := c.ackedTime()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
@@ -108,7 +109,7 @@ func (c *Groups) groupCredential(id ident.GroupID, sign [32]byte) (credential []
 // request (Joined is 0) only the newest certificate counts, since a revoked device holds the keys of older
 // ones.
 //
-// Errors: Denied (it does not), NotFound (the certificates are missing or outdated: call People.Fetch).
+// Errors: Denied (it does not), NotFound (the certificates are missing or outdated: call People.Check).
 func (c *Groups) checkGroupCredential(tx *store.Tx, id ident.GroupID, m *groups.Member) error {
 	if m.Joined == 0 {
 		return c.checkNewcomer(tx, id, m)
@@ -137,15 +138,26 @@ func (c *Groups) checkGroupCredential(tx *store.Tx, id ident.GroupID, m *groups.
 	return nil
 }
 
-// checkNewcomer is checkGroupCredential for a join request.
+// newcomerCheckLife is how long a read of a requester's certificate log serves to admit it.
+const newcomerCheckLife = 2 * time.Minute
+
+// checkNewcomer is checkGroupCredential for a request to join or rejoin. It trusts only a recent read of the log,
+// because a removed device can send certificates and a day record with its request.
 func (c *Groups) checkNewcomer(tx *store.Tx, id ident.GroupID, m *groups.Member) error {
 	chain, current, err := c.groupChain(tx, m.Account)
 	if err != nil {
 		return err
 	}
+	recent := true
+	if m.Account != c.core.Me {
+		p := tx.Peer(m.Account)
+		chain = chain.UpTo(p.LoggedG)
+		recent = c.core.NowMS().Sub(p.CheckedAt).Abs() < newcomerCheckLife
+	}
+	unknown := fault.New(fault.NotFound, "check member "+core.Short(m.Account),
+		"the account's newest certificates are not known")
 	if chain == nil || !current {
-		return fault.New(fault.NotFound, "check member "+core.Short(m.Account),
-			"the account's newest certificates are not known")
+		return unknown
 	}
 	err = chain.CheckVouch(groups.CredentialBytes(id, m.Account, m.Sign), m.Credential)
 	if errors.Is(err, fault.NotFound) {
@@ -154,7 +166,31 @@ func (c *Groups) checkNewcomer(tx *store.Tx, id ident.GroupID, m *groups.Member)
 	if g, _ := account.VouchGeneration(m.Credential); err != nil || g != chain.G() {
 		return errForged(m.Account)
 	}
+	if !recent {
+		return unknown
+	}
 	return nil
+}
+
+// dropForgedReturn drops an account's rejoin request if its keys are not certified by the pinned chain, and reports
+// whether it did. Such a request must not even shut the member's present keys out.
+func (c *Groups) dropForgedReturn(tx *store.Tx, g *group, id ident.AccountID) bool {
+	chain, _, _ := c.groupChain(tx, id) // without a chain nothing is known
+	for _, ask := range tx.GroupAsks(g.ID) {
+		if ask.Kind != askReturn || ask.Account != id || chain == nil || !g.admin() {
+			continue
+		}
+		_, add, err := g.state.OpenReturn(id, ask.Body)
+		if err != nil {
+			continue
+		}
+		m := add.Adds[0].Member
+		if chain.CheckVouch(groups.CredentialBytes(g.ID, id, m.Sign), m.Credential) != nil {
+			tx.DropGroupAsk(ask.N)
+			return true
+		}
+	}
+	return false
 }
 
 // vouched reports whether an account vouches for a member's key. known is false if the chain cannot decide:

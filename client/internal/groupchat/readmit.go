@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
@@ -269,6 +270,9 @@ func (c *Groups) approveRejoins(ctx context.Context, e store.GroupTask) error {
 	var doubted []ident.AccountID
 	recovered := map[ident.AccountID]time.Time{}
 	for id := range held {
+		if err := c.people.FetchCurrent(ctx, id); !people.Answered(err) {
+			return err
+		}
 		at, err := c.recoveredAt(ctx, id)
 		if err != nil {
 			return err
@@ -287,6 +291,10 @@ func (c *Groups) approveRejoins(ctx context.Context, e store.GroupTask) error {
 	return c.task(e, func(tx *store.Tx, g *group) error {
 		tx.DropGroupTasks(e.Group, taskJudge)
 		for id, at := range recovered {
+			if c.dropForgedReturn(tx, g, id) {
+				doubted = slices.DeleteFunc(doubted, func(d ident.AccountID) bool { return d == id })
+				continue
+			}
 			c.grantSinceRecovery(tx, g, id, at)
 		}
 		for _, ask := range tx.GroupAsks(e.Group) {

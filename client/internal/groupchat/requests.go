@@ -169,7 +169,7 @@ func (c *Groups) learnNewcomer(ctx context.Context, id ident.AccountID, missed i
 		}
 		c.core.Net.Elsewhere(p.Mailbox())
 	}
-	return c.people.Fetch(ctx, id, 0)
+	return c.people.Check(ctx, id)
 }
 
 // answeredAsks returns the requests that are still to be deleted from the nodes.

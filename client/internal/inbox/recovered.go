@@ -57,10 +57,15 @@ func (c *Inbox) fetchReplaced(ctx context.Context, id ident.AccountID, since uni
 	return replaced, nil
 }
 
-// verifyBeforeRecovery judges o by the replaced chain that it was written under, if there is one.
-func (c *Inbox) verifyBeforeRecovery(o *opened, p *people.Person) {
+// verifyWithOtherChains judges o by the replaced chain that it was written under, if there is one. It also tries the
+// logged part of the pinned chain: a rotation that a stolen device has sent only in mail ends no generation.
+func (c *Inbox) verifyWithOtherChains(o *opened, p *people.Person) {
+	chains := o.replaced
+	if logged := p.Certs.UpTo(p.LoggedG); logged != nil && o.in.SenderG <= p.LoggedG && p.Covers(o.env.StoredAt, c.core.NowMS()) {
+		chains = append([]replacedChain{{logged, o.env.StoredAt}}, chains...)
+	}
 	c.core.Keys.Read(func(s *account.State) {
-		for _, r := range o.replaced {
+		for _, r := range chains {
 			in, err := s.Finish(o.trial, func(ident.AccountID) *account.Chain { return r.Chain })
 			if err != nil || !in.Chain.Holds(r.First()) {
 				continue

@@ -57,7 +57,7 @@ func (c *Inbox) judge(tx *store.Tx, o *opened) {
 	switch {
 	case o.err != nil:
 	case !o.in.Verified:
-		c.verifyBeforeRecovery(o, &p)
+		c.verifyWithOtherChains(o, &p)
 	case c.people.Follows(&p) && !p.Covers(o.env.StoredAt, c.core.NowMS()):
 		o.in.Verified, o.unchecked = false, true
 	}
@@ -111,7 +111,7 @@ func (c *Inbox) awaitsLog(tx *store.Tx, id ident.AccountID, mail []*opened) bool
 }
 
 func (c *Inbox) checkSender(ctx context.Context, id ident.AccountID, mail []*opened) error {
-	if err := c.people.Check(ctx, id); !answered(err) {
+	if err := c.people.Check(ctx, id); !people.Answered(err) {
 		return err
 	}
 	replaced, err := c.fetchReplaced(ctx, id, mail[0].env.StoredAt)
@@ -124,9 +124,4 @@ func (c *Inbox) checkSender(ctx context.Context, id ident.AccountID, mail []*ope
 // recoveredSince reports whether p's pinned chain begins with a recovery at or after a time.
 func recoveredSince(p *people.Person, t unixms.Time) bool {
 	return p.Certs != nil && p.Certs.First().Kind == account.CertRecover && t <= p.Certs.First().Created
-}
-
-// answered reports whether a lookup has shown the state of a log, which may be missing or forked.
-func answered(err error) bool {
-	return err == nil || core.IsGone(err) || errors.Is(err, account.ErrForked)
 }

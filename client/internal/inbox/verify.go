@@ -141,7 +141,7 @@ func (c *Inbox) fetchCerts(ctx context.Context, id ident.AccountID) (proven bool
 	ctx, stop := stall.WithTimeout(ctx, people.VerifyTimeout)
 	defer stop()
 	err = c.people.Check(ctx, id)
-	if !answered(err) {
+	if !people.Answered(err) {
 		return false, 0, err
 	}
 	proven, left, err = c.applyHeld(ctx, id, 0)
@@ -150,7 +150,7 @@ func (c *Inbox) fetchCerts(ctx context.Context, id ident.AccountID) (proven bool
 	}
 	before := unixms.Of(c.core.Net.Now().Add(-settled))
 	err = c.people.FetchCurrent(ctx, id)
-	if !answered(err) {
+	if !people.Answered(err) {
 		return proven, left, err
 	}
 	provenNow, left, err := c.applyHeld(ctx, id, before)
@@ -215,6 +215,19 @@ func (c *Inbox) applyVerified(tx *store.Tx, fx *core.Effects, id ident.AccountID
 		}
 	}
 	return proven, left, tx.Err()
+}
+
+// maxKeyWait bounds the time for which held mail delays the erasure of day keys.
+const maxKeyWait = 7 * core.Day
+
+// NeedsKeys reports whether a contact's mail is held because its certificate log is unavailable. Erasing the day keys
+// would leave it unverified for ever.
+func (c *Inbox) NeedsKeys(tx *store.Tx) bool {
+	now := c.core.NowMS()
+	return slices.ContainsFunc(tx.UnverifiedSenders(), func(id ident.AccountID) bool {
+		since := tx.UnverifiedSince(id)
+		return tx.Peer(id).CheckedAt < since && now.Sub(since) < maxKeyWait
+	})
 }
 
 // CheckRequest reads the certificate log of a stranger whose mail the user has opened or is about to accept. If that

@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -63,6 +64,10 @@ func (o *Outbox) senderChanged(tx *store.Tx, fx *core.Effects, a *account.Adopti
 		return nil
 	}
 	deadline := account.Deadline([]account.Event{cert.Event()})
+	if cert.Kind == account.CertRecover && o.core.SuspectsRestore(tx) {
+		// Recipients may have known of a generation that the cluster has lost for good.
+		deadline = min(deadline, cmp.Or(o.core.RestoreTime(tx), deadline))
+	}
 	late := func(stored unixms.Time) bool { return stored > deadline || o.core.Undone(tx, cert.Created, stored) }
 	for _, peer := range undeliveredAccounts(tx) {
 		o.resendIf(tx, fx, peer, late)

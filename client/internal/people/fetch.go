@@ -3,6 +3,7 @@ package people
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -195,4 +196,9 @@ func BestRecord(id ident.AccountID, chain *account.Chain, days []envelope.Envelo
 		}
 	}
 	return account.PickRecord(chain, records, now)
+}
+
+// Answered reports whether a lookup has shown the state of a log, which may be missing or forked.
+func Answered(err error) bool {
+	return err == nil || core.IsGone(err) || errors.Is(err, account.ErrForked)
 }

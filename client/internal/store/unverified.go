@@ -67,6 +67,16 @@ func (tx *Tx) UnverifiedSenders() (out []ident.AccountID) {
 	return out
 }
 
+// UnverifiedSince returns when a claimed sender's oldest message arrived that can still be verified, or 0.
+func (tx *Tx) UnverifiedSince(sender ident.AccountID) (at unixms.Time) {
+	tx.Query("SELECT coalesce(min(received_at), 0) FROM claims WHERE sender = ? AND envelope IS NOT NULL",
+		[]any{sender[:]}, func(s *sqlite3.Stmt) bool {
+			at = timeOf(s, 0)
+			return false
+		})
+	return at
+}
+
 // HasUnverified reports whether a claimed sender has an unverified message with a text.
 func (tx *Tx) HasUnverified(sender ident.AccountID) (has bool) {
 	tx.Query("SELECT 1 FROM claims WHERE sender = ? AND text <> '' LIMIT 1", []any{sender[:]},
