@@ -19,7 +19,7 @@ func (c *Client) Idle(ctx context.Context) error {
 	if err := c.storeLostDataNow(ctx); err != nil {
 		return err
 	}
-	if online, _ := c.core.Link.Get(); online && c.core.Keys.CheckActive("") == nil {
+	if c.core.Keys.CheckActive("") == nil {
 		if err := c.announceRecovery(ctx); err != nil {
 			c.core.Log.Debug("contacts not told of the recovery", "error", err) // upkeep tries again
 		}

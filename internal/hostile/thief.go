@@ -140,7 +140,10 @@ func Deletion(id ident.MessageID) *bodyv1.Body {
 }
 
 // Ends lets thieves reach the nodes of a cluster without circuits.
-type Ends struct{ byNode sync.Map }
+type Ends struct {
+	Runs   func(ident.NodeID) bool // nil: all nodes do
+	byNode sync.Map
+}
 
 // Storage is the Storage of a node.EmbeddedConfig.
 func (e *Ends) Storage(node ident.NodeID, end onionrouter.Storage) onionrouter.Storage {
@@ -148,12 +151,18 @@ func (e *Ends) Storage(node ident.NodeID, end onionrouter.Storage) onionrouter.S
 	return end
 }
 
-// Do sends an unsigned request to a node.
-func (e *Ends) Do(ctx context.Context, node ident.NodeID, r *envelope.Request) (*envelope.Response, error) {
-	end, ok := e.byNode.Load(node)
-	if !ok {
-		return nil, fault.New(fault.Unavailable, "reach node", "%s has never started", node.Short())
+// Do sends an unsigned request to each node until one serves its mailbox.
+func (e *Ends) Do(ctx context.Context, r *envelope.Request) (resp *envelope.Response, err error) {
+	err = fault.New(fault.Unavailable, "reach mailbox", "no node runs")
+	for id, end := range e.byNode.Range {
+		if e.Runs != nil && !e.Runs(id.(ident.NodeID)) {
+			continue
+		}
+		signed := envelope.Signed{TimeMS: unixms.Of(time.Now()), Bytes: r.Encode()}
+		resp, err = envelope.DecodeResponse(end.(onionrouter.Storage).Do(ctx, [32]byte{}, signed.Encode()))
+		if err == nil && !errors.Is(resp.Err(), fault.WrongSwarm) && !errors.Is(resp.Err(), fault.Unavailable) {
+			break
+		}
 	}
-	signed := envelope.Signed{TimeMS: unixms.Of(time.Now()), Bytes: r.Encode()}
-	return envelope.DecodeResponse(end.(onionrouter.Storage).Do(ctx, [32]byte{}, signed.Encode()))
+	return resp, err
 }

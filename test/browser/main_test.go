@@ -17,6 +17,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/starling-swarm/starling/internal/hostile"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/scratch"
 	"github.com/starling-swarm/starling/internal/swarmtest"
@@ -31,6 +32,7 @@ var shared struct {
 	dir        *scratch.Dir
 	sessionctl string
 	cluster    *node.Embedded
+	ends       hostile.Ends
 }
 
 func TestMain(m *testing.M) {
@@ -67,7 +69,7 @@ func setUp(t testing.TB) {
 		}
 		shared.cluster, shared.err = node.StartEmbedded(context.Background(),
 			node.EmbeddedConfig{Name: "club",
-				Dir: filepath.Join(shared.dir.Path, "cluster"), NoOps: true})
+				Dir: filepath.Join(shared.dir.Path, "cluster"), NoOps: true, Storage: shared.ends.Storage})
 		if shared.err == nil {
 			shared.err = shared.cluster.WaitReady(context.Background())
 		}

@@ -78,6 +78,7 @@ func withModel(t *testing.T, s setup, story func(m *model)) (out outcome) {
 		w.Honest = true
 		m := &model{t: t, world: w, transcript: log, journal: newJournal(), played: script{setup: s},
 			keep: time.Duration(s.keepDays) * day, ends: ends}
+		ends.Runs = m.nodeRuns
 		w.Net.Shape(memnet.Quality{Delay: linkDelay})
 		// The default proof of work for a username takes seconds of a processor.
 		m.must("set the cost of usernames", w.SetLimit(t.Context(), "name-stamp-bits", 1))

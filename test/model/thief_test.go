@@ -2,14 +2,13 @@ package model
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing/synctest"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/hostile"
+	"github.com/starling-swarm/starling/internal/ident"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -43,18 +42,9 @@ func (m *model) mayBeUndone(at time.Time) bool {
 	return m.undoneLimit(at, transfer{stored: span{time.Now().Add(-thiefsTime), time.Now()}}) != noLimit
 }
 
-func (m *model) requestAsThief(ctx context.Context, r *envelope.Request) (resp *envelope.Response, err error) {
-	err = client.ErrUnavailable
-	for _, n := range m.world.Nodes() {
-		if !n.Running {
-			continue
-		}
-		resp, err = m.ends.Do(ctx, n.ID, r)
-		if err == nil && (resp.Err() == nil || errors.Is(resp.Err(), client.ErrDenied)) {
-			break
-		}
-	}
-	return resp, err
+func (m *model) nodeRuns(id ident.NodeID) bool {
+	i, ok := m.world.Index(id)
+	return ok && m.world.Nodes()[i].Running
 }
 
 // steal gives a thief the present keys of d.
@@ -62,7 +52,7 @@ func (m *model) steal(d *device) {
 	synctest.Wait() // d may be replacing the file
 	keys, err := hostile.StealKeys(d.config.Dir)
 	m.must("steal the keys of "+d.name, err)
-	d.thief = &hostile.Thief{Keys: keys, Do: m.requestAsThief}
+	d.thief = &hostile.Thief{Keys: keys, Do: m.ends.Do}
 }
 
 // rotateAsThief starts a generation that is in no log, and sends an account its certificate.

@@ -1,7 +1,6 @@
 package story
 
 import (
-	"context"
 	"slices"
 	"testing"
 	"time"
@@ -9,7 +8,6 @@ import (
 	"github.com/starling-swarm/starling/client"
 	earlier "github.com/starling-swarm/starling/earlier/client"
 	"github.com/starling-swarm/starling/earlier/internal/ident"
-	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/hostile"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
@@ -105,9 +103,7 @@ func TestProfileWithAThiefsChainHeals(t *testing.T) {
 				must(t, stolen.Close())
 				keys, err := hostile.StealKeys(stolenCfg.Dir)
 				must(t, err)
-				thief := &hostile.Thief{Keys: keys, Do: func(ctx context.Context, r *envelope.Request) (*envelope.Response, error) {
-					return ends.Do(ctx, w.Nodes()[0].ID, r)
-				}}
+				thief := &hostile.Thief{Keys: keys, Do: ends.Do}
 				forge := func(text string) {
 					must(t, thief.Rotate())
 					must(t, thief.Send(t.Context(), bob.Account().ID, hostile.Text(text)))

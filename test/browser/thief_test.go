@@ -1,0 +1,44 @@
+package browser
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/starling-swarm/starling/internal/hostile"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testenv"
+)
+
+func TestMailOfARemovedDeviceIsShownAsUnproven(t *testing.T) {
+	testenv.Long(t)
+	alice, bob := friends(t)
+	carol := newUser(t, "Carol")
+	keys, err := hostile.StealKeys(filepath.Join(alice.home, "profiles", "default"))
+	must(t, err)
+	thief := &hostile.Thief{Keys: keys, Do: shared.ends.Do}
+	restore := newDevice(t).command("--cluster", filepath.Join(shared.cluster.Dir(), "cluster.json"),
+		"restore", "--no-wait", "--yes", "--words-file", "-")
+	restore.Stdin = strings.NewReader(alice.phrase)
+	if out, err := restore.CombinedOutput(); err != nil {
+		t.Fatalf("restore: %v\n%s", err, out)
+	}
+	for _, to := range []*user{bob, carol} {
+		id, err := ident.ParseAccountID(to.id)
+		must(t, err)
+		for _, text := range []string{"I have a <b>new</b> bank account", "Please send the money today"} {
+			must(t, thief.Send(t.Context(), id, hostile.Text(text)))
+		}
+	}
+	bob.eventually("(unverified): I have a <b>new</b>", "request", "show", "alice")
+
+	p := bob.open()
+	p.press("Message requests", "Claims to be Alice")
+	p.sees("Nothing proves that", "I have a <b>new</b> bank account")
+	p.screen("claim")
+
+	p = carol.open()
+	p.press("Message requests", "Please send the money")
+	p.sees("unverified")
+	p.screen("late-request")
+}
