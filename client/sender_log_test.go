@@ -9,9 +9,11 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testenv"
 )
 
 func TestMailWaitsForAnUnavailableLog(t *testing.T) {
+	testenv.Slow(t)
 	amongFriends(t, func(t *testing.T, m mailboxes, n *silentAbout, alice, bob *device) {
 		s := &theft{T: t, m: m, alice: alice, bob: bob}
 		s.skip(25 * time.Hour)
@@ -67,6 +69,7 @@ func TestOneNodeCannotMakeMailLate(t *testing.T) {
 
 // The mail is so old that its day key is due for erasure while the log is unavailable.
 func TestBacklogOutlastsAnUnavailableLog(t *testing.T) {
+	testenv.Slow(t)
 	amongFriends(t, func(t *testing.T, m mailboxes, n *silentAbout, alice, bob *device) {
 		s := &theft{T: t, m: m, alice: alice, bob: bob}
 		s.skip(25 * time.Hour)

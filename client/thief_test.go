@@ -21,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/hostile"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testenv"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -35,6 +36,7 @@ type theft struct {
 
 func afterTheft(t *testing.T, story func(s *theft)) {
 	t.Helper()
+	testenv.Slow(t)
 	onCurrent(t, func(t *testing.T, m mailboxes) {
 		s := &theft{T: t, m: m}
 		s.alice, s.phrase = create(t, m, "Alice")

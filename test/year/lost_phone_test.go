@@ -23,7 +23,7 @@ func (y *year) losePhone(d *device) {
 	c, _, err := client.Restore(y.patient(), d.cfg, d.owner.phrase, client.RestoreOptions{NoWait: true})
 	y.must("recover", err)
 	d.run(y, c)
-	d.awaited = []string{"no reachable device of this account has the group's keys"}
+	d.awaited = []string{"no reachable device of this account has the group's keys", "the backup is on: "}
 	y.must("restore the backup", d.WaitHistories(y.patient()))
 	time.Sleep(2 * allowance)
 
