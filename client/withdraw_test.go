@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -66,6 +67,37 @@ func TestMessageDeletedWhileQueuedIsNotSent(t *testing.T) {
 		bob.has(t, phone.id(), "hello", "hi", "last")
 		phone.has(t, bob.id(), "hello", "hi", "last")
 		tablet.has(t, bob.id(), "hello", "hi", "last")
+	})
+}
+
+// hangingSends is a network on which requests to the mailboxes of others get no answer.
+type hangingSends struct{ client.Network }
+
+func (n hangingSends) Do(ctx context.Context, purpose string, m ident.MailboxID, request []byte,
+	sign client.SignFunc) (*envelope.Response, ident.Path, error) {
+	if purpose == core.PurposeSend {
+		<-ctx.Done()
+		return nil, ident.Path{}, errSilent
+	}
+	return n.Network.Do(ctx, purpose, m, request, sign)
+}
+
+func TestMessageDeletedWhileQueuedLeavesNoMarkOnOtherDevices(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		phone, words := create(t, m, "Alice")
+		bob, _ := create(t, m, "Bob")
+		befriend(t, phone, bob)
+		must(t, phone.Idle(patient(t)))
+		phone.stop()
+		phone.cfg.SetNetwork(func(inner client.Network) client.Network { return hangingSends{inner} })
+		phone = phone.reopen(t)
+		s := phone.send(t, bob.id(), "not this")
+		time.Sleep(time.Second) // the outbox cannot withdraw it during the attempt
+		_, err := phone.Message(client.Ref{Author: phone.id(), ID: s.ID}).DeleteForEveryone(t.Context())
+		must(t, err)
+		tablet := link(t, m, phone, words, "tablet")
+		tablet.whole(t)
+		tablet.has(t, bob.id(), "hello", "hi")
 	})
 }
 

@@ -100,6 +100,9 @@ func (c *Histories) packMessage(tx *store.Tx, p *history.Packer, m *store.Messag
 	}
 	unsent := history.Unsent{Message: m.ID, Device: tx.QueuedOn(m.ID), Cause: m.Cause}
 	if tx.Sending(m) {
+		if m.Deleted { // the outbox is about to withdraw it, and leaves no mark of the deletion
+			return true
+		}
 		unsent.Device = c.core.Keys.Device()
 	}
 	at := p.Len()
