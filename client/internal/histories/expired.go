@@ -12,9 +12,9 @@ import (
 )
 
 // A device that has seen no offer behaves as if it was linked without history, so no repair sends it the earlier
-// messages. A history that expires before it arrives is therefore sent again.
+// messages. A history that expires before it arrives, or that the cluster loses, is therefore sent again.
 
-// missedOffer reports whether a device's summary shows that its history expired before it saw the offer.
+// missedOffer reports whether a device's summary shows that its history expired or was lost before it saw the offer.
 func (c *Histories) missedOffer(d ident.DeviceID) (missed bool) {
 	_ = c.core.View(func(tx *store.Tx) error { // the comparison that follows reports a failure
 		summary, err := history.DecodeSummary(loadSibling(tx, d).Summary)
@@ -22,9 +22,11 @@ func (c *Histories) missedOffer(d ident.DeviceID) (missed bool) {
 		if err != nil || summary.Floor <= limit {
 			return nil
 		}
+		restored := c.core.SuspectedAt(tx)
 		for _, h := range tx.HistoriesOut() {
 			if m, err := history.DecodeManifest(h.Manifest); err == nil && h.Device == d {
-				missed = summary.At.Sub(m.MadeAt) > history.TTL*time.Second
+				lost := m.MadeAt < restored && restored < summary.At
+				missed = lost || summary.At.Sub(m.MadeAt) > history.TTL*time.Second
 			}
 		}
 		return nil
@@ -32,11 +34,11 @@ func (c *Histories) missedOffer(d ident.DeviceID) (missed bool) {
 	return missed
 }
 
-// sendAgain replaces the expired history of a device with a new one, and reports whether it did.
+// sendAgain replaces the expired or lost history of a device with a new one, and reports whether it did.
 func (c *Histories) sendAgain(ctx context.Context, to ident.DeviceID) bool {
 	err := c.Send(context.WithoutCancel(ctx), to)
 	if err != nil {
-		c.core.Log.Debug("expired history not sent again", "error", err)
+		c.core.Log.Debug("history not sent again", "error", err)
 	}
 	return err == nil
 }
