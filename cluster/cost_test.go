@@ -20,7 +20,9 @@ type cost struct {
 	written int64 // from the first upload until all have expired, without idle
 	idle    int64 // written in an idle day
 	disk    int64 // an hour after the uploads
-	restart int64 // read until it is ready, after a kill during the uploads
+	early   int64 // read until it is ready, after a kill just after a snapshot
+	late    int64 // the same just before the next snapshot
+	log     int64 // files stored between those kills
 	left    int64 // on disk an hour after all have expired
 }
 
@@ -28,19 +30,23 @@ type cost struct {
 func measureCost(t *testing.T, photos int, idle time.Duration, change func(int, *Config)) (c cost) {
 	cluster := startForPhotos(t, 1, change)
 	n := cluster.nodes[0]
-	c.data = int64(photos) * photoBytes
 	life := idle + 2*time.Hour
-	_, c.written = transferred(t, func() { uploadPhotos(t, n.node, 0, photos, life) })
-	expiry := time.Now().Add(life)
-	n.crash()
-	var written int64
-	c.restart, written = transferred(t, func() {
-		n.start()
-		cluster.waitReady()
-		time.Sleep(time.Second) // for what it would read in the background
+	_, c.written = transferred(t, func() {
+		first := photos - max(photos/100, 32)
+		uploadPhotos(t, n.node, 0, first, life)
+		cluster.snapshot(t)
+		c.early = readAtRestart(t, cluster)
+		more := photosBeforeSnapshot(t, n)
+		snapshot := n.node.swarms.Replica(1).Raft().Snapshot()
+		uploadPhotos(t, n.node, first, first+more, life)
+		c.late = readAtRestart(t, cluster)
+		if n.node.swarms.Replica(1).Raft().Snapshot().Index != snapshot.Index {
+			t.Errorf("got a snapshot within %d photos, want none", more)
+		}
+		c.data, c.log = int64(first+more)*photoBytes, int64(more)*photoBytes
 	})
-	c.written += written
-	_, written = transferred(t, func() { time.Sleep(time.Hour) })
+	expiry := time.Now().Add(life)
+	_, written := transferred(t, func() { time.Sleep(time.Hour) })
 	c.written += written
 	c.disk = testenv.DiskUsage(n.cfg.Dir)
 	_, written = transferred(t, func() { time.Sleep(idle) })
@@ -51,10 +57,31 @@ func measureCost(t *testing.T, photos int, idle time.Duration, change func(int, 
 	_, written = transferred(t, func() { time.Sleep(time.Until(expiry) + time.Hour) })
 	c.written += written
 	c.left = testenv.DiskUsage(n.cfg.Dir)
-	t.Logf("%d MB of files: %.2f bytes written per byte, %.1f MB in an idle day, %d MB of disk, %d MB read at a restart, "+
-		"%d MB of disk after expiry", c.data/mb, float64(c.written)/float64(c.data), float64(c.idle)/mb, c.disk/mb,
-		c.restart/mb, c.left/mb)
+	t.Logf("%d MB of files: %.2f bytes written per byte, %.1f MB in an idle day, %d MB of disk, "+
+		"%d to %d MB read at a restart with up to %d MB of log, %d MB of disk after expiry",
+		c.data/mb, float64(c.written)/float64(c.data), float64(c.idle)/mb, c.disk/mb,
+		c.early/mb, c.late/mb, c.log/mb, c.left/mb)
 	return c
+}
+
+// readAtRestart kills a single node, and returns the bytes that it reads to start again.
+func readAtRestart(t *testing.T, c *testCluster) int64 {
+	c.nodes[0].crash()
+	read, _ := transferred(t, func() {
+		c.nodes[0].start()
+		c.waitReady()
+		time.Sleep(time.Second) // for what it would read in the background
+	})
+	return read
+}
+
+// photosBeforeSnapshot returns a little less than the number of photos from one snapshot to the next.
+func photosBeforeSnapshot(t *testing.T, n *testNode) int {
+	outline, err := os.Stat(n.mailFiles(t, "outlines/*")[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return int(max(32<<20, 3*outline.Size()) * 97 / 100 / photoBytes)
 }
 
 // check compares a cost with the limits, given what a node without mail may use and read.
@@ -67,7 +94,9 @@ func (c cost) check(t *testing.T, fixedDisk, restart int64) {
 		{"written over the files' life", c.written, 3 * c.data},
 		{"written in an idle day", c.idle, 50 * mb},
 		{"disk", c.disk, c.data*13/10 + fixedDisk},
-		{"read at a restart", c.restart, restart},
+		{"read at a restart after a snapshot", c.early, restart},
+		// The log is verified and then applied, for which raft-wal reads ahead.
+		{"read at a restart before a snapshot", c.late, restart + c.log*5/2},
 		{"disk after expiry", c.left, fixedDisk},
 	} {
 		if limit.got > limit.want {
@@ -79,8 +108,8 @@ func (c cost) check(t *testing.T, fixedDisk, restart int64) {
 func TestCostOfANodeFollowsWhatIsWritten(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Bubble(t, func(t *testing.T) {
-		// The restart reads 20 MiB of segments, and the 8 MB of log since the last snapshot three times.
-		measureCost(t, 72, 2*time.Hour, nil).check(t, 25*mb, 60*mb)
+		// The restart reads 20 MiB of segments, and the preallocated logs.
+		measureCost(t, 72, 2*time.Hour, nil).check(t, 25*mb, 36*mb)
 	})
 }
 

@@ -22,7 +22,8 @@ import (
 // walFiles is a raft-wal that adds a checksum to each entry and verifies it on every read.
 type walFiles struct {
 	*wal.WAL
-	meta *walMeta
+	meta     *walMeta
+	commands commandSizes // as it was opened
 }
 
 // openWAL opens the log in dir, creating it if necessary. vfs holds the segments; nil means the file system.
@@ -38,7 +39,8 @@ func openWAL(dir string, segmentBytes int, log hclog.Logger, vfs types.VFS,
 	}
 	meta := &walMeta{disk: d}
 	vfs = privateFiles{vfs, meta}
-	if err := inspect(dir, meta, true, func(int) error { return nil }); err != nil {
+	commands := make(commandSizes)
+	if err := inspect(dir, meta, true, commands, func(int) error { return nil }); err != nil {
 		return nil, err
 	}
 	if err := repairTail(dir, meta, vfs); err != nil {
@@ -53,7 +55,7 @@ func openWAL(dir string, segmentBytes int, log hclog.Logger, vfs types.VFS,
 	if err != nil {
 		return nil, err
 	}
-	return &walFiles{w, meta}, nil
+	return &walFiles{w, meta, commands}, nil
 }
 
 // StoreLog appends an entry.
