@@ -1,10 +1,12 @@
 package core
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -59,10 +61,12 @@ const (
 
 // restoreCheck is the state of the check in one process.
 type restoreCheck struct {
-	due    atomic.Bool
-	losses atomic.Uint32 // the directory's count when noteLosses last ran
-	turn   chan struct{} // held during a check
-	woken  chan struct{}
+	due       atomic.Bool
+	scheduled atomic.Uint64 // counts the calls of ScheduleRestoreCheck
+	saving    sync.Mutex    // held until the witnesses of a counted call are readable
+	losses    atomic.Uint32 // the directory's count when noteLosses last ran
+	turn      chan struct{} // held during a check
+	woken     chan struct{}
 }
 
 // witnessSize is the size of an encoded witness: namespace u16 | hash 32 | u64 time until which nodes
@@ -88,17 +92,32 @@ func (c *Core) NoteWitness(tx *store.Tx, key string, e *envelope.Envelope) bool 
 // ScheduleRestoreCheck makes a check due. Call it before every new connection: it saves a copy of the
 // witnesses, so that mail which arrives before the check does not replace them.
 func (c *Core) ScheduleRestoreCheck() {
+	c.restore.saving.Lock()
+	defer c.restore.saving.Unlock()
 	if err := c.UpdateLazy(func(tx *store.Tx, _ *Effects) error {
-		w := slices.Concat(tx.Meta(store.MetaWitnessRead), tx.Meta(store.MetaWitnessToken))
-		if old := tx.Meta(store.MetaUnchecked); len(w) > 0 && len(old) < 8*witnessSize {
-			tx.SetMeta(store.MetaUnchecked, append(old, w...))
-		}
+		c.restore.scheduled.Add(1)
+		saveWitnesses(tx)
 		return tx.Err()
 	}); err != nil {
 		c.Log.Debug("witnesses not saved", "error", err)
 	}
 	c.restore.due.Store(true)
 	notify.Wake(c.restore.woken)
+}
+
+// maxUnchecked bounds the witnesses that await a check.
+const maxUnchecked = 10
+
+// saveWitnesses adds the current witnesses to those that await a check. If there are too many, it keeps the oldest,
+// which show an earlier restore, and the current ones, which show the next.
+func saveWitnesses(tx *store.Tx) {
+	current := slices.Concat(tx.Meta(store.MetaWitnessRead), tx.Meta(store.MetaWitnessToken))
+	saved := tx.Meta(store.MetaUnchecked)
+	if bytes.HasSuffix(saved, current) {
+		return
+	}
+	keep := min(len(saved), maxUnchecked*witnessSize-len(current))
+	tx.SetMeta(store.MetaUnchecked, slices.Concat(saved[:keep], current))
 }
 
 // RunRestoreChecks runs the checks that are due until ctx ends.
@@ -179,6 +198,9 @@ func (c *Core) CheckRestore(ctx context.Context) error {
 }
 
 func (c *Core) checkRestore(ctx context.Context) error {
+	c.restore.saving.Lock()
+	scheduled := c.restore.scheduled.Load()
+	c.restore.saving.Unlock()
 	found, err := c.findLoss(ctx)
 	if err != nil {
 		return err
@@ -194,7 +216,8 @@ func (c *Core) checkRestore(ctx context.Context) error {
 			}
 		}
 		found = max(found, stated)
-		if len(tx.Meta(store.MetaUnchecked)) > 0 {
+		// If a connection has ended meanwhile, the answer covers neither its witnesses nor what became of the cluster.
+		if c.restore.scheduled.Load() == scheduled && len(tx.Meta(store.MetaUnchecked)) > 0 {
 			tx.SetMeta(store.MetaUnchecked, nil)
 		}
 		if found == lostNothing || tx.Number(store.MetaRestoring) != 0 {
