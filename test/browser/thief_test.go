@@ -38,7 +38,7 @@ func TestMailOfARemovedDeviceIsShownAsUnproven(t *testing.T) {
 	p.screen("claim")
 
 	p = carol.open()
-	p.press("Message requests", alice.id[:10])
+	p.press("Message requests", alice.id[:10]+"…")
 	p.sees("unverified")
 	p.screen("late-request")
 }
