@@ -95,8 +95,8 @@ func (c cost) check(t *testing.T, fixedDisk, restart int64) {
 		{"written in an idle day", c.idle, 50 * mb},
 		{"disk", c.disk, c.data*13/10 + fixedDisk},
 		{"read at a restart after a snapshot", c.early, restart},
-		// The log is verified and then applied, for which raft-wal reads ahead.
-		{"read at a restart before a snapshot", c.late, restart + c.log*5/2},
+		// The log is verified, scanned by Raft and then applied, and raft-wal reads ahead.
+		{"read at a restart before a snapshot", c.late, restart + c.log*4},
 		{"disk after expiry", c.left, fixedDisk},
 	} {
 		if limit.got > limit.want {

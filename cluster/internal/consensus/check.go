@@ -51,7 +51,7 @@ func CheckLog(dir string, read func(bytes int) error) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return inspect(dir, new(walMeta), false, nil, read)
+	return inspect(dir, new(walMeta), false, read)
 }
 
 // CheckSnapshots verifies a running replica's snapshots. A damaged one is set aside, and the leader takes a

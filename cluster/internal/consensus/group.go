@@ -173,7 +173,7 @@ func (g *Group) open() (err error) {
 		captured: g.captured,
 		halted:   g.log.isDamaged, onCheck: g.hashState, committed: g.commits.record}
 	g.log.early = g.sendEarly
-	g.raft, err = raft.NewRaft(conf, g.state, g.log.forRaft(snapshot, last), g.log, g.snaps, g.trans)
+	g.raft, err = raft.NewRaft(conf, g.state, g.log, g.log, g.snaps, g.trans)
 	if err != nil {
 		_ = g.trans.Close()
 		return err

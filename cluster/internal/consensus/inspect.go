@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
@@ -38,9 +37,8 @@ const (
 )
 
 // inspect verifies all segments of a log. With repair it erases a torn last write; otherwise it changes
-// nothing. read is called with the size of each segment. The commands are added to found, unless it is nil.
-// Errors: Corrupt, and those of read.
-func inspect(dir string, t *walMeta, repair bool, found commandSizes, read func(bytes int) error) error {
+// nothing. read is called with the size of each segment. Errors: Corrupt, and those of read.
+func inspect(dir string, t *walMeta, repair bool, read func(bytes int) error) error {
 	state, err := t.Load(dir)
 	if err != nil {
 		return err
@@ -49,7 +47,7 @@ func inspect(dir string, t *walMeta, repair bool, found commandSizes, read func(
 		if info.SealTime.IsZero() && i < len(state.Segments)-1 {
 			return fault.New(fault.Corrupt, "read log", "a segment is open that is not the newest")
 		}
-		if err := inspectSegment(dir, info, t.now.Made, repair, found); err != nil {
+		if err := inspectSegment(dir, info, t.now.Made, repair); err != nil {
 			return err
 		}
 		if err := read(int(info.SizeLimit)); err != nil {
@@ -59,7 +57,7 @@ func inspect(dir string, t *walMeta, repair bool, found commandSizes, read func(
 	return nil
 }
 
-func inspectSegment(dir string, info types.SegmentInfo, made uint64, repair bool, found commandSizes) error {
+func inspectSegment(dir string, info types.SegmentInfo, made uint64, repair bool) error {
 	name := segment.FileName(info)
 	damaged := func(format string, args ...any) error {
 		return fault.New(fault.Corrupt, "read log segment "+filepath.Join(dir, name), format, args...)
@@ -95,7 +93,7 @@ func inspectSegment(dir string, info types.SegmentInfo, made uint64, repair bool
 	if size < int64(info.SizeLimit) && open {
 		return damaged("has %d bytes, want at least %d", size, info.SizeLimit)
 	}
-	s, err := readWrites(f, size, info.BaseIndex, found)
+	s, err := readWrites(f, size)
 	if err != nil {
 		return err
 	}
@@ -128,15 +126,14 @@ type writes struct {
 	index   int64 // offset of the index that seals the segment; 0: not sealed
 }
 
-// readWrites reads up to the first incomplete write or the segment's seal. base is the index of its first entry.
-func readWrites(f io.ReaderAt, size int64, base uint64, found commandSizes) (done writes, err error) {
+// readWrites reads up to the first incomplete write or the segment's seal.
+func readWrites(f io.ReaderAt, size int64) (done writes, err error) {
 	r := bufio.NewReaderSize(io.NewSectionReader(f, 0, size), 256<<10)
 	sum := crc32.New(castagnoli)
 	if _, err := io.CopyN(sum, r, segmentHeader); err != nil {
 		return done, ignoreEnd(err)
 	}
 	now := writes{end: segmentHeader}
-	var frame []byte
 	for {
 		var head [frameHeader]byte
 		if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -166,14 +163,9 @@ func readWrites(f io.ReaderAt, size int64, base uint64, found commandSizes) (don
 		if now.end += length; now.end > size {
 			return done, nil
 		}
-		frame = append(frame[:0], head[:]...)
-		frame = slices.Grow(frame, int(length))[:frameHeader+length]
-		if _, err := io.ReadFull(r, frame[frameHeader:]); err != nil {
+		_, _ = sum.Write(head[:])
+		if _, err := io.CopyN(sum, r, length); err != nil {
 			return done, ignoreEnd(err)
-		}
-		_, _ = sum.Write(frame)
-		if found != nil && head[0] == frameEntry {
-			found.add(base+now.entries-1, frame)
 		}
 	}
 }

@@ -58,8 +58,6 @@ type logStore struct {
 	lists   []memberList      // from configuration entries, in index order
 	points  map[uint64]uint64 // index and term of the last entry in each snapshot
 	covered uint64            // the last entry in any snapshot
-
-	unscanned commandSizes // see scannedLog
 }
 
 func openLog(cfg Config, log hclog.Logger, onFatal func(error), crowded func()) (*logStore, error) {
@@ -72,13 +70,11 @@ func openLog(cfg Config, log hclog.Logger, onFatal func(error), crowded func()) 
 	if err != nil {
 		return nil, err
 	}
-	commands := w.commands
-	w.commands = nil // so that started frees them
 	return &logStore{
 		early: func([]*raft.Log, *writing) {},
 		disk:  w, watched: cfg.Disk, retain: cfg.RetainBytes, segment: int64(cfg.WALSegmentBytes),
 		hooks: cfg.hooks, onFatal: onFatal, onSnapshotDue: crowded, reading: true,
-		points: make(map[uint64]uint64), unscanned: commands,
+		points: make(map[uint64]uint64),
 		cache:  logCache{limit: cfg.CacheBytes},
 		ledger: ledger{retain: cfg.RetainBytes, limit: cfg.SnapshotBytes}, onWrite: cfg.OnWrite,
 	}, nil
@@ -153,7 +149,7 @@ func (s *logStore) read(index uint64, out *raft.Log) error {
 func (s *logStore) started() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.reading, s.unscanned = false, nil
+	s.reading = false
 }
 
 func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }

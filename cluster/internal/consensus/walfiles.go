@@ -22,8 +22,7 @@ import (
 // walFiles is a raft-wal that adds a checksum to each entry and verifies it on every read.
 type walFiles struct {
 	*wal.WAL
-	meta     *walMeta
-	commands commandSizes // as it was opened
+	meta *walMeta
 }
 
 // openWAL opens the log in dir, creating it if necessary. vfs holds the segments; nil means the file system.
@@ -39,8 +38,7 @@ func openWAL(dir string, segmentBytes int, log hclog.Logger, vfs types.VFS,
 	}
 	meta := &walMeta{disk: d}
 	vfs = privateFiles{vfs, meta}
-	commands := make(commandSizes)
-	if err := inspect(dir, meta, true, commands, func(int) error { return nil }); err != nil {
+	if err := inspect(dir, meta, true, func(int) error { return nil }); err != nil {
 		return nil, err
 	}
 	if err := repairTail(dir, meta, vfs); err != nil {
@@ -55,7 +53,7 @@ func openWAL(dir string, segmentBytes int, log hclog.Logger, vfs types.VFS,
 	if err != nil {
 		return nil, err
 	}
-	return &walFiles{w, meta, commands}, nil
+	return &walFiles{w, meta}, nil
 }
 
 // StoreLog appends an entry.
