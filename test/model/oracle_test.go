@@ -24,6 +24,7 @@ func check(m *model, _ *call) {
 	}
 	m.noteConnections()
 
+	began := time.Now()
 	var o *oracle
 	var findings []finding
 	for _, pause := range settling {
@@ -44,7 +45,7 @@ func check(m *model, _ *call) {
 	}
 
 	// These use the network, and come last so that they cannot prompt a device to catch up.
-	m.probeFiles(o)
+	m.probeFiles(o, began.Add(opportunity))
 	m.probeUsernames(o)
 	if len(unknown(findings)) == 0 {
 		m.probeIdleness(o)
@@ -120,8 +121,8 @@ func (o *oracle) judge() []finding {
 	return o.verdict
 }
 
-// probeFiles reads every file that a device offers.
-func (m *model) probeFiles(o *oracle) {
+// probeFiles reads every file that a device offers. Senders have until reuploaded to replace what the cluster has lost.
+func (m *model) probeFiles(o *oracle, reuploaded time.Time) {
 	for _, d := range o.members {
 		for _, x := range m.messages {
 			s := o.views[d].messages[x]
@@ -131,6 +132,10 @@ func (m *model) probeFiles(o *oracle) {
 			got, err := m.open(d, x, s.files[0])
 			if errors.Is(err, client.ErrNotFound) && (fileLimit(x) != noLimit || x.deletedForEveryone()) {
 				continue
+			}
+			if errors.Is(err, client.ErrNotFound) && len(m.rollbacks) > 0 {
+				time.Sleep(time.Until(reuploaded))
+				got, err = m.open(d, x, s.files[0])
 			}
 			if err != nil || got != x.file {
 				m.report("file", "%v on %s: got %q, %v, want %q", x, d, got, err, x.file)
