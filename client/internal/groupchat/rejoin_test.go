@@ -119,7 +119,9 @@ func TestWelcomeForEarlierKeysUndoesARefusal(t *testing.T) {
 			return alice.sendGroupControl(tx, to, &bodyv1.GroupReturn{GroupId: id[:], Ended: g.state.Member(to).Joined})
 		})
 		bob.in(t, id, "the refusal", status(Removed))
-		answer(func(tx *store.Tx, g *group, to ident.AccountID) error { return alice.sendGroupControl(tx, to, welcomeOf(g)) })
+		answer(func(tx *store.Tx, g *group, to ident.AccountID) error {
+			return alice.sendGroupControl(tx, to, welcomeOf(g))
+		})
 		bob.in(t, id, "it is back", status(Joined))
 		alice.say(t, id, "welcome back")
 		bob.message(t, "welcome back")
