@@ -20,7 +20,7 @@ func (l *nodeLog) writesTo(d *device) int {
 	return len(slices.DeleteFunc(l.take(), func(s stored) bool { return s.mailbox != d.Mailbox() }))
 }
 
-// A probed is Alice, whose writes are logged, and a contact who wants to know when she is online.
+// probed holds Alice, whose writes are logged, and a contact who probes her presence.
 type probed struct {
 	nodeLog
 	alice, mallory *device

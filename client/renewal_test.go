@@ -28,7 +28,7 @@ func (tape *vaultTape) record(m mailboxes, d *device) {
 	}
 }
 
-// A vaultReach says how long before and after its making a copy opens what was stored.
+// A vaultReach is the period, before and after a profile was copied, whose records the copy decrypts.
 type vaultReach struct{ back, forward time.Duration }
 
 func (r *vaultReach) extend(d time.Duration) { r.back, r.forward = max(r.back, -d), max(r.forward, d) }

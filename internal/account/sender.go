@@ -10,11 +10,11 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// SenderGrace is how long after a rotation the generation before it still authenticates mail. A certificate does not
+// SenderGrace is the period after a rotation in which the previous generation authenticates mail. A certificate does not
 // show whether it removed a device, and releases up to 0.5 store a sealed message until the end of its day.
 const SenderGrace = 24 * time.Hour
 
-// maxSkew is how far an honest device's date can be ahead of the nodes' time.
+// maxSkew is the maximum clock skew between an honest device and the nodes.
 const maxSkew = 10 * time.Minute
 
 // Deadline returns the last time of storing at which mail counts if it uses a generation from before changes. It

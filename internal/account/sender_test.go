@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// A correspondent is what Bob keeps of Alice.
+// A correspondent holds Bob's pinned chain of Alice.
 type correspondent struct {
 	*world
 	pinned *Chain

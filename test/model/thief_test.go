@@ -16,7 +16,7 @@ import (
 // oracle reports any effect.
 
 const (
-	// thiefsTime is how long after a removal SECURITY.md lets the device's mail count.
+	// thiefsTime is the grace period for a removed device's mail, as SECURITY.md states it.
 	thiefsTime = day
 	forgedText = "forged"
 )

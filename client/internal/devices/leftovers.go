@@ -89,7 +89,7 @@ func (f watchedField) value(docs *devicesync.Replica, subject string) []byte {
 	return f.absent
 }
 
-// suspectFor is how long before its removal a device may have been in other hands. Nobody knows when it was stolen.
+// suspectFor is the period before a removal in which the device's changes are suspect. The time of a theft is unknown.
 const suspectFor = 30 * core.Day
 
 // An audit says which changes a removal puts in doubt.

@@ -138,7 +138,7 @@ func (c *Groups) checkGroupCredential(tx *store.Tx, id ident.GroupID, m *groups.
 	return nil
 }
 
-// newcomerCheckLife is how long a read of a requester's certificate log serves to admit it.
+// newcomerCheckLife is the maximum age of the read of a certificate log that admits a requester.
 const newcomerCheckLife = 2 * time.Minute
 
 // checkNewcomer is checkGroupCredential for a request to join or rejoin. It trusts only a recent read of the log,

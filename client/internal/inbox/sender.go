@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// sendersAtOnce is how many certificate logs are read in parallel while mail waits for them.
+// sendersAtOnce limits the concurrent reads of certificate logs while mail waits for them.
 const sendersAtOnce = 16
 
 // authenticate completes the opening of mail with its sender's pinned chain. The store's lock is always taken before the

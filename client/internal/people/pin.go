@@ -14,7 +14,7 @@ import (
 // applied. Reading a stranger's would reveal that this device is online, so that waits for the user, and the mail that
 // then turns out to be late is marked.
 
-// clockSlack is how far the network's time may go back without voiding the reads of logs.
+// clockSlack is the largest backward step of the network's time that leaves earlier reads of logs valid.
 const clockSlack = time.Hour
 
 // Follows reports whether p's log is read without an action of the user. Call it only inside a transaction.

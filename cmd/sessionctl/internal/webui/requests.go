@@ -7,7 +7,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// maxClaimed is how many unverified messages a dialog shows.
+// maxClaimed is the maximum number of unverified messages in a dialog.
 const maxClaimed = 100
 
 // checkRequest starts the lookup of the sender of a request that the user has opened.
