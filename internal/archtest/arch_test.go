@@ -62,14 +62,35 @@ var listed = sync.OnceValues(func() ([]pkg, error) {
 	return all, nil
 })
 
-// under reports whether path is one of the trees or lies inside one.
-func under(path string, trees ...string) bool {
-	for _, tr := range trees {
-		if path == tr || strings.HasPrefix(path, tr+"/") {
-			return true
+// inTree reports whether path is tree or lies inside it.
+func inTree(path, tree string) bool { return path == tree || strings.HasPrefix(path, tree+"/") }
+
+// mustExist panics if a tree has no package. After a move, a rule that names the old place would check nothing.
+func mustExist(trees ...string) {
+	all, _ := listed() // load reports the error
+	for _, tree := range trees {
+		if !slices.ContainsFunc(all, func(p pkg) bool { return inTree(p.rel(), tree) }) {
+			panic("a rule names " + tree + ", which has no package")
 		}
 	}
-	return false
+}
+
+// under reports whether path is one of the trees or lies inside one.
+func under(path string, trees ...string) bool {
+	mustExist(trees...)
+	return slices.ContainsFunc(trees, func(tree string) bool { return inTree(path, tree) })
+}
+
+// is reports whether p has one of the paths.
+func (p pkg) is(paths ...string) bool {
+	mustExist(paths...)
+	return slices.Contains(paths, p.rel())
+}
+
+// imports reports whether p's source imports the module's package at path.
+func (p pkg) imports(path string) bool {
+	mustExist(path)
+	return slices.Contains(p.Imports, module+"/"+path)
 }
 
 var (
@@ -88,7 +109,7 @@ var (
 
 func TestLeavesImportOnlyTheStandardLibrary(t *testing.T) {
 	for _, p := range load(t) {
-		if !slices.Contains(leaves, p.rel()) {
+		if !p.is(leaves...) {
 			continue
 		}
 		for _, imp := range p.Imports {
@@ -112,7 +133,7 @@ func TestPurePackagesHaveNoSideEffects(t *testing.T) {
 		"crypto/rand": "hides its randomness", "sync": "suggests goroutines: pure code has one caller",
 	}
 	for _, p := range load(t) {
-		if !slices.Contains(leaves, p.rel()) && !under(p.rel(), pure...) {
+		if !p.is(leaves...) && !under(p.rel(), pure...) {
 			continue
 		}
 		for _, imp := range p.Imports {
@@ -188,7 +209,7 @@ func TestClientReachesNoConsensus(t *testing.T) {
 			deny(t, p, "an embedded client must stay small: Raft, gossip and bbolt belong to nodes",
 				"github.com/hashicorp/", "go.etcd.io/bbolt")
 		}
-		if p.rel() == "onionrouter/onion" {
+		if p.is("onionrouter/onion") {
 			deny(t, p, "cells are bytes: the formats must be testable and reusable without a transport",
 				"google.golang.org/grpc")
 		}

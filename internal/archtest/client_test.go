@@ -3,7 +3,6 @@ package archtest
 import (
 	"go/ast"
 	"go/token"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -61,7 +60,7 @@ var clientRooms = []part{
 func TestClientPackagesAreLayered(t *testing.T) {
 	pointDown(t, rooms, clientRooms, func(p pkg) []string { return p.Imports })
 	for _, p := range load(t) {
-		if under(p.rel(), rooms) && slices.Contains(p.Imports, module+"/client") {
+		if under(p.rel(), rooms) && p.imports("client") {
 			t.Errorf("%s imports client: the face stands on the rooms, never the other way round", p.rel())
 		}
 	}
@@ -71,7 +70,7 @@ func TestClientPackagesAreLayered(t *testing.T) {
 // what it knew better than the disk when one fails.
 func TestStoreHasOneEntryPoint(t *testing.T) {
 	for _, p := range load(t) {
-		if !under(p.rel(), "client") || p.rel() == rooms+"/core" || p.rel() == rooms+"/store" {
+		if !under(p.rel(), "client") || p.is(rooms+"/core") || p.is(rooms+"/store") {
 			continue
 		}
 		eachFile(t, p, p.GoFiles, func(_ string, f *ast.File, fset *token.FileSet) {
@@ -92,7 +91,7 @@ func TestStoreHasOneEntryPoint(t *testing.T) {
 // TestHandlerTablesImportNoHandler wants the files that read the tables of handlers to know none of those who register.
 func TestHandlerTablesImportNoHandler(t *testing.T) {
 	for _, p := range load(t) {
-		if p.rel() != rooms+"/inbox" && p.rel() != rooms+"/outbox" {
+		if !p.is(rooms+"/inbox") && !p.is(rooms+"/outbox") {
 			continue
 		}
 		for _, imp := range p.Imports {

@@ -1,7 +1,6 @@
 package archtest
 
 import (
-	"slices"
 	"testing"
 )
 
@@ -30,7 +29,7 @@ func TestClusterPartsPointDown(t *testing.T) {
 	const dir = "cluster/internal"
 	pointDown(t, dir, clusterParts, func(p pkg) []string { return p.Imports })
 	for _, p := range load(t) {
-		if under(p.rel(), dir) && slices.Contains(p.Imports, module+"/cluster") {
+		if under(p.rel(), dir) && p.imports("cluster") {
 			t.Errorf("%s imports cluster: pass it a Config with what it needs", p.rel())
 		}
 	}

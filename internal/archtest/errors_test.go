@@ -15,7 +15,7 @@ var namesErrors = regexp.MustCompile(`\b[Ee]rrors\b|\bfault\.[A-Z]`)
 func TestPureFunctionsNameTheirErrors(t *testing.T) {
 	known := []string{"MarshalText", "UnmarshalText", "Unwrap"} // interfaces of the standard library say it
 	for _, p := range load(t) {
-		if !slices.Contains(leaves, p.rel()) && !under(p.rel(), pure...) {
+		if !p.is(leaves...) && !under(p.rel(), pure...) {
 			continue
 		}
 		eachFile(t, p, p.GoFiles, func(name string, f *ast.File, _ *token.FileSet) {

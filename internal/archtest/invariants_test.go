@@ -71,7 +71,7 @@ func checkTests(t *testing.T, claim, cell string, tests map[string][]string, str
 			continue
 		}
 		found++
-		if dir == "" || !slices.ContainsFunc(tests[m[2]], func(d string) bool { return under(d, dir) }) {
+		if dir == "" || !slices.ContainsFunc(tests[m[2]], func(d string) bool { return inTree(d, dir) }) {
 			t.Errorf("%q names %s in %q, and there is no such test there or below", claim, m[2], dir)
 		}
 		if m[3] != "" && !strs[m[3]] {

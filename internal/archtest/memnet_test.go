@@ -4,26 +4,25 @@ import (
 	"go/ast"
 	"go/token"
 	"regexp"
-	"slices"
 	"testing"
 )
 
 func TestOnlyTestsImportFakes(t *testing.T) {
 	for _, p := range load(t) {
-		simulates := p.rel() == "internal/swarmtest" || p.rel() == parts+"/wan"
-		if !simulates && slices.Contains(p.Imports, module+"/internal/memnet") {
+		simulates := p.is("internal/swarmtest") || p.is(parts+"/wan")
+		if !simulates && p.imports("internal/memnet") {
 			t.Errorf("%s imports internal/memnet: programs reach nodes through real sockets", p.rel())
 		}
-		if slices.Contains(p.Imports, module+"/internal/hostile") {
+		if p.imports("internal/hostile") {
 			t.Errorf("%s imports internal/hostile: only tests put a liar into a node", p.rel())
 		}
-		if slices.Contains(p.Imports, module+"/internal/turnbridge/turntest") {
+		if p.imports("internal/turnbridge/turntest") {
 			t.Errorf("%s imports internal/turnbridge/turntest: the only clients of a bridge are browsers", p.rel())
 		}
-		if slices.Contains(p.Imports, module+"/internal/webpush/pushtest") {
+		if p.imports("internal/webpush/pushtest") {
 			t.Errorf("%s imports internal/webpush/pushtest: programs send to real push services", p.rel())
 		}
-		if slices.Contains(p.Imports, module+"/cluster/clustertest") {
+		if p.imports("cluster/clustertest") {
 			t.Errorf("%s imports cluster/clustertest: programs keep mailboxes on nodes", p.rel())
 		}
 	}

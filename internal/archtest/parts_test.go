@@ -22,6 +22,7 @@ func pointDown(t *testing.T, dir string, list []part, imports func(pkg) []string
 	may := map[string][]string{}
 	why := map[string]string{}
 	for _, r := range list {
+		mustExist(dir + "/" + r.name)
 		for _, below := range r.may {
 			if _, known := may[below]; !known {
 				t.Errorf("%s may import %s, which does not lie below it in the list", r.name, below)

@@ -85,7 +85,7 @@ var usesClient = map[string]string{
 func TestMethodsGoThroughTheService(t *testing.T) {
 	reachesClient := []string{"Client", "Open", "Online", "OpenSynced", "OpenCached", "Start"}
 	for _, p := range load(t) {
-		if p.rel() != verbs {
+		if !p.is(verbs) {
 			continue
 		}
 		eachFile(t, p, p.GoFiles, func(name string, f *ast.File, fset *token.FileSet) {
@@ -127,7 +127,7 @@ func TestTimesUseTheCallersZone(t *testing.T) {
 
 func TestRenderKnowsNothingOfStarling(t *testing.T) {
 	for _, p := range load(t) {
-		if p.rel() != parts+"/render" {
+		if !p.is(parts + "/render") {
 			continue
 		}
 		for _, imp := range p.Imports {
@@ -153,7 +153,7 @@ func TestNoPackageImportsCommands(t *testing.T) {
 
 func TestAPITypesImportNoCommand(t *testing.T) {
 	for _, p := range load(t) {
-		if p.rel() != shapes {
+		if !p.is(shapes) {
 			continue
 		}
 		deny(t, p, "documents are shared by commands, daemon and schema, so they know none of them",
