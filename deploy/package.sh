@@ -41,7 +41,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$out" "$work/release"
 
-desktop=cmd/sessionctl/internal/desktop
+desktop=cmd/internal/app/desktop
 release="-s -w -X $(go list -m)/internal/version.Number=$VERSION"
 
 # add_launcher OS/ARCH DIR: adds what starts the graphical client without a terminal.
@@ -52,7 +52,7 @@ add_launcher() {
       GOOS=windows GOARCH=${1#*/} go build -trimpath -o "$2/Starling.exe" \
         -ldflags "$release -H=windowsgui -X main.launcherBuild=yes" ./cmd/sessionctl
       GOBIN=$work/tools go install github.com/tc-hib/go-winres@v0.3.3
-      cp deploy/packages/windows.json cmd/sessionctl/web/app/icon.png "$work/tools"
+      cp deploy/packages/windows.json cmd/internal/app/web/app/icon.png "$work/tools"
       "$work/tools/go-winres" patch --in "$work/tools/windows.json" --no-backup \
         --product-version "$VERSION" --file-version "$VERSION" "$2/Starling.exe"
       ;;

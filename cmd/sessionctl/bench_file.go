@@ -13,13 +13,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/view"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/bench"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/scratch"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 func (a *app) benchFileCommand() *cobra.Command {

@@ -17,9 +17,9 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/client/bot"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
+	"github.com/starling-swarm/starling/cmd/internal/app/process"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // handlerTimeout is the default limit of one attempt to handle an event.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
+	"github.com/starling-swarm/starling/cmd/internal/app/session"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/testuser"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testenv"

@@ -17,8 +17,8 @@ import (
 	"charm.land/cvt"
 	"github.com/creack/pty"
 
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // seat is somebody at a terminal: what a command draws there can be looked at, and keys pressed.

@@ -15,13 +15,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/desktop"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/webui"
+	"github.com/starling-swarm/starling/cmd/internal/app/desktop"
+	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/webui"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/clictx"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // launcherBuild is set by the linker for Starling.exe, which has no console and is started by a double click.

@@ -12,16 +12,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/cmd/internal/app/refs"
+	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/view"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/junit"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/scenario"
 	"github.com/starling-swarm/starling/internal/scratch"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // e2eTimeout bounds a whole run.

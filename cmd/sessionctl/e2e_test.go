@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/junit"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 func TestReportHasEveryRun(t *testing.T) {

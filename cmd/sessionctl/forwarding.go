@@ -18,15 +18,15 @@ import (
 	"golang.org/x/term"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/desktop"
+	"github.com/starling-swarm/starling/cmd/internal/app/process"
+	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/daemon"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/desktop"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/terminal"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/proxy"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // A command whose profile is held by a long-running process is forwarded to that process, which runs it with

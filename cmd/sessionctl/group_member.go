@@ -3,8 +3,8 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
-	"github.com/starling-swarm/starling/internal/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/service"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 )
 
 func (a *app) groupMemberCommands() []*cobra.Command {

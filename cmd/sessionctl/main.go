@@ -2,7 +2,7 @@
 // every command supports --json.
 //
 // This package turns flags into requests and results into text, with a file for each noun. The operations are
-// in internal/service, which the daemon and chat use too. If a long-running process holds the profile, a
+// in package service, which the daemon and chat use too. If a long-running process holds the profile, a
 // command is forwarded to it (forwarding.go).
 //
 // Scripts rely on the JSON fields (package sessionapi) and the exit codes (package cli), so these are only

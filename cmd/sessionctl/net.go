@@ -3,9 +3,9 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
-	"github.com/starling-swarm/starling/internal/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/service"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/view"
 )
 
 func (a *app) netCommand() *cobra.Command {

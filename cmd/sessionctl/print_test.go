@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/render"
 )
 
 // failing is an error whose text cannot be produced.

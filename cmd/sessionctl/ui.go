@@ -12,15 +12,15 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/desktop"
+	"github.com/starling-swarm/starling/cmd/internal/app/desktop"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/webui"
+	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/webui"
 	"github.com/starling-swarm/starling/internal/cli"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 func (a *app) uiCommand() *cobra.Command {

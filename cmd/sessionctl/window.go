@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/desktop"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/webui"
+	"github.com/starling-swarm/starling/cmd/internal/app/desktop"
+	"github.com/starling-swarm/starling/cmd/internal/app/webui"
 )
 
 // A window is the page's place on the desktop. It implements webui.Desktop.

@@ -48,7 +48,7 @@ func TestTextsPromiseNoMorePrivacyThanThereIs(t *testing.T) {
 
 func TestIntroductionsNameTheHostOfTheWebApp(t *testing.T) {
 	for _, name := range []string{"README.md", "docs/invited.md", "docs/guarantees.md", "docs/hosting.md",
-		"cmd/swarmd/root.go", "cmd/sessionctl/root.go", "cmd/sessionctl/internal/webui/templates/settings.html"} {
+		"cmd/swarmd/root.go", "cmd/sessionctl/root.go", "cmd/internal/app/webui/templates/settings.html"} {
 		file, err := os.ReadFile("../../" + name)
 		if err != nil {
 			t.Fatal(err)

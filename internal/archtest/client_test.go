@@ -58,7 +58,7 @@ var clientRooms = []part{
 }
 
 func TestClientPackagesAreLayered(t *testing.T) {
-	pointDown(t, rooms, clientRooms, func(p pkg) []string { return p.Imports })
+	pointDown(t, sourceImports, layer{rooms, clientRooms})
 	for _, p := range load(t) {
 		if under(p.rel(), rooms) && p.imports("client") {
 			t.Errorf("%s imports client: the face stands on the rooms, never the other way round", p.rel())

@@ -27,7 +27,7 @@ var clusterParts = []part{
 
 func TestClusterPartsPointDown(t *testing.T) {
 	const dir = "cluster/internal"
-	pointDown(t, dir, clusterParts, func(p pkg) []string { return p.Imports })
+	pointDown(t, sourceImports, layer{dir, clusterParts})
 	for _, p := range load(t) {
 		if under(p.rel(), dir) && p.imports("cluster") {
 			t.Errorf("%s imports cluster: pass it a Config with what it needs", p.rel())

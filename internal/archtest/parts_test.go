@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"go/token"
 	"slices"
-	"strings"
 	"testing"
 )
 
@@ -15,34 +14,44 @@ type part struct {
 	why  string
 }
 
-// pointDown wants every package below a directory to be in a list that goes from the bottom up, and to import
-// no other of them than its entry says.
-func pointDown(t *testing.T, dir string, list []part, imports func(pkg) []string) {
+// layer is a directory and the packages below it, from the bottom up.
+type layer struct {
+	dir   string
+	parts []part
+}
+
+func sourceImports(p pkg) []string { return p.Imports }
+
+// pointDown wants every package in the layers' directories to be listed, and to import no other of them than its entry says.
+func pointDown(t *testing.T, imports func(pkg) []string, layers ...layer) {
 	t.Helper()
-	may := map[string][]string{}
-	why := map[string]string{}
-	for _, r := range list {
-		mustExist(dir + "/" + r.name)
-		for _, below := range r.may {
-			if _, known := may[below]; !known {
-				t.Errorf("%s may import %s, which does not lie below it in the list", r.name, below)
+	var dirs, below []string
+	rules := map[string]part{} // by import path
+	for _, l := range layers {
+		dirs = append(dirs, l.dir)
+		for _, r := range l.parts {
+			mustExist(l.dir + "/" + r.name)
+			for _, name := range r.may {
+				if !slices.Contains(below, name) {
+					t.Errorf("%s may import %s, which does not lie below it in the list", r.name, name)
+				}
 			}
+			below = append(below, r.name)
+			rules[module+"/"+l.dir+"/"+r.name] = r
 		}
-		may[r.name], why[r.name] = r.may, r.why
 	}
 	for _, p := range load(t) {
-		name, ok := strings.CutPrefix(p.rel(), dir+"/")
-		if !ok {
+		if !under(p.rel(), dirs...) {
 			continue
 		}
-		if _, known := may[name]; !known {
+		rule, known := rules[p.ImportPath]
+		if !known {
 			t.Errorf("%s is in no rule: say in this test what it may import, and why", p.rel())
 			continue
 		}
 		for _, imp := range imports(p) {
-			if other, ours := strings.CutPrefix(imp, module+"/"+dir+"/"); ours && other != name &&
-				!slices.Contains(may[name], other) {
-				t.Errorf("%s imports %s: %s", p.rel(), other, why[name])
+			if other, ours := rules[imp]; ours && imp != p.ImportPath && !slices.Contains(rule.may, other.name) {
+				t.Errorf("%s imports %s: %s", p.rel(), other.name, rule.why)
 			}
 		}
 	}
@@ -52,7 +61,7 @@ func pointDown(t *testing.T, dir string, list []part, imports func(pkg) []string
 func TestFilesStaySmall(t *testing.T) {
 	const most = 400
 	for _, p := range load(t) {
-		if !under(p.rel(), "client", verbs, shapes) {
+		if !under(p.rel(), "client", verbs, app) {
 			continue
 		}
 		all := slices.Concat(p.GoFiles, p.TestGoFiles, p.XTestGoFiles)

@@ -14,46 +14,59 @@ import (
 const (
 	verbs  = "cmd/sessionctl"
 	parts  = verbs + "/internal"
-	shapes = "internal/sessionapi"
+	app    = "cmd/internal/app"
+	shapes = app + "/sessionapi"
 )
 
-// sessionctlParts says, for each package below cmd/sessionctl, which of the others it may import. They lie in
-// the order from the bottom up, so that nothing can point in a circle.
-var sessionctlParts = []part{
+// appParts lists the packages of the app from the bottom up.
+var appParts = []part{
+	{"sessionapi", nil, "commands, daemon and schema share the JSON shapes"},
 	{"render", nil, "how text looks depends on nothing but the text"},
 	{"picture", nil, "a terminal messenger draws with it, whatever the picture is of"},
 	{"webpage", nil, "a page is read in the same way for whoever links to it"},
-	{"junit", nil, "a report is made of documents alone"},
-	{"testuser", nil, "a client in this process has nobody to talk to"},
 	{"refs", []string{"render"}, "names are found without knowing how a profile was opened or who asks"},
-	{"view", []string{"render", "refs"},
+	{"view", []string{"sessionapi", "render", "refs"},
 		"a terminal messenger draws with it, so it neither asks nor connects"},
-	{"export", []string{"render", "refs"}, "files are made of messages, whoever asks for them"},
+	{"export", []string{"sessionapi", "render", "refs"}, "files are made of messages, whoever asks for them"},
 	{"process", []string{"render", "picture"}, "files and programs are the same for every command"},
-	{"terminal", []string{"render", "process"}, "prompts and progress serve any command, whatever it is about"},
-	{"session", []string{"refs"}, "a daemon opens profiles with it, so it neither prints nor asks"},
-	{"service", []string{"render", "picture", "webpage", "refs", "view", "export", "process", "session"},
+	{"session", []string{"sessionapi", "refs"}, "a daemon opens profiles with it, so it neither prints nor asks"},
+	{"service", []string{"sessionapi", "render", "picture", "webpage", "refs", "view", "export", "process", "session"},
 		"every interface uses it, so it neither prints nor prompts"},
-	{"chat", []string{"render", "refs", "view", "service", "session"},
-		"it calls the service; only its benchmark opens a profile"},
 	{"desktop", nil, "launchers and notifications know no page or profile"},
-	{"webui", []string{"render", "picture", "webpage", "refs", "view", "process", "service",
-		"session"},
+	{"webui", []string{"sessionapi", "render", "picture", "webpage", "refs", "view", "process", "service", "session"},
 		"it opens the profile when the user unlocks it, and then calls the service"},
-	{"daemon", []string{"picture", "process", "service"}, "transports know no particular command or profile"},
-	{"bench", []string{"testuser"}, "figures are measured without knowing how they are printed"},
-	{"wan", []string{"testuser", "process", "session", "service"}, "it measures operations as commands run them"},
-	{"demo", []string{"render", "refs", "view", "terminal", "testuser"},
+}
+
+// sessionctlParts lists the packages below cmd/sessionctl from the bottom up. They lie above those of the app.
+var sessionctlParts = []part{
+	{"junit", []string{"sessionapi"}, "a report is made of documents alone"},
+	{"testuser", nil, "a client in this process has nobody to talk to"},
+	{"terminal", []string{"sessionapi", "render", "process"},
+		"prompts and progress serve any command, whatever it is about"},
+	{"chat", []string{"sessionapi", "render", "refs", "view", "service", "session"},
+		"it calls the service; only its benchmark opens a profile"},
+	{"daemon", []string{"sessionapi", "picture", "process", "service"},
+		"transports know no particular command or profile"},
+	{"bench", []string{"sessionapi", "testuser"}, "figures are measured without knowing how they are printed"},
+	{"wan", []string{"sessionapi", "testuser", "process", "session", "service"},
+		"it measures operations as commands run them"},
+	{"demo", []string{"sessionapi", "render", "refs", "view", "terminal", "testuser"},
 		"the demo brings its own cluster and opens no profile"},
 }
 
-func TestSessionctlPartsPointDown(t *testing.T) {
-	pointDown(t, parts, sessionctlParts, func(p pkg) []string {
-		return slices.Concat(p.Imports, p.TestImports,
-			p.XTestImports)
-	})
+func TestNodesContainNoApp(t *testing.T) {
 	for _, p := range load(t) {
-		if !under(p.rel(), parts) {
+		if p.is("cmd/swarmd") {
+			deny(t, p, "a node serves the app as files", module+"/"+app)
+		}
+	}
+}
+
+func TestSessionctlPartsPointDown(t *testing.T) {
+	withTests := func(p pkg) []string { return slices.Concat(p.Imports, p.TestImports, p.XTestImports) }
+	pointDown(t, withTests, layer{app, appParts}, layer{parts, sessionctlParts})
+	for _, p := range load(t) {
+		if !under(p.rel(), parts, app) {
 			continue
 		}
 		for _, imp := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {
@@ -110,7 +123,7 @@ func TestMethodsGoThroughTheService(t *testing.T) {
 // TestTimesUseTheCallersZone forbids Time.Local: a forwarded command must use the zone of its caller.
 func TestTimesUseTheCallersZone(t *testing.T) {
 	for _, p := range load(t) {
-		if !under(p.rel(), verbs) {
+		if !under(p.rel(), verbs, app) {
 			continue
 		}
 		eachFile(t, p, p.GoFiles, func(_ string, f *ast.File, fset *token.FileSet) {
@@ -127,7 +140,7 @@ func TestTimesUseTheCallersZone(t *testing.T) {
 
 func TestRenderKnowsNothingOfStarling(t *testing.T) {
 	for _, p := range load(t) {
-		if !p.is(parts + "/render") {
+		if !p.is(app + "/render") {
 			continue
 		}
 		for _, imp := range p.Imports {
@@ -196,7 +209,7 @@ func TestOnlyPaintedPicturesAreDrawn(t *testing.T) {
 // TestDocumentsLiveInOnePackage wants every JSON shape of sessionctl where the daemon and the schema find it.
 func TestDocumentsLiveInOnePackage(t *testing.T) {
 	for _, p := range load(t) {
-		if !under(p.rel(), verbs) {
+		if !under(p.rel(), verbs, app) || p.is(shapes) {
 			continue
 		}
 		eachFile(t, p, p.GoFiles, func(_ string, f *ast.File, fset *token.FileSet) {

@@ -25,8 +25,8 @@ import (
 var update = flag.Bool("update", false, "add new messages to en.json, remove unused ones, and sort all files")
 
 const (
-	webui  = "../../cmd/sessionctl/internal/webui/"
-	webApp = "../../cmd/sessionctl/web/app/"
+	webui  = "../../cmd/internal/app/webui/"
+	webApp = "../../cmd/internal/app/web/app/"
 )
 
 func must(t *testing.T, err error) {

@@ -29,8 +29,8 @@ import (
 // Places in the source tree.
 const (
 	module     = "github.com/starling-swarm/starling"
-	programDir = "cmd/sessionctl/web"
-	pageDir    = "cmd/sessionctl/internal/webui/static"
+	programDir = "cmd/internal/app/web"
+	pageDir    = "cmd/internal/app/webui/static"
 	localeDir  = "internal/locale"
 )
 

@@ -1,5 +1,5 @@
 // Package webapp builds, finds and serves the static files of the web app: the graphical client's page, and the
-// client compiled to WebAssembly (cmd/sessionctl/web).
+// client compiled to WebAssembly (cmd/internal/app/web).
 //
 // The files do not depend on a cluster or a host, and the same source and Go release give the same bytes.
 package webapp

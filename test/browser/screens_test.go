@@ -238,7 +238,7 @@ func (tr *tour) settings(p *page, alice *user) {
 
 // checkComplete fails if a dialog or a step of the setup was not visited.
 func (tr *tour) checkComplete() {
-	names, err := filepath.Glob("../../cmd/sessionctl/internal/webui/templates/*.html")
+	names, err := filepath.Glob("../../cmd/internal/app/webui/templates/*.html")
 	must(tr.t, err)
 	for _, name := range names {
 		source, err := os.ReadFile(name)

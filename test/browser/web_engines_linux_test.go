@@ -23,7 +23,7 @@ import (
 var engines = []string{"Chromium", "Firefox", "WebKit"}
 
 // An engine is any browser with the app open, hosted apart from the cluster by a plain file server. The test operates
-// it through cmd/sessionctl/web/testdata/drive.js.
+// it through cmd/internal/app/web/testdata/drive.js.
 type engine struct {
 	t       testing.TB
 	name    string

@@ -24,7 +24,7 @@ type release struct {
 func copyApp(t testing.TB) release {
 	r := release{t, filepath.Join(t.TempDir(), "web")}
 	must(t, os.CopyFS(r.dir, os.DirFS(appDir(t))))
-	must(t, os.CopyFS(filepath.Join(r.dir, "testdata"), os.DirFS("../../cmd/sessionctl/web/testdata")))
+	must(t, os.CopyFS(filepath.Join(r.dir, "testdata"), os.DirFS("../../cmd/internal/app/web/testdata")))
 	compressed, _ := filepath.Glob(filepath.Join(r.dir, "*.br"))
 	inApp, _ := filepath.Glob(filepath.Join(r.dir, "*", "*.br"))
 	for _, path := range append(compressed, inApp...) {
@@ -76,7 +76,7 @@ func (r release) publishNextSchema() {
 	must(r.t, err)
 	program := filepath.Join(r.t.TempDir(), "program")
 	build := exec.Command("go", "build", "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w",
-		"-overlay", write(r.t, "overlay.json", overlay), "-o", program, "../../cmd/sessionctl/web")
+		"-overlay", write(r.t, "overlay.json", overlay), "-o", program, "../../cmd/internal/app/web")
 	build.Env = append(os.Environ(), "GOOS=js", "GOARCH=wasm")
 	if out, err := build.CombinedOutput(); err != nil {
 		r.t.Fatalf("%v\n%s", err, out)

@@ -49,7 +49,7 @@ func relative(path string) string { return strings.TrimPrefix(path, module+"/") 
 // program returns the command whose interface a package implements: "sessionctl", "swarmd", "both" or "".
 func program(p *packages.Package) string {
 	switch path := relative(p.PkgPath); {
-	case strings.HasPrefix(path, "cmd/sessionctl"), path == "internal/sessionapi":
+	case strings.HasPrefix(path, "cmd/sessionctl"), strings.HasPrefix(path, "cmd/internal/app"):
 		return "sessionctl"
 	case strings.HasPrefix(path, "cmd/swarmd"), path == "internal/node":
 		return "swarmd"

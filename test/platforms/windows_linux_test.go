@@ -75,7 +75,7 @@ func TestWindows(t *testing.T) {
 		if played, err := os.ReadFile(w.path(`C:\played`)); err != nil || !bytes.HasPrefix(played, []byte("OggS")) {
 			t.Errorf("the player got %.4q, %v; want the voice message", played, err)
 		}
-		w.passes(t, "cmd/sessionctl/internal/process", ".")
+		w.passes(t, "cmd/internal/app/process", ".")
 	})
 
 	t.Run("bot", func(t *testing.T) {

@@ -118,7 +118,7 @@ func overlay(t *testing.T, dir, pkg string) string {
 	put(filepath.Join(root, dir, "wine.go"), "testdata/remove.go.txt", strings.NewReplacer("PACKAGE", pkg))
 	calls := strings.NewReplacer(`net.Listen("unix", `, "listenThroughFile(", `net.Dial("unix", `, "dialThroughFile(")
 	for user, name := range map[string]string{"desktop": "instance.go", "session": "host.go"} {
-		source := filepath.Join(root, "cmd/sessionctl/internal", user)
+		source := filepath.Join(root, "cmd/internal/app", user)
 		put(filepath.Join(source, name), filepath.Join(source, name), calls)
 		put(filepath.Join(source, "sockets.go"), "testdata/sockets.go.txt", strings.NewReplacer("PACKAGE", user))
 	}

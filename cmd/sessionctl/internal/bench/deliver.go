@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/testuser"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // warmUp messages go first and do not count: they build circuits and fetch keys.

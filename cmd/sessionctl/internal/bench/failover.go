@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/testuser"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/scenario"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // The roles that a node can have in a conversation. In a small cluster most nodes have several.

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/testuser"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // rounds is the number of transfers. The first is slower, because the processes are still allocating memory.

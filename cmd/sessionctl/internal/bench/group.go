@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"github.com/starling-swarm/starling/client/loadgen"
-	"github.com/starling-swarm/starling/internal/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 )
 
 // Group measures message delivery and a removal in a group of the given form. It sets the cluster and the

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 )
 
 // distribution summarises how long things took.

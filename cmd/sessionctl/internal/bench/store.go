@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/loadgen"
-	"github.com/starling-swarm/starling/internal/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 )
 
 // Store measures, for each number of clients, the rate of acknowledged stores of size bytes during per, and

@@ -11,8 +11,8 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/session"
+	"github.com/starling-swarm/starling/cmd/internal/app/service"
+	"github.com/starling-swarm/starling/cmd/internal/app/session"
 )
 
 var profile = flag.String("profile", "", "directory of the `PROFILE` to measure with: see docs/benchmarks.md")

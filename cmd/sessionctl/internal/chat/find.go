@@ -11,10 +11,10 @@ import (
 	tea "charm.land/bubbletea/v2"
 	"github.com/forPelevin/gomoji"
 
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
+	"github.com/starling-swarm/starling/cmd/internal/app/refs"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/plain"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 	"github.com/starling-swarm/starling/internal/username"
 )
 

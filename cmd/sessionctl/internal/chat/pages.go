@@ -11,14 +11,14 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/refs"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
+	"github.com/starling-swarm/starling/cmd/internal/app/refs"
+	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/service"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/view"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // accountMenu leads to requests, contacts, devices, settings and the network.

@@ -2,7 +2,7 @@ package chat
 
 import (
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/view"
+	"github.com/starling-swarm/starling/cmd/internal/app/view"
 )
 
 // ReviewNote returns the note with which chat starts if former devices have left something to decide, or "".

@@ -8,9 +8,9 @@ import (
 	"github.com/forPelevin/gomoji"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // quickEmoji are the reactions on the keys 1 to 6.

@@ -16,10 +16,10 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/cmd/internal/app/process"
+	"github.com/starling-swarm/starling/cmd/internal/app/service"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // cancelTimeout is how long a cancelled command has to report its outcome before its connection is closed.

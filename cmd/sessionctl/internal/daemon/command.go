@@ -9,10 +9,10 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/picture"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
+	"github.com/starling-swarm/starling/cmd/internal/app/picture"
+	"github.com/starling-swarm/starling/cmd/internal/app/process"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // The methods that forward a command. The caller sends the first three, and answers the others.

@@ -8,7 +8,7 @@ import (
 	"io"
 	"sync"
 
-	"github.com/starling-swarm/starling/internal/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 )
 
 // maxResponse limits what a caller reads for one response, in bytes.

@@ -12,11 +12,11 @@ import (
 
 	"github.com/creachadair/jrpc2"
 
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/cmd/internal/app/service"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // Limits on what a caller can make the daemon hold in memory.

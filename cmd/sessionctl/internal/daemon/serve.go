@@ -13,7 +13,7 @@ import (
 
 	"github.com/creachadair/jrpc2"
 
-	"github.com/starling-swarm/starling/internal/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 )
 
 const (

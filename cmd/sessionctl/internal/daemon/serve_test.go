@@ -18,8 +18,8 @@ import (
 
 	"github.com/creachadair/jrpc2"
 
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
-	"github.com/starling-swarm/starling/internal/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/service"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 )
 
 // stub is a Service whose methods take a second. It has one token, "secret".

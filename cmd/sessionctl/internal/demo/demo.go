@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/terminal"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/testuser"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/scratch"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // The demo's sizes: enough messages that a crash hits some of them in flight, few enough to stay short.

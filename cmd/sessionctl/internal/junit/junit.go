@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/starling-swarm/starling/internal/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 )
 
 // The parts of a JUnit report that build servers read.

@@ -8,8 +8,8 @@ import (
 	"github.com/muesli/cancelreader"
 	"golang.org/x/term"
 
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // Screen returns stdin and stdout if both are terminals, and otherwise nil.

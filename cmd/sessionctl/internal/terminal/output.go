@@ -5,10 +5,10 @@ import (
 	"io"
 	"strings"
 
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/process"
+	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
-	"github.com/starling-swarm/starling/internal/sessionapi"
 )
 
 // Terminal holds a command's streams and output options. Results go to Out, and everything else to Err.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/process"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/process"
+	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 )
 
 var grouping = Scenario{

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/service"
+	"github.com/starling-swarm/starling/cmd/internal/app/service"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/retry"

@@ -15,7 +15,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/starling-swarm/starling/internal/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 )
 
 // Scenarios lists the scenarios in the order of the table.

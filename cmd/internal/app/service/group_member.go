@@ -1,0 +1,209 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/refs"
+	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
+	"github.com/starling-swarm/starling/cmd/internal/app/view"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// AddMembers invites people to a group, and can wait until they have joined.
+func (s *Service) AddMembers(ctx context.Context, r sessionapi.GroupAddRequest) (GroupChange, error) {
+	wait := r.Wait == "joined"
+	if !wait && cmp.Or(r.Wait, "invited") != "invited" {
+		return GroupChange{}, s.usage("{wait} %s: want invited or joined", r.Wait)
+	}
+	return s.changeGroup(ctx, "group add", r.Group,
+		func(ctx context.Context, h client.GroupHandle, g client.Group) (string, error) {
+			ids, err := s.find(s.sess.Client).Members(ctx, g, r.Members)
+			if err != nil {
+				return "", err
+			}
+			err = h.Add(ctx, r.History, ids...)
+			if !wait || err != nil && !errors.Is(err, fault.Exists) {
+				return invitedText(len(ids)) + " to " + refs.SayGroup(g), err
+			}
+			_, err = h.Wait(ctx, func(g client.Group) bool { return hasMembers(g, ids) })
+			if errors.Is(err, context.DeadlineExceeded) {
+				return "", cli.Fail("group add: invited, but not all have joined; their devices must be online",
+					err, s.groupHint("show", g, ""))
+			}
+			return render.Count(len(ids), "member") + " joined " + refs.SayGroup(g), err
+		})
+}
+
+func hasMembers(g client.Group, ids []ident.AccountID) bool {
+	joined := map[ident.AccountID]bool{}
+	for _, m := range g.Members {
+		joined[m.Account] = m.Status == "member"
+	}
+	return !slices.ContainsFunc(ids, func(id ident.AccountID) bool { return !joined[id] })
+}
+
+// RemoveMembers removes members or withdraws invitations. The remaining members get new keys.
+func (s *Service) RemoveMembers(ctx context.Context, r sessionapi.GroupRemoveRequest) (GroupChange, error) {
+	return s.changeGroup(ctx, "group remove", r.Group,
+		func(ctx context.Context, h client.GroupHandle, g client.Group) (string, error) {
+			ids, err := s.find(s.sess.Client).Members(ctx, g, r.Members)
+			if err != nil {
+				return "", err
+			}
+			who, state, remove := fmt.Sprintf("%d people are", len(ids)), "removed from", h.Remove
+			if len(ids) == 1 {
+				who = r.Members[0] + " is"
+			}
+			if r.Ban {
+				state, remove = "banned from", h.Ban
+			}
+			summary := who + " " + state + " " + refs.SayGroup(g)
+			if g.Form == client.GroupPublic && len(g.Links) > 0 {
+				summary += "; they can still read it until you revoke its links: " +
+					s.groupHint("link revoke", g, " --all")
+			}
+			return summary, remove(ctx, ids...)
+		})
+}
+
+// Promote makes a member an admin or a moderator.
+func (s *Service) Promote(ctx context.Context, r sessionapi.GroupPromoteRequest) (GroupChange, error) {
+	role := client.RoleAdmin
+	if r.Moderator {
+		role = client.RoleModerator
+	}
+	return s.setRole(ctx, "promote", r.Group, r.Member, role)
+}
+
+// Demote makes an admin or a moderator a moderator or a plain member.
+func (s *Service) Demote(ctx context.Context, r sessionapi.GroupDemoteRequest) (GroupChange, error) {
+	role := cmp.Or(client.GroupRole(r.To), client.RoleMember)
+	if role != client.RoleMember && role != client.RoleModerator {
+		return GroupChange{}, s.usage("{to} %s: want member or moderator", render.Printable(r.To))
+	}
+	return s.setRole(ctx, "demote", r.Group, r.Member, role)
+}
+
+var roleRank = map[client.GroupRole]int{client.RoleMember: 0, client.RoleModerator: 1, client.RoleAdmin: 2}
+
+// setRole changes a member's role. It refuses a change in the opposite direction of verb.
+func (s *Service) setRole(ctx context.Context, verb, group, who string,
+	role client.GroupRole) (GroupChange, error) {
+	return s.changeGroup(ctx, "group "+verb, group,
+		func(ctx context.Context, h client.GroupHandle, g client.Group) (string, error) {
+			id, err := s.find(s.sess.Client).Member(ctx, g, who)
+			if err != nil {
+				return "", err
+			}
+			for _, m := range g.Members {
+				if m.Account != id || m.Status == "invited" {
+					continue
+				}
+				switch d := roleRank[role] - roleRank[m.Role]; {
+				case d < 0 && verb == "promote":
+					return "", cli.Fail("group promote",
+						fault.New(fault.Invalid, "", "%s is already %s", who, view.Article(m.Role)),
+						s.groupHint("demote", g, " "+render.Quote(who)+" --to "+string(role)))
+				case d > 0 && verb == "demote":
+					return "", cli.Fail("group demote",
+						fault.New(fault.Invalid, "", "%s is only %s", who, view.Article(m.Role)),
+						s.groupHint("promote", g, " "+render.Quote(who)+" --moderator"))
+				}
+			}
+			return who + " is " + view.Article(role) + " of " + refs.SayGroup(g), h.SetRole(ctx, id, role)
+		})
+}
+
+// ApproveMember admits a member whose return needs an admin's approval.
+func (s *Service) ApproveMember(ctx context.Context, r sessionapi.GroupMemberRequest) (GroupChange, error) {
+	return s.changeGroup(ctx, "group approve", r.Group,
+		func(ctx context.Context, h client.GroupHandle, g client.Group) (string, error) {
+			id, err := s.find(s.sess.Client).Member(ctx, g, r.Member)
+			if err != nil {
+				return "", err
+			}
+			return r.Member + " is approved", h.ApproveWithHistory(ctx, id, r.History)
+		})
+}
+
+// NewLink is a link that was just created.
+type NewLink struct {
+	Group client.Group
+	Link  client.GroupLink
+}
+
+// CreateLink creates a link for joining a group.
+func (s *Service) CreateLink(ctx context.Context, r sessionapi.GroupLinkRequest) (out NewLink, err error) {
+	life, err := parseSpan(s.param("expires"), cmp.Or(r.Expires, "7d"))
+	if err != nil {
+		return out, err
+	}
+	if life > groups.LinkLife {
+		return out, s.usage("{expires} %s: a link is valid for 30d at most", r.Expires)
+	}
+	c, err := s.sess.OpenSynced(ctx)
+	if err != nil {
+		return out, err
+	}
+	if out.Group, err = s.find(c).Group(ctx, r.Group); err != nil {
+		return out, err
+	}
+	ctx, cancel := s.deadline(ctx)
+	defer cancel()
+	defer s.ui.Waiting("creating the link")()
+	out.Link, err = c.Group(out.Group.ID).CreateLink(ctx, time.Now().Add(life), cmp.Or(r.Uses, 1), r.History)
+	switch {
+	case errors.Is(err, fault.Limited):
+		return out, cli.Fail("group link", err, s.groupHint("link list", out.Group, "   # then revoke one"))
+	case err != nil:
+		return out, s.groupError("group link", out.Group, err)
+	}
+	return out, nil
+}
+
+// RevokeLink revokes one link of a group, or all of them.
+func (s *Service) RevokeLink(ctx context.Context, r sessionapi.GroupLinkRevokeRequest) (GroupChange, error) {
+	if r.All == (r.Number != "") {
+		return GroupChange{}, s.usage("group link revoke: want either NUMBER or {all}")
+	}
+	return s.changeGroup(ctx, "group link revoke", r.Group,
+		func(ctx context.Context, h client.GroupHandle, g client.Group) (string, error) {
+			links := slices.DeleteFunc(slices.Clone(g.Links), func(l client.GroupLink) bool {
+				return !strings.HasPrefix(fmt.Sprint(l.Serial), r.Number)
+			})
+			switch number := render.Printable(r.Number); {
+			case r.All:
+			case len(links) == 0:
+				return "", cli.Fail("group link revoke",
+					fault.New(fault.NotFound, "", "no open link begins with %s", number),
+					s.groupHint("link list", g, ""))
+			case len(links) > 1:
+				return "", cli.Usage("link %s is ambiguous: %d links match", number, len(links))
+			}
+			for _, l := range links {
+				// NotFound means that another admin has revoked it.
+				if err := h.RevokeLink(ctx, l.Serial); err != nil && !errors.Is(err, fault.NotFound) {
+					return "", err
+				}
+			}
+			summary := render.Count(len(links), "link") + " of " + refs.SayGroup(g) + " revoked"
+			if len(links) == 1 {
+				summary = "link " + view.ShortSerial(links[0].Serial) + " is revoked"
+			}
+			if g.Form == client.GroupPublic && len(links) > 0 {
+				summary += ", and all members have new keys"
+			}
+			return summary, nil
+		})
+}

@@ -1,0 +1,189 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
+	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/fault"
+)
+
+// Receive passes incoming messages that were not delivered before to deliver, until it has passed r.Max of
+// them. A message is marked as delivered only after deliver has succeeded.
+func (s *Service) Receive(ctx context.Context, r sessionapi.ReceiveRequest,
+	deliver func(client.Message) error) error {
+	if err := checkCount(s.param("max"), r.Max); err != nil {
+		return err
+	}
+	expect, err := regexp.Compile(r.Expect)
+	if err != nil {
+		return s.usage("{expect}: %v", err)
+	}
+	c, err := s.sess.Online(ctx)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := s.deadline(ctx)
+	defer cancel()
+	events := c.Events()
+	defer events.Close()
+	connected, disconnect := context.WithCancelCause(ctx)
+	defer disconnect(nil)
+	go func() { // an unreachable cluster is an error at once, not a silent wait
+		if err := c.WaitOnline(ctx); err != nil && ctx.Err() == nil {
+			disconnect(err)
+		}
+	}()
+	for f, got, want := (client.Filter{NotHandedOut: true}), 0, cmp.Or(r.Max, 1); ; {
+		waiting, err := c.Messages(ctx, f)
+		if err != nil {
+			return err
+		}
+		for _, m := range waiting {
+			f.After = m.Seq
+			if !expect.MatchString(m.Text) {
+				continue
+			}
+			if err := deliver(m); err != nil {
+				return err
+			}
+			if err := s.MarkDelivered(ctx, m); err != nil {
+				return err
+			}
+			if got++; got == want {
+				s.lingerLater(c)
+				return nil
+			}
+		}
+		switch _, err := s.nextMessageEvent(connected, c, events); {
+		case err == nil:
+		case connected.Err() != nil && ctx.Err() == nil:
+			return s.sess.WrapError("receive", context.Cause(connected))
+		case errors.Is(err, context.DeadlineExceeded):
+			return cli.Fail(fmt.Sprintf("receive: got %d of %d messages", got, want), err,
+				s.hint("receive --timeout 5m"))
+		default:
+			return err
+		}
+	}
+}
+
+// receiveAll is Receive for callers that want the messages as a result.
+func (s *Service) receiveAll(ctx context.Context,
+	r sessionapi.ReceiveRequest) (all []client.Message, err error) {
+	err = s.Receive(ctx, r, func(m client.Message) error {
+		all = append(all, m)
+		return ctx.Err()
+	})
+	return all, err
+}
+
+// MarkDelivered records that a message was shown, so that Receive skips it. It does so even if ctx has ended,
+// because Ctrl-C is the normal way to stop listening.
+func (s *Service) MarkDelivered(ctx context.Context, m client.Message) error {
+	return s.sess.Client.Message(m.Ref()).MarkHandedOut(context.WithoutCancel(ctx))
+}
+
+// nextMessageEvent waits until a message arrives or changes. It fails if the device was revoked.
+func (s *Service) nextMessageEvent(ctx context.Context, c *client.Client,
+	events *client.Subscription) (client.Event, error) {
+	for {
+		if err := c.Out(); err != nil {
+			return client.Event{}, cli.Fail("receive", err, s.sess.RemovedHints()...)
+		}
+		e, err := events.Next(ctx)
+		if errors.Is(err, fault.Limited) {
+			return client.Event{}, nil // events were dropped, so the caller reads the store again
+		}
+		if e.Kind == client.EventOffline && errors.Is(e.Cause, client.ErrNotAdmitted) {
+			return e, cli.Fail("receive", e.Cause)
+		}
+		if err != nil || e.Kind == client.EventMessage || e.Kind == client.EventUpdate ||
+			e.Kind == client.EventNotice && e.Message != nil {
+			return e, err
+		}
+	}
+}
+
+// Follow passes the messages that f selects to onMessage, first the stored ones and then new ones, and edits,
+// deletions and reactions to onChange. The client must be running. It returns nil when ctx ends.
+func (s *Service) Follow(ctx context.Context, f client.Filter, onMessage func(client.Message) error,
+	onChange func(client.Event) error) (err error) {
+	c := s.sess.Client
+	events := c.Events()
+	defer events.Close()
+	defer func() {
+		if ctx.Err() != nil {
+			err = nil
+		}
+	}()
+	for {
+		found, err := c.Messages(ctx, f)
+		if err != nil {
+			return err
+		}
+		for _, m := range found {
+			if err := onMessage(m); err != nil {
+				return err
+			}
+			f.After = max(f.After, m.Seq)
+		}
+		e, err := s.nextMessageEvent(ctx, c, events)
+		if err != nil {
+			return err
+		}
+		if m := e.Message; e.Kind == client.EventUpdate && e.Text != "" && m.Seq <= f.After &&
+			(f.Conversation == "" || f.Conversation == m.Conversation) {
+			if err := onChange(e); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// Subscribe returns all events of the open client until ctx ends, including those that the durable log leaves
+// out: typing, transfer progress and the connection state. The current connection state is delivered as soon
+// as it is known. If the receiver falls behind, an EventGap replaces the dropped events, and it should read
+// again what it shows.
+func (s *Service) Subscribe(ctx context.Context) <-chan client.Event {
+	c, out := s.sess.Client, make(chan client.Event)
+	events := c.Events()
+	send := func(e client.Event) {
+		select {
+		case out <- e:
+		case <-ctx.Done():
+		}
+	}
+	go func() {
+		var state sync.WaitGroup
+		defer close(out)
+		defer state.Wait()
+		defer events.Close()
+		state.Go(func() {
+			e := client.Event{Kind: client.EventOnline, At: time.Now()}
+			if e.Cause = c.WaitOnline(ctx); e.Cause != nil {
+				e.Kind = client.EventOffline
+			}
+			if ctx.Err() == nil {
+				send(e)
+			}
+		})
+		for {
+			e, err := events.Next(ctx)
+			if errors.Is(err, fault.Limited) {
+				e = client.Event{Kind: client.EventGap, At: time.Now()}
+			} else if err != nil {
+				return
+			}
+			send(e)
+		}
+	}()
+	return out
+}

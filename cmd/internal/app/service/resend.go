@@ -1,0 +1,151 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/refs"
+	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
+	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
+)
+
+// reuseFor is the maximum age of a message whose files are forwarded without a new upload. An upload has that
+// much time to spare, so the new recipients have as long to download them as the first.
+const reuseFor = 24 * time.Hour
+
+// Forward sends the text and the files of a message to other conversations, without naming its author.
+// It removes the metadata of files as Send does.
+func (s *Service) Forward(ctx context.Context, r sessionapi.ForwardRequest) ([]Sent, error) {
+	c, err := s.sess.Online(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m, err := s.find(c).Message(ctx, r.Message)
+	if err != nil {
+		return nil, err
+	}
+	if m.Deleted || m.Notice != nil {
+		return nil, cli.Fail("forward", fault.New(fault.Invalid, "",
+			"message %s was deleted or is a group notice", m.ID.Short()).Because(reason.MessageGone))
+	}
+	to, err := s.findRecipients(ctx, c, r.To)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := s.sendDeadline(ctx, len(m.Attachments))
+	defer cancel()
+	out := client.Outgoing{Text: m.Text}
+	set := &fileSet{s: s, limit: c.FileLimit()}
+	defer set.close()
+	// A file stays unchanged within the account.
+	original := r.Original || len(to) == 1 && to[0].id == ident.Peer(c.Account().ID)
+	reusable := time.Since(m.SentAt) < reuseFor && m.ExpiresAt.IsZero()
+	for _, f := range m.Attachments {
+		if reusable && (original || !c.HasAttachment(ctx, f) && !mayBeMedia(f)) {
+			out.Forward = append(out.Forward, f)
+			continue
+		}
+		in, err := c.OpenAttachment(ctx, f)
+		if err != nil {
+			return nil, s.sess.WrapError("forward", err)
+		}
+		file := set.add(client.File{Name: f.Name, Type: f.Type, Size: int64(f.Size), Media: f.Media}, in)
+		switch changed, err := set.prepare(file, original); {
+		case err != nil:
+			return nil, s.sess.WrapError("forward "+render.Printable(f.Name), err)
+		case reusable && !changed:
+			out.Forward = append(out.Forward, f)
+		default:
+			out.Files = append(out.Files, *file)
+		}
+	}
+	if err := set.consent(ctx); err != nil {
+		return nil, err
+	}
+	return s.deliver(ctx, c, to, out, s.defaultWait())
+}
+
+// mayBeMedia reports whether a file that is not on this device is worth downloading to look for metadata.
+func mayBeMedia(f client.Attachment) bool {
+	return f.Type == "" || f.Type == "application/octet-stream" || f.Type == "application/ogg" ||
+		slices.Contains([]string{"image", "video", "audio"}, path.Dir(f.Type))
+}
+
+// defaultWait is the state that operations without a wait parameter wait for.
+func (s *Service) defaultWait() client.State {
+	if s.interactive {
+		return client.StateQueued
+	}
+	return client.StateStored
+}
+
+// Resend sends a failed message again, or retries a queued one now.
+func (s *Service) Resend(ctx context.Context, r sessionapi.MessageRequest) ([]Sent, error) {
+	c, err := s.sess.Open(ctx) // not connected yet, or the message might be sent before it is found
+	if err != nil {
+		return nil, err
+	}
+	m, err := s.find(c).OwnMessage(ctx, r.Message)
+	if err != nil {
+		return nil, err
+	}
+	sent, err := c.Message(m.Ref()).Resend(ctx)
+	if err != nil {
+		return nil, wrap("resend", err)
+	}
+	peer, err := ident.ParsePeer(sent.Conversation)
+	if err != nil {
+		return nil, err
+	}
+	s.sess.Start(ctx, c)
+	ctx, cancel := s.sendDeadline(ctx, len(m.Attachments))
+	defer cancel()
+	to := recipient{peer, refs.PeerLabel(ctx, c, peer)}
+	receipt, err := s.awaitSent(ctx, c, to, sent.ID, s.defaultWait())
+	if err == nil {
+		s.lingerLater(c)
+	}
+	if receipt.State == client.StateReceived {
+		return nil, err
+	}
+	return []Sent{{To: to.name, Receipt: receipt}}, err
+}
+
+// WaitMessage waits until one of the account's messages reaches a state.
+func (s *Service) WaitMessage(ctx context.Context, r sessionapi.WaitMessageRequest) (out client.Receipt,
+	err error) {
+	state, err := client.ParseState(cmp.Or(r.For, "stored"))
+	if err != nil || state < client.StateStored || state > client.StateRead {
+		return out, s.usage("{for} %s: want stored, delivered or read", r.For)
+	}
+	c, err := s.sess.Online(ctx)
+	if err != nil {
+		return out, err
+	}
+	ctx, cancel := s.deadline(ctx)
+	defer cancel()
+	m, err := s.find(c).OwnMessage(ctx, r.ID)
+	if err != nil {
+		return out, err
+	}
+	what := "wait message " + m.ID.Short()
+	if !m.Mine {
+		return out, cli.Fail(what, fault.New(fault.Invalid, "", "it was not sent by this account"))
+	}
+	if peer, err := ident.ParsePeer(m.Conversation); err == nil {
+		if err := checkWait(peer, s.param("for"), state); err != nil {
+			return out, err
+		}
+	}
+	defer s.ui.Waiting("waiting until it is " + state.String())()
+	out, err = c.Wait(ctx, m.ID, state)
+	return out, s.sess.WrapError(what, err)
+}

@@ -1,0 +1,34 @@
+package view
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/render"
+)
+
+// WriteSync lists the shared documents and how far behind each device is.
+func WriteSync(w io.Writer, s client.SyncStatus, now time.Time) {
+	t := render.NewTable("DOCUMENT", "VERSION", "PENDING", "MERGED")
+	for _, d := range s.Documents {
+		if d.Version != "" || d.Pending > 0 {
+			t.Row(d.Name, d.Version, fmt.Sprint(d.Pending), render.Ago(d.MergedAt, now))
+		}
+	}
+	t.Write(w)
+	fmt.Fprintln(w)
+	t = render.NewTable("DEVICE", "BEHIND")
+	for _, d := range s.Devices {
+		id, behind := d.ID.String(), "not reported yet"
+		if d.This {
+			id += " (this one)"
+		}
+		if d.Known {
+			behind = fmt.Sprint(d.Behind)
+		}
+		t.Row(id, behind)
+	}
+	t.Write(w)
+}

@@ -1,0 +1,108 @@
+package webui
+
+import (
+	"context"
+	"net/url"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/refs"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
+	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// Anybody can send a link, and any site can open one. A link therefore only leads to a screen that says what it does,
+// and a button on that screen does it.
+
+var errBusy = problem("The link was not used; finish this step or go back, and then open it again")
+
+// follow handles a link with which the app was opened. Unlike the profileActions, it interrupts nothing.
+func (s *Server) follow(k *call) error {
+	link := ident.Pasted(k.args.Get("link"))
+	if !s.takesLinks() { // another action may hold the lock for as long as it waits for a device
+		return errBusy
+	}
+	s.lifecycle.Lock()
+	defer s.lifecycle.Unlock()
+	switch hasAccount := s.cfg.Session.Client != nil; {
+	case !s.takesLinks():
+		return errBusy
+	case !hasAccount && opensChat(link):
+		return problem("This link leads to a chat; set up your account first, and then open it again")
+	case !hasAccount:
+		err := s.chooseCluster(&call{ctx: k.ctx, args: url.Values{"link": {link}}})
+		if inBrowser && isUnanswered(err) {
+			k.tab.tell("link-unanswered", nil) // the page keeps the link, and tries again
+		}
+		return err
+	case client.IsDeviceLink(link):
+		return problem("This device already has an account, so it cannot be linked to another")
+	case client.IsClusterLink(link):
+		return k.offerClusterLink(s.cfg.Session.Client, link)
+	case opensChat(link):
+		k.showDialog("link", url.Values{"link": {link}})
+	default:
+		return problem("That is not a Starling link")
+	}
+	return nil
+}
+
+// takesLinks reports whether the profile is open, or its setup has not begun.
+func (s *Server) takesLinks() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.account != nil || s.start.Step == "cluster" || s.start.Step == "choose"
+}
+
+// showOffer asks whether to use a device link. Nothing is sent meanwhile.
+func (s *Server) showOffer(link string) error {
+	if !refs.IsLink(link) {
+		return errBrokenLink
+	}
+	s.setStart(func(st *start) {
+		st.Back = "cluster"
+		if st.Step == "choose" {
+			st.Back = "choose"
+		}
+		st.Step, st.Offer = "offer", link
+	})
+	return nil
+}
+
+// acceptOffer uses the device link that the user has agreed to.
+func (s *Server) acceptOffer(k *call) error {
+	s.mu.Lock()
+	shown := s.start
+	s.mu.Unlock()
+	if shown.Step != "offer" || shown.Offer != k.args.Get("link") {
+		return problem("The link was not used; open it again")
+	}
+	paired, err := s.cfg.Session.ConfigFor(k.ctx, shown.Offer)
+	if err != nil {
+		return err
+	}
+	// The other screens must not inherit the link if the user goes back.
+	plain := paired
+	plain.DeviceLink = ""
+	s.setStart(func(st *start) { st.config, st.Cluster, st.Back = plain, plain.Cluster.Name, "cluster" })
+	return s.makeAccount(func(ctx context.Context, _ client.Config) error { return s.join(ctx, paired) })
+}
+
+// HasInviter reports whether a new account becomes the contact of the user who made its invitation.
+func (st start) HasInviter() bool {
+	l, err := admission.ParseLink(st.config.Invitation)
+	return err == nil && l.Token != nil
+}
+
+// acceptLink joins the group or opens the chat of a link that the user has agreed to.
+func (k *call) acceptLink() error {
+	link := k.args.Get("link")
+	if !refs.IsGroupLink(link) {
+		return k.writeTo(link)
+	}
+	g, err := k.svc.JoinGroup(k.ctx, sessionapi.GroupJoinRequest{Link: link})
+	if err == nil {
+		k.show(g.ID.String())
+	}
+	return err
+}
