@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/node/webapp"
+	"github.com/starling-swarm/starling/internal/node/webgate"
 	"github.com/starling-swarm/starling/internal/ports"
-	"github.com/starling-swarm/starling/internal/webapp"
-	"github.com/starling-swarm/starling/internal/webgate"
 )
 
 // devWebNodes is the number of nodes that accept browsers. The first also serves the app.

@@ -23,10 +23,10 @@ import (
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/node/webapp"
+	"github.com/starling-swarm/starling/internal/node/webgate"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/testenv"
-	"github.com/starling-swarm/starling/internal/webapp"
-	"github.com/starling-swarm/starling/internal/webgate"
 )
 
 // webOperator runs a cluster of one node on the first four ports from base. The next four are free.

@@ -19,8 +19,8 @@ func TestOnlyTestsImportFakes(t *testing.T) {
 		if p.imports("internal/turnbridge/turntest") {
 			t.Errorf("%s imports internal/turnbridge/turntest: the only clients of a bridge are browsers", p.rel())
 		}
-		if p.imports("internal/webpush/pushtest") {
-			t.Errorf("%s imports internal/webpush/pushtest: programs send to real push services", p.rel())
+		if p.imports("internal/node/webpush/pushtest") {
+			t.Errorf("%s imports internal/node/webpush/pushtest: programs send to real push services", p.rel())
 		}
 		if p.imports("cluster/clustertest") {
 			t.Errorf("%s imports cluster/clustertest: programs keep mailboxes on nodes", p.rel())

@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster"
-	"github.com/starling-swarm/starling/internal/backup"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/node/backup"
+	"github.com/starling-swarm/starling/internal/node/webgate"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/unixms"
-	"github.com/starling-swarm/starling/internal/webgate"
 )
 
 // behindHeader lists, in the response with a backup, the swarms whose copy may be behind.

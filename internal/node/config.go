@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/webgate"
+	"github.com/starling-swarm/starling/internal/node/webgate"
 )
 
 // Config is the configuration of one node. The YAML file, the environment (SWARMD_LISTEN_CLIENT) and the

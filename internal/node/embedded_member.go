@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/netfault"
-	"github.com/starling-swarm/starling/internal/webpush"
+	"github.com/starling-swarm/starling/internal/node/webpush"
 	"github.com/starling-swarm/starling/onionrouter"
 )
 

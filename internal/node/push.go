@@ -6,8 +6,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/starling-swarm/starling/internal/node/webpush"
 	"github.com/starling-swarm/starling/internal/pushwire"
-	"github.com/starling-swarm/starling/internal/webpush"
 )
 
 // Push configures the sending of push notifications, which a node does only while its cluster has a web endpoint.

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/webgate"
+	"github.com/starling-swarm/starling/internal/node/webgate"
 )
 
 // Status is one node's view of its cluster, for swarmd status, the status page and scripts. Times are Unix

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/directory"
-	"github.com/starling-swarm/starling/internal/webpush"
+	"github.com/starling-swarm/starling/internal/node/webpush"
 )
 
 // maxSocketPath is the longest socket path allowed. It fits in sockaddr_un with room to spare.

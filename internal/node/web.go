@@ -12,8 +12,8 @@ import (
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/node/webgate"
 	"github.com/starling-swarm/starling/internal/rpc"
-	"github.com/starling-swarm/starling/internal/webgate"
 )
 
 // webEndpoint runs the node's web endpoint, whose configuration can change while the node runs.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/webpush"
+	"github.com/starling-swarm/starling/internal/node/webpush"
 )
 
 // calm is how long the goroutines of a story have, in fake time, to end after it: libraries let probes and

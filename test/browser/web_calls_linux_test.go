@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/node/webgate"
 	"github.com/starling-swarm/starling/internal/testenv"
-	"github.com/starling-swarm/starling/internal/webgate"
 )
 
 // audioPackets is an expression for the audio packets that the newest connection has received.

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/starling-swarm/starling/internal/webapp"
+	"github.com/starling-swarm/starling/internal/node/webapp"
 )
 
 // A release is a copy of the app that a test can change.

@@ -16,9 +16,9 @@ import (
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/node/webapp"
+	"github.com/starling-swarm/starling/internal/node/webgate"
 	"github.com/starling-swarm/starling/internal/testenv"
-	"github.com/starling-swarm/starling/internal/webapp"
-	"github.com/starling-swarm/starling/internal/webgate"
 )
 
 var builtApp = flag.String("app", "", "test the web app in `DIR` instead of building it")

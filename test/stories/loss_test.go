@@ -10,9 +10,9 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/node/webpush/pushtest"
 	"github.com/starling-swarm/starling/internal/swarmtest"
 	"github.com/starling-swarm/starling/internal/testenv"
-	"github.com/starling-swarm/starling/internal/webpush/pushtest"
 )
 
 // loseFiles deletes files of the only node's mailbox store, once its log cannot replace them, and accepts the loss.

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/webpush/pushtest"
+	"github.com/starling-swarm/starling/internal/node/webpush/pushtest"
 )
 
 func TestPhoneNamesEachChatUnlessItWasReadElsewhere(t *testing.T) {

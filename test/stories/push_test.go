@@ -16,9 +16,9 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/node/webpush/pushtest"
 	"github.com/starling-swarm/starling/internal/swarmtest"
 	"github.com/starling-swarm/starling/internal/testenv"
-	"github.com/starling-swarm/starling/internal/webpush/pushtest"
 	"github.com/starling-swarm/starling/onionrouter"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/webpush"
+	"github.com/starling-swarm/starling/internal/node/webpush"
 )
 
 // pushHost is the host of the subscription that internal/subscribe makes.

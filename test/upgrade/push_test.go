@@ -13,10 +13,10 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/node/webgate"
+	"github.com/starling-swarm/starling/internal/node/webpush/pushtest"
 	"github.com/starling-swarm/starling/internal/swarmtest"
 	"github.com/starling-swarm/starling/internal/testenv"
-	"github.com/starling-swarm/starling/internal/webgate"
-	"github.com/starling-swarm/starling/internal/webpush/pushtest"
 )
 
 func TestEarlierClientNotifiesInGroupsOnly(t *testing.T) {

@@ -17,9 +17,9 @@ import (
 	"github.com/starling-swarm/starling/client/internal/rtc"
 	"github.com/starling-swarm/starling/internal/memnet"
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/node/webgate"
 	"github.com/starling-swarm/starling/internal/swarmtest"
 	"github.com/starling-swarm/starling/internal/testenv"
-	"github.com/starling-swarm/starling/internal/webgate"
 )
 
 const linkDelay = 40 * time.Millisecond

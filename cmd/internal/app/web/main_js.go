@@ -1,5 +1,5 @@
 // Command web is the web app's program: the client, the service and the graphical client's server, compiled to
-// WebAssembly for a Web Worker. Package internal/webapp builds it, together with the scripts in app.
+// WebAssembly for a Web Worker. Package internal/node/webapp builds it, together with the scripts in app.
 //
 // The worker (app/worker.js) provides the file system and the object host, whose methods this program calls to
 // report that it is ready or has failed. Pages then connect through message ports.

@@ -118,7 +118,7 @@ async function fetchCode() {
 }
 
 /**
- * Returns the program, with its data in its memory; see SplitModule in internal/webapp.
+ * Returns the program, with its data in its memory; see SplitModule in internal/node/webapp.
  * @param {WebAssembly.Imports} imports
  */
 async function load(imports) {

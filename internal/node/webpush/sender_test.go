@@ -22,11 +22,11 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/node/webpush"
+	"github.com/starling-swarm/starling/internal/node/webpush/pushtest"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/pushwire"
 	"github.com/starling-swarm/starling/internal/unixms"
-	"github.com/starling-swarm/starling/internal/webpush"
-	"github.com/starling-swarm/starling/internal/webpush/pushtest"
 )
 
 func must[T any](v T, err error) T {

@@ -22,7 +22,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/webpush"
+	"github.com/starling-swarm/starling/internal/node/webpush"
 )
 
 // Hosts for which the service has a certificate. Nothing looks them up: Network leads them to the mock.

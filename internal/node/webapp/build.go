@@ -50,7 +50,7 @@ func Source(ctx context.Context) (string, error) {
 	}
 	listed, _ := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", module).Output() // "" outside
 	_, thisFile, _, _ := runtime.Caller(0)
-	for _, root := range []string{string(bytes.TrimSpace(listed)), filepath.Join(thisFile, "..", "..", "..")} {
+	for _, root := range []string{string(bytes.TrimSpace(listed)), filepath.Join(thisFile, "..", "..", "..", "..")} {
 		if _, err := os.Stat(filepath.Join(root, programDir)); err == nil && filepath.IsAbs(root) {
 			return root, nil
 		}

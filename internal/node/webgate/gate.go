@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/webapp"
+	"github.com/starling-swarm/starling/internal/node/webapp"
 )
 
 // Env is the node around a Gate.
