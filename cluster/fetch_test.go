@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/testenv"
 	"github.com/starling-swarm/starling/internal/wire"
 	pb "github.com/starling-swarm/starling/proto/starling/v1"

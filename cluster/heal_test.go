@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/swarm"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 

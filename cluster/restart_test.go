@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/dirservice"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 

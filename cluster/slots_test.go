@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/swarm"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/testenv"
 )
 

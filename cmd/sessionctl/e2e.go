@@ -19,8 +19,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/junit"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/lab/scenario"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/scenario"
 	"github.com/starling-swarm/starling/internal/scratch"
 )
 

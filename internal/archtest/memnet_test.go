@@ -10,8 +10,8 @@ import (
 func TestOnlyTestsImportFakes(t *testing.T) {
 	for _, p := range load(t) {
 		simulates := p.is("internal/swarmtest") || p.is(parts+"/wan")
-		if !simulates && p.imports("internal/memnet") {
-			t.Errorf("%s imports internal/memnet: programs reach nodes through real sockets", p.rel())
+		if !simulates && p.imports("internal/lab/memnet") {
+			t.Errorf("%s imports internal/lab/memnet: programs reach nodes through real sockets", p.rel())
 		}
 		if p.imports("internal/hostile") {
 			t.Errorf("%s imports internal/hostile: only tests put a liar into a node", p.rel())

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
 )
 
 const testDelay = 40 * time.Millisecond

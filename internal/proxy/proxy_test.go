@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/proxy/proxytest"
 )
 

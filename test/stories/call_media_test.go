@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/client/callio"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/swarmtest"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-swarm/starling/internal/lab/scenario"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/scenario"
 	"github.com/starling-swarm/starling/internal/swarmtest"
 	"github.com/starling-swarm/starling/internal/testenv"
 )

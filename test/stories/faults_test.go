@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
+	"github.com/starling-swarm/starling/internal/lab/scenario"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/scenario"
 	"github.com/starling-swarm/starling/internal/swarmtest"
 	"github.com/starling-swarm/starling/internal/testenv"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/hostile"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/swarmtest"
 	"github.com/starling-swarm/starling/internal/testenv"

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/rtc"
 	"github.com/starling-swarm/starling/internal/browsercall"
 	"github.com/starling-swarm/starling/internal/callwire"
-	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/turnbridge/turntest"

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/client/internal/rtc"
-	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/node/webgate"
 	"github.com/starling-swarm/starling/internal/swarmtest"

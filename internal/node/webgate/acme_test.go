@@ -16,7 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/memnet"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
 )
 
 // refusingAuthority serves an ACME directory at https://ca.example that refuses every order, and counts them.

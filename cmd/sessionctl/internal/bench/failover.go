@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/testuser"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/lab/scenario"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/scenario"
 )
 
 // The roles that a node can have in a conversation. In a small cluster most nodes have several.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/lab/scenario"
 	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/scenario"
 )
 
 // vanishing cuts off the leader of the recipient's swarm, so that its connections stay open and silent. A sender
