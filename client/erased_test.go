@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // P7: a process that is killed at any write point while it erases leaves no erased seed on its disk.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestOtherBytesUnderTheKeyOfAFileDoNotSpoilIt(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
 
 // BenchmarkHistory measures, from the call of Approve on one device to what is there on the new one, with

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // withLimitedDevice plays a story in which Alice has a message from before she linked a device without history.

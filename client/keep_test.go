@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // wantFileFor checks that a recipient can first open a file shortly before a time has passed, and not long after.

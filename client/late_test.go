@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // TestTimerRunsFromWhenItIsStored writes a message that disappears after a minute, without a cluster for an

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // TestDocumentsMoveToTheNewKeyAfterRevocation: what a revoked device could open is written anew under a key

@@ -3,7 +3,7 @@ package client_test
 import (
 	"testing"
 
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestTombstoneIsDroppedOnceAllDevicesHaveFetched(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // TestRepairOfATruncatedStore wants as much from a store that was cut short as from one whose end is zeros.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // backedUpChunks restores a backup that a node makes, and returns how many chunks of the first photos it has.

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/clock"
 	"github.com/starling-swarm/starling/cluster/internal/swarm"
 	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // inFakeTime plays a test in a bubble, with three nodes that have one swarm, on a network in memory. clocks

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestFiveNodesFormAClusterAndStoreFromAnyReplica(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 var photosMB = flag.Int("photos", 2000, "megabytes of files in TestCostOfANodeWithManyFiles")

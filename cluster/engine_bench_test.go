@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // BenchmarkWritten stores mail that stays, from 64 clients, and reports what each replica writes to its disk

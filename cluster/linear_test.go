@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/mailstore/storetest"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // appended is what an attempt to append a commit met.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/directory"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // restoreFounder grows a cluster to the given number of nodes, and restores the founder from an image made when

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/lab/memnet"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // These tests have more mail than consensus digests at each snapshot.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/cellstream"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func leafNumbers(s *State) (out []uint32) {

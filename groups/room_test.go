@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // TestRemovalAlwaysFitsItsRequest: whoever is removed, however many leaf keys wait, and whatever the log

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/directory"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 

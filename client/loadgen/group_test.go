@@ -5,8 +5,8 @@ import (
 
 	"github.com/starling-swarm/starling/client/loadgen"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/swarmtest"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestGroupRunMeasuresEveryMember(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // TestFullDisk fills a small file system under a profile.

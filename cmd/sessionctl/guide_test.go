@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // codeLines returns the lines of a Markdown file's code blocks that are marked with one of the languages.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
 
 func TestInvitationLeadsIntoAPrivateCluster(t *testing.T) {

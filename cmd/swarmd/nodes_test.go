@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/cli"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // patience bounds every wait of these tests: nothing is expected to take that long, even on a busy machine.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
-	_ "github.com/starling-swarm/starling/internal/testenv" // fixes the seed of rapid
+	_ "github.com/starling-swarm/starling/internal/testkit/testenv" // fixes the seed of rapid
 )
 
 // Known answers of BIP39 (Trezor's published vectors for 256 bits).

@@ -11,7 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 

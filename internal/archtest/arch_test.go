@@ -302,3 +302,17 @@ func eachFile(t *testing.T, p pkg, names []string, do func(name string, f *ast.F
 		do(name, f, fset)
 	}
 }
+
+func TestSharedPackagesLieBelowTheParts(t *testing.T) {
+	for _, p := range load(t) {
+		if !under(p.rel(), "internal") || under(p.rel(), "internal/node", "internal/lab", "internal/testkit") {
+			continue
+		}
+		for _, imp := range p.Imports {
+			rest, ours := strings.CutPrefix(imp, module+"/")
+			if ours && under(rest, "client", "cluster", "onionrouter") && rest != "client/call" {
+				t.Errorf("%s imports %s: in internal, only node, lab and testkit lie above the parts", p.rel(), rest)
+			}
+		}
+	}
+}

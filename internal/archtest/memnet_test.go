@@ -9,12 +9,15 @@ import (
 
 func TestOnlyTestsImportFakes(t *testing.T) {
 	for _, p := range load(t) {
-		simulates := p.is("internal/swarmtest") || p.is(parts+"/wan")
+		simulates := p.is("internal/testkit/swarmtest") || p.is(parts+"/wan")
 		if !simulates && p.imports("internal/lab/memnet") {
 			t.Errorf("%s imports internal/lab/memnet: programs reach nodes through real sockets", p.rel())
 		}
-		if p.imports("internal/hostile") {
-			t.Errorf("%s imports internal/hostile: only tests put a liar into a node", p.rel())
+		if !under(p.rel(), "internal/testkit", "test") {
+			deny(t, p, "only tests use the test kit", module+"/internal/testkit/")
+		}
+		if p.imports("internal/testkit/hostile") {
+			t.Errorf("%s imports internal/testkit/hostile: only tests put a liar into a node", p.rel())
 		}
 		if p.imports("internal/turnbridge/turntest") {
 			t.Errorf("%s imports internal/turnbridge/turntest: the only clients of a bridge are browsers", p.rel())

@@ -11,9 +11,9 @@ import (
 func TestRandomTestsAreSeeded(t *testing.T) {
 	for _, p := range load(t) {
 		imports := slices.Concat(p.TestImports, p.XTestImports)
-		if slices.Contains(imports, "pgregory.net/rapid") && !p.is("internal/testenv") &&
-			!slices.Contains(imports, module+"/internal/testenv") {
-			t.Errorf("the tests of %s use rapid and do not import internal/testenv, so every run draws "+
+		if slices.Contains(imports, "pgregory.net/rapid") && !p.is("internal/testkit/testenv") &&
+			!slices.Contains(imports, module+"/internal/testkit/testenv") {
+			t.Errorf("the tests of %s use rapid and do not import internal/testkit/testenv, so every run draws "+
 				"other inputs: add a blank import", p.rel())
 		}
 		eachFile(t, p, slices.Concat(p.TestGoFiles, p.XTestGoFiles),

@@ -10,7 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	_ "github.com/starling-swarm/starling/internal/testenv" // fixes the seed of rapid
+	_ "github.com/starling-swarm/starling/internal/testkit/testenv" // fixes the seed of rapid
 )
 
 func TestTextRoundTrip(t *testing.T) {

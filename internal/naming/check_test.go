@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	_ "github.com/starling-swarm/starling/internal/testenv" // fixes the seed of rapid
+	_ "github.com/starling-swarm/starling/internal/testkit/testenv" // fixes the seed of rapid
 )
 
 func TestNamesThatPeopleHaveAreTaken(t *testing.T) {

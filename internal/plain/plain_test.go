@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "github.com/starling-swarm/starling/internal/testenv" // fixes the seed of rapid
+	_ "github.com/starling-swarm/starling/internal/testkit/testenv" // fixes the seed of rapid
 )
 
 // TestHiddenCharactersAreNotPassedThrough tries every character there is that a terminal acts on or that has no width.

@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
-	_ "github.com/starling-swarm/starling/internal/testenv" // fixes the seed
+	_ "github.com/starling-swarm/starling/internal/testkit/testenv" // fixes the seed
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 

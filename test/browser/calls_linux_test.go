@@ -18,7 +18,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/starling-swarm/starling/internal/media/speech"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // isolated reports whether the test runs in a network namespace of its own. Otherwise it runs the test there,

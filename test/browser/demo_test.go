@@ -3,7 +3,7 @@ package browser
 import (
 	"testing"
 
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestDemoOpensTwoPeople(t *testing.T) {

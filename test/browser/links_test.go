@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestLinkPreviewIsFetchedByTheSenderAlone(t *testing.T) {

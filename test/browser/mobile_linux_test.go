@@ -28,7 +28,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/node/webgate"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // A mobileSite is a cluster whose nodes have addresses of their own in the test's network namespace, and serve the web

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // foxSpeech gives Firefox a microphone that repeats a WAV file, since its fake one is a steady tone, and collects the

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 var engines = []string{"Chromium", "Firefox", "WebKit"}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/locale"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestWebAppsOwnScreensAreTranslatedAndAccessible(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // TestLostPhoneComesBackWithTheAddressAndThePhrase goes from the sign-up to the deletion of the account.

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/node/webgate"
 	"github.com/starling-swarm/starling/internal/ports"
-	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
 
 var webMode = flag.Bool("web", false, "open each user's page in the web app instead of sessionctl ui")

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/version"
 
 	"github.com/starling-swarm/starling/internal/directory"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestPhoneMovesToTheNewAddressWithItsHistory(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/node/webpush/pushtest"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // fakePushManager stands for the part of a browser that talks to its maker's push service. It asks the test for each

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 var systemdRoot = flag.String("systemd-root", "", "`DIR` with a Debian system, for TestServiceUnderSystemd")

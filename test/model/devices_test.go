@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/hostile"
+	"github.com/starling-swarm/starling/internal/testkit/hostile"
 )
 
 // A device is a profile and its process. While it is off, its Client is open but does not run, so that users

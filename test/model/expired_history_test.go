@@ -3,7 +3,7 @@ package model
 import (
 	"testing"
 
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // A script cannot stop a device between its link and the offer, so the history is sent separately.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 const soundHistory = `

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/hostile"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testkit/hostile"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 

@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestARM(t *testing.T) {

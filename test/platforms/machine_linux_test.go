@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 var emulate = flag.Bool("emulate", false, "run the programs for Windows under Wine, and those for ARM under qemu")

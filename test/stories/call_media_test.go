@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/client/callio"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/lab/memnet"
-	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
 
 // film returns an IVF file of about 400 kbit/s with a key frame each second, and the frames of one second.

@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/hostile"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/swarmtest"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/hostile"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // TestEveryLieOfOneNodeOnlyDelays has one storage node lie about each field of what clients read, while

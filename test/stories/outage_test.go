@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/swarmtest"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestDowntimeOfTheClusterIsNoSilenceOfADevice(t *testing.T) {

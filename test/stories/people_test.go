@@ -1,5 +1,5 @@
 // Package stories plays what people do, and what befalls them, with real nodes and clients in bubbles of fake
-// time (internal/swarmtest). The stories on real sockets are those of test/e2e.
+// time (internal/testkit/swarmtest). The stories on real sockets are those of test/e2e.
 package stories
 
 import (
@@ -10,7 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
 
 // patience bounds every wait, in fake time.

@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/node/webgate"
 	"github.com/starling-swarm/starling/internal/proxy/proxytest"
 	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
 
 type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-swarm/starling/client/call"
-	_ "github.com/starling-swarm/starling/internal/testenv"
+	_ "github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 var (

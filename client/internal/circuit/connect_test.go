@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/lab/memnet"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // created counts the create packets that all nodes have served.

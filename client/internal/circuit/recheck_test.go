@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/lab/memnet"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestRecheckEndsThePauseOfALongOutage(t *testing.T) {

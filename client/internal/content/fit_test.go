@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	_ "github.com/starling-swarm/starling/internal/testenv" // seeds the property tests
+	_ "github.com/starling-swarm/starling/internal/testkit/testenv" // seeds the property tests
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 

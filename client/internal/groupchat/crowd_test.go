@@ -8,7 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // TestDeviceInMoreGroupsThanItCanFollow gets the messages of all its groups, although it follows two at once,

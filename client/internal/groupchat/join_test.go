@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // TestMadeUpInvitationStopsNoJoin: a stranger who knows the group's ID sends one to somebody who has asked to

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/cluster/clustertest"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // TestGroupWithOwnKeys: everything that a group can do, with keys that the nodes tell apart.

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
-	_ "github.com/starling-swarm/starling/internal/testenv"
+	_ "github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // What people do in groups, in the words of the tests.

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // TestRepeatedUrgentKeysOfAMemberAreThrottled has a member say every ten minutes that a device of its was shut

@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // filledLog makes a log of several segments, in writes of several entries, and returns its directory and how

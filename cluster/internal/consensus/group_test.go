@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // never keeps followers from elections of their own.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/lab/memnet"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestFollowerCatchesUpOnASlowLine(t *testing.T) {

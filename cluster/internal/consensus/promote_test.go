@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/go-metrics"
 
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // slowDispatch delays Raft's main loop right after it has passed an entry to the followers.

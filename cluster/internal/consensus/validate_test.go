@@ -11,7 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus/liar"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // lie returns a liar in the place of a member, which is down or silent.

@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 	"pgregory.net/rapid"
 
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 var errCrashed = errors.New("crashed")

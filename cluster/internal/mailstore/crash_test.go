@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // TestMain lets the test binary be the process that is killed.

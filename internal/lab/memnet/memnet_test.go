@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/net/nettest"
 
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestStreamsKeepTheRulesOfNet(t *testing.T) {

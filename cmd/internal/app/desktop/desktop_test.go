@@ -22,7 +22,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/internal/media/wav"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestExecLineKeepsEveryPath(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 var writers = map[string]func(io.Writer, Conversation) error{"html": writeHTML, "md": writeMarkdown, "jsonl": writeJSON}

@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // TestMain makes the test's program a player, which copies its last argument to the one before.

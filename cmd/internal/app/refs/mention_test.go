@@ -8,7 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
-	_ "github.com/starling-swarm/starling/internal/testenv" // fixes the seed of rapid
+	_ "github.com/starling-swarm/starling/internal/testkit/testenv" // fixes the seed of rapid
 )
 
 func people(names ...string) (out []Named) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	proxies "github.com/starling-swarm/starling/internal/proxy"
-	"github.com/starling-swarm/starling/internal/testenv"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestPageMetadataIsRead(t *testing.T) {

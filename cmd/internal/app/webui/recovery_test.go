@@ -7,7 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
 
 func TestPhraseIsOfferedWhenTheServerHasLostTheKeys(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	earlierident "github.com/starling-swarm/starling/earlier/internal/ident"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
 
 // Bob has the earlier release, which is closed before it asks to rejoin. Alice, the admin, has a device of each release.

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	earlier "github.com/starling-swarm/starling/earlier/client"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
 
 // The earlier release joins an account that has renewed its data key, and later recovers it.

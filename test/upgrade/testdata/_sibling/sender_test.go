@@ -8,9 +8,9 @@ import (
 	"github.com/starling-swarm/starling/client"
 	earlier "github.com/starling-swarm/starling/earlier/client"
 	"github.com/starling-swarm/starling/earlier/internal/ident"
-	"github.com/starling-swarm/starling/internal/hostile"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/hostile"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
 
 // A person is an account's first device, which has the current release.

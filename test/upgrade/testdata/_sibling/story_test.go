@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/earlier/internal/directory"
 	"github.com/starling-swarm/starling/earlier/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
 
 func must(t *testing.T, err error) {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
 
 func ready(t *testing.T, w *swarmtest.World, i int) bool {
