@@ -19,8 +19,8 @@ func TestOnlyTestsImportFakes(t *testing.T) {
 		if p.imports("internal/testkit/hostile") {
 			t.Errorf("%s imports internal/testkit/hostile: only tests put a liar into a node", p.rel())
 		}
-		if p.imports("internal/turnbridge/turntest") {
-			t.Errorf("%s imports internal/turnbridge/turntest: the only clients of a bridge are browsers", p.rel())
+		if p.imports("internal/calling/turnbridge/turntest") {
+			t.Errorf("%s imports internal/calling/turnbridge/turntest: the only clients of a bridge are browsers", p.rel())
 		}
 		if p.imports("internal/node/webpush/pushtest") {
 			t.Errorf("%s imports internal/node/webpush/pushtest: programs send to real push services", p.rel())

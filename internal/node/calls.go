@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster"
-	"github.com/starling-swarm/starling/internal/callrelay"
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callrelay"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"

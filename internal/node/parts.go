@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster"
-	"github.com/starling-swarm/starling/internal/callrelay"
+	"github.com/starling-swarm/starling/internal/calling/callrelay"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"

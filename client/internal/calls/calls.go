@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/internal/account"
-	"github.com/starling-swarm/starling/internal/callrelay"
+	"github.com/starling-swarm/starling/internal/calling/callrelay"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/callstate"
 	"github.com/starling-swarm/starling/client/internal/rtc"
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/retry"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/callstate"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/client/internal/callsdp"
 	"github.com/starling-swarm/starling/client/internal/callstate"
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
 )

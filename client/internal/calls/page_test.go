@@ -12,12 +12,12 @@ import (
 
 	"github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/client/internal/rtc"
-	"github.com/starling-swarm/starling/internal/browsercall"
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/browsercall"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
+	"github.com/starling-swarm/starling/internal/calling/turnbridge/turntest"
 	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/turnbridge/turntest"
 )
 
 // A browser is the media of a phone in fake time: the client's own WebRTC, on a TURN client.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/call"
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/call"
-	"github.com/starling-swarm/starling/internal/callrelay"
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callrelay"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/client/internal/callstate"
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )

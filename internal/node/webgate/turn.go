@@ -9,10 +9,10 @@ import (
 	"net"
 	"strings"
 
+	"github.com/starling-swarm/starling/internal/calling/turnbridge"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/machinenet"
-	"github.com/starling-swarm/starling/internal/turnbridge"
 )
 
 // A turnListener lets HTTP and TURN share a port, so that calls pass wherever HTTPS does.

@@ -6,7 +6,7 @@ import (
 
 	calls "github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
-	"github.com/starling-swarm/starling/internal/browsercall"
+	"github.com/starling-swarm/starling/internal/calling/browsercall"
 )
 
 // pageMedia terminates a call's WebRTC in a tab.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/pion/stun/v4"
 
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
+	"github.com/starling-swarm/starling/internal/calling/turnbridge"
 	"github.com/starling-swarm/starling/internal/notify"
-	"github.com/starling-swarm/starling/internal/turnbridge"
 )
 
 // A Client is one socket of a browser.

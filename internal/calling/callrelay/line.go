@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/retry"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
 	"github.com/starling-swarm/starling/internal/directory"
 )
 

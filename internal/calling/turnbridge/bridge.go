@@ -13,7 +13,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
 )
 
 // A browser that restarts ICE needs new credentials on both sides. The peer need not know: the tunnel has not

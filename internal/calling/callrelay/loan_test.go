@@ -11,8 +11,8 @@ import (
 
 	"github.com/pion/stun/v4"
 
-	"github.com/starling-swarm/starling/internal/callwire"
-	"github.com/starling-swarm/starling/internal/turnbridge/turntest"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
+	"github.com/starling-swarm/starling/internal/calling/turnbridge/turntest"
 )
 
 // A lender is the client of a phone, whose relay runs a tunnel to bob.

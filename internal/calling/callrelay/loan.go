@@ -7,8 +7,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/callwire"
-	"github.com/starling-swarm/starling/internal/turnbridge"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
+	"github.com/starling-swarm/starling/internal/calling/turnbridge"
 )
 
 const (

@@ -3,7 +3,7 @@ package browsercall
 import (
 	"time"
 
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
 )
 
 // Deadlines for a page that has stopped sending.

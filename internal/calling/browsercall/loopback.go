@@ -12,10 +12,10 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/starling-swarm/starling/client/call"
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
+	"github.com/starling-swarm/starling/internal/calling/turnbridge"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/machinenet"
-	"github.com/starling-swarm/starling/internal/turnbridge"
 )
 
 // maxConnections allows one for each interface and address family of a machine.

@@ -12,11 +12,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
+	"github.com/starling-swarm/starling/internal/calling/turnbridge"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
-	"github.com/starling-swarm/starling/internal/turnbridge"
 )
 
 // idleAfter is how long an allocation, a trunk or a TLS connection lasts without an authentic datagram.

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/pion/stun/v4"
 	"golang.org/x/time/rate"
 
-	"github.com/starling-swarm/starling/internal/callwire"
+	"github.com/starling-swarm/starling/internal/calling/callwire"
 )
 
 const (
