@@ -12,12 +12,12 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/dirservice"
 	"github.com/starling-swarm/starling/cluster/internal/swarm"
-	"github.com/starling-swarm/starling/internal/cellstream"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/transport/cellstream"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/internal/wire"
 	pb "github.com/starling-swarm/starling/proto/starling/v1"

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/cellstream"
+	"github.com/starling-swarm/starling/internal/transport/cellstream"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"github.com/starling-swarm/starling/internal/cellstream"
+	"github.com/starling-swarm/starling/internal/transport/cellstream"
 )
 
 // errEnded is the status with which every circuit ends for its neighbours. A bad key, a replay, a limit, an

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/cellstream"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/transport/cellstream"
 )
 
 // Circuits between two nodes share a link, which the first circuit dials. A circuit that gets no link in time

@@ -5,8 +5,8 @@ import (
 	"crypto/rand"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/cellstream"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/transport/cellstream"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 

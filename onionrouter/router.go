@@ -4,7 +4,7 @@
 //
 // New validates a Config and loads the onion keys and the replay set. Run rotates the keys, and closes all
 // circuits when its context ends. RegisterClient and RegisterPeer register the gRPC stream of cells
-// (internal/cellstream) on the two listeners, and TakeLink accepts the connections that circuits between
+// (internal/transport/cellstream) on the two listeners, and TakeLink accepts the connections that circuits between
 // nodes share. The node publishes OnionKeys in the directory.
 //
 // A relay keeps no log of circuits. On any failure its neighbours see the stream end with one constant

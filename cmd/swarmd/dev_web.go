@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/node/webapp"
 	"github.com/starling-swarm/starling/internal/node/webgate"
-	"github.com/starling-swarm/starling/internal/ports"
+	"github.com/starling-swarm/starling/internal/transport/ports"
 )
 
 // devWebNodes is the number of nodes that accept browsers. The first also serves the app.

@@ -41,13 +41,13 @@ func TestClientsAndNodesReachTheNetworkThroughMachinenet(t *testing.T) {
 	}
 	for _, p := range load(t) {
 		if !under(p.rel(), "client", "cluster", "onionrouter", "internal") ||
-			under(p.rel(), "internal/machinenet", "internal/ports") {
+			under(p.rel(), "internal/transport/machinenet", "internal/transport/ports") {
 			continue
 		}
 		eachFile(t, p, p.GoFiles, func(name string, f *ast.File, fset *token.FileSet) {
 			ast.Inspect(f, func(n ast.Node) bool {
 				if use := nameOf(n); direct.MatchString(use) && !allowed[p.rel()+"/"+name+" "+use] {
-					t.Errorf("%s: %s reaches the machine's network from fake time: use internal/machinenet",
+					t.Errorf("%s: %s reaches the machine's network from fake time: use internal/transport/machinenet",
 						fset.Position(n.Pos()), use)
 				}
 				return true

@@ -18,7 +18,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/machinenet"
+	"github.com/starling-swarm/starling/internal/transport/machinenet"
 )
 
 // ErrCut is returned by a dial while the node is cut off.

@@ -19,8 +19,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/node/webpush"
-	"github.com/starling-swarm/starling/internal/ports"
 	"github.com/starling-swarm/starling/internal/scratch"
+	"github.com/starling-swarm/starling/internal/transport/ports"
 	"github.com/starling-swarm/starling/onionrouter"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/machinenet"
+	"github.com/starling-swarm/starling/internal/transport/machinenet"
 )
 
 // hairpinTimeout is how long a machine waits for a connection to its own public address.

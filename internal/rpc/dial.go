@@ -15,9 +15,9 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/machinenet"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/proxy"
+	"github.com/starling-swarm/starling/internal/transport/machinenet"
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/node/webgate"
-	"github.com/starling-swarm/starling/internal/ports"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/transport/ports"
 )
 
 var webMode = flag.Bool("web", false, "open each user's page in the web app instead of sessionctl ui")

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/admission"
-	"github.com/starling-swarm/starling/internal/cellstream"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/transport/cellstream"
 )
 
 // Identity is what a client presents to the guards of a cluster that requires invitations.

@@ -9,11 +9,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/cellstream"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/transport/cellstream"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 	"github.com/starling-swarm/starling/onionrouter/paths"
 )

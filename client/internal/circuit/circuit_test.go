@@ -12,10 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/cellstream"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	"github.com/starling-swarm/starling/internal/transport/cellstream"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 	"github.com/starling-swarm/starling/onionrouter/paths"
 )

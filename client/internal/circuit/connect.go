@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/machinenet"
 	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/transport/machinenet"
 )
 
 // Silence alone proves nothing about a guard: the client's own line may be down or slow. No node is therefore

@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/netip"
 
-	"github.com/starling-swarm/starling/internal/machinenet"
+	"github.com/starling-swarm/starling/internal/transport/machinenet"
 )
 
 // memberlist knows one address for each member, and a member with both address families announces its IPv4 address.

@@ -25,9 +25,9 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/machinenet"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/safefile"
+	"github.com/starling-swarm/starling/internal/transport/machinenet"
 )
 
 const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"

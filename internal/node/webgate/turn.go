@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/calling/turnbridge"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/machinenet"
+	"github.com/starling-swarm/starling/internal/transport/machinenet"
 )
 
 // A turnListener lets HTTP and TURN share a port, so that calls pass wherever HTTPS does.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/machinenet"
+	"github.com/starling-swarm/starling/internal/transport/machinenet"
 )
 
 // knownHosts are the push services of Safari, Chrome, other builds of Chromium, Firefox and Edge.

@@ -3,7 +3,7 @@ package testenv
 import (
 	"testing"
 
-	"github.com/starling-swarm/starling/internal/ports"
+	"github.com/starling-swarm/starling/internal/transport/ports"
 )
 
 // Ports returns the first of n consecutive free loopback ports. No other test, in this process or another,

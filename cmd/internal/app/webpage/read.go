@@ -18,9 +18,9 @@ import (
 	"golang.org/x/net/html/charset"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/machinenet"
 	"github.com/starling-swarm/starling/internal/media"
 	"github.com/starling-swarm/starling/internal/proxy"
+	"github.com/starling-swarm/starling/internal/transport/machinenet"
 )
 
 // Limits of a fetch.

@@ -10,7 +10,8 @@ git -C "$root" archive "$1" | tar -x -C "$2"
 cd "$2"
 
 # Protobuf types, the gRPC codec and SQLite's VFS have global names. Share the first two, and rename the third.
-find . -name '*.go' -exec sed -i -E -e "s#\"$module/#&earlier/#" -e 's#/earlier/(proto|internal/cellstream)#/\1#' {} +
+find . -name '*.go' -exec sed -i -E -e "s#\"$module/#&earlier/#" -e 's#/earlier/proto#/proto#' \
+  -e 's#/earlier/internal/(transport/)?cellstream#/internal/transport/cellstream#' {} +
 sed -i 's/vfsName = "starling"/vfsName = "earlier"/' client/internal/store/pages.go
 
 cp "$root/go.mod" "$root/go.sum" .
