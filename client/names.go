@@ -4,7 +4,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/input"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 // Aliases for the types in this package's API, for programs outside this module.

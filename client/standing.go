@@ -5,7 +5,7 @@ import (
 	"encoding/hex"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // Standing is an account's entry in the operator's list of users, as one node reports it.

@@ -20,8 +20,8 @@ import (
 
 	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/plain"
 	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // Item is one event of a log. The bot skips an Item that has no conversation.

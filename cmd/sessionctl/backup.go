@@ -18,8 +18,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/safefile"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 func (a *app) exportCommand() *cobra.Command {

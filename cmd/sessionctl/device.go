@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/terminal"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/input"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 func (a *app) deviceCommand() *cobra.Command {

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
-	"github.com/starling-swarm/starling/internal/input"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 func (a *app) inviteCommand() *cobra.Command {

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // earlierClients is the caveat of revoking the first key.

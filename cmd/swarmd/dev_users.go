@@ -12,7 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // devUsers creates sessionctl profiles whose accounts know each other by the profiles' names. It runs

@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
-	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 func (a *app) limitCommand() *cobra.Command {

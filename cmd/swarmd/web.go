@@ -18,9 +18,9 @@ import (
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/node/webapp"
 	"github.com/starling-swarm/starling/internal/node/webgate"
-	"github.com/starling-swarm/starling/internal/plain"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/safefile"
+	"github.com/starling-swarm/starling/internal/text/plain"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/node/webgate"
-	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // checkWeb connects to the web endpoints of all nodes as a browser would, and adds the results to s. It returns notes

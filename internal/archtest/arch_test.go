@@ -101,7 +101,7 @@ var (
 		"onionrouter/paths", "devicesync", "groups", "client/internal/content", "internal/naming",
 		"internal/username", "client/internal/callsdp", "client/internal/catalog", "client/internal/membership",
 		"client/internal/succession",
-		"internal/plain", "internal/sealedfile", "internal/calling/callwire", "internal/admission", "internal/pushwire",
+		"internal/text/plain", "internal/sealedfile", "internal/calling/callwire", "internal/admission", "internal/pushwire",
 	}
 	clocks = []string{"time.Now", "time.Sleep", "time.After", "time.NewTimer", "time.NewTicker", "time.Tick",
 		"time.Since", "time.Until"}

@@ -144,7 +144,7 @@ func TestRenderKnowsNothingOfStarling(t *testing.T) {
 			continue
 		}
 		for _, imp := range p.Imports {
-			if rest, ours := strings.CutPrefix(imp, module+"/"); ours && rest != "internal/plain" {
+			if rest, ours := strings.CutPrefix(imp, module+"/"); ours && rest != "internal/text/plain" {
 				t.Errorf("%s imports %s: it makes text safe and aligned, whatever the text is about", p.rel(),
 					rest)
 			}

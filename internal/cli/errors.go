@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // Exit codes of both commands. swarmd gives 4 and 7 its own meaning (ExitNewerData, ExitDisk).

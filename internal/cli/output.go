@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // Output is the writer through which a command prints all text, whether to a terminal, a pipe or a file.

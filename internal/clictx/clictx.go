@@ -28,8 +28,8 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/safefile"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 // Version is the version of contexts.json.

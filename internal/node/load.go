@@ -16,8 +16,8 @@ import (
 	"github.com/knadh/koanf/v2"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/input"
-	"github.com/starling-swarm/starling/internal/yamlfile"
+	"github.com/starling-swarm/starling/internal/text/input"
+	"github.com/starling-swarm/starling/internal/text/yamlfile"
 )
 
 // EnvPrefix is the prefix of the environment variables that a node reads.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/node/webgate"
-	"github.com/starling-swarm/starling/internal/yamlfile"
+	"github.com/starling-swarm/starling/internal/text/yamlfile"
 )
 
 // WithWeb returns the configuration file at path with its web settings replaced by web. Other settings and their

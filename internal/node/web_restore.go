@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/internal/directory"
-	"github.com/starling-swarm/starling/internal/input"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 // lostWebFile, in the data directory, holds the address of the web endpoint that a cluster had before a restore,

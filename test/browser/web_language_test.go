@@ -7,9 +7,9 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/starling-swarm/starling/internal/locale"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	"github.com/starling-swarm/starling/internal/text/locale"
 )
 
 func TestWebAppsOwnScreensAreTranslatedAndAccessible(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/grind"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 // lockedKey is the file name of a password-protected master key. Layout: docs/formats.md, section 10.

@@ -22,8 +22,8 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/licenses"
-	"github.com/starling-swarm/starling/internal/locale"
 	"github.com/starling-swarm/starling/internal/safefile"
+	"github.com/starling-swarm/starling/internal/text/locale"
 )
 
 // Places in the source tree.
@@ -31,7 +31,7 @@ const (
 	module     = "github.com/starling-swarm/starling"
 	programDir = "cmd/internal/app/web"
 	pageDir    = "cmd/internal/app/webui/static"
-	localeDir  = "internal/locale"
+	localeDir  = "internal/text/locale"
 )
 
 const brotliSuffix = ".br"

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/input"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 // maxPEM bounds a file of certificates or keys.

@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // A Unit is the file with which the system starts a profile's daemon at login.

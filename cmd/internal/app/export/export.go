@@ -29,8 +29,8 @@ import (
 	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/plain"
 	"github.com/starling-swarm/starling/internal/safefile"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // Conversation is the content of an export.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/internal/app/picture"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/input"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 // A Process is the process in which a command was typed.

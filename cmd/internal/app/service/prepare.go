@@ -13,10 +13,10 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/media"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/scratch"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 // A ConsentError is returned to a user interface instead of sending files whose metadata cannot be removed. If

@@ -12,8 +12,8 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/plain"
 	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // kindOf returns how a file is presented: as a picture, voice, audio, video or file. It rests on what the sender

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
-	"github.com/starling-swarm/starling/internal/locale"
+	"github.com/starling-swarm/starling/internal/text/locale"
 )
 
 // msg marks the ID of a message that is translated later, so that the catalog's test finds it.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/webpage"
-	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // Styles are marks in a message's plain text, so every client can show it: *bold*, _italic_, ~struck~, `code`

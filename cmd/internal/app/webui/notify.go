@@ -7,7 +7,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	calls "github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/plain"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // A notification is shown by a tab that has the permission, because a click then raises that tab, and otherwise by

@@ -4,8 +4,8 @@ import (
 	"github.com/makiuchi-d/gozxing"
 	"github.com/makiuchi-d/gozxing/qrcode"
 
-	"github.com/starling-swarm/starling/internal/input"
 	"github.com/starling-swarm/starling/internal/media"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 // Limits of a camera's frame.

@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/session"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/locale"
+	"github.com/starling-swarm/starling/internal/text/locale"
 )
 
 type fixedAddr struct{ net.Listener }

@@ -11,7 +11,7 @@ import (
 	"charm.land/lipgloss/v2"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/yamlfile"
+	"github.com/starling-swarm/starling/internal/text/yamlfile"
 )
 
 // config is the content of chat.yaml.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/contain"
-	"github.com/starling-swarm/starling/internal/plain"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 func TestAnyTextFitsTheScreen(t *testing.T) {

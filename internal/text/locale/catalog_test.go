@@ -25,8 +25,8 @@ import (
 var update = flag.Bool("update", false, "add new messages to en.json, remove unused ones, and sort all files")
 
 const (
-	webui  = "../../cmd/internal/app/webui/"
-	webApp = "../../cmd/internal/app/web/app/"
+	webui  = "../../../cmd/internal/app/webui/"
+	webApp = "../../../cmd/internal/app/web/app/"
 )
 
 func must(t *testing.T, err error) {
@@ -233,7 +233,7 @@ func TestCatalogsHaveExactlyTheMessagesInUse(t *testing.T) {
 		if *update {
 			must(t, os.WriteFile(fileOf(tag), encode(c), 0o644))
 		} else if written, _ := os.ReadFile(fileOf(tag)); !bytes.Equal(written, encode(c)) {
-			t.Errorf("%s is not sorted: run go test ./internal/locale -update", fileOf(tag))
+			t.Errorf("%s is not sorted: run go test ./internal/text/locale -update", fileOf(tag))
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/input"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 // Limits of a file.
