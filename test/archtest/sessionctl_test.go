@@ -83,8 +83,8 @@ func TestSessionctlPartsPointDown(t *testing.T) {
 var usesClient = map[string]string{
 	"init.go": "creates a profile", "restore.go": "creates a profile", "device_link.go": "creates a profile",
 	"welcome.go": "creates a profile", "profile.go": "needs the profile alone",
-	"backup.go":   "needs the profile alone",
-	"password.go": "needs the profile alone", "repair.go": "needs the profile alone",
+	"profile_export.go": "needs the profile alone",
+	"password.go":       "needs the profile alone", "repair.go": "needs the profile alone",
 	"recovery.go":       "handles the recovery phrase, which is never a parameter",
 	"account_delete.go": "handles the recovery phrase, and removes the profile",
 	"listen.go":         "runs until stopped", "chat.go": "runs until stopped", "chat_plain.go": "runs until stopped",
