@@ -2,12 +2,10 @@ package groupchat
 
 import (
 	"context"
-	"encoding/binary"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -112,34 +110,28 @@ func (w *worker) keepUnfetched(ctx context.Context, s *groups.State, place *plac
 	return nil
 }
 
-// markCurrent records when this device last had all of a group's messages.
-func markCurrent(tx *store.Tx, id ident.GroupID, at unixms.Time) {
-	tx.SetGroupTask(store.GroupTask{Group: id, Kind: taskCurrent, Due: store.Held,
-		Note: binary.BigEndian.AppendUint64(nil, uint64(at))})
-}
-
-// lastCurrent returns the time that markCurrent has recorded, or 0.
+// lastCurrent returns the note of markerCurrent, or 0.
 func lastCurrent(tx *store.Tx, id ident.GroupID) unixms.Time {
-	e, _ := tx.GroupTask(id, taskCurrent)
-	return unixms.Time(devicesync.AsUint(e.Note))
+	at, _ := markerCurrent.Note(tx, id)
+	return at
 }
 
-// currentPrecision is how old the record of markCurrent may get, so that not every sync writes it.
+// currentPrecision is the age up to which markerCurrent is kept, so that not every sync writes it.
 const currentPrecision = time.Hour
 
 // caughtUp records that this device has read a group's mailbox to its end. If it had not done so for longer
 // than the nodes keep messages, it notifies the user.
 func (w *worker) caughtUp() error {
 	return w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
-		e, ok := tx.GroupTask(g.ID, taskCurrent)
-		last := unixms.Time(devicesync.AsUint(e.Note)).Time()
+		at, ok := markerCurrent.Note(tx, g.ID)
+		last := at.Time()
 		if !ok || !g.opens() || fx.Now.Sub(last) < currentPrecision {
 			return
 		}
 		if oldest := fx.Now.Add(-w.c.core.LongKeep()); last.Before(oldest) {
 			w.c.noticeMissed(fx, g, last, oldest)
 		}
-		markCurrent(tx, g.ID, unixms.Of(fx.Now))
+		markerCurrent.SetNote(tx, g.ID, store.Held, unixms.Of(fx.Now))
 		w.c.tellAbandoned(tx, fx, g)
 	})
 }

@@ -333,7 +333,7 @@ func (a *answers) returns(tx *store.Tx, g *group) error {
 		}
 		a.w.c.grantSinceRecovery(tx, g, ask.Account, ask.At.Time()) // if the approval came before approveRejoins
 		// An earlier readmission may have used up the task.
-		tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskBack + ask.Account.String(), Due: store.Held})
+		markerBack.For(ask.Account).Set(tx, g.ID, store.Held)
 		for _, ch := range []groups.Change{remove, add} {
 			if _, err := a.w.c.queuePending(tx, g.ID, wantChange(ch)); err != nil {
 				return err

@@ -8,7 +8,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
@@ -59,11 +58,6 @@ func (w *worker) commitChange(ctx context.Context, t *attempt) error {
 	return nil
 }
 
-// markQuiet records that a generation has just begun. Its first message drops the marker.
-func markQuiet(tx *store.Tx, id ident.GroupID) {
-	tx.SetGroupTask(store.GroupTask{Group: id, Kind: taskQuiet, Due: store.Held})
-}
-
 // confirmQuiet reports whether the current generation has no messages, including any that the nodes have not
 // pushed yet.
 func (w *worker) confirmQuiet(ctx context.Context) (quiet bool, err error) {
@@ -73,7 +67,7 @@ func (w *worker) confirmQuiet(ctx context.Context) (quiet bool, err error) {
 		if err != nil {
 			return err
 		}
-		_, quiet = tx.GroupTask(w.id, taskQuiet)
+		quiet = markerQuiet.Has(tx, w.id)
 		alone = g.state != nil && len(g.state.Members()) == 1 && !w.c.core.Keys.ManyDevices()
 		return nil
 	}

@@ -119,7 +119,7 @@ func (c *Groups) found(ctx context.Context, genesis *groups.Genesis, info groups
 			return err
 		}
 		c.announceKeys(tx, g)
-		markQuiet(tx, id)
+		markerQuiet.Set(tx, id, store.Held)
 		return then(tx, fx, g)
 	})
 }

@@ -170,7 +170,7 @@ func (w *worker) end(e envelope.Envelope, how membership.Phase) error {
 // committed updates the documents and schedules after a commit was applied.
 func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *group, b before) error {
 	if b.Generation != g.state.Generation() {
-		markQuiet(tx, g.ID)
+		markerQuiet.Set(tx, g.ID, store.Held)
 		c.countLate(tx, fx, g)
 		c.scheduleRekey(tx, g)
 	}

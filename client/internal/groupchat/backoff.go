@@ -85,7 +85,7 @@ func (c *Groups) noteCause(tx *store.Tx, fx *core.Effects, ch store.GroupChange,
 	}
 	// Do not wake the worker, which must back off.
 	fx.Emit(core.Event{Kind: core.EventGroup, Group: &ch.Group})
-	_, restored := tx.GroupTask(ch.Group, taskCompare) // the nodes may lack the commits that ch follows
+	restored := taskCompare.Has(tx, ch.Group) // the nodes may lack the commits that ch follows
 	if _, forGood := refusal(cause); forGood && !restored {
 		w, err := decodePending(ch.Want)
 		if err != nil {

@@ -85,7 +85,7 @@ func (c *Groups) reseal(tx *store.Tx, g *group, leg *store.Delivery, checked boo
 
 // storeOf returns the operation that stores a sealed message.
 func (c *Groups) storeOf(tx *store.Tx, g *group, leg store.Delivery) envelope.Store {
-	tx.DropGroupTasks(g.ID, taskQuiet) // the message may be stored long before it is read back
+	markerQuiet.Drop(tx, g.ID) // the message may be stored long before it is read back
 	generation := g.state.Generation()
 	put := envelope.Store{Namespace: envelope.GroupMail, TTL: c.core.LongTTL(), IfGeneration: &generation,
 		Body: leg.Sealed}

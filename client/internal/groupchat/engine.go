@@ -51,6 +51,7 @@ type Groups struct {
 	in        *inbox.Inbox
 	out       *outbox.Outbox
 	scheduler scheduler
+	rules     map[string]taskRule // by kind
 
 	known map[ident.GroupID]*group // cache of the store; cleared when a transaction fails
 
@@ -81,6 +82,8 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 			held: map[ident.GroupID]*lease{}},
 		waiters: map[int64]int{}, failures: map[int64]error{}, failed: make(chan error, 1)}
 	e.scheduler.init()
+	e.rules = map[string]taskRule{}
+	e.Register(e.tasks())
 	in.OnCopy(account.CopyGroup, e.applyOwnCopy)
 	in.OnMail((*bodyv1.Body_GroupReturn)(nil), e.applyRejoin)
 	in.OnMail((*bodyv1.Body_GroupInvitation)(nil), e.handleInvitationMail)

@@ -48,7 +48,7 @@ func (c *Groups) enter(tx *store.Tx, fx *core.Effects, g *group, s *groups.State
 
 	me, now := s.Member(c.core.Me), c.core.NowMS()
 	if a, ok := g.record.Attempts[me.Sign]; ok && a.Exposed(c.local(tx, g)) && me.LeafNumber == firstLeaf {
-		c.replaceLeaf(tx, g.ID, firstLeaf, 0, knownLeafNote(firstLeaf))
+		c.replaceLeaf(tx, g.ID, firstLeaf, 0, new(uint32(firstLeaf)))
 	}
 	g.record.Grant(me.Joined, me.Sign, now)
 	if have, _ := c.standing(g.ID); have != (devicesync.Standing{Status: devicesync.GroupJoined, Joined: me.Joined}) {
@@ -100,8 +100,11 @@ func (c *Groups) eraseKeys(tx *store.Tx, g *group) error {
 
 // stopWork drops the tasks and links of a member, and fails its pending changes.
 func (c *Groups) stopWork(tx *store.Tx, g *group) {
-	tx.DropGroupTasks(g.ID, taskAnswer, taskJudge, taskLeaf, taskUrgent, taskRekey, taskReinvite, taskRest, taskErase,
-		taskCompare, taskRedo, taskLost, taskWatch, taskTakeOver)
+	for kind, rule := range c.rules {
+		if rule.needsKeys {
+			tx.DropGroupTasks(g.ID, kind)
+		}
+	}
 	for _, l := range tx.GroupLinks(g.ID) {
 		tx.DropGroupLink(g.ID, l.Serial)
 	}

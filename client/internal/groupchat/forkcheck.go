@@ -21,10 +21,8 @@ import (
 // with this device, the user is notified once that the sender is faulty. A warning is rechecked until the
 // replicas agree with this device.
 
-const (
-	logWitnesses = 3 // replicas queried for the log
-	taskDoubted  = "doubted/"
-)
+// logWitnesses is the number of replicas that are queried for the log.
+const logWitnesses = 3
 
 var errOtherLog = fault.New(fault.Unavailable, "follow group",
 	"the nodes return a group log that differs from this device's")
@@ -122,12 +120,11 @@ func (w *worker) checkFork(ctx context.Context, e envelope.Envelope,
 	}
 	return false, w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
 		if w.c.core.SuspectsRestore(tx) { // the sender has lost commits, and finds that out itself
-			w.c.setTask(tx, g.ID, taskDoubted+m.Sender.String(), noiseRest, nil)
+			markerDoubted.For(m.Sender).Set(tx, g.ID, w.c.after(noiseRest))
 			w.c.WakeScheduler()
 			return
 		}
-		tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskDoubted + m.Sender.String(),
-			Due: store.Held})
+		markerDoubted.For(m.Sender).Set(tx, g.ID, store.Held)
 		w.c.emitNotice(fx, g, w.c.people.Name(tx, m.Sender)+
 			" writes with a different group log, but the nodes agree with this device: either the cluster was "+
 			"restored from a copy, or one of that member's devices has a fault. Its further claims about the "+
@@ -138,7 +135,7 @@ func (w *worker) checkFork(ctx context.Context, e envelope.Envelope,
 // doubted reports whether a member was found to be faulty.
 func (w *worker) doubted(id ident.AccountID) (yes bool) {
 	w.c.core.View(func(tx *store.Tx) error {
-		_, yes = tx.GroupTask(w.id, taskDoubted+id.String())
+		yes = markerDoubted.For(id).Has(tx, w.id)
 		return nil
 	})
 	return yes

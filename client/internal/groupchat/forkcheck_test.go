@@ -384,7 +384,7 @@ func (d *device) sayAhead(ctx context.Context, t testing.TB, id ident.GroupID, c
 func (d *device) doubted(id ident.GroupID) (n int) {
 	d.core.View(func(tx *store.Tx) error {
 		for _, e := range tx.GroupTasks() {
-			if e.Group == id && strings.HasPrefix(e.Kind, taskDoubted) {
+			if e.Group == id && strings.HasPrefix(e.Kind, markerDoubted.Kind) {
 				n++
 			}
 		}

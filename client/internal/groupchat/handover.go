@@ -92,9 +92,9 @@ func (c *Groups) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms
 			c.changed(fx, cp.Group)
 		}
 	case cp.Kind == account.GroupAsk && here:
-		c.setTask(tx, cp.Group, taskAnswer, retry.Jitter(0, c.core.Tunables.GroupAnswer), nil)
+		taskAnswer.Set(tx, cp.Group, c.after(retry.Jitter(0, c.core.Tunables.GroupAnswer)))
 	case cp.Kind == account.GroupHandover && here:
-		tx.DropGroupTasks(cp.Group, taskAnswer) // another device answered first
+		taskAnswer.Drop(tx, cp.Group) // another device answered first
 		switch err := g.state.TakeHandover(cp.Body); {
 		case errors.Is(err, fault.Stale):
 			// It may belong to a later membership whose first commit this device has not read yet.
@@ -128,9 +128,9 @@ func (c *Groups) takeHandovers(tx *store.Tx, g *group) {
 }
 
 // answerDevice hands the keys of a group over to a device that asked.
-func (c *Groups) answerDevice(e store.GroupTask) error {
+func (c *Groups) answerDevice(_ context.Context, e store.GroupTask) error {
 	return c.task(e, func(tx *store.Tx, g *group) error {
-		tx.DropGroupTasks(e.Group, taskAnswer)
+		taskAnswer.Drop(tx, e.Group)
 		if g.opens() {
 			c.addHandover(tx, g)
 		}

@@ -47,7 +47,7 @@ func (c *Groups) reinvite(ctx context.Context, e store.GroupTask) error {
 		return err
 	}
 	return c.task(e, func(tx *store.Tx, g *group) error {
-		tx.DropGroupTasks(g.ID, taskReinvite)
+		taskReinvite.Drop(tx, g.ID)
 		if !g.admin() {
 			return tx.Err()
 		}

@@ -192,7 +192,7 @@ func (c *Groups) useLink(tx *store.Tx, fx *core.Effects, g *group, link membersh
 			return err
 		}
 		if g.awaitsWelcome() { // otherwise the first request is still to come
-			c.setReturnTask(tx, g, taskReturn, 0)
+			c.scheduleReturn(tx, g, 0)
 		}
 	case Joined:
 	default:

@@ -52,7 +52,7 @@ func (c *Groups) review(ctx context.Context, e store.GroupTask) error {
 	return c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := c.get(tx, e.Group)
 		if err != nil {
-			tx.DropGroupTasks(e.Group, taskLook)
+			taskLook.Drop(tx, e.Group)
 			return orNoGroup(err)
 		}
 		return c.reviewed(tx, fx, g, actions)
@@ -75,7 +75,7 @@ func (c *Groups) reviewed(tx *store.Tx, fx *core.Effects, g *group, actions []me
 	}
 	a, looks := g.due(membership.Look)
 	if _, withdraws := g.due(membership.Withdraw); looks && !withdraws {
-		c.setTask(tx, g.ID, taskLook, min(max(now.Sub(a.Touched), time.Minute), groupDay), nil)
+		taskLook.Set(tx, g.ID, c.after(min(max(now.Sub(a.Touched), time.Minute), groupDay)))
 	}
 	return tx.Err()
 }

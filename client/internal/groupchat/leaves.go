@@ -21,8 +21,8 @@ const leafEvery = (generationLife - groupDay) / groups.MaxLeaves
 
 // rationUsed returns how long it takes until the ration is complete.
 func (c *Groups) rationUsed(tx *store.Tx, id ident.GroupID) time.Duration {
-	e, _ := tx.GroupTask(id, taskRation)
-	return max(e.Due.Sub(c.core.NowMS()), 0)
+	due, _ := markerRation.Due(tx, id)
+	return max(due.Sub(c.core.NowMS()), 0)
 }
 
 // countLeaves charges the ration with the leaf keys of a commit that was stored at a time. b is the group before it.
@@ -37,9 +37,9 @@ func (c *Groups) countLeaves(tx *store.Tx, g *group, b before, at unixms.Time) {
 		}
 	}
 	if used > 0 {
-		e, _ := tx.GroupTask(g.ID, taskRation)
-		due := min(max(e.Due, at).Add(used), min(at, c.core.NowMS()).Add(groups.MaxLeaves*leafEvery))
-		tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskRation, Due: due})
+		due, _ := markerRation.Due(tx, g.ID)
+		due = min(max(due, at).Add(used), min(at, c.core.NowMS()).Add(groups.MaxLeaves*leafEvery))
+		markerRation.Set(tx, g.ID, due)
 	}
 }
 

@@ -3,7 +3,6 @@ package groupchat
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/conv"
@@ -17,7 +16,7 @@ import (
 )
 
 // lostChanges is the effect of the commits that a device has abandoned. It is stored as JSON in the note of
-// taskLost, until core.RestoreWindow has passed.
+// markerLost, until core.RestoreWindow has passed.
 type lostChanges struct {
 	Common     uint64                // the index of the last commit that both logs have
 	Index      uint64                // of the last lost commit
@@ -118,22 +117,15 @@ func (c *Groups) noteLost(tx *store.Tx, id ident.GroupID, l *lostChanges) error 
 	if earlier := lostOf(tx, id); earlier != nil {
 		l.Removed = append(l.Removed, earlier.Removed...)
 	}
-	note, err := json.Marshal(l)
-	if err != nil {
-		return fault.Wrap(fault.Internal, "encode lost group changes", err)
-	}
-	c.setTask(tx, id, taskLost, core.RestoreWindow, note)
-	c.setTask(tx, id, taskRedo, 0, nil)
+	markerLost.SetNote(tx, id, c.after(core.RestoreWindow), l)
+	taskRedo.Set(tx, id, c.core.NowMS())
 	c.WakeScheduler()
 	return c.banRemovedGuests(tx, id, l.Added)
 }
 
 // lostOf returns the changes that noteLost stored, or nil.
 func lostOf(tx *store.Tx, id ident.GroupID) *lostChanges {
-	l := new(lostChanges)
-	if e, ok := tx.GroupTask(id, taskLost); !ok || json.Unmarshal(e.Note, l) != nil {
-		return nil
-	}
+	l, _ := markerLost.Note(tx, id)
 	return l
 }
 
@@ -152,7 +144,7 @@ func (c *Groups) checkRepaired(tx *store.Tx, g *group) error {
 	if l == nil {
 		return nil
 	}
-	if _, due := tx.GroupTask(g.ID, taskRedo); due || len(l.Added) > 0 && len(tx.GroupChanges(g.ID)) > 0 {
+	if taskRedo.Has(tx, g.ID) || len(l.Added) > 0 && len(tx.GroupChanges(g.ID)) > 0 {
 		return fault.New(fault.Unavailable, "send to group", "this device first repeats the changes that a restore "+
 			"of the cluster has undone; the message stays queued")
 	}
@@ -179,7 +171,7 @@ func (c *Groups) redo(ctx context.Context, e store.GroupTask) error {
 		return err
 	}
 	return c.task(e, func(tx *store.Tx, g *group) error {
-		tx.DropGroupTasks(g.ID, taskRedo)
+		taskRedo.Drop(tx, g.ID)
 		l := lostOf(tx, g.ID)
 		if l == nil || !g.admin() {
 			return tx.Err()

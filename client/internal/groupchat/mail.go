@@ -55,11 +55,11 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 	if err != nil {
 		return 0, nil, err
 	}
-	_, quiet := tx.GroupTask(g.ID, taskQuiet)
+	quiet := markerQuiet.Has(tx, g.ID)
 	var read readMark
 	defer func() {
-		if read.seq != 0 {
-			markRead(tx, g.ID, read)
+		if read.Seq != 0 {
+			markerRead.SetNote(tx, g.ID, store.Held, read)
 		}
 	}()
 	for ; n < len(batch); n++ {
@@ -71,7 +71,7 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 			m, err := g.state.Open(e.Body)
 			if quiet && !isIntroduction(m) {
 				quiet = false
-				tx.DropGroupTasks(g.ID, taskQuiet)
+				markerQuiet.Drop(tx, g.ID)
 			}
 			switch {
 			case errors.Is(err, fault.Stale) && e.Seq != checked: // its sender has a different log
@@ -95,7 +95,7 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 		if e.Namespace == envelope.GroupNotice {
 			c.cleared(tx, fx, g.ID)
 		} else {
-			read = readMark{e.Seq, e.StoredAt}
+			read = readMark{Seq: e.Seq, At: e.StoredAt}
 		}
 		w.advanceCursor(g, e)
 	}

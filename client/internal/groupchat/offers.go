@@ -87,16 +87,16 @@ func (c *Groups) unpackOffer(tx *store.Tx, id ident.GroupID, packed []byte) (r m
 
 // mayAutoJoin reports whether an approved contact's invitation may be accepted automatically, and counts it.
 func (c *Groups) mayAutoJoin(tx *store.Tx, from ident.AccountID, id ident.GroupID) bool {
-	kind, drawn := taskDrawn+from.String(), 0
+	marker, drawn := markerDrawn.For(from), 0
 	for _, e := range tx.GroupTasks() {
-		if e.Kind == kind && e.Group != id {
+		if e.Kind == marker.Kind && e.Group != id {
 			drawn++
 		}
 	}
 	if drawn >= maxDrawn {
 		return false
 	}
-	c.setTask(tx, id, kind, drawnFor, nil)
+	marker.Set(tx, id, c.after(drawnFor))
 	return true
 }
 

@@ -31,10 +31,10 @@ func (c *Groups) welcomeBack(tx *store.Tx, g *group, b before) error {
 		if m.Joined <= b.Index || !g.state.WasMember(m.Account) { // a new device also applies first admissions
 			continue
 		}
-		if _, asked := tx.GroupTask(g.ID, taskBack+m.Account.String()); !asked {
+		if !markerBack.For(m.Account).Has(tx, g.ID) {
 			continue
 		}
-		tx.DropGroupTasks(g.ID, taskBack+m.Account.String())
+		markerBack.For(m.Account).Drop(tx, g.ID)
 		if err := c.sendGroupControl(tx, m.Account, welcomeOf(g)); err != nil {
 			return err
 		}
@@ -196,8 +196,8 @@ func (c *Groups) returnAsked(tx *store.Tx, fx *core.Effects, g *group, from iden
 func (c *Groups) judgeReturns(tx *store.Tx, id ident.GroupID) {
 	for _, ask := range tx.GroupAsks(id) {
 		if ask.Kind == askReturn {
-			tx.SetGroupTask(store.GroupTask{Group: id, Kind: taskBack + ask.Account.String(), Due: store.Held})
-			c.setTask(tx, id, taskJudge, 0, nil)
+			markerBack.For(ask.Account).Set(tx, id, store.Held)
+			taskJudge.Set(tx, id, c.core.NowMS())
 			c.WakeScheduler()
 		}
 	}
@@ -289,7 +289,7 @@ func (c *Groups) approveRejoins(ctx context.Context, e store.GroupTask) error {
 		}
 	}
 	return c.task(e, func(tx *store.Tx, g *group) error {
-		tx.DropGroupTasks(e.Group, taskJudge)
+		taskJudge.Drop(tx, e.Group)
 		for id, at := range recovered {
 			if c.dropForgedReturn(tx, g, id) {
 				doubted = slices.DeleteFunc(doubted, func(d ident.AccountID) bool { return d == id })
@@ -304,7 +304,7 @@ func (c *Groups) approveRejoins(ctx context.Context, e store.GroupTask) error {
 			}
 		}
 		if next > 0 {
-			c.setTask(tx, e.Group, taskJudge, next+time.Second, nil)
+			taskJudge.Set(tx, e.Group, c.after(next+time.Second))
 		}
 		return c.shutOutLostDevices(tx, g, doubted)
 	})

@@ -149,8 +149,8 @@ func (c *Groups) enterBranch(tx *store.Tx, fx *core.Effects, g *group, f *fork, 
 	at := f.log[index-1].Seq
 	g.state, g.Cursor, g.HeadSeq, g.AdminCursor, g.Tail, g.Warning = s, at, at, 0, nil, ""
 	c.saveState(tx, g)
-	tx.DropGroupTasks(g.ID, taskQuiet)
-	c.setTask(tx, g.ID, taskCompare, compareAfter, nil) // to repeat the notes to the admins
+	markerQuiet.Drop(tx, g.ID)
+	taskCompare.Set(tx, g.ID, c.after(compareAfter)) // to repeat the notes to the admins
 	if g.Leaving {
 		return tx.Err()
 	}

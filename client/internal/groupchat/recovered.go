@@ -2,13 +2,11 @@ package groupchat
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -36,8 +34,7 @@ func (c *Groups) shutOutLostDevices(tx *store.Tx, g *group, recovered []ident.Ac
 		if m == nil || id == c.core.Me || isShutOut(tx, g, m) || !c.predatesRecovery(tx, g, m) {
 			continue
 		}
-		tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskShut + id.String(), Due: store.Held,
-			Note: devicesync.Uint(m.Joined)})
+		markerShut.For(id).SetNote(tx, g.ID, store.Held, m.Joined)
 		found = true
 	}
 	if !found {
@@ -57,8 +54,8 @@ func (c *Groups) predatesRecovery(tx *store.Tx, g *group, m *groups.Member) bool
 }
 
 func isShutOut(tx *store.Tx, g *group, m *groups.Member) bool {
-	e, ok := tx.GroupTask(g.ID, taskShut+m.Account.String())
-	return ok && devicesync.AsUint(e.Note) == m.Joined
+	joined, ok := markerShut.For(m.Account).Note(tx, g.ID)
+	return ok && joined == m.Joined
 }
 
 // shutOut returns the memberships that get no keys in this device's commits.
@@ -71,21 +68,23 @@ func shutOut(tx *store.Tx, g *group) (all []groups.Target) {
 	return all
 }
 
+// A historyGrant is the note of markerSince.
+type historyGrant struct {
+	Joined uint64 // the membership that the rejoin replaces
+	Day    uint32 // of the first messages that it can read
+}
+
 // grantSince lets the rejoin that replaces membership m read the group from the day of t on, unless it gets more.
 func grantSince(tx *store.Tx, g *group, m *groups.Member, t time.Time) {
 	day := groups.Day(t)
 	if granted, ok := grantedSince(tx, g, m.Account, m.Joined); !ok || day < granted {
-		tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskSince + m.Account.String(), Due: store.Held,
-			Note: binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, m.Joined), day)})
+		markerSince.For(m.Account).SetNote(tx, g.ID, store.Held, historyGrant{m.Joined, day})
 	}
 }
 
 func grantedSince(tx *store.Tx, g *group, id ident.AccountID, joined uint64) (day uint32, ok bool) {
-	e, _ := tx.GroupTask(g.ID, taskSince+id.String())
-	if len(e.Note) != 12 || binary.BigEndian.Uint64(e.Note) != joined {
-		return 0, false
-	}
-	return binary.BigEndian.Uint32(e.Note[8:]), true
+	grant, ok := markerSince.For(id).Note(tx, g.ID)
+	return grant.Day, ok && grant.Joined == joined
 }
 
 // grantSinceRecovery calls grantSince for a member whose keys a recovery at t has left behind.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -34,7 +33,7 @@ func (c *Groups) onRecovered(tx *store.Tx, _ *core.Effects, id ident.AccountID, 
 // checkRecoveriesSoon schedules checkRecoveries if the account is an admin.
 func (c *Groups) checkRecoveriesSoon(tx *store.Tx, g *group) {
 	if g.admin() {
-		c.addTask(tx, g.ID, taskRecoveries, 0)
+		taskRecoveries.add(tx, g.ID, c.core.NowMS())
 		c.WakeScheduler()
 	}
 }
@@ -49,7 +48,7 @@ func (c *Groups) uncheckedRecovery(tx *store.Tx, g *group, m *groups.Member) *ac
 	if !certifiedBefore(m, first) || isShutOut(tx, g, m) {
 		return nil
 	}
-	if e, _ := tx.GroupTask(g.ID, taskChecked+m.Account.String()); devicesync.AsUint(e.Note) == uint64(first.G) {
+	if checked, _ := markerChecked.For(m.Account).Note(tx, g.ID); checked == first.G {
 		return nil
 	}
 	return first
@@ -73,7 +72,7 @@ func (c *Groups) checkRecoveries(ctx context.Context, e store.GroupTask) error {
 			}
 		}
 		if len(unchecked) == 0 {
-			tx.DropGroupTasks(e.Group, taskRecoveries)
+			taskRecoveries.Drop(tx, e.Group)
 			fx.Then(c.Moved.Fire)
 		}
 		return orNoGroup(err)
@@ -105,8 +104,7 @@ func (c *Groups) checkRecovery(ctx context.Context, e store.GroupTask, id ident.
 		if !g.admin() {
 			return tx.Err()
 		}
-		tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskChecked + id.String(), Due: store.Held,
-			Note: devicesync.Uint(uint64(known.G))})
+		markerChecked.For(id).SetNote(tx, g.ID, store.Held, known.G)
 		m := g.state.Member(id)
 		if m == nil || replacement == nil || returned || !certifiedBefore(m, replacement) {
 			return tx.Err()

@@ -38,9 +38,9 @@ const (
 
 // askDevices asks the account's other devices for a group's keys. If none responds, the account rejoins with
 // its spare keys if it has any, and otherwise asks the admins.
-func (c *Groups) askDevices(e store.GroupTask) error {
+func (c *Groups) askDevices(_ context.Context, e store.GroupTask) error {
 	return c.task(e, func(tx *store.Tx, g *group) error {
-		tx.DropGroupTasks(e.Group, taskAsk)
+		taskAsk.Drop(tx, e.Group)
 		if _, seeks := g.due(membership.SeekKeys); !seeks {
 			return tx.Err()
 		}
@@ -53,11 +53,7 @@ func (c *Groups) askDevices(e store.GroupTask) error {
 		case spare, c.recoveredAlone():
 			wait = 0 // a lost device keeps its access until then
 		}
-		next := taskReturn
-		if spare {
-			next = taskSpare
-		}
-		c.setReturnTask(tx, g, next, wait)
+		c.scheduleRejoin(tx, g, wait)
 		return tx.Err()
 	})
 }
@@ -74,12 +70,12 @@ func (c *Groups) recoveredAlone() (alone bool) {
 
 // stopAwaitingDevices shortens the wait that askDevices began, after the account's other devices were removed.
 func (c *Groups) stopAwaitingDevices(tx *store.Tx, id ident.GroupID) {
-	for _, kind := range []string{taskSpare, taskReturn} {
-		if e, ok := tx.GroupTask(id, kind); ok {
-			e.Due = min(e.Due, c.core.NowMS().Add(c.core.Tunables.GroupAlone))
-			tx.SetGroupTask(e)
-			c.WakeScheduler()
-		}
+	by := c.after(c.core.Tunables.GroupAlone)
+	if taskSpare.hasten(tx, id, by) {
+		c.WakeScheduler()
+	}
+	if taskReturn.hasten(tx, id, by) {
+		c.WakeScheduler()
 	}
 }
 
@@ -90,13 +86,13 @@ func (c *Groups) addKeyRequest(tx *store.Tx, id ident.GroupID) {
 
 // askAgain starts over with asking the other devices for the keys, unless a rejoin with spare keys is under way.
 func (c *Groups) askAgain(tx *store.Tx, id ident.GroupID) {
-	if _, trying := tx.GroupTask(id, taskSpare); !trying {
-		tx.DropGroupTasks(id, taskReturn)
+	if !taskSpare.Has(tx, id) {
+		taskReturn.Drop(tx, id)
 		wait := c.core.Tunables.GroupAsk
 		if c.recoveredAlone() {
 			wait = 0
 		}
-		c.addTask(tx, id, taskAsk, wait)
+		taskAsk.add(tx, id, c.after(wait))
 	}
 }
 
@@ -111,7 +107,7 @@ func (c *Groups) askAdmins(ctx context.Context, e store.GroupTask) error {
 		return err
 	}
 	return c.runIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *group) error {
-		tx.DropGroupTasks(e.Group, taskReturn)
+		taskReturn.Drop(tx, e.Group)
 		if _, seeks := g.due(membership.SeekKeys); !seeks {
 			return tx.Err()
 		}
@@ -128,11 +124,7 @@ func (c *Groups) askAdmins(ctx context.Context, e store.GroupTask) error {
 		if c.core.Keys.ManyDevices() { // the last request to them, or its answer, may have expired
 			c.addKeyRequest(tx, e.Group)
 		}
-		next := taskReturn
-		if len(c.spares(e.Group)) > 0 {
-			next = taskSpare
-		}
-		c.setReturnTask(tx, g, next, returnAgain+retry.Jitter(0, time.Hour))
+		c.scheduleRejoin(tx, g, returnAgain+retry.Jitter(0, time.Hour))
 		g.Warning = "no reachable device of this account has the group's keys: the admins were asked to " +
 			"admit the account again"
 		if len(admins) == 0 {
@@ -171,13 +163,19 @@ func (c *Groups) noteAdmin(id ident.GroupID, admin ident.AccountID) error {
 	return nil
 }
 
-// setReturnTask schedules taskReturn or taskSpare.
-func (c *Groups) setReturnTask(tx *store.Tx, g *group, kind string, after time.Duration) {
-	var note []byte
-	if kind == taskReturn {
-		note = devicesync.Uint(g.record.Term.Index())
+// scheduleRejoin schedules taskSpare if the account has spare keys, and otherwise taskReturn.
+func (c *Groups) scheduleRejoin(tx *store.Tx, g *group, after time.Duration) {
+	if len(c.spares(g.ID)) == 0 {
+		c.scheduleReturn(tx, g, after)
+		return
 	}
-	c.setTask(tx, g.ID, kind, after, note)
+	taskSpare.Set(tx, g.ID, c.after(after))
+	c.WakeScheduler()
+}
+
+// scheduleReturn schedules taskReturn.
+func (c *Groups) scheduleReturn(tx *store.Tx, g *group, after time.Duration) {
+	taskReturn.SetNote(tx, g.ID, c.after(after), g.record.Term.Index())
 	c.WakeScheduler()
 }
 
@@ -294,7 +292,7 @@ func (c *Groups) askAfterWelcome(id ident.GroupID, head uint64) error {
 		if _, err := c.rejoinKeys(tx, g); err != nil { // a new attempt outranks a refusal
 			return err
 		}
-		tx.DropGroupTasks(id, taskReturn)
+		taskReturn.Drop(tx, id)
 		return c.settle(tx, fx, g)
 	})
 }

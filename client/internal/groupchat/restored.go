@@ -2,13 +2,11 @@ package groupchat
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -41,7 +39,7 @@ func (c *Groups) onRestored(tx *store.Tx, fx *core.Effects) error {
 		}
 		switch {
 		case g.state != nil:
-			c.setTask(tx, id, taskCompare, compareAfter, nil)
+			taskCompare.Set(tx, id, c.after(compareAfter))
 		case g.asked():
 			g.askedAt = time.Time{}
 			c.changed(fx, id)
@@ -61,9 +59,9 @@ func (c *Groups) compareSoon(tx *store.Tx, g *group) {
 	if g.state == nil || !c.core.SuspectsRestore(tx) {
 		return
 	}
-	e, ok := tx.GroupTask(g.ID, taskCompare)
-	if !ok || e.Due.Sub(c.core.NowMS()) > compareAfter {
-		c.setTask(tx, g.ID, taskCompare, compareAfter, e.Note)
+	due, ok := taskCompare.Due(tx, g.ID)
+	if !ok || due.Sub(c.core.NowMS()) > compareAfter {
+		taskCompare.reschedule(tx, g.ID, c.after(compareAfter))
 		c.WakeScheduler()
 	}
 }
@@ -87,21 +85,10 @@ func (c *Groups) mayBeLost(ctx context.Context) (lost bool) {
 	return lost
 }
 
-// A lag is the note of taskCompare: since when the nodes' log has ended at head.
+// A lag is the note of taskCompare: since when the nodes' log has ended at Head.
 type lag struct {
-	since unixms.Time
-	head  envelope.Seq
-}
-
-func decodeLag(note []byte) (l lag) {
-	if len(note) == 16 {
-		l = lag{unixms.Time(binary.BigEndian.Uint64(note)), envelope.Seq(binary.BigEndian.Uint64(note[8:]))}
-	}
-	return l
-}
-
-func (l lag) encode() []byte {
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(l.since)), uint64(l.head))
+	Since unixms.Time
+	Head  envelope.Seq
 }
 
 var errLagging = fault.New(fault.Unavailable, "change group", "a restore of the cluster has undone recent changes "+
@@ -109,15 +96,15 @@ var errLagging = fault.New(fault.Unavailable, "change group", "a restore of the 
 
 // lagging reports whether the nodes' log is known to lack this device's newest commit.
 func lagging(tx *store.Tx, id ident.GroupID) bool {
-	e, _ := tx.GroupTask(id, taskCompare)
-	return decodeLag(e.Note).head != 0
+	l, _ := taskCompare.Note(tx, id)
+	return l.Head != 0
 }
 
 // compareLogs runs taskCompare. A failure only postpones it, so that it delays no other task.
 func (c *Groups) compareLogs(ctx context.Context, e store.GroupTask) error {
-	l := decodeLag(e.Note)
-	if l.since == 0 {
-		l.since = c.core.NowMS()
+	l, _ := taskCompare.Codec.Decode(e.Note) // the first comparison has no note
+	if l.Since == 0 {
+		l.Since = c.core.NowMS()
 	}
 	settled := true
 	if w := c.worker(e.Group); w != nil {
@@ -136,11 +123,11 @@ func (c *Groups) compareLogs(ctx context.Context, e store.GroupTask) error {
 	}
 	return c.runIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *group) error {
 		if settled || g.state == nil {
-			tx.DropGroupTasks(g.ID, taskCompare)
+			taskCompare.Drop(tx, g.ID)
 			return c.settle(tx, fx, g)
 		}
-		wait := min(max(c.core.NowMS().Sub(l.since)/8, 2*compareAfter), rarestCompare)
-		c.setTask(tx, g.ID, taskCompare, retry.Jitter(wait/2, wait), l.encode())
+		wait := min(max(c.core.NowMS().Sub(l.Since)/8, 2*compareAfter), rarestCompare)
+		taskCompare.SetNote(tx, g.ID, c.after(retry.Jitter(wait/2, wait)), l)
 		return tx.Err()
 	})
 }
@@ -167,7 +154,7 @@ func (w *worker) settleLog(ctx context.Context, l *lag) (settled bool, err error
 		return true, w.repeatNotes(ctx)
 	}
 	key, log, err := w.fetchWithAnyKey(ctx, own)
-	if errors.Is(err, errLostCommits) && w.c.core.NowMS().Sub(l.since) >= replayPatience { // several replicas had their turn
+	if errors.Is(err, errLostCommits) && w.c.core.NowMS().Sub(l.Since) >= replayPatience { // several replicas had their turn
 		if err := w.repeatNotes(ctx); err != nil {
 			return false, err
 		}
@@ -186,11 +173,11 @@ func (w *worker) settleLog(ctx context.Context, l *lag) (settled bool, err error
 	if common == index {
 		return true, w.repeatNotes(ctx)
 	}
-	if last := log[len(log)-1].Seq; last != l.head {
-		*l = lag{w.c.core.NowMS(), last}
+	if last := log[len(log)-1].Seq; last != l.Head {
+		*l = lag{Since: w.c.core.NowMS(), Head: last}
 	}
 	f := &fork{own: own, key: key, log: log, common: common}
-	waited := w.c.core.NowMS().Sub(l.since)
+	waited := w.c.core.NowMS().Sub(l.Since)
 	forced := f.diverges() || waited >= core.RestoreWindow
 	if !forced && (!own.Admin() || waited < replayPatience) {
 		return false, nil
@@ -220,13 +207,7 @@ func (w *worker) repeatNotes(ctx context.Context) error {
 			return
 		}
 		leaving = g.Leaving
-		exposed, ok := tx.GroupTask(g.ID, taskExposed)
-		number := uint32(devicesync.AsUint(exposed.Note))
-		if me := g.state.Member(w.c.core.Me); ok && !leaving && me != nil && me.LeafNumber <= number {
-			if _, due := tx.GroupTask(g.ID, taskUrgent); !due {
-				w.c.setTask(tx, g.ID, taskUrgent, 0, knownLeafNote(number))
-			}
-		}
+		w.c.repeatUrgentLeaf(tx, g)
 	})
 	if err != nil || !leaving {
 		return err

@@ -3,7 +3,6 @@ package groupchat
 import (
 	"context"
 	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"math"
 	"slices"
@@ -37,20 +36,15 @@ func (c *Groups) noteRoom(id ident.GroupID, outcome error) error {
 		switch {
 		case err != nil:
 			return orNoGroup(err)
-		case full && !isFull(tx, id):
-			tx.SetGroupTask(store.GroupTask{Group: id, Kind: taskFull, Due: store.Held})
+		case full && !markerFull.Has(tx, id):
+			markerFull.Set(tx, id, store.Held)
 			c.emitNotice(fx, g, fullNotice, reason.Of(reason.GroupFull))
-		case !full && isFull(tx, id) && !tx.HasPostponed(id.Key(), unixms.Of(fx.Now)): // a short message may have fit
-			tx.DropGroupTasks(id, taskFull)
+		case !full && markerFull.Has(tx, id) && !tx.HasPostponed(id.Key(), unixms.Of(fx.Now)): // a short message may have fit
+			markerFull.Drop(tx, id)
 			c.changed(fx, id)
 		}
 		return tx.Err()
 	})
-}
-
-func isFull(tx *store.Tx, id ident.GroupID) bool {
-	_, full := tx.GroupTask(id, taskFull)
-	return full
 }
 
 // ClearMailbox deletes all of a group's messages from the nodes. It selects none by their sender, which would show
@@ -102,8 +96,8 @@ func (c *Groups) adminKeyAtHead(ctx context.Context, id ident.GroupID) (key seed
 
 // cleared sends the messages that were waiting for room.
 func (c *Groups) cleared(tx *store.Tx, fx *core.Effects, id ident.GroupID) {
-	if isFull(tx, id) {
-		tx.DropGroupTasks(id, taskFull)
+	if markerFull.Has(tx, id) {
+		markerFull.Drop(tx, id)
 		c.out.RetryAll(tx, id.Key(), unixms.Of(fx.Now))
 		c.changed(fx, id)
 	}
@@ -111,21 +105,8 @@ func (c *Groups) cleared(tx *store.Tx, fx *core.Effects, id ident.GroupID) {
 
 // readMark is the position up to which a device has read a group's messages, or knows that they are gone.
 type readMark struct {
-	seq envelope.Seq
-	at  unixms.Time
-}
-
-func markRead(tx *store.Tx, id ident.GroupID, m readMark) {
-	note := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(m.seq)), uint64(m.at))
-	tx.SetGroupTask(store.GroupTask{Group: id, Kind: taskRead, Due: store.Held, Note: note})
-}
-
-func lastRead(tx *store.Tx, id ident.GroupID) (m readMark, ok bool) {
-	e, _ := tx.GroupTask(id, taskRead)
-	if len(e.Note) != 16 {
-		return m, false
-	}
-	return readMark{envelope.Seq(binary.BigEndian.Uint64(e.Note)), unixms.Time(binary.BigEndian.Uint64(e.Note[8:]))}, true
+	Seq envelope.Seq
+	At  unixms.Time
 }
 
 // mayHaveMissed reports whether messages can have been dropped between the last that a device has read and batch.
@@ -136,7 +117,7 @@ func mayHaveMissed(last readMark, now unixms.Time, batch []envelope.Envelope) bo
 	}
 	i := slices.IndexFunc(batch, func(e envelope.Envelope) bool { return e.Namespace == envelope.GroupMail })
 	// A day covers the difference between clocks.
-	return i >= 0 && batch[i].Seq > last.seq+1 && now.Sub(last.at) >= envelope.GivesWayAfter-groupDay
+	return i >= 0 && batch[i].Seq > last.Seq+1 && now.Sub(last.At) >= envelope.GivesWayAfter-groupDay
 }
 
 // checkDropped tells the user if the nodes have dropped messages that would have preceded those of batch.
@@ -144,8 +125,8 @@ func (w *worker) checkDropped(ctx context.Context, key seedKey, batch []envelope
 	var last readMark
 	known := false
 	if err := w.c.core.View(func(tx *store.Tx) error {
-		last, known = lastRead(tx, w.id)
-		last.at = max(last.at, lastCurrent(tx, w.id))
+		last, known = markerRead.Note(tx, w.id)
+		last.At = max(last.At, lastCurrent(tx, w.id))
 		return tx.Err()
 	}); err != nil {
 		return core.WrapStoreError(err)
@@ -158,18 +139,18 @@ func (w *worker) checkDropped(ctx context.Context, key seedKey, batch []envelope
 		return err
 	}
 	var dropped readMark
-	dropped.seq, dropped.at = resp.Results[0].Dropped()
+	dropped.Seq, dropped.At = resp.Results[0].Dropped()
 	// Messages in batch may have been dropped since they were fetched.
-	fetched := func(e envelope.Envelope) bool { return e.Seq == dropped.seq }
-	if dropped.seq <= last.seq || slices.ContainsFunc(batch, fetched) {
+	fetched := func(e envelope.Envelope) bool { return e.Seq == dropped.Seq }
+	if dropped.Seq <= last.Seq || slices.ContainsFunc(batch, fetched) {
 		return nil
 	}
 	return w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
 		if g.opens() {
-			markRead(tx, g.ID, dropped)
-			w.c.emitNotice(fx, g, "its mailbox was full: messages sent "+core.Period(last.at.Time(), dropped.at.Time())+
+			markerRead.SetNote(tx, g.ID, store.Held, dropped)
+			w.c.emitNotice(fx, g, "its mailbox was full: messages sent "+core.Period(last.At.Time(), dropped.At.Time())+
 				" were dropped before this device fetched them, and may be missing",
-				reason.Of(reason.GroupMessagesMissed, "from", last.at.Time(), "to", dropped.at.Time()))
+				reason.Of(reason.GroupMessagesMissed, "from", last.At.Time(), "to", dropped.At.Time()))
 		}
 	})
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/stall"
@@ -32,15 +31,15 @@ const (
 
 // scheduleGroup ensures that the group's periodic tasks exist.
 func (c *Groups) scheduleGroup(tx *store.Tx, g *group) {
-	c.addTask(tx, g.ID, taskLeaf, nextLeaf())
-	c.addTask(tx, g.ID, taskErase, groupDay)
-	if _, ok := tx.GroupTask(g.ID, taskCurrent); !ok {
-		markCurrent(tx, g.ID, c.core.NowMS())
+	taskLeaf.add(tx, g.ID, c.after(nextLeaf()))
+	taskErase.add(tx, g.ID, c.after(groupDay))
+	if !markerCurrent.Has(tx, g.ID) {
+		markerCurrent.SetNote(tx, g.ID, store.Held, c.core.NowMS())
 	}
-	if _, ok := lastRead(tx, g.ID); !ok {
-		markRead(tx, g.ID, readMark{g.Cursor, lastCurrent(tx, g.ID)})
+	if _, ok := markerRead.Note(tx, g.ID); !ok {
+		markerRead.SetNote(tx, g.ID, store.Held, readMark{g.Cursor, lastCurrent(tx, g.ID)})
 	}
-	if _, ok := tx.GroupTask(g.ID, taskRekey); !ok {
+	if !taskRekey.Has(tx, g.ID) {
 		c.scheduleRekey(tx, g)
 	}
 }
@@ -50,7 +49,7 @@ func nextLeaf() time.Duration { return retry.Jitter(leafLife-groupDay, leafLife-
 // scheduleRekey schedules the next generation after one has started.
 func (c *Groups) scheduleRekey(tx *store.Tx, g *group) {
 	if g.admin() {
-		c.setTask(tx, g.ID, taskRest, c.core.Tunables.MinGeneration, nil)
+		markerRest.Set(tx, g.ID, c.after(c.core.Tunables.MinGeneration))
 	}
 	c.postponeRekey(tx, g)
 	c.hurryRekey(tx, g) // for an urgent leaf key that missed this generation
@@ -58,7 +57,7 @@ func (c *Groups) scheduleRekey(tx *store.Tx, g *group) {
 
 func (c *Groups) postponeRekey(tx *store.Tx, g *group) {
 	after := generationLife + time.Duration(rank(g.state))*rekeyTurn + retry.Jitter(0, rekeyTurn/2)
-	c.setTask(tx, g.ID, taskRekey, after, nil)
+	taskRekey.Set(tx, g.ID, c.after(after))
 }
 
 // rekeyGroup starts a new generation when taskRekey is due.
@@ -72,7 +71,7 @@ func (c *Groups) rekeyGroup(ctx context.Context, e store.GroupTask) error {
 	}
 	return c.task(e, func(tx *store.Tx, g *group) error {
 		if g.state == nil {
-			tx.DropGroupTasks(e.Group, taskRekey)
+			taskRekey.Drop(tx, e.Group)
 			return tx.Err()
 		}
 		c.postponeRekey(tx, g)
@@ -80,7 +79,7 @@ func (c *Groups) rekeyGroup(ctx context.Context, e store.GroupTask) error {
 			return tx.Err()
 		}
 		if len(urgentAsks(tx, g)) == 0 && c.awaitsReplay(tx, 0) {
-			c.setTask(tx, g.ID, taskRekey, retry.Jitter(groupDay/2, groupDay), nil)
+			taskRekey.Set(tx, g.ID, c.after(retry.Jitter(groupDay/2, groupDay)))
 			return tx.Err()
 		}
 		w := wantChange(groups.Change{Kind: groups.KindRekey})
@@ -92,71 +91,98 @@ func (c *Groups) rekeyGroup(ctx context.Context, e store.GroupTask) error {
 
 // leafTaken reschedules the leaf key rotation if a commit applied a new leaf key of this account.
 func (c *Groups) leafTaken(tx *store.Tx, id ident.GroupID, was, number uint32) {
-	e, ok := tx.GroupTask(id, taskLeaf)
-	if ok && was != number && (len(e.Note) == 0 || leafNumber(e.Note) <= number) {
-		c.setTask(tx, id, taskLeaf, nextLeaf(), nil)
+	change, _ := taskLeaf.Note(tx, id)
+	if was != number && taskLeaf.Has(tx, id) && (change.update == nil || change.update.Number <= number) {
+		taskLeaf.Set(tx, id, c.after(nextLeaf()))
 	}
 }
 
 // leafHeard postpones the leaf key rotation after a handover, which may contain a new leaf key.
 func (c *Groups) leafHeard(tx *store.Tx, id ident.GroupID) {
-	if e, ok := tx.GroupTask(id, taskLeaf); ok && len(e.Note) == 0 {
-		c.setTask(tx, id, taskLeaf, nextLeaf(), nil)
+	if change, ok := taskLeaf.Note(tx, id); ok && change.update == nil {
+		taskLeaf.Set(tx, id, c.after(nextLeaf()))
 	}
 }
 
-// leafNote encodes the note of taskLeaf and taskUrgent once the key exists: the delivery ID of its handover
-// (0 if there are no other devices) and the update.
-func leafNote(leg int64, u *groups.LeafUpdate) []byte {
-	return append(binary.BigEndian.AppendUint64(nil, uint64(leg)), u.Encode()...)
+// A leafChange is the note of taskLeaf and taskUrgent. If it is zero, this device generates a key.
+type leafChange struct {
+	// known is the number of the newest leaf key when the task was scheduled, if a sibling may generate the key instead.
+	known *uint32
+
+	update   *groups.LeafUpdate // set once the key exists
+	delivery int64              // of the key's handover; 0 if there are no other devices
 }
 
-func leafOfNote(note []byte) (leg int64, u *groups.LeafUpdate, err error) {
-	if len(note) < 8 {
-		return 0, nil, fault.New(fault.Corrupt, "read errand", "has %d bytes, want 8 at least", len(note))
+var leafCodec = Codec[leafChange]{leafChange.encode, decodeLeafChange}
+
+func (l leafChange) encode() []byte {
+	switch {
+	case l.update != nil:
+		return append(binary.BigEndian.AppendUint64(nil, uint64(l.delivery)), l.update.Encode()...)
+	case l.known != nil:
+		return binary.BigEndian.AppendUint32(nil, *l.known)
 	}
-	u, err = groups.DecodeLeafUpdate(note[8:])
-	return int64(binary.BigEndian.Uint64(note)), u, err
+	return nil
 }
 
-func leafNumber(note []byte) uint32 {
-	if _, u, err := leafOfNote(note); err == nil {
-		return u.Number
+func decodeLeafChange(note []byte) (leafChange, bool) {
+	switch {
+	case len(note) == 4:
+		return leafChange{known: new(binary.BigEndian.Uint32(note))}, true
+	case len(note) < 8:
+		return leafChange{}, true
 	}
-	return 0
+	update, err := groups.DecodeLeafUpdate(note[8:])
+	if err != nil {
+		return leafChange{}, false
+	}
+	return leafChange{update: update, delivery: int64(binary.BigEndian.Uint64(note))}, true
+}
+
+// leafTask returns the declaration of e if that is taskLeaf or taskUrgent, and otherwise nil.
+func leafTask(e store.GroupTask) *Task[leafChange] {
+	switch e.Kind {
+	case taskLeaf.Kind:
+		return taskLeaf
+	case taskUrgent.Kind:
+		return taskUrgent
+	}
+	return nil
 }
 
 // changeLeaf rotates the account's leaf key. It sends the key to the other devices first, then to the admins.
 func (c *Groups) changeLeaf(ctx context.Context, e store.GroupTask) error {
-	if len(e.Note) < 8 {
-		return c.makeLeaf(e)
-	}
-	leg, u, err := leafOfNote(e.Note)
-	if err != nil {
+	task := leafTask(e)
+	change, ok := leafCodec.Decode(e.Note)
+	if !ok {
 		return c.task(e, func(tx *store.Tx, _ *group) error {
-			tx.DropGroupTasks(e.Group, e.Kind)
-			c.addTask(tx, e.Group, taskLeaf, nextLeaf())
+			task.Drop(tx, e.Group)
+			taskLeaf.add(tx, e.Group, c.after(nextLeaf()))
 			return tx.Err()
 		})
+	}
+	if change.update == nil {
+		return c.makeLeaf(e, change.known)
 	}
 	var word []byte
 	var key seedKey
 	var generation ident.GroupGeneration
 	waits := false
-	err = c.core.View(func(tx *store.Tx) error {
+	err := c.core.View(func(tx *store.Tx) error {
 		g, err := c.get(tx, e.Group)
 		if err != nil || g.state == nil {
 			return orNoGroup(err)
 		}
-		if waits = leg != 0 && tx.HasDelivery(leg); waits {
+		waits = change.delivery != 0 && tx.HasDelivery(change.delivery)
+		if waits {
 			return nil
 		}
 		key, generation = seedKey{g.state.WriteKey()}, g.state.Generation()
 		seal := g.state.SealLeaf
-		if e.Kind == taskUrgent || c.exposed(tx, g) { // the admins may not have got the first note
+		if task == taskUrgent || c.exposed(tx, g) { // the admins may not have got the first note
 			seal = g.state.SealUrgentLeaf
 		}
-		word, err = seal(rand.Reader, u)
+		word, err = seal(rand.Reader, change.update)
 		return err
 	})
 	if err != nil {
@@ -164,7 +190,7 @@ func (c *Groups) changeLeaf(ctx context.Context, e store.GroupTask) error {
 	}
 	if waits { // handoverStored ends the wait
 		return c.task(e, func(tx *store.Tx, _ *group) error {
-			c.setTask(tx, e.Group, e.Kind, time.Minute, e.Note)
+			task.reschedule(tx, e.Group, c.after(time.Minute))
 			return tx.Err()
 		})
 	}
@@ -176,12 +202,12 @@ func (c *Groups) changeLeaf(ctx context.Context, e store.GroupTask) error {
 		}
 	}
 	return c.task(e, func(tx *store.Tx, g *group) error {
-		tx.DropGroupTasks(e.Group, e.Kind)
-		c.setTask(tx, e.Group, taskLeaf, nextLeaf(), nil)
-		if e.Kind == taskUrgent && g.admin() {
-			tx.AddGroupAsk(&store.GroupAsk{Group: g.ID, Kind: askUrgent, Account: c.core.Me, Body: u.Encode(),
+		task.Drop(tx, e.Group)
+		taskLeaf.Set(tx, e.Group, c.after(nextLeaf()))
+		if task == taskUrgent && g.admin() {
+			tx.AddGroupAsk(&store.GroupAsk{Group: g.ID, Kind: askUrgent, Account: c.core.Me, Body: change.update.Encode(),
 				At: c.core.NowMS()})
-			c.setTask(tx, g.ID, taskRekey, 0, nil)
+			taskRekey.Set(tx, g.ID, c.core.NowMS())
 			c.WakeScheduler()
 		}
 		return tx.Err()
@@ -191,31 +217,33 @@ func (c *Groups) changeLeaf(ctx context.Context, e store.GroupTask) error {
 // handoverStored releases a leaf update to the admins once its handover is stored in the account's mailbox.
 func (c *Groups) handoverStored(tx *store.Tx, leg store.Delivery) {
 	for _, e := range tx.GroupTasks() {
-		if e.Kind != taskLeaf && e.Kind != taskUrgent || len(e.Note) < 8 {
+		task := leafTask(e)
+		if task == nil {
 			continue
 		}
-		if of, _, err := leafOfNote(e.Note); err == nil && of == leg.ID {
-			c.setTask(tx, e.Group, e.Kind, 0, e.Note)
+		if change, _ := leafCodec.Decode(e.Note); change.update != nil && change.delivery == leg.ID {
+			task.reschedule(tx, e.Group, c.core.NowMS())
 			c.WakeScheduler()
 		}
 	}
 }
 
-// makeLeaf generates a leaf key and hands it over to the other devices.
-func (c *Groups) makeLeaf(e store.GroupTask) error {
+// makeLeaf generates a leaf key and hands it over to the other devices. known is as in leafChange.
+func (c *Groups) makeLeaf(e store.GroupTask, known *uint32) error {
+	task := leafTask(e)
 	return c.task(e, func(tx *store.Tx, g *group) error {
 		if g.state == nil {
-			tx.DropGroupTasks(e.Group, e.Kind)
+			task.Drop(tx, e.Group)
 			return tx.Err()
 		}
-		if known, ok := knownLeaf(e.Note); ok && e.Kind == taskUrgent && g.state.NewestLeaf() > known {
-			if m := g.state.Member(c.core.Me); m == nil || m.LeafNumber > known {
-				tx.DropGroupTasks(e.Group, e.Kind)
+		if known != nil && task == taskUrgent && g.state.NewestLeaf() > *known {
+			if m := g.state.Member(c.core.Me); m == nil || m.LeafNumber > *known {
+				task.Drop(tx, e.Group)
 				return tx.Err()
 			}
 			// Another device generated a key but may have stopped before notifying the admins. Send the
 			// update again; a duplicate is harmless.
-			c.setTask(tx, e.Group, e.Kind, 0, leafNote(0, g.state.LeafUpdate()))
+			task.SetNote(tx, e.Group, c.core.NowMS(), leafChange{update: g.state.LeafUpdate()})
 			c.WakeScheduler()
 			return tx.Err()
 		}
@@ -228,7 +256,7 @@ func (c *Groups) makeLeaf(e store.GroupTask) error {
 		if c.core.Keys.ManyDevices() {
 			leg = c.addHandover(tx, g)
 		}
-		c.setTask(tx, e.Group, e.Kind, 0, leafNote(leg, u))
+		task.SetNote(tx, e.Group, c.core.NowMS(), leafChange{update: u, delivery: leg})
 		c.WakeScheduler()
 		return tx.Err()
 	})
@@ -251,12 +279,12 @@ func (c *Groups) eraseGroup(ctx context.Context, e store.GroupTask) error {
 	}
 	return c.runIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *group) error {
 		if g.state == nil {
-			tx.DropGroupTasks(e.Group, taskErase)
+			taskErase.Drop(tx, e.Group)
 			return tx.Err()
 		}
 		g.state.Erase(groups.Day(t)-groupKeyDays, t)
 		c.saveState(tx, g)
-		c.setTask(tx, e.Group, taskErase, groupDay, nil)
+		taskErase.Set(tx, e.Group, c.after(groupDay))
 		c.checkRecoveriesSoon(tx, g) // the first certificates that are seen of an account cause no event
 		return errors.Join(c.tidyGroup(tx, g), c.retire(tx, g), c.settle(tx, fx, g))
 	})

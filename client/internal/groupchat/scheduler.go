@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -35,59 +34,6 @@ func (k *scheduler) wake() { notify.Wake(k.woken) }
 
 // WakeScheduler makes the scheduler check for due tasks.
 func (c *Groups) WakeScheduler() { c.scheduler.wake() }
-
-// The kinds of tasks.
-const (
-	taskAsk    = "ask"    // ask the account's other devices for the keys
-	taskAnswer = "answer" // send the keys to a device that asked
-	// rejoin with the spare keys; Note holds the handovers of commits in flight (spare.go)
-	taskSpare  = "spare"
-	taskReturn = "return" // ask the admins for readmission; Note is the membership whose keys are missing
-	taskJudge  = "judge"  // decide which rejoin requests to approve automatically
-	taskLeaf   = "leaf"   // rotate the leaf key; Note is the update in flight
-	taskUrgent = "urgent" // rotate the leaf key and rekey now: a device was revoked (urgent.go)
-	taskRekey  = "rekey"  // start a generation
-	taskLook   = "look"   // withdraw the joins for which nobody waits, and look for their admission (join_look.go)
-	// shut out the keys of members whose accounts were recovered (recovered_check.go)
-	taskRecoveries = "recoveries"
-	// marker, followed by an account: Note is the generation of the last recovery that taskRecoveries has checked
-	taskChecked = "checked/"
-	// renew the invitations that a lost device may not have sent (invite.go)
-	taskReinvite = "reinvite"
-	// marker: until it is due, other members' urgent leaf keys start no generation
-	taskRest = "rest"
-	// marker, followed by an account: the member forced new generations (urgent.go)
-	taskWanted = "wanted/"
-	// marker, followed by an account: the contact's invitation was accepted automatically (offers.go)
-	taskDrawn = "drawn/"
-	taskErase = "erase" // erase expired day keys and leaf keys
-	// marker, followed by an account: the member asked to rejoin and gets a welcome once readmitted
-	taskBack = "back/"
-	// marker, followed by an account: Note is the membership whose keys a recovery has left behind (recovered.go)
-	taskShut = "shut/"
-	// marker, followed by an account: Note is the first day of the messages that its rejoin grants (recovered.go)
-	taskSince = "since/"
-	// marker, followed by an account: Note is the delivery state of its invitation (sent.go)
-	taskSent = "sent/"
-	// marker: the current generation has no messages (admit.go)
-	taskQuiet = "quiet"
-	// marker: Note is when this device last had all of the group's messages (absence.go)
-	taskCurrent = "current"
-	taskRead    = "read" // marker: Note is a readMark (room.go)
-	taskFull    = "full" // marker: a message of this device waits for room in the mailbox (room.go)
-	// marker: Due is when the leaf keys in the log no longer exceed their rate (leaves.go)
-	taskRation = "ration"
-
-	taskWatch    = "watch"     // marker: Note is a watchNote (takeover.go)
-	taskTakeOver = "take-over" // complete this device's take-over
-	taskFollow   = "follow/"   // followed by an account: check its take-over; Note is a heldInvitation
-
-	taskCompare = "compare" // compare the log with that of a restored cluster; Note is a lag (restored.go)
-	taskRedo    = "redo"    // repeat the changes in taskLost
-	taskLost    = "lost"    // marker: Note is the lostChanges (lost.go)
-	// marker: Note is the number of the newest leaf key that a removed device has (urgent.go)
-	taskExposed = "exposed"
-)
 
 // runScheduler runs until ctx ends or the local store fails.
 func (c *Groups) runScheduler(ctx context.Context) error {
@@ -221,43 +167,11 @@ func (c *Groups) nextTask(from unixms.Time) (d time.Duration, ok bool) {
 
 // runTask runs one task, which is then dropped or rescheduled.
 func (c *Groups) runTask(ctx context.Context, e store.GroupTask) error {
-	switch e.Kind {
-	case taskAsk:
-		return c.askDevices(e)
-	case taskAnswer:
-		return c.answerDevice(e)
-	case taskSpare:
-		return c.comeBack(ctx, e)
-	case taskReturn:
-		return c.askAdmins(ctx, e)
-	case taskJudge:
-		return c.approveRejoins(ctx, e)
-	case taskRecoveries:
-		return c.checkRecoveries(ctx, e)
-	case taskLook:
-		return c.review(ctx, e)
-	case taskLeaf, taskUrgent:
-		return c.changeLeaf(ctx, e)
-	case taskRekey:
-		return c.rekeyGroup(ctx, e)
-	case taskReinvite:
-		return c.reinvite(ctx, e)
-	case taskCompare:
-		return c.compareLogs(ctx, e)
-	case taskRedo:
-		return c.redo(ctx, e)
-	case taskExposed:
-		return c.renewExposed(e)
-	case taskErase:
-		return c.eraseGroup(ctx, e)
-	case taskTakeOver:
-		return c.completeTakeOver(ctx, e)
-	}
-	if strings.HasPrefix(e.Kind, taskFollow) {
-		return c.followTakeOver(ctx, e)
+	if run := c.ruleOf(e).run; run != nil {
+		return run(ctx, e)
 	}
 	return c.task(e, func(tx *store.Tx, _ *group) error {
-		tx.DropGroupTasks(e.Group, e.Kind) // a marker such as taskRest, or a kind from another version
+		tx.DropGroupTasks(e.Group, e.Kind) // a marker, or a kind from another release
 		return nil
 	})
 }
@@ -295,15 +209,7 @@ func (c *Groups) runIfUnchanged(e store.GroupTask, f func(*store.Tx, *core.Effec
 	return nil
 }
 
-// setTask schedules a group task to run after a delay.
-func (c *Groups) setTask(tx *store.Tx, id ident.GroupID, kind string, after time.Duration, note []byte) {
-	tx.SetGroupTask(store.GroupTask{Group: id, Kind: kind, Due: unixms.Of(c.core.Net.Now().Add(after)),
-		Note: note})
-}
-
-// addTask is like setTask but keeps an existing task of the same kind.
-func (c *Groups) addTask(tx *store.Tx, id ident.GroupID, kind string, after time.Duration) {
-	if _, ok := tx.GroupTask(id, kind); !ok {
-		c.setTask(tx, id, kind, after, nil)
-	}
+// after returns the due time of a task that runs after a delay.
+func (c *Groups) after(delay time.Duration) unixms.Time {
+	return unixms.Of(c.core.Net.Now().Add(delay))
 }

@@ -50,14 +50,30 @@ func (g *group) openInvite(id ident.AccountID) *groups.Invite {
 	return nil
 }
 
+// A sentNote is the note of markerSent.
+type sentNote struct {
+	serial uint64 // of the invitation
+	reach  Reach
+}
+
+func (n sentNote) encode() []byte {
+	return append(binary.BigEndian.AppendUint64(nil, n.serial), n.reach...)
+}
+
+func decodeSentNote(b []byte) (sentNote, bool) {
+	if len(b) <= 8 {
+		return sentNote{}, false
+	}
+	return sentNote{binary.BigEndian.Uint64(b), Reach(b[8:])}, true
+}
+
 // noteReach records the delivery state of an account's open invitation.
 func (c *Groups) noteReach(tx *store.Tx, fx *core.Effects, g *group, id ident.AccountID, reach Reach) error {
 	in := g.openInvite(id)
 	if in == nil {
 		return tx.Err()
 	}
-	tx.SetGroupTask(store.GroupTask{Group: g.ID, Kind: taskSent + id.String(), Due: store.Held,
-		Note: append(binary.BigEndian.AppendUint64(nil, in.Serial), reach...)})
+	markerSent.For(id).SetNote(tx, g.ID, store.Held, sentNote{in.Serial, reach})
 	c.changed(fx, g.ID)
 	return tx.Err()
 }
@@ -65,11 +81,11 @@ func (c *Groups) noteReach(tx *store.Tx, fx *core.Effects, g *group, id ident.Ac
 // notedReach returns what noteReach last recorded for an invitation, or "". ReachQueued means only that this
 // device is the one that sends it.
 func notedReach(tx *store.Tx, id ident.GroupID, serial uint64, to ident.AccountID) Reach {
-	e, ok := tx.GroupTask(id, taskSent+to.String())
-	if !ok || len(e.Note) <= 8 || binary.BigEndian.Uint64(e.Note) != serial {
+	note, ok := markerSent.For(to).Note(tx, id)
+	if !ok || note.serial != serial {
 		return ""
 	}
-	return Reach(e.Note[8:])
+	return note.reach
 }
 
 // reach returns the delivery state of an account's open invitation.

@@ -5,12 +5,10 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -37,7 +35,7 @@ func (c *Groups) local(tx *store.Tx, g *group) membership.Local {
 	})
 	if g.state != nil {
 		l.Joined, l.Keys = g.joined(), g.state.Generation()
-		_, l.Unsure = tx.GroupTask(g.ID, taskCompare)
+		l.Unsure = taskCompare.Has(tx, g.ID)
 	}
 	return l
 }
@@ -147,24 +145,25 @@ func (c *Groups) perform(tx *store.Tx, fx *core.Effects, g *group, action member
 // scheduleNext makes the timers match the actions that the scheduler performs. The group's worker performs the others.
 func (c *Groups) scheduleNext(tx *store.Tx, g *group, changed bool) {
 	_, seeks := g.due(membership.SeekKeys)
-	asking, asks := tx.GroupTask(g.ID, taskReturn)
+	asking, asks := taskReturn.Note(tx, g.ID)
 	switch {
 	case !seeks:
-		tx.DropGroupTasks(g.ID, taskAsk, taskReturn)
-	case !asks || devicesync.AsUint(asking.Note) < g.record.Term.Index(): // a sibling has the keys of a later term
+		taskAsk.Drop(tx, g.ID)
+		taskReturn.Drop(tx, g.ID)
+	case !asks || asking < g.record.Term.Index(): // a sibling has the keys of a later term
 		c.askAgain(tx, g.ID)
 	}
 	_, looks := g.due(membership.Look)
 	_, withdraws := g.due(membership.Withdraw)
 	switch {
 	case !looks:
-		tx.DropGroupTasks(g.ID, taskLook)
+		taskLook.Drop(tx, g.ID)
 	case withdraws:
-		c.setTask(tx, g.ID, taskLook, 0, nil)
+		taskLook.Set(tx, g.ID, c.core.NowMS())
 	case changed:
-		c.setTask(tx, g.ID, taskLook, firstLook, nil)
+		taskLook.Set(tx, g.ID, c.after(firstLook))
 	default:
-		c.addTask(tx, g.ID, taskLook, firstLook)
+		taskLook.add(tx, g.ID, c.after(firstLook))
 	}
 	if seeks || looks {
 		c.WakeScheduler()
@@ -246,15 +245,11 @@ func (c *Groups) forgetGroup(tx *store.Tx, fx *core.Effects, g *group) error {
 	return tx.Err()
 }
 
-// pressingTasks are those that must not wait for the next start: the device would miss its turn in a take-over, or a
-// removed device would keep its access.
-var pressingTasks = []string{taskTakeOver, taskAsk, taskReturn, taskSpare, taskJudge, taskRecoveries, taskUrgent}
-
 // CountBusy returns the number of changes, joins, withdrawals and pressing tasks that this device has yet to complete.
 func (c *Groups) CountBusy(tx *store.Tx) int {
 	n := tx.CountGroupChanges()
 	for _, e := range tx.GroupTasks() {
-		if (slices.Contains(pressingTasks, e.Kind) || strings.HasPrefix(e.Kind, taskFollow)) && e.Due <= c.core.NowMS() {
+		if c.ruleOf(e).pressing && e.Due <= c.core.NowMS() {
 			n++
 		}
 	}
@@ -264,7 +259,7 @@ func (c *Groups) CountBusy(tx *store.Tx) int {
 		if joins || withdraws || g.view.Status == Waiting && !g.asked() {
 			n++
 		}
-		if e, ok := tx.GroupTask(g.ID, taskRekey); ok && e.Due <= c.core.NowMS() {
+		if due, ok := taskRekey.Due(tx, g.ID); ok && due <= c.core.NowMS() {
 			n += len(urgentAsks(tx, g))
 		}
 	}

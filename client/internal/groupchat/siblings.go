@@ -201,7 +201,7 @@ func (c *Groups) onAdopted(tx *store.Tx, fx *core.Effects, _ *account.Adoption) 
 		}
 		switch _, seeks := g.due(membership.SeekKeys); {
 		case seeks && g.awaitsWelcome():
-			c.setReturnTask(tx, g, taskReturn, 0)
+			c.scheduleReturn(tx, g, 0)
 		case seeks && !c.core.Keys.ManyDevices():
 			c.stopAwaitingDevices(tx, g.ID)
 		}

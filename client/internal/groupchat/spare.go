@@ -148,7 +148,8 @@ func (c *Groups) comeBack(ctx context.Context, e store.GroupTask) error {
 	if len(all) == 0 || err != nil {
 		return c.askInstead(e)
 	}
-	entered, log, err := w.enterComeback(ctx, all, comebacks(e.Note))
+	inFlight, _ := taskSpare.Codec.Decode(e.Note)
+	entered, log, err := w.enterComeback(ctx, all, inFlight)
 	if entered || err != nil {
 		return c.unlessHopeless(e, err)
 	}
@@ -202,7 +203,7 @@ func (w *worker) enterComeback(ctx context.Context, all []*groups.Spare,
 			return false, log, err
 		}
 		return true, log, w.note(func(tx *store.Tx, _ *core.Effects, _ *group) {
-			w.c.setTask(tx, w.id, taskReinvite, reinviteAfter, nil)
+			taskReinvite.Set(tx, w.id, w.c.after(reinviteAfter))
 		})
 	}
 	return false, log, nil
@@ -220,8 +221,8 @@ func (c *Groups) unlessHopeless(e store.GroupTask, err error) error {
 
 func (c *Groups) askInstead(e store.GroupTask) error {
 	return c.task(e, func(tx *store.Tx, g *group) error {
-		tx.DropGroupTasks(e.Group, taskSpare)
-		c.setReturnTask(tx, g, taskReturn, 0)
+		taskSpare.Drop(tx, e.Group)
+		c.scheduleReturn(tx, g, 0)
 		return tx.Err()
 	})
 }
@@ -234,8 +235,8 @@ func (c *Groups) saveComeback(e store.GroupTask, handover []byte) (kept bool, er
 		if !kept {
 			return tx.Err()
 		}
-		e.Note = noteOfComebacks(append([][]byte{handover}, comebacks(e.Note)...))
-		tx.SetGroupTask(e)
+		earlier, _ := taskSpare.Codec.Decode(e.Note)
+		taskSpare.SetNote(tx, g.ID, e.Due, append([][]byte{handover}, earlier...))
 		return tx.Err()
 	})
 	return kept, err
@@ -244,28 +245,29 @@ func (c *Groups) saveComeback(e store.GroupTask, handover []byte) (kept bool, er
 // restoreComebackKeys adds to s the leaf keys of commits that may still reach the log, and reports whether
 // there were any.
 func (c *Groups) restoreComebackKeys(tx *store.Tx, id ident.GroupID, s *groups.State) (any bool) {
-	e, _ := tx.GroupTask(id, taskSpare)
-	for _, h := range comebacks(e.Note) {
+	inFlight, _ := taskSpare.Note(tx, id)
+	for _, h := range inFlight {
 		any = s.TakeHandover(h) == nil || any
 	}
 	return any
 }
 
-// noteOfComebacks encodes the note of taskSpare: length-prefixed handovers, newest first.
-func noteOfComebacks(handovers [][]byte) (note []byte) {
+// encodeComebacks encodes the note of taskSpare: length-prefixed handovers, newest first.
+func encodeComebacks(handovers [][]byte) (note []byte) {
 	for _, h := range handovers[:min(len(handovers), maxComebacks)] {
 		note = append(binary.BigEndian.AppendUint16(note, uint16(len(h))), h...)
 	}
 	return note
 }
 
-func comebacks(note []byte) (out [][]byte) {
+// decodeComebacks returns the handovers that are whole.
+func decodeComebacks(note []byte) (out [][]byte, ok bool) {
 	for len(note) >= 2 {
 		n := int(binary.BigEndian.Uint16(note))
 		if n > len(note)-2 {
-			return out
+			break
 		}
 		out, note = append(out, note[2:2+n]), note[2+n:]
 	}
-	return out
+	return out, true
 }

@@ -280,7 +280,7 @@ func (w *worker) sendLeave(ctx context.Context, ch store.GroupChange) error {
 			return err
 		}
 		// The note expires if no admin comes online, and the comparison sends it again.
-		w.c.setTask(tx, g.ID, taskCompare, w.c.core.LongKeep()/2, nil)
+		taskCompare.Set(tx, g.ID, w.c.after(w.c.core.LongKeep()/2))
 		w.c.WakeScheduler()
 		return tx.Err()
 	})

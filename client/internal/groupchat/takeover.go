@@ -3,7 +3,6 @@ package groupchat
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -26,23 +25,16 @@ import (
 // Package succession has the rules of a take-over. This file watches the admins and makes a claim, and
 // takeover_follow.go follows one.
 
-// watchNote is the JSON of taskWatch.
+// watchNote is the JSON of markerWatch.
 type watchNote struct {
 	succession.Watch
 	Told unixms.Time `json:",omitempty"` // the value of Active for which the user was told that the admins are gone
 }
 
-func watchOf(tx *store.Tx, id ident.GroupID) (w watchNote) {
-	e, _ := tx.GroupTask(id, taskWatch)
-	if json.Unmarshal(e.Note, &w) != nil {
-		return watchNote{}
-	}
+// watchOf returns the note of markerWatch, which is zero until an admin's commit is known.
+func watchOf(tx *store.Tx, id ident.GroupID) watchNote {
+	w, _ := markerWatch.Note(tx, id)
 	return w
-}
-
-func (w watchNote) save(tx *store.Tx, id ident.GroupID) {
-	note, _ := json.Marshal(w) // it has only numbers and IDs
-	tx.SetGroupTask(store.GroupTask{Group: id, Kind: taskWatch, Due: store.Held, Note: note})
 }
 
 // adminCommits returns the times at which the commits that admins have signed were stored.
@@ -68,7 +60,7 @@ func (c *Groups) noteActive(tx *store.Tx, fx *core.Effects, g *group, at unixms.
 	}
 	claim, was := w.Pending(at)
 	w.Active = at
-	w.save(tx, g.ID)
+	markerWatch.SetNote(tx, g.ID, store.Held, w)
 	if _, is := w.Pending(at); was && !is && at <= claim.Due() {
 		c.emitNotice(fx, g, "an admin has returned, so "+c.nameOf(tx, claim.By)+" does not take over",
 			reason.Of(reason.TakeOverEnded))
@@ -79,7 +71,7 @@ func (c *Groups) noteActive(tx *store.Tx, fx *core.Effects, g *group, at unixms.
 func (c *Groups) noteClaim(tx *store.Tx, fx *core.Effects, g *group, claim succession.Claim) {
 	w := watchOf(tx, g.ID)
 	if g.state.Form() != groups.FormPublic && w.Add(claim, c.core.Keep()) {
-		w.save(tx, g.ID)
+		markerWatch.SetNote(tx, g.ID, store.Held, w)
 		c.changed(fx, g.ID)
 	}
 }
@@ -96,7 +88,7 @@ func (c *Groups) tellAbandoned(tx *store.Tx, fx *core.Effects, g *group) {
 		return
 	}
 	w.Told = w.Active
-	w.save(tx, g.ID)
+	markerWatch.SetNote(tx, g.ID, store.Held, w)
 	c.emitNotice(fx, g, fmt.Sprintf("no admin has been active for %d days: a member can take over",
 		c.core.NowMS().Sub(w.Active)/groupDay), reason.Of(reason.GroupAbandoned))
 }
@@ -201,7 +193,7 @@ func (c *Groups) TakeOver(ctx context.Context, id ident.GroupID) error {
 			absence/groupDay).Because(reason.AdminActive)
 	}
 	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		c.setTask(tx, id, taskTakeOver, succession.Notice+claimMargin, nil)
+		taskTakeOver.Set(tx, id, c.after(succession.Notice+claimMargin))
 		c.WakeScheduler()
 		return c.say(tx, fx, id, fmt.Sprintf("No admin has been active for %d days, so I am taking over this group. "+
 			"That takes effect in 7 days, unless an admin returns.", absence/groupDay), true)
@@ -280,7 +272,7 @@ func (c *Groups) completeTakeOver(ctx context.Context, e store.GroupTask) error 
 			"your take-over has lapsed, because this device was offline in its second week: start it again")
 	case now < claim.Due().Add(claimMargin): // the announcement was delayed
 		return c.task(e, func(tx *store.Tx, _ *group) error {
-			c.setTask(tx, e.Group, taskTakeOver, claim.Due().Add(claimMargin).Sub(now), nil)
+			taskTakeOver.Set(tx, e.Group, c.after(claim.Due().Add(claimMargin).Sub(now)))
 			return tx.Err()
 		})
 	}
@@ -301,7 +293,7 @@ func (c *Groups) completeTakeOver(ctx context.Context, e store.GroupTask) error 
 		return err
 	}
 	return c.found(ctx, genesis, s.Info(), s.Form(), func(tx *store.Tx, fx *core.Effects, g *group) error {
-		tx.DropGroupTasks(e.Group, taskTakeOver)
+		taskTakeOver.Drop(tx, e.Group)
 		err := c.say(tx, fx, e.Group, "I have taken over this group. If you now see a second group of this name, "+
 			"the conversation continues there.", false)
 		return errors.Join(err, c.carryOver(tx, g, s))
@@ -310,7 +302,7 @@ func (c *Groups) completeTakeOver(ctx context.Context, e store.GroupTask) error 
 
 func (c *Groups) endTakeOver(e store.GroupTask, id reason.ID, why string) error {
 	return c.runIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *group) error {
-		tx.DropGroupTasks(g.ID, taskTakeOver)
+		taskTakeOver.Drop(tx, g.ID)
 		if why != "" {
 			c.emitNotice(fx, g, why, reason.Of(id))
 		}

@@ -2,9 +2,7 @@ package groupchat
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"strings"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
@@ -12,7 +10,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/succession"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -63,30 +60,19 @@ func (c *Groups) receiveInvitation(tx *store.Tx, fx *core.Effects, from people.P
 	case old.view.Status != Joined && old.view.Status != Returning: // no admin has confirmed the account's departure
 		return c.applyInvitation(tx, fx, from, in, held.At, byUser)
 	}
-	waiting := 0
-	for _, e := range tx.GroupTasks() {
-		if e.Group == old.ID && strings.HasPrefix(e.Kind, taskFollow) {
-			waiting++
-		}
-	}
-	if waiting >= maxHeld {
+	if taskFollow.Count(tx, old.ID) >= maxHeld {
 		return c.applyInvitation(tx, fx, from, in, held.At, byDefault)
 	}
-	note, err := json.Marshal(held)
-	if err != nil {
-		return fault.Wrap(fault.Internal, "encode invitation", err)
-	}
-	c.setTask(tx, old.ID, taskFollow+in.Inviter.String(), 0, note)
+	taskFollow.For(in.Inviter).SetNote(tx, old.ID, c.core.NowMS(), held)
 	c.WakeScheduler()
 	return tx.Err()
 }
 
 // followTakeOver runs taskFollow.
 func (c *Groups) followTakeOver(ctx context.Context, e store.GroupTask) error {
-	var held heldInvitation
-	err := json.Unmarshal(e.Note, &held)
-	in, malformed := groups.DecodeInvitation(held.Invitation)
-	if err != nil || malformed != nil {
+	held, ok := taskFollow.Codec.Decode(e.Note)
+	in, err := groups.DecodeInvitation(held.Invitation)
+	if !ok || err != nil {
 		return c.task(e, func(tx *store.Tx, _ *group) error {
 			tx.DropGroupTasks(e.Group, e.Kind)
 			return tx.Err()

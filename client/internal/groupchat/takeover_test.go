@@ -158,7 +158,7 @@ func TestTakeOverIsRefused(t *testing.T) {
 		}
 		// A device of an earlier release has not watched the admins.
 		ok(t, "forget", bob.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-			tx.DropGroupTasks(id, taskWatch)
+			markerWatch.Drop(tx, id)
 			return tx.Err()
 		}))
 		pass(t, 2*groupDay, &bob)

@@ -40,7 +40,7 @@ func TestLeftoversOfGroupsGo(t *testing.T) {
 // noteReturn leaves what an admin's device notes of a member that asked to return, without the wish itself.
 func (d *device) noteReturn(id ident.GroupID, account ident.AccountID) error {
 	return d.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetGroupTask(store.GroupTask{Group: id, Kind: taskBack + account.String(), Due: store.Held})
+		markerBack.For(account).Set(tx, id, store.Held)
 		return tx.Err()
 	})
 }
@@ -49,11 +49,7 @@ func (d *device) noteReturn(id ident.GroupID, account ident.AccountID) error {
 // to it.
 func (d *device) leftovers(id ident.GroupID) (back int, invitation bool) {
 	d.core.View(func(tx *store.Tx) error {
-		for _, e := range tx.GroupTasks() {
-			if e.Group == id && len(e.Kind) > len(taskBack) && e.Kind[:len(taskBack)] == taskBack {
-				back++
-			}
-		}
+		back = markerBack.Count(tx, id)
 		if g, err := d.get(tx, id); err == nil {
 			for _, o := range g.record.Offers {
 				invitation = invitation || o.Secret != nil

@@ -1,14 +1,13 @@
 package groupchat
 
 import (
-	"encoding/binary"
+	"context"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
@@ -22,22 +21,22 @@ import (
 
 // DeviceRevoked starts the urgent key rotation in all groups, on the device that revoked the other one.
 func (c *Groups) DeviceRevoked(tx *store.Tx) {
-	c.urgent(tx, func(g *group) (time.Duration, []byte) {
-		c.setTask(tx, g.ID, taskReinvite, reinviteAfter, nil)
+	c.urgent(tx, func(g *group) (time.Duration, *uint32) {
+		taskReinvite.Set(tx, g.ID, c.after(reinviteAfter))
 		return 0, nil
 	})
 }
 
 // DeviceRevokedElsewhere schedules the rotation on the other devices, in case the revoking device fails to.
 func (c *Groups) DeviceRevokedElsewhere(tx *store.Tx) {
-	c.urgent(tx, func(g *group) (time.Duration, []byte) {
+	c.urgent(tx, func(g *group) (time.Duration, *uint32) {
 		return retry.Jitter(c.core.Tunables.RevokeWait, 2*c.core.Tunables.RevokeWait),
-			knownLeafNote(g.state.NewestLeaf())
+			new(g.state.NewestLeaf())
 	})
 }
 
 // urgent schedules a taskUrgent for every joined group. when returns its delay and the newest known leaf key.
-func (c *Groups) urgent(tx *store.Tx, when func(*group) (wait time.Duration, known []byte)) {
+func (c *Groups) urgent(tx *store.Tx, when func(*group) (wait time.Duration, known *uint32)) {
 	for g := range c.stored(tx) {
 		if g.opens() {
 			wait, known := when(g)
@@ -47,43 +46,40 @@ func (c *Groups) urgent(tx *store.Tx, when func(*group) (wait time.Duration, kno
 }
 
 // replaceLeaf schedules a taskUrgent because a removed device has the leaf keys up to a number.
-func (c *Groups) replaceLeaf(tx *store.Tx, id ident.GroupID, exposed uint32, wait time.Duration, known []byte) {
-	c.setTask(tx, id, taskUrgent, wait, known)
-	c.setTask(tx, id, taskExposed, core.JournalLife, devicesync.Uint(uint64(exposed)))
+func (c *Groups) replaceLeaf(tx *store.Tx, id ident.GroupID, exposed uint32, wait time.Duration, known *uint32) {
+	taskUrgent.SetNote(tx, id, c.after(wait), leafChange{known: known})
+	taskExposed.SetNote(tx, id, c.after(core.JournalLife), exposed)
 	c.WakeScheduler()
 }
 
 // exposed reports whether a device that was removed from this account still has g's current keys.
 func (c *Groups) exposed(tx *store.Tx, g *group) bool {
-	e, ok := tx.GroupTask(g.ID, taskExposed)
+	number, ok := taskExposed.Note(tx, g.ID)
 	if !ok || !g.opens() {
 		return false
 	}
 	me := g.state.Member(c.core.Me)
-	return me != nil && uint64(me.LeafNumber) <= devicesync.AsUint(e.Note)
+	return me != nil && me.LeafNumber <= number
 }
 
 // renewExposed keeps the marker taskExposed until the group has new keys.
-func (c *Groups) renewExposed(e store.GroupTask) error {
+func (c *Groups) renewExposed(_ context.Context, e store.GroupTask) error {
 	return c.task(e, func(tx *store.Tx, g *group) error {
 		if c.exposed(tx, g) {
-			c.setTask(tx, g.ID, taskExposed, core.JournalLife, e.Note)
+			taskExposed.reschedule(tx, g.ID, c.after(core.JournalLife))
 		} else {
-			tx.DropGroupTasks(g.ID, taskExposed)
+			taskExposed.Drop(tx, g.ID)
 		}
 		return tx.Err()
 	})
 }
 
-func knownLeafNote(number uint32) []byte { return binary.BigEndian.AppendUint32(nil, number) }
-
-// knownLeaf returns the number of the newest leaf key at the time a taskUrgent was scheduled, or false if
-// this device must generate a key regardless.
-func knownLeaf(note []byte) (number uint32, ok bool) {
-	if len(note) != 4 {
-		return 0, false
+// repeatUrgentLeaf sends the leaf key that excludes a removed device again, unless the log has it.
+func (c *Groups) repeatUrgentLeaf(tx *store.Tx, g *group) {
+	if c.exposed(tx, g) && !taskUrgent.Has(tx, g.ID) {
+		number, _ := taskExposed.Note(tx, g.ID)
+		taskUrgent.SetNote(tx, g.ID, c.core.NowMS(), leafChange{known: &number})
 	}
-	return binary.BigEndian.Uint32(note), true
 }
 
 const (
@@ -114,10 +110,8 @@ func (c *Groups) applyUrgentLeaf(tx *store.Tx, fx *core.Effects, g *group, word 
 
 // countWanted counts a generation forced by a member and records the earliest time at which it may start.
 func (c *Groups) countWanted(tx *store.Tx, fx *core.Effects, g *group, who ident.AccountID) {
-	n := 1
-	if e, ok := tx.GroupTask(g.ID, taskWanted+who.String()); ok && len(e.Note) == wantedNote {
-		n += int(e.Note[0])
-	}
+	earlier, _ := markerWanted.For(who).Note(tx, g.ID)
+	n := int(earlier.Count) + 1
 	pause := time.Duration(0)
 	if more := n - wantedAtOnce; more > 0 {
 		pause = retry.Backoff(more-1, wantedPause, generationLife)
@@ -131,8 +125,8 @@ func (c *Groups) countWanted(tx *store.Tx, fx *core.Effects, g *group, who ident
 					reason.Of(reason.GroupKeysForced, "name", name))})
 		}
 	}
-	note := binary.BigEndian.AppendUint64([]byte{byte(min(n, 255))}, uint64(unixms.Of(fx.Now.Add(pause))))
-	c.setTask(tx, g.ID, taskWanted+who.String(), pause+wantedMemory, note)
+	note := forcedRekeys{Count: uint8(min(n, 255)), From: unixms.Of(fx.Now.Add(pause))}
+	markerWanted.For(who).SetNote(tx, g.ID, c.after(pause+wantedMemory), note)
 }
 
 // countLate counts another generation for members whose urgent leaf keys missed the one that just started.
@@ -146,17 +140,16 @@ func (c *Groups) countLate(tx *store.Tx, fx *core.Effects, g *group) {
 	}
 }
 
-// wantedNote is the size of taskWanted's note: the number of generations that the member forced recently, and
-// the earliest start of the last one.
-const wantedNote = 1 + 8
+// forcedRekeys is the note of markerWanted.
+type forcedRekeys struct {
+	Count uint8       // of the generations that the member has forced recently
+	From  unixms.Time // the earliest start of the last one
+}
 
 // wantedFrom returns the earliest start of a generation forced by a member, or 0 if there is no delay.
 func wantedFrom(tx *store.Tx, id ident.GroupID, who ident.AccountID) unixms.Time {
-	e, ok := tx.GroupTask(id, taskWanted+who.String())
-	if !ok || len(e.Note) != wantedNote {
-		return 0
-	}
-	return unixms.Time(binary.BigEndian.Uint64(e.Note[1:]))
+	note, _ := markerWanted.For(who).Note(tx, id)
+	return note.From
 }
 
 // hurryRekey schedules a generation for pending urgent leaf keys. It waits for this admin's turn, the current
@@ -171,11 +164,11 @@ func (c *Groups) hurryRekey(tx *store.Tx, g *group) {
 		first = min(first, wantedFrom(tx, g.ID, ask.Account))
 	}
 	soon := max(time.Duration(rank(g.state))*c.core.Tunables.AdminDelay, first.Sub(now))
-	if rest, ok := tx.GroupTask(g.ID, taskRest); ok {
-		soon = max(soon, rest.Due.Sub(now))
+	if rest, ok := markerRest.Due(tx, g.ID); ok {
+		soon = max(soon, rest.Sub(now))
 	}
-	if e, ok := tx.GroupTask(g.ID, taskRekey); !ok || e.Due.Sub(now) > soon {
-		c.setTask(tx, g.ID, taskRekey, soon, nil)
+	if due, ok := taskRekey.Due(tx, g.ID); !ok || due.Sub(now) > soon {
+		taskRekey.Set(tx, g.ID, c.after(soon))
 		c.WakeScheduler()
 	}
 }

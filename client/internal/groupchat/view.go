@@ -91,7 +91,7 @@ func (c *Groups) viewState(tx *store.Tx, g *group, asks []store.GroupAsk, out *V
 	out.Timer = conv.Timer{After: time.Duration(info.Timer) * time.Second}
 	out.Generation, out.Banned = s.Generation(), s.Banned()
 	out.Commits, _ = s.Head()
-	out.Full, out.Exposed = g.opens() && isFull(tx, g.ID), c.exposed(tx, g)
+	out.Full, out.Exposed = g.opens() && markerFull.Has(tx, g.ID), c.exposed(tx, g)
 	watch := watchOf(tx, g.ID)
 	if c.abandoned(tx, g) {
 		out.AbandonedSince = watch.Active.Time()
