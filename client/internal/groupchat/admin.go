@@ -2,7 +2,6 @@ package groupchat
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"slices"
 	"time"
@@ -17,10 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
-var (
-	cryptoRand      = rand.Reader
-	adminNamespaces = []envelope.Namespace{envelope.GroupLeaves, envelope.GroupAsk}
-)
+var adminNamespaces = []envelope.Namespace{envelope.GroupLeaves, envelope.GroupAsk}
 
 // administer applies member notes and join requests while the account is an admin. A push is only a hint: the
 // envelopes are read again and confirmed by a second replica.
@@ -47,13 +43,14 @@ func (w *worker) adminSubscription(tx *store.Tx) (p subscription, err error) {
 const asksEvery = time.Hour
 
 // runAskReader polls for requests that a storage node withheld, until ctx ends.
-func (w *worker) runAskReader(ctx context.Context) {
+func (w *worker) runAskReader(ctx context.Context) error {
 	for ctx.Err() == nil {
 		retry.Sleep(ctx, retry.Jitter(asksEvery/2, asksEvery))
 		if err := w.readAsks(ctx, 1); err != nil && ctx.Err() == nil {
 			w.c.core.Log.Debug("requests to the admins not read", "error", err)
 		}
 	}
+	return ctx.Err()
 }
 
 // readAsks applies the envelopes stored for the admins since the last call. reached is a sequence number that

@@ -48,7 +48,7 @@ func TestNewMemberCannotDecryptEarlierMessagesOfTheDay(t *testing.T) {
 			who.join(t, admin.link(t, id, 1, 0))
 		},
 	}
-	for _, form := range forms {
+	for _, form := range []Form{Shared, OwnKeys, Public} {
 		for way, admit := range ways {
 			t.Run(string(form)+"/"+way, func(t *testing.T) {
 				play(t, func(t *testing.T, m *clustertest.Mailboxes) {

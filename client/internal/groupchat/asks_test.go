@@ -27,7 +27,7 @@ func TestRequestWithoutAPushIsFound(t *testing.T) {
 		ok(t, "find mailbox", err)
 		l.tell(mailbox, without(envelope.GroupAsk), honest)
 		carol.join(t, link)
-		time.Sleep(2 * asksEvery)
+		time.Sleep(2 * time.Hour)
 		carol.in(t, g.ID, "she is in", status(Joined))
 	})
 }

@@ -24,7 +24,6 @@ const (
 	// how long a stored commit may take to arrive through the subscription
 	commitAlone  = 30 * time.Second
 	stageAtOnce  = 4 // concurrent requests that stage slots
-	burst        = 8 // own commits per second before pausing
 	requestSpace = envelope.MaxClientBatch - 2048
 )
 
@@ -182,6 +181,9 @@ func (w *worker) jitter(ctx context.Context) {
 		retry.Sleep(ctx, retry.Jitter(0, w.c.core.Tunables.RaceBackoff<<w.lost))
 	}
 }
+
+// burst is the number of own commits per second before a pause.
+const burst = 8
 
 // pauseAfterBurst waits after a burst of own commits, so that other admins get their turn.
 func (w *worker) pauseAfterBurst(ctx context.Context) {

@@ -228,11 +228,14 @@ func (c *Groups) groupChain(tx *store.Tx,
 	return p.Certs, p.Sealable(c.core.Net.Now()), nil
 }
 
+// maxFetches limits the members of one call of checkVouches, so that other tasks can run.
+const maxFetches = 16
+
 // checkVouches fetches the certificates of members that await verification and stores the results.
 func (c *Groups) checkVouches(ctx context.Context) (err error) {
-	n := 0 // limited, so that other tasks can run
+	n := 0
 	for k := range c.scheduler.drain(&c.scheduler.wanted) {
-		if n++; n > learnMost {
+		if n++; n > maxFetches {
 			c.scheduler.want(k)
 			continue
 		}
@@ -246,7 +249,7 @@ func (c *Groups) checkVouches(ctx context.Context) (err error) {
 			return serr
 		}
 	}
-	if n > learnMost && err == nil { // after an error the scheduler retries by itself
+	if n > maxFetches && err == nil { // after an error the scheduler retries by itself
 		c.WakeScheduler()
 	}
 	found := c.scheduler.drain(&c.scheduler.found)

@@ -1,11 +1,14 @@
 package groupchat
 
 import (
+	"crypto/rand"
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
@@ -64,20 +67,27 @@ func TestPictureIsHeldUntilTheMemberIsVerified(t *testing.T) {
 		synctest.Wait()
 		profile := &bodyv1.Profile{ChangedAt: int64(bob.core.NowMS()) + 1,
 			Picture: &bodyv1.Attachment{Preview: []byte("smile")}}
-		var member vouchKey
+		alice.know(t, bob.id(), func(_ *store.Tx, p *people.Person) error {
+			p.Certs, p.Chain, p.CertsHead = nil, nil, 0
+			return nil
+		})
 		ok(t, "receive profile", alice.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 			g, err := alice.get(tx, id)
 			if err != nil {
 				return err
 			}
-			member = vouchKey{id, bob.id(), g.state.Member(bob.id()).Joined}
-			alice.memberProfile(tx, fx, g, bob.id(), profile, false)
+			tx.DropGroupVouches(id, 0)
+			verified, err := alice.verifyMember(tx, g, bob.id(), false)
+			if err != nil {
+				return err
+			}
+			alice.memberProfile(tx, fx, g, bob.id(), profile, verified)
 			if got := tx.Picture(bob.id()); len(got) != 0 {
 				t.Errorf("before the check: got picture %q, want none", got)
 			}
 			return tx.Err()
 		}))
-		ok(t, "check member", alice.recheckMember(member, false))
+		time.Sleep(time.Second)
 		ok(t, "read picture", alice.core.View(func(tx *store.Tx) error {
 			if got := string(tx.Picture(bob.id())); got != "smile" {
 				t.Errorf("after the check: got picture %q, want smile", got)
@@ -94,7 +104,7 @@ func (d *device) renew(t testing.TB) {
 	ok(t, "account's key", err)
 	var change *account.Change
 	d.core.Keys.Read(func(s *account.State) {
-		change, err = s.Rotate(cryptoRand, account.Rotation{}, d.core.Net.Now())
+		change, err = s.Rotate(rand.Reader, account.Rotation{}, d.core.Net.Now())
 	})
 	ok(t, "make a generation", err)
 	ok(t, "take part in it", d.core.Begin(patient(t), change, key))

@@ -50,7 +50,7 @@ func TestImpostorIsRemoved(t *testing.T) {
 				}
 				p, err := bob.people.Lookup(carol.id())
 				ok(t, "look up Carol", err)
-				if p.NameAt > provisionalNameAt {
+				if p.NameAt > 1 { // the time of a provisional name
 					t.Errorf("the impostor's profile was accepted: Carol is named %q", p.Name)
 				}
 				bob.say(t, id, "after it")
@@ -78,8 +78,13 @@ func (d *device) joinAs(ctx context.Context, t testing.TB, text string, as ident
 	if err != nil {
 		t.Fatal(err)
 	}
-	w, k, keys := d.knockAs(t, invitation, as)
-	s, err := w.joinAs(ctx, k, as, keys, generation)
+	k := d.knockAs(ctx, t, invitation, as)
+	credential, err := d.groupCredential(k.in.Group, k.keys.SignPublic())
+	ok(t, "vouch", err)
+	credential[4] += byte(generation) // of the account's generation that it names
+	p, write := k.propose(t, credential)
+	k.store(ctx, t, p, write)
+	s, err := groups.Enter(d.core.Net.Now(), d.core.Cluster.ID, k.ticket, k.in, append(bodies(k.log), p.Commit), k.slot)
 	ok(t, "join as somebody else", err)
 	body, err := proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Text{Text: &bodyv1.Text{Text: "it is me"}},
 		Profile: &bodyv1.Profile{Name: "Impostor", ChangedAt: time.Now().UnixMilli()}})
@@ -96,36 +101,6 @@ func (d *device) joinAs(ctx context.Context, t testing.TB, text string, as ident
 	if err != nil && !errors.Is(err, fault.Stale) { // removed already
 		t.Fatal(err)
 	}
-}
-
-func (w *worker) joinAs(ctx context.Context, k *joinAttempt, as ident.AccountID, keys *groups.Keys,
-	generation uint32) (*groups.State, error) {
-	if err := w.readJoinLog(ctx, k); err != nil {
-		return nil, err
-	}
-	left := k.slots()
-	slot, _, err := w.nextJoinSlot(ctx, k, &left)
-	if err != nil {
-		return nil, err
-	}
-	credential, err := w.c.groupCredential(w.id, keys.SignPublic())
-	if err != nil {
-		return nil, err
-	}
-	credential[4] += byte(generation) // of the account's generation that it names
-	p, write, err := k.shared.Join(rand.Reader, w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in,
-		credential, bodies(k.log), slot)
-	if err != nil {
-		return nil, err
-	}
-	head := k.log[len(k.log)-1].Seq
-	put := envelope.Store{Namespace: envelope.GroupLog, IfHead: &head, Body: p.Commit}
-	if _, _, err := w.c.request(ctx, w.id, seedKey{write}, append([]envelope.Op{put},
-		p.Ops...)...); err != nil {
-		return nil, err
-	}
-	return groups.Enter(w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in,
-		append(bodies(k.log), p.Commit), slot)
 }
 
 func TestWithheldCertificatesRemoveNoMember(t *testing.T) {

@@ -178,6 +178,12 @@ func (g *group) warned() bool {
 	return g.Warning != "" && g.opens()
 }
 
+// A recheck is the time of the next check of a warning, and the interval that led to it.
+type recheck struct {
+	until time.Time
+	delay time.Duration
+}
+
 // recheckIn returns the time until the warning is rechecked. The interval grows exponentially.
 func (w *worker) recheckIn() time.Duration {
 	if w.recheck.delay == 0 {
@@ -188,7 +194,7 @@ func (w *worker) recheckIn() time.Duration {
 
 func (w *worker) postponeRecheck() {
 	delay := retry.Double(w.recheck.delay, 6*w.c.core.Tunables.AdminDelay, time.Hour)
-	w.recheck = backoff{time.Now().Add(delay), delay}
+	w.recheck = recheck{time.Now().Add(delay), delay}
 }
 
 // recheckWarning clears the warning if the replicas have exactly this device's log.
@@ -198,7 +204,7 @@ func (w *worker) recheckWarning(ctx context.Context) error {
 	if err != nil || odd != nil || len(missing) > 0 {
 		return err
 	}
-	w.recheck = backoff{}
+	w.recheck = recheck{}
 	w.stuck.Store(false)
 	return w.note(func(tx *store.Tx, fx *core.Effects, g *group) { w.c.unwarn(tx, fx, g) })
 }

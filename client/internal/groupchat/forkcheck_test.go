@@ -2,6 +2,7 @@ package groupchat
 
 import (
 	"context"
+	"crypto/rand"
 	"os"
 	"slices"
 	"strings"
@@ -369,8 +370,8 @@ func (d *device) sayAhead(ctx context.Context, t testing.TB, id ident.GroupID, c
 		t.Fatal(err)
 	}
 	var mid ident.MessageID
-	cryptoRand.Read(mid[:])
-	blob, err := s.Seal(cryptoRand, d.core.Net.Now(), mid, body)
+	rand.Reader.Read(mid[:])
+	blob, err := s.Seal(rand.Reader, d.core.Net.Now(), mid, body)
 	if err != nil {
 		t.Fatal(err)
 	}

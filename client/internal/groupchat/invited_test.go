@@ -16,7 +16,7 @@ import (
 
 // inEveryForm plays a story in a group of each form.
 func inEveryForm(t *testing.T, story func(t *testing.T, m *clustertest.Mailboxes, form Form)) {
-	for _, form := range forms {
+	for _, form := range []Form{Shared, OwnKeys, Public} {
 		t.Run(string(form), func(t *testing.T) {
 			play(t, func(t *testing.T, m *clustertest.Mailboxes) { story(t, m, form) })
 		})

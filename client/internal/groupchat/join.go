@@ -30,9 +30,11 @@ import (
 //	rejoin.go        SeekKeys
 //	join_marks.go    requests of siblings of an earlier release
 
+// errOldLink is the error of a join by a link that predates the removal of the account.
+var errOldLink = fault.New(fault.Denied, "join group",
+	"the link is older than the removal of this account: ask for a new one").Because(reason.GroupLinkOutdated)
+
 var (
-	errOldLink = fault.New(fault.Denied, "join group",
-		"the link is older than the removal of this account: ask for a new one").Because(reason.GroupLinkOutdated)
 	errInvitedSinceLink = fault.New(fault.Denied, "join group",
 		"the link is older than the removal of this account: accept the invitation to the group instead").
 		Because(reason.GroupLinkOutdated)

@@ -16,13 +16,15 @@ func (w *worker) followEarly(k *joinAttempt) (stop func()) {
 	if !k.in.Bound || k.invited == nil || uint64(len(k.log)) < k.in.HeadIndex || k.in.HeadIndex == 0 {
 		return func() {}
 	}
-	set := func(p *subscription) {
-		w.early.Store(p)
-		w.changed.Fire()
-	}
-	set(&subscription{namespaces: memberNamespaces, key: k.in.ReadKey(), cursor: k.log[k.in.HeadIndex-1].Seq,
+	w.setEarly(&subscription{namespaces: memberNamespaces, key: k.in.ReadKey(), cursor: k.log[k.in.HeadIndex-1].Seq,
 		early: true})
-	return func() { set(nil) }
+	return func() { w.setEarly(nil) }
+}
+
+// setEarly sets the subscription of an account whose join commit is in flight, or ends it if p is nil.
+func (w *worker) setEarly(p *subscription) {
+	w.early.Store(p)
+	w.changed.Fire()
 }
 
 // followSubscription returns the member subscription if there is one, and otherwise the early one.

@@ -2,6 +2,7 @@ package groupchat
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"slices"
 	"sync"
@@ -160,7 +161,7 @@ func (w *worker) trySelfJoin(ctx context.Context, a membership.Attempt) error {
 	if slot != nil && err == nil && newest.Generation == generation {
 		var p *groups.Proposal
 		var write private.Key
-		p, write, why = k.shared.Join(cryptoRand, w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in,
+		p, write, why = k.shared.Join(rand.Reader, w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in,
 			k.credential, bodies(k.log), slot)
 		if why == nil && !waits { // otherwise the join could take the place of a lost commit
 			defer w.followEarly(k)()

@@ -98,10 +98,10 @@ func (w *worker) joinRefused(k *joinAttempt, why error) error {
 		return w.refuse(why)
 	}
 	w.selfJoin = nil
-	var member *groups.MemberError
+	var already *groups.MemberError
 	switch {
-	case errors.As(why, &member):
-		return w.foundTerm(k.attempt, member.Joined)
+	case errors.As(why, &already):
+		return w.foundTerm(k.attempt, already.Joined)
 	case errors.Is(why, fault.Denied):
 		return w.failJoin(k.attempt, reasonOf(why))
 	}

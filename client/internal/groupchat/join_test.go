@@ -2,6 +2,7 @@ package groupchat
 
 import (
 	"context"
+	"crypto/rand"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -107,7 +108,7 @@ func (d *device) forgeInvitation(ctx context.Context, id ident.GroupID, to ident
 
 // wantReturn queues what lets a member in again, as if it had asked for it.
 func (d *device) wantReturn(id ident.GroupID, account ident.AccountID) error {
-	keys, err := groups.NewKeys(cryptoRand)
+	keys, err := groups.NewKeys(rand.Reader)
 	if err != nil {
 		return err
 	}

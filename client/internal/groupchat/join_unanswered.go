@@ -2,6 +2,7 @@ package groupchat
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/membership"
@@ -68,7 +69,7 @@ func (w *worker) mayPredateRemoval(ctx context.Context, in *groups.Invitation) (
 // deniesJoin reports whether a self-join at the end of log would have been denied. A single node could cause that by
 // returning a wrong slot, so several must agree.
 func (w *worker) deniesJoin(ctx context.Context, in *groups.Invitation, log []envelope.Envelope) (bool, error) {
-	keys, err := groups.NewKeys(cryptoRand)
+	keys, err := groups.NewKeys(rand.Reader)
 	if err != nil {
 		return false, err
 	}
@@ -80,7 +81,7 @@ func (w *worker) deniesJoin(ctx context.Context, in *groups.Invitation, log []en
 		if err != nil || slot == nil {
 			return false, err
 		}
-		_, _, err = k.shared.Join(cryptoRand, at, w.c.core.Cluster.ID, k.ticket, in, nil, bodies(log), slot)
+		_, _, err = k.shared.Join(rand.Reader, at, w.c.core.Cluster.ID, k.ticket, in, nil, bodies(log), slot)
 		if !errors.Is(err, fault.Denied) {
 			return false, nil
 		}

@@ -3,6 +3,7 @@ package groupchat
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -51,8 +52,9 @@ func TestJoinIsRefusedUntilTheDepartureIsConfirmed(t *testing.T) {
 		link := alice.link(t, id, 1, 0)
 		alice.kill()
 		ok(t, "leave", bob.Leave(patient(t), id))
-		if _, err := bob.JoinLink(patient(t), link.Link); !errors.Is(err, errStillLeaving) {
-			t.Errorf("got %v, want %v", err, errStillLeaving)
+		const want = "this account has left the group, and no admin has confirmed that yet"
+		if _, err := bob.JoinLink(patient(t), link.Link); !errors.Is(err, fault.Denied) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
 		}
 	})
 }

@@ -26,6 +26,20 @@ type scouted struct {
 	slots      map[groups.Locator][]byte
 }
 
+// setAhead keeps the read key of s, which is ahead of the group's state, and the slots that lead to it.
+func (w *worker) setAhead(s *groups.State, slots map[groups.Locator][]byte) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.ahead = &scouted{generation: s.Generation(), read: s.ReadKey(), slots: slots}
+}
+
+// forgetAhead undoes setAhead.
+func (w *worker) forgetAhead() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.ahead = nil
+}
+
 func (w *worker) aheadOf(generation ident.GroupGeneration) (key private.Key, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -211,9 +225,7 @@ func (w *worker) scout(ctx context.Context, head envelope.Seq) error {
 	if s.Generation() == was {
 		return fault.New(fault.Unavailable, "follow group", "the log does not show the new keys yet")
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.ahead = &scouted{generation: s.Generation(), read: s.ReadKey(), slots: slots}
+	w.setAhead(s, slots)
 	w.c.Moved.Fire()
 	return nil
 }

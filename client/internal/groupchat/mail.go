@@ -75,9 +75,9 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 			}
 			switch {
 			case errors.Is(err, fault.Stale) && e.Seq != checked: // its sender has a different log
-				return n, m, c.saveCursor(tx, fx, g)
+				return n, m, c.saveCursor(tx, g)
 			case err != nil && groups.GenerationOf(e.Body) > g.state.Generation() && e.Seq != checked:
-				return n, new(groups.Message), c.saveCursor(tx, fx, g)
+				return n, new(groups.Message), c.saveCursor(tx, g)
 			case err != nil:
 				c.core.Log.Debug("group message not decrypted", "error", err)
 			case m.Generation != g.state.Generation() && e.Seq > g.HeadSeq:
@@ -85,7 +85,7 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 				// through a dishonest one.
 				c.core.Log.Debug("group message of a past generation dropped")
 			case m.Behind && e.Seq != checked:
-				return n, m, c.saveCursor(tx, fx, g)
+				return n, m, c.saveCursor(tx, g)
 			default:
 				if err := c.groupMessage(tx, fx, g, m, e); err != nil {
 					return n, nil, err
@@ -99,7 +99,7 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 		}
 		w.advanceCursor(g, e)
 	}
-	return n, nil, c.saveCursor(tx, fx, g)
+	return n, nil, c.saveCursor(tx, g)
 }
 
 // followed describes the follow loop's position to the Confirmer, which checks it against a second replica.
@@ -138,7 +138,7 @@ func (w *worker) advanceCursor(g *group, e envelope.Envelope) {
 	g.Tail = t.Encode()
 }
 
-func (c *Groups) saveCursor(tx *store.Tx, fx *core.Effects, g *group) error {
+func (c *Groups) saveCursor(tx *store.Tx, g *group) error {
 	c.save(tx, g)
 	return tx.Err()
 }

@@ -150,7 +150,7 @@ func (c *Groups) groupRow(tx *store.Tx, fx *core.Effects, g *group, s conv.Origi
 	raw []byte,
 	env envelope.Envelope, verified bool) {
 	own := s.By == c.core.Me
-	hash := envelope.HashOf(c.groupMailbox(fx, g.ID), env.Namespace, env.Key, env.Body)
+	hash := envelope.HashOf(c.groupMailbox(g.ID), env.Namespace, env.Key, env.Body)
 	m := store.Message{ID: s.Stamp.Change, Sender: s.By, Conversation: s.Conversation, Mine: own,
 		Unverified: !verified, Text: body.GetText().GetText(),
 		Body: raw, SentAt: s.Stamp.At, ReceivedAt: unixms.Of(fx.Now), ReplyTo: content.ReplyTo(body),
@@ -193,7 +193,7 @@ func (c *Groups) ownPlaced(tx *store.Tx, fx *core.Effects, old store.Message, m 
 	c.convs.SaveState(tx, fx, &old)
 }
 
-func (c *Groups) groupMailbox(fx *core.Effects, id ident.GroupID) ident.MailboxID {
+func (c *Groups) groupMailbox(id ident.GroupID) ident.MailboxID {
 	m, err := account.GroupMailboxOf(id, c.core.Cluster.ID)
 	if err != nil {
 		return ident.MailboxID{} // a group with an invalid ID has no envelopes

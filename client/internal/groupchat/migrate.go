@@ -2,6 +2,7 @@ package groupchat
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
 
@@ -60,7 +61,7 @@ func (c *Groups) migrate(tx *store.Tx, g *group) error {
 	}
 	rejoin, err := groups.UnmarshalKeys(keys)
 	if err != nil && refused {
-		rejoin, err = groups.NewKeys(cryptoRand)
+		rejoin, err = groups.NewKeys(rand.Reader)
 	}
 	if err == nil {
 		g.record.Begin(rejoin.SignPublic(), rejoin.Marshal(), membership.Invitation{}, l, sent)

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
-	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
@@ -65,7 +65,11 @@ func (d *device) oldRequest(t *testing.T, link Link) (invitation, keys, request 
 	ok(t, "fetch link", err)
 	k, err := groups.NewKeys(rand.Reader)
 	ok(t, "make keys", err)
-	request, err = d.makeRequest(membership.Attempt{Keys: k.Marshal(), Invitation: membership.Invitation{Secret: invitation}})
+	in, err := groups.DecodeInvitation(invitation)
+	ok(t, "decode invitation", err)
+	credential, err := d.groupCredential(in.Group, k.SignPublic())
+	ok(t, "vouch", err)
+	request, err = in.Request(d.id(), k, credential)
 	ok(t, "make request", err)
 	return invitation, k.Marshal(), request
 }
@@ -139,8 +143,7 @@ func (d *device) storeOldRequest(t *testing.T, invitation, request []byte) {
 	t.Helper()
 	in, err := groups.DecodeInvitation(invitation)
 	ok(t, "decode invitation", err)
-	w, err := d.passingWorker(in.Group)
-	ok(t, "find mailbox", err)
-	_, err = w.storeRequest(patient(t), in, request)
+	put := envelope.Store{Namespace: envelope.GroupAsk, TTL: d.core.KeepTTL(), Body: request}
+	_, _, err = d.request(patient(t), in.Group, seedKey{in.RequestSigner()}, put)
 	ok(t, "store request", err)
 }

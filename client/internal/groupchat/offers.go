@@ -15,10 +15,11 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
+// maxWaiting limits the groups with an unanswered invitation, separately for approved contacts and for strangers.
+// The oldest is dropped, since anyone can invent groups.
+const maxWaiting = 64
+
 const (
-	// maxWaiting limits the groups with an unanswered invitation, separately for approved contacts and for strangers.
-	// The oldest is dropped, since anyone can invent groups.
-	maxWaiting = 64
 	// maxDrawn is the number of invitations from one approved contact that are accepted automatically within drawnFor.
 	// Further ones wait for the user.
 	maxDrawn = 16

@@ -2,7 +2,6 @@ package groupchat
 
 import (
 	"context"
-	"crypto/rand"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
-	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	_ "github.com/starling-swarm/starling/internal/testkit/testenv"
 )
@@ -100,19 +98,11 @@ func (d *device) walkIn(t testing.TB, link Link) View {
 
 // sayAtOnce stores a message in a group's mailbox at once, past the outbox.
 func (d *device) sayAtOnce(ctx context.Context, id ident.GroupID, body []byte) error {
-	m := outgoing{SentAt: d.core.NowMS(), Body: body}
-	rand.Read(m.ID[:])
-	var out sealed
-	err := d.core.View(func(tx *store.Tx) (err error) {
-		out, err = d.sealGroup(tx, id, m)
-		return err
-	})
+	s, err := d.seal(id, body)
 	if err != nil {
 		return err
 	}
-	_, _, err = d.request(ctx, id, out.Write, envelope.Store{Namespace: envelope.GroupMail, TTL: 3600,
-		IfGeneration: &out.Generation, Body: out.Blob})
-	return err
+	return s.store(ctx, d)
 }
 
 // join asks to join by a link.

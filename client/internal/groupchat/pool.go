@@ -168,3 +168,6 @@ func (t *circuitPool) arrange() {
 	next.ended = true
 	close(next.over)
 }
+
+// hurry has a group followed next, because the user is waiting for it.
+func (c *Groups) hurry(id ident.GroupID) { c.pool.hurry(id) }

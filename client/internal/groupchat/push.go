@@ -101,9 +101,6 @@ func (c *Groups) Members(tx *store.Tx, id ident.GroupID) (out []ident.AccountID)
 	return out
 }
 
-// CatchUp waits until this device has applied everything in a group's mailbox. It needs Run.
-func (c *Groups) CatchUp(ctx context.Context, id ident.GroupID) error { return c.catchUp(ctx, id) }
-
 // OnDeparture registers f for the commits that end a membership in a group of which the account is an admin. Call it
 // before Run.
 func (c *Groups) OnDeparture(f func(*store.Tx, ident.PeerKey)) { c.onDeparture = f }
@@ -114,3 +111,6 @@ func (c *Groups) noteDepartures(tx *store.Tx, g *group, b before) {
 		c.onDeparture(tx, g.ID.Key())
 	}
 }
+
+// CatchUp waits until this device has applied everything in a group's mailbox. It needs Run.
+func (c *Groups) CatchUp(ctx context.Context, id ident.GroupID) error { return c.catchUp(ctx, id) }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
@@ -161,6 +162,22 @@ func welcomeOf(g *group) *bodyv1.GroupReturn {
 	return &bodyv1.GroupReturn{GroupId: g.ID[:], Welcome: g.state.Welcome()}
 }
 
+// applyReturnRequest stores or refuses the rejoin request in m, and reports whether it has done either.
+func (c *Groups) applyReturnRequest(tx *store.Tx, fx *core.Effects, g *group, m *inbox.Mail) (bool, error) {
+	from, request := m.Sender, m.Body.GetGroupReturn().GetRequest()
+	switch {
+	case len(request) == 0:
+	case g.admin() && g.state.Member(from) != nil:
+		return true, c.returnAsked(tx, fx, g, from, request, m.Envelope.StoredAt)
+	case g.state == nil && g.view.Status == Returning:
+		keepReturn(tx, g.ID, from, request, m.Envelope.StoredAt)
+		return true, tx.Err()
+	case g.opens() && g.state.Member(from) == nil && endedMembership(tx, g, from) != 0:
+		return true, c.answerUnseen(tx, from, refusalOf(tx, g, from))
+	}
+	return false, nil
+}
+
 // returnAsked stores a member's newest rejoin request, held until approveRejoins or an admin approves it.
 func (c *Groups) returnAsked(tx *store.Tx, fx *core.Effects, g *group, from ident.AccountID,
 	request []byte, storedAt unixms.Time) error {
@@ -184,11 +201,11 @@ func (c *Groups) returnAsked(tx *store.Tx, fx *core.Effects, g *group, from iden
 	if !waits {
 		c.countWanted(tx, fx, g, from)
 	}
-	err := c.askGroup(tx, store.GroupAsk{Group: g.ID, Kind: askReturn, Account: from, Body: request,
+	tx.AddGroupAsk(&store.GroupAsk{Group: g.ID, Kind: askReturn, Account: from, Body: request,
 		At: storedAt, Held: true})
 	c.judgeReturns(tx, g.ID)
 	c.changed(fx, g.ID)
-	return err
+	return tx.Err()
 }
 
 // judgeReturns schedules approveRejoins if there are rejoin requests, and notes that their senders await a

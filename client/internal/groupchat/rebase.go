@@ -119,9 +119,7 @@ func (w *worker) confirmEnd(ctx context.Context, f *fork) error {
 func (w *worker) abandonBranch(tx *store.Tx, fx *core.Effects, g *group, f *fork) {
 	w.confirmer.Abort()
 	fx.Then(w.confirmer.Abort) // a subscription may have begun at the old cursor meanwhile
-	w.mu.Lock()
-	w.ahead = nil
-	w.mu.Unlock()
+	w.forgetAhead()
 	w.stuck.Store(false)
 	tx.TruncateJournal(w.mailbox, f.common)
 	tx.DropGroupVouches(g.ID, f.common)

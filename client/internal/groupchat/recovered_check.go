@@ -181,6 +181,6 @@ func (c *Groups) appliedLog(ctx context.Context, id ident.GroupID) ([]envelope.E
 	if err != nil {
 		return nil, err
 	}
-	c.pool.hurry(id)
+	c.hurry(id)
 	return log, w.waitIndex(ctx, uint64(len(log)))
 }

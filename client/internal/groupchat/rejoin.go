@@ -237,13 +237,15 @@ func (c *Groups) applyRejoin(tx *store.Tx, fx *core.Effects, m *inbox.Mail) erro
 	if err != nil {
 		return orNoGroup(err)
 	}
+	if handled, err := c.applyReturnRequest(tx, fx, g, m); handled {
+		return err
+	}
+	return c.applyAnswer(tx, fx, g, from, r)
+}
+
+// applyAnswer applies an admin's welcome or refusal.
+func (c *Groups) applyAnswer(tx *store.Tx, fx *core.Effects, g *group, from ident.AccountID, r *bodyv1.GroupReturn) error {
 	switch {
-	case len(r.GetRequest()) > 0 && g.admin() && g.state.Member(from) != nil:
-		return c.returnAsked(tx, fx, g, from, r.GetRequest(), m.Envelope.StoredAt)
-	case len(r.GetRequest()) > 0 && g.state == nil && g.view.Status == Returning:
-		keepReturn(tx, g.ID, from, r.GetRequest(), m.Envelope.StoredAt)
-	case len(r.GetRequest()) > 0 && g.opens() && g.state.Member(from) == nil && endedMembership(tx, g, from) != 0:
-		return c.answerUnseen(tx, from, refusalOf(tx, g, from))
 	case !g.awaitsWelcome() || !slices.Contains(c.groupAdmins(g.ID), from):
 	case r.GetEnded() != 0:
 		return c.applyRefusal(tx, fx, g, r.GetEnded())

@@ -120,7 +120,7 @@ func TestWelcomeForEarlierKeysUndoesARefusal(t *testing.T) {
 		})
 		bob.in(t, id, "the refusal", status(Removed))
 		answer(func(tx *store.Tx, g *group, to ident.AccountID) error {
-			return alice.sendGroupControl(tx, to, welcomeOf(g))
+			return alice.sendGroupControl(tx, to, &bodyv1.GroupReturn{GroupId: id[:], Welcome: g.state.Welcome()})
 		})
 		bob.in(t, id, "it is back", status(Joined))
 		alice.say(t, id, "welcome back")
@@ -187,15 +187,14 @@ func TestRemovalFollowsARejoinThatOvertakesIt(t *testing.T) {
 				credential, err := bob.groupCredential(id, keys.SignPublic())
 				ok(t, "vouch", err)
 				request := groups.NewReturn(id, bob.id(), keys, credential)
-				ok(t, "remove", alice.changeGroup(patient(t), id, byAdmin,
-					func(_ *store.Tx, g *group) ([]pendingChange, error) {
-						out, in, err := g.state.OpenReturn(bob.id(), request)
-						removal := wantChange(groups.Change{Kind: groups.KindRemove, Targets: out.Targets})
-						if c.readmitted {
-							return []pendingChange{wantChange(out), wantChange(in), removal}, err
-						}
-						return []pendingChange{wantChange(out), removal}, err
-					}))
+				out, in, err := alice.state(t, id).OpenReturn(bob.id(), request)
+				ok(t, "open request", err)
+				removal := groups.Change{Kind: groups.KindRemove, Targets: out.Targets}
+				if c.readmitted {
+					alice.commitAll(t, id, out, in, removal)
+				} else {
+					alice.commitAll(t, id, out, removal)
+				}
 				g, err := alice.View(t.Context(), id)
 				ok(t, "view", err)
 				if banned := len(g.Banned) > 0; len(g.Members) != 1 || banned != c.banned {

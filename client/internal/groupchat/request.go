@@ -84,9 +84,3 @@ func (c *Groups) sealGroup(tx *store.Tx, id ident.GroupID, m outgoing) (out seal
 	return sealed{Blob: blob, Mailbox: mailbox, Write: seedKey{g.state.WriteKey()},
 		Generation: g.state.Generation()}, err
 }
-
-// askGroup stores a request to the admins. The caller must kick the group afterwards.
-func (c *Groups) askGroup(tx *store.Tx, ask store.GroupAsk) error {
-	tx.AddGroupAsk(&ask)
-	return tx.Err()
-}

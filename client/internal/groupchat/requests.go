@@ -47,7 +47,7 @@ type answers struct {
 // answered completes a join request and queues its deletion from the nodes.
 func (c *Groups) answered(tx *store.Tx, fx *core.Effects, ask *store.GroupAsk) {
 	tx.DropGroupAsk(ask.N)
-	hash := envelope.HashOf(c.groupMailbox(fx, ask.Group), envelope.GroupAsk, [envelope.KeySize]byte{},
+	hash := envelope.HashOf(c.groupMailbox(ask.Group), envelope.GroupAsk, [envelope.KeySize]byte{},
 		ask.Body)
 	tx.AddGroupAsk(&store.GroupAsk{Group: ask.Group, Kind: askDone, Body: hash[:], At: unixms.Of(fx.Now)})
 	c.changed(fx, ask.Group)

@@ -3,6 +3,7 @@ package groupchat
 import (
 	"context"
 	"crypto/ed25519"
+	"crypto/rand"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -229,7 +230,7 @@ func (d *device) forgeRequests(t testing.TB, link Link, n int) {
 		ok(t, "make up an account", err)
 		nobody := d.core.Me
 		copy(nobody[1:], pub)
-		keys, err := groups.NewKeys(cryptoRand)
+		keys, err := groups.NewKeys(rand.Reader)
 		ok(t, "draw keys", err)
 		d.askAs(t, in, nobody, keys)
 	}
@@ -242,7 +243,7 @@ func (d *device) askWithUsedKeys(t testing.TB, link Link, n int) {
 	in := d.invitationAt(t, link)
 	used := in.RequestSigner().Reveal()
 	for range n {
-		keys, err := groups.NewKeys(cryptoRand)
+		keys, err := groups.NewKeys(rand.Reader)
 		ok(t, "draw keys", err)
 		b := keys.Marshal()
 		copy(b[1:], used[:])

@@ -21,9 +21,10 @@ import (
 // they have it. If the nodes' log continues differently, or the authors do not come, the device moves to the
 // nodes' log (rebase.go), and admins repeat the lost changes (lost.go).
 
+// compareAfter lets this device replay its own commits first.
+const compareAfter = 5 * time.Second
+
 const (
-	// compareAfter lets this device replay its own commits first.
-	compareAfter = 5 * time.Second
 	// replayPatience bounds the wait of an admin's device for the next lost commit.
 	replayPatience = 5 * time.Minute
 	// rarestCompare bounds the interval of comparisons, which grows with the wait.

@@ -24,10 +24,11 @@ const (
 	// generationLife is the age at which a generation is replaced. The admins try in turn, rekeyTurn apart.
 	generationLife = 7 * groupDay
 	rekeyTurn      = 6 * time.Hour
-	// groupKeyDays is for how many days messages can be decrypted. A device that was away for longer fetches them
-	// before it erases the keys.
-	groupKeyDays = 16
 )
+
+// groupKeyDays is the age in days up to which messages can be decrypted. A device that was away for longer fetches them
+// before it erases the keys.
+const groupKeyDays = 16
 
 // scheduleGroup ensures that the group's periodic tasks exist.
 func (c *Groups) scheduleGroup(tx *store.Tx, g *group) {

@@ -132,10 +132,7 @@ func (c *Groups) queueText(tx *store.Tx, fx *core.Effects, g *group, m conv.Outg
 	}
 	c.convs.EndDraft(tx, row.Conversation, ms)
 	fx.Kick(id)
-	c.pool.hurry(id) // a reply may follow
-	if c.deferred {
-		fx.Then(func() { c.kick(id) })
-	}
+	c.expectReply(fx, id)
 	c.convs.EmitQueued(fx, &row)
 	return conv.Sent{ID: m.ID, Conversation: row.Conversation, QueuedAt: fx.Now}, tx.Err()
 }

@@ -29,7 +29,7 @@ func (c *Groups) QueueSignal(tx *store.Tx, fx *core.Effects, id ident.GroupID, b
 	stamp := store.Stamp{At: unixms.Of(fx.Now)}
 	rand.Read(stamp.Change[:])
 	_, err := c.QueueChange(tx, id, stamp, body)
-	c.pool.hurry(c.Newest(tx, id))
+	c.hurry(c.Newest(tx, id))
 	fx.Kick(id)
 	return err
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
-	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -23,19 +22,31 @@ type spam struct {
 }
 
 // spam seals a message of the own account.
-func (d *device) spam(t testing.TB, id ident.GroupID) (s spam) {
+func (d *device) spam(t testing.TB, id ident.GroupID) spam {
 	t.Helper()
-	err := d.core.View(func(tx *store.Tx) error {
-		out, err := d.sealGroup(tx, id, outgoing{ID: ident.MessageID{byte(d.core.NowMS())},
-			SentAt: d.core.NowMS(), Body: []byte("spam")})
-		s = spam{id, out.Write.(seedKey), envelope.Store{Namespace: envelope.GroupMail, TTL: 600,
-			IfGeneration: &out.Generation, Body: out.Blob}}
+	s, err := d.seal(id, []byte("spam"))
+	ok(t, "seal", err)
+	return s
+}
+
+// seal encrypts any body with a member's current keys.
+func (d *device) seal(id ident.GroupID, body []byte) (s spam, err error) {
+	var message ident.MessageID
+	rand.Read(message[:])
+	err = d.core.View(func(tx *store.Tx) error {
+		g, err := d.get(tx, id)
+		if err != nil {
+			return err
+		}
+		if !g.opens() {
+			return fault.New(fault.Denied, "seal", "the device has no keys")
+		}
+		blob, err := g.state.SealSent(rand.Reader, d.core.Net.Now(), d.core.NowMS(), message, body)
+		s = spam{id, seedKey{g.state.WriteKey()}, envelope.Store{Namespace: envelope.GroupMail, TTL: 3600,
+			IfGeneration: new(g.state.Generation()), Body: blob}}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
+	return s, err
 }
 
 // store stores it over a device's network.
@@ -75,60 +86,18 @@ func (d *device) joinWith(ctx context.Context, invitation []byte) (View, error) 
 func (d *device) joinWithRubbish(ctx context.Context, t testing.TB, invitation []byte,
 	write ...private.Key) spam {
 	t.Helper()
-	w, k, keys := d.knockAs(t, invitation, d.core.Me)
-	in := k.in
-	generation, err := w.storeRubbish(ctx, k, write...)
-	ok(t, "store rubbish", err)
-	s := spam{group: in.Group, key: seedKey{private.KeyOf([32]byte(keys.Marshal()[1:33]))}}
-	s.put = envelope.Store{Namespace: envelope.GroupMail, TTL: 600, IfGeneration: &generation,
+	k := d.knockAs(ctx, t, invitation, d.core.Me)
+	p, key := k.propose(t, nil)
+	commit, err := envelope.DecodeCommit(p.Commit)
+	ok(t, "decode commit", err)
+	rand.Read(commit.Body)
+	commit.Signature = append(write, key)[0].Signing().Sign(commit.SignedBytes(k.mailbox))
+	p.Commit = commit.Encode()
+	k.store(ctx, t, p, key)
+	s := spam{group: k.in.Group, key: seedKey{private.KeyOf([32]byte(k.keys.Marshal()[1:33]))}}
+	s.put = envelope.Store{Namespace: envelope.GroupMail, TTL: 600, IfGeneration: &commit.Generation,
 		Body: []byte("spam")}
 	return s
-}
-
-// knockAs prepares a join by an invitation under an ID, with keys that were drawn for it.
-func (d *device) knockAs(t testing.TB, invitation []byte, as ident.AccountID) (*worker, *joinAttempt,
-	*groups.Keys) {
-	t.Helper()
-	in, err := groups.DecodeInvitation(invitation)
-	if err != nil {
-		t.Fatal(err)
-	}
-	keys, err := groups.NewKeys(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := &worker{c: d.Groups, id: in.Group}
-	if w.mailbox, err = account.GroupMailboxOf(in.Group, d.core.Cluster.ID); err != nil {
-		t.Fatal(err)
-	}
-	return w, &joinAttempt{selfJoin: new(selfJoin), in: in, ticket: in.DoorTicket(as, keys)}, keys
-}
-
-func (w *worker) storeRubbish(ctx context.Context, k *joinAttempt,
-	with ...private.Key) (generation ident.GroupGeneration, err error) {
-	if err := w.readJoinLog(ctx, k); err != nil {
-		return 0, err
-	}
-	left := k.slots()
-	slot, generation, err := w.nextJoinSlot(ctx, k, &left)
-	if err != nil {
-		return 0, err
-	}
-	p, write, err := k.shared.Join(rand.Reader, w.c.core.Net.Now(), w.c.core.Cluster.ID, k.ticket, k.in, nil,
-		bodies(k.log), slot)
-	if err != nil {
-		return 0, err
-	}
-	commit, err := envelope.DecodeCommit(p.Commit)
-	if err != nil {
-		return 0, err
-	}
-	rand.Read(commit.Body)
-	commit.Signature = append(with, write)[0].Signing().Sign(commit.SignedBytes(w.mailbox))
-	head := k.log[len(k.log)-1].Seq
-	put := envelope.Store{Namespace: envelope.GroupLog, IfHead: &head, Body: commit.Encode()}
-	_, _, err = w.c.request(ctx, w.id, seedKey{write}, append([]envelope.Op{put}, p.Ops...)...)
-	return generation, err
 }
 
 // isNoKey reports whether an error says that a key may do nothing any more.

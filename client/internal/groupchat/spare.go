@@ -23,8 +23,10 @@ import (
 // decrypts after a recovery, therefore holds spare keys for such a group. They decrypt no messages but can
 // start a generation with a new leaf key, which restores the admin's access and excludes the lost devices.
 
+// maxComebacks limits the commits with an unknown outcome.
+const maxComebacks = 4
+
 const (
-	maxComebacks   = 4                      // commits with an unknown outcome
 	comebackLooks  = 20                     // polls of the log for a stored commit
 	comebackPauses = 250 * time.Millisecond // between polls
 )

@@ -2,6 +2,7 @@ package groupchat
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
@@ -17,23 +19,13 @@ func TestDeviceThatIsBehindKeepsTheSpareKeysOfOthers(t *testing.T) {
 	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
 		alice := create(t, m)
 		id := alice.group(t, "walkers").ID
-		spare := func() (b []byte) {
-			alice.core.View(func(*store.Tx) error {
-				b = alice.spareValue(id).keys
-				return nil
-			})
-			return b
-		}
-		old := spare()
+		old, behind := alice.spareKeys(id), alice.state(t, id)
 		ok(t, "rekey", alice.Rekey(patient(t), id))
-		newest := spare()
+		newest := alice.spareKeys(id)
 		ok(t, "write the old ones again", alice.core.Update(func(*store.Tx, *core.Effects) error {
-			return alice.writeSpare(id, 1, old)
+			return alice.writeGroup(&group{Group: store.Group{ID: id}, state: behind})
 		}))
-		if len(old) == 0 || bytes.Equal(old, newest) || !bytes.Equal(spare(), newest) {
-			t.Errorf("got spare keys %x, want those of the newest generation, %x, and not %x", spare(),
-				newest, old)
-		}
+		alice.wantSpareKeys(t, id, old, newest)
 	})
 }
 
@@ -42,31 +34,50 @@ func TestSpareKeysAreOrderedByGeneration(t *testing.T) {
 	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
 		alice := create(t, m)
 		id := alice.group(t, "walkers").ID
-		value := func() (v spareValue) {
-			alice.core.View(func(*store.Tx) error {
-				v = alice.spareValue(id)
-				return nil
-			})
-			return v
-		}
-		old := value()
+		old := alice.spareKeys(id)
+		var value []byte // epoch u32, generation u32, revision u32, keys
+		alice.core.View(func(*store.Tx) error {
+			value, _ = alice.core.Docs.Get(devicesync.GroupOrderedSpare, string(id[:]))
+			value = bytes.Clone(value)
+			return nil
+		})
 		ok(t, "rekey", alice.Rekey(patient(t), id))
-		newest := value()
+		newest := alice.spareKeys(id)
 		time.Sleep(time.Hour)
 
-		old.revision += 100
+		value[11] += 100
 		sibling := devicesync.New(ident.DeviceID{7})
-		ok(t, "write", sibling.Exceed(devicesync.GroupOrderedSpare, string(id[:]), old.encode()))
-		ok(t, "write as a7eee73", sibling.Set(alice.core.NowMS(), devicesync.GroupSpare, string(id[:]), old.keys))
+		ok(t, "write", sibling.Exceed(devicesync.GroupOrderedSpare, string(id[:]), value))
+		ok(t, "write as a7eee73", sibling.Set(alice.core.NowMS(), devicesync.GroupSpare, string(id[:]), value[12:]))
 		ok(t, "merge", alice.core.Update(func(*store.Tx, *core.Effects) error {
 			_, err := alice.core.Docs.MergeDelta(sibling.Delta(), alice.core.NowMS())
 			return err
 		}))
-		if got := value(); newest.generation <= old.generation || !bytes.Equal(got.keys, newest.keys) {
-			t.Errorf("got the keys of generation %d, want those of %d", got.generation, newest.generation)
-		}
+		alice.wantSpareKeys(t, id, old, newest)
 		alice.loseGroup(id)
 		alice = alice.reopen(t)
 		alice.in(t, id, "the spare keys work", func(g View) bool { return g.Role == RoleAdmin })
 	})
+}
+
+func (d *device) spareKeys(id ident.GroupID) (all []*groups.Spare) {
+	d.core.View(func(*store.Tx) error {
+		all = d.spares(id)
+		return nil
+	})
+	return all
+}
+
+// wantSpareKeys checks that a device has the spare keys newest, which follow old.
+func (d *device) wantSpareKeys(t *testing.T, id ident.GroupID, old, newest []*groups.Spare) {
+	t.Helper()
+	if len(old) == 0 || len(newest) == 0 || newest[0].Generation() <= old[0].Generation() {
+		t.Fatal("the new generation has no spare keys of its own")
+	}
+	same := func(a, b *groups.Spare) bool {
+		return a.Generation() == b.Generation() && a.ReadKey().Equal(b.ReadKey())
+	}
+	if !slices.EqualFunc(d.spareKeys(id), newest, same) {
+		t.Errorf("got other spare keys than those of generation %d", newest[0].Generation())
+	}
 }

@@ -2,6 +2,7 @@ package groupchat
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"time"
 
@@ -54,7 +55,7 @@ func (w *worker) runChanges(ctx context.Context) error {
 				continue
 			}
 		}
-		w.c.pool.hurry(w.id)
+		w.c.hurry(w.id)
 		err = t.run(ctx)
 		switch {
 		case storeFailure(err) != nil:
@@ -103,7 +104,7 @@ func (w *worker) nextStep() (t step, err error) {
 		}
 		next, again := w.nextChange(tx.GroupChanges(w.id))
 		request, asks := g.due(membership.AskAdmins)
-		join, joins := g.due(membership.SelfJoin)
+		direct, joins := g.due(membership.SelfJoin)
 		askIn := requestInterval - time.Since(g.askedAt)
 		switch {
 		case g.asked() && askIn > 0:
@@ -112,7 +113,7 @@ func (w *worker) nextStep() (t step, err error) {
 			t.run = func(ctx context.Context) error { return w.ask(ctx, request) }
 			t.wait = w.c.sharingDelay(tx, g.ID)
 		case joins:
-			t.run = func(ctx context.Context) error { return w.trySelfJoin(ctx, join) }
+			t.run = func(ctx context.Context) error { return w.trySelfJoin(ctx, direct) }
 			t.wait = w.c.sharingDelay(tx, g.ID)
 		case !g.opens():
 		case lagging(tx, g.ID): // the nodes would reject any change
@@ -122,22 +123,13 @@ func (w *worker) nextStep() (t step, err error) {
 			t.run = func(ctx context.Context) error { return w.findHead(ctx, key, sum) }
 		case next != nil:
 			t.run = func(ctx context.Context) error { return w.change(ctx, *next) }
-		case g.admin() && waiting(tx.GroupAsks(w.id)):
-			t = step{run: w.answer, wait: time.Duration(rank(g.state)) * w.c.core.Tunables.AdminDelay}
-		case g.admin() && len(answeredAsks(tx.GroupAsks(w.id))) > 0:
-			done := answeredAsks(tx.GroupAsks(w.id))
-			admin, _ := g.state.AdminKey()
-			t = step{run: func(ctx context.Context) error { return w.clearAsks(ctx, seedKey{admin}, done) },
-				wait: time.Duration(rank(g.state)) * w.c.core.Tunables.AdminDelay}
 		default:
-			if l, ok := endedLink(tx, g); ok {
-				t.run = func(ctx context.Context) error { return w.clearLink(ctx, l) }
-			}
+			t.run, t.wait = w.nextDuty(tx, g)
 		}
 		t.again = again
 		switch {
 		case !g.warned():
-			w.recheck = backoff{}
+			w.recheck = recheck{}
 		case t.run == nil:
 			if left := w.recheckIn(); left <= 0 {
 				t.run = w.recheckWarning
@@ -148,6 +140,25 @@ func (w *worker) nextStep() (t step, err error) {
 		return nil
 	})
 	return t, err
+}
+
+// nextDuty returns the next work on requests and links, or nil, and the delay that lets another admin do it first.
+func (w *worker) nextDuty(tx *store.Tx, g *group) (run func(context.Context) error, wait time.Duration) {
+	if g.admin() {
+		asks := tx.GroupAsks(w.id)
+		turn := time.Duration(rank(g.state)) * w.c.core.Tunables.AdminDelay
+		if waiting(asks) {
+			return w.answer, turn
+		}
+		if done := answeredAsks(asks); len(done) > 0 {
+			key, _ := g.state.AdminKey()
+			return func(ctx context.Context) error { return w.clearAsks(ctx, seedKey{key}, done) }, turn
+		}
+	}
+	if l, ok := endedLink(tx, g); ok {
+		return func(ctx context.Context) error { return w.clearLink(ctx, l) }, 0
+	}
+	return nil, 0
 }
 
 // waiting reports whether any request can be granted without approval. Leaf keys do not count: they wait for
@@ -246,7 +257,7 @@ func (w *worker) sendLeave(ctx context.Context, ch store.GroupChange) error {
 		if err != nil || g.state == nil {
 			return err
 		}
-		if word, err = g.state.Leave(cryptoRand); err != nil {
+		if word, err = g.state.Leave(rand.Reader); err != nil {
 			w.c.giveUp(tx, fx, g, ch, err)
 			word = nil
 			return tx.Err()

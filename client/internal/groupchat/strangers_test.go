@@ -3,6 +3,7 @@ package groupchat
 import (
 	"context"
 	"crypto/ed25519"
+	"crypto/rand"
 	"fmt"
 	"testing"
 	"time"
@@ -27,13 +28,14 @@ func TestStrangersCannotFillTheListOfGroups(t *testing.T) {
 			_, err = bob.View(t.Context(), made[len(made)-1])
 			return err == nil && len(all) == 64 && bob.conversations() == 64
 		})
-		ok(t, "end the workers of the others", bob.settled(patient(t), 64))
+		ok(t, "end the workers of the others", bob.settled(patient(t), made, 64))
 	})
 }
 
 // TestContactCannotPutSomebodyIntoAnyNumberOfGroups: what one contact may do without a word of the user has
 // an end, and so has what waits for one.
 func TestContactCannotPutSomebodyIntoAnyNumberOfGroups(t *testing.T) {
+	const maxDrawn, maxWaiting = 16, 64
 	testenv.Slow(t)
 	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
 		mallory, bob := create(t, m), create(t, m)
@@ -97,7 +99,7 @@ func (d *device) makeUpGroups(ctx context.Context, own ident.GroupID, to ident.A
 			if err != nil {
 				return err
 			}
-			pub, _, err := ed25519.GenerateKey(cryptoRand)
+			pub, _, err := ed25519.GenerateKey(rand.Reader)
 			if err != nil {
 				return err
 			}
@@ -112,13 +114,16 @@ func (d *device) makeUpGroups(ctx context.Context, own ident.GroupID, to ident.A
 	return out, nil
 }
 
-// settled returns once n groups have a worker.
-func (d *device) settled(ctx context.Context, n int) error {
+// settled returns once n of the groups have a worker.
+func (d *device) settled(ctx context.Context, ids []ident.GroupID, n int) error {
 	for {
 		moved := d.Moved.Watch()
-		d.mu.Lock()
-		all := len(d.workers)
-		d.mu.Unlock()
+		all := 0
+		for _, id := range ids {
+			if d.worker(id) != nil {
+				all++
+			}
+		}
 		if all == n {
 			return nil
 		}

@@ -7,10 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/client/internal/succession"
 	"github.com/starling-swarm/starling/cluster/clustertest"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -46,12 +48,25 @@ func (b *backdating) start(mailbox ident.MailboxID, to unixms.Time) {
 // seize does what completes a take-over, without checking anything.
 func (d *device) seize(t *testing.T, id ident.GroupID) ident.GroupID {
 	t.Helper()
-	old, _ := d.stateOf(id)
+	old := d.state(t, id)
 	genesis, err := groups.NewGenesis(rand.Reader)
 	ok(t, "make key", err)
-	ok(t, "link", d.Groups.link(patient(t), id, genesis.Group()))
+	successor, now := genesis.Group(), d.core.NowMS()
+	ok(t, "link", d.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		return errors.Join(d.core.Docs.Set(now, devicesync.GroupSuccessor, string(id[:]), successor[:]),
+			d.core.Docs.Set(now, devicesync.GroupPredecessor, string(successor[:]), id[:]), d.core.SaveDocuments(tx))
+	}))
+	var others []ident.AccountID
+	for _, m := range old.Members() {
+		if m.Account != d.id() {
+			others = append(others, m.Account)
+		}
+	}
+	invitations, err := d.wantInvitations(maxHistory, others)
+	ok(t, "invite", err)
 	ok(t, "create", d.found(patient(t), genesis, old.Info(), old.Form(), func(tx *store.Tx, _ *core.Effects, g *group) error {
-		return d.carryOver(tx, g, old)
+		_, err := d.queuePending(tx, g.ID, invitations[0])
+		return err
 	}))
 	return genesis.Group()
 }
@@ -114,7 +129,11 @@ func TestOnlyAnAbandonedGroupIsTakenOver(t *testing.T) {
 				}
 				if !c.silent {
 					ok(t, "claim", mallory.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-						return mallory.Groups.say(tx, fx, id, "mine", true)
+						g, err := mallory.get(tx, id)
+						if err == nil {
+							_, err = mallory.queueText(tx, fx, g, conv.Outgoing{ID: ident.MessageID{1}, Text: "mine"}, true)
+						}
+						return err
 					}))
 					bob.message(t, "mine")
 				}
@@ -158,7 +177,7 @@ func TestTakeOverIsRefused(t *testing.T) {
 		}
 		// A device of an earlier release has not watched the admins.
 		ok(t, "forget", bob.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-			markerWatch.Drop(tx, id)
+			tx.DropGroupTasks(id, "watch")
 			return tx.Err()
 		}))
 		pass(t, 2*groupDay, &bob)

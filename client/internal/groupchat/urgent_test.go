@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // TestRepeatedUrgentKeysOfAMemberAreThrottled has a member say every ten minutes that a device of its was shut
@@ -35,11 +36,12 @@ func TestRepeatedUrgentKeysOfAMemberAreThrottled(t *testing.T) {
 			return int(g.Generation)
 		}
 		before := generation()
-		for range wantedAtOnce {
+		const undelayed = 3
+		for range undelayed {
 			urge(bob)
 		}
-		if n := generation() - before; n != wantedAtOnce {
-			t.Errorf("%d urgent keys began %d generations, want as many", wantedAtOnce, n)
+		if n := generation() - before; n != undelayed {
+			t.Errorf("%d urgent keys began %d generations, want as many", undelayed, n)
 		}
 		before = generation()
 		for range 24 * 6 {
@@ -67,11 +69,16 @@ func TestRepeatedRejoinsOfAMemberAreThrottled(t *testing.T) {
 		ok(t, "look", err)
 		for range 24 * 6 {
 			ok(t, "ask", bob.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-				keys, err := groups.NewKeys(cryptoRand)
+				keys, err := groups.NewKeys(rand.Reader)
 				if err != nil {
 					return err
 				}
-				return bob.askAdmin(tx, alice.id(), id, keys)
+				credential, err := bob.groupCredential(id, keys.SignPublic())
+				if err != nil {
+					return err
+				}
+				return bob.sendGroupControl(tx, alice.id(), &bodyv1.GroupReturn{GroupId: id[:],
+					Request: groups.NewReturn(id, bob.id(), keys, credential)})
 			}))
 			time.Sleep(10 * time.Minute)
 		}

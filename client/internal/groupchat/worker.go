@@ -152,7 +152,7 @@ type worker struct {
 	backoffs map[int64]backoff
 	renewal  [32]byte // hash of the commit that started a generation for the next admission
 
-	recheck backoff // when to recheck the warning
+	recheck recheck // when to recheck the warning
 
 	noise time.Time // last log read for an undecryptable message; owned by the follow loop
 
@@ -181,8 +181,7 @@ func (w *worker) run(ctx context.Context) {
 	defer stop()
 	var wg sync.WaitGroup
 	wg.Go(func() { w.confirmer.Run(all) })
-	wg.Go(func() { w.runAskReader(all) })
-	for _, loop := range []func(context.Context) error{w.follow, w.administer, w.runChanges} {
+	for _, loop := range w.loops() {
 		wg.Go(func() {
 			defer stop()
 			err := loop(all)
@@ -210,4 +209,17 @@ func (c *Groups) ended(ctx context.Context, w *worker) {
 	if len(w.wake) > 0 {
 		c.kick(w.id)
 	}
+}
+
+// expectReply has a group followed, even after Defer, because this device has written to it.
+func (c *Groups) expectReply(fx *core.Effects, id ident.GroupID) {
+	c.hurry(id)
+	if c.deferred {
+		fx.Then(func() { c.kick(id) })
+	}
+}
+
+// loops returns the loops that run for a group while it can change.
+func (w *worker) loops() []func(context.Context) error {
+	return []func(context.Context) error{w.runAskReader, w.follow, w.administer, w.runChanges}
 }
