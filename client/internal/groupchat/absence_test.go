@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/internal/ident"
 )
@@ -32,9 +33,9 @@ func TestAdminWhoseSlotsExpiredKeepsItsRole(t *testing.T) {
 		bob.stop()
 		alice.generations(t, id, 2)
 		alice.say(t, id, "expired")
-		alice = alice.renewAfter(t, 50*groupDay, id)
+		alice = alice.renewAfter(t, 50*member.Day, id)
 		alice.say(t, id, "one")
-		alice = alice.renewAfter(t, 20*groupDay, id)
+		alice = alice.renewAfter(t, 20*member.Day, id)
 		alice.say(t, id, "two")
 		alice.stop() // no admin has to help
 		bob = bob.reopen(t)
@@ -53,7 +54,7 @@ func TestRemovalIsLearnedAfterTheSlotsExpired(t *testing.T) {
 		alice, bob := all[0], all[1]
 		bob.stop()
 		ok(t, "remove", alice.Remove(patient(t), id, Remove, bob.id()))
-		alice.renewAfter(t, 70*groupDay, id)
+		alice.renewAfter(t, 70*member.Day, id)
 		bob.reopen(t).in(t, id, "the removal", status(Removed))
 	})
 }
@@ -64,7 +65,7 @@ func TestExpiredMessagesAreReportedOnce(t *testing.T) {
 		d.group(t, "notes")
 		for _, c := range []struct{ days, want int }{{29, 0}, {29, 0}, {31, 1}, {0, 0}} {
 			d.stop()
-			time.Sleep(time.Duration(c.days) * groupDay)
+			time.Sleep(time.Duration(c.days) * member.Day)
 			d = d.reopen(t)
 			time.Sleep(time.Minute)
 			d.sync(t)

@@ -23,12 +23,12 @@ func (d *device) decryptable(t *testing.T, id ident.GroupID) (texts []string) {
 	ok(t, "find mailbox", err)
 	stored := d.cfg.mailboxes.Held(mailbox, envelope.GroupMail)
 	ok(t, "decrypt", d.core.View(func(tx *store.Tx) error {
-		g, err := d.get(tx, id)
+		g, err := d.member.Get(tx, id)
 		if err != nil {
 			return err
 		}
 		for _, e := range stored {
-			m, err := g.state.Open(e.Body)
+			m, err := g.State.Open(e.Body)
 			if err != nil {
 				continue
 			}

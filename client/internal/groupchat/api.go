@@ -2,294 +2,254 @@ package groupchat
 
 import (
 	"context"
-	"crypto/rand"
-	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/naming"
-	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// maxHistory is the maximum number of days of history that a new member can get.
-const maxHistory = 30
-
-// check validates i and normalizes its name.
-func (i *Info) check() error {
-	if i.Name != nil {
-		name, err := naming.Check("name group", *i.Name)
-		if err != nil {
-			return err
-		}
-		i.Name = &name
-	}
-	if t := i.Timer; t != nil && (t.AfterRead || t.Check() != nil) {
-		return fault.New(fault.Invalid, "set group info",
-			"a group's timer must be off or start when a message is sent")
-	}
-	return nil
+// All calls [member.Engine.All].
+func (c *Groups) All(ctx context.Context) ([]View, error) {
+	return c.member.All(ctx)
 }
 
-// Create creates a group with this account as its only admin. It returns when a quorum has the group on disk.
-// It needs Run. Errors: Invalid (limits of Info, the form), Denied (this device was revoked), Unavailable.
-func (c *Groups) Create(ctx context.Context, info Info, form Form) (out View, err error) {
-	if err := info.check(); err != nil {
-		return out, err
-	}
-	kind, err := form.core()
-	if err != nil {
-		return out, err
-	}
-	if err := c.core.Keys.CheckActive("create group"); err != nil {
-		return out, err
-	}
-	if err := c.core.WaitOnline(ctx); err != nil {
-		return out, err
-	}
-	genesis, err := groups.NewGenesis(rand.Reader)
-	if err != nil {
-		return out, err
-	}
-	defer genesis.Wipe()
-	err = c.found(ctx, genesis, info.on(groups.Info{}), kind, func(tx *store.Tx, _ *core.Effects, g *group) error {
-		out = c.viewGroup(tx, g)
-		return nil
-	})
-	if err != nil {
-		return View{}, err
-	}
-	return out, nil
+// ApplyHandovers calls [member.Engine.ApplyHandovers].
+func (c *Groups) ApplyHandovers(ctx context.Context) map[ident.GroupID]error {
+	return c.member.ApplyHandovers(ctx)
 }
 
-// found stores a new group, and runs then in the transaction that enters it.
-func (c *Groups) found(ctx context.Context, genesis *groups.Genesis, info groups.Info, form groups.Form,
-	then func(*store.Tx, *core.Effects, *group) error) error {
-	id, key := genesis.Group(), genesis.MailboxKey(c.core.Cluster.ID)
-	keys, err := groups.NewKeys(rand.Reader)
-	if err != nil {
-		return err
-	}
-	credential, err := c.groupCredential(id, keys.SignPublic())
-	if err != nil {
-		return err
-	}
-	s, p, err := groups.Create(rand.Reader, c.core.Net.Now(), genesis, c.core.Cluster.ID, c.core.Me, keys,
-		credential, info, form)
-	if err != nil {
-		return err
-	}
-	mailbox := ident.MailboxID(key.Public())
-	commit := envelope.Store{Namespace: envelope.GroupLog, IfHead: new(envelope.Seq), Body: p.Commit}
-	c.core.Admit(mailbox, &commit)
-	r := &envelope.Request{Mailbox: mailbox,
-		Ops: []envelope.Op{envelope.SetAuthority{Change: envelope.Genesis, Key: p.Admin,
-			Flags: envelope.NoRecover}}}
-	r.Ops = append(append(r.Ops, stage(p, 0, len(p.Slots))...), commit)
-	at := len(r.Ops) - 1
-	r.Ops = append(r.Ops, p.Ops...)
-	resp, _, err := c.core.Request(ctx, core.PurposeInbox, r, key)
-	if err != nil {
-		return err
-	}
-	c.core.Warm(core.PurposeSend, mailbox) // a first message usually follows
-	slot, _, err := s.Needs(p.Commit)
-	if err != nil {
-		return err
-	}
-	if err := s.Apply(c.core.Net.Now(), p.Commit, p.Find(slot)); err != nil {
-		return err
-	}
-	seq := resp.Results[at].Seq
-	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		seed := genesis.Seed().Reveal()
-		c.core.AddJournal(tx, 1, seed[:], r)
-		if c.core.Keys.ManyDevices() {
-			c.core.ShareJournalOf(tx, fx, mailbox)
-		}
-		g, err := c.getOrNew(tx, id)
-		if err != nil {
-			return err
-		}
-		if err := c.enter(tx, fx, g, s, placed{cursor: seq, headSeq: seq, active: resp.Clock}); err != nil {
-			return err
-		}
-		c.announceKeys(tx, g)
-		markerQuiet.Set(tx, id, store.Held)
-		return then(tx, fx, g)
-	})
+// AskForRecords calls [member.Engine.AskForRecords].
+func (c *Groups) AskForRecords(tx *store.Tx) {
+	c.member.AskForRecords(tx)
 }
 
-// Add invites accounts, lifting any ban and replacing any earlier invitation. history is how many days of
-// earlier messages they get, 0 to 30, limited by the 16 days for which this device keeps keys. It returns
-// when the invitations are in the group's log; the outbox sends them to the invitees. It needs Run. Errors:
-// Denied (not an admin), Limited (too many members), Exists (all are members).
+// CatchUp calls [member.Engine.CatchUp].
+func (c *Groups) CatchUp(ctx context.Context, id ident.GroupID) error {
+	return c.member.CatchUp(ctx, id)
+}
+
+// CatchUpAll calls [member.Engine.CatchUpAll].
+func (c *Groups) CatchUpAll(ctx context.Context, current Current) error {
+	return c.member.CatchUpAll(ctx, current)
+}
+
+// ConversationOf calls [member.Engine.ConversationOf].
+func (c *Groups) ConversationOf(id ident.GroupID) ident.GroupID {
+	return c.member.ConversationOf(id)
+}
+
+// CountAwaitingAdmission calls [member.Engine.CountAwaitingAdmission].
+func (c *Groups) CountAwaitingAdmission(tx *store.Tx) int {
+	return c.member.CountAwaitingAdmission(tx)
+}
+
+// CountBusy calls [member.Engine.CountBusy].
+func (c *Groups) CountBusy(tx *store.Tx) int {
+	return c.member.CountBusy(tx)
+}
+
+// Defer calls [member.Engine.Defer].
+func (c *Groups) Defer() {
+	c.member.Defer()
+}
+
+// DeviceRevoked calls [member.Engine.DeviceRevoked].
+func (c *Groups) DeviceRevoked(tx *store.Tx) {
+	c.member.DeviceRevoked(tx)
+}
+
+// DeviceRevokedElsewhere calls [member.Engine.DeviceRevokedElsewhere].
+func (c *Groups) DeviceRevokedElsewhere(tx *store.Tx) {
+	c.member.DeviceRevokedElsewhere(tx)
+}
+
+// FindCurrent calls [member.Engine.FindCurrent].
+func (c *Groups) FindCurrent(ctx context.Context) Current {
+	return c.member.FindCurrent(ctx)
+}
+
+// HandOver calls [member.Engine.HandOver].
+func (c *Groups) HandOver() error {
+	return c.member.HandOver()
+}
+
+// Heading calls [member.Engine.Heading].
+func (c *Groups) Heading(tx *store.Tx, id ident.GroupID) (Heading, error) {
+	return c.member.Heading(tx, id)
+}
+
+// Inviter calls [member.Engine.Inviter].
+func (c *Groups) Inviter(id ident.GroupID) (ident.AccountID, bool) {
+	return c.member.Inviter(id)
+}
+
+// IsOpen calls [member.Engine.IsOpen].
+func (c *Groups) IsOpen(tx *store.Tx, id ident.GroupID) bool {
+	return c.member.IsOpen(tx, id)
+}
+
+// Merged calls [member.Engine.Merged].
+func (c *Groups) Merged(tx *store.Tx, fx *core.Effects, id ident.GroupID) {
+	c.member.Merged(tx, fx, id)
+}
+
+// Newest calls [member.Engine.Newest].
+func (c *Groups) Newest(tx *store.Tx, id ident.GroupID) ident.GroupID {
+	return c.member.Newest(tx, id)
+}
+
+// Position calls [member.Engine.Position].
+func (c *Groups) Position(id ident.GroupID, seq envelope.Seq) envelope.Seq {
+	return c.member.Position(id, seq)
+}
+
+// ShareRecords calls [member.Engine.ShareRecords].
+func (c *Groups) ShareRecords(tx *store.Tx) error {
+	return c.member.ShareRecords(tx)
+}
+
+// TryConfirm calls [member.Engine.TryConfirm].
+func (c *Groups) TryConfirm(ctx context.Context, id ident.GroupID) {
+	c.member.TryConfirm(ctx, id)
+}
+
+// View calls [member.Engine.View].
+func (c *Groups) View(ctx context.Context, id ident.GroupID) (View, error) {
+	return c.member.View(ctx, id)
+}
+
+// WakeScheduler calls [member.Engine.WakeScheduler].
+func (c *Groups) WakeScheduler() {
+	c.member.WakeScheduler()
+}
+
+// ApplySentCopy calls [messages.Messages.ApplySentCopy].
+func (c *Groups) ApplySentCopy(tx *store.Tx, fx *core.Effects, cp *account.SentCopy, storedAt unixms.Time) error {
+	return c.messages.ApplySentCopy(tx, fx, cp, storedAt)
+}
+
+// HasMember calls [messages.Messages.HasMember].
+func (c *Groups) HasMember(tx *store.Tx, id ident.GroupID, account ident.AccountID) bool {
+	return c.messages.HasMember(tx, id, account)
+}
+
+// IsVerified calls [messages.Messages.IsVerified].
+func (c *Groups) IsVerified(tx *store.Tx, id ident.GroupID, account ident.AccountID) bool {
+	return c.messages.IsVerified(tx, id, account)
+}
+
+// Moderates calls [messages.Messages.Moderates].
+func (c *Groups) Moderates(tx *store.Tx, id ident.GroupID) (bool, error) {
+	return c.messages.Moderates(tx, id)
+}
+
+// OnSignal calls [messages.Messages.OnSignal].
+func (c *Groups) OnSignal(f func(*store.Tx, *core.Effects, Signal)) {
+	c.messages.OnSignal(f)
+}
+
+// Queue calls [messages.Messages.Queue].
+func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID, m conv.Outgoing) (conv.Sent, error) {
+	return c.messages.Queue(tx, fx, id, m)
+}
+
+// QueueChange calls [messages.Messages.QueueChange].
+func (c *Groups) QueueChange(tx *store.Tx, id ident.GroupID, stamp store.Stamp, body *bodyv1.Body) ([]byte, error) {
+	return c.messages.QueueChange(tx, id, stamp, body)
+}
+
+// QueueErase calls [messages.Messages.QueueErase].
+func (c *Groups) QueueErase(tx *store.Tx, id ident.GroupID, m *store.Message) {
+	c.messages.QueueErase(tx, id, m)
+}
+
+// QueueSignal calls [messages.Messages.QueueSignal].
+func (c *Groups) QueueSignal(tx *store.Tx, fx *core.Effects, id ident.GroupID, body *bodyv1.Body) error {
+	return c.messages.QueueSignal(tx, fx, id, body)
+}
+
+// Add calls [admin.Admin.Add].
 func (c *Groups) Add(ctx context.Context, id ident.GroupID, history int, accounts ...ident.AccountID) error {
-	if history < 0 || history > maxHistory {
-		return fault.New(fault.Invalid, "add to group", "%d days of history, want 0 to %d",
-			history, maxHistory)
-	}
-	by := byAdmin
-	if c.listsAny(c.newest(id), accounts) { // they may have been removed since; other invitations need no round trip for that
-		by = byAdminAtHead
-	}
-	return c.changeGroup(ctx, id, by, func(tx *store.Tx, g *group) (out []pendingChange, err error) {
-		var fresh []ident.AccountID
-		for _, a := range accounts {
-			if _, err := c.people.Get(tx, a); err != nil {
-				return nil, err
-			}
-			if g.state.Member(a) == nil && !slices.Contains(fresh, a) {
-				fresh = append(fresh, a)
-			}
-		}
-		if len(fresh) == 0 {
-			return nil, fault.New(fault.Exists, "add to group", "all of them are already members").
-				Because(reason.AlreadyMembers)
-		}
-		return c.wantInvitations(uint16(history), fresh)
-	})
+	return c.admin.Add(ctx, id, history, accounts...)
 }
 
-// Removal specifies whether a removed member is also banned.
-type Removal bool
-
-// The kinds of removal.
-const (
-	Remove Removal = false // they can be invited again or join by link
-	Ban    Removal = true  // they cannot join until an admin adds them again
-)
-
-// Remove removes members or withdraws their invitations, and starts a new generation. Anyone with a link to a
-// public group can rejoin under another account: see RevokeLink. It needs Run. Errors: Denied (not an admin,
-// or removing oneself), NotFound (none of them is in the group).
-func (c *Groups) Remove(ctx context.Context, id ident.GroupID, how Removal,
-	accounts ...ident.AccountID) error {
-	return c.changeGroup(ctx, id, byAdminAtHead, func(tx *store.Tx, g *group) (out []pendingChange, err error) {
-		ban := how == Ban
-		remove := groups.Change{Kind: groups.KindRemove, Ban: ban}
-		invited, withdrawn := g.state.Invited(), false
-		for _, a := range accounts {
-			m := g.state.Member(a)
-			switch {
-			case a == c.core.Me:
-				return nil, fault.New(fault.Denied, "remove from group",
-					"you cannot remove yourself: leave the group instead")
-			case m != nil:
-				remove.Targets = append(remove.Targets, groups.Target{Account: a, Joined: m.Joined})
-			case ban || slices.Contains(invited, a):
-				out = append(out, wantChange(groups.Change{Kind: groups.KindRevokeInvite, Ban: ban,
-					Accounts: []ident.AccountID{a}}))
-				withdrawn = withdrawn || slices.Contains(invited, a)
-			}
-		}
-		switch {
-		case len(remove.Targets) > 0:
-			out = append(out, wantChange(remove))
-		case withdrawn: // invitees have the current generation's keys
-			out = append(out, wantChange(groups.Change{Kind: groups.KindRekey}))
-		}
-		if l := lostOf(tx, g.ID); l != nil {
-			out = append(out, l.bans(g.state, accounts)...)
-		}
-		if len(out) == 0 {
-			return nil, fault.New(fault.NotFound, "remove from group", "none of them is a member or invited")
-		}
-		return out, nil
-	})
-}
-
-// SetRole promotes or demotes a member. An admin can be demoted only by another admin. It needs Run. Errors:
-// Denied, NotFound (not a member), Invalid.
-func (c *Groups) SetRole(ctx context.Context, id ident.GroupID, account ident.AccountID, role Role) error {
-	want, err := role.core()
-	if err != nil {
-		return err
-	}
-	return c.changeGroup(ctx, id, byAdminAtHead, func(_ *store.Tx, g *group) ([]pendingChange, error) {
-		m := g.state.Member(account)
-		switch {
-		case m == nil:
-			return nil, fault.New(fault.NotFound, "set role", "%s is not a member", core.Short(account))
-		case m.Role == want:
-			return nil, nil
-		case account == c.core.Me:
-			return nil, fault.New(fault.Denied, "set role", "you cannot lower your own role: ask another "+
-				"admin").Because(reason.OwnRole)
-		}
-		return []pendingChange{wantChange(groups.Change{Kind: groups.KindRole,
-			Targets: []groups.Target{{Account: account, Joined: m.Joined}}, Role: want})}, nil
-	})
-}
-
-// SetInfo sets the name, description, picture or timer. It needs Run. Errors: Denied (not an admin), Invalid.
-func (c *Groups) SetInfo(ctx context.Context, id ident.GroupID, info Info) error {
-	if err := info.check(); err != nil {
-		return err
-	}
-	return c.changeGroup(ctx, id, byAdmin, func(tx *store.Tx, g *group) ([]pendingChange, error) {
-		if info.Name != nil {
-			if err := c.recordName(g.ID, *info.Name); err != nil {
-				return nil, err
-			}
-		}
-		return []pendingChange{{Info: &info}}, c.core.SaveDocuments(tx)
-	})
-}
-
-// Rekey starts a new generation. It needs Run. Errors: Denied (not an admin).
-func (c *Groups) Rekey(ctx context.Context, id ident.GroupID) error {
-	return c.changeGroup(ctx, id, byAdmin, func(_ *store.Tx, g *group) ([]pendingChange, error) {
-		w := wantChange(groups.Change{Kind: groups.KindRekey})
-		w.Generation = g.state.Generation()
-		return []pendingChange{w}, nil
-	})
-}
-
-// Approve approves an account's held request to join or rejoin. A member who rejoins gets history days of earlier
-// messages. Errors: Invalid (history), Denied (not an admin), NotFound.
+// Approve calls [admin.Admin.Approve].
 func (c *Groups) Approve(ctx context.Context, id ident.GroupID, account ident.AccountID, history int) error {
-	if history < 0 || history > maxHistory {
-		return fault.New(fault.Invalid, "approve", "%d days of history, want 0 to %d", history, maxHistory)
-	}
-	return c.changeGroup(ctx, id, byAdmin, func(tx *store.Tx, g *group) ([]pendingChange, error) {
-		found := false
-		for _, ask := range tx.GroupAsks(g.ID) {
-			if ask.Account == account && ask.Held {
-				ask.Held, found = false, true
-				tx.SaveGroupAsk(&ask)
-			}
-		}
-		if !found {
-			return nil, fault.New(fault.NotFound, "approve", "%s has no pending request", core.Short(account)).
-				Because(reason.NoRequest)
-		}
-		if m := g.state.Member(account); m != nil && history > 0 {
-			grantSince(tx, g, m, c.core.Net.Now().Add(-time.Duration(history)*24*time.Hour))
-		} else if history > 0 {
-			return nil, fault.New(fault.Invalid, "approve", "the link that %s used decides the history", core.Short(account))
-		}
-		return nil, tx.Err()
-	})
+	return c.admin.Approve(ctx, id, account, history)
 }
 
-// Leave leaves a group. An admin then starts a new generation. It needs Run. Errors: Denied (last admin).
-func (c *Groups) Leave(ctx context.Context, id ident.GroupID) error {
-	return c.changeGroup(ctx, id, byMember, func(_ *store.Tx, g *group) ([]pendingChange, error) {
-		if _, err := g.state.Leave(rand.Reader); err != nil {
-			return nil, err
-		}
-		return []pendingChange{{Leave: true}}, nil
-	})
+// ClearMailbox calls [admin.Admin.ClearMailbox].
+func (c *Groups) ClearMailbox(ctx context.Context, id ident.GroupID) error {
+	return c.admin.ClearMailbox(ctx, id)
 }
 
-// Disband ends the group for all members. It needs Run. Errors: Denied (not an admin).
+// Create calls [admin.Admin.Create].
+func (c *Groups) Create(ctx context.Context, info Info, form Form) (View, error) {
+	return c.admin.Create(ctx, info, form)
+}
+
+// Disband calls [admin.Admin.Disband].
 func (c *Groups) Disband(ctx context.Context, id ident.GroupID) error {
-	return c.changeGroup(ctx, id, byAdmin, func(*store.Tx, *group) ([]pendingChange, error) {
-		return []pendingChange{wantChange(groups.Change{Kind: groups.KindDisband})}, nil
-	})
+	return c.admin.Disband(ctx, id)
+}
+
+// Leave calls [admin.Admin.Leave].
+func (c *Groups) Leave(ctx context.Context, id ident.GroupID) error {
+	return c.admin.Leave(ctx, id)
+}
+
+// MakeLink calls [admin.Admin.MakeLink].
+func (c *Groups) MakeLink(ctx context.Context, id ident.GroupID, expires time.Time, uses int, history int) (Link, error) {
+	return c.admin.MakeLink(ctx, id, expires, uses, history)
+}
+
+// Rekey calls [admin.Admin.Rekey].
+func (c *Groups) Rekey(ctx context.Context, id ident.GroupID) error {
+	return c.admin.Rekey(ctx, id)
+}
+
+// Remove calls [admin.Admin.Remove].
+func (c *Groups) Remove(ctx context.Context, id ident.GroupID, how Removal, accounts ...ident.AccountID) error {
+	return c.admin.Remove(ctx, id, how, accounts...)
+}
+
+// RevokeLink calls [admin.Admin.RevokeLink].
+func (c *Groups) RevokeLink(ctx context.Context, id ident.GroupID, serial uint64) error {
+	return c.admin.RevokeLink(ctx, id, serial)
+}
+
+// SetInfo calls [admin.Admin.SetInfo].
+func (c *Groups) SetInfo(ctx context.Context, id ident.GroupID, info Info) error {
+	return c.admin.SetInfo(ctx, id, info)
+}
+
+// SetRole calls [admin.Admin.SetRole].
+func (c *Groups) SetRole(ctx context.Context, id ident.GroupID, account ident.AccountID, role Role) error {
+	return c.admin.SetRole(ctx, id, account, role)
+}
+
+// Accept calls [join.Joiner.Accept].
+func (c *Groups) Accept(ctx context.Context, id ident.GroupID) error {
+	return c.join.Accept(ctx, id)
+}
+
+// Decline calls [join.Joiner.Decline].
+func (c *Groups) Decline(ctx context.Context, id ident.GroupID) error {
+	return c.join.Decline(ctx, id)
+}
+
+// DropBlocked calls [join.Joiner.DropBlocked].
+func (c *Groups) DropBlocked(tx *store.Tx, fx *core.Effects, from ident.AccountID) error {
+	return c.join.DropBlocked(tx, fx, from)
+}
+
+// TakeOver calls [takeover.TakeOvers.TakeOver].
+func (c *Groups) TakeOver(ctx context.Context, id ident.GroupID) error {
+	return c.takeover.TakeOver(ctx, id)
 }

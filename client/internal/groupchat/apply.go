@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
@@ -13,37 +14,34 @@ import (
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
-// applied reports whether commit e was applied. The cursor alone cannot tell: a node may have withheld e.
-func (g *group) applied(e envelope.Envelope) bool { return e.Seq <= min(g.Cursor, g.HeadSeq) }
-
 // applyCommit applies one commit and its effects in a single transaction.
 func (w *worker) applyCommit(ctx context.Context, e envelope.Envelope) error {
-	var wish slotRequest
-	var key seedKey
+	var wish member.SlotRequest
+	var key member.SeedKey
 	err := w.c.core.View(func(tx *store.Tx) error {
-		g, err := w.c.get(tx, w.id)
-		if err == nil && !g.applied(e) && g.state != nil {
-			wish, key = slotRequestOf(g.state, e.Body), seedKey{g.state.ReadKey()}
+		g, err := w.c.member.Get(tx, w.Group)
+		if err == nil && !hasApplied(g, e) && g.State != nil {
+			wish, key = member.SlotRequestOf(g.State, e.Body), member.SeedKey{Seed: g.State.ReadKey()}
 		}
 		return err
 	})
 	if err != nil {
 		return core.WrapStoreError(err)
 	}
-	slot, err := w.slot(ctx, wish, key)
+	slot, err := w.Slot(ctx, wish, key)
 	if err != nil {
 		return err
 	}
-	if wish.fresh && slot == nil {
+	if wish.Fresh && slot == nil {
 		return w.leftOut(ctx, e, wish, key)
 	}
 	var refused error
 	err = w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
-		g, err := w.c.get(tx, w.id)
+		g, err := w.c.member.Get(tx, w.Group)
 		if err != nil {
 			return err
 		}
-		if g.applied(e) || g.state == nil || core.Aborted(ctx) {
+		if hasApplied(g, e) || g.State == nil || core.Aborted(ctx) {
 			return nil
 		}
 		refused, err = w.commitTo(tx, fx, g, e, slot)
@@ -62,14 +60,14 @@ func (w *worker) applyCommit(ctx context.Context, e envelope.Envelope) error {
 // refused handles a commit that the state rejected. A slot that fails to decrypt is not the log's fault:
 // another device may have rotated the leaf key and stored it in the account's mailbox. If the slot still
 // fails after that mailbox is synced, the account is a member without keys.
-func (w *worker) refused(ctx context.Context, e envelope.Envelope, wish slotRequest, cause error) error {
-	if !wish.fresh || !errors.Is(cause, fault.Denied) && !errors.Is(cause, fault.Corrupt) {
-		return w.refuse(cause)
+func (w *worker) refused(ctx context.Context, e envelope.Envelope, wish member.SlotRequest, cause error) error {
+	if !wish.Fresh || !errors.Is(cause, fault.Denied) && !errors.Is(cause, fault.Corrupt) {
+		return w.Refuse(cause)
 	}
 	if w.unopenedSlot == e.Seq {
 		return w.end(e, membership.TermOpen)
 	}
-	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
+	ctx, stop := stall.WithTimeout(ctx, member.RequestTimeout)
 	defer stop()
 	if err := w.c.in.Sync(ctx); err != nil {
 		return err
@@ -79,116 +77,119 @@ func (w *worker) refused(ctx context.Context, e envelope.Envelope, wish slotRequ
 }
 
 // commitTo applies a commit to g. If the state rejects it, refused is the reason and nothing changes.
-func (w *worker) commitTo(tx *store.Tx, fx *core.Effects, g *group, e envelope.Envelope,
+func (w *worker) commitTo(tx *store.Tx, fx *core.Effects, g *member.Group, e envelope.Envelope,
 	slot []byte) (refused, err error) {
 	c := w.c
-	was := beforeOf(g.state)
-	if err := g.state.Apply(fx.Now, e.Body, slot); err != nil {
+	was := member.BeforeOf(g.State)
+	if err := g.State.Apply(fx.Now, e.Body, slot); err != nil {
 		return err, nil
 	}
 	w.advanceCursor(g, e)
-	index, sum := g.state.Head()
+	index, sum := g.State.Head()
 	if envelope.CommitHash(e.Body) == sum {
 		g.HeadSeq = e.Seq // even if another storage node reported a different position
 	}
 	if index == was.Index { // already applied
-		if g.HeadSeq == e.Seq && lagging(tx, g.ID) { // the last lost commit is back
-			c.compareSoon(tx, g)
+		if g.HeadSeq == e.Seq && member.Lagging(tx, g.ID) { // the last lost commit is back
+			c.member.CompareSoon(tx, g)
 		}
-		c.save(tx, g)
+		c.member.Save(tx, g)
 		return nil, tx.Err()
 	}
-	c.saveState(tx, g)
-	w.stuck.Store(false)
-	if g.state.Generation() != was.Generation {
-		c.resendAfterReplay(tx, fx, g, e)
+	c.member.SaveState(tx, g)
+	w.Stuck.Store(false)
+	if g.State.Generation() != was.Generation {
+		c.rebase.ResendAfterReplay(tx, fx, g, e)
 	}
-	c.countLeaves(tx, g, was, e.StoredAt)
-	c.noteActive(tx, fx, g, lastActive(e))
-	tx.ConfirmJournal(w.mailbox, index, e.Body)
-	tx.DropProposals(w.mailbox) // they have lost the race
-	if err := c.completeChanges(tx, fx, g, envelope.CommitHash(e.Body)); err != nil {
+	c.admin.CountLeaves(tx, g, was, e.StoredAt)
+	c.member.NoteActive(tx, fx, g, member.LastActive(e))
+	tx.ConfirmJournal(w.ID, index, e.Body)
+	tx.DropProposals(w.ID) // they have lost the race
+	if err := c.admin.CompleteChanges(tx, fx, g, envelope.CommitHash(e.Body)); err != nil {
 		return nil, err
 	}
 	if !g.Leaving {
-		if err := c.groupNotices(tx, fx, g, was, e.Body, e); err != nil {
+		if err := c.messages.AddNotices(tx, fx, g, was, e.Body, e); err != nil {
 			return nil, err
 		}
 		if err := c.committed(tx, fx, g, was); err != nil {
 			return nil, err
 		}
-		if err := c.finishReturns(tx, g, e.Body); err != nil {
+		if err := c.admin.FinishReturns(tx, g, e.Body); err != nil {
 			return nil, err
 		}
-		if err := c.voidJoin(tx, g, e.Body); err != nil {
+		if err := c.admin.VoidJoin(tx, g, e.Body); err != nil {
 			return nil, err
 		}
-		if err := c.checkSelfJoins(tx, fx, g, &was); err != nil {
-			return nil, err
-		}
-	}
-	if g.state != nil && g.state.Disbanded() {
-		g.endTerm(membership.TermDisbanded)
-		if err := errors.Join(c.eraseKeys(tx, g), c.settle(tx, fx, g)); err != nil {
+		if err := c.member.CheckSelfJoins(tx, fx, g, &was); err != nil {
 			return nil, err
 		}
 	}
-	c.changed(fx, g.ID)
+	if g.State != nil && g.State.Disbanded() {
+		g.EndTerm(membership.TermDisbanded)
+		if err := errors.Join(c.member.EraseKeys(tx, g), c.member.Settle(tx, fx, g)); err != nil {
+			return nil, err
+		}
+	}
+	c.member.Changed(fx, g.ID)
 	return nil, tx.Err()
-}
-
-// beyond reports whether the state has reached or passed a commit.
-func (g *group) beyond(commit envelope.Envelope) bool {
-	c, err := envelope.DecodeCommit(commit.Body)
-	index, _ := g.state.Head()
-	return err == nil && c.Index <= index
 }
 
 // end erases the group's keys, which stop working with commit e. how is TermRemoved, or TermOpen if the account is still
 // a member. Detecting that takes several requests, during which a new membership may have begun; then end does nothing.
 func (w *worker) end(e envelope.Envelope, how membership.Phase) error {
 	return w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
-		g, err := w.c.get(tx, w.id)
-		if err != nil || g.state == nil || g.beyond(e) {
+		g, err := w.c.member.Get(tx, w.Group)
+		if err != nil || g.State == nil || hasReached(g, e) {
 			return err
 		}
 		switch {
 		case g.Leaving:
-			g.endTerm(membership.TermLeft)
+			g.EndTerm(membership.TermLeft)
 		case how == membership.TermRemoved:
-			w.c.groupEnded(tx, fx, g, how, e)
-			g.endTerm(how)
+			w.c.member.NoticeEnded(tx, fx, g, how, e)
+			g.EndTerm(how)
 			g.Cursor = max(g.Cursor, e.Seq) // so that the notice of a later invitation follows that of the removal
 		}
-		if err := w.c.eraseKeys(tx, g); err != nil {
+		if err := w.c.member.EraseKeys(tx, g); err != nil {
 			return err
 		}
-		return w.c.settle(tx, fx, g)
+		return w.c.member.Settle(tx, fx, g)
 	})
 }
 
 // committed updates the documents and schedules after a commit was applied.
-func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *group, b before) error {
-	if b.Generation != g.state.Generation() {
-		markerQuiet.Set(tx, g.ID, store.Held)
-		c.countLate(tx, fx, g)
-		c.scheduleRekey(tx, g)
+func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *member.Group, b member.Before) error {
+	if b.Generation != g.State.Generation() {
+		member.MarkerQuiet.Set(tx, g.ID, store.Held)
+		c.member.CountLate(tx, fx, g)
+		c.member.ScheduleRekey(tx, g)
 	}
-	if me := g.state.Member(c.core.Me); me != nil {
-		c.leafTaken(tx, g.ID, b.member(c.core.Me).LeafNumber, me.LeafNumber)
+	if me := g.State.Member(c.core.Me); me != nil {
+		c.member.LeafTaken(tx, g.ID, b.Member(c.core.Me).LeafNumber, me.LeafNumber)
 	}
-	if b.member(c.core.Me).Role != groups.Admin { // this commit may be its promotion
-		c.checkRecoveriesSoon(tx, g)
+	if b.Member(c.core.Me).Role != groups.Admin { // this commit may be its promotion
+		c.member.CheckRecoveriesSoon(tx, g)
 	}
 	c.noteDepartures(tx, g, b)
-	if err := c.welcomeBack(tx, g, b); err != nil {
+	if err := c.admin.WelcomeBack(tx, g, b); err != nil {
 		return err
 	}
-	if err := c.writeGroup(g); err != nil {
+	if err := c.member.WriteGroup(g); err != nil {
 		return err
 	}
-	if b.Generation == g.state.Generation() {
+	if b.Generation == g.State.Generation() {
 		return c.core.SaveDocuments(tx)
 	}
-	return c.settle(tx, fx, g) // newer keys can make invitations useless
+	return c.member.Settle(tx, fx, g) // newer keys can make invitations useless
+}
+
+// hasApplied reports whether commit e was applied. The cursor alone cannot tell: a node may have withheld e.
+func hasApplied(g *member.Group, e envelope.Envelope) bool { return e.Seq <= min(g.Cursor, g.HeadSeq) }
+
+// hasReached reports whether the state has reached or passed a commit.
+func hasReached(g *member.Group, commit envelope.Envelope) bool {
+	c, err := envelope.DecodeCommit(commit.Body)
+	index, _ := g.State.Head()
+	return err == nil && c.Index <= index
 }

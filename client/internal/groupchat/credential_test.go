@@ -25,7 +25,7 @@ func TestOnlyTheNewestGenerationAdmits(t *testing.T) {
 		all, id := band(t, m, 2)
 		alice, bob := all[0], all[1]
 		sign := [32]byte{7}
-		old, err := bob.groupCredential(id, sign)
+		old, err := bob.member.Credential(id, sign)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -43,7 +43,7 @@ func TestOnlyTheNewestGenerationAdmits(t *testing.T) {
 		if err := look(old); !errors.Is(err, fault.Denied) {
 			t.Errorf("with a generation that is over: got %v, want Denied", err)
 		}
-		fresh, err := bob.groupCredential(id, sign)
+		fresh, err := bob.member.Credential(id, sign)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,16 +72,16 @@ func TestPictureIsHeldUntilTheMemberIsVerified(t *testing.T) {
 			return nil
 		})
 		ok(t, "receive profile", alice.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-			g, err := alice.get(tx, id)
+			g, err := alice.member.Get(tx, id)
 			if err != nil {
 				return err
 			}
 			tx.DropGroupVouches(id, 0)
-			verified, err := alice.verifyMember(tx, g, bob.id(), false)
+			verified, err := alice.member.VerifyMember(tx, g, bob.id(), false)
 			if err != nil {
 				return err
 			}
-			alice.memberProfile(tx, fx, g, bob.id(), profile, verified)
+			alice.member.ApplyProfile(tx, fx, g, bob.id(), profile, verified)
 			if got := tx.Picture(bob.id()); len(got) != 0 {
 				t.Errorf("before the check: got picture %q, want none", got)
 			}
@@ -114,15 +114,15 @@ func (d *device) renew(t testing.TB) {
 // would have added it.
 func (d *device) judgeForged(id ident.GroupID, account ident.AccountID) (err error) {
 	d.core.View(func(tx *store.Tx) error {
-		g, gerr := d.get(tx, id)
+		g, gerr := d.member.Get(tx, id)
 		if gerr != nil {
 			err = gerr
 			return nil
 		}
-		m := *g.state.Member(account)
+		m := *g.State.Member(account)
 		m.Sign[0] ^= 1
 		m.Joined += 1_000 // of another stay
-		err = d.checkGroupCredential(tx, id, &m)
+		err = d.member.CheckCredential(tx, id, &m)
 		return nil
 	})
 	return err
@@ -132,7 +132,7 @@ func (d *device) judgeForged(id ident.GroupID, account ident.AccountID) (err err
 func (d *device) judgeNewcomer(id ident.GroupID, account ident.AccountID, sign [32]byte,
 	credential []byte) (err error) {
 	d.core.View(func(tx *store.Tx) error {
-		err = d.checkGroupCredential(tx, id, &groups.Member{Account: account, Sign: sign,
+		err = d.member.CheckCredential(tx, id, &groups.Member{Account: account, Sign: sign,
 			Credential: credential})
 		return nil
 	})

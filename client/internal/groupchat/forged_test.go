@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
@@ -79,12 +80,12 @@ func (d *device) joinAs(ctx context.Context, t testing.TB, text string, as ident
 		t.Fatal(err)
 	}
 	k := d.knockAs(ctx, t, invitation, as)
-	credential, err := d.groupCredential(k.in.Group, k.keys.SignPublic())
+	credential, err := d.member.Credential(k.in.Group, k.keys.SignPublic())
 	ok(t, "vouch", err)
 	credential[4] += byte(generation) // of the account's generation that it names
 	p, write := k.propose(t, credential)
 	k.store(ctx, t, p, write)
-	s, err := groups.Enter(d.core.Net.Now(), d.core.Cluster.ID, k.ticket, k.in, append(bodies(k.log), p.Commit), k.slot)
+	s, err := groups.Enter(d.core.Net.Now(), d.core.Cluster.ID, k.ticket, k.in, append(member.Bodies(k.log), p.Commit), k.slot)
 	ok(t, "join as somebody else", err)
 	body, err := proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Text{Text: &bodyv1.Text{Text: "it is me"}},
 		Profile: &bodyv1.Profile{Name: "Impostor", ChangedAt: time.Now().UnixMilli()}})
@@ -96,7 +97,7 @@ func (d *device) joinAs(ctx context.Context, t testing.TB, text string, as ident
 		t.Fatal(err)
 	}
 	g := s.Generation()
-	_, _, err = d.request(ctx, k.in.Group, seedKey{s.WriteKey()},
+	_, _, err = d.member.Request(ctx, k.in.Group, member.SeedKey{Seed: s.WriteKey()},
 		envelope.Store{Namespace: envelope.GroupMail, TTL: 600, IfGeneration: &g, Body: blob})
 	if err != nil && !errors.Is(err, fault.Stale) { // removed already
 		t.Fatal(err)
@@ -125,11 +126,11 @@ func TestWithheldCertificatesRemoveNoMember(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 
 		ok(t, "read group", alice.core.View(func(tx *store.Tx) error {
-			g, err := alice.get(tx, id)
+			g, err := alice.member.Get(tx, id)
 			if err != nil {
 				return err
 			}
-			member := g.state.Member(bob.id())
+			member := g.State.Member(bob.id())
 			if member == nil {
 				return errors.New("the member was removed")
 			}

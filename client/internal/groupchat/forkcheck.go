@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
@@ -21,44 +21,38 @@ import (
 // with this device, the user is notified once that the sender is faulty. A warning is rechecked until the
 // replicas agree with this device.
 
-// logWitnesses is the number of replicas that are queried for the log.
-const logWitnesses = 3
-
-var errOtherLog = fault.New(fault.Unavailable, "follow group",
-	"the nodes return a group log that differs from this device's")
-
 // compareLog reads the log from several replicas, starting at the newest applied commit. Commits are hash
 // chained, so if that one matches, so do all earlier ones. missing holds the later commits that precede
 // sequence number before. odd is non-nil if most replicas have a different log.
 func (w *worker) compareLog(ctx context.Context,
 	before envelope.Seq) (missing []envelope.Envelope, odd, err error) {
-	var p subscription
+	var p member.Subscription
 	var head envelope.Seq
 	var index uint64
 	var sum [32]byte
 	err = w.c.core.View(func(tx *store.Tx) error {
-		g, err := w.c.get(tx, w.id)
-		if err != nil || g.state == nil {
+		g, err := w.c.member.Get(tx, w.Group)
+		if err != nil || g.State == nil {
 			return err
 		}
 		head = g.HeadSeq
-		index, sum = g.state.Head()
-		p, err = w.memberSubscription(tx)
+		index, sum = g.State.Head()
+		p, err = w.MemberSubscription(tx)
 		return err
 	})
 	if err != nil {
 		return nil, nil, core.WrapStoreError(err)
 	}
-	if len(p.namespaces) == 0 || head == 0 {
+	if len(p.Namespaces) == 0 || head == 0 {
 		return nil, nil, nil
 	}
-	p.cursor = head - 1
+	p.Cursor = head - 1
 	differ := 0
-	for asked := range logWitnesses {
+	for asked := range member.LogWitnesses {
 		if asked > 0 {
-			w.c.core.Net.Elsewhere(w.mailbox)
+			w.c.core.Net.Elsewhere(w.ID)
 		}
-		res, err := w.readLinearizable(ctx, p, memberNamespaces[:1], 0)
+		res, err := w.ReadLinearizable(ctx, p, member.Namespaces[:1], 0)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -77,13 +71,13 @@ func (w *worker) compareLog(ctx context.Context,
 			return missing, nil, nil
 		}
 	}
-	if 2*differ > logWitnesses {
-		odd = errOtherLog
+	if 2*differ > member.LogWitnesses {
+		odd = member.ErrOtherLog
 	}
 	return nil, odd, nil
 }
 
-// noiseRest is how long undecryptable messages trigger no fork check after one that no missing commit
+// noiseRest is the period in which undecryptable messages trigger no fork check after one that no missing commit
 // explained. Members can store any number of them.
 const noiseRest = time.Minute
 
@@ -112,20 +106,20 @@ func (w *worker) checkFork(ctx context.Context, e envelope.Envelope,
 		w.noise = time.Now()
 		return false, nil
 	case odd != nil:
-		return false, w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
-			w.c.warn(tx, fx, g, "the nodes return a different group log to this device than "+w.c.people.Name(tx,
+		return false, w.Update(func(tx *store.Tx, fx *core.Effects, g *member.Group) {
+			w.c.member.Warn(tx, fx, g, "the nodes return a different group log to this device than "+w.c.people.Name(tx,
 				m.Sender)+" has: group changes may be hidden from one of you. "+
 				"Ask other members what they see")
 		})
 	}
-	return false, w.note(func(tx *store.Tx, fx *core.Effects, g *group) {
+	return false, w.Update(func(tx *store.Tx, fx *core.Effects, g *member.Group) {
 		if w.c.core.SuspectsRestore(tx) { // the sender has lost commits, and finds that out itself
-			markerDoubted.For(m.Sender).Set(tx, g.ID, w.c.after(noiseRest))
-			w.c.WakeScheduler()
+			markerDoubted.For(m.Sender).Set(tx, g.ID, w.c.member.After(noiseRest))
+			w.c.member.WakeScheduler()
 			return
 		}
 		markerDoubted.For(m.Sender).Set(tx, g.ID, store.Held)
-		w.c.emitNotice(fx, g, w.c.people.Name(tx, m.Sender)+
+		w.c.member.EmitNotice(fx, g, w.c.people.Name(tx, m.Sender)+
 			" writes with a different group log, but the nodes agree with this device: either the cluster was "+
 			"restored from a copy, or one of that member's devices has a fault. Its further claims about the "+
 			"log are ignored", reason.Of(reason.GroupMemberFaulty, "name", w.c.people.Name(tx, m.Sender)))
@@ -135,47 +129,10 @@ func (w *worker) checkFork(ctx context.Context, e envelope.Envelope,
 // doubted reports whether a member was found to be faulty.
 func (w *worker) doubted(id ident.AccountID) (yes bool) {
 	w.c.core.View(func(tx *store.Tx) error {
-		yes = markerDoubted.For(id).Has(tx, w.id)
+		yes = markerDoubted.For(id).Has(tx, w.Group)
 		return nil
 	})
 	return yes
-}
-
-// note runs f in a transaction if the group exists.
-func (w *worker) note(f func(*store.Tx, *core.Effects, *group)) error {
-	return w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
-		g, err := w.c.get(tx, w.id)
-		if err == nil {
-			f(tx, fx, g)
-		}
-		return err
-	})
-}
-
-// warn sets the group's warning and notifies the user, unless it already has a warning.
-func (c *Groups) warn(tx *store.Tx, fx *core.Effects, g *group, text string) {
-	c.compareSoon(tx, g)
-	if g.Warning != "" {
-		return
-	}
-	g.Warning = text
-	c.save(tx, g)
-	c.emitNotice(fx, g, text, reason.In(text))
-}
-
-// emitNotice emits a one-time notice about a group. why can be nil.
-func (c *Groups) emitNotice(fx *core.Effects, g *group, text string, why *reason.Reason) {
-	e := core.Event{Kind: core.EventNotice, Group: new(c.ConversationOf(g.ID)), Text: "group " + g.Name + ": " + text}
-	if why != nil {
-		e.Reason = reason.Of(reason.InGroup, "group", g.Name, "cause", why)
-	}
-	fx.Emit(e)
-	c.changed(fx, g.ID)
-}
-
-// warned reports whether a group has a warning that may resolve itself.
-func (g *group) warned() bool {
-	return g.Warning != "" && g.opens()
 }
 
 // A recheck is the time of the next check of a warning, and the interval that led to it.
@@ -205,13 +162,18 @@ func (w *worker) recheckWarning(ctx context.Context) error {
 		return err
 	}
 	w.recheck = recheck{}
-	w.stuck.Store(false)
-	return w.note(func(tx *store.Tx, fx *core.Effects, g *group) { w.c.unwarn(tx, fx, g) })
+	w.Stuck.Store(false)
+	return w.Update(func(tx *store.Tx, fx *core.Effects, g *member.Group) { w.c.unwarn(tx, fx, g) })
 }
 
 // unwarn clears the group's warning.
-func (c *Groups) unwarn(tx *store.Tx, fx *core.Effects, g *group) {
+func (c *Groups) unwarn(tx *store.Tx, fx *core.Effects, g *member.Group) {
 	g.Warning = ""
-	c.save(tx, g)
-	c.changed(fx, g.ID)
+	c.member.Save(tx, g)
+	c.member.Changed(fx, g.ID)
+}
+
+// warned reports whether a group has a warning that may resolve itself.
+func warned(g *member.Group) bool {
+	return g.Warning != "" && g.Opens()
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
@@ -353,9 +354,9 @@ func (d *device) sayAhead(ctx context.Context, t testing.TB, id ident.GroupID, c
 	t.Helper()
 	var s *groups.State
 	err := d.core.View(func(tx *store.Tx) error {
-		g, err := d.get(tx, id)
+		g, err := d.member.Get(tx, id)
 		if err == nil {
-			s = g.state.Clone()
+			s = g.State.Clone()
 		}
 		return err
 	})
@@ -376,7 +377,7 @@ func (d *device) sayAhead(ctx context.Context, t testing.TB, id ident.GroupID, c
 		t.Fatal(err)
 	}
 	put := envelope.Store{Namespace: envelope.GroupMail, TTL: 3600, Body: blob}
-	if _, _, err := d.request(ctx, id, seedKey{s.WriteKey()}, put); err != nil {
+	if _, _, err := d.member.Request(ctx, id, member.SeedKey{Seed: s.WriteKey()}, put); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
@@ -248,14 +249,14 @@ func TestLateNewsOfARemovalDoesNotEndTheNextStay(t *testing.T) {
 	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
 		all, id := band(t, m, 2)
 		alice, bob := all[0], all[1]
-		mailbox, err := bob.core.MailboxOf(id.Key())
+		box, err := bob.member.Mailbox(id)
 		ok(t, "mailbox", err)
-		slow := &worker{c: bob.Groups, id: id, mailbox: mailbox}
-		old, err := slow.subscription(slow.memberSubscription)
+		slow := &worker{Mailbox: box, c: bob.Groups}
+		old, err := slow.Plan(slow.MemberSubscription)
 		ok(t, "keys", err)
 		ok(t, "remove", alice.Remove(patient(t), id, Remove, bob.id()))
 		bob.in(t, id, "removed", status(Removed))
-		log, err := slow.fetchLog(patient(t), seedKey{old.key}, 0, 0)
+		log, err := slow.FetchLog(patient(t), member.SeedKey{Seed: old.Key}, 0, 0)
 		ok(t, "read log", err)
 		alice.add(t, id, bob)
 		bob.in(t, id, "Bob is back", status(Joined))
@@ -313,8 +314,8 @@ func TestRepeatedInvitationsChangeNothing(t *testing.T) {
 // readKey returns the seed of the key that reads a group's mailbox now.
 func (d *device) readKey(id ident.GroupID) (seed private.Key) {
 	d.core.View(func(tx *store.Tx) error {
-		if g, err := d.get(tx, id); err == nil {
-			seed = g.state.ReadKey()
+		if g, err := d.member.Get(tx, id); err == nil {
+			seed = g.State.ReadKey()
 		}
 		return nil
 	})
@@ -323,7 +324,7 @@ func (d *device) readKey(id ident.GroupID) (seed private.Key) {
 
 // readGroup tries to read messages with a key.
 func (d *device) readGroup(ctx context.Context, id ident.GroupID, seed private.Key) error {
-	_, _, err := d.request(ctx, id, seedKey{seed},
+	_, _, err := d.member.Request(ctx, id, member.SeedKey{Seed: seed},
 		envelope.Retrieve{Namespaces: []envelope.Namespace{envelope.GroupMail}})
 	return err
 }
@@ -332,8 +333,8 @@ func (d *device) readGroup(ctx context.Context, id ident.GroupID, seed private.K
 func (d *device) hasKeys(id ident.GroupID) (has bool) {
 	d.core.View(func(tx *store.Tx) error {
 		has = tx.GroupState(id) != nil
-		if g, err := d.get(tx, id); err == nil {
-			for _, a := range g.record.Attempts {
+		if g, err := d.member.Get(tx, id); err == nil {
+			for _, a := range g.Record.Attempts {
 				has = has || a.Keys != nil || a.Invitation.Secret != nil
 			}
 		}
@@ -345,16 +346,16 @@ func (d *device) hasKeys(id ident.GroupID) (has bool) {
 // repeatInvitation sends what the links of a group hold to an account, as an invitation.
 func (d *device) repeatInvitation(ctx context.Context, id ident.GroupID, to ident.AccountID) error {
 	err := d.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		g, err := d.get(tx, id)
+		g, err := d.member.Get(tx, id)
 		if err != nil {
 			return err
 		}
-		for _, i := range g.state.Invites() {
+		for _, i := range g.State.Invites() {
 			for _, l := range tx.GroupLinks(id) {
 				if l.Serial != i.Serial {
 					continue
 				}
-				in, err := g.state.Invitation(i.Serial, l.Seed)
+				in, err := g.State.Invitation(i.Serial, l.Seed)
 				if err != nil {
 					return err
 				}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
@@ -23,7 +24,7 @@ func inEveryForm(t *testing.T, story func(t *testing.T, m *clustertest.Mailboxes
 	}
 }
 
-func hasCome(id ident.AccountID, want Reach) func(View) bool {
+func hasCome(id ident.AccountID, want member.Reach) func(View) bool {
 	return func(g View) bool {
 		for _, m := range g.Members {
 			if m.Account == id {
@@ -55,7 +56,7 @@ func TestInviteeJoinsWithNoAdminOnline(t *testing.T) {
 		alice = alice.reopen(t)
 		g := alice.in(t, id, "all are in", members(3))
 		for _, m := range g.Members {
-			if (m.Invitation == ReachJoined) == (m.Account == alice.id()) {
+			if (m.Invitation == member.ReachJoined) == (m.Account == alice.id()) {
 				t.Errorf("got an invitation that is %q, want joined of all but Alice", m.Invitation)
 			}
 		}
@@ -70,17 +71,17 @@ func TestInvitationsReportTheirProgress(t *testing.T) {
 		bob.stop()
 		id := alice.group(t, "tea").ID
 		alice.add(t, id, bob, carol)
-		alice.in(t, id, "the cluster has Bob's", hasCome(bob.id(), ReachSent))
+		alice.in(t, id, "the cluster has Bob's", hasCome(bob.id(), member.ReachSent))
 		carol.in(t, id, "invited by a stranger", status(Invited))
 		ok(t, "decline", carol.Decline(patient(t), id))
-		alice.in(t, id, "Carol declined", hasCome(carol.id(), ReachDeclined))
+		alice.in(t, id, "Carol declined", hasCome(carol.id(), member.ReachDeclined))
 		bob = bob.reopen(t)
 		bob.in(t, id, "invited by a stranger", status(Invited))
 
 		alice.add(t, id, carol)
 		carol.in(t, id, "invited again", status(Invited))
 		ok(t, "accept", carol.Accept(patient(t), id))
-		alice.in(t, id, "Carol is in", hasCome(carol.id(), ReachJoined))
+		alice.in(t, id, "Carol is in", hasCome(carol.id(), member.ReachJoined))
 	})
 }
 
@@ -114,13 +115,13 @@ func TestGuestWhoseJoinDoesNotCountCannotWrite(t *testing.T) {
 		mallory.in(t, id, "invited by a stranger", status(Invited))
 		var invitation, spare []byte
 		ok(t, "look at the keys", mallory.core.View(func(tx *store.Tx) error {
-			g, err := mallory.get(tx, id)
-			invitation = g.view.Offer.Secret
+			g, err := mallory.member.Get(tx, id)
+			invitation = g.View.Offer.Secret
 			return err
 		}))
 		ok(t, "look at the keys", alice.core.View(func(tx *store.Tx) error {
-			g, err := alice.get(tx, id)
-			spare = g.state.Spare()
+			g, err := alice.member.Get(tx, id)
+			spare = g.State.Spare()
 			return err
 		}))
 		all := spare[1+33+33+32+4:][:32] // docs/formats.md, sections 11.6 and 11.1: what members hold
@@ -142,11 +143,11 @@ func TestAccountThatJoinsDuringAWithdrawalIsRemoved(t *testing.T) {
 		all, id := band(t, m, 2)
 		alice, bob := all[0], all[1]
 		ok(t, "withdraw", alice.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-			_, err := alice.queuePending(tx, id, wantChange(groups.Change{Kind: groups.KindRevokeInvite,
+			_, err := alice.member.QueuePending(tx, id, member.WantChange(groups.Change{Kind: groups.KindRevokeInvite,
 				Accounts: []ident.AccountID{bob.id()}}))
 			return err
 		}))
-		alice.kick(id)
+		alice.member.Kick(id)
 		bob.in(t, id, "removed", status(Removed))
 	})
 }

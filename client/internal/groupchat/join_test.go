@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
@@ -91,12 +92,12 @@ func (d *device) forgeInvitation(ctx context.Context, id ident.GroupID, to ident
 		return err
 	}
 	err = d.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		g, err := d.get(tx, own.ID)
+		g, err := d.member.Get(tx, own.ID)
 		if err != nil {
 			return err
 		}
 		link := tx.GroupLinks(own.ID)[0]
-		in, err := g.state.Invitation(link.Serial, link.Seed)
+		in, err := g.State.Invitation(link.Serial, link.Seed)
 		if err != nil {
 			return err
 		}
@@ -113,21 +114,21 @@ func (d *device) wantReturn(id ident.GroupID, account ident.AccountID) error {
 		return err
 	}
 	err = d.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		g, err := d.get(tx, id)
+		g, err := d.member.Get(tx, id)
 		if err != nil {
 			return err
 		}
-		remove, add, err := g.state.OpenReturn(account, groups.NewReturn(id, account, keys, nil))
+		remove, add, err := g.State.OpenReturn(account, groups.NewReturn(id, account, keys, nil))
 		if err != nil {
 			return err
 		}
 		for _, ch := range []groups.Change{remove, add} {
-			if _, err := d.queuePending(tx, id, wantChange(ch)); err != nil {
+			if _, err := d.member.QueuePending(tx, id, member.WantChange(ch)); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
-	d.kick(id)
+	d.member.Kick(id)
 	return err
 }

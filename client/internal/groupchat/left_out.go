@@ -5,7 +5,11 @@ import (
 	"errors"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/membership"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -13,7 +17,7 @@ import (
 )
 
 const (
-	// slotLife is how long nodes at least keep a generation's slots after the next one starts, space permitting.
+	// slotLife is the least time for which nodes keep a generation's slots after the next one starts, space permitting.
 	slotLife = 60 * 24 * time.Hour
 	// slotGenerations is the number of recent generations whose slots nodes never evict.
 	slotGenerations = 4
@@ -22,13 +26,13 @@ const (
 // leftOut handles a generation, begun by e, that has no slot for this account. That ends the membership unless
 // nodes may have dropped the slot. Then the device continues with a later slot or, if it finds none, asks the
 // other devices and the admins for keys. The caller must subscribe again.
-func (w *worker) leftOut(ctx context.Context, e envelope.Envelope, wish slotRequest,
+func (w *worker) leftOut(ctx context.Context, e envelope.Envelope, wish member.SlotRequest,
 	key account.Signer) error {
-	if err := w.c.hearFromDevices(ctx); err != nil {
+	if err := w.c.member.HearFromDevices(ctx); err != nil {
 		return err
 	}
-	waiting := w.c.ApplyHandovers(ctx) // before the keys are erased: see keepUnfetched
-	if err := waiting[w.id]; err != nil {
+	waiting := w.c.member.ApplyHandovers(ctx) // before the keys are erased: see keepUnfetched
+	if err := waiting[w.Group]; err != nil {
 		return err
 	}
 	never, err := w.neverHad(ctx, e, wish, key)
@@ -50,11 +54,11 @@ func (w *worker) leftOut(ctx context.Context, e envelope.Envelope, wish slotRequ
 
 // neverHad reports whether a missing slot never existed, as opposed to having been evicted. Nodes evict the
 // oldest slots first, so the previous slot would be gone too, and they keep those of the newest generations.
-func (w *worker) neverHad(ctx context.Context, e envelope.Envelope, wish slotRequest,
+func (w *worker) neverHad(ctx context.Context, e envelope.Envelope, wish member.SlotRequest,
 	key account.Signer) (bool, error) {
 	// A lagging replica may still have an evicted slot.
-	_, head, err := w.throughLeader(ctx, key, envelope.RetrieveKey{Namespace: envelope.GroupSlots,
-		Key: wish.before})
+	_, head, err := w.ThroughLeader(ctx, key, envelope.RetrieveKey{Namespace: envelope.GroupSlots,
+		Key: wish.Before})
 	if err == nil {
 		return true, nil
 	}
@@ -65,7 +69,7 @@ func (w *worker) neverHad(ctx context.Context, e envelope.Envelope, wish slotReq
 		return false, nil
 	}
 	// Read at least up to the leader's head, after the slot was found missing.
-	log, err := w.fetchLog(ctx, key, e.Seq-1, head)
+	log, err := w.FetchLog(ctx, key, e.Seq-1, head)
 	if err != nil {
 		return false, err
 	}
@@ -73,7 +77,7 @@ func (w *worker) neverHad(ctx context.Context, e envelope.Envelope, wish slotReq
 	for _, e := range log {
 		c, err := envelope.DecodeCommit(e.Body)
 		if err != nil {
-			return false, w.refuse(err)
+			return false, w.Refuse(err)
 		}
 		if first == 0 {
 			first = c.Generation
@@ -81,4 +85,58 @@ func (w *worker) neverHad(ctx context.Context, e envelope.Envelope, wish slotReq
 		newest = max(newest, c.Generation)
 	}
 	return newest-first < slotGenerations, nil
+}
+
+// resume skips to the oldest generation of which the nodes still have a slot for this account. Errors: those
+// of State.Resume and of requests.
+func (w *worker) resume(ctx context.Context, key account.Signer) error {
+	var old *groups.State
+	var head envelope.Seq
+	err := w.c.core.View(func(tx *store.Tx) error {
+		g, err := w.c.member.Get(tx, w.Group)
+		if err == nil && g.State != nil {
+			old, head = g.State.Clone(), g.HeadSeq
+		}
+		return err
+	})
+	if err != nil {
+		return core.WrapStoreError(err)
+	}
+	if old == nil {
+		return nil
+	}
+	slots, err := w.FetchAll(ctx, key, envelope.GroupSlots, head, 0)
+	if err != nil {
+		return err
+	}
+	log, err := w.FetchLog(ctx, key, 0, head)
+	if err != nil {
+		return err
+	}
+	s, err := old.Resume(w.c.core.Net.Now(), w.c.core.Cluster.ID, member.Bodies(log), slots)
+	if err != nil {
+		return err
+	}
+	return w.c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
+		g, err := w.c.member.Get(tx, w.Group)
+		if err != nil || g.State == nil || g.HeadSeq != head {
+			return err
+		}
+		if err := s.TakeHandover(g.State.Handover()); err != nil { // leaf keys added in the meantime
+			return err
+		}
+		was, start := member.BeforeOf(g.State), member.GenerationStart(log, s.Generation())
+		g.State, g.HeadSeq = s, start.Seq
+		w.c.member.SaveState(tx, g)
+		w.c.member.NoteActive(tx, fx, g, start.StoredAt)
+		w.c.member.Changed(fx, g.ID)
+		skipped := member.GenerationStart(log, was.Generation+1)
+		if skipped.Seq < start.Seq && fx.Now.Sub(start.StoredAt.Time()) < w.c.core.LongKeep() {
+			w.c.member.NoticeMissed(fx, g, skipped.StoredAt.Time(), start.StoredAt.Time())
+		}
+		if g.Leaving {
+			return tx.Err()
+		}
+		return w.c.committed(tx, fx, g, was)
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/client/internal/conv"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -72,19 +73,19 @@ func TestRemovalWhileAwayIsLearned(t *testing.T) {
 
 // dropSlots deletes all slots that a group's mailbox has, with the admin key.
 func (d *device) dropSlots(ctx context.Context, id ident.GroupID) error {
-	var key seedKey
+	var key member.SeedKey
 	err := d.core.View(func(tx *store.Tx) error {
-		g, err := d.get(tx, id)
+		g, err := d.member.Get(tx, id)
 		if err == nil {
-			seed, _ := g.state.AdminKey()
-			key = seedKey{seed}
+			seed, _ := g.State.AdminKey()
+			key = member.SeedKey{Seed: seed}
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	_, _, err = d.request(ctx, id, key, envelope.DeleteBefore{Namespace: envelope.GroupSlots,
+	_, _, err = d.member.Request(ctx, id, key, envelope.DeleteBefore{Namespace: envelope.GroupSlots,
 		Before: 1<<63 - 1})
 	return err
 }

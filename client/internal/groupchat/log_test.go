@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
@@ -35,15 +36,15 @@ func TestLogWithoutAnEndIsNotRead(t *testing.T) {
 func (d *device) readLog(ctx context.Context, id ident.GroupID) error {
 	var in *groups.Invitation
 	err := d.core.View(func(tx *store.Tx) error {
-		g, err := d.get(tx, id)
+		g, err := d.member.Get(tx, id)
 		if err == nil {
-			in = g.invitation()
+			in = g.Invitation()
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	_, err = d.worker(id).fetchLog(ctx, seedKey{in.ReadKey()}, 0, 0)
+	_, err = d.member.Running(id).FetchLog(ctx, member.SeedKey{Seed: in.ReadKey()}, 0, 0)
 	return err
 }

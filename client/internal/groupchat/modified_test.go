@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
@@ -22,9 +23,9 @@ import (
 func (d *device) state(t testing.TB, id ident.GroupID) (s *groups.State) {
 	t.Helper()
 	ok(t, "read state", d.core.View(func(tx *store.Tx) error {
-		g, err := d.get(tx, id)
+		g, err := d.member.Get(tx, id)
 		if err == nil {
-			s = g.state.Clone()
+			s = g.State.Clone()
 		}
 		return err
 	}))
@@ -43,7 +44,7 @@ func (d *device) commitAll(t testing.TB, id ident.GroupID, changes ...groups.Cha
 	var rows []int64
 	ok(t, "queue changes", d.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		for _, ch := range changes {
-			n, err := d.queuePending(tx, id, wantChange(ch))
+			n, err := d.member.QueuePending(tx, id, member.WantChange(ch))
 			if err != nil {
 				return err
 			}
@@ -51,16 +52,16 @@ func (d *device) commitAll(t testing.TB, id ident.GroupID, changes ...groups.Cha
 		}
 		return nil
 	}))
-	d.kick(id)
+	d.member.Kick(id)
 	for _, n := range rows {
-		ok(t, "commit", d.waitChange(patient(t), id, n))
+		ok(t, "commit", d.member.WaitChange(patient(t), id, n))
 	}
 }
 
 // sendInvitation queues any invitation for an account.
 func (d *device) sendInvitation(tx *store.Tx, fx *core.Effects, to ident.AccountID, in *groups.Invitation) error {
 	fx.Kick(to)
-	return d.sendControl(tx, to, &bodyv1.Body{Kind: &bodyv1.Body_GroupInvitation{
+	return d.member.SendControl(tx, to, &bodyv1.Body{Kind: &bodyv1.Body_GroupInvitation{
 		GroupInvitation: &bodyv1.GroupInvitation{GroupId: in.Group[:], Name: in.Name, Invitation: in.Encode()}}})
 }
 
@@ -81,15 +82,15 @@ func (d *device) knockAs(ctx context.Context, t testing.TB, invitation []byte, a
 	ok(t, "decode invitation", err)
 	keys, err := groups.NewKeys(rand.Reader)
 	ok(t, "make keys", err)
-	w, err := d.passingWorker(in.Group)
+	w, err := d.member.Mailbox(in.Group)
 	ok(t, "find mailbox", err)
-	k := &knock{by: d, in: in, keys: keys, ticket: in.DoorTicket(as, keys), mailbox: w.mailbox}
-	key := seedKey{in.ReadKey()}
-	k.log, err = w.fetchLog(ctx, key, 0, 0)
+	k := &knock{by: d, in: in, keys: keys, ticket: in.DoorTicket(as, keys), mailbox: w.ID}
+	key := member.SeedKey{Seed: in.ReadKey()}
+	k.log, err = w.FetchLog(ctx, key, 0, 0)
 	ok(t, "read log", err)
 	for _, e := range slices.Backward(k.log) {
 		if at, has := k.ticket.Locator(e.Body); has && k.slot == nil {
-			k.slot, err = w.fetchSlot(ctx, key, at)
+			k.slot, err = w.FetchSlot(ctx, key, at)
 			ok(t, "fetch slot", err)
 		}
 	}
@@ -100,7 +101,7 @@ func (d *device) knockAs(ctx context.Context, t testing.TB, invitation []byte, a
 func (k *knock) propose(t testing.TB, credential []byte) (*groups.Proposal, private.Key) {
 	t.Helper()
 	p, write, err := new(groups.Shared).Join(rand.Reader, k.by.core.Net.Now(), k.by.core.Cluster.ID, k.ticket, k.in,
-		credential, bodies(k.log), k.slot)
+		credential, member.Bodies(k.log), k.slot)
 	ok(t, "propose join", err)
 	return p, write
 }
@@ -108,6 +109,6 @@ func (k *knock) propose(t testing.TB, credential []byte) (*groups.Proposal, priv
 func (k *knock) store(ctx context.Context, t testing.TB, p *groups.Proposal, write private.Key) {
 	t.Helper()
 	put := envelope.Store{Namespace: envelope.GroupLog, IfHead: &k.log[len(k.log)-1].Seq, Body: p.Commit}
-	_, _, err := k.by.request(ctx, k.in.Group, seedKey{write}, append([]envelope.Op{put}, p.Ops...)...)
+	_, _, err := k.by.member.Request(ctx, k.in.Group, member.SeedKey{Seed: write}, append([]envelope.Op{put}, p.Ops...)...)
 	ok(t, "store join", err)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
@@ -43,12 +44,12 @@ func TestDeviceThatLostItsStateReturnsByItself(t *testing.T) {
 // loseGroup drops the keys of a group, as a damaged device might.
 func (d *device) loseGroup(id ident.GroupID) {
 	d.core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
-		g, err := d.get(tx, id)
+		g, err := d.member.Get(tx, id)
 		if err != nil {
 			return err
 		}
-		g.state = nil
-		d.saveState(tx, g)
+		g.State = nil
+		d.member.SaveState(tx, g)
 		return tx.Err()
 	})
 }
@@ -97,30 +98,30 @@ func TestWelcomeForEarlierKeysUndoesARefusal(t *testing.T) {
 		bob.idle(t)
 		bob.loseGroup(id)
 		ok(t, "ask", bob.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-			g, err := bob.get(tx, id)
+			g, err := bob.member.Get(tx, id)
 			if err != nil {
 				return err
 			}
-			if _, err := bob.rejoinKeys(tx, g); err != nil {
+			if _, err := bob.member.RejoinKeys(tx, g); err != nil {
 				return err
 			}
-			return bob.settle(tx, fx, g)
+			return bob.member.Settle(tx, fx, g)
 		}))
-		answer := func(send func(*store.Tx, *group, ident.AccountID) error) {
+		answer := func(send func(*store.Tx, *member.Group, ident.AccountID) error) {
 			ok(t, "answer", alice.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-				g, err := alice.get(tx, id)
+				g, err := alice.member.Get(tx, id)
 				if err != nil {
 					return err
 				}
 				return send(tx, g, bob.id())
 			}))
 		}
-		answer(func(tx *store.Tx, g *group, to ident.AccountID) error {
-			return alice.sendGroupControl(tx, to, &bodyv1.GroupReturn{GroupId: id[:], Ended: g.state.Member(to).Joined})
+		answer(func(tx *store.Tx, g *member.Group, to ident.AccountID) error {
+			return alice.member.SendGroupControl(tx, to, &bodyv1.GroupReturn{GroupId: id[:], Ended: g.State.Member(to).Joined})
 		})
 		bob.in(t, id, "the refusal", status(Removed))
-		answer(func(tx *store.Tx, g *group, to ident.AccountID) error {
-			return alice.sendGroupControl(tx, to, &bodyv1.GroupReturn{GroupId: id[:], Welcome: g.state.Welcome()})
+		answer(func(tx *store.Tx, g *member.Group, to ident.AccountID) error {
+			return alice.member.SendGroupControl(tx, to, &bodyv1.GroupReturn{GroupId: id[:], Welcome: g.State.Welcome()})
 		})
 		bob.in(t, id, "it is back", status(Joined))
 		alice.say(t, id, "welcome back")
@@ -184,7 +185,7 @@ func TestRemovalFollowsARejoinThatOvertakesIt(t *testing.T) {
 				alice, bob := all[0], all[1]
 				keys, err := groups.NewKeys(rand.Reader)
 				ok(t, "make keys", err)
-				credential, err := bob.groupCredential(id, keys.SignPublic())
+				credential, err := bob.member.Credential(id, keys.SignPublic())
 				ok(t, "vouch", err)
 				request := groups.NewReturn(id, bob.id(), keys, credential)
 				out, in, err := alice.state(t, id).OpenReturn(bob.id(), request)

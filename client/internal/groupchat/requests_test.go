@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
@@ -257,7 +258,7 @@ func (d *device) invitationAt(t testing.TB, link Link) *groups.Invitation {
 	t.Helper()
 	l, err := groups.ParseLink(link.Link)
 	ok(t, "read link", err)
-	in, _, err := d.fetchLink(patient(t), l)
+	in, _, err := d.admin.FetchLink(patient(t), l)
 	ok(t, "fetch what the link leads to", err)
 	return in
 }
@@ -265,31 +266,31 @@ func (d *device) invitationAt(t testing.TB, link Link) *groups.Invitation {
 // askAs asks to join by an invitation under an ID.
 func (d *device) askAs(t testing.TB, in *groups.Invitation, id ident.AccountID, keys *groups.Keys) {
 	t.Helper()
-	credential, err := d.groupCredential(in.Group, keys.SignPublic())
+	credential, err := d.member.Credential(in.Group, keys.SignPublic())
 	ok(t, "make credential", err)
 	request, err := in.Request(id, keys, credential)
 	ok(t, "make request", err)
 	put := envelope.Store{Namespace: envelope.GroupAsk, TTL: 14 * 24 * 3600, Body: request}
-	_, _, err = d.request(patient(t), in.Group, seedKey{in.RequestSigner()}, put)
+	_, _, err = d.member.Request(patient(t), in.Group, member.SeedKey{Seed: in.RequestSigner()}, put)
 	ok(t, "store request", err)
 }
 
 // requests counts the requests to join that a group's nodes have, and those that this device keeps.
 func (d *device) requests(t testing.TB, id ident.GroupID) (nodes, here int) {
 	t.Helper()
-	var key seedKey
+	var key member.SeedKey
 	err := d.core.View(func(tx *store.Tx) error {
-		g, err := d.get(tx, id)
+		g, err := d.member.Get(tx, id)
 		if err == nil {
-			seed, _ := g.state.AdminKey()
-			key, here = seedKey{seed}, len(tx.GroupAsks(id))
+			seed, _ := g.State.AdminKey()
+			key, here = member.SeedKey{Seed: seed}, len(tx.GroupAsks(id))
 		}
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	resp, _, err := d.request(patient(t), id, key,
+	resp, _, err := d.member.Request(patient(t), id, key,
 		envelope.Retrieve{Namespaces: []envelope.Namespace{envelope.GroupAsk}})
 	if err != nil {
 		t.Fatal(err)

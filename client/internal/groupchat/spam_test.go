@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -17,7 +18,7 @@ import (
 // spam is a message that waits to be stored, with the key to store it with.
 type spam struct {
 	group ident.GroupID
-	key   seedKey
+	key   member.SeedKey
 	put   envelope.Store
 }
 
@@ -34,16 +35,16 @@ func (d *device) seal(id ident.GroupID, body []byte) (s spam, err error) {
 	var message ident.MessageID
 	rand.Read(message[:])
 	err = d.core.View(func(tx *store.Tx) error {
-		g, err := d.get(tx, id)
+		g, err := d.member.Get(tx, id)
 		if err != nil {
 			return err
 		}
-		if !g.opens() {
+		if !g.Opens() {
 			return fault.New(fault.Denied, "seal", "the device has no keys")
 		}
-		blob, err := g.state.SealSent(rand.Reader, d.core.Net.Now(), d.core.NowMS(), message, body)
-		s = spam{id, seedKey{g.state.WriteKey()}, envelope.Store{Namespace: envelope.GroupMail, TTL: 3600,
-			IfGeneration: new(g.state.Generation()), Body: blob}}
+		blob, err := g.State.SealSent(rand.Reader, d.core.Net.Now(), d.core.NowMS(), message, body)
+		s = spam{id, member.SeedKey{Seed: g.State.WriteKey()}, envelope.Store{Namespace: envelope.GroupMail, TTL: 3600,
+			IfGeneration: new(g.State.Generation()), Body: blob}}
 		return err
 	})
 	return s, err
@@ -51,7 +52,7 @@ func (d *device) seal(id ident.GroupID, body []byte) (s spam, err error) {
 
 // store stores it over a device's network.
 func (s spam) store(ctx context.Context, by *device) error {
-	_, _, err := by.request(ctx, s.group, s.key, s.put)
+	_, _, err := by.member.Request(ctx, s.group, s.key, s.put)
 	return err
 }
 
@@ -68,7 +69,7 @@ func (d *device) linkInvitation(ctx context.Context, text string) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	_, raw, err := d.fetchLink(ctx, link)
+	_, raw, err := d.admin.FetchLink(ctx, link)
 	return raw, err
 }
 
@@ -78,7 +79,7 @@ func (d *device) joinWith(ctx context.Context, invitation []byte) (View, error) 
 	if err != nil {
 		return View{}, err
 	}
-	return d.joinBy(ctx, in)
+	return d.Groups.join.JoinBy(ctx, in)
 }
 
 // joinWithRubbish stores a join that no member can read, and returns what its key lets store. write is the
@@ -94,7 +95,7 @@ func (d *device) joinWithRubbish(ctx context.Context, t testing.TB, invitation [
 	commit.Signature = append(write, key)[0].Signing().Sign(commit.SignedBytes(k.mailbox))
 	p.Commit = commit.Encode()
 	k.store(ctx, t, p, key)
-	s := spam{group: k.in.Group, key: seedKey{private.KeyOf([32]byte(k.keys.Marshal()[1:33]))}}
+	s := spam{group: k.in.Group, key: member.SeedKey{Seed: private.KeyOf([32]byte(k.keys.Marshal()[1:33]))}}
 	s.put = envelope.Store{Namespace: envelope.GroupMail, TTL: 600, IfGeneration: &commit.Generation,
 		Body: []byte("spam")}
 	return s

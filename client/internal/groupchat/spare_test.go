@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/devicesync"
@@ -23,7 +24,7 @@ func TestDeviceThatIsBehindKeepsTheSpareKeysOfOthers(t *testing.T) {
 		ok(t, "rekey", alice.Rekey(patient(t), id))
 		newest := alice.spareKeys(id)
 		ok(t, "write the old ones again", alice.core.Update(func(*store.Tx, *core.Effects) error {
-			return alice.writeGroup(&group{Group: store.Group{ID: id}, state: behind})
+			return alice.member.WriteGroup(&member.Group{Group: store.Group{ID: id}, State: behind})
 		}))
 		alice.wantSpareKeys(t, id, old, newest)
 	})
@@ -62,7 +63,7 @@ func TestSpareKeysAreOrderedByGeneration(t *testing.T) {
 
 func (d *device) spareKeys(id ident.GroupID) (all []*groups.Spare) {
 	d.core.View(func(*store.Tx) error {
-		all = d.spares(id)
+		all = d.member.Spares(id)
 		return nil
 	})
 	return all

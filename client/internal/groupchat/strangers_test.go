@@ -90,12 +90,12 @@ func (d *device) makeUpGroups(ctx context.Context, own ident.GroupID, to ident.A
 	}
 	for range n {
 		err := d.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-			g, err := d.get(tx, own)
+			g, err := d.member.Get(tx, own)
 			if err != nil {
 				return err
 			}
 			link := tx.GroupLinks(own)[0]
-			in, err := g.state.Invitation(link.Serial, link.Seed)
+			in, err := g.State.Invitation(link.Serial, link.Seed)
 			if err != nil {
 				return err
 			}
@@ -120,7 +120,7 @@ func (d *device) settled(ctx context.Context, ids []ident.GroupID, n int) error 
 		moved := d.Moved.Watch()
 		all := 0
 		for _, id := range ids {
-			if d.worker(id) != nil {
+			if d.member.Running(id) != nil {
 				all++
 			}
 		}

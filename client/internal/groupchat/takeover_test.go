@@ -5,10 +5,12 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/client/internal/succession"
 	"github.com/starling-swarm/starling/cluster/clustertest"
@@ -62,10 +64,10 @@ func (d *device) seize(t *testing.T, id ident.GroupID) ident.GroupID {
 			others = append(others, m.Account)
 		}
 	}
-	invitations, err := d.wantInvitations(maxHistory, others)
+	invitations, err := d.admin.WantInvitations(member.MaxHistory, others)
 	ok(t, "invite", err)
-	ok(t, "create", d.found(patient(t), genesis, old.Info(), old.Form(), func(tx *store.Tx, _ *core.Effects, g *group) error {
-		_, err := d.queuePending(tx, g.ID, invitations[0])
+	ok(t, "create", d.admin.Found(patient(t), genesis, old.Info(), old.Form(), func(tx *store.Tx, _ *core.Effects, g *member.Group) error {
+		_, err := d.member.QueuePending(tx, g.ID, invitations[0])
 		return err
 	}))
 	return genesis.Group()
@@ -80,7 +82,7 @@ func pass(t *testing.T, d time.Duration, devices ...**device) {
 	time.Sleep(d)
 	for _, p := range devices {
 		*p = (*p).reopen(t)
-		<-(*p).started
+		synctest.Wait()
 		(*p).sync(t)
 	}
 }
@@ -118,9 +120,9 @@ func TestOnlyAnAbandonedGroupIsTakenOver(t *testing.T) {
 				bob.in(t, id, "all are in", members(3))
 				alice.stop()
 				if c.lies {
-					net.start(bob.worker(id).mailbox, bob.core.NowMS())
+					net.start(bob.member.Running(id).ID, bob.core.NowMS())
 				}
-				pass(t, 61*groupDay, &bob, &mallory)
+				pass(t, 61*member.Day, &bob, &mallory)
 				if c.active {
 					alice = alice.reopen(t)
 					ok(t, "rekey", alice.Rekey(patient(t), id))
@@ -129,9 +131,9 @@ func TestOnlyAnAbandonedGroupIsTakenOver(t *testing.T) {
 				}
 				if !c.silent {
 					ok(t, "claim", mallory.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-						g, err := mallory.get(tx, id)
+						g, err := mallory.member.Get(tx, id)
 						if err == nil {
-							_, err = mallory.queueText(tx, fx, g, conv.Outgoing{ID: ident.MessageID{1}, Text: "mine"}, true)
+							_, err = mallory.Groups.messages.QueueText(tx, fx, g, conv.Outgoing{ID: ident.MessageID{1}, Text: "mine"}, true)
 						}
 						return err
 					}))
@@ -171,7 +173,7 @@ func TestTakeOverIsRefused(t *testing.T) {
 			t.Errorf("by an admin: got %v, want exists", err)
 		}
 		alice.stop()
-		pass(t, 59*groupDay, &bob)
+		pass(t, 59*member.Day, &bob)
 		if err := bob.TakeOver(patient(t), id); !errors.Is(err, fault.Denied) {
 			t.Errorf("after 59 days: got %v, want denied", err)
 		}
@@ -180,7 +182,7 @@ func TestTakeOverIsRefused(t *testing.T) {
 			tx.DropGroupTasks(id, "watch")
 			return tx.Err()
 		}))
-		pass(t, 2*groupDay, &bob)
+		pass(t, 2*member.Day, &bob)
 		bob.in(t, id, "abandoned", func(g View) bool { return !g.AbandonedSince.IsZero() })
 		if err := bob.TakeOver(patient(t), public); !errors.Is(err, fault.Denied) {
 			t.Errorf("of a public group: got %v, want denied", err)

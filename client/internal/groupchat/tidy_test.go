@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -40,7 +41,7 @@ func TestLeftoversOfGroupsGo(t *testing.T) {
 // noteReturn leaves what an admin's device notes of a member that asked to return, without the wish itself.
 func (d *device) noteReturn(id ident.GroupID, account ident.AccountID) error {
 	return d.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		markerBack.For(account).Set(tx, id, store.Held)
+		member.MarkerBack.For(account).Set(tx, id, store.Held)
 		return tx.Err()
 	})
 }
@@ -49,9 +50,9 @@ func (d *device) noteReturn(id ident.GroupID, account ident.AccountID) error {
 // to it.
 func (d *device) leftovers(id ident.GroupID) (back int, invitation bool) {
 	d.core.View(func(tx *store.Tx) error {
-		back = markerBack.Count(tx, id)
-		if g, err := d.get(tx, id); err == nil {
-			for _, o := range g.record.Offers {
+		back = member.MarkerBack.Count(tx, id)
+		if g, err := d.member.Get(tx, id); err == nil {
+			for _, o := range g.Record.Offers {
 				invitation = invitation || o.Secret != nil
 			}
 		}

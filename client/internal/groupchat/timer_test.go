@@ -40,11 +40,11 @@ func withRecords(t *testing.T,
 
 func TestRecordWithoutTheGroupTimerDoesNotRestoreAMessage(t *testing.T) {
 	withRecords(t, func(t *testing.T, d *device, tx *store.Tx, fx *core.Effects, before, after store.Message) {
-		if !d.convs.Admit(tx, fx, &before) {
+		if !d.member.Convs.Admit(tx, fx, &before) {
 			t.Error("the record of an unknown message was rejected")
 		}
 		tx.NoteGone(&after)
-		if d.convs.Admit(tx, fx, &before) {
+		if d.member.Convs.Admit(tx, fx, &before) {
 			t.Error("the record of an expired message was accepted")
 		}
 	})
@@ -53,7 +53,7 @@ func TestRecordWithoutTheGroupTimerDoesNotRestoreAMessage(t *testing.T) {
 func TestMergedRecordBringsTheGroupTimer(t *testing.T) {
 	withRecords(t, func(t *testing.T, d *device, tx *store.Tx, fx *core.Effects, before, after store.Message) {
 		tx.AddMessage(&before)
-		d.convs.Merge(tx, fx, before, &after)
+		d.member.Convs.Merge(tx, fx, before, &after)
 		if got, _ := tx.MessageOf(d.id(), after.ID); got.ExpiresAt != after.ExpiresAt {
 			t.Errorf("got expiry %d, want %d", got.ExpiresAt, after.ExpiresAt)
 		}

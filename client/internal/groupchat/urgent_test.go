@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
@@ -73,11 +74,11 @@ func TestRepeatedRejoinsOfAMemberAreThrottled(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				credential, err := bob.groupCredential(id, keys.SignPublic())
+				credential, err := bob.member.Credential(id, keys.SignPublic())
 				if err != nil {
 					return err
 				}
-				return bob.sendGroupControl(tx, alice.id(), &bodyv1.GroupReturn{GroupId: id[:],
+				return bob.member.SendGroupControl(tx, alice.id(), &bodyv1.GroupReturn{GroupId: id[:],
 					Request: groups.NewReturn(id, bob.id(), keys, credential)})
 			}))
 			time.Sleep(10 * time.Minute)
@@ -98,9 +99,9 @@ func TestOwnLeafKeyThatTheDeviceLacksIsNotCommitted(t *testing.T) {
 		id := alice.group(t, "band").ID
 		var sibling *groups.State
 		ok(t, "copy state", alice.core.View(func(tx *store.Tx) error {
-			g, err := alice.get(tx, id)
+			g, err := alice.member.Get(tx, id)
 			if err == nil {
-				sibling = g.state.Clone()
+				sibling = g.State.Clone()
 			}
 			return err
 		}))
@@ -108,7 +109,7 @@ func TestOwnLeafKeyThatTheDeviceLacksIsNotCommitted(t *testing.T) {
 		ok(t, "make leaf key", err)
 		note, err := sibling.SealUrgentLeaf(rand.Reader, u)
 		ok(t, "seal note", err)
-		_, _, err = alice.request(patient(t), id, seedKey{sibling.WriteKey()},
+		_, _, err = alice.member.Request(patient(t), id, member.SeedKey{Seed: sibling.WriteKey()},
 			envelope.Store{Namespace: envelope.GroupLeaves, TTL: 30 * 24 * 3600, Body: note})
 		ok(t, "store note", err)
 		time.Sleep(10 * time.Minute)

@@ -1,0 +1,183 @@
+package admin
+
+import (
+	"context"
+	"errors"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// answer makes one attempt to grant the pending requests. Departures are batched into one commit, admissions
+// into another.
+func (w *Worker) answer(ctx context.Context) error {
+	// A removed device would blame the requests for its own failures, and delete them.
+	if err := w.c.CheckMayStore(ctx); err != nil {
+		return err
+	}
+	var t *member.Commit
+	rest := false
+	var a *answers
+	err := w.c.Core.Update(func(tx *store.Tx, fx *core.Effects) (err error) {
+		a = &answers{Effects: fx, w: w, who: map[ident.AccountID]bool{}}
+		defer func() { rest = waiting(tx.GroupAsks(w.Group)) }()
+		g, err := w.c.Get(tx, w.Group)
+		if err != nil || !g.Admin() {
+			return err
+		}
+		a.dropWithdrawn(tx, g)
+		if err := a.returns(tx, g); err != nil {
+			return err
+		}
+		for _, next := range []func(*store.Tx, *member.Group) (*groups.Change, error){a.leavers, a.newcomers} {
+			ch, err := next(tx, g)
+			if err != nil {
+				return err
+			}
+			if ch == nil {
+				continue
+			}
+			if err := w.addLeaves(tx, g, ch); err != nil {
+				return err
+			}
+			if t, err = w.c.propose(tx, g, *ch); err == nil {
+				return nil
+			}
+			if errors.Is(err, fault.Internal) {
+				return err
+			}
+			w.c.Core.Log.Debug("requests not granted", "error", err)
+		}
+		return nil
+	})
+	if err != nil {
+		return core.WrapStoreError(err)
+	}
+	switch {
+	case t != nil:
+		return w.granted(ctx, a.asked, w.commitChange(ctx, t))
+	case len(a.who) > 0:
+		return w.learn(ctx, a.who)
+	case rest:
+		return fault.New(fault.Unavailable, "answer requests", "the requests cannot be granted now")
+	}
+	return nil
+}
+
+// leavers returns the change that removes the members who asked to leave.
+func (a *answers) leavers(tx *store.Tx, g *member.Group) (*groups.Change, error) {
+	out := groups.Change{Kind: groups.KindRemove, Left: true}
+	for _, ask := range tx.GroupAsks(g.ID) {
+		if ask.Kind != member.AskLeave {
+			continue
+		}
+		ch, err := groups.DecodeChange(ask.Body)
+		if err != nil {
+			return nil, err
+		}
+		m := g.State.Member(ask.Account)
+		if len(ch.Targets) != 1 || m == nil || m.Joined != ch.Targets[0].Joined ||
+			ask.Account == a.w.c.Core.Me {
+			// Already removed, or this account itself, which only another admin can remove.
+			if ask.Account != a.w.c.Core.Me {
+				tx.DropGroupAsk(ask.N)
+			} else {
+				ask.Held = true
+				tx.SaveGroupAsk(&ask)
+			}
+			continue
+		}
+		out.Targets = append(out.Targets, ch.Targets...)
+	}
+	if len(out.Targets) == 0 {
+		return nil, tx.Err()
+	}
+	return &out, tx.Err()
+}
+
+// newcomers returns the change that adds the accounts with valid join requests. It discards requests that can
+// never be granted.
+func (a *answers) newcomers(tx *store.Tx, g *member.Group) (*groups.Change, error) {
+	var all []groups.Change
+	for _, ask := range tx.GroupAsks(g.ID) {
+		if ask.Kind != member.AskRequest || ask.Held {
+			continue
+		}
+		ch, err := g.State.OpenRequest(ask.Body)
+		if err == nil {
+			err = g.State.CheckAdd(ch, a.Now)
+		}
+		if err == nil {
+			m := ch.Adds[0].Member
+			if ask.Account != m.Account {
+				ask.Account = m.Account
+				tx.SaveGroupAsk(&ask)
+			}
+			err = a.w.c.CheckCredential(tx, g.ID, m)
+			if errors.Is(err, fault.NotFound) {
+				if a.hopeless(tx, &ask) {
+					a.w.c.answered(tx, a.Effects, &ask)
+				} else {
+					a.who[m.Account] = true
+				}
+				continue
+			}
+		}
+		switch {
+		case err == nil:
+			all, a.asked = append(all, ch), append(a.asked, ask)
+		case errors.Is(err, fault.Limited):
+			ask.Held = true // until the group has room
+			tx.SaveGroupAsk(&ask)
+		default:
+			a.w.c.Core.Log.Debug("request to join not granted", "error", err)
+			a.w.c.answered(tx, a.Effects, &ask)
+		}
+	}
+	if len(all) == 0 {
+		return nil, tx.Err()
+	}
+	all = a.certain(all)
+	if a.w.grant > 0 {
+		all = all[:min(len(all), a.w.grant)]
+	}
+	out, _ := groups.JoinAdds(g.State.MaxAdds(), all...) // the rest go into the next commit
+	a.asked = a.asked[:len(out.Adds)]
+	return &out, tx.Err()
+}
+
+// returns queues a removal followed by an addition for each member who lost its keys and asked to rejoin.
+func (a *answers) returns(tx *store.Tx, g *member.Group) error {
+	for _, ask := range tx.GroupAsks(g.ID) {
+		if ask.Kind != member.AskReturn || ask.Held {
+			continue
+		}
+		remove, add, err := g.State.OpenReturn(ask.Account, ask.Body)
+		if err == nil {
+			err = a.w.c.CheckCredential(tx, g.ID, add.Adds[0].Member)
+			if errors.Is(err, fault.NotFound) {
+				a.who[ask.Account] = true
+				continue
+			}
+		}
+		tx.DropGroupAsk(ask.N)
+		a.w.c.Changed(a.Effects, g.ID)
+		if err != nil {
+			a.w.c.Core.Log.Debug("return not granted", "error", err)
+			continue
+		}
+		a.w.c.grantSinceRecovery(tx, g, ask.Account, ask.At.Time()) // if the approval came before approveRejoins
+		// An earlier readmission may have used up the task.
+		member.MarkerBack.For(ask.Account).Set(tx, g.ID, store.Held)
+		for _, ch := range []groups.Change{remove, add} {
+			if _, err := a.w.c.QueuePending(tx, g.ID, member.WantChange(ch)); err != nil {
+				return err
+			}
+		}
+	}
+	return tx.Err()
+}

@@ -1,0 +1,91 @@
+package groupchat
+
+import (
+	"context"
+	"errors"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/groupchat/takeover"
+	"github.com/starling-swarm/starling/client/internal/inbox"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// handleInvitationMail applies an invitation, or the answer to one.
+func (c *Groups) handleInvitationMail(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
+	b := m.Body.GetGroupInvitation()
+	if b.GetDeclined() {
+		g, err := c.member.Get(tx, ident.GroupID(b.GetGroupId()))
+		if errors.Is(err, fault.NotFound) || err == nil && g.State == nil {
+			return tx.Err()
+		}
+		if err != nil {
+			return err
+		}
+		return c.member.NoteReach(tx, fx, g, m.Sender, member.ReachDeclined)
+	}
+	in, err := groups.DecodeInvitation(b.GetInvitation())
+	if err != nil || m.Sender == c.core.Me || m.Sender != in.Inviter {
+		c.in.AcknowledgeUnseen(tx, fx, m, m.ID)
+		return tx.Err()
+	}
+	before := c.statusIn(tx, in.Group)
+	err = c.takeover.ReceiveInvitation(tx, fx, m.From, in, takeover.HeldInvitation{Invitation: b.GetInvitation(),
+		Predecessor: b.GetPredecessor(), At: min(m.Envelope.StoredAt, unixms.Of(fx.Now))})
+	if c.statusIn(tx, in.Group) == before {
+		c.in.AcknowledgeUnseen(tx, fx, m, m.ID)
+	} else if m.From.Approved {
+		fx.Delivered(m.Sender, m.ID)
+	}
+	return err
+}
+
+func (c *Groups) statusIn(tx *store.Tx, id ident.GroupID) Status {
+	g, err := c.member.Get(tx, id)
+	if err != nil {
+		return Outside
+	}
+	return g.View.Status
+}
+
+// applyRejoin applies a member's rejoin request or an admin's answer.
+func (c *Groups) applyRejoin(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
+	from, r := m.Sender, m.Body.GetGroupReturn()
+	g, err := c.member.Get(tx, ident.GroupID(r.GetGroupId()))
+	if err != nil {
+		return member.OrNoGroup(err)
+	}
+	if handled, err := c.admin.ApplyReturnRequest(tx, fx, g, m); handled {
+		return err
+	}
+	return c.join.ApplyAnswer(tx, fx, g, from, r)
+}
+
+// JoinLink joins a group by link. The status is Waiting until an admin's device responds. A public group
+// admits the account before JoinLink returns, unless an admin is needed after all (a pending "join" gives the
+// reason) or another device of the account joined first and its keys are in transit. It needs Run. Errors:
+// Invalid (the text), NotFound (the link was closed, is used up or has expired), Denied (the link predates
+// this account's removal; for a public group also if the account is banned or the group has ended), Corrupt
+// (the published invitation was replaced), Unavailable. A join that has started continues after Unavailable
+// and after ctx ends.
+func (c *Groups) JoinLink(ctx context.Context, text string) (out View, err error) {
+	link, err := groups.ParseLink(text)
+	if err != nil {
+		return out, err
+	}
+	if err := c.core.Keys.CheckActive("join group"); err != nil {
+		return out, err
+	}
+	if err := c.core.WaitOnline(ctx); err != nil {
+		return out, err
+	}
+	in, _, err := c.admin.FetchLink(ctx, link)
+	if err != nil {
+		return out, err
+	}
+	return c.join.JoinBy(ctx, in)
+}

@@ -1,0 +1,203 @@
+package join
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/membership"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// A device that lacks the keys of a member first asks the account's other devices. If none answers, as after a recovery
+// from the phrase, the only admin rejoins by itself (comeback.go). Any other member sends direct messages to the admins
+// listed in the groups document. An admin's device removes the account, adds it again with new keys, and sends a welcome
+// that locates its slot (package admin). An admin must grant any higher role again.
+
+const (
+	// returnAgain is the interval at which an account asks the admins.
+	returnAgain = 24 * time.Hour
+	// maxWelcomes limits the pending welcomes per group.
+	maxWelcomes = 8
+)
+
+// askDevices asks the account's other devices for a group's keys. If none responds, the account rejoins with
+// its spare keys if it has any, and otherwise asks the admins.
+func (c *Joiner) askDevices(_ context.Context, e store.GroupTask) error {
+	return c.UpdateForTask(e, func(tx *store.Tx, g *member.Group) error {
+		member.TaskAsk.Drop(tx, e.Group)
+		if _, seeks := g.Due(membership.SeekKeys); !seeks {
+			return tx.Err()
+		}
+		spare := len(c.Spares(e.Group)) > 0
+		wait := c.Core.Tunables.GroupAlone
+		switch {
+		case c.Core.Keys.ManyDevices():
+			wait = c.Core.Tunables.GroupPatience
+			c.addKeyRequest(tx, e.Group)
+		case spare, c.RecoveredAlone():
+			wait = 0 // a lost device keeps its access until then
+		}
+		c.scheduleRejoin(tx, g, wait)
+		return tx.Err()
+	})
+}
+
+// stopAwaitingDevices shortens the wait that askDevices began, after the account's other devices were removed.
+func (c *Joiner) stopAwaitingDevices(tx *store.Tx, id ident.GroupID) {
+	by := c.After(c.Core.Tunables.GroupAlone)
+	if member.TaskSpare.Hasten(tx, id, by) {
+		c.WakeScheduler()
+	}
+	if member.TaskReturn.Hasten(tx, id, by) {
+		c.WakeScheduler()
+	}
+}
+
+// addKeyRequest queues a request to the account's other devices for a group's keys.
+func (c *Joiner) addKeyRequest(tx *store.Tx, id ident.GroupID) {
+	c.AddGroupCopy(tx, account.GroupCopy{Kind: account.GroupAsk, Group: id})
+}
+
+// askAdmins sends a rejoin request to every admin listed in the groups document.
+func (c *Joiner) askAdmins(ctx context.Context, e store.GroupTask) error {
+	// Another device may have rejoined while this one was offline. The request would replace those keys.
+	if err := c.HearFromDevices(ctx); err != nil {
+		return err
+	}
+	waiting := c.ApplyHandovers(ctx)
+	if err := waiting[e.Group]; err != nil {
+		return err
+	}
+	return c.RunIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *member.Group) error {
+		member.TaskReturn.Drop(tx, e.Group)
+		if _, seeks := g.Due(membership.SeekKeys); !seeks {
+			return tx.Err()
+		}
+		keys, err := c.RejoinKeys(tx, g)
+		if err != nil {
+			return err
+		}
+		admins := c.Admins(e.Group)
+		for _, id := range admins {
+			if err := c.askAdmin(tx, id, e.Group, keys); err != nil {
+				return err
+			}
+		}
+		if c.Core.Keys.ManyDevices() { // the last request to them, or its answer, may have expired
+			c.addKeyRequest(tx, e.Group)
+		}
+		c.scheduleRejoin(tx, g, returnAgain+retry.Jitter(0, time.Hour))
+		g.Warning = "no reachable device of this account has the group's keys: the admins were asked to " +
+			"admit the account again"
+		if len(admins) == 0 {
+			g.Warning = "no reachable device of this account has the group's keys, and the group has no " +
+				"other admin: only a device that still has the keys can restore access"
+		}
+		c.Save(tx, g)
+		return c.SettleAndShare(tx, fx, g)
+	})
+}
+
+// noteAdmin adds the creator of an invitation to the admins whom the account can ask to rejoin.
+func (c *Joiner) noteAdmin(id ident.GroupID, admin ident.AccountID) error {
+	if admin == c.Core.Me {
+		return nil
+	}
+	if err := c.Core.Docs.Add(devicesync.GroupAdmins, string(id[:]), admin[:]); !errors.Is(err, fault.Limited) {
+		return err
+	}
+	return nil
+}
+
+// scheduleRejoin schedules member.TaskSpare if the account has spare keys, and otherwise member.TaskReturn.
+func (c *Joiner) scheduleRejoin(tx *store.Tx, g *member.Group, after time.Duration) {
+	if len(c.Spares(g.ID)) == 0 {
+		c.scheduleReturn(tx, g, after)
+		return
+	}
+	member.TaskSpare.Set(tx, g.ID, c.After(after))
+	c.WakeScheduler()
+}
+
+// scheduleReturn schedules member.TaskReturn.
+func (c *Joiner) scheduleReturn(tx *store.Tx, g *member.Group, after time.Duration) {
+	member.TaskReturn.SetNote(tx, g.ID, c.After(after), g.Record.Term.Index())
+	c.WakeScheduler()
+}
+
+func (c *Joiner) askAdmin(tx *store.Tx, admin ident.AccountID, id ident.GroupID, keys *groups.Keys) error {
+	credential, err := c.Credential(id, keys.SignPublic())
+	if err != nil {
+		return err
+	}
+	return c.SendGroupControl(tx, admin, &bodyv1.GroupReturn{GroupId: id[:], Request: groups.NewReturn(id,
+		c.Core.Me, keys, credential)})
+}
+
+// ApplyAnswer applies an admin's welcome or refusal.
+func (c *Joiner) ApplyAnswer(tx *store.Tx, fx *core.Effects, g *member.Group, from ident.AccountID,
+	r *bodyv1.GroupReturn) error {
+	switch {
+	case !g.AwaitsWelcome() || !slices.Contains(c.Admins(g.ID), from):
+	case r.GetEnded() != 0:
+		return c.applyRefusal(tx, fx, g, r.GetEnded())
+	case len(r.GetWelcome()) > 0:
+		waiting := 0
+		for _, h := range tx.GroupHandovers() {
+			if h.Group == g.ID && h.Welcome {
+				waiting++
+			}
+		}
+		if waiting < maxWelcomes {
+			tx.AddGroupHandover(store.GroupHandover{Group: g.ID, Welcome: true, Body: r.GetWelcome()})
+			c.WakeScheduler()
+		}
+	}
+	return tx.Err()
+}
+
+// applyRefusal applies an admin's answer that the membership which began with commit joined has ended. The request's
+// keys stay, because the admin may have seen only the removal with which another began the rejoin.
+func (c *Joiner) applyRefusal(tx *store.Tx, fx *core.Effects, g *member.Group, joined uint64) error {
+	if g.State != nil {
+		return nil // the log will show it
+	}
+	_, sought := g.Due(membership.SeekKeys)
+	g.Record.Refuse(joined)
+	if err := c.SettleAndShare(tx, fx, g); err != nil {
+		return err
+	}
+	if _, seeks := g.Due(membership.SeekKeys); sought && !seeks {
+		n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_REMOVED, Members: [][]byte{c.Core.Me[:]}}
+		c.AddNotice(tx, fx, g, member.NoticeID("end", g.ID, joined), n, c.Core.NowMS(), g.Cursor)
+	}
+	return tx.Err()
+}
+
+// onAdopted updates all groups for a new generation of the account. A device may have been removed, and the
+// credentials of pending requests are outdated.
+func (c *Joiner) onAdopted(tx *store.Tx, fx *core.Effects, _ *account.Adoption) error {
+	for g := range c.Stored(tx) {
+		if err := c.Settle(tx, fx, g); err != nil {
+			return err
+		}
+		switch _, seeks := g.Due(membership.SeekKeys); {
+		case seeks && g.AwaitsWelcome():
+			c.scheduleReturn(tx, g, 0)
+		case seeks && !c.Core.Keys.ManyDevices():
+			c.stopAwaitingDevices(tx, g.ID)
+		}
+	}
+	return tx.Err()
+}

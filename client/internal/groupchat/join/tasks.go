@@ -1,0 +1,19 @@
+package join
+
+import (
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+)
+
+// markerDrawn means that a contact's invitation was accepted automatically.
+var markerDrawn = &member.AccountTask[member.None]{Kind: "drawn/"}
+
+// Tasks returns the tasks that this package runs, and the markers that it declares.
+func (c *Joiner) Tasks() member.Tasks {
+	return member.Tasks{
+		member.TaskAsk:    c.askDevices,
+		member.TaskSpare:  c.comeBack,
+		member.TaskReturn: c.askAdmins,
+		member.TaskLook:   c.review,
+		markerDrawn:       nil,
+	}
+}

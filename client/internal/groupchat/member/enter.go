@@ -1,0 +1,114 @@
+package member
+
+import (
+	"errors"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/membership"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// Placed is the mailbox position of a newly entered state.
+type Placed struct {
+	Cursor  envelope.Seq // a commit that precedes all messages that the state can decrypt
+	HeadSeq envelope.Seq // the state's head
+	Active  unixms.Time  // when an admin last committed before it
+}
+
+// PlaceIn returns the position of a state that was entered with log.
+func PlaceIn(log []envelope.Envelope, s *groups.State) Placed {
+	index, _ := s.Head()
+	return Placed{Cursor: readFrom(log, s), HeadSeq: log[index-1].Seq, Active: LastActive(log[:index]...)}
+}
+
+// Enters reports whether s belongs to a membership that has not ended and whose keys this device lacks.
+func (c *Engine) Enters(tx *store.Tx, g *Group, s *groups.State) bool {
+	me := s.Member(c.Core.Me)
+	return me != nil && g.Record.Enters(me.Joined, me.Sign, c.Local(tx, g))
+}
+
+// Enter installs the state of a group that this device has created or joined, or whose keys it was handed. Messages
+// that were waiting for keys are sent.
+func (c *Engine) Enter(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State, at Placed) error {
+	g.State, g.Cursor, g.HeadSeq, g.AdminCursor, g.Tail = s, at.Cursor, at.HeadSeq, 0, nil
+	g.Leaving, g.Warning, g.RemovalStands = false, "", false
+	if box := c.Running(g.ID); box != nil && !box.followsEarly(g) {
+		box.Confirmer.Abort() // it follows an earlier membership
+	}
+	c.SaveState(tx, g)
+	c.groupStarted(tx, fx, g)
+	tx.DropGroupTasks(g.ID)
+	c.takeHandovers(tx, g)
+	c.NoteActive(tx, fx, g, at.Active)
+
+	me, now := s.Member(c.Core.Me), c.Core.NowMS()
+	if a, ok := g.Record.Attempts[me.Sign]; ok && a.Exposed(c.Local(tx, g)) && me.LeafNumber == firstLeaf {
+		c.replaceLeaf(tx, g.ID, firstLeaf, 0, new(uint32(firstLeaf)))
+	}
+	g.Record.Grant(me.Joined, me.Sign, now)
+	if have, _ := c.standing(g.ID); have != (devicesync.Standing{Status: devicesync.GroupJoined, Joined: me.Joined}) {
+		err := c.Core.Docs.Set(now, devicesync.GroupJoinedAt, string(g.ID[:]), devicesync.Uint(uint64(now)))
+		if err := errors.Join(err, c.RecordName(g.ID, s.Info().Name)); err != nil {
+			return err
+		}
+	}
+	if err := c.WriteGroup(g); err != nil {
+		return err
+	}
+	if err := c.Settle(tx, fx, g); err != nil {
+		return err
+	}
+	c.scheduleGroup(tx, g)
+	c.JudgeReturns(tx, g.ID)
+	c.CheckRecoveriesSoon(tx, g)
+	c.Changed(fx, g.ID)
+	return tx.Err()
+}
+
+// firstLeaf is the number of the leaf key that an attempt holds.
+const firstLeaf = 1
+
+// AnnounceKeys sends keys that only this device has to the account's other devices.
+func (c *Engine) AnnounceKeys(tx *store.Tx, g *Group) {
+	if c.Core.Keys.ManyDevices() {
+		c.addHandover(tx, g)
+	}
+}
+
+// EndTerm notes the end of the membership whose keys this device has. The commit that ends it begins the next
+// generation or a later one.
+func (g *Group) EndTerm(how membership.Phase) { g.Record.End(g.Joined(), how, g.State.Generation()+1) }
+
+// EraseKeys erases a group's state, and the work that needs it. Handovers stay, because they may belong to a later
+// membership. The caller must settle the group.
+func (c *Engine) EraseKeys(tx *store.Tx, g *Group) error {
+	past := g.State.Generation() + 1
+	g.State, g.Leaving, g.Warning = nil, false, ""
+	c.SaveState(tx, g)
+	tx.DropGroupWork(g.ID)
+	c.stopWork(tx, g)
+	if !g.Record.Term.Ended() {
+		return tx.Err()
+	}
+	return c.writeSpare(g.ID, past, nil)
+}
+
+// stopWork drops the tasks and links of a member, and fails its pending changes.
+func (c *Engine) stopWork(tx *store.Tx, g *Group) {
+	for kind, rule := range c.rules {
+		if rule.needsKeys {
+			tx.DropGroupTasks(g.ID, kind)
+		}
+	}
+	for _, l := range tx.GroupLinks(g.ID) {
+		tx.DropGroupLink(g.ID, l.Serial)
+	}
+	for _, ch := range tx.GroupChanges(g.ID) {
+		c.forgetChange(tx, ch, fault.New(fault.Denied, "change group", "this account is no longer a member"))
+	}
+}

@@ -1,0 +1,85 @@
+package member
+
+import (
+	"encoding/binary"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// Reach is the delivery state of an invitation.
+type Reach string
+
+// The delivery states of an invitation.
+const (
+	ReachQueued    Reach = "queued"    // not sent yet
+	ReachSent      Reach = "sent"      // stored in the cluster
+	ReachDelivered Reach = "delivered" // received by one of the invitee's devices
+	ReachJoined    Reach = "joined"
+	ReachDeclined  Reach = "declined"
+	ReachFailed    Reach = "failed" // undeliverable or expired
+)
+
+// InvitationID returns the ID of the message that carries an invitation to an account.
+func InvitationID(id ident.GroupID, serial uint64, to ident.AccountID) ident.MessageID {
+	return NoticeID("to "+string(to[:]), id, serial)
+}
+
+// A sentNote is the note of markerSent.
+type sentNote struct {
+	serial uint64 // of the invitation
+	reach  Reach
+}
+
+func (n sentNote) encode() []byte {
+	return append(binary.BigEndian.AppendUint64(nil, n.serial), n.reach...)
+}
+
+func decodeSentNote(b []byte) (sentNote, bool) {
+	if len(b) <= 8 {
+		return sentNote{}, false
+	}
+	return sentNote{binary.BigEndian.Uint64(b), Reach(b[8:])}, true
+}
+
+// NoteReach records the delivery state of an account's open invitation.
+func (c *Engine) NoteReach(tx *store.Tx, fx *core.Effects, g *Group, id ident.AccountID, reach Reach) error {
+	in := g.OpenInvite(id)
+	if in == nil {
+		return tx.Err()
+	}
+	markerSent.For(id).SetNote(tx, g.ID, store.Held, sentNote{in.Serial, reach})
+	c.Changed(fx, g.ID)
+	return tx.Err()
+}
+
+// NotedReach returns what NoteReach last recorded for an invitation, or "". ReachQueued means only that this
+// device is the one that sends it.
+func NotedReach(tx *store.Tx, id ident.GroupID, serial uint64, to ident.AccountID) Reach {
+	note, ok := markerSent.For(to).Note(tx, id)
+	if !ok || note.serial != serial {
+		return ""
+	}
+	return note.reach
+}
+
+// reach returns the delivery state of an account's open invitation.
+func (c *Engine) reach(tx *store.Tx, g *Group, id ident.AccountID) Reach {
+	in := g.OpenInvite(id)
+	if in == nil {
+		return ""
+	}
+	known := NotedReach(tx, g.ID, in.Serial, id)
+	switch {
+	case known == ReachDeclined, known == ReachFailed:
+		return known
+	case in.NotAfter < c.Core.NowMS():
+		return ReachFailed
+	case known == ReachDelivered:
+		return known
+	case tx.DeliveryPending(id.Key(), InvitationID(g.ID, in.Serial, id)):
+		return ReachQueued
+	}
+	return ReachSent
+}

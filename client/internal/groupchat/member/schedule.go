@@ -1,0 +1,78 @@
+package member
+
+import (
+	"context"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/retry"
+)
+
+const (
+	Day = 24 * time.Hour
+	// leafLife is the maximum age of a leaf key. Each device picks a random time on the last day, and the
+	// first one rotates the key for all of them.
+	leafLife = 7 * Day
+	// GenerationLife is the age at which a generation is replaced. The admins try in turn, rekeyTurn apart.
+	GenerationLife = 7 * Day
+	rekeyTurn      = 6 * time.Hour
+)
+
+// scheduleGroup ensures that the group's periodic tasks exist.
+func (c *Engine) scheduleGroup(tx *store.Tx, g *Group) {
+	taskLeaf.add(tx, g.ID, c.After(nextLeaf()))
+	TaskErase.add(tx, g.ID, c.After(Day))
+	if !markerCurrent.Has(tx, g.ID) {
+		markerCurrent.SetNote(tx, g.ID, store.Held, c.Core.NowMS())
+	}
+	if _, ok := MarkerRead.Note(tx, g.ID); !ok {
+		MarkerRead.SetNote(tx, g.ID, store.Held, ReadMark{g.Cursor, LastCurrent(tx, g.ID)})
+	}
+	if !taskRekey.Has(tx, g.ID) {
+		c.ScheduleRekey(tx, g)
+	}
+}
+
+// ScheduleRekey schedules the next generation after one has started.
+func (c *Engine) ScheduleRekey(tx *store.Tx, g *Group) {
+	if g.Admin() {
+		markerRest.Set(tx, g.ID, c.After(c.Core.Tunables.MinGeneration))
+	}
+	c.postponeRekey(tx, g)
+	c.hurryRekey(tx, g) // for an urgent leaf key that missed this generation
+}
+
+func (c *Engine) postponeRekey(tx *store.Tx, g *Group) {
+	after := GenerationLife + time.Duration(Rank(g.State))*rekeyTurn + retry.Jitter(0, rekeyTurn/2)
+	taskRekey.Set(tx, g.ID, c.After(after))
+}
+
+// rekeyGroup starts a new generation when taskRekey is due.
+func (c *Engine) rekeyGroup(ctx context.Context, e store.GroupTask) error {
+	// A device that has just started does not know yet whether the cluster was restored.
+	if err := c.Core.WaitOnline(ctx); err != nil {
+		return err
+	}
+	if err := c.Core.CheckRestore(ctx); err != nil {
+		return err
+	}
+	return c.UpdateForTask(e, func(tx *store.Tx, g *Group) error {
+		if g.State == nil {
+			taskRekey.Drop(tx, e.Group)
+			return tx.Err()
+		}
+		c.postponeRekey(tx, g)
+		if !g.Admin() {
+			return tx.Err()
+		}
+		if len(urgentAsks(tx, g)) == 0 && c.AwaitsReplay(tx, 0) {
+			taskRekey.Set(tx, g.ID, c.After(retry.Jitter(Day/2, Day)))
+			return tx.Err()
+		}
+		w := WantChange(groups.Change{Kind: groups.KindRekey})
+		w.Generation = g.State.Generation()
+		_, err := c.QueuePending(tx, e.Group, w)
+		return err
+	})
+}

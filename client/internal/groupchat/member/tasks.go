@@ -1,0 +1,117 @@
+package member
+
+import (
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// TaskAsk asks the account's other devices for the keys.
+var TaskAsk = &Task[None]{Kind: "ask", Pressing: true}
+
+// taskAnswer sends the keys to a device that asked.
+var taskAnswer = &Task[None]{Kind: "answer", NeedsKeys: true}
+
+// TaskSpare rejoins with the spare keys. Its note has the handovers of the commits in flight, newest first.
+var TaskSpare = &Task[[][]byte]{Kind: "spare", Codec: Codec[[][]byte]{encodeComebacks, decodeComebacks}, Pressing: true}
+
+// TaskReturn asks the admins for readmission. Its note is the membership whose keys are missing.
+var TaskReturn = &Task[uint64]{Kind: "return", Codec: numberCodec[uint64](), Pressing: true}
+
+// TaskLook withdraws the joins for which nobody waits, and looks for their admission.
+var TaskLook = &Task[None]{Kind: "look"}
+
+// taskLeaf rotates the leaf key.
+var taskLeaf = &Task[leafChange]{Kind: "leaf", Codec: leafCodec, NeedsKeys: true}
+
+// taskUrgent rotates the leaf key and has a generation started at once, because a device was revoked.
+var taskUrgent = &Task[leafChange]{Kind: "urgent", Codec: leafCodec, NeedsKeys: true, Pressing: true}
+
+// taskExposed notes the number of the newest leaf key that a removed device has, and renews itself while that is in use.
+var taskExposed = &Task[uint32]{Kind: "exposed", Codec: numberCodec[uint32]()}
+
+// taskRekey starts a generation.
+var taskRekey = &Task[None]{Kind: "rekey", NeedsKeys: true}
+
+// TaskErase erases expired day keys and leaf keys.
+var TaskErase = &Task[None]{Kind: "erase", NeedsKeys: true}
+
+// TaskJudge decides which rejoin requests to approve automatically.
+var TaskJudge = &Task[None]{Kind: "judge", NeedsKeys: true, Pressing: true}
+
+// TaskRecoveries shuts out the keys of members whose accounts were recovered.
+var TaskRecoveries = &Task[None]{Kind: "recoveries", Pressing: true}
+
+// TaskReinvite renews the invitations that a lost device may not have sent.
+var TaskReinvite = &Task[None]{Kind: "reinvite", NeedsKeys: true}
+
+// TaskCompare compares the log with that of a restored cluster. It has a note once a comparison has failed.
+var TaskCompare = &Task[Lag]{Kind: "compare", Codec: FixedCodec[Lag](), NeedsKeys: true}
+
+// TaskRedo repeats the changes in MarkerLost.
+var TaskRedo = &Task[None]{Kind: "redo", NeedsKeys: true}
+
+// MarkerLost notes the changes that a restore of the cluster has undone.
+var MarkerLost = &Task[*LostChanges]{Kind: "lost", Codec: JSONCodec[*LostChanges](), NeedsKeys: true}
+
+// markerWatch notes the activity of the admins, and the claims to take over.
+var markerWatch = &Task[watchNote]{Kind: "watch", Codec: JSONCodec[watchNote](), NeedsKeys: true}
+
+// markerRest keeps other members' urgent leaf keys from starting a generation until it is due.
+var markerRest = &Task[None]{Kind: "rest", NeedsKeys: true}
+
+// MarkerQuiet means that the current generation has no messages.
+var MarkerQuiet = &Task[None]{Kind: "quiet"}
+
+// MarkerFull means that a message of this device waits for room in the mailbox.
+var MarkerFull = &Task[None]{Kind: "full"}
+
+// markerCurrent notes the last time at which this device had all of the group's messages.
+var markerCurrent = &Task[unixms.Time]{Kind: "current", Codec: numberCodec[unixms.Time]()}
+
+// MarkerRead notes the position up to which this device has read the group's messages.
+var MarkerRead = &Task[ReadMark]{Kind: "read", Codec: FixedCodec[ReadMark]()}
+
+// markerWanted counts the generations that a member has forced.
+var markerWanted = &AccountTask[forcedRekeys]{Kind: "wanted/", Codec: FixedCodec[forcedRekeys]()}
+
+// MarkerBack means that a member has asked to rejoin, and gets a welcome once it is readmitted.
+var MarkerBack = &AccountTask[None]{Kind: "back/", Stale: NotRejoining[None]}
+
+// MarkerShut notes the membership whose keys a recovery has left behind.
+var MarkerShut = &AccountTask[uint64]{Kind: "shut/", Codec: numberCodec[uint64](),
+	Stale: func(_ *store.Tx, g *Group, who ident.AccountID, joined uint64) bool {
+		m := g.State.Member(who)
+		return m == nil || m.Joined != joined
+	}}
+
+// MarkerChecked notes the generation of a member's last recovery that TaskRecoveries has checked.
+var MarkerChecked = &AccountTask[ident.Generation]{Kind: "checked/", Codec: numberCodec[ident.Generation](),
+	Stale: NotMember[ident.Generation]}
+
+// markerSent notes the delivery state of an account's invitation.
+var markerSent = &AccountTask[sentNote]{Kind: "sent/", Codec: Codec[sentNote]{sentNote.encode, decodeSentNote},
+	Stale: func(_ *store.Tx, g *Group, who ident.AccountID, _ sentNote) bool { return g.OpenInvite(who) == nil }}
+
+// Tasks returns the tasks that this package runs, and the markers that it declares.
+func (c *Engine) Tasks() Tasks {
+	return Tasks{
+		taskAnswer:    c.answerDevice,
+		taskLeaf:      c.changeLeaf,
+		taskUrgent:    c.changeLeaf,
+		taskExposed:   c.renewExposed,
+		taskRekey:     c.rekeyGroup,
+		MarkerLost:    nil,
+		markerWatch:   nil,
+		markerRest:    nil,
+		MarkerQuiet:   nil,
+		MarkerFull:    nil,
+		markerCurrent: nil,
+		MarkerRead:    nil,
+		markerWanted:  nil,
+		MarkerBack:    nil,
+		MarkerShut:    nil,
+		MarkerChecked: nil,
+		markerSent:    nil,
+	}
+}

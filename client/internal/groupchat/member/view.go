@@ -1,0 +1,231 @@
+package member
+
+import (
+	"context"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/conv"
+	"github.com/starling-swarm/starling/client/internal/membership"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/naming"
+)
+
+// RoleOf converts a role from its representation in the log.
+func RoleOf(r groups.Role) Role {
+	switch r {
+	case groups.Admin:
+		return RoleAdmin
+	case groups.Moderator:
+		return RoleModerator
+	}
+	return RoleMember
+}
+
+// ViewOf returns the View of g.
+func (c *Engine) ViewOf(tx *store.Tx, g *Group) View {
+	out := View{ID: c.ConversationOf(g.ID), Status: g.View.Status, Name: g.Name, Known: g.Name,
+		Warning: g.Warning, Cause: g.View.Cause}
+	if known, ok := c.Core.Docs.Get(devicesync.GroupKnown, string(g.ID[:])); ok {
+		out.Known = naming.Clean(string(known))
+	}
+	if in := g.Invitation(); in != nil {
+		out.Invitation = &Invitation{From: in.Inviter, Name: naming.Clean(in.Name), Expires: in.NotAfter.Time()}
+		if in.Door && !in.Bound {
+			out.Form = Public
+		}
+	}
+	if a := g.View.Attempt; a != nil && a.Invitation.Direct {
+		out.Pending = append(out.Pending, Pending{Kind: "join", Account: c.Core.Me, Since: g.Since.Time(),
+			Cause: a.Delay, Held: a.NeedsAdmin})
+	}
+	if out.Status == membership.Returning {
+		out.Admins = c.Admins(g.ID)
+		if at := readmissionAt(tx); at.After(c.Core.Net.Now()) && len(out.Admins) > 0 {
+			out.ReadmissionAt = at
+		}
+	}
+	asks := tx.GroupAsks(g.ID)
+	if g.State != nil {
+		c.viewState(tx, g, asks, &out)
+	}
+	for _, ch := range tx.GroupChanges(g.ID) {
+		w, err := DecodePending(ch.Want)
+		if err != nil {
+			continue
+		}
+		for _, p := range w.pending() {
+			p.Since, p.Cause = ch.Since.Time(), ch.Cause
+			out.Pending = append(out.Pending, p)
+		}
+	}
+	for _, ask := range asks {
+		if ask.Kind == AskRequest || ask.Kind == AskReturn {
+			out.Pending = append(out.Pending, Pending{Kind: ask.Kind, Account: ask.Account,
+				Since: ask.At.Time(), Held: ask.Held})
+		}
+	}
+	return out
+}
+
+// viewState fills in the fields of out that need the group's keys.
+func (c *Engine) viewState(tx *store.Tx, g *Group, asks []store.GroupAsk, out *View) {
+	s := g.State
+	info := s.Info()
+	out.Name, out.Description, out.Picture = naming.Clean(info.Name), info.About, info.Picture
+	out.Form = forms[s.Form()]
+	out.Timer = conv.Timer{After: time.Duration(info.Timer) * time.Second}
+	out.Generation, out.Banned = s.Generation(), s.Banned()
+	out.Commits, _ = s.Head()
+	out.Full, out.Exposed = g.Opens() && MarkerFull.Has(tx, g.ID), c.exposed(tx, g)
+	watch := WatchOf(tx, g.ID)
+	if c.abandoned(tx, g) {
+		out.AbandonedSince = watch.Active.Time()
+	}
+	if claim, pending := watch.Pending(c.Core.NowMS()); pending {
+		out.TakeOver = &TakeOver{By: claim.By, At: claim.Due().Time()}
+	}
+	if me := s.Member(c.Core.Me); me != nil && out.Status == membership.Joined {
+		out.Role = RoleOf(me.Role)
+	}
+	leaving := map[ident.AccountID]bool{}
+	for _, ask := range asks {
+		leaving[ask.Account] = leaving[ask.Account] || ask.Kind == AskLeave
+	}
+	members := s.Members()
+	for _, m := range members {
+		v := Member{Account: m.Account, Name: c.People.Name(tx, m.Account), Role: RoleOf(m.Role),
+			Status: "member", Joined: m.Joined}
+		if m.Joined > 1 {
+			v.Invitation = ReachJoined
+		}
+		if leaving[m.Account] {
+			v.Status = "removing"
+		}
+		switch {
+		case m.Account == c.Core.Me:
+		case len(members) > verifiedAtOnce:
+			v.Unverified = !c.isVerified(tx, g, m)
+		default:
+			v.Unverified = c.CheckCredential(tx, g.ID, m) != nil
+		}
+		out.Members = append(out.Members, v)
+	}
+	for _, id := range s.Invited() {
+		out.Members = append(out.Members, Member{Account: id, Name: c.People.Name(tx, id), Role: RoleMember,
+			Status: "invited", Invitation: c.reach(tx, g, id)})
+	}
+	texts := map[uint64]string{}
+	for _, l := range tx.GroupLinks(g.ID) {
+		texts[l.Serial] = linkText(l)
+	}
+	for _, i := range s.Invites() {
+		if len(i.For) > 0 {
+			continue
+		}
+		out.Links = append(out.Links, Link{Serial: i.Serial, Expires: i.NotAfter.Time(),
+			Uses: int(i.Uses), Link: texts[i.Serial]})
+	}
+}
+
+// View returns the group with the given ID. Errors: NotFound.
+func (c *Engine) View(ctx context.Context, id ident.GroupID) (out View, err error) {
+	if err := ctx.Err(); err != nil {
+		return out, err
+	}
+	err = c.Core.View(func(tx *store.Tx) error {
+		if v, ok := c.ViewMarkedJoin(tx, id); ok {
+			out = v
+			return nil
+		}
+		g, err := c.GetNewest(tx, id)
+		if err != nil {
+			return err
+		}
+		if g.View.Status == membership.Outside {
+			return fault.New(fault.NotFound, "find group", "its invitation was declined")
+		}
+		out = c.ViewOf(tx, g)
+		return nil
+	})
+	return out, err
+}
+
+// All returns all groups known to this account except declined ones, newest first.
+func (c *Engine) All(ctx context.Context) (out []View, err error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	err = c.Core.View(func(tx *store.Tx) error {
+		out = c.markedJoins(tx)
+		for g := range c.Stored(tx) {
+			_, marked := c.ViewMarkedJoin(tx, g.ID)
+			if g.View.Status != membership.Outside && !marked && !c.Replaced(tx, g.ID) {
+				out = append(out, c.ViewOf(tx, g))
+			}
+		}
+		return tx.Err()
+	})
+	return out, err
+}
+
+// IsOpen reports whether a group without messages belongs in the list of conversations: it is active or has a
+// pending invitation, and the user has not cleared it.
+func (c *Engine) IsOpen(tx *store.Tx, id ident.GroupID) bool {
+	g, err := c.GetNewest(tx, id)
+	if err != nil || c.ConversationOf(id) != id {
+		return false
+	}
+	live := g.Lives() || g.View.Status == membership.Invited
+	return live && c.Core.Docs.Number(devicesync.ConvClearedAt, string(id[:])) == 0
+}
+
+// Heading summarizes a group for the list of conversations.
+type Heading struct {
+	Name   string
+	Status membership.Status
+	Timer  conv.Timer
+	Since  time.Time
+}
+
+// Heading returns the summary of a group. Errors: NotFound.
+func (c *Engine) Heading(tx *store.Tx, id ident.GroupID) (h Heading, err error) {
+	g, err := c.GetNewest(tx, id)
+	if err != nil {
+		return h, err
+	}
+	return Heading{Name: g.Name, Status: g.View.Status, Timer: conv.TimerOfSeconds(g.Timer()),
+		Since: g.Since.Time()}, nil
+}
+
+// linkText returns the text of a link, or "" if its invitation is not published yet.
+func linkText(l store.GroupLink) string {
+	if len(l.Pin) != 16 {
+		return ""
+	}
+	return groups.NewLink(l.Seed, [16]byte(l.Pin)).Text()
+}
+
+// readmissionAt returns the time from which admins readmit this account without approval, or the zero time.
+func readmissionAt(tx *store.Tx) (at time.Time) {
+	for _, e := range tx.DeviceEvents() {
+		if due := e.At.Time().Add(RecoveryDoubt); e.Kind == "recovered" && due.After(at) {
+			at = due
+		}
+	}
+	return at
+}
+
+// Inviter returns the sender of a group's open invitation, if there is one.
+func (c *Engine) Inviter(id ident.GroupID) (from ident.AccountID, ok bool) {
+	c.Core.View(func(tx *store.Tx) error {
+		if g, err := c.GetNewest(tx, id); err == nil && g.View.Status == membership.Invited {
+			from, ok = g.View.Offer.From, true
+		}
+		return nil
+	})
+	return from, ok
+}

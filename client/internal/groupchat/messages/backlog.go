@@ -1,0 +1,49 @@
+package messages
+
+import (
+	"context"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// deliverAll stores sealed messages in a group's mailbox with one request: all of them in order, or none. It leaves
+// everything but the plain case to deliver, for example a generation that has just ended.
+func (c *Messages) deliverAll(ctx context.Context, legs []store.Delivery) (path ident.Path, err error) {
+	id := ident.GroupID(legs[0].Peer)
+	r := new(envelope.Request)
+	if r.Mailbox, err = c.Core.MailboxOf(legs[0].Peer); err != nil {
+		return path, err
+	}
+	build := func(tx *store.Tx, g *member.Group) (envelope.Op, account.Signer, error) {
+		if err := c.CheckRepaired(tx, g); err != nil {
+			return nil, nil, err
+		}
+		for _, leg := range legs {
+			if err := c.reseal(tx, g, &leg, false); err != nil {
+				return nil, nil, err
+			}
+			r.Ops = append(r.Ops, c.storeOf(tx, g, leg))
+		}
+		return nil, member.SeedKey{Seed: g.State.WriteKey()}, nil
+	}
+	var key account.Signer
+	var refused error
+	if err := c.Core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+		_, key, refused = c.buildForGroup(tx, id, build)
+		return tx.Err()
+	}); err != nil {
+		return path, err
+	}
+	if refused != nil {
+		return path, refused
+	}
+	if _, path, err = c.Core.Request(ctx, core.PurposeSend, r, key); err != nil {
+		return path, err
+	}
+	return path, c.noteRoom(id, nil)
+}

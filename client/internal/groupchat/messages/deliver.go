@@ -1,0 +1,293 @@
+package messages
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/membership"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/stall"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// deliver is storeMessage that also notes whether the mailbox is full.
+func (c *Messages) deliver(ctx context.Context, leg store.Delivery) (ident.Path, error) {
+	path, err := c.storeMessage(ctx, leg)
+	if failed := c.noteRoom(ident.GroupID(leg.Peer), err); failed != nil {
+		c.Core.Log.Debug("state of a group's mailbox not recorded", "error", failed)
+	}
+	return path, err
+}
+
+// storeMessage stores a message in a group's mailbox. If a newer generation has started, it catches up with
+// the log and encrypts the message again under the same ID.
+func (c *Messages) storeMessage(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
+	checked, restored := false, false
+	build := func(tx *store.Tx, g *member.Group) (envelope.Op, account.Signer, error) {
+		if err := c.CheckRepaired(tx, g); err != nil {
+			return nil, nil, err
+		}
+		if err := c.reseal(tx, g, &leg, checked); err != nil {
+			restored = c.Core.SuspectsRestore(tx)
+			return nil, nil, err
+		}
+		return c.storeOf(tx, g, leg), member.SeedKey{Seed: g.State.WriteKey()}, nil
+	}
+	path, err = c.toGroup(ctx, &leg, build)
+	if errors.Is(err, errMayBeStored) {
+		if restored {
+			// Other members may have left the generation of a stored message behind, so it is encrypted again.
+			// A removal has to be known first, because only the old ciphertext can then be looked up.
+			if err := c.CatchUp(ctx, ident.GroupID(leg.Peer)); err != nil {
+				return path, err
+			}
+		} else if path, stored, err := c.findStored(ctx, leg); stored || err != nil {
+			return path, err
+		}
+		checked = true
+		path, err = c.toGroup(ctx, &leg, build)
+	}
+	if errors.Is(err, fault.Denied) && unacknowledged(leg) {
+		// An earlier attempt may have stored the message, which a former member cannot read back. The outbox
+		// must not attribute the refusal to the node that is asked, or it would wait for a second one.
+		var asked ident.NodeID
+		path, stored, err := c.findStored(core.NoteStorage(ctx, &asked), leg)
+		if stored || err != nil && !core.IsGone(err) {
+			core.SetStorage(ctx, asked)
+			return path, err
+		}
+	}
+	return path, err
+}
+
+// reseal encrypts a message again unless its ciphertext is current. Errors: errMayBeStored, unless checked is set,
+// and those of sealGroup.
+func (c *Messages) reseal(tx *store.Tx, g *member.Group, leg *store.Delivery, checked bool) error {
+	leg.Sealed = tx.DeliverySealed(leg.ID) // a rebase discards it
+	if leg.Sealed != nil && leg.Certs == uint64(g.State.Generation()) && !core.SealExpired(*leg, c.Core.Net.Now()) {
+		return nil
+	}
+	if !checked && c.mayBeStored(tx, g, *leg) {
+		return errMayBeStored
+	}
+	s, err := c.sealGroup(tx, g.ID, outgoing{ID: leg.Message, SentAt: leg.SentAt, Body: leg.Body})
+	if err != nil {
+		return err
+	}
+	leg.Sealed, leg.Certs = s.Blob, uint64(s.Generation)
+	tx.SealDelivery(leg.ID, leg.Sealed, leg.Certs)
+	return nil
+}
+
+// storeOf returns the operation that stores a sealed message.
+func (c *Messages) storeOf(tx *store.Tx, g *member.Group, leg store.Delivery) envelope.Store {
+	member.MarkerQuiet.Drop(tx, g.ID) // the message may be stored long before it is read back
+	generation := g.State.Generation()
+	put := envelope.Store{Namespace: envelope.GroupMail, TTL: c.Core.LongTTL(), IfGeneration: &generation,
+		Body: leg.Sealed}
+	c.markForPush(&put, g.ID, leg.Body)
+	return put
+}
+
+var errMayBeStored = errors.New("an earlier attempt may have stored the message")
+
+// unacknowledged reports whether a delivery was encrypted for an attempt and no node has acknowledged it.
+func unacknowledged(leg store.Delivery) bool {
+	return leg.Sealed != nil && leg.AckedBy == (ident.NodeID{})
+}
+
+// mayBeStored reports whether only the acknowledgement of an earlier attempt may be missing. A stored message must
+// not be encrypted again, or members that were added since could read it.
+func (c *Messages) mayBeStored(tx *store.Tx, g *member.Group, leg store.Delivery) bool {
+	if !unacknowledged(leg) {
+		return false
+	}
+	// This device has read all messages of past generations.
+	return leg.Certs == uint64(g.State.Generation()) || tx.WasSeen(c.Core.Me, leg.Message)
+}
+
+// findStored asks a node whether it has the ciphertext of a delivery. The outbox confirms a positive answer with a
+// second replica, like any acknowledgement.
+func (c *Messages) findStored(ctx context.Context, leg store.Delivery) (path ident.Path, stored bool, err error) {
+	mailbox, err := c.Core.MailboxOf(leg.Peer)
+	if err != nil {
+		return path, false, err
+	}
+	hash := envelope.HashOf(mailbox, envelope.GroupMail, [envelope.KeySize]byte{}, leg.Sealed)
+	r := &envelope.Request{Mailbox: mailbox, Mode: envelope.Each,
+		Ops: []envelope.Op{envelope.Has{Namespace: envelope.GroupMail, Hash: hash}}}
+	resp, path, err := c.Core.Request(ctx, core.PurposeSend, r, nil)
+	if err != nil {
+		return path, false, err
+	}
+	return path, resp.Results[0].Existed, nil
+}
+
+// deliverErase deletes a message from a group's mailbox, if this account is still a moderator.
+func (c *Messages) deliverErase(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
+	if len(leg.Body) != len(envelope.Hash{}) {
+		return path, fault.New(fault.Invalid, "delete from group", "hash of %d bytes", len(leg.Body))
+	}
+	path, err = c.toGroup(ctx, &leg, func(tx *store.Tx, g *member.Group) (envelope.Op, account.Signer, error) {
+		seed, ok := g.State.ModerateKey()
+		if !ok {
+			return nil, nil, fault.New(fault.Denied, "delete from group", "this account is no longer a "+
+				"moderator")
+		}
+		return envelope.Delete{Namespace: envelope.GroupMail,
+			Hashes: []envelope.Hash{envelope.Hash(leg.Body)}}, member.SeedKey{Seed: seed}, nil
+	})
+	if errors.Is(err, fault.Denied) || errors.Is(err, fault.NotFound) {
+		return path, nil // left to other moderators, or already deleted
+	}
+	return path, err
+}
+
+// toGroup sends a request with the group's newest keys. Errors: Denied (this account is not a member),
+// Unavailable (it has no keys yet).
+func (c *Messages) toGroup(ctx context.Context, leg *store.Delivery, build func(*store.Tx, *member.Group) (envelope.Op,
+	account.Signer, error)) (path ident.Path, err error) {
+	id := ident.GroupID(leg.Peer)
+	mailbox, err := account.GroupMailboxOf(id, c.Core.Cluster.ID)
+	if err != nil {
+		return path, err
+	}
+	awaited := false
+	for range 8 {
+		var op envelope.Op
+		var key account.Signer
+		var refused error
+		err := c.Core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+			op, key, refused = c.buildForGroup(tx, id, build)
+			return tx.Err()
+		})
+		if err == nil && errors.Is(refused, fault.Denied) && !awaited {
+			awaited = true
+			if err := c.awaitRejoin(ctx, id); err != nil {
+				return path, err
+			}
+			continue
+		}
+		if err == nil {
+			err = refused
+		}
+		if err != nil {
+			return path, err
+		}
+		_, path, err = c.Core.Request(ctx, core.PurposeSend, &envelope.Request{Mailbox: mailbox,
+			Ops: []envelope.Op{op}}, key)
+		if !core.Superseded(err) && !core.IsGone(err) {
+			return path, err
+		}
+		if err := c.CatchUp(ctx, id); err != nil {
+			return path, err
+		}
+	}
+	return path, fault.New(fault.Unavailable, "send to group "+id.Short(), "the group's keys keep changing")
+}
+
+// rejoinWait is the timeout for receiving new group keys after a removal.
+const rejoinWait = 10 * time.Second
+
+// awaitRejoin gives a rejoin time to undo the account's removal, which would otherwise fail the queued messages. A
+// device cannot read the commit that removes it, and does not know whether a sibling has asked to rejoin.
+func (c *Messages) awaitRejoin(ctx context.Context, id ident.GroupID) error {
+	timeout := time.After(rejoinWait)
+	for waited := false; ; {
+		moved := c.Moved.Watch()
+		possible := false
+		err := c.Core.View(func(tx *store.Tx) error {
+			g, err := c.Get(tx, id)
+			if err != nil || g.View.Status != membership.Removed {
+				return err
+			}
+			if waited {
+				g.RemovalStands = true
+			}
+			possible = !g.RemovalStands && (c.Core.Keys.ManyDevices() || g.AwaitsWelcome())
+			return nil
+		})
+		if err != nil || !possible {
+			return err
+		}
+		select {
+		case <-moved:
+		case <-timeout:
+			stall.Extend(ctx, rejoinWait)
+			if err := c.Inbox.Sync(ctx); err != nil {
+				return err
+			}
+			if err := c.ApplyHandovers(ctx)[id]; err != nil {
+				return err
+			}
+			waited = true
+		case <-ctx.Done():
+			return fault.Wrap(fault.Unavailable, "send to group", ctx.Err())
+		}
+	}
+}
+
+func (c *Messages) buildForGroup(tx *store.Tx, id ident.GroupID, build func(*store.Tx, *member.Group) (envelope.Op,
+	account.Signer, error)) (envelope.Op, account.Signer, error) {
+	g, err := c.Get(tx, id)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := mayWrite(g, "send to group"); err != nil {
+		return nil, nil, err
+	}
+	switch {
+	case g.View.Attempt != nil && !g.View.Attempt.NeedsAdmin:
+		return nil, nil, fault.New(fault.Unavailable, "send to group",
+			"this account is about to join; the message stays queued")
+	case g.View.Status == membership.Waiting:
+		return nil, nil, fault.New(fault.Unavailable, "send to group",
+			"no admin has admitted this account yet; the message stays queued")
+	case !g.Opens():
+		return nil, nil, fault.New(fault.Unavailable, "send to group",
+			"this device does not have the group's keys yet; the message stays queued")
+	}
+	return build(tx, g)
+}
+
+// outgoing is a message for a group.
+type outgoing struct {
+	ID     ident.MessageID
+	SentAt unixms.Time
+	Body   []byte
+}
+
+// sealed is an encrypted message, ready to be stored.
+type sealed struct {
+	Blob       []byte
+	Mailbox    ident.MailboxID
+	Write      account.Signer
+	Generation ident.GroupGeneration // after Stale, the message is sealed again for a later one
+}
+
+// sealGroup encrypts a message for a group. Errors: NotFound, Denied (this account is not a member).
+func (c *Messages) sealGroup(tx *store.Tx, id ident.GroupID, m outgoing) (out sealed, err error) {
+	g, err := c.Get(tx, id)
+	if err != nil {
+		return out, err
+	}
+	if !g.Opens() {
+		return out, fault.New(fault.Denied, "send to group", "this account is not a member").Because(reason.NotMember)
+	}
+	mailbox, err := account.GroupMailboxOf(id, c.Core.Cluster.ID)
+	if err != nil {
+		return out, err
+	}
+	blob, err := g.State.SealSent(rand.Reader, c.Core.Net.Now(), m.SentAt, m.ID, m.Body)
+	return sealed{Blob: blob, Mailbox: mailbox, Write: member.SeedKey{Seed: g.State.WriteKey()},
+		Generation: g.State.Generation()}, err
+}

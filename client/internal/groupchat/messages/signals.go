@@ -1,0 +1,52 @@
+package messages
+
+import (
+	"crypto/rand"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// A Signal is a member's message about a call.
+type Signal struct {
+	Group    ident.GroupID
+	Sender   ident.AccountID
+	SentAt   unixms.Time
+	Body     *bodyv1.Body
+	Envelope envelope.Envelope
+	Timer    *bodyv1.Timer // the group's
+}
+
+// OnSignal registers the handler of signals. Call it before Run.
+func (c *Messages) OnSignal(f func(*store.Tx, *core.Effects, Signal)) { c.onSignal = f }
+
+// QueueSignal sends a body that leaves no row, and has the group followed for the answers.
+func (c *Messages) QueueSignal(tx *store.Tx, fx *core.Effects, id ident.GroupID, body *bodyv1.Body) error {
+	stamp := store.Stamp{At: unixms.Of(fx.Now)}
+	rand.Read(stamp.Change[:])
+	_, err := c.QueueChange(tx, id, stamp, body)
+	c.Hurry(c.Newest(tx, id))
+	fx.Kick(id)
+	return err
+}
+
+// HasMember reports whether an account is a member of a group that this device can read.
+func (c *Messages) HasMember(tx *store.Tx, id ident.GroupID, account ident.AccountID) bool {
+	g, err := c.GetNewest(tx, id)
+	return err == nil && g.Opens() && g.State.Member(account) != nil
+}
+
+// IsVerified reports whether a member's account is known to vouch for its keys in the group. Missing
+// certificates are fetched in the background.
+func (c *Messages) IsVerified(tx *store.Tx, id ident.GroupID, account ident.AccountID) bool {
+	g, err := c.GetNewest(tx, id)
+	if err != nil || !g.Opens() {
+		return false
+	}
+	verified, _ := c.VerifyMember(tx, g, account, false)
+	return verified
+}

@@ -1,0 +1,31 @@
+// Package rebase repairs closed groups after a restore of the cluster, which shortens their logs.
+//
+// Normally the authors of the lost commits store them again (core.Core.Replay), and automatic changes wait for that. Each
+// device compares its log with the nodes' until they have it (compare.go). If the nodes' log continues differently, or
+// the authors do not come, the device moves to the nodes' log (branch.go), and admins repeat the lost changes (lost.go,
+// lost_guests.go).
+package rebase
+
+import (
+	"github.com/starling-swarm/starling/client/internal/groupchat/admin"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+)
+
+// A Rebaser repairs the groups of an account.
+type Rebaser struct {
+	*member.Engine
+	admin *admin.Admin
+}
+
+// New returns a Rebaser and registers its handler of restores.
+func New(e *member.Engine, a *admin.Admin) *Rebaser {
+	c := &Rebaser{e, a}
+	e.Core.OnRestored(c.onRestored)
+	return c
+}
+
+// A comparison is one attempt to bring this device's log of a group in line with the nodes'.
+type comparison struct {
+	*member.Mailbox
+	c *Rebaser
+}

@@ -1,0 +1,19 @@
+package takeover
+
+import (
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+)
+
+// taskTakeOver completes this device's take-over.
+var taskTakeOver = &member.Task[member.None]{Kind: "take-over", NeedsKeys: true, Pressing: true}
+
+// taskFollow checks the take-over of an account.
+var taskFollow = &member.AccountTask[HeldInvitation]{Kind: "follow/", Codec: member.JSONCodec[HeldInvitation](), Pressing: true}
+
+// Tasks returns the tasks that this package runs.
+func (c *TakeOvers) Tasks() member.Tasks {
+	return member.Tasks{
+		taskTakeOver: c.completeTakeOver,
+		taskFollow:   c.followTakeOver,
+	}
+}
