@@ -46,14 +46,14 @@ machines, use "device link" instead.`,
 			if err != nil {
 				return err
 			}
-			to, back, err := a.backupRecipients(passphrase, recipient)
+			to, back, err := a.exportRecipients(passphrase, recipient)
 			if err != nil {
 				return err
 			}
 			stop := a.Waiting("writing " + args[0])
 			err = a.WithLock(cmd.Context(), func(string) error {
 				return safefile.ReplaceWith(a.Path(args[0]), 0o600, func(f *os.File) error {
-					return writeBackup(f, to, back, func(w io.Writer) error {
+					return writeProfileExport(f, to, back, func(w io.Writer) error {
 						if a.Forwarded {
 							return a.Client.Export(password, w)
 						}
@@ -77,9 +77,9 @@ machines, use "device link" instead.`,
 	return c
 }
 
-// backupRecipients returns the recipients of a backup and an identity for verifying it. The user's own
+// exportRecipients returns the recipients of a profile export and an identity for verifying it. The user's own
 // identity is not available here, so a throwaway recipient is added.
-func (a *app) backupRecipients(passphrase,
+func (a *app) exportRecipients(passphrase,
 	recipient string) (to []age.Recipient, back age.Identity, err error) {
 	if recipient != "" {
 		r, err := age.ParseX25519Recipient(strings.TrimSpace(recipient))
@@ -112,17 +112,17 @@ func passphraseRecipient(secret string) (age.Recipient, error) {
 	return r, err
 }
 
-// backupKeys implements webui.BackupKeys.
-type backupKeys struct{}
+// exportKeys implements webui.ExportKeys.
+type exportKeys struct{}
 
-func (backupKeys) Recipient(secret string) (age.Recipient, error) { return passphraseRecipient(secret) }
+func (exportKeys) Recipient(secret string) (age.Recipient, error) { return passphraseRecipient(secret) }
 
-func (backupKeys) Identities(secret string) ([]age.Identity, error) {
+func (exportKeys) Identities(secret string) ([]age.Identity, error) {
 	return passphraseIdentities(secret)
 }
 
-// openBackup decrypts an exported profile. Errors: Denied, Invalid.
-func openBackup(sealed io.Reader, ids []age.Identity) (io.Reader, error) {
+// openExport decrypts an exported profile. Errors: Denied, Invalid.
+func openExport(sealed io.Reader, ids []age.Identity) (io.Reader, error) {
 	r, err := age.Decrypt(sealed, ids...)
 	switch {
 	case errors.As(err, new(*age.NoIdentityMatchError)):
@@ -140,8 +140,8 @@ var workFactor int
 // maxWorkFactor limits the cost that a file can demand to 1 GiB.
 const maxWorkFactor = 20
 
-// writeBackup encrypts the output of write into f, and verifies the file.
-func writeBackup(f *os.File, to []age.Recipient, back age.Identity, write func(io.Writer) error) error {
+// writeProfileExport encrypts the output of write into f, and verifies the file.
+func writeProfileExport(f *os.File, to []age.Recipient, back age.Identity, write func(io.Writer) error) error {
 	sealed, err := age.Encrypt(f, to...)
 	if err != nil {
 		return err
@@ -183,12 +183,12 @@ gets that password. Otherwise import offers to set one, or warns that there is n
 				return cli.Fail(what, err)
 			}
 			defer f.Close()
-			ids, err := a.backupIdentities(passphrase, identity)
+			ids, err := a.exportIdentities(passphrase, identity)
 			if err != nil {
 				return err
 			}
 			stop := a.Waiting("reading " + args[0])
-			r, err := openBackup(f, ids)
+			r, err := openExport(f, ids)
 			if err == nil {
 				err = client.Import(a.ProfileDir(), r)
 			}
@@ -230,8 +230,8 @@ func (a *app) protectImport() (err error) {
 	return client.SetPassword(a.ProfileDir(), "", password, "")
 }
 
-// backupIdentities returns the identities that decrypt a backup.
-func (a *app) backupIdentities(passphrase, identity string) ([]age.Identity, error) {
+// exportIdentities returns the identities that decrypt a profile export.
+func (a *app) exportIdentities(passphrase, identity string) ([]age.Identity, error) {
 	if identity != "" {
 		b, err := input.ReadFile(identity, 64<<10)
 		if err != nil {

@@ -89,7 +89,7 @@ func (a *app) servePage(ctx context.Context, listeners []net.Listener, onDesktop
 		}
 		return askPassword(locked)
 	}
-	cfg := webui.Config{Session: a.Session, Service: a.svc, Host: a.hostOrWarn, Backups: backupKeys{},
+	cfg := webui.Config{Session: a.Session, Service: a.svc, Host: a.hostOrWarn, Exports: exportKeys{},
 		Name: a.uiName(), ForgetName: func() error { return os.RemoveAll(a.uiFile(".name")) }}
 	if onDesktop {
 		cfg.Desktop = w

@@ -42,7 +42,7 @@ func main() {
 		}
 	}
 	server := webui.New(webui.Config{Session: sess, Service: service.New(service.Config{Session: sess, UI: ui}),
-		Host: sess.KeepCurrent, Backups: backupKeys{}, Origin: js.Global().Get("location").Get("origin").String()})
+		Host: sess.KeepCurrent, Exports: exportKeys{}, Origin: js.Global().Get("location").Get("origin").String()})
 	removeInterruptedCopies(sess.ProfilesDir())
 	files, err := server.Start(ctx)
 	if err == nil {

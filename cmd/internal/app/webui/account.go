@@ -58,7 +58,7 @@ type account struct {
 	pictures  map[string][]byte    // cache of avatars
 	names     map[string]namesakes // cache, by group; "": the contacts
 	places    map[place]string     // their tokens
-	backup    *pendingBackup
+	export    *pendingExport
 	pushFault string    // why the browser has no working subscription
 	usedAt    time.Time // when the user last did something in a tab
 }

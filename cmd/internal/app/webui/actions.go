@@ -64,7 +64,7 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"device.reviewed": op((*svc).DismissLeftovers),
 		"phrase.show":     withPassword((*call).showPhrase), "phrase.check": (*call).checkPhrase,
 		"backup.switch": (*call).switchBackup, "backup.now": (*call).backUpNow, "contact.resend": op((*svc).ResendToContact),
-		"backup":   withPassword((*call).prepareBackup),
+		"backup":   withPassword((*call).prepareExport),
 		"password": (*call).setPassword, "phrase.forget": (*call).forgetPhrase,
 	}
 	if inBrowser {

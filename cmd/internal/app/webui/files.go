@@ -75,7 +75,7 @@ func serveFile(k *call, w http.ResponseWriter, r *http.Request) {
 		serveExport(k, w, r)
 		return
 	case "backup":
-		serveBackup(k, w, r)
+		serveProfileExport(k, w, r)
 		return
 	case "avatar":
 		content = bytes.NewReader(k.picture(id))

@@ -41,7 +41,7 @@ type Config struct {
 	// Name is the secret label of the page's host name, and ForgetName keeps later processes from using it.
 	Name       string
 	ForgetName func() error
-	Backups    BackupKeys
+	Exports    ExportKeys
 	Desktop    Desktop // can be nil
 	Origin     string  // of the web app; "" on a desktop
 }

@@ -15,32 +15,32 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// BackupKeys derives the keys of the files of "profile export" from a passphrase.
-type BackupKeys interface {
+// ExportKeys derives the keys of the files of "profile export" from a passphrase.
+type ExportKeys interface {
 	Recipient(passphrase string) (age.Recipient, error)
 	Identities(passphrase string) ([]age.Identity, error)
 }
 
-// A pendingBackup waits for its download, which can happen once.
-type pendingBackup struct{ id, password, passphrase string }
+// A pendingExport waits for its download, which can happen once.
+type pendingExport struct{ id, password, passphrase string }
 
-// prepareBackup takes the secrets, which must not be in a URL, and starts the download.
-func (k *call) prepareBackup() error {
-	b := &pendingBackup{rand.Text(), k.args.Get("password"), k.args.Get("passphrase")}
+// prepareExport takes the secrets, which must not be in a URL, and starts the download.
+func (k *call) prepareExport() error {
+	b := &pendingExport{rand.Text(), k.args.Get("password"), k.args.Get("passphrase")}
 	if b.passphrase == "" || b.passphrase != k.args.Get("again") {
 		return problem("Enter the same passphrase twice")
 	}
 	k.mu.Lock()
-	k.backup = b
+	k.export = b
 	k.mu.Unlock()
 	k.showDialog("backup-ready", url.Values{"id": {b.id}})
 	return nil
 }
 
-func serveBackup(k *call, w http.ResponseWriter, r *http.Request) {
+func serveProfileExport(k *call, w http.ResponseWriter, r *http.Request) {
 	k.mu.Lock()
-	b := k.backup
-	k.backup = nil
+	b := k.export
+	k.export = nil
 	k.mu.Unlock()
 	if b == nil || b.id != r.PathValue("id") {
 		http.NotFound(w, r)
@@ -53,8 +53,8 @@ func serveBackup(k *call, w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (k *call) exportProfile(w io.Writer, b *pendingBackup) error {
-	to, err := k.srv.cfg.Backups.Recipient(b.passphrase)
+func (k *call) exportProfile(w io.Writer, b *pendingExport) error {
+	to, err := k.srv.cfg.Exports.Recipient(b.passphrase)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (s *Server) importProfile(r *http.Request) error {
 	if err := cmp.Or(readErr, err); err != nil {
 		return err
 	}
-	ids, err := s.cfg.Backups.Identities(string(passphrase))
+	ids, err := s.cfg.Exports.Identities(string(passphrase))
 	if err != nil {
 		return err
 	}

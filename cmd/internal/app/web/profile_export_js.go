@@ -17,14 +17,14 @@ import (
 	"github.com/starling-swarm/starling/internal/text/input"
 )
 
-// backupKeys implements webui.BackupKeys.
-type backupKeys struct{}
+// exportKeys implements webui.ExportKeys.
+type exportKeys struct{}
 
-func (backupKeys) Recipient(secret string) (age.Recipient, error) {
+func (exportKeys) Recipient(secret string) (age.Recipient, error) {
 	return passphrase(input.Password(secret)), nil
 }
 
-func (backupKeys) Identities(secret string) (ids []age.Identity, err error) {
+func (exportKeys) Identities(secret string) (ids []age.Identity, err error) {
 	for _, form := range input.Spellings(secret) {
 		ids = append(ids, passphrase(form))
 	}
