@@ -299,13 +299,7 @@ func (c *Client) scheduleLoop(ctx context.Context) error {
 			delay = retry.NextDelay(delay, err)
 			wait = delay
 		}
-		t := time.NewTimer(wait)
-		select {
-		case <-t.C:
-		case <-changed:
-		case <-ctx.Done():
-		}
-		t.Stop()
+		retry.Wait(ctx, changed, wait)
 	}
 	return ctx.Err()
 }

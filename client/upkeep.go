@@ -52,13 +52,7 @@ func (c *Client) upkeepLoop(ctx context.Context) error {
 		} else {
 			delay = c.out.UntilQueryDue(c.out.UntilPollDue(upkeepEvery))
 		}
-		t := time.NewTimer(delay)
-		select {
-		case <-t.C:
-		case <-c.upkeep.woken:
-		case <-ctx.Done():
-		}
-		t.Stop()
+		retry.Wait(ctx, c.upkeep.woken, delay)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

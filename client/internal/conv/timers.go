@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -223,13 +224,7 @@ func (c *Conversations) ExpireLoop(ctx context.Context) error {
 			continue
 		}
 		// Timers stop while the machine sleeps, so a long one would fire late.
-		t := time.NewTimer(min(max(next.Sub(c.core.NowMS()), time.Millisecond), time.Minute))
-		select {
-		case <-t.C:
-		case <-changed:
-		case <-ctx.Done():
-		}
-		t.Stop()
+		retry.Wait(ctx, changed, min(max(next.Sub(c.core.NowMS()), time.Millisecond), time.Minute))
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

@@ -90,13 +90,7 @@ func (c *Histories) work(ctx context.Context, id [16]byte) error {
 		c.core.Log.Debug("history waits", "error", err)
 		// A full mailbox asks for a longer pause than its reader needs to empty it, so that is ignored.
 		delay = retry.NextDelay(delay, nil)
-		t := time.NewTimer(delay)
-		select {
-		case <-t.C:
-		case <-added:
-		case <-ctx.Done():
-		}
-		t.Stop()
+		retry.Wait(ctx, added, delay)
 	}
 	return ctx.Err()
 }

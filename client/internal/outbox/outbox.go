@@ -287,14 +287,7 @@ func (o *Outbox) next(peer ident.PeerKey, more bool) (legs []store.Delivery, at 
 
 // pause waits until d has passed, the worker is kicked or ctx ends.
 func (o *Outbox) pause(ctx context.Context, wake chan struct{}, d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-wake:
-	case <-ctx.Done():
+	if d > 0 {
+		retry.Wait(ctx, wake, d)
 	}
 }
