@@ -1,6 +1,6 @@
 # Five nodes on one machine. Works with `docker compose` and with docker-compose 1.29.
 #
-#   docker compose up --build        (or: docker-compose up --build)
+#   go run ../testcluster up         (compiles with this machine's Go; or, inside Docker: docker compose up --build)
 #   go run ../../cmd/sessionctl --cluster out/cluster.json -p alice init --name Alice
 #
 # `init` runs once: it makes keys and configurations into one volume per node and writes ./out/cluster.json for clients.
@@ -11,7 +11,9 @@
 # link that `docker compose exec node-1 swarmd link` prints for a phone.
 
 x-node: &node
+  # `init` builds the image. Anyone could publish one of this name, so it is never pulled.
   image: starling/swarmd:local
+  pull_policy: never
   command: ["run", "--config", "/node/swarmd.yaml"]
   environment: &environment
     SWARMD_CONFIG: /node/swarmd.yaml
@@ -34,6 +36,7 @@ x-node: &node
 services:
   init:
     image: starling/swarmd:local
+    pull_policy: never
     build:
       context: ../..
       dockerfile: deploy/compose/Dockerfile
@@ -63,7 +66,7 @@ services:
       - node-3:/cluster/node-3
       - node-4:/cluster/node-4
       - node-5:/cluster/node-5
-      - ./out:/out
+      - ${STARLING_OUT:-./out}:/out
 
   node-1:
     <<: *node

@@ -2,7 +2,15 @@
 # sees its clients' addresses and the machine's firewall applies to its ports.
 
 x-swarmd: &swarmd
+  # Anyone could publish an image of this name. docker-compose 1.29 ignores pull_policy, but builds a missing image.
   image: starling/swarmd:host
+  pull_policy: never
+  build:
+    context: ../..
+    dockerfile: deploy/compose/Dockerfile
+    args:
+      GO_IMAGE: ${GO_IMAGE:-golang}
+      GOPROXY: ${GOPROXY:-}
   network_mode: host
   environment:
     SWARMD_CONFIG: /node/swarmd.yaml
@@ -23,12 +31,6 @@ services:
   # Runs the operator's commands. It is root because only root can read the admin key.
   swarmd:
     <<: *swarmd
-    build:
-      context: ../..
-      dockerfile: deploy/compose/Dockerfile
-      args:
-        GO_IMAGE: ${GO_IMAGE:-golang}
-        GOPROXY: ${GOPROXY:-}
     profiles: [operator]
     # "backup restore -" copies its input to /tmp. That is a volume, because a backup may not fit in memory.
     volumes: ["node:/node", "/tmp"]

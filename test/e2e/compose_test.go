@@ -13,6 +13,7 @@ import (
 // network "peers" and leaves it on the one that clients use.
 type compose struct {
 	dir  string
+	out  string   // the directory of the cluster file
 	tool []string // docker compose, or docker-compose
 	env  []string
 }
@@ -20,7 +21,7 @@ type compose struct {
 // project keeps these containers and volumes apart from an operator's own.
 const project = "starling-e2e"
 
-// find finds the tool and what images are built from, or skips the test.
+// find finds the tool, or skips the test.
 func (c *compose) find(t *testing.T) {
 	if out, err := exec.Command("docker", "version", "--format",
 		"{{.Server.Version}}").CombinedOutput(); err != nil {
@@ -36,26 +37,33 @@ func (c *compose) find(t *testing.T) {
 	}
 	t.Logf("compose: %s", strings.Join(c.tool, " "))
 	c.dir = filepath.Join(root(t), "deploy", "compose")
-	c.env = buildEnv(t, c.dir)
+	c.out = t.TempDir()
+	c.env = []string{"COMPOSE_PROJECT_NAME=" + project, "STARLING_OUT=" + c.out}
 }
 
-func (c *compose) Start(t *testing.T) {
+// prepare removes the project's cluster, now and when the test ends.
+func (c *compose) prepare(t *testing.T) {
 	c.find(t)
-	c.compose(t, "down", "--volumes", "--remove-orphans")
+	c.testcluster(t, "down")
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("last lines of the nodes:\n%s", c.compose(t, "logs", "--no-color", "--tail", "20"))
 		}
-		c.compose(t, "down", "--volumes", "--remove-orphans")
-		_ = os.Remove(c.ClusterFile())
+		c.testcluster(t, "down")
 	})
-	c.compose(t, "up", "--build", "--detach")
-	for i := range nodes {
-		c.healthy(t, i)
-	}
 }
 
-// buildEnv says what the images are built from. Tests pull nothing: where the base image is not here, the
+func (c *compose) Start(t *testing.T) {
+	c.prepare(t)
+	c.testcluster(t, "up")
+}
+
+func (c *compose) testcluster(t *testing.T, args ...string) string {
+	t.Helper()
+	return mustRun(t, c.dir, c.env, "go", append([]string{"run", "../testcluster"}, args...)...)
+}
+
+// buildEnv selects the Dockerfile's GO_IMAGE. Tests pull nothing: where the base image is not here, the
 // machine's own Go toolchain makes one.
 func buildEnv(t *testing.T, dir string) []string {
 	t.Helper()
@@ -67,7 +75,7 @@ func buildEnv(t *testing.T, dir string) []string {
 	}
 	const standIn = "starling/standin-go:local"
 	if exec.Command("docker", "image", "inspect", standIn).Run() != nil {
-		mustRun(t, dir, nil, "sh", "./standin-go-image.sh", standIn)
+		mustRun(t, dir, nil, "sh", filepath.Join(root(t), "test", "e2e", "testdata", "standin-go-image.sh"), standIn)
 	}
 	proxy := strings.TrimSpace(mustRun(t, dir, nil, "go", "env", "GOPROXY"))
 	return []string{"GO_IMAGE=" + standIn, "GOPROXY=" + proxy}
@@ -115,7 +123,7 @@ func (c *compose) healthy(t *testing.T, i int) {
 	})
 }
 
-func (c *compose) ClusterFile() string { return filepath.Join(c.dir, "out", "cluster.json") }
+func (c *compose) ClusterFile() string { return filepath.Join(c.out, "cluster.json") }
 
 func (c *compose) Crash(t *testing.T, i int) {
 	t.Helper()

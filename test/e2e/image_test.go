@@ -10,11 +10,14 @@ import (
 	"github.com/starling-swarm/starling/test/upgrade"
 )
 
+// builtImage names the image of TestImagesAreBuilt, whose first name passes to that of deploy/testcluster.
+const builtImage = "starling/swarmd:e2e"
+
 // offlineHost overrides host.yml, so that its containers have no network. The image is the one of TestImagesAreBuilt,
 // which differs from host.yml's own only in the web app's Brotli files.
 const offlineHost = `services:
-  node: {image: "starling/swarmd:local", network_mode: none}
-  swarmd: {image: "starling/swarmd:local", network_mode: none}
+  node: {image: "` + builtImage + `", network_mode: none}
+  swarmd: {image: "` + builtImage + `", network_mode: none}
 `
 
 // inHostContainer runs "compose run" with host.yml, and returns the output.
@@ -22,7 +25,7 @@ func inHostContainer(t *testing.T, stdin string, args ...string) string {
 	t.Helper()
 	c := new(compose)
 	c.find(t)
-	if err := exec.Command("docker", "image", "inspect", "starling/swarmd:local").Run(); err != nil {
+	if err := exec.Command("docker", "image", "inspect", builtImage).Run(); err != nil {
 		t.Fatalf("find the image: %v; run TestImagesAreBuilt too", err)
 	}
 	override := filepath.Join(t.TempDir(), "offline.yml")

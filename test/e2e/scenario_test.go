@@ -38,14 +38,20 @@ func TestDevicesStayInStepInProcesses(t *testing.T) {
 // containers is off by default: the README promises that `go test ./...` needs none.
 var containers = flag.Bool("containers", false, "also play the stories on docker compose")
 
-// TestImagesAreBuilt builds what the next test starts, with nothing else at work: that takes minutes.
+// TestImagesAreBuilt runs plain "compose up --build", with nothing else at work: that takes minutes.
 func TestImagesAreBuilt(t *testing.T) {
 	if !*containers {
 		t.Skip("builds images; run with -containers")
 	}
 	c := new(compose)
-	c.find(t)
-	c.compose(t, "build")
+	c.prepare(t)
+	c.env = append(c.env, buildEnv(t, c.dir)...)
+	c.compose(t, "up", "--build", "--detach")
+	mustRun(t, c.dir, nil, "docker", "tag", "starling/swarmd:local", builtImage)
+	for i := range nodes {
+		c.healthy(t, i)
+	}
+	wantWebApp(t, true)
 }
 
 func TestDevicesStayInStepInContainers(t *testing.T) {

@@ -1,9 +1,8 @@
 #!/bin/sh
-# Makes an image to build with where no registry can be reached: this machine's Go toolchain, a static busybox (Debian's
-# package busybox-static) and the CA certificates, and nothing else.
+# Makes a GO_IMAGE, so that the Dockerfile's first stage can be tested without a registry: this machine's Go toolchain,
+# a static busybox (Debian's package busybox-static) and the CA certificates.
 #
 #   ./standin-go-image.sh [NAME]                  (default starling/standin-go:local)
-#   GO_IMAGE=starling/standin-go:local GOPROXY=$(go env GOPROXY) docker-compose up --build
 set -eu
 
 name=${1:-starling/standin-go:local}

@@ -1,0 +1,92 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// engineTimeout limits the wait for the first answer of the Docker engine.
+const engineTimeout = 30 * time.Second
+
+// findDocker finds the engine's architecture and the installed Compose.
+func (c *cluster) findDocker(ctx context.Context) error {
+	err := c.findEngine(ctx)
+	if err == nil {
+		err = c.findCompose(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("%w\ntry: %s dev --users alice,bob   # swarmd dev needs no Docker", err, c.goRun("cmd/swarmd"))
+	}
+	return nil
+}
+
+func (c *cluster) findEngine(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, engineTimeout)
+	defer cancel()
+	platform, err := c.docker(ctx, "version", "--format", "{{with .Server}}{{.Os}}/{{.Arch}}{{end}}")
+	switch {
+	case errors.Is(err, exec.ErrNotFound):
+		return errors.New("find Docker: it is not installed")
+	case err != nil && strings.Contains(err.Error(), "permission denied"):
+		return fmt.Errorf("this user may not use Docker: join the group \"docker\" and log in again\n%w", err)
+	case err != nil:
+		return fmt.Errorf("the Docker engine does not answer: start it\n%w", err)
+	}
+	arch, ok := strings.CutPrefix(platform, "linux/")
+	if !ok {
+		return fmt.Errorf("the Docker engine runs containers for %q: switch it to Linux containers", platform)
+	}
+	c.arch = arch
+	return nil
+}
+
+func (c *cluster) findCompose(ctx context.Context) error {
+	for _, tool := range [][]string{{"docker", "compose"}, {"docker-compose"}} {
+		if _, err := c.execute(ctx, command{args: append(tool, "version")}); err == nil {
+			c.composeTool = tool
+			return nil
+		}
+	}
+	return errors.New("find Compose: install Docker's compose plugin, or docker-compose 1.29 or later")
+}
+
+func (c *cluster) docker(ctx context.Context, args ...string) (string, error) {
+	return c.execute(ctx, command{args: append([]string{"docker"}, args...)})
+}
+
+func (c *cluster) composePath(name string) string {
+	return filepath.Join(c.root, "deploy", "compose", name)
+}
+
+// compose runs Compose on the files that it reads by default. They are named because COMPOSE_FILE may select a real
+// node, as in docs/hosting.md.
+func (c *cluster) compose(ctx context.Context, args ...string) (string, error) {
+	options := []string{"--project-name", c.project, "--file", c.composePath("docker-compose.yml")}
+	override := c.composePath("docker-compose.override.yml")
+	if _, err := os.Stat(override); err == nil {
+		options = append(options, "--file", override)
+	}
+	return c.execute(ctx, command{
+		args: slices.Concat(c.composeTool, options, args),
+		env:  []string{"STARLING_OUT=" + c.out, "COMPOSE_REMOVE_ORPHANS=false", enginePlatform},
+	})
+}
+
+// enginePlatform clears a user's choice of another platform than the engine's, for which the programs are compiled.
+const enginePlatform = "DOCKER_DEFAULT_PLATFORM="
+
+// logs returns the last lines of the services' logs, or the error that prevents it.
+func (c *cluster) logs(ctx context.Context, services ...string) string {
+	out, err := c.compose(ctx, append([]string{"logs", "--no-color", "--tail", "20"}, services...)...)
+	if err != nil {
+		return err.Error()
+	}
+	return out
+}
