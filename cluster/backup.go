@@ -92,7 +92,7 @@ func (b *Backup) Close() {
 // is closed. Errors: Denied (the permit), Unavailable (no copy of a swarm can be read, or slots keep moving), Invalid
 // with fault.ErrVersion.
 func (n *Node) OpenBackup(ctx context.Context, p Permit) (*Backup, error) {
-	if err := errors.Join(n.checkPermit(n.id, p), n.view.RequireProtocol3("backups")); err != nil {
+	if err := errors.Join(n.checkPermit(n.id, p), n.view.RequireProtocol("backups", directory.BackupProtocol)); err != nil {
 		return nil, err
 	}
 	for began := time.Now(); ; {

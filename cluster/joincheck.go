@@ -92,7 +92,7 @@ func checkGossip(ctx context.Context, cfg *Config) error {
 // listen yet. Errors: Invalid (with the cause and its remedy).
 func (n *Node) checkJoiner(ctx context.Context, joiner *directory.Node) error {
 	d, _ := n.view.Current()
-	if d == nil || joiner.Protocol() < 4 {
+	if d == nil || joiner.Protocol() < directory.JoinCheckProtocol {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout+time.Second)

@@ -133,7 +133,7 @@ func (n *Node) checkPorts(ctx context.Context, d *directory.Directory,
 			a.Gossip = s.GossipAddr
 		}
 		all.Go(func() { results[2*i] = portChecks(e.ID, n.id, a, n.tryNode(ctx, e.ID, a)) })
-		if answers[e.ID] == nil || e.Protocol() < 3 || asked == witnesses {
+		if answers[e.ID] == nil || e.Protocol() < directory.ReachProtocol || asked == witnesses {
 			continue
 		}
 		asked++

@@ -32,7 +32,8 @@ type club struct {
 
 // newClub returns a cluster that Alice has entered, and whose users may have two unused invitations.
 func newClub(t testing.TB) *club {
-	c := &club{Roster: new(Roster), t: t, protocol: DevicesProtocol, now: 1_800_000_000_000, rng: rand.NewChaCha8([32]byte{}),
+	c := &club{Roster: new(Roster), t: t, protocol: directory.DevicesProtocol, now: 1_800_000_000_000,
+		rng:    rand.NewChaCha8([32]byte{}),
 		params: directory.Params{Options: directory.GrowingOptions(true)},
 		file: &directory.ClusterFile{ID: ident.ClusterID{9}, AdminKey: admin.Public(),
 			Bootstrap: []directory.Bootstrap{{ClientAddrs: []string{"a.test:7700"}}}}}

@@ -49,11 +49,11 @@ func (r *Roster) Apply(c *Change, admins directory.Admins, p directory.Params, p
 	if !admin && (c.Verb == Withdraw || c.Verb == Revoke || c.Verb == Set || c.Verb == InviteInviters) {
 		return nil, fault.New(fault.Denied, "", "the request %s", admins.NotAdmin())
 	}
-	if c.listsDevices() && protocol < DevicesProtocol {
-		return nil, fault.Mismatch("list devices", "off until all nodes have protocol %d", DevicesProtocol)
+	if c.listsDevices() && protocol < directory.DevicesProtocol {
+		return nil, fault.Mismatch("list devices", "off until all nodes have protocol %d", directory.DevicesProtocol)
 	}
-	if (c.Verb == Set || c.Verb == InviteInviters) && protocol < InvitersProtocol {
-		return nil, fault.Mismatch("change single users", "off until all nodes have protocol %d", InvitersProtocol)
+	if (c.Verb == Set || c.Verb == InviteInviters) && protocol < directory.InvitersProtocol {
+		return nil, fault.Mismatch("change single users", "off until all nodes have protocol %d", directory.InvitersProtocol)
 	}
 	next := *r
 	var changed bool
@@ -290,7 +290,7 @@ func (r *Roster) withdrawAll(user Key) {
 
 func (r *Roster) leave(c *Change, protocol directory.Protocol, now unixms.Time) (bool, error) {
 	at, listed := r.find(c.Actor)
-	traced := protocol >= DevicesProtocol
+	traced := protocol >= directory.DevicesProtocol
 	if !listed || traced && r.Users[at].Left() {
 		return false, nil
 	}

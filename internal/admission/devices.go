@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -12,9 +11,6 @@ import (
 // Every device of an account has the user's key, and keeps it when it is removed. So once an account has removed
 // a device, it lists the keys of the remaining ones, and only those may invite. The keeper, a key that only the
 // recovery phrase gives, outranks them. It can also retire the user's key, which then admits nobody.
-
-// DevicesProtocol is the protocol that all nodes need for lists of devices.
-const DevicesProtocol directory.Protocol = 4
 
 // Limits on listed keys.
 const (

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
 )
@@ -99,7 +100,7 @@ func TestInvitationIsReturnedTwiceAndLeavesATrace(t *testing.T) {
 // While a node of protocol 3 remains, every replica must reach the roster that it does, in its format.
 func TestEarlierRulesHoldUntilAllNodesAreUpgraded(t *testing.T) {
 	c := newClub(t)
-	c.protocol = DevicesProtocol - 1
+	c.protocol = directory.DevicesProtocol - 1
 	c.want(fault.ErrVersion, c.listing(Devices, phone).Sign(alice))
 	link := c.invite(admin, 1, nil)
 	for range 4 {

@@ -18,10 +18,10 @@ const (
 	// MaxRoster is the size in bytes of the largest encoded roster.
 	MaxRoster = 16 << 20
 
-	// devicesVersion is the format of a roster that has keepers or devices, which nodes before DevicesProtocol
+	// devicesVersion is the format of a roster that has keepers or devices, which nodes before directory.DevicesProtocol
 	// cannot read.
 	devicesVersion = 2
-	// invitersVersion is the format of a roster that the verbs of InvitersProtocol have changed.
+	// invitersVersion is the format of a roster that the verbs of directory.InvitersProtocol have changed.
 	invitersVersion = 3
 )
 

@@ -11,9 +11,6 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// InvitersProtocol is the protocol that all nodes need for the verbs Set and InviteInviters.
-const InvitersProtocol directory.Protocol = 5
-
 // inviterAllowance is the number of unused invitations that a user with CanInvite may have.
 const inviterAllowance = 100
 

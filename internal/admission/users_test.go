@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
 )
@@ -28,7 +29,7 @@ func TestAdminLetsSingleUsersInvite(t *testing.T) {
 	c.set("user-invites", 0)
 	allow := c.setUser(alice, "alice", true)
 	c.want(fault.ErrVersion, allow.Sign(admin))
-	c.protocol = InvitersProtocol
+	c.protocol = directory.InvitersProtocol
 	c.want(fault.Denied, allow.Sign(alice))
 	c.invite(alice, 1, fault.Denied)
 
@@ -52,7 +53,7 @@ func TestAdminLetsSingleUsersInvite(t *testing.T) {
 
 func TestOnlyTheAdminInvitesInviters(t *testing.T) {
 	c := newClub(t)
-	c.protocol = InvitersProtocol
+	c.protocol = directory.InvitersProtocol
 	link, change, _ := NewLink(c.rng, c.file.Link(), "mum", 1, c.now+1000)
 	change.Verb = InviteInviters
 	c.want(fault.Denied, change.Sign(alice))

@@ -15,8 +15,6 @@ import (
 )
 
 const (
-	// CharterProtocol is the protocol from which the admin keys can change.
-	CharterProtocol Protocol = 5
 	// MaxAdminKeys bounds the keys of a charter, and MaxAdminName the bytes of a key's name.
 	MaxAdminKeys = 16
 	MaxAdminName = 64

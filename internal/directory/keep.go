@@ -2,9 +2,6 @@ package directory
 
 import "github.com/starling-swarm/starling/internal/unixms"
 
-// KeepProtocol is the protocol from which nodes keep mail for keep-days, and old mail gives way in a full mailbox.
-const KeepProtocol Protocol = 5
-
 // The range and the default of keep-days. A cluster that was founded without the limit has MinKeepDays.
 const (
 	MinKeepDays     = 14

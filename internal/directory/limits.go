@@ -168,15 +168,13 @@ func (p Params) Full() Params {
 	return p
 }
 
-// sharingProtocol raised the defaults of Bounds.Subscriptions and Bounds.Mailboxes from formerPerCircuit.
-const sharingProtocol Protocol = 5
-
+// formerPerCircuit is the default of Bounds.Subscriptions and Bounds.Mailboxes before SharingProtocol.
 const formerPerCircuit = 4
 
 // PerCircuit returns how many subscriptions and mailboxes every node allows a circuit.
 func (d *Directory) PerCircuit() (subscriptions, mailboxes int) {
 	p := d.Params
-	if d.Protocol() < sharingProtocol {
+	if d.Protocol() < SharingProtocol {
 		return int(cmp.Or(p.Subscriptions, formerPerCircuit)), int(cmp.Or(p.Mailboxes, formerPerCircuit))
 	}
 	p = p.Full()

@@ -14,10 +14,45 @@ import (
 type Protocol uint16
 
 const (
-	// BaseProtocol is the protocol of nodes that announce none.
+	// BaseProtocol is the protocol of nodes that announce none: those of release 0.2.
 	BaseProtocol Protocol = 2
 	// CurrentProtocol is the protocol of this release.
 	CurrentProtocol Protocol = 6
+)
+
+// The features, each with the first protocol that has it. Code names the feature, never the number.
+const (
+	// Release 0.3.
+	BackupProtocol    Protocol = 3 // cluster backups
+	CallsProtocol     Protocol = 3 // call relays
+	FloorProtocol     Protocol = 3 // the command that raises a swarm's floor
+	OptionsProtocol   Protocol = 3 // the settings in Options
+	PermitProtocol    Protocol = 3 // requests that carry a permit
+	ReachProtocol     Protocol = 3 // a node tries another's ports on request
+	RecopyProtocol    Protocol = 3 // a step of a transfer starts again if its copies differ
+	ReplayProtocol    Protocol = 3 // replays of forwarded requests
+	RosterProtocol    Protocol = 3 // the roster of users, and invitations
+	UsernamesProtocol Protocol = 3 // usernames
+
+	// Release 0.4.
+	DevicesProtocol   Protocol = 4 // lists of devices in the roster
+	JoinCheckProtocol Protocol = 4 // a joining node listens, so that its ports can be tried
+	PushProtocol      Protocol = 4 // push notifications
+	ShrinkProtocol    Protocol = 4 // the orders Shrink and Lost, and fewer signers
+	TransfersProtocol Protocol = 4 // one command starts both a split and a step of a transfer
+
+	// Release 0.5.
+	CharterProtocol    Protocol = 5 // the admin keys can change
+	InvitersProtocol   Protocol = 5 // the roster's verbs Set and InviteInviters
+	KeepProtocol       Protocol = 5 // mail stays for keep-days, and old mail gives way in a full mailbox
+	LoanProtocol       Protocol = 5 // call relays take loans
+	OutlineProtocol    Protocol = 5 // snapshots that are kept as outlines, and digests on request
+	SharingProtocol    Protocol = 5 // higher defaults of Bounds.Subscriptions and Bounds.Mailboxes
+	WithdrawalProtocol Protocol = 5 // a node orders its own removal
+
+	// Release 0.6.
+	FetchProtocol Protocol = 6 // the service Replicas
+	LossProtocol  Protocol = 6 // the command Loss, which tells devices of lost data
 )
 
 // protocolGroup is a number that no Raft group has. A node announces its protocol as the entry of

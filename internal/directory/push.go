@@ -2,9 +2,6 @@ package directory
 
 import "slices"
 
-// PushProtocol is the protocol that push notifications need.
-const PushProtocol Protocol = 4
-
 // The number of nodes that can decrypt a push registration. More survive more losses, but each learns the endpoint.
 const (
 	minPushNodes = 2

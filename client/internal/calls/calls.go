@@ -27,9 +27,6 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// protocol is the first protocol of nodes with call relays.
-const protocol directory.Protocol = 3
-
 // A DialFunc opens a connection to host:port.
 type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
 
@@ -138,7 +135,7 @@ func (e *Calls) Start(ctx context.Context, peer ident.Peer, opts call.Options) (
 		return nil, err
 	}
 	if d := e.core.Net.Directory(); d != nil {
-		if err := d.Require("calls", protocol); err != nil {
+		if err := d.Require("calls", directory.CallsProtocol); err != nil {
 			return nil, err
 		}
 	}

@@ -17,8 +17,6 @@ import (
 const (
 	// inBrowser is set in the web app, which lends its tunnels in every call.
 	inBrowser = runtime.GOOS == "js"
-	// loanProtocol is the first protocol of relays that take loans.
-	loanProtocol directory.Protocol = 5
 	// lenderLostAfter replaces relayLostAfter. A browser's leg runs on TCP, which stalls after a lost packet while the
 	// media continues.
 	lenderLostAfter = 1500 * time.Millisecond
@@ -30,7 +28,7 @@ const (
 // canLendTo reports whether a node takes loans from a browser.
 func (e *Calls) canLendTo(id ident.NodeID) bool {
 	node, listed := e.core.Net.Directory().Node(id)
-	return listed && node.Protocol() >= loanProtocol && len(directory.WebAddrs(node.ClientAddrs)) > 0
+	return listed && node.Protocol() >= directory.LoanProtocol && len(directory.WebAddrs(node.ClientAddrs)) > 0
 }
 
 // onReport passes a relay's report to its link.

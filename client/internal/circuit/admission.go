@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
@@ -99,7 +100,7 @@ func (n *Network) pass(p *plan) []byte {
 
 // hasSpare reports whether the client has a spare key that all guards understand.
 func (n *Network) hasSpare() bool {
-	return !n.identity().Spare.IsZero() && n.Directory().Protocol() >= admission.DevicesProtocol
+	return !n.identity().Spare.IsZero() && n.Directory().Protocol() >= directory.DevicesProtocol
 }
 
 func (s *stateFile) presentsSpare() bool {
@@ -160,7 +161,7 @@ func (n *Network) register(ctx context.Context, conn *rpc.Conn, key private.Sign
 // registerOnce registers the account's key with an open cluster in the background, through the guard of c.
 // After a failure the profile's next run retries.
 func (n *Network) registerOnce(c *openCircuit) {
-	if d := n.Directory(); d.Params.InviteOnly() || d.Protocol() < 3 {
+	if d := n.Directory(); d.Params.InviteOnly() || d.Protocol() < directory.RosterProtocol {
 		return
 	}
 	n.admission.register.Do(func() {
@@ -246,7 +247,7 @@ func (n *Network) Enroll(ctx context.Context, change []byte) (err error) {
 func (n *Network) enrollAt(ctx context.Context, change []byte, skip []ident.NodeID) (ident.NodeID, error) {
 	v, err := n.current(ctx)
 	if err == nil {
-		err = v.dir.Require("invitations", 3)
+		err = v.dir.Require("invitations", directory.RosterProtocol)
 	}
 	if err != nil {
 		return ident.NodeID{}, err

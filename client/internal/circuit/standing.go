@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/rpc"
@@ -20,7 +21,7 @@ func (n *Network) Standing(ctx context.Context) (admission.Standing, error) {
 	}
 	p, err := n.connectGuard(ctx, ident.NodeID{})
 	if err == nil {
-		err = p.view.dir.Require("labels of users", admission.InvitersProtocol)
+		err = p.view.dir.Require("labels of users", directory.InvitersProtocol)
 	}
 	if err != nil {
 		return admission.Standing{}, err

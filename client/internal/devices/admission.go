@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/reason"
 )
@@ -138,7 +139,7 @@ func (c *Manager) publishDevices(ctx context.Context) error {
 	if bytes.Equal(want, told) || list.Keeper == (admission.Key{}) && len(list.Keys) == 0 {
 		return nil
 	}
-	if err := c.core.Net.Directory().Require("lists of devices", admission.DevicesProtocol); err != nil {
+	if err := c.core.Net.Directory().Require("lists of devices", directory.DevicesProtocol); err != nil {
 		return err
 	}
 	err := c.sendDevices(ctx, list, reclaim)

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/grind"
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -50,7 +51,7 @@ func (n *Names) checkEnabled(ctx context.Context) error {
 	if !d.Params.Names() {
 		return fault.Wrap(fault.Denied, "", errOff)
 	}
-	return d.Require("usernames", 3)
+	return d.Require("usernames", directory.UsernamesProtocol)
 }
 
 // Lookup returns the valid record of a name. Errors: NotFound, and those of checkEnabled.

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
@@ -115,7 +116,7 @@ func (svc *Service) KeepRoster(ctx context.Context) error {
 // FetchRoster adopts a newer roster that two signers have, or the only one, so that no single signer of
 // several can admit or exclude anyone. It does nothing on a signer whose replica is up to date.
 func (svc *Service) FetchRoster(ctx context.Context) {
-	if d, _ := svc.view.Current(); d == nil || d.Protocol() < 3 || svc.followsLog() {
+	if d, _ := svc.view.Current(); d == nil || d.Protocol() < directory.RosterProtocol || svc.followsLog() {
 		return
 	}
 	svc.fetchRosterFrom(ctx, svc.view.SignerNodes())
@@ -177,7 +178,7 @@ func (svc *Service) followsLog() (ok bool) {
 
 // Enroll submits a signed change of the roster. See cluster.Node.Enroll.
 func (svc *Service) Enroll(ctx context.Context, change []byte) error {
-	if err := svc.view.RequireProtocol3("invitations"); err != nil {
+	if err := svc.view.RequireProtocol("invitations", directory.RosterProtocol); err != nil {
 		return err
 	}
 	if _, err := admission.OpenChange(change); err != nil {

@@ -15,9 +15,6 @@ import (
 
 const labelLoss = "starling/v1/swarm-loss\x00"
 
-// lossProtocol introduced Loss.
-const lossProtocol directory.Protocol = 6
-
 // Loss states that the last copy of a swarm has lost data, so that devices store again what they have.
 type Loss struct {
 	Now       unixms.Time // the leader's
@@ -94,7 +91,7 @@ func (c *Loss) SignedBy(w Witness, cluster ident.ClusterID) bool {
 
 // RequireLosses returns nil if the nodes of d can decode a Loss. Errors: Invalid with fault.ErrVersion.
 func RequireLosses(d *directory.Directory) error {
-	return d.Require("telling devices of a loss", lossProtocol)
+	return d.Require("telling devices of a loss", directory.LossProtocol)
 }
 
 func (s *State) loss(c *Loss) Result {

@@ -211,7 +211,7 @@ func (s *State) operate(c *Operate) Result {
 	case Limit:
 		err = o.Params.Check()
 		if err == nil && o.Params.Options != (directory.Options{}) {
-			err = s.require("this setting", 3)
+			err = s.require("this setting", directory.OptionsProtocol)
 		}
 		if err == nil && o.Params.FileDays > directory.FormerFileDays { // earlier replicas refuse that
 			err = s.require("file-days above 30", directory.KeepProtocol)
@@ -247,14 +247,11 @@ func (s *State) operate(c *Operate) Result {
 
 func (c *Operate) message() []byte { return append([]byte(labelOrder), c.Order...) }
 
-// WithdrawalProtocol is the protocol that all nodes need before a node can order its own removal.
-const WithdrawalProtocol directory.Protocol = 5
-
 // isWithdrawal reports whether an order removes only the node that has signed it.
 func (s *State) isWithdrawal(o *Order, c *Operate) bool {
 	n, listed := s.Node(o.Node)
 	return listed && (o.Verb == Remove || o.Verb == Shrink) && len(o.Others) == 0 &&
-		s.require("", WithdrawalProtocol) == nil && ed25519.Verify(n.Key[:], c.message(), c.Signature[:])
+		s.require("", directory.WithdrawalProtocol) == nil && ed25519.Verify(n.Key[:], c.message(), c.Signature[:])
 }
 
 func (s *State) applyOrder(o *Order, c *Operate) {

@@ -32,15 +32,15 @@ func (s *State) Roster() *admission.Roster {
 // RosterAfter returns the roster that c would lead to, and changes nothing. Errors: those of
 // admission.OpenChange and Roster.Apply; Invalid with fault.ErrVersion until all nodes have protocol 3.
 func (s *State) RosterAfter(c *Enroll) (*admission.Roster, error) {
-	if err := s.require("invitations", 3); err != nil {
+	if err := s.require("invitations", directory.RosterProtocol); err != nil {
 		return nil, err
 	}
 	change, err := admission.OpenChange(c.Change)
 	if err != nil {
 		return nil, err
 	}
-	protocol := directory.Protocol(3)
-	for _, later := range []directory.Protocol{admission.DevicesProtocol, admission.InvitersProtocol} {
+	protocol := directory.RosterProtocol
+	for _, later := range []directory.Protocol{directory.DevicesProtocol, directory.InvitersProtocol} {
 		if s.require("", later) == nil {
 			protocol = later
 		}

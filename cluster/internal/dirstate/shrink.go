@@ -14,15 +14,12 @@ import (
 // MaxOrderNodes is the number of nodes that fit into one order.
 const MaxOrderNodes = 5
 
-// shrinkProtocol introduced Shrink and Lost.
-const shrinkProtocol directory.Protocol = 4
-
 // RequireShrinking returns nil if the nodes of d can follow a Shrink or Lost order. Lost nodes need not, since they
 // can no longer be upgraded. Errors: Invalid with fault.ErrVersion.
 func RequireShrinking(d *directory.Directory, lost []ident.NodeID) error {
 	rest := directory.Directory{Nodes: slices.DeleteFunc(slices.Clone(d.Nodes),
 		func(n directory.Node) bool { return slices.Contains(lost, n.ID) })}
-	return rest.Require("shrinking the cluster", shrinkProtocol)
+	return rest.Require("shrinking the cluster", directory.ShrinkProtocol)
 }
 
 // shrink follows a Shrink or Lost order and reports whether that has changed the directory.

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-func upgraded(n *directory.Node) { n.Announce(shrinkProtocol) }
+func upgraded(n *directory.Node) { n.Announce(directory.ShrinkProtocol) }
 
 // Earlier releases refuse the verbs, so all replicas must while one of them remains.
 func TestShrinkingWaitsForAllNodesButTheLost(t *testing.T) {
@@ -51,7 +51,7 @@ func TestNodeCanOrderOnlyItsOwnRemoval(t *testing.T) {
 		t.Errorf("among earlier releases, which refuse it: got %v, want Unauthenticated", err)
 	}
 	for i := range 3 {
-		apply(t, w.State, register(w.f, i, 2, func(n *directory.Node) { n.Announce(WithdrawalProtocol) }))
+		apply(t, w.State, register(w.f, i, 2, func(n *directory.Node) { n.Announce(directory.WithdrawalProtocol) }))
 	}
 	for _, o := range []Order{{Verb: Remove, Node: idOf(2)}, {Verb: Undrain, Node: idOf(1)}, {Verb: Lost, Node: idOf(1)},
 		{Verb: Shrink, Node: idOf(1), Others: []ident.NodeID{idOf(2)}}} {

@@ -205,7 +205,7 @@ func (s *State) WantedSigners() []directory.HexKey {
 	if next := s.replacementSigner(wanted); len(wanted) > 0 && len(wanted)%2 == 0 && next != nil {
 		wanted = append(wanted, next.Key)
 	}
-	if len(wanted) < len(now.Signers) && s.params.Grows() && s.allHave(shrinkProtocol) {
+	if len(wanted) < len(now.Signers) && s.params.Grows() && s.allHave(directory.ShrinkProtocol) {
 		wanted = s.oddSigners(wanted)
 	}
 	wanted = s.grownSigners(wanted)

@@ -133,7 +133,7 @@ func (s *State) slotReport(c *SlotReport) Result {
 		s.assignSlots(m)
 		slots := uint64(m.Last-m.First) + 1
 		s.perStep = uint16(min(max(slots*stepBytes/max(c.Bytes, 1), 1), 4*slots, maxStep))
-	case !s.allHave(3): // earlier releases abandon the transfer
+	case !s.allHave(directory.RecopyProtocol): // earlier releases abandon the transfer
 		s.transfers = s.transfers[1:]
 	} // otherwise the exporter may have sent false rows, and the step begins again under a new ID
 	s.moving, s.votes = nil, nil

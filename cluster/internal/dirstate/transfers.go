@@ -87,7 +87,7 @@ func (s *State) split(op string, id ident.SwarmID) (t Transfer, err error) {
 
 // startTransfers begins the split and the step of a transfer that are due, and reports whether it has begun any.
 func (s *State) startTransfers() bool {
-	if !s.allHave(4) {
+	if !s.allHave(directory.TransfersProtocol) {
 		// Replicas of earlier releases leave the rest to a later command, and all must reach the same state.
 		return s.grow() || s.nextStep() || s.params.Grows() && s.grow()
 	}

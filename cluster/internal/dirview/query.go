@@ -52,10 +52,6 @@ func (v *View) IsReplica(id ident.SwarmID, node ident.NodeID) bool {
 	return ok && w.HasMember(node)
 }
 
-// RequireProtocol3 fails while any node runs protocol 2, which cannot decode floors and replays.
-// Errors: Unavailable.
-func (v *View) RequireProtocol3(op string) error { return v.RequireProtocol(op, 3) }
-
 // RequireProtocol fails while any node has a protocol below p. Errors: Unavailable.
 func (v *View) RequireProtocol(op string, p directory.Protocol) error {
 	d, _ := v.Current()

@@ -18,9 +18,6 @@ import (
 )
 
 const (
-	// fetchProtocol introduced the service Replicas.
-	fetchProtocol directory.Protocol = 6
-
 	// A follower answers an offer within offerWait, and ends its fetch if none has followed for offerLife.
 	offerWait = 2 * time.Second
 	offerLife = time.Minute
@@ -30,7 +27,7 @@ const (
 func (svc *Service) canFetch(node ident.NodeID) bool {
 	d, _ := svc.view.Current()
 	e, listed := d.Node(node)
-	return listed && e.Protocol() >= fetchProtocol
+	return listed && e.Protocol() >= directory.FetchProtocol
 }
 
 // storePeer is another node's store of a swarm. It implements mailstore.Peer.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -41,7 +42,7 @@ func (svc *Service) HandleForwarded(ctx context.Context, from ident.NodeID, q *w
 	}
 	in := statemachine.Ingress{Node: from, Tag: q.Tag}
 	if replay {
-		in.Node, in.Replay = q.ReplayIngress, svc.view.RequireProtocol3("replay request") == nil
+		in.Node, in.Replay = q.ReplayIngress, svc.view.RequireProtocol("replay request", directory.ReplayProtocol) == nil
 	}
 	var err error
 	if in.Signed, err = envelope.DecodeSigned(q.Signed); err != nil {

@@ -8,13 +8,9 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
 	"github.com/starling-swarm/starling/cluster/internal/supervisor"
-	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
-
-// outlineProtocol introduced snapshots that are kept as outlines, and digests on request.
-const outlineProtocol directory.Protocol = 5
 
 // openStore opens a replica's mailbox store, and repairs it if necessary. may says which envelopes that may give up.
 // Errors: those of mailstore.Open and mailstore.Repair.

@@ -51,7 +51,7 @@ func (j *validator) Commands(o consensus.Offer, commands [][]byte) error {
 		case *statemachine.Config:
 			err = j.configuration(o, c)
 		case *statemachine.Floor:
-			err = j.svc.view.RequireProtocol3("raise floor")
+			err = j.svc.view.RequireProtocol("raise floor", directory.FloorProtocol)
 		case *statemachine.Request:
 			err = j.request(c)
 		}
@@ -66,7 +66,7 @@ func (j *validator) Commands(o consensus.Offer, commands [][]byte) error {
 // request checks that all nodes can apply a client's request.
 func (j *validator) request(c *statemachine.Request) error {
 	if c.Replay {
-		if err := j.svc.view.RequireProtocol3("replay request"); err != nil {
+		if err := j.svc.view.RequireProtocol("replay request", directory.ReplayProtocol); err != nil {
 			return err
 		}
 	}
@@ -183,7 +183,7 @@ func configOf(d *directory.Directory, id ident.SwarmID) (c statemachine.Config, 
 		DirectoryVersion: d.Version, QuotaBytes: d.MailboxBytes(),
 		StampDifficulty: d.Params.StampDifficulty, Replicas: uint8(len(w.Replicas)),
 	}
-	if d.Protocol() >= 3 && d.Params.Names() {
+	if d.Protocol() >= directory.UsernamesProtocol && d.Params.Names() {
 		c.Names, c.NameStampBits = true, d.Params.NameStampBits()
 	}
 	if d.Protocol() >= directory.KeepProtocol {
