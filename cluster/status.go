@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/internal/wire"
 )
@@ -165,7 +166,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	s.Problems = append(s.Problems, signerRenewalProblems(n.view.SignerSet())...)
 	if _, err := d.CheckTime(n.now()); err != nil || n.now().After(s.ValidUntil) {
 		s.Problems = append(s.Problems,
-			Problem{What: "the directory has expired: the signers have no quorum, or a clock is wrong",
+			Problem{What: reason.TextDirectoryExpired + ": the signers have no quorum, or a clock is wrong",
 				Try: "swarmd swarm show 0"})
 	}
 	return s

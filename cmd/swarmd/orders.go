@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // orderVerb is a verb that the cluster's admin key signs.
@@ -291,7 +292,7 @@ func replicasOn(s *node.Status, id string) (left int, moves []string) {
 func stuckIn(s *node.Status, id ident.NodeID) bool {
 	for _, p := range s.Problems {
 		if strings.HasPrefix(p.What, "node "+id.Short()) &&
-			strings.Contains(p.What, "no other node can take") {
+			strings.Contains(p.What, reason.TextNoTaker) {
 			return true
 		}
 	}

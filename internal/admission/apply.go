@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -130,7 +131,7 @@ func (r *Roster) invite(c *Change, admin bool, p directory.Params, now unixms.Ti
 	switch {
 	case i.Uses == 0 || i.Until <= now || i.Until > now.Add(life+slack):
 		return false, fault.New(fault.Invalid, "", "want at least one use and an expiry within %d days: "+
-			"check this machine's clock", life/day)
+			reason.TextCheckClock, life/day)
 	case len(r.Invitations) >= MaxInvitations:
 		return false, fault.New(fault.Limited, "", "the cluster has %d invitations already", MaxInvitations)
 	}
@@ -157,12 +158,12 @@ func (r *Roster) mayInvite(actor Key, i *Invitation, p directory.Params, now uni
 	}
 	switch allowed := r.allowance(i.By, p); {
 	case allowed == 0:
-		return fault.New(fault.Denied, "", "only the operator of this cluster may invite; ask them for that right")
+		return fault.New(fault.Denied, "", reason.TextMayNotInvite+"; ask them for that right")
 	case open+int(i.Uses) > allowed:
-		return fault.New(fault.Limited, "", "you may have %d unused invitations at a time, and have %d",
+		return fault.New(fault.Limited, "", "you may have %d "+reason.TextUnusedInvitations+", and have %d",
 			allowed, open)
 	case own >= invitationsPerUser || ofUsers >= maxUserInvitations:
-		return fault.New(fault.Limited, "", "too many recent invitations: ask the operator for one")
+		return fault.New(fault.Limited, "", reason.TextRecentInvitations+": ask the operator for one")
 	}
 	return nil
 }
@@ -185,22 +186,22 @@ func (r *Roster) redeem(c *Change, p directory.Params, now unixms.Time) (bool, e
 	}
 	at := r.invitation(c.Subject)
 	if at < 0 {
-		return refuse("the cluster does not know this invitation")
+		return refuse(reason.TextInvitationUnknown)
 	}
 	i := r.Invitations[at]
 	if u, revoked := r.find(c.Actor); revoked && (i.By != Key{} || i.CreatedAt <= r.Users[u].RevokedAt) {
-		return refuse("your access was revoked, and only a new invitation from the operator restores it")
+		return refuse(reason.TextAccessWasRevoked + ", and only a new invitation from the operator restores it")
 	}
 	switch i.State(now) {
 	case "used":
-		return refuse("the invitation was already used")
+		return refuse(reason.TextInvitationUsed)
 	case "revoked":
-		return refuse("the invitation was revoked")
+		return refuse(reason.TextInvitationRevoked)
 	case "expired":
-		return refuse("the invitation expired on " + i.Until.Time().UTC().Format("2006-01-02 at 15:04 UTC"))
+		return refuse(reason.TextInvitationExpired + " " + i.Until.Time().UTC().Format("2006-01-02 at 15:04 UTC"))
 	}
 	if i.By != (Key{}) && r.allowance(i.By, p) == 0 {
-		return refuse("the operator no longer accepts invitations from users")
+		return refuse(reason.TextUserInvitationsOff)
 	}
 	r.Invitations = slices.Clone(r.Invitations)
 	r.Invitations[at].Used++
@@ -244,7 +245,7 @@ func (r *Roster) sponsor(c *Change, now unixms.Time) (bool, error) {
 		return false, err
 	}
 	if c.Time <= now || c.Time > now.Add(GuestLife+slack) {
-		return false, fault.New(fault.Invalid, "", "want an expiry within %v: check this machine's clock",
+		return false, fault.New(fault.Invalid, "", "want an expiry within %v: "+reason.TextCheckClock,
 			GuestLife)
 	}
 	r.guests = slices.DeleteFunc(slices.Clone(r.guests), func(g guest) bool { return g.until <= now })
@@ -257,7 +258,7 @@ func (r *Roster) sponsor(c *Change, now unixms.Time) (bool, error) {
 		}
 	}
 	if own >= guestsPerUser || len(r.guests) >= maxGuests {
-		return false, fault.New(fault.Limited, "", "%d devices were linked within an hour: try again later",
+		return false, fault.New(fault.Limited, "", "%d "+reason.TextLinkedTooOften+": try again later",
 			own)
 	}
 	r.guests = append(r.guests, guest{key: c.Subject, of: user, until: c.Time})
@@ -308,7 +309,7 @@ func (r *Roster) leave(c *Change, protocol directory.Protocol, now unixms.Time) 
 		r.Invitations[i].Used--
 	}
 	if traced && i >= 0 {
-		u.RevokedAt, u.Reason = now, reasonLeft
+		u.RevokedAt, u.Reason = now, reason.TextInvitationReturned
 		return r.put(u, MaxUsers)
 	}
 	r.Users = slices.Delete(slices.Clone(r.Users), at, at+1)

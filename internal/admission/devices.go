@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -28,11 +29,8 @@ func compareDeviceKeys(a, b deviceKey) int {
 	return bytes.Compare(a.of[:], b.of[:])
 }
 
-// Removed begins the reason that a key is refused for once its account has excluded it.
-const Removed = "this device was removed from its account"
-
 func errRemoved() error {
-	return fault.New(fault.Denied, "", "%s, or needs an upgrade to prove that it was not", Removed)
+	return fault.New(fault.Denied, "", "%s, or needs an upgrade to prove that it was not", reason.TextDeviceRemoved)
 }
 
 // owner returns the user who lists k, or k itself. Anybody can list another's key, so an admitted user is preferred.
@@ -113,7 +111,7 @@ func (r *Roster) reclaim(c *Change, now unixms.Time) (bool, error) {
 // replaceDevices makes the keys of c the devices of u.
 func (r *Roster) replaceDevices(u *User, c *Change, now unixms.Time) error {
 	if c.Time > now.Add(slack) {
-		return fault.New(fault.Invalid, "", "the list of devices is from the future: check this machine's clock")
+		return fault.New(fault.Invalid, "", "the list of devices is from the future: "+reason.TextCheckClock)
 	}
 	u.ListedAt = c.Time
 	r.dropDevices(u.Key)

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -53,11 +54,8 @@ type User struct {
 	RetiredAt unixms.Time // of the keeper's last list; 0: there is none, and Key admits
 }
 
-// reasonLeft is the Reason of a user who has returned the invitation.
-const reasonLeft = "the invitation was returned"
-
 // Left reports whether the user has returned the invitation instead of being revoked.
-func (u *User) Left() bool { return u.RevokedAt != 0 && u.Reason == reasonLeft }
+func (u *User) Left() bool { return u.RevokedAt != 0 && u.Reason == reason.TextInvitationReturned }
 
 // An Invitation admits a number of users until it expires.
 type Invitation struct {
@@ -152,16 +150,16 @@ func (r *Roster) checkUser(k Key) error {
 	case r.Users[i].RevokedAt == 0:
 		return nil
 	case r.Users[i].Left():
-		return fault.New(fault.Denied, "", "%s: ask the operator for a new one", reasonLeft)
+		return fault.New(fault.Denied, "", "%s: ask the operator for a new one", reason.TextInvitationReturned)
 	case r.Users[i].Reason == "":
-		return fault.New(fault.Denied, "", "the operator has revoked your access")
+		return fault.New(fault.Denied, "", reason.TextAccessRevoked)
 	}
-	return fault.New(fault.Denied, "", "the operator has revoked your access: %s", r.Users[i].Reason)
+	return fault.New(fault.Denied, "", reason.TextAccessRevokedFor+"%s", r.Users[i].Reason)
 }
 
 // ErrStranger returns the error for a client that has no invitation. Errors: Unauthenticated.
 func ErrStranger() error {
-	return fault.New(fault.Unauthenticated, "", "it admits users by invitation only")
+	return fault.New(fault.Unauthenticated, "", reason.TextInvitationNeeded)
 }
 
 // Encode returns the only encoding of r.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -44,7 +45,7 @@ func (r *Roster) set(c *Change, now unixms.Time) (bool, error) {
 	case c.Time <= u.SetAt:
 		return false, fault.New(fault.Invalid, "", "user %s has changed meanwhile: try again", u.Key.ID())
 	case c.Uses > 1 || c.Time > now.Add(slack):
-		return false, fault.New(fault.Invalid, "", "the change is malformed or from the future: check this machine's clock")
+		return false, fault.New(fault.Invalid, "", "the change is malformed or from the future: "+reason.TextCheckClock)
 	}
 	u.Label, u.CanInvite, u.SetAt = c.Text, canInvite, c.Time
 	return r.put(u, MaxUsers)

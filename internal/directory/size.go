@@ -1,6 +1,9 @@
 package directory
 
-import "github.com/starling-swarm/starling/internal/ident"
+import (
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
+)
 
 // Grows reports whether the cluster may be smaller than a full path, and gains signers as nodes join.
 func (p Params) Grows() bool { return p.value(optionGrows, 0) != 0 }
@@ -83,17 +86,17 @@ func (d *Directory) Caveats() (out []string) {
 	case !d.Params.Grows():
 		return nil
 	case copies == 1:
-		out = append(out, "this cluster keeps one copy of its data: if that disk fails, everything since "+
+		out = append(out, reason.TextOneCopy+" of its data: if that disk fails, everything since "+
 			"the last backup is lost")
 	case copies == 2:
-		out = append(out, "this cluster keeps two copies of its data, and stops while either node is down")
+		out = append(out, reason.TextTwoCopies+" of its data, and stops while either node is down")
 	}
 	switch d.ShortestPath() {
 	case 1:
-		out = append(out, "this cluster is too small for anonymity: its operator can see who writes to whom, and when")
+		out = append(out, reason.TextNoAnonymity+": its operator can see who writes to whom, and when")
 	case 2:
-		out = append(out, "while a node of this cluster is down or slow, paths have two relays instead of "+
-			"three, and those two together can see who writes to whom")
+		out = append(out, "while a node of this cluster is down or slow, "+reason.TextTwoRelays+
+			", and those two together can see who writes to whom")
 	}
 	return out
 }

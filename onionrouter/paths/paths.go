@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // Rules is a set of path rules.
@@ -37,16 +38,16 @@ const (
 )
 
 var ruleWords = map[Rules]string{
-	SharedPrefix:    "two nodes of the path share a network prefix",
-	SharedOperator:  "two nodes of the path have one operator",
-	SharedZone:      "two nodes of the path are in one zone",
-	MiddleInSwarm:   "the middle node also stores mailboxes like the destination",
-	ExitInSwarm:     "the exit node also stores mailboxes like the destination",
-	GuardInSwarm:    "the guard also stores mailboxes like the destination",
-	GuardInOwnSwarm: "the guard also stores this account's mailbox",
-	StorageOnPath:   "the node that stores the destination is also a hop of the path",
-	TwoRelays:       "the path has fewer than three relays",
-	GuardIsStorage:  "one node sees both this device's address and the destination",
+	SharedPrefix:    reason.TextPathRelated + " share a network prefix",
+	SharedOperator:  reason.TextPathRelated + " have one operator",
+	SharedZone:      reason.TextPathRelated + " are in one zone",
+	MiddleInSwarm:   "the middle node " + reason.TextStoresLikeDestination,
+	ExitInSwarm:     "the exit node " + reason.TextStoresLikeDestination,
+	GuardInSwarm:    "the guard " + reason.TextStoresLikeDestination,
+	GuardInOwnSwarm: reason.TextGuardStoresOwn,
+	StorageOnPath:   "the node that stores the destination " + reason.TextStorageOnPath,
+	TwoRelays:       reason.TextPathShort,
+	GuardIsStorage:  reason.TextPathExposed + " and the destination",
 }
 
 // Words describes each broken rule for users.

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -100,7 +101,7 @@ func TestLostDeviceLosesTheCluster(t *testing.T) {
 
 		isOut := func(when string) {
 			_, err := lost.pull(t)
-			wantRefusal(t, "the lost device "+when, err, admission.Removed)
+			wantRefusal(t, "the lost device "+when, err, reason.TextDeviceRemoved)
 			_, err = accept(t, w, "thief", stash.Link)
 			wantRefusal(t, "its invitation "+when, err, "revoked")
 		}
@@ -134,7 +135,7 @@ func TestRecoveryEndsTheAccessOfAllDevicesButNotTheContest(t *testing.T) {
 		quit(t, thief)
 
 		_, err = alice.pull(t)
-		wantRefusal(t, "the excluded device", err, admission.Removed)
+		wantRefusal(t, "the excluded device", err, reason.TextDeviceRemoved)
 		alice.reopen(t)
 		must(t, "present the phrase", alice.AdmitByPhrase(alice.words))
 		if r, err := alice.Contest(patient(t)); err != nil || !r.Recorded {
@@ -145,6 +146,6 @@ func TestRecoveryEndsTheAccessOfAllDevicesButNotTheContest(t *testing.T) {
 		alice.stop()
 		pullAll(t, alice)
 		_, err = thief.pull(t)
-		wantRefusal(t, "the thief's device", err, admission.Removed)
+		wantRefusal(t, "the thief's device", err, reason.TextDeviceRemoved)
 	})
 }

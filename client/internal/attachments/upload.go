@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/sealedfile"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -230,7 +231,7 @@ func boxOf(f store.SentFile, i int) onetime.Box {
 func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 	in, err := os.Open(c.path(f.ID))
 	if errors.Is(err, os.ErrNotExist) {
-		return c.giveUp(f, fault.New(fault.NotFound, "send file", "the file is gone from the profile: send "+
+		return c.giveUp(f, fault.New(fault.NotFound, "send file", reason.TextFileGone+": send "+
 			"it again"))
 	}
 	if err != nil {

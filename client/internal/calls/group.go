@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/calling/callwire"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -53,7 +54,7 @@ func (c *Call) join(group ident.GroupID) error {
 		r := c.e.roomOf(tx, group, c.e.core.NowMS())
 		switch {
 		case !c.e.groups.HasMember(tx, group, c.e.core.Me):
-			return fault.New(fault.Denied, "join call", "this account is not a member of the group")
+			return fault.New(fault.Denied, "join call", reason.TextNotMember)
 		case len(r.Present) >= call.MaxParticipants && r.find(c.e.core.Me) < 0:
 			return fault.New(fault.Limited, "join call", "%s", call.Full.Text())
 		}

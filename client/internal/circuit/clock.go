@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
@@ -191,7 +192,7 @@ func (c *clock) check() error {
 	c.doubt()
 	if s := c.skew(); s.Abs() > skewRefused {
 		return &fault.Error{Kind: fault.Denied, Op: "check clock", Cause: ErrClock,
-			Detail: fmt.Sprintf("this machine's clock is %s from the cluster's", s.Round(time.Minute))}
+			Detail: fmt.Sprintf(reason.TextClockOffset+" %s from the cluster's", s.Round(time.Minute))}
 	}
 	return nil
 }
@@ -199,7 +200,7 @@ func (c *clock) check() error {
 // warning describes the clock skew for the user, or returns "" if it is negligible.
 func (c *clock) warning() string {
 	if s := c.skew(); s.Abs() > skewWarning {
-		return fmt.Sprintf("this machine's clock is %s from the cluster's", s.Round(time.Second))
+		return fmt.Sprintf(reason.TextClockOffset+" %s from the cluster's", s.Round(time.Second))
 	}
 	return ""
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 	"github.com/starling-swarm/starling/onionrouter/paths"
 )
@@ -298,7 +299,7 @@ func (n *Network) Status() Status {
 	s.Nodes, s.Swarms, s.Version, s.Loopback = len(d.Nodes), len(d.Swarms), d.Version, paths.Loopback(d)
 	s.Caveats = d.Caveats()
 	if stale, err := d.CheckTime(n.clock.now()); stale || err != nil {
-		s.Notes = append(s.Notes, "the directory has expired")
+		s.Notes = append(s.Notes, reason.TextDirectoryExpired)
 	}
 	var broken paths.Rules
 	for k, sl := range n.pool {

@@ -60,7 +60,7 @@ func (c *Histories) failOrphans(tx *store.Tx, fx *core.Effects) {
 	for _, m := range orphans {
 		m.State = store.StateFailed
 		m.Cause = conv.EncodeCause(fault.New(fault.Denied, "send message "+m.ID.Short(),
-			"it was queued on a device that was removed from the account, and may not have been sent: resend it"))
+			reason.TextQueuedOnRemoved+" from the account, and may not have been sent: resend it"))
 		c.convs.RestartTimer(fx, &m, unixms.Of(fx.Now))
 		c.convs.SaveState(tx, fx, &m)
 	}

@@ -160,8 +160,8 @@ func (o *Outbox) applyMissing(tx *store.Tx, fx *core.Effects, from ident.Account
 
 // Why an expired message has failed.
 const (
-	causeExpired     = "the message expired before the recipient confirmed it: resend it"
-	causeUnconfirmed = "the message expired while this device was offline, and the recipient has not confirmed " +
+	causeExpired     = reason.TextMessageExpired + ": resend it"
+	causeUnconfirmed = reason.TextMessageUnconfirmed + ", and the recipient has not confirmed " +
 		"it: it may have arrived, and resending it shows no duplicate"
 )
 

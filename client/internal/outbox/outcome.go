@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -160,7 +161,7 @@ func (o *Outbox) noteAttempt(tx *store.Tx, fx *core.Effects, leg store.Delivery,
 	default:
 		m.StoredAt = unixms.Of(fx.Now) // see conv.Merge
 		m.Cause = conv.EncodeCause(fault.New(fault.KindOf(cause), "send message "+m.ID.Short(),
-			"the cluster lost it, so members who were offline lack it, and it cannot be sent again: %v", cause))
+			reason.TextLostByCluster+", so members who were offline lack it, and it cannot be sent again: %v", cause))
 	}
 	o.convs.SaveState(tx, fx, &m)
 }

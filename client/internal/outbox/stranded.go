@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -21,7 +22,7 @@ import (
 
 // causeStranded is the stored cause of a stranded message, by which every device of the account recognizes it.
 var causeStranded = conv.EncodeCause(fault.New(fault.Unavailable, "",
-	"the recipient has a new device, which cannot read messages from before: resend it"))
+	reason.TextRecipientRestored+", which cannot read messages from before: resend it"))
 
 // storeDelay is the time allowed between the signing of a recovery and its arrival at the nodes.
 const storeDelay = 30 * time.Second

@@ -7,11 +7,12 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // ErrDeleted returns the NotFound error for op on an account that its owner has deleted.
 func ErrDeleted(op string, id ident.AccountID) error {
-	return fault.New(fault.NotFound, op, "account %s was deleted by its owner", core.Short(id))
+	return fault.New(fault.NotFound, op, "account %s "+reason.TextRecipientDeleted, core.Short(id))
 }
 
 // LearnMark applies the mark of a deleted account, as account.DecodeMark returns it. It ignores unknown accounts.

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -44,7 +45,7 @@ func (c *People) fetch(ctx context.Context, id ident.AccountID, r core.Range) er
 	read, err := c.readLog(ctx, &p, r)
 	var refusal error
 	if core.IsGone(err) {
-		refusal = fault.New(fault.NotFound, "look up "+core.Short(id), "no such account in cluster %q",
+		refusal = fault.New(fault.NotFound, "look up "+core.Short(id), reason.TextNoAccount+" %q",
 			c.core.Cluster.Name)
 	} else if err != nil {
 		return err

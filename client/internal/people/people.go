@@ -189,7 +189,7 @@ func (c *People) SetBlocked(tx *store.Tx, id ident.AccountID, on bool, now unixm
 
 // ErrBlocked returns the Denied error for op on an account that the user has blocked.
 func ErrBlocked(op string, id ident.AccountID) error {
-	return fault.New(fault.Denied, op, "%s is blocked: unblock them first", core.Short(id)).Because(reason.Blocked)
+	return fault.New(fault.Denied, op, "%s "+reason.TextBlocked, core.Short(id)).Because(reason.Blocked)
 }
 
 // Contested reports whether an account must not be written to: its recovery was contested, and it has not
@@ -205,7 +205,7 @@ func (c *People) Contested(p *store.Peer) bool {
 // ErrContested returns the Denied error for sending to a contested account.
 func ErrContested(id ident.AccountID) error {
 	return fault.New(fault.Denied, "send to "+core.Short(id),
-		"the account is contested: one of its devices reports that somebody else has restored it; compare "+
+		reason.TextContested+": one of its devices reports that somebody else has restored it; compare "+
 			"safety numbers first (contact verify)").Because(reason.Contested)
 }
 

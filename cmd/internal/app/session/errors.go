@@ -11,10 +11,10 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
-	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/clictx"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // NoProfile returns the error for a profile without an account.
@@ -74,7 +74,7 @@ func (s *Session) FinalError(ctx context.Context, err error) error {
 		e := cli.Describe(err)
 		e.Code, e.Exit, e.Try = "KEY-110", cli.ExitDenied, nil
 		e.List = []string{`ask the operator for a new invitation, and give it to "sessionctl invite accept"`}
-		if strings.Contains(err.Error(), admission.Removed) {
+		if strings.Contains(err.Error(), reason.TextDeviceRemoved) {
 			e.List = nil
 			e.Try = []string{s.Other() + " device link   # if you removed it",
 				s.Self() + " device contest --words-file phrase.txt   # if somebody else used your recovery phrase"}
