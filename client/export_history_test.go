@@ -153,7 +153,7 @@ func (c *Client) ApplyReceipt(from ident.AccountID, id ident.MessageID, storedAt
 	})
 }
 
-// AskForEverything sends a summary without a floor or any record, as a device of release a7eee73 does after an offer.
+// AskForEverything sends a summary without a floor or any record, as a device of release 0.4 does after an offer.
 func (c *Client) AskForEverything() error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		s := history.Summary{Device: c.core.Keys.Device(), At: c.core.NowMS()}

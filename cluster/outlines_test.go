@@ -283,7 +283,7 @@ func TestBackupOfManyFilesOutlastsThem(t *testing.T) {
 	}
 }
 
-// copySnapshots stops a node, and gives it two snapshots of swarm 1 as a7eee73 wrote them: whole copies.
+// copySnapshots stops a node, and gives it two snapshots of swarm 1 as release 0.4 wrote them: whole copies.
 func (n *testNode) copySnapshots(t *testing.T) {
 	t.Helper()
 	dir := filepath.Join(n.cfg.Dir, "swarms", "1", "raft", "snapshots")

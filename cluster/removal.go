@@ -232,25 +232,6 @@ func (v *removalView) checkSurvivors() error {
 	return nil
 }
 
-// checkRestarts refuses a removal after which a swarm would continue from the log of an older term. That happens if
-// one of its replicas runs an earlier release, because all of them then choose the longest log.
-func (n *Node) checkRestarts(ctx context.Context, v *removalView, swarms []ident.SwarmID) error {
-	for _, id := range swarms {
-		w, _ := v.d.Swarm(id)
-		status := groupStatus(id, w.Members(), v.answers)
-		chosen := status.bestCopy().Node
-		if err := n.askLastTerms(ctx, &status); err != nil {
-			return err
-		}
-		if best := status.bestCopy(); status.replica(chosen).LastTerm < best.LastTerm {
-			return fault.New(fault.Invalid, opRemove, "nodes of an earlier release would continue swarm %s from a "+
-				"copy that may lack mail: upgrade them, or first run swarmd swarm accept %s --yes on node %s",
-				id, id, best.Node.Short())
-		}
-	}
-	return nil
-}
-
 // signerChange replaces the signers by an odd number of nodes that answer, at most as many as there are now. It
 // prefers self, which must be one of them in a recovery, and then the present signers.
 func (v *removalView) signerChange(self ident.NodeID, recovery bool) SignerChange {

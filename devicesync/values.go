@@ -86,9 +86,6 @@ type Block struct {
 	Until unixms.Time // 0: still blocked
 }
 
-// blockedEver is the From of blocks from earlier versions, which stored none. It deletes no existing messages.
-const blockedEver = 1
-
 // Pack returns the value of a field; nil for the zero Block.
 func (b Block) Pack() []byte {
 	if b == (Block{}) {

@@ -68,11 +68,6 @@ func (s *State) unmaskedTokenSeed() [32]byte {
 	return derive(s.vault[0].key.b[:], labelTokenKey)
 }
 
-// EarlierTokenKey returns the TokenKey of a sibling with an earlier release, which differs if that joined after a renewal.
-func (s *State) EarlierTokenKey() private.SigningKey {
-	return private.KeyOf(s.unmaskedTokenSeed()).Signing()
-}
-
 // GuestKey returns the key by which a cluster admits the new device until it has the account's.
 func (i Invite) GuestKey() private.SigningKey {
 	return private.KeyOf(derive(i.seed[:], labelLinkGuest)).Signing()

@@ -144,8 +144,3 @@ func (d *Directory) FileDays() int {
 func (p Params) IdleYears() int {
 	return int(min(max(p.value(optionIdleYears, DefaultIdleYears), 1), 100))
 }
-
-// NeedsKeepProtocol reports whether p has a limit that nodes before KeepProtocol would ignore.
-func (p Params) NeedsKeepProtocol() bool {
-	return p.keepDays() != MinKeepDays || p.IdleYears() != DefaultIdleYears
-}

@@ -168,9 +168,6 @@ func (p Params) Full() Params {
 	return p
 }
 
-// formerPerCircuit is the default of Bounds.Subscriptions and Bounds.Mailboxes before SharingProtocol.
-const formerPerCircuit = 4
-
 // PerCircuit returns how many subscriptions and mailboxes every node allows a circuit.
 func (d *Directory) PerCircuit() (subscriptions, mailboxes int) {
 	p := d.Params

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
-// Nodes of a7eee73 copy their state into snapshots, and need the digest of each. Every node loses its replicas once
+// Nodes of release 0.4 copy their state into snapshots, and need the digest of each. Every node loses its replicas once
 // before its upgrade and once after, so that snapshots travel between both releases.
 func TestSnapshotsPassBetweenReleases(t *testing.T) {
 	testenv.Long(t)
@@ -62,7 +62,7 @@ func TestSnapshotsPassBetweenReleases(t *testing.T) {
 		l.ok(current, "swarmd", "check", "disk", "--config", l.config(n))
 	}
 	if installed[old] < 3 || installed[current] < 4 {
-		t.Errorf("got %d snapshots installed by a7eee73 and %d by this release, want at least 3 and 4",
+		t.Errorf("got %d snapshots installed by release 0.4 and %d by this release, want at least 3 and 4",
 			installed[old], installed[current])
 	}
 	l.ok(current, "sessionctl", "-p", "recipient", "--timeout", "10m", "attachment", "save-all", "sender", "--out", saved)

@@ -1,10 +1,7 @@
 package content
 
 import (
-	"cmp"
 	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/internal/ident"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
@@ -45,23 +42,4 @@ func Mentioned(t *bodyv1.Text) (out []ident.AccountID) {
 // Mentions reports whether a text mentions an account.
 func Mentions(t *bodyv1.Text, id ident.AccountID) bool {
 	return slices.Contains(Mentioned(t), id)
-}
-
-// maxExcerpt limits the bytes of a quoted message that a reply of an earlier release includes.
-const maxExcerpt = 800
-
-// WithoutExcerpt returns an encoded body without the text that it quotes, which would outlive the deletion of the
-// quoted message. Any other body is returned as it is.
-func WithoutExcerpt(raw []byte) []byte {
-	body := new(bodyv1.Body)
-	if proto.Unmarshal(raw, body) != nil {
-		return raw
-	}
-	quote := cmp.Or(body.GetText(), body.GetEdit().GetText()).GetQuote()
-	if quote.GetExcerpt() == "" {
-		return raw
-	}
-	quote.Excerpt = ""
-	stripped, _ := proto.Marshal(body) // it was decoded, so it encodes
-	return stripped
 }

@@ -8,9 +8,6 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 )
 
-// formerQuota is the size of a mailbox in a cluster whose directory names none.
-const formerQuota = 32 << 20
-
 // OnFilling registers f to be called when Filling becomes true. Call it before Run.
 func (c *Inbox) OnFilling(f func()) { c.filling = f }
 

@@ -104,12 +104,6 @@ func (o *Order) Encode() []byte {
 	return b.BytesOrPanic()
 }
 
-// NeedsKeepProtocol reports whether c sets a limit that nodes before directory.KeepProtocol would ignore.
-func (c *Operate) NeedsKeepProtocol() bool {
-	o, ok := decodeOrder(c.Order)
-	return ok && o.Verb == Limit && o.Params.NeedsKeepProtocol()
-}
-
 func decodeOrder(p []byte) (*Order, bool) {
 	s := cryptobyte.String(p)
 	o := new(Order)

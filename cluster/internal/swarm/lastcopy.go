@@ -3,12 +3,8 @@ package swarm
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"hash"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
@@ -71,14 +67,4 @@ type countingHash struct {
 func (h *countingHash) Write(b []byte) (int, error) {
 	h.size += uint64(len(b))
 	return h.Hash.Write(b)
-}
-
-// removeLastCopies deletes the temporary stores that a crash during a backup of release 0.5 has left in a replica's
-// directory.
-func removeLastCopies(dir string) (err error) {
-	names, _ := fs.Glob(os.DirFS(dir), "last-copy*") // fails only for a malformed pattern
-	for _, name := range names {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
-	}
-	return err
 }

@@ -15,29 +15,6 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// CheckFormat refuses a store in dir that a newer release wrote. It changes nothing, and leaves damage for
-// Open to find. Errors: Invalid (fault.ErrNewer).
-func CheckFormat(dir string) error { return checkFormat(filepath.Join(dir, fileName)) }
-
-func checkFormat(path string) error {
-	if err := viewFile(path, checkSchema); errors.Is(err, fault.ErrNewer) {
-		return err
-	}
-	return nil
-}
-
-// viewFile calls fn in a read transaction on a file that no process has open for writing.
-func viewFile(path string, fn func(*bbolt.Tx) error) error {
-	if size := fileSize(path); size < uint64(2*os.Getpagesize()) {
-		return fault.New(fault.Corrupt, "open mailbox store", "%s has %d bytes", path, size)
-	}
-	d, err := openBolt(path, os.O_RDONLY, nil)
-	if err != nil {
-		return err
-	}
-	return errors.Join(guard("read mailbox store", func() error { return d.view(fn) }), d.Close())
-}
-
 // Upgrade copies the store of schema 1 in the directory from into a new store in the directory to. It does
 // not change from. Errors: Corrupt (from is damaged or missing; the new store is empty), Internal.
 func Upgrade(from, to string) error {
@@ -116,4 +93,19 @@ func (i *streamReader) eachUpgraded(row rowFunc) error {
 			return err
 		}
 	}
+}
+
+// trimFile cuts off the unused end of a verified file that release 0.5 or earlier grew to 4 GiB on Windows.
+func trimFile(path string) error {
+	size := int64(fileSize(path))
+	if size != 4<<30 {
+		return nil
+	}
+	if err := viewFile(path, func(tx *bbolt.Tx) error {
+		size = min(size, tx.Size()+growBy)
+		return nil
+	}); err != nil {
+		return err
+	}
+	return classified("open mailbox store", os.Truncate(path, size))
 }

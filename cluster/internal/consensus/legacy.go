@@ -4,10 +4,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -33,27 +33,6 @@ func IsLegacy(dir string) bool {
 		_, err := f.ReadAt(b[:], int64(page+magicAt))
 		return err == nil && binary.NativeEndian.Uint32(b[:]) == magic
 	})
-}
-
-// CheckFormat refuses a replica in dir whose log or snapshots a newer release wrote. It changes nothing, and
-// leaves damage for Open to find. Errors: Invalid (fault.ErrNewer).
-func CheckFormat(dir string) error {
-	if b, err := os.ReadFile(filepath.Join(dir, "log", walMetaFile)); err == nil {
-		if _, err := decodeWALMeta(b); errors.Is(err, fault.ErrNewer) {
-			return err
-		}
-	}
-	s := &snapshotStore{dir: filepath.Join(dir, "snapshots")}
-	entries, _ := os.ReadDir(s.dir)
-	for _, e := range entries {
-		_, f, err := s.open(strings.TrimSuffix(e.Name(), snapshotSuffix))
-		if err == nil {
-			_ = f.Close()
-		} else if errors.Is(err, fault.ErrNewer) {
-			return err
-		}
-	}
-	return nil
 }
 
 // Upgrade copies the replica of the first layout in from into the new directory to, and does not change
@@ -206,4 +185,25 @@ func upgradeSnapshots(from, to string, emptyState func(index, term uint64) []byt
 		return errors.Join(err, file.Cancel())
 	}
 	return file.Close()
+}
+
+// dropCopies frees the space of the copies that earlier releases made of a Keeper's state, without which a full disk
+// could take no further snapshot. The newest becomes a snapshot without a state, which the leader replaces. The FSM
+// must have reached it.
+func (s *snapshotStore) dropCopies() error {
+	headers, err := s.headers()
+	if err != nil || s.keeper == nil || len(headers) == 0 || headers[0].kept != nil {
+		return err
+	}
+	prefix, err := s.prefixOf(headers[0])
+	if err != nil {
+		return err
+	}
+	if err := os.Remove(filepath.Join(s.dir, damagedSnapshot)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := s.reap(1); err != nil {
+		return err
+	}
+	return s.writeKept(headers[0].SnapshotMeta, &keptState{prefix: prefix})
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Devices of release a7eee73 and earlier keep no record. They share a devicesync.Standing, of which the last write wins.
+// Devices of release 0.4 and earlier keep no record. They share a devicesync.Standing, of which the last write wins.
 
 var standings = map[Phase]devicesync.GroupStatus{
 	TermOpen:      devicesync.GroupJoined,

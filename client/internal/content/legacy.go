@@ -1,0 +1,28 @@
+package content
+
+import (
+	"cmp"
+
+	"google.golang.org/protobuf/proto"
+
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// maxExcerpt limits the bytes of a quoted message that a reply of an earlier release includes.
+const maxExcerpt = 800
+
+// WithoutExcerpt returns an encoded body without the text that it quotes, which would outlive the deletion of the
+// quoted message. Any other body is returned as it is.
+func WithoutExcerpt(raw []byte) []byte {
+	body := new(bodyv1.Body)
+	if proto.Unmarshal(raw, body) != nil {
+		return raw
+	}
+	quote := cmp.Or(body.GetText(), body.GetEdit().GetText()).GetQuote()
+	if quote.GetExcerpt() == "" {
+		return raw
+	}
+	quote.Excerpt = ""
+	stripped, _ := proto.Marshal(body) // it was decoded, so it encodes
+	return stripped
+}
