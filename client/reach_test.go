@@ -60,15 +60,26 @@ func inDaysOr(n, end int, unbounded string) string {
 	return inDays(n)
 }
 
+const (
+	// dailyUse is the time that a device gets for a day's upkeep. It allows for several reads that a sibling's write
+	// overtakes, each of which waits five seconds for a second replica to agree before it is repeated.
+	dailyUse = 30 * time.Second
+	// dailyLead is the time by which each day's use precedes that of the day before. A generation is due after six days
+	// and a random delay that may be zero. The sixth day's use ends before that, so every generation lasts the full week.
+	dailyLead = dailyUse / 2
+)
+
 // useTomorrow stops devices, and runs them again just after midnight, when they hold the most day keys.
 func useTomorrow(t *testing.T, devices ...**device) {
 	for _, d := range devices {
 		(*d).stop()
 	}
-	time.Sleep(time.Until(time.Now().Truncate(day).Add(day + 10*time.Minute)))
+	midnight := time.Now().Truncate(day).Add(day)
+	lead := time.Duration(midnight.YearDay()) * dailyLead // fake time starts on January 1
+	time.Sleep(time.Until(midnight.Add(30*time.Minute - lead)))
 	for _, d := range devices {
 		*d = (*d).reopen(t)
-		time.Sleep(5 * time.Second)
+		time.Sleep(dailyUse)
 	}
 }
 

@@ -103,12 +103,12 @@ func TestReachOfACopyIntoDocumentsAndBackup(t *testing.T) {
 		for n := range 52 {
 			alice.stop()
 			laptop.stop()
-			time.Sleep(day - time.Minute)
+			time.Sleep(day - 2*dailyUse - dailyLead)
 			alice, laptop = alice.reopen(t), laptop.reopen(t)
-			time.Sleep(30 * time.Second)
+			time.Sleep(dailyUse)
 			must(t, alice.Rename(t.Context(), fmt.Sprint("Alice ", n)))
 			alice.send(t, alice.id(), fmt.Sprint("day ", n))
-			time.Sleep(30 * time.Second)
+			time.Sleep(dailyUse)
 			tape.record(m, alice)
 			if n >= 20 && n < 27 {
 				laptop.Keys(func(s *account.State) { copies[time.Now()] = s.Marshal() })
