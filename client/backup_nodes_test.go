@@ -37,7 +37,7 @@ func TestBackupSurvivesARestoreOfTheCluster(t *testing.T) {
 }
 
 func TestBackupMovesWithItsSlots(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 6, Swarms: 2}, func(t *testing.T, w *swarmtest.World) {
 		alice, words := create(t, w, "Alice")
 		alice.note(t, "kept")

@@ -24,7 +24,7 @@ func createIn(t *testing.T, w *swarmtest.World, name string) *device {
 // TestMailUnderTheKeysOfLaterDays lets days pass in which nobody runs, and then a midnight at which everybody
 // does: who writes finds a key of the day, and the reader has it and no longer those of the first day.
 func TestMailUnderTheKeysOfLaterDays(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	const idle = 10 * time.Minute // an hour of heartbeats would take ten seconds of real time
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 3, Swarms: 1}, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := createIn(t, w, "alice"), createIn(t, w, "bob")

@@ -17,7 +17,7 @@ import (
 
 // TestNodesThatCrashLoseNoMessage crashes one node after the other under a stream of messages.
 func TestNodesThatCrashLoseNoMessage(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
 		alice, _ := create(t, cluster, "Alice")
 		bob, _ := create(t, cluster, "Bob")
@@ -54,6 +54,7 @@ func TestNodesThatCrashLoseNoMessage(t *testing.T) {
 }
 
 func TestWaitingMailArrivesOnceInOrder(t *testing.T) {
+	testenv.Extended(t)
 	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
 		alice, _ := create(t, cluster, "Alice")
 		bob, _ := create(t, cluster, "Bob")
@@ -225,6 +226,7 @@ func TestUnknownSenderIsKeptAndVerifiedOnceApproved(t *testing.T) {
 
 // TestRecordsArePublishedAhead moves a device's clock: it publishes the days that are missing then.
 func TestRecordsArePublishedAhead(t *testing.T) {
+	testenv.Extended(t)
 	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
 		net := &tapped{skew: 3 * 24 * time.Hour}
 		published := make(chan int, 16)

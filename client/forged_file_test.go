@@ -10,7 +10,7 @@ import (
 )
 
 func TestOtherBytesUnderTheKeyOfAFileDoNotSpoilIt(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	genuine := lost{"genuine", 150_000}
 	for name, c := range map[string]struct {

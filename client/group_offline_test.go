@@ -38,7 +38,7 @@ func (n lateMail) Subscribe(ctx context.Context, m ident.MailboxID, build func()
 
 // Each history changes Bob's membership while his second device is off. The first is off when it returns.
 func TestDeviceThatWasOffEndsWithItsSiblingsStatus(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	for name, c := range map[string]struct {
 		member bool // before the device goes off
 		steps  []string

@@ -64,7 +64,7 @@ func TestRevokedDeviceCannotSendAdminsItsLeafKey(t *testing.T) {
 }
 
 func TestRevokedDeviceOfAnAdminLosesItsGroupsAtOnce(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for name, shut := range map[string]func(t *testing.T, by, lost *device, words string) error{
 		"revoked": func(t *testing.T, by, lost *device, _ string) error {

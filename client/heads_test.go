@@ -112,7 +112,7 @@ func mailboxOf(t *testing.T, in home, id ident.AccountID) ident.MailboxID {
 // TestOneLyingNodeCannotBlockDeviceChanges has one of two devices change the device list while the
 // storage node that it talks to lies, and again when it is honest.
 func TestOneLyingNodeCannotBlockDeviceChanges(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	deceive(t, func(t *testing.T, m mailboxes, liar *oneLiar, cfg client.Config) {
 		alice, words := createWith(t, cfg, "Alice")
 		alice2 := link(t, m, alice, words, "alice-2")
@@ -153,7 +153,7 @@ func TestOneLyingNodeCannotBlockDeviceChanges(t *testing.T) {
 // TestOneNodeThatLiesCutsNoContactOff has somebody go on to another generation while the storage node that a
 // contact asks about it lies, and again when it is honest.
 func TestOneNodeThatLiesCutsNoContactOff(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	deceive(t, func(t *testing.T, m mailboxes, liar *oneLiar, cfg client.Config) {
 		alice, _ := createWith(t, cfg, "Alice")
 		bob, _ := create(t, m, "Bob")

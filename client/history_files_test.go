@@ -63,7 +63,7 @@ func (d *device) reads(t *testing.T, f lost) error {
 // TestLinkedDeviceGetsFilesThatTheNodesDropped: the small ones first, up to the limit; of the rest it says
 // how to get them.
 func TestLinkedDeviceGetsFilesThatTheNodesDropped(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		bob, _ := create(t, m, "Bob")
@@ -92,7 +92,7 @@ func TestLinkedDeviceGetsFilesThatTheNodesDropped(t *testing.T) {
 // TestFilesOfAHistoryResumeAfterKills kills who hands files over, and then who gets them, each in the middle of
 // one.
 func TestFilesOfAHistoryResumeAfterKills(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		var nets [2]*tapped
 		configOf := func(i int, label string) client.Config {

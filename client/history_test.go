@@ -233,7 +233,7 @@ func TestHistoryIsDeclinedAndSentLater(t *testing.T) {
 }
 
 func TestHistoryLargerThanItsMailbox(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{QuotaBytes: 1 << 20},
 		func(t *testing.T, cluster *swarmtest.World) {
 			net := &tapped{}

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // counted is a network that notes when something is asked of it, and what.
@@ -120,6 +121,7 @@ func (d *device) verified(t *testing.T, id ident.MessageID) {
 // TestIdleDevicesAskNothing leaves two devices of an account online for a day in which nobody does anything.
 // Below the interface that is watched here there are only the heartbeats of one circuit.
 func TestIdleDevicesAskNothing(t *testing.T) {
+	testenv.Extended(t)
 	cluster := shared(t)
 	alice, words := create(t, cluster, "Alice")
 	alice2 := link(t, cluster, alice, words, "alice-2")

@@ -12,7 +12,7 @@ import (
 )
 
 func TestPhraseReinstatesAnAccountThatCannotReplay(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 3, Swarms: 1}, func(t *testing.T, w *swarmtest.World) {
 		bob, _ := create(t, w, "Bob")
 		restore := w.Backup(t)
@@ -47,7 +47,7 @@ func passOff(t *testing.T, w *swarmtest.World, d time.Duration, devices ...**dev
 }
 
 func TestAbsentDeviceFollowsTheRestoreOfAnOldBackup(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1, KeepDays: 90}, func(t *testing.T, w *swarmtest.World) {
 		phone, words := create(t, w, "phone")
 		laptop := link(t, w, phone, words, "laptop")

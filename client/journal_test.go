@@ -107,6 +107,7 @@ func (d *device) usePhrase(t *testing.T, words string) {
 }
 
 func TestOldAccountComesBackInAnyOrderOfItsDevices(t *testing.T) {
+	testenv.Extended(t)
 	for _, first := range []string{"phone", "absent", "new", "revoked", "all"} {
 		t.Run(first, func(t *testing.T) {
 			testenv.LongExcept(t, "absent")
@@ -204,6 +205,7 @@ func TestJournalKeepsTheGroupsThatAListedDeviceLacks(t *testing.T) {
 }
 
 func TestJournalBeginsAtTheNewestRecovery(t *testing.T) {
+	testenv.Extended(t)
 	for _, how := range []string{"expel", "recover"} {
 		t.Run(how, func(t *testing.T) {
 			testenv.LongExcept(t, "expel")
@@ -238,6 +240,7 @@ func TestJournalBeginsAtTheNewestRecovery(t *testing.T) {
 }
 
 func TestReplayWaitsAtAGapForAnotherDevice(t *testing.T) {
+	testenv.Extended(t)
 	journalStory(t, func(t *testing.T, m mailboxes) {
 		phone, words := create(t, m, "phone")
 		laptop := link(t, m, phone, words, "laptop")
@@ -255,6 +258,7 @@ func TestReplayWaitsAtAGapForAnotherDevice(t *testing.T) {
 }
 
 func TestPrunedAccountNeedsItsPhraseOnce(t *testing.T) {
+	testenv.Extended(t)
 	for _, sibling := range []string{"returns later", "waits", "uses the phrase too"} {
 		t.Run(sibling, func(t *testing.T) {
 			testenv.LongExcept(t, "returns_later")

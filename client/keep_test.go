@@ -32,7 +32,7 @@ func wantFileFor(t *testing.T, life time.Duration, f lost, first, second *device
 }
 
 func TestFileOutlastsItsMessagesWait(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	const life = 90 * wholeDay
 	f := lost{"photo", 10}
 	// Each story makes Alice's message wait, and returns the devices that run afterwards.

@@ -117,6 +117,7 @@ func behindFollowers(t *testing.T, story func(t *testing.T, n *lagging, alice, b
 }
 
 func TestOutdatedCertificatesDeleteNoMessage(t *testing.T) {
+	testenv.Extended(t)
 	behindFollowers(t, func(t *testing.T, n *lagging, alice, bob *device, _ string) {
 		n.begin(mailboxOf(t, n.mailboxes, bob.id()), envelope.Certs)
 		for i := range account.MaxLinks + 1 { // the message carries no certificates

@@ -45,7 +45,7 @@ func TestTimerRunsFromWhenItIsStored(t *testing.T) {
 
 // The sending device stays offline, so only the receipt tells its sibling that the message was stored.
 func TestReceiptStartsTheTimerOnASibling(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		var gate atomic.Bool
 		phone, tablet, bob := couple(t, m, &gate)
@@ -87,7 +87,7 @@ func TestReceiptStartsTheTimerOnASibling(t *testing.T) {
 // TestMessageReadAndRemovedElsewhereIsNotAnnounced: a device was away while another one read messages that disappear a
 // while after that.
 func TestMessageReadAndRemovedElsewhereIsNotAnnounced(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		var gate atomic.Bool
 		phone, tablet, bob := couple(t, m, &gate)

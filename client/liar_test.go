@@ -106,7 +106,7 @@ func (l *liar) begin(now time.Time, group func([]byte) []byte) {
 // read of it. Another device removes it; then messages, contacts, numbers and dates are the user's again, on
 // every device that is left and on a new one.
 func TestDeviceThatLiesIsRemovedAndForgotten(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for name, lie := range map[string]func(l *liar, about ident.AccountID){
 		"deltas": func(l *liar, about ident.AccountID) {

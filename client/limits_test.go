@@ -102,7 +102,7 @@ func TestAlbumsArriveWithAllPreviews(t *testing.T) {
 
 // The sender's and the recipient's chains, and the profile, also have their largest sizes.
 func TestMessageAtAllLimitsReachesEveryDevice(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		preview := detailedPreview(t, testenv.Rand(t))
 		alice, words := create(t, m, "Alice")

@@ -71,7 +71,7 @@ func (p *probed) repeat(t *testing.T, probe func(*probed) error) int {
 }
 
 func TestInvisibleMailGetsFewAnswers(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	for name, probe := range probes {
 		t.Run(name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T, m mailboxes) {

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestSecondProcessFindsTheStoreBusy(t *testing.T) {
@@ -74,6 +75,7 @@ func TestUnreachableClusterLeavesNothingBehind(t *testing.T) {
 }
 
 func TestUnreachableClusterEndsTheWaitAndKeepsTheMessage(t *testing.T) {
+	testenv.Extended(t)
 	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
 		bob, _ := create(t, cluster, "Bob")
 		alice, _ := create(t, cluster, "Alice")
@@ -150,6 +152,7 @@ func TestWrongPhrasesAreExplained(t *testing.T) {
 }
 
 func TestRestoreResumesWithTheSameCode(t *testing.T) {
+	testenv.Extended(t)
 	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
 		alice, words := create(t, cluster, "Alice")
 		cfg := config(t, cluster, "alice-2")

@@ -81,7 +81,7 @@ func pass(t *testing.T, d time.Duration, devices ...**device) {
 }
 
 func TestOldGroupMailGivesWayAndWhoMissedItIsTold(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		must(t, m.SetLimit("mailbox-bytes", smallMailbox))
 		all, id := band(t, m, "Alice", "Bob", "Carol")
@@ -149,7 +149,7 @@ func TestAdminClearsAFloodedGroup(t *testing.T) {
 }
 
 func TestRevocationChangesTheKeysOfAFullGroup(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		must(t, m.SetLimit("mailbox-bytes", smallMailbox))
 		alice, _ := create(t, m, "Alice")
@@ -196,7 +196,7 @@ func TestOnlyDeviceMakesRoomByBytes(t *testing.T) {
 }
 
 func TestDeviceInADrawerBlocksNothingAndCatchesUp(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	for _, together := range []bool{true, false} {
 		t.Run(fmt.Sprint("together=", together), func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T, m mailboxes) {

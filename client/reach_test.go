@@ -155,7 +155,7 @@ func TestReachOfACopiedDeviceInUse(t *testing.T) {
 }
 
 func TestReachOfACopyWithAnIdleDevice(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		must(t, m.SetLimit("keep-days", 90))
 		phone, laptop := twoDevices(t, m, "Alice")
@@ -204,7 +204,7 @@ func (c groupCopy) opens(day groupCopy) bool {
 }
 
 func TestReachOfACopiedGroupMember(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, _ := create(t, m, "Alice")
 		bob, _ := create(t, m, "Bob")

@@ -32,7 +32,7 @@ func lostInGroup(t *testing.T, m mailboxes) (alice, phone *device, id ident.Grou
 }
 
 func TestRecoveredMemberGetsWhatTheGroupWroteMeanwhile(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	for name, c := range map[string]struct {
 		wait time.Duration
 		days int // -1: nobody approves
@@ -69,7 +69,7 @@ func TestRecoveredMemberGetsWhatTheGroupWroteMeanwhile(t *testing.T) {
 }
 
 func TestAdminRemovesADeletedAccountThatHadLostItsKeys(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	onCurrent(t, func(t *testing.T, m mailboxes) {
 		alice, phone, id, words := lostInGroup(t, m)
 		if got, err := phone.DeleteAccount(patient(t), words); err != nil || len(got.Remaining) != 1 {
@@ -83,7 +83,7 @@ func TestAdminRemovesADeletedAccountThatHadLostItsKeys(t *testing.T) {
 
 // A command exits as soon as its client is idle.
 func TestShortCommandsShutOutALostDevice(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	for _, how := range []string{"recovery", "removal with the phrase"} {
 		t.Run(how, func(t *testing.T) {
 			onCurrent(t, func(t *testing.T, m mailboxes) {

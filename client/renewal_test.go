@@ -86,7 +86,7 @@ func (tape vaultTape) extendUnder(s *account.State, g ident.Generation, copied t
 
 // The figures are those of the table in SECURITY.md.
 func TestReachOfACopyIntoDocumentsAndBackup(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	onCurrent(t, func(t *testing.T, m mailboxes) {
 		const day = 24 * time.Hour
 		alice, words := create(t, m, "Alice")
@@ -209,6 +209,7 @@ func TestAbsentDevicesOpenEverythingAfterRenewals(t *testing.T) {
 }
 
 func TestClusterIsRestoredToDroppedKeys(t *testing.T) {
+	testenv.Extended(t)
 	for _, on := range []bool{true, false} {
 		t.Run(fmt.Sprint("backup on: ", on), func(t *testing.T) {
 			onNodes(t, func(t *testing.T, w *swarmtest.World) {

@@ -35,7 +35,7 @@ func (n heldChecks) Do(ctx context.Context, purpose string, m ident.MailboxID, r
 }
 
 func TestRestoreIsNoticedOnAnUnsteadyConnection(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	for name, c := range map[string]struct {
 		fail     bool
 		restarts int // before the backup

@@ -51,7 +51,7 @@ func TestOwnerIsWarnedOnceOfAFillingMailbox(t *testing.T) {
 // TestFetchedMailLeavesTheMailbox lets days pass after mail came to an account of two devices, one of which
 // is away: it goes once both have it.
 func TestFetchedMailLeavesTheMailbox(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		bob, _ := create(t, m, "Bob")

@@ -69,7 +69,7 @@ func (q queuedOnPhone) checkTimer(t *testing.T, start time.Time) {
 
 // The siblings cannot know whether the message arrived, so they must not keep it forever.
 func TestMessageQueuedOnARemovedDeviceDisappears(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		q := queueOnPhone(t, m)
 		time.Sleep(time.Hour)
@@ -78,7 +78,7 @@ func TestMessageQueuedOnARemovedDeviceDisappears(t *testing.T) {
 }
 
 func TestResendRestartsTheTimerOnASibling(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	for name, receiptFirst := range map[string]bool{"record first": false, "receipt first": true} {
 		t.Run(name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T, m mailboxes) {
@@ -99,7 +99,7 @@ func TestResendRestartsTheTimerOnASibling(t *testing.T) {
 }
 
 func TestRepairStartsTheTimerFromWhenTheMessageWasStored(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		q := queueOnPhone(t, m)
 		stored := time.Now()

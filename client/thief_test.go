@@ -114,6 +114,7 @@ func (d *device) wantFrom(t testing.TB, id ident.AccountID, verified, unverified
 
 // Bob hears nothing from Alice between the removal and the thief's mail.
 func TestRemovedDeviceIsNoSender(t *testing.T) {
+	testenv.Extended(t)
 	for _, how := range removals {
 		for _, rotations := range []int{0, 2} {
 			t.Run(fmt.Sprint(how, "/", rotations), func(t *testing.T) {
@@ -143,6 +144,7 @@ func TestRemovedDeviceIsNoSender(t *testing.T) {
 }
 
 func TestLogOutranksCertificatesInMail(t *testing.T) {
+	testenv.Extended(t)
 	for _, how := range removals {
 		for _, rotations := range []int{1, 12} {
 			t.Run(fmt.Sprint(how, "/", rotations), func(t *testing.T) {
@@ -165,6 +167,7 @@ func TestLogOutranksCertificatesInMail(t *testing.T) {
 }
 
 func TestStrangerIsLookedUpWhenTheRequestIsOpened(t *testing.T) {
+	testenv.Extended(t)
 	for _, how := range []string{"revoke", "lost"} {
 		for _, answer := range []string{"open", "accept", "reply"} {
 			t.Run(how+"/"+answer, func(t *testing.T) {
@@ -284,6 +287,7 @@ func TestPostdatedRotationGainsNoDay(t *testing.T) {
 
 // The thief asks an admin who is no contact to replace Alice's keys with its own.
 func TestRemovedDeviceCannotRejoinAGroup(t *testing.T) {
+	testenv.Extended(t)
 	for _, how := range []string{"revoke", "lost"} {
 		for _, rotations := range []int{0, 2} {
 			t.Run(fmt.Sprint(how, "/", rotations), func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 // TestRepairOfATruncatedStore wants as much from a store that was cut short as from one whose end is zeros.
 func TestRepairOfATruncatedStore(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, _ := create(t, m, "Alice")
 		for i := range 40 {

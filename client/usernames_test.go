@@ -6,9 +6,11 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestRemovedDeviceCannotMoveAName(t *testing.T) {
+	testenv.Extended(t)
 	onNodes(t, func(t *testing.T, w *swarmtest.World) {
 		must := func(err error) {
 			t.Helper()

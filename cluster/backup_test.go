@@ -43,7 +43,7 @@ func backedUpChunks(t *testing.T, n *testNode, photos int) (chunks int, behind b
 }
 
 func TestBackupNeedsNoSpaceOnTheNodes(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for _, test := range []struct{ nodes, full int }{{1, 1}, {2, 1}, {2, 2}, {3, 1}, {3, 2}, {3, 3}} {
 		t.Run(fmt.Sprintf("%d of %d", test.full, test.nodes), func(t *testing.T) {

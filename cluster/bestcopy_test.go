@@ -85,7 +85,7 @@ func loseMajorityAfterADeposal(t *testing.T, earlierRelease bool) (c *testCluste
 }
 
 func TestLaterTermBeatsALongerLog(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for name, earlierRelease := range map[string]bool{"this release": false, "an earlier release": true} {
 		t.Run(name, func(t *testing.T) {

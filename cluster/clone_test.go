@@ -50,7 +50,7 @@ func (c *testCluster) wantListed(t *testing.T, n *testNode) {
 }
 
 func TestCloneOfARunningNodeIsRefused(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for name, prepare := range map[string]func(t *testing.T, clone *testNode){
 		"with data": func(*testing.T, *testNode) {},

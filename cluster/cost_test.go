@@ -106,7 +106,7 @@ func (c cost) check(t *testing.T, fixedDisk, restart int64) {
 }
 
 func TestCostOfANodeFollowsWhatIsWritten(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	testenv.Bubble(t, func(t *testing.T) {
 		// The restart reads 20 MiB of segments, and the preallocated logs.
 		measureCost(t, 72, 2*time.Hour, nil).check(t, 25*mb, 36*mb)

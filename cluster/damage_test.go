@@ -79,7 +79,7 @@ func (c *damagedCluster) heal(t *testing.T) {
 }
 
 func TestReplicasThatAreGoneAreRebuilt(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for name, gone := range map[string][]string{
 		"all swarms":    {"swarms"},
@@ -141,7 +141,7 @@ func TestDamagedStoresAreRebuilt(t *testing.T) {
 }
 
 func TestReplicaStaysStoppedUntilOthersCanRebuildIt(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
 		c := newDamagedCluster(t)
@@ -163,7 +163,7 @@ func TestReplicaStaysStoppedUntilOthersCanRebuildIt(t *testing.T) {
 
 // One flipped bit anywhere in a stopped follower's log loses nothing, also when that follower leads next.
 func TestFlippedBitsInALogLoseNothing(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -271,7 +271,7 @@ func TestReplicaWithAnotherStateIsRebuilt(t *testing.T) {
 // With most replicas of a swarm lost nothing is made from nothing: the cluster says so, and goes on from the
 // copy that the operator accepts.
 func TestOperatorAcceptsTheLastCopy(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for name, harm := range map[string]func(dir string) error{
 		"whole": func(string) error { return nil },

@@ -291,7 +291,7 @@ func TestFilesLeaveRoomForMessages(t *testing.T) {
 
 // A signer without space appends nothing, but it is still a guard and must know who is a user.
 func TestSignerWithAFullDiskLearnsOfNewUsers(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
 		c, volumes := startOnVolumes(t)

@@ -44,7 +44,7 @@ func (f *falseExporter) Export(ctx context.Context, q *pb.ExportRequest) (*pb.Ex
 
 // Whatever one replica says in any field of an export, the slots move with all their mail.
 func TestFalseExportsOfOneReplicaOnlyDelay(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	changes := func(after uint64) []byte { return binary.BigEndian.AppendUint64([]byte{1}, after) }
 	var counter atomic.Uint64

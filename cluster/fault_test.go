@@ -205,7 +205,7 @@ func TestLeavingNodeHandsOverAndComesBack(t *testing.T) {
 // A node whose whole data directory is gone comes back without a hand, and never votes under a name that may
 // have voted, whether a file beside its key still says that it ran or only the other nodes know.
 func TestNodeThatLostItsDataComesBackUnderOtherNames(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for name, ran := range map[string]bool{"its key tells": true, "only others know": false} {
 		t.Run(name, func(t *testing.T) {

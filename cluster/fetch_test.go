@@ -72,7 +72,7 @@ func startWithLaggard(t *testing.T, had, missed int, tap func(proto.Message)) (c
 }
 
 func TestFollowerFetchesOnlyWhatItMissedAcrossRestarts(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for _, restarted := range []string{"follower", "leader"} {
 		t.Run(restarted, func(t *testing.T) {

@@ -40,7 +40,7 @@ func (n *testNode) damageFound(t *testing.T) (damage string) {
 }
 
 func TestTwoDamagedReplicasRepairEachOtherWhileTheyServe(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	const life = 2 * time.Minute
 	for name, find := range map[string]func(t *testing.T, n *testNode){
@@ -84,7 +84,7 @@ func TestTwoDamagedReplicasRepairEachOtherWhileTheyServe(t *testing.T) {
 
 // A killed node has its newest permanent records in the log and nowhere else, unless it has flushed them.
 func TestLastCopyKeepsPermanentRecordsWhenItsLogIsDamaged(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for _, in := range []string{"certificate", "last message"} {
 		t.Run(in, func(t *testing.T) {
@@ -153,7 +153,7 @@ func (n *testNode) flipInLog(t *testing.T, part []byte) {
 }
 
 func TestTwoReplicasSurviveTwoFaults(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	remove := func(t *testing.T, path string) {
 		if err := os.RemoveAll(path); err != nil {

@@ -13,7 +13,7 @@ import (
 
 // Two of five nodes are gone for good, with two of a swarm's three replicas.
 func TestSwarmReturnsToThreeCopiesInAnyOrderOfCommands(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for _, order := range []string{"signers accept remove", "accept signers remove",
 		"signers remove accept"} {

@@ -79,7 +79,7 @@ func (n *testNode) wantEnd(want error) {
 }
 
 func TestFounderOlderThanTheClustersGrowthIsRebuilt(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for name, nodesInImage := range map[string]int{"knows no other node": 1, "knows another node": 2} {
 		t.Run(name, func(t *testing.T) {

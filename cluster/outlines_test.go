@@ -21,7 +21,7 @@ import (
 const largeState = 6
 
 func TestFollowerWritesOnlyTheFilesThatItMissed(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	testenv.Bubble(t, func(t *testing.T) {
 		c := startForPhotos(t, 3, nil)
 		replicas := c.replicasOf(newMailbox("any"))
@@ -55,7 +55,7 @@ func TestFollowerWritesOnlyTheFilesThatItMissed(t *testing.T) {
 
 // An installation makes its files durable in this order. The power fails after each kind.
 func TestPowerCutWhileASnapshotIsInstalled(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	steps := []string{"mail/segments/*", "mail/outlines/*", "raft/snapshots/*", "mail/mailboxes.db"}
 	for last := range steps {
@@ -165,7 +165,7 @@ func TestReplicaWithADamagedLogIsRebuiltInPlace(t *testing.T) {
 }
 
 func TestSingleNodeSurvivesDamageToAnyFileOfItsStore(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	remove := func(t *testing.T, path string) {
 		if err := os.Remove(path); err != nil {
@@ -237,7 +237,7 @@ func TestSingleNodeSurvivesDamageToAnyFileOfItsStore(t *testing.T) {
 }
 
 func TestBackupOfManyFilesOutlastsThem(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for _, where := range []string{"leader", "follower", "another node"} {
 		t.Run(where, func(t *testing.T) {

@@ -82,7 +82,7 @@ func (c *testCluster) wantShape(t *testing.T, m *mailbox, next, nodes, copies, s
 }
 
 func TestLostMachinesAreRemoved(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for _, test := range []struct {
 		nodes           int
@@ -160,7 +160,7 @@ func TestInterruptedRemovalIsRepeated(t *testing.T) {
 
 // Two replicas of five remain, and only one has the last message.
 func TestBestRemainingCopyRestartsTheSwarm(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for behind := range 2 {
 		t.Run(fmt.Sprint("node ", behind, " is behind"), func(t *testing.T) {
@@ -193,7 +193,7 @@ func TestBestRemainingCopyRestartsTheSwarm(t *testing.T) {
 }
 
 func TestClusterShrinksAndGrowsAgain(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	type step struct {
 		leave           []int

@@ -11,7 +11,7 @@ import (
 
 // The directory on the node's disk lists only machines that are gone. The operator gives it one gossip address.
 func TestNodeThatMissedEveryReplacementReturns(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
 		c, m := grownCluster(t, 3)

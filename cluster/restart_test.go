@@ -15,7 +15,7 @@ import (
 // After a restart of all nodes, the directory's new leader has not applied its log yet. A node that it rejected would
 // exit for good.
 func TestNewLeaderRejectsNoMemberBeforeItHasCaughtUp(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
 		c := startCluster(t, 3, 3)

@@ -145,7 +145,7 @@ func (r *rollback) wantMessages(t *testing.T, count int) {
 }
 
 func TestMailSurvivesARollbackThatNoPeerKnowsOf(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	compact := func(t *testing.T, r *rollback) { r.compact(t) }
 	overtake := func(t *testing.T, r *rollback) { r.advance(t); r.compact(t) }
@@ -207,7 +207,7 @@ func (r *rollback) advance(t *testing.T) {
 
 // The intact node is away for so long that its replica moves to another node.
 func TestMailSurvivesARollbackAndAMoveOfTheReplica(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
 		r := newRollback(t, 5, nil)
@@ -224,7 +224,7 @@ func TestMailSurvivesARollbackAndAMoveOfTheReplica(t *testing.T) {
 
 // A node that has no replica of the swarm knows of the rollback.
 func TestRolledBackReplicaElectsNoLeaderThatLags(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
 		r := newRollback(t, 5,
@@ -250,7 +250,7 @@ func TestRolledBackReplicaElectsNoLeaderThatLags(t *testing.T) {
 }
 
 func TestDirectoryGoesOnAfterARollback(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
 		r := newDirectoryRollback(t)
@@ -406,7 +406,7 @@ func TestFollowerAcceptsTheEntryThatAMajorityHolds(t *testing.T) {
 // A rollback can leave a leader and its only follower with different directories of one version. An entry that
 // rests on the leader's would stop the swarm, because the follower can neither accept it nor be elected.
 func TestLeaderProposesNothingThatItsOnlyFollowerWouldReject(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for name, abandoned := range map[string]func(d *directory.Directory, follower ident.NodeID){
 		"a limit": func(d *directory.Directory, _ ident.NodeID) { d.Params.QuotaBytes = 77 << 20 },
@@ -485,7 +485,7 @@ func startCompacting(t *testing.T) (*rollback, []*testNode) {
 
 // A replica that merely lags raises no alarm, whether it is sent a snapshot or has been replaced.
 func TestLaggingReplicaIsNotSalvaged(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
 		r, replicas := startCompacting(t)
@@ -512,7 +512,7 @@ func TestLaggingReplicaIsNotSalvaged(t *testing.T) {
 // A replica looks up its newest mail before it installs a snapshot. The leader must answer that although it
 // can commit nothing until the replica has caught up.
 func TestLaggingReplicaCatchesUpWhenTheLeaderNeedsIt(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
 		r, replicas := startCompacting(t)

@@ -193,7 +193,7 @@ func (c *testCluster) splitAndKill(t *testing.T, reached func(*directory.Directo
 // TestSlotsFreezeAndResume has a move that cannot go on: it is named, and ends at the operator's word. Then
 // the slots move there and back, and whoever follows a mailbox meanwhile misses nothing.
 func TestSlotsFreezeAndResume(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	inFakeTime(t, nil, func(t *testing.T, c *testCluster) {
 		m := newMailbox("alice")
@@ -294,7 +294,7 @@ func TestSlotsMoveAfterAFalseIndex(t *testing.T) {
 
 // TestLeadSpreadsOverTheNodes has one node lead two swarms, and the others none.
 func TestLeadSpreadsOverTheNodes(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	inFakeTime(t, nil, func(t *testing.T, c *testCluster) {
 		if err := c.order(Order{Verb: Split, Slots: Transfer{From: 1}}); err != nil {

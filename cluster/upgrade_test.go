@@ -47,7 +47,7 @@ func legacyNode(t *testing.T, root, node string) *upgrade {
 }
 
 func TestUpgradeSurvivesACrashAtEveryStep(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	root := fixture.Unpack(t, fixture.FirstRelease)
 	u := legacyNode(t, root, "node-1")
 	old := fixture.Hashes(t, u.cfg.Dir)
@@ -133,7 +133,7 @@ func states(t *testing.T, dir string) map[string]string {
 
 // Nodes 3 and 5 were stopped cleanly, so their stores hold what the first release made of its whole log.
 func TestLegacyCommandsReplayToTheStateOfTheFirstRelease(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	replay := func(remove ...string) map[string]string {
 		root := fixture.Unpack(t, fixture.FirstRelease)
 		all := make(map[string]string)

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -74,20 +75,46 @@ func stopShared() {
 	_ = os.RemoveAll(shared.dir)
 }
 
-// TestOnCluster runs the scripts that talk to a cluster.
-func TestOnCluster(t *testing.T) { runScripts(t, "", nil) }
+// clusterScripts returns the paths of the scripts that talk to a cluster: those of everyday commands, and the others.
+func clusterScripts(t *testing.T) (everyday, further []string) {
+	paths, err := filepath.Glob("testdata/cluster/*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range paths {
+		switch strings.TrimSuffix(filepath.Base(path), ".txtar") {
+		case "first", "devices", "documents", "files", "forwarding", "groups", "calls", "json":
+			everyday = append(everyday, path)
+		default:
+			further = append(further, path)
+		}
+	}
+	return everyday, further
+}
 
-// TestScriptsPassThroughADaemon runs them with a daemon that runs the commands.
+func TestOnCluster(t *testing.T) {
+	everyday, _ := clusterScripts(t)
+	runScripts(t, everyday, "", nil)
+}
+
+func TestOnClusterFurtherScripts(t *testing.T) {
+	testenv.Extended(t)
+	_, further := clusterScripts(t)
+	runScripts(t, further, "", nil)
+}
+
+// TestScriptsPassThroughADaemon runs all scripts with a daemon that runs the commands.
 func TestScriptsPassThroughADaemon(t *testing.T) {
-	runScripts(t, "yes", []string{"first", "files", "json"})
+	testenv.Extended(t)
+	runScripts(t, slices.Concat(clusterScripts(t)), "yes", []string{"first", "files", "json"})
 }
 
 // runScripts runs the scripts on the shared cluster. If inGate is not nil, all other scripts are long.
-func runScripts(t *testing.T, beside string, inGate []string) {
+func runScripts(t *testing.T, paths []string, beside string, inGate []string) {
 	testenv.NoRace(t)
 	file := testCluster(t)
 	testscript.Run(t, testscript.Params{
-		Dir:                 "testdata/cluster",
+		Files:               paths,
 		RequireExplicitExec: true,
 		Cmds:                commands,
 		Condition: func(name string) (bool, error) { // [alone]: no daemon runs the commands

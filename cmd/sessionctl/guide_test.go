@@ -65,6 +65,7 @@ var placeholders = map[string]*regexp.Regexp{
 // TestGuide runs the sh blocks of docs/guide.md in order. A comment "prints NAME" defines a placeholder, and
 // a command whose comment ends in "waits" keeps running during the next one.
 func TestGuide(t *testing.T) {
+	testenv.Extended(t)
 	testenv.NoRace(t)
 	cluster, dir := testCluster(t), t.TempDir()
 	write := func(name string, content []byte) {

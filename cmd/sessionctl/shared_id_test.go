@@ -14,6 +14,7 @@ import (
 )
 
 func TestReusedIDLeavesTheOriginalUsable(t *testing.T) {
+	testenv.Extended(t)
 	term, mallory, alice := botOn(t)
 	as := func(profile string, args ...string) map[string]any {
 		t.Helper()

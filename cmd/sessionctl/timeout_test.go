@@ -66,7 +66,7 @@ func leafCommands(c *cobra.Command) (names []string) {
 
 // TestNoCommandOutlastsItsTimeout runs the lines of testdata/timeouts.txt on a network that drops all packets.
 func TestNoCommandOutlastsItsTimeout(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	testenv.NoRace(t)
 	const timeout, grace = 3 * time.Second, time.Second // in fake time
 	list, err := os.ReadFile("testdata/timeouts.txt")

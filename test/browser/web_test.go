@@ -6,10 +6,12 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // TestPhoneGoesFromALinkToAFirstMessage is the web app's main story, on a private cluster of one node.
 func TestPhoneGoesFromALinkToAFirstMessage(t *testing.T) {
+	testenv.Extended(t)
 	needBrowser(t)
 	s := newSite(t, node.EmbeddedConfig{Nodes: 1, InviteOnly: true})
 	bob := s.user("Bob")

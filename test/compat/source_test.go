@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 const module = "github.com/starling-swarm/starling"
@@ -34,9 +35,7 @@ var loadTree = sync.OnceValues(func() ([]*packages.Package, error) {
 // tree returns the packages of the working tree.
 func tree(t *testing.T) []*packages.Package {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("type-checks the whole module")
-	}
+	testenv.Extended(t) // it type-checks the whole module
 	pkgs, err := loadTree()
 	if err != nil {
 		t.Fatal(err)

@@ -38,6 +38,7 @@ func TestGroupScenarios(t *testing.T) {
 // TestGroupScenariosWhileLeadersDie breaks what the group's mailbox rests on in the middle: its leader dies,
 // or is cut off.
 func TestGroupScenariosWhileLeadersDie(t *testing.T) {
+	testenv.Extended(t)
 	t.Parallel()
 	all := testenv.Sample(find(t, "group-two-admins", "group-talk", "group-kill-in-rekey", "group-public"), 4)
 	t.Run("dies", func(t *testing.T) { playInFakeTime(t, all, 2, scenario.KillLeader) })
@@ -47,6 +48,7 @@ func TestGroupScenariosWhileLeadersDie(t *testing.T) {
 // TestScenariosWhileLeadersDie kills the node that leads the account's swarm in the middle, and moves its
 // leadership.
 func TestScenariosWhileLeadersDie(t *testing.T) {
+	testenv.Extended(t)
 	all := find(t, "link-by-code", "link-by-phrase", "restore-and-return", "revoke", "petname", "read", "both-offline",
 		"kill-in-push", "file")
 	playInFakeTime(t, testenv.Sample(all, 3), 2, scenario.KillLeader)

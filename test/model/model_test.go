@@ -31,7 +31,7 @@ var gateClasses = []string{classMessages, classChanges, classSettings, classCont
 	classNames, classOffline, classNodes, classDays}
 
 func TestScripts(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	patterns := list("MODEL_SCRIPTS")
 	if patterns == nil {
 		patterns = []string{"testdata/*.txt"}
@@ -39,9 +39,9 @@ func TestScripts(t *testing.T) {
 	playFiles(t, patterns...)
 }
 
-// TestScriptVariants plays the scripts that vary a situation of TestScripts. The gate runs it as a step of its own.
+// TestScriptVariants plays the scripts that vary a situation of TestScripts.
 func TestScriptVariants(t *testing.T) {
-	testenv.Long(t)
+	testenv.Extended(t)
 	playFiles(t, "testdata/variants/*.txt")
 }
 
@@ -88,7 +88,7 @@ func playFile(t *testing.T, path string) {
 func asserts(c command) bool { return c.words[0] == "check" || c.words[0] == "expect" }
 
 func TestFixedHistories(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for _, h := range fixedHistories[:2] {
 		runHistory(t, h)

@@ -61,7 +61,7 @@ func reads() []hostile.Lie {
 // TestNodeThatLiesAboutAnAccountOnlyDelays has the storage node that a device follows lie about the account
 // while the device changes, and while somebody writes to the account.
 func TestNodeThatLiesAboutAnAccountOnlyDelays(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	testenv.NoRace(t)
 	manyLies(t)
 	liar := &hostile.Liar{}

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func nodeConfig(t *testing.T, w *swarmtest.World, i int) node.Config {
@@ -80,6 +81,7 @@ func TestSignersCarryOnAfterTheFounderDiesWithTheKey(t *testing.T) {
 }
 
 func TestSurvivorsContinueUnderALinkThatUsersAccept(t *testing.T) {
+	testenv.Extended(t)
 	for name, c := range map[string]struct {
 		nodes int
 		lost  []int

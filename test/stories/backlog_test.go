@@ -17,7 +17,7 @@ import (
 
 // Batches in flight overtake each other on parallel circuits, and a reset loses some of them.
 func TestBacklogKeepsItsOrderThroughJitterAndResets(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Run("direct", func(t *testing.T) {
 		sendBacklog(t, func(_ *testing.T, _, bob *device) (ident.Peer, func()) { return bob.id(), func() {} })
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // film returns an IVF file of about 400 kbit/s with a key frame each second, and the frames of one second.
@@ -113,6 +114,7 @@ func TestSpeechAndVideoArriveThroughTwoRelays(t *testing.T) {
 }
 
 func TestCallSurvivesBadNetworks(t *testing.T) {
+	testenv.Extended(t)
 	const link = 10 * time.Millisecond
 	withCallers(t, 3, link, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
 		out, in := alice.talksTo(t, bob)
@@ -158,6 +160,7 @@ func TestCallSurvivesBadNetworks(t *testing.T) {
 
 // The listener's jitter buffer shrinks between key frames that are seconds apart, so it cannot absorb a burst.
 func TestRareKeyFramesDoNotInterruptSpeechOnANarrowPath(t *testing.T) {
+	testenv.Extended(t)
 	const link = 10 * time.Millisecond
 	withCallers(t, 3, link, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
 		out, in := alice.talksTo(t, bob)
@@ -178,6 +181,7 @@ func TestRareKeyFramesDoNotInterruptSpeechOnANarrowPath(t *testing.T) {
 }
 
 func TestCallSurvivesItsRelayAndNoticesADeadPeer(t *testing.T) {
+	testenv.Extended(t)
 	withCallers(t, 5, 40*time.Millisecond, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
 		out, in := alice.talksTo(t, bob)
 		go chatter(out)

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 const shortLink = 5 * time.Millisecond
@@ -90,6 +91,7 @@ func TestUnansweredCallsAreMissed(t *testing.T) {
 }
 
 func TestDeviceWithoutHistoryIgnoresALateCallRecord(t *testing.T) {
+	testenv.Extended(t)
 	withCallers(t, 3, shortLink, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
 		laptop := alice.link(t, w, "laptop")
 		time.Sleep(5 * time.Second)
@@ -110,6 +112,7 @@ func TestDeviceWithoutHistoryIgnoresALateCallRecord(t *testing.T) {
 }
 
 func TestBusyDeviceStopsItsSiblings(t *testing.T) {
+	testenv.Extended(t)
 	withCallers(t, 3, shortLink, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
 		carol := create(t, w, "carol")
 		bob.knows(t, carol)
@@ -131,6 +134,7 @@ func TestBusyDeviceStopsItsSiblings(t *testing.T) {
 }
 
 func TestCallsInBothDirectionsBecomeOne(t *testing.T) {
+	testenv.Extended(t)
 	withCallers(t, 3, shortLink, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
 		phone := bob.link(t, w, "phone")
 		a, b := alice.calls(t, bob.id()), bob.calls(t, alice.id())
@@ -147,6 +151,7 @@ func TestCallsInBothDirectionsBecomeOne(t *testing.T) {
 }
 
 func TestStrangersAndBlockedAccountsNeverRingAndLearnNothing(t *testing.T) {
+	testenv.Extended(t)
 	withCallers(t, 3, shortLink, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
 		stranger, blocked := create(t, w, "stranger"), create(t, w, "blocked")
 		bob.knows(t, blocked)

@@ -53,7 +53,7 @@ var notOnTheTable = []string{"swarmd.yaml", "admin.key", "data/lock"}
 var harms = []string{"flipped", "zeroed", "truncated", "missing", "put back", "copied over"}
 
 func TestEveryDamageEndsWorkingOrWithARemedy(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for nodes := 1; nodes <= 3; nodes++ {
 		for _, kind := range slices.Sorted(maps.Keys(nodeFiles)) {

@@ -41,7 +41,7 @@ func TestLinkedDeviceSeesTheHistory(t *testing.T) {
 
 // TestJoinedDeviceSuspectsNoReplica: what a device compares from its first minute on is its account's mailbox.
 func TestJoinedDeviceSuspectsNoReplica(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	testenv.NoRace(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
@@ -108,7 +108,7 @@ func TestDevicesShowTheSameConversation(t *testing.T) {
 // TestRemovedContactIsGoneOnAllDevices: whatever another device, which was offline, did to them meanwhile;
 // but whom it wrote to is a contact again.
 func TestRemovedContactIsGoneOnAllDevices(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	testenv.NoRace(t)
 	t.Parallel()
 	for _, wrote := range []bool{false, true} {
@@ -164,7 +164,7 @@ func TestRemovedContactIsGoneOnAllDevices(t *testing.T) {
 // TestLastMessageOfARemovedContactIsARequestEverywhere: one device had it as an ordinary message before it
 // learned of the removal.
 func TestLastMessageOfARemovedContactIsARequestEverywhere(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		phone := alice.link(t, w, "alice-phone")

@@ -74,7 +74,7 @@ func TestFileReachesEveryDevice(t *testing.T) {
 
 // A player opens a voice message while the download that began on its arrival completes.
 func TestFileOpensWhileItsDownloadCompletes(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		for i := range 30 {
@@ -113,7 +113,7 @@ func (d *device) halfway(t *testing.T) (first int64) {
 // TestFileTransfersResume stops whoever sends a file, a node, and whoever fetches it, each in the middle;
 // what is written meanwhile does not wait.
 func TestFileTransfersResume(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		w.Net.Shape(memnet.Quality{Delay: 10 * time.Millisecond})
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
@@ -179,7 +179,7 @@ func TestFilesInGroupsAndNotes(t *testing.T) {
 // TestDeletedFileLeavesTheNodes: who has the message still has what opens the file, and there is nothing left
 // to open.
 func TestDeletedFileLeavesTheNodes(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		alice.sends(t, bob.id(), "secret.txt", noise(4, 5000))
@@ -198,7 +198,7 @@ func TestDeletedFileLeavesTheNodes(t *testing.T) {
 
 // TestFilesOfRemovedMessagesGo: the disk has room again after a message was removed here alone.
 func TestFilesOfRemovedMessagesGo(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		alice := create(t, w, "alice")
 		keep := alice.sends(t, alice.id(), "keep", noise(5, 100))
@@ -255,7 +255,7 @@ func TestNodeThatKeepsFilesOnlyDelays(t *testing.T) {
 // TestLinkedDeviceGetsDataThatNoNodeHas: a film that came two weeks ago is on one device only, until another one
 // joins; a node stops meanwhile.
 func TestLinkedDeviceGetsDataThatNoNodeHas(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		film, note := noise(7, 5_000_000), noise(8, 100)

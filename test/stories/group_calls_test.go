@@ -129,6 +129,7 @@ func TestGroupCallHoldsEightAndReconnects(t *testing.T) {
 }
 
 func TestGroupCallIsRejoinedAfterAnOutage(t *testing.T) {
+	testenv.Extended(t)
 	withCallers(t, 3, shortLink, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
 		group, _ := alice.gathers(t, w, bob, 0)
 		a, b := alice.calls(t, group), bob.calls(t, group)

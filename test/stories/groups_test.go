@@ -136,7 +136,7 @@ func TestInvitedFriendSpeaksWithNoAdminOnline(t *testing.T) {
 // TestRemovedAndAddedAgainOnTwoDevices: the newer stay wins on both, whichever comes back first, and with
 // clocks that differ by hours.
 func TestRemovedAndAddedAgainOnTwoDevices(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	testenv.NoRace(t)
 	t.Parallel()
 	for _, form := range formsOfGroups {
@@ -187,7 +187,7 @@ func TestRemovedAndAddedAgainOnTwoDevices(t *testing.T) {
 
 // TestAccountThatMissedAnInvitationIsInvitedAgain: who had the admin blocked as it came, and who declined.
 func TestAccountThatMissedAnInvitationIsInvitedAgain(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		alice, bob, carol := create(t, w, "alice"), create(t, w, "bob"), create(t, w, "carol")
 		bob.knows(t, alice)

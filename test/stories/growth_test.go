@@ -104,6 +104,7 @@ func TestClusterGrowsFromOneNodeToFiveUnderLoad(t *testing.T) {
 }
 
 func TestThreeNodesWorkThroughEachReboot(t *testing.T) {
+	testenv.Extended(t)
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		grow(t, w, 3, pause)
 		s := &stream{alice: invited(t, w, "alice"), bob: invited(t, w, "bob")}
@@ -125,6 +126,7 @@ func TestThreeNodesWorkThroughEachReboot(t *testing.T) {
 }
 
 func TestRestoreOnOneMachineHasEverythingAcknowledged(t *testing.T) {
+	testenv.Extended(t)
 	for name, host := range map[string]string{"same address": "node-0", "new address": "elsewhere"} {
 		t.Run(name, func(t *testing.T) {
 			testenv.LongExcept(t, "new_address")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // A fuse cuts all connections of a device at one of its writes.
@@ -79,6 +80,7 @@ func createUntil(t *testing.T, cfg client.Config, n int) (killed, failed string)
 }
 
 func TestInterruptedCreationKeepsItsInvitation(t *testing.T) {
+	testenv.Extended(t)
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		must(t, "allow invitations", w.SetLimit(t.Context(), "user-invites", 1))
 		alice := invited(t, w, "alice")

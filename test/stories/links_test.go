@@ -15,7 +15,7 @@ import (
 // forgets connections, or moves through tunnels. She makes an account there, and what she and bob write
 // arrives.
 func TestPeopleTalkOverPoorLinks(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		quality memnet.Quality

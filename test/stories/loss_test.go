@@ -46,6 +46,7 @@ func (d *device) recoversOn(t *testing.T, w *swarmtest.World, host string) *devi
 }
 
 func TestRunningDevicesStoreAgainAfterEachLoss(t *testing.T) {
+	testenv.Extended(t)
 	pushStory(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, pw *pushWorld) {
 		w := pw.World
 		w.Honest = false
@@ -94,6 +95,7 @@ func doubleFaultStory(t *testing.T, story func(t *testing.T, w *swarmtest.World,
 }
 
 func TestOnlyACurrentDeviceStoresLostCertificatesAgain(t *testing.T) {
+	testenv.Extended(t)
 	doubleFaultStory(t, func(t *testing.T, w *swarmtest.World, lose func()) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		alice.knows(t, bob)

@@ -10,7 +10,7 @@ import (
 )
 
 func TestDowntimeOfTheClusterIsNoSilenceOfADevice(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 3, Swarms: 1}, func(t *testing.T, w *swarmtest.World) {
 		phone := create(t, w, "phone")
 		laptop := phone.link(t, w, "laptop")

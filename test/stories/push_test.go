@@ -288,6 +288,7 @@ func TestClusterWithoutAWebEndpointSeesNoMarks(t *testing.T) {
 }
 
 func TestNotificationsSurviveTheLossOfNodes(t *testing.T) {
+	testenv.Extended(t)
 	pushStory(t, node.EmbeddedConfig{Nodes: 4, Swarms: 2}, func(t *testing.T, w *pushWorld) {
 		alice, bob := create(t, w.World, "alice"), create(t, w.World, "bob")
 		befriend(t, alice, bob)
@@ -368,6 +369,7 @@ func TestRegistrationsReturnAfterARestore(t *testing.T) {
 }
 
 func TestTestNotificationNamesTheStepThatFailed(t *testing.T) {
+	testenv.Extended(t)
 	pushStory(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *pushWorld) {
 		alice, bob := create(t, w.World, "alice"), create(t, w.World, "bob")
 		fails := func(step client.WebPushStep, text string) *client.WebPushError {

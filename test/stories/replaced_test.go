@@ -99,6 +99,7 @@ func replaceAll(t *testing.T, w *swarmtest.World, ways ...string) {
 }
 
 func TestEveryMachineOfAGrownClusterIsReplaced(t *testing.T) {
+	testenv.Extended(t)
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		grow(t, w, 3, pause)
 		replaceAll(t, w, "remove", "lost", "replace")
@@ -106,7 +107,7 @@ func TestEveryMachineOfAGrownClusterIsReplaced(t *testing.T) {
 }
 
 func TestEveryMachineOfAProvisionedClusterIsReplaced(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 4, Swarms: 1}, func(t *testing.T, w *swarmtest.World) {
 		replaceAll(t, w, "replace", "replace", "replace", "replace")
 	})
@@ -127,6 +128,7 @@ func TestEveryMachineIsReplacedInEachWay(t *testing.T) {
 // Node 1 joined when there was only the founder, so its configuration names no other node. The nodes that stay join
 // while it is down, so that theirs do not name it either. They restart after they last saw it.
 func TestNodeThatLostItsDataIsFoundWithoutItsSeeds(t *testing.T) {
+	testenv.Extended(t)
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		grow(t, w, 3, pause)
 		w.Stop(t, 1)

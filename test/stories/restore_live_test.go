@@ -10,10 +10,12 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // A device that is connected during a backup renews no fencing token, so its own mailbox loses nothing.
 func TestConnectedDeviceStoresAgainWhatItWroteAfterABackup(t *testing.T) {
+	testenv.Extended(t)
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		w.Honest = false
 		alice, bob, carol := invited(t, w, "alice"), invited(t, w, "bob"), invited(t, w, "carol")
@@ -54,6 +56,7 @@ func TestConnectedDeviceStoresAgainWhatItWroteAfterABackup(t *testing.T) {
 }
 
 func TestCommitWhoseResponseWasMissedComesBackAfterARestore(t *testing.T) {
+	testenv.Extended(t)
 	restoreStory(t, func(t *testing.T, w *swarmtest.World) {
 		alice, bob, carol := create(t, w, "alice"), create(t, w, "bob"), create(t, w, "carol")
 		bob.knows(t, alice)
@@ -91,6 +94,7 @@ func TestCommitWhoseResponseWasMissedComesBackAfterARestore(t *testing.T) {
 }
 
 func TestQueuedMessageWithAFileStaysQueuedAfterARestore(t *testing.T) {
+	testenv.Extended(t)
 	restoreStory(t, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		b := bob.id()

@@ -122,6 +122,7 @@ func (d *device) wantTexts(t *testing.T, with ident.Peer, want ...string) {
 }
 
 func TestRestoreIsReportedOnceAndRestartsAreNot(t *testing.T) {
+	testenv.Extended(t)
 	restoreStory(t, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob") // bob never writes: he has not accepted her
 		alice.stored(t, alice.writes(t, bob.id(), "kept"))
@@ -147,6 +148,7 @@ func TestRestoreIsReportedOnceAndRestartsAreNot(t *testing.T) {
 }
 
 func TestAccountsNewerThanTheBackupComeBackWithTheirMail(t *testing.T) {
+	testenv.Extended(t)
 	restoreStory(t, func(t *testing.T, w *swarmtest.World) {
 		restore := w.Backup(t)
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
@@ -207,6 +209,7 @@ func TestAccountsNewerThanTheBackupComeBackWithTheirMail(t *testing.T) {
 }
 
 func TestRevokedDeviceStaysOutAfterARestore(t *testing.T) {
+	testenv.Extended(t)
 	for name, remove := range map[string]func(t *testing.T, w *swarmtest.World, owner, lost *device) *device{
 		"revoked": func(t *testing.T, _ *swarmtest.World, owner, lost *device) *device {
 			must(t, "revoke", owner.Device(lost.device).Revoke(patient(t)))
@@ -262,6 +265,7 @@ func TestRevokedDeviceStaysOutAfterARestore(t *testing.T) {
 func second[T any](_ T, err error) error { return err }
 
 func TestGroupsComeBackAfterARestore(t *testing.T) {
+	testenv.Extended(t)
 	for _, form := range []client.GroupForm{client.GroupShared, client.GroupOwnKeys} {
 		t.Run(fmt.Sprint(form), func(t *testing.T) {
 			testenv.LongExcept(t, "shared")
@@ -319,6 +323,7 @@ func TestGroupsComeBackAfterARestore(t *testing.T) {
 }
 
 func TestOldAccountComesBackWithoutItsPhrase(t *testing.T) {
+	testenv.Extended(t)
 	restoreStory(t, func(t *testing.T, w *swarmtest.World) {
 		bob := create(t, w, "bob")
 		restore := w.Backup(t)

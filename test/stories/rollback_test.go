@@ -57,7 +57,7 @@ func statusProblems(t *testing.T, w *swarmtest.World, i int) (out string) {
 // Replica C is down while A and B acknowledge messages. B is rolled back, and B and C start before A, hours
 // later. The sender stays offline, so only the nodes can recover the messages.
 func TestMessagesArriveAfterOneNodeIsRolledBack(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	cfg := node.EmbeddedConfig{Swarms: 1, StampDifficulty: 8}
 	swarmtest.Bubble(t, cfg, func(t *testing.T, w *swarmtest.World) {
 		w.Honest = false // devices may notice that what was acknowledged is gone
@@ -115,7 +115,7 @@ func TestMessagesArriveAfterOneNodeIsRolledBack(t *testing.T) {
 
 // Two of five nodes are gone for good, with two of a swarm's three replicas. The operator follows the guide.
 func TestTwoLostNodesAreReplaced(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Swarms: 1}, func(t *testing.T, w *swarmtest.World) {
 		w.Honest = false // no second replica confirms anything for a while
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")

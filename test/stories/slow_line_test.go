@@ -33,7 +33,7 @@ func onSlowLine(t *testing.T, w *swarmtest.World, host string, rate, size int, t
 }
 
 func TestFilesCrossASlowLineOnce(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for _, c := range []struct{ rate, size int }{
 		{2 * memnet.Mbit, 5_000_000}, {memnet.Mbit, 2_000_000}, {memnet.Mbit / 4, 2_000_000},
@@ -60,7 +60,7 @@ func TestFilesCrossASlowLineOnce(t *testing.T) {
 
 // The backlog needs about 50 s of the line.
 func TestTextsPassTheDownloadQueueOnASlowLine(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		w.Net.Shape(memnet.Quality{Delay: 20 * time.Millisecond, Rate: memnet.Mbit}, "bob")
@@ -87,7 +87,7 @@ func TestTextsPassTheDownloadQueueOnASlowLine(t *testing.T) {
 }
 
 func TestUploadSurvivesALineThatBecomesSlow(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		w.Net.Shape(memnet.Quality{Delay: 20 * time.Millisecond, Rate: 50 * memnet.Mbit}, "alice")
@@ -101,7 +101,7 @@ func TestUploadSurvivesALineThatBecomesSlow(t *testing.T) {
 const maxText = client.MaxText
 
 func TestLongMessagesAndHistoriesCrossASlowLine(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		const count, rate = 16, memnet.Mbit / 8
 		alice := create(t, w, "alice")
@@ -138,7 +138,7 @@ func TestLongMessagesAndHistoriesCrossASlowLine(t *testing.T) {
 // The receiver takes the line for fast, so it requests all chunks at once and builds parallel circuits, whose
 // responses queue behind the chunks. Only some paths get parallel circuits, hence the several receivers.
 func TestDownloadOnALineThatBecameSlowRepeatsNoChunk(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		const size, most = 500_000, 600_000
 		alice, file := create(t, w, "alice"), noise(1, size)

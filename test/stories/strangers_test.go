@@ -7,10 +7,12 @@ import (
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // The stranger shares the users' address, as behind carrier NAT.
 func TestUsersAreServedWhileAStrangerFloodsTheNode(t *testing.T) {
+	testenv.Extended(t)
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := invited(t, w, "alice"), invited(t, w, "bob")
 		alice.knows(t, bob)

@@ -61,6 +61,7 @@ func (s *transfers) history(t *testing.T, what string) {
 // TestEveryLieInATransferOnlyDelays has one replica tell each lie about the mailboxes of histories and files,
 // until a client has met it in a history and in a file.
 func TestEveryLieInATransferOnlyDelays(t *testing.T) {
+	testenv.Extended(t)
 	t.Parallel()
 	manyLies(t)
 	all := testenv.Sample(slices.Concat(hostile.Every(), hostile.Omissions()), 4)
@@ -95,6 +96,7 @@ func TestEveryLieInATransferOnlyDelays(t *testing.T) {
 // TestHistoryArrivesWholeBesideOmissions gives each omission a new device, which lacks all messages and a file
 // that the nodes are about to drop.
 func TestHistoryArrivesWholeBesideOmissions(t *testing.T) {
+	testenv.Extended(t)
 	manyLies(t)
 	liar := &hostile.Liar{}
 	cfg := node.EmbeddedConfig{Nodes: 3, Swarms: 1, Storage: liar.Storage}
@@ -125,6 +127,7 @@ func TestHistoryArrivesWholeBesideOmissions(t *testing.T) {
 
 // TestStuckHistoryDelaysNoOther loses a chunk for good, as a sender that trusts one acknowledgement does.
 func TestStuckHistoryDelaysNoOther(t *testing.T) {
+	testenv.Extended(t)
 	manyLies(t)
 	liar := &hostile.Liar{}
 	cfg := node.EmbeddedConfig{Nodes: 3, Swarms: 1, Storage: liar.Storage}

@@ -52,7 +52,7 @@ func TestExpiredMessageFailsAndCanBeResent(t *testing.T) {
 }
 
 func TestEvictedRequestsAreSentAgainOnAcceptance(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 3, Swarms: 1}, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		b := bob.id()

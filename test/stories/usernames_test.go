@@ -71,6 +71,7 @@ func TestOneOfTwoSimultaneousClaimsWins(t *testing.T) {
 }
 
 func TestLiesAboutANameOnlyDelay(t *testing.T) {
+	testenv.Extended(t)
 	manyLies(t)
 	liar := &hostile.Liar{}
 	cfg := node.EmbeddedConfig{Nodes: 3, Swarms: 1, Storage: liar.Storage}
@@ -106,6 +107,7 @@ func TestLiesAboutANameOnlyDelay(t *testing.T) {
 }
 
 func TestNamesComeBackAfterARestore(t *testing.T) {
+	testenv.Extended(t)
 	restoreStory(t, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		for _, name := range []string{"kept", "released", "given"} {
@@ -134,6 +136,7 @@ func TestNamesComeBackAfterARestore(t *testing.T) {
 }
 
 func TestNameIsRenewedLapsesAndAlarmsItsHolder(t *testing.T) {
+	testenv.Extended(t)
 	const day = 24 * time.Hour
 	restoreStory(t, func(t *testing.T, w *swarmtest.World) {
 		alice := create(t, w, "alice")
@@ -212,6 +215,7 @@ func TestShownUsernameIsVerified(t *testing.T) {
 }
 
 func TestContactsStopShowingAReleasedName(t *testing.T) {
+	testenv.Extended(t)
 	restoreStory(t, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		shown := func() string {
@@ -251,7 +255,7 @@ func TestLookupTakesTwoRoundTrips(t *testing.T) {
 }
 
 func TestNodesLearnNoNameOrAccount(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	var log lockedBuffer
 	cfg := node.EmbeddedConfig{Nodes: 3, Swarms: 1, Dir: t.TempDir(),
 		Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
@@ -336,7 +340,7 @@ func TestOperatorSetsTheCostOfNamesAndTurnsThemOff(t *testing.T) {
 }
 
 func TestNamesSurviveSlotMovesAndNewNodes(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 3, Swarms: 2}, func(t *testing.T, w *swarmtest.World) {
 		alice := create(t, w, "alice")
 		alice.claims(t, "mary")

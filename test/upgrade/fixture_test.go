@@ -15,13 +15,20 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestFixturesOpenWholeAndPeopleTalkOn(t *testing.T) {
+	testenv.Extended(t)
 	for _, name := range Fixtures() {
-		t.Run(name, func(t *testing.T) { inFixture(t, name, talkOn) })
+		if name != FirstRelease {
+			t.Run(name, func(t *testing.T) { inFixture(t, name, talkOn) })
+		}
 	}
 }
+
+// The oldest fixture passes through every migration, so it stands for the others in a plain go test.
+func TestOldestFixtureOpensWholeAndPeopleTalkOn(t *testing.T) { inFixture(t, FirstRelease, talkOn) }
 
 func TestFixtureKeepsItsContactChanges(t *testing.T) {
 	inFixture(t, FourthRelease, func(w *world) {

@@ -18,12 +18,14 @@ import (
 	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/node/webpush"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // pushHost is the host of the subscription that internal/subscribe makes.
 const pushHost = "push.example.net"
 
 func TestPrivateClustersOpenWhole(t *testing.T) {
+	testenv.Extended(t)
 	for _, name := range fixturesIn("private") {
 		t.Run(filepath.Base(name), func(t *testing.T) {
 			inFixture(t, name, func(w *world) { w.checkPrivateCluster(w.nodeConfig(1)) })
@@ -32,6 +34,7 @@ func TestPrivateClustersOpenWhole(t *testing.T) {
 }
 
 func TestBackupsRestoreWhole(t *testing.T) {
+	testenv.Extended(t)
 	for _, name := range fixturesIn("private") {
 		t.Run(filepath.Base(name), func(t *testing.T) {
 			inFixture(t, name, func(w *world) {

@@ -25,6 +25,7 @@ import (
 	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
 
@@ -54,6 +55,7 @@ func (w *world) refuses(n int, target error) error {
 }
 
 func TestNodeRefusesEachNewerFileBeforeAnyWrite(t *testing.T) {
+	testenv.Extended(t)
 	crc := func(b []byte) {
 		b[0] = 99
 		end := len(b) - 4

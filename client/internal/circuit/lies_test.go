@@ -153,7 +153,7 @@ func (c *testCluster) change(n *testNode, do func(*testNode)) {
 // TestOneLyingHopCannotForceAGuardChange plays every lie with a liar that stores the mailbox and with one
 // that only relays.
 func TestOneLyingHopCannotForceAGuardChange(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	for kind, among := range map[string][2]int{"storage node": {3, 6}, "relay": {6, 9}} {
 		t.Run(kind, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -97,7 +97,7 @@ func everything(db *DB) (string, error) {
 // TestEveryFlippedBitIsFoundOrHarmless flips one bit of the database, its log or its mark at a time: what is
 // read then is what was written, or the damage is said.
 func TestEveryFlippedBitIsFoundOrHarmless(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	found := map[string]int{}
 	for _, open := range []bool{false, true} {

@@ -255,7 +255,7 @@ func TestFileThatReturnsAfterItsLossIsSetAside(t *testing.T) {
 
 // However often the line breaks or the follower is killed, nothing is sent twice.
 func TestFetchResumesAndTakesOnlyMissingRecords(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	leader, rows, dir := open(t, t.TempDir()), manyRows(60), t.TempDir()
 	change(t, leader, rows)
 	offered, stream := keep(t, leader)

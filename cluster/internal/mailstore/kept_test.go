@@ -53,7 +53,7 @@ func manyRows(n byte) map[byte][]byte {
 
 // Whatever happens to the store, each kept snapshot reads as it was taken, and nothing else holds on to a segment.
 func TestKeptSnapshotsOutliveChanges(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	dir := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
 		files{}.writeTo(t, dir)

@@ -106,7 +106,7 @@ func TestSlotsOfTheKeptGenerationsBlockNoNewOne(t *testing.T) {
 
 // A commit of full size every week is the most that the admins' ration of leaf keys gives.
 func TestLogOfTenYearsTakesNoRoomFromMail(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	m := newPooledGroup(t, 1<<20)
 	body := string(make([]byte, envelope.MaxCommitBody))
 	for range 522 {

@@ -191,7 +191,7 @@ func TestRetiredSlotsMakeRoom(t *testing.T) {
 // TestGenerationsOfALargeGroupFitTheQuota begins generations of 1,000 members in a mailbox of the default quota
 // that messages have filled as far as they may.
 func TestGenerationsOfALargeGroupFitTheQuota(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	const n, sealed = 1024, 1378 // with the root 1,410
 	m := newSlotMailbox(t, 0)

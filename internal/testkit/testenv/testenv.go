@@ -1,7 +1,7 @@
 // Package testenv selects and configures tests. Only tests import it.
 //
-// There are three sets of tests. With -short, those that call Slow are skipped. Those that call Long run only
-// with STARLING_LONG=1, which .ci/long sets.
+// There are four sets of tests. With -short, those that call Slow are skipped. Those that call Extended run if -run
+// selects them, as the gate does. STARLING_LONG=1, which .ci/long sets, runs them too, and those that call Long.
 //
 // Importing the package fixes the seed of property tests; see Seed.
 //

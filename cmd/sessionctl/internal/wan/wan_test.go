@@ -31,7 +31,7 @@ const groupCommit = 3
 
 // With -v, this prints the table in fake time.
 func TestScenariosMeetTheirTargets(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	for _, s := range Scenarios {
 		t.Run(s.Name, func(t *testing.T) {
 			t.Parallel()
