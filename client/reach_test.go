@@ -71,12 +71,15 @@ const (
 
 // useTomorrow stops devices, and runs them again just after midnight, when they hold the most day keys.
 func useTomorrow(t *testing.T, devices ...**device) {
+	lead := time.Duration(time.Now().YearDay()+1) * dailyLead // fake time starts on January 1
+	useTomorrowAt(t, 30*time.Minute-lead, devices...)
+}
+
+func useTomorrowAt(t *testing.T, afterMidnight time.Duration, devices ...**device) {
 	for _, d := range devices {
 		(*d).stop()
 	}
-	midnight := time.Now().Truncate(day).Add(day)
-	lead := time.Duration(midnight.YearDay()) * dailyLead // fake time starts on January 1
-	time.Sleep(time.Until(midnight.Add(30*time.Minute - lead)))
+	time.Sleep(time.Until(time.Now().Truncate(day).Add(day + afterMidnight)))
 	for _, d := range devices {
 		*d = (*d).reopen(t)
 		time.Sleep(dailyUse)
@@ -211,7 +214,9 @@ func TestReachOfACopiedGroupMember(t *testing.T) {
 		carol, _ := create(t, m, "Carol")
 		approve(t, alice, bob)
 		approve(t, carol, bob)
-		useTomorrow(t, &bob, &alice)
+		// A group's keys are erased 24 hours after the last erasure, so these devices run at the same time each day.
+		const at = 10 * time.Minute
+		useTomorrowAt(t, at, &bob, &alice)
 		active, abandoned := alice.group(t, "active").ID, carol.group(t, "abandoned").ID
 		alice.let(t, active, bob)
 		carol.let(t, abandoned, bob)
@@ -219,7 +224,7 @@ func TestReachOfACopiedGroupMember(t *testing.T) {
 		const length, copied = 36, 28
 		days := map[ident.GroupID][]groupCopy{}
 		for range length {
-			useTomorrow(t, &bob, &alice)
+			useTomorrowAt(t, at, &bob, &alice)
 			for _, id := range []ident.GroupID{active, abandoned} {
 				loot := bob.Steal(id)
 				message, err := loot.State().Seal(rand.Reader, time.Now(), ident.MessageID{1}, []byte("today"))
