@@ -107,7 +107,7 @@ func (w *worker) checkFork(ctx context.Context, e envelope.Envelope,
 		return false, nil
 	case odd != nil:
 		return false, w.Update(func(tx *store.Tx, fx *core.Effects, g *member.Group) {
-			w.c.member.Warn(tx, fx, g, "the nodes return a different group log to this device than "+w.c.people.Name(tx,
+			w.c.member.Warn(tx, fx, g, reason.TextLogDiffersFromPeer+" to this device than "+w.c.people.Name(tx,
 				m.Sender)+" has: group changes may be hidden from one of you. "+
 				"Ask other members what they see")
 		})

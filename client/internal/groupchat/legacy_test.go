@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// asSchema27 replaces a group's record by what the store's migration makes of a row of release a7eee73, and restarts the
+// asSchema27 replaces a group's record by what the store's migration makes of a row of release 0.4, and restarts the
 // device. markers holds JSON members.
 func (d *device) asSchema27(t *testing.T, id ident.GroupID, status string, invitation, keys, request []byte, past int,
 	markers string) *device {

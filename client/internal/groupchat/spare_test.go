@@ -49,7 +49,7 @@ func TestSpareKeysAreOrderedByGeneration(t *testing.T) {
 		value[11] += 100
 		sibling := devicesync.New(ident.DeviceID{7})
 		ok(t, "write", sibling.Exceed(devicesync.GroupOrderedSpare, string(id[:]), value))
-		ok(t, "write as a7eee73", sibling.Set(alice.core.NowMS(), devicesync.GroupSpare, string(id[:]), value[12:]))
+		ok(t, "write as release 0.4", sibling.Set(alice.core.NowMS(), devicesync.GroupSpare, string(id[:]), value[12:]))
 		ok(t, "merge", alice.core.Update(func(*store.Tx, *core.Effects) error {
 			_, err := alice.core.Docs.MergeDelta(sibling.Delta(), alice.core.NowMS())
 			return err

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -98,11 +99,10 @@ func (c *Joiner) askAdmins(ctx context.Context, e store.GroupTask) error {
 			c.addKeyRequest(tx, e.Group)
 		}
 		c.scheduleRejoin(tx, g, returnAgain+retry.Jitter(0, time.Hour))
-		g.Warning = "no reachable device of this account has the group's keys: the admins were asked to " +
-			"admit the account again"
+		g.Warning = "no reachable device of this account has the group's keys: " + reason.TextGroupKeysRequested
 		if len(admins) == 0 {
-			g.Warning = "no reachable device of this account has the group's keys, and the group has no " +
-				"other admin: only a device that still has the keys can restore access"
+			g.Warning = "no reachable device of this account has the group's keys, " +
+				reason.TextNoOtherAdmin + ": only a device that still has the keys can restore access"
 		}
 		c.Save(tx, g)
 		return c.SettleAndShare(tx, fx, g)

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
@@ -52,7 +53,7 @@ func (w *Worker) Ask(ctx context.Context, a membership.Attempt) error {
 		if err := w.look(ctx); err != nil { // the follow loop may not have read the admission
 			return err
 		}
-		return w.failJoin(a, "the invitation was revoked or has expired")
+		return w.failJoin(a, reason.TextInvitationRevoked+" or has expired")
 	}
 	return w.updateJoin(a.ID, func(_ *store.Tx, g *member.Group) error {
 		a.Request.Stored = true

@@ -11,11 +11,12 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
 var errBehind = fault.New(fault.Unavailable, "fetch group",
-	"the cluster does not know the group's current keys, probably because it was restored from a backup: "+
+	reason.TextGroupKeysUnknown+", probably because it was restored from a backup: "+
 		"messages stay queued until an admin comes online")
 
 var errStuck = fault.New(fault.Unavailable, "fetch group", "%s", ErrOtherLog.Detail)

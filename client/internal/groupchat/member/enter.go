@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -109,6 +110,6 @@ func (c *Engine) stopWork(tx *store.Tx, g *Group) {
 		tx.DropGroupLink(g.ID, l.Serial)
 	}
 	for _, ch := range tx.GroupChanges(g.ID) {
-		c.forgetChange(tx, ch, fault.New(fault.Denied, "change group", "this account is no longer a member"))
+		c.forgetChange(tx, ch, fault.New(fault.Denied, "change group", reason.TextNoLongerMember))
 	}
 }

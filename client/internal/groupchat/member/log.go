@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
@@ -107,7 +108,7 @@ func (box *Mailbox) FetchAll(ctx context.Context, key account.Signer, ns envelop
 
 // ErrLostCommits is the error of a log from which a damaged disk has taken commits.
 var ErrLostCommits = fault.New(fault.Corrupt, "read group log",
-	"the cluster has lost a part of the group's log to a damaged disk, so nobody can join: "+
+	"the cluster "+reason.TextGroupLogLost+" to a damaged disk, so nobody can join: "+
 		"an admin has to create a new group")
 
 func (box *Mailbox) fetchPage(ctx context.Context, key account.Signer, ns envelope.Namespace, after,

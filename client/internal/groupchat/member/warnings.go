@@ -49,7 +49,7 @@ func (box *Mailbox) Refuse(cause error) error {
 
 // ErrOtherLog is the error of a log on the nodes that does not continue this device's.
 var ErrOtherLog = fault.New(fault.Unavailable, "follow group",
-	"the nodes return a group log that differs from this device's")
+	reason.TextLogDiffers+" from this device's")
 
 // NameOf returns an account's name for a notice, or its short ID.
 func (c *Engine) NameOf(tx *store.Tx, id ident.AccountID) string {

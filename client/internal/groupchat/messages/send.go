@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/pushwire"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -241,7 +242,7 @@ func mayWrite(g *member.Group, op string) error {
 	case membership.Invited:
 		return fault.New(fault.Denied, op, "the invitation to the group is still open: accept it first")
 	}
-	return fault.New(fault.Denied, op, "this account is not a member of the group")
+	return fault.New(fault.Denied, op, reason.TextNotMember)
 }
 
 // effectiveTimer returns the effective timer of a message: its own, capped by the group's.
