@@ -47,7 +47,23 @@ func (c *cluster) clusterFile() string { return filepath.Join(c.out, "cluster.js
 // useless once the cluster is removed.
 func (c *cluster) home() string { return filepath.Join(c.out, "testhome") }
 
+// ownerFile holds the name of the project whose cluster file and profiles are in c.out.
+func (c *cluster) ownerFile() string { return filepath.Join(c.out, ".project") }
+
+// checkOwner fails if c.out belongs to another project, whose files up would overwrite and down delete.
+func (c *cluster) checkOwner() error {
+	owner, _ := os.ReadFile(c.ownerFile()) // missing until the first start
+	if len(owner) == 0 || string(owner) == c.project {
+		return nil
+	}
+	return fmt.Errorf("%s has the files of the Compose project %q, not %q: set COMPOSE_PROJECT_NAME to that name, or "+
+		"STARLING_OUT to another directory", c.path(c.out), owner, c.project)
+}
+
 func (c *cluster) up(ctx context.Context, web bool) error {
+	if err := c.checkOwner(); err != nil {
+		return err
+	}
 	if err := c.findDocker(ctx); err != nil {
 		return err
 	}
@@ -70,6 +86,9 @@ func (c *cluster) up(ctx context.Context, web bool) error {
 
 func (c *cluster) start(ctx context.Context) error {
 	if err := os.MkdirAll(c.out, 0o755); err != nil { // Docker would create it for root
+		return err
+	}
+	if err := os.WriteFile(c.ownerFile(), []byte(c.project), 0o644); err != nil {
 		return err
 	}
 	_, err := c.compose(ctx, "up", "--detach", "--no-build")
@@ -145,6 +164,9 @@ func (c *cluster) prepareHome() error {
 }
 
 func (c *cluster) down(ctx context.Context) error {
+	if err := c.checkOwner(); err != nil {
+		return err
+	}
 	if err := c.findDocker(ctx); err != nil {
 		return err
 	}
@@ -153,6 +175,6 @@ func (c *cluster) down(ctx context.Context) error {
 		if _, err := c.compose(ctx, "down", "--volumes"); err != nil {
 			return err
 		}
-		return errors.Join(os.RemoveAll(c.clusterFile()), os.RemoveAll(c.home()))
+		return errors.Join(os.RemoveAll(c.clusterFile()), os.RemoveAll(c.home()), os.RemoveAll(c.ownerFile()))
 	})
 }

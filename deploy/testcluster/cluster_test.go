@@ -301,3 +301,19 @@ func TestComposeFilesNeverPull(t *testing.T) {
 		}
 	}
 }
+
+func TestAnotherProjectLeavesTheProfilesAlone(t *testing.T) {
+	m := newMachine(t)
+	m.want("up", 0)
+	first := m.project
+	m.project = "second"
+	m.want("up", exitFailed, "STARLING_OUT")
+	m.want("down", exitFailed, "STARLING_OUT")
+	if _, err := os.Stat(m.home()); err != nil {
+		t.Errorf("the first project's profiles: %v", err)
+	}
+	m.project = first
+	m.want("down", 0)
+	m.project = "second"
+	m.want("up", 0)
+}
