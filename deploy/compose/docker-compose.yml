@@ -11,7 +11,8 @@
 # link that `docker compose exec node-1 swarmd link` prints for a phone.
 
 x-node: &node
-  # `init` builds the image. Anyone could publish one of this name, so it is never pulled.
+  # `init` builds the image. Anyone could publish one of this name, so do not pull it: docker-compose 1.29 ignores
+  # pull_policy, and would on `pull`, or with --no-deps before the first build.
   image: starling/swarmd:local
   pull_policy: never
   command: ["run", "--config", "/node/swarmd.yaml"]
