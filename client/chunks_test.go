@@ -125,7 +125,7 @@ func (d *device) file(t *testing.T, id ident.MessageID) client.Attachment {
 
 // TestFilesAreKeptAsLongAsAsked: keep-days and a spare day, or as long as their sender wants and the cluster allows.
 func TestFilesAreKeptAsLongAsAsked(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		const day = 24 * time.Hour
 		m.Directory().Params.FileDays = 25

@@ -101,7 +101,7 @@ func TestDamageIsReportedAndNothingIsOverwritten(t *testing.T) {
 // TestAnyDamagedPageIsDamage damages one page of a store after the other: whatever reads it while the profile
 // is opened, it is damage.
 func TestAnyDamagedPageIsDamage(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, _ := create(t, m, "Alice")
 		alice.stop()

@@ -201,7 +201,7 @@ func (n noMail) Do(ctx context.Context, purpose string, m ident.MailboxID, b []b
 }
 
 func TestInvitationOfALostDeviceIsMadeAgain(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	for _, how := range []string{"revoked", "recovered"} {
 		t.Run(how, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T, cluster mailboxes) {

@@ -45,7 +45,7 @@ func (d *device) meddle(t *testing.T, friend, accomplice *device) {
 }
 
 func TestOwnerWhoTakesTheAccountBackIsAsked(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	for name, takeBack := range map[string]func(t *testing.T, owner, thief *device, words string) *device{
 		"expel": func(t *testing.T, owner, thief *device, words string) *device {
 			must(t, owner.Device(thief.Account().Device).Expel(patient(t), words))

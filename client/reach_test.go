@@ -144,7 +144,7 @@ func copyAccount(t *testing.T, d *device) accountCopy {
 }
 
 func TestReachOfACopiedDeviceInUse(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		phone, laptop := twoDevices(t, m, "Alice")
 		var days []accountCopy

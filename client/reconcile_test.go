@@ -40,7 +40,7 @@ func (n comparing) Do(ctx context.Context, purpose string, m ident.MailboxID, b 
 }
 
 func TestDevicesThatAgreeSendOnlyADailySummary(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
 		counts := &comparisons{}
 		watched := func(label string) client.Config {

@@ -159,7 +159,7 @@ func (d *device) renew(t *testing.T, n int) (renewals int) {
 }
 
 func TestAbsentDevicesOpenEverythingAfterRenewals(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	onCurrent(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		alice.note(t, "earlier")

@@ -54,7 +54,7 @@ func span(keys []client.DayKey, now time.Time) int {
 // TestWeeksOfTwoDevices lets a month pass for two devices that wake every day: generations come weekly, day
 // keys go after about two days, and messages are read all along.
 func TestWeeksOfTwoDevices(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
 		k := &clock{}
 		cfg := k.config(t, cluster, "alice-1")

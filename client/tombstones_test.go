@@ -7,7 +7,7 @@ import (
 )
 
 func TestTombstoneIsDroppedOnceAllDevicesHaveFetched(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
 		k := &clock{}
 		alice1, words := createWith(t, k.config(t, cluster, "alice-1"), "Alice")

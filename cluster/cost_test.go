@@ -185,7 +185,7 @@ func TestFilesFillMostOfADiskAndMakeRoomAgain(t *testing.T) {
 }
 
 func TestDeletedFilesMakeRoomOnATightDisk(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
 		// Files are refused once less than 48 MB are left besides the reserve of 16.

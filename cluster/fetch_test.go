@@ -109,7 +109,7 @@ func TestFollowerFetchesOnlyWhatItMissedAcrossRestarts(t *testing.T) {
 }
 
 func TestFetchedSnapshotWithForgedRecordsIsNotInstalled(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
 		var honest atomic.Bool

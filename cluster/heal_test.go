@@ -229,7 +229,7 @@ func TestTwoReplicasSurviveTwoFaults(t *testing.T) {
 }
 
 func TestDamagedSurvivorOfTwoCanBeAccepted(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
 		c := startForPhotos(t, 2, nil)

@@ -316,7 +316,7 @@ func (n *testNode) copySnapshots(t *testing.T) {
 }
 
 func TestUpgradeFreesADiskThatSnapshotsHaveFilled(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
 		c := startForPhotos(t, 1, nil)

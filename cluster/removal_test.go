@@ -316,7 +316,7 @@ func TestRecoveredDirectoryAppointsNoLostSigners(t *testing.T) {
 
 // The split for the fifth node is due when the last replica has arrived, and no later command prompts its first step.
 func TestEachSplitOfAGrowingClusterFinishes(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
 		c, _ := startFounder(t)

@@ -166,7 +166,7 @@ func TestLegacyCommandsReplayToTheStateOfTheFirstRelease(t *testing.T) {
 }
 
 func TestDamagedLegacyLogIsRefusedAndKept(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	u := legacyNode(t, fixture.Unpack(t, fixture.FirstRelease), "node-1")
 	tables, _ := filepath.Glob(u.path("swarms", "*", "raft", "log", "wal-meta.db"))
 	if err := os.WriteFile(tables[0], []byte("garbage"), 0o600); err != nil {

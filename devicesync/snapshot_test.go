@@ -13,7 +13,7 @@ import (
 
 // TestSnapshotHoldsManyContacts: as many as a device may have, each with what people set.
 func TestSnapshotHoldsManyContacts(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	const contacts = 40_000
 	r := New(device(0))
 	for i := range contacts {

@@ -136,7 +136,7 @@ func BenchmarkMessage1KiB(b *testing.B) {
 
 // TestRemovalAt1000MembersFitsItsBudget holds the sizes, which do not depend on the machine.
 func TestRemovalAt1000MembersFitsItsBudget(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	box, alice, bob := crowd(t, 1000)
 	p, err := alice.Propose(rand.Reader, box.now, Change{Kind: KindRemove, Targets: target(alice,

@@ -108,7 +108,7 @@ func TestHandoverOpensTheSameDays(t *testing.T) {
 
 // TestHandoverHasRoomForDays fills a handover with leaf keys: the newest days stay.
 func TestHandoverHasRoomForDays(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	b, alice := found(t, 1)
 	for range 20 {

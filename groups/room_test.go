@@ -12,7 +12,7 @@ import (
 // TestRemovalAlwaysFitsItsRequest: whoever is removed, however many leaf keys wait, and whatever the log
 // owes.
 func TestRemovalAlwaysFitsItsRequest(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for _, form := range []Form{FormShared, FormOwn} {
 		for _, n := range []int{1, 400, maxBeside, maxBeside + 1, 700, MaxMembers - MaxLeaves - 1} {

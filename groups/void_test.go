@@ -236,7 +236,7 @@ func (b *mailbox) goesOn(t testing.TB, alice, bob, carol *user) {
 }
 
 func TestManyVoidGenerationsLeaveTheLogReadable(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	b, alice := found(t, 1)
 	bob, carol := b.add(t, alice, 2), b.add(t, alice, 3)

@@ -16,12 +16,15 @@ import (
 	"testing"
 
 	"charm.land/cvt"
+
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // What a terminal says when its window loses the user's attention, and gets it again.
 const looksAway, looksBack = "\x1b[O", "\x1b[I"
 
 func TestMessengerNotifiesOfUnseenMessages(t *testing.T) {
+	testenv.Extended(t)
 	term := newShell(t)
 	term.introduce("alice", "bob")
 	term.do("-p", "alice", "settings", "set", "bell", "on")

@@ -19,6 +19,7 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // seat is somebody at a terminal: what a command draws there can be looked at, and keys pressed.
@@ -269,6 +270,7 @@ func TestTwoPeopleTalkInTheMessenger(t *testing.T) {
 }
 
 func TestMessengersOfOneProfile(t *testing.T) {
+	testenv.Extended(t)
 	term := newShell(t)
 	term.introduce("alice", "bob")
 	a := term.sit(100, 24, "-p", "alice", "chat", "bob")

@@ -287,6 +287,7 @@ func TestRestoreNoWaitRecoversVisibly(t *testing.T) {
 }
 
 func TestCommandsOfOneProfileTakeTurns(t *testing.T) {
+	testenv.Extended(t)
 	term := newShell(t)
 	alice := term.do("-p", "alice", "init")["account_id"].(string)
 	var all sync.WaitGroup

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestCallsSurviveAClosedConnection(t *testing.T) {
@@ -65,6 +66,7 @@ func TestDaemonRefusesASocketPathThatIsTooLong(t *testing.T) {
 }
 
 func TestUnwrittenMessageStaysUnreceivedThroughADaemon(t *testing.T) {
+	testenv.Extended(t)
 	term := newShell(t)
 	term.introduce("alice", "bob")
 	defer term.daemon("alice")()
@@ -79,6 +81,7 @@ func TestUnwrittenMessageStaysUnreceivedThroughADaemon(t *testing.T) {
 }
 
 func TestForwardedCommandsUseTheTerminal(t *testing.T) {
+	testenv.Extended(t)
 	term := newShell(t)
 	term.introduce("alice", "bob")
 	term.do("-p", "alice", "group", "create", "team")
@@ -116,6 +119,7 @@ func TestForwardedCommandsUseTheTerminal(t *testing.T) {
 }
 
 func TestAnswerHooksDoNotAnswerEachOther(t *testing.T) {
+	testenv.Extended(t)
 	term := newShell(t)
 	term.introduce("alice", "bob")
 	for _, who := range []string{"alice", "bob"} {
@@ -135,6 +139,7 @@ func TestAnswerHooksDoNotAnswerEachOther(t *testing.T) {
 }
 
 func TestHookAnswersAMessageThatIsGone(t *testing.T) {
+	testenv.Extended(t)
 	term := newShell(t)
 	term.introduce("alice", "bob")
 	fifo := filepath.Join(t.TempDir(), "fifo")

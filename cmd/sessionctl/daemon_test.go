@@ -72,6 +72,7 @@ func TestCommandsPrintTheSameThroughADaemon(t *testing.T) {
 // TestNextCommandShowsTheDaemonsAlerts has Bob invited while nobody is there, and while he waits for
 // mail.
 func TestNextCommandShowsTheDaemonsAlerts(t *testing.T) {
+	testenv.Extended(t)
 	term := newShell(t)
 	term.introduce("alice", "bob")
 	said := make(chan string, 8)
@@ -148,6 +149,7 @@ func TestDaemonStops(t *testing.T) {
 }
 
 func TestExportAndSyncedSearchFetchFirst(t *testing.T) {
+	testenv.Extended(t)
 	term := newShell(t)
 	alice := term.do("-p", "alice", "init", "--name", "Alice")["account_id"].(string)
 	bob := term.do("-p", "bob", "init", "--name", "Bob")["account_id"].(string)

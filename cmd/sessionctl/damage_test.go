@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // TestDamageIsReportedWithAHint flips bits all over the store of a profile: each command answers as
@@ -101,6 +103,7 @@ func TestUnusableFilesAreNotReportedAsBugs(t *testing.T) {
 }
 
 func TestRepairWarnsOfLostMessages(t *testing.T) {
+	testenv.Extended(t)
 	term := newShell(t)
 	me := term.do("-p", "alice", "init")["account_id"].(string)
 	term.do("-p", "alice", "send", me, "a note")

@@ -20,7 +20,7 @@ func (term *shell) sendFile(name string) {
 }
 
 func TestChatDownloadsFilesAndShowsWhenOthersExpire(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	term := newShell(t)
 	term.introduce("alice", "bob")
 	term.do("-p", "bob", "settings", "set", "download-size", "off")
@@ -32,7 +32,7 @@ func TestChatDownloadsFilesAndShowsWhenOthersExpire(t *testing.T) {
 }
 
 func TestDaemonDownloadsFilesOnceTheSizeIsSet(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	term := newShell(t)
 	term.introduce("alice", "bob")
 	defer term.daemon("bob")()

@@ -7,9 +7,12 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestMessageChangesArePrintedAsLines(t *testing.T) {
+	testenv.Extended(t)
 	term := newShell(t)
 	alice := term.do("-p", "alice", "init", "--name", "Alice")["account_id"].(string)
 	term.do("-p", "bob", "init", "--name", "Bob")

@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // listenAsAlice returns once her listen has printed a message of Bob. stop ends it, and returns its exit
@@ -60,6 +62,7 @@ func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
 // A command finds nobody to ask. While it reads its text, listen takes the profile.
 func TestWaitingCommandIsForwardedToANewListen(t *testing.T) {
+	testenv.Extended(t)
 	term := newShell(t)
 	alice := term.do("-p", "alice", "init", "--name", "Alice")["account_id"].(string)
 	bob := term.do("-p", "bob", "init", "--name", "Bob")["account_id"].(string)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // unseen runs a command whose answer cannot be written, and returns its exit code and what it says on stderr.
@@ -22,6 +24,7 @@ func (term *shell) unseen(cause error, args ...string) (code int, stderr string)
 }
 
 func TestUnwrittenOutputIsNotMarkedAsShown(t *testing.T) {
+	testenv.Extended(t)
 	term := newShell(t)
 	code, errs := term.unseen(syscall.ENOSPC, "-p", "alice", "init", "--name", "Alice")
 	if code != 1 || !strings.Contains(errs, "the account was not kept") {

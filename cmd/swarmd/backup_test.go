@@ -18,7 +18,7 @@ import (
 )
 
 func TestSavedKeyOpensEveryLaterBackup(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	o := idleOperator(t)
 	port, backups, safe := testenv.Ports(t, 4), t.TempDir(), t.TempDir()

@@ -130,7 +130,7 @@ func TestDevRemovesEverything(t *testing.T) {
 }
 
 func TestDevResumesFromADataDirectory(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	home, data := t.TempDir(), t.TempDir()
 	d := startDev(t, home, "--data-dir", data)

@@ -143,7 +143,7 @@ func TestPinnedChainOnlyAdvances(t *testing.T) {
 
 // Messages carry certificates, so a sender is not bound by the size of its log.
 func TestPinnedChainDoesNotOutgrowALog(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	f := newForge(t, 1)
 	certs := []*Cert{f.genesis()}
 	for len(certs) <= maxChain {

@@ -187,7 +187,7 @@ func TestPhraseAndServersOpenNothing(t *testing.T) {
 // TestThiefOracleFindsPhraseDerivedSecrets is the negative control of P1: an account whose generation secret
 // does come from the phrase is opened.
 func TestThiefOracleFindsPhraseDerivedSecrets(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	bad := derive([]byte{31: 0}, labelSync)
 	entropy := [32]byte{}

@@ -52,7 +52,7 @@ func (c *correspondent) verifies(s *State, seen ident.Generation) bool {
 
 // Whatever a stolen device has sent before, a read of the log gives the owner's mail its standing and ends the thief's.
 func TestRemovedDeviceLosesToTheLog(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		c := &correspondent{world: newWorld(t)}
 		owner, stolen := c.alice.devices[0], c.alice.link("stolen", c.now)

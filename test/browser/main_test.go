@@ -62,7 +62,7 @@ func setUp(t testing.TB) {
 			return
 		}
 		shared.sessionctl = filepath.Join(shared.dir.Path, "sessionctl")
-		if out, err := exec.Command("go", "build", "-o", shared.sessionctl,
+		if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", shared.sessionctl,
 			"../../cmd/sessionctl").CombinedOutput(); err != nil {
 			shared.err = fmt.Errorf("build: %w\n%s", err, out)
 			return

@@ -8,7 +8,7 @@ import (
 
 // A script cannot stop a device between its link and the offer, so the history is sent separately.
 func TestExpiredHistoryIsSentAgain(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for name, before := range map[string]string{"unsent": "off A1; off A2", "unread": "off A2"} {
 		t.Run(name, func(t *testing.T) {
@@ -25,7 +25,7 @@ link A1 A2 no-history; link A1 A3 no-history; sleep 10s; ` + before)
 }
 
 func TestSiblingReplacesTheHistoryOfARevokedDevice(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	out := withModel(t, shortSetup, func(m *model) {
 		m.playText(`account A; account B; contacts A1 B1; send B1 A old; sleep 10s

@@ -24,7 +24,7 @@ func unknown(all []finding) []finding {
 }
 
 func TestKnownFailuresStillFail(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	paths, _ := filepath.Glob(filepath.Join(knownDir, "*.txt")) // the pattern is valid
 	for _, path := range paths {

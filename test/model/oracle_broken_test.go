@@ -93,7 +93,7 @@ func TestOracleRejectsFalsifiedViews(t *testing.T) {
 
 // The scheduling device could fetch the copy, so the removal of the sender is no excuse.
 func TestOracleRequiresAScheduledMessageThatASiblingSent(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	out := withModel(t, shortSetup, func(m *model) {
 		m.playText(`account A; account B; contacts A1 B1; link A1 A2 history; sleep 10s
@@ -113,7 +113,7 @@ on A2; sleep 2m; revoke A2 A1; check`)
 
 // The client is used behind the ledger's back, so the devices really lose a message and leak another.
 func TestCheckFindsTamperedProfiles(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	out := withModel(t, shortSetup, func(m *model) {
 		m.playText("account A; account B; account C; contacts A1 B1; send A1 B lost; send A1 B secret; sleep 10s")

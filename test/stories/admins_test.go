@@ -53,6 +53,7 @@ func recoverAdmin(t *testing.T, w *swarmtest.World, voters ...int) {
 }
 
 func TestSignersCarryOnAfterTheFounderDiesWithTheKey(t *testing.T) {
+	testenv.Extended(t)
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		w.Honest = false // devices may take the removal of a lost node for a restore
 		grow(t, w, 3, pause)

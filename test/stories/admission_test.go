@@ -225,7 +225,7 @@ func TestUsersInvitationMakesContacts(t *testing.T) {
 }
 
 func TestSwitchingAdmissionLocksOutNoPresentUser(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 4, Swarms: 1}, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		bob.stop()
@@ -248,6 +248,7 @@ func TestSwitchingAdmissionLocksOutNoPresentUser(t *testing.T) {
 
 // The account stands for one that was last used with a release that had no admission keys.
 func TestUnlistedAccountRegistersOnlyInTheGracePeriod(t *testing.T) {
+	testenv.Extended(t)
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		must(t, "open", w.SetLimit(patient(t), "invite-only", 0))
 		unlisted := func(name string) *device {

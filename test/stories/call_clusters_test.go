@@ -55,6 +55,7 @@ func TestNodesWithoutCallsAreSkipped(t *testing.T) {
 }
 
 func TestClusterWithoutCallsSaysSo(t *testing.T) {
+	testenv.Extended(t)
 	withoutCalls(t, 5, func(t *testing.T, _ *swarmtest.World, alice, bob *device) {
 		out := alice.calls(t, bob.id())
 		ends(t, out, call.NoRelay, 15*time.Second)
@@ -65,7 +66,7 @@ func TestClusterWithoutCallsSaysSo(t *testing.T) {
 }
 
 func TestReplayedInvitationDoesNotRing(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	liar := &hostile.Liar{}
 	cfg := node.EmbeddedConfig{Swarms: 1, Storage: liar.Storage}
 	swarmtest.Bubble(t, cfg, func(t *testing.T, w *swarmtest.World) {

@@ -56,6 +56,7 @@ func TestAllDevicesRingAndTheFirstAnswerStopsTheRest(t *testing.T) {
 }
 
 func TestUnansweredCallsAreMissed(t *testing.T) {
+	testenv.Extended(t)
 	withCallers(t, 3, shortLink, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
 		const missed, unanswered = "Missed voice call", "Outgoing voice call, no answer"
 		out, in := alice.calls(t, bob.id()), bob.rings(t)
@@ -188,6 +189,7 @@ func (mute) Close() error                           { return nil }
 func (mute) Answer(_ context.Context, offer string) (string, error) { return offer, nil }
 
 func TestCallThatCannotConnectSaysWhichPartFailed(t *testing.T) {
+	testenv.Extended(t)
 	withCallers(t, 3, shortLink, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
 		const limit = 11 * time.Second
 		out, in := alice.calls(t, bob.id()), bob.rings(t)

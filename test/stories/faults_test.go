@@ -54,7 +54,7 @@ func TestLeaderCrashesUnderAStreamOfMessages(t *testing.T) {
 }
 
 func TestPartitionOfAMinorityWithAClientHeals(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		w.Net.Shape(slow)
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")

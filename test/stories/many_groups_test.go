@@ -224,7 +224,7 @@ func TestTrafficOfManyGroups(t *testing.T) {
 }
 
 func TestGroupBacklogIsSentInBatches(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	sendGroupBacklog(t, 200)
 }
 

@@ -40,7 +40,7 @@ func TestMessagesBothWaysThroughThreeHops(t *testing.T) {
 // TestReadIsReadWithoutASecondReplica marks a message as read when nobody can be asked whether it lies where
 // one node said.
 func TestReadIsReadWithoutASecondReplica(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		alice.writes(t, bob.id(), "are you there?")

@@ -9,9 +9,11 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/node/webpush/pushtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestPhoneNamesEachChatUnlessItWasReadElsewhere(t *testing.T) {
+	testenv.Extended(t)
 	pushStory(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *pushWorld) {
 		ctx := t.Context()
 		alice, carol, laptop := create(t, w.World, "alice"), create(t, w.World, "carol"), create(t, w.World, "laptop")
@@ -95,6 +97,7 @@ func TestPhoneLearnsThatItsSubscriptionHasExpired(t *testing.T) {
 }
 
 func TestJoiningAGroupNotifiesTheAdminAndThenTheNewcomer(t *testing.T) {
+	testenv.Extended(t)
 	pushStory(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *pushWorld) {
 		ctx := t.Context()
 		alice, bob, carol := create(t, w.World, "alice"), create(t, w.World, "bob"), create(t, w.World, "carol")

@@ -63,6 +63,7 @@ func TestClosedAppIsNotifiedOfMessagesRequestsAndCalls(t *testing.T) {
 }
 
 func TestOnlyMessagesOfOthersNotify(t *testing.T) {
+	testenv.Extended(t)
 	pushStory(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *pushWorld) {
 		ctx := t.Context()
 		alice, laptop := create(t, w.World, "alice"), create(t, w.World, "laptop")
@@ -110,6 +111,7 @@ func TestOnlyMessagesOfOthersNotify(t *testing.T) {
 }
 
 func TestAnotherDeviceSilencesAClosedApp(t *testing.T) {
+	testenv.Extended(t)
 	pushStory(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *pushWorld) {
 		ctx := t.Context()
 		alice, carol, laptop := create(t, w.World, "alice"), create(t, w.World, "carol"), create(t, w.World, "laptop")
@@ -172,6 +174,7 @@ func TestAnotherDeviceSilencesAClosedApp(t *testing.T) {
 }
 
 func TestRegistrationsEndWithTheDeviceOrTheMembership(t *testing.T) {
+	testenv.Extended(t)
 	pushStory(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *pushWorld) {
 		ctx := t.Context()
 		alice, laptop := create(t, w.World, "alice"), create(t, w.World, "laptop")
@@ -344,6 +347,7 @@ func moveSlot(t *testing.T, w *swarmtest.World, mailbox ident.MailboxID) {
 }
 
 func TestRegistrationsReturnAfterARestore(t *testing.T) {
+	testenv.Extended(t)
 	pushStory(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *pushWorld) {
 		w.Honest = false
 		alice, bob := create(t, w.World, "alice"), create(t, w.World, "bob")

@@ -12,7 +12,7 @@ import (
 
 // The devices only ever run one command at a time, and never at the same time.
 func TestCommandsWithoutADaemonFillGapsAndBotsSeeThemOnce(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1, Swarms: 1}, func(t *testing.T, w *swarmtest.World) {
 		phone, bob := create(t, w, "alice"), create(t, w, "bob")
 		phone.knows(t, bob)

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -48,6 +49,7 @@ func (d *device) approves(t *testing.T, other *device) bool {
 }
 
 func TestRevokedDeviceNeitherInvitesNorCreatesContacts(t *testing.T) {
+	testenv.Extended(t)
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		must(t, "allow", w.SetLimit(patient(t), "user-invites", 5))
 		alice := invited(t, w, "alice")

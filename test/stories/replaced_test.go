@@ -151,6 +151,7 @@ func TestNodeThatLostItsDataIsFoundWithoutItsSeeds(t *testing.T) {
 
 // The backup is made on a node that did not found the cluster, so the restored node has none of the first signers' keys.
 func TestMachinesJoinAfterARestoreWithoutTheFounder(t *testing.T) {
+	testenv.Extended(t)
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		w.Honest = false
 		grow(t, w, 2, pause)

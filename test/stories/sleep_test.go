@@ -14,7 +14,7 @@ import (
 
 // TestDeviceWakesFromSleep moves the wall clock of a device that is offline, but not its monotonic clock.
 func TestDeviceWakesFromSleep(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		var slept atomic.Int64
 		alice := create(t, w, "alice")

@@ -43,6 +43,7 @@ func (d *device) finds(t *testing.T, name string, holder *device) {
 }
 
 func TestOneOfTwoSimultaneousClaimsWins(t *testing.T) {
+	testenv.Extended(t)
 	restoreStory(t, func(t *testing.T, w *swarmtest.World) {
 		people := []*device{create(t, w, "alice"), create(t, w, "bob")}
 		w.Net.Shape(memnet.Quality{Delay: 5 * time.Millisecond})
@@ -239,6 +240,7 @@ func TestContactsStopShowingAReleasedName(t *testing.T) {
 }
 
 func TestLookupTakesTwoRoundTrips(t *testing.T) {
+	testenv.Extended(t)
 	restoreStory(t, func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		alice.claims(t, "mary")
@@ -314,6 +316,7 @@ func (b *lockedBuffer) bytes() []byte {
 }
 
 func TestOperatorSetsTheCostOfNamesAndTurnsThemOff(t *testing.T) {
+	testenv.Extended(t)
 	restoreStory(t, func(t *testing.T, w *swarmtest.World) {
 		set := func(limit string, value uint64) {
 			var p directory.Params

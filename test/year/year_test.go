@@ -32,7 +32,7 @@ func TestFamilysYear(t *testing.T) {
 }
 
 func TestFamilysYearInBrief(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	simulate(t, scale{nodes: 1, activeDays: 9, photoBytes: 5_000}, func(*year) {})
 }
 

@@ -279,7 +279,7 @@ func TestHopsMaySendOnlyTheirOwnCommands(t *testing.T) {
 }
 
 func TestStreamNumbersRunOut(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := newWire(t, func(p onion.Payload) []onion.Payload {
 			if p.Command != onion.Req {

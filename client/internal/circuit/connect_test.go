@@ -34,7 +34,7 @@ func keptGuard(t *testing.T, n *Network) {
 }
 
 func TestOutagesOfTheClientKeepItsGuard(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	for _, kind := range []string{"silence", "no route", "new address"} {
 		t.Run(kind, func(t *testing.T) {
 			bubble(t, func(t *testing.T, network *memnet.Network, _ func(*Config)) {

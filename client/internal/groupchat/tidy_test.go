@@ -13,7 +13,7 @@ import (
 )
 
 func TestLeftoversOfGroupsGo(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
 		alice := create(t, m)
 		bob := create(t, m)

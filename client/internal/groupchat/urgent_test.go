@@ -18,7 +18,7 @@ import (
 // TestRepeatedUrgentKeysOfAMemberAreThrottled has a member say every ten minutes that a device of its was shut
 // out.
 func TestRepeatedUrgentKeysOfAMemberAreThrottled(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
 		all, id := band(t, m, 3)
 		alice, bob, carol := all[0], all[1], all[2]
@@ -62,7 +62,7 @@ func TestRepeatedUrgentKeysOfAMemberAreThrottled(t *testing.T) {
 
 // TestRepeatedRejoinsOfAMemberAreThrottled has a member ask every ten minutes to be let in again with new keys.
 func TestRepeatedRejoinsOfAMemberAreThrottled(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
 		all, id := band(t, m, 2)
 		alice, bob := all[0], all[1]

@@ -12,7 +12,7 @@ import (
 
 // TestCheckpointsWaitForAPause: none is made inside of a transaction, and all the same no log grows for ever.
 func TestCheckpointsWaitForAPause(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	for name, tt := range map[string]struct {
 		between time.Duration // transactions
 		made    bool

@@ -144,7 +144,7 @@ func TestEveryFlippedBitIsFoundOrHarmless(t *testing.T) {
 
 // TestMissingFilesAreDetected takes a file away, or a part of it.
 func TestMissingFilesAreDetected(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for _, open := range []bool{false, true} {
 		files, want := filled(t, open)

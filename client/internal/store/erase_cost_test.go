@@ -56,7 +56,7 @@ func (e erasure) run(t testing.TB, db *DB, conversation string) int64 {
 }
 
 func TestErasureWritesLittleInALargeProfile(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	for _, thousands := range []int{8, 100} {
 		t.Run(fmt.Sprint(thousands, "k"), func(t *testing.T) {
 			if thousands > 8 {

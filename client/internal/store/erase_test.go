@@ -40,7 +40,7 @@ func rareWord(n int) string { return string([]rune{0x4e00 + rune(n), 0x6e00 + ru
 
 // Random insertions and deletions make SQLite move cells between pages.
 func TestFilesHoldOnlyLiveMessages(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	synctest.Test(t, func(t *testing.T) {
 		db, random := fresh(t), rand.New(rand.NewPCG(1, 2))
 		live, count := map[int]*Message{}, 0

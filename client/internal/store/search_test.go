@@ -241,7 +241,7 @@ func BenchmarkSearch(b *testing.B) {
 // TestTextsAreFoundBeforeTheyAreIndexed adds, changes and removes messages on both sides of where the index
 // ends, and dies before some of its transactions are on disk.
 func TestTextsAreFoundBeforeTheyAreIndexed(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	path := filepath.Join(t.TempDir(), "store.db")
 	db := open(t, path)
 	want := map[string]bool{}

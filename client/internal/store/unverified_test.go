@@ -11,7 +11,7 @@ import (
 
 // TestClaimsAreBounded floods one friend's name, and then those of strangers.
 func TestClaimsAreBounded(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	db := fresh(t)
 	friend, seq := ident.AccountID{ident.AccountType}, envelope.Seq(0)
 	claim := func(tx *Tx, sender ident.AccountID) {

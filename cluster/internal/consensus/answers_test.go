@@ -68,7 +68,7 @@ func (m *member) answerFalsely(t *testing.T, answer func(term uint64) falseAnswe
 // Whatever one replica answers to appends, heartbeats, snapshots and requests for votes, two others with
 // equal logs keep a leader most of the time and lose nothing. The next test covers unequal logs.
 func TestFalseAnswersOfOneReplicaOnlyDelay(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	for name, answer := range map[string]func(term uint64) falseAnswer{
 		"next term":         func(term uint64) falseAnswer { return falseAnswer{term: term + 1} },
 		"next term, agrees": func(term uint64) falseAnswer { return falseAnswer{term: term + 1, ok: true} },

@@ -222,7 +222,7 @@ func TestClampOnReceipt(t *testing.T) {
 
 // A follower whose log diverges where a snapshot ends must take the snapshot once, and then follow.
 func TestDivergentLogMeetsASnapshot(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	tests := map[string]int{ // distance of the divergent log's end from the snapshot's last entry
 		"ends before the snapshot": -2,

@@ -214,7 +214,7 @@ func TestDamagedNewestSnapshotFallsBackToTheOlder(t *testing.T) {
 }
 
 func TestFollowerIsNotHeldUpByALeadersDamagedSnapshot(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	for name, damage := range map[string]func(b []byte) []byte{
 		"state":  func(b []byte) []byte { b[len(b)/2] ^= 1; return b },

@@ -198,7 +198,7 @@ const modelSegment = 16 << 10
 // was not synced, and opens what is left: it has every entry that was acknowledged, what was under way is
 // there as a whole or not at all, and it takes further entries, through more crashes.
 func TestLogSurvivesACrashAtEveryWrite(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	root := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {

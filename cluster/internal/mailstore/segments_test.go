@@ -188,7 +188,7 @@ func TestFailedRestoreLeavesNoSegments(t *testing.T) {
 // The power fails in a flush: before the tree is written, with any part of what was appended on the disk; or
 // after that, with segments that are not deleted yet.
 func TestPowerCutInAFlushLeavesOneOfTwoStates(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	dir := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
 		files{}.writeTo(t, dir)

@@ -127,7 +127,7 @@ func (m *slotMailbox) fill(size int) (n int) {
 const slotRoom = 32 + 100 + statemachine.EntryOverhead
 
 func TestRetiredSlotsMakeRoom(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	t.Parallel()
 	const n = 10
 	commit := uint64(len(storetest.NewGroup("account").Next(envelope.CommitRekey,

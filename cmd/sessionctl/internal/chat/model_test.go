@@ -84,7 +84,7 @@ func TestNothingThatWasWrittenIsLost(t *testing.T) {
 
 // TestLongConversationsAreReadInPieces goes through a hundred thousand messages, of which few are read.
 func TestLongConversationsAreReadInPieces(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Extended(t)
 	f := newFake()
 	const all = 100_000
 	for i := range all {
