@@ -2,7 +2,7 @@
 // accounts with several devices on a cluster in fake time, and then an oracle judges what every device shows.
 // The package has only tests.
 //
-// A history is a script. TestScripts plays those in testdata, one for each kind of situation, and
+// A history is a script. TestScripts runs those in testdata, one for each kind of situation, and
 // TestScriptVariants those in testdata/variants, which are mostly regression tests. Random histories are generated as
 // script lines and run by the same interpreter, so one that fails is shrunk and printed as a script.
 //

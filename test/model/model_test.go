@@ -39,7 +39,7 @@ func TestScripts(t *testing.T) {
 	playFiles(t, patterns...)
 }
 
-// TestScriptVariants plays the scripts that vary a situation of TestScripts.
+// TestScriptVariants runs the scripts that vary a situation of TestScripts.
 func TestScriptVariants(t *testing.T) {
 	testenv.Extended(t)
 	playFiles(t, "testdata/variants/*.txt")

@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/reason"
 )
 
-// Add invites accounts, lifting any ban and replacing any earlier invitation. history is how many days of
+// Add invites accounts, lifting any ban and replacing any earlier invitation. history is the number of days of
 // earlier messages they get, 0 to 30, limited by the 16 days for which this device keeps keys. It returns
 // when the invitations are in the group's log; the outbox sends them to the invitees. It needs Run. Errors:
 // Denied (not an admin), Limited (too many members), Exists (all are members).
