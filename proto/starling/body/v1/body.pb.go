@@ -45,6 +45,8 @@ const (
 	Notice_KIND_RETURNED Notice_Kind = 14
 	// The row of a call, in any conversation. The field by is the caller.
 	Notice_KIND_CALL Notice_Kind = 15
+	// The account could not read the group in a period, because it had lost its keys.
+	Notice_KIND_GAP Notice_Kind = 16
 )
 
 // Enum value maps for Notice_Kind.
@@ -66,6 +68,7 @@ var (
 		13: "KIND_INVITED",
 		14: "KIND_RETURNED",
 		15: "KIND_CALL",
+		16: "KIND_GAP",
 	}
 	Notice_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -84,6 +87,7 @@ var (
 		"KIND_INVITED":     13,
 		"KIND_RETURNED":    14,
 		"KIND_CALL":        15,
+		"KIND_GAP":         16,
 	}
 )
 
@@ -1642,7 +1646,10 @@ type Notice struct {
 	Call *CallRecord `protobuf:"bytes,5,opt,name=call,proto3" json:"call,omitempty"`
 	// Every signal but the invitation to a direct call is sent in an otherwise empty notice. Releases without calls ignore
 	// notices, but would show each CallSignal as an unsupported message.
-	Signal        *CallSignal `protobuf:"bytes,6,opt,name=signal,proto3" json:"signal,omitempty"`
+	Signal *CallSignal `protobuf:"bytes,6,opt,name=signal,proto3" json:"signal,omitempty"`
+	// Of KIND_GAP: the start and the end of the period, in Unix milliseconds.
+	From          int64 `protobuf:"varint,7,opt,name=from,proto3" json:"from,omitempty"`
+	Until         int64 `protobuf:"varint,8,opt,name=until,proto3" json:"until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1717,6 +1724,20 @@ func (x *Notice) GetSignal() *CallSignal {
 		return x.Signal
 	}
 	return nil
+}
+
+func (x *Notice) GetFrom() int64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *Notice) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
 }
 
 // Removal removes messages for their account alone. It travels between own devices only, in a copy (docs/formats.md,
@@ -2208,7 +2229,9 @@ type GroupInvitation struct {
 	// The answer of who was invited, without an invitation: no.
 	Declined bool `protobuf:"varint,6,opt,name=declined,proto3" json:"declined,omitempty"`
 	// The welcome of the group that this one continues after a take-over (docs/formats.md, section 11.9).
-	Predecessor   []byte `protobuf:"bytes,7,opt,name=predecessor,proto3" json:"predecessor,omitempty"`
+	Predecessor []byte `protobuf:"bytes,7,opt,name=predecessor,proto3" json:"predecessor,omitempty"`
+	// The pointer to the record of that take-over.
+	Succession    []byte `protobuf:"bytes,8,opt,name=succession,proto3" json:"succession,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2292,6 +2315,13 @@ func (x *GroupInvitation) GetPredecessor() []byte {
 	return nil
 }
 
+func (x *GroupInvitation) GetSuccession() []byte {
+	if x != nil {
+		return x.Succession
+	}
+	return nil
+}
+
 // GroupReturn asks an admin of a group to let the sender in again, who is a member and has lost the keys; and it is the
 // admin's answer (docs/formats.md, section 11.6).
 type GroupReturn struct {
@@ -2303,7 +2333,11 @@ type GroupReturn struct {
 	// From the admin, once they did: what finds the member's slot in the group's log.
 	Welcome []byte `protobuf:"bytes,3,opt,name=welcome,proto3" json:"welcome,omitempty"`
 	// From the admin, if the sender is no longer a member: the index of the commit that began its last membership.
-	Ended         uint64 `protobuf:"varint,4,opt,name=ended,proto3" json:"ended,omitempty"`
+	Ended uint64 `protobuf:"varint,4,opt,name=ended,proto3" json:"ended,omitempty"`
+	// From an admin whom the recipient may not know: a recipient without keys should ask the sender.
+	Reminder bool `protobuf:"varint,5,opt,name=reminder,proto3" json:"reminder,omitempty"`
+	// With a reminder: the pointer to the record of the take-over that led to the group (section 11.9).
+	Succession    []byte `protobuf:"bytes,6,opt,name=succession,proto3" json:"succession,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2364,6 +2398,20 @@ func (x *GroupReturn) GetEnded() uint64 {
 		return x.Ended
 	}
 	return 0
+}
+
+func (x *GroupReturn) GetReminder() bool {
+	if x != nil {
+		return x.Reminder
+	}
+	return false
+}
+
+func (x *GroupReturn) GetSuccession() []byte {
+	if x != nil {
+		return x.Succession
+	}
+	return nil
 }
 
 // CallSignal sets up or ends a call (docs/formats.md, section "Calls").
@@ -2964,14 +3012,16 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\bmessages\x18\x02 \x03(\v2\x1c.starling.body.v1.MessageRefR\bmessages\"U\n" +
 	"\x03Pin\x126\n" +
 	"\amessage\x18\x01 \x01(\v2\x1c.starling.body.v1.MessageRefR\amessage\x12\x16\n" +
-	"\x06remove\x18\x02 \x01(\bR\x06remove\"\x84\x04\n" +
+	"\x06remove\x18\x02 \x01(\bR\x06remove\"\xbc\x04\n" +
 	"\x06Notice\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.starling.body.v1.Notice.KindR\x04kind\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\fR\x02by\x12\x18\n" +
 	"\amembers\x18\x03 \x03(\fR\amembers\x12\x12\n" +
 	"\x04text\x18\x04 \x01(\tR\x04text\x120\n" +
 	"\x04call\x18\x05 \x01(\v2\x1c.starling.body.v1.CallRecordR\x04call\x124\n" +
-	"\x06signal\x18\x06 \x01(\v2\x1c.starling.body.v1.CallSignalR\x06signal\"\xa0\x02\n" +
+	"\x06signal\x18\x06 \x01(\v2\x1c.starling.body.v1.CallSignalR\x06signal\x12\x12\n" +
+	"\x04from\x18\a \x01(\x03R\x04from\x12\x14\n" +
+	"\x05until\x18\b \x01(\x03R\x05until\"\xae\x02\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_CREATED\x10\x01\x12\x0e\n" +
@@ -2991,7 +3041,8 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\x0eKIND_DISBANDED\x10\f\x12\x10\n" +
 	"\fKIND_INVITED\x10\r\x12\x11\n" +
 	"\rKIND_RETURNED\x10\x0e\x12\r\n" +
-	"\tKIND_CALL\x10\x0f\"C\n" +
+	"\tKIND_CALL\x10\x0f\x12\f\n" +
+	"\bKIND_GAP\x10\x10\"C\n" +
 	"\aRemoval\x128\n" +
 	"\bmessages\x18\x01 \x03(\v2\x1c.starling.body.v1.MessageRefR\bmessages\"B\n" +
 	"\x06Played\x128\n" +
@@ -3033,7 +3084,7 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04seed\x18\x02 \x01(\fR\x04seed\"-\n" +
 	"\x0fRequestResponse\x12\x1a\n" +
-	"\baccepted\x18\x01 \x01(\bR\baccepted\"\xd2\x01\n" +
+	"\baccepted\x18\x01 \x01(\bR\baccepted\"\xf2\x01\n" +
 	"\x0fGroupInvitation\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\fR\agroupId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -3045,12 +3096,19 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"invitation\x18\x05 \x01(\fR\n" +
 	"invitation\x12\x1a\n" +
 	"\bdeclined\x18\x06 \x01(\bR\bdeclined\x12 \n" +
-	"\vpredecessor\x18\a \x01(\fR\vpredecessor\"r\n" +
+	"\vpredecessor\x18\a \x01(\fR\vpredecessor\x12\x1e\n" +
+	"\n" +
+	"succession\x18\b \x01(\fR\n" +
+	"succession\"\xae\x01\n" +
 	"\vGroupReturn\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\fR\agroupId\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\fR\arequest\x12\x18\n" +
 	"\awelcome\x18\x03 \x01(\fR\awelcome\x12\x14\n" +
-	"\x05ended\x18\x04 \x01(\x04R\x05ended\"\xbd\x04\n" +
+	"\x05ended\x18\x04 \x01(\x04R\x05ended\x12\x1a\n" +
+	"\breminder\x18\x05 \x01(\bR\breminder\x12\x1e\n" +
+	"\n" +
+	"succession\x18\x06 \x01(\fR\n" +
+	"succession\"\xbd\x04\n" +
 	"\n" +
 	"CallSignal\x125\n" +
 	"\x04kind\x18\x01 \x01(\x0e2!.starling.body.v1.CallSignal.KindR\x04kind\x12\x17\n" +
