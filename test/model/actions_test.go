@@ -113,6 +113,7 @@ var actions = []*action{
 
 	operation("link", classLink, 5, linkDevice, onlineDevice, newDevice,
 		oneOf("history", "history", "history", "no-history")),
+	operation("sync", scriptsOnly, 0, synchronize, onlineDevice),
 	operation("history", scriptsOnly, 0, sendHistory, anyDevice, sibling),
 	operation("relink", scriptsOnly, 0, relinkDevice, onlineDevice, sibling, newDevice),
 	operation("revoke", classRevoke, 3, revokeDevice, onlineDevice, sibling),
@@ -121,6 +122,8 @@ var actions = []*action{
 	operation("thief-write", classRevoke, 12, writeAsThief, powerlessDevice, trustingAccount),
 	operation("recover", classRecover, 1, recoverAccount, reachableAccount, newDevice),
 	operation("back-up", classRecover, 4, backUpHistory, onlineDevice),
+	operation("back-up-on", scriptsOnly, 0, turnBackupOn, onlineDevice),
+	operation("backed-up", scriptsOnly, 0, relyOnBackup, onlineDevice),
 	operation("back-up-off", classRecover, 1, eraseBackup, onlineDevice),
 	operation("resend-all", classRecover, 6, resendStranded, anyDevice, strandedAccount),
 	operation("verify", classRecover, 1, verifyContact, onlineDevice, otherAccount),

@@ -28,6 +28,7 @@ type device struct {
 
 	born      time.Time
 	parent    *device // the device that linked it, or nil
+	formerly  *device // the removed device whose profile it has, or nil
 	noHistory bool
 	limitedBy *device           // the device without history whose limit it has: itself, an ancestor, or nil
 	tooOld    map[*message]bool // the history that it was linked without
@@ -179,6 +180,8 @@ func createAccount(ctx context.Context, m *model, c *call) (err error) {
 	return nil
 }
 
+func synchronize(ctx context.Context, _ *model, c *call) error { return c.device.SyncToHeads(ctx) }
+
 // errWarned is the result of a change that its user did not confirm.
 var errWarned = fmt.Errorf("other devices have not been online since the restore: %w", client.ErrDenied)
 
@@ -194,11 +197,13 @@ func linkDevice(ctx context.Context, m *model, c *call) error {
 // relinkDevice links the profile of a removed device again. The nodes see a new device, and so does the model.
 func relinkDevice(ctx context.Context, m *model, c *call) error {
 	c.other.markRemoved()
+	m.observe(c.other) // the journal has yet to note what it got as history
 	if err := c.other.shutDown(); err != nil {
 		return err
 	}
 	d := m.newDevice(c.device.account, c.name)
 	d.config.Dir = c.other.config.Dir
+	d.formerly = c.other
 	return m.link(ctx, c.device, d)
 }
 
@@ -268,7 +273,9 @@ func revokeLostDevice(ctx context.Context, m *model, c *call) error {
 		return errWarned
 	}
 	m.steal(c.other)
-	return noteRemoval(c, c.device.Device(c.other.Account().Device).Expel(ctx, c.device.account.phrase))
+	err := c.device.Device(c.other.Account().Device).Expel(ctx, c.device.account.phrase)
+	c.device.account.recoveredAt = time.Now()
+	return noteRemoval(c, err)
 }
 
 // noteRemoval records the outcome of an attempt to remove the other device of a call, and returns err.
@@ -293,6 +300,7 @@ func recoverAccount(ctx context.Context, m *model, c *call) (err error) {
 	}
 	d := m.newDevice(c.account, c.name)
 	d.Client, _, err = client.Restore(ctx, d.config, c.account.phrase, client.RestoreOptions{NoWait: true})
+	c.account.recoveredAt = time.Now()
 	for _, old := range c.account.devices {
 		old.excluded = old.excluded || !old.removed()
 		if err == nil {

@@ -4,7 +4,8 @@
 //
 // A history is a script. TestScripts runs those in testdata, one for each kind of situation, and
 // TestScriptVariants those in testdata/variants, which are mostly regression tests. Random histories are generated as
-// script lines and run by the same interpreter, so one that fails is shrunk and printed as a script.
+// script lines and run by the same interpreter, so one that fails is shrunk and printed as a script. Pairs
+// are scripts that are enumerated.
 //
 // # Scripts
 //
@@ -46,6 +47,15 @@
 //
 // "show A1" prints a device's facts and the fields of its messages.
 //
+// # Pairs
+//
+// Random histories rarely reach the middle of a long procedure. pairs_procedures_test.go therefore lists procedures as
+// steps, and pairs_disturbances_test.go the events that can come between them, such as an absence or a lost device. A pair
+// is a procedure with one disturbance of one party in one gap, and is named PROCEDURE.GAP.PARTY.DISTURBANCE. At its end
+// every device writes, and an account with a backup is recovered. It has no expectations: only the oracle judges it.
+//
+//	MODEL_PAIRS='^recover.lost.A1.away-9d$' go test -v -run 'TestPairs$' ./test/model
+//
 // # The oracle
 //
 // The oracle requires that
@@ -55,7 +65,9 @@
 //   - the devices of an account show the same messages, order, states, unread counts, contacts and settings;
 //   - accounts agree on edits, reactions and pins, on the state of groups, and with the records of usernames;
 //   - a message is read, or missing from the unread count, only if its recipient has read the conversation;
-//   - nothing that was deleted or has expired returns;
+//   - nothing that was deleted or has expired returns, and a message gets its conversation's timer;
+//   - a recovered account has its backup with the files, returns to its groups, and gets what they wrote meanwhile;
+//   - a group keeps an admin who can change it, and no invitation or request to join is lost unnoticed;
 //   - a removed device shows nothing that was written after it lost access, and no device anything from before its
 //     history limit;
 //   - a thief with its keys can neither write in the account's name nor keep the owner's mail from being verified;
@@ -64,9 +76,9 @@
 // Its only excuses are in limits_test.go, and docs/guarantees.md lists them. TestOracleFindsSabotages builds
 // clients with faults, and requires the oracle to find each.
 //
-// A fault that is not fixed yet is a known failure, with a script testdata/known/KIND.txt that must cause a finding
-// of that kind. Random histories log such findings and pass. The scripts in testdata/known/intermittent fail only in
-// some runs; they excuse nothing, and are played with MODEL_SCRIPTS.
+// A fault that is not fixed yet is a known failure, with a script in testdata/known and a row in known_test.go that
+// describes its situation. Random histories and pairs log the findings in that situation, and pass. The scripts in
+// testdata/known/intermittent fail only in some runs; they excuse nothing, and are played with MODEL_SCRIPTS.
 //
 // After its check, a random history gets an epilogue and a second check: removed devices listen to the groups, and
 // mail expires while one device of each account is off, so that only a repair can deliver it.
@@ -74,6 +86,9 @@
 // # Variables
 //
 //	MODEL_SCRIPTS   files or patterns for TestScripts to play instead of testdata/*.txt
+//	MODEL_PAIRS     a regular expression for the names of the pairs that TestPairs plays; "." for all
+//	MODEL_SHARD     a part of those, such as 2/4
+//	MODEL_PRINT     1 prints their scripts instead
 //	MODEL_SEEDS     seeds for TestRandomHistories, such as 7 or 1-20,530
 //	MODEL_COUNT     instead, how many seeds to play from STARLING_SEED on
 //	MODEL_STEPS     steps of a history (120)

@@ -238,6 +238,7 @@ func (m *model) noteTakeOver(g *group) {
 		return
 	}
 	g.member(g.claimant.account).promoted = time.Now()
+	g.member(g.claimant.account).succeeds = true
 	g.claimant, g.link = nil, ""
 	for _, s := range g.members {
 		s.commits = 0

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +30,31 @@ const (
 var errMissing = errors.New("not available")
 
 // A finding is a violation of a promise. Shrinking preserves its kind.
-type finding struct{ kind, detail string }
+type finding struct {
+	kind, detail string
+	// The first of each that the detail names, or nil.
+	message *message
+	device  *device
+	group   *group
+
+	known string // the name of the known failure that explains it, or ""
+}
+
+func (m *model) newFinding(kind, format string, args ...any) finding {
+	f := finding{kind: kind, detail: fmt.Sprintf(format, args...)}
+	for _, arg := range args {
+		switch subject := arg.(type) {
+		case *message:
+			f.message = cmp.Or(f.message, subject)
+		case *device:
+			f.device = cmp.Or(f.device, subject)
+		case *group:
+			f.group = cmp.Or(f.group, subject)
+		}
+	}
+	f.known = m.explain(f)
+	return f
+}
 
 func (f finding) String() string { return f.kind + ": " + f.detail }
 
@@ -50,6 +75,8 @@ type model struct {
 	journal  *journal
 	faults   clusterFaults
 	keep     time.Duration // the lowest keep-days so far
+
+	timerSettings []timerSetting
 
 	rollbacks []rollback
 	ends      *hostile.Ends
@@ -101,7 +128,10 @@ func (m *model) trace(format string, args ...any) {
 }
 
 func (m *model) report(kind, format string, args ...any) {
-	f := finding{kind, fmt.Sprintf(format, args...)}
+	m.record(m.newFinding(kind, format, args...))
+}
+
+func (m *model) record(f finding) {
 	m.trace("FINDING %v", f)
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -1,22 +1,42 @@
 package model
 
 import (
-	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 	"testing"
 
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
-// A known failure is a fault of the product that is not fixed yet. Its script is testdata/known/KIND.txt, named after
-// the finding that it causes. Random histories report such findings without failing.
+// A knownFailure is a fault of the product that is not fixed yet. Random histories and pairs log the findings that it
+// explains, and pass.
+type knownFailure struct {
+	name  string   // of its script in knownDir
+	kinds []string // of the findings that it causes
+	// applies reports whether a finding of such a kind arose in the fault's situation.
+	applies func(m *model, f finding) bool
+}
+
 const knownDir = "testdata/known"
 
-func isKnown(f finding) bool {
-	_, err := os.Stat(filepath.Join(knownDir, f.kind+".txt"))
-	return err == nil
+var knownFailures = []knownFailure{
+	{"restored-request-failed", []string{"false-failure"}, func(_ *model, f finding) bool {
+		x, to := f.message, f.message.to.account
+		return to != nil && !to.trusts[x.from.account] && to.replacedSince(x.queued) && to.backupOn
+	}},
 }
+
+// explain returns the name of the known failure that causes f, or "".
+func (m *model) explain(f finding) string {
+	for _, k := range knownFailures {
+		if slices.Contains(k.kinds, f.kind) && k.applies(m, f) {
+			return k.name
+		}
+	}
+	return ""
+}
+
+func isKnown(f finding) bool { return f.known != "" }
 
 // unknown returns the findings that are no known failures.
 func unknown(all []finding) []finding {
@@ -27,15 +47,18 @@ func TestKnownFailuresStillFail(t *testing.T) {
 	testenv.Extended(t)
 	t.Parallel()
 	paths, _ := filepath.Glob(filepath.Join(knownDir, "*.txt")) // the pattern is valid
-	for _, path := range paths {
-		kind := strings.TrimSuffix(filepath.Base(path), ".txt")
-		t.Run(kind, func(t *testing.T) {
+	if len(paths) != len(knownFailures) {
+		t.Errorf("got the scripts %q, want one for each of the %d known failures", paths, len(knownFailures))
+	}
+	for _, k := range knownFailures {
+		t.Run(k.name, func(t *testing.T) {
+			path := filepath.Join(knownDir, k.name+".txt")
 			out := playPath(t, path)
-			if !hasKind(out.findings, kind) {
-				t.Errorf("got no finding of the kind %s: if it is fixed, move %s to testdata", kind, path)
+			if len(out.findings) == 0 {
+				t.Errorf("got no finding: if the fault is fixed, move %s to testdata/variants and remove its row", path)
 			}
 			for _, f := range out.findings {
-				if f.kind != kind {
+				if f.known != k.name {
 					t.Error(f)
 				}
 			}

@@ -25,9 +25,12 @@ type account struct {
 	drafts    []write // with the text as the value
 	blockings []write // with the blocked account's name as the key
 
+	recoveredAt time.Time // the end of the last attempt to remove devices with the phrase
+
 	backups   []historyBackup // since the backup was last turned off
-	deletion  span            // of the attempt to delete it; zero: there was none
-	isDeleted bool            // the attempt has succeeded
+	backupOn  bool
+	deletion  span // of the attempt to delete it; zero: there was none
+	isDeleted bool // the attempt has succeeded
 }
 
 // current returns the devices that have not been removed.
@@ -92,7 +95,8 @@ type message struct {
 	timer     client.Timer
 	// unseenTimer is the shortest that may apply although its sender's device did not show it; 0: none.
 	unseenTimer time.Duration
-	resent      time.Time // when it was last resent; zero: never
+	agreedTimer time.Duration // the timer that its sender's account must have known; 0: none
+	resent      time.Time     // when it was last resent; zero: never
 	resentBy    *device
 	replyTo     string // a label
 	file        string // the contents of its file, or ""
@@ -128,6 +132,15 @@ func (x *message) deletedForEveryone() bool {
 	return slices.ContainsFunc(x.changes, func(w write) bool { return w.key == fieldDeleted })
 }
 
+// A timerSetting is an attempt to set the timer of a conversation.
+type timerSetting struct {
+	by     *device
+	to     peer
+	at     time.Time
+	after  time.Duration
+	failed bool // possibly after taking effect
+}
+
 type group struct {
 	claimant *device // of a take-over that has yet to take effect
 	name     string
@@ -139,6 +152,8 @@ type group struct {
 	timer    time.Duration // the last one that was set
 	cleared  spans         // an admin may have cleared its mailbox
 }
+
+func (g *group) String() string { return g.name }
 
 func (g *group) member(a *account) *membership {
 	if g.members[a] == nil {
@@ -164,6 +179,8 @@ type membership struct {
 	admitted time.Time
 	// promoted is when it was last made an admin; zero for the group's creator.
 	promoted time.Time
+	// succeeds is set if it was promoted by a take-over, or may have been by the deletion of an admin's account.
+	succeeds bool
 	// demoted is when it was last made an ordinary member.
 	demoted time.Time
 }

@@ -99,7 +99,7 @@ func mayHaveLostRequest(admin, d *device) bool {
 // earlier device that had the opportunity, and was not itself waiting for the keys of g.
 func (m *model) knowsAdmin(d *device, g *group, admin *membership) bool {
 	recovered := d.root()
-	if recovered == d.account.devices[0] || admin.promoted.IsZero() {
+	if recovered == d.account.devices[0] || admin.promoted.IsZero() || admin.succeeds {
 		return true
 	}
 	return slices.ContainsFunc(d.account.devices, func(e *device) bool {
@@ -119,14 +119,60 @@ func (m *model) lostKeysLimit(a *account, g *group) limit {
 	return noLimit
 }
 
+// approvalTime is how long after a recovery a rejoin needs an admin's approval.
+const approvalTime = 72 * time.Hour
+
 // rejoinLimit returns the limit by which a member's device may lack the group's keys. admins holds the group
 // as each admin's device that it can reach shows it.
 func rejoinLimit(a *account, own client.Group, admins []client.Group) limit {
 	if own.Status != client.GroupReturning {
 		return noLimit
 	}
-	if len(admins) == 0 || slices.ContainsFunc(admins, func(v client.Group) bool { return holds(v, a) }) {
+	held := slices.ContainsFunc(admins, func(v client.Group) bool { return holds(v, a) })
+	if len(admins) == 0 || held && time.Since(a.recoveredAt) < approvalTime {
 		return limitRejoin
 	}
 	return noLimit
+}
+
+// catchUpTime is how long after a message a member can be admitted again and still get it.
+const catchUpTime = 30 * day
+
+// catchUpLimit returns the limit by which d may lack a group message that was stored while its account, or that of the
+// author, waited for the group's keys.
+func catchUpLimit(t transfer, d *device) limit {
+	if d.parent != nil || d.born.After(t.stored.from) {
+		return limitLostDevices
+	}
+	_, hadKeys := t.to.group.member(d.account).certain.covering(t.stored)
+	if !hadKeys && d == d.account.devices[0] { // it has lost them with a revoked device, not in a recovery
+		return limitRejoin
+	}
+	return readmissionLateLimit(t, d)
+}
+
+// readmissionLateLimit returns the limit by which t was out of reach when d had the group's keys and was online.
+func readmissionLateLimit(t transfer, d *device) limit {
+	hasKeys := t.to.group.member(d.account).certain.heldFor(0, later(t.stored.until, d.born))
+	if hasKeys.Equal(never) {
+		hasKeys = time.Now() // it was admitted during the check
+	}
+	fetched := earlier(d.online.heldFor(opportunity, hasKeys), time.Now())
+	switch {
+	case fetched.Sub(t.stored.from) >= min(catchUpTime, d.model.keep):
+		return limitExpiry
+	case fetched.After(clearedAt(t)):
+		return limitFullMailbox
+	}
+	return noLimit
+}
+
+// adminLimit returns the limit by which no admin of g has its keys. v is the group as a member shows it. Only a sole
+// admin keeps spare keys, which its devices must have had the opportunity to store.
+func (m *model) adminLimit(g *group, v client.Group) limit {
+	admins := filter(v.Members, func(member client.GroupMember) bool { return member.Role == client.RoleAdmin })
+	if len(admins) > 1 {
+		return limitRejoin
+	}
+	return writeLimit(g.created.by, g.created.at)
 }

@@ -142,6 +142,26 @@ func (m *model) readmissionLimit(t transfer, a *account) limit {
 	return noLimit
 }
 
+// undoneBackupLimit returns the limit by which a restore took b from the cluster, and its device could not write it again
+// before the recovery from which d descends.
+func (m *model) undoneBackupLimit(b historyBackup, d *device) limit {
+	for _, r := range m.rollbacks {
+		lost := b.at.After(r.lost.from) && b.at.Before(r.lost.until)
+		if lost && b.by.online.heldFor(opportunity, r.lost.until.Add(backupInterval)).After(d.root().born) {
+			return limitRestore
+		}
+	}
+	return noLimit
+}
+
+// undoneDeletionLimit returns the limit by which a restore has brought a deleted account back.
+func (m *model) undoneDeletionLimit(a *account) limit {
+	if slices.ContainsFunc(m.rollbacks, func(r rollback) bool { return spans{a.deletion}.overlaps(r.lost) }) {
+		return limitRestore
+	}
+	return noLimit
+}
+
 // writeLimit returns the limit by which an account may lose what one of its devices wrote at a time.
 func writeLimit(d *device, at time.Time) limit {
 	if sendingSpan(d, at).until.Equal(never) {

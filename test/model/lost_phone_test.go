@@ -11,25 +11,46 @@ import (
 // This file holds the actions and the judgements about the history backup, the messages to a lost device, and the
 // deletion of an account.
 
+// backupInterval is how often a device that is online updates the backup.
+const backupInterval = 8 * time.Hour
+
 // A historyBackup is what a device showed when it completed a backup.
 type historyBackup struct {
+	by      *device
 	at      time.Time
 	shown   []*message
-	deleted []*message // by that device, before
+	deleted []*message // in its account, before
 }
 
-func backUpHistory(ctx context.Context, m *model, c *call) error {
-	d, b := c.device, historyBackup{at: time.Now()}
+// backupOf returns what a backup must hold that d has made at a time.
+func (m *model) backupOf(d *device, at time.Time) historyBackup {
+	b := historyBackup{by: d, at: at}
 	v := m.observe(d)
+	deleted := func(w write) bool { return w.by == d && !w.at.After(at) }
 	for _, x := range m.messages {
 		switch {
+		case x.queued.After(at):
 		case v.readable(x) && v.messages[x].state != client.StateQueued && x.timer.After == 0 && x.unseenTimer == 0:
 			b.shown = append(b.shown, x)
-		case !v.readable(x) && slices.ContainsFunc(x.deletions, func(w write) bool { return w.by == d }):
+		case !v.readable(x) && slices.ContainsFunc(x.deletions, deleted):
 			b.deleted = append(b.deleted, x)
 		}
 	}
-	if err := d.Backup().TurnOn(ctx); err != nil {
+	return b
+}
+
+func turnBackupOn(ctx context.Context, _ *model, c *call) error {
+	if err := c.device.Backup().TurnOn(ctx); err != nil {
+		return err
+	}
+	c.device.account.backupOn = true
+	return nil
+}
+
+func backUpHistory(ctx context.Context, m *model, c *call) error {
+	d := c.device
+	b := m.backupOf(d, time.Now())
+	if err := turnBackupOn(ctx, m, c); err != nil {
 		return err
 	}
 	if err := d.Backup().Now(ctx); err != nil {
@@ -39,31 +60,50 @@ func backUpHistory(ctx context.Context, m *model, c *call) error {
 	return nil
 }
 
+// relyOnBackup records that the backup has been updated without a command, unless the device says that it waits for its
+// user. The device must have had its messages for backupInterval, and then the opportunity.
+func relyOnBackup(ctx context.Context, m *model, c *call) error {
+	d := c.device
+	state, err := d.Backup().Get(ctx)
+	if err != nil || !d.account.backupOn || state.Paused {
+		return err
+	}
+	d.account.backups = append(d.account.backups, m.backupOf(d, time.Now().Add(-backupInterval)))
+	return nil
+}
+
 func eraseBackup(ctx context.Context, _ *model, c *call) error {
-	c.device.account.backups = nil
+	c.device.account.backups, c.device.account.backupOn = nil, false
 	return c.device.Backup().TurnOff(ctx)
 }
 
-// judgeBackup requires that a device which has recovered its account shows the backups that were made before.
+// judgeBackup requires that a device which has recovered its account shows the backups that were made before, and that
+// neither it nor the devices that it links show what was deleted by then.
 func (o *oracle) judgeBackup(a *account) {
 	for _, d := range o.devicesOf(a) {
 		for _, b := range a.backups {
-			undone := slices.ContainsFunc(o.rollbacks, func(r rollback) bool { return r.lost.until.After(b.at) })
-			if d.parent != nil || d.born.Before(b.at) || undone {
+			if d.root().born.Before(b.at) || o.undoneBackupLimit(b, d) != noLimit {
 				continue
 			}
 			for _, x := range b.shown {
-				if !o.views[d].readable(x) && !mayBeGone(x, a) && !a.blockedSince(x.from.account, x.queued) {
+				if d.parent == nil && !o.views[d].readable(x) && !mayBeGone(x, a) && !a.blockedSince(x.from.account, x.queued) {
 					o.fail("lost-from-backup", "%v was backed up and is not on %s", x, d)
 				}
 			}
 			for _, x := range b.deleted {
-				if o.views[d].readable(x) && x.to.group == nil && x.resent.IsZero() && !x.scheduled {
+				if o.views[d].readable(x) && o.resendLimit(x, o.transferOf(x)) == noLimit {
 					o.fail("undeleted-by-backup", "%s shows %v, which was deleted before a backup", d, x)
 				}
 			}
 		}
 	}
+}
+
+// hasBackedUpFile reports whether d can get the file of x from its account's backup, into which its sender put it.
+func (m *model) hasBackedUpFile(d *device, x *message) bool {
+	return d.limitedBy == nil && x.original == nil && slices.ContainsFunc(d.account.backups, func(b historyBackup) bool {
+		return b.by == x.from && slices.Contains(b.shown, x) && m.undoneBackupLimit(b, d) == noLimit
+	})
 }
 
 // replacedSince reports whether a recovery or a deletion may have ended the devices of a after t.
@@ -134,6 +174,7 @@ func deleteAccount(ctx context.Context, m *model, c *call) error {
 		}
 		for _, other := range m.accounts { // one may become an admin; if the device knows none, it disbands the group
 			g.member(other).promoted = time.Now()
+			g.member(other).succeeds = true
 			if !lists(m.groupOn(c.device, g), other) || !g.member(other).certain.isOpen() {
 				g.member(other).certain.set(false)
 				g.member(other).unknown = true
@@ -154,7 +195,7 @@ func deleteAccount(ctx context.Context, m *model, c *call) error {
 // judgeDeletion requires that the devices and the contacts of a deleted account know of it, and that no group with an
 // admin keeps it.
 func (o *oracle) judgeDeletion(a *account) {
-	if !a.isDeleted || len(o.rollbacks) > 0 {
+	if !a.isDeleted || o.undoneDeletionLimit(a) != noLimit {
 		return
 	}
 	for _, d := range a.devices {

@@ -27,6 +27,8 @@ func (m *model) compose(ctx context.Context, c *call) *message {
 	if g := c.peer.group; g != nil {
 		x.unseenTimer = g.timer
 	}
+	x.agreedTimer = m.agreedTimer(c.device, c.peer)
+	x.unseenTimer = cmp.Or(x.unseenTimer, x.agreedTimer)
 	if to := c.peer.account; to != nil {
 		unaware := filter(to.current(), func(d *device) bool { return !m.hasBlocked(d, c.device.account) })
 		x.blocked = len(unaware) == 0 && to.blockedSince(c.device.account, x.queued)
@@ -89,6 +91,7 @@ func schedule(ctx context.Context, m *model, c *call) error {
 	x := m.compose(ctx, c)
 	x.queued = x.queued.Add(c.duration)
 	x.scheduled = true
+	x.agreedTimer = 0 // it gets the timer of a later time
 	planned, err := c.device.Schedule(ctx, c.peer.id(), client.Outgoing{Text: x.label}, x.queued)
 	if err != nil {
 		return err
@@ -241,6 +244,9 @@ func setTimer(ctx context.Context, m *model, c *call) error {
 		if unsent && x.to.group != nil && x.to == c.peer && c.duration > 0 {
 			x.unseenTimer = min(cmp.Or(x.unseenTimer, c.duration), c.duration)
 		}
+		if unsent && x.conversation(c.device.account) == c.peer {
+			x.agreedTimer = 0
+		}
 		waiting := x.scheduled && unsent
 		if waiting && x.conversation(c.device.account) == c.peer && c.duration > 0 {
 			x.timer.After = min(cmp.Or(x.timer.After, c.duration), c.duration)
@@ -254,6 +260,9 @@ func setTimer(ctx context.Context, m *model, c *call) error {
 	err := c.conversation().SetTimer(ctx, client.Timer{After: c.duration, AfterRead: afterRead})
 	if g := c.peer.group; g != nil && !rejected(err) {
 		g.timer = c.duration
+	}
+	if !rejected(err) {
+		m.timerSettings = append(m.timerSettings, timerSetting{c.device, c.peer, time.Now(), c.duration, err != nil})
 	}
 	return err
 }

@@ -127,7 +127,7 @@ func runHistory(t *testing.T, h history) {
 		t.Logf("seed %d: %d nodes, %d steps, %d messages, %d findings", h.seed, h.nodes, h.steps, out.messages,
 			len(out.findings))
 		for _, f := range filter(out.findings, isKnown) {
-			t.Logf("seed %d: known failure %v", h.seed, f)
+			t.Logf("seed %d: known failure %s: %v", h.seed, f.known, f)
 		}
 		out.findings = unknown(out.findings)
 		if len(out.findings) == 0 {

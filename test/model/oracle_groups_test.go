@@ -1,6 +1,11 @@
 package model
 
-import "github.com/starling-swarm/starling/client"
+import (
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+)
 
 // judgeGroup requires that the members of g agree on its state, and that its changes have completed.
 func (o *oracle) judgeGroup(g *group) {
@@ -15,16 +20,18 @@ func (o *oracle) judgeGroup(g *group) {
 		}
 		switch {
 		case joined && !s.possible.isOpen():
-			o.fail("group-intruder", "%s is in %s, which its account has left or never joined", d, g.name)
+			o.fail("group-intruder", "%s is in %s, which its account has left or never joined", d, g)
 		case v.Status == client.GroupLeft && departureLimit(s, o.joinedViews(g)) != noLimit:
 		case !joined && o.joinLimit(d.account, g, v.Status) != noLimit:
 		case !joined && (s.certain.isOpen() || o.countsAsMember(g, d.account)) && !o.awaitsRejoin(d, g):
-			o.fail("group-limbo", "%s is a member of %s, but shows %q (%s)", d, g.name, v.Status, v.Cause)
+			o.fail("group-limbo", "%s is a member of %s, but shows %q (%s)", d, g, v.Status, v.Cause)
 		}
 		o.judgeGroupWork(g, d)
+		o.judgeAdmission(g, d)
 	}
+	o.judgeAdmin(g)
 	if len(versions) > 1 {
-		o.fail("group-fork", "%s is %s", g.name, describeAll(versions))
+		o.fail("group-fork", "%s is %s", g, describeAll(versions))
 	}
 }
 
@@ -35,7 +42,7 @@ func (o *oracle) judgeGroupWork(g *group, d *device) {
 		return
 	}
 	if v.Warning != "" {
-		o.fail("group-warning", "%s on %s: %s", g.name, d, v.Warning)
+		o.fail("group-warning", "%s on %s: %s", g, d, v.Warning)
 	}
 	if v.Status != client.GroupJoined {
 		return
@@ -44,14 +51,37 @@ func (o *oracle) judgeGroupWork(g *group, d *device) {
 		// Every member lists the requests of others, but only admins can answer them.
 		othersRequest := p.Kind == "request" || p.Kind == "return"
 		if !p.Held && (!othersRequest || v.Role == client.RoleAdmin) {
-			o.fail("group-pending", "%s on %s: %s of %s: %s", g.name, d, p.Kind, o.nameOf(p.Account.String()),
+			o.fail("group-pending", "%s on %s: %s of %s: %s", g, d, p.Kind, o.nameOf(p.Account.String()),
 				p.Cause)
 		}
 	}
 	for _, member := range v.Members {
 		if member.Status == "invited" && member.Invitation == "queued" {
-			o.fail("invitation-stuck", "%s on %s: the invitation of %s is still queued", g.name, d,
+			o.fail("invitation-stuck", "%s on %s: the invitation of %s is still queued", g, d,
 				o.nameOf(member.Account.String()))
+		}
+	}
+}
+
+// judgeAdmission requires that an invitee and an admin do not wait for each other.
+func (o *oracle) judgeAdmission(g *group, d *device) {
+	a, own := d.account, o.views[d].groups[g]
+	for _, e := range o.members {
+		v := o.views[e].groups[g]
+		if v.Status != client.GroupJoined || v.Role != client.RoleAdmin || g.member(a).unknown {
+			continue
+		}
+		if a.blockedSince(e.account, time.Time{}) || e.account.blockedSince(a, time.Time{}) {
+			continue
+		}
+		invited := slices.ContainsFunc(v.Members, func(m client.GroupMember) bool {
+			return m.Account == a.id && m.Status == "invited" && (m.Invitation == "sent" || m.Invitation == "delivered")
+		})
+		if invited && own.Status == "" {
+			o.fail("invitation-lost", "%s does not know %v, although %s shows its invitation as sent", d, g, e)
+		}
+		if own.Status == client.GroupWaiting && !holds(v, a) {
+			o.fail("request-lost", "%s waits to join %v, but its admin %s has no request to answer", d, g, e)
 		}
 	}
 }

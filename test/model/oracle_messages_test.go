@@ -16,10 +16,13 @@ func (o *oracle) judgeMessage(x *message) {
 			o.judgeAccess(x, t, d)
 			o.judgeRemoval(x, t, d)
 			o.judgeMark(x, d)
+			o.judgeTimer(x, d)
+			o.judgeRestoredDeletion(x, d)
 		}
 	}
 	for _, a := range o.accounts {
 		o.judgeArrival(x, t, a)
+		o.judgeReturn(x, t, a)
 	}
 	o.judgeState(x, t)
 	o.judgeContent(x)
@@ -61,6 +64,9 @@ func entitled(t transfer, a *account) bool {
 
 // judgeHistory requires that x, which d shows, is not from before its history limit.
 func (o *oracle) judgeHistory(x *message, t transfer, d *device) {
+	if d.formerly != nil && o.journal.everShown(x, []*device{d.formerly}) {
+		return // a profile that is linked again keeps its messages
+	}
 	if l := d.limitedBy; l != nil && l.tooOld[x] && x.resent.Before(l.born) && o.resentLimit(t) == noLimit {
 		o.fail("unwanted-history", "%s shows %v, although %s was linked without history", d, x, l)
 	}
@@ -213,11 +219,7 @@ func (o *oracle) judgeState(x *message, t transfer) {
 		case s.state == client.StateFailed && scheduleLimit(x, t, d) != noLimit:
 		case s.state == client.StateFailed && missedResendLimit(x, d) != noLimit:
 		case s.state == client.StateFailed && arrived && receiptLimit(x) == noLimit && o.resentLimit(t) == noLimit:
-			kind := "false-failure"
-			if to := x.to.account; to != nil && to.replacedSince(x.queued) && !to.trusts[author] {
-				kind = "restored-request-failed"
-			}
-			o.fail(kind, "%v arrived and is failed on %s: %v", x, d, s.cause)
+			o.fail("false-failure", "%v arrived and is failed on %s: %v", x, d, s.cause)
 		case s.state == client.StateFailed && !mayFail:
 			o.fail("needless-failure", "%v is failed on %s: %v", x, d, s.cause)
 		}

@@ -3,7 +3,6 @@ package model
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"time"
 
@@ -36,7 +35,7 @@ func check(m *model, _ *call) {
 		}
 	}
 	for _, f := range findings {
-		m.report(f.kind, "%s", f.detail)
+		m.record(f)
 	}
 	if w := m.transcript.output(false); w != nil && len(findings) > 0 {
 		for _, d := range o.members {
@@ -85,7 +84,7 @@ func (m *model) newOracle() *oracle {
 }
 
 func (o *oracle) fail(kind, format string, args ...any) {
-	o.verdict = append(o.verdict, finding{kind, fmt.Sprintf(format, args...)})
+	o.verdict = append(o.verdict, o.newFinding(kind, format, args...))
 }
 
 // devicesOf returns the devices of a whose views count.
@@ -130,7 +129,8 @@ func (m *model) probeFiles(o *oracle, reuploaded time.Time) {
 				continue
 			}
 			got, err := m.open(d, x, s.files[0])
-			if errors.Is(err, client.ErrNotFound) && (fileLimit(x) != noLimit || x.deletedForEveryone()) {
+			mayBeAbsent := fileLimit(x) != noLimit && !m.hasBackedUpFile(d, x)
+			if errors.Is(err, client.ErrNotFound) && (mayBeAbsent || x.deletedForEveryone()) {
 				continue
 			}
 			if errors.Is(err, client.ErrNotFound) && len(m.rollbacks) > 0 {

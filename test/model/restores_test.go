@@ -181,6 +181,7 @@ func reinstateAccount(ctx context.Context, m *model, c *call) (err error) {
 		other.mayBeGone = other != d
 	}
 	d.Client, _, err = client.Restore(ctx, d.config, d.account.phrase, client.RestoreOptions{NoWait: true})
+	d.account.recoveredAt = time.Now()
 	m.start(d)
 	return err
 }

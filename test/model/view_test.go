@@ -50,11 +50,12 @@ type view struct {
 
 // shown is a message on a device.
 type shown struct {
-	fields  map[string]string
-	state   client.State
-	cause   error
-	files   []client.Attachment
-	doubted bool // it is a direct message that is marked as unverified
+	fields     map[string]string
+	state      client.State
+	cause      error
+	files      []client.Attachment
+	disappears bool
+	doubted    bool // it is a direct message that is marked as unverified
 }
 
 // readable reports whether the device shows more of x than a deletion mark.
@@ -185,6 +186,7 @@ func (m *model) describeMessage(msg client.Message) *shown {
 	s := &shown{fields: map[string]string{}, state: msg.State, cause: msg.Cause, files: msg.Attachments}
 	setFact(s.fields, fieldDeleted, flag(msg.Deleted))
 	setFact(s.fields, fieldText, msg.Text)
+	s.disappears = msg.Disappears
 	s.doubted = msg.Unverified && msg.Conversation == msg.From.String()
 	if msg.ReplyTo != nil {
 		s.fields[fieldReply] = m.labelOf(*msg.ReplyTo)
