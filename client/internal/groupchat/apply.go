@@ -150,7 +150,10 @@ func (w *worker) end(e envelope.Envelope, how membership.Phase) error {
 			w.c.member.NoticeEnded(tx, fx, g, how, e)
 			g.EndTerm(how)
 			g.Cursor = max(g.Cursor, e.Seq) // so that the notice of a later invitation follows that of the removal
+		default:
+			w.c.rebase.ResendAfterUnreadable(tx, fx, g, e)
 		}
+		fx.Then(w.c.Moved.Fire) // the status of an account that has left does not change, so Settle may wake nobody
 		if err := w.c.member.EraseKeys(tx, g); err != nil {
 			return err
 		}

@@ -171,3 +171,11 @@ func (c *Rebaser) ResendAfterReplay(tx *store.Tx, fx *core.Effects, g *member.Gr
 		c.Outbox.ResendSince(tx, fx, g.ID.Key(), d.At)
 	}
 }
+
+// ResendAfterUnreadable is ResendAfterReplay for a commit that this device cannot decrypt. It cannot tell whether e is
+// a lost commit, so it sends again all that it has stored since a recent restore.
+func (c *Rebaser) ResendAfterUnreadable(tx *store.Tx, fx *core.Effects, g *member.Group, e envelope.Envelope) {
+	if restored := c.Core.RestoreTime(tx); restored != 0 && e.StoredAt.Sub(restored) < core.RestoreWindow {
+		c.Outbox.ResendSince(tx, fx, g.ID.Key(), restored)
+	}
+}
