@@ -131,6 +131,7 @@ func (w *scriptWriter) visit(device, format string, args ...any) {
 	wasOff := w.off[device]
 	if wasOff {
 		w.write("on %s; sleep 10s", device)
+		w.tolerant = true // the procedure may depend on its absence
 	}
 	w.write(format+"; "+settle, args...)
 	if wasOff {

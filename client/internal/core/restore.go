@@ -123,7 +123,7 @@ func saveWitnesses(tx *store.Tx) {
 // RunRestoreChecks runs the checks that are due until ctx ends.
 func (c *Core) RunRestoreChecks(ctx context.Context) error {
 	for {
-		fetched := c.directoryFetched()
+		fetched := c.DirectoryFetched()
 		c.noteLosses()
 		select {
 		case <-fetched:
@@ -147,9 +147,9 @@ func (c *Core) RunRestoreChecks(ctx context.Context) error {
 	}
 }
 
-// directoryFetched returns a channel that is closed when the directory may have changed, or nil if the network does
+// DirectoryFetched returns a channel that is closed when the directory may have changed, or nil if the network does
 // not report that.
-func (c *Core) directoryFetched() <-chan struct{} {
+func (c *Core) DirectoryFetched() <-chan struct{} {
 	if n, ok := c.Net.(interface{ Fetched() <-chan struct{} }); ok {
 		return n.Fetched()
 	}

@@ -1,6 +1,7 @@
 package inbox
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 // those of older releases, it makes the devices compare their conversations and calls askDevices. After one that
 // exceeds keep-days, it tells the user.
 func (c *Inbox) NoteOnline(askDevices func(*store.Tx)) error {
-	if c.core.NowMS().Sub(unixms.Time(c.core.Number(store.MetaOnlineAt))).Abs() < time.Hour {
+	if c.markedOnline() {
 		return nil
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
@@ -48,4 +49,31 @@ func (c *Inbox) NoteOnline(askDevices func(*store.Tx)) error {
 func (c *Inbox) MarkOnline(tx *store.Tx, now unixms.Time) {
 	tx.SetNumber(store.MetaOnlineAt, uint64(now))
 	tx.SetNumber(store.MetaOnlineKeep, uint64(c.core.KeepDays()))
+}
+
+// markedOnline reports whether the device was marked as online within the last hour.
+func (c *Inbox) markedOnline() bool {
+	return c.core.NowMS().Sub(unixms.Time(c.core.Number(store.MetaOnlineAt))).Abs() < time.Hour
+}
+
+// followKeepDays corrects a recent mark when keep-days is raised, until ctx ends. The mark may have been made with the
+// directory of the last run, and the device may be closed before the next one.
+func (c *Inbox) followKeepDays(ctx context.Context) {
+	for {
+		fetched := c.core.DirectoryFetched()
+		if days := uint64(c.core.KeepDays()); c.markedOnline() && days > c.core.Number(store.MetaOnlineKeep) {
+			err := c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+				tx.SetNumber(store.MetaOnlineKeep, days)
+				return tx.Err()
+			})
+			if err != nil {
+				c.core.Log.Debug("keep-days not recorded", "error", err)
+			}
+		}
+		select {
+		case <-fetched:
+		case <-ctx.Done():
+			return
+		}
+	}
 }

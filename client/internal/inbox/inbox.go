@@ -99,6 +99,7 @@ func (c *Inbox) Run(ctx context.Context) error {
 	defer stop()
 	beside.Go(func() { c.confirmer.Run(ctx) })
 	beside.Go(func() { c.runVerifier(ctx) })
+	beside.Go(func() { c.followKeepDays(ctx) })
 	back := make(chan struct{}, 1)
 	beside.Go(func() { c.syncAfter(ctx, back) })
 	beside.Go(func() {
