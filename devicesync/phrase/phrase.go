@@ -21,8 +21,8 @@ import (
 // Words is the number of words of a phrase.
 const Words = 24
 
-// maxInput limits the input of Decode: 24 words of 8 letters, with ample white space.
-const maxInput = 4_096
+// MaxInput limits the input of Decode, in bytes. It allows for a page of other text.
+const MaxInput = 64 << 10
 
 // nearestWords is how many suggestions a WordError has at most.
 const nearestWords = 3
@@ -47,18 +47,39 @@ func eleven(b []byte, i int) (n int) {
 	return n
 }
 
-// item matches a word and the number before it, if there is one.
-var item = regexp.MustCompile(`(?:(\d+)[^\pL\d]*)?(\pL+)`)
+// itemPattern matches a word and the number before it, if there is one.
+var itemPattern = regexp.MustCompile(`(?:(\d+)[^\pL\d]*)?(\pL+)`)
+
+// An item is a word of a text.
+type item struct {
+	word   string // in lower case
+	number int    // 0: it has none
+	gap    gap    // before it
+}
+
+func itemsOf(s string) (items []item) {
+	s = strings.ToLower(s)
+	end := 0
+	for _, at := range itemPattern.FindAllStringSubmatchIndex(s, -1) {
+		next := item{word: s[at[4]:at[5]], gap: gapOf(s[end:at[0]])}
+		if at[2] >= 0 {
+			next.number, _ = strconv.Atoi(s[at[2]:at[3]]) // one that overflows is no position either
+		}
+		items, end = append(items, next), at[1]
+	}
+	return items
+}
 
 // Split returns the words of a phrase as people copy it, in lower case and without numbers or punctuation. If the
 // words are numbered 1 to n in another order, as when columns are read across, it sorts them.
-func Split(s string) []string {
-	items := item.FindAllStringSubmatch(strings.ToLower(s), -1)
+func Split(s string) []string { return wordsOf(itemsOf(s)) }
+
+func wordsOf(items []item) []string {
 	written, sorted := make([]string, len(items)), make([]string, len(items))
-	for i, found := range items {
-		written[i] = found[2]
-		if n, err := strconv.Atoi(found[1]); err == nil && n >= 1 && n <= len(items) {
-			sorted[n-1] = found[2]
+	for i, it := range items {
+		written[i] = it.word
+		if it.number >= 1 && it.number <= len(items) {
+			sorted[it.number-1] = it.word
 		}
 	}
 	if slices.Contains(sorted, "") {
@@ -67,13 +88,31 @@ func Split(s string) []string {
 	return sorted
 }
 
-// Decode reads a phrase in any form that Split accepts. Errors: *CountError, *WordError, *ChecksumError,
-// all fault.Invalid.
+// IsWord reports whether the list has a word, which must be in lower case.
+func IsWord(word string) bool {
+	_, ok := slices.BinarySearch(english, word)
+	return ok
+}
+
+// Decode reads a phrase in any form that Split accepts, also among other text. Errors: *CountError, *WordError,
+// *ChecksumError, *AmbiguousError, all fault.Invalid.
 func Decode(s string) (entropy private.Key, err error) {
-	if len(s) > maxInput {
+	if len(s) > MaxInput {
 		return entropy, &CountError{Got: -1}
 	}
-	words := Split(s)
+	items := itemsOf(s)
+	switch found := find(items); len(found) {
+	case 0:
+		return decodeWords(wordsOf(likeliest(items)))
+	case 1:
+		return private.KeyOf(found[0]), nil
+	default:
+		return entropy, &AmbiguousError{Count: len(found)}
+	}
+}
+
+// decodeWords is Decode for exactly the words of a phrase.
+func decodeWords(words []string) (entropy private.Key, err error) {
 	if len(words) != Words {
 		return entropy, &CountError{Got: len(words)}
 	}
@@ -116,6 +155,14 @@ func (e *CountError) Error() string {
 	return fmt.Sprintf("read phrase: %d words, want %d", e.Got, Words)
 }
 
+// AmbiguousError reports that a text has several valid phrases.
+type AmbiguousError struct{ Count int }
+
+func (e *AmbiguousError) Error() string {
+	return fmt.Sprintf("read phrase: the text has %d valid phrases, want one: give only the %d words of this account",
+		e.Count, Words)
+}
+
 // WordError names a word that is not in the list.
 type WordError struct {
 	Position int // from 1
@@ -154,10 +201,11 @@ func (e *ChecksumError) Error() string {
 	return s
 }
 
-// Is makes CountError, WordError and ChecksumError match fault.Invalid.
-func (e *CountError) Is(target error) bool    { return target == fault.Invalid }
-func (e *WordError) Is(target error) bool     { return target == fault.Invalid }
-func (e *ChecksumError) Is(target error) bool { return target == fault.Invalid }
+// Is makes the errors of Decode match fault.Invalid.
+func (e *AmbiguousError) Is(target error) bool { return target == fault.Invalid }
+func (e *CountError) Is(target error) bool     { return target == fault.Invalid }
+func (e *WordError) Is(target error) bool      { return target == fault.Invalid }
+func (e *ChecksumError) Is(target error) bool  { return target == fault.Invalid }
 
 // KeyOf returns b as a key. It lets programs outside this module, which cannot import the key's type, make the
 // argument of Encode and of other functions that take a key.

@@ -2,8 +2,10 @@ package terminal
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
@@ -26,8 +28,9 @@ func WritePhrase(w io.Writer, st render.Style, text string) {
 }
 
 // ReadPhrase reads a recovery phrase from a file, from stdin with "-", or from a prompt when file is empty or
-// stdin is a terminal. Numbers and line breaks between the words are ignored, so that what init printed can
-// be pasted back. Errors: wrong usage if nobody can be asked, Invalid for a file that cannot be read or is
+// stdin is a terminal. Numbers, line breaks and other text are ignored, so that what init printed or the app saved can
+// be pasted back. A text without exactly one valid phrase is returned as it is, for service.CheckPhrase to explain.
+// Errors: wrong usage if nobody can be asked, Invalid for a file that cannot be read or is
 // too long.
 func (t *Terminal) ReadPhrase(file string) (string, error) {
 	asks := !t.NoInput && render.IsTerminal(t.In)
@@ -47,23 +50,52 @@ func (t *Terminal) ReadPhrase(file string) (string, error) {
 		return "", e
 	}
 	fmt.Fprintln(t.Err, "Type the 24 words of the recovery phrase, in order; an empty line ends it.")
-	typed := ""
+	typed, blanks := "", 0
 	lines := bufio.NewScanner(t.In)
-	for count := 0; count < phrase.Words; count = len(phrase.Split(typed)) {
-		fmt.Fprintf(t.Err, "%2d> ", count+1)
-		if !lines.Scan() || strings.TrimSpace(lines.Text()) == "" {
+	fmt.Fprint(t.Err, " 1> ")
+	for len(typed) <= phrase.MaxInput && lines.Scan() {
+		typed += lines.Text() + "\n"
+		blanks++
+		if strings.TrimSpace(lines.Text()) != "" {
+			blanks = 0
+		}
+		pending, detectsPaste := inputPending(t.In)
+		if pending { // the rest of a paste, which must not reach the shell
+			continue
+		}
+		if phraseEnded(typed, blanks, detectsPaste) {
 			break
 		}
-		typed += lines.Text() + "\n"
+		fmt.Fprintf(t.Err, "%2d> ", len(phrase.Split(typed))+1)
 	}
-	if err := lines.Err(); err != nil {
-		return "", err
-	}
-	return strings.Join(phrase.Split(typed), " "), nil
+	return wordsIn(typed), lines.Err()
 }
 
-// MaxPhraseBytes limits the input for a phrase. It is far more than 24 numbered words need.
-const MaxPhraseBytes = 4096
+// phraseEnded reports whether the prompt has all its input, which ends with a number of empty lines.
+func phraseEnded(typed string, blanks int, detectsPaste bool) bool {
+	if _, err := phrase.Decode(typed); err == nil || errors.As(err, new(*phrase.AmbiguousError)) {
+		return true
+	}
+	words := phrase.Split(typed)
+	others := slices.DeleteFunc(slices.Clone(words), phrase.IsWord)
+	if len(others) > len(words)/2 && !detectsPaste { // the phrase may follow a title and an empty line
+		return blanks > 1
+	}
+	return blanks > 0 || len(words) >= phrase.Words
+}
+
+// wordsIn returns the phrase in a text, or else the text.
+func wordsIn(text string) string {
+	entropy, err := phrase.Decode(text)
+	if err != nil {
+		return text
+	}
+	defer entropy.Wipe()
+	return phrase.Encode(entropy)
+}
+
+// MaxPhraseBytes limits the input for a phrase.
+const MaxPhraseBytes = phrase.MaxInput
 
 func readWords(r io.Reader) (string, error) {
 	b, err := io.ReadAll(io.LimitReader(r, MaxPhraseBytes+1))
@@ -71,9 +103,8 @@ func readWords(r io.Reader) (string, error) {
 		return "", fault.Wrap(fault.Invalid, "read recovery phrase", err)
 	}
 	if len(b) > MaxPhraseBytes {
-		return "", fault.New(fault.Invalid, "read recovery phrase", "longer than %d bytes, so it is not "+
-			"a recovery phrase",
+		return "", fault.New(fault.Invalid, "read recovery phrase", "longer than %d bytes: give only the part with the words",
 			MaxPhraseBytes)
 	}
-	return strings.Join(phrase.Split(string(input.Text(b))), " "), nil
+	return wordsIn(string(input.Text(b))), nil
 }

@@ -23,6 +23,6 @@ func TestPhraseSurvivesPrintingAndReading(t *testing.T) {
 
 func TestReadWordsRefusesInvalidInput(t *testing.T) {
 	if _, err := readWords(strings.NewReader(strings.Repeat("x", MaxPhraseBytes+1))); err == nil {
-		t.Error("a file of more than 4 KiB was read as a phrase")
+		t.Error("a file of more than 64 KiB was read as a phrase")
 	}
 }
