@@ -339,6 +339,9 @@ func (c *Client) sendScheduled(ctx context.Context, s *Scheduled) error {
 				return err
 			}
 			fx.Kick(s.Peer, c.core.Me)
+			if tx.IsGone(s.ID, c.core.Me, s.Peer.String()) { // another device has sent it, and the user has deleted it
+				return nil
+			}
 			if refused != nil {
 				fx.Emit(core.Event{Kind: core.EventNotice, Text: "a scheduled message was not sent: " +
 					refused.Error() + ". Its text: " + s.Text,

@@ -8,8 +8,8 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 )
 
-// Stranded returns the failed messages to the account that were stored for devices that its owner has since replaced
-// with the recovery phrase, oldest first.
+// Stranded returns the messages to the account that have no receipt and were stored for devices that its owner has since
+// replaced with the recovery phrase, oldest first. Those that the account has reported as missing have failed.
 func (h ContactHandle) Stranded(ctx context.Context) (out []Message, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -36,7 +36,7 @@ func (h ContactHandle) ResendStranded(ctx context.Context) (sent []Sent, err err
 		return nil, err
 	}
 	if err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		c.out.ResendStrandedChanges(tx, fx, h.id)
+		c.out.GiveUpStranded(tx, fx, h.id)
 		return tx.Err()
 	}); err != nil {
 		return nil, err

@@ -103,11 +103,15 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 			return failed
 		}
 	}
+	backup, err := c.backups.Status()
+	if err != nil {
+		return errors.Join(failed, err)
+	}
 	return errors.Join(failed, c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		c.core.NoteTime(tx, c.core.EstimatedTime())
 		tx.ForgetSeen(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
 		// Deletions must outlast the window in which devices compare their records, and any absence.
-		tx.ForgetChanges(min(history.WindowStart(c.core.NowMS()).Add(-core.Day), c.core.NowMS().Add(-c.core.Memory())))
+		tx.ForgetChanges(min(history.WindowStart(c.core.NowMS()).Add(-core.Day), c.core.NowMS().Add(-c.core.Memory())), backup.On)
 		tx.ForgetUnverified(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
 		c.core.PruneJournal(tx)
 		c.tellOfEarlierMail(tx, fx)

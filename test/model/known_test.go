@@ -19,12 +19,7 @@ type knownFailure struct {
 
 const knownDir = "testdata/known"
 
-var knownFailures = []knownFailure{
-	{"restored-request-failed", []string{"false-failure"}, func(_ *model, f finding) bool {
-		x, to := f.message, f.message.to.account
-		return to != nil && !to.trusts[x.from.account] && to.replacedSince(x.queued) && to.backupOn
-	}},
-}
+var knownFailures []knownFailure
 
 // explain returns the name of the known failure that causes f, or "".
 func (m *model) explain(f finding) string {

@@ -87,10 +87,12 @@ func (c *Conversations) ApplyClearing(tx *store.Tx, conversation string) {
 	if seq == 0 && at == 0 {
 		return
 	}
-	removed := tx.Clear(conversation, tx.Reached(conversation, seq, latest(at)), at)
+	seq = tx.Reached(conversation, seq, latest(at))
 	if id, err := ident.ParseAccountID(conversation); err == nil {
+		tx.NoteCleared(conversation, seq, at)
+		tx.Clear(conversation, seq, at)
 		tx.DropContactChanges(id, at)
-	} else if removed > 0 {
+	} else if tx.Clear(conversation, seq, at) > 0 {
 		tx.DropChangesOfAbsent(at) // other conversations may still show those of other members
 	}
 }
@@ -250,7 +252,7 @@ func (c *Conversations) KeepCleared(tx *store.Tx, fx *core.Effects, m *store.Mes
 		return false
 	}
 	if tx.AddChange(store.Change{Message: m.ID, Author: m.Sender, Kind: store.ChangeRemoval,
-		Conversation: m.Conversation, Stamp: store.Stamp{At: m.StoredAt, Change: m.ID}}, unixms.Of(fx.Now)) {
+		Conversation: m.Conversation, Stamp: store.Stamp{At: m.StoredAt}}, unixms.Of(fx.Now)) {
 		c.core.Doubt(tx, fx)
 	}
 	return true

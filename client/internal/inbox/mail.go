@@ -37,7 +37,7 @@ func (c *Inbox) handleMessage(tx *store.Tx, fx *core.Effects, in *Mail) error {
 	quiet := m.Request && !c.core.Setting(devicesync.SettingRequests)
 	m.HandedOut = quiet
 	if !c.convs.AddMessage(tx, fx, &m, body.GetExpire()) {
-		c.unmark(tx, fx, in)
+		c.applyRepetition(tx, fx, in) // it may have come with a history or a backup
 		return tx.Err()
 	}
 	if quiet {

@@ -89,7 +89,7 @@ func (c *Inbox) queueOwed(tx *store.Tx, fx *core.Effects, to ident.AccountID) {
 	byKind := map[bodyv1.Receipt_Kind][]ident.MessageID{}
 	for _, id := range owedTo(tx, to) {
 		kind := bodyv1.Receipt_KIND_MISSING
-		if _, shown := tx.MessageOf(to, id); shown || tx.WasSeen(to, id) {
+		if _, shown := tx.MessageOf(to, id); shown || tx.WasSeen(to, id) || tx.IsGone(id, to, to.String()) {
 			kind = bodyv1.Receipt_KIND_DELIVERED
 		}
 		byKind[kind] = append(byKind[kind], id)

@@ -139,8 +139,9 @@ func (o *Outbox) ask(tx *store.Tx, fx *core.Effects, now unixms.Time, present ma
 	return tx.Err()
 }
 
-// applyMissing fails the expired messages that their recipient reports as missing.
+// applyMissing fails the stranded and the expired messages that their recipient reports as missing.
 func (o *Outbox) applyMissing(tx *store.Tx, fx *core.Effects, from ident.AccountID, ids []ident.MessageID) {
+	o.failMissing(tx, fx, from, ids)
 	now := unixms.Of(fx.Now)
 	waiting := map[ident.MessageID]bool{}
 	for _, u := range tx.UndeliveredTo(from.Key(), now) {

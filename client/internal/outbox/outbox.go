@@ -83,7 +83,7 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	o.Register(store.DeliveryRecheck, Deliverer{Try: o.recheck})
 	o.Register(store.DeliverySummary, Deliverer{Try: o.DeliverOwn})
 	in.OnMissing(o.applyMissing)
-	in.OnAccepted(o.QueueRecheck)
+	in.OnAccepted(o.recipientAccepted)
 	p.OnGeneration(o.recipientChanged)
 	p.OnReplaced(o.recipientReplaced)
 	c.OnAdopted(o.senderChanged)

@@ -92,13 +92,16 @@ func (o *Outbox) RecheckAll(tx *store.Tx, fx *core.Effects) {
 // queryReceipts asks an account which of the texts without a receipt have arrived.
 func (o *Outbox) queryReceipts(tx *store.Tx, fx *core.Effects, peer ident.PeerKey) {
 	var ids []ident.MessageID
-	now := unixms.Of(fx.Now)
-	for _, u := range tx.UndeliveredTo(peer, now) {
+	for _, u := range tx.UndeliveredTo(peer, unixms.Of(fx.Now)) {
 		if u.Kind == store.DeliveryMessage {
 			ids = append(ids, u.Message)
 		}
 	}
-	if err := o.convs.QueueReceipts(tx, ident.AccountID(peer), bodyv1.Receipt_KIND_QUERY, ids, now); err != nil {
+	o.query(tx, fx, peer, ids)
+}
+
+func (o *Outbox) query(tx *store.Tx, fx *core.Effects, peer ident.PeerKey, ids []ident.MessageID) {
+	if err := o.convs.QueueReceipts(tx, ident.AccountID(peer), bodyv1.Receipt_KIND_QUERY, ids, unixms.Of(fx.Now)); err != nil {
 		o.core.Log.Debug("receipts not queried", "error", err)
 	}
 	fx.Then(func() { o.Kick(peer) })

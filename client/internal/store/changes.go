@@ -120,12 +120,11 @@ func (tx *Tx) Pinned(conversation string) (out []Message) {
 	return out
 }
 
-// ForgetChanges deletes the changes and reactions from before a time whose messages do not exist.
-func (tx *Tx) ForgetChanges(before unixms.Time) {
-	for _, old := range []string{"changes WHERE noted", "reactions WHERE at"} {
-		tx.Exec("DELETE FROM "+old+" < ? AND NOT EXISTS (SELECT 1 FROM messages WHERE id = message "+
-			"AND sender = author)", before)
-	}
+// ForgetChanges deletes the changes and reactions from before a time whose messages do not exist. If backedUp is set, the
+// removals that a user caused stay: an old device that is linked again would put their messages back into the backup.
+func (tx *Tx) ForgetChanges(before unixms.Time, backedUp bool) {
+	tx.Exec("DELETE FROM changes WHERE noted < ? AND NOT (? AND "+byUser+") AND "+withoutMessage, before, backedUp)
+	tx.Exec("DELETE FROM reactions WHERE at < ? AND "+withoutMessage, before)
 	tx.Exec("DELETE FROM gone WHERE at < ?", before)
 }
 
@@ -198,7 +197,7 @@ func (tx *Tx) Clear(conversation string, seq envelope.Seq, sentAt unixms.Time) i
 		conversation, seq, sentAt)
 }
 
-// forget deletes the selected messages with their changes and reactions.
+// forget deletes the selected messages with their reactions and their changes other than deletions.
 func (tx *Tx) forget(which string, args ...any) int64 {
 	n := tx.Exec("INSERT OR REPLACE INTO gone (message, author, at) "+
 		"SELECT id, sender, max(received_at, sent_at) FROM messages WHERE "+which, args...)
@@ -206,10 +205,9 @@ func (tx *Tx) forget(which string, args ...any) int64 {
 		return 0
 	}
 	tx.erased = true
-	for _, table := range []string{"reactions", "changes"} {
-		tx.Exec("DELETE FROM "+table+" WHERE (message, author) IN (SELECT id, sender FROM messages WHERE "+
-			which+")", args...)
-	}
+	ofThose := "(message, author) IN (SELECT id, sender FROM messages WHERE " + which + ")"
+	tx.Exec("DELETE FROM reactions WHERE "+ofThose, args...)
+	tx.Exec("DELETE FROM changes WHERE NOT "+isDeletion+" AND "+ofThose, args...)
 	return tx.Exec("DELETE FROM messages WHERE "+which, args...)
 }
 

@@ -47,7 +47,7 @@ func TestSumsFollowEveryChangeAndReadOnlyItsHour(t *testing.T) {
 		}},
 		{"delete", 2, func(tx *Tx) { tx.AddChange(change(ChangeDelete, end-1), end) }},
 		{"remove", 1, func(tx *Tx) { tx.RemoveMessage(m) }},
-		{"forget", 1, func(tx *Tx) { tx.ForgetChanges(end + 1) }},
+		{"forget", 1, func(tx *Tx) { tx.ForgetChanges(end+1, false) }},
 	}
 	db := fresh(t)
 	var last uint64

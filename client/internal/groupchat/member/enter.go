@@ -46,6 +46,7 @@ func (c *Engine) Enter(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State
 	tx.DropGroupTasks(g.ID)
 	c.takeHandovers(tx, g)
 	c.NoteActive(tx, fx, g, at.Active)
+	c.askForDeletions(tx, fx, g)
 
 	me, now := s.Member(c.Core.Me), c.Core.NowMS()
 	if a, ok := g.Record.Attempts[me.Sign]; ok && a.Exposed(c.Local(tx, g)) && me.LeafNumber == firstLeaf {

@@ -76,7 +76,11 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 			env.Seq = position
 			c.onSignal(tx, fx, Signal{conversation, m.Sender, m.SentAt, body, env, effectiveTimer(g, nil)})
 		}
-	case *bodyv1.Body_Receipt, *bodyv1.Body_Typing, *bodyv1.Body_RequestResponse, *bodyv1.Body_Draft,
+	case *bodyv1.Body_Receipt:
+		if body.GetReceipt().GetKind() == bodyv1.Receipt_KIND_QUERY && s.By != c.Core.Me && !replaced {
+			c.repeatDeletions(tx, fx, g)
+		}
+	case *bodyv1.Body_Typing, *bodyv1.Body_RequestResponse, *bodyv1.Body_Draft,
 		*bodyv1.Body_CallSignal, *bodyv1.Body_Contest, *bodyv1.Body_Invited,
 		*bodyv1.Body_GroupInvitation, *bodyv1.Body_GroupReturn:
 		// These have no meaning in a group.

@@ -1,0 +1,37 @@
+package conv
+
+import (
+	"crypto/rand"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/starling-swarm/starling/client/internal/content"
+	"github.com/starling-swarm/starling/client/internal/store"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// RepeatDeletions queues a delivery like leg with a conversation's newest deletions for everyone, if there are any. It is for
+// an account that was recovered, whose backup may have their messages. Unless moderates is set, it has only those of own
+// messages.
+func (c *Conversations) RepeatDeletions(tx *store.Tx, leg store.Delivery, conversation string, moderates bool) {
+	author := &c.core.Me
+	if moderates {
+		author = nil
+	}
+	all := tx.DeletionsForEveryone(conversation, author, content.MaxReceiptIDs)
+	if len(all) == 0 {
+		return
+	}
+	d := new(bodyv1.Deletion)
+	for _, ch := range all {
+		if ch.Author == c.core.Me {
+			d.MessageIds = append(d.MessageIds, ch.Message[:])
+		} else {
+			d.Messages = append(d.Messages, Refs(Ref{ch.Author, ch.Message})...)
+		}
+	}
+	leg.Body, _ = proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Deletion{Deletion: d}}) // it has only bytes
+	leg.SentAt = c.core.NowMS()
+	rand.Read(leg.Message[:])
+	tx.AddDelivery(&leg)
+}

@@ -1,0 +1,31 @@
+package member
+
+import (
+	"crypto/rand"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// askForDeletions asks the members to repeat their deletions if the account was recovered since it joined. A backup may
+// have messages that were deleted while it had no keys. It asks without a backup too, so that nobody learns of one.
+func (c *Engine) askForDeletions(tx *store.Tx, fx *core.Effects, g *Group) {
+	var recovered unixms.Time
+	c.Core.Keys.Read(func(s *account.State) { recovered = s.RecoveredAt() })
+	conversation := c.ConversationOf(g.ID)
+	if joined := c.Core.Millis(devicesync.GroupJoinedAt, string(conversation[:])); joined == 0 || joined > recovered {
+		return
+	}
+	leg := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key(), SentAt: c.Core.NowMS()}
+	rand.Read(leg.Message[:])
+	query := &bodyv1.Receipt{Kind: bodyv1.Receipt_KIND_QUERY, MessageIds: [][]byte{leg.Message[:]}}
+	leg.Body, _ = proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Receipt{Receipt: query}}) // it has no text
+	tx.AddDelivery(&leg)
+	fx.Kick(g.ID)
+}

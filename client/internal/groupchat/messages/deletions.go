@@ -1,0 +1,23 @@
+package messages
+
+import (
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/store"
+)
+
+// metaRepeated is the prefix of the store's keys for the head of a group at which its deletions were last repeated.
+const metaRepeated = "repeated/"
+
+// repeatDeletions answers a member that has returned after a recovery. Each return is a commit, so one answer between two
+// commits is enough, and no member can cause more. In a large group only the moderators answer.
+func (c *Messages) repeatDeletions(tx *store.Tx, fx *core.Effects, g *member.Group) {
+	key, all := metaRepeated+g.ID.String(), moderates(g, c.Core.Me)
+	if tx.Number(key) == uint64(g.HeadSeq) || g.Leaving || !all && len(g.State.Members()) > introduced {
+		return
+	}
+	tx.SetNumber(key, uint64(g.HeadSeq))
+	leg := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key()}
+	c.Convs.RepeatDeletions(tx, leg, c.ConversationOf(g.ID).String(), all)
+	fx.Kick(g.ID)
+}
