@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
@@ -76,7 +77,7 @@ func TestDeletedAccountEndsEverywhere(t *testing.T) {
 			t.Errorf("a device that was offline has %+v, want a deleted account", a)
 		}
 		for _, ns := range []envelope.Namespace{envelope.Inbox, envelope.Days, envelope.Devices, envelope.Vault,
-			envelope.Sync, envelope.Access, envelope.Push} {
+			envelope.Sync, envelope.Access, envelope.Push, account.BackupCopies} {
 			if held := m.Held(alice.Mailbox(), ns); len(held) > 0 {
 				t.Errorf("namespace %d holds %d envelopes, want none", ns, len(held))
 			}

@@ -23,6 +23,8 @@ type Devices struct {
 	Leftovers []Leftover
 	// BackupPaused is [Backup.Paused], which also needs the user's answer.
 	BackupPaused bool
+	// BackupAbandoned is [Backup.Abandoned], which does too.
+	BackupAbandoned bool
 }
 
 // Device is one device of the account.
@@ -115,7 +117,7 @@ func (c *Client) Devices(ctx context.Context) (Devices, error) {
 	if err != nil {
 		return out, err
 	}
-	out.BackupPaused = backup.Paused
+	out.BackupPaused, out.BackupAbandoned = backup.Paused, backup.Abandoned
 	out.Leftovers, err = c.leftovers(ctx, out.Devices)
 	return out, err
 }

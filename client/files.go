@@ -54,8 +54,11 @@ type Attachment struct {
 
 	// Downloaded reports whether the file was on this device when its message was read.
 	Downloaded bool
-	// ExpiresAt is when the nodes drop the file, as far as its sender knew. It cannot be downloaded afterwards.
+	// ExpiresAt is when the nodes drop the file, as far as its sender knew. Afterwards it can be downloaded only from the
+	// history backup.
 	ExpiresAt time.Time
+	// InBackup reports whether this device can download the file from the history backup. It is false if Downloaded is set.
+	InBackup bool
 
 	message Ref
 	file    *bodyv1.Attachment

@@ -224,6 +224,9 @@ func (c *Client) addBody(tx *store.Tx, m *Message, r *store.Message) {
 		return
 	}
 	m.Attachments = c.attachmentsOf(m, cmp.Or(r.StoredAt, r.SentAt), content.Attachments(body))
+	for i, a := range m.Attachments {
+		m.Attachments[i].InBackup = !a.Downloaded && c.backups.HasFile(tx, a.file)
+	}
 	m.ReplyToAuthor = content.ReplyToAuthor(body)
 	m.Played = !m.Mine && slices.ContainsFunc(m.Attachments, func(a Attachment) bool { return len(a.Waveform) > 0 }) &&
 		tx.Played(m.ID, m.From)

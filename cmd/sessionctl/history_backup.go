@@ -19,8 +19,9 @@ func (a *app) backupCommand() *cobra.Command {
 brings them back. It is off until you turn it on.
 ` + service.BackupWarning + `
 
-Your devices update it every few hours while they run, and so do "receive" and "sync pull".
-Disappearing messages never enter it, and deleted ones leave it with the next update.`,
+Your devices update it every few hours while they run, and sooner while it is small; so do
+"receive" and "sync pull". Disappearing messages never enter it, and deleted ones leave it
+with the next update.`,
 		GroupID: "account",
 		Example: `  sessionctl backup on
   sessionctl backup status`,
@@ -32,6 +33,7 @@ Disappearing messages never enter it, and deleted ones leave it with the next up
 		bind(a, verb("on"), (*service.Service).BackupOn, noParams, writeSummary),
 		bind(a, verb("off"), (*service.Service).BackupOff, noParams, writeSummary),
 		bind(a, verb("now"), (*service.Service).BackupNow, noParams, writeSummary),
+		a.backupContinueCommand(),
 		bind(a, verb("status"), (*service.Service).BackupStatus, noParams,
 			func(w io.Writer, st render.Style, b client.Backup) { view.WriteBackup(w, st, b, a.Self(), a.now()) }))
 	return c

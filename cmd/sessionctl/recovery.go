@@ -145,3 +145,34 @@ func isKept(c *client.Client) bool {
 	_, err := c.KeptPhrase()
 	return err == nil
 }
+
+func (a *app) backupContinueCommand() *cobra.Command {
+	var wordsFile string
+	c := &cobra.Command{
+		Use:   "continue [--words-file FILE|-]",
+		Short: "Continue a backup whose key no device has",
+		Long: `continue opens the backup with the recovery phrase. This device then gets all its messages, even
+if it was linked with --no-history, and keeps it up to date. No device is removed.`,
+		Example: "  sessionctl backup continue --words-file phrase.txt",
+		Args:    exactly(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if _, err := a.Open(cmd.Context()); err != nil {
+				return err
+			}
+			words, err := a.ReadPhrase(wordsFile)
+			if err != nil {
+				return err
+			}
+			done, err := a.svc.ContinueBackup(cmd.Context(), words)
+			if err != nil {
+				return err
+			}
+			defer a.svc.AwaitBackup(cmd.Context())
+			return a.Answer("backup", sessionapi.BackupOf(done.Value), func(w io.Writer, st render.Style) {
+				writeSummary(w, st, done)
+			})
+		},
+	}
+	c.Flags().StringVar(&wordsFile, "words-file", "", "`FILE` with the 24 words; - is stdin")
+	return c
+}

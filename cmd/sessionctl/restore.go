@@ -119,6 +119,8 @@ func (a *app) restore(cmd *cobra.Command, cfg client.Config, words string, o cli
 		fmt.Fprintf(w, "%s %s %s\n", st.Green("✓"), how, st.Bold(acc.ID.String()))
 		if recovered && backup.On {
 			fmt.Fprintf(w, "  Contacts and settings were restored. The backup has %s.\n", view.BackupContents(backup))
+			fmt.Fprintf(w, "  It is from %s (%s): later messages are not in it.\n",
+				render.Minute(backup.RestoredFrom, a.now().Location()), render.Ago(backup.RestoredFrom, a.now()))
 		} else if recovered {
 			fmt.Fprintln(w, "  Contacts and settings were restored. Earlier messages were not: only the "+
 				"devices that received them could decrypt them.")

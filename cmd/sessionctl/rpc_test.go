@@ -31,7 +31,8 @@ func TestCommandsAndMethodsMatch(t *testing.T) {
 			walk(sub)
 		}
 		// Commands that take the phrase or the password are not offered to programs.
-		takesSecret := strings.HasPrefix(commandName(c), "recovery ") || slices.Contains(keyCommands, commandName(c))
+		takesSecret := strings.HasPrefix(commandName(c), "recovery ") || commandName(c) == "backup continue" ||
+			slices.Contains(keyCommands, commandName(c))
 		if isForwardable(c) && !isEndless(c) && !takesSecret && methodOf(c) == nil {
 			t.Errorf("%s is not a method", commandName(c))
 		}

@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"bufio"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -90,6 +91,7 @@ func TestEveryScreenIsAccessibleTranslatedAndFits(t *testing.T) {
 			tr.chats(p, alice)
 			tr.settings(p, alice)
 			tr.takeBack()
+			tr.continueBackup()
 			tr.checkComplete()
 		})
 	}
@@ -116,6 +118,29 @@ func (tr *tour) takeBack() {
 	tr.check(p, "leftovers", ".leftovers")
 	p.ask("device.reviewed")
 	p.until(`!document.querySelector('.leftovers')`)
+}
+
+// continueBackup continues a backup whose only writer was revoked.
+func (tr *tour) continueBackup() {
+	phone := newUser(tr.t, "Алиса")
+	phone.run("backup", "on")
+	laptop := newDevice(tr.t)
+	joining := laptop.command("--cluster", shared.cluster.ClusterFile().Link().String(), "--json", "device", "link")
+	shown, err := joining.StderrPipe()
+	must(tr.t, err)
+	must(tr.t, joining.Start())
+	invitation := (&process{lines: bufio.NewReader(shown)}).next(tr.t)["invite"].(string)
+	phone.run("device", "link", invitation, "--no-history", "--yes")
+	must(tr.t, joining.Wait())
+	laptop.run("--yes", "device", "revoke", phone.json("account", "show")["device_id"].(string))
+
+	p := tr.open(laptop)
+	tr.check(p, "backup-abandoned", `.banner [data-name="backup-continue"]`)
+	tr.dialog(p, "backup-continue")
+	p.ask("backup.continue", "phrase", phone.phrase)
+	p.until(`!document.querySelector('.banner [data-name="backup-continue"]') && !document.querySelector('.banner.history')`)
+	p.ask("page", "name", "security")
+	tr.check(p, "backup-continued", `[data-do="backup.now"]`)
 }
 
 func (tr *tour) setUp(p *page, alice *user) {

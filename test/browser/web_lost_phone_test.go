@@ -27,8 +27,8 @@ func TestLostPhoneComesBackWithTheAddressAndThePhrase(t *testing.T) {
 	old.sees("can then read all your messages")
 	old.click("checkbox", "Back up my messages")
 	old.phoneScreen("phrase-backup")
-	if sheet := string(old.saved("button", "Save as a file")); !strings.Contains(sheet, "\n"+words+"\n") ||
-		!strings.Contains(sheet, s.web.URL()) {
+	sheet := string(old.saved("button", "Save as a file"))
+	if !strings.Contains(sheet, "\n"+words+"\n") || !strings.Contains(sheet, s.web.URL()) {
 		t.Errorf("the file has %q, want the words and the address", sheet)
 	}
 	eval[bool](old, `window.print = () => {}, true`)
@@ -75,10 +75,10 @@ func TestLostPhoneComesBackWithTheAddressAndThePhrase(t *testing.T) {
 	bob.run("send", "Family", "while you were away")
 	computer := bob.openDesktop()
 	computer.click("StaticText", "Alice")
-	computer.sees("did not get 1 message", "The recipient has a new device")
+	computer.sees("may not have 1 message", "The recipient has a new device")
 	computer.screen("stranded")
 	computer.press("Send again")
-	computer.seesNo("did not get")
+	computer.seesNo("may not have")
 	computer.click("StaticText", "Family")
 	for began := time.Now(); !strings.Contains(computer.text(), "asks to return") && time.Since(began) < 2*time.Minute; {
 		time.Sleep(time.Second) // the phone first waits for other devices
@@ -89,8 +89,10 @@ func TestLostPhoneComesBackWithTheAddressAndThePhrase(t *testing.T) {
 	p.press("Back to chats")
 	p.sees("after the loss")
 
-	p.press("Settings", "Security", "Delete my account")
-	p.fill("Recovery phrase", words)
+	p.press("Settings", "Security")
+	p.sees("Restored the backup of")
+	p.press("Delete my account")
+	p.fill("Recovery phrase", sheet)
 	p.fill("Type “delete”", "no")
 	p.press("Delete for good")
 	p.sees("ype “delete” to confirm")

@@ -15,6 +15,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -37,6 +38,7 @@ type Attachments struct {
 	blocked func(ident.AccountID) bool // call it in a transaction
 	measure func(dir string) (free, total int64, err error)
 	queue   queue
+	backup  func(context.Context, store.FileID) (io.ReaderAt, error) // see OnExpired
 
 	uploads, downloads *lane
 	woken              chan struct{}

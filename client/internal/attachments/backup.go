@@ -1,17 +1,25 @@
 package attachments
 
 import (
+	"bytes"
 	"context"
+	"io"
 	"os"
 
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/sealedfile"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // SealedSize returns the bytes that a file takes in the profile.
 func SealedSize(f store.MessageFile) int64 { return sealedSize(f.Size) }
+
+// Identify returns the reference name of a message's file, and the bytes that it takes in the profile.
+func Identify(f *bodyv1.Attachment) (reference store.FileID, size int64) {
+	return referenceOf(f), sealedSize(f.GetSize())
+}
 
 // attachmentOf returns the description of a file in its message. Errors: NotFound, those of the store.
 func (c *Attachments) attachmentOf(f store.MessageFile) (*bodyv1.Attachment, error) {
@@ -83,4 +91,40 @@ func (c *Attachments) RestoreSealed(ctx context.Context, f store.MessageFile, st
 		return c.RestoreSealed(ctx, f, step, read)
 	}
 	return fault.New(fault.Corrupt, "restore file", "it is not the file that its message names")
+}
+
+// OnExpired registers f, which opens a sealed file in the backup by its reference name, for the downloads whose files the
+// nodes have dropped. Call it before Run.
+func (c *Attachments) OnExpired(f func(context.Context, store.FileID) (io.ReaderAt, error)) {
+	c.backup = f
+}
+
+// fromBackup fetches the missing chunks from the backup. It returns expired if the backup cannot supply them.
+func (d *fetching) fromBackup(ctx context.Context, expired error) error {
+	if d.c.backup == nil {
+		return expired
+	}
+	in, err := d.c.backup(ctx, d.id)
+	for i := 0; err == nil && i < len(d.here); i++ {
+		if !d.has(i) {
+			err = d.copyChunk(in, i)
+		}
+	}
+	switch fault.KindOf(err) {
+	case fault.NotFound, fault.Corrupt, fault.Denied, fault.Invalid:
+		return expired
+	}
+	return err
+}
+
+func (d *fetching) copyChunk(in io.ReaderAt, i int) error {
+	size, at := d.file.GetSize(), int64(i)*sealedfile.SealedSize
+	sealed := make([]byte, sealedfile.Length(size, i))
+	if _, err := in.ReadAt(sealed, at); err != nil {
+		return err
+	}
+	if _, err := sealedfile.Open(d.key, size, i, bytes.Clone(sealed)); err != nil {
+		return err
+	}
+	return d.storeChunk(i, sealed)
 }

@@ -45,6 +45,9 @@ func (d *fetching) finish(ctx context.Context) error {
 	for delay, idle := time.Duration(0), 0; ; {
 		before := d.news()
 		err := d.attempt(ctx)
+		if errors.Is(err, fault.NotFound) {
+			err = d.fromBackup(ctx, err)
+		}
 		if err == nil || ctx.Err() != nil || !errors.Is(err, fault.Unavailable) && !errors.Is(err, fault.NotFound) {
 			return err
 		}
@@ -144,6 +147,10 @@ func (d *fetching) chunk(ctx context.Context, i int) error {
 	if err != nil {
 		return err
 	}
+	return d.storeChunk(i, sealed)
+}
+
+func (d *fetching) storeChunk(i int, sealed []byte) error {
 	if _, err := d.part.WriteAt(sealed, int64(i)*sealedfile.SealedSize); err != nil {
 		return err
 	}

@@ -7,6 +7,9 @@
 // seconds of uploads end with a commit (commit.go), so short sessions make progress, and an interruption leaves a whole
 // backup. A recovery is the same round on a device without messages.
 //
+// record.go reads the record and keeps its copy, early.go brings rounds forward, consent.go pauses the backup, abandoned.go
+// deals with one that has lost its holders, and reader.go reads single files.
+//
 // The package owns the rows of the table meta that begin with store.MetaBackup.
 package backups
 
@@ -52,13 +55,18 @@ type Backups struct {
 	moved notify.Broadcast // the state changed
 
 	mu        sync.Mutex
-	interrupt context.CancelFunc // ends the round of Run
+	interrupt context.CancelFunc     // ends the round of Run
+	fileBytes map[store.FileID]int64 // of the files in the stored pages; nil: not counted yet
+
+	lending sync.Mutex    // held while lent is used
+	lent    *account.Root // see Lend
 }
 
 // New returns a Backups. sync applies the mailboxes of the account and its groups.
 func New(c *core.Core, h *histories.Histories, f *attachments.Attachments, sync func(context.Context) error) *Backups {
 	b := &Backups{core: c, histories: h, files: f, sync: sync, turn: make(chan struct{}, 1), full: map[volume]bool{},
 		woken: make(chan struct{}, 1), interrupt: func() {}}
+	f.OnExpired(b.openFile)
 	c.OnRestored(func(tx *store.Tx, fx *core.Effects) error {
 		fx.Then(b.Wake)
 		return doubt(tx, fx)
@@ -129,7 +137,8 @@ func (b *Backups) untilDue() (wait time.Duration) {
 	_ = b.core.View(func(tx *store.Tx) error { // a store that fails ends the client
 		s, now := b.load(tx), b.core.NowMS()
 		switch {
-		case s.Hint != b.core.Docs.Number(devicesync.SettingBackup, ""), s.Paused != b.questioned(&s):
+		case s.Hint != b.core.Docs.Number(devicesync.SettingBackup, ""), s.Paused != b.questioned(&s),
+			s.Abandoned != b.abandoned(&s):
 			wait = 0
 		case s.Summary.Switched == 0:
 		case s.Doubts != tx.Number(store.MetaBackupDoubts):
@@ -138,7 +147,7 @@ func (b *Backups) untilDue() (wait time.Duration) {
 		case b.needsSlots(tx, &s), s.Next.Sub(now) > roundEvery:
 			wait = 0
 		default:
-			wait = s.Next.Sub(now)
+			wait = min(s.Next.Sub(now), b.untilEarly(tx, &s))
 		}
 		return nil
 	})

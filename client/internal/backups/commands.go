@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/catalog"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/directory"
-	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
@@ -39,6 +39,9 @@ func (b *Backups) Turn(ctx context.Context, on bool) error {
 		if err := r.open(ctx, nil); err != nil {
 			return err
 		}
+		if on && r.Abandoned {
+			return errAbandoned
+		}
 		if on != r.Summary.On || r.Paused {
 			if err := r.choose(ctx, on); err != nil {
 				return err
@@ -63,7 +66,7 @@ func (r *round) choose(ctx context.Context, on bool) error {
 		return errNoKey("change backup")
 	}
 	r.turnTo(on, max(r.core.NowMS(), r.Summary.Switched+1, unixms.Time(r.Hint)+1))
-	r.Cause, r.Paused = "", false
+	r.Cause, r.Paused, r.Abandoned = "", false, false
 	r.Chosen, r.Followed = r.choice(), r.choice()
 	if err := r.storeRecord(ctx); err != nil {
 		return err
@@ -71,21 +74,19 @@ func (r *round) choose(ctx context.Context, on bool) error {
 	return r.core.Update(func(tx *store.Tx, _ *core.Effects) error { return r.question(tx, 0) })
 }
 
-// claim checks that this device may turn the backup on or off, and makes it a holder. It must not have fewer messages
-// than another device, or than a backup that it cannot read.
+// claim checks that this device may turn the backup on or off, and makes it a holder. To turn it on, it must not have fewer
+// messages than another device. To turn it off, it must hold it, unless no device does.
 func (r *round) claim(on bool) error {
-	if r.Holder && !on {
+	if !on && r.Holder {
 		return nil
+	}
+	if !on && !r.Abandoned {
+		return errNoKey("change backup")
 	}
 	return r.core.View(func(tx *store.Tx) error {
 		own, _ := r.histories.Limit(tx, r.Device)
-		expired := r.core.NowMS().Sub(r.Summary.Saved) > envelope.MaxLife
-		if r.Summary.On && !expired && own > r.Summary.From {
-			return errNoKey("change backup")
-		}
 		for _, d := range r.devices() {
-			limit, known := r.histories.Limit(tx, d)
-			if known && limit < own || r.Summary.On && slices.Contains(r.Holders, d) {
+			if limit, known := r.histories.Limit(tx, d); on && known && limit < own {
 				return errNoKey("change backup")
 			}
 		}
@@ -118,6 +119,8 @@ func (b *Backups) Now(ctx context.Context) error {
 			return err
 		case !r.Summary.On:
 			return errOff
+		case r.Abandoned:
+			return errAbandoned
 		case r.Paused:
 			return errPaused
 		case !r.Holder:
@@ -186,11 +189,17 @@ func (b *Backups) Unlock(ctx context.Context, root *account.Root) (found bool, e
 	return found, err
 }
 
-// Erase empties the volumes of a deleted account. record is the body of its backup record, or nil. Errors: Unavailable.
-func (b *Backups) Erase(ctx context.Context, root *account.Root, record []byte) error {
+// Erase empties the volumes of a deleted account. records has the bodies of its backup record and its copies. Errors:
+// Unavailable.
+func (b *Backups) Erase(ctx context.Context, root *account.Root, records [][]byte) error {
 	b.giveWay()
 	return b.withRound(ctx, func(r *round) error {
-		found, _ := b.decode(record, root) // of an unreadable record, this device may know the eras
-		return r.empty(ctx, slices.Concat(found.Index.Eras, r.Index.Eras))
+		eras := r.Index.Eras // of an unreadable record, this device may know the eras
+		for _, record := range records {
+			found, _ := b.decode(record, root)
+			eras = slices.Concat(eras, found.Index.Eras)
+		}
+		slices.SortFunc(eras, func(a, b catalog.Era) int { return cmp.Compare(a.ID, b.ID) })
+		return r.empty(ctx, slices.Compact(eras))
 	})
 }

@@ -109,7 +109,7 @@ func (r *round) commit(ctx context.Context) error {
 	r.Index.Pages = slices.AppendSeq(kept, maps.Keys(written))
 	maps.Copy(r.pages, written)
 	for _, u := range changes.add {
-		if u.entry.Kind != catalog.Extent {
+		if u.entry.Kind != catalog.Extent && !r.withheld(u.entry) {
 			r.see(u.entry, u.watch)
 		}
 	}
@@ -169,6 +169,7 @@ func (r *round) saveLoose() error {
 // storeRecord replaces the record that this round has read or written, and saves the state.
 func (r *round) storeRecord(ctx context.Context) error {
 	r.Summary.Writer, r.Summary.Saved = r.Device, max(r.core.NowMS(), r.Summary.Saved+1)
+	var body []byte
 	// The request is built again if the account's devices change, so a removed one never gets the new key.
 	resp, err := r.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
 		var holders, renewing []ident.DeviceID
@@ -197,6 +198,7 @@ func (r *round) storeRecord(ctx context.Context) error {
 				r.DataKey = s.VaultGen()
 			}
 		})
+		body = put.Body
 		return &envelope.Request{Ops: []envelope.Op{put}}, err
 	})
 	if err != nil {
@@ -204,7 +206,7 @@ func (r *round) storeRecord(ctx context.Context) error {
 	}
 	r.head = resp.Results[0].Seq
 	defer r.announce()
-	return r.save(func(tx *store.Tx, fx *core.Effects) error {
+	err = r.save(func(tx *store.Tx, fx *core.Effects) error {
 		// The other devices read the record only while they know of a backup.
 		if switched := uint64(r.Summary.Switched); switched > r.Hint {
 			r.Hint = switched
@@ -214,6 +216,10 @@ func (r *round) storeRecord(ctx context.Context) error {
 		}
 		return errors.Join(r.keepPages(tx, fx), r.core.SaveDocuments(tx))
 	})
+	if err != nil {
+		return err
+	}
+	return r.copyRecord(ctx, body)
 }
 
 // deleteLoose deletes the loose objects that the backup does not have. It must follow a commit, after which no earlier

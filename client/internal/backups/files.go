@@ -81,10 +81,14 @@ func (r *round) planFiles() (missing []file, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, e := range orphans {
-		r.drop(e.Object)
-	}
 	room := r.limit() - int64(r.batch.bytes)
+	for _, e := range orphans {
+		if r.floor == 0 {
+			r.drop(e.Object)
+		} else { // its message may be in a withheld part; otherwise its key is gone
+			room -= int64(e.Object.Size)
+		}
+	}
 	for _, e := range slices.Concat(r.entries(catalog.Names), r.entries(catalog.Part)) {
 		room -= int64(e.Object.Size)
 	}
@@ -250,6 +254,8 @@ func (d *download) finish(ctx context.Context) error {
 	t.Done, t.Files = true, t.FilesTotal
 	defer d.announceRestore(*t)
 	return d.save(func(_ *store.Tx, fx *core.Effects) error {
+		fx.Emit(core.Event{Kind: core.EventNotice, Reason: reason.Of(reason.BackupRestored, "moment", t.MadeAt),
+			Text: "restored the backup of " + t.MadeAt.Local().Format("2006-01-02 15:04 MST") + ": later messages are not in it"})
 		if lost := max(t.Total-t.Messages, 0); lost+d.lost > 0 {
 			fx.Emit(core.Event{Kind: core.EventNotice, Text: fmt.Sprintf("the backup is restored, but the cluster no "+
 				"longer had %d of its messages and %d of its files", lost, d.lost),

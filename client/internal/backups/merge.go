@@ -16,8 +16,8 @@ import (
 
 func pageKey(o catalog.Object) string { return strconv.FormatUint(o.ID(), 16) }
 
-// loadPages reads the pages of the index, from the store if this device has seen them.
-func (r *round) loadPages(ctx context.Context) error {
+// readPages reads the pages of the index, from the store if this device has seen them.
+func (r *round) readPages(ctx context.Context) error {
 	var cached map[string][]byte
 	if err := r.core.View(func(tx *store.Tx) error {
 		cached = tx.MetaUnder(store.MetaBackupPage)
@@ -41,11 +41,14 @@ func (r *round) loadPages(ctx context.Context) error {
 			r.drop(o)
 		}
 	}
-	return r.save(r.keepPages)
+	return nil
 }
 
 // keepPages makes the store's copies of pages those of the index, as far as this round has them.
 func (r *round) keepPages(tx *store.Tx, _ *core.Effects) error {
+	r.mu.Lock()
+	r.fileBytes = nil
+	r.mu.Unlock()
 	obsolete := tx.MetaUnder(store.MetaBackupPage)
 	for _, o := range r.Index.Pages {
 		key := pageKey(o)
@@ -65,6 +68,9 @@ func (r *round) merge(ctx context.Context) error {
 	var differing []catalog.Entry
 	merged := 0
 	for _, e := range slices.Concat(r.entries(catalog.Names), r.entries(catalog.Part)) {
+		if r.withheld(e) {
+			continue
+		}
 		if _, seen := r.seen[e.Object.ID()]; !seen {
 			if err := r.check(e); err != nil {
 				return err

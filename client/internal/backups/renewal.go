@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/internal/account"
-	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
@@ -21,19 +20,11 @@ func (b *Backups) behind(s *state) (is bool) {
 // AllowRenewal reports whether every holder, however long it is away, could still open the record after a renewal of the
 // data key. Errors: Denied, Unavailable.
 func (b *Backups) AllowRenewal(ctx context.Context) (bool, error) {
-	e, err := b.readRecord(ctx)
+	read, err := b.read(ctx, 0)
 	if err != nil {
 		return false, err
 	}
-	if e == nil {
-		return true, nil
-	}
-	found, _ := b.decode(e.Body, nil) // an unreadable record has no holders
+	found := read.found
 	held := slices.ContainsFunc(b.devices(), func(d ident.DeviceID) bool { return slices.Contains(found.Holders, d) })
 	return !held || !b.behind(&found), nil
-}
-
-// readRecord returns the envelope of the record as two replicas have it, or nil.
-func (b *Backups) readRecord(ctx context.Context) (*envelope.Envelope, error) {
-	return b.core.OwnKey(ctx, envelope.Vault, account.BackupKey(), func(*envelope.Envelope) bool { return false })
 }

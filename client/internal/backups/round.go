@@ -25,8 +25,10 @@ type round struct {
 	*Backups
 	state
 
-	head  envelope.Seq                       // of the record in the vault; 0: there is none
-	pages map[catalog.Object][]catalog.Entry // the contents of Index.Pages
+	head   envelope.Seq                       // of the record in the vault; 0: there is none
+	copies []envelope.Hash                    // of its copies
+	pages  map[catalog.Object][]catalog.Entry // the contents of Index.Pages
+	floor  int64                              // this device's history limit, if the backup has earlier messages; otherwise 0
 
 	// seen has the parts that this device has merged or written, by their IDs: see round.see.
 	seen        map[uint64]uint64
@@ -62,11 +64,7 @@ func (r *round) run(ctx context.Context, polite bool) error {
 	return errors.Join(err, r.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		s := r.load(tx)
 		s.Cause = err.Error()
-		if s.stale(r.core.NowMS()) && !s.ToldStale {
-			s.ToldStale = true
-			fx.Emit(core.Event{Kind: core.EventNotice, Text: "the backup of your messages is out of date: " + s.Cause,
-				Reason: reason.Of(reason.BackupStale)})
-		}
+		s.warnIfStale(fx, s.Cause)
 		saveJSON(tx, store.MetaBackup, s)
 		return tx.Err()
 	}))
@@ -89,7 +87,7 @@ func (r *round) work(ctx context.Context, polite bool) error {
 		}
 	case r.Paused && !r.restoring():
 	case polite && !r.Paused && r.Summary.Writer != r.Device && r.core.NowMS().Sub(r.Summary.Saved).Abs() < busyFor:
-		r.Next = r.core.NowMS().Add(busyFor)
+		r.Began, r.Next = began, r.core.NowMS().Add(busyFor)
 		return r.save(nil)
 	default:
 		if err := r.update(ctx, began); err != nil {
@@ -99,12 +97,29 @@ func (r *round) work(ctx context.Context, polite bool) error {
 	if !r.Summary.On {
 		r.Restore = nil
 	}
-	r.Next, r.ToldStale = began.Add(roundEvery), false
+	r.Began, r.Next = began, began.Add(roundEvery)
 	if r.again {
 		r.Next = 0
 	}
 	defer r.announce()
-	return r.save(nil)
+	return r.save(func(_ *store.Tx, fx *core.Effects) error {
+		if r.Holder || r.Abandoned {
+			r.ToldStale = false
+		} else {
+			r.warnIfStale(fx, "no device that has its key has written it for two days")
+		}
+		return nil
+	})
+}
+
+// warnIfStale tells the user once that the backup has become stale.
+func (s *state) warnIfStale(fx *core.Effects, cause string) {
+	stale := s.stale(unixms.Of(fx.Now))
+	if stale && !s.ToldStale {
+		fx.Emit(core.Event{Kind: core.EventNotice, Text: "the backup of your messages is out of date: " + cause,
+			Reason: reason.Of(reason.BackupStale)})
+	}
+	s.ToldStale = stale
 }
 
 // syncFirst applies the deletions of other devices, which a part that is merged must not undo. A recovery has just
@@ -118,7 +133,10 @@ func (r *round) syncFirst(ctx context.Context) error {
 
 // update is the work of a holder, most urgent first.
 func (r *round) update(ctx context.Context, began unixms.Time) error {
-	if err := r.loadPages(ctx); err != nil {
+	if err := r.readPages(ctx); err != nil {
+		return err
+	}
+	if err := errors.Join(r.save(r.keepPages), r.findFloor()); err != nil {
 		return err
 	}
 	if err := r.merge(ctx); err != nil {
@@ -128,6 +146,9 @@ func (r *round) update(ctx context.Context, began unixms.Time) error {
 		return r.restoreFiles(ctx)
 	}
 	if err := r.audit(ctx); err != nil {
+		return err
+	}
+	if err := r.noteRecords(); err != nil {
 		return err
 	}
 	if err := r.writeTexts(ctx); err != nil {
@@ -169,20 +190,16 @@ func (r *round) open(ctx context.Context, root *account.Root) error {
 	}); err != nil {
 		return err
 	}
-	e, err := r.readRecord(ctx)
+	read, err := r.read(ctx, unixms.Time(r.Hint))
 	if err != nil {
 		return err
 	}
-	var found state
-	if e != nil {
-		r.head = e.Seq
-		if found, err = r.decode(e.Body, root); err != nil && !errors.Is(err, fault.Corrupt) {
-			return err
-		}
-	}
-	repair := r.adopt(found)
+	r.head, r.copies = read.head, read.copies
+	repair := r.adopt(r.unlocked(read, root))
+	repair = repair || read.fromCopy && r.Holder
 	if err := r.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		err := r.checkConsent(tx, fx)
+		r.checkAbandoned(fx)
 		repair = repair || r.needsSlots(tx, &r.state)
 		return err
 	}); err != nil {
@@ -191,26 +208,10 @@ func (r *round) open(ctx context.Context, root *account.Root) error {
 	if repair && !r.Paused {
 		return r.storeRecord(ctx)
 	}
-	return r.save(r.keepPages)
-}
-
-// decode returns the fields of a state that a record has.
-func (b *Backups) decode(body []byte, root *account.Root) (s state, err error) {
-	var record *account.BackupRecord
-	b.core.Keys.Read(func(keys *account.State) { record, err = keys.OpenBackup(body, root) })
-	if err != nil {
-		return state{}, err
+	if err := r.save(r.keepPages); err != nil {
+		return err
 	}
-	if s.Summary, err = catalog.DecodeSummary(record.Summary); err != nil {
-		return state{}, err
-	}
-	s.Holders, s.Holder, s.DataKey = record.Holders, record.Index != nil, record.DataKey
-	if s.Holder {
-		if s.Index, err = catalog.DecodeIndex(record.Index); err != nil {
-			return state{}, err
-		}
-	}
-	return s, nil
+	return r.copyRecord(ctx, read.body)
 }
 
 // adopt takes over a record that was read, and reports whether it must be replaced. A restore of the cluster can bring

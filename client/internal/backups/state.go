@@ -26,9 +26,16 @@ type state struct {
 	Chosen   unixms.Time `json:"chosen"`   // the last choice that the user made here
 	Paused   bool        `json:"paused"`   // the record's choice waits for the user
 
+	Abandoned bool `json:"abandoned"` // the record was when it was last read
+
 	Hint   uint64      `json:"hint"`   // devicesync.SettingBackup at that time
 	Doubts uint64      `json:"doubts"` // store.MetaBackupDoubts at that time
 	Next   unixms.Time `json:"next"`   // when the next round is due
+
+	// The last round, for early ones.
+	Began  unixms.Time       `json:"began"`
+	Sum    uint64            `json:"sum"`    // the result of sumAll, while the backup is small
+	Queued []ident.MessageID `json:"queued"` // some of the messages that it left out as queued
 
 	AuditedAt  unixms.Time `json:"audited_at"`
 	Audited    int         `json:"audited"`     // volumes that the current audit has passed
@@ -103,21 +110,23 @@ func (r *round) see(e catalog.Entry, watch uint64) {
 // Status describes the backup as this device last saw it.
 type Status struct {
 	catalog.Summary
-	Holder  bool
-	Paused  bool
-	Own     bool // it was turned on on this device
-	Stale   bool
-	Erasing bool // it is off, but some of it may still be on the nodes
-	Limit   int64
-	Cause   string
-	Restore *core.Transfer // of a recovery, also after its end
+	Holder    bool
+	Paused    bool
+	Abandoned bool
+	Own       bool // it was turned on on this device
+	Stale     bool
+	Erasing   bool // it is off, but some of it may still be on the nodes
+	Limit     int64
+	Cause     string
+	Restore   *core.Transfer // of a recovery, also after its end
 }
 
 // Status returns the local state. Errors: those of the store.
 func (b *Backups) Status() (Status, error) {
 	s, err := b.current()
 	return Status{Summary: s.Summary, Holder: s.Holder, Stale: s.stale(b.core.NowMS()), Limit: b.limit(), Cause: s.Cause,
-		Erasing: !s.Summary.On && len(s.Index.Eras) > 0, Restore: s.Restore, Paused: s.Paused, Own: s.Chosen == s.choice()}, err
+		Erasing: !s.Summary.On && len(s.Index.Eras) > 0, Restore: s.Restore, Paused: s.Paused, Own: s.Chosen == s.choice(),
+		Abandoned: s.Abandoned}, err
 }
 
 func (s *state) stale(now unixms.Time) bool {

@@ -26,7 +26,7 @@ func spanOf(e catalog.Entry) (from, to unixms.Time) { return unixms.Time(e.From)
 // watch returns a cheap number that changes with the records that belong in e. It is never unchecked.
 func watch(tx *store.Tx, e catalog.Entry) uint64 {
 	if e.Kind == catalog.Names {
-		return tx.SumNames() | 1
+		return (tx.SumNames() + tx.SumLastingRemovals()) | 1
 	}
 	return tx.Watch(spanOf(e)) | 1
 }
@@ -35,6 +35,7 @@ func watch(tx *store.Tx, e catalog.Entry) uint64 {
 func subject(tx *store.Tx, e catalog.Entry) (s [16]byte) {
 	if e.Kind == catalog.Names {
 		binary.BigEndian.PutUint64(s[:], tx.SumNames())
+		binary.BigEndian.PutUint64(s[8:], tx.SumLastingRemovals())
 	} else {
 		binary.BigEndian.PutUint64(s[:], tx.LastingSum(spanOf(e)))
 	}
@@ -76,6 +77,12 @@ func (r *round) writeTexts(ctx context.Context) error {
 	}
 	end := int64(catalog.End)
 	for _, e := range r.entries(catalog.Part) {
+		if r.withheld(e) {
+			if err := t.keep(ctx, e); err != nil {
+				return err
+			}
+			continue
+		}
 		if err := t.write(ctx, catalog.Entry{Kind: catalog.Part, From: e.To, To: end}); err != nil {
 			return err
 		}
@@ -84,7 +91,7 @@ func (r *round) writeTexts(ctx context.Context) error {
 		}
 		end = e.From
 	}
-	if err := t.write(ctx, catalog.Entry{Kind: catalog.Part, To: end}); err != nil {
+	if err := t.write(ctx, catalog.Entry{Kind: catalog.Part, From: r.floor, To: end}); err != nil {
 		return err
 	}
 	r.noteLeft(&r.Summary.MessagesLeft, t.left, "the oldest messages and the files")

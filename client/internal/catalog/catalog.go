@@ -105,7 +105,7 @@ type Kind uint8
 // The kinds of entries.
 const (
 	Part   Kind = 1 // the messages from the time From up to To, as compressed records of a history
-	Names  Kind = 2 // the names of other accounts, likewise
+	Names  Kind = 2 // the names of other accounts and the user's removals, likewise
 	Extent Kind = 3 // the bytes of a sealed file from the offset From up to To
 )
 
@@ -120,7 +120,7 @@ type Entry struct {
 	Kind     Kind
 	Object   Object
 	From, To int64
-	Subject  [16]byte // of an extent, the file's reference name; otherwise the sum of the records, and zeros
+	Subject  [16]byte // of an extent, the file's reference name; otherwise the sums of the records and of the removals
 	Messages uint32
 }
 

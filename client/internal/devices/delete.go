@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"maps"
 	"math"
 	"slices"
 
@@ -30,19 +31,19 @@ func (c *Manager) Delete(ctx context.Context, root *account.Root, others []ident
 		return err
 	}
 	key := root.LastAuthority()
-	var record []byte
+	newest := map[envelope.Namespace][]byte{}
 	if _, err := c.core.Read(ctx, core.Range{Purpose: core.PurposeInbox, Mailbox: c.core.Mailbox, Key: key, Current: true,
-		Namespaces: []envelope.Namespace{envelope.Vault}}, func(page []envelope.Envelope) error {
+		Namespaces: []envelope.Namespace{envelope.Vault, account.BackupCopies}}, func(page []envelope.Envelope) error {
 		for _, e := range page {
-			if e.Key == account.BackupKey() {
-				record = e.Body
+			if e.Key == account.BackupKey() || e.Namespace == account.BackupCopies {
+				newest[e.Namespace] = e.Body
 			}
 		}
 		return nil
 	}); err != nil {
 		return err
 	}
-	if err := c.backups.Erase(ctx, root, record); err != nil {
+	if err := c.backups.Erase(ctx, root, slices.Collect(maps.Values(newest))); err != nil {
 		return err
 	}
 	if err := c.eraseMailbox(ctx, key); err != nil {

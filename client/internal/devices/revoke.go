@@ -134,6 +134,7 @@ func (c *Manager) Expel(ctx context.Context, id ident.DeviceID, words string) er
 	defer root.Wipe()
 	c.UseKeeper(root)
 	defer c.core.LoadIdentity()
+	defer c.backups.Lend(root)() // the device may be the last that has the key of the backup
 	return c.audited(ctx, id, true, func() error {
 		if err := c.expel(ctx, root, id); err != nil {
 			return err

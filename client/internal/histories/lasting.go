@@ -1,6 +1,7 @@
 package histories
 
 import (
+	"errors"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -26,7 +27,8 @@ func (c *Histories) PackLasting(tx *store.Tx, from, to unixms.Time) (records []b
 	return records, len(all)
 }
 
-// PackNames returns the records of the other accounts' names. Their certificates change every week, and can be fetched.
+// PackNames returns the records of the other accounts' names and of the user's removals. Certificates change every week,
+// and can be fetched.
 func PackNames(tx *store.Tx) (records []byte) {
 	for _, p := range tx.Peers() {
 		if p.NameAt > 0 {
@@ -34,6 +36,11 @@ func PackNames(tx *store.Tx) (records []byte) {
 			one.Person(historyPerson(store.Peer{Account: p.Account, Named: p.Named, Name: p.Name, NameAt: p.NameAt}, nil))
 			records = append(records, one.Bytes()...)
 		}
+	}
+	for _, ch := range tx.LastingRemovals() {
+		one := history.NewPacker(history.MaxRecords)
+		one.Change(historyChange(ch))
+		records = append(records, one.Bytes()...)
 	}
 	return records
 }
@@ -44,7 +51,7 @@ func (c *Histories) ImportLasting(tx *store.Tx, fx *core.Effects, records []byte
 	if err := im.run(records); err != nil {
 		return err
 	}
-	if im.changed && im.unsent.Message != (ident.MessageID{}) { // its device may be gone: see failOrphans
+	if im.changed && im.unsent.Message != (ident.MessageID{}) { // release 0.5 backs up queued messages: see failOrphans
 		c.core.Doubt(tx, fx)
 	}
 	return tx.Err()
@@ -54,7 +61,8 @@ func (c *Histories) ImportLasting(tx *store.Tx, fx *core.Effects, records []byte
 const restoredReceipts = 100
 
 // ConfirmRestored queues delivery receipts for the last messages of each contact. The lost device may have backed one
-// up before it could confirm it, and its sender would take it for lost.
+// up before it could confirm it, and its sender would take it for lost. It also asks for the receipts of own messages that
+// were not stored then, which that device may have sent since.
 func (c *Histories) ConfirmRestored(tx *store.Tx, fx *core.Effects) error {
 	now := unixms.Of(fx.Now)
 	since := now.Add(-time.Duration(c.core.KeepDays()) * core.Day)
@@ -74,10 +82,16 @@ func (c *Histories) ConfirmRestored(tx *store.Tx, fx *core.Effects) error {
 				ids = append(ids, m.ID)
 			}
 		}
-		if len(ids) == 0 {
-			continue
+		var unsent []ident.MessageID
+		for _, state := range []store.State{store.StateQueued, store.StateFailed} {
+			for _, m := range tx.OwnInState(conversation, state, since) {
+				if m.SentAt < c.core.AddedAt() {
+					unsent = append(unsent, m.ID)
+				}
+			}
 		}
-		if err := c.convs.QueueReceipts(tx, peer, bodyv1.Receipt_KIND_DELIVERED, ids, now); err != nil {
+		if err := errors.Join(c.convs.QueueReceipts(tx, peer, bodyv1.Receipt_KIND_DELIVERED, ids, now),
+			c.convs.QueueReceipts(tx, peer, bodyv1.Receipt_KIND_QUERY, unsent, now)); err != nil {
 			return err
 		}
 		fx.Kick(peer)

@@ -76,8 +76,7 @@ func (c *Histories) packRef(tx *store.Tx, p *history.Packer, r store.Ref) bool {
 			if ch.Kind == store.ChangeAcceptedPin {
 				continue
 			}
-			if !p.Change(&history.Change{Message: ch.Message, Author: ch.Author, Kind: uint8(ch.Kind),
-				Conversation: ch.Conversation, At: ch.At, ID: ch.Change, Body: ch.Body}) {
+			if !p.Change(historyChange(ch)) {
 				return false
 			}
 		}
@@ -132,6 +131,11 @@ func historyMessage(m *store.Message) *history.Message {
 		out.ReplyTo = *m.ReplyTo
 	}
 	return out
+}
+
+func historyChange(ch store.Change) *history.Change {
+	return &history.Change{Message: ch.Message, Author: ch.Author, Kind: uint8(ch.Kind), Conversation: ch.Conversation,
+		At: ch.At, ID: ch.Change, Body: ch.Body}
 }
 
 func historyPerson(p store.Peer, events []store.PeerEvent) *history.Person {

@@ -3,13 +3,27 @@ package store
 import (
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// A history backup has the lasting messages: those without a timer. It divides them into spans by their Placed.
+// A history backup has the lasting messages: those without a timer. It divides them into spans by their Placed. A queued
+// message is not among them, because a device that recovers it could not tell whether it was sent.
 
 // lasting is the condition for a message m.
-const lasting = "m.expires_at = 0 AND m.expire_after = 0"
+const lasting = untimed + " AND m.state <> 1"
+
+const untimed = "m.expires_at = 0 AND m.expire_after = 0"
+
+// QueuedUntimed returns the IDs of the newest messages that will be lasting once they are no longer queued.
+func (tx *Tx) QueuedUntimed(limit int) (ids []ident.MessageID) {
+	tx.Query("SELECT id FROM messages m WHERE state = ? AND "+untimed+" ORDER BY seq DESC LIMIT ?",
+		[]any{int(StateQueued), limit}, func(s *sqlite3.Stmt) bool {
+			ids = append(ids, ident.MessageID(s.ColumnRawBlob(0)))
+			return true
+		})
+	return ids
+}
 
 // Watch returns a number that changes whenever a record of the span does, and sometimes for other records of the same
 // hours. Unlike LastingSum it reads only the hours that have changed since the last call.

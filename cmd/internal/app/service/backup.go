@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // BackupWarning is shown before the user turns the backup on.
@@ -66,15 +67,40 @@ func (s *Service) BackupOff(ctx context.Context, _ sessionapi.NoParams) (out Cha
 	return Change[client.Backup]{b, "the backup is off, and erased"}, err
 }
 
+// ContinueBackup opens the history backup with the recovery phrase, so that this device restores and writes it. Like
+// DeleteAccount, it is not in the method table.
+func (s *Service) ContinueBackup(ctx context.Context, phrase string) (out Change[client.Backup], err error) {
+	if err := CheckPhrase(phrase); err != nil {
+		return out, err
+	}
+	c, err := s.sess.Online(ctx)
+	if err != nil {
+		return out, err
+	}
+	open := func(ctx context.Context) error { return c.Backup().Continue(ctx, phrase) }
+	if err := s.turnBackup(ctx, "backup continue", open); err != nil {
+		return out, err
+	}
+	b, err := c.Backup().Get(ctx)
+	return Change[client.Backup]{b, "this device continues the backup of " + render.Minute(b.RestoredFrom, time.Local)}, err
+}
+
 func (s *Service) turnBackup(ctx context.Context, what string, turn func(context.Context) error) error {
 	ctx, cancel := s.sess.Deadline(ctx, time.Minute)
 	defer cancel()
 	defer s.ui.Waiting("changing the backup")()
 	if err := turn(ctx); err != nil {
-		return s.sess.WrapError(what, err)
+		return s.backupError(what, err)
 	}
 	s.lingerLater(s.sess.Client)
 	return nil
+}
+
+func (s *Service) backupError(what string, err error) error {
+	if why := fault.ReasonOf(err); why != nil && why.ID == reason.BackupAbandoned {
+		return cli.Fail(what, err, s.hint("backup continue"), s.hint("backup off"))
+	}
+	return s.sess.WrapError(what, err)
 }
 
 // BackupNow brings the history backup up to date.
@@ -102,7 +128,7 @@ func (s *Service) backUp(ctx context.Context, c *client.Client, what string) (ou
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return out, cli.Fail(what+": not complete yet", err, s.hint("backup now   # continues"))
 	case err != nil:
-		return out, s.sess.WrapError(what, err)
+		return out, s.backupError(what, err)
 	}
 	b, err := c.Backup().Get(ctx)
 	for _, line := range view.BackupWarnings(b) {

@@ -14,11 +14,12 @@ type Attachment struct {
 	Voice      bool   `json:"voice,omitempty"`       // a voice message
 	// ExpiresAt is when the nodes drop a file that is not on this device. It is left out for one that is.
 	ExpiresAt *Millis `json:"expires_at,omitempty"`
+	InBackup  bool    `json:"in_backup,omitempty"` // it can also be downloaded after that
 }
 
 func attachmentOf(a client.Attachment) Attachment {
 	out := Attachment{ID: a.ID, Name: a.Name, Type: a.Type, Size: a.Size, Width: a.Width, Height: a.Height,
-		DurationMS: a.Duration.Milliseconds(), Voice: len(a.Waveform) > 0}
+		DurationMS: a.Duration.Milliseconds(), Voice: len(a.Waveform) > 0, InBackup: a.InBackup}
 	if !a.Downloaded && !a.ExpiresAt.IsZero() {
 		out.ExpiresAt = new(Millis(a.ExpiresAt))
 	}

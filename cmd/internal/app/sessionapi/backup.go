@@ -17,17 +17,20 @@ type Backup struct {
 	FilesLeft    int `json:"files_left"`
 	FilesAbsent  int `json:"files_absent"` // omitted because they were not downloaded
 
-	Paused    bool   `json:"paused"` // a former device turned it on; backup.on or backup.off answers
-	Erasing   bool   `json:"erasing"`
-	Restoring bool   `json:"restoring"`
-	Cause     string `json:"cause,omitempty"` // why the last attempt failed
+	Paused       bool   `json:"paused"`    // a former device turned it on; backup.on or backup.off answers
+	Abandoned    bool   `json:"abandoned"` // no device of the account can write it
+	Erasing      bool   `json:"erasing"`
+	Restoring    bool   `json:"restoring"`
+	RestoredFrom Millis `json:"restored_from"`   // its time when this device began to restore it, or null
+	Cause        string `json:"cause,omitempty"` // why the last attempt failed
 }
 
 // BackupOf returns the document for a backup.
 func BackupOf(b client.Backup) Backup {
 	return Backup{On: b.On, Held: b.Held, At: Millis(b.At), Stale: b.Stale, Messages: b.Messages, Files: b.Files,
 		Bytes: b.Bytes, Limit: b.Limit, MessagesLeft: b.MessagesLeft, FilesLeft: b.FilesLeft, FilesAbsent: b.FilesAbsent,
-		Erasing: b.Erasing, Restoring: b.Restoring, Cause: b.Cause, Paused: b.Paused}
+		Erasing: b.Erasing, Restoring: b.Restoring, Cause: b.Cause, Paused: b.Paused, Abandoned: b.Abandoned,
+		RestoredFrom: Millis(b.RestoredFrom)}
 }
 
 // AccountDeleted names an account that was deleted; kind account.deleted.

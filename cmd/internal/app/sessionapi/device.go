@@ -8,8 +8,9 @@ type Devices struct {
 	Pending []PendingLink `json:"pending"`
 	Events  []DeviceEvent `json:"events"`
 
-	Leftovers    []Leftover `json:"leftovers,omitempty"`
-	BackupPaused bool       `json:"backup_paused,omitempty"`
+	Leftovers       []Leftover `json:"leftovers,omitempty"`
+	BackupPaused    bool       `json:"backup_paused,omitempty"`
+	BackupAbandoned bool       `json:"backup_abandoned,omitempty"`
 }
 
 // Leftover is a change that a removed device made. client.Leftover lists the kinds.
@@ -59,7 +60,8 @@ func DeviceOf(d client.Device) Device {
 
 // DevicesOf returns the document for all devices of an account.
 func DevicesOf(ds client.Devices) Devices {
-	doc := Devices{Devices: []Device{}, Pending: []PendingLink{}, Events: []DeviceEvent{}, BackupPaused: ds.BackupPaused}
+	doc := Devices{Devices: []Device{}, Pending: []PendingLink{}, Events: []DeviceEvent{}, BackupPaused: ds.BackupPaused,
+		BackupAbandoned: ds.BackupAbandoned}
 	for _, l := range ds.Leftovers {
 		doc.Leftovers = append(doc.Leftovers, Leftover(l))
 	}

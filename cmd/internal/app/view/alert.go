@@ -111,7 +111,7 @@ func (a *Alerts) Text(ctx context.Context, c *client.Client, e client.Event) str
 			" If you are not sure that it was them, compare numbers: %s contact verify %s",
 			name, me, e.Contact)
 		if stranded, _ := c.Contact(*e.Contact).Stranded(ctx); len(stranded) > 0 {
-			text += fmt.Sprintf("\nTheir new device lacks %s of yours. Send again: %s contact resend %s",
+			text += fmt.Sprintf("\nTheir new device may lack %s of yours. Send again: %s contact resend %s",
 				render.Count(len(stranded), "message"), me, e.Contact)
 		}
 		return text

@@ -63,6 +63,8 @@ func Availability(a client.Attachment, now time.Time) string {
 	switch {
 	case a.Downloaded:
 		return "downloaded"
+	case a.InBackup:
+		return "in the backup"
 	case a.ExpiresAt.After(now):
 		return "expires " + render.Until(a.ExpiresAt, now)
 	}

@@ -44,6 +44,8 @@ func WriteBackup(w io.Writer, st render.Style, b client.Backup, self string, now
 	switch {
 	case !b.On:
 		fmt.Fprintf(w, "The backup is off: your messages exist only on your devices. Turn it on: %s backup on\n", self)
+	case b.Abandoned:
+		writeAbandoned(w, self)
 	case b.Paused:
 		writePaused(w, self)
 	case b.At.IsZero():
@@ -54,8 +56,11 @@ func WriteBackup(w io.Writer, st render.Style, b client.Backup, self string, now
 	if b.On {
 		fmt.Fprintf(w, "It has %s, of at most %s.\n", BackupContents(b), render.Size(b.Limit))
 	}
-	if b.On && !b.Held {
+	if b.On && !b.Held && !b.Abandoned {
 		fmt.Fprintln(w, "This device can neither read nor write it, because it lacks the earlier messages.")
+	}
+	if !b.RestoredFrom.IsZero() {
+		fmt.Fprintf(w, "This device got its earlier messages from the backup of %s.\n", render.Minute(b.RestoredFrom, now.Location()))
 	}
 	if b.Restoring {
 		fmt.Fprintf(w, "This device is still restoring it. Wait for that: %s backup now\n", self)
@@ -63,4 +68,10 @@ func WriteBackup(w io.Writer, st render.Style, b client.Backup, self string, now
 	for _, line := range BackupWarnings(b) {
 		fmt.Fprintln(w, st.Yellow("!"), line)
 	}
+}
+
+func writeAbandoned(w io.Writer, self string) {
+	fmt.Fprintf(w, "The backup is on, but gets no new messages: no device of the account has its key.\n"+
+		"  %[1]s backup continue   # with the recovery phrase; this device then gets all its messages\n"+
+		"  %[1]s backup off        # give it up\n", self)
 }

@@ -46,7 +46,10 @@ func WriteReview(w io.Writer, st render.Style, ds client.Devices, self string) {
 		}
 		fmt.Fprintf(w, "  Undo those that were not yours. Then: %s device reviewed\n", self)
 	}
-	if ds.BackupPaused {
+	if ds.BackupAbandoned {
+		fmt.Fprintf(w, "\n%s ", st.Yellow("!"))
+		writeAbandoned(w, self)
+	} else if ds.BackupPaused {
 		fmt.Fprintf(w, "\n%s ", st.Yellow("!"))
 		writePaused(w, self)
 	}
@@ -61,6 +64,8 @@ func writePaused(w io.Writer, self string) {
 // BackupState says whether the history backup is on.
 func BackupState(b client.Backup) string {
 	switch {
+	case b.Abandoned:
+		return "on, but no device can write it"
 	case b.Paused:
 		return "on but paused"
 	case b.On:

@@ -132,7 +132,8 @@ func (a *account) apply(e client.Event) {
 		n := notice{plain.Text(e.Text), fault.ReasonOf(e.Cause)}
 		known := slices.ContainsFunc(a.notices, func(o notice) bool { return o.text == n.text })
 		// These have a banner that ends by itself.
-		lasting := n.is(reason.DownloadsPaused) || n.is(reason.KeysLost) || n.is(reason.BackupPaused) || n.is(reason.Leftovers)
+		lasting := n.is(reason.DownloadsPaused) || n.is(reason.KeysLost) || n.is(reason.BackupPaused) ||
+			n.is(reason.BackupAbandoned) || n.is(reason.Leftovers)
 		if e.Message == nil && !known && !lasting {
 			a.notices = append(a.notices[max(0, len(a.notices)+1-maxNotices):], n)
 		}

@@ -64,8 +64,9 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"device.reviewed": op((*svc).DismissLeftovers),
 		"phrase.show":     withPassword((*call).showPhrase), "phrase.check": (*call).checkPhrase,
 		"backup.switch": (*call).switchBackup, "backup.now": (*call).backUpNow, "contact.resend": op((*svc).ResendToContact),
-		"backup":   withPassword((*call).prepareExport),
-		"password": (*call).setPassword, "phrase.forget": (*call).forgetPhrase,
+		"backup.continue": (*call).continueBackup,
+		"backup":          withPassword((*call).prepareExport),
+		"password":        (*call).setPassword, "phrase.forget": (*call).forgetPhrase,
 	}
 	if inBrowser {
 		maps.Copy(actions, pushActions)

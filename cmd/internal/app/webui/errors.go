@@ -121,6 +121,8 @@ func (w wording) describePhrase(err error) string {
 			"word", sum.Fixes[0].Word)
 	case isSum:
 		return w.T("A word is wrong or out of place")
+	case errors.As(err, new(*phrase.AmbiguousError)):
+		return w.T("This text has several recovery phrases; enter only the one for this account")
 	}
 	return ""
 }
@@ -158,6 +160,9 @@ func (w wording) values(args []any) []any {
 			args[i] = plain.Text(value)
 		case time.Time:
 			args[i] = value.In(w.zone).Format(time.DateOnly)
+			if args[i-1] == "moment" {
+				args[i] = value.In(w.zone).Format("2006-01-02 15:04")
+			}
 		case *reason.Reason:
 			args[i] = w.explain(value)
 		case error:

@@ -90,6 +90,8 @@ var reasonMessages = map[reason.ID]string{
 	reason.BackupOff:          msg("The backup is off: your messages exist only on your devices."),
 	reason.BackupPaused:       msg("A former device turned the backup on. Nothing is uploaded until you say whether that was you."),
 	reason.Leftovers:          msg("A former device has changed your account."),
+	reason.BackupAbandoned:    msg("New messages are not backed up, because none of your devices has the backup’s key."),
+	reason.BackupRestored:     msg("Restored the backup of {moment}. Later messages are not in it."),
 	reason.BackupStale:        msg("Your backup is more than two days old."),
 	reason.BackupFull: msg("The backup has no more space, so some of your history is left out; ask the " +
 		"operator for more"),

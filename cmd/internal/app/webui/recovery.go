@@ -110,6 +110,11 @@ func (k *call) switchBackup() error {
 	return op((*svc).BackupOff)(k)
 }
 
+func (k *call) continueBackup() error {
+	_, err := k.svc.ContinueBackup(k.ctx, k.args.Get("phrase"))
+	return err
+}
+
 func (k *call) backUpNow() error {
 	done, err := perform(k, (*svc).BackupNow)
 	if err == nil {

@@ -90,6 +90,8 @@ func (p *page) expiry(a client.Attachment) template.HTML {
 	switch left := at.Sub(p.Now); {
 	case a.Downloaded:
 		return ""
+	case a.InBackup:
+		return p.H("In your backup")
 	case left <= 0:
 		return p.H("Expired")
 	case sameDay(at, p.Now):

@@ -71,7 +71,7 @@ const maxInline = 10 << 20
 func (f file) URL(kind string) string { return f.Base + kind + "/" + f.ID }
 
 // IsExpired reports whether the file is neither on this device nor on the nodes.
-func (f file) IsExpired() bool { return !f.Downloaded && !f.ExpiresAt.After(time.Now()) }
+func (f file) IsExpired() bool { return !f.Downloaded && !f.InBackup && !f.ExpiresAt.After(time.Now()) }
 
 // maxDrawn is the number of pixels above which a conversation draws a smaller copy of a picture.
 const maxDrawn = 1_000_000

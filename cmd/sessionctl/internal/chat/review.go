@@ -8,6 +8,8 @@ import (
 // ReviewNote returns the note with which chat starts if former devices have left something to decide, or "".
 func ReviewNote(all client.Devices) string {
 	switch {
+	case all.BackupAbandoned:
+		return "no device writes the backup: run sessionctl backup status"
 	case all.BackupPaused:
 		return "the backup is paused: answer under Account, Devices"
 	case len(all.Leftovers) > 0:
