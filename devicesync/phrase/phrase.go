@@ -50,6 +50,9 @@ func eleven(b []byte, i int) (n int) {
 // itemPattern matches a word and the number before it, if there is one.
 var itemPattern = regexp.MustCompile(`(?:(\d+)[^\pL\d]*)?(\pL+)`)
 
+// colorPattern matches the escape sequences in text that was captured from a terminal.
+var colorPattern = regexp.MustCompile(`\x1b\[[0-9;]*[A-Za-z]`)
+
 // An item is a word of a text.
 type item struct {
 	word   string // in lower case
@@ -58,7 +61,7 @@ type item struct {
 }
 
 func itemsOf(s string) (items []item) {
-	s = strings.ToLower(s)
+	s = strings.ToLower(colorPattern.ReplaceAllString(s, ""))
 	end := 0
 	for _, at := range itemPattern.FindAllStringSubmatchIndex(s, -1) {
 		next := item{word: s[at[4]:at[5]], gap: gapOf(s[end:at[0]])}

@@ -13,6 +13,7 @@ func TestSplitReadsPhrasesAsPeopleCopyThem(t *testing.T) {
 		"\ufeff“able, baby, cat, dog.”",
 		"1 able\t3 cat\n2 baby\t4 dog",
 		"1. able baby\n2. cat dog",
+		"\x1b[2m1.\x1b[0m able \x1b[1;32mbaby\x1b[m cat dog",
 		"- able\n- baby\n- cat\n- dog",
 	} {
 		if got := strings.Join(Split(text), " "); got != "able baby cat dog" {
