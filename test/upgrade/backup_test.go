@@ -1,9 +1,12 @@
 package upgrade
 
 import (
+	"context"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
@@ -26,11 +29,31 @@ func newBackedUp(t *testing.T, current release) backedUp {
 	return backedUp{l, current, words}
 }
 
-// recoverWith recovers the account in a profile, and lets that clean the mailbox.
+// sweep lets a profile run for long enough to clean the mailbox after a removal. Nothing reports that it has.
+func (b backedUp) sweep(r release, profile string) {
+	ctx, stop := context.WithTimeout(b.Context(), 5*time.Second)
+	defer stop()
+	listen := b.command(ctx, r, "sessionctl", "-p", profile, "listen")
+	listen.Cancel = func() error { return listen.Process.Signal(os.Interrupt) }
+	if out, _ := listen.CombinedOutput(); ctx.Err() == nil {
+		b.Fatalf("listen has ended early: %s", out)
+	}
+}
+
+// wantOnlyTheCopy checks that the vault has lost the record, which is all that the fifth release reads, and that the backup
+// is still there.
+func (b backedUp) wantOnlyTheCopy(fifth release) {
+	b.Helper()
+	b.recoverWith(fifth, "earlier")
+	b.wantNote(fifth, "earlier", false)
+	b.recoverWith(b.current, "last")
+	b.wantNote(b.current, "last", true)
+}
+
 func (b backedUp) recoverWith(r release, profile string) {
 	b.Helper()
 	b.ok(r, "sessionctl", "-p", profile, "restore", "--no-wait", "--words-file", b.words)
-	b.ok(r, "sessionctl", "-p", profile, "sync", "pull")
+	b.sweep(r, profile)
 }
 
 func (b backedUp) wantNote(r release, profile string, want bool) {
@@ -46,12 +69,9 @@ func TestBackupBesideEarlierReleases(t *testing.T) {
 	for name, story := range map[string]func(backedUp){
 		"0.4 recovers": func(b backedUp) {
 			b.recoverWith(fourth, "second")
-			b.recoverWith(fifth, "third")
-			b.wantNote(fifth, "third", false) // which shows that the vault has lost the record
-			b.recoverWith(current, "fourth")
-			b.wantNote(current, "fourth", true)
+			b.wantOnlyTheCopy(fifth)
 		},
-		"0.4 recovers and is upgraded": func(b backedUp) {
+		"0.4 is upgraded": func(b backedUp) {
 			b.recoverWith(fourth, "second")
 			if status := b.ok(current, "sessionctl", "-p", "second", "backup", "status"); !strings.Contains(status, "backup continue") {
 				b.Errorf("got the status %q, want the advice to continue", status)
@@ -59,19 +79,17 @@ func TestBackupBesideEarlierReleases(t *testing.T) {
 			b.ok(current, "sessionctl", "-p", "second", "backup", "continue", "--words-file", b.words)
 			b.wantNote(current, "second", true)
 		},
-		"0.4 revokes the phone": func(b backedUp) {
+		"0.4 revokes": func(b backedUp) {
 			b.link(current, "first", fourth, "second", b.words)
 			b.revokeFirst(fourth, "second")
-			b.recoverWith(current, "third")
-			b.wantNote(current, "third", true)
+			b.wantOnlyTheCopy(fifth)
 		},
-		"0.5 restores, and 0.4 recovers after an upgrade": func(b backedUp) {
+		"0.5 is upgraded": func(b backedUp) {
 			b.recoverWith(fifth, "second")
 			b.wantNote(fifth, "second", true)
 			b.ok(current, "sessionctl", "-p", "second", "backup", "now")
 			b.recoverWith(fourth, "third")
-			b.recoverWith(current, "fourth")
-			b.wantNote(current, "fourth", true)
+			b.wantOnlyTheCopy(fifth)
 		},
 		"0.5 turns it off": func(b backedUp) { b.turnOff(fifth, fourth) },
 		"0.6 turns it off": func(b backedUp) { b.turnOff(current, fourth) },
@@ -88,7 +106,7 @@ func (b backedUp) revokeFirst(r release, profile string) {
 		b.Fatalf("no device ID in %s", shown)
 	}
 	b.ok(r, "sessionctl", "--yes", "-p", profile, "device", "revoke", id[1])
-	b.ok(r, "sessionctl", "-p", profile, "sync", "pull")
+	b.sweep(r, profile)
 }
 
 // turnOff turns the backup off with a release. A recovery by the sweeping one then leaves only the copy of the record.

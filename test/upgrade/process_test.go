@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -70,11 +71,16 @@ func (l *lab) config(n int) string {
 	return filepath.Join(l.dir, fmt.Sprintf("node-%d", n), "swarmd.yaml")
 }
 
-// run returns the standard output, the standard error and the exit code of a command.
-func (l *lab) run(r release, command string, args ...string) (stdout, stderr string, exit int) {
-	cmd := exec.CommandContext(l.Context(), filepath.Join(string(r), command), args...)
+func (l *lab) command(ctx context.Context, r release, command string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, filepath.Join(string(r), command), args...)
 	cmd.Env = append(os.Environ(), "SESSIONCTL_HOME="+filepath.Join(l.dir, "home"),
 		"SESSIONCTL_CLUSTER="+filepath.Join(l.dir, "cluster.json"))
+	return cmd
+}
+
+// run returns the standard output, the standard error and the exit code of a command.
+func (l *lab) run(r release, command string, args ...string) (stdout, stderr string, exit int) {
+	cmd := l.command(l.Context(), r, command, args...)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	if err := cmd.Run(); err != nil && !errors.As(err, new(*exec.ExitError)) {
