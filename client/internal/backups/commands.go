@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/catalog"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -144,10 +145,19 @@ func (b *Backups) WaitDue(ctx context.Context) error {
 	}
 }
 
-// Refresh reads what other devices have written, unless a round is running. Errors: Denied, Unavailable.
+// Refresh reads what other devices have written, unless a round is running that has read the user's last choice. Errors: Denied,
+// Unavailable, ctx's.
 func (b *Backups) Refresh(ctx context.Context) error {
-	if len(b.turn) > 0 {
-		return nil
+	for len(b.turn) > 0 {
+		moved, known := b.moved.Watch(), false
+		err := b.core.View(func(tx *store.Tx) error {
+			known = b.load(tx).Hint == b.core.Docs.Number(devicesync.SettingBackup, "")
+			return cmp.Or(tx.Err(), ctx.Err())
+		})
+		if err != nil || known {
+			return err
+		}
+		retry.Wait(ctx, moved, time.Second)
 	}
 	defer b.Wake()
 	return b.withRound(ctx, func(r *round) error { return r.open(ctx, nil) })

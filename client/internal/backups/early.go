@@ -30,8 +30,10 @@ func sumAll(tx *store.Tx) uint64 {
 	return tx.LastingSum(0, catalog.End) + watch(tx, catalog.Entry{Kind: catalog.Names})
 }
 
-// noteRecords remembers what the round is about to write.
+// noteRecords remembers what the round is about to write. It also makes the round due, so that it is repeated if it is
+// interrupted after a commit.
 func (r *round) noteRecords() error {
+	r.Next = min(r.Next, r.core.NowMS())
 	return r.core.View(func(tx *store.Tx) error {
 		r.Queued = tx.QueuedUntimed(watchedQueued)
 		if r.gap() < roundEvery {

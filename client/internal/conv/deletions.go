@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/client/internal/content"
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -32,6 +33,9 @@ func (c *Conversations) RepeatDeletions(tx *store.Tx, leg store.Delivery, conver
 	}
 	leg.Body, _ = proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Deletion{Deletion: d}}) // it has only bytes
 	leg.SentAt = c.core.NowMS()
+	if c.core.Quiet() { // the user has done nothing, so the time must not show that the device is online
+		leg.Due = core.NextRound(leg.SentAt)
+	}
 	rand.Read(leg.Message[:])
 	tx.AddDelivery(&leg)
 }
