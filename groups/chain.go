@@ -117,6 +117,14 @@ func (s *State) Since() uint32 {
 	return day
 }
 
+// FirstGeneration returns the first generation of which the state can decrypt messages.
+func (s *State) FirstGeneration() ident.GroupGeneration {
+	if len(s.chains) == 0 {
+		return s.core.gen
+	}
+	return s.chains[0].g
+}
+
 // Erase deletes the keys of all days before day, so that their messages can no longer be decrypted. Leaf keys
 // are deleted 16 days after they were superseded.
 func (s *State) Erase(day uint32, now time.Time) {

@@ -55,6 +55,13 @@ const (
 	labelLinkBlob      = "starling/v1/group-link-blob\x00"
 	labelLinkPin       = "starling/v1/group-link-pin\x00"
 	labelLinkText      = "starling/v1/group-link-text\x00"
+
+	labelSuccession          = "starling/v1/group-succession\x00"
+	labelSuccessionMailbox   = "starling/v1/group-succession-mailbox\x00"
+	labelSuccessionAuthority = "starling/v1/group-succession-authority\x00"
+	labelSuccessionEntry     = "starling/v1/group-succession-entry\x00"
+	labelSuccessionSign      = "starling/v1/group-succession-sign\x00"
+	labelSuccessionVouch     = "starling/v1/group-succession-vouch\x00"
 )
 
 // labels lists the constants above for the test of their uniqueness.
@@ -68,4 +75,6 @@ var labels = []string{
 	labelDoor, labelDoorSlot, labelDoorSecret,
 	labelGuest, labelGuestLeaf, labelEntry,
 	labelLinkMailbox, labelLinkAuthority, labelLinkKey, labelLinkBlob, labelLinkPin, labelLinkText,
+	labelSuccession, labelSuccessionMailbox, labelSuccessionAuthority, labelSuccessionEntry, labelSuccessionSign,
+	labelSuccessionVouch,
 }

@@ -2,6 +2,7 @@ package groups
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -162,6 +163,20 @@ func (s *State) FinishReturn(account ident.AccountID, b []byte) (add Change, err
 		return add, fault.New(fault.Denied, "finish return", "the account is still a member, or never was")
 	}
 	a.Replaces = stay.joined
+	return Change{Kind: KindAdd, Adds: []Addition{a}}, nil
+}
+
+// OpenGuestReturn is OpenReturn for an account that is invited and not yet a member. It returns the addition, which
+// ends the invitation. Errors: Denied (the account is not invited), Unauthenticated, Corrupt.
+func (s *State) OpenGuestReturn(account ident.AccountID, b []byte) (add Change, err error) {
+	a, err := s.readReturn(account, b)
+	if err != nil {
+		return add, err
+	}
+	if !slices.Contains(s.Invited(), account) {
+		return add, fault.New(fault.Denied, "open return", "the account is not invited")
+	}
+	a.Replaces = s.LastMembership(account)
 	return Change{Kind: KindAdd, Adds: []Addition{a}}, nil
 }
 

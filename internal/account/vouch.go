@@ -1,10 +1,14 @@
 package account
 
 import (
+	"slices"
+
 	"golang.org/x/crypto/cryptobyte"
 
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // VouchSize is the length of a vouch.
@@ -63,4 +67,19 @@ func (c *Chain) CheckVouch(statement, vouch []byte) error {
 		return fault.New(fault.Unauthenticated, op, "generation %d of the account did not sign it", g)
 	}
 	return nil
+}
+
+// VouchedAt reports whether a vouch for a statement is by a generation that had not been superseded at a time. certs is
+// the account's whole certificate log. The result does not change as that grows.
+func VouchedAt(id ident.AccountID, certs []envelope.Envelope, statement, vouch []byte, at unixms.Time) bool {
+	g, err := VouchGeneration(vouch)
+	if err != nil {
+		return false
+	}
+	earlier := slices.DeleteFunc(slices.Clone(certs), func(e envelope.Envelope) bool { return e.StoredAt > at })
+	if then, err := ChainOfLog(id, OpenCerts(id, earlier)); err == nil && then.G() > g {
+		return false
+	}
+	chains, _ := Log{}.Follow(id, OpenCerts(id, certs))
+	return slices.ContainsFunc(chains, func(c *Chain) bool { return c.CheckVouch(statement, vouch) == nil })
 }
