@@ -1,11 +1,9 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -104,31 +102,16 @@ func (c *Client) withdrawFrom(ctx context.Context, g Group) error {
 			return err
 		}
 	case GroupJoined:
-		heir, found := heirOf(g, c.core.Me)
-		switch {
-		case g.Role != RoleAdmin || heir.Role == RoleAdmin:
-		case !found:
-			return h.Disband(ctx)
-		default:
-			if err := h.SetRole(ctx, heir.Account, RoleAdmin); err != nil {
+		if g.Role == RoleAdmin {
+			found, err := c.groups.Bequeath(ctx, g.ID)
+			if err != nil {
 				return err
+			}
+			if !found {
+				return h.Disband(ctx)
 			}
 		}
 		return h.Leave(ctx)
 	}
 	return nil
-}
-
-// heirOf returns the next admin: the longest-standing other member of the highest role.
-func heirOf(g Group, me ident.AccountID) (heir GroupMember, found bool) {
-	others := slices.DeleteFunc(slices.Clone(g.Members), func(m GroupMember) bool {
-		return m.Account == me || m.Status != "member"
-	})
-	if len(others) == 0 {
-		return heir, false
-	}
-	roles := []GroupRole{RoleAdmin, RoleModerator, RoleMember}
-	return slices.MinFunc(others, func(a, b GroupMember) int {
-		return cmp.Or(cmp.Compare(slices.Index(roles, a.Role), slices.Index(roles, b.Role)), cmp.Compare(a.Joined, b.Joined))
-	}), true
 }

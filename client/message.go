@@ -237,7 +237,8 @@ func (c *Client) addBody(tx *store.Tx, m *Message, r *store.Message) {
 		m.Mentions = content.Mentioned(k.Edit.GetText())
 	case *bodyv1.Body_Notice:
 		n := conv.NoticeOf(k.Notice)
-		m.Notice = &Notice{Kind: NoticeKind(n.Kind), By: n.By, Members: n.Members, Text: n.Text, Call: n.Call}
+		m.Notice = &Notice{Kind: NoticeKind(n.Kind), By: n.By, Members: n.Members, Text: n.Text, Call: n.Call,
+			From: n.From, Until: n.Until}
 		m.Text = c.convs.NoticeText(tx, n)
 	default:
 		m.Unsupported = true

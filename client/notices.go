@@ -1,6 +1,8 @@
 package client
 
 import (
+	"time"
+
 	"github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -28,6 +30,8 @@ const (
 	NoticeInvited   NoticeKind = NoticeKind(conv.NoticeInvited)
 	// Members lost their keys and rejoined as plain members.
 	NoticeReturned NoticeKind = NoticeKind(conv.NoticeReturned)
+	// This account cannot read the messages from Notice.From to Notice.Until, for example after a recovery.
+	NoticeGap NoticeKind = NoticeKind(conv.NoticeGap)
 	// The row of a call, in any conversation. By is the caller.
 	NoticeCall NoticeKind = NoticeKind(conv.NoticeCall)
 )
@@ -39,4 +43,6 @@ type Notice struct {
 	Members []ident.AccountID
 	Text    string       // the new name, description, role or timer
 	Call    *call.Record // of NoticeCall
+
+	From, Until time.Time // of NoticeGap
 }

@@ -86,6 +86,9 @@ var (
 	GroupOrderedSpare = Field{Groups, 11, Greatest}
 	GroupSuccessor    = Field{Groups, 12, Latest} // the ID of the group that continues it after a take-over
 	GroupPredecessor  = Field{Groups, 13, Latest} // the ID of the group that it continues
+	GroupLookout      = Field{Groups, 14, Latest} // where and from when to look for the record of a take-over
+	GroupPointer      = Field{Groups, 15, Latest} // of a successor: the pointer to the record of its take-over
+	GroupTimer        = Field{Groups, 16, Latest} // the lifetime of its messages in seconds; 0: unlimited
 
 	// the account's state of its own username, encoded by package client
 	NameHolding = Field{Names, 1, Latest}

@@ -123,6 +123,9 @@ const (
 	GroupAbandoned      ID = "group-abandoned"
 	TakeOverEnded       ID = "take-over-ended"
 	TakeOverLapsed      ID = "take-over-lapsed"
+	GroupTakenOver      ID = "group-taken-over"
+	RemovedIsBack       ID = "removed-is-back"
+	AdminsLackKeys      ID = "admins-lack-keys"
 )
 
 // Warnings of operations.

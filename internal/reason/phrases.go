@@ -34,6 +34,8 @@ const (
 	TextContested             = "the account is contested"
 	TextNotMember             = "this account is not a member of the group"
 	TextNoLongerMember        = "this account is no longer a member"
+	TextGroupTakenOver        = "a member has taken over the group"
+	TextRemovedIsBack         = "the group was taken over, and now includes an account that you had removed"
 	TextLogDiffers            = "the nodes return a group log that differs"
 	TextLogDiffersFromPeer    = "the nodes return a different group log"
 	TextGroupKeysUnknown      = "the cluster does not know the group's current keys"
@@ -91,6 +93,8 @@ var phrases = []struct {
 	{TextContested, Contested},
 	{TextNotMember, NotMember},
 	{TextNoLongerMember, NotMember},
+	{TextGroupTakenOver, GroupTakenOver},
+	{TextRemovedIsBack, RemovedIsBack},
 	{TextLogDiffers, GroupForked},
 	{TextLogDiffersFromPeer, GroupForked},
 	{TextGroupKeysUnknown, GroupKeysUnknown},

@@ -37,6 +37,8 @@ func TestPhrasesAreFrozen(t *testing.T) {
 		{TextContested, "the account is contested", Contested},
 		{TextNotMember, "this account is not a member of the group", NotMember},
 		{TextNoLongerMember, "this account is no longer a member", NotMember},
+		{TextGroupTakenOver, "a member has taken over the group", GroupTakenOver},
+		{TextRemovedIsBack, "the group was taken over, and now includes an account that you had removed", RemovedIsBack},
 		{TextLogDiffers, "the nodes return a group log that differs", GroupForked},
 		{TextLogDiffersFromPeer, "the nodes return a different group log", GroupForked},
 		{TextGroupKeysUnknown, "the cluster does not know the group's current keys", GroupKeysUnknown},

@@ -136,6 +136,14 @@ func (s *state) stale(now unixms.Time) bool {
 // limit returns the bytes that the operator allows a backup.
 func (b *Backups) limit() int64 { return int64(b.core.Net.Directory().BackupBytes()) }
 
+// RestoredUntil returns the time up to which the backup that this device has recovered has all messages, or 0.
+func (b *Backups) RestoredUntil(tx *store.Tx) unixms.Time {
+	if s := b.load(tx); s.Restore != nil && !s.Restore.MadeAt.IsZero() {
+		return unixms.Of(s.Restore.MadeAt)
+	}
+	return 0
+}
+
 // WaitRestored returns once a recovery has fetched the backup. It needs Run. Errors: those of the store, ctx's.
 func (b *Backups) WaitRestored(ctx context.Context) error {
 	for {

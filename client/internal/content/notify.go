@@ -28,7 +28,7 @@ func AboutJoining(body []byte) (id ident.GroupID, ok bool) {
 		return id, false
 	}
 	r := b.GetGroupReturn()
-	if len(r.GetGroupId()) != len(id) || r.GetEnded() != 0 {
+	if len(r.GetGroupId()) != len(id) || r.GetEnded() != 0 || r.GetReminder() {
 		return id, false
 	}
 	return ident.GroupID(r.GetGroupId()), true

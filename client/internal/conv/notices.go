@@ -2,6 +2,7 @@ package conv
 
 import (
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -34,6 +35,7 @@ const (
 	NoticeInvited   NoticeKind = "invited"
 	// Members lost their keys and rejoined with new ones, as plain members
 	NoticeReturned NoticeKind = "returned"
+	NoticeGap      NoticeKind = "gap" // this account cannot read the messages from Notice.From to Notice.Until
 )
 
 var noticeKinds = map[bodyv1.Notice_Kind]NoticeKind{
@@ -46,7 +48,7 @@ var noticeKinds = map[bodyv1.Notice_Kind]NoticeKind{
 	bodyv1.Notice_KIND_PICTURE:   NoticePicture, bodyv1.Notice_KIND_TIMER: NoticeTimer,
 	bodyv1.Notice_KIND_DISBANDED: NoticeDisbanded,
 	bodyv1.Notice_KIND_INVITED:   NoticeInvited, bodyv1.Notice_KIND_RETURNED: NoticeReturned,
-	bodyv1.Notice_KIND_CALL: NoticeCall,
+	bodyv1.Notice_KIND_CALL: NoticeCall, bodyv1.Notice_KIND_GAP: NoticeGap,
 }
 
 // Notice describes an event in a group.
@@ -56,12 +58,17 @@ type Notice struct {
 	Members []ident.AccountID
 	Text    string       // the new name, description, role or timer
 	Call    *call.Record // set for NoticeCall
+
+	From, Until time.Time // set for NoticeGap
 }
 
 // NoticeOf converts a notice whose lengths content.DecodeBody has validated.
 func NoticeOf(n *bodyv1.Notice) *Notice {
 	out := &Notice{Kind: noticeKinds[n.GetKind()], Text: n.GetText(), Call: recordOf(n.GetCall())}
 	copy(out.By[:], n.GetBy())
+	if out.Kind == NoticeGap {
+		out.From, out.Until = time.UnixMilli(n.GetFrom()), time.UnixMilli(n.GetUntil())
+	}
 	for _, b := range n.GetMembers() {
 		out.Members = append(out.Members, ident.AccountID(b))
 	}
@@ -170,6 +177,8 @@ func NoticeSentence(n *Notice, me ident.AccountID, name func(ident.AccountID) st
 		}
 	case NoticeInvited:
 		s = done("invited", "")
+	case NoticeGap:
+		s = "any messages " + core.Period(n.From, n.Until) + " are missing, because this device did not have their keys"
 	default:
 		s = "the group changed"
 	}

@@ -42,6 +42,7 @@ func New(c *core.Core, p *people.People, in *inbox.Inbox, g *groupchat.Groups, h
 	c.OnAdopted(m.noteSlotKey)
 	in.OnFilling(wakeUpkeep)
 	h.OnMissed(g.ShareRecords)
+	g.OnGap(b.RestoredUntil)
 	in.OnLink(m.handleLinkRequest)
 	in.OnCopy(account.CopyFetched, m.applyFetched)
 	in.OnUnverifiedMail((*bodyv1.Body_Contest)(nil), m.handleContest)

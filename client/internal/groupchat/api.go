@@ -184,6 +184,11 @@ func (c *Groups) Approve(ctx context.Context, id ident.GroupID, account ident.Ac
 	return c.admin.Approve(ctx, id, account, history)
 }
 
+// Bequeath calls [admin.Admin.Bequeath].
+func (c *Groups) Bequeath(ctx context.Context, id ident.GroupID) (bool, error) {
+	return c.admin.Bequeath(ctx, id)
+}
+
 // ClearMailbox calls [admin.Admin.ClearMailbox].
 func (c *Groups) ClearMailbox(ctx context.Context, id ident.GroupID) error {
 	return c.admin.ClearMailbox(ctx, id)

@@ -172,6 +172,7 @@ func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *member.Group, b me
 		c.member.LeafTaken(tx, g.ID, b.Member(c.core.Me).LeafNumber, me.LeafNumber)
 	}
 	if b.Member(c.core.Me).Role != groups.Admin { // this commit may be its promotion
+		c.admin.WatchMembers(tx, g)
 		c.member.CheckRecoveriesSoon(tx, g)
 	}
 	c.noteDepartures(tx, g, b)

@@ -35,7 +35,7 @@ func (c *Groups) handleInvitationMail(tx *store.Tx, fx *core.Effects, m *inbox.M
 	}
 	before := c.statusIn(tx, in.Group)
 	err = c.takeover.ReceiveInvitation(tx, fx, m.From, in, takeover.HeldInvitation{Invitation: b.GetInvitation(),
-		Predecessor: b.GetPredecessor(), At: min(m.Envelope.StoredAt, unixms.Of(fx.Now))})
+		Predecessor: b.GetPredecessor(), Pointer: b.GetSuccession(), At: min(m.Envelope.StoredAt, unixms.Of(fx.Now))})
 	if c.statusIn(tx, in.Group) == before {
 		c.in.AcknowledgeUnseen(tx, fx, m, m.ID)
 	} else if m.From.Approved {
@@ -52,10 +52,13 @@ func (c *Groups) statusIn(tx *store.Tx, id ident.GroupID) Status {
 	return g.View.Status
 }
 
-// applyRejoin applies a member's rejoin request or an admin's answer.
+// applyRejoin applies a member's rejoin request, or an admin's answer or reminder.
 func (c *Groups) applyRejoin(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	from, r := m.Sender, m.Body.GetGroupReturn()
 	g, err := c.member.Get(tx, ident.GroupID(r.GetGroupId()))
+	if errors.Is(err, fault.NotFound) && r.GetReminder() {
+		return c.takeover.ReceiveReminder(tx, from, ident.GroupID(r.GetGroupId()), r.GetSuccession())
+	}
 	if err != nil {
 		return member.OrNoGroup(err)
 	}

@@ -3,12 +3,13 @@
 //
 // Each of them imports only earlier ones, and the rest of the client imports only groupchat:
 //
-//	member    this device's state and keys, its access to the log, workers and tasks
-//	messages  sending and receiving
-//	admin     changing a group, and answering requests
-//	join      joining and rejoining
-//	rebase    repairing after a restore of the cluster
-//	takeover  continuing a group whose admins are gone
+//	member     this device's state and keys, its access to the log, workers and tasks
+//	successor  finding and following the group that continues another
+//	messages   sending and receiving
+//	admin      changing a group, and answering requests
+//	join       joining and rejoining
+//	rebase     repairing after a restore of the cluster
+//	takeover   continuing a group whose admins are gone
 //
 // This package joins them:
 //

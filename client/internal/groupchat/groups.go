@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/groupchat/messages"
 	"github.com/starling-swarm/starling/client/internal/groupchat/rebase"
+	"github.com/starling-swarm/starling/client/internal/groupchat/successor"
 	"github.com/starling-swarm/starling/client/internal/groupchat/takeover"
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/outbox"
@@ -17,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -28,12 +30,13 @@ type Groups struct {
 	people *people.People
 	in     *inbox.Inbox
 
-	member   *member.Engine
-	messages *messages.Messages
-	admin    *admin.Admin
-	join     *join.Joiner
-	rebase   *rebase.Rebaser
-	takeover *takeover.TakeOvers
+	member     *member.Engine
+	successors *successor.Successors
+	messages   *messages.Messages
+	admin      *admin.Admin
+	join       *join.Joiner
+	rebase     *rebase.Rebaser
+	takeover   *takeover.TakeOvers
 
 	onDeparture func(*store.Tx, ident.PeerKey) // may be nil
 }
@@ -42,19 +45,25 @@ type Groups struct {
 func New(k *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox, out *outbox.Outbox) *Groups {
 	c := &Groups{core: k, people: p, in: in}
 	c.member = member.New(k, p, r, in, out, c.loops)
-	c.messages = messages.New(c.member)
-	c.admin = admin.New(c.member)
-	c.join = join.New(c.member, c.messages)
+	c.successors = successor.New(c.member)
+	c.messages = messages.New(c.member, c.successors)
+	c.admin = admin.New(c.member, c.successors)
+	c.join = join.New(c.member, c.messages, c.successors)
 	c.rebase = rebase.New(c.member, c.admin)
-	c.takeover = takeover.New(c.member, c.messages, c.admin, c.join)
+	c.takeover = takeover.New(c.member, c.successors, c.messages, c.admin, c.join)
 	c.Moved = &c.member.Moved
 	for _, tasks := range c.tasks() {
 		c.member.Register(tasks)
 	}
 	in.OnMail((*bodyv1.Body_GroupReturn)(nil), c.applyRejoin)
 	in.OnMail((*bodyv1.Body_GroupInvitation)(nil), c.handleInvitationMail)
+	in.OnExpected(c.takeover.InvitesToSuccessor)
 	return c
 }
+
+// OnGap registers the function that says where the period begins that a recovered account cannot read. See
+// member.Engine.RestoredUntil. Call it before Run.
+func (c *Groups) OnGap(f func(*store.Tx) unixms.Time) { c.member.RestoredUntil = f }
 
 // Run owns every goroutine of the groups until ctx ends or the local store fails.
 func (c *Groups) Run(ctx context.Context) error { return c.member.Run(ctx) }

@@ -64,7 +64,7 @@ func (w *worker) runChanges(ctx context.Context) error {
 				w.c.Moved.Fire() // the waiters return that error
 			}
 			delay = retry.NextDelay(delay, err)
-			w.SleepUntilWoken(ctx, delay)
+			w.SleepUntilWoken(ctx, w.c.member.RetryAfter(delay))
 		default:
 			delay = 0
 			w.c.Moved.Fire()

@@ -3,6 +3,7 @@ package groupchat
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
@@ -17,6 +18,9 @@ var markerDoubted = &member.AccountTask[member.None]{Kind: "doubted/", Stale: me
 // groupKeyDays is the age in days up to which messages can be decrypted. A device that was away for longer fetches them
 // before it erases the keys.
 const groupKeyDays = 16
+
+// eraseAgain is the time until the next erasure while older keys are kept for a member's rejoin.
+const eraseAgain = time.Hour
 
 // eraseGroup erases expired day keys and long-superseded leaf keys, after fetching everything encrypted to
 // them.
@@ -33,21 +37,36 @@ func (c *Groups) eraseGroup(ctx context.Context, e store.GroupTask) error {
 	if err := c.takeover.LearnActive(fctx, e.Group); err != nil {
 		return err
 	}
+	if err := c.admin.AwaitRequests(fctx, e.Group, c.core.NowMS().Sub(e.Due)); err != nil {
+		return err
+	}
+	if err := c.takeover.CheckProposed(ctx, e.Group); err != nil {
+		return err
+	}
 	return c.member.RunIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *member.Group) error {
 		if g.State == nil {
 			member.TaskErase.Drop(tx, e.Group)
 			return tx.Err()
 		}
-		g.State.Erase(groups.Day(t)-groupKeyDays, t)
+		first, next := groups.Day(t)-groupKeyDays, member.Day
+		if owed, judged := c.admin.FirstOwedDay(tx, g, groups.Day(t)); owed < first {
+			first, next = owed, eraseAgain
+			if !judged {
+				next = time.Minute
+			}
+		}
+		g.State.Erase(first, t)
 		c.member.SaveState(tx, g)
-		member.TaskErase.Set(tx, e.Group, c.member.After(member.Day))
+		member.TaskErase.Set(tx, e.Group, c.member.After(next))
 		c.member.CheckRecoveriesSoon(tx, g) // the first certificates that are seen of an account cause no event
-		return errors.Join(c.member.TidyGroup(tx, g), c.takeover.Retire(tx, g), c.member.Settle(tx, fx, g))
+		err := errors.Join(c.member.ShareTimer(g.ID, c.member.TimerOf(g)), c.member.ShareLookout(tx, g))
+		return errors.Join(err, c.member.TidyGroup(tx, g), c.takeover.Retire(tx, g), c.member.Settle(tx, fx, g))
 	})
 }
 
 // tasks returns the tables of all packages.
 func (c *Groups) tasks() []member.Tasks {
 	own := member.Tasks{member.TaskErase: c.eraseGroup, markerDoubted: nil}
-	return []member.Tasks{c.member.Tasks(), c.admin.Tasks(), c.join.Tasks(), c.rebase.Tasks(), c.takeover.Tasks(), own}
+	return []member.Tasks{c.member.Tasks(), c.successors.Tasks(), c.admin.Tasks(), c.join.Tasks(), c.rebase.Tasks(),
+		c.takeover.Tasks(), own}
 }

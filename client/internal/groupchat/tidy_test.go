@@ -50,7 +50,7 @@ func (d *device) noteReturn(id ident.GroupID, account ident.AccountID) error {
 // to it.
 func (d *device) leftovers(id ident.GroupID) (back int, invitation bool) {
 	d.core.View(func(tx *store.Tx) error {
-		back = member.MarkerBack.Count(tx, id)
+		back = len(member.MarkerBack.Accounts(tx, id))
 		if g, err := d.member.Get(tx, id); err == nil {
 			for _, o := range g.Record.Offers {
 				invitation = invitation || o.Secret != nil

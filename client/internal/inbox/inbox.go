@@ -43,6 +43,7 @@ type Inbox struct {
 	hidden    func(*store.Tx, *core.Effects, ident.AccountID, [][]byte) [][]byte // see OnReceipt
 	accepted  func(*store.Tx, *core.Effects, ident.PeerKey)                      // see OnAccepted
 	missing   func(*store.Tx, *core.Effects, ident.AccountID, []ident.MessageID) // see OnMissing
+	expected  func(*store.Tx, *bodyv1.Body) bool                                 // see OnExpected
 	filling   func()                                                             // see OnFilling; may be nil
 
 	ahead   func(context.Context) error // see OnAhead; may be nil

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -16,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // sendersAtOnce limits the concurrent reads of certificate logs while mail waits for them.
@@ -94,15 +96,27 @@ func (c *Inbox) checkSenders(ctx context.Context, batch []opened) error {
 	return context.Cause(ctx)
 }
 
+// OnExpected registers f, which selects the mail of strangers that waits for their log as that of contacts does. Such mail
+// would otherwise stay unverified if its sender has been recovered since. Call it before Run.
+func (c *Inbox) OnExpected(f func(*store.Tx, *bodyv1.Body) bool) { c.expected = f }
+
+func (c *Inbox) isExpected(tx *store.Tx, o *opened) bool {
+	body, ok := content.DecodeBody(o.in.Body)
+	return ok && c.expected != nil && c.expected(tx, body)
+}
+
 // awaitsLog reports whether mail should wait for its sender's log. Forged mail cannot cause that, nor can a sender whose
 // log is known to be unavailable.
 func (c *Inbox) awaitsLog(tx *store.Tx, id ident.AccountID, mail []*opened) bool {
 	p, err := c.people.Get(tx, id)
-	if err != nil || !c.people.Follows(&p) || c.lookups.retrying(id) {
+	if err != nil || id == c.core.Me || c.lookups.retrying(id) {
 		return false
 	}
 	now := c.core.NowMS()
 	return slices.ContainsFunc(mail, func(o *opened) bool {
+		if !c.people.Follows(&p) && !c.isExpected(tx, o) {
+			return false
+		}
 		if o.in.Verified {
 			return !p.Covers(o.env.StoredAt, now)
 		}

@@ -183,9 +183,16 @@ func (tx *Tx) CountGroupDeliveries(id ident.GroupID) (n int) {
 	return n
 }
 
-// RedirectGroupDeliveries addresses the messages for one group that have not been encrypted yet to another.
+const redirect = "UPDATE outbox SET peer = ?, sealed = NULL WHERE " + unacked
+
+// RedirectGroupDeliveries addresses the unacknowledged messages for one group to another.
 func (tx *Tx) RedirectGroupDeliveries(from, to ident.GroupID) {
-	tx.Exec("UPDATE outbox SET peer = ? WHERE peer = ? AND kind = ? AND sealed IS NULL", to[:], from[:], int(DeliveryGroup))
+	tx.Exec(redirect+" AND peer = ? AND kind = ?", to[:], from[:], int(DeliveryGroup))
+}
+
+// RedirectGroupDelivery is RedirectGroupDeliveries for one delivery.
+func (tx *Tx) RedirectGroupDelivery(id int64, to ident.GroupID) {
+	tx.Exec(redirect+" AND leg = ?", to[:], id)
 }
 
 // GroupAsk is a request to a group's admins. Package groupchat defines the kinds.

@@ -4,8 +4,8 @@
 // admin creates, and that the members' devices show as the same conversation. Nodes know nothing of it.
 //
 // An admin's device commits at least weekly, so the log shows when an admin was last active. After Absence without a
-// commit a member can announce a Claim. If Notice passes without a commit, the claimant invites all members to the
-// successor, and each device follows unless most replicas show a log that Vetoes the claim.
+// commit a member can announce a Claim. If Notice passes without a commit, the claimant creates the successor and names
+// it in a record. Each device follows that, unless most replicas show a commit that Voids it.
 //
 // The package is pure, and time is an argument.
 package succession
@@ -24,16 +24,15 @@ const (
 	Notice = 7 * day
 	// Lapse is the time from a claim until another can be made. A claim that has not taken effect by then is void.
 	Lapse = 14 * day
-	// invitingTime is the time that a claimant may need for its invitations. A commit in that time comes too late, so
-	// that members who get the same invitation decide alike.
-	invitingTime = day
+	// LeastAbsence is the lower bound of Absence. A record is judged by it, because keep-days can change.
+	LeastAbsence = 60 * day
 	// maxClaims is the number of claims that a Watch remembers, for a device that reads an invitation late.
 	maxClaims = 8
 )
 
 // Absence returns the time without an admin's commit after which a group is abandoned. keep is the lifetime of mail: an
 // admin who returns within it has missed nothing.
-func Absence(keep time.Duration) time.Duration { return max(keep, 60*day) }
+func Absence(keep time.Duration) time.Duration { return max(keep, LeastAbsence) }
 
 // A Claim is a member's announcement that it takes over.
 type Claim struct {
@@ -73,23 +72,12 @@ func (w *Watch) Add(c Claim, keep time.Duration) bool {
 	return true
 }
 
-// ClaimOf returns an account's newest claim that was due when it sent an invitation.
-func (w Watch) ClaimOf(by ident.AccountID, invited unixms.Time) (Claim, bool) {
+// LastOf returns an account's newest claim.
+func (w Watch) LastOf(by ident.AccountID) (Claim, bool) {
 	for _, c := range slices.Backward(w.Claims) {
-		if c.By == by && c.Due() <= invited {
+		if c.By == by {
 			return c, true
 		}
 	}
 	return Claim{}, false
-}
-
-// Unseen returns the latest claim that could have led to an invitation, for a member without keys, which cannot read
-// the real one.
-func Unseen(by ident.AccountID, invited unixms.Time) Claim {
-	return Claim{By: by, At: invited.Add(-Notice)}
-}
-
-// Vetoes reports whether an admin's commit, stored at a time, voids a claim whose invitation was stored at another.
-func Vetoes(commit unixms.Time, c Claim, invited unixms.Time, keep time.Duration) bool {
-	return commit > c.At.Add(-Absence(keep)) && commit <= max(c.Due(), invited.Add(-invitingTime))
 }

@@ -10,6 +10,8 @@
 //	asks.go, answers.go, requests.go    reading and granting requests to join or leave
 //	void_joins.go                       self-joins that violate the policy
 //	readmit.go, recovered*.go           members' rejoins and recoveries
+//	missed.go, heir.go                  the keys that a rejoin grants; the admin that remains when this one leaves
+//	guests.go, remind.go                the members that a successor awaits; accounts that may know no admin
 package admin
 
 import (
@@ -17,15 +19,19 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/groupchat/successor"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // Admin changes the groups of an account.
-type Admin struct{ *member.Engine }
+type Admin struct {
+	*member.Engine
+	successors *successor.Successors
+}
 
 // New returns an Admin and registers its handlers.
-func New(e *member.Engine) *Admin {
-	c := &Admin{e}
+func New(e *member.Engine, s *successor.Successors) *Admin {
+	c := &Admin{e, s}
 	e.Inbox.OnReceipt(c.invitationsDelivered)
 	e.Outbox.OnLost(c.invitationLost)
 	e.People.OnReplaced(c.removeDeleted)

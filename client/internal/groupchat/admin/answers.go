@@ -19,6 +19,9 @@ func (w *Worker) answer(ctx context.Context) error {
 	if err := w.c.CheckMayStore(ctx); err != nil {
 		return err
 	}
+	if err := w.c.successors.Check(ctx, w.Group); err != nil {
+		return err
+	}
 	var t *member.Commit
 	rest := false
 	var a *answers
@@ -26,7 +29,7 @@ func (w *Worker) answer(ctx context.Context) error {
 		a = &answers{Effects: fx, w: w, who: map[ident.AccountID]bool{}}
 		defer func() { rest = waiting(tx.GroupAsks(w.Group)) }()
 		g, err := w.c.Get(tx, w.Group)
-		if err != nil || !g.Admin() {
+		if err != nil || !g.Admin() || w.c.Replaced(tx, g.ID) {
 			return err
 		}
 		a.dropWithdrawn(tx, g)
@@ -150,15 +153,15 @@ func (a *answers) newcomers(tx *store.Tx, g *member.Group) (*groups.Change, erro
 	return &out, tx.Err()
 }
 
-// returns queues a removal followed by an addition for each member who lost its keys and asked to rejoin.
+// returns queues the changes that grant each approved request to rejoin.
 func (a *answers) returns(tx *store.Tx, g *member.Group) error {
 	for _, ask := range tx.GroupAsks(g.ID) {
 		if ask.Kind != member.AskReturn || ask.Held {
 			continue
 		}
-		remove, add, err := g.State.OpenReturn(ask.Account, ask.Body)
+		changes, newcomer, err := a.w.c.openReturn(g, ask.Account, ask.Body)
 		if err == nil {
-			err = a.w.c.CheckCredential(tx, g.ID, add.Adds[0].Member)
+			err = a.w.c.CheckCredential(tx, g.ID, newcomer)
 			if errors.Is(err, fault.NotFound) {
 				a.who[ask.Account] = true
 				continue
@@ -173,8 +176,8 @@ func (a *answers) returns(tx *store.Tx, g *member.Group) error {
 		a.w.c.grantSinceRecovery(tx, g, ask.Account, ask.At.Time()) // if the approval came before approveRejoins
 		// An earlier readmission may have used up the task.
 		member.MarkerBack.For(ask.Account).Set(tx, g.ID, store.Held)
-		for _, ch := range []groups.Change{remove, add} {
-			if _, err := a.w.c.QueuePending(tx, g.ID, member.WantChange(ch)); err != nil {
+		for _, change := range changes {
+			if _, err := a.w.c.QueuePending(tx, g.ID, change); err != nil {
 				return err
 			}
 		}

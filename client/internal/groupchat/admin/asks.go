@@ -170,7 +170,7 @@ func waiting(asks []store.GroupAsk) bool {
 
 // NextDuty returns the next work on requests and links, or nil, and the delay that lets another admin do it first.
 func (w *Worker) NextDuty(tx *store.Tx, g *member.Group) (run func(context.Context) error, wait time.Duration) {
-	if g.Admin() {
+	if g.Admin() && !w.c.Replaced(tx, g.ID) {
 		asks := tx.GroupAsks(w.Group)
 		turn := time.Duration(member.Rank(g.State)) * w.c.Core.Tunables.AdminDelay
 		if waiting(asks) {

@@ -30,20 +30,29 @@ func (c *Admin) Add(ctx context.Context, id ident.GroupID, history int, accounts
 		by = byAdminAtHead
 	}
 	return c.changeGroup(ctx, id, by, func(tx *store.Tx, g *member.Group) (out []member.PendingChange, err error) {
-		var fresh []ident.AccountID
+		var fresh, awaited []ident.AccountID
 		for _, a := range accounts {
 			if _, err := c.People.Get(tx, a); err != nil {
 				return nil, err
 			}
-			if g.State.Member(a) == nil && !slices.Contains(fresh, a) {
+			switch {
+			case g.State.Member(a) != nil, slices.Contains(fresh, a), slices.Contains(awaited, a):
+			case c.StandingInvite(g, a) != nil:
+				awaited = append(awaited, a)
+			default:
 				fresh = append(fresh, a)
 			}
 		}
-		if len(fresh) == 0 {
+		if len(fresh)+len(awaited) == 0 {
 			return nil, fault.New(fault.Exists, "add to group", "all of them are already members").
 				Because(reason.AlreadyMembers)
 		}
-		return c.WantInvitations(uint16(history), fresh)
+		out, err = c.WantInvitations(uint16(history), fresh)
+		if err != nil {
+			return nil, err
+		}
+		standing, err := c.WantStanding(uint16(history), awaited)
+		return append(out, standing...), err
 	})
 }
 
@@ -162,6 +171,8 @@ func (c *Admin) Approve(ctx context.Context, id ident.GroupID, account ident.Acc
 		}
 		if m := g.State.Member(account); m != nil && history > 0 {
 			grantSince(tx, g, m, c.Core.Net.Now().Add(-time.Duration(history)*24*time.Hour))
+		} else if history > 0 && c.StandingInvite(g, account) != nil {
+			grantSince(tx, g, &groups.Member{Account: account}, c.Core.Net.Now().Add(-time.Duration(history)*member.Day))
 		} else if history > 0 {
 			return nil, fault.New(fault.Invalid, "approve", "the link that %s used decides the history", core.Short(account))
 		}
@@ -169,10 +180,13 @@ func (c *Admin) Approve(ctx context.Context, id ident.GroupID, account ident.Acc
 	})
 }
 
-// Leave leaves a group. An admin then starts a new generation. It needs Run. Errors: Denied (last admin).
+// Leave leaves a group. An admin then starts a new generation. It needs Run. Errors: Denied (the last admin that has keys).
 func (c *Admin) Leave(ctx context.Context, id ident.GroupID) error {
-	return c.changeGroup(ctx, id, byMember, func(_ *store.Tx, g *member.Group) ([]member.PendingChange, error) {
+	return c.changeGroup(ctx, id, byMember, func(tx *store.Tx, g *member.Group) ([]member.PendingChange, error) {
 		if _, err := g.State.Leave(rand.Reader); err != nil {
+			return nil, err
+		}
+		if err := c.checkAdminRemains(tx, g); err != nil {
 			return nil, err
 		}
 		return []member.PendingChange{{Leave: true}}, nil

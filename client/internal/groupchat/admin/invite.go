@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -21,9 +22,19 @@ import (
 )
 
 // WantInvitations returns the changes that invite accounts.
-func (c *Admin) WantInvitations(history uint16, accounts []ident.AccountID) (out []member.PendingChange, err error) {
+func (c *Admin) WantInvitations(history uint16, accounts []ident.AccountID) ([]member.PendingChange, error) {
+	return c.wantInvitations(c.Core.Keep(), history, accounts)
+}
+
+// WantStanding is WantInvitations for standing invitations.
+func (c *Admin) WantStanding(history uint16, accounts []ident.AccountID) ([]member.PendingChange, error) {
+	return c.wantInvitations(member.StandingLife, history, accounts)
+}
+
+func (c *Admin) wantInvitations(life time.Duration, history uint16, accounts []ident.AccountID) (out []member.PendingChange,
+	err error) {
 	for some := range slices.Chunk(accounts, groups.MaxGuests) {
-		ch, seed, err := groups.NewBoundInvite(rand.Reader, c.Core.Net.Now().Add(c.Core.Keep()), history, some)
+		ch, seed, err := groups.NewBoundInvite(rand.Reader, c.Core.Net.Now().Add(life), history, some)
 		if err != nil {
 			return nil, err
 		}
@@ -36,7 +47,8 @@ func (c *Admin) WantInvitations(history uint16, accounts []ident.AccountID) (out
 }
 
 // reinvite renews the open invitations that other devices of this account made and that are not known to have
-// arrived. Only the device that made an invitation can send it, and one of them is gone.
+// arrived. Only the device that made an invitation can send it, and one of them is gone. Standing invitations stay:
+// their guests ask if they have none, and a new one would lose them the keys of earlier generations.
 func (c *Admin) reinvite(ctx context.Context, e store.GroupTask) error {
 	fctx, stop := stall.WithTimeout(ctx, member.RequestTimeout)
 	defer stop()
@@ -49,7 +61,7 @@ func (c *Admin) reinvite(ctx context.Context, e store.GroupTask) error {
 			return tx.Err()
 		}
 		for _, in := range g.State.Invites() {
-			if in.By != c.Core.Me || in.NotAfter <= c.Core.NowMS() {
+			if in.By != c.Core.Me || in.NotAfter <= c.Core.NowMS() || c.Standing(in.NotAfter) {
 				continue
 			}
 			unsent := slices.DeleteFunc(in.Accounts(), func(id ident.AccountID) bool {
@@ -106,6 +118,9 @@ func (c *Admin) sendInvitation(tx *store.Tx, fx *core.Effects, to ident.AccountI
 	b := &bodyv1.Body{Kind: &bodyv1.Body_GroupInvitation{GroupInvitation: &bodyv1.GroupInvitation{
 		GroupId: in.Group[:], Name: in.Name, Invitation: in.Encode(),
 		Predecessor: c.predecessorFor(tx, in.Group, to)}}}
+	if c.Standing(in.NotAfter) {
+		b.GetGroupInvitation().Succession = c.pointerTo(in.Group)
+	}
 	c.People.AttachProfile(tx, &p, b)
 	body, err := proto.Marshal(b)
 	if err != nil {
@@ -113,13 +128,16 @@ func (c *Admin) sendInvitation(tx *store.Tx, fx *core.Effects, to ident.AccountI
 	}
 	leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: unixms.Of(fx.Now), Body: body,
 		Due: unixms.Of(fx.Now), Message: member.InvitationID(in.Group, in.Serial, to)}
+	if c.Proposed(in.Group) { // see ReleaseInvitations
+		leg.Due = store.Held
+	}
 	tx.AddDelivery(&leg)
 	c.People.Save(tx, p)
 	fx.Kick(to)
 	return tx.Err()
 }
 
-// predecessorFor returns the welcome with which an invitee can check the take-over that led to a group, or nil.
+// predecessorFor returns the welcome with which an invitee of release 0.5 checks the take-over that led to a group, or nil.
 func (c *Admin) predecessorFor(tx *store.Tx, id ident.GroupID, invitee ident.AccountID) []byte {
 	earlier, ok := c.Linked(devicesync.GroupPredecessor, id)
 	if !ok {

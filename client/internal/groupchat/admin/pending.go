@@ -27,11 +27,18 @@ func (w *Worker) Change(ctx context.Context, ch store.GroupChange) error {
 	if want.Revoke != 0 {
 		return w.recordAttempt(ctx, ch, w.revoke(ctx))
 	}
+	if err := w.c.successors.Check(ctx, w.Group); err != nil {
+		return w.recordAttempt(ctx, ch, err)
+	}
 	var t *member.Commit
 	err = w.c.Core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.Get(tx, w.Group)
 		if err != nil || g.State == nil {
 			return err
+		}
+		if w.c.Replaced(tx, g.ID) {
+			w.c.CancelChanges(tx, fx, g)
+			return tx.Err()
 		}
 		change, err := changeOn(&want, g.State)
 		if err == nil {
@@ -74,6 +81,9 @@ func changeOn(w *member.PendingChange, s *groups.State) (groups.Change, error) {
 	ch, err := groups.DecodeChange(w.Change)
 	if err == nil && w.KeepBans {
 		return withoutBanned(s, ch)
+	}
+	if err == nil && w.IfInvited {
+		return stillInvited(s, ch)
 	}
 	if err == nil && len(w.Rejoining) > 0 {
 		return followRejoins(s, ch, w.Rejoining), nil

@@ -27,7 +27,10 @@ import (
 // applied, regardless of which admin made it.
 func (c *Admin) WelcomeBack(tx *store.Tx, g *member.Group, b member.Before) error {
 	for _, m := range g.State.Members() {
-		if m.Joined <= b.Index || !g.State.WasMember(m.Account) { // a new device also applies first admissions
+		awaited := !m.Door && slices.ContainsFunc(b.Invites, func(in groups.Invite) bool {
+			return c.Standing(in.NotAfter) && slices.Contains(in.Accounts(), m.Account)
+		})
+		if m.Joined <= b.Index || !g.State.WasMember(m.Account) && !awaited { // a new device also applies first admissions
 			continue
 		}
 		if !member.MarkerBack.For(m.Account).Has(tx, g.ID) {
@@ -46,8 +49,14 @@ func (c *Admin) WelcomeBack(tx *store.Tx, g *member.Group, b member.Before) erro
 // later. Any other removal cancels the rejoin.
 func (c *Admin) FinishReturns(tx *store.Tx, g *member.Group, commit []byte) error {
 	d, err := g.State.Describe(commit)
-	if err != nil || d.Void || d.Kind != groups.KindRemove || !g.Admin() {
+	if err != nil || d.Void || !g.Admin() {
 		return nil
+	}
+	if d.Kind == groups.KindRevokeInvite {
+		c.JudgeReturns(tx, g.ID) // refuses the accounts that are no longer invited
+	}
+	if d.Kind != groups.KindRemove {
+		return tx.Err()
 	}
 	if !d.Change.Return {
 		if err := c.refuseReturns(tx, g, member.Targets(d.Change)); err != nil {
@@ -148,15 +157,39 @@ func (c *Admin) ApplyReturnRequest(tx *store.Tx, fx *core.Effects, g *member.Gro
 	from, request := m.Sender, m.Body.GetGroupReturn().GetRequest()
 	switch {
 	case len(request) == 0:
-	case g.Admin() && g.State.Member(from) != nil:
+	case g.Admin() && (g.State.Member(from) != nil || c.StandingInvite(g, from) != nil):
 		return true, c.returnAsked(tx, fx, g, from, request, m.Envelope.StoredAt)
 	case g.State == nil && g.View.Status == membership.Returning:
 		keepReturn(tx, g.ID, from, request, m.Envelope.StoredAt)
 		return true, tx.Err()
 	case g.Opens() && g.State.Member(from) == nil && member.EndedMembership(tx, g, from) != 0:
 		return true, c.answerUnseen(tx, from, refusalOf(tx, g, from))
+	case g.Admin() && c.isSuccessor(g): // this device may not have read the account's invitation yet
+		keepReturn(tx, g.ID, from, request, m.Envelope.StoredAt)
+		c.JudgeReturns(tx, g.ID)
+		return true, tx.Err()
 	}
 	return false, nil
+}
+
+// openReturn returns the changes that grant an account's rejoin request, and the member that they add. Errors: those of
+// groups.State.OpenReturn.
+func (c *Admin) openReturn(g *member.Group, id ident.AccountID, request []byte) ([]member.PendingChange, *groups.Member,
+	error) {
+	if c.StandingInvite(g, id) != nil {
+		add, err := g.State.OpenGuestReturn(id, request)
+		if err != nil {
+			return nil, nil, err
+		}
+		change := member.WantChange(add)
+		change.IfInvited = true
+		return []member.PendingChange{change}, add.Adds[0].Member, nil
+	}
+	remove, add, err := g.State.OpenReturn(id, request)
+	if err != nil {
+		return nil, nil, err
+	}
+	return []member.PendingChange{member.WantChange(remove), member.WantChange(add)}, add.Adds[0].Member, nil
 }
 
 // returnAsked stores a member's newest rejoin request, held until approveRejoins or an admin approves it.
@@ -173,7 +206,7 @@ func (c *Admin) returnAsked(tx *store.Tx, fx *core.Effects, g *member.Group, fro
 		tx.DropGroupAsk(ask.N)
 		waits = true
 	}
-	if _, _, err := g.State.OpenReturn(from, request); errors.Is(err, fault.Exists) {
+	if _, _, err := c.openReturn(g, from, request); errors.Is(err, fault.Exists) {
 		return c.answerUnseen(tx, from, welcomeOf(g)) // another admin was faster, or the welcome was lost
 	} else if err != nil {
 		c.Core.Log.Debug("return not taken", "error", err)
@@ -218,10 +251,11 @@ func (c *Admin) approveRejoins(ctx context.Context, e store.GroupTask) error {
 		return err
 	}
 	held, from := map[ident.AccountID]bool{}, map[ident.AccountID]unixms.Time{}
-	err := c.Core.View(func(tx *store.Tx) error {
+	err := c.Core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		for _, ask := range tx.GroupAsks(e.Group) {
 			if ask.Kind == member.AskReturn && ask.Held {
-				held[ask.Account], from[ask.Account] = true, member.WantedFrom(tx, e.Group, ask.Account)
+				held[ask.Account] = true
+				from[ask.Account] = max(member.WantedFrom(tx, e.Group, ask.Account), c.invitationFirst(tx, fx, ask))
 			}
 		}
 		return tx.Err()
@@ -259,9 +293,12 @@ func (c *Admin) approveRejoins(ctx context.Context, e store.GroupTask) error {
 				continue
 			}
 			c.grantSinceRecovery(tx, g, id, at)
+			if err := c.shutOutGuest(tx, g, id, at); err != nil {
+				return err
+			}
 		}
 		for _, ask := range tx.GroupAsks(e.Group) {
-			if ask.Kind == member.AskReturn && ask.Held && !held[ask.Account] {
+			if waits, judged := held[ask.Account]; ask.Kind == member.AskReturn && ask.Held && judged && !waits {
 				ask.Held = false
 				tx.SaveGroupAsk(&ask)
 			}
@@ -281,22 +318,29 @@ func (c *Admin) dropOutdatedReturns(ctx context.Context, id ident.GroupID) error
 	if err != nil || len(log) == 0 {
 		return err
 	}
-	w, err := c.Mailbox(id)
-	if err != nil {
-		return err
-	}
-	return w.Update(func(tx *store.Tx, fx *core.Effects, g *member.Group) {
+	return c.Core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
+		g, err := c.Get(tx, id)
+		if err != nil {
+			return err
+		}
 		for _, ask := range tx.GroupAsks(id) {
 			if ask.Kind != member.AskReturn || g.State == nil {
 				continue
 			}
 			m := g.State.Member(ask.Account)
-			stranger := m == nil && !g.State.WasMember(ask.Account) // see keepReturn
+			stranger := m == nil && !g.State.WasMember(ask.Account) && c.StandingInvite(g, ask.Account) == nil // see keepReturn
 			if stranger || m != nil && m.Joined <= uint64(len(log)) && ask.At < log[m.Joined-1].StoredAt {
 				tx.DropGroupAsk(ask.N)
 				c.Changed(fx, id)
 			}
+			if stranger && c.isSuccessor(g) { // a member of the predecessor whose invitation was withdrawn
+				refusal := &bodyv1.GroupReturn{GroupId: id[:], Ended: uint64(len(log))}
+				if err := c.answerUnseen(tx, ask.Account, refusal); err != nil {
+					return err
+				}
+			}
 		}
+		return tx.Err()
 	})
 }
 
@@ -308,11 +352,10 @@ func (c *Admin) dropForgedReturn(tx *store.Tx, g *member.Group, id ident.Account
 		if ask.Kind != member.AskReturn || ask.Account != id || chain == nil || !g.Admin() {
 			continue
 		}
-		_, add, err := g.State.OpenReturn(id, ask.Body)
+		_, m, err := c.openReturn(g, id, ask.Body)
 		if err != nil {
 			continue
 		}
-		m := add.Adds[0].Member
 		if chain.CheckVouch(groups.CredentialBytes(g.ID, id, m.Sign), m.Credential) != nil {
 			tx.DropGroupAsk(ask.N)
 			return true

@@ -79,8 +79,12 @@ func grantedSince(tx *store.Tx, g *member.Group, id ident.AccountID, joined uint
 	return grant.Day, ok && grant.Joined == joined
 }
 
-// grantSinceRecovery calls grantSince for a member whose keys a recovery at t has left behind.
+// grantSinceRecovery calls grantSince for a member whose keys a recovery at t has left behind, and for a standing guest.
+// t is zero if there was none.
 func (c *Admin) grantSinceRecovery(tx *store.Tx, g *member.Group, id ident.AccountID, t time.Time) {
+	if c.StandingInvite(g, id) != nil {
+		c.grantToGuest(tx, g, id)
+	}
 	if !g.Admin() || t.IsZero() {
 		return
 	}
@@ -96,7 +100,11 @@ func withMissedDays(tx *store.Tx, g *member.Group, ch groups.Change, now time.Ti
 	}
 	a, today := ch.Adds[0], groups.Day(now)
 	if since, ok := grantedSince(tx, g, a.Member.Account, a.Replaces); ok {
-		a.ShareDays = uint16(min(today-min(since, today), member.MaxHistory) + 1)
+		days := uint16(min(today-min(since, today), member.MaxHistory))
+		a.ShareDays = days + 1
+		if a.Replaces == 0 { // the days of a first admission do not include today
+			a.ShareDays = max(days, 1)
+		}
 		ch.Adds = []groups.Addition{a}
 	}
 	return ch
@@ -109,6 +117,9 @@ func (c *Admin) removeDeleted(tx *store.Tx, fx *core.Effects, id ident.AccountID
 		return
 	}
 	for g := range c.Stored(tx) {
+		if c.StandingInvite(g, id) != nil {
+			c.CheckRecoveriesSoon(tx, g)
+		}
 		if !g.Admin() || g.State.Member(id) == nil {
 			continue
 		}
@@ -122,7 +133,7 @@ func (c *Admin) removeDeleted(tx *store.Tx, fx *core.Effects, id ident.AccountID
 // recoveredAt returns when an account was last recovered, or the zero time. It uses the nodes' timestamps,
 // because anyone with the phrase controls the time in the certificate.
 func (c *Admin) recoveredAt(ctx context.Context, id ident.AccountID) (at time.Time, err error) {
-	certs, err := c.readCerts(ctx, id)
+	certs, err := c.ReadCerts(ctx, id)
 	for _, e := range certs {
 		for _, l := range account.OpenCerts(id, []envelope.Envelope{e}) {
 			if l.Cert.Kind == account.CertRecover {
@@ -131,15 +142,4 @@ func (c *Admin) recoveredAt(ctx context.Context, id ident.AccountID) (at time.Ti
 		}
 	}
 	return at, err
-}
-
-// readCerts returns an account's whole certificate log.
-func (c *Admin) readCerts(ctx context.Context, id ident.AccountID) ([]envelope.Envelope, error) {
-	p, err := c.People.Lookup(id)
-	if err != nil {
-		return nil, err
-	}
-	certs, _, err := c.Core.ReadAll(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: p.Mailbox(),
-		Namespaces: []envelope.Namespace{envelope.Certs}, MinSeq: p.CertsHead, Current: true})
-	return certs, err
 }

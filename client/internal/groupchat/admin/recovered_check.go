@@ -25,7 +25,7 @@ func (c *Admin) onRecovered(tx *store.Tx, _ *core.Effects, id ident.AccountID, e
 		return
 	}
 	for g := range c.Stored(tx) {
-		if g.Admin() && g.State.Member(id) != nil {
+		if g.Admin() && (g.State.Member(id) != nil || c.StandingInvite(g, id) != nil) {
 			c.CheckRecoveriesSoon(tx, g)
 		}
 	}
@@ -88,7 +88,7 @@ func (c *Admin) checkRecovery(ctx context.Context, e store.GroupTask, id ident.A
 // lastReplacement returns the last recovery that excluded all of an account's devices, or nil, and its time.
 func (c *Admin) lastReplacement(ctx context.Context, id ident.AccountID,
 	known *account.Cert) (*account.Cert, unixms.Time, error) {
-	certs, err := c.readCerts(ctx, id)
+	certs, err := c.ReadCerts(ctx, id)
 	if err != nil && !core.IsGone(err) {
 		return nil, 0, err
 	}

@@ -2,6 +2,8 @@ package admin
 
 import (
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // markerRation is due when the leaf keys in the log no longer exceed their rate.
@@ -11,12 +13,24 @@ var markerRation = &member.Task[member.None]{Kind: "ration"}
 var markerSince = &member.AccountTask[historyGrant]{Kind: "since/", Codec: member.FixedCodec[historyGrant](),
 	Stale: member.NotRejoining[historyGrant]}
 
+// markerAway keeps the day keys after a long absence, until the requests to rejoin have been repeated.
+var markerAway = &member.Task[member.None]{Kind: "away"}
+
+// markerWatched notes when this device last checked and reminded an account that may know no admin.
+var markerWatched = &member.AccountTask[watched]{Kind: "watched/", Codec: member.FixedCodec[watched](),
+	Stale: func(_ *store.Tx, g *member.Group, who ident.AccountID, _ watched) bool {
+		return g.State.Member(who) == nil && g.OpenInvite(who) == nil
+	}}
+
 // Tasks returns the tasks that this package runs, and the markers that it declares.
 func (c *Admin) Tasks() member.Tasks {
 	return member.Tasks{
 		member.TaskJudge:      c.approveRejoins,
 		member.TaskRecoveries: c.checkRecoveries,
 		member.TaskReinvite:   c.reinvite,
+		member.TaskRemind:     c.remind,
+		markerWatched:         nil,
+		markerAway:            nil,
 		markerRation:          nil,
 		markerSince:           nil,
 	}

@@ -72,7 +72,11 @@ func (w *Worker) joined(s *groups.State, log []envelope.Envelope) error {
 			g.Record.Grant(me.Joined, me.Sign, w.c.Core.NowMS())
 			return w.c.Settle(tx, fx, g)
 		}
-		if err := w.c.Enter(tx, fx, g, s, member.PlaceIn(log, s)); err != nil {
+		place := member.PlaceIn(log, s)
+		if err := w.c.NoticeGap(tx, fx, g, s, place); err != nil {
+			return err
+		}
+		if err := w.c.Enter(tx, fx, g, s, place); err != nil {
 			return err
 		}
 		w.c.AnnounceKeys(tx, g)

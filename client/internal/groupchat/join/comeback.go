@@ -16,9 +16,14 @@ import (
 
 // comeBack rejoins a group by starting a generation with spare keys, or falls back to asking the admins.
 func (c *Joiner) comeBack(ctx context.Context, e store.GroupTask) error {
+	if err := c.successors.Check(ctx, e.Group); err != nil {
+		return err
+	}
 	var all []*groups.Spare
 	err := c.Core.View(func(tx *store.Tx) error {
-		all = c.Spares(e.Group)
+		if !c.Replaced(tx, e.Group) {
+			all = c.Spares(e.Group)
+		}
 		return tx.Err()
 	})
 	if err != nil {

@@ -114,7 +114,7 @@ func (c *Joiner) JoinBy(ctx context.Context, in *groups.Invitation) (out member.
 func (c *Joiner) useLink(tx *store.Tx, fx *core.Effects, g *member.Group, link membership.Invitation) error {
 	switch g.View.Status {
 	case membership.Returning: // the account may know no admin who is left
-		if err := c.noteAdmin(g.ID, link.From); err != nil {
+		if err := c.NoteAdmin(g.ID, link.From); err != nil {
 			return err
 		}
 		if g.AwaitsWelcome() { // otherwise the first request is still to come

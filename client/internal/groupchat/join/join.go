@@ -13,17 +13,19 @@ package join
 import (
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/groupchat/messages"
+	"github.com/starling-swarm/starling/client/internal/groupchat/successor"
 )
 
 // A Joiner joins groups for an account.
 type Joiner struct {
 	*member.Engine
-	messages *messages.Messages
+	messages   *messages.Messages
+	successors *successor.Successors
 }
 
 // New returns a Joiner and registers its handlers.
-func New(e *member.Engine, m *messages.Messages) *Joiner {
-	c := &Joiner{e, m}
+func New(e *member.Engine, m *messages.Messages, s *successor.Successors) *Joiner {
+	c := &Joiner{e, m, s}
 	e.People.OnLate(c.dropLateOffers)
 	e.Core.OnAdopted(c.onAdopted)
 	return c

@@ -46,6 +46,7 @@ func (c *Joiner) ApplyInvitation(tx *store.Tx, fx *core.Effects, from people.Per
 	switch a := g.View.Attempt; {
 	case answer != ByDefault:
 		o.Automatic = answer == BySuccession
+		o.ByAdmin = o.ByAdmin || o.Automatic
 	case a != nil: // the user wants to join
 		o.Automatic = from.Approved || a.Invitation.From == o.From
 	case from.Approved && !repeated && g.View.Status != membership.Disbanded:

@@ -2,7 +2,6 @@ package join
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -10,10 +9,8 @@ import (
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
@@ -30,6 +27,8 @@ const (
 	returnAgain = 24 * time.Hour
 	// maxWelcomes limits the pending welcomes per group.
 	maxWelcomes = 8
+	// maxReminders limits the accounts that a device asks only on their own word.
+	maxReminders = 8
 )
 
 // askDevices asks the account's other devices for a group's keys. If none responds, the account rejoins with
@@ -70,7 +69,33 @@ func (c *Joiner) addKeyRequest(tx *store.Tx, id ident.GroupID) {
 	c.AddGroupCopy(tx, account.GroupCopy{Kind: account.GroupAsk, Group: id})
 }
 
-// askAdmins sends a rejoin request to every admin listed in the groups document.
+// addressees returns the admins that the groups document lists, and the senders of reminders.
+func (c *Joiner) addressees(tx *store.Tx, id ident.GroupID) []ident.AccountID {
+	all := c.Admins(id)
+	noted, _ := markerReminders.Note(tx, id)
+	for _, from := range noted.From {
+		if !slices.Contains(all, from) {
+			all = append(all, from)
+		}
+	}
+	return all
+}
+
+// ApplyReminder makes an account that lacks a group's keys ask the sender of a reminder for them. Any former member can
+// send one, so the sender gets a request and can answer with a welcome, which the log confirms, but not with a refusal.
+func (c *Joiner) ApplyReminder(tx *store.Tx, g *member.Group, from ident.AccountID) {
+	if g.State != nil || !g.Lives() || slices.Contains(c.addressees(tx, g.ID), from) || !c.Inbox.MayAnswer(tx, from) {
+		return
+	}
+	noted, _ := markerReminders.Note(tx, g.ID)
+	earlier := noted.From[:min(len(noted.From), maxReminders-1)]
+	markerReminders.SetNote(tx, g.ID, store.Held, reminders{append([]ident.AccountID{from}, earlier...)})
+	if _, seeks := g.Due(membership.SeekKeys); seeks && g.AwaitsWelcome() { // otherwise the first request is still to come
+		c.scheduleReturn(tx, g, 0)
+	}
+}
+
+// askAdmins sends a rejoin request to every known admin.
 func (c *Joiner) askAdmins(ctx context.Context, e store.GroupTask) error {
 	// Another device may have rejoined while this one was offline. The request would replace those keys.
 	if err := c.HearFromDevices(ctx); err != nil {
@@ -89,7 +114,7 @@ func (c *Joiner) askAdmins(ctx context.Context, e store.GroupTask) error {
 		if err != nil {
 			return err
 		}
-		admins := c.Admins(e.Group)
+		admins := c.addressees(tx, e.Group)
 		for _, id := range admins {
 			if err := c.askAdmin(tx, id, e.Group, keys); err != nil {
 				return err
@@ -107,17 +132,6 @@ func (c *Joiner) askAdmins(ctx context.Context, e store.GroupTask) error {
 		c.Save(tx, g)
 		return c.SettleAndShare(tx, fx, g)
 	})
-}
-
-// noteAdmin adds the creator of an invitation to the admins whom the account can ask to rejoin.
-func (c *Joiner) noteAdmin(id ident.GroupID, admin ident.AccountID) error {
-	if admin == c.Core.Me {
-		return nil
-	}
-	if err := c.Core.Docs.Add(devicesync.GroupAdmins, string(id[:]), admin[:]); !errors.Is(err, fault.Limited) {
-		return err
-	}
-	return nil
 }
 
 // scheduleRejoin schedules member.TaskSpare if the account has spare keys, and otherwise member.TaskReturn.
@@ -149,8 +163,10 @@ func (c *Joiner) askAdmin(tx *store.Tx, admin ident.AccountID, id ident.GroupID,
 func (c *Joiner) ApplyAnswer(tx *store.Tx, fx *core.Effects, g *member.Group, from ident.AccountID,
 	r *bodyv1.GroupReturn) error {
 	switch {
-	case !g.AwaitsWelcome() || !slices.Contains(c.Admins(g.ID), from):
-	case r.GetEnded() != 0:
+	case r.GetReminder():
+		c.ApplyReminder(tx, g, from)
+	case !g.AwaitsWelcome() || !slices.Contains(c.addressees(tx, g.ID), from):
+	case r.GetEnded() != 0 && slices.Contains(c.Admins(g.ID), from):
 		return c.applyRefusal(tx, fx, g, r.GetEnded())
 	case len(r.GetWelcome()) > 0:
 		waiting := 0

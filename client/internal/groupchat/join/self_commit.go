@@ -125,7 +125,7 @@ func (w *Worker) foundTerm(a membership.Attempt, joined uint64) error {
 		}
 		g.Record.Close(a.ID)
 		g.Record.Drop(func(o membership.Offer) bool { return o.ID == a.Invitation.ID })
-		return w.c.noteAdmin(g.ID, a.Invitation.From)
+		return w.c.NoteAdmin(g.ID, a.Invitation.From)
 	})
 }
 

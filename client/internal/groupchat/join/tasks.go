@@ -2,10 +2,18 @@ package join
 
 import (
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // markerDrawn means that a contact's invitation was accepted automatically.
 var markerDrawn = &member.AccountTask[member.None]{Kind: "drawn/"}
+
+// markerReminders notes the accounts that have said that they are admins.
+var markerReminders = &member.Task[reminders]{Kind: "reminders", Codec: member.JSONCodec[reminders]()}
+
+type reminders struct {
+	From []ident.AccountID // newest first
+}
 
 // Tasks returns the tasks that this package runs, and the markers that it declares.
 func (c *Joiner) Tasks() member.Tasks {
@@ -15,5 +23,6 @@ func (c *Joiner) Tasks() member.Tasks {
 		member.TaskReturn: c.askAdmins,
 		member.TaskLook:   c.review,
 		markerDrawn:       nil,
+		markerReminders:   nil,
 	}
 }

@@ -3,6 +3,7 @@ package member
 import (
 	"bytes"
 	"crypto/rand"
+	"errors"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/membership"
@@ -107,6 +108,17 @@ func (c *Engine) RecoveredAlone() (alone bool) {
 		alone = ok && chain.Head().ReplacesDevices()
 	})
 	return alone
+}
+
+// NoteAdmin adds an account to the admins whom this one can ask to rejoin.
+func (c *Engine) NoteAdmin(id ident.GroupID, admin ident.AccountID) error {
+	if admin == c.Core.Me {
+		return nil
+	}
+	if err := c.Core.Docs.Add(devicesync.GroupAdmins, string(id[:]), admin[:]); !errors.Is(err, fault.Limited) {
+		return err
+	}
+	return nil
 }
 
 // Admins returns a group's other admins according to the groups document.

@@ -21,6 +21,10 @@ var errBehind = fault.New(fault.Unavailable, "fetch group",
 
 var errStuck = fault.New(fault.Unavailable, "fetch group", "%s", ErrOtherLog.Detail)
 
+// IsUnreadable reports whether an error of CatchUp means that the nodes lack the group's log, or have another one. The
+// group then carries a warning.
+func IsUnreadable(err error) bool { return errors.Is(err, errBehind) || errors.Is(err, errStuck) }
+
 // CatchUp waits until the group has applied everything that its swarm's leader had at the time of the call,
 // or until the account is no longer a member. It needs Run.
 func (c *Engine) CatchUp(ctx context.Context, id ident.GroupID) error {
@@ -130,8 +134,8 @@ func (c *Engine) CatchUpAll(ctx context.Context, current Current) error {
 			if err == nil {
 				err = c.catchUpAsks(ctx, id)
 			}
-			if errors.Is(err, errBehind) || errors.Is(err, errStuck) {
-				return nil // the group carries a warning; other conversations must not wait for it
+			if IsUnreadable(err) {
+				return nil // other conversations must not wait for it
 			}
 			return err
 		})

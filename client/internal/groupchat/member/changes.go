@@ -24,6 +24,8 @@ type PendingChange struct {
 	Revoke     uint64                `json:",omitempty"` // instead of Change: capability serial to revoke
 	Refused    int                   `json:",omitempty"` // number of rejections by the nodes
 	KeepBans   bool                  `json:",omitempty"` // the invitation repeats a lost one, and lifts no ban
+	// IfInvited restricts an addition or an invitation to the accounts that are still invited.
+	IfInvited bool `json:",omitempty"`
 	// Rejoining lists the targets of a removal whose membership a rejoin has replaced in the meantime.
 	Rejoining []ident.AccountID `json:",omitempty"`
 }

@@ -8,8 +8,9 @@
 // State:
 //
 //	engine.go, group.go, successor.go     the stored groups, and the groups that continue them after a take-over
+//	replaced.go, standing.go              the work of a group that is continued; the invitations to its successor
 //	types.go, view.go, reach.go           a group as the user sees it; the delivery state of invitations
-//	notices.go, warnings.go               rows and events that inform the user
+//	notices.go, gap.go, warnings.go       rows and events that inform the user
 //	changes.go, asks.go                   the queues of this device's changes and of requests to the admins
 //
 // Running:
@@ -38,7 +39,7 @@
 //	credential.go, vouches.go, forged.go  whether members' accounts vouch for their keys
 //	recovered.go                          members' recoveries and rejoin requests (package admin)
 //	restored.go, lost.go                  the changes that a restore of the cluster has undone (package rebase)
-//	watch.go                              the activity of the admins (package takeover)
+//	watch.go, lookout.go                  the activity of the admins (packages takeover and successor)
 //
 // legacy.go and legacy_marks.go serve profiles and siblings of earlier releases.
 package member

@@ -22,6 +22,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // An Engine holds an account's closed groups on one device, and runs their workers and tasks.
@@ -32,6 +33,10 @@ type Engine struct {
 	Inbox  *inbox.Inbox
 	Outbox *outbox.Outbox
 	Moved  notify.Broadcast // a group's cursor, status or pending changes changed
+
+	// RestoredUntil returns the time up to which a history backup that this device restores has all messages, or 0. It
+	// may be nil.
+	RestoredUntil func(*store.Tx) unixms.Time
 
 	loops     func(*Mailbox) []Loop
 	rules     map[string]taskRule // by kind

@@ -2,6 +2,7 @@ package member
 
 import (
 	"errors"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/membership"
@@ -19,12 +20,17 @@ type Placed struct {
 	Cursor  envelope.Seq // a commit that precedes all messages that the state can decrypt
 	HeadSeq envelope.Seq // the state's head
 	Active  unixms.Time  // when an admin last committed before it
+
+	Created  unixms.Time // when the group was
+	Readable unixms.Time // from when the state decrypts its messages
 }
 
 // PlaceIn returns the position of a state that was entered with log.
 func PlaceIn(log []envelope.Envelope, s *groups.State) Placed {
 	index, _ := s.Head()
-	return Placed{Cursor: readFrom(log, s), HeadSeq: log[index-1].Seq, Active: LastActive(log[:index]...)}
+	firstDay := unixms.Time(0).Add(time.Duration(s.Since()) * Day)
+	return Placed{Cursor: readFrom(log, s), HeadSeq: log[index-1].Seq, Active: LastActive(log[:index]...),
+		Created: log[0].StoredAt, Readable: max(firstDay, GenerationStart(log, s.FirstGeneration()).StoredAt)}
 }
 
 // Enters reports whether s belongs to a membership that has not ended and whose keys this device lacks.
@@ -63,6 +69,9 @@ func (c *Engine) Enter(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State
 		return err
 	}
 	if err := c.Settle(tx, fx, g); err != nil {
+		return err
+	}
+	if err := errors.Join(c.ShareLookout(tx, g), c.Core.SaveDocuments(tx)); err != nil {
 		return err
 	}
 	c.scheduleGroup(tx, g)

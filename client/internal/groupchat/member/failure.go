@@ -2,6 +2,7 @@ package member
 
 import (
 	"errors"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -16,6 +17,15 @@ func StoreFailure(err error) error {
 		return broken.Cause
 	}
 	return nil
+}
+
+// RetryAfter returns the time until a failed step is repeated. It is a day on a device that is out of its account, which
+// no retry brings back.
+func (c *Engine) RetryAfter(delay time.Duration) time.Duration {
+	if c.Core.Keys.CheckActive("retry") != nil {
+		return Day
+	}
+	return delay
 }
 
 // fail makes Run return err.

@@ -228,6 +228,11 @@ func (c *Engine) EnterHandedOver(h store.GroupHandover, s *groups.State, place P
 		if err != nil || !c.Enters(tx, g, s) {
 			return err
 		}
+		if h.Welcome {
+			if err := c.NoticeGap(tx, fx, g, s, place); err != nil {
+				return err
+			}
+		}
 		fresh := c.restoreComebackKeys(tx, h.Group, s) || h.Welcome // the other devices lack these keys
 		if err := c.Enter(tx, fx, g, s, place); err != nil {
 			return err

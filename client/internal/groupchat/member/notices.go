@@ -60,7 +60,7 @@ func NoticeID(what string, id ident.GroupID, n uint64) ident.MessageID {
 // AddNotice adds a notice row. Its sender is the actor or, if there is none, the first affected member.
 func (c *Engine) AddNotice(tx *store.Tx, fx *core.Effects, g *Group, id ident.MessageID, n *bodyv1.Notice,
 	at unixms.Time, seq envelope.Seq) {
-	if c.Replaced(tx, g.ID) {
+	if !c.Shown(tx, g.ID) {
 		return
 	}
 	conversation := c.ConversationOf(g.ID)

@@ -1,23 +1,27 @@
 package member
 
 import (
+	"context"
 	"encoding/binary"
 	"slices"
 	"time"
 
 	"golang.org/x/crypto/cryptobyte"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// CheckRecoveriesSoon schedules checkRecoveries if the account is an admin.
+// CheckRecoveriesSoon schedules TaskRecoveries and TaskRemind if the account is an admin.
 func (c *Engine) CheckRecoveriesSoon(tx *store.Tx, g *Group) {
 	if g.Admin() {
 		TaskRecoveries.add(tx, g.ID, c.Core.NowMS())
+		TaskRemind.add(tx, g.ID, c.Core.NowMS())
 		c.WakeScheduler()
 	}
 }
@@ -60,6 +64,17 @@ func (c *Engine) JudgeReturns(tx *store.Tx, id ident.GroupID) {
 			c.WakeScheduler()
 		}
 	}
+}
+
+// ReadCerts returns an account's whole certificate log.
+func (c *Engine) ReadCerts(ctx context.Context, id ident.AccountID) ([]envelope.Envelope, error) {
+	p, err := c.People.Lookup(id)
+	if err != nil {
+		return nil, err
+	}
+	certs, _, err := c.Core.ReadAll(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: p.Mailbox(),
+		Namespaces: []envelope.Namespace{envelope.Certs}, MinSeq: p.CertsHead, Current: true})
+	return certs, err
 }
 
 // RecoveryDoubt is the period after a recovery in which a rejoin needs an admin's approval. The phrase may have been

@@ -63,7 +63,7 @@ func (c *Engine) rekeyGroup(ctx context.Context, e store.GroupTask) error {
 			return tx.Err()
 		}
 		c.postponeRekey(tx, g)
-		if !g.Admin() {
+		if !g.Admin() || c.Replaced(tx, g.ID) {
 			return tx.Err()
 		}
 		if len(urgentAsks(tx, g)) == 0 && c.AwaitsReplay(tx, 0) {

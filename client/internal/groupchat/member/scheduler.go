@@ -204,7 +204,7 @@ func (c *Engine) runScheduler(ctx context.Context) error {
 		}
 		c.Core.Log.Debug("group task failed", "error", err)
 		delay = retry.NextDelay(delay, err)
-		wait := delay
+		wait := c.RetryAfter(delay)
 		if next, ok := c.nextTask(began + 1); ok { // the backoff of the tasks that failed delays no others
 			wait = min(wait, next)
 		}

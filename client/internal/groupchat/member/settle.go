@@ -81,6 +81,8 @@ func (c *Engine) Settle(tx *store.Tx, fx *core.Effects, g *Group) error {
 			return err
 		}
 	}
+	c.handOn(tx, fx, g)
+	c.scheduleLookout(tx, g)
 	return c.writeTerm(tx, g)
 }
 
@@ -169,7 +171,7 @@ func (c *Engine) announce(tx *store.Tx, fx *core.Effects, g *Group, was membersh
 	c.Save(tx, g)
 	c.Changed(fx, g.ID)
 	if stored == nil {
-		if err := c.succeed(tx, fx, g); err != nil {
+		if err := c.settlePredecessor(tx, fx, g); err != nil {
 			return err
 		}
 	}

@@ -93,10 +93,13 @@ func (c *Engine) RecordName(id ident.GroupID, name string) error {
 	return c.Core.Docs.Set(c.Core.NowMS(), devicesync.GroupKnown, string(id[:]), devicesync.Text(name))
 }
 
-// WriteGroup updates the group's name, admins and spare keys in the groups document. A device without keys
+// WriteGroup updates the group's name, timer, admins and spare keys in the groups document. A device without keys
 // uses them to show the group, to ask for keys, and to recover if there is no admin to ask.
 func (c *Engine) WriteGroup(g *Group) error {
 	if err := c.writeSpare(g.ID, g.State.Generation(), g.State.Spare()); err != nil {
+		return err
+	}
+	if err := c.ShareTimer(g.ID, c.TimerOf(g)); err != nil {
 		return err
 	}
 	subject := string(g.ID[:])

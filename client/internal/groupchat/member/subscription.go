@@ -89,7 +89,7 @@ func (box *Mailbox) Subscribe(ctx context.Context, plan func(*store.Tx) (Subscri
 		}
 		delay = min(retry.NextDelay(delay, err), 10*time.Second)
 		box.c.Core.Log.Debug("group subscription ended", "error", err)
-		retry.Wait(ctx, turned, delay)
+		retry.Wait(ctx, turned, box.c.RetryAfter(delay))
 	}
 	return ctx.Err()
 }

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -85,16 +84,17 @@ func (c *Engine) GetNewest(tx *store.Tx, id ident.GroupID) (*Group, error) {
 // Replaced reports whether a successor continues a group.
 func (c *Engine) Replaced(tx *store.Tx, id ident.GroupID) bool { return c.Newest(tx, id) != id }
 
-// succeed hands the work of a group's predecessor over to it, when it is first stored.
-func (c *Engine) succeed(tx *store.Tx, fx *core.Effects, g *Group) error {
-	id, ok := c.Linked(devicesync.GroupPredecessor, g.ID)
+// Proposed reports whether a group was created as a successor, and no valid record is known to name it.
+func (c *Engine) Proposed(id ident.GroupID) bool {
+	earlier, ok := c.Linked(devicesync.GroupPredecessor, id)
 	if !ok {
-		return nil
+		return false
 	}
-	old, err := c.Get(tx, id)
-	if err != nil {
-		return OrNoGroup(err)
-	}
-	tx.RedirectGroupDeliveries(id, g.ID)
-	return c.Settle(tx, fx, old)
+	next, ok := c.Linked(devicesync.GroupSuccessor, earlier)
+	return !ok || next != id
+}
+
+// Shown reports whether a group is the one that its conversation shows.
+func (c *Engine) Shown(tx *store.Tx, id ident.GroupID) bool {
+	return !c.Replaced(tx, id) && !c.Proposed(id)
 }

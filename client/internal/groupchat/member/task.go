@@ -94,14 +94,18 @@ func (t *AccountTask[T]) For(who ident.AccountID) *Task[T] {
 	return &Task[T]{Kind: t.Kind + who.String(), Codec: t.Codec}
 }
 
-// Count returns the number of accounts for which a group has the task.
-func (t *AccountTask[T]) Count(tx *store.Tx, id ident.GroupID) (n int) {
+// Accounts returns the accounts for which a group has the task.
+func (t *AccountTask[T]) Accounts(tx *store.Tx, id ident.GroupID) (all []ident.AccountID) {
 	for _, e := range tx.GroupTasks() {
-		if e.Group == id && strings.HasPrefix(e.Kind, t.Kind) {
-			n++
+		name, ok := strings.CutPrefix(e.Kind, t.Kind)
+		if !ok || e.Group != id {
+			continue
+		}
+		if who, err := ident.ParseAccountID(name); err == nil {
+			all = append(all, who)
 		}
 	}
-	return n
+	return all
 }
 
 func (t *AccountTask[T]) rule() taskRule {

@@ -51,6 +51,15 @@ var TaskCompare = &Task[Lag]{Kind: "compare", Codec: FixedCodec[Lag](), NeedsKey
 // TaskRedo repeats the changes in MarkerLost.
 var TaskRedo = &Task[None]{Kind: "redo", NeedsKeys: true}
 
+// TaskLookout looks for the record of a take-over.
+var TaskLookout = &Task[Lookout]{Kind: "lookout", Codec: JSONCodec[Lookout]()}
+
+// TaskRemind tells the accounts that may know no admin to ask this one for keys.
+var TaskRemind = &Task[None]{Kind: "remind", NeedsKeys: true}
+
+// markerReplaced means that a successor has taken the group's work.
+var markerReplaced = &Task[exclusions]{Kind: "replaced", Codec: JSONCodec[exclusions]()}
+
 // MarkerLost notes the changes that a restore of the cluster has undone.
 var MarkerLost = &Task[*LostChanges]{Kind: "lost", Codec: JSONCodec[*LostChanges](), NeedsKeys: true}
 
@@ -96,22 +105,23 @@ var markerSent = &AccountTask[sentNote]{Kind: "sent/", Codec: Codec[sentNote]{se
 // Tasks returns the tasks that this package runs, and the markers that it declares.
 func (c *Engine) Tasks() Tasks {
 	return Tasks{
-		taskAnswer:    c.answerDevice,
-		taskLeaf:      c.changeLeaf,
-		taskUrgent:    c.changeLeaf,
-		taskExposed:   c.renewExposed,
-		taskRekey:     c.rekeyGroup,
-		MarkerLost:    nil,
-		markerWatch:   nil,
-		markerRest:    nil,
-		MarkerQuiet:   nil,
-		MarkerFull:    nil,
-		markerCurrent: nil,
-		MarkerRead:    nil,
-		markerWanted:  nil,
-		MarkerBack:    nil,
-		MarkerShut:    nil,
-		MarkerChecked: nil,
-		markerSent:    nil,
+		taskAnswer:     c.answerDevice,
+		taskLeaf:       c.changeLeaf,
+		taskUrgent:     c.changeLeaf,
+		taskExposed:    c.renewExposed,
+		taskRekey:      c.rekeyGroup,
+		MarkerLost:     nil,
+		markerWatch:    nil,
+		markerReplaced: nil,
+		markerRest:     nil,
+		MarkerQuiet:    nil,
+		MarkerFull:     nil,
+		markerCurrent:  nil,
+		MarkerRead:     nil,
+		markerWanted:   nil,
+		MarkerBack:     nil,
+		MarkerShut:     nil,
+		MarkerChecked:  nil,
+		markerSent:     nil,
 	}
 }

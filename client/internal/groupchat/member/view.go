@@ -163,7 +163,7 @@ func (c *Engine) All(ctx context.Context) (out []View, err error) {
 		out = c.markedJoins(tx)
 		for g := range c.Stored(tx) {
 			_, marked := c.ViewMarkedJoin(tx, g.ID)
-			if g.View.Status != membership.Outside && !marked && !c.Replaced(tx, g.ID) {
+			if g.View.Status != membership.Outside && !marked && c.Shown(tx, g.ID) {
 				out = append(out, c.ViewOf(tx, g))
 			}
 		}
@@ -197,7 +197,7 @@ func (c *Engine) Heading(tx *store.Tx, id ident.GroupID) (h Heading, err error) 
 	if err != nil {
 		return h, err
 	}
-	return Heading{Name: g.Name, Status: g.View.Status, Timer: conv.TimerOfSeconds(g.Timer()),
+	return Heading{Name: g.Name, Status: g.View.Status, Timer: conv.TimerOfSeconds(c.TimerOf(g)),
 		Since: g.Since.Time()}, nil
 }
 

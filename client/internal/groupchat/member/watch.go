@@ -3,6 +3,7 @@ package member
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -50,16 +51,17 @@ func (c *Engine) NoteActive(tx *store.Tx, fx *core.Effects, g *Group, at unixms.
 	claim, was := w.Pending(at)
 	w.Active = at
 	markerWatch.SetNote(tx, g.ID, store.Held, w)
+	c.moveLookout(tx, g, at)
 	if _, is := w.Pending(at); was && !is && at <= claim.Due() {
 		c.EmitNotice(fx, g, "an admin has returned, so "+c.NameOf(tx, claim.By)+" does not take over",
 			reason.Of(reason.TakeOverEnded))
 	}
 }
 
-// NoteClaim applies a member's announcement that it takes over.
-func (c *Engine) NoteClaim(tx *store.Tx, fx *core.Effects, g *Group, claim succession.Claim) {
+// NoteClaim applies a member's announcement that it takes over. keep is as for succession.Absence.
+func (c *Engine) NoteClaim(tx *store.Tx, fx *core.Effects, g *Group, claim succession.Claim, keep time.Duration) {
 	w := WatchOf(tx, g.ID)
-	if g.State.Form() != groups.FormPublic && w.Add(claim, c.Core.Keep()) {
+	if g.State.Form() != groups.FormPublic && w.Add(claim, keep) {
 		markerWatch.SetNote(tx, g.ID, store.Held, w)
 		c.Changed(fx, g.ID)
 	}

@@ -19,11 +19,20 @@ func (c *Messages) deliverAll(ctx context.Context, legs []store.Delivery) (path 
 	if r.Mailbox, err = c.Core.MailboxOf(legs[0].Peer); err != nil {
 		return path, err
 	}
+	if err := c.successors.Check(ctx, id); err != nil {
+		return path, err
+	}
 	build := func(tx *store.Tx, g *member.Group) (envelope.Op, account.Signer, error) {
 		if err := c.CheckRepaired(tx, g); err != nil {
 			return nil, nil, err
 		}
+		if c.Replaced(tx, id) {
+			return nil, nil, errRedirected
+		}
 		for _, leg := range legs {
+			if err := c.CheckAudience(tx, g, leg.SentAt); err != nil {
+				return nil, nil, err
+			}
 			if err := c.reseal(tx, g, &leg, false); err != nil {
 				return nil, nil, err
 			}

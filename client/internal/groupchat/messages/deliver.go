@@ -6,6 +6,9 @@ import (
 	"errors"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/membership"
@@ -17,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // deliver is storeMessage that also notes whether the mailbox is full.
@@ -31,9 +35,15 @@ func (c *Messages) deliver(ctx context.Context, leg store.Delivery) (ident.Path,
 // storeMessage stores a message in a group's mailbox. If a newer generation has started, it catches up with
 // the log and encrypts the message again under the same ID.
 func (c *Messages) storeMessage(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
+	if err := c.successors.Check(ctx, ident.GroupID(leg.Peer)); err != nil {
+		return path, err
+	}
 	checked, restored := false, false
 	build := func(tx *store.Tx, g *member.Group) (envelope.Op, account.Signer, error) {
 		if err := c.CheckRepaired(tx, g); err != nil {
+			return nil, nil, err
+		}
+		if err := c.CheckAudience(tx, g, leg.SentAt); err != nil {
 			return nil, nil, err
 		}
 		if err := c.reseal(tx, g, &leg, checked); err != nil {
@@ -79,13 +89,28 @@ func (c *Messages) reseal(tx *store.Tx, g *member.Group, leg *store.Delivery, ch
 	if !checked && c.mayBeStored(tx, g, *leg) {
 		return errMayBeStored
 	}
-	s, err := c.sealGroup(tx, g.ID, outgoing{ID: leg.Message, SentAt: leg.SentAt, Body: leg.Body})
+	s, err := c.sealGroup(tx, g.ID, outgoing{ID: leg.Message, SentAt: leg.SentAt, Body: c.withTimer(g, leg.Body)})
 	if err != nil {
 		return err
 	}
 	leg.Sealed, leg.Certs = s.Blob, uint64(s.Generation)
 	tx.SealDelivery(leg.ID, leg.Sealed, leg.Certs)
 	return nil
+}
+
+// withTimer caps the timer of an encoded text by the group's, which may have been set while the text was queued. A member
+// that reads it as history cannot tell which timer the group had.
+func (c *Messages) withTimer(g *member.Group, raw []byte) []byte {
+	body := new(bodyv1.Body)
+	if c.TimerOf(g) == 0 || proto.Unmarshal(raw, body) != nil || body.GetText() == nil {
+		return raw
+	}
+	body.Expire = c.effectiveTimer(g, body.GetExpire())
+	capped, err := proto.Marshal(body)
+	if err != nil {
+		return raw
+	}
+	return capped
 }
 
 // storeOf returns the operation that stores a sealed message.
@@ -166,7 +191,11 @@ func (c *Messages) toGroup(ctx context.Context, leg *store.Delivery, build func(
 		var op envelope.Op
 		var key account.Signer
 		var refused error
-		err := c.Core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+		err := c.Core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+			if c.redirect(tx, fx, *leg) {
+				refused = errRedirected
+				return tx.Err()
+			}
 			op, key, refused = c.buildForGroup(tx, id, build)
 			return tx.Err()
 		})
@@ -193,6 +222,22 @@ func (c *Messages) toGroup(ctx context.Context, leg *store.Delivery, build func(
 		}
 	}
 	return path, fault.New(fault.Unavailable, "send to group "+id.Short(), "the group's keys keep changing")
+}
+
+var errRedirected = fault.New(fault.Unavailable, "send to group", reason.TextGroupTakenOver+"; the message stays queued")
+
+// redirect addresses a message to the successor of its group, and reports whether there is one.
+func (c *Messages) redirect(tx *store.Tx, fx *core.Effects, leg store.Delivery) bool {
+	successor := c.Newest(tx, ident.GroupID(leg.Peer))
+	if leg.Kind != store.DeliveryGroup || successor.Key() == leg.Peer {
+		return false
+	}
+	if body, ok := content.DecodeBody(leg.Body); ok && body.GetTakeOver() {
+		return false
+	}
+	tx.RedirectGroupDelivery(leg.ID, successor)
+	fx.Kick(successor)
+	return true
 }
 
 // rejoinWait is the timeout for receiving new group keys after a removal.

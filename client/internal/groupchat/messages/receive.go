@@ -34,7 +34,8 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 		return tx.Err()
 	}
 	if body.GetTakeOver() { // even if the user does not get to see its text
-		c.NoteClaim(tx, fx, g, succession.Claim{By: m.Sender, At: env.StoredAt})
+		c.NoteClaim(tx, fx, g, succession.Claim{By: m.Sender, At: env.StoredAt}, c.Core.Keep())
+		c.LookSoon(tx, g)
 	}
 	conversation, position := c.ConversationOf(g.ID), c.Position(g.ID, env.Seq)
 	if c.Core.Withheld(tx, env.StoredAt) {
@@ -74,7 +75,7 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	case *bodyv1.Body_Notice:
 		if c.onSignal != nil && !replaced {
 			env.Seq = position
-			c.onSignal(tx, fx, Signal{conversation, m.Sender, m.SentAt, body, env, effectiveTimer(g, nil)})
+			c.onSignal(tx, fx, Signal{conversation, m.Sender, m.SentAt, body, env, c.effectiveTimer(g, nil)})
 		}
 	case *bodyv1.Body_Receipt:
 		if body.GetReceipt().GetKind() == bodyv1.Receipt_KIND_QUERY && s.By != c.Core.Me && !replaced {
@@ -107,7 +108,7 @@ func (c *Messages) groupRow(tx *store.Tx, fx *core.Effects, g *member.Group, s c
 		Mentioned: content.Mentions(body.GetText(), c.Core.Me)}
 	expire := body.GetExpire()
 	if env.Seq > g.HeadSeq { // otherwise the group's timer may have been set after the message
-		expire = effectiveTimer(g, expire)
+		expire = c.effectiveTimer(g, expire)
 	}
 	if own {
 		m.State = store.StateStored

@@ -51,7 +51,7 @@ func (c *Messages) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 	return c.QueueText(tx, fx, g, m, false)
 }
 
-// QueueText is Queue for exactly g. claim marks the announcement of a take-over.
+// QueueText is Queue for exactly g. claim marks a text about a take-over, which is never redirected to a successor.
 func (c *Messages) QueueText(tx *store.Tx, fx *core.Effects, g *member.Group, m conv.Outgoing, claim bool) (sent conv.Sent,
 	err error) {
 	id, conversation := g.ID, c.ConversationOf(g.ID)
@@ -73,7 +73,7 @@ func (c *Messages) QueueText(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	if m.Expire != nil && m.Expire.After > 0 {
 		expire = m.Expire.Body()
 	}
-	body := &bodyv1.Body{Kind: &bodyv1.Body_Text{Text: text}, Expire: effectiveTimer(g, expire), TakeOver: claim}
+	body := &bodyv1.Body{Kind: &bodyv1.Body_Text{Text: text}, Expire: c.effectiveTimer(g, expire), TakeOver: claim}
 	c.attachProfile(tx, id, body)
 	raw, err := proto.Marshal(body)
 	if err != nil {
@@ -246,8 +246,8 @@ func mayWrite(g *member.Group, op string) error {
 }
 
 // effectiveTimer returns the effective timer of a message: its own, capped by the group's.
-func effectiveTimer(g *member.Group, own *bodyv1.Timer) *bodyv1.Timer {
-	limit := g.Timer()
+func (c *Messages) effectiveTimer(g *member.Group, own *bodyv1.Timer) *bodyv1.Timer {
+	limit := c.TimerOf(g)
 	if s := own.GetSeconds(); limit == 0 || own.GetMode() == bodyv1.Timer_MODE_AFTER_SEND &&
 		s > 0 && s <= limit {
 		return own

@@ -2,133 +2,174 @@ package takeover
 
 import (
 	"context"
-	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/join"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
-	"github.com/starling-swarm/starling/client/internal/membership"
+	"github.com/starling-swarm/starling/client/internal/groupchat/successor"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/client/internal/succession"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// An invitation to a successor names its predecessor. A device checks the take-over before it shows the two as one
-// conversation. An invitation that fails the check is one to a separate group, and leaves the predecessor as it is.
+// An invitation to a successor, and a reminder, point to the record of its take-over. A device looks there before it
+// applies them. An invitation that no take-over bears out is one to a separate group, and leaves the predecessor as it is.
 
-// maxHeld limits the invitations that await the check for one group. A device without keys cannot tell members from
-// strangers.
-const maxHeld = 8
+const (
+	// maxHeld limits the invitations and reminders that await a look for one group. A device without keys cannot tell
+	// members from strangers.
+	maxHeld = 8
+	// maxMissed limits the consecutive take-overs that a device follows for one of them.
+	maxMissed = 8
+)
 
-// HeldInvitation is the JSON of taskFollow.
+// HeldInvitation is the JSON of taskFollow: an invitation or a reminder.
 type HeldInvitation struct {
 	Invitation  []byte
 	Predecessor []byte // a groups.Welcome
 	At          unixms.Time
+	Pointer     []byte        `json:",omitempty"` // a successor.Pointer
+	Reminder    *heldReminder `json:",omitempty"` // instead of Invitation
+}
+
+type heldReminder struct {
+	From  ident.AccountID
+	Group ident.GroupID
+}
+
+// predecessorOf returns the newest group of the conversation that held claims to continue, or nil.
+func (c *TakeOvers) predecessorOf(tx *store.Tx, held HeldInvitation) *member.Group {
+	var named []ident.GroupID
+	if p, ok := successor.DecodePointer(held.Pointer); ok {
+		named = append(named, p.Key.Group, p.Origin)
+	}
+	if welcome, err := groups.DecodeWelcome(held.Predecessor); err == nil {
+		named = append(named, welcome.Group)
+	}
+	for _, id := range named {
+		if g, err := c.GetNewest(tx, id); err == nil {
+			return g
+		}
+	}
+	return nil
+}
+
+// InvitesToSuccessor reports whether body claims to be an invitation that continues one of the account's groups.
+func (c *TakeOvers) InvitesToSuccessor(tx *store.Tx, body *bodyv1.Body) bool {
+	b := body.GetGroupInvitation()
+	return c.predecessorOf(tx, HeldInvitation{Predecessor: b.GetPredecessor(), Pointer: b.GetSuccession()}) != nil
 }
 
 // ReceiveInvitation applies an invitation that came as a message, or holds it until its take-over is checked.
 func (c *TakeOvers) ReceiveInvitation(tx *store.Tx, fx *core.Effects, from people.Person, in *groups.Invitation,
 	held HeldInvitation) error {
-	welcome, err := groups.DecodeWelcome(held.Predecessor)
-	if err != nil || !in.Bound {
-		return c.join.ApplyInvitation(tx, fx, from, in, held.At, join.ByDefault)
-	}
-	old, err := c.Get(tx, welcome.Group)
-	if err != nil {
-		return errors.Join(member.OrNoGroup(err), c.join.ApplyInvitation(tx, fx, from, in, held.At, join.ByDefault))
-	}
+	answer := join.ByDefault
 	_, known := tx.Group(in.Group)
-	switch {
-	case known || c.Replaced(tx, old.ID):
-		return c.join.ApplyInvitation(tx, fx, from, in, held.At, join.ByDefault)
-	case old.View.Status != membership.Joined && old.View.Status != membership.Returning:
-		// No admin has confirmed the account's departure.
-		return c.join.ApplyInvitation(tx, fx, from, in, held.At, join.ByUser)
+	switch old := c.predecessorOf(tx, held); {
+	case old == nil || !in.Bound:
+	case known:
+		if c.awaitsAdmission(tx, in.Group) {
+			answer = join.BySuccession
+		}
+	case !c.Followable(tx, old): // no admin has confirmed the account's departure
+		answer = join.ByUser
+	case c.hold(tx, old, in.Inviter, held):
+		return tx.Err()
 	}
-	if taskFollow.Count(tx, old.ID) >= maxHeld {
-		return c.join.ApplyInvitation(tx, fx, from, in, held.At, join.ByDefault)
+	return c.join.ApplyInvitation(tx, fx, from, in, held.At, answer)
+}
+
+// awaitsAdmission reports whether the account has followed a take-over to a group, and has not yet been a member of it.
+func (c *TakeOvers) awaitsAdmission(tx *store.Tx, id ident.GroupID) bool {
+	if _, linked := c.Linked(devicesync.GroupPredecessor, id); !linked || c.Proposed(id) {
+		return false
 	}
-	taskFollow.For(in.Inviter).SetNote(tx, old.ID, c.Core.NowMS(), held)
-	c.WakeScheduler()
+	g, err := c.Get(tx, id)
+	return err != nil || g.Record.Term.Joined == 0
+}
+
+// ReceiveReminder holds a reminder about an unknown group until the record that it points to is read.
+func (c *TakeOvers) ReceiveReminder(tx *store.Tx, from ident.AccountID, id ident.GroupID, pointer []byte) error {
+	held := HeldInvitation{Pointer: pointer, Reminder: &heldReminder{from, id}}
+	if old := c.predecessorOf(tx, held); old != nil && c.Followable(tx, old) && !taskFollow.For(from).Has(tx, old.ID) {
+		c.hold(tx, old, from, held)
+	}
 	return tx.Err()
+}
+
+// hold schedules taskFollow, and reports whether there was room.
+func (c *TakeOvers) hold(tx *store.Tx, old *member.Group, from ident.AccountID, held HeldInvitation) bool {
+	if len(taskFollow.Accounts(tx, old.ID)) >= maxHeld {
+		return false
+	}
+	taskFollow.For(from).SetNote(tx, old.ID, c.Core.NowMS(), held)
+	c.WakeScheduler()
+	return true
 }
 
 // followTakeOver runs taskFollow.
 func (c *TakeOvers) followTakeOver(ctx context.Context, e store.GroupTask) error {
-	held, ok := taskFollow.Codec.Decode(e.Note)
-	in, err := groups.DecodeInvitation(held.Invitation)
-	if !ok || err != nil {
-		return c.UpdateForTask(e, func(tx *store.Tx, _ *member.Group) error {
-			tx.DropGroupTasks(e.Group, e.Kind)
-			return tx.Err()
-		})
-	}
-	valid, err := c.checkTakeOver(ctx, e.Group, in, held)
-	if err != nil {
+	held, _ := taskFollow.Codec.Decode(e.Note) // a malformed note holds nothing
+	if err := c.HearFromDevices(ctx); err != nil {
 		return err
 	}
-	answer := join.ByDefault
-	if valid {
-		answer = join.BySuccession
-		if err := c.link(ctx, e.Group, in.Group); err != nil {
+	if err := c.lookAlong(ctx, e.Group, held.Pointer); err != nil {
+		return err
+	}
+	in, malformed := groups.DecodeInvitation(held.Invitation)
+	if malformed == nil {
+		if err := c.followUnrecorded(ctx, e.Group, in, held); err != nil {
 			return err
 		}
 	}
+	if err := c.successors.AwaitDocuments(ctx); err != nil {
+		return err
+	}
 	return c.RunIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, _ *member.Group) error {
 		tx.DropGroupTasks(e.Group, e.Kind)
+		if r := held.Reminder; r != nil {
+			g, err := c.Get(tx, r.Group)
+			if err == nil {
+				c.join.ApplyReminder(tx, g, r.From)
+			}
+			return member.OrNoGroup(err)
+		}
+		if malformed != nil {
+			return tx.Err()
+		}
 		from, err := c.People.Get(tx, in.Inviter)
 		if err != nil {
 			return nil // invalid account ID
+		}
+		answer := join.ByDefault
+		if c.awaitsAdmission(tx, in.Group) {
+			answer = join.BySuccession
 		}
 		return c.join.ApplyInvitation(tx, fx, from, in, held.At, answer)
 	})
 }
 
-// checkTakeOver reports whether an invitation's group rightly continues group id.
-func (c *TakeOvers) checkTakeOver(ctx context.Context, id ident.GroupID, in *groups.Invitation, held HeldInvitation) (bool,
-	error) {
-	if err := c.HearFromDevices(ctx); err != nil {
-		return false, err
-	}
-	within, stop := stall.WithTimeout(ctx, member.RequestTimeout)
-	defer stop()
-	if err := c.CatchUp(within, id); err != nil {
-		return false, err
-	}
-	var linked, open bool
-	err := c.Core.View(func(tx *store.Tx) error {
-		g, err := c.Get(tx, id)
-		if err != nil {
-			return member.OrNoGroup(err)
+// lookAlong follows the take-overs of a group until there is no further one.
+func (c *TakeOvers) lookAlong(ctx context.Context, id ident.GroupID, pointer []byte) error {
+	p, pointed := successor.DecodePointer(pointer)
+	id = c.Resolve(id)
+	for range maxMissed {
+		var hint *groups.SuccessionKey
+		if pointed && p.Key.Group == id {
+			hint = p.Key
 		}
-		earlier, ok := c.Linked(devicesync.GroupPredecessor, in.Group)
-		_, known := tx.Group(in.Group)
-		linked = ok && earlier == id
-		open = (g.View.Status == membership.Joined || g.View.Status == membership.Returning) && !known && !c.Replaced(tx, id)
-		return nil
-	})
-	if err != nil || linked || !open {
-		return linked, err
-	}
-	welcome, err := groups.DecodeWelcome(held.Predecessor)
-	if err != nil {
-		return false, nil
-	}
-	claim, key := succession.Unseen(in.Inviter, held.At), welcome.ReadKey()
-	if s, watch := c.stateOf(id); s != nil {
-		var ok bool
-		claim, ok = watch.ClaimOf(in.Inviter, held.At)
-		if !ok || s.Member(in.Inviter) == nil {
-			return false, nil
+		if err := c.successors.Look(ctx, id, hint); err != nil {
+			return err
 		}
-		key = s.ReadKey()
+		next := c.Resolve(id)
+		if next == id {
+			break
+		}
+		id = next
 	}
-	keep := c.Core.Keep()
-	return c.mostLogsLack(ctx, id, key, func(at unixms.Time) bool { return succession.Vetoes(at, claim, held.At, keep) })
+	return nil
 }

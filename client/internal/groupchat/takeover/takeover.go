@@ -1,7 +1,8 @@
 // Package takeover continues a closed group whose admins are gone. Package succession has the rules.
 //
-// A member announces its claim and, unless an admin returns, creates a successor and invites all members (claim.go).
-// Their devices check the claim before they show both groups as one conversation (follow.go).
+// A member announces its claim (claim.go). Unless an admin returns, it creates a successor, invites all members, and stores
+// the record that package successor follows (complete.go). Invitations and reminders make the members' devices look for
+// that record at once (follow.go).
 package takeover
 
 import (
@@ -9,17 +10,19 @@ import (
 	"github.com/starling-swarm/starling/client/internal/groupchat/join"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/groupchat/messages"
+	"github.com/starling-swarm/starling/client/internal/groupchat/successor"
 )
 
 // TakeOvers makes and follows the take-overs of an account's groups.
 type TakeOvers struct {
 	*member.Engine
-	messages *messages.Messages
-	admin    *admin.Admin
-	join     *join.Joiner
+	successors *successor.Successors
+	messages   *messages.Messages
+	admin      *admin.Admin
+	join       *join.Joiner
 }
 
 // New returns a TakeOvers.
-func New(e *member.Engine, m *messages.Messages, a *admin.Admin, j *join.Joiner) *TakeOvers {
-	return &TakeOvers{e, m, a, j}
+func New(e *member.Engine, s *successor.Successors, m *messages.Messages, a *admin.Admin, j *join.Joiner) *TakeOvers {
+	return &TakeOvers{e, s, m, a, j}
 }

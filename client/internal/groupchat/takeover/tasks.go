@@ -7,7 +7,7 @@ import (
 // taskTakeOver completes this device's take-over.
 var taskTakeOver = &member.Task[member.None]{Kind: "take-over", NeedsKeys: true, Pressing: true}
 
-// taskFollow checks the take-over of an account.
+// taskFollow looks for the take-over that an account's invitation or reminder speaks of.
 var taskFollow = &member.AccountTask[HeldInvitation]{Kind: "follow/", Codec: member.JSONCodec[HeldInvitation](), Pressing: true}
 
 // Tasks returns the tasks that this package runs.

@@ -58,6 +58,8 @@ type Notice struct {
 	Members []string    `json:"members"`
 	Text    string      `json:"text,omitempty"` // the new name, role, ...
 	Call    *CallRecord `json:"call,omitempty"`
+	From    *Millis     `json:"from,omitempty"` // with Until, the period of a gap
+	Until   *Millis     `json:"until,omitempty"`
 }
 
 func noticeOf(n *client.Notice) *Notice {
@@ -66,6 +68,9 @@ func noticeOf(n *client.Notice) *Notice {
 	}
 	d := &Notice{Kind: string(n.Kind), Members: accountStrings(n.Members), Text: n.Text,
 		Call: callRecordOf(n)}
+	if n.Kind == client.NoticeGap {
+		d.From, d.Until = new(Millis(n.From)), new(Millis(n.Until))
+	}
 	if n.By != (ident.AccountID{}) {
 		d.By = n.By.String()
 	}

@@ -134,7 +134,11 @@ var reasonMessages = map[reason.ID]string{
 	reason.GroupFull:       msg("The group’s mailbox is full, so new messages wait. An admin can clear it."),
 	reason.GroupJoinFailed: msg("You cannot join: {cause}"),
 	reason.GroupAbandoned:  msg("No admin has been active for a long time, so a member can take over"),
-	reason.TakeOverEnded:   msg("An admin has returned, so nobody takes over"),
+	reason.GroupTakenOver:  msg("A member has taken over this group, because no admin was active"),
+	reason.RemovedIsBack: msg("The group was taken over, and now includes somebody whom you had removed; send the " +
+		"message again if they may read it"),
+	reason.AdminsLackKeys: msg("The other admins have lost the keys or are leaving; first make another member an admin"),
+	reason.TakeOverEnded:  msg("An admin has returned, so nobody takes over"),
 	reason.TakeOverLapsed: msg("Your take-over has lapsed, because this device was offline in its second week; " +
 		"start it again"),
 

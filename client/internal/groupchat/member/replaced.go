@@ -1,0 +1,115 @@
+package member
+
+import (
+	"slices"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/membership"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// When a successor replaces a group, this device's messages go to the successor and its changes are canceled.
+
+// exclusions is the JSON of markerReplaced.
+type exclusions struct {
+	Until    unixms.Time       // when this device learned of the successor
+	Accounts []ident.AccountID `json:",omitempty"` // that this account, as an admin, had removed or was removing
+}
+
+var errReplaced = fault.New(fault.Denied, "change group", reason.TextGroupTakenOver+": ask the new admin").
+	Because(reason.GroupTakenOver)
+
+// Followable reports whether the account would follow a successor of g.
+func (c *Engine) Followable(tx *store.Tx, g *Group) bool {
+	if g.View.Status != membership.Joined && g.View.Status != membership.Returning || c.Replaced(tx, g.ID) {
+		return false
+	}
+	return !slices.ContainsFunc(tx.GroupChanges(g.ID), func(row store.GroupChange) bool {
+		w, err := DecodePending(row.Want)
+		return err == nil && w.Leave
+	})
+}
+
+// settlePredecessor lets the predecessor of a group that is first stored hand on its work.
+func (c *Engine) settlePredecessor(tx *store.Tx, fx *core.Effects, g *Group) error {
+	id, ok := c.Linked(devicesync.GroupPredecessor, g.ID)
+	if !ok {
+		return nil
+	}
+	old, err := c.Get(tx, id)
+	if err != nil {
+		return OrNoGroup(err)
+	}
+	return c.Settle(tx, fx, old)
+}
+
+// handOn ends the work of a group that has been replaced, once.
+func (c *Engine) handOn(tx *store.Tx, fx *core.Effects, g *Group) {
+	if !c.Replaced(tx, g.ID) || markerReplaced.Has(tx, g.ID) {
+		return
+	}
+	markerReplaced.SetNote(tx, g.ID, store.Held, exclusions{c.Core.NowMS(), removedByAdmin(tx, g)})
+	c.CancelChanges(tx, fx, g)
+	successor := c.Newest(tx, g.ID)
+	tx.RedirectGroupDeliveries(g.ID, successor)
+	c.Changed(fx, successor)
+}
+
+// removedByAdmin returns the accounts that an admin has put out of g or is about to, or nil for any other member.
+func removedByAdmin(tx *store.Tx, g *Group) []ident.AccountID {
+	if !g.Admin() {
+		return nil
+	}
+	out := append(g.State.Former(), g.State.Banned()...)
+	for _, row := range tx.GroupChanges(g.ID) {
+		w, _ := DecodePending(row.Want) // a malformed change removes nobody
+		ch, err := groups.DecodeChange(w.Change)
+		if err == nil && (ch.Kind == groups.KindRemove && !ch.Return || ch.Kind == groups.KindRevokeInvite) {
+			out = append(out, AccountsOf(&ch)...)
+		}
+	}
+	return out
+}
+
+// CancelChanges drops the pending changes of a group that has been replaced. The user is told of all but new generations.
+func (c *Engine) CancelChanges(tx *store.Tx, fx *core.Effects, g *Group) {
+	for _, row := range tx.GroupChanges(g.ID) {
+		w, _ := DecodePending(row.Want)
+		if ch, err := groups.DecodeChange(w.Change); err == nil && ch.Kind == groups.KindRekey {
+			c.forgetChange(tx, row, errReplaced)
+		} else {
+			c.GiveUp(tx, fx, g, row, errReplaced)
+		}
+	}
+	fx.Then(c.Moved.Fire)
+}
+
+// CheckAudience fails if a message that was written for a predecessor of g would reach an account that its sender had
+// removed from that. Errors: Denied.
+func (c *Engine) CheckAudience(tx *store.Tx, g *Group, written unixms.Time) error {
+	id := g.ID
+	for range maxSuccessors {
+		earlier, ok := c.Linked(devicesync.GroupPredecessor, id)
+		if !ok {
+			break
+		}
+		id = earlier
+		excluded, _ := markerReplaced.Note(tx, id)
+		if written > excluded.Until {
+			break
+		}
+		for _, who := range excluded.Accounts {
+			if g.State.Member(who) != nil || g.OpenInvite(who) != nil {
+				return fault.New(fault.Denied, "send to group", reason.TextRemovedIsBack+" (%s): send the message again "+
+					"if they may read it", c.NameOf(tx, who)).Because(reason.RemovedIsBack)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,116 @@
+package successor
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/membership"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/stall"
+)
+
+// A Pointer leads to the record of a take-over. Admins send it to members whose own key may be outdated.
+type Pointer struct {
+	Key    *groups.SuccessionKey
+	Origin ident.GroupID // the first group of the conversation, for a member that has missed an earlier take-over too
+}
+
+// DecodePointer parses a pointer, and reports whether it is well-formed.
+func DecodePointer(b []byte) (p Pointer, ok bool) {
+	if len(b) != groups.SuccessionKeySize+len(p.Origin) {
+		return p, false
+	}
+	key, err := groups.DecodeSuccessionKey(b[:groups.SuccessionKeySize])
+	return Pointer{key, ident.GroupID(b[groups.SuccessionKeySize:])}, err == nil
+}
+
+// Propose notes in the groups document that successor is to continue the group of key. It stays hidden until Link.
+func (c *Successors) Propose(key *groups.SuccessionKey, successor ident.GroupID) error {
+	now, origin := c.Core.NowMS(), c.ConversationOf(key.Group)
+	return errors.Join(c.Core.Docs.Set(now, devicesync.GroupPredecessor, string(successor[:]), key.Group[:]),
+		c.Core.Docs.Set(now, devicesync.GroupPointer, string(successor[:]), slices.Concat(key.Encode(), origin[:])))
+}
+
+// Link notes in the groups document that successor continues old.
+func (c *Successors) Link(old, successor ident.GroupID) error {
+	now := c.Core.NowMS()
+	return errors.Join(c.Core.Docs.Set(now, devicesync.GroupSuccessor, string(old[:]), successor[:]),
+		c.Core.Docs.Set(now, devicesync.GroupPredecessor, string(successor[:]), old[:]))
+}
+
+// follow applies a valid record.
+func (c *Successors) follow(key *groups.SuccessionKey, record *groups.SuccessionEntry) error {
+	return c.Core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
+		old, err := c.Get(tx, key.Group)
+		if err != nil || !c.Followable(tx, old) {
+			return member.OrNoGroup(err)
+		}
+		g, err := c.GetOrNew(tx, record.Successor)
+		if err != nil {
+			return err
+		}
+		if !c.mayContinue(old, g) {
+			c.Core.Log.Debug("the record of a take-over names an unrelated group")
+			return nil
+		}
+		if err := errors.Join(c.Propose(key, g.ID), c.Link(old.ID, g.ID), c.NoteAdmin(g.ID, record.By)); err != nil {
+			return err
+		}
+		if g.Record.Term.Phase == membership.TermNone {
+			g.Name = old.Name
+			g.Record.Undo(0) // a member that the log has not admitted
+			if err := c.ShareTimer(g.ID, c.TimerOf(old)); err != nil {
+				return err
+			}
+		}
+		if record.By != c.Core.Me {
+			c.EmitNotice(fx, old, c.NameOf(tx, record.By)+" has taken over, because no admin was active",
+				reason.Of(reason.GroupTakenOver))
+		}
+		fx.Kick(c.Core.Me)
+		return errors.Join(c.Settle(tx, fx, g), c.Settle(tx, fx, old))
+	})
+}
+
+// mayContinue reports whether g can become the successor of old. A record can name any group, and must not splice one of
+// the account's other conversations into this one.
+func (c *Successors) mayContinue(old, g *member.Group) bool {
+	if earlier, linked := c.Linked(devicesync.GroupPredecessor, g.ID); linked {
+		return earlier == old.ID
+	}
+	return g.Record.Term.Phase == membership.TermNone
+}
+
+// AwaitDocuments waits until the account's other devices can know the links between groups. They would otherwise show a
+// successor as a conversation of its own. Errors: Unavailable.
+func (c *Successors) AwaitDocuments(ctx context.Context) error {
+	if !c.Core.Keys.ManyDevices() {
+		return nil
+	}
+	ctx, stop := stall.WithTimeout(ctx, member.RequestTimeout)
+	defer stop()
+	c.Core.Kick(c.Core.Me)
+	for {
+		stored, dirty := c.Outbox.Removed.Watch(), 0
+		err := c.Core.View(func(*store.Tx) error {
+			dirty = c.Core.Docs.Dirty()
+			return nil
+		})
+		if err != nil || dirty == 0 {
+			return err
+		}
+		select {
+		case <-stored:
+		case <-ctx.Done():
+			return fault.Wrap(fault.Unavailable, "follow take-over", ctx.Err())
+		}
+	}
+}
