@@ -106,7 +106,7 @@ func (s *State) TakeEarlierSlot(t *Ticket, commit, slot []byte, ended time.Time)
 	switch {
 	case s.chains[i].g > past.g && len(s.chains) < maxChains:
 		s.chains = slices.Insert(s.chains, i, past)
-	case s.chains[i].g == past.g && s.chains[i].day > past.day:
+	case s.chains[i].g == past.g && s.chains[i].day >= past.day: // release 0.5 shares useless keys when its admin comes back
 		s.chains[i] = past
 	}
 	return nil

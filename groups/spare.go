@@ -107,6 +107,7 @@ func (p *Spare) Comeback(rng io.Reader, now time.Time, cluster ident.ClusterID,
 		return nil, err
 	}
 	s.leaves = s.leaves[1:]
+	s.chains = nil // spare keys have none, and guests must not get a placeholder as their history
 	out := new(Comeback)
 	if out.Proposal, err = s.Propose(rng, now, Change{Kind: KindRekey,
 		Leaves: []LeafUpdate{*u}}); err != nil {
@@ -120,7 +121,6 @@ func (p *Spare) Comeback(rng io.Reader, now time.Time, cluster ident.ClusterID,
 	if err := s.Apply(now, out.Proposal.Commit, out.Proposal.Find(at)); err != nil {
 		return nil, err
 	}
-	s.chains = s.chains[len(s.chains)-1:] // spare keys have no chain for the ended generation
 	out.Handover = s.Handover()
 	out.Index, _ = s.Head()
 	return out, nil
