@@ -15,7 +15,7 @@ import (
 
 // NoteOnline records that the device is online. After an absence in which envelopes may have expired unread, if only
 // those of older releases, it makes the devices compare their conversations and calls askDevices. After one that
-// exceeds keep-days, it tells the user.
+// exceeds keep-days, it tells the user, and looks for contacts that were deleted or recovered and could not say so.
 func (c *Inbox) NoteOnline(askDevices func(*store.Tx)) error {
 	if c.markedOnline() {
 		return nil
@@ -36,6 +36,7 @@ func (c *Inbox) NoteOnline(askDevices func(*store.Tx)) error {
 			remedy = "your other devices send it those that they have when they are online"
 		}
 		if oldest := now.Add(-time.Duration(days) * core.Day); last < oldest {
+			c.people.RecheckContacts(tx)
 			fx.Emit(core.Event{Kind: core.EventNotice, Text: fmt.Sprintf("this device was offline for %d days, "+
 				"and messages expire after %d: those sent %s may be missing; %s",
 				now.Sub(last)/core.Day, days, core.Period(last.Time(), oldest.Time()), remedy),

@@ -40,6 +40,16 @@ func (c *People) Recheck(tx *store.Tx, p *Person) bool {
 	return true
 }
 
+// RecheckContacts schedules a read of every approved contact's log.
+func (c *People) RecheckContacts(tx *store.Tx) {
+	for _, p := range tx.Peers() {
+		if p.Approved && p.Account != c.core.Me && !c.Blocked(p.Account) {
+			tx.AddCertRefresh(store.CertRefresh{Account: p.Account})
+		}
+	}
+	c.wakeUpkeep()
+}
+
 // OnLate registers f for an account whose mail was applied although it was stored after a deadline. Call it before Run.
 func (c *People) OnLate(f func(tx *store.Tx, fx *core.Effects, from ident.AccountID, deadline unixms.Time) error) {
 	c.onLate = f
