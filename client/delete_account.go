@@ -107,6 +107,10 @@ func (c *Client) withdrawFrom(ctx context.Context, g Group) error {
 			if err != nil {
 				return err
 			}
+			// The members that a take-over has invited need no admin to join, and can take over in their turn.
+			if !found && c.groups.AwaitsMembers(g.ID) {
+				return nil
+			}
 			if !found {
 				return h.Disband(ctx)
 			}

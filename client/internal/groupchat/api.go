@@ -184,6 +184,9 @@ func (c *Groups) Approve(ctx context.Context, id ident.GroupID, account ident.Ac
 	return c.admin.Approve(ctx, id, account, history)
 }
 
+// AwaitsMembers calls [admin.Admin.AwaitsMembers].
+func (c *Groups) AwaitsMembers(id ident.GroupID) bool { return c.admin.AwaitsMembers(id) }
+
 // Bequeath calls [admin.Admin.Bequeath].
 func (c *Groups) Bequeath(ctx context.Context, id ident.GroupID) (bool, error) {
 	return c.admin.Bequeath(ctx, id)

@@ -23,6 +23,16 @@ func (c *Admin) isSuccessor(g *member.Group) bool {
 	return ok || len(c.StandingGuests(g.State)) > 0
 }
 
+// AwaitsMembers reports whether members of a group's predecessor have yet to join it.
+func (c *Admin) AwaitsMembers(id ident.GroupID) (awaits bool) {
+	_ = c.Core.View(func(tx *store.Tx) error { // the caller's next transaction reports a failure
+		g, err := c.GetNewest(tx, id)
+		awaits = err == nil && g.State != nil && len(c.StandingGuests(g.State)) > 0
+		return nil
+	})
+	return awaits
+}
+
 // pointerTo returns the pointer to the record of the take-over that led to a group, or nil.
 func (c *Admin) pointerTo(id ident.GroupID) []byte {
 	pointer, _ := c.Core.Docs.Get(devicesync.GroupPointer, string(id[:]))
