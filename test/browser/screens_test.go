@@ -135,6 +135,7 @@ func (tr *tour) continueBackup() {
 	laptop.run("--yes", "device", "revoke", phone.json("account", "show")["device_id"].(string))
 
 	p := tr.open(laptop)
+	p.keys(kb.Tab) // a page that has just loaded has no focus
 	tr.check(p, "backup-abandoned", `.banner [data-name="backup-continue"]`)
 	tr.dialog(p, "backup-continue")
 	p.ask("backup.continue", "phrase", phone.phrase)

@@ -90,7 +90,7 @@ func TestLostPhoneComesBackWithTheAddressAndThePhrase(t *testing.T) {
 	p.sees("after the loss")
 
 	p.press("Settings", "Security")
-	p.sees("Restored the backup of")
+	p.sees("restored from the backup of")
 	p.press("Delete my account")
 	p.fill("Recovery phrase", sheet)
 	p.fill("Type “delete”", "no")
