@@ -135,7 +135,8 @@ func (tr *tour) continueBackup() {
 	laptop.run("--yes", "device", "revoke", phone.json("account", "show")["device_id"].(string))
 
 	p := tr.open(laptop)
-	p.keys(kb.Tab) // a page that has just loaded has no focus
+	p.until(`document.querySelector('.banner [data-name="backup-continue"]')`)
+	eval[bool](p, `document.querySelector('.banner button').focus(), true`) // a page without chats loads without a focus
 	tr.check(p, "backup-abandoned", `.banner [data-name="backup-continue"]`)
 	tr.dialog(p, "backup-continue")
 	p.ask("backup.continue", "phrase", phone.phrase)
