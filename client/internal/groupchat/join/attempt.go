@@ -73,7 +73,7 @@ func (w *Worker) joined(s *groups.State, log []envelope.Envelope) error {
 			return w.c.Settle(tx, fx, g)
 		}
 		place := member.PlaceIn(log, s)
-		if err := w.c.NoticeGap(tx, fx, g, s, place); err != nil {
+		if err := w.c.FindGap(tx, g, &place); err != nil {
 			return err
 		}
 		if err := w.c.Enter(tx, fx, g, s, place); err != nil {

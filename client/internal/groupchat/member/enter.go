@@ -23,6 +23,9 @@ type Placed struct {
 
 	Created  unixms.Time // when the group was
 	Readable unixms.Time // from when the state decrypts its messages
+
+	log []envelope.Envelope
+	gap *gap // see FindGap
 }
 
 // PlaceIn returns the position of a state that was entered with log.
@@ -30,7 +33,7 @@ func PlaceIn(log []envelope.Envelope, s *groups.State) Placed {
 	index, _ := s.Head()
 	firstDay := unixms.Time(0).Add(time.Duration(s.Since()) * Day)
 	return Placed{Cursor: readFrom(log, s), HeadSeq: log[index-1].Seq, Active: LastActive(log[:index]...),
-		Created: log[0].StoredAt, Readable: max(firstDay, GenerationStart(log, s.FirstGeneration()).StoredAt)}
+		log: log, Created: log[0].StoredAt, Readable: max(firstDay, GenerationStart(log, s.FirstGeneration()).StoredAt)}
 }
 
 // Enters reports whether s belongs to a membership that has not ended and whose keys this device lacks.
@@ -53,6 +56,9 @@ func (c *Engine) Enter(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State
 	c.takeHandovers(tx, g)
 	c.NoteActive(tx, fx, g, at.Active)
 	c.askForDeletions(tx, fx, g)
+	if at.gap != nil {
+		taskGap.SetNote(tx, g.ID, c.Core.NowMS(), *at.gap)
+	}
 
 	me, now := s.Member(c.Core.Me), c.Core.NowMS()
 	if a, ok := g.Record.Attempts[me.Sign]; ok && a.Exposed(c.Local(tx, g)) && me.LeafNumber == firstLeaf {

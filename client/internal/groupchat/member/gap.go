@@ -1,30 +1,96 @@
 package member
 
 import (
+	"context"
+
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
-	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// NoticeGap adds a notice of the period that a member cannot read, when it gets keys on a device that has had none. Call it
+// A gap is a period whose messages a member cannot read. It is the JSON of taskGap.
+type gap struct {
+	From, Until unixms.Time
+	After       envelope.Seq // a commit that precedes it
+	Cursor      envelope.Seq // the place of its notice
+}
+
+// surelyKept is the age up to which even a full mailbox has a group's messages.
+const surelyKept = 7 * Day
+
+// FindGap notes in at the period that a member cannot read, when it gets keys on a device that has had none. Call it
 // before Enter, and not for the keys of a sibling, which has the history.
-func (c *Engine) NoticeGap(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State, at Placed) error {
+func (c *Engine) FindGap(tx *store.Tx, g *Group, at *Placed) error {
 	phase := g.Record.Term.Phase
 	if phase != membership.TermOpen && phase != membership.TermUndone || LastCurrent(tx, g.ID) != 0 {
 		return nil
 	}
-	from, err := c.completeUntil(tx, g, at)
+	from, err := c.completeUntil(tx, g, *at)
 	if err != nil || from == 0 || from >= at.Readable {
 		return err
 	}
-	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_GAP, Members: [][]byte{c.Core.Me[:]}, From: int64(from),
-		Until: int64(at.Readable)}
-	c.AddNotice(tx, fx, g, NoticeID("gap", g.ID, s.Member(c.Core.Me).Joined), n, at.Readable, at.Cursor)
-	return tx.Err()
+	at.gap = &gap{From: from, Until: at.Readable, After: lastBefore(at.log, from.Day()), Cursor: at.Cursor}
+	return nil
+}
+
+// noticeGap runs taskGap. It adds a notice to the conversation, unless the mailbox shows that nobody wrote in the gap.
+func (c *Engine) noticeGap(ctx context.Context, e store.GroupTask) error {
+	missed, _ := taskGap.Codec.Decode(e.Note) // a malformed note is an empty gap
+	written := missed.From != 0
+	if c.Core.NowMS().Sub(missed.From) < surelyKept {
+		var err error
+		if written, err = c.writtenIn(ctx, e.Group, missed); err != nil {
+			return err
+		}
+	}
+	return c.RunIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *Group) error {
+		taskGap.Drop(tx, g.ID)
+		if written {
+			n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_GAP, Members: [][]byte{c.Core.Me[:]}, From: int64(missed.From),
+				Until: int64(missed.Until)}
+			c.AddNotice(tx, fx, g, NoticeID("gap", g.ID, g.Joined()), n, missed.Until, missed.Cursor)
+		}
+		return tx.Err()
+	})
+}
+
+// writtenIn reports whether a group's mailbox has a message from a gap.
+func (c *Engine) writtenIn(ctx context.Context, id ident.GroupID, missed gap) (bool, error) {
+	box, err := c.Mailbox(id)
+	if err != nil {
+		return false, err
+	}
+	var key SeedKey
+	err = c.Core.View(func(tx *store.Tx) error {
+		g, err := c.Get(tx, id)
+		if err == nil && g.State != nil {
+			key.Seed = g.State.ReadKey()
+		}
+		return err
+	})
+	if err != nil {
+		return false, err
+	}
+	for after := missed.After; ; {
+		page, err := box.fetchPage(ctx, key, envelope.GroupMail, after, 0)
+		if err != nil {
+			return false, err
+		}
+		for _, e := range page.Envelopes {
+			if e.StoredAt > missed.From {
+				return e.StoredAt < missed.Until, nil
+			}
+		}
+		if !page.More || page.Seq <= after {
+			return false, nil
+		}
+		after = page.Seq
+	}
 }
 
 // completeUntil returns the time up to which this device has a group's messages, or gets them from the history backup.

@@ -229,7 +229,7 @@ func (c *Engine) EnterHandedOver(h store.GroupHandover, s *groups.State, place P
 			return err
 		}
 		if h.Welcome {
-			if err := c.NoticeGap(tx, fx, g, s, place); err != nil {
+			if err := c.FindGap(tx, g, &place); err != nil {
 				return err
 			}
 		}

@@ -54,6 +54,9 @@ var TaskRedo = &Task[None]{Kind: "redo", NeedsKeys: true}
 // TaskLookout looks for the record of a take-over.
 var TaskLookout = &Task[Lookout]{Kind: "lookout", Codec: JSONCodec[Lookout]()}
 
+// taskGap marks the period that a member cannot read.
+var taskGap = &Task[gap]{Kind: "gap", Codec: JSONCodec[gap](), NeedsKeys: true, Pressing: true}
+
 // TaskRemind tells the accounts that may know no admin to ask this one for keys.
 var TaskRemind = &Task[None]{Kind: "remind", NeedsKeys: true}
 
@@ -110,6 +113,7 @@ func (c *Engine) Tasks() Tasks {
 		taskUrgent:     c.changeLeaf,
 		taskExposed:    c.renewExposed,
 		taskRekey:      c.rekeyGroup,
+		taskGap:        c.noticeGap,
 		MarkerLost:     nil,
 		markerWatch:    nil,
 		markerReplaced: nil,
