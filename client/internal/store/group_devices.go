@@ -71,9 +71,10 @@ func (tx *Tx) AddGroupHandover(h GroupHandover) {
 	tx.Exec("INSERT INTO group_handovers (grp, welcome, body) VALUES (?,?,?)", h.Group[:], h.Welcome, h.Body)
 }
 
-// GroupHandovers returns the pending handovers, newest first.
+// GroupHandovers returns the pending handovers, oldest first: a later one lacks the day keys that its author has erased
+// meanwhile.
 func (tx *Tx) GroupHandovers() (out []GroupHandover) {
-	tx.Query("SELECT n, grp, welcome, body FROM group_handovers ORDER BY n DESC", nil,
+	tx.Query("SELECT n, grp, welcome, body FROM group_handovers ORDER BY n", nil,
 		func(s *sqlite3.Stmt) bool {
 			out = append(out, GroupHandover{s.ColumnInt64(0), ident.GroupID(s.ColumnRawBlob(1)),
 				s.ColumnBool(2),
