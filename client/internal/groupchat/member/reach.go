@@ -2,10 +2,12 @@ package member
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // Reach is the delivery state of an invitation.
@@ -18,7 +20,7 @@ const (
 	ReachDelivered Reach = "delivered" // received by one of the invitee's devices
 	ReachJoined    Reach = "joined"
 	ReachDeclined  Reach = "declined"
-	ReachFailed    Reach = "failed" // undeliverable or expired
+	ReachFailed    Reach = "failed" // undeliverable, expired, or sent to devices that a recovery has replaced
 )
 
 // InvitationID returns the ID of the message that carries an invitation to an account.
@@ -80,6 +82,13 @@ func (c *Engine) reach(tx *store.Tx, g *Group, id ident.AccountID) Reach {
 		return known
 	case tx.DeliveryPending(id.Key(), InvitationID(g.ID, in.Serial, id)):
 		return ReachQueued
+	case recoveredSince(tx, id, in.NotAfter.Add(-c.Core.Keep())): // the new device cannot decrypt it
+		return ReachFailed
 	}
 	return ReachSent
+}
+
+// recoveredSince reports whether an account is known to have been recovered after t.
+func recoveredSince(tx *store.Tx, id ident.AccountID, t unixms.Time) bool {
+	return slices.ContainsFunc(tx.PeerEvents(id), func(e store.PeerEvent) bool { return e.Kind == "recovered" && e.At > t })
 }
