@@ -19,7 +19,13 @@ type knownFailure struct {
 
 const knownDir = "testdata/known"
 
-var knownFailures []knownFailure
+var knownFailures = []knownFailure{
+	{"restore-without-admin", []string{"group-limbo", "group-warning", "group-pending", "group-without-admin", "stuck"},
+		lostAdminInRestore},
+	{"restore-admin-returns-late", []string{"lost"}, writtenBeforeLateRepair},
+	{"admin-recovered-too", []string{"lost-in-return"}, writtenBeforeAdminsRecovery},
+	{"relink-without-history", []string{"undeleted", "diverged-message"}, keptByLimitedProfile},
+}
 
 // explain returns the name of the known failure that causes f, or "".
 func (m *model) explain(f finding) string {

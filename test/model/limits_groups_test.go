@@ -170,7 +170,10 @@ func readmissionLateLimit(t transfer, d *device) limit {
 // adminLimit returns the limit by which no admin of g has its keys. v is the group as a member shows it. Only a sole
 // admin keeps spare keys, which its devices must have had the opportunity to store.
 func (m *model) adminLimit(g *group, v client.Group) limit {
-	admins := filter(v.Members, func(member client.GroupMember) bool { return member.Role == client.RoleAdmin })
+	admins := filter(v.Members, func(member client.GroupMember) bool {
+		deleted := slices.ContainsFunc(m.accounts, func(a *account) bool { return a.id == member.Account && a.isDeleted })
+		return member.Role == client.RoleAdmin && !deleted
+	})
 	if len(admins) > 1 {
 		return limitRejoin
 	}

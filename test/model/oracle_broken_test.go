@@ -66,7 +66,14 @@ var falsifications = map[string]func(s scene){
 	"standing":                   func(s scene) { s.view("A2").out = errors.New("revoked") },
 	"group-fork":                 func(s scene) { s.changeGroup("B1", func(g *client.Group) { g.Commits++ }) },
 	"group-limbo":                func(s scene) { s.changeGroup("B1", func(g *client.Group) { g.Status = client.GroupRemoved }) },
-	"group-intruder":             func(s scene) { s.changeGroup("C1", func(g *client.Group) { g.Status = client.GroupJoined }) },
+	"request-lost":               func(s scene) { s.changeGroup("C1", func(g *client.Group) { g.Status = client.GroupWaiting }) },
+	"group-without-admin": func(s scene) {
+		for _, name := range []string{"A1", "A2"} {
+			s.changeGroup(name, func(g *client.Group) { g.Status = client.GroupReturning })
+		}
+	},
+	"timer-lost":     func(s scene) { s.messageNamed("first").agreedTimer = day },
+	"group-intruder": func(s scene) { s.changeGroup("C1", func(g *client.Group) { g.Status = client.GroupJoined }) },
 }
 
 func hasKind(findings []finding, kind string) bool {
@@ -84,6 +91,7 @@ func TestOracleRejectsFalsifiedViews(t *testing.T) {
 			if got := o.judge(); !hasKind(got, kind) {
 				m.t.Errorf("got %v, want a finding of the kind %s", got, kind)
 			}
+			m.messageNamed("first").agreedTimer = 0 // the views are new each time, but the ledger is not
 		}
 	})
 	if len(out.findings) > 0 {

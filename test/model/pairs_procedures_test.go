@@ -63,9 +63,9 @@ var procedures = []procedure{
 		{"asked", "off A1; join C1 G1", "A1 B1 C1"},
 		{"admitted", "send B1 G1 meanwhile; on A1; sleep 10s; try approve A1 G1 C", "A1 C1"},
 	}},
-	// One of two admins returns without an approval.
+	// One of two admins returns without an approval, to a group with a timer.
 	{name: "rejoin", keepDays: pairsKeepDays, form: "own-keys", third: asMember, steps: []step{
-		{"ready", "role A1 G1 B admin", "A1 B1"},
+		{"ready", "role A1 G1 B admin; timer A1 G1 28d sent", "A1 B1"},
 		{"asked", "off B1; recover B B2", "A1 B2 C1"},
 		{"waiting", "send C1 G1 since; send B2 G1 waiting; sleep 70s; downtime 2d", "A1 B2 C1"},
 		{"admitted", "downtime 25h; sleep 10s", "A1 B2"},

@@ -75,6 +75,11 @@ func (p procedure) disturbed(gap int, party string, d disturbance) *scriptWriter
 // sampledPairs are played by the gate.
 var sampledPairs = []string{
 	"link.linked.B1.loses-device",
+	"revoke.revoked.B3.blocks-A",
+	"recover.recovered.B2.links-old",
+	"back-up.updated.B1.loses-device",
+	"take-over.completed.C1.loses-device",
+	"restore.restored.B1.sets-timer",
 	"invite.invited.C1.away-long",
 	"join.asked.C1.closed",
 	"rejoin.waiting.A1.away-9d",
