@@ -43,7 +43,7 @@ func (y *year) photo() []byte {
 }
 
 func (y *year) writeDirect(d *device, photo []byte) {
-	others := slices.DeleteFunc(slices.Clone(y.people), func(p *person) bool { return p == d.owner })
+	others := slices.DeleteFunc(withPhones(y.people), func(p *person) bool { return p == d.owner })
 	to := others[y.rng.IntN(len(others))]
 	m := &message{readers: []*person{d.owner, to}, photo: photo}
 	y.write(d, to.id, m)
@@ -80,7 +80,7 @@ func (y *year) writeToGroup(d *device, photo []byte) {
 	}
 	if len(joined) > 0 {
 		g := joined[y.rng.IntN(len(joined))]
-		y.write(d, g.id, &message{group: g, readers: slices.Clone(g.members), photo: photo})
+		y.write(d, g.id, g.newMessage(photo))
 	}
 }
 
@@ -94,9 +94,10 @@ func (y *year) write(d *device, to ident.Peer, m *message) {
 	y.must("send "+m.text, err)
 	m.id = sent.ID
 	y.messages = append(y.messages, m)
-	y.expectOn(m, "the arrival of", after(d), func(shown client.Message) bool {
+	m.arrival = y.expectOn(m, "the arrival of", after(d), func(shown client.Message) bool {
 		downloaded := m.photo == nil || len(shown.Attachments) == 1 && shown.Attachments[0].Downloaded
-		return strings.HasPrefix(shown.Text, m.text) && shown.State != client.StateFailed && downloaded
+		timed := shown.Disappears == !m.expires.IsZero()
+		return strings.HasPrefix(shown.Text, m.text) && shown.State != client.StateFailed && downloaded && timed
 	})
 }
 

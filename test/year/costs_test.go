@@ -13,7 +13,7 @@ const upkeepTime = 16 * time.Minute
 // dayCost is the cost of an active day, in bytes.
 type dayCost struct {
 	day     int
-	disk    int64 // of all nodes, after their upkeep
+	disk    int64 // of all nodes, after their upkeep, without the history backup
 	upkeep  int64 // written by the nodes while no device is online
 	written int64 // by nodes and devices during the visits
 }
@@ -25,12 +25,20 @@ func (c *costs) measureDay(y *year) (end func()) {
 	_, began := testenv.Transferred(y.t)
 	time.Sleep(upkeepTime)
 	_, alone := testenv.Transferred(y.t)
-	today := dayCost{day: y.today(), disk: testenv.DiskUsage(y.world.Dir()), upkeep: alone - began}
+	today := dayCost{day: y.today(), disk: testenv.DiskUsage(y.world.Dir()) - y.backupCopies(), upkeep: alone - began}
 	return func() {
 		_, ended := testenv.Transferred(y.t)
 		today.written = ended - alone
 		*c = append(*c, today)
 	}
+}
+
+// backupCopies returns the bytes of all replicas of the history backups, which grow with all that was ever sent.
+func (y *year) backupCopies() (bytes int64) {
+	for _, p := range y.people {
+		bytes += p.backupBytes * int64(y.nodes)
+	}
+	return bytes
 }
 
 // mean returns the mean of a figure over the active days of a span.

@@ -19,17 +19,19 @@ type event struct {
 
 var events = []event{
 	{30, "mother", "the cousin is added to the family", func(y *year, d *device) { y.add(d, "family", "cousin") }},
+	{60, "son", "a group gets a timer", func(y *year, d *device) {
+		y.createGroup(d, "gossip", "mother", "aunt", "cousin")
+		y.setTimer(d, "gossip", 14*day)
+	}},
 	{100, "son", "a group is founded while its members are away", func(y *year, d *device) {
 		y.createGroup(d, "birthday", "daughter", "grandmother", "uncle", "cousin")
 	}},
+	{120, "son", "he takes over the group of a neighbour who is gone", (*year).takeOverStreet},
 	{150, "mother", "the family's group is renamed", func(y *year, d *device) { y.rename(d, "family", "all of us") }},
 	{195, "son", "the parents are invited during their holiday", func(y *year, d *device) {
 		y.add(d, "birthday", "mother", "father")
 	}},
-	// A backup grows with the history, so it exists only between the two spans whose costs are compared.
-	{241, "cousin", "he turns the backup on", func(y *year, d *device) { y.must("back up", d.Backup().TurnOn(y.patient())) }},
 	{250, "cousin", "he loses his only phone", (*year).losePhone},
-	{260, "cousin", "he turns the backup off", func(y *year, d *device) { y.must("erase", d.Backup().TurnOff(y.patient())) }},
 	{270, "daughter", "she links a laptop, which gets her history and its files", func(y *year, d *device) {
 		laptop := y.link(d, weekly)
 		time.Sleep(2 * allowance)
@@ -47,6 +49,8 @@ func (y *year) happen(d *device) {
 		e.do(y, d)
 		return true
 	})
+	y.pending = append(y.pending, y.later...)
+	y.later = nil
 }
 
 func (y *year) createGroup(d *device, name string, members ...string) {
@@ -72,6 +76,13 @@ func (y *year) rename(d *device, name, to string) {
 	y.must("rename "+name, d.Group(g.id).SetInfo(y.patient(), client.GroupInfo{Name: &to}))
 	y.expectOfGroup(d, name, "the new name of "+name, slices.Clone(g.members),
 		func(g client.Group) bool { return g.Name == to })
+}
+
+// setTimer is for a group that has no messages yet.
+func (y *year) setTimer(d *device, name string, after time.Duration) {
+	g := y.groups[name]
+	y.must("set the timer of "+name, d.Conversation(g.id).SetTimer(y.patient(), client.Timer{After: after}))
+	g.timer = after
 }
 
 func (y *year) expectOfGroup(by *device, name, what string, people []*person, want func(client.Group) bool) {

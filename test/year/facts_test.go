@@ -2,6 +2,7 @@ package year
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -18,6 +19,7 @@ const allowance = time.Minute
 type fact struct {
 	what   string
 	people []*person
+	about  *message // or nil
 	// holds returns why a device does not show it.
 	holds func(d *device) error
 	// stored reports whether a device whose visit ends has made the nodes store it.
@@ -27,9 +29,11 @@ type fact struct {
 	seen map[*device]bool
 }
 
-func (y *year) expect(f fact) {
+func (y *year) expect(f fact) *fact {
+	f.people = withPhones(f.people)
 	f.what, f.seen = fmt.Sprintf("%s (day %d)", f.what, y.today()), make(map[*device]bool)
 	y.facts = append(y.facts, &f)
+	return &f
 }
 
 // after returns a fact.stored for what d has just done. It has the allowance to tell the nodes.
@@ -42,6 +46,12 @@ func after(d *device) func(*device) bool {
 func (y *year) observe(d *device) {
 	if err := d.Out(); err != nil {
 		y.t.Fatalf("day %d: %s is out of its account: %v", y.today(), d.cfg.Label, err)
+	}
+	backup, err := d.Backup().Get(y.t.Context())
+	y.must("read the state of the backup", err)
+	d.owner.backupBytes = backup.Bytes
+	if backup.Stale {
+		y.t.Errorf("day %d: %s has not updated the backup of %v: %s", y.today(), d.cfg.Label, backup.At, backup.Cause)
 	}
 	for name, g := range y.groups {
 		got, err := d.Group(g.id).Get(y.t.Context())
@@ -89,7 +99,7 @@ func (d *device) checkEverything(y *year) (files int) {
 		}
 	}
 	for _, m := range y.messages {
-		if m.photo != nil && !m.deleted && slices.Contains(m.readers, d.owner) {
+		if m.photo != nil && !m.deleted && !m.mayHaveExpired() && slices.Contains(m.readers, d.owner) {
 			files++
 			if err := m.opensOn(y, d); err != nil {
 				y.t.Errorf("%s: the file of %s: %v", d.cfg.Label, m.text, err)
@@ -114,7 +124,14 @@ type message struct {
 	photo   []byte // nil: none
 	changed bool   // someone has edited it or reacted to it; each happens once
 	deleted bool
+	expires time.Time // zero: it has no timer
+	arrival *fact
 }
+
+// timerSlack covers the time between writing a message and storing it, from which its timer runs.
+const timerSlack = 10 * time.Minute
+
+func (m *message) mayHaveExpired() bool { return !m.expires.IsZero() && !time.Now().Before(m.expires) }
 
 // on returns the message as a device shows it.
 func (m *message) on(y *year, d *device) (client.Message, error) {
@@ -142,17 +159,24 @@ func (m *message) opensOn(y *year, d *device) error {
 	return nil
 }
 
-// expectOn records that the readers of a message must show it as want describes, unless it is deleted.
-func (y *year) expectOn(m *message, what string, stored func(*device) bool, want func(client.Message) bool) {
-	y.expect(fact{what: what + " " + m.text, people: m.readers, stored: stored, holds: func(d *device) error {
+// expectOn records that the readers of a message must show it as want describes, unless it is deleted, and must not show
+// it after its timer.
+func (y *year) expectOn(m *message, what string, stored func(*device) bool, want func(client.Message) bool) *fact {
+	holds := func(d *device) error {
 		if m.deleted {
 			return nil
 		}
 		shown, err := m.on(y, d)
-		if err == nil && !want(shown) {
-			err = fmt.Errorf("it shows %q in state %s (%v), with reactions %v and files %+v", shown.Text, shown.State,
-				shown.Cause, shown.Reactions, shown.Attachments)
+		switch {
+		case m.mayHaveExpired() && err == nil && time.Since(m.expires) > timerSlack:
+			return errors.New("it shows the message after its timer")
+		case m.mayHaveExpired():
+			return nil
+		case err == nil && !want(shown):
+			return fmt.Errorf("it shows %q in state %s (%v), with reactions %v, files %+v and a timer until %v", shown.Text,
+				shown.State, shown.Cause, shown.Reactions, shown.Attachments, shown.ExpiresAt)
 		}
 		return err
-	}})
+	}
+	return y.expect(fact{what: what + " " + m.text, people: m.readers, about: m, stored: stored, holds: holds})
 }

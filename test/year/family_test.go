@@ -53,6 +53,9 @@ type person struct {
 	phrase   string
 	holidays []span
 	devices  []*device
+
+	backupBytes int64 // as a device last showed them
+	lostPhoneOn int   // the day since which the person has no device; 0: none
 }
 
 type device struct {
@@ -111,10 +114,29 @@ func (y *year) found() {
 	}
 	time.Sleep(time.Minute)
 	y.createGroup(y.people[0].devices[0], "family", "father", "daughter", "son", "grandmother", "aunt", "uncle")
+	y.foundStreet("mother", "son", "grandmother", "uncle")
+	y.must("turn the backup on", y.person("cousin").devices[0].Backup().TurnOn(y.patient()))
 	time.Sleep(time.Minute)
 	for _, d := range y.devices() {
 		d.close(y)
 	}
+}
+
+// meet starts the device of somebody outside the family, who becomes a contact of the owners of some running devices.
+func (y *year) meet(name string, others ...*device) *device {
+	p := &person{name: name}
+	d := y.addDevice(p, daily)
+	c, phrase, err := client.Create(y.patient(), d.cfg, name)
+	y.must("create the "+name, err)
+	p.id, p.phrase = c.Account().ID, phrase
+	d.run(y, c)
+	for _, other := range others {
+		_, err = d.AddContact(y.patient(), other.owner.id, "")
+		y.must("add a contact of the "+name, err)
+		_, err = other.AddContact(y.patient(), p.id, "")
+		y.must("add the "+name, err)
+	}
+	return d
 }
 
 func (y *year) addDevice(p *person, h habit) *device {
@@ -157,6 +179,9 @@ func (y *year) link(to *device, h habit) *device {
 // keep-days, counting the hours of both days.
 func (d *device) visitsToday(y *year, next int) bool {
 	today := y.today()
+	if d.owner.lostPhoneOn != 0 {
+		return false
+	}
 	if next-d.lastDay >= directory.DefaultKeepDays {
 		return true
 	}
@@ -201,7 +226,7 @@ func (d *device) run(y *year, c *client.Client) {
 		<-watched
 		for _, text := range notices {
 			awaited := slices.ContainsFunc(d.awaited, func(start string) bool { return strings.HasPrefix(text, start) })
-			if !awaited && !d.isDueWarning(y, text) {
+			if !awaited && !d.isDueWarning(y, text) && !y.tellsOfAbandonment(text) {
 				y.t.Errorf("day %d: %s shows a notice: %s", y.today(), d.cfg.Label, text)
 			}
 		}

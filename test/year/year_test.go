@@ -47,6 +47,8 @@ type year struct {
 	people   []*person
 	groups   map[string]*group
 	pending  []event // those that have not happened yet
+	later    []event // those that the running event adds to them
+	days     []int   // the active days to come, followed by the day after the last
 	messages []*message
 	facts    []*fact
 	costs    costs
@@ -56,6 +58,15 @@ type year struct {
 type group struct {
 	id      ident.GroupID
 	members []*person
+	timer   time.Duration // 0: none
+}
+
+func (g *group) newMessage(photo []byte) *message {
+	m := &message{group: g, readers: withPhones(g.members), photo: photo}
+	if g.timer > 0 {
+		m.expires = time.Now().Add(g.timer)
+	}
+	return m
 }
 
 // simulate runs a year, and then calls end. It measures the whole process, so nothing may run beside it.
@@ -65,10 +76,11 @@ func simulate(t *testing.T, s scale, end func(*year)) {
 			pending: slices.Clone(events)}
 		w.Net.Shape(memnet.Quality{Delay: 20 * time.Millisecond})
 		y.found()
-		days := y.chooseDays()
-		for i, today := range days[:len(days)-1] {
-			y.skipTo(today)
-			y.liveDay(days[i+1])
+		y.days = y.chooseDays()
+		for len(y.days) > 1 {
+			y.skipTo(y.days[0])
+			y.days = y.days[1:]
+			y.liveDay(y.days[0])
 			if t.Failed() {
 				t.FailNow()
 			}
@@ -90,6 +102,13 @@ func (y *year) chooseDays() (days []int) {
 	return append(days, yearDays)
 }
 
+// addDay makes a later day an active one.
+func (y *year) addDay(number int) {
+	if i, active := slices.BinarySearch(y.days, number); !active {
+		y.days = slices.Insert(y.days, i, number)
+	}
+}
+
 // skipTo lets the time until the morning of a day pass, which costs nothing while the nodes are off.
 func (y *year) skipTo(number int) {
 	morning := y.began.Add(time.Duration(number)*day + 7*time.Hour + time.Duration(y.rng.IntN(600))*time.Minute)
@@ -99,6 +118,7 @@ func (y *year) skipTo(number int) {
 // liveDay has the devices visit in turn. next is the following active day.
 func (y *year) liveDay(next int) {
 	defer y.costs.measureDay(y)()
+	y.replacePhones()
 	var visitors []*device
 	for _, d := range y.devices() {
 		if d.visitsToday(y, next) {
@@ -113,7 +133,9 @@ func (y *year) liveDay(next int) {
 		}
 		d.visit(y, func() {
 			y.happen(d)
-			y.act(d)
+			if d.owner.lostPhoneOn == 0 {
+				y.act(d)
+			}
 		})
 	}
 }
