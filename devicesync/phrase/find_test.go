@@ -24,7 +24,12 @@ func TestPhraseIsFoundAmongOtherText(t *testing.T) {
 		"label":     func(w string) string { return "Starling phrase: " + w + " (keep safe)" },
 		"twice":     func(w string) string { return w + "\n" + strings.ToUpper(w) },
 		"numbered":  func(w string) string { return "Saved in 2027 by Alice\n\n" + numbered(w, "%d. %s\n") + "\npage end" },
-		"labeled":   func(w string) string { return numbered(w, "Word %d: %s\n") },
+		"chinese":   func(w string) string { return "我的恢复短语是" + w + "请妥善保管" },
+		"html":      func(w string) string { return "<p>Phrase</p><ol>" + numbered(w, `<li value="%d">%s</li>`) + "</ol>" },
+		"json": func(w string) string {
+			return `{"text":"Recovery phrase\n\n` + strings.ReplaceAll(w, " ", `\n`) + `\n\n"}`
+		},
+		"labeled": func(w string) string { return numbered(w, "Word %d: %s\n") },
 	} {
 		for n := range 1_000 {
 			want := phraseOf(n)

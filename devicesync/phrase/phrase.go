@@ -47,8 +47,13 @@ func eleven(b []byte, i int) (n int) {
 	return n
 }
 
-// itemPattern matches a word and the number before it, if there is one.
-var itemPattern = regexp.MustCompile(`(?:(\d+)[^\pL\d]*)?(\pL+)`)
+// itemPattern matches a word and the number before it, if there is one. Chinese and Japanese put no space around a word.
+var itemPattern = regexp.MustCompile(`(?:(\d+)[^\pL\d]*)?([^\PL` + unspaced + `]+|[` + unspaced + `]+)`)
+
+const unspaced = `\p{Han}\p{Hiragana}\p{Katakana}ー`
+
+// markupPattern matches the line breaks and list items of a note that was exported as HTML or JSON.
+var markupPattern = regexp.MustCompile(`(?i)</?(?:li|ol|ul|p|div|br|td|tr)\b[^<>]*>|\\[rn]`)
 
 // colorPattern matches the escape sequences in text that was captured from a terminal.
 var colorPattern = regexp.MustCompile(`\x1b\[[0-9;]*[A-Za-z]`)
@@ -61,7 +66,7 @@ type item struct {
 }
 
 func itemsOf(s string) (items []item) {
-	s = strings.ToLower(colorPattern.ReplaceAllString(s, ""))
+	s = strings.ToLower(markupPattern.ReplaceAllString(colorPattern.ReplaceAllString(s, ""), "\n"))
 	end := 0
 	for _, at := range itemPattern.FindAllStringSubmatchIndex(s, -1) {
 		next := item{word: s[at[4]:at[5]], gap: gapOf(s[end:at[0]])}
