@@ -89,6 +89,7 @@ var (
 	GroupLookout      = Field{Groups, 14, Latest} // where and from when to look for the record of a take-over
 	GroupPointer      = Field{Groups, 15, Latest} // of a successor: the pointer to the record of its take-over
 	GroupTimer        = Field{Groups, 16, Latest} // the lifetime of its messages in seconds; 0: unlimited
+	GroupMissedFrom   = Field{Groups, 17, Latest} // from when the account lacks its messages; 0: it has the keys
 
 	// the account's state of its own username, encoded by package client
 	NameHolding = Field{Names, 1, Latest}

@@ -2,6 +2,7 @@ package join
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -112,6 +113,9 @@ func (c *Joiner) askAdmins(ctx context.Context, e store.GroupTask) error {
 		}
 		keys, err := c.RejoinKeys(tx, g)
 		if err != nil {
+			return err
+		}
+		if err := errors.Join(c.ShareGap(tx, g), c.Core.SaveDocuments(tx)); err != nil {
 			return err
 		}
 		admins := c.addressees(tx, e.Group)

@@ -77,7 +77,7 @@ func (c *Engine) Enter(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State
 	if err := c.Settle(tx, fx, g); err != nil {
 		return err
 	}
-	if err := errors.Join(c.ShareLookout(tx, g), c.Core.SaveDocuments(tx)); err != nil {
+	if err := errors.Join(c.ShareLookout(tx, g), c.setMissedFrom(g.ID, 0), c.Core.SaveDocuments(tx)); err != nil {
 		return err
 	}
 	c.scheduleGroup(tx, g)

@@ -30,12 +30,32 @@ func (c *Engine) FindGap(tx *store.Tx, g *Group, at *Placed) error {
 	if phase != membership.TermOpen && phase != membership.TermUndone || LastCurrent(tx, g.ID) != 0 {
 		return nil
 	}
-	from, err := c.completeUntil(tx, g, *at)
+	from, err := c.completeUntil(tx, g)
+	if earlier, ok := c.Linked(devicesync.GroupPredecessor, g.ID); ok && LastCurrent(tx, earlier) != 0 {
+		from = at.Created
+	}
 	if err != nil || from == 0 || from >= at.Readable {
 		return err
 	}
 	at.gap = &gap{From: from, Until: at.Readable, After: lastBefore(at.log, from.Day()), Cursor: at.Cursor}
 	return nil
+}
+
+// ShareGap notes in the groups document from when a device that asks for keys lacks the group's messages. The backups that
+// it writes meanwhile would otherwise hide that from a device that replaces it.
+func (c *Engine) ShareGap(tx *store.Tx, g *Group) error {
+	from, err := c.completeUntil(tx, g)
+	if err != nil || LastCurrent(tx, g.ID) != 0 {
+		return err
+	}
+	return c.setMissedFrom(g.ID, from)
+}
+
+func (c *Engine) setMissedFrom(id ident.GroupID, from unixms.Time) error {
+	if c.Core.Millis(devicesync.GroupMissedFrom, string(id[:])) == from {
+		return nil
+	}
+	return c.Core.Docs.Set(c.Core.NowMS(), devicesync.GroupMissedFrom, string(id[:]), devicesync.Uint(uint64(from)))
 }
 
 // noticeGap runs taskGap. It adds a notice to the conversation, unless the mailbox shows that nobody wrote in the gap.
@@ -94,9 +114,9 @@ func (c *Engine) writtenIn(ctx context.Context, id ident.GroupID, missed gap) (b
 }
 
 // completeUntil returns the time up to which this device has a group's messages, or gets them from the history backup.
-func (c *Engine) completeUntil(tx *store.Tx, g *Group, at Placed) (unixms.Time, error) {
-	if earlier, ok := c.Linked(devicesync.GroupPredecessor, g.ID); ok && LastCurrent(tx, earlier) != 0 {
-		return at.Created, nil
+func (c *Engine) completeUntil(tx *store.Tx, g *Group) (unixms.Time, error) {
+	if noted := c.Core.Millis(devicesync.GroupMissedFrom, string(g.ID[:])); noted != 0 {
+		return noted, nil
 	}
 	conversation := c.ConversationOf(g.ID)
 	until := c.Core.Millis(devicesync.GroupJoinedAt, string(conversation[:]))

@@ -20,6 +20,13 @@ import (
 type exclusions struct {
 	Until    unixms.Time       // when this device learned of the successor
 	Accounts []ident.AccountID `json:",omitempty"` // that this account, as an admin, had removed or was removing
+	// Scheduled has the messages that were written before Until, and are queued later.
+	Scheduled [][]byte `json:",omitempty"`
+}
+
+// covers reports whether a message was written before the device learned of the successor.
+func (x exclusions) covers(leg store.Delivery) bool {
+	return leg.SentAt <= x.Until || slices.ContainsFunc(x.Scheduled, func(id []byte) bool { return slices.Equal(id, leg.Message[:]) })
 }
 
 var errReplaced = fault.New(fault.Denied, "change group", reason.TextGroupTakenOver+": ask the new admin").
@@ -54,7 +61,11 @@ func (c *Engine) handOn(tx *store.Tx, fx *core.Effects, g *Group) {
 	if !c.Replaced(tx, g.ID) || markerReplaced.Has(tx, g.ID) {
 		return
 	}
-	markerReplaced.SetNote(tx, g.ID, store.Held, exclusions{c.Core.NowMS(), removedByAdmin(tx, g)})
+	excluded := exclusions{Until: c.Core.NowMS(), Accounts: removedByAdmin(tx, g)}
+	for _, id := range c.Core.Docs.Subjects(devicesync.Scheduled) {
+		excluded.Scheduled = append(excluded.Scheduled, []byte(id))
+	}
+	markerReplaced.SetNote(tx, g.ID, store.Held, excluded)
 	c.CancelChanges(tx, fx, g)
 	successor := c.Newest(tx, g.ID)
 	tx.RedirectGroupDeliveries(g.ID, successor)
@@ -92,7 +103,7 @@ func (c *Engine) CancelChanges(tx *store.Tx, fx *core.Effects, g *Group) {
 
 // CheckAudience fails if a message that was written for a predecessor of g would reach an account that its sender had
 // removed from that. Errors: Denied.
-func (c *Engine) CheckAudience(tx *store.Tx, g *Group, written unixms.Time) error {
+func (c *Engine) CheckAudience(tx *store.Tx, g *Group, leg store.Delivery) error {
 	id := g.ID
 	for range maxSuccessors {
 		earlier, ok := c.Linked(devicesync.GroupPredecessor, id)
@@ -101,7 +112,7 @@ func (c *Engine) CheckAudience(tx *store.Tx, g *Group, written unixms.Time) erro
 		}
 		id = earlier
 		excluded, _ := markerReplaced.Note(tx, id)
-		if written > excluded.Until {
+		if !excluded.covers(leg) {
 			break
 		}
 		for _, who := range excluded.Accounts {

@@ -30,7 +30,7 @@ func (c *Messages) deliverAll(ctx context.Context, legs []store.Delivery) (path 
 			return nil, nil, errRedirected
 		}
 		for _, leg := range legs {
-			if err := c.CheckAudience(tx, g, leg.SentAt); err != nil {
+			if err := c.CheckAudience(tx, g, leg); err != nil {
 				return nil, nil, err
 			}
 			if err := c.reseal(tx, g, &leg, false); err != nil {

@@ -43,7 +43,7 @@ func (c *Messages) storeMessage(ctx context.Context, leg store.Delivery) (path i
 		if err := c.CheckRepaired(tx, g); err != nil {
 			return nil, nil, err
 		}
-		if err := c.CheckAudience(tx, g, leg.SentAt); err != nil {
+		if err := c.CheckAudience(tx, g, leg); err != nil {
 			return nil, nil, err
 		}
 		if err := c.reseal(tx, g, &leg, checked); err != nil {

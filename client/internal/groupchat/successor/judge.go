@@ -23,6 +23,16 @@ const maxJudged = 16
 // mailboxLife is the time after its last write for which nodes keep a group's mailbox.
 const mailboxLife = 400 * member.Day
 
+// Recorded reports whether the succession log of s has a valid record. Errors: Unavailable.
+func (c *Successors) Recorded(ctx context.Context, s *groups.State) (bool, error) {
+	l, err := c.readLog(ctx, s.SuccessionKey())
+	if err != nil {
+		return false, err
+	}
+	record, err := c.validRecord(ctx, l, s)
+	return record != nil, err
+}
+
 // validRecord returns the record of l that counts, or nil. s is nil if the device lacks the group's keys.
 func (c *Successors) validRecord(ctx context.Context, l *log, s *groups.State) (*groups.SuccessionEntry, error) {
 	candidates := succession.Candidates(l.times)

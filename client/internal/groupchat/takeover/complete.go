@@ -201,7 +201,11 @@ func (c *TakeOvers) finish(e store.GroupTask, id reason.ID, why string) error {
 			c.EmitNotice(fx, old, why, reason.Of(id))
 		}
 		g := c.founded(tx, old.ID)
-		if g == nil || c.Proposed(g.ID) { // Retire ends a proposed one, for which a record may be in flight
+		if g == nil {
+			return tx.Err()
+		}
+		if c.Proposed(g.ID) { // a record may be in flight, so Retire ends it later; its guests would then ask
+			admin.DropInvitations(tx, g)
 			return tx.Err()
 		}
 		c.admin.ReleaseInvitations(tx, fx, g)

@@ -2,7 +2,7 @@
 //
 // A member announces its claim (claim.go). Unless an admin returns, it creates a successor, invites all members, and stores
 // the record that package successor follows (complete.go). Invitations and reminders make the members' devices look for
-// that record at once (follow.go).
+// that record at once (follow.go). restored.go stores a lost record again.
 package takeover
 
 import (
@@ -24,5 +24,7 @@ type TakeOvers struct {
 
 // New returns a TakeOvers.
 func New(e *member.Engine, s *successor.Successors, m *messages.Messages, a *admin.Admin, j *join.Joiner) *TakeOvers {
-	return &TakeOvers{e, s, m, a, j}
+	c := &TakeOvers{e, s, m, a, j}
+	e.Core.OnRestored(c.onRestored)
+	return c
 }

@@ -7,6 +7,9 @@ import (
 // taskTakeOver completes this device's take-over.
 var taskTakeOver = &member.Task[member.None]{Kind: "take-over", NeedsKeys: true, Pressing: true}
 
+// taskRecord stores the record of this account's take-over again after a restore of the cluster.
+var taskRecord = &member.Task[member.None]{Kind: "record", NeedsKeys: true, Pressing: true}
+
 // taskFollow looks for the take-over that an account's invitation or reminder speaks of.
 var taskFollow = &member.AccountTask[HeldInvitation]{Kind: "follow/", Codec: member.JSONCodec[HeldInvitation](), Pressing: true}
 
@@ -14,6 +17,7 @@ var taskFollow = &member.AccountTask[HeldInvitation]{Kind: "follow/", Codec: mem
 func (c *TakeOvers) Tasks() member.Tasks {
 	return member.Tasks{
 		taskTakeOver: c.completeTakeOver,
+		taskRecord:   c.recordAgain,
 		taskFollow:   c.followTakeOver,
 	}
 }
