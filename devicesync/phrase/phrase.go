@@ -52,8 +52,11 @@ var itemPattern = regexp.MustCompile(`(?:(\d+)[^\pL\d]*)?([^\PL` + unspaced + `]
 
 const unspaced = `\p{Han}\p{Hiragana}\p{Katakana}ー`
 
-// markupPattern matches the line breaks and list items of a note that was exported as HTML or JSON.
-var markupPattern = regexp.MustCompile(`(?i)</?(?:li|ol|ul|p|div|br|td|tr)\b[^<>]*>|\\[rn]`)
+// These match the ends of lines, and the tags that begin them, in a note that was exported as HTML or JSON.
+var (
+	lineEndPattern   = regexp.MustCompile(`(?i)</(?:li|ol|ul|p|div|td|tr)>|<(?:br|ol|ul|p)\b[^<>]*>|(?:\\r)?\\n`)
+	lineStartPattern = regexp.MustCompile(`(?i)<(?:li|div|td|tr)\b[^<>]*>`)
+)
 
 // colorPattern matches the escape sequences in text that was captured from a terminal.
 var colorPattern = regexp.MustCompile(`\x1b\[[0-9;]*[A-Za-z]`)
@@ -66,7 +69,9 @@ type item struct {
 }
 
 func itemsOf(s string) (items []item) {
-	s = strings.ToLower(markupPattern.ReplaceAllString(colorPattern.ReplaceAllString(s, ""), "\n"))
+	s = colorPattern.ReplaceAllString(s, "")
+	s = lineStartPattern.ReplaceAllString(s, " ")
+	s = strings.ToLower(lineEndPattern.ReplaceAllString(s, "\n"))
 	end := 0
 	for _, at := range itemPattern.FindAllStringSubmatchIndex(s, -1) {
 		next := item{word: s[at[4]:at[5]], gap: gapOf(s[end:at[0]])}
