@@ -2,6 +2,8 @@ package model
 
 import (
 	"slices"
+	"strings"
+	"time"
 )
 
 // This file holds the situations in which the known failures arise.
@@ -68,4 +70,73 @@ func writtenBeforeAdminsRecovery(m *model, f finding) bool {
 	others := filter(m.admins(g), func(a *account) bool { return a != f.device.account })
 	keptKeys := func(a *account) bool { return !slices.ContainsFunc(a.devices, lostKeys) }
 	return len(others) > 0 && !slices.ContainsFunc(others, keptKeys)
+}
+
+// lostHeir applies if an heir's devices were offline from its promotion until they were removed.
+func lostHeir(m *model, f finding) bool {
+	for _, a := range m.admins(f.group) {
+		deleted := a.deletion.from
+		lostKeys := func(heir *account) bool {
+			had := filter(heir.devices, func(d *device) bool { return d.born.Before(deleted) && d.removedAt.After(deleted) })
+			learned := func(d *device) bool { return !d.removed() || d.connected.overlaps(span{deleted, d.removedAt}) }
+			return f.group.member(heir).succeeds && len(had) > 0 && !slices.ContainsFunc(had, learned)
+		}
+		if a.isDeleted && slices.ContainsFunc(m.accounts, lostKeys) {
+			return true
+		}
+	}
+	return false
+}
+
+// founderOf returns the account that has taken over g, or nil.
+func (m *model) founderOf(g *group) *account {
+	for _, a := range m.accounts {
+		if g != nil && g.member(a).claimed && g.member(a).succeeds {
+			return a
+		}
+	}
+	return nil
+}
+
+// lacksInvitation reports whether the account that lacks f's message was out of reach of mail from a take-over until a time.
+func (m *model) lacksInvitation(f finding, founder *account, until time.Time) bool {
+	away := span{f.concernedGroup().member(founder).promoted.Add(-m.keep), until}
+	return slices.ContainsFunc(m.accounts, func(a *account) bool {
+		reached := func(d *device) bool { return d.connected.overlaps(away) }
+		return strings.HasSuffix(f.detail, " of "+a.name) && !slices.ContainsFunc(a.devices, reached)
+	})
+}
+
+// lostFoundersKeys applies to a message whose keys the new admin lost before she could invite the member that lacks it.
+func lostFoundersKeys(m *model, f finding) bool {
+	founder := m.founderOf(f.concernedGroup())
+	if founder == nil || !f.message.queued.Before(founder.recoveredAt) {
+		return false
+	}
+	var last time.Time // at which a device with the keys could send an invitation
+	for _, d := range filter(founder.devices, func(d *device) bool { return d.root().born.Before(f.message.queued) }) {
+		for _, s := range d.connected {
+			if end := earlier(s.until, d.removedAt); s.from.Before(d.removedAt) && end.After(last) {
+				last = end
+			}
+		}
+	}
+	return m.lacksInvitation(f, founder, last)
+}
+
+// deletedFounder applies if the new admin deleted her account while all other members were away.
+func deletedFounder(m *model, f finding) bool {
+	g := f.concernedGroup()
+	founder := m.founderOf(g)
+	if founder == nil || !founder.isDeleted {
+		return false
+	}
+	alone := span{g.member(founder).promoted, founder.deletion.from}
+	for _, a := range m.accounts {
+		followed := func(d *device) bool { return d.connected.overlaps(alone) }
+		if a != founder && g.member(a).possible.overlaps(alone) && slices.ContainsFunc(a.devices, followed) {
+			return false
+		}
+	}
+	return f.message == nil || m.lacksInvitation(f, founder, founder.deletion.from)
 }
