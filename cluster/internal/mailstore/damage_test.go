@@ -163,9 +163,8 @@ func TestDamageUnderARunningStoreTakesItOutOfUse(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir, entries, _, _ := filled(t)
 			path := filepath.Join(dir, mailstore.FileName)
-			var told []error
-			s, err := mailstore.Open(dir, mailstore.Options{
-				OnFatal: func(err error) { told = append(told, err) }})
+			told := make(chan error, 8) // the healer may report the damage from its own goroutine
+			s, err := mailstore.Open(dir, mailstore.Options{OnFatal: func(err error) { told <- err }})
 			if err != nil {
 				t.Fatalf("open: %v", err)
 			}
@@ -185,8 +184,8 @@ func TestDamageUnderARunningStoreTakesItOutOfUse(t *testing.T) {
 			if index, _ := s.Applied(); index == 99 {
 				t.Error("a failed store moved its applied index")
 			}
-			if len(told) != 1 || !errors.Is(told[0], fault.Corrupt) {
-				t.Errorf("got fatal errors %v, want one: corrupt", told)
+			if first := <-told; len(told) > 0 || !errors.Is(first, fault.Corrupt) {
+				t.Errorf("got the fatal error %v and %d more, want one: corrupt", first, len(told))
 			}
 			// A snapshot of a sound replica heals it.
 			sound := open(t, t.TempDir())
