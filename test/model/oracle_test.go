@@ -203,6 +203,9 @@ func (m *model) usernameState(d *device, v *view, name string) client.UsernameSt
 // probeIdleness requires that no device has work left that never ends.
 func (m *model) probeIdleness(o *oracle) {
 	for _, d := range o.members {
+		if slices.ContainsFunc(m.found(), func(f finding) bool { return f.kind == "stuck" && f.device == d }) {
+			continue // Idle waits for the message that is already reported
+		}
 		err := m.operate(d.name+" synchronizes", d, func(ctx context.Context) error {
 			if err := d.SyncToHeads(ctx); err != nil {
 				return err
