@@ -72,13 +72,21 @@ func writtenBeforeAdminsRecovery(m *model, f finding) bool {
 	return len(others) > 0 && !slices.ContainsFunc(others, keptKeys)
 }
 
+// heldByMisledStranger applies to a request for a stranger who has a thief's certificate of its sender.
+func heldByMisledStranger(_ *model, f finding) bool {
+	from, to := f.message.from.account, f.message.to.account
+	return to != nil && !to.trusts[from] && slices.Contains(to.misledBy, from) && strings.HasSuffix(f.detail, " of "+to.name)
+}
+
 // lostHeir applies if an heir's devices were lost before they could confirm the departure of the deleted admin.
 func lostHeir(m *model, f finding) bool {
 	for _, a := range m.admins(f.group) {
 		deleted := a.deletion.from
 		lostKeys := func(heir *account) bool {
 			had := filter(heir.devices, func(d *device) bool { return d.born.Before(deleted) && d.removedAt.After(deleted) })
-			learned := func(d *device) bool { return !d.removed() || d.connected.heldFor(opportunity, deleted).Before(d.removedAt) }
+			learned := func(d *device) bool {
+				return !d.removed() || d.connected.heldFor(opportunity, deleted).Before(d.removedAt)
+			}
 			return f.group.member(heir).succeeds && len(had) > 0 && !slices.ContainsFunc(had, learned)
 		}
 		if a.isDeleted && slices.ContainsFunc(m.accounts, lostKeys) {
