@@ -87,7 +87,7 @@ func lostHeir(m *model, f finding) bool {
 			learned := func(d *device) bool {
 				return !d.removed() || d.connected.heldFor(opportunity, deleted).Before(d.removedAt)
 			}
-			return f.group.member(heir).succeeds && len(had) > 0 && !slices.ContainsFunc(had, learned)
+			return heir != a && f.group.member(heir).succeeds && len(had) > 0 && !slices.ContainsFunc(had, learned)
 		}
 		if a.isDeleted && slices.ContainsFunc(m.accounts, lostKeys) {
 			return true
