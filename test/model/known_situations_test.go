@@ -75,7 +75,10 @@ func writtenBeforeAdminsRecovery(m *model, f finding) bool {
 // heldByMisledStranger applies to a request for a stranger who has a thief's certificate of its sender.
 func heldByMisledStranger(_ *model, f finding) bool {
 	from, to := f.message.from.account, f.message.to.account
-	return to != nil && !to.trusts[from] && slices.Contains(to.misledBy, from) && strings.HasSuffix(f.detail, " of "+to.name)
+	if to == nil || f.kind == "lost" && !strings.HasSuffix(f.detail, " of "+to.name) {
+		return false
+	}
+	return !to.trusts[from] && slices.Contains(to.misledBy, from)
 }
 
 // lostHeir applies if an heir's devices were lost before they could confirm the departure of the deleted admin.

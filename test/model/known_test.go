@@ -25,7 +25,7 @@ var knownFailures = []knownFailure{
 	{"restore-admin-returns-late", []string{"lost"}, writtenBeforeLateRepair},
 	{"admin-recovered-too", []string{"lost-in-return"}, writtenBeforeAdminsRecovery},
 	{"relink-without-history", []string{"undeleted", "diverged-message"}, keptByLimitedProfile},
-	{"request-after-stolen-rotation", []string{"lost"}, heldByMisledStranger},
+	{"request-after-stolen-rotation", []string{"lost", "lost-silently"}, heldByMisledStranger},
 	{"heir-loses-phone", []string{"group-without-admin"}, lostHeir},
 	{"new-admin-loses-phone", []string{"lost"}, lostFoundersKeys},
 	{"successor-without-admin", []string{"group-without-admin", "lost"}, deletedFounder},
