@@ -10,7 +10,7 @@ import (
 // sequences of them has a valid checksum. So a word next to a phrase can seem to begin or end another. Of two such
 // phrases, the one counts that the layout sets apart more clearly.
 
-// A gap says how clearly two words are set apart.
+// A gap is the kind of separator between two words, from weakest to strongest.
 type gap int
 
 const (

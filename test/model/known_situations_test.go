@@ -39,7 +39,7 @@ func lostAdminInRestore(m *model, f finding) bool {
 	return false
 }
 
-// restoreWindow is how long the members of a restored group wait for its lost changes.
+// restoreWindow is the time for which the members of a restored group wait for its lost changes.
 const restoreWindow = 14 * day
 
 // writtenBeforeLateRepair applies to a group message from the first minutes of an admin who returns after restoreWindow.
@@ -72,7 +72,7 @@ func writtenBeforeAdminsRecovery(m *model, f finding) bool {
 	return len(others) > 0 && !slices.ContainsFunc(others, keptKeys)
 }
 
-// heldByMisledStranger applies to a request for a stranger who has a thief's certificate of its sender.
+// heldByMisledStranger applies to a request whose recipient has pinned a certificate from the sender's stolen device.
 func heldByMisledStranger(_ *model, f finding) bool {
 	from, to := f.message.from.account, f.message.to.account
 	if to == nil || f.kind == "lost" && !strings.HasSuffix(f.detail, " of "+to.name) {

@@ -119,7 +119,7 @@ func (m *model) lostKeysLimit(a *account, g *group) limit {
 	return noLimit
 }
 
-// approvalTime is how long after a recovery a rejoin needs an admin's approval.
+// approvalTime is the period after a recovery in which a rejoin needs an admin's approval.
 const approvalTime = 72 * time.Hour
 
 // rejoinLimit returns the limit by which a member's device may lack the group's keys. admins holds the group
@@ -135,7 +135,7 @@ func rejoinLimit(a *account, own client.Group, admins []client.Group) limit {
 	return noLimit
 }
 
-// catchUpTime is how long after a message a member can be admitted again and still get it.
+// catchUpTime is the maximum age of the messages that a readmitted member receives.
 const catchUpTime = 30 * day
 
 // catchUpLimit returns the limit by which d may lack a group message that was stored while its account, or that of the

@@ -11,7 +11,7 @@ import (
 // This file holds the actions and the judgements about the history backup, the messages to a lost device, and the
 // deletion of an account.
 
-// backupInterval is how often a device that is online updates the backup.
+// backupInterval is the time between the backups of an online device.
 const backupInterval = 8 * time.Hour
 
 // A historyBackup is what a device showed when it completed a backup.

@@ -17,7 +17,7 @@ import (
 // A group whose only admins lack its keys cannot readmit them, or anyone else. An admin who leaves therefore has to leave
 // one with keys behind.
 
-// A fitness says how likely a member is to have the group's keys. Lower is better.
+// A fitness ranks members by the likelihood that they have the group's keys. Lower is better.
 type fitness int
 
 const (
