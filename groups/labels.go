@@ -62,6 +62,8 @@ const (
 	labelSuccessionEntry     = "starling/v1/group-succession-entry\x00"
 	labelSuccessionSign      = "starling/v1/group-succession-sign\x00"
 	labelSuccessionVouch     = "starling/v1/group-succession-vouch\x00"
+	labelDepositLocator      = "starling/v1/group-deposit-locator\x00"
+	labelDepositKey          = "starling/v1/group-deposit-key\x00"
 )
 
 // labels lists the constants above for the test of their uniqueness.
@@ -76,5 +78,5 @@ var labels = []string{
 	labelGuest, labelGuestLeaf, labelEntry,
 	labelLinkMailbox, labelLinkAuthority, labelLinkKey, labelLinkBlob, labelLinkPin, labelLinkText,
 	labelSuccession, labelSuccessionMailbox, labelSuccessionAuthority, labelSuccessionEntry, labelSuccessionSign,
-	labelSuccessionVouch,
+	labelSuccessionVouch, labelDepositLocator, labelDepositKey,
 }

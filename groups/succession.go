@@ -65,6 +65,25 @@ func (k *SuccessionKey) Mailbox() ident.MailboxID {
 
 func (k *SuccessionKey) cipherKey() secret { return derive(k.seed.b[:], nil, labelSuccessionEntry) }
 
+// DepositLocator returns the key under which the log's mailbox has an account's invitation to the successor.
+func (k *SuccessionKey) DepositLocator(id ident.AccountID) Locator {
+	at := derive(k.seed.b[:], nil, labelDepositLocator, id[:]...)
+	return Locator(at.b[:])
+}
+
+// SealDeposit encrypts the blob for an account's DepositLocator. All members can decrypt it, so the invitation inside must
+// be encrypted to the account. Errors: Internal (rng failed).
+func (k *SuccessionKey) SealDeposit(rng io.Reader, id ident.AccountID, inner []byte) ([]byte, error) {
+	key := derive(k.seed.b[:], nil, labelDepositKey)
+	return key.seal(rng, id[:], inner)
+}
+
+// OpenDeposit decrypts the output of SealDeposit. Errors: Corrupt, Denied (it is for another key or account).
+func (k *SuccessionKey) OpenDeposit(id ident.AccountID, blob []byte) ([]byte, error) {
+	key := derive(k.seed.b[:], nil, labelDepositKey)
+	return key.open("open deposit", id[:], blob)
+}
+
 // A SuccessionEntry is a member's claim or, if it names a successor, the record of its take-over.
 type SuccessionEntry struct {
 	private.Redacted

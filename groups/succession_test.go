@@ -33,6 +33,13 @@ func TestSuccessionLogIsClosedToRemovedMembers(t *testing.T) {
 	if _, err := mallory.SuccessionKey().Open(sealed); !errors.Is(err, fault.Denied) {
 		t.Errorf("open with the removed member's key: got %v, want denied", err)
 	}
+	deposit, _ := key.SealDeposit(rand.Reader, bob.id, []byte("inner"))
+	if got, err := bob.SuccessionKey().OpenDeposit(bob.id, deposit); err != nil || string(got) != "inner" {
+		t.Errorf("a member's deposit: got %q, %v, want its contents", got, err)
+	}
+	if _, err := mallory.SuccessionKey().OpenDeposit(bob.id, deposit); !errors.Is(err, fault.Denied) {
+		t.Errorf("open a deposit with the removed member's key: got %v, want denied", err)
+	}
 	forged, _ := mallory.SealSuccession(rand.Reader, successor, echo)
 	if e, err := mallory.SuccessionKey().Open(forged); err != nil || e.Follows(last) {
 		t.Errorf("the removed member's record: got %v, want one that does not follow the last commit", err)

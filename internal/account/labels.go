@@ -49,6 +49,7 @@ const (
 	labelLinkAnswer    = "starling/v1/link-answer\x00"
 	labelContest       = "starling/v1/contest\x00"
 	labelVouch         = "starling/v1/vouch\x00"
+	labelDeposit       = "starling/v1/deposit\x00"
 	labelSafetyHead    = "starling/v1/safety-head\x00"
 
 	labelCopy       = "starling/v1/copy\x00"
@@ -72,7 +73,7 @@ var labels = []string{
 	labelGenCert, labelEpochRecord, labelRecordWrap, labelGroup, labelGroupSlot, labelVaultWrap,
 	labelMessage, labelMessageExport, labelMessageAuth, labelMessageLink, labelLink, labelLinkCode,
 	labelLinkText, labelLinkOffer, labelLinkMailbox, labelLinkAuthority, labelLinkWrap, labelLinkAnswer,
-	labelContest, labelVouch, labelSafetyHead,
+	labelContest, labelVouch, labelDeposit, labelSafetyHead,
 	labelCopy, labelAnnounce, labelFetched, labelTurn, labelFence, labelDocument, labelSafety,
 	labelBackup, labelBackupSlot, labelRenewal, labelDeleted,
 }

@@ -3,7 +3,6 @@ package model
 import (
 	"slices"
 	"strings"
-	"time"
 )
 
 // This file holds the situations in which the known failures arise.
@@ -21,8 +20,8 @@ func (m *model) admins(g *group) []*account {
 	return filter(m.accounts, func(a *account) bool { return a == g.created.by.account || !g.member(a).promoted.IsZero() })
 }
 
-// lostAdminInRestore applies if an admin's devices ended after a backup, before they could repair the restored group.
-func lostAdminInRestore(m *model, f finding) bool {
+// deletedAdminInRestore applies if an admin's account was deleted after a backup, before it could repair the restored group.
+func deletedAdminInRestore(m *model, f finding) bool {
 	g := f.concernedGroup()
 	if g == nil {
 		return false
@@ -31,7 +30,7 @@ func lostAdminInRestore(m *model, f finding) bool {
 		for _, a := range m.admins(g) {
 			hadKeys := func(d *device) bool { return d.root().born.Before(r.lost.from) && d.removedAt.After(r.lost.from) }
 			canRepair := func(d *device) bool { return !d.removed() || d.online.heldFor(opportunity, r.lost.until).Before(never) }
-			if devices := filter(a.devices, hadKeys); len(devices) > 0 && !slices.ContainsFunc(devices, canRepair) {
+			if devices := filter(a.devices, hadKeys); a.isDeleted && len(devices) > 0 && !slices.ContainsFunc(devices, canRepair) {
 				return true
 			}
 		}
@@ -61,15 +60,14 @@ func keptByLimitedProfile(m *model, f finding) bool {
 		m.journal.everShown(x, []*device{d.formerly})
 }
 
-// writtenBeforeAdminsRecovery applies to a group message whose key all other admins lost in a recovery, before the member
-// who lacks it was known to be back.
-func writtenBeforeAdminsRecovery(m *model, f finding) bool {
-	x, g := f.message, f.message.to.group
-	back := g.member(f.device.account).certain.heldFor(0, x.queued)
-	lostKeys := func(d *device) bool { return d.parent == nil && d.born.After(x.queued) && !d.born.After(back) }
-	others := filter(m.admins(g), func(a *account) bool { return a != f.device.account })
-	keptKeys := func(a *account) bool { return !slices.ContainsFunc(a.devices, lostKeys) }
-	return len(others) > 0 && !slices.ContainsFunc(others, keptKeys)
+// lostAllAdmins applies if a group has several admins, and each has lost a device. Only a sole admin keeps spare keys.
+func lostAllAdmins(m *model, f finding) bool {
+	admins := filter(m.admins(f.group), func(a *account) bool {
+		s := f.group.member(a)
+		return !a.isDeleted && s.possible.isOpen() && !s.demoted.After(s.promoted)
+	})
+	keptDevices := func(a *account) bool { return !slices.ContainsFunc(a.devices, (*device).removed) }
+	return len(admins) > 1 && !slices.ContainsFunc(admins, keptDevices)
 }
 
 // heldByMisledStranger applies to a request whose recipient has pinned a certificate from the sender's stolen device.
@@ -109,32 +107,6 @@ func (m *model) founderOf(g *group) *account {
 	return nil
 }
 
-// lacksInvitation reports whether the account that lacks f's message was out of reach of mail from a take-over until a time.
-func (m *model) lacksInvitation(f finding, founder *account, until time.Time) bool {
-	away := span{f.concernedGroup().member(founder).promoted.Add(-m.keep), until}
-	return slices.ContainsFunc(m.accounts, func(a *account) bool {
-		reached := func(d *device) bool { return d.connected.overlaps(away) }
-		return strings.HasSuffix(f.detail, " of "+a.name) && !slices.ContainsFunc(a.devices, reached)
-	})
-}
-
-// lostFoundersKeys applies to a message whose keys the new admin lost before she could invite the member that lacks it.
-func lostFoundersKeys(m *model, f finding) bool {
-	founder := m.founderOf(f.concernedGroup())
-	if founder == nil || !f.message.queued.Before(founder.recoveredAt) {
-		return false
-	}
-	var last time.Time // at which a device with the keys could send an invitation
-	for _, d := range filter(founder.devices, func(d *device) bool { return d.root().born.Before(f.message.queued) }) {
-		for _, s := range d.connected {
-			if end := earlier(s.until, d.removedAt); s.from.Before(d.removedAt) && end.After(last) {
-				last = end
-			}
-		}
-	}
-	return m.lacksInvitation(f, founder, last)
-}
-
 // deletedFounder applies if the new admin deleted her account while all other members were away.
 func deletedFounder(m *model, f finding) bool {
 	g := f.concernedGroup()
@@ -149,5 +121,5 @@ func deletedFounder(m *model, f finding) bool {
 			return false
 		}
 	}
-	return f.message == nil || m.lacksInvitation(f, founder, founder.deletion.from)
+	return true
 }

@@ -20,15 +20,14 @@ type knownFailure struct {
 const knownDir = "testdata/known"
 
 var knownFailures = []knownFailure{
-	{"restore-without-admin", []string{"group-limbo", "group-warning", "group-pending", "group-without-admin", "stuck"},
-		lostAdminInRestore},
+	{"restore-without-admin", []string{"group-limbo", "group-warning", "group-pending", "group-without-admin", "group-fork", "stuck"},
+		deletedAdminInRestore},
 	{"restore-admin-returns-late", []string{"lost"}, writtenBeforeLateRepair},
-	{"admin-recovered-too", []string{"lost-in-return"}, writtenBeforeAdminsRecovery},
+	{"all-admins-lose-keys", []string{"group-without-admin"}, lostAllAdmins},
 	{"relink-without-history", []string{"undeleted", "diverged-message"}, keptByLimitedProfile},
 	{"request-after-stolen-rotation", []string{"lost", "lost-silently"}, heldByMisledStranger},
 	{"heir-loses-phone", []string{"group-without-admin"}, lostHeir},
-	{"new-admin-loses-phone", []string{"lost"}, lostFoundersKeys},
-	{"successor-without-admin", []string{"group-without-admin", "lost"}, deletedFounder},
+	{"successor-without-admin", []string{"group-without-admin"}, deletedFounder},
 }
 
 // explain returns the name of the known failure that causes f, or "".

@@ -167,15 +167,7 @@ func readmissionLateLimit(t transfer, d *device) limit {
 	return noLimit
 }
 
-// adminLimit returns the limit by which no admin of g has its keys. v is the group as a member shows it. Only a sole
-// admin keeps spare keys, which its devices must have had the opportunity to store.
-func (m *model) adminLimit(g *group, v client.Group) limit {
-	admins := filter(v.Members, func(member client.GroupMember) bool {
-		deleted := slices.ContainsFunc(m.accounts, func(a *account) bool { return a.id == member.Account && a.isDeleted })
-		return member.Role == client.RoleAdmin && !deleted
-	})
-	if len(admins) > 1 {
-		return limitRejoin
-	}
+// adminLimit returns the limit by which no admin of g has its keys: its creator had no opportunity to store spare keys.
+func (m *model) adminLimit(g *group, _ client.Group) limit {
 	return writeLimit(g.created.by, g.created.at)
 }

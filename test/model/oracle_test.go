@@ -34,6 +34,7 @@ func check(m *model, _ *call) {
 		if len(unknown(findings)) == 0 {
 			break
 		}
+		o.approveUndone()
 	}
 	for _, f := range findings {
 		m.record(f)

@@ -97,7 +97,8 @@ func validDeletion(d *bodyv1.Deletion) bool {
 
 func validReturn(r *bodyv1.GroupReturn) bool {
 	return len(r.GetGroupId()) == 33 && r.GetGroupId()[0] == ident.GroupType &&
-		len(r.GetRequest()) <= account.MaxGroupCopy && len(r.GetWelcome()) <= account.MaxGroupCopy
+		len(r.GetRequest()) <= account.MaxGroupCopy && len(r.GetWelcome()) <= account.MaxGroupCopy &&
+		len(r.GetDayKeys()) <= account.MaxGroupCopy
 }
 
 func validRefs(refs []*bodyv1.MessageRef) bool {

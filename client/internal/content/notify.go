@@ -28,7 +28,7 @@ func AboutJoining(body []byte) (id ident.GroupID, ok bool) {
 		return id, false
 	}
 	r := b.GetGroupReturn()
-	if len(r.GetGroupId()) != len(id) || r.GetEnded() != 0 || r.GetReminder() {
+	if len(r.GetGroupId()) != len(id) || r.GetEnded() != 0 || r.GetReminder() || r.GetWantsDayKeys() || len(r.GetDayKeys()) > 0 {
 		return id, false
 	}
 	return ident.GroupID(r.GetGroupId()), true

@@ -46,6 +46,9 @@ func (c *Manager) RotateIfDue(ctx context.Context) error {
 	if c.awaitsReplay() {
 		return nil
 	}
+	if err := c.groups.FollowTakeOvers(ctx); err != nil { // no group may delay the new keys
+		c.core.Log.Debug("take-overs not checked before a new generation", "error", err)
+	}
 	silent, err := c.removable(t)
 	if err != nil {
 		return err

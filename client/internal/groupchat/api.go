@@ -39,6 +39,11 @@ func (c *Groups) CatchUpAll(ctx context.Context, current Current) error {
 	return c.member.CatchUpAll(ctx, current)
 }
 
+// FollowTakeOvers calls [successor.Successors.CheckAll].
+func (c *Groups) FollowTakeOvers(ctx context.Context) error {
+	return c.successors.CheckAll(ctx)
+}
+
 // ConversationOf calls [member.Engine.ConversationOf].
 func (c *Groups) ConversationOf(id ident.GroupID) ident.GroupID {
 	return c.member.ConversationOf(id)

@@ -176,7 +176,7 @@ func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *member.Group, b me
 		c.member.CheckRecoveriesSoon(tx, g)
 	}
 	c.noteDepartures(tx, g, b)
-	if err := c.admin.WelcomeBack(tx, g, b); err != nil {
+	if err := errors.Join(c.admin.WelcomeBack(tx, g, b), c.admin.SettleUndone(tx, g)); err != nil {
 		return err
 	}
 	if err := c.member.WriteGroup(g); err != nil {

@@ -62,6 +62,9 @@ func (c *Groups) applyRejoin(tx *store.Tx, fx *core.Effects, m *inbox.Mail) erro
 	if err != nil {
 		return member.OrNoGroup(err)
 	}
+	if c.backfill.Receive(tx, g, from, r) {
+		return tx.Err()
+	}
 	if handled, err := c.admin.ApplyReturnRequest(tx, fx, g, m); handled {
 		return err
 	}

@@ -8,6 +8,7 @@
 //	messages   sending and receiving
 //	admin      changing a group, and answering requests
 //	join       joining and rejoining
+//	backfill   the messages that a recovered member has missed
 //	rebase     repairing after a restore of the cluster
 //	takeover   continuing a group whose admins are gone
 //

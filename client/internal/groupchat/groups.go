@@ -6,6 +6,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/admin"
+	"github.com/starling-swarm/starling/client/internal/groupchat/backfill"
 	"github.com/starling-swarm/starling/client/internal/groupchat/join"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/groupchat/messages"
@@ -35,6 +36,7 @@ type Groups struct {
 	messages   *messages.Messages
 	admin      *admin.Admin
 	join       *join.Joiner
+	backfill   *backfill.Backfiller
 	rebase     *rebase.Rebaser
 	takeover   *takeover.TakeOvers
 
@@ -49,6 +51,7 @@ func New(k *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	c.messages = messages.New(c.member, c.successors)
 	c.admin = admin.New(c.member, c.successors)
 	c.join = join.New(c.member, c.messages, c.successors)
+	c.backfill = backfill.New(c.member, c.messages, c.admin)
 	c.rebase = rebase.New(c.member, c.admin)
 	c.takeover = takeover.New(c.member, c.successors, c.messages, c.admin, c.join)
 	c.Moved = &c.member.Moved

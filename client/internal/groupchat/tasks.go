@@ -68,5 +68,5 @@ func (c *Groups) eraseGroup(ctx context.Context, e store.GroupTask) error {
 func (c *Groups) tasks() []member.Tasks {
 	own := member.Tasks{member.TaskErase: c.eraseGroup, markerDoubted: nil}
 	return []member.Tasks{c.member.Tasks(), c.successors.Tasks(), c.admin.Tasks(), c.join.Tasks(), c.rebase.Tasks(),
-		c.takeover.Tasks(), own}
+		c.backfill.Tasks(), c.takeover.Tasks(), own}
 }

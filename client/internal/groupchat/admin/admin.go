@@ -11,6 +11,7 @@
 //	void_joins.go                       self-joins that violate the policy
 //	readmit.go, recovered*.go           members' rejoins and recoveries
 //	missed.go, heir.go                  the keys that a rejoin grants; the admin that remains when this one leaves
+//	undone.go                           requests of accounts whose admission a restore has undone
 //	guests.go, remind.go                the members that a successor awaits; accounts that may know no admin
 package admin
 

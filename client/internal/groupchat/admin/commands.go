@@ -160,6 +160,9 @@ func (c *Admin) Approve(ctx context.Context, id ident.GroupID, account ident.Acc
 	return c.changeGroup(ctx, id, byAdmin, func(tx *store.Tx, g *member.Group) ([]member.PendingChange, error) {
 		found := false
 		for _, ask := range tx.GroupAsks(g.ID) {
+			if ask.Account == account && ask.Kind == member.AskUndone {
+				return c.WantInvitations(uint16(history), []ident.AccountID{account})
+			}
 			if ask.Account == account && ask.Held {
 				ask.Held, found = false, true
 				tx.SaveGroupAsk(&ask)

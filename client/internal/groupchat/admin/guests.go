@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/groupchat/successor"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
@@ -39,7 +40,7 @@ func (c *Admin) pointerTo(id ident.GroupID) []byte {
 	return pointer
 }
 
-// ReleaseInvitations sends the invitations to a successor that were held until its record was stored. Members of
+// ReleaseInvitations sends and deposits the invitations to a successor that were held until its record was stored. Members of
 // release 0.5 would follow them even if the take-over came to nothing.
 func (c *Admin) ReleaseInvitations(tx *store.Tx, fx *core.Effects, g *member.Group) {
 	for _, in := range g.State.Invites() {
@@ -47,8 +48,10 @@ func (c *Admin) ReleaseInvitations(tx *store.Tx, fx *core.Effects, g *member.Gro
 			if tx.ReleaseDeliveries(member.InvitationID(g.ID, in.Serial, id), store.DeliveryReceipt, c.Core.NowMS()) {
 				fx.Kick(id)
 			}
+			successor.TaskDeposit.For(id).Hasten(tx, g.ID, c.Core.NowMS())
 		}
 	}
+	fx.Then(c.WakeScheduler)
 }
 
 // DropInvitations drops the invitations that ReleaseInvitations would send.
@@ -56,6 +59,7 @@ func DropInvitations(tx *store.Tx, g *member.Group) {
 	for _, in := range g.State.Invites() {
 		for _, id := range in.Accounts() {
 			tx.DropHeld(member.InvitationID(g.ID, in.Serial, id))
+			successor.TaskDeposit.For(id).Drop(tx, g.ID)
 		}
 	}
 }

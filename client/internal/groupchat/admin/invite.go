@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/groupchat/successor"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
@@ -130,6 +131,7 @@ func (c *Admin) sendInvitation(tx *store.Tx, fx *core.Effects, to ident.AccountI
 		Due: unixms.Of(fx.Now), Message: member.InvitationID(in.Group, in.Serial, to)}
 	if c.Proposed(in.Group) { // see ReleaseInvitations
 		leg.Due = store.Held
+		successor.TaskDeposit.For(to).SetNote(tx, in.Group, store.Held, successor.Deposit{For: to, Invitation: in.Encode()})
 	}
 	tx.AddDelivery(&leg)
 	c.People.Save(tx, p)

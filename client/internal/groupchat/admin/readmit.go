@@ -164,7 +164,7 @@ func (c *Admin) ApplyReturnRequest(tx *store.Tx, fx *core.Effects, g *member.Gro
 		return true, tx.Err()
 	case g.Opens() && g.State.Member(from) == nil && member.EndedMembership(tx, g, from) != 0:
 		return true, c.answerUnseen(tx, from, refusalOf(tx, g, from))
-	case g.Admin() && c.isSuccessor(g): // this device may not have read the account's invitation yet
+	case g.Admin() && (c.isSuccessor(g) || c.mayBeUndone(tx, m.Envelope.StoredAt)): // judged at the head of the log
 		keepReturn(tx, g.ID, from, request, m.Envelope.StoredAt)
 		c.JudgeReturns(tx, g.ID)
 		return true, tx.Err()
@@ -270,7 +270,7 @@ func (c *Admin) approveRejoins(ctx context.Context, e store.GroupTask) error {
 		if err := c.People.FetchCurrent(ctx, id); !people.Answered(err) {
 			return err
 		}
-		at, err := c.recoveredAt(ctx, id)
+		at, err := c.RecoveredAt(ctx, id)
 		if err != nil {
 			return err
 		}
@@ -314,7 +314,7 @@ func (c *Admin) approveRejoins(ctx context.Context, e store.GroupTask) error {
 // An admin who was offline finds them late, and granting one would replace keys that are in use.
 func (c *Admin) dropOutdatedReturns(ctx context.Context, id ident.GroupID) error {
 	// A device that has just entered would take the members of later commits for strangers.
-	log, err := c.appliedLog(ctx, id)
+	log, err := c.AppliedLog(ctx, id, (*member.Group).Admin)
 	if err != nil || len(log) == 0 {
 		return err
 	}
@@ -333,7 +333,9 @@ func (c *Admin) dropOutdatedReturns(ctx context.Context, id ident.GroupID) error
 				tx.DropGroupAsk(ask.N)
 				c.Changed(fx, id)
 			}
-			if stranger && c.isSuccessor(g) { // a member of the predecessor whose invitation was withdrawn
+			if stranger && c.mayBeUndone(tx, ask.At) && !isListed(g, ask.Account) {
+				c.noteUndone(tx, g, ask)
+			} else if stranger && c.isSuccessor(g) { // a member of the predecessor whose invitation was withdrawn
 				refusal := &bodyv1.GroupReturn{GroupId: id[:], Ended: uint64(len(log))}
 				if err := c.answerUnseen(tx, ask.Account, refusal); err != nil {
 					return err

@@ -130,9 +130,9 @@ func (c *Admin) removeDeleted(tx *store.Tx, fx *core.Effects, id ident.AccountID
 	}
 }
 
-// recoveredAt returns when an account was last recovered, or the zero time. It uses the nodes' timestamps,
+// RecoveredAt returns when an account was last recovered, or the zero time. It uses the nodes' timestamps,
 // because anyone with the phrase controls the time in the certificate.
-func (c *Admin) recoveredAt(ctx context.Context, id ident.AccountID) (at time.Time, err error) {
+func (c *Admin) RecoveredAt(ctx context.Context, id ident.AccountID) (at time.Time, err error) {
 	certs, err := c.ReadCerts(ctx, id)
 	for _, e := range certs {
 		for _, l := range account.OpenCerts(id, []envelope.Envelope{e}) {

@@ -109,7 +109,7 @@ func (c *Admin) lastReplacement(ctx context.Context, id ident.AccountID,
 // committedAloneSince reports whether an account has committed as a group's only admin after a time.
 func (c *Admin) committedAloneSince(ctx context.Context, group ident.GroupID, id ident.AccountID,
 	since unixms.Time) (bool, error) {
-	log, err := c.appliedLog(ctx, group)
+	log, err := c.AppliedLog(ctx, group, (*member.Group).Admin)
 	if err != nil || len(log) == 0 || log[len(log)-1].StoredAt <= since {
 		return false, err
 	}
@@ -131,13 +131,13 @@ func (c *Admin) committedAloneSince(ctx context.Context, group ident.GroupID, id
 	return index > 0 && log[index-1].StoredAt > since, err
 }
 
-// appliedLog returns a group's whole log once this device has applied it, or nil if the account is not an admin.
-func (c *Admin) appliedLog(ctx context.Context, id ident.GroupID) ([]envelope.Envelope, error) {
+// AppliedLog returns a group's whole log once this device has applied it, or nil unless wanted holds for the group.
+func (c *Admin) AppliedLog(ctx context.Context, id ident.GroupID, wanted func(*member.Group) bool) ([]envelope.Envelope, error) {
 	var key *member.SeedKey
 	var head envelope.Seq
 	err := c.Core.View(func(tx *store.Tx) error {
 		g, err := c.Get(tx, id)
-		if err == nil && g.Admin() {
+		if err == nil && wanted(g) {
 			key, head = &member.SeedKey{Seed: g.State.ReadKey()}, g.HeadSeq
 		}
 		return member.OrNoGroup(err)

@@ -12,6 +12,7 @@ const (
 	AskLeaf    = "leaf"    // Body is a groups.LeafUpdate
 	AskUrgent  = "urgent"  // like AskLeaf, but starts a new generation immediately
 	AskReturn  = "return"  // Body is the rejoin request of a member without keys
+	AskUndone  = "undone"  // Body is an account whose admission a restore may have undone; always held
 	AskDone    = "done"    // Body is the hash of an answered request to delete from the nodes
 )
 

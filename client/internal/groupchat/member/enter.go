@@ -25,7 +25,7 @@ type Placed struct {
 	Readable unixms.Time // from when the state decrypts its messages
 
 	log []envelope.Envelope
-	gap *gap // see FindGap
+	gap *Gap // see FindGap
 }
 
 // PlaceIn returns the position of a state that was entered with log.
@@ -57,7 +57,7 @@ func (c *Engine) Enter(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State
 	c.NoteActive(tx, fx, g, at.Active)
 	c.askForDeletions(tx, fx, g)
 	if at.gap != nil {
-		taskGap.SetNote(tx, g.ID, c.Core.NowMS(), *at.gap)
+		c.scheduleGap(tx, g, *at.gap)
 	}
 
 	me, now := s.Member(c.Core.Me), c.Core.NowMS()

@@ -2,19 +2,21 @@ package member
 
 import (
 	"context"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// A gap is a period whose messages a member cannot read. It is the JSON of taskGap.
-type gap struct {
+// A Gap is a period whose messages a member cannot read. It is the JSON of taskGap.
+type Gap struct {
 	From, Until unixms.Time
 	After       envelope.Seq // a commit that precedes it
 	Cursor      envelope.Seq // the place of its notice
@@ -37,8 +39,33 @@ func (c *Engine) FindGap(tx *store.Tx, g *Group, at *Placed) error {
 	if err != nil || from == 0 || from >= at.Readable {
 		return err
 	}
-	at.gap = &gap{From: from, Until: at.Readable, After: lastBefore(at.log, from.Day()), Cursor: at.Cursor}
+	at.gap = &Gap{From: from, Until: at.Readable, After: lastBefore(at.log, from.Day()), Cursor: at.Cursor}
 	return nil
+}
+
+// lenderPatience is the time that other members get to shorten a gap before the conversation shows it.
+const lenderPatience = time.Minute
+
+// scheduleGap schedules the notice of a gap. A readmitted member first tries to get the messages since its recovery.
+func (c *Engine) scheduleGap(tx *store.Tx, g *Group, missed Gap) {
+	var recovered unixms.Time
+	c.Core.Keys.Read(func(s *account.State) { recovered = s.RecoveredAt() })
+	if recovered == 0 || recovered >= missed.Until || g.Admin() || !g.State.WasMember(c.Core.Me) {
+		taskGap.SetNote(tx, g.ID, c.Core.NowMS(), missed)
+		return
+	}
+	taskGap.SetNote(tx, g.ID, c.After(lenderPatience), missed)
+	missed.From = max(missed.From, recovered)
+	TaskBorrow.SetNote(tx, g.ID, c.Core.NowMS(), missed)
+}
+
+// ShortenGap ends a gap that the conversation does not show yet at a time.
+func ShortenGap(tx *store.Tx, id ident.GroupID, until unixms.Time) {
+	if missed, ok := taskGap.Note(tx, id); ok {
+		missed.Until = min(missed.Until, until)
+		due, _ := taskGap.Due(tx, id)
+		taskGap.SetNote(tx, id, due, missed)
+	}
 }
 
 // ShareGap notes in the groups document from when a device that asks for keys lacks the group's messages. The backups that
@@ -61,10 +88,10 @@ func (c *Engine) setMissedFrom(id ident.GroupID, from unixms.Time) error {
 // noticeGap runs taskGap. It adds a notice to the conversation, unless the mailbox shows that nobody wrote in the gap.
 func (c *Engine) noticeGap(ctx context.Context, e store.GroupTask) error {
 	missed, _ := taskGap.Codec.Decode(e.Note) // a malformed note is an empty gap
-	written := missed.From != 0
+	written := missed.From < missed.Until
 	if c.Core.NowMS().Sub(missed.From) < surelyKept {
 		var err error
-		if written, err = c.writtenIn(ctx, e.Group, missed); err != nil {
+		if written, err = c.WrittenIn(ctx, e.Group, missed); err != nil {
 			return err
 		}
 	}
@@ -79,8 +106,8 @@ func (c *Engine) noticeGap(ctx context.Context, e store.GroupTask) error {
 	})
 }
 
-// writtenIn reports whether a group's mailbox has a message from a gap.
-func (c *Engine) writtenIn(ctx context.Context, id ident.GroupID, missed gap) (bool, error) {
+// WrittenIn reports whether a group's mailbox has a message from a gap.
+func (c *Engine) WrittenIn(ctx context.Context, id ident.GroupID, missed Gap) (bool, error) {
 	box, err := c.Mailbox(id)
 	if err != nil {
 		return false, err

@@ -55,7 +55,10 @@ var TaskRedo = &Task[None]{Kind: "redo", NeedsKeys: true}
 var TaskLookout = &Task[Lookout]{Kind: "lookout", Codec: JSONCodec[Lookout]()}
 
 // taskGap marks the period that a member cannot read.
-var taskGap = &Task[gap]{Kind: "gap", Codec: JSONCodec[gap](), NeedsKeys: true, Pressing: true}
+var taskGap = &Task[Gap]{Kind: "gap", Codec: JSONCodec[Gap](), NeedsKeys: true, Pressing: true}
+
+// TaskBorrow asks other members for the keys of the part of that period that follows the account's recovery.
+var TaskBorrow = &Task[Gap]{Kind: "borrow", Codec: JSONCodec[Gap](), NeedsKeys: true, Pressing: true}
 
 // TaskRemind tells the accounts that may know no admin to ask this one for keys.
 var TaskRemind = &Task[None]{Kind: "remind", NeedsKeys: true}

@@ -63,6 +63,9 @@ func (c *Engine) ViewOf(tx *store.Tx, g *Group) View {
 		}
 	}
 	for _, ask := range asks {
+		if ask.Kind == AskUndone { // nothing shows that the account was a member
+			ask.Kind = AskRequest
+		}
 		if ask.Kind == AskRequest || ask.Kind == AskReturn {
 			out.Pending = append(out.Pending, Pending{Kind: ask.Kind, Account: ask.Account,
 				Since: ask.At.Time(), Held: ask.Held})

@@ -47,7 +47,11 @@ func (c *Successors) Link(old, successor ident.GroupID) error {
 }
 
 // follow applies a valid record.
-func (c *Successors) follow(key *groups.SuccessionKey, record *groups.SuccessionEntry) error {
+func (c *Successors) follow(ctx context.Context, key *groups.SuccessionKey, record *groups.SuccessionEntry) error {
+	in, err := c.collect(ctx, key, record)
+	if err != nil {
+		return err
+	}
 	return c.Core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		old, err := c.Get(tx, key.Group)
 		if err != nil || !c.Followable(tx, old) {
@@ -70,6 +74,12 @@ func (c *Successors) follow(key *groups.SuccessionKey, record *groups.Succession
 			if err := c.ShareTimer(g.ID, c.TimerOf(old)); err != nil {
 				return err
 			}
+		}
+		if in != nil && g.Record.Term.Joined == 0 {
+			offer := c.OfferOf(tx, in, c.Core.NowMS())
+			offer.Automatic = true
+			g.Record.Receive(offer)
+			g.Unshared = true
 		}
 		if record.By != c.Core.Me {
 			c.EmitNotice(fx, old, c.NameOf(tx, record.By)+" has taken over, because no admin was active",

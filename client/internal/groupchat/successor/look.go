@@ -121,7 +121,7 @@ func (c *Successors) lookAt(ctx context.Context, key *groups.SuccessionKey, s si
 		return err
 	}
 	if record != nil {
-		return c.follow(key, record)
+		return c.follow(ctx, key, record)
 	}
 	claim, err := c.newestClaim(ctx, l, s.state)
 	if err != nil {

@@ -3,7 +3,7 @@
 // The take-over is recorded in the succession log of the abandoned generation (log.go). Each device judges that record
 // by the rules of package succession (judge.go). It looks before it writes to a group that may have been replaced, and
 // daily while no admin is active (look.go). Following makes the account a member of the successor that lacks the keys
-// (follow.go): package join then accepts its invitation, or asks the admins.
+// (follow.go): package join then accepts its invitation, from mail or from a deposit (deposit.go), or asks the admins.
 package successor
 
 import "github.com/starling-swarm/starling/client/internal/groupchat/member"
@@ -13,6 +13,3 @@ type Successors struct{ *member.Engine }
 
 // New returns a Successors.
 func New(e *member.Engine) *Successors { return &Successors{e} }
-
-// Tasks returns the tasks that this package runs.
-func (c *Successors) Tasks() member.Tasks { return member.Tasks{member.TaskLookout: c.keepLookout} }

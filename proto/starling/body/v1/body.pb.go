@@ -2337,7 +2337,11 @@ type GroupReturn struct {
 	// From an admin whom the recipient may not know: a recipient without keys should ask the sender.
 	Reminder bool `protobuf:"varint,5,opt,name=reminder,proto3" json:"reminder,omitempty"`
 	// With a reminder: the pointer to the record of the take-over that led to the group (section 11.9).
-	Succession    []byte `protobuf:"bytes,6,opt,name=succession,proto3" json:"succession,omitempty"`
+	Succession []byte `protobuf:"bytes,6,opt,name=succession,proto3" json:"succession,omitempty"`
+	// From a readmitted member to another: asks for the day keys since its recovery, which the admin did not have.
+	WantsDayKeys bool `protobuf:"varint,7,opt,name=wants_day_keys,json=wantsDayKeys,proto3" json:"wants_day_keys,omitempty"`
+	// The answer.
+	DayKeys       []byte `protobuf:"bytes,8,opt,name=day_keys,json=dayKeys,proto3" json:"day_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2410,6 +2414,20 @@ func (x *GroupReturn) GetReminder() bool {
 func (x *GroupReturn) GetSuccession() []byte {
 	if x != nil {
 		return x.Succession
+	}
+	return nil
+}
+
+func (x *GroupReturn) GetWantsDayKeys() bool {
+	if x != nil {
+		return x.WantsDayKeys
+	}
+	return false
+}
+
+func (x *GroupReturn) GetDayKeys() []byte {
+	if x != nil {
+		return x.DayKeys
 	}
 	return nil
 }
@@ -3099,7 +3117,7 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\vpredecessor\x18\a \x01(\fR\vpredecessor\x12\x1e\n" +
 	"\n" +
 	"succession\x18\b \x01(\fR\n" +
-	"succession\"\xae\x01\n" +
+	"succession\"\xef\x01\n" +
 	"\vGroupReturn\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\fR\agroupId\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\fR\arequest\x12\x18\n" +
@@ -3108,7 +3126,9 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\breminder\x18\x05 \x01(\bR\breminder\x12\x1e\n" +
 	"\n" +
 	"succession\x18\x06 \x01(\fR\n" +
-	"succession\"\xbd\x04\n" +
+	"succession\x12$\n" +
+	"\x0ewants_day_keys\x18\a \x01(\bR\fwantsDayKeys\x12\x19\n" +
+	"\bday_keys\x18\b \x01(\fR\adayKeys\"\xbd\x04\n" +
 	"\n" +
 	"CallSignal\x125\n" +
 	"\x04kind\x18\x01 \x01(\x0e2!.starling.body.v1.CallSignal.KindR\x04kind\x12\x17\n" +

@@ -1,0 +1,58 @@
+package admin
+
+import (
+	"slices"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// A restore of the cluster can undo an admission of which no admin's device knows any more. The account then asks to
+// rejoin a group whose log has never had it. Its evidence could come from a thief with the admin's lost device, so an
+// admin has to approve the request, which invites the account again.
+
+// mayBeUndone reports whether a restore can explain a stranger's request to rejoin that was stored at a time.
+func (c *Admin) mayBeUndone(tx *store.Tx, at unixms.Time) bool {
+	restored := c.Core.RestoreTime(tx)
+	return restored != 0 && at.Sub(restored) < core.JournalLife
+}
+
+// noteUndone holds such a request, unless this device repeats the admission by itself.
+func (c *Admin) noteUndone(tx *store.Tx, g *member.Group, request store.GroupAsk) {
+	from := request.Account
+	if !g.Admin() || c.People.Blocked(from) || member.HasPendingChange(tx, g.ID, from) {
+		return
+	}
+	held := slices.DeleteFunc(tx.GroupAsks(g.ID), func(ask store.GroupAsk) bool { return ask.Kind != member.AskUndone })
+	if len(held) < maxKeptReturns { // the store ignores a repetition
+		tx.AddGroupAsk(&store.GroupAsk{Group: g.ID, Kind: member.AskUndone, Account: from, Body: from[:], At: request.At,
+			Held: true})
+	}
+}
+
+// isListed reports whether the log has admitted, invited or banned an account.
+func isListed(g *member.Group, id ident.AccountID) bool {
+	return g.State.Member(id) != nil || g.State.WasMember(id) || g.OpenInvite(id) != nil || slices.Contains(g.State.Banned(), id)
+}
+
+// SettleUndone drops the requests of noteUndone that a commit has answered. A banned account is told.
+func (c *Admin) SettleUndone(tx *store.Tx, g *member.Group) error {
+	for _, ask := range tx.GroupAsks(g.ID) {
+		if ask.Kind != member.AskUndone || g.Admin() && !isListed(g, ask.Account) {
+			continue
+		}
+		tx.DropGroupAsk(ask.N)
+		if !slices.Contains(g.State.Banned(), ask.Account) {
+			continue
+		}
+		head, _ := g.State.Head()
+		if err := c.SendGroupControl(tx, ask.Account, &bodyv1.GroupReturn{GroupId: g.ID[:], Ended: head}); err != nil {
+			return err
+		}
+	}
+	return tx.Err()
+}

@@ -1,0 +1,62 @@
+package backfill
+
+import (
+	"context"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/people"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+func (c *Backfiller) applyRequest(tx *store.Tx, g *member.Group, from ident.AccountID) {
+	// This device may be between the two commits of the readmission.
+	known := g.Opens() && (g.State.Member(from) != nil || g.State.WasMember(from))
+	if known && c.Inbox.MayAnswer(tx, from) {
+		taskLend.For(from).SetNote(tx, g.ID, c.Core.CopyDue(c.Core.NowMS()), from)
+		c.WakeScheduler()
+	}
+}
+
+// lend runs taskLend. It sends the keys that an admin grants with a readmission: those since the day of the recovery.
+func (c *Backfiller) lend(ctx context.Context, e store.GroupTask) error {
+	to, _ := taskLend.Codec.Decode(e.Note) // a malformed note names no member
+	log, err := c.admin.AppliedLog(ctx, e.Group, (*member.Group).Opens)
+	if err != nil {
+		return err
+	}
+	recovered, err := c.admin.RecoveredAt(ctx, to)
+	if !people.Answered(err) {
+		return err
+	}
+	if err := c.People.FetchCurrent(ctx, to); !people.Answered(err) {
+		return err
+	}
+	return c.UpdateForTask(e, func(tx *store.Tx, g *member.Group) error {
+		tx.DropGroupTasks(e.Group, e.Kind)
+		if !g.Opens() || !c.isReadmitted(tx, g, log, to, recovered) {
+			return tx.Err()
+		}
+		keys := g.State.LendDays(to, groups.Day(recovered))
+		if keys == nil {
+			return tx.Err()
+		}
+		return c.SendGroupControl(tx, to, &bodyv1.GroupReturn{GroupId: g.ID[:], DayKeys: keys})
+	})
+}
+
+// isReadmitted reports whether an account was a member before its last recovery, and an admin has added it since. Until
+// then, it may be a thief with the phrase.
+func (c *Backfiller) isReadmitted(tx *store.Tx, g *member.Group, log []envelope.Envelope, id ident.AccountID,
+	recovered time.Time) bool {
+	m, previous := g.State.Member(id), g.State.LastMembership(id)
+	if m == nil || m.Door || previous == 0 || previous > uint64(len(log)) || !log[previous-1].StoredAt.Time().Before(recovered) {
+		return false
+	}
+	chain, _, _ := c.Chain(tx, id) // without a chain nothing is known
+	return chain != nil && chain.CheckVouch(groups.CredentialBytes(g.ID, id, m.Sign), m.Credential) == nil
+}

@@ -1,0 +1,42 @@
+package groups
+
+import (
+	"slices"
+
+	"golang.org/x/crypto/cryptobyte"
+
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// LendDays returns the day keys of a member's previous membership from day since on, or nil if s has none. The caller must
+// check that the member is entitled to those days.
+func (s *State) LendDays(to ident.AccountID, since uint32) []byte {
+	stay := s.core.lastStay(to)
+	if stay == nil || s.core.member(to) == nil {
+		return nil
+	}
+	days := slices.DeleteFunc(s.pastDays(since), func(d pastDay) bool { return d.g < stay.joinedGen || d.g >= stay.removedGen })
+	if len(days) == 0 {
+		return nil
+	}
+	var b cryptobyte.Builder
+	addDays(&b, days)
+	return b.BytesOrPanic()
+}
+
+// BorrowDays returns a function that is like Open, but uses only the keys from another member's LendDays. Wrong keys cannot
+// forge a message, because authors sign theirs. Errors: Corrupt.
+func (s *State) BorrowDays(lent []byte) (open func(blob []byte) (*Message, error), err error) {
+	in := cryptobyte.String(lent)
+	days, ok := readDays(&in, maxHistory*historyKeys)
+	if !ok || !in.Empty() {
+		return nil, fault.New(fault.Corrupt, "read day keys", "malformed")
+	}
+	borrower := s.Clone()
+	borrower.chains, err = extend(nil, days)
+	if err != nil {
+		return nil, err
+	}
+	return borrower.Open, nil
+}
