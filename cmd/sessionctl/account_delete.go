@@ -12,7 +12,6 @@ import (
 )
 
 func (a *app) accountDeleteCommand() *cobra.Command {
-	var wordsFile string
 	c := &cobra.Command{
 		Use:   "delete [--words-file FILE|-]",
 		Short: "Delete the account for good",
@@ -24,28 +23,19 @@ your backup, tells your contacts, and removes this profile. Your contacts and yo
 devices keep the messages that they have. If it is interrupted, run it again.`,
 		Example: "  sessionctl account delete --words-file phrase.txt",
 		Args:    exactly(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if _, err := a.Open(cmd.Context()); err != nil {
-				return err
-			}
-			words, err := a.ReadPhrase(wordsFile)
-			if err != nil {
-				return err
-			}
-			a.OnEvent = nil // this device's own end needs no alert
-			doc, err := a.svc.DeleteAccount(cmd.Context(), words)
-			if err != nil {
-				return err
-			}
-			a.Close()
-			if err := os.RemoveAll(a.ProfileDir()); err != nil {
-				return cli.Fail("account delete: the account is deleted, but not its profile", err, a.Self()+" profile remove")
-			}
-			return a.Answer("account.deleted", doc, func(w io.Writer, st render.Style) {
-				fmt.Fprintf(w, "%s deleted account %s and its profile\n", st.Green("✓"), doc.AccountID)
-			})
-		},
 	}
-	c.Flags().StringVar(&wordsFile, "words-file", "", "`FILE` with the 24 words; - is stdin")
-	return c
+	return a.withPhrase(c, func(cmd *cobra.Command, words string) error {
+		a.OnEvent = nil // this device's own end needs no alert
+		doc, err := a.svc.DeleteAccount(cmd.Context(), words)
+		if err != nil {
+			return err
+		}
+		a.Close()
+		if err := os.RemoveAll(a.ProfileDir()); err != nil {
+			return cli.Fail("account delete: the account is deleted, but not its profile", err, a.Self()+" profile remove")
+		}
+		return a.Answer("account.deleted", doc, func(w io.Writer, st render.Style) {
+			fmt.Fprintf(w, "%s deleted account %s and its profile\n", st.Green("✓"), doc.AccountID)
+		})
+	})
 }

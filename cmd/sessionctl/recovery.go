@@ -147,7 +147,6 @@ func isKept(c *client.Client) bool {
 }
 
 func (a *app) backupContinueCommand() *cobra.Command {
-	var wordsFile string
 	c := &cobra.Command{
 		Use:   "continue [--words-file FILE|-]",
 		Short: "Continue a backup whose key no device has",
@@ -155,24 +154,32 @@ func (a *app) backupContinueCommand() *cobra.Command {
 if it was linked with --no-history, and keeps it up to date. No device is removed.`,
 		Example: "  sessionctl backup continue --words-file phrase.txt",
 		Args:    exactly(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if _, err := a.Open(cmd.Context()); err != nil {
-				return err
-			}
-			words, err := a.ReadPhrase(wordsFile)
-			if err != nil {
-				return err
-			}
-			done, err := a.svc.ContinueBackup(cmd.Context(), words)
-			if err != nil {
-				return err
-			}
-			defer a.svc.AwaitBackup(cmd.Context())
-			return a.Answer("backup", sessionapi.BackupOf(done.Value), func(w io.Writer, st render.Style) {
-				writeSummary(w, st, done)
-			})
-		},
 	}
+	return a.withPhrase(c, func(cmd *cobra.Command, words string) error {
+		done, err := a.svc.ContinueBackup(cmd.Context(), words)
+		if err != nil {
+			return err
+		}
+		defer a.svc.AwaitBackup(cmd.Context())
+		return a.Answer("backup", sessionapi.BackupOf(done.Value), func(w io.Writer, st render.Style) {
+			writeSummary(w, st, done)
+		})
+	})
+}
+
+// withPhrase gives c the flag --words-file, and makes it open the profile and call run with the recovery phrase.
+func (a *app) withPhrase(c *cobra.Command, run func(cmd *cobra.Command, words string) error) *cobra.Command {
+	var wordsFile string
 	c.Flags().StringVar(&wordsFile, "words-file", "", "`FILE` with the 24 words; - is stdin")
+	c.RunE = func(cmd *cobra.Command, _ []string) error {
+		if _, err := a.Open(cmd.Context()); err != nil {
+			return err
+		}
+		words, err := a.ReadPhrase(wordsFile)
+		if err != nil {
+			return err
+		}
+		return run(cmd, words)
+	}
 	return c
 }
