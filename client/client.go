@@ -235,11 +235,11 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 		func(ctx context.Context, manifest envelope.Result) error {
 			return c.docs.FetchSnapshotIfNew(ctx, manifest)
 		})
-	c.out = outbox.New(k, c.people, c.convs, c.in, func(ctx context.Context) (bool,
-		error) {
+	c.out = outbox.New(k, c.people, c.convs, c.in, func(ctx context.Context) (bool, error) {
 		return c.docs.Push(ctx)
 	})
 	c.groups = groupchat.New(k, c.people, c.convs, c.in, c.out)
+	c.convs.SetModerates(c.groups.Moderates)
 	c.files = attachments.New(k, c.convs, c.out, c.people.Blocked)
 	if cfg.DownloadSize > 0 {
 		c.files.StartQueue(cfg.DownloadSize)

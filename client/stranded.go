@@ -5,7 +5,10 @@ import (
 	"context"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // Stranded returns the messages to the account that have no receipt and were stored for devices that its owner has since
@@ -54,5 +57,11 @@ func (h ContactHandle) ResendStranded(ctx context.Context) (sent []Sent, err err
 
 // announceRecovery tells the contacts that this device has recovered the account, so that they can resend.
 func (c *Client) announceRecovery(ctx context.Context) error {
-	return c.devices.AnnounceRecovery(ctx, c.sendAccepted)
+	return c.devices.AnnounceRecovery(ctx, func(tx *store.Tx, p *people.Person, now unixms.Time) error {
+		// The contact may have been recovered while this account had no device to notice it.
+		if p.Certs.First().Kind == account.CertRecover {
+			c.convs.RepeatDeletionsTo(tx, p.Account)
+		}
+		return c.sendAccepted(tx, p, now)
+	})
 }

@@ -111,11 +111,12 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 		c.core.NoteTime(tx, c.core.EstimatedTime())
 		tx.ForgetSeen(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
 		// Deletions must outlast the window in which devices compare their records, and any absence.
-		tx.ForgetChanges(min(history.WindowStart(c.core.NowMS()).Add(-core.Day), c.core.NowMS().Add(-c.core.Memory())), backup.On)
+		horizon := min(history.WindowStart(c.core.NowMS()).Add(-core.Day), c.core.NowMS().Add(-c.core.Memory()))
+		tx.ForgetChanges(horizon, backup.On)
 		tx.ForgetUnverified(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
 		c.core.PruneJournal(tx)
 		c.tellOfEarlierMail(tx, fx)
-		return tx.Err()
+		return c.convs.ForgetSharedDeletions(tx, fx, horizon)
 	}))
 }
 

@@ -19,6 +19,8 @@ const (
 	Scheduled     Doc = 7 // subject: message ID, 16 bytes
 	Push          Doc = 8 // subject: device ID, 16 bytes, or account ID, 33 bytes
 	Histories     Doc = 9 // subject: device ID, 16 bytes
+
+	Deletions Doc = 10 // subject: any; the value names the message
 )
 
 // Shape determines how two values of a field merge.
@@ -109,6 +111,8 @@ var (
 	HistoryLimit = Field{Histories, 2, Highest}
 	// the subject's signed statement that it understands renewals of the data key
 	DeviceRenews = Field{Histories, 3, Latest}
+
+	DeletedMessage = Field{Deletions, 1, Latest} // Deletion.Pack
 
 	SettingReceipts = Field{Settings, 1, Latest}
 	SettingTyping   = Field{Settings, 2, Latest}

@@ -40,24 +40,34 @@ func (o *oracle) judgeReturn(x *message, t transfer, a *account) {
 }
 
 // judgeRestoredDeletion requires that d, which shows x, has not got it back from a backup after its author deleted it for
-// the whole group.
+// everyone.
 func (o *oracle) judgeRestoredDeletion(x *message, d *device) {
-	g := x.to.group
-	if g == nil || o.views[d].groups[g].Status != client.GroupJoined {
-		return
-	}
 	for _, w := range x.changes {
 		if w.key != fieldDeleted || o.changeIsDue(x, w, d.account) || d.root().born.Before(x.queued) {
 			continue
 		}
 		t := transfer{w.by, x.to, sendingSpan(w.by, w.at)}
-		_, authorIn := g.member(w.by.account).certain.covering(t.stored)
-		sent := authorIn && !t.stored.until.Equal(never) && !x.cleared[w.by.account] && !x.withdrawn
-		if sent && g.member(d.account).stays(w.at) && !d.account.blockedSince(w.by.account, w.at) &&
-			readmissionLateLimit(t, d) == noLimit {
+		sent := !t.stored.until.Equal(never) && !x.cleared[w.by.account] && !x.withdrawn
+		if sent && !d.account.blockedSince(w.by.account, w.at) && o.repetitionIsDue(w, t, d) {
 			o.fail("undeleted-by-backup", "%s shows %v, which %s deleted for everyone", d, x, w.by)
 		}
 	}
+}
+
+// repetitionIsDue reports whether the recovered device d must have learned of the deletion w, which t has stored.
+func (o *oracle) repetitionIsDue(w write, t transfer, d *device) bool {
+	author, g := w.by.account, t.to.group
+	recent := time.Since(w.at) < window
+	if d.account == author && recent {
+		return true
+	}
+	if g == nil {
+		contacts := author.trusts[d.account] && d.account.trusts[author] && !author.blockedSince(d.account, w.at)
+		return contacts && recent && d.root().born.After(w.at)
+	}
+	_, authorIn := g.member(author).certain.covering(t.stored)
+	return authorIn && o.views[d].groups[g].Status == client.GroupJoined && g.member(d.account).stays(w.at) &&
+		readmissionLateLimit(t, d) == noLimit
 }
 
 // judgeAdmin requires that a group in which somebody can write has an admin who can change it.

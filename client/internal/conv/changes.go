@@ -63,13 +63,22 @@ func (c *Conversations) edit(tx *store.Tx, fx *core.Effects, s Origin, body *bod
 
 func (c *Conversations) deletion(tx *store.Tx, fx *core.Effects, s Origin, d *bodyv1.Deletion) {
 	for _, id := range d.GetMessageIds() {
-		c.change(tx, fx, s, store.ChangeDelete, Ref{s.By, ident.MessageID(id)}, nil)
+		c.deleteMessage(tx, fx, s, Ref{s.By, ident.MessageID(id)})
 	}
 	for _, m := range d.GetMessages() {
 		if author := ident.AccountID(m.GetAuthor()); author == s.By || s.Moderates {
-			c.change(tx, fx, s, store.ChangeDelete, Ref{author, ident.MessageID(m.GetMessageId())}, nil)
+			c.deleteMessage(tx, fx, s, Ref{author, ident.MessageID(m.GetMessageId())})
 		}
 	}
+}
+
+func (c *Conversations) deleteMessage(tx *store.Tx, fx *core.Effects, s Origin, ref Ref) {
+	if c.shouldShare(tx, s, ref) {
+		if err := c.shareDeletion(tx, fx, s, ref); err != nil {
+			c.core.Log.Debug("deletion not shared", "error", err)
+		}
+	}
+	c.change(tx, fx, s, store.ChangeDelete, ref, nil)
 }
 
 // removal applies a deletion that affects only this account.

@@ -8,8 +8,15 @@ import (
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/ident"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
+
+// RepeatDeletionsTo queues this account's deletions for an account that was recovered.
+func (c *Conversations) RepeatDeletionsTo(tx *store.Tx, id ident.AccountID) {
+	leg := store.Delivery{Kind: store.DeliveryMessage, Peer: id.Key()}
+	c.RepeatDeletions(tx, leg, id.String(), false)
+}
 
 // RepeatDeletions queues a delivery like leg with a conversation's newest deletions for everyone, if there are any. It is for
 // an account that was recovered, whose backup may have their messages. Unless moderates is set, it has only those of own

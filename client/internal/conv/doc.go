@@ -9,6 +9,8 @@ package conv
 import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
 )
 
@@ -20,6 +22,7 @@ type Conversations struct {
 	Timed notify.Broadcast // a disappearing message may have been added or read
 
 	onDeleted func()
+	moderates func(*store.Tx, ident.GroupID) (bool, error)
 }
 
 // New returns a Conversations.

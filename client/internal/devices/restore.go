@@ -98,6 +98,9 @@ func (c *Manager) recoverHistory(ctx context.Context, root *account.Root) error 
 	if err := c.histories.NoteLost(); err != nil {
 		return err
 	}
+	if err := c.docs.RestoreDeletions(); err != nil {
+		return err
+	}
 	if err := c.scheduleAnnouncements(); err != nil {
 		return err
 	}

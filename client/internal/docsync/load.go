@@ -129,3 +129,6 @@ func (c *Syncer) ReadAhead(ctx context.Context) error {
 		func(page []envelope.Envelope) error { return c.mergeDeltas(ctx, nil, page) })
 	return err
 }
+
+// RestoreDeletions applies the deletions in the loaded documents after a recovery. It returns only store errors.
+func (c *Syncer) RestoreDeletions() error { return c.core.Update(c.convs.RestoreDeletions) }

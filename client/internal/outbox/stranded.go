@@ -51,7 +51,7 @@ func (o *Outbox) recipientReplaced(tx *store.Tx, fx *core.Effects, id ident.Acco
 	}
 	o.queryAll(tx, fx, id, stranded)
 	// A backup may bring back a message that was deleted meanwhile, and a deletion reveals nothing.
-	o.convs.RepeatDeletions(tx, store.Delivery{Kind: store.DeliveryMessage, Peer: id.Key()}, id.String(), false)
+	o.convs.RepeatDeletionsTo(tx, id)
 }
 
 // recipientAccepted deals with the messages to an account that has begun to send receipts.
