@@ -246,3 +246,24 @@ func (c *Client) HasTombstone(id ident.AccountID) (has bool) {
 
 // PurgeFiles removes the files of deleted messages now.
 func (c *Client) PurgeFiles() error { return c.files.Purge() }
+
+// SendRemoval sends a contact the Removal of a former member, for any messages.
+func (c *Client) SendRemoval(to ident.AccountID, refs ...Ref) error {
+	r := new(bodyv1.Removal)
+	for _, ref := range refs {
+		r.Messages = append(r.Messages, conv.Refs(conv.Ref(ref))...)
+	}
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		fx.Kick(to)
+		return c.queueQuiet(tx, to, &bodyv1.Body{Kind: &bodyv1.Body_Removal{Removal: r}}, fx.Now)
+	})
+}
+
+// SharedDeletions returns the number of deletions in the documents.
+func (c *Client) SharedDeletions() (n int, err error) {
+	err = c.core.View(func(*store.Tx) error {
+		n = len(c.core.Docs.Subjects(devicesync.Deletions))
+		return nil
+	})
+	return n, err
+}

@@ -73,7 +73,7 @@ func DecodeBody(b []byte) (*bodyv1.Body, bool) {
 	return body, ok
 }
 
-// StaysHome reports whether a body is sent only to the account's own devices, whatever its conversation.
+// StaysHome reports whether a user's change is sent only to the account's own devices, whatever its conversation.
 func StaysHome(b *bodyv1.Body) bool { return b.GetRemoval() != nil || b.GetPlayed() != nil }
 
 func validText(t *bodyv1.Text) bool {

@@ -222,6 +222,8 @@ func (c *Conversations) ApplyChange(tx *store.Tx, fx *core.Effects, s Origin, bo
 	case *bodyv1.Body_Removal:
 		if s.By == c.core.Me {
 			c.removal(tx, fx, s, k.Removal)
+		} else {
+			c.retraction(tx, fx, s, k.Removal)
 		}
 	case *bodyv1.Body_Played:
 		if s.By == c.core.Me {

@@ -16,6 +16,9 @@ import (
 func (c *Conversations) RepeatDeletionsTo(tx *store.Tx, id ident.AccountID) {
 	leg := store.Delivery{Kind: store.DeliveryMessage, Peer: id.Key()}
 	c.RepeatDeletions(tx, leg, id.String(), false)
+	if refs := c.deletedInFormerGroups(tx); len(refs) > 0 {
+		c.queueRepetition(tx, leg, &bodyv1.Body{Kind: &bodyv1.Body_Removal{Removal: &bodyv1.Removal{Messages: refs}}})
+	}
 }
 
 // RepeatDeletions queues a delivery like leg with a conversation's newest deletions for everyone, if there are any. It is for
@@ -38,7 +41,11 @@ func (c *Conversations) RepeatDeletions(tx *store.Tx, leg store.Delivery, conver
 			d.Messages = append(d.Messages, Refs(Ref{ch.Author, ch.Message})...)
 		}
 	}
-	leg.Body, _ = proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Deletion{Deletion: d}}) // it has only bytes
+	c.queueRepetition(tx, leg, &bodyv1.Body{Kind: &bodyv1.Body_Deletion{Deletion: d}})
+}
+
+func (c *Conversations) queueRepetition(tx *store.Tx, leg store.Delivery, body *bodyv1.Body) {
+	leg.Body, _ = proto.Marshal(body) // it has only bytes
 	leg.SentAt = c.core.NowMS()
 	if c.core.Quiet() { // the user has done nothing, so the time must not show that the device is online
 		leg.Due = core.NextRound(leg.SentAt)

@@ -62,8 +62,9 @@ const restoredReceipts = 100
 
 // ConfirmRestored queues delivery receipts for the last messages of each contact. The lost device may have backed one
 // up before it could confirm it, and its sender would take it for lost. It also asks for the receipts of own messages that
-// were not stored then, which that device may have sent since.
+// were not stored then, which that device may have sent since. It first removes the messages that their authors have retracted.
 func (c *Histories) ConfirmRestored(tx *store.Tx, fx *core.Effects) error {
+	c.convs.ApplyRetractions(tx, fx)
 	now := unixms.Of(fx.Now)
 	since := now.Add(-time.Duration(c.core.KeepDays()) * core.Day)
 	for conversation, last := range tx.ConversationTimes() {
