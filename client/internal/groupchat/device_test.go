@@ -66,6 +66,7 @@ type config struct {
 	dir       string
 	mailboxes *clustertest.Mailboxes
 	pace      core.Tunables
+	root      *account.Root                   // set by createWith
 	wrap      func(core.Network) core.Network // nil: nothing stands between the device and the mailboxes
 }
 
@@ -102,6 +103,7 @@ func createWith(t testing.TB, cfg *config) *device {
 	entropy, err := private.Draw(rand.Reader)
 	ok(t, "draw", err)
 	root := account.NewRoot(entropy)
+	cfg.root = root
 	k, err := cfg.core(p, root.ID(), nil)
 	ok(t, "make core", err)
 	state, err := account.Create(rand.Reader, root, k.Cluster.ID, k.Label, k.Net.Now(), nil)
