@@ -109,6 +109,7 @@ func createGroup(ctx context.Context, m *model, c *call) error {
 }
 
 func addMember(ctx context.Context, _ *model, c *call) error {
+	c.group.member(c.account).inviter = c.device.account
 	from := historyStart(c.number)
 	err := c.groupHandle().Add(ctx, c.number, c.account.id)
 	c.group.member(c.account).admit(from, err)

@@ -167,6 +167,8 @@ func (g *group) member(a *account) *membership {
 // A membership brackets the periods in which an account was in a group. The exact times are not known,
 // because joins and departures are committed in the background.
 type membership struct {
+	inviter *account // the last one; may be nil
+
 	claimed  bool  // the account has announced a take-over
 	certain  spans // it was a member, and is owed the messages
 	possible spans // it may have been a member, or was granted the history

@@ -77,7 +77,7 @@ func (o *oracle) judgeAdmission(g *group, d *device) {
 		invited := slices.ContainsFunc(v.Members, func(m client.GroupMember) bool {
 			return m.Account == a.id && m.Status == "invited" && (m.Invitation == "sent" || m.Invitation == "delivered")
 		})
-		if invited && own.Status == "" {
+		if invited && own.Status == "" && !a.blockedSince(g.member(a).inviter, g.member(a).admitted) {
 			o.fail("invitation-lost", "%s does not know %v, although %s shows its invitation as sent", d, g, e)
 		}
 		if own.Status == client.GroupWaiting && !holds(v, a) {
