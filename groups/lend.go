@@ -25,6 +25,25 @@ func (s *State) LendDays(to ident.AccountID, since uint32) []byte {
 	return b.BytesOrPanic()
 }
 
+// Readmits reports whether a commit that s has applied granted an account's request to rejoin, as opposed to one to join.
+func (s *State) Readmits(commit []byte, id ident.AccountID) bool {
+	c, err := decodeCommit(commit)
+	if err != nil || c.Kind != KindAdd {
+		return false
+	}
+	all, known := s.keysOf(c.Generation)
+	if sum, applied := s.headAt(c.Index); !known || !applied || sum != c.hash {
+		return false
+	}
+	p, err := s.open(c, all)
+	if err != nil {
+		return false
+	}
+	ch, err := decodeChange(c.Kind, p.change)
+	rejoins := func(a Addition) bool { return a.Member.Account == id && a.Serial == 0 && a.Replaces != 0 }
+	return err == nil && slices.ContainsFunc(ch.Adds, rejoins)
+}
+
 // BorrowDays returns a function that is like Open, but uses only the keys from another member's LendDays. Wrong keys cannot
 // forge a message, because authors sign theirs. Errors: Corrupt.
 func (s *State) BorrowDays(lent []byte) (open func(blob []byte) (*Message, error), err error) {

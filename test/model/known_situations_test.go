@@ -123,3 +123,28 @@ func deletedFounder(m *model, f finding) bool {
 	}
 	return true
 }
+
+// deletedByAbsentAuthor applies to a deletion that neither its author nor an admin can repeat for a recovered account.
+func deletedByAbsentAuthor(m *model, f finding) bool {
+	author, reader, g := f.message.from.account, f.device.account, f.message.to.group
+	if g == nil {
+		return author.isDeleted
+	}
+	contacts := author.trusts[reader] && reader.trusts[author]
+	if !author.isDeleted && (contacts || g.member(author).certain.isOpen()) {
+		return false
+	}
+	for _, w := range f.message.changes {
+		witnessed := func(a *account) bool {
+			saw := func(d *device) bool {
+				keeps := !d.removed() || g.member(a).promoted.Before(w.at)
+				return keeps && d.root().born.Before(w.at) && d.online.heldFor(opportunity, w.at).Before(never)
+			}
+			return a != author && a != reader && !a.isDeleted && slices.ContainsFunc(a.devices, saw)
+		}
+		if w.key == fieldDeleted && slices.ContainsFunc(m.admins(g), witnessed) {
+			return false
+		}
+	}
+	return true
+}

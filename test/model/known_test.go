@@ -20,12 +20,13 @@ type knownFailure struct {
 const knownDir = "testdata/known"
 
 var knownFailures = []knownFailure{
-	{"restore-without-admin", []string{"group-limbo", "group-warning", "group-pending", "group-without-admin", "group-fork", "stuck"},
+	{"restore-without-admin", []string{"group-limbo", "group-warning", "group-pending", "group-without-admin", "stuck"},
 		deletedAdminInRestore},
 	{"restore-admin-returns-late", []string{"lost"}, writtenBeforeLateRepair},
 	{"all-admins-lose-keys", []string{"group-without-admin"}, lostAllAdmins},
 	{"relink-without-history", []string{"undeleted", "diverged-message"}, keptByLimitedProfile},
 	{"request-after-stolen-rotation", []string{"lost", "lost-silently"}, heldByMisledStranger},
+	{"deletion-without-author", []string{"undeleted-by-backup"}, deletedByAbsentAuthor},
 	{"heir-loses-phone", []string{"group-without-admin"}, lostHeir},
 	{"successor-without-admin", []string{"group-without-admin"}, deletedFounder},
 }

@@ -168,6 +168,6 @@ func readmissionLateLimit(t transfer, d *device) limit {
 }
 
 // adminLimit returns the limit by which no admin of g has its keys: its creator had no opportunity to store spare keys.
-func (m *model) adminLimit(g *group, _ client.Group) limit {
+func adminLimit(g *group) limit {
 	return writeLimit(g.created.by, g.created.at)
 }

@@ -100,3 +100,20 @@ func TestMemberLendsToARecoveredAccountOnlyAfterItsReadmission(t *testing.T) {
 		}
 	})
 }
+
+func TestMemberLendsNothingToAnAccountThatWasRemovedAndJoinedAgain(t *testing.T) {
+	testenv.Slow(t)
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		all, id := band(t, m, 3)
+		alice, bob, carol := all[0], all[1].recoverAccount(t, id), all[2]
+		time.Sleep(time.Minute)
+		ok(t, "remove", alice.Remove(patient(t), id, Remove, bob.id()))
+		bob.in(t, id, "it is removed", status(Removed))
+		time.Sleep(time.Minute)
+		bob.join(t, alice.link(t, id, 1, 0))
+		bob.in(t, id, "it has joined", status(Joined))
+		if keys := bob.borrow(t, id, carol); keys != nil {
+			t.Errorf("got %d bytes of day keys, want none", len(keys))
+		}
+	})
+}

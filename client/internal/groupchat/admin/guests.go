@@ -41,17 +41,20 @@ func (c *Admin) pointerTo(id ident.GroupID) []byte {
 }
 
 // ReleaseInvitations sends and deposits the invitations to a successor that were held until its record was stored. Members of
-// release 0.5 would follow them even if the take-over came to nothing.
-func (c *Admin) ReleaseInvitations(tx *store.Tx, fx *core.Effects, g *member.Group) {
+// release 0.5 would follow them even if the take-over came to nothing. A guest without one gets a reminder.
+func (c *Admin) ReleaseInvitations(tx *store.Tx, fx *core.Effects, g *member.Group) error {
 	for _, in := range g.State.Invites() {
 		for _, id := range in.Accounts() {
 			if tx.ReleaseDeliveries(member.InvitationID(g.ID, in.Serial, id), store.DeliveryReceipt, c.Core.NowMS()) {
 				fx.Kick(id)
+			} else if err := c.sendReminder(tx, g, id); err != nil {
+				return err
 			}
 			successor.TaskDeposit.For(id).Hasten(tx, g.ID, c.Core.NowMS())
 		}
 	}
 	fx.Then(c.WakeScheduler)
+	return tx.Err()
 }
 
 // DropInvitations drops the invitations that ReleaseInvitations would send.

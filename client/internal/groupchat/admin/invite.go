@@ -61,6 +61,10 @@ func (c *Admin) reinvite(ctx context.Context, e store.GroupTask) error {
 		if !g.Admin() {
 			return tx.Err()
 		}
+		if g.Joined() > 1 { // the device that is gone may have been the one that watched for members who know no admin
+			c.WatchMembers(tx, g)
+			c.CheckRecoveriesSoon(tx, g)
+		}
 		for _, in := range g.State.Invites() {
 			if in.By != c.Core.Me || in.NotAfter <= c.Core.NowMS() || c.Standing(in.NotAfter) {
 				continue

@@ -21,10 +21,10 @@ func (c *Admin) mayBeUndone(tx *store.Tx, at unixms.Time) bool {
 	return restored != 0 && at.Sub(restored) < core.JournalLife
 }
 
-// noteUndone holds such a request, unless this device repeats the admission by itself.
+// noteUndone holds such a request, unless this device knows the lost changes and repeats them by itself.
 func (c *Admin) noteUndone(tx *store.Tx, g *member.Group, request store.GroupAsk) {
 	from := request.Account
-	if !g.Admin() || c.People.Blocked(from) || member.HasPendingChange(tx, g.ID, from) {
+	if !g.Admin() || c.People.Blocked(from) || member.LostOf(tx, g.ID) != nil || member.HasPendingChange(tx, g.ID, from) {
 		return
 	}
 	held := slices.DeleteFunc(tx.GroupAsks(g.ID), func(ask store.GroupAsk) bool { return ask.Kind != member.AskUndone })

@@ -49,12 +49,15 @@ func (c *Backfiller) lend(ctx context.Context, e store.GroupTask) error {
 	})
 }
 
-// isReadmitted reports whether an account was a member before its last recovery, and an admin has added it since. Until
+// isReadmitted reports whether an account was a member before its last recovery, and an admin has readmitted it since. Until
 // then, it may be a thief with the phrase.
 func (c *Backfiller) isReadmitted(tx *store.Tx, g *member.Group, log []envelope.Envelope, id ident.AccountID,
 	recovered time.Time) bool {
 	m, previous := g.State.Member(id), g.State.LastMembership(id)
-	if m == nil || m.Door || previous == 0 || previous > uint64(len(log)) || !log[previous-1].StoredAt.Time().Before(recovered) {
+	if m == nil || previous == 0 || m.Joined > uint64(len(log)) {
+		return false
+	}
+	if !log[previous-1].StoredAt.Time().Before(recovered) || !g.State.Readmits(log[m.Joined-1].Body, id) {
 		return false
 	}
 	chain, _, _ := c.Chain(tx, id) // without a chain nothing is known

@@ -3,7 +3,6 @@ package rebase
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
@@ -27,7 +26,7 @@ type fork struct {
 func (f *fork) diverges() bool { return uint64(len(f.log)) > f.common }
 
 // rebase moves this device to the nodes' log. Unless forced, it does so only if it is an admin there and so
-// can repeat the lost changes, or if nobody is left who could.
+// can repeat the lost changes.
 func (w *comparison) rebase(ctx context.Context, f *fork, forced bool) error {
 	if err := w.confirmEnd(ctx, f); err != nil {
 		return err
@@ -54,13 +53,13 @@ func (w *comparison) rebase(ctx context.Context, f *fork, forced bool) error {
 	if err != nil && !errors.Is(err, fault.Denied) {
 		return err
 	}
+	if !forced && (s == nil || !s.Admin()) {
+		return nil
+	}
 	return w.c.Core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.Get(tx, w.Group)
 		if err != nil || !f.current(g) {
 			return err
-		}
-		if !forced && (s == nil || !s.Admin() && !w.c.isOrphaned(tx, s)) {
-			return tx.Err()
 		}
 		w.abandonBranch(tx, fx, g, f)
 		if s == nil {
@@ -139,11 +138,7 @@ func (w *comparison) abandonBranch(tx *store.Tx, fx *core.Effects, g *member.Gro
 
 // enterBranch installs s, the account's state on the nodes' log.
 func (c *Rebaser) enterBranch(tx *store.Tx, fx *core.Effects, g *member.Group, f *fork, s *groups.State) error {
-	changes := lostSince(s, g.State, f)
-	if c.isOrphaned(tx, s) { // messages would wait in vain for those removals
-		changes.Removed = slices.DeleteFunc(changes.Removed, func(t groups.Target) bool { return c.isDeleted(tx, t.Account) })
-	}
-	if err := c.noteLost(tx, g.ID, changes); err != nil {
+	if err := c.noteLost(tx, g.ID, lostSince(s, g.State, f)); err != nil {
 		return err
 	}
 	lost := g.Joined()

@@ -128,7 +128,7 @@ func (w *comparison) settleLog(ctx context.Context, l *member.Lag) (settled bool
 	f := &fork{own: own, key: key, log: log, common: common}
 	waited := w.c.Core.NowMS().Sub(l.Since)
 	forced := f.diverges() || waited >= core.RestoreWindow
-	if !forced && (waited < replayPatience || !own.Admin() && !w.c.knowsDeletion(own)) {
+	if !forced && (!own.Admin() || waited < replayPatience) {
 		return false, nil
 	}
 	return false, w.rebase(ctx, f, forced)

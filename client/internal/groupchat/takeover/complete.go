@@ -110,6 +110,10 @@ func (c *TakeOvers) founded(tx *store.Tx, old ident.GroupID) *member.Group {
 
 // prepare returns a proposed successor of old whose log has the members and bans of old.
 func (c *TakeOvers) prepare(ctx context.Context, old *groups.State) (id ident.GroupID, err error) {
+	doubted, err := c.doubted(ctx, old)
+	if err != nil {
+		return id, err
+	}
 	exists := false
 	err = c.Core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		g := c.founded(tx, old.Group())
@@ -117,10 +121,10 @@ func (c *TakeOvers) prepare(ctx context.Context, old *groups.State) (id ident.Gr
 			return tx.Err()
 		}
 		id, exists = g.ID, true
-		return c.carryOver(tx, g, old)
+		return c.carryOver(tx, g, old, doubted)
 	})
 	if err == nil && !exists {
-		id, err = c.found(ctx, old)
+		id, err = c.found(ctx, old, doubted)
 	}
 	if err != nil {
 		return id, err
@@ -145,7 +149,7 @@ func (c *TakeOvers) prepare(ctx context.Context, old *groups.State) (id ident.Gr
 }
 
 // found creates a proposed successor of old.
-func (c *TakeOvers) found(ctx context.Context, old *groups.State) (id ident.GroupID, err error) {
+func (c *TakeOvers) found(ctx context.Context, old *groups.State, doubted []ident.AccountID) (id ident.GroupID, err error) {
 	genesis, err := groups.NewGenesis(rand.Reader)
 	if err != nil {
 		return id, err
@@ -162,24 +166,37 @@ func (c *TakeOvers) found(ctx context.Context, old *groups.State) (id ident.Grou
 		return id, err
 	}
 	return id, c.admin.Found(ctx, genesis, old.Info(), old.Form(), func(tx *store.Tx, _ *core.Effects, g *member.Group) error {
-		return c.carryOver(tx, g, old)
+		return c.carryOver(tx, g, old, doubted)
 	})
 }
 
 // carryOver queues the changes that give a successor the members, standing guests and bans of old that it lacks.
-func (c *TakeOvers) carryOver(tx *store.Tx, g *member.Group, old *groups.State) error {
+func (c *TakeOvers) carryOver(tx *store.Tx, g *member.Group, old *groups.State, doubted []ident.AccountID) error {
 	if len(tx.GroupChanges(g.ID)) > 0 {
 		return tx.Err()
 	}
-	accounts := c.StandingGuests(old)
-	for _, m := range old.Members() {
-		accounts = append(accounts, m.Account)
-	}
 	invited, banned := g.State.Invited(), g.State.Banned()
-	accounts = slices.DeleteFunc(accounts, func(id ident.AccountID) bool { return id == c.Core.Me || slices.Contains(invited, id) })
-	all, err := c.admin.WantStanding(member.MaxHistory, accounts)
+	var trusted, asking []ident.AccountID
+	for _, id := range c.guestsOf(old) {
+		switch {
+		case slices.Contains(invited, id):
+		case slices.Contains(doubted, id):
+			asking = append(asking, id)
+		default:
+			trusted = append(trusted, id)
+		}
+	}
+	all, err := c.admin.WantStanding(member.MaxHistory, trusted)
 	if err != nil {
 		return err
+	}
+	unsent, err := c.admin.WantStanding(member.MaxHistory, asking)
+	if err != nil {
+		return err
+	}
+	for _, change := range unsent {
+		change.Seed = nil
+		all = append(all, change)
 	}
 	bans := slices.DeleteFunc(old.Banned(), func(id ident.AccountID) bool { return slices.Contains(banned, id) })
 	for some := range slices.Chunk(bans, groups.MaxGuests) {
@@ -208,7 +225,9 @@ func (c *TakeOvers) finish(e store.GroupTask, id reason.ID, why string) error {
 			admin.DropInvitations(tx, g)
 			return tx.Err()
 		}
-		c.admin.ReleaseInvitations(tx, fx, g)
+		if err := c.admin.ReleaseInvitations(tx, fx, g); err != nil {
+			return err
+		}
 		return c.say(tx, fx, old.ID, "I have taken over this group. If you now see a second group of this name, "+
 			"the conversation continues there.")
 	})

@@ -1740,8 +1740,8 @@ func (x *Notice) GetUntil() int64 {
 	return 0
 }
 
-// Removal removes messages for their account alone. It travels between own devices only, in a copy (docs/formats.md,
-// section 7).
+// Removal removes messages for their account alone. It travels between own devices, in a copy (docs/formats.md,
+// section 7), and from a former member of a group to a contact that was recovered.
 type Removal struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Messages      []*MessageRef          `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
