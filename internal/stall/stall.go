@@ -1,7 +1,8 @@
 // Package stall provides timeouts for transfers, which may take any time as long as they make progress.
 //
 // A caller bounds an operation with WithTimeout. The code that moves the bytes calls Extend for the time that
-// the transfer itself needs, so the timeout only counts the time in which nothing happens.
+// the transfer itself needs, so the timeout only counts the time in which nothing happens. If it
+// does not know the size, it calls Watch.
 package stall
 
 import (
@@ -21,6 +22,10 @@ type timeout struct {
 	mu       sync.Mutex
 	deadline time.Time
 	timer    *time.Timer
+
+	watchers   []*watcher
+	credited   time.Duration // what they have added
+	creditedTo time.Time     // the latest progress in that
 }
 
 // WithTimeout is like context.WithTimeout, except that Extend moves the deadline. The context's Deadline method
@@ -28,7 +33,13 @@ type timeout struct {
 func WithTimeout(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	inner, cancel := context.WithCancelCause(parent)
 	t := &timeout{Context: parent, inner: inner, deadline: time.Now().Add(d)}
-	t.timer = time.AfterFunc(d, func() { cancel(context.DeadlineExceeded) })
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.timer = time.AfterFunc(d, func() {
+		if t.expired() {
+			cancel(context.DeadlineExceeded)
+		}
+	})
 	return t, func() {
 		cancel(nil)
 		t.timer.Stop()

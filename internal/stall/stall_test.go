@@ -41,3 +41,22 @@ func TestCancellationIsNoTimeout(t *testing.T) {
 		t.Errorf("got %v, want Canceled", ctx.Err())
 	}
 }
+
+func TestWatchedProgressCountsOnceAndIsBounded(t *testing.T) {
+	for lasts, want := range map[time.Duration]time.Duration{0: 0, time.Minute: time.Minute, time.Hour: MaxWatched} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			outer, cancel := WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			inner, cancel := WithTimeout(outer, 2*time.Second)
+			defer cancel()
+			for range 2 {
+				defer Watch(inner, func() time.Time { return began.Add(min(lasts, time.Since(began))) })()
+			}
+			<-inner.Done()
+			if got := time.Since(began) - time.Second; got != want {
+				t.Errorf("progress for %s: got an extension of %s, want %s", lasts, got, want)
+			}
+		})
+	}
+}
