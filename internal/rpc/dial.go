@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"math"
 	"net"
 	"time"
 
@@ -142,6 +143,7 @@ func dialPinned(ctx context.Context, dial DialFunc, addr string, cfg *tls.Config
 // Unavailable (also when ctx ended), those of the node, and those of directory.DecodeSigned.
 func FetchDirectory(ctx context.Context, conn grpc.ClientConnInterface,
 	newerThan uint64) (signed *directory.Signed, nodeTime time.Time, err error) {
+	began := time.Now()
 	resp, err := pb.NewClientsClient(conn).Directory(ctx, &pb.DirectoryRequest{NewerThan: newerThan})
 	if err != nil {
 		return nil, time.Time{}, FromStatus("fetch directory", err)
@@ -150,8 +152,23 @@ func FetchDirectory(ctx context.Context, conn grpc.ClientConnInterface,
 	if len(resp.GetSignedDirectory()) == 0 {
 		return nil, nodeTime, nil
 	}
+	if time.Since(began) > staleTime {
+		if _, nodeTime, err = DirectoryVersion(ctx, conn); err != nil { // the directory is too costly to discard
+			nodeTime = time.UnixMilli(resp.GetNodeTimeMs()).Add(time.Since(began))
+		}
+	}
 	signed, err = directory.DecodeApart(resp.GetSignedDirectory(), resp.GetCharters())
 	return signed, nodeTime, err
+}
+
+// staleTime is the length of a download after which the node's time in it would look like a wrong clock.
+const staleTime = 2 * time.Second
+
+// DirectoryVersion asks a node for the version of its directory, which is 0 if it has none, and for its clock.
+// Errors: as FetchDirectory.
+func DirectoryVersion(ctx context.Context, conn grpc.ClientConnInterface) (uint64, time.Time, error) {
+	resp, err := pb.NewClientsClient(conn).Directory(ctx, &pb.DirectoryRequest{NewerThan: math.MaxUint64})
+	return resp.GetVersion(), time.UnixMilli(resp.GetNodeTimeMs()), FromStatus("fetch directory", err)
 }
 
 // Join sends a new node's registration with a join token, and returns the cluster secret. Errors: as

@@ -59,7 +59,10 @@ type connectError struct{ error }
 
 func (e connectError) Unwrap() error { return e.error }
 
-// AskNodes calls all nodes concurrently and returns the first successful result.
+// askStagger is how long a node has to accept a connection before the next one is dialed too.
+const askStagger = 300 * time.Millisecond
+
+// AskNodes calls the nodes in turn, as a Download, and returns the first successful result.
 func AskNodes[T any](ctx context.Context, nodes []directory.Bootstrap, dial DialFunc,
 	ask func(context.Context, grpc.ClientConnInterface) (T, error)) (answer T, err error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -72,27 +75,37 @@ func AskNodes[T any](ctx context.Context, nodes []directory.Bootstrap, dial Dial
 		return len(Dialable(b.ClientAddrs)) == 0
 	})
 	results := make(chan result, len(nodes))
-	for _, b := range nodes {
-		go func() {
-			var r result
-			conn, err := Connect(ctx, b.NodeID, b.ClientAddrs, dial)
-			if err != nil {
-				results <- result{err: connectError{fault.Wrap(fault.Unavailable, "", err)}}
-				return
-			}
-			defer conn.Close()
-			r.answer, r.err = ask(ctx, conn)
-			results <- r
-		}()
+	var download Download
+	try := func(b directory.Bootstrap) (r result) {
+		conn, err := Connect(ctx, b.NodeID, b.ClientAddrs, dial)
+		if err != nil {
+			return result{err: connectError{fault.Wrap(fault.Unavailable, "", err)}}
+		}
+		defer conn.Close()
+		r.err = download.Call(ctx, conn, func(ctx context.Context) (err error) {
+			r.answer, err = ask(ctx, conn)
+			return err
+		})
+		return r
 	}
 	err = fault.New(fault.Unavailable, "ask cluster", "it names no nodes")
-	for range nodes {
-		r := <-results
-		if r.err == nil {
-			return r.answer, nil
+	var dialed time.Time
+	for asked, failed := 0, 0; failed < len(nodes); {
+		if asked < len(nodes) && time.Since(dialed) >= askStagger && download.Due(dialed) {
+			b := nodes[asked]
+			asked, dialed = asked+1, time.Now()
+			go func() { results <- try(b) }()
 		}
-		if !errors.Is(err, fault.ErrVersion) { // a version error is more useful than a connection error
-			err = r.err
+		select {
+		case <-time.After(DownloadPoll):
+		case r := <-results:
+			if r.err == nil {
+				return r.answer, nil
+			}
+			if !errors.Is(err, fault.ErrVersion) { // a version error is more useful than a connection error
+				err = r.err
+			}
+			failed, dialed = failed+1, time.Time{}
 		}
 	}
 	return answer, err
