@@ -3,8 +3,8 @@ package circuit
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -15,13 +15,14 @@ import (
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // Timeouts and intervals of the directory loop.
 const (
-	fetchTimeout  = 5 * time.Second // grows to fetchMax after failures: the link may be slow
+	fetchTimeout  = 5 * time.Second // without progress; grows to fetchMax after failures: the link may be slow
 	fetchMax      = 30 * time.Second
-	fetchStagger  = 300 * time.Millisecond // between two nodes asked in one fetch
+	fetchStagger  = 300 * time.Millisecond // between two nodes dialed in one fetch, until one is connected
 	fetchRetryMin = 100 * time.Millisecond
 	fetchRetryMax = 5 * time.Second
 	fetchEvery    = 10 * time.Minute
@@ -93,12 +94,33 @@ func (n *Network) wantVersion(version uint64) {
 
 // fetch asks nodes until one has a directory that is no older than the current one.
 func (n *Network) fetch(ctx context.Context, within time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, within+n.proxyTime())
-	defer cancel()
-	if err := n.fetchFromAny(ctx, "fetch directory", n.sources(), n.fetchFrom); err != nil {
+	if err := n.download(ctx, within, n.sources(), n.fetchFrom); err != nil {
 		return err
 	}
 	return n.confirm(ctx)
+}
+
+// download runs get on the connection to one node at a time, until it succeeds or has made no progress for within.
+func (n *Network) download(ctx context.Context, within time.Duration, from []source,
+	get func(context.Context, ident.NodeID, *rpc.Conn) error) error {
+	ctx, cancel := stall.WithTimeout(ctx, within+n.proxyTime())
+	defer cancel()
+	// A download that has begun outlasts a longer pause, because a new one would start from nothing.
+	begun := sync.OnceFunc(func() { stall.Extend(ctx, 2*fetchTimeout) })
+	d := rpc.Download{Trip: n.line.trip, Progress: func() {
+		begun()
+		n.line.noteArrival()
+	}}
+	return n.fetchFromAny(ctx, "fetch directory", from, d.Due, func(ctx context.Context, s source) (err error) {
+		conn := n.guardConn(s.id)
+		if conn == nil {
+			if conn, err = rpc.Connect(ctx, s.id, s.addrs, n.dial); err != nil {
+				return fault.New(fault.Unavailable, "reach node", "%v", err) // also if another node has its address
+			}
+			defer conn.Close()
+		}
+		return d.Call(ctx, conn, func(ctx context.Context) error { return get(ctx, s.id, conn) })
+	})
 }
 
 func (n *Network) proxyTime() time.Duration {
@@ -117,32 +139,42 @@ func (n *Network) Probe(ctx context.Context) error {
 	case <-ctx.Done():
 		return fault.Wrap(fault.Unavailable, "reach cluster", ctx.Err())
 	}
+	if n.line.receiving() { // an answer would only queue behind that data
+		return n.checkForeign(ctx)
+	}
 	return n.probe(ctx, ident.NodeID{})
 }
 
 // probe is like Probe but skips one node.
 func (n *Network) probe(ctx context.Context, except ident.NodeID) error {
 	others := slices.DeleteFunc(n.sources(), func(s source) bool { return s.id == except })
-	have := uint64(math.MaxUint64) // no directory is that new, so none is sent
-	n.mu.Lock()
-	if n.view == nil || isForeign(n.missed) {
-		have = 0 // only a directory shows the node's version and admins
-	}
-	n.mu.Unlock()
-	return n.fetchFromAny(ctx, "reach cluster", others, func(ctx context.Context, s source) error {
-		conn, done, err := n.borrow(s)
-		if err != nil {
-			return err
-		}
-		defer done()
-		signed, _, err := rpc.FetchDirectory(ctx, conn, have)
-		if signed != nil {
-			if _, err := n.verify(signed); isForeign(err) {
-				return err
-			}
-		}
+	due := func(dialed time.Time) bool { return !n.line.receiving() || time.Since(dialed) >= fetchTimeout }
+	err := n.fetchFromAny(ctx, "reach cluster", others, due, func(ctx context.Context, s source) error {
+		_, err := n.versionAt(ctx, s)
 		return err
 	})
+	if err != nil {
+		return err
+	}
+	return n.checkForeign(ctx)
+}
+
+// checkForeign returns the error of the newest fetch if isForeign holds for it. Only a directory shows the nodes'
+// release and admins, so it waits for the first fetch, unless that is slow.
+func (n *Network) checkForeign(ctx context.Context) error {
+	for {
+		n.mu.Lock()
+		v, missed, fresh := n.view, n.missed, n.fresh
+		n.mu.Unlock()
+		if isForeign(missed) {
+			n.refetch()
+			return missed
+		}
+		if v != nil || missed != nil || n.line.receiving() || ctx.Err() != nil {
+			return nil
+		}
+		retry.Wait(ctx, fresh, rpc.DownloadPoll)
+	}
 }
 
 // isForeign reports whether err refuses a directory for a cause that only the user can remove.
@@ -151,14 +183,19 @@ func isForeign(err error) bool {
 }
 
 // fetchFromAny calls ask for one node after another, moving on when one fails or is slow, until one succeeds.
-func (n *Network) fetchFromAny(ctx context.Context, op string, todo []source,
+// due can delay the next node, given when the last one was asked.
+func (n *Network) fetchFromAny(ctx context.Context, op string, todo []source, due func(time.Time) bool,
 	ask func(context.Context, source) error) error {
 	ctx, cancel := context.WithCancel(ctx) // the first success cancels the others
 	defer cancel()
 	if len(todo) == 0 {
 		return fault.New(fault.Unavailable, op, "no node is known")
 	}
-	results := make(chan error, len(todo))
+	type result struct {
+		from source
+		err  error
+	}
+	results := make(chan result, len(todo))
 	var errs []error
 	var last time.Time // when the last pending node was asked
 	next := time.NewTimer(0)
@@ -168,22 +205,31 @@ func (n *Network) fetchFromAny(ctx context.Context, op string, todo []source,
 		case <-next.C:
 			if wait := lineTrips*n.line.trip() - time.Since(last); wait > 0 { // allow for a slow line
 				next.Reset(wait)
+			} else if !due(last) {
+				next.Reset(rpc.DownloadPoll)
 			} else if asked < len(todo) {
 				s := todo[asked]
 				asked, last = asked+1, time.Now()
-				if !n.spawn(func() { results <- ask(ctx, s) }) {
+				if !n.spawn(func() { results <- result{s, ask(ctx, s)} }) {
 					return errClosed
 				}
 				next.Reset(fetchStagger)
 			}
-		case err := <-results:
-			if err == nil {
+		case r := <-results:
+			if r.err == nil {
 				return nil
 			}
-			if errs = append(errs, err); len(errs) == len(todo) {
+			if errors.Is(r.err, rpc.ErrNoFaster) { // its next turn is longer
+				todo = append(todo, r.from)
+			}
+			errs = append(errs, r.err)
+			if len(errs) == len(todo) {
 				return joinErrors(op, fault.KindOf(errs[0]), errs)
 			}
-			last = time.Time{}
+			// On a full line the next node would time out too.
+			if !n.line.receiving() || time.Since(last) < answerMin {
+				last = time.Time{}
+			}
 			next.Reset(0)
 		case <-ctx.Done():
 			return joinErrors(op, fault.Unavailable, append(errs, ctx.Err()))
@@ -200,36 +246,33 @@ func joinErrors(op string, kind fault.Kind, errs []error) error {
 }
 
 // fetchFrom fetches and accepts one node's directory.
-func (n *Network) fetchFrom(ctx context.Context, s source) error {
-	conn, done, err := n.borrow(s)
-	if err != nil {
-		return err
-	}
-	defer done()
+func (n *Network) fetchFrom(ctx context.Context, id ident.NodeID, conn *rpc.Conn) error {
 	var have uint64
-	if _, v := n.trusted(); v != nil {
-		have = v.dir.Version
+	_, current := n.trusted()
+	if current != nil {
+		have = current.dir.Version
 	}
 	signed, nodeTime, err := rpc.FetchDirectory(ctx, conn, have)
 	if err == nil && signed == nil && have > 0 {
-		signed = n.fetchRestored(ctx, conn)
+		answered := time.Now()
+		signed = n.compare(ctx, conn, current)
+		nodeTime = nodeTime.Add(time.Since(answered))
 	}
 	if err != nil {
 		return err
 	}
 	if signed == nil {
 		if have == 0 {
-			return fault.New(fault.Unavailable, "fetch directory", "node %s has no directory yet",
-				s.id.Short())
+			return fault.New(fault.Unavailable, "fetch directory", "node %s has no directory yet", id.Short())
 		}
-		n.stillCurrent(s.id, nodeTime)
+		n.stillCurrent(id, nodeTime)
 		return nil
 	}
 	v, err := n.verify(signed)
 	if err != nil {
 		return err
 	}
-	n.clock.fromNode(s.id, nodeTime, v.dir)
+	n.clock.fromNode(id, nodeTime, v.dir)
 	if stale, err := v.dir.CheckTime(n.Now()); err != nil && !stale {
 		return err
 	}
@@ -245,17 +288,29 @@ func (n *Network) stillCurrent(id ident.NodeID, nodeTime time.Time) {
 	n.announce(nil)
 }
 
-// borrow returns the connection to a guard, or a new one that done closes.
-func (n *Network) borrow(s source) (conn grpc.ClientConnInterface, done func(), err error) {
+// guardConn returns the connection to a node if it is a connected guard, and otherwise nil.
+func (n *Network) guardConn(id ident.NodeID) *rpc.Conn {
 	n.mu.Lock()
-	if g := n.guards[s.id]; g != nil && g.up() {
-		defer n.mu.Unlock()
-		return g.conn, func() {}, nil
+	defer n.mu.Unlock()
+	if g := n.guards[id]; g != nil && g.up() {
+		return g.conn
 	}
-	n.mu.Unlock()
-	c, err := rpc.DialNode(s.id, s.addrs, n.dial)
-	if err != nil {
-		return nil, nil, err
+	return nil
+}
+
+// versionAt asks a node for the version of its directory.
+func (n *Network) versionAt(ctx context.Context, s source) (uint64, error) {
+	var conn grpc.ClientConnInterface
+	if shared := n.guardConn(s.id); shared != nil {
+		conn = shared
+	} else {
+		own, err := rpc.DialNode(s.id, s.addrs, n.dial)
+		if err != nil {
+			return 0, err
+		}
+		defer own.Close()
+		conn = own
 	}
-	return c, func() { _ = c.Close() }, nil
+	version, _, err := rpc.DirectoryVersion(ctx, conn)
+	return version, err
 }

@@ -18,8 +18,9 @@ type view struct {
 	signed *directory.Signed
 	file   *directory.ClusterFile // that verified it
 
-	mu   sync.Mutex
-	keys map[keyID]*onion.PublicKey
+	mu       sync.Mutex
+	keys     map[keyID]*onion.PublicKey
+	compared comparison
 }
 
 type keyID struct {
@@ -105,6 +106,7 @@ func (n *Network) accept(v *view) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if have == nil || have.dir.Version < v.dir.Version || restored {
+		v.noteCompared(v.dir.Version)
 		n.view = v
 		n.announce(nil)
 	}

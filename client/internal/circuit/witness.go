@@ -1,7 +1,9 @@
 package circuit
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -40,7 +42,7 @@ func (n *Network) usable(v *view) error {
 	return err
 }
 
-// confirm asks all nodes for a newer directory if the current one has expired, and extends the current one if
+// confirm asks the nodes for a newer directory if the current one has expired, and extends the current one if
 // there is none. Errors: Unavailable (too few nodes responded).
 func (n *Network) confirm(ctx context.Context) error {
 	n.mu.Lock()
@@ -52,56 +54,76 @@ func (n *Network) confirm(ctx context.Context) error {
 		return nil // not expired, or not yet valid, which is checked elsewhere
 	}
 	need := min(len(v.dir.Nodes)/2+1, maxWitnesses)
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout+n.proxyTime())
-	defer cancel()
-	var mu sync.Mutex
-	var all sync.WaitGroup
-	agree := make(map[ident.NodeID]bool)
-	for _, s := range n.sources() {
-		if _, listed := v.dir.Node(s.id); !listed {
-			continue
-		}
-		all.Go(func() {
-			if newer, err := n.asksNewer(ctx, s, v); err != nil || newer {
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			agree[s.id] = true
-			if len(agree) >= need {
-				cancel()
-			}
+	agree, ahead := n.askWitnesses(ctx, v, need)
+	if len(ahead) > 0 {
+		// Nodes that do not deliver what they claim only lose their say.
+		_ = n.download(ctx, fetchTimeout, ahead, func(ctx context.Context, _ ident.NodeID, conn *rpc.Conn) error {
+			return n.fetchNewer(ctx, conn, v)
 		})
 	}
-	all.Wait()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.view != v {
 		return nil // a newer one arrived
 	}
-	if len(agree) < need {
+	if agree < need {
 		return fault.New(fault.Unavailable, "check directory",
-			"%v; %d nodes confirm that there is no newer one, want %d", err, len(agree), need)
+			"%v; %d nodes confirm that there is no newer one, want %d", err, agree, need)
 	}
 	n.witnessed = witnessed{v.dir.Version, n.Now().Add(witnessedFor)}
 	n.announce(nil)
 	return nil
 }
 
-// asksNewer asks one node for a directory newer than v, and accepts it if there is one.
-func (n *Network) asksNewer(ctx context.Context, s source, v *view) (newer bool, err error) {
-	conn, done, err := n.borrow(s)
-	if err != nil {
-		return false, err
+// askWitnesses asks the nodes of v for their version until need of them have no newer one. It returns how many
+// agree, and those that claim a newer one.
+func (n *Network) askWitnesses(ctx context.Context, v *view, need int) (agree int, ahead []source) {
+	ctx, cancel := context.WithTimeout(ctx, n.answerWait()+fetchTimeout+n.proxyTime())
+	defer cancel()
+	witnesses := slices.DeleteFunc(n.sources(), func(s source) bool {
+		_, listed := v.dir.Node(s.id)
+		return !listed
+	})
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for i, s := range witnesses {
+		if i == need && !sleep(ctx, n.answerWait()) { // the others need not see this client's address
+			break
+		}
+		all.Go(func() {
+			version, err := n.versionAt(ctx, s)
+			if err != nil {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if version > v.dir.Version {
+				ahead = append(ahead, s)
+			} else {
+				agree++
+			}
+			if agree >= need {
+				cancel()
+			}
+		})
 	}
-	defer done()
+	all.Wait()
+	return agree, ahead
+}
+
+// fetchNewer fetches and accepts a directory that is newer than v.
+func (n *Network) fetchNewer(ctx context.Context, conn *rpc.Conn, v *view) error {
+	errNone := fault.New(fault.Unavailable, "fetch directory", "the node has no newer one")
 	signed, _, err := rpc.FetchDirectory(ctx, conn, v.dir.Version)
-	if err != nil || signed == nil {
-		return false, err
+	if signed == nil || err != nil {
+		return cmp.Or[error](err, errNone)
 	}
 	got, err := n.verify(signed)
 	if err != nil {
-		return false, err
+		return err
 	}
-	return true, n.accept(got)
+	if got.digest == v.digest {
+		return errNone
+	}
+	return n.accept(got)
 }
