@@ -23,7 +23,8 @@ func (g *Gossip) updateAliases(ctx context.Context) {
 			continue
 		}
 		_, port, _ := net.SplitHostPort(m.Addr)
-		others, _ := resolve(ctx, net.JoinHostPort(g.cfg.HostOf(m.Meta), port)) // the next round tries again
+		name := net.JoinHostPort(g.cfg.HostOf(m.Meta), port)
+		others, _ := resolve(ctx, g.cfg.Switch, name) // the next round tries again
 		for _, other := range others {
 			if machinenet.HasRoute(other.Addr()) {
 				aliases[m.Addr] = other.String()

@@ -366,3 +366,13 @@ func TestOnlyWarningsAreLoggedAndOnce(t *testing.T) {
 		t.Errorf("got\n%s", out.String())
 	}
 }
+
+func TestNodesMeetBehindALongQueue(t *testing.T) {
+	testenv.Bubble(t, func(t *testing.T) {
+		network := memnet.New(1)
+		networks.Store(t, network)
+		network.Shape(memnet.Quality{Delay: 1500 * time.Millisecond})
+		a := run(t, Config{Node: nodeID(1)})
+		run(t, Config{Node: nodeID(2), Join: []string{a.Addr()}}).sees(t, a.id, Alive)
+	})
+}

@@ -18,7 +18,7 @@ const (
 // AnswersUDP reports whether a node's gossip answers UDP at addr before ctx ends. It asks from a new port,
 // which a stateful firewall does not take for a reply to the node's own gossip.
 func AnswersUDP(ctx context.Context, sw *netfault.Switch, addr string) bool {
-	to, err := resolve(ctx, addr)
+	to, err := resolve(ctx, sw, addr)
 	if err != nil {
 		return false
 	}

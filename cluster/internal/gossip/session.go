@@ -19,14 +19,15 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/transport/machinenet"
 )
 
 const (
 	keyLabel       = "starling/v1/gossip\x00"
-	streamTimeout  = 2 * time.Second
-	resolveTimeout = time.Second
+	streamTimeout  = 30 * time.Second // for an exchange of all members; memberlist's own for wide-area networks
+	dialTimeout    = 5 * time.Second  // a new attempt is quicker than TCP's later retransmissions
+	resolveTimeout = 10 * time.Second // allows for a first name server that is down
 	// between attempts to find missing nodes; doubles up to Config.Rejoin
 	firstPause = 20 * time.Millisecond
 	seekGone   = 10 * time.Minute // how long a silent node is retried at its last address
@@ -75,7 +76,9 @@ func (g *Gossip) session(ctx context.Context) (again bool, err error) {
 	if conf.SecretKey, err = hkdf.Key(sha256.New, secret[:], nil, keyLabel, 32); err != nil {
 		return false, err
 	}
-	conf.Transport = g.socks.use(advertised.Addr().AsSlice(), int(advertised.Port()))
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	conf.Transport = g.socks.use(ctx, advertised.Addr().AsSlice(), int(advertised.Port()))
 	conf.Delegate = delegate{g}
 	conf.Events = events{g}
 	conf.Alive = events{g}
@@ -93,7 +96,10 @@ func (g *Gossip) session(ctx context.Context) (again bool, err error) {
 		return false, err
 	}
 	g.attach(list)
-	again = g.seek(ctx, list, advertised)
+	var calls searches
+	again = g.seek(ctx, list, advertised, &calls)
+	cancel()
+	calls.all.Wait()
 	g.attach(nil)
 	if !g.crash.Load() {
 		_ = list.Leave(leaveTimeout) // times out if there are no peers
@@ -118,8 +124,24 @@ func (g *Gossip) retry(ctx context.Context, why string, err error) (bool, error)
 	}
 }
 
+// searches runs at most one lookup or call for each address, so that a slow one delays no other.
+type searches struct {
+	all     sync.WaitGroup
+	running sync.Map
+}
+
+func (s *searches) start(key string, search func()) {
+	if _, busy := s.running.LoadOrStore(key, true); !busy {
+		s.all.Go(func() {
+			defer s.running.Delete(key)
+			search()
+		})
+	}
+}
+
 // seek looks for missing nodes until ctx ends. It returns true when the advertised address has changed.
-func (g *Gossip) seek(ctx context.Context, list *memberlist.Memberlist, advertised netip.AddrPort) bool {
+func (g *Gossip) seek(ctx context.Context, list *memberlist.Memberlist, advertised netip.AddrPort,
+	calls *searches) bool {
 	pause := firstPause
 	for ctx.Err() == nil {
 		changes := g.Changes()
@@ -127,13 +149,19 @@ func (g *Gossip) seek(ctx context.Context, list *memberlist.Memberlist, advertis
 			return true
 		}
 		g.updateAliases(ctx)
-		missing := g.missing(ctx, advertised)
-		var calls sync.WaitGroup
-		for _, addr := range missing {
-			// a node that does not answer is retried in the next round
-			calls.Go(func() { _, _ = list.Join([]string{addr}) })
+		missing, here := g.missing(advertised)
+		for _, name := range missing {
+			calls.start("lookup "+name, func() {
+				addrs, _ := resolve(ctx, g.cfg.Switch, name) // a container that is down has no name
+				if slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return here[a.String()] }) {
+					return
+				}
+				for _, a := range addrs {
+					// a node that does not answer is retried in a later round
+					calls.start(a.String(), func() { _, _ = list.Join([]string{a.String()}) })
+				}
+			})
 		}
-		calls.Wait()
 		if len(missing) == 0 {
 			pause = g.cfg.Rejoin
 		}
@@ -155,10 +183,9 @@ func (g *Gossip) seek(ctx context.Context, list *memberlist.Memberlist, advertis
 	return false
 }
 
-// missing returns the addresses at which a node is expected but no live member is known.
-func (g *Gossip) missing(ctx context.Context, self netip.AddrPort) []string {
-	var wanted []string
-	here := map[string]bool{self.String(): true, g.Addr(): true}
+// missing returns the unresolved addresses at which a node is expected, and those that have a live member.
+func (g *Gossip) missing(self netip.AddrPort) (wanted []string, here map[string]bool) {
+	here = map[string]bool{self.String(): true, g.Addr(): true}
 	expected := make(map[ident.NodeID]string)
 	if g.cfg.Expected != nil {
 		maps.Copy(expected, g.cfg.Expected())
@@ -172,22 +199,8 @@ func (g *Gossip) missing(ctx context.Context, self netip.AddrPort) []string {
 			wanted = append(wanted, m.Addr)
 		}
 	}
-	for _, name := range slices.AppendSeq(slices.Clone(g.cfg.Join), maps.Values(expected)) {
-		addrs, err := resolve(ctx, name)
-		if err != nil {
-			continue // a container that is down has no name
-		}
-		var texts []string
-		for _, a := range addrs {
-			texts = append(texts, a.String())
-		}
-		if !slices.ContainsFunc(texts, func(a string) bool { return here[a] }) {
-			wanted = append(wanted, texts...)
-		}
-	}
-	wanted = slices.DeleteFunc(wanted, func(a string) bool { return here[a] })
-	slices.Sort(wanted)
-	return slices.Compact(wanted)
+	wanted = slices.AppendSeq(append(wanted, g.cfg.Join...), maps.Values(expected))
+	return slices.DeleteFunc(wanted, func(a string) bool { return here[a] }), here
 }
 
 // advertised returns the address at which peers reach this node.
@@ -203,7 +216,7 @@ func (g *Gossip) advertised(ctx context.Context) (netip.AddrPort, error) {
 		}
 		return netip.AddrPortFrom(addr, bound.Port()), nil
 	}
-	addrs, err := resolve(ctx, g.cfg.Advertise)
+	addrs, err := resolve(ctx, g.cfg.Switch, g.cfg.Advertise)
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
@@ -214,7 +227,7 @@ func (g *Gossip) advertised(ctx context.Context) (netip.AddrPort, error) {
 }
 
 // resolve looks up host:port; the answer is sorted and not empty.
-func resolve(ctx context.Context, hostport string) ([]netip.AddrPort, error) {
+func resolve(ctx context.Context, sw *netfault.Switch, hostport string) ([]netip.AddrPort, error) {
 	host, service, err := net.SplitHostPort(hostport)
 	if err != nil {
 		return nil, err
@@ -225,7 +238,7 @@ func resolve(ctx context.Context, hostport string) ([]netip.AddrPort, error) {
 	if err != nil {
 		return nil, err
 	}
-	ips, err := machinenet.LookupNetIP(ctx, "ip", host)
+	ips, err := netfault.Lookup(ctx, sw, host)
 	if err != nil {
 		return nil, err
 	}

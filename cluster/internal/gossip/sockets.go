@@ -101,7 +101,7 @@ func (s *sockets) accept(ctx context.Context) error {
 			continue
 		}
 		select {
-		case t.streams <- c:
+		case t.streams <- t.own(c):
 		case <-t.done:
 			_ = c.Close()
 		}
@@ -125,7 +125,8 @@ func (s *sockets) current() *transport {
 // transport is the memberlist.Transport of one memberlist.
 type transport struct {
 	socks   *sockets
-	ip      net.IP // advertised
+	ctx     context.Context // ends its streams, which memberlist leaves to their timeout
+	ip      net.IP          // advertised
 	port    int
 	packets chan *memberlist.Packet
 	streams chan net.Conn
@@ -134,8 +135,8 @@ type transport struct {
 }
 
 // use returns a new transport and makes it the receiver of incoming traffic.
-func (s *sockets) use(ip net.IP, port int) *transport {
-	t := &transport{socks: s, ip: ip, port: port, packets: make(chan *memberlist.Packet),
+func (s *sockets) use(ctx context.Context, ip net.IP, port int) *transport {
+	t := &transport{socks: s, ctx: ctx, ip: ip, port: port, packets: make(chan *memberlist.Packet),
 		streams: make(chan net.Conn), done: make(chan struct{})}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,9 +167,28 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 }
 
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(t.ctx, min(timeout, dialTimeout))
 	defer cancel()
-	return t.socks.sw.Dial(ctx, "tcp", t.socks.alias(addr))
+	c, err := t.socks.sw.Dial(ctx, "tcp", t.socks.alias(addr))
+	if err != nil {
+		return nil, err
+	}
+	return t.own(c), nil
+}
+
+// stream is a connection that ends with its transport.
+type stream struct {
+	net.Conn
+	release func() bool
+}
+
+func (t *transport) own(c net.Conn) net.Conn {
+	return &stream{c, context.AfterFunc(t.ctx, func() { _ = c.Close() })}
+}
+
+func (s *stream) Close() error {
+	s.release()
+	return s.Conn.Close()
 }
 
 // Shutdown detaches the transport; the sockets stay open.
