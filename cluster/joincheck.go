@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/transport/machinenet"
@@ -30,7 +31,7 @@ const opJoin = "join cluster"
 // checkCluster compares the clock of a node that is about to join with the cluster's, and tries the other nodes'
 // ports. Errors: Invalid (with the cause and its remedy), and those of rpc.FetchDirectory and ClusterFile.Verify.
 func checkCluster(ctx context.Context, cfg *Config, conn grpc.ClientConnInterface) error {
-	signed, theirs, err := rpc.FetchDirectory(ctx, conn, 0)
+	signed, theirs, err := downloadDirectory(ctx, conn)
 	if err != nil || signed == nil { // without a directory the registration fails too
 		return err
 	}
@@ -60,10 +61,26 @@ func checkCluster(ctx context.Context, cfg *Config, conn grpc.ClientConnInterfac
 	return nil
 }
 
+// downloadDirectory is rpc.FetchDirectory. On an rpc.Conn, its progress extends the stall timeouts of ctx.
+func downloadDirectory(ctx context.Context, conn grpc.ClientConnInterface) (signed *directory.Signed,
+	nodeTime time.Time, err error) {
+	watched, ok := conn.(*rpc.Conn)
+	if !ok {
+		return rpc.FetchDirectory(ctx, conn, 0)
+	}
+	err = new(rpc.Download).Call(ctx, watched, func(ctx context.Context) (err error) {
+		signed, nodeTime, err = rpc.FetchDirectory(ctx, conn, 0)
+		return err
+	})
+	return signed, nodeTime, err
+}
+
 // checkWayTo fails if this machine cannot reach a node that is up. One that is down must not keep out its successor.
 func checkWayTo(ctx context.Context, cfg *Config, e *directory.Node) error {
 	host, port, _ := net.SplitHostPort(e.PeerAddr)
-	if ips, err := machinenet.LookupNetIP(ctx, "ip", host); err == nil && !slices.ContainsFunc(ips, machinenet.HasRoute) {
+	lookup, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	if ips, err := netfault.Lookup(lookup, cfg.Faults, host); err == nil && !slices.ContainsFunc(ips, machinenet.HasRoute) {
 		family := "IPv6"
 		if ips[0].Unmap().Is4() {
 			family = "IPv4"
@@ -71,8 +88,13 @@ func checkWayTo(ctx context.Context, cfg *Config, e *directory.Node) error {
 		return fault.New(fault.Invalid, opJoin, "node %s at %s has only %s, and this machine has no route to it: "+
 			"all nodes need an address family in common", e.ID.Short(), host, family)
 	}
-	if tryPorts(ctx, cfg.Faults, wire.Addrs{Client: e.ClientAddrs, Peer: e.PeerAddr}) == wire.PeerPort &&
-		len(e.ClientAddrs) > 0 {
+	if len(e.ClientAddrs) == 0 {
+		return nil
+	}
+	switch tryPorts(ctx, cfg.Faults, wire.Addrs{Client: e.ClientAddrs, Peer: e.PeerAddr}) {
+	case wire.PeerPort | unresolved:
+		return fault.New(fault.Invalid, opJoin, "this machine %s", notResolved(host))
+	case wire.PeerPort:
 		return fault.New(fault.Invalid, opJoin, "TCP port %s (for nodes) of %s does not answer: open it in that "+
 			"machine's firewall, and forward it in any NAT", port, host)
 	}
@@ -82,8 +104,11 @@ func checkWayTo(ctx context.Context, cfg *Config, e *directory.Node) error {
 // checkGossip requires that one of the addresses from which a new node learns of the others answers.
 func checkGossip(ctx context.Context, cfg *Config) error {
 	// As client addresses, they are tried by TCP, and one is enough.
-	if tryPorts(ctx, cfg.Faults, wire.Addrs{Client: cfg.Join}) == 0 {
+	switch tryPorts(ctx, cfg.Faults, wire.Addrs{Client: cfg.Join}) {
+	case 0:
 		return nil
+	case wire.ClientPort | unresolved:
+		return fault.New(fault.Invalid, opJoin, "this machine %s", notResolved(cfg.Join...))
 	}
 	return fault.New(fault.Invalid, opJoin, "the TCP port for gossip does not answer at %s: open it in that "+
 		"machine's firewall, and forward it in any NAT", strings.Join(cfg.Join, " or "))
@@ -96,9 +121,9 @@ func (n *Node) checkJoiner(ctx context.Context, joiner *directory.Node) error {
 	if d == nil || joiner.Protocol() < directory.JoinCheckProtocol {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, reachTimeout+time.Second)
-	defer cancel()
 	addrs := wire.Addrs{Client: joiner.ClientAddrs, Peer: joiner.PeerAddr}
+	ctx, cancel := context.WithTimeout(ctx, askTime(addrs))
+	defer cancel()
 	nodes := dirview.ActiveNodes(d)
 	blocked, errs := make([]wire.Ports, len(nodes)), make([]error, len(nodes))
 	var all sync.WaitGroup
@@ -113,11 +138,17 @@ func (n *Node) checkJoiner(ctx context.Context, joiner *directory.Node) error {
 		if errs[i] != nil { // that node is down
 			continue
 		}
+		if blocked[i]&wire.PeerPort != 0 && blocked[i]&unresolved != 0 && hasName(joiner.PeerAddr) {
+			return fault.New(fault.Invalid, opJoin, "node %s %s", id.Short(), notResolved(joiner.PeerAddr))
+		}
 		if blocked[i]&wire.PeerPort != 0 {
 			return fault.New(fault.Invalid, opJoin, "node %s gets no answer from this machine at %s (TCP, for "+
 				"nodes): %s", id.Short(), joiner.PeerAddr, remedy)
 		}
 		clients = clients || blocked[i]&wire.ClientPort == 0
+	}
+	if i := slices.IndexFunc(blocked, func(p wire.Ports) bool { return p&unresolved != 0 }); !clients && i >= 0 {
+		return fault.New(fault.Invalid, opJoin, "node %s %s", nodes[i].Short(), notResolved(joiner.ClientAddrs...))
 	}
 	if !clients {
 		return fault.New(fault.Invalid, opJoin, "no node gets an answer from this machine at %s (TCP, for "+

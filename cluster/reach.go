@@ -3,8 +3,10 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -15,15 +17,20 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/text/plain"
+	"github.com/starling-swarm/starling/internal/transport/machinenet"
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
 // A node behind a firewall still reaches the others, and looks healthy to itself. Status therefore probes the
 // ports of every other node, and asks some of them to probe this node's.
 const (
-	reachTimeout = 1500 * time.Millisecond // allows for one lost SYN
-	witnesses    = 2                       // nodes that probe this node's ports
+	reachTimeout  = 1500 * time.Millisecond // allows for one lost SYN
+	lookupTimeout = 5 * time.Second         // precedes reachTimeout; no connection between nodes waits longer
+	witnesses     = 2                       // nodes that probe this node's ports
 )
+
+// unresolved accompanies blocked ports if one of them was not tried, because its host name did not resolve.
+const unresolved = wire.CallsTried << 1
 
 // PortCheck is the result of probing one port of a node from another node.
 type PortCheck struct {
@@ -32,6 +39,7 @@ type PortCheck struct {
 	Protocol   string       // "tcp" or "udp"
 	Purpose    string       // "clients", "nodes", "gossip" or "calls"
 	Open       bool
+	Unresolved bool // its host name did not resolve
 }
 
 // tryNode is like tryPorts for a node of the directory, and also probes its call relay.
@@ -40,7 +48,11 @@ func (n *Node) tryNode(ctx context.Context, id ident.NodeID, a wire.Addrs) wire.
 	var probing sync.WaitGroup
 	if n.cfg.ProbeCalls != nil {
 		probing.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+			began := time.Now()
+			if _, err := resolveAddr(ctx, n.cfg.Faults, cmp.Or(a.Client...)); err != nil {
+				return
+			}
+			ctx, cancel := context.WithTimeout(ctx, reachTimeout+2*time.Since(began)) // TCP and UDP look it up again
 			defer cancel()
 			if running, udp := n.cfg.ProbeCalls(ctx, id); udp {
 				calls = wire.CallsTried
@@ -56,23 +68,36 @@ func (n *Node) tryNode(ctx context.Context, id ident.NodeID, a wire.Addrs) wire.
 
 // tryPorts returns the ports at a that do not answer. One reachable client address is enough.
 func tryPorts(ctx context.Context, sw *netfault.Switch, a wire.Addrs) wire.Ports {
-	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex
 	var all sync.WaitGroup
-	var tried, open wire.Ports
+	var tried, open, unknown wire.Ports
+	probe := func(port wire.Ports, addr string) {
+		if !portAnswers(ctx, sw, port, addr) {
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		open |= port
+		if open == tried {
+			cancel()
+		}
+	}
 	try := func(port wire.Ports, addr string) {
 		if addr == "" {
 			return
 		}
 		tried |= port
 		all.Go(func() {
-			if portAnswers(ctx, sw, port, addr) {
+			addrs, err := resolveAddr(ctx, sw, addr)
+			if err != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				if open |= port; open == tried {
-					cancel()
-				}
+				unknown |= port
+			}
+			for _, addr := range addrs {
+				all.Go(func() { probe(port, addr) })
 			}
 		})
 	}
@@ -85,10 +110,54 @@ func tryPorts(ctx context.Context, sw *netfault.Switch, a wire.Addrs) wire.Ports
 	try(wire.GossipUDP, a.Gossip)
 	mu.Unlock()
 	all.Wait()
+	if unknown&^open != 0 {
+		return tried&^open | unresolved
+	}
 	return tried &^ open
 }
 
+// hasName reports whether addr is host:port with a name for a host.
+func hasName(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	_, err := netip.ParseAddr(host)
+	return err != nil && host != "" && !strings.Contains(addr, "://")
+}
+
+// resolveAddr returns addr with each IP address of its host.
+func resolveAddr(ctx context.Context, sw *netfault.Switch, addr string) (addrs []string, err error) {
+	if !hasName(addr) {
+		return []string{addr}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	host, port, _ := net.SplitHostPort(addr)
+	ips, err := netfault.Lookup(ctx, sw, host)
+	if errors.Is(err, machinenet.ErrFakeTime) { // a simulated network dials its own names
+		return []string{addr}, nil
+	}
+	for _, ip := range ips {
+		addrs = append(addrs, net.JoinHostPort(ip.Unmap().String(), port))
+	}
+	return addrs, err
+}
+
+// askTime returns how long another node may take to try the ports at a.
+func askTime(a wire.Addrs) time.Duration {
+	if hasName(a.Peer) || hasName(a.Gossip) || slices.ContainsFunc(a.Client, hasName) {
+		return lookupTimeout + reachTimeout + time.Second
+	}
+	return reachTimeout + time.Second
+}
+
+// notResolved describes a failed lookup, after the subject that tried it.
+func notResolved(addrs ...string) string {
+	return fmt.Sprintf("cannot resolve %s within %s: check its DNS record, and the resolver",
+		strings.Join(addrs, " or "), lookupTimeout)
+}
+
 func portAnswers(ctx context.Context, sw *netfault.Switch, port wire.Ports, addr string) bool {
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
 	if port == wire.GossipUDP {
 		return gossip.AnswersUDP(ctx, sw, addr)
 	}
@@ -103,7 +172,9 @@ func portAnswers(ctx context.Context, sw *netfault.Switch, port wire.Ports, addr
 func portChecks(node, from ident.NodeID, a wire.Addrs, blocked wire.Ports) (out []PortCheck) {
 	add := func(port wire.Ports, addr, protocol, purpose string) {
 		if addr != "" {
-			out = append(out, PortCheck{node, from, addr, protocol, purpose, blocked&port == 0})
+			open := blocked&port == 0
+			out = append(out, PortCheck{node, from, addr, protocol, purpose, open,
+				!open && blocked&unresolved != 0 && hasName(addr)})
 		}
 	}
 	add(wire.ClientPort, cmp.Or(a.Client...), "tcp", "clients")
@@ -138,7 +209,7 @@ func (n *Node) checkPorts(ctx context.Context, d *directory.Directory,
 		}
 		asked++
 		all.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, reachTimeout+time.Second)
+			ctx, cancel := context.WithTimeout(ctx, askTime(own))
 			defer cancel()
 			if blocked, err := n.tryPortsFrom(ctx, e.ID, own); err == nil {
 				results[2*i+1] = portChecks(n.id, e.ID, own, blocked)
@@ -187,6 +258,15 @@ func (s *Status) addPorts(checks []PortCheck) {
 		if c.Open || !up || again || err != nil {
 			continue
 		}
+		s.Blocked++
+		if c.Unresolved {
+			p := Problem{What: "node " + c.From.Short() + " " + notResolved(host),
+				Try: "getent hosts " + plain.Arg(host) + "   # on that node"}
+			if !slices.Contains(s.Problems, p) {
+				s.Problems = append(s.Problems, p)
+			}
+			continue
+		}
 		what := fmt.Sprintf("%s port %s (for %s) of %s is blocked: node %s gets no answer there",
 			strings.ToUpper(c.Protocol), port, c.Purpose, host, c.From.Short())
 		if c.Node.IsZero() {
@@ -197,7 +277,6 @@ func (s *Status) addPorts(checks []PortCheck) {
 		if c.Purpose == "calls" {
 			what += "; calls use TLS instead, which suffers more from packet loss"
 		}
-		s.Blocked++
 		s.Problems = append(s.Problems, Problem{What: what, Try: fmt.Sprintf(
 			"ufw allow %s   # on that machine; also check its provider's firewall and any NAT",
 			plain.Arg(port+"/"+c.Protocol))})

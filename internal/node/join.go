@@ -23,6 +23,7 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/safefile"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/transport/ports"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -343,15 +344,24 @@ func (n *Node) joinOnce(ctx context.Context, cfg cluster.Config) error {
 	return safefile.Replace(n.cfg.SecretFile, secretText(secret))
 }
 
+// Timeouts for each node that is asked to admit this one.
+const (
+	joinDialTimeout = 10 * time.Second
+	joinTimeout     = 30 * time.Second // both ends look up names and try ports; the directory's download is extra
+)
+
 // askToJoin tries the bootstrap nodes in turn until one answers.
 func (n *Node) askToJoin(ctx context.Context, cfg cluster.Config) (secret private.Key, err error) {
 	var last error
 	for _, b := range n.file.Bootstrap {
-		conn, err := rpc.DialNode(b.NodeID, b.ClientAddrs, n.faults.Dial)
+		dialing, cancel := context.WithTimeout(ctx, joinDialTimeout)
+		conn, err := rpc.Connect(dialing, b.NodeID, b.ClientAddrs, n.faults.Dial)
+		cancel()
 		if err != nil {
-			return secret, err
+			last = errors.Join(last, fault.New(fault.Unavailable, "reach node", "%v", err)) // even if another answers
+			continue
 		}
-		limited, cancel := context.WithTimeout(ctx, 10*time.Second)
+		limited, cancel := stall.WithTimeout(ctx, joinTimeout)
 		secret, err = cluster.Join(limited, cfg, conn)
 		cancel()
 		_ = conn.Close()

@@ -33,7 +33,7 @@ func sourceFor(ctx context.Context, addrs []string) (source netip.Addr, translat
 // withLANAddress returns the client addresses of c. Behind a router that does not pass connections to its public
 // address back inside, it adds the machine's private one, which users in the same network need.
 func withLANAddress(ctx context.Context, c Config) []string {
-	public := c.Advertise.Client
+	public, began := c.Advertise.Client, time.Now()
 	source, translated, err := sourceFor(ctx, public)
 	if err != nil || !translated {
 		return public
@@ -43,7 +43,7 @@ func withLANAddress(ctx context.Context, c Config) []string {
 		return public // Site.check reports it
 	}
 	defer l.Close()
-	ctx, cancel := context.WithTimeout(ctx, hairpinTimeout)
+	ctx, cancel := context.WithTimeout(ctx, hairpinTimeout+time.Since(began)) // the dial repeats the lookup
 	defer cancel()
 	if conn, err := machinenet.DialContext(ctx, "tcp", public[0]); err == nil {
 		_ = conn.Close()
