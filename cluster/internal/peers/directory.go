@@ -2,30 +2,79 @@ package peers
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
+
+	"google.golang.org/grpc"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
 var errFetched = errors.New("watch period ended")
 
-// FetchNewer fetches the directory from the nodes whose answers show a newer one.
+// fetchStagger is how long FetchNewer waits for one node before it asks the next one too.
+const fetchStagger = Timeout / 5
+
+// FetchNewer fetches the directory from the nodes whose answers show a newer one. It asks them in turn, the newest
+// first, because copies would only compete for the line.
 func (c *Client) FetchNewer(ctx context.Context, answers map[ident.NodeID]*wire.NodeStatus) {
+	nodes := slices.SortedFunc(maps.Keys(answers), func(a, b ident.NodeID) int {
+		return cmp.Compare(answers[b].DirectoryVersion, answers[a].DirectoryVersion)
+	})
 	var all sync.WaitGroup
-	for id, a := range answers {
-		if a.DirectoryVersion > c.cfg.View.Version() {
-			all.Go(func() { c.FetchFrom(ctx, id) })
+	for _, id := range nodes {
+		if answers[id].DirectoryVersion <= c.cfg.View.Version() || ctx.Err() != nil {
+			break
 		}
+		done := make(chan struct{})
+		all.Go(func() {
+			defer close(done)
+			c.FetchFrom(ctx, id)
+		})
+		retry.Wait(ctx, done, fetchStagger)
 	}
 	all.Wait()
+}
+
+// directoryTime is added to a timeout once a node has begun to send its directory. gRPC shows no finer progress on
+// a shared connection, whose keepalives detect a node that dies meanwhile.
+const directoryTime = time.Minute
+
+// patient is a connection whose streams add directoryTime to their stall timeouts.
+type patient struct{ grpc.ClientConnInterface }
+
+func (p patient) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string,
+	opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	s, err := p.ClientConnInterface.NewStream(ctx, desc, method, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return &patientStream{ClientStream: s, ctx: ctx}, nil
+}
+
+type patientStream struct {
+	grpc.ClientStream
+	ctx   context.Context
+	first sync.Once
+}
+
+func (s *patientStream) RecvMsg(m any) error {
+	s.first.Do(func() {
+		if header, _ := s.Header(); header != nil { // it precedes the first message
+			stall.Extend(s.ctx, directoryTime)
+		}
+	})
+	return s.ClientStream.RecvMsg(m)
 }
 
 // FetchFrom adopts a node's directory if it is newer. It ignores errors.
@@ -43,8 +92,9 @@ func (c *Client) DirectoryOf(ctx context.Context, id ident.NodeID) (found *direc
 	if err != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := stall.WithTimeout(ctx, Timeout)
 	defer cancel()
+	p.Conn = patient{p.Conn}
 	_ = p.Watch(ctx, 0, func(signed *directory.Signed) error { // the caller asks again
 		found = signed
 		return errFetched
@@ -102,11 +152,12 @@ func (c *Client) sources() (nodes []ident.NodeID) {
 
 // watch adopts a node's directories for a period. It reports whether the node sent a newer one or kept the stream open.
 func (c *Client) watch(ctx context.Context, id ident.NodeID, period time.Duration) bool {
-	ctx, end := context.WithTimeout(ctx, period)
+	ctx, end := stall.WithTimeout(ctx, period)
 	defer end()
 	before := c.cfg.View.Version()
 	p, err := c.Peer(id)
 	if err == nil {
+		p.Conn = patient{p.Conn}
 		err = p.Watch(ctx, before, c.cfg.View.Adopt)
 	}
 	c.cfg.Logger.Debug("directory watch ended", "node", id.Short(), "err", err)
