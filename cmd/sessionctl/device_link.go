@@ -41,7 +41,7 @@ func (a *app) join(cmd *cobra.Command, link string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := a.Deadline(cmd.Context(), restoreTimeout)
+	ctx, cancel := a.UntilStalled(cmd.Context(), restoreTimeout)
 	defer cancel()
 	stop := func() {}
 	defer func() { stop() }()

@@ -30,7 +30,7 @@ func (a *app) pair(cmd *cobra.Command) (invitation string, err error) {
 		}
 		a.Say("On a computer: sessionctl device link LINK")
 	}
-	ctx, cancel := a.Deadline(cmd.Context(), restoreTimeout)
+	ctx, cancel := a.UntilStalled(cmd.Context(), restoreTimeout)
 	defer cancel()
 	found, err := a.svc.AwaitDevice(ctx, link)
 	if err != nil {

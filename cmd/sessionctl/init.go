@@ -38,7 +38,7 @@ account.`,
 			if err != nil {
 				return err
 			}
-			ctx, cancel := a.Deadline(cmd.Context(), 30*time.Second)
+			ctx, cancel := a.UntilStalled(cmd.Context(), 30*time.Second)
 			defer cancel()
 			phrase, err := a.svc.CreateAccount(ctx, cfg, client.CreateOptions{Name: name})
 			if err != nil {

@@ -76,7 +76,7 @@ Name the cluster with --cluster: its link, or any invitation to it, even a used 
 }
 
 func (a *app) restore(cmd *cobra.Command, cfg client.Config, words string, o client.RestoreOptions) error {
-	ctx, cancel := a.Deadline(cmd.Context(), restoreTimeout)
+	ctx, cancel := a.UntilStalled(cmd.Context(), restoreTimeout)
 	defer cancel()
 	stop := func() {}
 	defer func() { stop() }()

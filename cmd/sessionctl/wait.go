@@ -33,7 +33,7 @@ func (a *app) waitCommand() *cobra.Command {
 		Example: "  sessionctl wait cluster --cluster out/cluster.json --timeout 1m",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx, cancel := a.Deadline(cmd.Context(), clusterTimeout)
+			ctx, cancel := a.UntilStalled(cmd.Context(), clusterTimeout)
 			defer cancel()
 			return a.waitCluster(ctx)
 		},

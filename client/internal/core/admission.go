@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // Identity is what a client presents to the guards of a cluster that requires invitations.
@@ -68,7 +69,7 @@ func (c *Core) EnrollAsDevice(ctx context.Context, op string, change admission.C
 }
 
 func (c *Core) enroll(ctx context.Context, change []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, enrollPatience+2*c.ProxyTime()) // for the directory, and a guard
+	ctx, cancel := stall.WithTimeout(ctx, enrollPatience+2*c.ProxyTime()) // for the directory, and a guard
 	defer cancel()
 	return c.Net.Enroll(ctx, change)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -37,7 +38,7 @@ func (c *Core) CatchUpOwn(ctx context.Context, minSeq envelope.Seq) error {
 
 // TryCatchUpOwn adopts the account's new generations, if its mailbox responds in time.
 func (c *Core) TryCatchUpOwn(ctx context.Context) {
-	ctx, stop := context.WithTimeout(ctx, DeliveryTimeout)
+	ctx, stop := stall.WithTimeout(ctx, DeliveryTimeout)
 	defer stop()
 	if _, err := c.catchUp(ctx, 0); err != nil {
 		c.Log.Debug("certificates not fetched", "error", err)

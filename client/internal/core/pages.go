@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // Range selects the envelopes after a sequence number in some namespaces of a mailbox.
@@ -91,7 +92,7 @@ func (c *Core) page(ctx context.Context, s *Range) (page envelope.Result, beside
 	}
 	within, stop := ctx, func() {}
 	if s.MinSeq > 0 {
-		within, stop = context.WithTimeout(ctx, reachTimeout)
+		within, stop = stall.WithTimeout(ctx, reachTimeout)
 	}
 	resp, _, err := c.requestVerified(within, s.Purpose, r, s.Key, nil, prove)
 	stop()

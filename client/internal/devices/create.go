@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -77,7 +78,7 @@ func (c *Manager) running(ctx context.Context, f func() error) error {
 func (c *Manager) probe(ctx context.Context) error {
 	var why error
 	for _, within := range []time.Duration{probeTimeout, 4 * probeTimeout} {
-		limited, stop := context.WithTimeout(ctx, within+2*c.core.ProxyTime()) // for the directory, and a guard
+		limited, stop := stall.WithTimeout(ctx, within+2*c.core.ProxyTime()) // for the directory, and a guard
 		err := c.core.Reach(limited)
 		stop()
 		if errors.Is(err, fault.ErrNotAdmitted) {

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // prepareLink records the history limit of a new device, and stores the local changes to the documents, which that
@@ -47,7 +48,7 @@ func (c *Manager) provision(ctx context.Context, r account.Rotation) {
 // flushAfterLink waits until the documents that name the sender of the new device's history are stored, and
 // the device has the key of the backup. The link has succeeded either way, and the outbox keeps retrying.
 func (c *Manager) flushAfterLink(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, core.DeliveryTimeout)
+	ctx, cancel := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer cancel()
 	if err := c.docs.Flush(ctx); err != nil {
 		c.core.Log.Debug("sender of the history not stored yet", "error", err)

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/devicesync/history"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -108,7 +109,7 @@ func (c *Histories) syncAndReconcile(ctx context.Context, sync func(context.Cont
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
 	}
-	limited, stop := context.WithTimeout(ctx, syncTimeout)
+	limited, stop := stall.WithTimeout(ctx, syncTimeout)
 	defer stop()
 	if err := sync(limited); err != nil {
 		// Only the own mailbox is needed: it has the deletions and clearings that this device must not undo.

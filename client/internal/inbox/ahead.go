@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/content"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -28,7 +29,7 @@ func (c *Inbox) lookAhead(ctx context.Context, batch []opened) {
 		!slices.ContainsFunc(batch, late) {
 		return
 	}
-	ctx, stop := context.WithTimeout(ctx, aheadTimeout)
+	ctx, stop := stall.WithTimeout(ctx, aheadTimeout)
 	defer stop()
 	if err := c.ahead(ctx); err != nil {
 		c.core.Log.Debug("documents not read ahead", "error", err)

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // SyncMode says whether an operation first fetches what the cluster holds.
@@ -76,7 +77,7 @@ func (s *Session) KeepCurrent() (stop func()) {
 		for {
 			wait := time.Hour
 			if !caughtUp.Load() && isOnline(c) {
-				attempt, cancel := context.WithTimeout(ctx, time.Minute)
+				attempt, cancel := stall.WithTimeout(ctx, time.Minute)
 				caughtUp.Store(c.SyncToHeads(attempt) == nil)
 				cancel()
 			}
@@ -173,7 +174,7 @@ func (s *Session) ifReachable(ctx context.Context, c *client.Client) (context.Co
 }
 
 func (s *Session) fetch(ctx context.Context, c *client.Client) error {
-	limited, cancel := s.Deadline(ctx, DefaultTimeout)
+	limited, cancel := s.UntilStalled(ctx, DefaultTimeout)
 	defer cancel()
 	defer s.Report.Waiting("fetching")()
 	err := c.SyncToHeads(limited)

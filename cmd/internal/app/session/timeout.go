@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // minWait lets an operation store its change locally although earlier waits have used up the timeout.
@@ -25,6 +27,15 @@ func (s *Session) Deadline(ctx context.Context, own time.Duration) (context.Cont
 		cancel()
 		stop()
 	}
+}
+
+// UntilStalled is Deadline for an operation that receives data of any size: own does not count the time in which
+// it arrives. The user's timeout does.
+func (s *Session) UntilStalled(ctx context.Context, own time.Duration) (context.Context, context.CancelFunc) {
+	if s.Timeout == 0 {
+		return stall.WithTimeout(ctx, own)
+	}
+	return s.Deadline(ctx, own)
 }
 
 // Within limits ctx to limit, or to what is left of the user's timeout if that is less.

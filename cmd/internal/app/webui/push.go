@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // pushActions are those of the web app's push notifications. web/app/push.js does the browser's part.
@@ -137,7 +138,7 @@ func (k *call) showTapped() error {
 // showUnread fetches everything, and opens the newest unread conversation unless the user has opened one meanwhile.
 func (k *call) showUnread() error {
 	before := k.tab.showing()
-	ctx, stop := context.WithTimeout(k.ctx, pushTimeout)
+	ctx, stop := stall.WithTimeout(k.ctx, pushTimeout)
 	defer stop()
 	k.c.Reconnect()
 	// A phone that has just woken needs a moment to find its network.
