@@ -39,32 +39,29 @@ func signerRenewalProblems(set *directory.SignerSet) []Problem {
 	return []Problem{{What: what, Try: "swarmd signer renew --admin-key admin.key"}}
 }
 
-// signerProblems reports unreachable signers, both before and after the directory can no longer be signed.
-func signerProblems(set *directory.SignerSet, d *directory.Directory, led bool, away []string,
-	ifLost string) []Problem {
-	start, until := "; start "+strings.Join(away, " or ")+ifLost, d.ValidUntil.Time().Add(directory.Grace)
-	if ifLost == "" { // all nodes run, and report why a replica does not
-		start = ""
-	}
+// signerProblems reports unreachable signers, both before and after the directory can no longer be signed. start is
+// the clause that names the nodes to start.
+func signerProblems(set *directory.SignerSet, d *directory.Directory, led bool, away int, start string) []Problem {
+	until := d.ValidUntil.Time().Add(directory.Grace)
 	late := ": nodes cannot join, leave or move, and after " + until.UTC().Format("2006-01-02 15:04") +
 		" UTC clients need answers from more than half of them"
 	switch spare := len(set.Signers) - int(set.T); {
 	case !led:
 		return []Problem{{What: "the directory has no leader" + late + start, Try: signerList}}
-	case len(away) > spare:
+	case away > spare:
 		return []Problem{{What: "too few signers are left to sign the directory" + late + start,
 			Try: signerList}}
-	case len(away) > 0 && len(away) == spare:
+	case away > 0 && away == spare:
 		return []Problem{{What: "the directory cannot lose another signer" + start, Try: signerList}}
 	}
 	return nil
 }
 
-// lostHint returns the clause that names the command for nodes that do not answer, or "" if all do.
+// lostHint returns the clause that names the command for nodes that are down, or "" if none is.
 func (s *Status) lostHint() string {
 	var down []string
 	for _, e := range s.Nodes {
-		if !e.Reachable && e.State != directory.Removed {
+		if !e.Reachable && !e.Slow && e.State != directory.Removed {
 			down = append(down, e.ID.Short())
 		}
 	}
@@ -74,32 +71,55 @@ func (s *Status) lostHint() string {
 	return "; if gone for good, run `swarmd node remove " + strings.Join(down, " ") + " --lost`"
 }
 
-// problems returns the problems of a swarm. ifLost is the result of lostHint.
-func (w *SwarmStatus) problems(d *directory.Directory, signers *directory.SignerSet,
-	ifLost string) (out []Problem) {
-	var away []string
+// slowProblem reports a node that is connected but has not answered.
+func slowProblem(e *directory.Node) Problem {
+	return Problem{What: fmt.Sprintf("node %s at %s does not answer within %s, but is still connected: it or the line "+
+		"to it is overloaded, or has only just failed", e.ID.Short(), e.PeerAddr, peers.Timeout),
+		Try: "swarmd status --watch"}
+}
+
+// absences counts the replicas that have not reported: those on slow nodes, and the others. start is the clause that
+// names those whose nodes are down, or "". A node that answers reports itself why a replica does not run.
+func (w *SwarmStatus) absences(s *Status) (slow, away int, start string) {
+	var down []string
 	for _, r := range w.Replicas {
-		if r.Known {
-			continue
+		i := slices.IndexFunc(s.Nodes, func(e NodeStatus) bool { return e.ID == r.Node })
+		switch {
+		case r.Known:
+		case i >= 0 && s.Nodes[i].Slow:
+			slow++
+		default:
+			away++
+			if i >= 0 && !s.Nodes[i].Reachable && s.Nodes[i].State != directory.Removed {
+				down = append(down, r.Node.Short()+" at "+s.Nodes[i].PeerAddr)
+			}
 		}
-		where := r.Node.Short()
-		if e, ok := d.Node(r.Node); ok {
-			where += " at " + e.PeerAddr
+	}
+	if len(down) > 0 {
+		start = "; start " + strings.Join(down, " or ") + s.lostHint()
+	}
+	return slow, away, start
+}
+
+// problems returns the problems of a swarm of s.
+func (w *SwarmStatus) problems(d *directory.Directory, signers *directory.SignerSet, s *Status) (out []Problem) {
+	slow, away, start := w.absences(s)
+	show := "swarmd swarm show " + w.ID.String()
+	if w.Leader.IsZero() && slow > 0 && 2*away < len(w.Replicas) { // one of the slow ones may lead
+		name := "swarm " + w.ID.String()
+		if w.ID == ident.DirectoryGroup {
+			name = "the directory"
 		}
-		away = append(away, where)
+		return []Problem{{What: name + " has no leader among the nodes that answer in time" + start, Try: show}}
 	}
 	if w.ID == ident.DirectoryGroup {
-		return signerProblems(signers, d, !w.Leader.IsZero(), away, ifLost)
+		return signerProblems(signers, d, !w.Leader.IsZero(), away, start)
 	}
-	show := "swarmd swarm show " + w.ID.String()
 	if lost, ok := w.majorityLost(d); ok {
 		return append(out, lost)
 	}
 	if w.Leader.IsZero() {
-		what := "swarm " + w.ID.String() + " has no leader: it rejects writes"
-		if len(away) > 0 {
-			what += "; start " + strings.Join(away, " or ") + ifLost
-		}
+		what := "swarm " + w.ID.String() + " has no leader: it rejects writes" + start
 		return append(out, Problem{What: what, Try: show})
 	}
 	return out

@@ -199,6 +199,9 @@ func (n *Node) checkPorts(ctx context.Context, d *directory.Directory,
 		if e.ID == n.id || e.State == directory.Removed {
 			continue
 		}
+		if answers[e.ID] == nil && n.peers.Connected(e.ID) { // it is slow, and its ports would look blocked
+			continue
+		}
 		a := wire.Addrs{Client: directory.DirectAddrs(e.ClientAddrs), Peer: e.PeerAddr}
 		if s := answers[e.ID]; s != nil {
 			a.Gossip = s.GossipAddr

@@ -49,6 +49,7 @@ type NodeStatus struct {
 	Zone        string
 	Operator    string
 	Reachable   bool   // it answered
+	Slow        bool   // it did not, but is still connected
 	DiskBytes   uint64 // 0 if unknown
 	FreeBytes   uint64 // on its disk; 0 if unknown
 	Version     uint64 // of its directory; 0 if unknown
@@ -129,6 +130,9 @@ func (n *Node) Status(ctx context.Context) Status {
 				s.Problems = append(s.Problems, Problem{What: "node " + e.ID.Short() + ": " + p,
 					Try: "swarmd node show " + e.ID.Short()})
 			}
+		} else if e.State != directory.Removed && n.peers.Connected(e.ID) {
+			ns.Slow = true
+			s.Problems = append(s.Problems, slowProblem(e))
 		} else if e.State != directory.Removed {
 			s.Problems = append(s.Problems, Problem{What: "node " + e.ID.Short() + " at " + e.PeerAddr +
 				" does not answer" + n.dir.DescribeAbsence(e), Try: "swarmd node show " + e.ID.Short()})
@@ -151,7 +155,7 @@ func (n *Node) Status(ctx context.Context) Status {
 		s.Swarms = append(s.Swarms, w)
 	}
 	for _, w := range s.Swarms {
-		s.Problems = append(s.Problems, w.problems(d, n.view.SignerSet(), s.lostHint())...)
+		s.Problems = append(s.Problems, w.problems(d, n.view.SignerSet(), &s)...)
 		if w.Differ {
 			s.Problems = append(s.Problems, Problem{What: "replicas of swarm " + w.ID.String() +
 				" have different states: one is faulty or damaged, or runs another version",

@@ -136,6 +136,8 @@ func stateText(n node.NodeStatus, left int) string {
 	case n.State == "dead":
 		return fmt.Sprintf("dead: %s to move to other nodes; it gets new ones if it returns",
 			count(left, "replica"))
+	case n.Slow:
+		return "slow: it is connected, but does not answer in time; check its load and its line"
 	case !n.Reachable:
 		return n.Condition() + ": it does not answer; check its process and its network"
 	case n.State == "draining" && left > 0:

@@ -172,9 +172,12 @@ func (a *app) signerList() *cobra.Command {
 	return c
 }
 
-// replaceHint returns the command that replaces unreachable signers, or "" if all answer.
+// replaceHint returns the command that replaces unreachable signers, or "" if all answer or are only slow.
 func replaceHint(status *node.Status, s *node.Signers) string {
-	i := slices.IndexFunc(s.Signers, func(id ident.NodeID) bool { return !nodeOf(status, id).Reachable })
+	i := slices.IndexFunc(s.Signers, func(id ident.NodeID) bool {
+		n := nodeOf(status, id)
+		return !n.Reachable && !n.Slow
+	})
 	switch {
 	case i < 0:
 		return ""

@@ -71,6 +71,7 @@ type NodeStatus struct {
 	Zone             string   `json:"zone,omitempty"`
 	Operator         string   `json:"operator,omitempty"`
 	Reachable        bool     `json:"reachable"`
+	Slow             bool     `json:"slow,omitempty"` // not reachable in time, but still connected
 	DiskBytes        uint64   `json:"disk_bytes"`
 	FreeBytes        uint64   `json:"free_bytes"` // on its disk; 0 if unknown
 	DirectoryVersion uint64   `json:"directory_version"`
@@ -240,7 +241,7 @@ func (s *Status) add(c cluster.Status) {
 			ClientAddrs: directory.DirectAddrs(n.ClientAddrs), Web: cmp.Or(directory.WebAddrs(n.ClientAddrs)...),
 			Roles: rolesOf(n.Roles),
 			State: stateName(n.State),
-			Zone:  n.Zone, Operator: n.Operator, Reachable: n.Reachable,
+			Zone:  n.Zone, Operator: n.Operator, Reachable: n.Reachable, Slow: n.Slow,
 			DiskBytes: n.DiskBytes, FreeBytes: n.FreeBytes, DirectoryVersion: n.Version, Leads: leads[n.ID],
 		})
 	}
@@ -326,7 +327,7 @@ func (s *Status) countRelays(want int) {
 	}
 	relays := 0
 	for _, n := range s.Nodes {
-		if n.Reachable && slices.Contains(n.Roles, "relay") {
+		if (n.Reachable || n.Slow) && slices.Contains(n.Roles, "relay") {
 			relays++
 		}
 	}
@@ -405,6 +406,9 @@ func (n NodeStatus) Title() string { return strings.TrimSpace(n.Name + " " + n.S
 func (n NodeStatus) Condition() string {
 	if n.Reachable || n.State == stateName(directory.Dead) || n.State == stateName(directory.Removed) {
 		return n.State
+	}
+	if n.Slow {
+		return "slow"
 	}
 	return "unreachable"
 }

@@ -132,6 +132,13 @@ func (c *Client) AwaitNew(ctx context.Context, nodes []ident.NodeID) {
 	}
 }
 
+// Connected reports whether the connection to a node is up. It ends at once with the node's process, and after 15 s
+// of silence, so a connected node that misses Timeout is slow or has only just vanished.
+func (c *Client) Connected(id ident.NodeID) bool {
+	conn, err := c.Conn(id)
+	return err == nil && conn.GetState() == connectivity.Ready
+}
+
 // Peer returns a client of a node's peer service.
 func (c *Client) Peer(id ident.NodeID) (wire.Peer, error) {
 	conn, err := c.Conn(id)
