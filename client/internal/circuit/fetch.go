@@ -109,7 +109,7 @@ func (n *Network) download(ctx context.Context, within time.Duration, from []sou
 	begun := sync.OnceFunc(func() { stall.Extend(ctx, 2*fetchTimeout) })
 	d := rpc.Download{Trip: n.line.trip, Progress: func() {
 		begun()
-		n.line.noteArrival()
+		n.noteDownload()
 	}}
 	return n.fetchFromAny(ctx, "fetch directory", from, d.Due, func(ctx context.Context, s source) (err error) {
 		conn := n.guardConn(s.id)
@@ -120,6 +120,23 @@ func (n *Network) download(ctx context.Context, within time.Duration, from []sou
 			defer conn.Close()
 		}
 		return d.Call(ctx, conn, func(ctx context.Context) error { return get(ctx, s.id, conn) })
+	})
+}
+
+// noteDownload records that a directory is arriving slowly.
+func (n *Network) noteDownload() {
+	now := time.Now()
+	n.downloaded.Store(&now)
+	n.line.noteArrival()
+}
+
+// excuseDownload keeps the time in which a directory arrives out of the stall timeouts of ctx, until stop is called.
+func (n *Network) excuseDownload(ctx context.Context) (stop func()) {
+	return stall.Watch(ctx, func() time.Time {
+		if at := n.downloaded.Load(); at != nil {
+			return *at
+		}
+		return time.Time{}
 	})
 }
 

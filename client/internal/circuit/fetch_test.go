@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/lab/memnet"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
@@ -141,6 +142,25 @@ func TestCrowdWithFailingCircuitsFetchesTheDirectoryOnce(t *testing.T) {
 		size := int64(len(c.signed.Body))
 		if _, got := network.Host("client").Traffic(); got/clients > size*3/2 {
 			t.Errorf("got %d bytes for each client, want about %d", got/clients, size)
+		}
+	})
+}
+
+func TestDownloadDoesNotUseUpTheTimeoutOfTheFirstCircuit(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Bubble(t, func(t *testing.T) {
+		network := memnet.New(1)
+		c := startClusterOn(t, network, 6, []int{0, 1, 2})
+		c.enlarge(50)
+		network.Shape(memnet.Quality{Delay: 20 * time.Millisecond, Rate: memnet.Mbit / 8}, "client")
+		own := c.mailboxIn(0, 1)
+		n, _ := c.connect(t.TempDir(), own, nil)
+		n.Warm(PurposeInbox, own, false) // Prepare then waits for this build, not for the directory
+		time.Sleep(time.Millisecond)
+		ctx, cancel := stall.WithTimeout(t.Context(), 8*time.Second)
+		defer cancel()
+		if err := n.Prepare(ctx, PurposeInbox, own); err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -113,6 +113,8 @@ type Network struct {
 	ctx     context.Context // of Run
 	workers sync.WaitGroup  // circuits' goroutines
 
+	downloaded atomic.Pointer[time.Time] // when part of a slow directory last arrived
+
 	planned notify.Broadcast // the path of a circuit was chosen
 
 	createLimit atomic.Int64 // see patience; a time.Duration

@@ -89,6 +89,7 @@ func (n *Network) circuit(ctx context.Context, k key) (*openCircuit, error) {
 	if c != nil {
 		return c, nil
 	}
+	defer n.excuseDownload(ctx)()
 	return n.fill(ctx, k, s)
 }
 

@@ -130,6 +130,7 @@ func (n *Network) Fetched() <-chan struct{} {
 // current returns a directory that is usable now. If there is none, it waits for the next fetch and fails
 // with Unavailable if that yields none. The caller decides whether the cluster is unreachable.
 func (n *Network) current(ctx context.Context) (*view, error) {
+	defer n.excuseDownload(ctx)()
 	waited := false
 	for {
 		n.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/proxy"
 	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // answerTimeout bounds the wait for a response before the cluster counts as unreachable. A new
@@ -26,6 +27,10 @@ func (c *Core) watchSilence(ctx context.Context) error {
 		patience = c.cfg.Patience
 	}
 	retry.Sleep(ctx, patience)
+	// On a slow line the directory takes longer than that.
+	for began := time.Now(); ctx.Err() == nil && c.Net.Status().Receiving && time.Since(began) < stall.MaxWatched; {
+		retry.Sleep(ctx, time.Second)
+	}
 	if ctx.Err() != nil {
 		return nil
 	}
