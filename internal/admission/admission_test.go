@@ -65,6 +65,9 @@ func (c *club) want(kind error, signed []byte) {
 	if !bytes.Equal(old.Encode(), before) {
 		c.t.Fatal("Apply modified its receiver")
 	}
+	if c.Roster != old {
+		checkDelta(c.t, old, c.Roster)
+	}
 }
 
 func (c *club) invite(by private.SigningKey, uses uint16, kind error) *Link {

@@ -165,60 +165,26 @@ func ErrStranger() error {
 // Encode returns the only encoding of r.
 func (r *Roster) Encode() []byte {
 	var b cryptobyte.Builder
-	text := func(s string) {
-		b.AddUint16(uint16(len(s)))
-		b.AddBytes([]byte(s))
-	}
-	flag := func(set bool) {
-		if set {
-			b.AddUint8(1)
-		} else {
-			b.AddUint8(0)
-		}
-	}
 	version := r.version()
 	b.AddUint8(version)
 	b.AddUint64(r.Serial)
 	b.AddUint64(uint64(r.GraceUntil))
 	b.AddUint16(uint16(len(r.Users)))
 	for _, u := range r.Users {
-		b.AddBytes(slices.Concat(u.Key[:], u.Via[:], u.InvitedBy[:]))
-		b.AddUint64(uint64(u.JoinedAt))
-		b.AddUint64(uint64(u.RevokedAt))
-		text(u.Label)
-		text(u.Reason)
-		if version >= devicesVersion {
-			b.AddBytes(u.Keeper[:])
-			b.AddUint64(uint64(u.ListedAt))
-			b.AddUint64(uint64(u.RetiredAt))
-		}
-		if version >= invitersVersion {
-			flag(u.CanInvite)
-			b.AddUint64(uint64(u.SetAt))
-		}
+		u.append(&b, version)
 	}
 	b.AddUint16(uint16(len(r.Invitations)))
 	for _, i := range r.Invitations {
-		b.AddBytes(slices.Concat(i.Key[:], i.By[:]))
-		b.AddUint64(uint64(i.CreatedAt))
-		b.AddUint64(uint64(i.Until))
-		b.AddUint16(i.Uses)
-		b.AddUint16(i.Used)
-		flag(i.Withdrawn)
-		text(i.Label)
-		if version >= invitersVersion {
-			flag(i.CanInvite)
-		}
+		i.append(&b, version)
 	}
 	b.AddUint16(uint16(len(r.guests)))
 	for _, g := range r.guests {
-		b.AddBytes(slices.Concat(g.key[:], g.of[:]))
-		b.AddUint64(uint64(g.until))
+		g.append(&b, version)
 	}
 	if version >= devicesVersion {
 		b.AddUint32(uint32(len(r.devices)))
 		for _, d := range r.devices {
-			b.AddBytes(slices.Concat(d.key[:], d.of[:]))
+			d.append(&b, version)
 		}
 	}
 	return b.BytesOrPanic()
@@ -240,13 +206,6 @@ func (r *Roster) hasDevices() bool {
 	return slices.ContainsFunc(r.Users, func(u User) bool { return u.Keeper != Key{} || u.ListedAt != 0 })
 }
 
-func readFlag(in *cryptobyte.String, set *bool) bool {
-	var b uint8
-	ok := in.ReadUint8(&b) && b <= 1
-	*set = b == 1
-	return ok
-}
-
 func (r *Roster) readDevices(in *cryptobyte.String) bool {
 	var n uint32
 	if !in.ReadUint32(&n) || n > maxDeviceKeys {
@@ -254,7 +213,7 @@ func (r *Roster) readDevices(in *cryptobyte.String) bool {
 	}
 	for range n {
 		var d deviceKey
-		if !in.CopyBytes(d.key[:]) || !in.CopyBytes(d.of[:]) ||
+		if !d.read(in, devicesVersion) ||
 			len(r.devices) > 0 && compareDeviceKeys(r.devices[len(r.devices)-1], d) >= 0 {
 			return false
 		}
@@ -277,27 +236,20 @@ func DecodeRoster(p []byte) (*Roster, error) {
 	}
 	user := func() bool {
 		var u User
-		ok := in.CopyBytes(u.Key[:]) && in.CopyBytes(u.Via[:]) && in.CopyBytes(u.InvitedBy[:]) &&
-			readTime(&in, &u.JoinedAt) && readTime(&in, &u.RevokedAt) && readText(&in, &u.Label) &&
-			readText(&in, &u.Reason) && (version < devicesVersion ||
-			in.CopyBytes(u.Keeper[:]) && readTime(&in, &u.ListedAt) && readTime(&in, &u.RetiredAt)) &&
-			(version < invitersVersion || readFlag(&in, &u.CanInvite) && readTime(&in, &u.SetAt)) &&
+		ok := u.read(&in, version) &&
 			(len(r.Users) == 0 || bytes.Compare(r.Users[len(r.Users)-1].Key[:], u.Key[:]) < 0)
 		r.Users = append(r.Users, u)
 		return ok
 	}
 	invitation := func() bool {
 		var i Invitation
-		ok := in.CopyBytes(i.Key[:]) && in.CopyBytes(i.By[:]) && readTime(&in, &i.CreatedAt) &&
-			readTime(&in, &i.Until) && in.ReadUint16(&i.Uses) && in.ReadUint16(&i.Used) &&
-			readFlag(&in, &i.Withdrawn) && readText(&in, &i.Label) &&
-			(version < invitersVersion || readFlag(&in, &i.CanInvite))
+		ok := i.read(&in, version)
 		r.Invitations = append(r.Invitations, i)
 		return ok
 	}
 	device := func() bool {
 		var g guest
-		ok := in.CopyBytes(g.key[:]) && in.CopyBytes(g.of[:]) && readTime(&in, &g.until)
+		ok := g.read(&in, version)
 		r.guests = append(r.guests, g)
 		return ok
 	}
