@@ -130,7 +130,8 @@ func (n *Node) openBackup(ctx context.Context, p Permit, b *Backup) error {
 		len(before.Swarms) != len(after.Swarms) {
 		return errMoving
 	}
-	b.Directory, b.Roster = signed, n.Roster(ctx)
+	n.dir.SyncRoster(ctx)
+	b.Directory, b.Roster = signed, n.dir.Roster()
 	return nil
 }
 

@@ -187,7 +187,18 @@ type upkeepServer struct {
 }
 
 func (s upkeepServer) Roster(_ context.Context, q *pb.RosterRequest) (*pb.RosterResponse, error) {
-	if r := s.n.dir.Roster(); r.Serial > q.GetNewerThan() {
+	if q.GetResume() != nil {
+		want, err := wire.ReadRosterPosition(q.GetResume())
+		if err != nil {
+			return nil, err
+		}
+		at, part := s.n.dir.RosterPart(want)
+		return &pb.RosterResponse{Position: wire.RosterPositionProto(at), Part: part}, nil
+	}
+	if q.GetDeltaBytes() > 0 {
+		return wire.RosterNewsProto(s.n.dir.RosterNews(q.GetNewerThan(), q.GetDeltaBytes())), nil
+	}
+	if r := s.n.dir.Roster(); r.Serial > q.GetNewerThan() { // the caller is of an earlier release
 		return &pb.RosterResponse{Roster: r.Encode()}, nil
 	}
 	return &pb.RosterResponse{}, nil

@@ -53,6 +53,8 @@ type NodeStatus struct {
 	DiskBytes   uint64 // 0 if unknown
 	FreeBytes   uint64 // on its disk; 0 if unknown
 	Version     uint64 // of its directory; 0 if unknown
+
+	RosterBehind bool // it answered, and lacks a change of the roster that a signer has
 }
 
 // SwarmStatus is one Raft group in a Status; ID 0 is the directory.
@@ -163,6 +165,8 @@ func (n *Node) Status(ctx context.Context) Status {
 		}
 	}
 	s.Problems = append(s.Problems, n.lagProblems(ctx, &s)...)
+	s.addRosterLag(n.rosterLaggards(ctx, d, answers))
+	s.Problems = append(s.Problems, limitProblems(d, n.dir.Roster())...)
 	s.Problems = append(s.Problems, blockedMoves(d)...)
 	if err := d.Require("features of this release", directory.CurrentProtocol); err != nil {
 		s.Problems = append(s.Problems, Problem{What: err.Error(), Try: "swarmd version   # on those nodes"})
@@ -242,7 +246,8 @@ func (n *Node) ownStatus() *wire.NodeStatus {
 // briefStatus is ownStatus without the expensive fields. Nodes poll it frequently.
 func (n *Node) briefStatus() *wire.NodeStatus {
 	s := &wire.NodeStatus{Name: n.cfg.Name, GossipAddr: n.cfg.GossipAdvertise,
-		DirectoryVersion: n.view.Version(), Now: n.cfg.wallClock(), Instance: n.instance}
+		DirectoryVersion: n.view.Version(), Now: n.cfg.wallClock(), Instance: n.instance,
+		RosterSerial: n.dir.Roster().Serial}
 	if err := n.disk.Hung(); err != nil { // the calls below could block on the disk
 		s.Problems = []string{err.Error() + ", other nodes took over: check dmesg for disk errors"}
 		return s

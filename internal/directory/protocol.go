@@ -53,6 +53,7 @@ const (
 	// Release 0.6.
 	FetchProtocol Protocol = 6 // the service Replicas
 	LossProtocol  Protocol = 6 // the command Loss, which tells devices of lost data
+	DeltaProtocol Protocol = 6 // the roster travels as deltas and in parts, and a status has its serial
 )
 
 // protocolGroup is a number that no Raft group has. A node announces its protocol as the entry of

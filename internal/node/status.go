@@ -76,6 +76,8 @@ type NodeStatus struct {
 	FreeBytes        uint64   `json:"free_bytes"` // on its disk; 0 if unknown
 	DirectoryVersion uint64   `json:"directory_version"`
 	Leads            int      `json:"leads"` // swarms led
+
+	RosterBehind bool `json:"roster_behind,omitempty"` // it answered, and lacks a change of the users or invitations
 }
 
 // SlotMove is a move of slots between swarms.
@@ -243,6 +245,7 @@ func (s *Status) add(c cluster.Status) {
 			State: stateName(n.State),
 			Zone:  n.Zone, Operator: n.Operator, Reachable: n.Reachable, Slow: n.Slow,
 			DiskBytes: n.DiskBytes, FreeBytes: n.FreeBytes, DirectoryVersion: n.Version, Leads: leads[n.ID],
+			RosterBehind: n.RosterBehind,
 		})
 	}
 	for _, p := range c.Problems {

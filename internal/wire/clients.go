@@ -54,12 +54,6 @@ func (p Peer) Watch(ctx context.Context, newerThan uint64, receive func(*directo
 	}
 }
 
-// Roster returns a signer's encoded roster if its serial is above newerThan, and otherwise nothing.
-func (p Peer) Roster(ctx context.Context, newerThan uint64) ([]byte, error) {
-	resp, err := pb.NewUpkeepClient(p.Conn).Roster(ctx, &pb.RosterRequest{NewerThan: newerThan})
-	return resp.GetRoster(), err
-}
-
 // Status returns a node's status.
 func (p Peer) Status(ctx context.Context) (*NodeStatus, error) {
 	return p.status(ctx, &pb.StatusRequest{})

@@ -85,6 +85,10 @@ func (p Peer) Records(ctx context.Context, swarm ident.SwarmID, references [][]b
 // stallLimit is the longest silence of a stream. That allows lines down to about 25 kbit/s.
 const stallLimit = time.Minute
 
+// PartTimeout bounds a call that fetches one part of a transfer, or another message whose progress cannot be seen.
+// That allows 300 kB at 80 kbit/s. The connection's keepalive detects a dead peer sooner.
+const PartTimeout = 30 * time.Second
+
 // receiveAll makes a streaming call, and passes each message to got.
 func receiveAll[Q, M any](ctx context.Context,
 	call func(context.Context, Q, ...grpc.CallOption) (grpc.ServerStreamingClient[M], error), q Q, got func(*M) error) error {

@@ -258,7 +258,8 @@ type NodeStatus struct {
 	GossipAddr       string   // empty before protocol 3
 	FreeBytes        uint64   // of its disk; 0: unknown
 
-	LastBackup unixms.Time // of those saved through this node; 0: none
+	LastBackup   unixms.Time // of those saved through this node; 0: none
+	RosterSerial uint64      // 0 before protocol 6
 }
 
 // GroupStatus is a node's view of one group that it hosts.
@@ -326,7 +327,7 @@ func readSnapshot(p *pb.SnapshotStatus) (*SnapshotStatus, error) {
 func StatusProto(s *NodeStatus) *pb.StatusResponse {
 	p := &pb.StatusResponse{Name: clip(s.Name, MaxNodeName), DirectoryVersion: s.DirectoryVersion,
 		DiskBytes: s.DiskBytes, NowMs: s.Now.UnixMilli(), Instance: s.Instance, CallerReceipts: s.CallerReceipts,
-		GossipAddr: s.GossipAddr, FreeBytes: s.FreeBytes, LastBackupMs: int64(s.LastBackup)}
+		GossipAddr: s.GossipAddr, FreeBytes: s.FreeBytes, LastBackupMs: int64(s.LastBackup), RosterSerial: s.RosterSerial}
 	for _, g := range s.Groups {
 		m := &pb.GroupStatus{Group: uint32(g.Group), Leader: g.Leads, Applied: g.Applied,
 			Last: g.Last, LastTerm: g.LastTerm, Committed: g.Committed, Full: g.Full, Tight: g.Tight,
@@ -357,7 +358,7 @@ func ReadStatus(p *pb.StatusResponse) (*NodeStatus, error) {
 	s := &NodeStatus{Name: p.GetName(), DirectoryVersion: p.GetDirectoryVersion(), DiskBytes: p.GetDiskBytes(),
 		Now: time.UnixMilli(p.GetNowMs()), Problems: p.GetProblems(), Instance: p.GetInstance(),
 		CallerReceipts: p.GetCallerReceipts(), GossipAddr: p.GetGossipAddr(), FreeBytes: p.GetFreeBytes(),
-		LastBackup: unixms.Time(p.GetLastBackupMs())}
+		LastBackup: unixms.Time(p.GetLastBackupMs()), RosterSerial: p.GetRosterSerial()}
 	if slices.ContainsFunc(s.CallerReceipts, func(r []byte) bool { return len(r) != ReceiptSize }) {
 		return nil, bad("status has a malformed receipt")
 	}

@@ -34,10 +34,12 @@ const (
 
 // rosterView holds the node's newest roster.
 type rosterView struct {
-	now     atomic.Pointer[admission.Roster]
-	mu      sync.Mutex // orders replacements
-	changed notify.Broadcast
-	wanted  chan struct{} // asks for a poll
+	now      atomic.Pointer[admission.Roster]
+	mu       sync.Mutex // orders replacements, and guards history
+	history  rosterHistory
+	changed  notify.Broadcast
+	wanted   chan struct{}        // asks for a poll
+	download chan *rosterDownload // holds it while nobody uses it
 }
 
 // EncodeRoster returns the stored form of a roster: its encoding and the SHA-256 of that.
@@ -50,6 +52,8 @@ func EncodeRoster(r *admission.Roster) []byte {
 // loadRoster reads the stored roster. A damaged file is ignored, because the signers have a copy.
 func (svc *Service) loadRoster() {
 	svc.roster.wanted = make(chan struct{}, 1)
+	svc.roster.download = make(chan *rosterDownload, 1)
+	svc.roster.download <- new(rosterDownload)
 	svc.roster.now.Store(new(admission.Roster))
 	b, err := os.ReadFile(svc.cfg.RosterFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -70,7 +74,7 @@ func (svc *Service) Roster() *admission.Roster { return svc.roster.now.Load() }
 // RosterChanges returns a channel that is closed at the next change. Call it before Roster.
 func (svc *Service) RosterChanges() <-chan struct{} { return svc.roster.changed.Watch() }
 
-// RefreshRoster makes the node call FetchRoster soon.
+// RefreshRoster makes the node call SyncRoster soon.
 func (svc *Service) RefreshRoster() { notify.Wake(svc.roster.wanted) }
 
 // adoptRoster makes r the node's roster if it is newer.
@@ -78,6 +82,7 @@ func (svc *Service) adoptRoster(r *admission.Roster) {
 	svc.roster.mu.Lock()
 	defer svc.roster.mu.Unlock()
 	if r.Serial > svc.Roster().Serial {
+		svc.roster.history.add(svc.Roster(), r)
 		svc.roster.now.Store(r)
 		svc.roster.changed.Fire()
 	}
@@ -89,7 +94,7 @@ func (svc *Service) KeepRoster(ctx context.Context) error {
 	defer polling.Wait()
 	polling.Go(func() {
 		for ctx.Err() == nil {
-			svc.FetchRoster(ctx)
+			svc.SyncRoster(ctx)
 			_ = retry.Sleep(ctx, rosterGap)
 			retry.Wait(ctx, svc.roster.wanted, retry.UntilNext(rosterInterval))
 		}
@@ -113,55 +118,31 @@ func (svc *Service) KeepRoster(ctx context.Context) error {
 	}
 }
 
-// FetchRoster adopts a newer roster that two signers have, or the only one, so that no single signer of
-// several can admit or exclude anyone. It does nothing on a signer whose replica is up to date.
-func (svc *Service) FetchRoster(ctx context.Context) {
+// SyncRoster adopts a newer roster that two signers have, or the only one, so that no single signer of
+// several can admit or exclude anyone. It takes as long as data arrives, and does nothing on a signer whose replica is
+// up to date.
+func (svc *Service) SyncRoster(ctx context.Context) {
 	if d, _ := svc.view.Current(); d == nil || d.Protocol() < directory.RosterProtocol || svc.followsLog() {
 		return
 	}
 	svc.fetchRosterFrom(ctx, svc.view.SignerNodes())
 }
 
+// FetchRoster is SyncRoster for a caller that cannot wait. KeepRoster continues what it leaves unfinished.
+func (svc *Service) FetchRoster(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
+	defer cancel()
+	svc.SyncRoster(ctx)
+}
+
 // fetchLostRoster takes the roster from the other nodes' caches if this node has lost it. A recovery without it would
 // lock all users out.
 func (svc *Service) fetchLostRoster(ctx context.Context) {
-	if d, _ := svc.view.Current(); d.Params.InviteOnly() && svc.Roster().Serial == 0 {
-		svc.fetchRosterFrom(ctx, dirstate.Without(dirview.ActiveNodes(d), []ident.NodeID{svc.id}))
-	}
-}
-
-// fetchRosterFrom adopts a newer roster that two of the nodes have, or the only one.
-func (svc *Service) fetchRosterFrom(ctx context.Context, nodes []ident.NodeID) {
-	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
-	defer cancel()
-	have := svc.Roster().Serial
-	var mu sync.Mutex
-	var all sync.WaitGroup
-	votes := make(map[string]int)
-	for _, id := range nodes {
-		if id == svc.id {
-			continue
+	for range attemptsPerSource + 1 {
+		if d, _ := svc.view.Current(); d.Params.InviteOnly() && svc.Roster().Serial == 0 {
+			svc.fetchRosterFrom(ctx, dirstate.Without(dirview.ActiveNodes(d), []ident.NodeID{svc.id}))
 		}
-		all.Go(func() {
-			p, err := svc.peers.Peer(id)
-			if err != nil {
-				return
-			}
-			b, err := p.Roster(ctx, have)
-			if err != nil || len(b) == 0 {
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if votes[string(b)]++; votes[string(b)] == min(2, len(nodes)) {
-				if r, err := admission.DecodeRoster(b); err == nil {
-					svc.adoptRoster(r)
-					cancel()
-				}
-			}
-		})
 	}
-	all.Wait()
 }
 
 // followsLog reports whether this node is a signer whose replica has a leader and is not behind.

@@ -950,7 +950,9 @@ type StatusResponse struct {
 	// Bytes that are free on the disk of the data directory; 0 if unknown.
 	FreeBytes uint64 `protobuf:"varint,10,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
 	// When the newest backup that was saved through this node began, Unix milliseconds; 0 if none is recorded.
-	LastBackupMs  int64 `protobuf:"varint,11,opt,name=last_backup_ms,json=lastBackupMs,proto3" json:"last_backup_ms,omitempty"`
+	LastBackupMs int64 `protobuf:"varint,11,opt,name=last_backup_ms,json=lastBackupMs,proto3" json:"last_backup_ms,omitempty"`
+	// Serial of the node's roster; 0 before protocol 6.
+	RosterSerial  uint64 `protobuf:"varint,12,opt,name=roster_serial,json=rosterSerial,proto3" json:"roster_serial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1058,6 +1060,13 @@ func (x *StatusResponse) GetFreeBytes() uint64 {
 func (x *StatusResponse) GetLastBackupMs() int64 {
 	if x != nil {
 		return x.LastBackupMs
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetRosterSerial() uint64 {
+	if x != nil {
+		return x.RosterSerial
 	}
 	return 0
 }
@@ -1353,7 +1362,12 @@ func (x *SnapshotStatus) GetDigest() []byte {
 type RosterRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Serial of the caller's roster.
-	NewerThan     uint64 `protobuf:"varint,1,opt,name=newer_than,json=newerThan,proto3" json:"newer_than,omitempty"`
+	NewerThan uint64 `protobuf:"varint,1,opt,name=newer_than,json=newerThan,proto3" json:"newer_than,omitempty"`
+	// If not zero, send at most this many bytes of deltas instead of the roster. Ignored before protocol 6.
+	DeltaBytes uint32 `protobuf:"varint,2,opt,name=delta_bytes,json=deltaBytes,proto3" json:"delta_bytes,omitempty"`
+	// If set, send only the part of a recent roster that follows this position, or else the first part of another.
+	// Needs protocol 6.
+	Resume        *RosterPosition `protobuf:"bytes,3,opt,name=resume,proto3" json:"resume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1395,17 +1409,94 @@ func (x *RosterRequest) GetNewerThan() uint64 {
 	return 0
 }
 
+func (x *RosterRequest) GetDeltaBytes() uint32 {
+	if x != nil {
+		return x.DeltaBytes
+	}
+	return 0
+}
+
+func (x *RosterRequest) GetResume() *RosterPosition {
+	if x != nil {
+		return x.Resume
+	}
+	return nil
+}
+
+// RosterPosition is a position in an encoded roster.
+type RosterPosition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// SHA-256 of the whole encoding.
+	Digest        []byte `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	Offset        uint32 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RosterPosition) Reset() {
+	*x = RosterPosition{}
+	mi := &file_starling_v1_peers_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RosterPosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RosterPosition) ProtoMessage() {}
+
+func (x *RosterPosition) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_peers_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RosterPosition.ProtoReflect.Descriptor instead.
+func (*RosterPosition) Descriptor() ([]byte, []int) {
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *RosterPosition) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *RosterPosition) GetOffset() uint32 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
 type RosterResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An encoded roster (docs/formats.md, "Users and invitations"); empty if it is not newer than the caller's.
-	Roster        []byte `protobuf:"bytes,1,opt,name=roster,proto3" json:"roster,omitempty"`
+	Roster []byte `protobuf:"bytes,1,opt,name=roster,proto3" json:"roster,omitempty"`
+	// In answer to delta_bytes: the serial of the node's roster and, if that is newer than the caller's, its SHA-256.
+	Serial uint64 `protobuf:"varint,2,opt,name=serial,proto3" json:"serial,omitempty"`
+	Digest []byte `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
+	// The node has all deltas since the caller's roster, and these are the first of them.
+	HasDeltas bool     `protobuf:"varint,4,opt,name=has_deltas,json=hasDeltas,proto3" json:"has_deltas,omitempty"`
+	Deltas    [][]byte `protobuf:"bytes,5,rep,name=deltas,proto3" json:"deltas,omitempty"`
+	// In answer to resume: 32 KiB of a roster, or less at its end, and where they begin.
+	Part          []byte          `protobuf:"bytes,6,opt,name=part,proto3" json:"part,omitempty"`
+	Position      *RosterPosition `protobuf:"bytes,7,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RosterResponse) Reset() {
 	*x = RosterResponse{}
-	mi := &file_starling_v1_peers_proto_msgTypes[16]
+	mi := &file_starling_v1_peers_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1417,7 +1508,7 @@ func (x *RosterResponse) String() string {
 func (*RosterResponse) ProtoMessage() {}
 
 func (x *RosterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[16]
+	mi := &file_starling_v1_peers_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1430,12 +1521,54 @@ func (x *RosterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RosterResponse.ProtoReflect.Descriptor instead.
 func (*RosterResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{16}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RosterResponse) GetRoster() []byte {
 	if x != nil {
 		return x.Roster
+	}
+	return nil
+}
+
+func (x *RosterResponse) GetSerial() uint64 {
+	if x != nil {
+		return x.Serial
+	}
+	return 0
+}
+
+func (x *RosterResponse) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *RosterResponse) GetHasDeltas() bool {
+	if x != nil {
+		return x.HasDeltas
+	}
+	return false
+}
+
+func (x *RosterResponse) GetDeltas() [][]byte {
+	if x != nil {
+		return x.Deltas
+	}
+	return nil
+}
+
+func (x *RosterResponse) GetPart() []byte {
+	if x != nil {
+		return x.Part
+	}
+	return nil
+}
+
+func (x *RosterResponse) GetPosition() *RosterPosition {
+	if x != nil {
+		return x.Position
 	}
 	return nil
 }
@@ -1455,7 +1588,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_starling_v1_peers_proto_msgTypes[17]
+	mi := &file_starling_v1_peers_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1467,7 +1600,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[17]
+	mi := &file_starling_v1_peers_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1480,7 +1613,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{17}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BackupRequest) GetSwarm() uint32 {
@@ -1522,7 +1655,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_starling_v1_peers_proto_msgTypes[18]
+	mi := &file_starling_v1_peers_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1534,7 +1667,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[18]
+	mi := &file_starling_v1_peers_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1547,7 +1680,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{18}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BackupResponse) GetSnapshot() *SnapshotStatus {
@@ -1576,7 +1709,7 @@ type ReachRequest struct {
 
 func (x *ReachRequest) Reset() {
 	*x = ReachRequest{}
-	mi := &file_starling_v1_peers_proto_msgTypes[19]
+	mi := &file_starling_v1_peers_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1588,7 +1721,7 @@ func (x *ReachRequest) String() string {
 func (*ReachRequest) ProtoMessage() {}
 
 func (x *ReachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[19]
+	mi := &file_starling_v1_peers_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1601,7 +1734,7 @@ func (x *ReachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReachRequest.ProtoReflect.Descriptor instead.
 func (*ReachRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{19}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReachRequest) GetClientAddrs() []string {
@@ -1636,7 +1769,7 @@ type ReachResponse struct {
 
 func (x *ReachResponse) Reset() {
 	*x = ReachResponse{}
-	mi := &file_starling_v1_peers_proto_msgTypes[20]
+	mi := &file_starling_v1_peers_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1648,7 +1781,7 @@ func (x *ReachResponse) String() string {
 func (*ReachResponse) ProtoMessage() {}
 
 func (x *ReachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[20]
+	mi := &file_starling_v1_peers_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1661,7 +1794,7 @@ func (x *ReachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReachResponse.ProtoReflect.Descriptor instead.
 func (*ReachResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{20}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReachResponse) GetBlocked() uint32 {
@@ -1685,7 +1818,7 @@ type NotifyRequest struct {
 
 func (x *NotifyRequest) Reset() {
 	*x = NotifyRequest{}
-	mi := &file_starling_v1_peers_proto_msgTypes[21]
+	mi := &file_starling_v1_peers_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1697,7 +1830,7 @@ func (x *NotifyRequest) String() string {
 func (*NotifyRequest) ProtoMessage() {}
 
 func (x *NotifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[21]
+	mi := &file_starling_v1_peers_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1710,7 +1843,7 @@ func (x *NotifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyRequest.ProtoReflect.Descriptor instead.
 func (*NotifyRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{21}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *NotifyRequest) GetSignals() []*NotifySignal {
@@ -1747,7 +1880,7 @@ type NotifySignal struct {
 
 func (x *NotifySignal) Reset() {
 	*x = NotifySignal{}
-	mi := &file_starling_v1_peers_proto_msgTypes[22]
+	mi := &file_starling_v1_peers_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1759,7 +1892,7 @@ func (x *NotifySignal) String() string {
 func (*NotifySignal) ProtoMessage() {}
 
 func (x *NotifySignal) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[22]
+	mi := &file_starling_v1_peers_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1772,7 +1905,7 @@ func (x *NotifySignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifySignal.ProtoReflect.Descriptor instead.
 func (*NotifySignal) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{22}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NotifySignal) GetSeq() uint64 {
@@ -1810,7 +1943,7 @@ type NotifyTarget struct {
 
 func (x *NotifyTarget) Reset() {
 	*x = NotifyTarget{}
-	mi := &file_starling_v1_peers_proto_msgTypes[23]
+	mi := &file_starling_v1_peers_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1822,7 +1955,7 @@ func (x *NotifyTarget) String() string {
 func (*NotifyTarget) ProtoMessage() {}
 
 func (x *NotifyTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[23]
+	mi := &file_starling_v1_peers_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1835,7 +1968,7 @@ func (x *NotifyTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyTarget.ProtoReflect.Descriptor instead.
 func (*NotifyTarget) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{23}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *NotifyTarget) GetScope() []byte {
@@ -1869,7 +2002,7 @@ type NotifyResponse struct {
 
 func (x *NotifyResponse) Reset() {
 	*x = NotifyResponse{}
-	mi := &file_starling_v1_peers_proto_msgTypes[24]
+	mi := &file_starling_v1_peers_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1881,7 +2014,7 @@ func (x *NotifyResponse) String() string {
 func (*NotifyResponse) ProtoMessage() {}
 
 func (x *NotifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[24]
+	mi := &file_starling_v1_peers_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1894,7 +2027,7 @@ func (x *NotifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyResponse.ProtoReflect.Descriptor instead.
 func (*NotifyResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{24}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NotifyResponse) GetOutcomes() []uint32 {
@@ -1914,7 +2047,7 @@ type ConfirmLossRequest struct {
 
 func (x *ConfirmLossRequest) Reset() {
 	*x = ConfirmLossRequest{}
-	mi := &file_starling_v1_peers_proto_msgTypes[25]
+	mi := &file_starling_v1_peers_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1926,7 +2059,7 @@ func (x *ConfirmLossRequest) String() string {
 func (*ConfirmLossRequest) ProtoMessage() {}
 
 func (x *ConfirmLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[25]
+	mi := &file_starling_v1_peers_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1939,7 +2072,7 @@ func (x *ConfirmLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmLossRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmLossRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{25}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ConfirmLossRequest) GetCommand() []byte {
@@ -1958,7 +2091,7 @@ type ConfirmLossResponse struct {
 
 func (x *ConfirmLossResponse) Reset() {
 	*x = ConfirmLossResponse{}
-	mi := &file_starling_v1_peers_proto_msgTypes[26]
+	mi := &file_starling_v1_peers_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1970,7 +2103,7 @@ func (x *ConfirmLossResponse) String() string {
 func (*ConfirmLossResponse) ProtoMessage() {}
 
 func (x *ConfirmLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[26]
+	mi := &file_starling_v1_peers_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1983,7 +2116,7 @@ func (x *ConfirmLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmLossResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmLossResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{26}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ConfirmLossResponse) GetSignature() []byte {
@@ -2011,7 +2144,7 @@ type OfferSnapshotRequest struct {
 
 func (x *OfferSnapshotRequest) Reset() {
 	*x = OfferSnapshotRequest{}
-	mi := &file_starling_v1_peers_proto_msgTypes[27]
+	mi := &file_starling_v1_peers_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2023,7 +2156,7 @@ func (x *OfferSnapshotRequest) String() string {
 func (*OfferSnapshotRequest) ProtoMessage() {}
 
 func (x *OfferSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[27]
+	mi := &file_starling_v1_peers_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2036,7 +2169,7 @@ func (x *OfferSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*OfferSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{27}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *OfferSnapshotRequest) GetSwarm() uint32 {
@@ -2098,7 +2231,7 @@ type OfferSnapshotResponse struct {
 
 func (x *OfferSnapshotResponse) Reset() {
 	*x = OfferSnapshotResponse{}
-	mi := &file_starling_v1_peers_proto_msgTypes[28]
+	mi := &file_starling_v1_peers_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2110,7 +2243,7 @@ func (x *OfferSnapshotResponse) String() string {
 func (*OfferSnapshotResponse) ProtoMessage() {}
 
 func (x *OfferSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[28]
+	mi := &file_starling_v1_peers_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2123,7 +2256,7 @@ func (x *OfferSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfferSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*OfferSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{28}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *OfferSnapshotResponse) GetFetched() bool {
@@ -2145,7 +2278,7 @@ type OutlineRequest struct {
 
 func (x *OutlineRequest) Reset() {
 	*x = OutlineRequest{}
-	mi := &file_starling_v1_peers_proto_msgTypes[29]
+	mi := &file_starling_v1_peers_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2157,7 +2290,7 @@ func (x *OutlineRequest) String() string {
 func (*OutlineRequest) ProtoMessage() {}
 
 func (x *OutlineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[29]
+	mi := &file_starling_v1_peers_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2170,7 +2303,7 @@ func (x *OutlineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutlineRequest.ProtoReflect.Descriptor instead.
 func (*OutlineRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{29}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *OutlineRequest) GetSwarm() uint32 {
@@ -2203,7 +2336,7 @@ type OutlineResponse struct {
 
 func (x *OutlineResponse) Reset() {
 	*x = OutlineResponse{}
-	mi := &file_starling_v1_peers_proto_msgTypes[30]
+	mi := &file_starling_v1_peers_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2215,7 +2348,7 @@ func (x *OutlineResponse) String() string {
 func (*OutlineResponse) ProtoMessage() {}
 
 func (x *OutlineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[30]
+	mi := &file_starling_v1_peers_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2228,7 +2361,7 @@ func (x *OutlineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutlineResponse.ProtoReflect.Descriptor instead.
 func (*OutlineResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{30}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *OutlineResponse) GetData() []byte {
@@ -2251,7 +2384,7 @@ type RecordsRequest struct {
 
 func (x *RecordsRequest) Reset() {
 	*x = RecordsRequest{}
-	mi := &file_starling_v1_peers_proto_msgTypes[31]
+	mi := &file_starling_v1_peers_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2396,7 @@ func (x *RecordsRequest) String() string {
 func (*RecordsRequest) ProtoMessage() {}
 
 func (x *RecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[31]
+	mi := &file_starling_v1_peers_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2409,7 @@ func (x *RecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordsRequest.ProtoReflect.Descriptor instead.
 func (*RecordsRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{31}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RecordsRequest) GetSwarm() uint32 {
@@ -2310,7 +2443,7 @@ type RecordsResponse struct {
 
 func (x *RecordsResponse) Reset() {
 	*x = RecordsResponse{}
-	mi := &file_starling_v1_peers_proto_msgTypes[32]
+	mi := &file_starling_v1_peers_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2322,7 +2455,7 @@ func (x *RecordsResponse) String() string {
 func (*RecordsResponse) ProtoMessage() {}
 
 func (x *RecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_peers_proto_msgTypes[32]
+	mi := &file_starling_v1_peers_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2335,7 +2468,7 @@ func (x *RecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordsResponse.ProtoReflect.Descriptor instead.
 func (*RecordsResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_peers_proto_rawDescGZIP(), []int{32}
+	return file_starling_v1_peers_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RecordsResponse) GetRows() [][]byte {
@@ -2412,7 +2545,7 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x1a\n" +
 	"\binstance\x18\x04 \x01(\x04R\binstance\x12\x1b\n" +
 	"\tpeer_addr\x18\x05 \x01(\tR\bpeerAddr\x12'\n" +
-	"\x0fdigest_snapshot\x18\x06 \x01(\bR\x0edigestSnapshot\"\x80\x03\n" +
+	"\x0fdigest_snapshot\x18\x06 \x01(\bR\x0edigestSnapshot\"\xa5\x03\n" +
 	"\x0eStatusResponse\x12+\n" +
 	"\x11directory_version\x18\x01 \x01(\x04R\x10directoryVersion\x12\x1d\n" +
 	"\n" +
@@ -2428,7 +2561,8 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\n" +
 	"free_bytes\x18\n" +
 	" \x01(\x04R\tfreeBytes\x12$\n" +
-	"\x0elast_backup_ms\x18\v \x01(\x03R\flastBackupMs\"\x8d\x05\n" +
+	"\x0elast_backup_ms\x18\v \x01(\x03R\flastBackupMs\x12#\n" +
+	"\rroster_serial\x18\f \x01(\x04R\frosterSerial\"\x8d\x05\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\bR\x06leader\x12\x1f\n" +
@@ -2457,12 +2591,25 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\x12\x16\n" +
-	"\x06digest\x18\x04 \x01(\fR\x06digest\".\n" +
+	"\x06digest\x18\x04 \x01(\fR\x06digest\"\x84\x01\n" +
 	"\rRosterRequest\x12\x1d\n" +
 	"\n" +
-	"newer_than\x18\x01 \x01(\x04R\tnewerThan\"(\n" +
+	"newer_than\x18\x01 \x01(\x04R\tnewerThan\x12\x1f\n" +
+	"\vdelta_bytes\x18\x02 \x01(\rR\n" +
+	"deltaBytes\x123\n" +
+	"\x06resume\x18\x03 \x01(\v2\x1b.starling.v1.RosterPositionR\x06resume\"@\n" +
+	"\x0eRosterPosition\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\rR\x06offset\"\xdc\x01\n" +
 	"\x0eRosterResponse\x12\x16\n" +
-	"\x06roster\x18\x01 \x01(\fR\x06roster\"z\n" +
+	"\x06roster\x18\x01 \x01(\fR\x06roster\x12\x16\n" +
+	"\x06serial\x18\x02 \x01(\x04R\x06serial\x12\x16\n" +
+	"\x06digest\x18\x03 \x01(\fR\x06digest\x12\x1d\n" +
+	"\n" +
+	"has_deltas\x18\x04 \x01(\bR\thasDeltas\x12\x16\n" +
+	"\x06deltas\x18\x05 \x03(\fR\x06deltas\x12\x12\n" +
+	"\x04part\x18\x06 \x01(\fR\x04part\x127\n" +
+	"\bposition\x18\a \x01(\v2\x1b.starling.v1.RosterPositionR\bposition\"z\n" +
 	"\rBackupRequest\x12\x14\n" +
 	"\x05swarm\x18\x01 \x01(\rR\x05swarm\x12 \n" +
 	"\fsigned_at_ms\x18\x02 \x01(\x03R\n" +
@@ -2555,7 +2702,7 @@ func file_starling_v1_peers_proto_rawDescGZIP() []byte {
 	return file_starling_v1_peers_proto_rawDescData
 }
 
-var file_starling_v1_peers_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_starling_v1_peers_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_starling_v1_peers_proto_goTypes = []any{
 	(*SubmitRequest)(nil),         // 0: starling.v1.SubmitRequest
 	(*SubmitResponse)(nil),        // 1: starling.v1.SubmitResponse
@@ -2573,68 +2720,71 @@ var file_starling_v1_peers_proto_goTypes = []any{
 	(*GroupStatus)(nil),           // 13: starling.v1.GroupStatus
 	(*SnapshotStatus)(nil),        // 14: starling.v1.SnapshotStatus
 	(*RosterRequest)(nil),         // 15: starling.v1.RosterRequest
-	(*RosterResponse)(nil),        // 16: starling.v1.RosterResponse
-	(*BackupRequest)(nil),         // 17: starling.v1.BackupRequest
-	(*BackupResponse)(nil),        // 18: starling.v1.BackupResponse
-	(*ReachRequest)(nil),          // 19: starling.v1.ReachRequest
-	(*ReachResponse)(nil),         // 20: starling.v1.ReachResponse
-	(*NotifyRequest)(nil),         // 21: starling.v1.NotifyRequest
-	(*NotifySignal)(nil),          // 22: starling.v1.NotifySignal
-	(*NotifyTarget)(nil),          // 23: starling.v1.NotifyTarget
-	(*NotifyResponse)(nil),        // 24: starling.v1.NotifyResponse
-	(*ConfirmLossRequest)(nil),    // 25: starling.v1.ConfirmLossRequest
-	(*ConfirmLossResponse)(nil),   // 26: starling.v1.ConfirmLossResponse
-	(*OfferSnapshotRequest)(nil),  // 27: starling.v1.OfferSnapshotRequest
-	(*OfferSnapshotResponse)(nil), // 28: starling.v1.OfferSnapshotResponse
-	(*OutlineRequest)(nil),        // 29: starling.v1.OutlineRequest
-	(*OutlineResponse)(nil),       // 30: starling.v1.OutlineResponse
-	(*RecordsRequest)(nil),        // 31: starling.v1.RecordsRequest
-	(*RecordsResponse)(nil),       // 32: starling.v1.RecordsResponse
-	(*Fault)(nil),                 // 33: starling.v1.Fault
+	(*RosterPosition)(nil),        // 16: starling.v1.RosterPosition
+	(*RosterResponse)(nil),        // 17: starling.v1.RosterResponse
+	(*BackupRequest)(nil),         // 18: starling.v1.BackupRequest
+	(*BackupResponse)(nil),        // 19: starling.v1.BackupResponse
+	(*ReachRequest)(nil),          // 20: starling.v1.ReachRequest
+	(*ReachResponse)(nil),         // 21: starling.v1.ReachResponse
+	(*NotifyRequest)(nil),         // 22: starling.v1.NotifyRequest
+	(*NotifySignal)(nil),          // 23: starling.v1.NotifySignal
+	(*NotifyTarget)(nil),          // 24: starling.v1.NotifyTarget
+	(*NotifyResponse)(nil),        // 25: starling.v1.NotifyResponse
+	(*ConfirmLossRequest)(nil),    // 26: starling.v1.ConfirmLossRequest
+	(*ConfirmLossResponse)(nil),   // 27: starling.v1.ConfirmLossResponse
+	(*OfferSnapshotRequest)(nil),  // 28: starling.v1.OfferSnapshotRequest
+	(*OfferSnapshotResponse)(nil), // 29: starling.v1.OfferSnapshotResponse
+	(*OutlineRequest)(nil),        // 30: starling.v1.OutlineRequest
+	(*OutlineResponse)(nil),       // 31: starling.v1.OutlineResponse
+	(*RecordsRequest)(nil),        // 32: starling.v1.RecordsRequest
+	(*RecordsResponse)(nil),       // 33: starling.v1.RecordsResponse
+	(*Fault)(nil),                 // 34: starling.v1.Fault
 }
 var file_starling_v1_peers_proto_depIdxs = []int32{
-	33, // 0: starling.v1.ForwardResponse.fault:type_name -> starling.v1.Fault
+	34, // 0: starling.v1.ForwardResponse.fault:type_name -> starling.v1.Fault
 	9,  // 1: starling.v1.FollowRequest.open:type_name -> starling.v1.FollowOpen
-	33, // 2: starling.v1.FollowResponse.end:type_name -> starling.v1.Fault
+	34, // 2: starling.v1.FollowResponse.end:type_name -> starling.v1.Fault
 	13, // 3: starling.v1.StatusResponse.groups:type_name -> starling.v1.GroupStatus
 	14, // 4: starling.v1.GroupStatus.snapshot:type_name -> starling.v1.SnapshotStatus
 	14, // 5: starling.v1.GroupStatus.state:type_name -> starling.v1.SnapshotStatus
-	14, // 6: starling.v1.BackupResponse.snapshot:type_name -> starling.v1.SnapshotStatus
-	22, // 7: starling.v1.NotifyRequest.signals:type_name -> starling.v1.NotifySignal
-	23, // 8: starling.v1.NotifyRequest.targets:type_name -> starling.v1.NotifyTarget
-	0,  // 9: starling.v1.Directories.Submit:input_type -> starling.v1.SubmitRequest
-	2,  // 10: starling.v1.Directories.Watch:input_type -> starling.v1.WatchRequest
-	6,  // 11: starling.v1.Swarms.Forward:input_type -> starling.v1.ForwardRequest
-	8,  // 12: starling.v1.Swarms.Follow:input_type -> starling.v1.FollowRequest
-	4,  // 13: starling.v1.Swarms.Export:input_type -> starling.v1.ExportRequest
-	11, // 14: starling.v1.Nodes.Status:input_type -> starling.v1.StatusRequest
-	15, // 15: starling.v1.Upkeep.Roster:input_type -> starling.v1.RosterRequest
-	17, // 16: starling.v1.Upkeep.Backup:input_type -> starling.v1.BackupRequest
-	19, // 17: starling.v1.Upkeep.Reach:input_type -> starling.v1.ReachRequest
-	21, // 18: starling.v1.Notifications.Notify:input_type -> starling.v1.NotifyRequest
-	27, // 19: starling.v1.Replicas.OfferSnapshot:input_type -> starling.v1.OfferSnapshotRequest
-	29, // 20: starling.v1.Replicas.Outline:input_type -> starling.v1.OutlineRequest
-	31, // 21: starling.v1.Replicas.Records:input_type -> starling.v1.RecordsRequest
-	25, // 22: starling.v1.Replicas.ConfirmLoss:input_type -> starling.v1.ConfirmLossRequest
-	1,  // 23: starling.v1.Directories.Submit:output_type -> starling.v1.SubmitResponse
-	3,  // 24: starling.v1.Directories.Watch:output_type -> starling.v1.WatchResponse
-	7,  // 25: starling.v1.Swarms.Forward:output_type -> starling.v1.ForwardResponse
-	10, // 26: starling.v1.Swarms.Follow:output_type -> starling.v1.FollowResponse
-	5,  // 27: starling.v1.Swarms.Export:output_type -> starling.v1.ExportResponse
-	12, // 28: starling.v1.Nodes.Status:output_type -> starling.v1.StatusResponse
-	16, // 29: starling.v1.Upkeep.Roster:output_type -> starling.v1.RosterResponse
-	18, // 30: starling.v1.Upkeep.Backup:output_type -> starling.v1.BackupResponse
-	20, // 31: starling.v1.Upkeep.Reach:output_type -> starling.v1.ReachResponse
-	24, // 32: starling.v1.Notifications.Notify:output_type -> starling.v1.NotifyResponse
-	28, // 33: starling.v1.Replicas.OfferSnapshot:output_type -> starling.v1.OfferSnapshotResponse
-	30, // 34: starling.v1.Replicas.Outline:output_type -> starling.v1.OutlineResponse
-	32, // 35: starling.v1.Replicas.Records:output_type -> starling.v1.RecordsResponse
-	26, // 36: starling.v1.Replicas.ConfirmLoss:output_type -> starling.v1.ConfirmLossResponse
-	23, // [23:37] is the sub-list for method output_type
-	9,  // [9:23] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	16, // 6: starling.v1.RosterRequest.resume:type_name -> starling.v1.RosterPosition
+	16, // 7: starling.v1.RosterResponse.position:type_name -> starling.v1.RosterPosition
+	14, // 8: starling.v1.BackupResponse.snapshot:type_name -> starling.v1.SnapshotStatus
+	23, // 9: starling.v1.NotifyRequest.signals:type_name -> starling.v1.NotifySignal
+	24, // 10: starling.v1.NotifyRequest.targets:type_name -> starling.v1.NotifyTarget
+	0,  // 11: starling.v1.Directories.Submit:input_type -> starling.v1.SubmitRequest
+	2,  // 12: starling.v1.Directories.Watch:input_type -> starling.v1.WatchRequest
+	6,  // 13: starling.v1.Swarms.Forward:input_type -> starling.v1.ForwardRequest
+	8,  // 14: starling.v1.Swarms.Follow:input_type -> starling.v1.FollowRequest
+	4,  // 15: starling.v1.Swarms.Export:input_type -> starling.v1.ExportRequest
+	11, // 16: starling.v1.Nodes.Status:input_type -> starling.v1.StatusRequest
+	15, // 17: starling.v1.Upkeep.Roster:input_type -> starling.v1.RosterRequest
+	18, // 18: starling.v1.Upkeep.Backup:input_type -> starling.v1.BackupRequest
+	20, // 19: starling.v1.Upkeep.Reach:input_type -> starling.v1.ReachRequest
+	22, // 20: starling.v1.Notifications.Notify:input_type -> starling.v1.NotifyRequest
+	28, // 21: starling.v1.Replicas.OfferSnapshot:input_type -> starling.v1.OfferSnapshotRequest
+	30, // 22: starling.v1.Replicas.Outline:input_type -> starling.v1.OutlineRequest
+	32, // 23: starling.v1.Replicas.Records:input_type -> starling.v1.RecordsRequest
+	26, // 24: starling.v1.Replicas.ConfirmLoss:input_type -> starling.v1.ConfirmLossRequest
+	1,  // 25: starling.v1.Directories.Submit:output_type -> starling.v1.SubmitResponse
+	3,  // 26: starling.v1.Directories.Watch:output_type -> starling.v1.WatchResponse
+	7,  // 27: starling.v1.Swarms.Forward:output_type -> starling.v1.ForwardResponse
+	10, // 28: starling.v1.Swarms.Follow:output_type -> starling.v1.FollowResponse
+	5,  // 29: starling.v1.Swarms.Export:output_type -> starling.v1.ExportResponse
+	12, // 30: starling.v1.Nodes.Status:output_type -> starling.v1.StatusResponse
+	17, // 31: starling.v1.Upkeep.Roster:output_type -> starling.v1.RosterResponse
+	19, // 32: starling.v1.Upkeep.Backup:output_type -> starling.v1.BackupResponse
+	21, // 33: starling.v1.Upkeep.Reach:output_type -> starling.v1.ReachResponse
+	25, // 34: starling.v1.Notifications.Notify:output_type -> starling.v1.NotifyResponse
+	29, // 35: starling.v1.Replicas.OfferSnapshot:output_type -> starling.v1.OfferSnapshotResponse
+	31, // 36: starling.v1.Replicas.Outline:output_type -> starling.v1.OutlineResponse
+	33, // 37: starling.v1.Replicas.Records:output_type -> starling.v1.RecordsResponse
+	27, // 38: starling.v1.Replicas.ConfirmLoss:output_type -> starling.v1.ConfirmLossResponse
+	25, // [25:39] is the sub-list for method output_type
+	11, // [11:25] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_starling_v1_peers_proto_init() }
@@ -2662,7 +2812,7 @@ func file_starling_v1_peers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_starling_v1_peers_proto_rawDesc), len(file_starling_v1_peers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   6,
 		},

@@ -477,7 +477,7 @@ const (
 //
 // Upkeep holds the calls that serve a cluster's operator. Needs protocol 3.
 type UpkeepClient interface {
-	// Roster returns this signer's roster of users.
+	// Roster returns this signer's roster of users, its recent changes, or a part of it.
 	Roster(ctx context.Context, in *RosterRequest, opts ...grpc.CallOption) (*RosterResponse, error)
 	// Backup makes a swarm that this node leads take a snapshot, and sends it.
 	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupResponse], error)
@@ -538,7 +538,7 @@ func (c *upkeepClient) Reach(ctx context.Context, in *ReachRequest, opts ...grpc
 //
 // Upkeep holds the calls that serve a cluster's operator. Needs protocol 3.
 type UpkeepServer interface {
-	// Roster returns this signer's roster of users.
+	// Roster returns this signer's roster of users, its recent changes, or a part of it.
 	Roster(context.Context, *RosterRequest) (*RosterResponse, error)
 	// Backup makes a swarm that this node leads take a snapshot, and sends it.
 	Backup(*BackupRequest, grpc.ServerStreamingServer[BackupResponse]) error
