@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/text/plain"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -95,7 +96,7 @@ func (a *app) userRevoke() *cobra.Command {
 		Long: `All devices of the user lose their connections within a minute, and show the reason. The
 user's unused invitations end too. A new invitation from you lets the user return with the
 same account. Those whom the user has invited stay, unless you pass --with-invitees. A label
-can stand for the ID.`,
+can stand for the ID. Nodes that have not received the revocation are named.`,
 		Example: `  swarmd user revoke 3f2a81c0d4e7 --reason "left the club"`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := admission.CheckText("--reason", reason); err != nil {
@@ -118,9 +119,14 @@ can stand for the ID.`,
 						v.commandLine("invite revoke "+i.Key.ID()))
 				}
 			}
-			if s, err := a.ask(cmd.Context(), v.t); err == nil && !s.InviteOnly() {
+			switch s, err := a.ask(cmd.Context(), v.t); {
+			case err != nil:
+				fmt.Fprintf(cmd.ErrOrStderr(), "cannot tell whether all nodes are up to date: %s\n", v.commandLine("status"))
+			case !s.InviteOnly():
 				fmt.Fprintf(cmd.ErrOrStderr(), "this has no effect while the cluster is open: %s\n",
 					v.commandLine("admission invite-only"))
+			case !v.dryRun:
+				fmt.Fprint(cmd.ErrOrStderr(), revocationLag(s.Nodes))
 			}
 			return nil
 		},
@@ -129,6 +135,24 @@ can stand for the ID.`,
 	c.Flags().StringVar(&reason, "reason", "", "`TEXT` that the user's devices show")
 	c.Flags().BoolVar(&withInvitees, "with-invitees", false, "also revoke those whom the user has invited, and theirs")
 	return c
+}
+
+// revocationLag returns a line for each node that may not know of a revocation.
+func revocationLag(nodes []node.NodeStatus) string {
+	var b strings.Builder
+	for _, n := range nodes {
+		var why string
+		switch {
+		case n.RosterBehind:
+			why = "lacks the revocation"
+		case !n.Reachable && n.State != "removed":
+			why = "does not answer"
+		default:
+			continue
+		}
+		fmt.Fprintf(&b, "node %.8s at %s %s: it may serve the user until it has caught up\n", n.ID, plain.Line(n.PeerAddr), why)
+	}
+	return b.String()
 }
 
 // revokeUser revokes u, and either revokes or names the users whom u has invited.

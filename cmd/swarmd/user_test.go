@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
@@ -46,5 +47,13 @@ func TestOperatorTellsUsersApart(t *testing.T) {
 	var list struct{ Users []struct{ Label string } }
 	if err := json.Unmarshal([]byte(o.wants("users", "user", "list", "--json")), &list); err != nil || len(list.Users) != 1 {
 		t.Errorf("got %v, %v, want only the other member of the choir", list.Users, err)
+	}
+}
+
+func TestRevocationNamesNodesThatLag(t *testing.T) {
+	got := revocationLag([]node.NodeStatus{{ID: "current", Reachable: true}, {ID: "gone", State: "removed"},
+		{ID: "slow", Reachable: true, RosterBehind: true}, {ID: "silent"}})
+	if strings.Count(got, "\n") != 2 || !strings.Contains(got, "node slow") || !strings.Contains(got, "node silent") {
+		t.Errorf("got %q, want the slow and the silent node", got)
 	}
 }
