@@ -58,7 +58,7 @@ type SlotReport struct {
 	Number    uint64 // of the move
 	Swarm     ident.SwarmID
 	Digest    [32]byte // of the rows; zero before the slots are frozen
-	Bytes     uint64   // of the rows
+	Bytes     uint64   // of the rows, or of as many average slots if that is more
 	Key       [32]byte // of the replica's node
 	Signature [64]byte // by Key, over label, cluster and the fields above
 }

@@ -147,3 +147,21 @@ func TestTransfersEnd(t *testing.T) {
 		}
 	})
 }
+
+// The last transfer may have moved empty slots. Replicas of earlier releases keep its step, and all must agree.
+func TestEachTransferBeginsWithASmallStep(t *testing.T) {
+	for want, w := range map[ident.Slot]*town{firstStep: upgradedTown(t), 4 * firstStep: newTown(t, 3, 5)} {
+		w.order(Order{Verb: MoveSlots, Slots: Transfer{Last: firstStep - 1, To: 2}})
+		w.order(Order{Verb: MoveSlots, Slots: Transfer{First: 100, Last: 500, To: 2}})
+		w.says(w.members(2)[0], w.moving.Number, 2, 0)
+		frozen := w.moving.Number
+		for _, id := range []ident.SwarmID{1, 2} {
+			for _, i := range w.members(id) {
+				w.says(i, frozen, id, 7)
+			}
+		}
+		if m := w.moving; m.First != 100 || m.Last-m.First+1 != want {
+			t.Errorf("got %+v, want %d slots from 100 on", m, want)
+		}
+	}
+}

@@ -132,7 +132,9 @@ func (s *State) grow() bool {
 
 // nextStep starts the next step of a transfer if none is in progress.
 func (s *State) nextStep() bool {
-	if s.perStep == 0 {
+	// The size of a step holds only for its transfer: the next may come after the cluster has filled.
+	forget := s.allHave(directory.StepsProtocol)
+	if s.perStep == 0 || forget && len(s.transfers) == 0 {
 		s.perStep = firstStep
 	}
 	for s.moving == nil && len(s.transfers) > 0 {
@@ -155,6 +157,9 @@ func (s *State) nextStep() bool {
 			return true
 		}
 		s.transfers = s.transfers[1:]
+		if forget {
+			s.perStep = firstStep
+		}
 	}
 	return false
 }

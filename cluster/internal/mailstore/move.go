@@ -74,3 +74,20 @@ func (s *Store) Mailboxes(yield func(ident.MailboxID) bool) error {
 		after = &m
 	}
 }
+
+// BytesPerSlot returns the average size of the slots that the swarm owns or is moving. Errors: Corrupt.
+func (s *Store) BytesPerSlot() (uint64, error) {
+	var bytes, slots uint64
+	if err := s.view(func(v *statemachine.View) {
+		config := v.Config()
+		for slot := range ident.Slot(ident.SlotCount) {
+			if config.Slots.Has(slot) || config.Move.Has(slot) {
+				bytes += v.Slot(slot).Bytes
+				slots++
+			}
+		}
+	}); err != nil {
+		return 0, err
+	}
+	return bytes / max(slots, 1), nil
+}

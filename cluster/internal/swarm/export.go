@@ -49,13 +49,7 @@ func (r *Replica) reportDigests(ctx context.Context) {
 		viewed, moved := r.svc.view.Changes(), r.fsm.moves()
 		again := (<-chan time.Time)(nil)
 		if d, _ := r.svc.view.Current(); d != nil && r.hasFrozenSlots(d) && reported != d.Moving.Number {
-			digest, size, err := r.store.MoveDigest(d.Moving.Number)
-			if err == nil {
-				report := dirstate.NewSlotReport(r.svc.cfg.Identity, d.Cluster, d.Moving.Number, r.id, digest,
-					size)
-				_, err = r.svc.cfg.Directory.Submit(ctx, dirstate.Encode(report))
-			}
-			if err == nil {
+			if r.reportDigest(ctx, d) == nil {
 				reported = d.Moving.Number
 				continue
 			}
@@ -68,6 +62,23 @@ func (r *Replica) reportDigests(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+func (r *Replica) reportDigest(ctx context.Context, d *directory.Directory) error {
+	m := d.Moving
+	digest, size, err := r.store.MoveDigest(m.Number)
+	if err != nil {
+		return err
+	}
+	// The size determines the next step. Files fill few slots, so that must not grow because these were empty.
+	average, err := r.store.BytesPerSlot()
+	if err != nil {
+		return err
+	}
+	size = max(size, average*uint64(m.Last-m.First+1))
+	report := dirstate.NewSlotReport(r.svc.cfg.Identity, d.Cluster, m.Number, r.id, digest, size)
+	_, err = r.svc.cfg.Directory.Submit(ctx, dirstate.Encode(report))
+	return err
 }
 
 // hasFrozenSlots reports whether slots are frozen and this replica, of either swarm, has all their rows.
