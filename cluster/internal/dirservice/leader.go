@@ -176,15 +176,24 @@ func (svc *Service) swarmCount() int {
 	return max(1, min(count, maxReplicasPerNode*nodes/min(svc.cfg.Replication, nodes)))
 }
 
-// frozenLimit is how long slots may stay frozen before the directory thaws them.
-const frozenLimit = 3 * time.Second
+// frozenLimit is how long slots may stay frozen before the directory thaws them. The last rows and the digests take
+// longer for large slots, so it doubles with each attempt at the same ones, up to frozenMost.
+const (
+	frozenLimit = 3 * time.Second
+	frozenMost  = time.Minute
+)
 
 // watchFrozen thaws frozen slots whose replicas do not agree in time. It runs on the leader.
 func (g *Replica) watchFrozen(ctx context.Context) {
-	number, since := uint64(0), time.Time{}
+	var last directory.SlotMove // that was frozen
+	var since time.Time
+	var limit time.Duration
 	for ctx.Err() == nil {
 		var m *directory.SlotMove
 		changed := g.fsm.with(func(s *dirstate.State) { m = s.Moving() })
+		if m == nil || m.From != last.From || m.First != last.First {
+			limit = 0
+		}
 		if m == nil || !m.Frozen {
 			select {
 			case <-changed:
@@ -192,14 +201,14 @@ func (g *Replica) watchFrozen(ctx context.Context) {
 			}
 			continue
 		}
-		if m.Number != number {
-			number, since = m.Number, time.Now()
+		if m.Number != last.Number {
+			last, since, limit = *m, time.Now(), retry.Double(limit, frozenLimit, frozenMost)
 		}
-		left := frozenLimit - time.Since(since)
+		left := limit - time.Since(since)
 		if left <= 0 && g.group.IsLeader() {
 			g.svc.cfg.Logger.Warn("slot move timed out and will be retried", "first", m.First,
 				"last", m.Last)
-			if _, err := g.propose(ctx, &dirstate.Thaw{Number: number}); err == nil {
+			if _, err := g.propose(ctx, &dirstate.Thaw{Number: m.Number}); err == nil {
 				continue
 			}
 		}

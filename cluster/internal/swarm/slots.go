@@ -2,11 +2,11 @@ package swarm
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
-	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -36,6 +36,10 @@ const (
 	clockSlack = 5 * time.Second
 	// attemptLimit is how long the first attempt to copy a step may take. It doubles with each further one.
 	attemptLimit = time.Minute
+	// Rows that arrive extend an attempt by the time that they take at slowestCopy, in bytes a second. A faulty
+	// replica could send them for ever, so only the first creditedBytes count. That doubles too.
+	slowestCopy   = 8 << 10
+	creditedBytes = 16 << 20
 )
 
 // stall records why and since when slots have not arrived.
@@ -50,10 +54,10 @@ func (r *Replica) importSlots(ctx context.Context) {
 	for ctx.Err() == nil {
 		viewed, moved := r.svc.view.Changes(), r.fsm.moves()
 		pause, err := r.copySlots(ctx, &c)
-		if err == nil {
+		if cause := cmp.Or(err, c.setback); cause == nil {
 			r.stalled.Store(nil)
-		} else if r.stalled.CompareAndSwap(nil, &stall{err.Error(), time.Now()}) && ctx.Err() == nil {
-			r.svc.cfg.Logger.Debug("cannot copy slots yet", "swarm", r.id, "err", err)
+		} else if r.stalled.CompareAndSwap(nil, &stall{cause.Error(), time.Now()}) && ctx.Err() == nil {
+			r.svc.cfg.Logger.Debug("cannot copy slots yet", "swarm", r.id, "err", cause)
 		}
 		if pause == 0 && err == nil {
 			continue
@@ -77,18 +81,28 @@ type importState struct {
 	wait     time.Duration // the delay after since until the slots may be frozen again
 	reported bool          // it has reported that the slots can be frozen
 	source   int           // index of the replica that answered last
+	setback  error         // why these slots were frozen in vain, if they were
 
 	// Any replica may export false rows, or a cursor that leads nowhere. Then the digests differ, and the
 	// directory begins the step again. Each further attempt copies from a single replica, each in turn.
 	from     ident.SwarmID
 	first    ident.Slot
 	failures int       // earlier attempts at these slots
-	began    time.Time // of the first export in this attempt
+	began    time.Time // of the first export in this attempt, plus the credit for its progress
+	copied   int64     // bytes of rows in this attempt
 }
 
 // overdue reports whether the attempt has taken too long.
 func (c *importState) overdue() bool {
 	return !c.began.IsZero() && time.Since(c.began) > attemptLimit<<min(c.failures, 8)
+}
+
+// credit extends the attempt for rows that were copied in the given time.
+func (c *importState) credit(bytes int, took time.Duration) {
+	c.copied += int64(bytes)
+	if c.copied <= creditedBytes<<min(c.failures, 8) {
+		c.began = c.began.Add(min(took, time.Duration(bytes)*time.Second/slowestCopy))
+	}
 }
 
 // tryNextSource moves on to the next replica, unless the attempt is bound to one.
@@ -105,12 +119,15 @@ func (c *importState) step(m *directory.SlotMove, now time.Time) {
 	switch {
 	case c.move == m.ID:
 		next.wait, next.failures, next.began = c.wait, c.failures, c.began
+		next.copied, next.setback = c.copied, c.setback
 	case c.move != 0 && c.from == m.From && c.first == m.First:
 		next.failures, next.source = c.failures+1, c.source+1
 		next.wait = retry.Backoff(c.failures, thawedFor, thawedMost)
+		next.setback = fault.New(fault.Unavailable, "copy slots", "the copy differed from the source")
 	}
 	if m.Number != m.ID && !m.Frozen {
 		next.wait = retry.Double(next.wait, thawedFor, thawedMost)
+		next.setback = fault.New(fault.Unavailable, "hand over slots", "the replicas did not confirm the copy in time")
 	}
 	*c = next
 }
@@ -140,8 +157,9 @@ func (r *Replica) copySlots(ctx context.Context, c *importState) (pause time.Dur
 			return expireEvery, err
 		}
 	}
+	asked := time.Now()
 	if c.began.IsZero() {
-		c.began = time.Now()
+		c.began = asked
 	}
 	var p *wire.Exported
 	if c.overdue() && r.svc.view.RequireProtocol("copy slots again", directory.RecopyProtocol) == nil {
@@ -166,13 +184,13 @@ func (r *Replica) copySlots(ctx context.Context, c *importState) (pause time.Dur
 			c.tryNextSource() // its rows may be malformed
 			return retryPause, err
 		}
+		c.credit(len(p.Rows), time.Since(asked))
 	}
 	if !p.Last || done != 0 {
 		return 0, nil
 	}
 	if c.failures > 0 && time.Since(c.since) < c.wait {
-		return retryPause, fault.New(fault.Unavailable, "copy slots",
-			"the copy differed from the source in %d attempts", c.failures)
+		return retryPause, nil
 	}
 	if m.Frozen || c.reported || time.Since(c.since) < c.wait {
 		return copyPause, nil
@@ -228,10 +246,10 @@ func (r *Replica) fetch(ctx context.Context, d *directory.Directory, have statem
 			AnyReplica: c.failures > 0}
 		if id == r.svc.id {
 			p, err = r.svc.Export(id, q)
-		} else if peer, e := r.svc.peers.Peer(id); e != nil {
+		} else if peer, e := r.svc.peers.BulkPeer(id); e != nil {
 			err = e
 		} else {
-			limited, cancel := context.WithTimeout(ctx, peers.Timeout)
+			limited, cancel := context.WithTimeout(ctx, wire.PartTimeout)
 			p, err = peer.Export(limited, q)
 			cancel()
 		}
