@@ -124,7 +124,10 @@ func (n *Node) openBackup(ctx context.Context, p Permit, b *Backup) error {
 	// A swarm may have acted on a directory that this node has not received yet.
 	asking, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
-	n.peers.FetchNewer(asking, n.peers.Ask(asking, dirview.ActiveNodes(before), wire.Peer.BriefStatus))
+	answers := n.peers.Ask(asking, dirview.ActiveNodes(before), wire.Peer.BriefStatus)
+	fetching, end := context.WithTimeout(ctx, wire.PartTimeout)
+	defer end()
+	n.peers.FetchNewer(fetching, answers)
 	after, signed := n.view.Current()
 	if after.Moving != nil || !slices.Equal(before.Slots, after.Slots) ||
 		len(before.Swarms) != len(after.Swarms) {

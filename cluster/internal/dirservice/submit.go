@@ -199,14 +199,16 @@ func (g *Replica) checkOvertaken(ctx context.Context, r *dirstate.Register) erro
 	svc := g.svc
 	// The node has just returned, so the connection to it may be waiting to be dialed again. One that stays
 	// unreachable is registered all the same: its entry may have a new address.
-	ctx, cancel := context.WithTimeout(ctx, 2*peers.Timeout)
+	asking, cancel := context.WithTimeout(ctx, 2*peers.Timeout)
 	defer cancel()
-	for d.Node.ID != svc.id && ctx.Err() == nil {
-		if answers := svc.peers.Ask(ctx, []ident.NodeID{d.Node.ID}, wire.Peer.BriefStatus); len(answers) > 0 {
-			svc.peers.FetchNewer(ctx, answers)
+	for d.Node.ID != svc.id && asking.Err() == nil {
+		if answers := svc.peers.Ask(asking, []ident.NodeID{d.Node.ID}, wire.Peer.BriefStatus); len(answers) > 0 {
+			fetching, end := context.WithTimeout(ctx, wire.PartTimeout)
+			svc.peers.FetchNewer(fetching, answers)
+			end()
 			break
 		}
-		retry.Wait(ctx, nil, 100*time.Millisecond)
+		retry.Wait(asking, nil, 100*time.Millisecond)
 	}
 	seen := svc.view.Version()
 	var current uint64

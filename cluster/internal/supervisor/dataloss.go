@@ -69,7 +69,7 @@ func (sv *Supervisor) pollDirectories(ctx context.Context, blank chan<- int) {
 			if a.DirectoryVersion == 0 {
 				count++
 			} else {
-				fetching, cancel := context.WithTimeout(ctx, peers.Timeout)
+				fetching, cancel := context.WithTimeout(ctx, wire.PartTimeout)
 				sv.cfg.Peers.FetchFrom(fetching, id)
 				cancel()
 			}
