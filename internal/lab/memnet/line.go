@@ -39,8 +39,8 @@ func (l *line) pass(at time.Time, size, rate int) time.Time {
 // transmitLocked counts size bytes and returns how long the slower of the two hosts' lines takes to carry them.
 func (l *link) transmitLocked(size int) time.Duration {
 	now, from, to := time.Now(), l.ends[0], l.ends[1]
-	sent := from.up.pass(now, size, l.net.rateLocked(from))
-	received := to.down.pass(now, size, l.net.rateLocked(to))
+	sent := from.up.pass(now, size, l.net.lineLocked(from).Rate)
+	received := to.down.pass(now, size, l.net.lineLocked(to).Rate)
 	return max(sent.Sub(now), received.Sub(now))
 }
 
@@ -56,11 +56,23 @@ func (l *link) congested() (rate int, delay time.Duration) {
 	return int(packetData * math.Sqrt(1.5/q.Loss) / (2 * q.Delay).Seconds()), q.Delay
 }
 
-func (n *Network) rateLocked(h *Host) int {
-	if q, ok := n.special[h]; ok {
-		return q.Rate
+// buffers reports whether a line of the link has a limited buffer, and whether one is full.
+func (l *link) buffers() (limited, full bool) {
+	l.net.mu.Lock()
+	defer l.net.mu.Unlock()
+	for i, line := range []*line{&l.ends[0].up, &l.ends[1].down} {
+		if most := l.net.lineLocked(l.ends[i]).Queue; most > 0 {
+			limited, full = true, full || time.Until(line.free) >= most
+		}
 	}
-	return n.usual.Rate
+	return limited, full
+}
+
+func (n *Network) lineLocked(h *Host) Quality {
+	if q, ok := n.special[h]; ok {
+		return q
+	}
+	return n.usual
 }
 
 // Traffic returns how many bytes of streams and packets the host has sent to other hosts, and how many were

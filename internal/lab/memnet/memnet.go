@@ -52,6 +52,9 @@ type Quality struct {
 	// Rate limits a host's line, in bytes a second in each direction; 0: unlimited. All streams and packets
 	// of the host share the line and queue for it.
 	Rate int
+	// Queue is the delay from which the line's buffer drops packets; 0: never. TCP then backs off, so each stream keeps
+	// only a few packets in the buffer, and its writer blocks.
+	Queue time.Duration
 }
 
 // Network is a set of hosts. Its methods may be called at any time from any goroutine.

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -15,6 +16,10 @@ const (
 	maxQueued = 512 << 10
 	// maxSegment is the size in bytes of the unit of delay and loss.
 	maxSegment = 16 << 10
+	// smallWrite is the size up to which a write does not back off. gRPC closes TLS connections under a mutex.
+	smallWrite = 64
+	// minFlight is the window of a stream that has backed off from a full buffer.
+	minFlight = 2 * packetData
 )
 
 // conn is one end of a stream.
@@ -291,14 +296,18 @@ func (p *pipe) write(b []byte, closed <-chan struct{}, by *deadline) (n int, err
 		k, err := p.putLocked(b[n:])
 		n += k
 		var wake <-chan struct{}
+		room := new(arrival)
 		if err == nil && n < len(b) {
 			wake = p.waitLocked()
+			if p.queued < maxQueued { // it has backed off
+				room.wait = max(time.Until(p.last), 1)
+			}
 		}
 		p.mu.Unlock()
 		if wake == nil {
 			return n, err
 		}
-		(&arrival{}).await(wake, closed, by)
+		room.await(wake, closed, by)
 	}
 }
 
@@ -317,6 +326,13 @@ func (p *pipe) putLocked(b []byte) (n int, err error) {
 	}
 	for n < len(b) && p.queued < maxQueued {
 		k := min(len(b)-n, maxSegment, maxQueued-p.queued)
+		limited, full := p.link.buffers()
+		if full && len(b) > smallWrite && p.inFlightLocked() >= minFlight {
+			break
+		}
+		if limited {
+			k = min(k, minFlight)
+		}
 		p.queue = append(p.queue, segment{due: p.dueLocked(k), data: append([]byte(nil), b[n:n+k]...)})
 		p.queued += k
 		n += k
@@ -325,6 +341,17 @@ func (p *pipe) putLocked(b []byte) (n int, err error) {
 		p.notifyLocked()
 	}
 	return n, nil
+}
+
+// inFlightLocked returns the bytes that have yet to arrive.
+func (p *pipe) inFlightLocked() (n int) {
+	for _, s := range slices.Backward(p.queue) {
+		if !s.due.After(time.Now()) {
+			break
+		}
+		n += len(s.data)
+	}
+	return n
 }
 
 // deadline is a time from which operations fail. Its zero value is none.
