@@ -30,6 +30,10 @@ const (
 	// A ping belongs to no stream. These values of its stream field measure the round trip.
 	pingAsk    = 1 // in the first message of each end
 	pingAnswer = 2
+	pingSlow   = 3 // like 0, from a node that delays circuits because of load
+	// These bits are set beside the number of a mark (congestion.go).
+	pingMark = 1 << 62
+	pingEcho = 1 << 61
 
 	// theirs is set in the number of a stream that the other end opened. Each end numbers its own streams, so
 	// the receiver flips the bit.
@@ -42,6 +46,7 @@ const (
 	// A client cannot afford frequent pings, so it relies on the relays to report a host that has vanished.
 	pingEvery = time.Second
 	pingLate  = 1500 * time.Millisecond // how late an announced ping may be before the link ends
+	slowLate  = 5 * time.Second         // how much later under load
 	silence   = 15 * time.Second        // read timeout if no ping was announced, and write timeout
 )
 
@@ -50,6 +55,9 @@ var errEnded = fault.New(fault.Unavailable, "use link", "the stream has ended")
 // Link multiplexes the streams of all circuits between two nodes, opened by either end, on one connection, so
 // that pending data can be sent in one write. A stream that is not read does not block the others.
 type Link struct {
+	// Slow, if not nil, reports whether this node delays circuits because of load. Set it before Run.
+	Slow func() bool
+
 	conn    net.Conn
 	writing Lock
 	out     []byte // guarded by writing
@@ -57,18 +65,26 @@ type Link struct {
 	began   time.Time     // when pingAsk was sent
 	asked   chan struct{} // signals a received pingAsk
 	rtt     atomic.Int64  // see RTT
+	marked  chan struct{} // signals a received mark
 
 	patience time.Duration // read timeout; only Run uses it
 
 	mu      sync.Mutex
 	streams map[uint64]*linkStream // nil: the link has ended
 	last    uint64                 // the last stream number that this end opened
+
+	lanes [lanes]lane
+	load  loadMeter
 }
 
 // NewLink takes over a connection, and starts nothing.
 func NewLink(conn net.Conn, b *Backlog) *Link {
-	return &Link{conn: conn, writing: NewLock(), backlog: b, asked: make(chan struct{}, 1), patience: silence,
-		streams: make(map[uint64]*linkStream)}
+	l := &Link{conn: conn, writing: NewLock(), backlog: b, asked: make(chan struct{}, 1), patience: silence,
+		marked: make(chan struct{}, 1), streams: make(map[uint64]*linkStream)}
+	base := new(baseline)
+	l.lanes[mailLane].congestion = congestion{target: mailTarget, share: mailShare, base: base, window: firstWindow}
+	l.lanes[bulkLane].congestion = congestion{target: bulkTarget, share: bulkShare, base: base, window: firstWindow}
+	return l
 }
 
 // RTT returns the round-trip time measured when the link was opened. It is 0 before the reply, and for a node
@@ -87,6 +103,7 @@ func (l *Link) Run(ctx context.Context, serve Handler) error {
 	tasks.Go(func() { <-ctx.Done(); _ = l.conn.Close() })
 	l.began = time.Now()
 	tasks.Go(func() { l.ping(ctx) })
+	tasks.Go(func() { l.echoMarks(ctx) })
 	in := bufio.NewReaderSize(impatient{l}, 32<<10)
 	for {
 		s, err := l.read(in)
@@ -110,6 +127,10 @@ type impatient struct{ *Link }
 func (r impatient) Read(p []byte) (int, error) {
 	_ = r.conn.SetReadDeadline(time.Now().Add(r.patience)) // if this fails, so does Read
 	n, err := r.conn.Read(p)
+	if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && r.isSlow() { // a full line delays and drops pings too
+		_ = r.conn.SetReadDeadline(time.Now().Add(slowLate))
+		n, err = r.conn.Read(p)
+	}
 	if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) { // this process may be the one that stalled
 		_ = r.conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
 		return r.conn.Read(p)
@@ -117,15 +138,23 @@ func (r impatient) Read(p []byte) (int, error) {
 	return n, err
 }
 
+func (l *Link) isSlow() bool { return l.Slow != nil && l.Slow() }
+
 func (l *Link) ping(ctx context.Context) {
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
-	for id := uint64(pingAsk); ; {
+	l.mu.Lock()
+	first := markOf(mailLane, l.lanes[mailLane].mark(time.Now())) // finds out whether the other end echoes
+	l.mu.Unlock()
+	for id, mark := uint64(pingAsk), first; ; mark = 0 {
 		_ = l.conn.SetWriteDeadline(time.Now().Add(silence))
-		_ = l.write(id, kindPing, int(pingEvery.Milliseconds()), nil)
+		_ = l.writeMarked(id, kindPing, int(pingEvery.Milliseconds()), nil, mark)
 		select {
 		case <-tick.C:
 			id = 0
+			if l.isSlow() {
+				id = pingSlow
+			}
 		case <-l.asked:
 			id = pingAnswer
 		case <-ctx.Done():
@@ -160,12 +189,7 @@ func (l *Link) read(in *bufio.Reader) (opened *linkStream, err error) {
 	case kind == kindOpen && s == nil && id&theirs != 0 && len(l.streams) < maxStreams:
 		return l.addLocked(id), nil
 	case kind == kindPing:
-		switch id ^ theirs {
-		case pingAsk:
-			notify.Wake(l.asked)
-		case pingAnswer:
-			l.rtt.CompareAndSwap(0, int64(min(time.Since(l.began), pingLate)))
-		}
+		l.pingedLocked(id ^ theirs)
 		if n > 0 {
 			l.patience = min(time.Duration(n)*time.Millisecond+pingLate, silence)
 		}
@@ -190,15 +214,45 @@ func (l *Link) read(in *bufio.Reader) (opened *linkStream, err error) {
 	return nil, nil
 }
 
+// pingedLocked applies the stream field of a ping.
+func (l *Link) pingedLocked(field uint64) {
+	switch number := field % pingEcho; {
+	case field == pingAsk:
+		notify.Wake(l.asked)
+	case field == pingAnswer:
+		l.rtt.CompareAndSwap(0, int64(min(time.Since(l.began), pingLate)))
+	case field == pingSlow:
+		l.load.peerSlow = time.Now()
+	case field == pingMark|number:
+		lane := &l.lanes[number%lanes]
+		lane.unechoed = max(lane.unechoed, number) // concurrent senders may swap theirs
+		notify.Wake(l.marked)
+	case field == pingEcho|number:
+		l.echoLocked(number)
+	}
+}
+
 // cost returns the window bytes that a frame uses. No buffer is smaller than a cell.
 func cost(f Frame) int { return max(len(*f), msgSize) }
 
 // write sends one message. If it fails the link ends.
 func (l *Link) write(id uint64, kind uint8, n int, frame []byte) error {
+	return l.writeMarked(id, kind, n, frame, 0)
+}
+
+func appendHeader(b []byte, id uint64, kind uint8, n int) []byte {
+	b = binary.BigEndian.AppendUint64(b, id)
+	return binary.BigEndian.AppendUint32(b, uint32(kind)<<24|uint32(n))
+}
+
+// writeMarked is write followed by a mark, unless that is 0.
+func (l *Link) writeMarked(id uint64, kind uint8, n int, frame []byte, mark uint64) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	l.out = binary.BigEndian.AppendUint64(l.out[:0], id)
-	l.out = append(binary.BigEndian.AppendUint32(l.out, uint32(kind)<<24|uint32(n)), frame...)
+	l.out = append(appendHeader(l.out[:0], id, kind, n), frame...)
+	if mark != 0 {
+		l.out = appendHeader(l.out, pingMark|mark, kindPing, 0)
+	}
 	if _, err := l.conn.Write(l.out); err != nil {
 		_ = l.conn.Close()
 		return errEnded
@@ -245,12 +299,13 @@ type linkStream struct {
 	id     uint64
 	cancel context.CancelFunc // cancels its handler
 
-	changed sync.Cond // signals changes of the fields below, which Link.mu guards
-	frames  []Frame   // received and not yet read
-	in      inflow
-	credit  int // bytes that may be sent
-	ended   bool
-	dropped bool // ended at this end; kindEnd is not sent yet
+	changed  sync.Cond // signals changes of the fields below, which Link.mu guards
+	frames   []Frame   // received and not yet read
+	in       inflow
+	activity activity
+	credit   int // bytes that may be sent
+	ended    bool
+	dropped  bool // ended at this end; kindEnd is not sent yet
 }
 
 func (s *linkStream) Send(f Frame) error {
@@ -260,12 +315,19 @@ func (s *linkStream) Send(f Frame) error {
 		s.changed.Wait()
 	}
 	s.credit -= cost(f)
+	var mark uint64
+	if !s.ended {
+		mark = s.awaitTurnLocked(len(*f))
+	}
 	ended := s.ended
 	s.link.mu.Unlock()
-	if ended {
-		return errEnded
+	if !ended {
+		return s.link.writeMarked(s.id, kindFrame, len(*f), *f, mark)
 	}
-	return s.link.write(s.id, kindFrame, len(*f), *f)
+	if mark != 0 { // other streams wait for its echo
+		_ = s.link.write(pingMark|mark, kindPing, 0, nil)
+	}
+	return errEnded
 }
 
 // Recv returns the next frame. Frames received before the stream ended are still delivered.

@@ -1,0 +1,161 @@
+package cellstream
+
+import (
+	"slices"
+	"time"
+)
+
+// TCP fills whatever queue a line has, and Raft's heartbeats would wait there behind the cells. A link therefore keeps
+// only as many bytes in flight as delay its round trip by a target. The window follows FAST TCP. It is measured with
+// marks, numbered pings that follow frames and that the other end echoes.
+const (
+	mailTarget = 150 * time.Millisecond
+	bulkTarget = 30 * time.Millisecond // lower, so that bulk streams yield to mail on all links of a line
+	// A share is the queue, in bytes, that each link keeps beyond the target. It makes links divide a line evenly.
+	mailShare = msgSize
+	bulkShare = msgSize / 4
+	// A window grows by up to maxGain in a round trip while there is no queue.
+	maxGain     = 8
+	firstWindow = 32 << 10
+	staleAfter  = 10 * time.Second
+	maxFlight   = 64 << 20
+
+	markEvery = 25 * time.Millisecond
+	maxRest   = time.Second
+	maxMarks  = 256
+
+	// A queue that outlasts foreignAfter is not the link's own, so yielding to it would only starve the link. Up to
+	// maxForeign of it then counts as part of the path.
+	foreignAfter = 10 * time.Second
+	maxForeign   = 400 * time.Millisecond
+)
+
+// congestion is the congestion control of one class of frames in one direction of a link.
+type congestion struct {
+	target time.Duration
+	share  int
+	base   *baseline
+
+	window   int       // bytes that may be in flight
+	rested   time.Time // no frame is sent before; it makes a window smaller than a frame effective
+	flight   int
+	unmarked int    // of flight
+	marks    []mark // not yet echoed
+	newest   mark
+
+	round period // ends with the echo of a mark that was sent in it
+}
+
+type mark struct {
+	number uint64
+	sent   time.Time
+	bytes  int // since the previous mark
+	flight int // when it was sent
+}
+
+// A period summarizes echoes. Its shortest round trip shows a standing queue, and ignores a lost segment.
+type period struct {
+	began  time.Time
+	rtt    time.Duration // the shortest; 0: there was no echo
+	flight int           // the most
+}
+
+func (p *period) add(m mark, rtt time.Duration) {
+	if p.rtt == 0 || rtt < p.rtt {
+		p.rtt = rtt
+	}
+	p.flight = max(p.flight, m.flight)
+}
+
+// open reports whether another frame may be sent.
+func (c *congestion) open(now time.Time) bool {
+	return (c.flight < c.window || len(c.marks) == 0) && !now.Before(c.rested)
+}
+
+// send counts a frame, and returns the number of the mark that must follow it, or 0.
+func (c *congestion) send(size int, now time.Time) uint64 {
+	if c.base.rtt == 0 {
+		return 0
+	}
+	if now.Sub(c.newest.sent) >= staleAfter { // the line may have become busy
+		c.window = min(c.window, firstWindow)
+	}
+	c.flight += size
+	c.unmarked += size
+	due := now.Sub(c.newest.sent) >= markEvery || c.unmarked >= c.window/4 || c.flight >= c.window
+	if !due || len(c.marks) == maxMarks {
+		return 0
+	}
+	return c.mark(now)
+}
+
+// mark returns the number of a new mark.
+func (c *congestion) mark(now time.Time) uint64 {
+	c.newest = mark{number: c.newest.number + 1, sent: now, bytes: c.unmarked, flight: c.flight}
+	c.marks = append(c.marks, c.newest)
+	c.unmarked = 0
+	return c.newest.number
+}
+
+// echo applies the echo of a mark, which covers the earlier ones. It returns the time that both spent in queues, or false
+// if the mark is not awaited.
+func (c *congestion) echo(number uint64, now time.Time) (queued time.Duration, ok bool) {
+	i := slices.IndexFunc(c.marks, func(m mark) bool { return m.number == number })
+	if i < 0 {
+		return 0, false
+	}
+	m := c.marks[i]
+	for _, covered := range c.marks[:i+1] {
+		c.flight -= covered.bytes
+	}
+	c.marks = slices.Delete(c.marks, 0, i+1)
+	rtt := max(now.Sub(m.sent), 1)
+	c.base.add(m, rtt, now)
+	c.adjust(m, rtt, now)
+	if c.flight == 0 && m.bytes > c.window {
+		c.rested = now.Add(min(rtt*time.Duration(m.bytes-c.window)/time.Duration(c.window), maxRest))
+	}
+	return rtt - c.base.rtt, true
+}
+
+// adjust sets the window. It starts from the bytes that were in flight, because only those have tested the line.
+func (c *congestion) adjust(m mark, rtt time.Duration, now time.Time) {
+	if gain := min(maxGain, c.target.Seconds()/2/max(rtt-c.base.rtt, 1).Seconds()); gain > 1 {
+		c.window = max(c.window, int(min(gain*float64(m.flight), maxFlight)))
+	}
+	c.round.add(m, rtt)
+	if m.sent.Before(c.round.began) {
+		return
+	}
+	ratio := min(2, (c.base.rtt+c.target).Seconds()/c.round.rtt.Seconds())
+	fitting := min(int(ratio*float64(min(c.window, c.round.flight)))+c.share, maxFlight)
+	if ratio < 1 || fitting > c.window {
+		c.window = fitting
+	}
+	c.round = period{began: now}
+}
+
+// A baseline is the round trip of a link without its own queue.
+type baseline struct {
+	rtt    time.Duration // 0: the other end has echoed no mark, and may never do so
+	least  time.Duration // rtt without the queue of other traffic
+	recent period        // lasts foreignAfter
+}
+
+func (b *baseline) add(m mark, rtt time.Duration, now time.Time) {
+	if b.rtt == 0 {
+		b.rtt, b.least = rtt, rtt
+	}
+	b.rtt, b.least = min(b.rtt, rtt), min(b.least, rtt)
+	if b.recent.rtt == 0 {
+		b.recent.began = now
+	}
+	b.recent.add(m, rtt)
+	if now.Sub(b.recent.began) < foreignAfter {
+		return
+	}
+	if yielded := m.flight <= MaxFrame; yielded && b.recent.rtt > b.rtt+3*bulkTarget/2 {
+		b.rtt = min(b.recent.rtt, b.least+maxForeign)
+	}
+	b.recent = period{}
+}

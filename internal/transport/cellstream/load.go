@@ -1,0 +1,52 @@
+package cellstream
+
+import "time"
+
+const (
+	// slowDelay is the delay of one frame from which a circuit of four links may exceed its client's timeouts.
+	slowDelay = 200 * time.Millisecond
+	// fullDelay is the average delay from which a link should get no new circuits.
+	fullDelay = 500 * time.Millisecond
+	// LoadMemory is how long a sign of load counts.
+	LoadMemory = 5 * time.Second
+)
+
+// Load describes the queues of a link. Only answers of the other end change it, so a dead node never counts as slow.
+type Load struct {
+	Slow     bool // a frame has been delayed
+	Full     bool // frames are delayed on average; bulk streams do not count
+	PeerSlow bool // the other end says that it delays circuits
+}
+
+// loadMeter holds the times at which the fields of Load were last true.
+type loadMeter struct {
+	slow, full, peerSlow time.Time
+
+	onLine time.Duration // the moving average of the delay in the line's queues
+	atLink time.Duration // and in the link's
+}
+
+func (m *loadMeter) noteEcho(queued time.Duration, now time.Time) {
+	m.onLine += (min(queued, 2*fullDelay) - m.onLine) / 8 // one stall does not make a link full
+	if queued >= slowDelay {
+		m.slow = now
+	}
+	if m.onLine+m.atLink >= fullDelay {
+		m.full = now
+	}
+}
+
+func (m *loadMeter) noteWait(waited time.Duration, now time.Time) {
+	m.atLink += (min(waited, 2*fullDelay) - m.atLink) / 8
+	if waited > 0 && waited+m.onLine >= slowDelay {
+		m.slow = now
+	}
+}
+
+// Load returns the link's recent load.
+func (l *Link) Load() Load {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return Load{Slow: time.Since(l.load.slow) < LoadMemory, Full: time.Since(l.load.full) < 2*fullDelay,
+		PeerSlow: time.Since(l.load.peerSlow) < LoadMemory}
+}
