@@ -28,6 +28,19 @@ func (n *Node) AdmitClient(ctx context.Context, pass []byte) (admitted func() bo
 	return admitted, err
 }
 
+// UserOf identifies the user that a pass admits, with all its devices and guests. It returns "" if there is none, or if the
+// cluster is open, where anyone can make more keys.
+func (n *Node) UserOf(pass []byte) string {
+	if d, _ := n.view.Current(); d == nil || !d.Params.InviteOnly() {
+		return ""
+	}
+	user, ok := n.dir.Roster().UserOf(unixms.Of(n.now()), admission.OpenPasses(pass, n.id)...)
+	if !ok {
+		return ""
+	}
+	return string(user[:])
+}
+
 func (n *Node) checkPass(ctx context.Context, pass []byte) (admitted func() bool, err error) {
 	keys := admission.OpenPasses(pass, n.id)
 	proven := len(keys) > 0

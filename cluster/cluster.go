@@ -52,16 +52,17 @@ const peerCacheFile = "peers.json"
 // Node is one node of a cluster. It is safe for concurrent use. Methods that need the cluster return
 // Unavailable before Run has joined it and after Run has returned.
 type Node struct {
-	cfg      Config
-	id       ident.NodeID
-	identity *rpc.Identity
-	health   *health.Server
-	view     *dirview.View
-	disk     *disk.Disk // monitors Config.Dir
-	dir      *dirservice.Service
-	swarms   *swarm.Service
-	sup      *supervisor.Supervisor
-	clock    *clock.Clock
+	cfg       Config
+	id        ident.NodeID
+	identity  *rpc.Identity
+	health    *health.Server
+	view      *dirview.View
+	disk      *disk.Disk // monitors Config.Dir
+	processor processorWait
+	dir       *dirservice.Service
+	swarms    *swarm.Service
+	sup       *supervisor.Supervisor
+	clock     *clock.Clock
 
 	neighbours neighbours
 	peers      *peers.Client

@@ -47,6 +47,8 @@ type Config struct {
 	OnFatal func(error)
 	// called when the disk hangs for 20 s; Run cannot return, so exit at once
 	OnHung func(error)
+	// RelayProblems, if not nil, returns the problems of the node's relay for Status.
+	RelayProblems func() []string
 	// ProbeCalls reports whether a node's call relay answers at all, and by UDP. If nil, Status omits that port.
 	ProbeCalls func(ctx context.Context, node ident.NodeID) (running, udp bool)
 	// Notify sends the push notifications of a batch, and returns an outcome for each target. If nil, the node sends

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/disk"
-	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // newDisk returns the monitor of the data directory's disk.
@@ -42,14 +41,14 @@ const (
 	touchEvery = 15 * 60
 )
 
-// measureDisk measures the disk until ctx ends.
+// measureDisk measures the disk, and between measurements the processor, until ctx ends.
 func (n *Node) measureDisk(ctx context.Context) error {
 	for i := 0; ctx.Err() == nil; i++ {
 		n.disk.Measure()
 		if i%touchEvery == 0 {
 			n.disk.Touch()
 		}
-		retry.Wait(ctx, nil, measureEvery)
+		n.processor.sleep(ctx, measureEvery)
 	}
 	return nil
 }

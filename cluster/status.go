@@ -252,7 +252,7 @@ func (n *Node) briefStatus() *wire.NodeStatus {
 		s.Problems = []string{err.Error() + ", other nodes took over: check dmesg for disk errors"}
 		return s
 	}
-	s.Problems = n.diskProblems()
+	s.Problems = append(n.diskProblems(), n.loadProblems()...)
 	n.mu.Lock()
 	running := n.running != nil
 	n.mu.Unlock()

@@ -22,6 +22,7 @@ const (
 type entry struct {
 	client   bool        // on the client listener
 	conn     string      // the client's connection, for the limits
+	user     string      // see Config.UserOf
 	admitted func() bool // see Config.Admit; may be nil
 }
 
@@ -45,14 +46,14 @@ type circuit struct {
 
 var errRefused = errors.New("refused")
 
-// serve runs a circuit until it ends.
-func (r *Router) serve(ctx context.Context, s cellstream.Stream, from entry) {
+// serve runs a circuit until it ends, and returns the status for its neighbour.
+func (r *Router) serve(ctx context.Context, s cellstream.Stream, from entry) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	c := &circuit{r: r, prev: s, ctx: ctx, cancel: cancel, back: cellstream.NewLock(),
 		admitted: from.admitted}
 	if !r.begin(c) {
-		return
+		return errEnded
 	}
 	defer r.end(c)
 
@@ -78,10 +79,31 @@ func (r *Router) serve(ctx context.Context, s cellstream.Stream, from entry) {
 	defer timer.Stop()
 	select {
 	case f := <-first:
+		if from.client {
+			return c.guard(f, from, forward)
+		}
 		c.create(f, from, forward)
 	case <-timer.C:
 	case <-ctx.Done():
 	}
+	return errEnded
+}
+
+// guard is create for a client, which must be within its limits and find room.
+func (c *circuit) guard(f cellstream.Frame, from entry, forward chan<- func(cellstream.Frame) bool) error {
+	r := c.r
+	place, err := r.enter(from)
+	if err == nil {
+		defer func() { r.limits.leave(place, err == nil && c.hop == nil, r.cfg.Now()) }()
+		err = r.awaitRoom(c.ctx)
+	}
+	if err != nil {
+		cellstream.Put(f)
+		c.refuse()
+		return err
+	}
+	c.create(f, from, forward)
+	return errEnded
 }
 
 // begin registers a circuit, and end unregisters it. begin returns false once the router has stopped.
@@ -116,14 +138,6 @@ func (c *circuit) read(handle func(cellstream.Frame) bool) {
 // create serves the circuit from its create packet to its end. Every kind of invalid packet ends it after a
 // random delay from the same range.
 func (c *circuit) create(f cellstream.Frame, from entry, forward chan<- func(cellstream.Frame) bool) {
-	if from.client {
-		if !c.r.limits.enter(from.conn, c.r.params(), c.r.cfg.Now()) {
-			cellstream.Put(f)
-			c.refuse()
-			return
-		}
-		defer func() { c.r.limits.leave(from.conn, c.hop == nil, c.r.cfg.Now()) }()
-	}
 	cr, err := c.open(*f, from)
 	cellstream.Put(f)
 	if err == nil {

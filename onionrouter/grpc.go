@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/transport/cellstream"
 )
 
-// errEnded is the status with which every circuit ends for its neighbours. A bad key, a replay, a limit, an
+// errEnded is the status with which a circuit ends for its neighbours once its create packet is read. A bad key, a replay, an
 // unknown next hop and an orderly close must be indistinguishable.
 var errEnded = status.Error(codes.Unavailable, "circuit ended")
 
@@ -29,8 +29,10 @@ func (r *Router) RegisterClient(s grpc.ServiceRegistrar) {
 				return err
 			}
 		}
-		r.serve(ctx, st, from)
-		return errEnded
+		if r.cfg.UserOf != nil {
+			from.user = r.cfg.UserOf(cellstream.Pass(ctx))
+		}
+		return r.serve(ctx, st, from)
 	})
 }
 
@@ -38,6 +40,5 @@ func (r *Router) RegisterClient(s grpc.ServiceRegistrar) {
 func (r *Router) RegisterPeer(s grpc.ServiceRegistrar) { cellstream.Register(s, r.servePeer) }
 
 func (r *Router) servePeer(ctx context.Context, s cellstream.Stream) error {
-	r.serve(ctx, s, entry{})
-	return errEnded
+	return r.serve(ctx, s, entry{})
 }

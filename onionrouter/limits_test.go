@@ -20,9 +20,59 @@ import (
 // usual is what a cluster allows whose operator said nothing.
 var usual = directory.Params{}.Full()
 
+// A counter has the limits of a guard of an open cluster.
+type counter struct {
+	limits
+	places map[string][]*usage
+}
+
+func newCounter() *counter { return &counter{newLimits(), map[string][]*usage{}} }
+
+func (c *counter) enter(conn string, p directory.Params, now time.Time) bool {
+	place, refusal := c.limits.enter(allowances(entry{conn: conn}, p), now)
+	if refusal == nil {
+		c.places[conn] = place
+	}
+	return refusal == nil
+}
+
+func (c *counter) leave(conn string, garbage bool, now time.Time) {
+	c.limits.leave(c.places[conn], garbage, now)
+}
+
+func TestOfficeIsLimitedByUserUnlessTheOperatorLimitsAddresses(t *testing.T) {
+	for _, row := range []struct {
+		name, user string // the format of the user of a connection
+		perAddr    uint32
+		want       int
+		limit      string
+	}{
+		{"2,000 users", "user %s", 0, 16_000, ""},
+		{"one user", "user%.0s", 0, 512, "circuits-per-user"},
+		{"an open cluster", "%.0s", 0, 2048, "circuits-per-address"},
+		{"the operator's limit", "user %s", 100, 100, "circuits-per-address"},
+	} {
+		l, now, got, limit := newLimits(), time.Now(), 0, ""
+		var set directory.Params
+		set.CircuitsPerAddr = row.perAddr
+		for i := range 16_000 {
+			conn := fmt.Sprint("192.0.2.1:", 1+i/8)
+			now = now.Add(10 * time.Millisecond)
+			if _, refusal := l.enter(allowances(entry{conn: conn, user: fmt.Sprintf(row.user, conn)}, set), now); refusal != nil {
+				limit = refusal.Detail
+				break
+			}
+			got++
+		}
+		if got != row.want || limit != row.limit {
+			t.Errorf("%s: got %d circuits until the limit %q, want %d until %q", row.name, got, limit, row.want, row.limit)
+		}
+	}
+}
+
 func TestClientsCircuitsAreCounted(t *testing.T) {
 	now := time.Now()
-	l := newLimits()
+	l := newCounter()
 	const a, b = "192.0.2.1:1000", "192.0.2.2:1000"
 	for i := range 64 {
 		if !l.enter(a, usual, now) {
@@ -41,7 +91,7 @@ func TestClientsCircuitsAreCounted(t *testing.T) {
 	}
 	many := usual
 	many.CircuitsPerConn = 1000
-	for range int(ofConn(many).burst) {
+	for range 2 * many.CreatesPerConn {
 		l.enter(a, many, now)
 	}
 	if l.enter(a, many, now) {
@@ -52,10 +102,9 @@ func TestClientsCircuitsAreCounted(t *testing.T) {
 		t.Error("refused a second later")
 	}
 	l.leave(b, false, now)
-	l.prune(usual, later.Add(time.Hour))
-	if len(l.conns) != 1 || len(l.addrs) != 1 {
-		t.Errorf("%d connections of %d addresses are remembered, want the one with circuits", len(l.conns),
-			len(l.addrs))
+	l.prune(later.Add(time.Hour))
+	if len(l.usages) != 2 {
+		t.Errorf("%d holders are remembered, want the connection with circuits and its address", len(l.usages))
 	}
 }
 
@@ -71,7 +120,7 @@ func TestAnAddressHasABudgetForAllItsConnections(t *testing.T) {
 			int(10 * usual.CreatesPerAddr)},
 		{"garbage", "192.0.2.1:%d", "192.0.2.2:1", true, int(10*usual.CreatesPerAddr) / garbageCost},
 	} {
-		l := newLimits()
+		l := newCounter()
 		served := 0
 		for i := range 2 * int(10*usual.CreatesPerAddr) {
 			conn := fmt.Sprintf(row.format, i+1) // a new one for each packet

@@ -76,6 +76,7 @@ func (l *links) isSilent(node ident.NodeID) bool {
 // TakeLink takes over an authenticated connection to another node. Both ends open circuits on it, for hops 2 to 4.
 func (r *Router) TakeLink(node ident.NodeID, conn net.Conn) {
 	l, link := r.links, cellstream.NewLink(conn, &r.links.backlog)
+	link.Slow = r.isSlow
 	l.mu.Lock()
 	running := r.spawn(func() {
 		err := link.Run(l.ctx, r.servePeer)

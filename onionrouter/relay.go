@@ -97,7 +97,8 @@ func (c *circuit) extend(cr *onion.Create) (next cellstream.Stream, created cell
 	if link := c.r.links.newest(cr.Next); link != nil {
 		rtt = link.RTT()
 	}
-	slow := time.AfterFunc(extendTimeout(cr.Hop, rtt), cancel)
+	answered := make(chan struct{})
+	c.r.running.Go(func() { c.r.limitExtend(extendTimeout(cr.Hop, rtt), answered, cancel) })
 	next, err := c.r.dial(ctx, cr.Next)
 	if err == nil {
 		f := cellstream.Get(onion.CreateSize)
@@ -110,7 +111,8 @@ func (c *circuit) extend(cr *onion.Create) (next cellstream.Stream, created cell
 	if err == nil {
 		created, err = next.Recv()
 	}
-	if !slow.Stop() || err != nil || len(*created) != onion.CellSize {
+	close(answered)
+	if ctx.Err() != nil || err != nil || len(*created) != onion.CellSize {
 		cancel()
 		cellstream.Put(created)
 		return nil, nil, false
@@ -144,7 +146,7 @@ func (r *Router) handover(ctx context.Context) cellstream.Stream {
 	there, back := make(chan cellstream.Frame, pipeFrames), make(chan cellstream.Frame, pipeFrames)
 	r.running.Go(func() {
 		defer cancel()
-		r.serve(ctx, pipe{ctx, there, back}, entry{})
+		_ = r.serve(ctx, pipe{ctx, there, back}, entry{}) // always errEnded
 	})
 	return pipe{ctx, back, there}
 }

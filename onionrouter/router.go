@@ -23,6 +23,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 
 	"github.com/starling-swarm/starling/internal/directory"
@@ -66,6 +67,10 @@ type Config struct {
 	// is sent to the client. admitted must not block; Recheck ends the circuit once it returns false.
 	Admit func(ctx context.Context, pass []byte) (admitted func() bool, err error)
 
+	// UserOf, if not nil, identifies the user of a pass that Admit has accepted, or returns "" if the cluster is open. Such
+	// a user has limits of its own, instead of the default ones of its address.
+	UserOf func(pass []byte) string
+
 	NoRelay bool // hops 1 to 3 are refused: the node is a storage end only
 
 	Now    func() time.Time // clock for buckets and periods; nil: time.Now
@@ -88,6 +93,9 @@ type Router struct {
 	limits limits
 	links  *links
 	crypto chan struct{} // semaphore that limits concurrent decryption of create packets
+
+	trickle  *rate.Limiter // see createsWhileFull
+	requests requestTimes
 
 	running sync.WaitGroup // circuits and links
 	mu      sync.Mutex
@@ -125,7 +133,7 @@ func New(cfg Config) (*Router, error) {
 	}
 	return &Router{
 		cfg: cfg, keys: keys, replay: replay,
-		limits: newLimits(), links: newLinks(),
+		limits: newLimits(), links: newLinks(), trickle: rate.NewLimiter(createsWhileFull, 1),
 		crypto: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
 		live:   map[*circuit]struct{}{},
 	}, nil
@@ -155,7 +163,7 @@ func (r *Router) Run(ctx context.Context) error {
 		case <-timer.C:
 		}
 		now = r.cfg.Now()
-		r.limits.prune(r.params(), now)
+		r.limits.prune(now)
 		if err := errors.Join(r.replay.prune(now), r.keys.rotate(now, r.inUse(now))); err != nil {
 			return fault.Wrap(fault.Internal, "run onion router", err)
 		}

@@ -226,7 +226,11 @@ func writes(signed []byte) bool {
 
 // answer executes a request and sends its response.
 func (e *storageEnd) answer(ctx context.Context, m onion.Received) {
+	began := time.Now()
 	b := e.c.r.cfg.Storage.Do(ctx, e.tag, m.Body)
+	if ctx.Err() == nil { // a replica that answers nothing is not slow, but broken
+		e.c.r.requests.add(time.Since(began))
+	}
 	if len(b) > smallAnswer {
 		select {
 		case e.large <- struct{}{}:

@@ -255,6 +255,20 @@ func (e *Embedded) LeaderOf(ctx context.Context, i int, mailbox ident.MailboxID)
 	return 0, fault.New(fault.Unavailable, "find leader", "node %d knows of none", i)
 }
 
+// Leaders returns the number of swarms that the running nodes lead. It does not use the network.
+func (e *Embedded) Leaders() (count int) {
+	for _, m := range e.all() {
+		r := m.run()
+		if r == nil {
+			continue
+		}
+		if c, err := r.node.running(); err == nil {
+			count += c.Leads()
+		}
+	}
+	return count
+}
+
 // WaitReady waits until every running node that is not cut off is ready.
 func (e *Embedded) WaitReady(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)

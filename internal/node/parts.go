@@ -46,7 +46,7 @@ func (n *Node) build(data *dataDir, end *end) (_ *parts, err error) {
 	}()
 	cfg := n.clusterConfig(data, end, p.hung)
 	p.push = p.newPushSender()
-	cfg.ProbeCalls, cfg.Notify = p.probeCalls, p.notifyFunc()
+	cfg.ProbeCalls, cfg.Notify, cfg.RelayProblems = p.probeCalls, p.notifyFunc(), p.relayProblems
 	if p.cluster, err = cluster.New(cfg); err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func (n *Node) build(data *dataDir, end *end) (_ *parts, err error) {
 		return nil, err
 	}
 	p.client = rpc.NewClientListener(client, rpc.ClientConfig{Identity: p.cluster.Identity(), Logger: n.log,
-		Call: p.takeCall()})
+		Call: p.takeCall(), Busy: p.router.Busy})
 	if n.cfg.Listen.Ops != "" {
 		if p.ops, err = n.listen("ops", n.cfg.Listen.Ops); err != nil {
 			return nil, err
@@ -106,6 +106,7 @@ func (n *Node) routerConfig(c *cluster.Node) onionrouter.Config {
 		DialLink:  c.DialLink,
 		Now:       c.Now,
 		Admit:     c.AdmitClient,
+		UserOf:    c.UserOf,
 		NoRelay:   n.cfg.roles()&directory.RoleRelay == 0,
 		Logger:    n.log,
 	}

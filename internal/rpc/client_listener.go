@@ -36,6 +36,8 @@ type ClientConfig struct {
 	// Call takes over a connection that was made with DialCall, and must not block. If nil, these are refused.
 	// The connection is limited like a stranger's until its method Admit is called.
 	Call func(net.Conn)
+	// Busy, if not nil, is the answer to Conn.AskBusy.
+	Busy func() bool
 }
 
 // NewClientListener takes over l and starts nothing. Register services on Server before Serve.
@@ -52,7 +54,8 @@ func NewClientListener(l net.Listener, cfg ClientConfig) *ClientListener {
 	c := new(ClientListener)
 	creds = dispatcher{creds, cfg.Call, &c.shared}
 	opts := append(serverOptions(clientGate(orDiscard(cfg.Logger)), streamWindow), grpc.Creds(creds),
-		grpc.MaxRecvMsgSize(maxFromClient), grpc.InTapHandle(beginCall), grpc.ChainUnaryInterceptor(chargeResponse),
+		grpc.MaxRecvMsgSize(maxFromClient), grpc.InTapHandle(beginCall),
+		grpc.ChainUnaryInterceptor(chargeResponse, tellBusy(cfg.Busy)),
 		grpc.MaxConcurrentStreams(maxClientStreams), grpc.ConnectionTimeout(handshakeTimeout))
 	maxWeight := lobbyWeight
 	if _, limit := Descriptors(); limit > 0 {

@@ -93,7 +93,7 @@ func (c *Conn) RemoteAddr() net.Addr { return c.raw.RemoteAddr() }
 
 // Ping returns once the node has answered a call. It queues behind earlier data. Errors: as FetchDirectory.
 func (c *Conn) Ping(ctx context.Context) error {
-	_, _, err := FetchDirectory(ctx, c, math.MaxUint64)
+	_, err := c.AskBusy(ctx)
 	return err
 }
 
@@ -110,6 +110,15 @@ func (w *watched) Read(p []byte) (int, error) {
 	n, err := w.Conn.Read(p)
 	if n > 0 {
 		w.heard.Store(int64(time.Since(w.opened)))
+	}
+	return n, err
+}
+
+// Write closes the connection after an error. gRPC would retry new calls without a pause until its reader fails too.
+func (w *watched) Write(p []byte) (int, error) {
+	n, err := w.Conn.Write(p)
+	if err != nil {
+		_ = w.Close()
 	}
 	return n, err
 }

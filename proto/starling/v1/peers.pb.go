@@ -1762,6 +1762,7 @@ type ReachResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The ports that did not answer, as bits: 1 clients, 2 peers, 4 gossip over TCP, 8 gossip over UDP,
 	// 16 calls over UDP. Bit 32 says that the caller's call relay answered at all, so that bit 16 is known.
+	// Bit 64 says that a port was not tried, because its host name did not resolve.
 	Blocked       uint32 `protobuf:"varint,1,opt,name=blocked,proto3" json:"blocked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

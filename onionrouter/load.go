@@ -1,0 +1,117 @@
+package onionrouter
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/transport/cellstream"
+)
+
+// A node under load does two things. It tells its neighbours and clients that it is slow, so that they wait for their
+// circuits instead of replacing them. If its own line is full, it also admits few new circuits as a guard.
+const (
+	// slowRequest is the average duration of requests from which the storage end counts as slow.
+	slowRequest = 750 * time.Millisecond
+	// slowExtend bounds the wait for the next hop's CREATED while nodes are slow.
+	slowExtend = 25 * time.Second
+	// createsWhileFull is the rate at which a guard with a full line admits circuits, so that newcomers do not starve.
+	createsWhileFull rate.Limit = 1
+	// holdCreate is how long such a guard holds a create packet before it refuses it. An earlier answer would only make
+	// older clients send the next one.
+	holdCreate = 15 * time.Second
+)
+
+// errBusy refuses a circuit before its create packet is opened, so it cannot depend on the path.
+var errBusy = &fault.Error{Kind: fault.Limited, Detail: "this node's line is full", RetryAfter: time.Second}
+
+// Busy reports whether this node or a neighbour delays circuits because of load.
+func (r *Router) Busy() bool {
+	slow := func(l cellstream.Load) bool { return l.Slow || l.PeerSlow }
+	return r.requests.slow() || slices.ContainsFunc(r.links.loads(), slow)
+}
+
+// isSlow is Busy without the word of neighbours, which would otherwise keep each other busy.
+func (r *Router) isSlow() bool {
+	return r.requests.slow() || slices.ContainsFunc(r.links.loads(), func(l cellstream.Load) bool { return l.Slow })
+}
+
+// LineFull reports whether cells queue for most other nodes. One neighbour of several cannot cause that.
+func (r *Router) LineFull() bool {
+	all, full := r.links.loads(), 0
+	for _, l := range all {
+		if l.Full {
+			full++
+		}
+	}
+	return 2*full > len(all)
+}
+
+// loads returns one Load for each node that has a link.
+func (l *links) loads() (all []cellstream.Load) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, open := range l.open {
+		var sum cellstream.Load
+		for _, link := range open {
+			one := link.Load()
+			sum = cellstream.Load{Slow: sum.Slow || one.Slow, Full: sum.Full || one.Full, PeerSlow: sum.PeerSlow || one.PeerSlow}
+		}
+		if len(open) > 0 {
+			all = append(all, sum)
+		}
+	}
+	return all
+}
+
+// awaitRoom returns once the line has room for a client's new circuit. Errors: errBusy.
+func (r *Router) awaitRoom(ctx context.Context) error {
+	for began := time.Now(); r.LineFull() && !r.trickle.Allow(); {
+		// The longer the wait, the rarer the tries, so that those who wait do not all enter at once.
+		pause := retry.Jitter(100*time.Millisecond, time.Second+time.Since(began)/2)
+		if time.Since(began) >= holdCreate || retry.Sleep(ctx, pause) != nil {
+			return errBusy
+		}
+	}
+	return nil
+}
+
+// limitExtend calls cancel after timeout, or later while nodes are busy, unless answered is closed first.
+func (r *Router) limitExtend(timeout time.Duration, answered <-chan struct{}, cancel func()) {
+	for began := time.Now(); ; {
+		select {
+		case <-answered:
+			return
+		case <-time.After(timeout):
+		}
+		if time.Since(began) >= slowExtend || !r.Busy() {
+			cancel()
+			return
+		}
+	}
+}
+
+// requestTimes measures the storage end, which a slow disk or processor delays.
+type requestTimes struct {
+	mu      sync.Mutex
+	average time.Duration
+	last    time.Time
+}
+
+func (t *requestTimes) add(took time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.average += (min(took, 4*slowRequest) - t.average) / 16 // a few requests that waited for an election are no load
+	t.last = time.Now()
+}
+
+func (t *requestTimes) slow() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.average >= slowRequest && time.Since(t.last) < cellstream.LoadMemory
+}
