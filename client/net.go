@@ -4,14 +4,18 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
+
+// ErrBusy is in the chain of an ErrUnavailable, also in an EventOffline, if the cluster answers but is slow from load.
+var ErrBusy = fault.ErrBusy
 
 // Net returns the state of the connection to the cluster.
 func (c *Client) Net() NetStatus {
 	s := c.core.Net.Status()
 	out := NetStatus{Nodes: s.Nodes, Swarms: s.Swarms, Version: s.Version, ClockSkew: s.Skew,
-		Notes: s.Notes, Caveats: s.Caveats, Connected: s.Connected}
+		Notes: s.Notes, Caveats: s.Caveats, Connected: s.Connected, Busy: s.Busy}
 	if through := c.Proxy(); c.ProxyCoversCluster(through) {
 		out.Proxy = through.String()
 	}
@@ -32,6 +36,7 @@ type NetStatus struct {
 	Notes     []string // relaxed path rules, clock warnings
 	Caveats   []string // what the cluster is too small to provide, in sentences for the user
 	Connected bool     // a node's client listener answers
+	Busy      bool     // the cluster says that it is slow from load
 	Proxy     string   // through which the nodes are reached, with its password masked; "": none
 }
 

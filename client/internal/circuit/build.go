@@ -54,6 +54,9 @@ func (n *Network) follow(ctx context.Context, k key, p *plan) (*openCircuit, err
 		return nil, err
 	}
 	c, err := n.create(ctx, k, p, pending, packet)
+	if errors.Is(err, fault.ErrBusy) {
+		return nil, fault.Wrap(fault.Unavailable, "build circuit", err)
+	}
 	if err != nil {
 		if ctx.Err() == nil {
 			n.noteUnbuilt()
@@ -86,7 +89,14 @@ func (n *Network) plan(ctx context.Context, k key, guard ident.NodeID, skip ...n
 	if k.purpose == PurposeCall {
 		q.Swarm = []ident.NodeID{k.storage}
 	}
-	if p.path, err = n.choose(q, skip); err != nil {
+	resumed := false
+	if s := n.pool[k]; s != nil && len(skip) == 0 {
+		p.path, resumed = s.deferral.resume(q)
+	}
+	if !resumed {
+		p.path, err = n.choose(q, skip)
+	}
+	if err != nil {
 		n.refetch()
 		return nil, err
 	}
@@ -143,7 +153,7 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 		if n.responds(waiting, p.guard, p.conn) {
 			measureLine()
 			close(p.arrived)
-			if sleep(waiting, patience+n.line.delay()) && n.responds(waiting, p.guard, p.conn) {
+			if n.timesOut(waiting, p, patience) {
 				cancel()
 			}
 		}
@@ -160,6 +170,9 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 		}
 		if r := refusalOf(p, err); r != nil {
 			return nil, r
+		}
+		if deferred := n.deferred(k, p, err); deferred != nil {
+			return nil, deferred
 		}
 		if err == nil || !timely {
 			err = errors.New("no answer in time")
@@ -189,6 +202,18 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 	n.setPatience(slowness * p.took)
 	n.built.Store(int64(max(p.took, 1)))
 	return n.newOpenCircuit(life, cancel, k, p, stream, circ)
+}
+
+// timesOut reports whether the time for the answer to p's create packet passes before ctx ends, while the guard responds.
+func (n *Network) timesOut(ctx context.Context, p *plan, patience time.Duration) bool {
+	began := time.Now()
+	patience += n.line.delay()
+	for wait := patience; sleep(ctx, wait) && n.responds(ctx, p.guard, p.conn); wait = askEvery {
+		if time.Since(began) >= patience+n.nodeDelay() {
+			return true
+		}
+	}
+	return false
 }
 
 // slowness is the multiple of an earlier response time after which a response times out.

@@ -56,6 +56,7 @@ type openCircuit struct {
 	rtt     atomic.Int64  // of the newest PING, or of the create packet
 	best    time.Duration // lowest round trip; see measured
 	slow    int           // PINGs in a row that were slow
+	failed  atomic.Bool   // its replacement is a retry
 	exhaust atomic.Bool   // stream numbers are used up
 	turn    int           // of its last transfer; under line.mu
 	partial time.Time     // since when an answer or a push is incomplete; only read uses it
@@ -176,7 +177,9 @@ func (c *openCircuit) end(cause error) {
 		return
 	default:
 	}
-	if cause == nil {
+	if cause != nil {
+		c.failed.Store(true)
+	} else {
 		cause = fault.New(fault.Unavailable, "use circuit", "it was retired")
 	}
 	c.cause = cause

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/transport/machinenet"
 )
@@ -147,8 +149,9 @@ func (n *Network) search(g *guard, old *rpc.Conn) (conn *rpc.Conn, dead bool) {
 	found, verdict := make(chan *rpc.Conn), make(chan struct{})
 	failing, failed := context.WithCancel(ctx)
 	defer failed()
+	var shaking atomic.Int32 // attempts that have reached the host, and wait for its handshake
 	try := func(ctx context.Context) {
-		conn, err := rpc.Connect(ctx, g.id, g.addrs, n.dial)
+		conn, err := n.connectCounting(ctx, g, &shaking)
 		if err == nil {
 			select {
 			case found <- conn:
@@ -174,12 +177,14 @@ func (n *Network) search(g *guard, old *rpc.Conn) (conn *rpc.Conn, dead bool) {
 	}
 	heard := func() bool { return old.Alive() && old.Heard().After(began) }
 	for !heard() {
-		if old != nil && time.Since(began) > suspectTrips*n.answerWait()+n.line.delay() {
+		if old != nil && time.Since(began) > suspectTrips*n.answerWait()+n.guardDelay() {
 			_ = old.Close()
 		}
 		rechecked := n.rechecked.Watch()
 		tasks.Go(func() { try(ctx) })
-		for dialed := time.Now(); time.Since(dialed) < n.redialPause(began); {
+		// Further handshakes would only lengthen the queue of a host that is slow.
+		pause := func() time.Duration { return retry.Backoff(2*int(shaking.Load()), n.redialPause(began), redialMax) }
+		for dialed := time.Now(); time.Since(dialed) < pause() && !heard(); {
 			select {
 			case conn := <-found:
 				if heard() {
@@ -193,11 +198,28 @@ func (n *Network) search(g *guard, old *rpc.Conn) (conn *rpc.Conn, dead bool) {
 				return nil, !heard()
 			case <-ctx.Done():
 				return nil, false
-			case <-time.After(n.redialPause(began) - time.Since(dialed)): // a dial may have measured the line
+			case <-time.After(min(pause()-time.Since(dialed), n.redialPause(began))): // a dial may have measured the line
 			}
 		}
 	}
 	return nil, false
+}
+
+// connectCounting connects to g. It adds one to shaking from the end of the dial until the end of the handshake.
+func (n *Network) connectCounting(ctx context.Context, g *guard, shaking *atomic.Int32) (*rpc.Conn, error) {
+	var counted atomic.Bool
+	defer func() {
+		if counted.Swap(true) {
+			shaking.Add(-1)
+		}
+	}()
+	return rpc.Connect(ctx, g.id, g.addrs, func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c, err := n.dial(ctx, network, addr)
+		if err == nil && !counted.Swap(true) {
+			shaking.Add(1)
+		}
+		return c, err
+	})
 }
 
 // redialPause returns the time between two dials during an outage that started at began.
@@ -229,11 +251,11 @@ func (n *Network) responds(ctx context.Context, g *guard, conn *rpc.Conn) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	began, answered := time.Now(), make(chan error, 1)
-	if !n.spawn(func() { answered <- conn.Ping(ctx) }) {
+	if !n.spawn(func() { answered <- n.ping(ctx, conn) }) {
 		return false
 	}
 	for {
-		wait := n.answerWait() + n.line.delay()
+		wait := n.answerWait() + n.guardDelay()
 		select {
 		case err := <-answered:
 			if took := time.Since(began); err == nil && took < n.line.trip() { // the dial lost a packet

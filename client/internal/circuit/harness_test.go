@@ -51,6 +51,9 @@ type testNode struct {
 	done   chan struct{}
 	peers  *rpc.PeerListener
 	guests *rpc.ClientListener
+
+	defers   error // its answer to new circuits as a guard; nil: it builds them
+	deferred int
 }
 
 // testCluster is a set of nodes with a signed directory and one in-memory storage.
@@ -169,7 +172,12 @@ func (c *testCluster) start(n *testNode) {
 		Self: n.id, Dir: filepath.Join(n.dir, "onion"), Directory: c, NoRelay: n.idle,
 		Admit: func(ctx context.Context, _ []byte) (func() bool, error) {
 			rpc.Admit(ctx) // as a node does; the listener allows an address few circuits until then
-			return func() bool { return true }, nil
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if n.defers != nil {
+				n.deferred++
+			}
+			return func() bool { return true }, n.defers
 		},
 		DialPeer: func(ctx context.Context, id ident.NodeID) (grpc.ClientConnInterface, error) {
 			c.mu.Lock()

@@ -59,7 +59,7 @@ func (n *Network) build(ctx context.Context, k key) (*openCircuit, error) {
 		left := running
 		n.spawn(func() {
 			for range left {
-				if a := <-results; a.c != nil {
+				if a := <-results; a.c != nil && (ctx.Err() == nil || !n.keepLate(k, a.c)) {
 					a.c.retire()
 				}
 			}
@@ -102,9 +102,12 @@ func (n *Network) build(ctx context.Context, k key) (*openCircuit, error) {
 	return nil, err
 }
 
-// planHedge chooses an alternative to the path of first. It returns nil if there is none or the line has
-// failed.
+// planHedge chooses an alternative to the path of first. It returns nil if there is none, the line has
+// failed, or the budget allows none.
 func (n *Network) planHedge(ctx context.Context, k key, first *plan, sameGuard bool) *plan {
+	if !n.mayHedge() {
+		return nil
+	}
 	var guard ident.NodeID
 	skip := rolesAfterGuard(first.path)
 	if !sameGuard {

@@ -3,6 +3,7 @@ package circuit
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -58,6 +59,9 @@ type slot struct {
 	load int // unfinished transfers that spread has assigned to it, or the subscriptions of a lane
 	// the mailboxes that were assigned to a lane
 	mailboxes map[ident.MailboxID]bool
+
+	failed   bool // its last circuit could not be built
+	deferral deferral
 
 	heading ident.NodeID // the replica of the circuit that is being built; zero: its path is not chosen yet
 }
@@ -115,11 +119,23 @@ func (n *Network) fill(ctx context.Context, k key, s *slot) (*openCircuit, error
 	n.mu.Lock()
 	c := s.current()
 	s.heading = ident.NodeID{}
+	again := s.failed || s.c != nil && s.c.failed.Load()
 	n.mu.Unlock()
 	if c != nil {
 		return c, nil
 	}
+	if again {
+		if err := n.spend(ctx); err != nil {
+			return nil, err
+		}
+	}
 	c, err := n.buildAdmitted(ctx, k)
+	n.mu.Lock()
+	s.failed = err != nil
+	if err == nil || ctx.Err() == nil && !errors.Is(err, fault.ErrBusy) && time.Since(s.deferral.since) < maxExcused {
+		s.deferral = deferral{}
+	}
+	n.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
@@ -132,6 +148,23 @@ func (n *Network) fill(ctx context.Context, k key, s *slot) (*openCircuit, error
 		old.retire()
 	}
 	return c, nil
+}
+
+// keepLate puts a circuit whose caller has given up into the pool, and reports whether that had none for k.
+func (n *Network) keepLate(k key, c *openCircuit) bool {
+	n.mu.Lock()
+	s := n.pool[k]
+	if s == nil || s.current() != nil {
+		n.mu.Unlock()
+		return false
+	}
+	old := s.c
+	s.c, s.failed, s.deferral = c, false, deferral{}
+	n.mu.Unlock()
+	if old != nil {
+		old.retire()
+	}
+	return true
 }
 
 // remember moves k to the front of the destinations to keep ready.
@@ -159,12 +192,13 @@ func (n *Network) maintainPool(ctx context.Context) error {
 				s.c = nil
 			case s.c != nil && !s.c.usable():
 				retired = append(retired, s.c)
+				s.failed = s.failed || s.c.failed.Load()
 				s.c = nil
 			case s.c == nil && len(s.lock) == 0 && s.load == 0 && time.Since(s.used) >= readyFor:
 				delete(n.pool, k)
 			}
 		}
-		retired = append(retired, n.surplus()...)
+		retired = append(retired, n.surplus(maxPool)...)
 		v := n.view
 		n.mu.Unlock()
 		for _, c := range retired {
@@ -191,6 +225,9 @@ func (n *Network) maintainPool(ctx context.Context) error {
 // otherwise retire each at once. n.mu is held.
 func (n *Network) toRebuild() map[key]*slot {
 	ready, room := map[key]*slot{}, maxPool-n.circuitsLocked()
+	if n.busy.holds() {
+		return nil
+	}
 	for _, k := range n.recent {
 		if s := n.pool[k]; s != nil && s.current() == nil && time.Since(s.used) < readyFor && len(ready) < room {
 			ready[k] = s
@@ -203,7 +240,7 @@ func (n *Network) toRebuild() map[key]*slot {
 func (n *Network) makeRoom() {
 	n.mu.Lock()
 	n.making++
-	retired := n.surplus()
+	retired := n.surplus(maxPool)
 	n.mu.Unlock()
 	for _, c := range retired {
 		c.retire()
@@ -217,9 +254,9 @@ func (n *Network) made() {
 	n.making--
 }
 
-// surplus removes the least recently used idle circuits from the pool when it exceeds maxPool, counting those
+// surplus removes the least recently used idle circuits from the pool when it has more than most, counting those
 // being built. A guard that had to refuse a circuit would look as if it had failed.
-func (n *Network) surplus() (out []*openCircuit) {
+func (n *Network) surplus(most int) (out []*openCircuit) {
 	var idle []*slot
 	all := n.making
 	for _, s := range n.pool {
@@ -232,7 +269,7 @@ func (n *Network) surplus() (out []*openCircuit) {
 		}
 	}
 	slices.SortFunc(idle, func(a, b *slot) int { return a.used.Compare(b.used) })
-	for _, s := range idle[:min(max(0, all-maxPool), len(idle))] {
+	for _, s := range idle[:min(max(0, all-most), len(idle))] {
 		out = append(out, s.c)
 		s.c = nil
 	}
@@ -282,7 +319,7 @@ func (n *Network) endAll(cause error) {
 func (n *Network) Status() Status {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s := Status{Skew: n.clock.skew(), Receiving: n.line.receiving()}
+	s := Status{Skew: n.clock.skew(), Receiving: n.line.receiving(), Busy: n.busy.holds()}
 	s.SendWindow, s.ReceiveWindow = n.line.windows()
 	for _, g := range n.guards {
 		s.Connected = s.Connected || g.up()

@@ -58,7 +58,7 @@ func (n *Network) probeQueue(conn *rpc.Conn) {
 			l.mu.Lock()
 			l.queue.asked = time.Now()
 			l.mu.Unlock()
-			more = l.notePing(conn.Ping(n.ctx) == nil)
+			more = l.notePing(n.ping(n.ctx, conn) == nil)
 		}
 	})
 }

@@ -93,7 +93,7 @@ func (c *openCircuit) measured(rtt time.Duration) {
 		c.best = rtt
 	}
 	c.slow++
-	if rtt < max(slowMin, slower*c.best)+c.n.line.delay() {
+	if rtt < max(slowMin, slower*c.best)+c.n.queueDelay() {
 		c.slow = 0
 	}
 	switch {
@@ -232,7 +232,7 @@ func (c *openCircuit) runKeepalive(ctx context.Context) {
 			default:
 				unanswered, heard = unanswered+1, now
 				c.ping()
-				timer.Reset(pingAgain + c.n.line.delay())
+				timer.Reset(pingAgain + c.n.queueDelay())
 			}
 		}
 	}

@@ -20,7 +20,7 @@ const (
 func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
 	queued := timeoutExtension{ctx: ctx, since: time.Now()}
 	defer queued.end()
-	delay := c.n.line.delaySince(queued.since, c.purpose)
+	delay := c.n.line.delaySince(queued.since, c.purpose) + c.n.nodeDelay()
 	queued.set(delay)
 	if err := c.acquireStream(ctx); err != nil {
 		return nil, err
@@ -39,6 +39,8 @@ func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
 	var probed time.Time // zero: no PING is unanswered
 	probe := time.NewTimer(c.answerWait())
 	defer probe.Stop()
+	ask := time.NewTimer(c.answerWait() * 2 / 3) // in time to save the PINGs
+	defer ask.Stop()
 	for {
 		select {
 		case r := <-cl.result:
@@ -53,9 +55,12 @@ func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
 		case <-ctx.Done():
 			c.giveUp(stream, cl)
 			return nil, fault.Wrap(fault.Unavailable, "use circuit", ctx.Err())
+		case <-ask.C:
+			c.n.askBusy(c.via)
+			ask.Reset(c.answerWait())
 		case <-probe.C:
 			// Never revoke an extension that was already used.
-			delay = max(c.n.line.delaySince(queued.since, c.purpose), min(delay, time.Since(queued.since)))
+			delay = max(c.n.line.delaySince(queued.since, c.purpose)+c.n.nodeDelay(), min(delay, time.Since(queued.since)))
 			queued.set(delay + atMinRate(int(min(cl.came.Load(), maxAnswer))))
 			switch now := c.heard.Load(); {
 			case now != heard:

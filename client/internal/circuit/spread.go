@@ -22,6 +22,9 @@ func (n *Network) spread(ctx context.Context, k key, first *openCircuit) (c *ope
 	if n.line.slow() { // each circuit costs the line as much as a fifth of a chunk
 		most = 2
 	}
+	if n.busy.holds() { // the nodes' lines are the limit
+		most = 1
+	}
 	n.mu.Lock()
 	best, bestKey := n.slotLocked(k), k
 	least := best.load

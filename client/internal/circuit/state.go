@@ -36,7 +36,8 @@ type savedState struct {
 	Registered bool           `json:"registered,omitempty"` // see Identity.Lasting
 	// the cluster file's, when Version was seen
 	Successor *directory.HexKey `json:"successor,omitempty"`
-	Spare     bool              `json:"spare,omitempty"` // see Identity.Spare
+	Spare     bool              `json:"spare,omitempty"`   // see Identity.Spare
+	Excused   int               `json:"excused,omitempty"` // busyState.excused, in seconds
 }
 
 // under reports whether Version and Directory were seen under the root key of file.

@@ -23,7 +23,7 @@ func (n *Network) watch(g *guard, conn *rpc.Conn) {
 	to := conn.RemoteAddr().String()
 	from := n.sourceFor(g.ctx, to)
 	for {
-		wait := rpc.KeepaliveTime + n.answerWait() + n.line.delay() - time.Since(conn.Heard())
+		wait := rpc.KeepaliveTime + n.answerWait() + n.guardDelay() - time.Since(conn.Heard())
 		suspect := wait <= 0
 		if from.IsValid() {
 			wait = min(wait, max(routeMin, routeTrips*n.line.trip()), routeMax)

@@ -17,6 +17,7 @@ func NewCircuits(cfg NetworkConfig) (Network, error) {
 	n, err := circuit.New(circuit.Config{
 		Cluster: cfg.Cluster, Dir: cfg.Dir, Mailbox: cfg.Mailbox, Logger: cfg.Logger, Clock: cfg.Clock,
 		Dial: onTCP(cfg.Dial), ProxyTime: cfg.ProxyTime, DialUDP: cfg.DialUDP, Identity: cfg.Identity,
+		OnBusy: cfg.OnBusy,
 	})
 	if err != nil {
 		return nil, err

@@ -108,6 +108,7 @@ const (
 	idleCheckMax   = time.Hour
 	// deliveryTimeout is how long an envelope that another replica already has may take to arrive.
 	deliveryTimeout = 5 * time.Second
+	slowDelivery    = 30 * time.Second // the same behind long queues
 	// rounds bounds the comparisons of one Confirm.
 	rounds = 8
 )
@@ -171,7 +172,7 @@ func (f *Confirmer) Confirm(ctx context.Context) error {
 		case err != nil || verdict == Agrees:
 			return err
 		case verdict == Beyond:
-			wait, stop := context.WithTimeout(ctx, deliveryTimeout)
+			wait, stop := context.WithTimeout(ctx, f.deliveryTime())
 			err := f.WaitCursor(wait, cursor+1)
 			stop()
 			if err == nil || giver == (ident.NodeID{}) && ctx.Err() == nil {
@@ -192,6 +193,14 @@ func (f *Confirmer) Confirm(ctx context.Context) error {
 	}
 	return fault.New(fault.Unavailable, "compare mailbox", "the replicas disagree, or mail arrives faster "+
 		"than %d comparisons can follow", rounds)
+}
+
+// deliveryTime returns how long a push may take before its replica counts as withholding it.
+func (f *Confirmer) deliveryTime() time.Duration {
+	if s := f.core.Net.Status(); s.Busy || s.Receiving {
+		return slowDelivery
+	}
+	return deliveryTimeout
 }
 
 // AgreesAt compares once and reports whether a replica other than the followed one has exactly the envelopes

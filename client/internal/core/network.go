@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -320,6 +321,9 @@ const refusedSkew = 24 * time.Hour
 
 // WentOffline records that the client is not connected, and why.
 func (c *Core) WentOffline(cause error) {
+	if errors.Is(cause, fault.Unavailable) && !errors.Is(cause, fault.ErrNotAdmitted) && c.Net.Status().Busy {
+		cause = fmt.Errorf("%w: %w", errBusy, cause)
+	}
 	if c.Link.down(c.watchSilence) {
 		c.Announce(Event{Kind: EventOffline, Cause: cause})
 	}
@@ -345,5 +349,6 @@ type NetworkConfig struct {
 	Clock     func() time.Time                                         // this machine's clock; nil: time.Now
 	Dial      func(ctx context.Context, addr string) (net.Conn, error) // nil: TCP
 	DialUDP   func(ctx context.Context, addr string) (net.Conn, error) // nil: no UDP
+	OnBusy    func()                                                   // as in circuit.Config
 	ProxyTime func() time.Duration                                     // as in circuit.Config
 }

@@ -44,6 +44,16 @@ func (c *Core) watchSilence(ctx context.Context) error {
 	return why
 }
 
+var errBusy = fault.Wrap(fault.Unavailable, "connect", fault.ErrBusy)
+
+// onBusy corrects the reason of a client that is not online, because the cluster turns out to answer.
+func (c *Core) onBusy() {
+	online, cause := c.Link.Get()
+	if !online && (cause == nil || errors.Is(cause, fault.Unavailable) && !errors.Is(cause, fault.ErrNotAdmitted)) {
+		c.Announce(Event{Kind: EventOffline, Cause: errBusy})
+	}
+}
+
 // ProxyTime returns the time that a proxy may add to a request on a new connection.
 func (c *Core) ProxyTime() time.Duration {
 	if c.cfg.Proxied != nil && c.cfg.Proxied() {
@@ -55,6 +65,9 @@ func (c *Core) ProxyTime() time.Duration {
 // Diagnose explains to the user why requests fail, and reports whether any node responds. Errors:
 // Unavailable.
 func (c *Core) Diagnose(ctx context.Context) (why error, nodesAnswer bool) {
+	if c.Net.Status().Busy {
+		return errBusy, true
+	}
 	ctx, stop := context.WithTimeout(ctx, answerTimeout+c.ProxyTime())
 	defer stop()
 	if err := c.Net.Probe(ctx); errors.Is(err, fault.ErrVersion) {

@@ -123,9 +123,17 @@ func (s *Session) Flush(ctx context.Context, c *client.Client, what string) erro
 func (s *Session) NoteOffline(ctx context.Context, c *client.Client) {
 	go func() {
 		if err := c.WaitOnline(ctx); errors.Is(err, fault.Unavailable) && ctx.Err() == nil {
-			s.Report.Warn("offline, retrying: %v", err)
+			s.Report.Warn("%s, retrying: %v", Outage(err), err)
 		}
 	}()
+}
+
+// Outage returns the word for the state of a client that cannot receive because of err.
+func Outage(err error) string {
+	if errors.Is(err, client.ErrBusy) {
+		return "busy"
+	}
+	return "offline"
 }
 
 // isOnline reports whether the inbox subscription is live, without waiting.

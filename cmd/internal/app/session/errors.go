@@ -109,8 +109,13 @@ func NetworkError(what string, cause error, try ...string) *cli.Error {
 	return &cli.Error{What: what, Cause: explainTimeout(cause), Exit: cli.ExitNetwork, Try: try}
 }
 
+var errBusy = fault.Wrap(fault.Unavailable, "", fault.ErrBusy)
+
 // explainTimeout replaces a context's deadline error with a readable one.
 func explainTimeout(cause error) error {
+	if errors.Is(cause, fault.ErrBusy) {
+		return errBusy
+	}
 	if errors.Is(cause, context.DeadlineExceeded) && !errors.Is(cause, fault.ErrVersion) {
 		return fault.New(fault.Unavailable, "", "the cluster did not answer in time")
 	}
@@ -123,6 +128,9 @@ func (s *Session) WrapError(what string, err error) error {
 	var e *cli.Error
 	if err == nil || errors.As(err, &e) {
 		return err
+	}
+	if errors.Is(err, fault.ErrBusy) || errors.Is(err, context.DeadlineExceeded) && s.Client != nil && s.Client.Net().Busy {
+		return NetworkError(what, errBusy)
 	}
 	if errors.Is(err, context.DeadlineExceeded) && s.Client != nil && (s.ran != nil || s.Forwarded) &&
 		!isOnline(s.Client) {

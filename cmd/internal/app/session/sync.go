@@ -197,7 +197,7 @@ func (s *Session) WarnIfStale() {
 	if try := s.RemovedHints(); try != nil {
 		s.Report.Warn("showing local data, which may be out of date: %v\n%s", s.stale, strings.Join(try, "\n"))
 	} else {
-		s.Report.Warn("offline, showing local data: %v", s.stale)
+		s.Report.Warn("%s, showing local data: %v", Outage(s.stale), s.stale)
 	}
 	s.stale = nil
 }

@@ -1,6 +1,7 @@
 package webui
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 
@@ -14,6 +15,7 @@ type status struct {
 	client.NetStatus
 	Online, DiskFull bool
 	Offline          string // why
+	Busy             bool   // that is the cluster's load
 	Notices          []shownNotice
 	Hops             []hop // to the account's mailbox
 }
@@ -37,6 +39,7 @@ func (p *page) Status() status {
 		p.notices = slices.DeleteFunc(p.notices, func(n notice) bool { return n.is(reason.HistoryMissing) })
 	}
 	s.Online, s.DiskFull, s.Offline = p.online, p.diskFull, p.tab.describe(p.offline)
+	s.Busy = errors.Is(p.offline, client.ErrBusy)
 	for _, n := range p.notices {
 		text := p.Explain(n.text)
 		if n.why != nil {

@@ -1,6 +1,7 @@
 package chat
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -32,6 +33,7 @@ func (m *Model) event(e client.Event) tea.Cmd {
 		return nil
 	case client.EventOffline:
 		m.online, m.offline = false, "the connection was lost"
+		m.crowded = errors.Is(e.Cause, client.ErrBusy)
 		if e.Cause != nil {
 			m.offline = e.Cause.Error()
 		}

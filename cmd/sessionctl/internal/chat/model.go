@@ -78,6 +78,7 @@ type Model struct {
 	warnings  []string           // of operations that have not ended yet
 	online    bool
 	offline   string    // why, once that is known
+	crowded   bool      // the cause is a busy cluster
 	away      bool      // the terminal does not have the focus
 	inputAt   time.Time // of the last input, or of the start
 	typists   map[ident.AccountID]time.Time

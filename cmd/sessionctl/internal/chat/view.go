@@ -279,6 +279,8 @@ func (m *Model) border(width int) string {
 func (m *Model) status() string {
 	left := " ● online"
 	switch {
+	case !m.online && m.crowded:
+		left = " ○ the cluster is busy, messages are queued"
 	case !m.online && m.offline == "":
 		left = " ○ connecting"
 	case !m.online:

@@ -1,0 +1,41 @@
+package circuit
+
+import (
+	"context"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/retry"
+)
+
+// Each retry of a request or a subscription needs a new circuit, and so does each hedge. One token bucket therefore bounds
+// all the load that failures add. It is large enough to rebuild the whole pool after a lost connection.
+const (
+	budgetBurst            = maxPool
+	budgetRate  rate.Limit = 2
+	busyCost               = 16 // tokens of a circuit while the cluster is busy; otherwise one
+
+	budgetPauseMin = 500 * time.Millisecond
+	budgetPauseMax = 8 * time.Second
+)
+
+// spend waits until the budget allows a circuit that replaces a failed one. Errors: Unavailable (ctx ended).
+func (n *Network) spend(ctx context.Context) error {
+	for pause := budgetPauseMin; ; pause = retry.Double(pause, budgetPauseMin, budgetPauseMax) {
+		cost := busyCost
+		if !n.busy.holds() {
+			cost, pause = 1, budgetPauseMin
+		}
+		if n.budget.AllowN(time.Now(), cost) {
+			return nil
+		}
+		if !sleep(ctx, pause/2+n.jitter(pause/2)) {
+			return fault.Wrap(fault.Unavailable, "build circuit", ctx.Err())
+		}
+	}
+}
+
+// mayHedge reports whether the budget allows a hedge, and charges it.
+func (n *Network) mayHedge() bool { return !n.busy.holds() && n.budget.Allow() }

@@ -1,0 +1,132 @@
+package circuit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/rpc"
+)
+
+// Silence looks the same whether a node is dead or its queues are long, and replacing circuits lengthens the queues. So a
+// client that waits asks its guard, which hears from all its neighbours. While that says that the cluster is busy, timeouts
+// are longer and nothing is hedged. Relays still report a dead neighbour at once.
+const (
+	busyDelay = 30 * time.Second // added to timeouts
+	busyLasts = 10 * time.Second // for which the guard's word counts
+	askEvery  = 2 * time.Second
+	// maxExcused is how long a guard can excuse circuits that serve nothing. It is then judged as if the cluster were idle.
+	maxExcused = 3 * time.Minute
+)
+
+// busyState is the guards' word on the cluster's load.
+type busyState struct {
+	mu      sync.Mutex
+	said    time.Time // when a guard last said that the cluster is busy
+	asked   time.Time // see askBusy
+	asking  bool
+	excused time.Duration // the busy time since a request was last served, also in earlier runs
+}
+
+// holds reports whether the cluster counts as busy.
+func (b *busyState) holds() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return time.Since(b.said) < busyLasts && b.excused < maxExcused
+}
+
+// note records that a guard says that the cluster is busy, and reports whether that is news.
+func (b *busyState) note() (news bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	since := time.Since(b.said)
+	if since < busyDelay {
+		b.excused += since
+	}
+	b.said = time.Now()
+	return since >= busyLasts
+}
+
+// noteBusy applies a guard's word that the cluster is busy.
+func (n *Network) noteBusy() {
+	if n.busy.note() && n.cfg.OnBusy != nil {
+		n.cfg.OnBusy()
+	}
+}
+
+// explain returns the cause to report for a request that has failed with err until its context ended.
+func (n *Network) explain(err error) error {
+	if n.busy.holds() && !errors.Is(err, fault.ErrBusy) {
+		return fmt.Errorf("%w: %w", fault.ErrBusy, err)
+	}
+	return err
+}
+
+func (b *busyState) served() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.excused = 0
+}
+
+// queueDelay returns how long a cell may queue on the client's line and at the nodes.
+func (n *Network) queueDelay() time.Duration { return n.line.delay() + n.nodeDelay() }
+
+// nodeDelay returns how long a cell may queue at the nodes.
+func (n *Network) nodeDelay() time.Duration {
+	if n.busy.holds() {
+		return busyDelay
+	}
+	return 0
+}
+
+// guardDelay is like queueDelay for an answer of the guard itself.
+func (n *Network) guardDelay() time.Duration { return n.line.delay() + n.nodeDelay()/6 }
+
+// ping returns once the guard has answered on conn, and notes its word on the load.
+func (n *Network) ping(ctx context.Context, conn *rpc.Conn) error {
+	busy, err := conn.AskBusy(ctx)
+	if busy {
+		n.noteBusy()
+	}
+	return err
+}
+
+// askBusy pings p's guard in the background, unless that was done recently. It costs a fiftieth of a PING cell's journey.
+func (n *Network) askBusy(p *plan) {
+	b := &n.busy
+	b.mu.Lock()
+	due := !b.asking && (time.Since(b.asked) >= askEvery || time.Since(b.said) >= busyLasts && time.Since(b.asked) >= probeAfter/2)
+	if due && p.main != nil {
+		b.asked, b.asking = time.Now(), true
+	}
+	b.mu.Unlock()
+	if !due || p.main == nil {
+		return
+	}
+	n.spawn(func() {
+		ctx, cancel := context.WithTimeout(n.ctx, busyLasts)
+		defer cancel()
+		_ = n.ping(ctx, p.main) // the caller's timeouts handle a dead guard
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.asking = false
+	})
+}
+
+// saveExcused lets a guard's excuses add up over the runs of short-lived programs.
+func (n *Network) saveExcused() {
+	n.busy.mu.Lock()
+	seconds := int(min(n.busy.excused, maxExcused).Seconds())
+	n.busy.mu.Unlock()
+	err := n.state.update(func(k *savedState) bool {
+		changed := k.Excused != seconds
+		k.Excused = seconds
+		return changed
+	})
+	if err != nil {
+		n.log.Debug("busy time not saved", "error", err)
+	}
+}

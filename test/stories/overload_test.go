@@ -1,0 +1,76 @@
+package stories
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
+	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
+)
+
+func problemsOf(t *testing.T, w *swarmtest.World) string {
+	t.Helper()
+	s, err := w.Status(patient(t), 0)
+	must(t, "status", err)
+	return fmt.Sprint(s.Problems)
+}
+
+func TestOfficeAtItsLimitStillTalksAndStatusNamesIt(t *testing.T) {
+	testenv.Extended(t)
+	club(t, func(t *testing.T, w *swarmtest.World) {
+		var all []*device
+		for i := range 16 {
+			d, err := accept(t, w, "office", invite(t, w, fmt.Sprint("desk ", i)))
+			must(t, "create", err)
+			all = append(all, d)
+		}
+		must(t, "set limit", w.SetLimit(patient(t), "circuits-per-address", 64))
+		for distance := 1; distance <= 3; distance++ {
+			for i, d := range all {
+				d.stored(t, d.writes(t, all[(i+distance)%len(all)].id(), "hello"))
+			}
+		}
+		if got := problemsOf(t, w); !strings.Contains(got, "circuits-per-address") {
+			t.Errorf("got the problems %s, want the limit", got)
+		}
+	})
+}
+
+func TestFullLinesAreReportedAsSuch(t *testing.T) {
+	testenv.Extended(t)
+	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 3}, func(t *testing.T, w *swarmtest.World) {
+		var all []*device
+		for i := range 12 {
+			all = append(all, create(t, w, fmt.Sprint("user-", i)))
+		}
+		time.Sleep(time.Minute)
+		before := problemsOf(t, w)
+		for i := range w.Nodes() {
+			w.Net.Shape(memnet.Quality{Delay: 10 * time.Millisecond, Rate: memnet.Mbit / 2, Queue: 100 * time.Millisecond}, w.NodeHost(i))
+		}
+		var sent []client.Sent
+		for i, d := range all {
+			sent = append(sent, d.writes(t, all[(i+1)%len(all)].id(), "hello"))
+		}
+		time.Sleep(15 * time.Second)
+		if !slices.ContainsFunc(all, func(d *device) bool { return d.Net().Busy }) {
+			t.Error("no device knows that the cluster is busy")
+		}
+		if got := problemsOf(t, w); !strings.Contains(got, "its line is full") || strings.Contains(got, "; start") {
+			t.Errorf("got the problems %s, want a full line and no node to start", got)
+		}
+		time.Sleep(2 * time.Minute)
+		for i, d := range all {
+			d.stored(t, sent[i])
+		}
+		if got := problemsOf(t, w); got != before {
+			t.Errorf("afterwards: got the problems %s, want %s", got, before)
+		}
+	})
+}
