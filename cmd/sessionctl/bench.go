@@ -38,7 +38,8 @@ func (a *app) benchCommand() *cobra.Command {
   sessionctl bench file --size 100000000
   sessionctl bench group --members 1000
   sessionctl bench failover
-  sessionctl bench wan`,
+  sessionctl bench wan
+  sessionctl bench overload`,
 	}
 	var n, size int
 	deliver := &cobra.Command{
@@ -109,7 +110,7 @@ it is meaningful on a busy machine.`,
 	store.Flags().StringSliceVar(&ops, "ops", nil,
 		"include the CPU time of the nodes whose metrics are at `ADDR` (listen.ops); comma-separated")
 	c.AddCommand(deliver, store, a.benchFileCommand(), a.benchGroupCommand(), a.benchFailoverCommand(),
-		a.benchWANCommand())
+		a.benchWANCommand(), a.benchOverloadCommand())
 	return c
 }
 

@@ -16,14 +16,12 @@ import (
 	"github.com/starling-swarm/starling/internal/scratch"
 )
 
-// wanTimeout bounds one scenario of "bench wan".
+// wanTimeout bounds one scenario of "bench wan" or "bench overload".
 const wanTimeout = 30 * time.Minute
 
 func (a *app) benchWANCommand() *cobra.Command {
-	var names, only []string
-	for _, s := range wan.Scenarios {
-		names = append(names, s.Name)
-	}
+	names := scenarioNames(wan.Scenarios)
+	var only []string
 	var cfg wan.Config
 	var percent float64
 	c := &cobra.Command{
@@ -40,23 +38,14 @@ Scenarios: ` + strings.Join(names, ", ") + ".",
   sessionctl bench wan --mbit 5 --loss 2 --json`,
 		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			for _, name := range only {
-				if !slices.Contains(names, name) {
-					return cli.Usage("--only %s: want some of %s", render.Printable(name), strings.Join(names, ", "))
-				}
-			}
 			switch {
-			case cfg.Delay < time.Millisecond || cfg.Delay > time.Second:
-				return cli.Usage("--delay %s: want 1ms to 1s", cfg.Delay)
 			case cfg.Mbit != 0 && !(cfg.Mbit >= 0.01 && cfg.Mbit <= 10_000):
 				return cli.Usage("--mbit %g: want 0.01 to 10000, or 0 for no limit", cfg.Mbit)
 			case !(percent >= 0 && percent <= 50):
 				return cli.Usage("--loss %g: want 0 to 50", percent)
-			case a.Cluster != "":
-				return cli.Usage("bench wan starts its own cluster: omit --cluster")
 			}
 			cfg.Loss = percent / 100
-			return a.benchWAN(cmd, cfg, only)
+			return a.benchScenarios(cmd, wan.Scenarios, cfg, only)
 		},
 	}
 	c.Flags().DurationVar(&cfg.Delay, "delay", 40*time.Millisecond, "delay every link by `D`, one way")
@@ -67,15 +56,35 @@ Scenarios: ` + strings.Join(names, ", ") + ".",
 	return c
 }
 
-func (a *app) benchWAN(cmd *cobra.Command, cfg wan.Config, only []string) error {
+func scenarioNames(all []wan.Scenario) (names []string) {
+	for _, s := range all {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+func (a *app) benchScenarios(cmd *cobra.Command, all []wan.Scenario, cfg wan.Config, only []string) error {
+	names := scenarioNames(all)
+	for _, name := range only {
+		if !slices.Contains(names, name) {
+			return cli.Usage("--only %s: want some of %s", render.Printable(name), strings.Join(names, ", "))
+		}
+	}
+	switch {
+	case cfg.Delay < time.Millisecond || cfg.Delay > time.Second:
+		return cli.Usage("--delay %s: want 1ms to 1s", cfg.Delay)
+	case a.Cluster != "":
+		return cli.Usage("bench %s starts its own cluster: omit --cluster", cmd.Name())
+	}
 	tmp, err := scratch.Make("bench")
 	if err != nil {
 		return cli.Fail("bench", err)
 	}
 	defer tmp.Remove()
 	cfg.Dir, cfg.Logger = tmp.Path, a.Logger
-	doc := sessionapi.BenchWAN{Delay: sessionapi.Milliseconds(cfg.Delay), Mbit: cfg.Mbit, Loss: 100 * cfg.Loss}
-	for _, s := range wan.Scenarios {
+	doc := sessionapi.BenchWAN{Delay: sessionapi.Milliseconds(cfg.Delay), Mbit: cfg.Mbit, Loss: 100 * cfg.Loss,
+		Users: cfg.Users, NodeMbit: cfg.NodeMbit}
+	for _, s := range all {
 		if len(only) > 0 && !slices.Contains(only, s.Name) {
 			continue
 		}
@@ -85,9 +94,9 @@ func (a *app) benchWAN(cmd *cobra.Command, cfg wan.Config, only []string) error 
 		stop()
 		cancel()
 		if err != nil {
-			return cli.Fail("bench wan "+s.Name, err)
+			return cli.Fail("bench "+cmd.Name()+" "+s.Name, err)
 		}
 		doc.Rows = append(doc.Rows, rows...)
 	}
-	return a.Answer("bench.wan", doc, func(w io.Writer, _ render.Style) { view.WriteWAN(w, doc) })
+	return a.Answer("bench."+cmd.Name(), doc, func(w io.Writer, _ render.Style) { view.WriteWAN(w, doc) })
 }

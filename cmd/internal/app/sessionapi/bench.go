@@ -123,12 +123,16 @@ type BenchFile struct {
 	Copy      float64 `json:"copy_per_second,omitempty"`   // the file over TLS on loopback, to a synced file
 }
 
-// BenchWAN is what users wait for on a network with delay; kind bench.wan.
+// BenchWAN is what users wait for on a network with delay; kinds bench.wan and bench.overload.
 type BenchWAN struct {
 	Delay float64       `json:"delay_ms"`     // of every link, one way
 	Mbit  float64       `json:"mbit"`         // rate of clients' lines; 0: unlimited
 	Loss  float64       `json:"loss_percent"` // on clients' lines
 	Rows  []BenchWANRow `json:"rows"`
+
+	// Only in bench.overload.
+	Users    int     `json:"users,omitempty"`
+	NodeMbit float64 `json:"node_mbit,omitempty"` // rate of nodes' lines
 }
 
 // BenchWANRow is one figure of BenchWAN.

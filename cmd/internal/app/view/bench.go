@@ -118,6 +118,9 @@ func WritePlays(w io.Writer, st render.Style, doc sessionapi.ScenarioRun) {
 // WriteWAN prints the result of "bench wan".
 func WriteWAN(w io.Writer, d sessionapi.BenchWAN) {
 	fmt.Fprintf(w, "wan: %g ms on every link", d.Delay)
+	if d.Users > 0 {
+		fmt.Fprintf(w, ", %d users, nodes at %g Mbit/s", d.Users, d.NodeMbit)
+	}
 	if d.Mbit > 0 {
 		fmt.Fprintf(w, ", clients at %g Mbit/s", d.Mbit)
 	}

@@ -12,10 +12,13 @@ import (
 )
 
 var (
-	delay = flag.Duration("delay", 40*time.Millisecond, "of every link, one way")
-	mbit  = flag.Float64("mbit", 0, "rate of clients' lines")
-	loss  = flag.Float64("loss", 0, "share of segments lost on clients' lines")
-	debug = flag.Bool("debug", false, "print the logs of nodes and clients")
+	delay    = flag.Duration("delay", 40*time.Millisecond, "of every link, one way")
+	mbit     = flag.Float64("mbit", 0, "rate of clients' lines")
+	loss     = flag.Float64("loss", 0, "share of segments lost on clients' lines")
+	users    = flag.Int("users", 100, "of the overload scenarios")
+	nodeMbit = flag.Float64("node-mbit", 2, "rate of the nodes' lines in the overload scenarios")
+	queue    = flag.Duration("queue", 150*time.Millisecond, "buffer of those lines; 0: unlimited")
+	debug    = flag.Bool("debug", false, "print the logs of nodes and clients")
 )
 
 // limits replaces the target of the rows for which that is below what the protocol needs; see
@@ -32,11 +35,28 @@ const groupCommit = 3
 // With -v, this prints the table in fake time.
 func TestScenariosMeetTheirTargets(t *testing.T) {
 	testenv.Extended(t)
-	for _, s := range Scenarios {
+	meetTargets(t, Scenarios)
+}
+
+func TestOverloadsMeetTheirTargets(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
+	meetTargets(t, Overloads)
+}
+
+func TestClusterRecoversFromABurst(t *testing.T) {
+	testenv.Extended(t)
+	testenv.NoRace(t)
+	meetTargets(t, []Scenario{burst})
+}
+
+func meetTargets(t *testing.T, all []Scenario) {
+	for _, s := range all {
 		t.Run(s.Name, func(t *testing.T) {
 			t.Parallel()
 			testenv.Bubble(t, func(t *testing.T) {
-				cfg := Config{Delay: *delay, Mbit: *mbit, Loss: *loss, Seed: testenv.Seed(), Dir: t.TempDir()}
+				cfg := Config{Delay: *delay, Mbit: *mbit, Loss: *loss, Seed: testenv.Seed(), Dir: t.TempDir(),
+					Users: *users, NodeMbit: *nodeMbit, NodeQueue: *queue}
 				if *debug {
 					cfg.Logger = slog.New(slog.NewTextHandler(os.Stdout, &slog.HandlerOptions{Level: slog.LevelDebug}))
 				}

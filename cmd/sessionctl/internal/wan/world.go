@@ -24,6 +24,11 @@ type Config struct {
 	Loss  float64       // share of segments lost on clients' lines, 0 to 1
 	Seed  uint64        // of the losses
 
+	// The scenarios in Overloads have so many users, and limit each direction of each node's line to this rate.
+	Users     int
+	NodeMbit  float64
+	NodeQueue time.Duration // as memnet.Quality.Queue
+
 	Dir    string       // for the state of nodes and clients
 	Logger *slog.Logger // nil: nothing is logged
 }
