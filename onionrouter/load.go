@@ -18,8 +18,6 @@ import (
 const (
 	// slowRequest is the average duration of requests from which the storage end counts as slow.
 	slowRequest = 750 * time.Millisecond
-	// slowExtend bounds the wait for the next hop's CREATED while nodes are slow.
-	slowExtend = 25 * time.Second
 	// createsWhileFull is the rate at which a guard with a full line admits circuits, so that newcomers do not starve.
 	createsWhileFull rate.Limit = 1
 	// holdCreate is how long such a guard holds a create packet before it refuses it. An earlier answer would only make
@@ -81,21 +79,6 @@ func (r *Router) awaitRoom(ctx context.Context) error {
 	return nil
 }
 
-// limitExtend calls cancel after timeout, or later while nodes are busy, unless answered is closed first.
-func (r *Router) limitExtend(timeout time.Duration, answered <-chan struct{}, cancel func()) {
-	for began := time.Now(); ; {
-		select {
-		case <-answered:
-			return
-		case <-time.After(timeout):
-		}
-		if time.Since(began) >= slowExtend || !r.Busy() {
-			cancel()
-			return
-		}
-	}
-}
-
 // requestTimes measures the storage end, which a slow disk or processor delays.
 type requestTimes struct {
 	mu      sync.Mutex
@@ -106,7 +89,7 @@ type requestTimes struct {
 func (t *requestTimes) add(took time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.average += (min(took, 4*slowRequest) - t.average) / 16 // a few requests that waited for an election are no load
+	t.average += (min(took, 4*slowRequest) - t.average) / 16 // one slow request is no load
 	t.last = time.Now()
 }
 

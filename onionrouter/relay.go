@@ -18,6 +18,12 @@ func extendTimeout(hop int, rtt time.Duration) time.Duration {
 		2*time.Duration(onion.Hops-hop)*rtt)
 }
 
+// patientTimeout replaces extendTimeout while nodes are busy. A hop may use it only if all hops before it do, because
+// one of those would otherwise report an honest node.
+func patientTimeout(hop int) time.Duration {
+	return 25*time.Second - time.Duration(hop-1)*4*time.Second
+}
+
 // relay serves a circuit as one of its hops 1 to 3.
 func (c *circuit) relay(cr *onion.Create, forward chan<- func(cellstream.Frame) bool) {
 	next, created, ok := c.extend(cr)
@@ -97,9 +103,14 @@ func (c *circuit) extend(cr *onion.Create) (next cellstream.Stream, created cell
 	if link := c.r.links.newest(cr.Next); link != nil {
 		rtt = link.RTT()
 	}
-	answered := make(chan struct{})
-	c.r.running.Go(func() { c.r.limitExtend(extendTimeout(cr.Hop, rtt), answered, cancel) })
-	next, err := c.r.dial(ctx, cr.Next)
+	timeout := extendTimeout(cr.Hop, rtt)
+	patient := (cr.Hop == 1 || cellstream.Patient(ctx)) && c.r.Busy()
+	if patient {
+		timeout = patientTimeout(cr.Hop)
+	}
+	slow := time.AfterFunc(timeout, cancel)
+	// The storage node extends nothing, and a guard must not be able to mark circuits for it.
+	next, err := c.r.dial(cellstream.WithPatient(ctx, patient && cr.Hop+1 < onion.Hops), cr.Next)
 	if err == nil {
 		f := cellstream.Get(onion.CreateSize)
 		if err = onion.Pad(rand.Reader, *f, cr.Inner); err == nil {
@@ -111,8 +122,7 @@ func (c *circuit) extend(cr *onion.Create) (next cellstream.Stream, created cell
 	if err == nil {
 		created, err = next.Recv()
 	}
-	close(answered)
-	if ctx.Err() != nil || err != nil || len(*created) != onion.CellSize {
+	if !slow.Stop() || err != nil || len(*created) != onion.CellSize {
 		cancel()
 		cellstream.Put(created)
 		return nil, nil, false

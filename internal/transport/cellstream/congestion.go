@@ -28,6 +28,9 @@ const (
 	// maxForeign of it then counts as part of the path.
 	foreignAfter = 10 * time.Second
 	maxForeign   = 400 * time.Millisecond
+	// More than that on a link with at most idleFlight bytes means a longer route, which is accepted in steps of routeStep.
+	idleFlight = 4 * msgSize
+	routeStep  = 25 * time.Millisecond
 )
 
 // congestion is the congestion control of one class of frames in one direction of a link.
@@ -67,9 +70,9 @@ func (p *period) add(m mark, rtt time.Duration) {
 	p.flight = max(p.flight, m.flight)
 }
 
-// open reports whether another frame may be sent.
-func (c *congestion) open(now time.Time) bool {
-	return (c.flight < c.window || len(c.marks) == 0) && !now.Before(c.rested)
+// open reports whether another frame may be sent. It may exceed the window by less than a small cell.
+func (c *congestion) open(size int, now time.Time) bool {
+	return (c.flight+size < c.window+msgSize || len(c.marks) == 0) && !now.Before(c.rested)
 }
 
 // send counts a frame, and returns the number of the mark that must follow it, or 0.
@@ -153,6 +156,10 @@ func (b *baseline) add(m mark, rtt time.Duration, now time.Time) {
 	b.recent.add(m, rtt)
 	if now.Sub(b.recent.began) < foreignAfter {
 		return
+	}
+	if m.flight <= idleFlight && b.recent.rtt > b.least+maxForeign {
+		b.least += routeStep
+		b.rtt = min(b.recent.rtt, b.least+maxForeign)
 	}
 	if yielded := m.flight <= MaxFrame; yielded && b.recent.rtt > b.rtt+3*bulkTarget/2 {
 		b.rtt = min(b.recent.rtt, b.least+maxForeign)

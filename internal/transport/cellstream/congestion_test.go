@@ -150,3 +150,39 @@ func TestPeerThatEchoesNoMarksIsNotThrottled(t *testing.T) {
 		}
 	})
 }
+
+func TestLinkAdaptsToALongerRoute(t *testing.T) {
+	for _, more := range []time.Duration{250 * time.Millisecond, 500 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newSlowLine(t)
+			l.Shape(memnet.Quality{Delay: lineDelay + more, Rate: lineRate})
+			s := open(t, t.Context(), l.near)
+			for range 600 {
+				_ = s.Send(new(make([]byte, msgSize)))
+				time.Sleep(time.Second)
+			}
+			idle := l.near.Load()
+			l.flood(t, 4, msgSize)
+			time.Sleep(time.Minute)
+			if use := l.use(); idle.Slow || use < 0.5 {
+				t.Errorf("%v more: the idle link is %+v and bulk uses %.2f of it, want no load and 0.5", more, idle, use)
+			}
+		})
+	}
+}
+
+func TestFilesAloneDoNotMakeALinkFull(t *testing.T) {
+	for _, size := range []int{msgSize, MaxFrame} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newSlowLine(t)
+			l.flood(t, 40, size)
+			time.Sleep(30 * time.Second)
+			for range 60 {
+				time.Sleep(time.Second)
+				if l.near.Load().Full {
+					t.Fatalf("frames of %d bytes: the link is full", size)
+				}
+			}
+		})
+	}
+}

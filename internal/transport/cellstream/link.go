@@ -21,7 +21,7 @@ import (
 const (
 	headerSize = 8 + 1 + 3
 
-	kindOpen   = 1
+	kindOpen   = 1 // number: 1 for a patient stream
 	kindFrame  = 2
 	kindCredit = 3 // number: bytes of additional credit
 	kindEnd    = 4
@@ -112,7 +112,7 @@ func (l *Link) Run(ctx context.Context, serve Handler) error {
 		}
 		if s != nil {
 			var served context.Context
-			served, s.cancel = context.WithCancel(ctx)
+			served, s.cancel = context.WithCancel(WithPatient(ctx, s.patient))
 			tasks.Go(func() {
 				defer s.close()
 				_ = serve(served, s) // the other end is not sent the reason
@@ -144,11 +144,12 @@ func (l *Link) ping(ctx context.Context) {
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
 	l.mu.Lock()
-	first := markOf(mailLane, l.lanes[mailLane].mark(time.Now())) // finds out whether the other end echoes
+	mail := &l.lanes[mailLane]
+	mail.due = append(mail.due, markOf(mailLane, mail.mark(time.Now()))) // finds out whether the other end echoes
 	l.mu.Unlock()
-	for id, mark := uint64(pingAsk), first; ; mark = 0 {
+	for id, marked := uint64(pingAsk), mail; ; marked = nil {
 		_ = l.conn.SetWriteDeadline(time.Now().Add(silence))
-		_ = l.writeMarked(id, kindPing, int(pingEvery.Milliseconds()), nil, mark)
+		_ = l.writeMarked(id, kindPing, int(pingEvery.Milliseconds()), nil, marked)
 		select {
 		case <-tick.C:
 			id = 0
@@ -187,7 +188,9 @@ func (l *Link) read(in *bufio.Reader) (opened *linkStream, err error) {
 	defer l.mu.Unlock()
 	switch s := l.streams[id]; {
 	case kind == kindOpen && s == nil && id&theirs != 0 && len(l.streams) < maxStreams:
-		return l.addLocked(id), nil
+		opened = l.addLocked(id)
+		opened.patient = n == 1
+		return opened, nil
 	case kind == kindPing:
 		l.pingedLocked(id ^ theirs)
 		if n > 0 {
@@ -225,7 +228,7 @@ func (l *Link) pingedLocked(field uint64) {
 		l.load.peerSlow = time.Now()
 	case field == pingMark|number:
 		lane := &l.lanes[number%lanes]
-		lane.unechoed = max(lane.unechoed, number) // concurrent senders may swap theirs
+		lane.unechoed = number
 		notify.Wake(l.marked)
 	case field == pingEcho|number:
 		l.echoLocked(number)
@@ -237,7 +240,7 @@ func cost(f Frame) int { return max(len(*f), msgSize) }
 
 // write sends one message. If it fails the link ends.
 func (l *Link) write(id uint64, kind uint8, n int, frame []byte) error {
-	return l.writeMarked(id, kind, n, frame, 0)
+	return l.writeMarked(id, kind, n, frame, nil)
 }
 
 func appendHeader(b []byte, id uint64, kind uint8, n int) []byte {
@@ -245,13 +248,15 @@ func appendHeader(b []byte, id uint64, kind uint8, n int) []byte {
 	return binary.BigEndian.AppendUint32(b, uint32(kind)<<24|uint32(n))
 }
 
-// writeMarked is write followed by a mark, unless that is 0.
-func (l *Link) writeMarked(id uint64, kind uint8, n int, frame []byte, mark uint64) error {
+// writeMarked is write followed by the mark that is due in a lane, unless that is nil.
+func (l *Link) writeMarked(id uint64, kind uint8, n int, frame []byte, from *lane) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	l.out = append(appendHeader(l.out[:0], id, kind, n), frame...)
-	if mark != 0 {
-		l.out = appendHeader(l.out, pingMark|mark, kindPing, 0)
+	if from != nil {
+		if mark := l.takeMark(from); mark != 0 {
+			l.out = appendHeader(l.out, pingMark|mark, kindPing, 0)
+		}
 	}
 	if _, err := l.conn.Write(l.out); err != nil {
 		_ = l.conn.Close()
@@ -270,7 +275,11 @@ func (l *Link) Open(ctx context.Context) (Stream, error) {
 	l.last++
 	s := l.addLocked(l.last)
 	l.mu.Unlock()
-	if err := l.write(s.id, kindOpen, 0, nil); err != nil {
+	number := 0
+	if Patient(ctx) {
+		number = 1
+	}
+	if err := l.write(s.id, kindOpen, number, nil); err != nil {
 		return nil, err
 	}
 	context.AfterFunc(ctx, s.close)
@@ -295,9 +304,10 @@ func (l *Link) endAll() {
 
 // linkStream is one end of a stream on a Link.
 type linkStream struct {
-	link   *Link
-	id     uint64
-	cancel context.CancelFunc // cancels its handler
+	link    *Link
+	id      uint64
+	cancel  context.CancelFunc // cancels its handler
+	patient bool               // see WithPatient
 
 	changed  sync.Cond // signals changes of the fields below, which Link.mu guards
 	frames   []Frame   // received and not yet read
@@ -315,17 +325,17 @@ func (s *linkStream) Send(f Frame) error {
 		s.changed.Wait()
 	}
 	s.credit -= cost(f)
-	var mark uint64
+	var granted *lane
 	if !s.ended {
-		mark = s.awaitTurnLocked(len(*f))
+		granted = s.awaitTurnLocked(len(*f))
 	}
 	ended := s.ended
 	s.link.mu.Unlock()
 	if !ended {
-		return s.link.writeMarked(s.id, kindFrame, len(*f), *f, mark)
+		return s.link.writeMarked(s.id, kindFrame, len(*f), *f, granted)
 	}
-	if mark != 0 { // other streams wait for its echo
-		_ = s.link.write(pingMark|mark, kindPing, 0, nil)
+	if granted != nil { // other streams wait for the echo of its mark
+		_ = s.link.writeMarked(0, kindPing, 0, nil, granted)
 	}
 	return errEnded
 }

@@ -1,6 +1,9 @@
 package cellstream
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 const (
 	// slowDelay is the delay of one frame from which a circuit of four links may exceed its client's timeouts.
@@ -14,7 +17,7 @@ const (
 // Load describes the queues of a link. Only answers of the other end change it, so a dead node never counts as slow.
 type Load struct {
 	Slow     bool // a frame has been delayed
-	Full     bool // frames are delayed on average; bulk streams do not count
+	Full     bool // frames are delayed on average; the wait of bulk streams for their turn does not count
 	PeerSlow bool // the other end says that it delays circuits
 }
 
@@ -49,4 +52,18 @@ func (l *Link) Load() Load {
 	defer l.mu.Unlock()
 	return Load{Slow: time.Since(l.load.slow) < LoadMemory, Full: time.Since(l.load.full) < 2*fullDelay,
 		PeerSlow: time.Since(l.load.peerSlow) < LoadMemory}
+}
+
+type patientKey struct{}
+
+// WithPatient sets whether all earlier hops of a circuit wait long for it to be built. Link.Open passes that on to the context
+// of the other end's handler.
+func WithPatient(ctx context.Context, patient bool) context.Context {
+	return context.WithValue(ctx, patientKey{}, patient)
+}
+
+// Patient returns the value of WithPatient, or false.
+func Patient(ctx context.Context) bool {
+	patient, _ := ctx.Value(patientKey{}).(bool)
+	return patient
 }

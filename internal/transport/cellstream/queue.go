@@ -21,7 +21,10 @@ const (
 // A lane queues frames for its window. A stream has at most one frame there, so streams take turns. Link.mu guards it.
 type lane struct {
 	congestion
-	queue    []*turn
+	queue []*turn
+	// due has a mark, or 0, for each frame that has had its turn and is not written yet. Senders take them in the order in
+	// which they write: a mark that overtook earlier frames would hide their delay.
+	due      []uint64
 	rest     *time.Timer // ends congestion.rested; may be nil
 	unechoed uint64      // the newest mark of the other end's lane that is not echoed yet; 0: none
 }
@@ -33,7 +36,6 @@ type turn struct {
 	since  time.Time
 
 	granted bool
-	mark    uint64 // to send after the frame; 0: none
 }
 
 // activity is a decaying count of the bytes that a stream has sent.
@@ -46,7 +48,7 @@ type activity struct {
 func (a *activity) add(size int, now time.Time) int {
 	a.bytes = min(a.bytes*math.Exp2(-now.Sub(a.at).Seconds()/bulkHalfLife.Seconds())+float64(size), 2*bulkBytes)
 	a.at = now
-	if a.bytes > bulkBytes {
+	if a.bytes > bulkBytes || size == MaxFrame { // only files have large cells
 		return bulkLane
 	}
 	return mailLane
@@ -60,13 +62,14 @@ func markOf(i int, number uint64) uint64 {
 	return number*lanes + uint64(i)
 }
 
-// awaitTurnLocked waits until s may send a frame, or has ended. It returns the mark that must follow the frame, or 0.
-func (s *linkStream) awaitTurnLocked(size int) (mark uint64) {
+// awaitTurnLocked waits until s may send a frame, or has ended. It returns the lane whose next mark is due, or nil.
+func (s *linkStream) awaitTurnLocked(size int) *lane {
 	l, now := s.link, time.Now()
 	i := s.activity.add(size, now)
 	lane := &l.lanes[i]
-	if len(lane.queue) == 0 && lane.open(now) {
-		return markOf(i, lane.send(size, now))
+	if len(lane.queue) == 0 && lane.open(size, now) {
+		lane.due = append(lane.due, markOf(i, lane.send(size, now)))
+		return lane
 	}
 	t := &turn{stream: s, size: size, since: now}
 	lane.queue = append(lane.queue, t)
@@ -76,8 +79,18 @@ func (s *linkStream) awaitTurnLocked(size int) (mark uint64) {
 	}
 	if !t.granted {
 		lane.queue = slices.DeleteFunc(lane.queue, func(other *turn) bool { return other == t })
+		return nil
 	}
-	return t.mark
+	return lane
+}
+
+// takeMark removes the next mark that is due in a lane. The caller holds l.writing.
+func (l *Link) takeMark(from *lane) uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	mark := from.due[0]
+	from.due = slices.Delete(from.due, 0, 1)
+	return mark
 }
 
 // echoLocked applies the echo of a mark.
@@ -95,11 +108,12 @@ func (l *Link) echoLocked(mark uint64) {
 // grantLocked grants the turns that fit the window of lane i.
 func (l *Link) grantLocked(i int) {
 	lane, now := &l.lanes[i], time.Now()
-	for len(lane.queue) > 0 && lane.open(now) {
+	for len(lane.queue) > 0 && lane.open(lane.queue[0].size, now) {
 		t := lane.queue[0]
 		lane.queue[0] = nil
 		lane.queue = lane.queue[1:]
-		t.granted, t.mark = true, markOf(i, lane.send(t.size, now))
+		t.granted = true
+		lane.due = append(lane.due, markOf(i, lane.send(t.size, now)))
 		t.stream.changed.Broadcast()
 		if waited := now.Sub(t.since); i == mailLane {
 			l.load.noteWait(waited, now)
