@@ -11,24 +11,27 @@ import (
 )
 
 // Each retry of a request or a subscription needs a new circuit, and so does each hedge. One token bucket therefore bounds
-// all the load that failures add. It is large enough to rebuild the whole pool after a lost connection.
+// all the load that failures add.
 const (
 	budgetBurst            = maxPool
 	budgetRate  rate.Limit = 2
 	busyCost               = 16 // tokens of a circuit while the cluster is busy; otherwise one
+	// A slot that has had no replacement for repeatWithin gets one at once, so those that keep failing cannot starve it.
+	repeatWithin = time.Minute
 
 	budgetPauseMin = 500 * time.Millisecond
-	budgetPauseMax = 8 * time.Second
+	budgetPauseMax = 4 * time.Second
 )
 
 // spend waits until the budget allows a circuit that replaces a failed one. Errors: Unavailable (ctx ended).
-func (n *Network) spend(ctx context.Context) error {
+func (n *Network) spend(ctx context.Context, s *slot) error {
 	for pause := budgetPauseMin; ; pause = retry.Double(pause, budgetPauseMin, budgetPauseMax) {
 		cost := busyCost
 		if !n.busy.holds() {
 			cost, pause = 1, budgetPauseMin
 		}
-		if n.budget.AllowN(time.Now(), cost) {
+		if time.Since(s.replaced) >= repeatWithin || n.budget.AllowN(time.Now(), cost) {
+			s.replaced = time.Now()
 			return nil
 		}
 		if !sleep(ctx, pause/2+n.jitter(pause/2)) {

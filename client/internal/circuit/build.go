@@ -208,8 +208,10 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 func (n *Network) timesOut(ctx context.Context, p *plan, patience time.Duration) bool {
 	began := time.Now()
 	patience += n.line.delay()
+	atNodes := n.nodeDelay()
 	for wait := patience; sleep(ctx, wait) && n.responds(ctx, p.guard, p.conn); wait = askEvery {
-		if time.Since(began) >= patience+n.nodeDelay() {
+		atNodes = max(atNodes, n.nodeDelay()) // relays keep waiting when the load has passed
+		if time.Since(began) >= patience+atNodes {
 			return true
 		}
 	}

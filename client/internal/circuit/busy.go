@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
@@ -16,7 +18,7 @@ import (
 // are longer and nothing is hedged. Relays still report a dead neighbour at once.
 const (
 	busyDelay = 30 * time.Second // added to timeouts
-	busyLasts = 10 * time.Second // for which the guard's word counts
+	busyLasts = 15 * time.Second // for which the guard's word counts; longer than a wait for the budget
 	askEvery  = 2 * time.Second
 	// maxExcused is how long a guard can excuse circuits that serve nothing. It is then judged as if the cluster were idle.
 	maxExcused = 3 * time.Minute
@@ -24,37 +26,42 @@ const (
 
 // busyState is the guards' word on the cluster's load.
 type busyState struct {
-	mu      sync.Mutex
-	said    time.Time // when a guard last said that the cluster is busy
-	asked   time.Time // see askBusy
-	asking  bool
-	excused time.Duration // the busy time since a request was last served, also in earlier runs
+	mu       sync.Mutex
+	said     time.Time // when a guard last said that the cluster is busy
+	believed time.Time // the same for guards that have not reached maxExcused
+	asked    time.Time // see askBusy
+	asking   bool
+	// excused holds each guard's busy time since it last carried an answer, also in earlier runs.
+	excused map[ident.NodeID]time.Duration
 }
 
 // holds reports whether the cluster counts as busy.
 func (b *busyState) holds() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return time.Since(b.said) < busyLasts && b.excused < maxExcused
+	return time.Since(b.said) < busyLasts
 }
 
-// note records that a guard says that the cluster is busy, and reports whether that is news.
-func (b *busyState) note() (news bool) {
+// noteBusy applies a guard's word that the cluster is busy, and reports whether that still excuses the guard.
+func (n *Network) noteBusy(guard ident.NodeID) (excuses bool) {
+	b := &n.busy
 	b.mu.Lock()
-	defer b.mu.Unlock()
 	since := time.Since(b.said)
 	if since < busyDelay {
-		b.excused += since
+		if b.excused == nil {
+			b.excused = map[ident.NodeID]time.Duration{}
+		}
+		b.excused[guard] += since
 	}
 	b.said = time.Now()
-	return since >= busyLasts
-}
-
-// noteBusy applies a guard's word that the cluster is busy.
-func (n *Network) noteBusy() {
-	if n.busy.note() && n.cfg.OnBusy != nil {
+	if excuses = b.excused[guard] < maxExcused; excuses {
+		b.believed = b.said
+	}
+	b.mu.Unlock()
+	if since >= busyLasts && n.cfg.OnBusy != nil {
 		n.cfg.OnBusy()
 	}
+	return excuses
 }
 
 // explain returns the cause to report for a request that has failed with err until its context ended.
@@ -65,10 +72,10 @@ func (n *Network) explain(err error) error {
 	return err
 }
 
-func (b *busyState) served() {
+func (b *busyState) served(guard ident.NodeID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.excused = 0
+	delete(b.excused, guard)
 }
 
 // queueDelay returns how long a cell may queue on the client's line and at the nodes.
@@ -76,7 +83,9 @@ func (n *Network) queueDelay() time.Duration { return n.line.delay() + n.nodeDel
 
 // nodeDelay returns how long a cell may queue at the nodes.
 func (n *Network) nodeDelay() time.Duration {
-	if n.busy.holds() {
+	n.busy.mu.Lock()
+	defer n.busy.mu.Unlock()
+	if time.Since(n.busy.believed) < busyLasts {
 		return busyDelay
 	}
 	return 0
@@ -86,10 +95,10 @@ func (n *Network) nodeDelay() time.Duration {
 func (n *Network) guardDelay() time.Duration { return n.line.delay() + n.nodeDelay()/6 }
 
 // ping returns once the guard has answered on conn, and notes its word on the load.
-func (n *Network) ping(ctx context.Context, conn *rpc.Conn) error {
+func (n *Network) ping(ctx context.Context, g *guard, conn *rpc.Conn) error {
 	busy, err := conn.AskBusy(ctx)
 	if busy {
-		n.noteBusy()
+		n.noteBusy(g.id)
 	}
 	return err
 }
@@ -109,7 +118,11 @@ func (n *Network) askBusy(p *plan) {
 	n.spawn(func() {
 		ctx, cancel := context.WithTimeout(n.ctx, busyLasts)
 		defer cancel()
-		_ = n.ping(ctx, p.main) // the caller's timeouts handle a dead guard
+		if b.holds() { // the caller's timeouts are too long to find a dead guard
+			n.responds(ctx, p.guard, p.main)
+		} else {
+			_ = n.ping(ctx, p.guard, p.main)
+		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.asking = false
@@ -119,11 +132,11 @@ func (n *Network) askBusy(p *plan) {
 // saveExcused lets a guard's excuses add up over the runs of short-lived programs.
 func (n *Network) saveExcused() {
 	n.busy.mu.Lock()
-	seconds := int(min(n.busy.excused, maxExcused).Seconds())
+	excused := maps.Clone(n.busy.excused)
 	n.busy.mu.Unlock()
 	err := n.state.update(func(k *savedState) bool {
-		changed := k.Excused != seconds
-		k.Excused = seconds
+		changed := !maps.Equal(k.Excused, excused)
+		k.Excused = excused
 		return changed
 	})
 	if err != nil {

@@ -73,7 +73,7 @@ func TestGuardCannotDeferForEver(t *testing.T) {
 			if time.Since(began) > 2*maxExcused {
 				t.Fatalf("got %v, want another guard", err)
 			}
-			n.busy.served() // the guard serves other circuits
+			n.busy.served(guard.id) // the guard serves other circuits
 		}
 	})
 }
@@ -117,8 +117,8 @@ func TestSilenceEndsACircuitLaterWhileTheClusterIsBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := newWire(t, silence)
 		go func() {
-			for c.n.noteBusy(); sleep(t.Context(), askEvery); {
-				c.n.noteBusy()
+			for c.n.noteBusy(c.path.Guard); sleep(t.Context(), askEvery); {
+				c.n.noteBusy(c.path.Guard)
 			}
 		}()
 		began := time.Now()

@@ -251,7 +251,7 @@ func (n *Network) responds(ctx context.Context, g *guard, conn *rpc.Conn) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	began, answered := time.Now(), make(chan error, 1)
-	if !n.spawn(func() { answered <- n.ping(ctx, conn) }) {
+	if !n.spawn(func() { answered <- n.ping(ctx, g, conn) }) {
 		return false
 	}
 	for {

@@ -14,8 +14,9 @@ import (
 
 // A deferral is the path that a guard has deferred.
 type deferral struct {
-	path  paths.Path
-	since time.Time // zero: there is none
+	path   paths.Path
+	last   time.Time     // of the newest refusal
+	lasted time.Duration // without the time in which nobody tried
 }
 
 // deferred handles the error of a create packet. It returns the error for the caller if the guard has deferred the circuit,
@@ -25,13 +26,11 @@ func (n *Network) deferred(k key, p *plan, err error) error {
 	if !ok || refusal.Kind != fault.Limited {
 		return nil
 	}
-	n.noteBusy()
+	believed := n.noteBusy(p.guard.id)
 	n.mu.Lock()
 	s := n.slotLocked(k)
-	if s.deferral.since.IsZero() {
-		s.deferral = deferral{path: p.path, since: time.Now()}
-	}
-	believed := time.Since(s.deferral.since) < maxExcused
+	s.deferral = s.deferral.add(p.path)
+	believed = believed && s.deferral.lasted < maxExcused
 	var idle []*openCircuit
 	if refusal.RetryAfter == 0 { // waiting alone frees no circuit
 		idle = n.surplus(0)
@@ -41,13 +40,22 @@ func (n *Network) deferred(k key, p *plan, err error) error {
 	for _, c := range idle {
 		c.retire()
 	}
-	if !believed || !n.busy.holds() {
+	if !believed {
 		return nil
 	}
 	return fault.ErrBusy
 }
 
+// add returns the deferral after another refusal.
+func (d deferral) add(path paths.Path) deferral {
+	next := deferral{path: path, last: time.Now()}
+	if path.Guard == d.path.Guard {
+		next.lasted = d.lasted + min(time.Since(d.last), busyDelay)
+	}
+	return next
+}
+
 // resume returns the deferred path, and whether it still fits a query.
 func (d deferral) resume(q paths.Query) (paths.Path, bool) {
-	return d.path, time.Since(d.since) < maxExcused && d.path.Guard == q.Guard && slices.Contains(q.Swarm, d.path.Storage)
+	return d.path, d.lasted < maxExcused && d.path.Guard == q.Guard && slices.Contains(q.Swarm, d.path.Storage)
 }

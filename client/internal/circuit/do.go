@@ -100,7 +100,7 @@ func (n *Network) attempt(ctx context.Context, k key, request []byte,
 		var done func()
 		c, done = n.spread(ctx, k, c)
 		defer done()
-		n.probeQueue(c.via.main)
+		n.probeQueue(c.via)
 	}
 	limited, cancel := stall.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
@@ -119,7 +119,7 @@ func (n *Network) attempt(ctx context.Context, k key, request []byte,
 		return nil, nil, fault.Wrap(fault.Unavailable, "reach mailbox", err)
 	}
 	n.served(c)
-	n.busy.served()
+	n.busy.served(c.path.Guard)
 	return resp, c, nil
 }
 

@@ -214,7 +214,7 @@ func (c *testCluster) start(n *testNode) {
 	}
 	n.peers = rpc.NewPeerListener(peer, rpc.PeerConfig{Identity: identity, Link: n.router.TakeLink,
 		Trust: func(ident.NodeID) rpc.Trust { return rpc.Member }})
-	n.guests = rpc.NewClientListener(client, rpc.ClientConfig{Identity: identity})
+	n.guests = rpc.NewClientListener(client, rpc.ClientConfig{Identity: identity, Busy: n.router.Busy})
 	n.router.RegisterPeer(n.peers.Server())
 	n.router.RegisterClient(n.guests.Server())
 	pb.RegisterClientsServer(n.guests.Server(), guests{c: c})

@@ -14,6 +14,7 @@ import (
 	"context"
 	crand "crypto/rand"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"sync"
@@ -178,7 +179,7 @@ func New(cfg Config) (*Network, error) {
 		return nil, err
 	}
 	n.state.k.trust(cfg.Cluster)
-	n.busy.excused = time.Duration(n.state.k.Excused) * time.Second
+	n.busy.excused = maps.Clone(n.state.k.Excused)
 	n.penalties = loadPenalties(n.state.k.Passed, n.clock.local())
 	if s := n.state.signed(); s != nil {
 		if n.view, err = n.verify(s); err != nil {

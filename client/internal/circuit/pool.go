@@ -62,6 +62,7 @@ type slot struct {
 
 	failed   bool // its last circuit could not be built
 	deferral deferral
+	replaced time.Time // when it last drew on the budget; guarded by lock
 
 	heading ident.NodeID // the replica of the circuit that is being built; zero: its path is not chosen yet
 }
@@ -125,14 +126,14 @@ func (n *Network) fill(ctx context.Context, k key, s *slot) (*openCircuit, error
 		return c, nil
 	}
 	if again {
-		if err := n.spend(ctx); err != nil {
+		if err := n.spend(ctx, s); err != nil {
 			return nil, err
 		}
 	}
 	c, err := n.buildAdmitted(ctx, k)
 	n.mu.Lock()
 	s.failed = err != nil
-	if err == nil || ctx.Err() == nil && !errors.Is(err, fault.ErrBusy) && time.Since(s.deferral.since) < maxExcused {
+	if err == nil || ctx.Err() == nil && !errors.Is(err, fault.ErrBusy) && s.deferral.lasted < maxExcused {
 		s.deferral = deferral{}
 	}
 	n.mu.Unlock()

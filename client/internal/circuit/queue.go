@@ -2,8 +2,6 @@ package circuit
 
 import (
 	"time"
-
-	"github.com/starling-swarm/starling/internal/rpc"
 )
 
 // A transfer can be slow because the client's line is saturated, or because of delays after the guard: Raft,
@@ -40,7 +38,7 @@ func (l *line) passingQueue(since time.Time) (longest time.Duration, ok bool) {
 }
 
 // probeQueue pings the guard, one ping at a time, for as long as transfers are in flight.
-func (n *Network) probeQueue(conn *rpc.Conn) {
+func (n *Network) probeQueue(p *plan) {
 	l := &n.line
 	l.mu.Lock()
 	start := !l.queue.probing && l.rtt >= localTrip
@@ -58,7 +56,7 @@ func (n *Network) probeQueue(conn *rpc.Conn) {
 			l.mu.Lock()
 			l.queue.asked = time.Now()
 			l.mu.Unlock()
-			more = l.notePing(n.ping(n.ctx, conn) == nil)
+			more = l.notePing(n.ping(n.ctx, p.guard, p.main) == nil)
 		}
 	})
 }

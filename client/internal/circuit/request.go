@@ -20,8 +20,9 @@ const (
 func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
 	queued := timeoutExtension{ctx: ctx, since: time.Now()}
 	defer queued.end()
-	delay := c.n.line.delaySince(queued.since, c.purpose) + c.n.nodeDelay()
-	queued.set(delay)
+	delay := c.n.line.delaySince(queued.since, c.purpose)
+	atNodes := c.n.nodeDelay() // half of it for the request, and half for the PINGs
+	queued.set(delay + c.untilVerdict(atNodes))
 	if err := c.acquireStream(ctx); err != nil {
 		return nil, err
 	}
@@ -60,19 +61,20 @@ func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
 			ask.Reset(c.answerWait())
 		case <-probe.C:
 			// Never revoke an extension that was already used.
-			delay = max(c.n.line.delaySince(queued.since, c.purpose)+c.n.nodeDelay(), min(delay, time.Since(queued.since)))
-			queued.set(delay + atMinRate(int(min(cl.came.Load(), maxAnswer))))
+			delay = max(c.n.line.delaySince(queued.since, c.purpose), min(delay, time.Since(queued.since)))
+			atNodes = max(atNodes, c.n.nodeDelay())
+			queued.set(delay + c.untilVerdict(atNodes) + atMinRate(int(min(cl.came.Load(), maxAnswer))))
 			switch now := c.heard.Load(); {
 			case now != heard:
 				heard, probed = now, time.Time{}
-			case probed.IsZero() && time.Since(queued.since) < delay:
+			case probed.IsZero() && time.Since(queued.since) < delay+atNodes/2:
 				// The request may still be queued, and PINGs would only lengthen the queue.
 			case probed.IsZero():
 				probed = time.Now()
 				c.ping()
 				c.pingRelays()
 				c.n.spawn(func() { c.guardResponds(ctx) }) // detects a dead connection meanwhile
-			case time.Since(probed) >= c.pongWait()+delay:
+			case time.Since(probed) >= c.pongWait()+delay+atNodes/2:
 				c.fellSilent(ctx)
 			}
 			if probed.IsZero() {
@@ -82,6 +84,15 @@ func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
 			}
 		}
 	}
+}
+
+// untilVerdict returns the extension of a request's timeout for a delay at the nodes. The probe has to end first: a timeout
+// blames the storage node, also for a guard that drops cells.
+func (c *openCircuit) untilVerdict(atNodes time.Duration) time.Duration {
+	if atNodes == 0 {
+		return 0
+	}
+	return atNodes + c.answerWait() + c.pongWait()
 }
 
 // answerWait is how long a request waits before the circuit is probed. A write takes up to one and a half round

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -36,8 +37,9 @@ type savedState struct {
 	Registered bool           `json:"registered,omitempty"` // see Identity.Lasting
 	// the cluster file's, when Version was seen
 	Successor *directory.HexKey `json:"successor,omitempty"`
-	Spare     bool              `json:"spare,omitempty"`   // see Identity.Spare
-	Excused   int               `json:"excused,omitempty"` // busyState.excused, in seconds
+	Spare     bool              `json:"spare,omitempty"` // see Identity.Spare
+
+	Excused map[ident.NodeID]time.Duration `json:"excused,omitempty"` // see busyState
 }
 
 // under reports whether Version and Directory were seen under the root key of file.

@@ -66,6 +66,7 @@ func (c *openCircuit) consume(ctx context.Context, stream uint16, cl *call,
 		if err != nil {
 			return err
 		}
+		c.n.busy.served(c.path.Guard)
 		if credit, due := meter.note(cells, c.via.took); due {
 			if err := c.cell(onion.Hops, credit); err != nil {
 				return err
