@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 	"github.com/starling-swarm/starling/internal/unixms"
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
@@ -31,6 +32,9 @@ type rosterCluster struct {
 	sent   atomic.Int64 // bytes of the signers' answers to Roster
 	legacy atomic.Int32 // this many signers answer as release 0.5 does
 	forged atomic.Bool  // the first signer alters the reason of revocations
+
+	trickles atomic.Bool // the first signer that is asked for a part delays each
+	trickler atomic.Pointer[rosterTap]
 }
 
 // rosterTap stands before a signer's service Upkeep.
@@ -63,6 +67,11 @@ func (r *rosterTap) Roster(ctx context.Context, q *pb.RosterRequest) (*pb.Roster
 		}
 		for i, delta := range resp.Deltas {
 			resp.Deltas[i] = forge(delta)
+		}
+	}
+	if len(resp.GetPart()) > 0 && r.c.trickles.Load() {
+		if r.c.trickler.CompareAndSwap(nil, r); r.c.trickler.Load() == r {
+			err = retry.Sleep(ctx, 25*time.Second)
 		}
 	}
 	r.c.sent.Add(int64(proto.Size(resp)))
@@ -168,6 +177,18 @@ func TestFullRosterCrossesASlowLineOnce(t *testing.T) {
 		if !hasProblem(t, c.nodes[0].node, "20000 users") {
 			t.Error("status does not warn of the limit")
 		}
+	})
+}
+
+func TestSignerThatTricklesTheRosterIsPassedOver(t *testing.T) {
+	testenv.Extended(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startWithUsers(t, admission.MaxUsers) // 45 minutes from that signer
+		c.trickles.Store(true)
+		c.guard.start()
+		time.Sleep(4 * time.Minute)
+		c.awaitGuard(t)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -68,6 +69,7 @@ func AskNodes[T any](ctx context.Context, nodes []directory.Bootstrap, dial Dial
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type result struct {
+		node   directory.Bootstrap
 		answer T
 		err    error
 	}
@@ -75,13 +77,17 @@ func AskNodes[T any](ctx context.Context, nodes []directory.Bootstrap, dial Dial
 		return len(Dialable(b.ClientAddrs)) == 0
 	})
 	results := make(chan result, len(nodes))
-	var download Download
+	var trip atomic.Int64 // a third of the first connection's time: TCP, TLS and HTTP/2 take one round trip each
+	download := Download{Trip: func() time.Duration { return time.Duration(trip.Load()) }}
 	try := func(b directory.Bootstrap) (r result) {
+		began := time.Now()
 		conn, err := Connect(ctx, b.NodeID, b.ClientAddrs, dial)
 		if err != nil {
 			return result{err: connectError{fault.Wrap(fault.Unavailable, "", err)}}
 		}
 		defer conn.Close()
+		trip.CompareAndSwap(0, int64(time.Since(began)/3))
+		r.node = b
 		r.err = download.Call(ctx, conn, func(ctx context.Context) (err error) {
 			r.answer, err = ask(ctx, conn)
 			return err
@@ -101,6 +107,9 @@ func AskNodes[T any](ctx context.Context, nodes []directory.Bootstrap, dial Dial
 		case r := <-results:
 			if r.err == nil {
 				return r.answer, nil
+			}
+			if errors.Is(r.err, ErrNoFaster) { // its next turn is longer
+				nodes = append(nodes, r.node)
 			}
 			if !errors.Is(err, fault.ErrVersion) { // a version error is more useful than a connection error
 				err = r.err

@@ -9,11 +9,15 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/lab/memnet"
+	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
 
 // enlarge publishes a directory of so many nodes, of which the new ones are dead, and returns its size in bytes.
@@ -160,6 +164,39 @@ func TestDownloadDoesNotUseUpTheTimeoutOfTheFirstCircuit(t *testing.T) {
 		ctx, cancel := stall.WithTimeout(t.Context(), 8*time.Second)
 		defer cancel()
 		if err := n.Prepare(ctx, PurposeInbox, own); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestTricklingNodeCannotHoldTheDirectoryBackFromADistantNewcomer(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Bubble(t, func(t *testing.T) {
+		network := memnet.New(1)
+		c := startClusterOn(t, network, 3, []int{0, 1, 2})
+		var nodes []directory.Bootstrap
+		c.publish(func(d *directory.Directory) {
+			for _, e := range d.Nodes[:2] {
+				nodes = append(nodes, directory.Bootstrap{NodeID: e.ID, ClientAddrs: e.ClientAddrs})
+			}
+		})
+		c.enlarge(15) // too large for the first trial
+		network.Shape(memnet.Quality{Delay: 300 * time.Millisecond, Rate: 32_000}, "client")
+		var first sync.Once
+		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := c.dial(ctx, network, addr)
+			first.Do(func() {
+				open, cancel := context.WithCancel(t.Context())
+				conn = &faltering{conn, 10_000, 100 * time.Millisecond, open, cancel}
+			})
+			return conn, err
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		_, err := rpc.AskNodes(ctx, nodes, dial, func(ctx context.Context, cc grpc.ClientConnInterface) (any, error) {
+			return pb.NewClientsClient(cc).Directory(ctx, new(pb.DirectoryRequest))
+		})
+		if err != nil {
 			t.Error(err)
 		}
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
@@ -23,6 +24,9 @@ const (
 	pollDeltas = 2 << 10
 	// attemptsPerSource is how often a download may fail before it turns to the next node, where it may start over.
 	attemptsPerSource = 3
+	// An attempt gets firstAttempt, and twice that at each further source, so that one that trickles cannot keep the download.
+	firstAttempt = time.Minute
+	maxAttempt   = 30 * time.Minute
 	// legacyRosterTimeout bounds a poll of a node before protocol 6, which sends its whole roster in one message.
 	legacyRosterTimeout = 10 * time.Minute
 )
@@ -206,7 +210,9 @@ func (p *rosterPoll) fetchWhole(ctx context.Context, d *rosterDownload) {
 		return
 	}
 	source := sources[(int(svc.id[0])+d.failures/attemptsPerSource)%len(sources)]
-	r, err := d.resume(ctx, svc.peers, source)
+	attempt, cancel := context.WithTimeout(ctx, retry.Backoff(d.failures/attemptsPerSource, firstAttempt, maxAttempt))
+	defer cancel()
+	r, err := d.resume(attempt, svc.peers, source)
 	if err == nil {
 		p.confirm(source, r)
 		svc.pollRoster(ctx, p.nodes).fetchDeltas(ctx, source, r)
