@@ -1,32 +1,18 @@
 package onionrouter
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"time"
 
-	"golang.org/x/time/rate"
-
-	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/transport/cellstream"
 )
 
-// A node under load does two things. It tells its neighbours and clients that it is slow, so that they wait for their
-// circuits instead of replacing them. If its own line is full, it also admits few new circuits as a guard.
-const (
-	// slowRequest is the average duration of requests from which the storage end counts as slow.
-	slowRequest = 750 * time.Millisecond
-	// createsWhileFull is the rate at which a guard with a full line admits circuits, so that newcomers do not starve.
-	createsWhileFull rate.Limit = 1
-	// holdCreate is how long such a guard holds a create packet before it refuses it. An earlier answer would only make
-	// older clients send the next one.
-	holdCreate = 15 * time.Second
-)
+// A node under load tells its neighbours and clients that it is slow, so that they wait for their circuits instead of
+// replacing them.
 
-// errBusy refuses a circuit before its create packet is opened, so it cannot depend on the path.
-var errBusy = &fault.Error{Kind: fault.Limited, Detail: "this node's line is full", RetryAfter: time.Second}
+// slowRequest is the average duration of requests from which the storage end counts as slow.
+const slowRequest = 750 * time.Millisecond
 
 // Busy reports whether this node or a neighbour delays circuits because of load.
 func (r *Router) Busy() bool {
@@ -65,18 +51,6 @@ func (l *links) loads() (all []cellstream.Load) {
 		}
 	}
 	return all
-}
-
-// awaitRoom returns once the line has room for a client's new circuit. Errors: errBusy.
-func (r *Router) awaitRoom(ctx context.Context) error {
-	for began := time.Now(); r.LineFull() && !r.trickle.Allow(); {
-		// The longer the wait, the rarer the tries, so that those who wait do not all enter at once.
-		pause := retry.Jitter(100*time.Millisecond, time.Second+time.Since(began)/2)
-		if time.Since(began) >= holdCreate || retry.Sleep(ctx, pause) != nil {
-			return errBusy
-		}
-	}
-	return nil
 }
 
 // requestTimes measures the storage end, which a slow disk or processor delays.

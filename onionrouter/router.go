@@ -23,7 +23,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 
 	"github.com/starling-swarm/starling/internal/directory"
@@ -94,7 +93,7 @@ type Router struct {
 	links  *links
 	crypto chan struct{} // semaphore that limits concurrent decryption of create packets
 
-	trickle  *rate.Limiter // see createsWhileFull
+	intake   intake
 	requests requestTimes
 
 	running sync.WaitGroup // circuits and links
@@ -133,7 +132,7 @@ func New(cfg Config) (*Router, error) {
 	}
 	return &Router{
 		cfg: cfg, keys: keys, replay: replay,
-		limits: newLimits(), links: newLinks(), trickle: rate.NewLimiter(createsWhileFull, 1),
+		limits: newLimits(), links: newLinks(),
 		crypto: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
 		live:   map[*circuit]struct{}{},
 	}, nil
