@@ -104,10 +104,17 @@ func TestGuardsExcusesAddUpOverRuns(t *testing.T) {
 func TestClientAtALimitGivesUpIdleCircuits(t *testing.T) {
 	for refusal, want := range map[error]int{errLineFull: 1, fault.New(fault.Limited, "", "circuits-per-address"): 0} {
 		testenv.Bubble(t, func(t *testing.T) {
-			_, n, _, to := deferring(t, refusal)
+			c, n, guard, to := deferring(t, refusal)
 			_, err := n.circuit(t.Context(), n.keyFor(purposeSend, to))
 			if got := len(n.Status().Circuits); err == nil || got != want {
 				t.Errorf("%v: got %v and %d circuits, want an error and %d", refusal, err, got, want)
+			}
+			c.change(guard, func(g *testNode) { g.defers = nil })
+			timed(t, n, purposeSend, to)
+			timed(t, n, PurposeInbox, n.cfg.Mailbox)
+			time.Sleep(time.Minute)
+			if got := len(n.Status().Circuits); got != 2*want+1 {
+				t.Errorf("%v: got %d circuits later, want %d", refusal, got, 2*want+1)
 			}
 		})
 	}

@@ -33,8 +33,8 @@ func (n *Network) deferred(k key, p *plan, err error) error {
 	believed = believed && s.deferral.lasted < maxExcused
 	var idle []*openCircuit
 	if refusal.RetryAfter == 0 { // waiting alone frees no circuit
-		idle = n.surplus(0)
-		n.recent = nil
+		n.limited = time.Now()
+		idle = n.surplus()
 	}
 	n.mu.Unlock()
 	for _, c := range idle {

@@ -199,7 +199,7 @@ func (n *Network) maintainPool(ctx context.Context) error {
 				delete(n.pool, k)
 			}
 		}
-		retired = append(retired, n.surplus(maxPool)...)
+		retired = append(retired, n.surplus()...)
 		v := n.view
 		n.mu.Unlock()
 		for _, c := range retired {
@@ -225,7 +225,7 @@ func (n *Network) maintainPool(ctx context.Context) error {
 // toRebuild returns the slots of recent destinations that have no circuit, as far as the pool has room: surplus would
 // otherwise retire each at once. n.mu is held.
 func (n *Network) toRebuild() map[key]*slot {
-	ready, room := map[key]*slot{}, maxPool-n.circuitsLocked()
+	ready, room := map[key]*slot{}, n.poolSizeLocked()-n.circuitsLocked()
 	if n.busy.holds() {
 		return nil
 	}
@@ -241,7 +241,7 @@ func (n *Network) toRebuild() map[key]*slot {
 func (n *Network) makeRoom() {
 	n.mu.Lock()
 	n.making++
-	retired := n.surplus(maxPool)
+	retired := n.surplus()
 	n.mu.Unlock()
 	for _, c := range retired {
 		c.retire()
@@ -255,17 +255,27 @@ func (n *Network) made() {
 	n.making--
 }
 
-// surplus removes the least recently used idle circuits from the pool when it has more than most, counting those
+// poolSizeLocked returns the number of circuits up to which idle ones are kept. After a refusal at a limit, others who
+// share the client's address need them more.
+func (n *Network) poolSizeLocked() int {
+	if time.Since(n.limited) < sendLife {
+		return 0
+	}
+	return maxPool
+}
+
+// surplus removes the least recently used idle circuits from the pool when it has too many, counting those
 // being built. A guard that had to refuse a circuit would look as if it had failed.
-func (n *Network) surplus(most int) (out []*openCircuit) {
+func (n *Network) surplus() (out []*openCircuit) {
+	most := n.poolSizeLocked()
 	var idle []*slot
 	all := n.making
-	for _, s := range n.pool {
+	for k, s := range n.pool {
 		if s.c == nil {
 			continue
 		}
 		all++
-		if s.c.idle() {
+		if s.c.idle() && (k.purpose != PurposeInbox || k.mailbox != n.cfg.Mailbox) { // the next message needs that one
 			idle = append(idle, s)
 		}
 	}
