@@ -16,7 +16,7 @@ const (
 	bulkShare = msgSize / 4
 	// A window grows by up to maxGain in a round trip while there is no queue.
 	maxGain     = 8
-	firstWindow = 32 << 10
+	firstWindow = 64 << 10 // with less, linking a device over idle links takes a round trip more
 	staleAfter  = 10 * time.Second
 	maxFlight   = 64 << 20
 
