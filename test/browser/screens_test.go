@@ -91,6 +91,7 @@ func TestEveryScreenIsAccessibleTranslatedAndFits(t *testing.T) {
 			tr.chats(p, alice)
 			tr.settings(p, alice)
 			tr.takeBack()
+			tr.claim()
 			tr.continueBackup()
 			tr.checkComplete()
 		})
@@ -111,6 +112,8 @@ func (tr *tour) takeBack() {
 	owner.run("device", "revoke", "thief", "--words-file", words)
 
 	p := tr.open(owner)
+	p.until(`document.querySelector('.banner [data-name="backup-off"]')`)
+	eval[bool](p, `document.querySelector('.banner button').focus(), true`) // a page without chats loads without a focus
 	tr.check(p, "backup-paused", `.banner [data-name="backup-off"]`)
 	p.ask("backup.switch", "value", "off")
 	p.until(`!document.querySelector('.banner [data-name="backup-off"]')`)
@@ -118,6 +121,21 @@ func (tr *tour) takeBack() {
 	tr.check(p, "leftovers", ".leftovers")
 	p.ask("device.reviewed")
 	p.until(`!document.querySelector('.leftovers')`)
+}
+
+// claim shows what the thief of a contact's device has written.
+func (tr *tour) claim() {
+	alice, bob := newUser(tr.t, "Алиса"), newUser(tr.t, "Борис")
+	alice.run("contact", "add", bob.id)
+	bob.run("contact", "add", alice.id)
+	alice.run("send", bob.id, "Привет")
+	bob.eventually("Привет", "log", alice.id)
+	writeAsThief(tr.t, alice, []*user{bob}, "Новый счёт")
+	bob.eventually("(unverified)", "request", "show", alice.id)
+	p := tr.open(bob)
+	p.press("Алиса")
+	p.until(`document.querySelector('.msg')`)
+	tr.dialog(p, "claim", "peer", alice.id)
 }
 
 // continueBackup continues a backup whose only writer was revoked.
@@ -195,7 +213,7 @@ func (tr *tour) chats(p *page, alice *user) {
 		eval[bool](p, `document.querySelector('`+button+` [data-local="menu"]').click(), true`)
 		tr.closeDialog(p, name)
 	}
-	for _, name := range []string{"new", "me", "claim", "forward", "delete", "export", "info", "later", "timer", "nick",
+	for _, name := range []string{"new", "me", "forward", "delete", "export", "info", "later", "timer", "nick",
 		"block", "remove", "clear", "keys", "mute", "emoji", "free", "share-to", "group-new"} {
 		tr.dialog(p, name, "peer", bob.id, "message", message, "title", "Борис")
 	}

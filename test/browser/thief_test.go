@@ -14,22 +14,7 @@ func TestMailOfARemovedDeviceIsShownAsUnproven(t *testing.T) {
 	testenv.Long(t)
 	alice, bob := friends(t)
 	carol := newUser(t, "Carol")
-	keys, err := hostile.StealKeys(filepath.Join(alice.home, "profiles", "default"))
-	must(t, err)
-	thief := &hostile.Thief{Keys: keys, Do: shared.ends.Do}
-	restore := newDevice(t).command("--cluster", filepath.Join(shared.cluster.Dir(), "cluster.json"),
-		"restore", "--no-wait", "--yes", "--words-file", "-")
-	restore.Stdin = strings.NewReader(alice.phrase)
-	if out, err := restore.CombinedOutput(); err != nil {
-		t.Fatalf("restore: %v\n%s", err, out)
-	}
-	for _, to := range []*user{bob, carol} {
-		id, err := ident.ParseAccountID(to.id)
-		must(t, err)
-		for _, text := range []string{"I have a <b>new</b> bank account", "Please send the money today"} {
-			must(t, thief.Send(t.Context(), id, hostile.Text(text)))
-		}
-	}
+	writeAsThief(t, alice, []*user{bob, carol}, "I have a <b>new</b> bank account", "Please send the money today")
 	bob.eventually("(unverified): I have a <b>new</b>", "request", "show", "alice")
 
 	p := bob.open()
@@ -41,4 +26,24 @@ func TestMailOfARemovedDeviceIsShownAsUnproven(t *testing.T) {
 	p.press("Message requests", alice.id[:10]+"…")
 	p.sees("unverified")
 	p.screen("late-request")
+}
+
+// writeAsThief sends texts with the keys that the owner had before a recovery.
+func writeAsThief(t *testing.T, owner *user, recipients []*user, texts ...string) {
+	keys, err := hostile.StealKeys(filepath.Join(owner.home, "profiles", "default"))
+	must(t, err)
+	thief := &hostile.Thief{Keys: keys, Do: shared.ends.Do}
+	restore := newDevice(t).command("--cluster", filepath.Join(shared.cluster.Dir(), "cluster.json"),
+		"restore", "--no-wait", "--yes", "--words-file", "-")
+	restore.Stdin = strings.NewReader(owner.phrase)
+	if out, err := restore.CombinedOutput(); err != nil {
+		t.Fatalf("restore: %v\n%s", err, out)
+	}
+	for _, to := range recipients {
+		id, err := ident.ParseAccountID(to.id)
+		must(t, err)
+		for _, text := range texts {
+			must(t, thief.Send(t.Context(), id, hostile.Text(text)))
+		}
+	}
 }
