@@ -138,6 +138,7 @@ var actions = []*action{
 	control("on", classOffline, 16, turnOn, offlineDevice),
 	control("crash", classNodes, 3, crashNode, healthyNode),
 	control("isolate", classNodes, 1, isolateNode, healthyNode),
+	control("throttle", classNodes, 1, throttleNode, healthyNode),
 	control("split", classNodes, 1, splitNetwork, healthyNode, onlineDevice),
 	control("mend", classNodes, 24, mendCluster, faultyCluster),
 	control("grow", classNodes, 1, growCluster, smallCluster),

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/internal/lab/memnet"
 )
 
 // electionTime lets the directory elect a leader after a restart. A node is ready before that.
@@ -40,6 +42,13 @@ func crashNode(m *model, c *call) {
 
 func isolateNode(m *model, c *call) {
 	m.faults.partitions = append(m.faults.partitions, m.world.Net.Partition(m.world.NodeHost(c.number)))
+}
+
+// throttleNode gives a node a line that a few messages fill, so that the cluster is busy.
+func throttleNode(m *model, c *call) {
+	host := m.world.NodeHost(c.number)
+	m.world.Net.Shape(memnet.Quality{Delay: linkDelay, Rate: memnet.Mbit / 2}, host)
+	m.faults.partitions = append(m.faults.partitions, func() { m.world.Net.Shape(memnet.Quality{Delay: linkDelay}, host) })
 }
 
 // splitNetwork puts a node and a device on one side of a partition.
