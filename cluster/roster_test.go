@@ -70,7 +70,8 @@ func (r *rosterTap) Roster(ctx context.Context, q *pb.RosterRequest) (*pb.Roster
 		}
 	}
 	if len(resp.GetPart()) > 0 && r.c.trickles.Load() {
-		if r.c.trickler.CompareAndSwap(nil, r); r.c.trickler.Load() == r {
+		r.c.trickler.CompareAndSwap(nil, r)
+		if r.c.trickler.Load() == r {
 			err = retry.Sleep(ctx, 25*time.Second)
 		}
 	}
