@@ -34,7 +34,7 @@ Scenarios: ` + strings.Join(names, ", ") + ".",
 			case cfg.NodeQueue < 0:
 				return cli.Usage("--queue %s: want a positive time, or 0 for no limit", cfg.NodeQueue)
 			}
-			return a.benchScenarios(cmd, wan.Overloads, cfg, only)
+			return a.benchScenarios(cmd, "bench.overload", wan.Overloads, cfg, only)
 		},
 	}
 	c.Flags().IntVar(&cfg.Users, "users", 100, "run `N` users with a daemon each")

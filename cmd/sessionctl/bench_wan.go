@@ -45,7 +45,7 @@ Scenarios: ` + strings.Join(names, ", ") + ".",
 				return cli.Usage("--loss %g: want 0 to 50", percent)
 			}
 			cfg.Loss = percent / 100
-			return a.benchScenarios(cmd, wan.Scenarios, cfg, only)
+			return a.benchScenarios(cmd, "bench.wan", wan.Scenarios, cfg, only)
 		},
 	}
 	c.Flags().DurationVar(&cfg.Delay, "delay", 40*time.Millisecond, "delay every link by `D`, one way")
@@ -63,7 +63,7 @@ func scenarioNames(all []wan.Scenario) (names []string) {
 	return names
 }
 
-func (a *app) benchScenarios(cmd *cobra.Command, all []wan.Scenario, cfg wan.Config, only []string) error {
+func (a *app) benchScenarios(cmd *cobra.Command, kind string, all []wan.Scenario, cfg wan.Config, only []string) error {
 	names := scenarioNames(all)
 	for _, name := range only {
 		if !slices.Contains(names, name) {
@@ -94,9 +94,9 @@ func (a *app) benchScenarios(cmd *cobra.Command, all []wan.Scenario, cfg wan.Con
 		stop()
 		cancel()
 		if err != nil {
-			return cli.Fail("bench "+cmd.Name()+" "+s.Name, err)
+			return cli.Fail(kind+" "+s.Name, err)
 		}
 		doc.Rows = append(doc.Rows, rows...)
 	}
-	return a.Answer("bench."+cmd.Name(), doc, func(w io.Writer, _ render.Style) { view.WriteWAN(w, doc) })
+	return a.Answer(kind, doc, func(w io.Writer, _ render.Style) { view.WriteWAN(w, doc) })
 }
