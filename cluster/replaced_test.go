@@ -22,7 +22,7 @@ func TestNodeThatMissedEveryReplacementReturns(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.growTo(6)
-		c.remove(c.removal(false, 0, 1), patience)
+		c.remove(c.removal(false, 0, 1), 3*time.Minute) // less than a node follows one peer's directory
 		for _, n := range c.nodes[:2] {
 			n.crash()
 		}

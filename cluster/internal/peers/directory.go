@@ -150,10 +150,29 @@ func (c *Client) sources() (nodes []ident.NodeID) {
 	return slices.Compact(nodes)
 }
 
+// waitWhileSigner returns when a node is not a signer, or ctx ends.
+func (c *Client) waitWhileSigner(ctx context.Context, id ident.NodeID) {
+	for ctx.Err() == nil {
+		viewed := c.cfg.View.Changes()
+		if !c.cfg.View.IsSigner(id) {
+			return
+		}
+		retry.Wait(ctx, viewed, followFor)
+	}
+}
+
 // watch adopts a node's directories for a period. It reports whether the node sent a newer one or kept the stream open.
 func (c *Client) watch(ctx context.Context, id ident.NodeID, period time.Duration) bool {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
 	ctx, end := stall.WithTimeout(ctx, period)
 	defer end()
+	if c.cfg.View.IsSigner(id) { // two former signers would otherwise wait for each other's news
+		tasks.Go(func() {
+			c.waitWhileSigner(ctx, id)
+			end()
+		})
+	}
 	before := c.cfg.View.Version()
 	p, err := c.Peer(id)
 	if err == nil {
