@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// rosterPatience is how long a node gets to fetch a change of the roster before status reports it.
+	// rosterPatience is the grace period before status reports a node with an outdated roster.
 	rosterPatience = 1500 * time.Millisecond
 	rosterRecheck  = 100 * time.Millisecond
 	// warnAtPercent is the share of a fixed limit at which status warns.

@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	// DownloadPoll is how often a Download looks for progress, and how often to repeat Due.
+	// DownloadPoll is the interval between progress checks, and between calls to Due.
 	DownloadPoll = 100 * time.Millisecond
-	// downloadSilence is how long a connected node may send nothing before another is asked. It doubles once the
+	// downloadSilence is the idle timeout after which another node is queried. It doubles once the
 	// response has begun.
 	downloadSilence = 2 * time.Second
-	// slowResponse is how long data must keep arriving to count as progress. A new connection begins with a few
+	// slowResponse is the minimum duration of a transfer that counts as progress. A new connection begins with a few
 	// bytes whether or not the node answers.
 	slowResponse = 250 * time.Millisecond
 	// firstTrial is how long a response that keeps arriving has the line to itself.

@@ -20,7 +20,7 @@ const (
 	busyDelay = 30 * time.Second // added to timeouts
 	busyLasts = 15 * time.Second // for which the guard's word counts; longer than a wait for the budget
 	askEvery  = 2 * time.Second
-	// maxExcused is how long a guard can excuse circuits that serve nothing. It is then judged as if the cluster were idle.
+	// maxExcused limits the time for which a guard that delivers no responses can extend timeouts by reporting load.
 	maxExcused = 3 * time.Minute
 )
 

@@ -176,7 +176,7 @@ func (svc *Service) swarmCount() int {
 	return max(1, min(count, maxReplicasPerNode*nodes/min(svc.cfg.Replication, nodes)))
 }
 
-// frozenLimit is how long slots may stay frozen before the directory thaws them. The last rows and the digests take
+// frozenLimit is the timeout after which the directory thaws frozen slots. The last rows and the digests take
 // longer for large slots, so it doubles with each attempt at the same ones, up to frozenMost.
 const (
 	frozenLimit = 3 * time.Second

@@ -22,7 +22,7 @@ import (
 const (
 	// pollDeltas is the bytes of deltas that a poll asks of every node, so that a few changes take one round trip.
 	pollDeltas = 2 << 10
-	// attemptsPerSource is how often a download may fail before it turns to the next node, where it may start over.
+	// attemptsPerSource is the number of failures after which a download uses the next node, where it may start over.
 	attemptsPerSource = 3
 	// An attempt gets firstAttempt, and twice that at each further source, so that one that trickles cannot keep the download.
 	firstAttempt = time.Minute

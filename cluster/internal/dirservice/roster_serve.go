@@ -12,11 +12,11 @@ import (
 const (
 	maxHistory = 1 << 20  // bytes of deltas that a node keeps: those of about 3,000 changes
 	maxDeltas  = 64 << 10 // bytes of deltas in one answer
-	// offerFor is how long an outdated roster stays available after a part of it was requested.
+	// offerFor is the retention time of an outdated roster after the last request for a part.
 	offerFor = 2 * time.Minute
 )
 
-// rosterHistory is what a node keeps in memory to bring the rosters of others up to date.
+// rosterHistory caches the data from which other nodes update their rosters.
 type rosterHistory struct {
 	deltas []rosterDelta // without gaps, up to the current roster
 	size   int           // their bytes

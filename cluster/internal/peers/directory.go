@@ -22,7 +22,7 @@ import (
 
 var errFetched = errors.New("watch period ended")
 
-// fetchStagger is how long FetchNewer waits for one node before it asks the next one too.
+// fetchStagger is the delay before FetchNewer also queries the next node.
 const fetchStagger = Timeout / 5
 
 // FetchNewer fetches the directory from the nodes whose answers show a newer one. It asks them in turn, the newest

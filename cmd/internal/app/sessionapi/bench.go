@@ -123,7 +123,7 @@ type BenchFile struct {
 	Copy      float64 `json:"copy_per_second,omitempty"`   // the file over TLS on loopback, to a synced file
 }
 
-// BenchWAN is what users wait for on a network with delay; kinds bench.wan and bench.overload.
+// BenchWAN holds the results of a benchmark on a simulated network; kinds bench.wan and bench.overload.
 type BenchWAN struct {
 	Delay float64       `json:"delay_ms"`     // of every link, one way
 	Mbit  float64       `json:"mbit"`         // rate of clients' lines; 0: unlimited
