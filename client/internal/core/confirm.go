@@ -172,7 +172,7 @@ func (f *Confirmer) Confirm(ctx context.Context) error {
 		case err != nil || verdict == Agrees:
 			return err
 		case verdict == Beyond:
-			wait, stop := context.WithTimeout(ctx, f.deliveryTime())
+			wait, stop := context.WithTimeout(ctx, f.DeliveryTime())
 			err := f.WaitCursor(wait, cursor+1)
 			stop()
 			if err == nil || giver == (ident.NodeID{}) && ctx.Err() == nil {
@@ -195,8 +195,8 @@ func (f *Confirmer) Confirm(ctx context.Context) error {
 		"than %d comparisons can follow", rounds)
 }
 
-// deliveryTime returns how long a push may take before its replica counts as withholding it.
-func (f *Confirmer) deliveryTime() time.Duration {
+// DeliveryTime returns the timeout for a push, after which its replica counts as withholding it.
+func (f *Confirmer) DeliveryTime() time.Duration {
 	if s := f.core.Net.Status(); s.Busy || s.Receiving {
 		return slowDelivery
 	}

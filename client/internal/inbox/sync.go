@@ -37,7 +37,7 @@ func (c *Inbox) syncOnce(ctx context.Context) error {
 			return err
 		}
 		if h.next != 0 {
-			within, stop := context.WithTimeout(ctx, pushTimeout)
+			within, stop := context.WithTimeout(ctx, max(pushTimeout, c.confirmer.DeliveryTime()))
 			err := c.confirmer.WaitCursor(within, h.next)
 			stop()
 			if err == nil {
