@@ -67,6 +67,7 @@ type Node struct {
 	neighbours neighbours
 	peers      *peers.Client
 	dialer     *rpc.PeerDialer
+	ports      *portCache
 
 	peerCache *peers.Cache
 	instance  uint64 // random; distinguishes this process from a clone
@@ -108,7 +109,7 @@ func New(cfg Config) (*Node, error) {
 	n := &Node{
 		cfg: cfg, id: cfg.id(), identity: identity, health: newHealth(), view: v, disk: below,
 		ended: make(chan struct{}), crash: make(chan struct{}),
-		changed:   new(notify.Broadcast),
+		changed: new(notify.Broadcast), ports: newPortCache(),
 		peerCache: peers.OpenCache(filepath.Join(cfg.Dir, peerCacheFile)), instance: rand.Uint64() | 1,
 	}
 	n.dialer = rpc.NewPeerDialer(identity, cfg.Faults.Dial)

@@ -187,37 +187,22 @@ func portChecks(node, from ident.NodeID, a wire.Addrs, blocked wire.Ports) (out 
 	return out
 }
 
+// A portSource returns the port checks of a status, given the nodes' answers. d is nil before the first directory.
+type portSource func(ctx context.Context, d *directory.Directory, answers map[ident.NodeID]*wire.NodeStatus) []PortCheck
+
 // checkPorts probes the ports of the other nodes of d, and asks some that answered to probe this node's.
 func (n *Node) checkPorts(ctx context.Context, d *directory.Directory,
 	answers map[ident.NodeID]*wire.NodeStatus) []PortCheck {
-	results := make([][]PortCheck, 2*len(d.Nodes))
-	own := wire.Addrs{Client: n.cfg.ClientAddrs, Peer: n.cfg.PeerAddr, Gossip: n.cfg.GossipAdvertise}
+	if d == nil {
+		return n.checkEntry(ctx)
+	}
+	others := n.otherNodes(d)
+	results := make([][]PortCheck, len(others))
 	var all sync.WaitGroup
-	asked := 0
-	for i := range d.Nodes {
-		e := &d.Nodes[i]
-		if e.ID == n.id || e.State == directory.Removed {
-			continue
-		}
-		if answers[e.ID] == nil && n.peers.Connected(e.ID) { // it is slow, and its ports would look blocked
-			continue
-		}
-		a := wire.Addrs{Client: directory.DirectAddrs(e.ClientAddrs), Peer: e.PeerAddr}
-		if s := answers[e.ID]; s != nil {
-			a.Gossip = s.GossipAddr
-		}
-		all.Go(func() { results[2*i] = portChecks(e.ID, n.id, a, n.tryNode(ctx, e.ID, a)) })
-		if answers[e.ID] == nil || e.Protocol() < directory.ReachProtocol || asked == witnesses {
-			continue
-		}
-		asked++
-		all.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, askTime(own))
-			defer cancel()
-			if blocked, err := n.tryPortsFrom(ctx, e.ID, own); err == nil {
-				results[2*i+1] = portChecks(n.id, e.ID, own, blocked)
-			}
-		})
+	var asked witnessCount
+	for i, e := range others {
+		witness := asked.add(e, answers[e.ID])
+		all.Go(func() { results[i] = n.checkNode(ctx, e, answers[e.ID], witness) })
 	}
 	all.Wait()
 	if ctx.Err() != nil {
@@ -226,7 +211,58 @@ func (n *Node) checkPorts(ctx context.Context, d *directory.Directory,
 	return slices.Concat(results...)
 }
 
-// checkEntry probes the ports through which a node without a directory would fetch one.
+// otherNodes returns the nodes of d whose ports this node probes.
+func (n *Node) otherNodes(d *directory.Directory) (others []*directory.Node) {
+	for i := range d.Nodes {
+		if e := &d.Nodes[i]; e.ID != n.id && e.State != directory.Removed {
+			others = append(others, e)
+		}
+	}
+	return others
+}
+
+// witnessCount counts the nodes that are asked to probe this node's ports.
+type witnessCount int
+
+// add reports whether a node becomes a witness. answer is nil if it has not answered.
+func (c *witnessCount) add(e *directory.Node, answer *wire.NodeStatus) bool {
+	if answer == nil || e.Protocol() < directory.ReachProtocol || *c == witnesses {
+		return false
+	}
+	*c++
+	return true
+}
+
+// checkNode probes the ports of a node, has it probe this node's if it is a witness, and caches the results.
+func (n *Node) checkNode(ctx context.Context, e *directory.Node, answer *wire.NodeStatus, witness bool) []PortCheck {
+	if answer == nil && n.peers.Connected(e.ID) { // it is slow, and its ports would look blocked
+		n.ports.put(ctx, e.ID, nil)
+		return nil
+	}
+	var inbound []PortCheck
+	var asking sync.WaitGroup
+	if witness {
+		asking.Go(func() {
+			own := wire.Addrs{Client: n.cfg.ClientAddrs, Peer: n.cfg.PeerAddr, Gossip: n.cfg.GossipAdvertise}
+			ctx, cancel := context.WithTimeout(ctx, askTime(own))
+			defer cancel()
+			if blocked, err := n.tryPortsFrom(ctx, e.ID, own); err == nil {
+				inbound = portChecks(n.id, e.ID, own, blocked)
+			}
+		})
+	}
+	a := wire.Addrs{Client: directory.DirectAddrs(e.ClientAddrs), Peer: e.PeerAddr}
+	if answer != nil {
+		a.Gossip = answer.GossipAddr
+	}
+	checks := portChecks(e.ID, n.id, a, n.tryNode(ctx, e.ID, a))
+	asking.Wait()
+	checks = append(checks, inbound...)
+	n.ports.put(ctx, e.ID, checks)
+	return checks
+}
+
+// checkEntry probes the ports through which a node without a directory would fetch one, and caches the results.
 func (n *Node) checkEntry(ctx context.Context) []PortCheck {
 	var targets []wire.Addrs
 	for _, addr := range n.cfg.Join {
@@ -243,7 +279,9 @@ func (n *Node) checkEntry(ctx context.Context) []PortCheck {
 		all.Go(func() { results[i] = portChecks(ident.NodeID{}, n.id, a, tryPorts(ctx, n.cfg.Faults, a)) })
 	}
 	all.Wait()
-	return slices.Concat(results...)
+	checks := slices.Concat(results...)
+	n.ports.put(ctx, ident.NodeID{}, checks)
+	return checks
 }
 
 // addPorts adds checks to s, and a problem for each blocked port. A node without any open port is down, which

@@ -157,6 +157,7 @@ func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip, mux *consensu
 	g.Go(func() error { return n.watchHealth(ctx) })
 	g.Go(func() error { return n.watchDisk(ctx) })
 	g.Go(func() error { return n.measureDisk(ctx) })
+	g.Go(func() error { return n.refreshPorts(ctx) })
 	g.Go(func() error { return n.sup.Scrub(ctx, n.parts) })
 	g.Go(func() error { return n.peerCache.Run(ctx) })
 	g.Go(func() error { return n.sup.RunSalvage(ctx, n.swarms.SalvageMail) })

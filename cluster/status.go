@@ -94,7 +94,9 @@ type Problem struct {
 
 // Status polls the other nodes for at most two seconds and combines their answers. It first waits as long for nodes
 // that have just joined, polls lagging nodes twice, and tries the nodes' ports.
-func (n *Node) Status(ctx context.Context) Status {
+func (n *Node) Status(ctx context.Context) Status { return n.status(ctx, n.checkPorts) }
+
+func (n *Node) status(ctx context.Context, ports portSource) Status {
 	own := n.ownStatus()
 	s := Status{Node: n.id, Cluster: n.cfg.ClusterFile.Name, DirectoryVersion: own.DirectoryVersion,
 		DiskBytes: own.DiskBytes}
@@ -107,7 +109,7 @@ func (n *Node) Status(ctx context.Context) Status {
 				": stop it and put the data back, or start the other nodes; if no node has it, restore a backup",
 				Try: "swarmd backup restore --help"})
 		}
-		s.addPorts(n.checkEntry(ctx))
+		s.addPorts(ports(ctx, nil, nil))
 		return s
 	}
 	s.ValidUntil, s.Params, s.Moving = d.ValidUntil.Time(), d.Params, d.Moving
@@ -117,7 +119,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	cancel()
 	answers[n.id] = own
 	s.Caveats, s.ShortestPath = d.Caveats(), d.ShortestPath()
-	s.addPorts(n.checkPorts(ctx, d, answers))
+	s.addPorts(ports(ctx, d, answers))
 	s.Users, s.LastBackup = n.dir.Roster().Admitted(), lastBackup(answers, n.now())
 	for i := range d.Nodes {
 		e := &d.Nodes[i]

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/cli"
 )
 
@@ -145,7 +146,8 @@ func (m *metrics) status() Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.at.IsZero() || time.Since(m.at) > metricsEvery {
-		m.last, m.at = m.parts.node.Status(context.Background()), time.Now()
+		m.last = m.parts.node.status(context.Background(), (*cluster.Node).StatusWithCachedPorts)
+		m.at = time.Now()
 	}
 	return m.last
 }

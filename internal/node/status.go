@@ -148,7 +148,9 @@ type StatusProblem struct {
 }
 
 // Status polls the other nodes, for at most a few seconds, and returns the cluster's status.
-func (n *Node) Status(ctx context.Context) Status {
+func (n *Node) Status(ctx context.Context) Status { return n.status(ctx, (*cluster.Node).Status) }
+
+func (n *Node) status(ctx context.Context, poll func(*cluster.Node, context.Context) cluster.Status) Status {
 	s := Status{
 		Node: n.id.String(), Name: n.cfg.Name, Cluster: n.file.Name,
 		UptimeMS: time.Since(n.started).Milliseconds(),
@@ -168,7 +170,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	if c == nil {
 		return s
 	}
-	s.add(c.Status(ctx))
+	s.add(poll(c, ctx))
 	s.reportAdmins(n.adminKeys(c))
 	if s.LastBackup != 0 {
 		s.BackupAgeMS = new(max(0, c.Now().UnixMilli()-s.LastBackup))
