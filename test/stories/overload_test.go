@@ -74,3 +74,23 @@ func TestFullLinesAreReportedAsSuch(t *testing.T) {
 		}
 	})
 }
+
+// Each file needs circuits of its own, and a client that its guard refuses slows down as if the cluster were busy.
+func TestManyFilesStayWithinTheLimitsOfAConnection(t *testing.T) {
+	testenv.Extended(t)
+	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+		w.Net.Shape(memnet.Quality{Delay: time.Millisecond})
+		alice, bob := create(t, w, "alice"), create(t, w, "bob")
+		sizes := append(slices.Repeat([]int{4_200_000}, 8), slices.Repeat([]int{1000}, 100)...)
+		for i, size := range sizes {
+			alice.sends(t, bob.id(), fmt.Sprint(i, ".bin"), noise(1, size))
+		}
+		if err := alice.Flush(patient(t)); err != nil {
+			t.Fatal(err)
+		}
+		bob.gets(t, "7.bin")
+		if got := problemsOf(t, w); got != "[]" {
+			t.Errorf("got the problems %v, want none", got)
+		}
+	})
+}

@@ -42,6 +42,8 @@ type Attachments struct {
 
 	uploads, downloads *lane
 	woken              chan struct{}
+	// semaphores for the files that are being uploaded
+	smallUploads, largeUploads chan struct{}
 
 	naming sync.Mutex // held while a file gets its final name; taken before mu
 
@@ -56,12 +58,14 @@ type Attachments struct {
 // New returns an Attachments. blocked reports, in a transaction, whether the user has blocked an account.
 func New(c *core.Core, r *conv.Conversations, out *outbox.Outbox, blocked func(ident.AccountID) bool) *Attachments {
 	a := &Attachments{core: c, out: out, woken: make(chan struct{}, 1), blocked: blocked, measure: diskSpace,
-		queue:      queue{woken: make(chan struct{}, 1), freed: make(chan struct{}, 1)},
-		uploads:    &lane{window: func() int { return c.Net.Status().SendWindow }},
-		downloads:  &lane{window: func() int { return c.Net.Status().ReceiveWindow }},
-		unattached: map[store.FileID]bool{},
-		holders:    map[store.FileID]store.FileID{},
-		fetching:   map[store.FileID]*fetching{}, moving: map[store.FileID]core.FileProgress{}}
+		queue:        queue{woken: make(chan struct{}, 1), freed: make(chan struct{}, 1)},
+		uploads:      &lane{window: func() int { return c.Net.Status().SendWindow }},
+		downloads:    &lane{window: func() int { return c.Net.Status().ReceiveWindow }},
+		smallUploads: make(chan struct{}, maxSmallUploads),
+		largeUploads: make(chan struct{}, maxLargeUploads),
+		unattached:   map[store.FileID]bool{},
+		holders:      map[store.FileID]store.FileID{},
+		fetching:     map[store.FileID]*fetching{}, moving: map[store.FileID]core.FileProgress{}}
 	if c.Tunables.DiskSpace != nil {
 		a.measure = c.Tunables.DiskSpace
 	}

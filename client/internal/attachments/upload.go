@@ -123,7 +123,7 @@ func (c *Attachments) wanted(tx *store.Tx, f store.SentFile) fileStatus {
 func (c *Attachments) processFile(ctx context.Context, id store.FileID) error {
 	defer c.stopped(id)
 	for delay := time.Duration(0); ctx.Err() == nil; {
-		before, err := c.attempt(ctx, id)
+		before, err := c.attemptInTurn(ctx, id)
 		var broken *core.StoreError
 		switch {
 		case errors.As(err, &broken):
@@ -151,6 +151,28 @@ func (c *Attachments) find(id store.FileID) (f store.SentFile, ok bool, what fil
 		return nil
 	})
 	return f, ok, what
+}
+
+// A file needs two circuits for each mailbox that it is using, and all must fit into the pool. Small files have one
+// mailbox, and turns of their own so that a photo passes videos.
+const (
+	maxSmallUploads = 8
+	maxLargeUploads = 3
+)
+
+// attemptInTurn is attempt, after waiting for earlier files. An attempt that stalls ends, and so gives up its turn.
+func (c *Attachments) attemptInTurn(ctx context.Context, id store.FileID) (before int, err error) {
+	turns := c.smallUploads
+	if f, _, status := c.find(id); f.Mailboxes > 1 && status == wanted {
+		turns = c.largeUploads
+	}
+	select {
+	case turns <- struct{}{}:
+		defer func() { <-turns }()
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+	return c.attempt(ctx, id)
 }
 
 // attempt makes one attempt, and returns how many chunks were stored before it.

@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/retry"
 )
@@ -42,3 +43,15 @@ func (n *Network) spend(ctx context.Context, s *slot) error {
 
 // mayHedge reports whether the budget allows a hedge, and charges it.
 func (n *Network) mayHedge() bool { return !n.busy.holds() && n.budget.Allow() }
+
+// pace waits until a new circuit is within the limit creates-per-connection, because a refusal would slow the client down
+// as if the cluster were busy. Guards allow twice the burst, which leaves room for hedges. Errors: Unavailable (ctx ended).
+func (n *Network) pace(ctx context.Context, d *directory.Directory) error {
+	perSecond := d.Params.Full().CreatesPerConn
+	n.creates.SetBurst(int(perSecond))
+	n.creates.SetLimit(rate.Limit(perSecond))
+	if err := n.creates.Wait(ctx); err != nil {
+		return fault.Wrap(fault.Unavailable, "build circuit", err)
+	}
+	return nil
+}

@@ -41,6 +41,9 @@ func (n *Network) build(ctx context.Context, k key) (*openCircuit, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := n.pace(ctx, first.view.dir); err != nil {
+		return nil, err
+	}
 	results := make(chan attempt, 3)
 	running := 0
 	begin := func(p *plan) {

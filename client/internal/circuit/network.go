@@ -105,13 +105,14 @@ type Info struct {
 type Network struct {
 	accepting sync.Mutex // orders calls of accept
 
-	cfg    Config
-	log    *slog.Logger
-	clock  *clock
-	state  *stateFile
-	line   line
-	busy   busyState
-	budget *rate.Limiter // see budget.go
+	cfg     Config
+	log     *slog.Logger
+	clock   *clock
+	state   *stateFile
+	line    line
+	busy    busyState
+	budget  *rate.Limiter // see budget.go
+	creates *rate.Limiter // see pace
 
 	started chan struct{}   // closed by Run
 	ctx     context.Context // of Run
@@ -164,6 +165,7 @@ func New(cfg Config) (*Network, error) {
 	crand.Read(seed[:]) // never fails
 	n := &Network{
 		cfg: cfg, log: cfg.Logger, clock: newClock(cfg.Clock), budget: rate.NewLimiter(budgetRate, budgetBurst),
+		creates: rate.NewLimiter(budgetRate, maxPool),
 		started: make(chan struct{}), fresh: make(chan struct{}), wake: make(chan struct{}, 1),
 		rng:          rand.New(rand.NewChaCha8(seed)),
 		guards:       map[ident.NodeID]*guard{},

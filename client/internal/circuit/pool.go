@@ -275,6 +275,9 @@ func (n *Network) surplus() (out []*openCircuit) {
 			continue
 		}
 		all++
+		if most == 0 && k.purpose == PurposeFile && time.Since(s.used) < maintainEvery {
+			continue // its transfer is only between two chunks
+		}
 		if s.c.idle() && (k.purpose != PurposeInbox || k.mailbox != n.cfg.Mailbox) { // the next message needs that one
 			idle = append(idle, s)
 		}
