@@ -66,7 +66,7 @@ func (n *Node) diskProblems() (out []string) {
 }
 
 func roomProblem(room disk.Room, dir string) string {
-	advice := ": delete files that are not Starling's, or enlarge the disk of " + dir
+	advice := ": delete files that are not Starling's, run swarmd files expire, or enlarge the disk of " + dir
 	switch {
 	case room.Level == disk.Roomy:
 		return ""

@@ -29,6 +29,7 @@ func (n *Node) RegisterPeer(s grpc.ServiceRegistrar) {
 	pb.RegisterDirectoriesServer(s, directoryServer{n: n})
 	pb.RegisterSwarmsServer(s, swarmServer{n: n})
 	pb.RegisterReplicasServer(s, replicaServer{n: n})
+	pb.RegisterFilesServer(s, fileServer{n: n})
 	pb.RegisterNodesServer(s, nodeServer{n: n})
 	pb.RegisterUpkeepServer(s, upkeepServer{n: n})
 	pb.RegisterNotificationsServer(s, notificationServer{n: n})
@@ -264,6 +265,23 @@ func (s replicaServer) ConfirmLoss(ctx context.Context, q *pb.ConfirmLossRequest
 	from, _ := rpc.PeerOf(ctx)
 	signature, err := s.n.swarms.ConfirmLoss(from, q.GetCommand())
 	return &pb.ConfirmLossResponse{Signature: signature[:]}, err
+}
+
+type fileServer struct {
+	pb.UnimplementedFilesServer
+	n *Node
+}
+
+func (s fileServer) ExpireFiles(ctx context.Context, m *pb.ExpireFilesRequest) (*pb.ExpireFilesResponse, error) {
+	q, err := wire.ReadExpireFiles(m)
+	if err != nil {
+		return nil, err
+	}
+	a, err := s.n.swarms.HandleExpireFiles(ctx, q)
+	if err != nil {
+		return nil, withDetail(err)
+	}
+	return &pb.ExpireFilesResponse{Files: a.Files, Bytes: a.Bytes, Cursor: a.Cursor}, nil
 }
 
 type notificationServer struct {

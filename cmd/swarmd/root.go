@@ -56,7 +56,7 @@ what its users send and receive.`,
 		a.faultCommand())
 	add("users", a.inviteCommand(), a.userCommand(), a.admissionCommand(), a.linkCommand(), a.webCommand())
 	add("repair", a.tokenCommand(), a.backupCommand(), a.limitCommand(), a.adminCommand(), a.signerCommand(),
-		a.recoverCommand(), a.resetCommand())
+		a.filesCommand(), a.recoverCommand(), a.resetCommand())
 	add("", cli.ManCommand("8"), cli.VersionCommand())
 	a.explainNoAnswer(root)
 	return root

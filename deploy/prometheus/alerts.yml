@@ -58,7 +58,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} has under 1 GB free, or fills within a day"
-          remedy: Free space, or lower file-bytes and file-days with "swarmd limit set".
+          remedy: Free space, or delete stored files with "swarmd files expire".
       # The metric exists once a backup has been saved.
       - alert: StarlingBackupOld
         expr: min by (job) (swarmd_backup_age_seconds) > 8 * 24 * 3600

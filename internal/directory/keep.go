@@ -140,6 +140,26 @@ func (d *Directory) FileDays() int {
 	return int(d.Params.fileDays())
 }
 
+// UploadDays returns the longest TTL of a file's chunks in days. If file-days follows a raised keep-days, that includes
+// spare time for a message that is sent after its file. d may be nil.
+func (d *Directory) UploadDays() int {
+	most, keep := d.FileDays(), d.KeepDays()
+	if most < keep || keep == MinKeepDays {
+		return most
+	}
+	return max(most, keep+KeepMargin)
+}
+
+const defaultFileBytes = 100 << 20
+
+// FileBytes returns the size of the largest file. d may be nil.
+func (d *Directory) FileBytes() uint64 {
+	if d == nil || d.Params.MaxFileBytes == 0 {
+		return defaultFileBytes
+	}
+	return d.Params.MaxFileBytes
+}
+
 // IdleYears returns for how many years the nodes keep an account that is not used.
 func (p Params) IdleYears() int {
 	return int(min(max(p.value(optionIdleYears, DefaultIdleYears), 1), 100))

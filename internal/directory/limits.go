@@ -71,7 +71,7 @@ var Limits = []Limit{
 		Default: DefaultMailboxBytes, Least: 1 << 20, Most: 1 << 40,
 		get: (*Params).mailboxBytes, set: (*Params).SetMailboxBytes},
 	limit(Limit{Name: "file-bytes", What: "largest file, in bytes", Cost: "the same on each replica's disk",
-		Default: 100 << 20, Least: 1 << 20, Most: 1 << 40},
+		Default: defaultFileBytes, Least: 1 << 20, Most: 1 << 40},
 		func(p *Params) *uint64 { return &p.MaxFileBytes }),
 	// It comes after keep-days, so that setting all limits to their values in this order changes nothing.
 	{Name: "file-days", What: "longest time that a file is kept, in days; follows keep-days, from 30 on",

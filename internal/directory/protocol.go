@@ -51,6 +51,7 @@ const (
 	WithdrawalProtocol Protocol = 5 // a node orders its own removal
 
 	// Release 0.6.
+	FilesProtocol Protocol = 6 // swarms enforce the limits of files, and delete files by order
 	FetchProtocol Protocol = 6 // the service Replicas
 	LossProtocol  Protocol = 6 // the command Loss, which tells devices of lost data
 	DeltaProtocol Protocol = 6 // the roster travels as deltas and in parts, and a status has its serial

@@ -44,6 +44,7 @@ func (p *parts) serveAdmin(ctx context.Context) error {
 	p.handleWeb(mux)
 	p.handleBackups(mux)
 	mux.HandleFunc("POST /v1/check", p.checkDisk)
+	mux.HandleFunc("POST /v1/files/expire", p.expireFiles)
 	mux.HandleFunc("POST /v1/swarms/accept", p.acceptCopy)
 	mux.HandleFunc("POST /v1/removal", p.planRemoval)
 	return serveHTTP(ctx, p.admin, mux)
@@ -167,6 +168,8 @@ func (a *Admin) call(ctx context.Context, method, path string, body []byte) ([]b
 		kind = fault.Denied
 	case http.StatusUpgradeRequired:
 		return nil, fault.Mismatch("", "%s", bytes.TrimSpace(answer[:min(len(answer), 300)]))
+	case http.StatusNotFound:
+		return nil, fault.Mismatch(op, "it does not know this request: upgrade and restart it")
 	case http.StatusServiceUnavailable:
 		return answer, fault.New(fault.Unavailable, op, "it is not ready")
 	default:

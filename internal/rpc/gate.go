@@ -33,6 +33,7 @@ var peerMethods = map[string]Trust{
 	pb.Replicas_Outline_FullMethodName:         Member,
 	pb.Replicas_Records_FullMethodName:         Member,
 	pb.Replicas_ConfirmLoss_FullMethodName:     Member,
+	pb.Files_ExpireFiles_FullMethodName:        Member,
 	pb.Nodes_Status_FullMethodName:             Member,
 	pb.Notifications_Notify_FullMethodName:     Member,
 	methodCircuit:                              Member,

@@ -151,6 +151,8 @@ var actions = []*action{
 	control("downtime", classMonths, 1, passDowntime, duration("10d", "15d", "31d", "100d")),
 	control("uptime", classMonths, 1, passDowntime, duration("2d", "6d")),
 	control("keep-days", scriptsOnly, 0, setKeepDays, param{"DAYS", parseNumber, always()}),
+	control("file-days", scriptsOnly, 0, setFileDays, param{"DAYS", parseNumber, always()}),
+	control("expire-files", scriptsOnly, 0, expireFiles),
 	control("backup", classRestores, 4, takeBackup, backupKind),
 	control("restore", classRestores, 3, restoreBackup, savedBackup),
 	control("destroy", classRestores, 2, destroySegments, singleNode),

@@ -2,10 +2,12 @@ package model
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/lab/memnet"
 )
 
@@ -111,4 +113,19 @@ func setKeepDays(m *model, c *call) {
 	defer cancel()
 	m.must("set keep-days", m.world.SetLimit(ctx, "keep-days", uint64(c.number)))
 	m.keep = min(m.keep, time.Duration(c.number)*day)
+}
+
+// setFileDays and expireFiles give the oracle no excuse, so a script must let each device get its files in time.
+func setFileDays(m *model, c *call) {
+	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+	defer cancel()
+	m.must("set file-days", m.world.SetLimit(ctx, "file-days", uint64(c.number)))
+}
+
+func expireFiles(m *model, _ *call) {
+	deleted, err := m.world.ExpireFiles(m.t.Context(), cluster.FileExpiry{Until: time.Now()})
+	if err == nil && deleted.Files == 0 {
+		err = errors.New("there were none")
+	}
+	m.must("expire files", err)
 }

@@ -28,14 +28,9 @@ func (c *Attachments) usualLife() time.Duration {
 	return time.Duration(min(c.core.KeepDays(), c.MostDays())) * core.Day
 }
 
-// longestUpload returns the maximum TTL of an upload. Spare time exceeds file-days only if that follows a raised
-// keep-days.
+// longestUpload returns the maximum TTL of an upload.
 func (c *Attachments) longestUpload() time.Duration {
-	most, keep := time.Duration(c.MostDays())*core.Day, c.core.Keep()
-	if most < keep || c.core.KeepDays() == directory.MinKeepDays {
-		return most
-	}
-	return max(most, keep+mostSpare)
+	return time.Duration(c.core.Net.Directory().UploadDays()) * core.Day
 }
 
 func seconds(d time.Duration) uint32 { return uint32(d / time.Second) }

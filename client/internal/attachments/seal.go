@@ -28,7 +28,6 @@ const (
 	// chunksPerBox is the minimum number of chunks that justifies setting up another mailbox and its circuit.
 	chunksPerBox = 16
 	usualQuota   = 32 << 20
-	usualMaxFile = 100 << 20
 )
 
 // SealedFile is a file that Seal has encrypted into the profile.
@@ -39,10 +38,7 @@ type SealedFile struct {
 
 // Limit returns the maximum file size in bytes.
 func (c *Attachments) Limit() int64 {
-	if n := c.params().MaxFileBytes; n != 0 {
-		return int64(min(n, sealedfile.MaxSize))
-	}
-	return usualMaxFile
+	return int64(min(c.core.Net.Directory().FileBytes(), sealedfile.MaxSize))
 }
 
 func (c *Attachments) params() (p directory.Params) {

@@ -194,8 +194,11 @@ func (c *Attachments) attempt(ctx context.Context, id store.FileID) (before int,
 	case f.StoredAt != 0:
 		return 0, nil
 	}
-	if err = c.upload(ctx, f); errors.Is(err, fault.Limited) || errors.Is(err, fault.Invalid) ||
-		errors.Is(err, fault.NotFound) {
+	err = c.upload(ctx, f)
+	if errors.Is(err, fault.Invalid) && int64(f.Size) > c.Limit() { // the limit was lowered while the file waited
+		return f.Stored, c.giveUp(f, err)
+	}
+	if errors.Is(err, fault.Limited) || errors.Is(err, fault.Invalid) || errors.Is(err, fault.NotFound) {
 		err = errors.Join(err, c.note(f, err))
 	}
 	return f.Stored, err

@@ -54,6 +54,13 @@ func (g *Group) Compact() {
 	}
 }
 
+// Reclaim is Compact for a deletion whose space is wanted at once, even if it is less than a log segment.
+func (g *Group) Reclaim() {
+	if g.freedBySnapshot() >= max(minFreed, g.snaps.newest().kept.Bytes) {
+		notify.Wake(g.snapshotDue)
+	}
+}
+
 // onLogGrowth is called while the log has grown by Config.SnapshotBytes, and requests a snapshot if that is also
 // enough for its cost.
 func (g *Group) onLogGrowth() {

@@ -92,6 +92,16 @@ func (s *Store) NextExpiry() (at unixms.Time, ok bool) {
 	return at, ok
 }
 
+// FindFiles returns the next batch of chunks that an order covers. Errors: WrongSwarm, Corrupt.
+func (s *Store) FindFiles(o *statemachine.FileOrder, from statemachine.FileCursor,
+	last ident.Slot) (found statemachine.FoundFiles, _ error) {
+	var refused *fault.Error
+	if err := s.view(func(v *statemachine.View) { found, refused = v.FindFiles(o, from, last) }); err != nil {
+		return statemachine.FoundFiles{}, err
+	}
+	return found, orNil(refused)
+}
+
 // Slot returns the digest and the counters of one slot. Errors: Corrupt.
 func (s *Store) Slot(slot ident.Slot) (st statemachine.SlotState, err error) {
 	if ferr := s.view(func(v *statemachine.View) { st = v.Slot(slot) }); ferr != nil {

@@ -24,7 +24,8 @@ func (s Stamp) StampedAt() unixms.Time { return s.Time }
 func (c *Config) Equivalent(o *Config) bool {
 	return c.Slots == o.Slots && c.QuotaBytes == o.QuotaBytes && c.StampDifficulty == o.StampDifficulty &&
 		c.Replicas == o.Replicas && c.Move == o.Move && c.Names == o.Names &&
-		c.NameStampBits == o.NameStampBits && c.MemoryDays == o.MemoryDays && c.IdleYears == o.IdleYears
+		c.NameStampBits == o.NameStampBits && c.MemoryDays == o.MemoryDays && c.IdleYears == o.IdleYears &&
+		c.Files == o.Files
 }
 
 // CheckTime checks that an honest leader could have given a command its stamp. now is the replica's clock and

@@ -24,6 +24,8 @@ const (
 	kindReplay          commandKind = 7
 	kindConfigWithNames commandKind = 8
 	kindConfigWithDays  commandKind = 9
+	kindConfigWithFiles commandKind = 10
+	kindExpireFiles     commandKind = 11
 )
 
 // Stamp is the timestamp that a swarm's leader puts on a command.
@@ -36,7 +38,7 @@ type Stamp struct {
 	Clock unixms.Time // new value of the swarm's clock, unless that is already later; not after Time
 }
 
-// Command is one of Request, Expire, Config, Import, Tidy and Floor.
+// Command is one of Request, Expire, ExpireFiles, Config, Import, Tidy and Floor.
 type Command interface {
 	StampedAt() unixms.Time
 	command() (commandKind, Stamp)
@@ -84,6 +86,8 @@ type Config struct {
 	// which all nodes must have.
 	MemoryDays uint16
 	IdleYears  uint8 // for how long unused accounts are kept; 0 unless MemoryDays is set
+	// Files needs protocol 6 on all nodes, and MemoryDays.
+	Files FileLimits
 }
 
 // protocol5 reports whether the rules of protocol 5 apply: long TTLs, the quotas of pools.go, and dormant accounts.
@@ -117,6 +121,9 @@ func (c *Request) command() (commandKind, Stamp) {
 }
 
 func (c *Config) command() (commandKind, Stamp) {
+	if c.Files != (FileLimits{}) {
+		return kindConfigWithFiles, c.Stamp
+	}
 	if c.MemoryDays != 0 {
 		return kindConfigWithDays, c.Stamp
 	}
@@ -156,6 +163,10 @@ func (c *Config) body(b *cryptobyte.Builder) {
 			names = 1
 		}
 		b.AddUint8(names)
+	}
+	if c.Files != (FileLimits{}) {
+		b.AddUint16(c.Files.Days)
+		b.AddUint64(c.Files.Bytes)
 	}
 	if c.Names {
 		b.AddUint8(c.NameStampBits)
@@ -205,13 +216,18 @@ func DecodeCommand(p []byte) (Command, error) {
 		e := &Expire{Stamp: stamp}
 		ok = readTime(&s, &e.UpTo) && s.ReadUint32(&e.Max)
 		c = e
-	case kindConfig, kindConfigWithNames, kindConfigWithDays:
+	case kindConfig, kindConfigWithNames, kindConfigWithDays, kindConfigWithFiles:
 		f := &Config{Stamp: stamp, Names: commandKind(kind) == kindConfigWithNames}
 		ok = s.ReadUint64(&f.Number) && s.ReadUint64(&f.DirectoryVersion) && s.ReadUint64(&f.QuotaBytes) &&
 			s.ReadUint8(&f.StampDifficulty) && s.ReadUint8(&f.Replicas) && s.CopyBytes(f.Slots[:]) &&
 			(commandKind(kind) != kindConfigWithDays || f.readDays(&s)) &&
+			(commandKind(kind) != kindConfigWithFiles || f.readDays(&s) && f.Files.read(&s)) &&
 			(!f.Names || s.ReadUint8(&f.NameStampBits)) && (s.Empty() || f.Move.read(&s))
 		c = f
+	case kindExpireFiles:
+		e := &ExpireFiles{Stamp: stamp}
+		ok = e.read(&s)
+		c = e
 	case kindImport:
 		i := &Import{Stamp: stamp}
 		ok = i.read(&s)

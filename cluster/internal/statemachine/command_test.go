@@ -24,6 +24,9 @@ func commands() []statemachine.Command {
 		&statemachine.Expire{Stamp: stamp, UpTo: 5, Max: 100},
 		&statemachine.Config{Stamp: stamp, Number: 3, DirectoryVersion: 4, QuotaBytes: 5, StampDifficulty: 6,
 			Replicas: 7, Slots: slots},
+		&statemachine.Config{Stamp: stamp, MemoryDays: 44, Names: true, NameStampBits: 9,
+			Files: statemachine.FileLimits{Days: 1, Bytes: 2}},
+		&statemachine.ExpireFiles{Stamp: stamp, Order: statemachine.FileOrder{From: 1, Until: 2, SignedAt: 3}},
 	}
 }
 

@@ -205,6 +205,8 @@ func (m *Machine) execute(c Command, verified bool) Result {
 		return m.request(c)
 	case *Expire:
 		return m.expire(min(c.UpTo, m.clock), int(c.Max))
+	case *ExpireFiles:
+		return m.expireFiles(c)
 	case *Import:
 		return m.applyImport(c)
 	case *Tidy:
@@ -214,6 +216,7 @@ func (m *Machine) execute(c Command, verified bool) Result {
 	case *Config:
 		// An older directory version could reclaim a slot that now belongs to another swarm.
 		if c.Number > m.config.Number && (c.DirectoryVersion >= m.config.DirectoryVersion || m.legacy) {
+			m.beginSizeGrace(c)
 			stored := *c
 			stored.Stamp = Stamp{}
 			m.tx.Put(TableState, keyConfig, EncodeCommand(&stored))

@@ -11,10 +11,10 @@ import (
 type Result struct {
 	Response *envelope.Response // Request: the response, never nil
 	Events   []Event            // notifications for subscribers, in order
-	Expired  int                // Expire, Tidy: number of rows removed
+	Expired  int                // Expire, ExpireFiles, Tidy: number of rows removed
 	More     bool               // Expire, Tidy: stopped at Max with rows remaining
 	Moved    bool               // the swarm's slots or the progress of a move may have changed
-	Err      *fault.Error       // the command is malformed, or this replica's storage is broken (Corrupt)
+	Err      *fault.Error       // the command is malformed or refused, or this replica's storage is broken (Corrupt)
 }
 
 // EventKind says what happened to a mailbox.

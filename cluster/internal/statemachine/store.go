@@ -32,6 +32,7 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 	if right != nil && right.Kind != fault.Stale {
 		return envelope.Result{}, right
 	}
+	op.TTL = x.limitedTTL(op)
 	hash := envelope.HashOf(x.id, op.Namespace, op.Key, op.Body)
 	seen, known := x.dup(x.box.owner, short(hash))
 	if known && !x.expired(seen.until) {
@@ -47,6 +48,9 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 		return envelope.Result{}, right
 	}
 	if err := x.checkNotDisbanded(); err != nil {
+		return envelope.Result{}, err
+	}
+	if err := x.checkFileSize(op); err != nil {
 		return envelope.Result{}, err
 	}
 	if err := x.conditions(op); err != nil {

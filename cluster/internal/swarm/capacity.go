@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
+	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -160,9 +161,6 @@ func (r *Replica) majorityFull(ctx context.Context) bool {
 	return full
 }
 
-// smallBlob is the largest size of a blob that counts as a device link or group invitation, not a file chunk.
-const smallBlob = 16 << 10
-
 // checkCapacity rejects writes when space is short, files before messages. Deletions pass while the log
 // can take them.
 func (r *Replica) checkCapacity(req *envelope.Request) error {
@@ -179,7 +177,7 @@ func (r *Replica) checkCapacity(req *envelope.Request) error {
 		switch {
 		case store && full:
 			return disk.ErrFull("handle request")
-		case store && s.Namespace == envelope.Blobs && len(s.Body) > smallBlob:
+		case store && s.Namespace == envelope.Blobs && len(s.Body) > statemachine.SmallBlob:
 			return disk.ErrTight("handle request")
 		}
 	}

@@ -126,7 +126,7 @@ func (svc *Service) replay(ctx context.Context, m ident.MailboxID,
 	}
 }
 
-// leaderFirst returns the replicas of a swarm, beginning with the one that answered the last replay.
+// leaderFirst returns the replicas of a swarm, beginning with the one that last answered as its leader.
 func (svc *Service) leaderFirst(id ident.SwarmID, replicas []ident.NodeID) []ident.NodeID {
 	last, _ := svc.lastLeader.Load(id)
 	i := max(0, slices.IndexFunc(replicas, func(r ident.NodeID) bool { return last == r }))

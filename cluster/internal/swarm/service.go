@@ -75,7 +75,7 @@ type Service struct {
 	memtables    mailstore.Budget // shared by all replicas
 	transferring sync.Mutex       // held while a leadership is transferred to balance the load
 	suspect      sync.Map         // has the ident.SwarmID of each store that has reported damage, until it is checked
-	lastLeader   sync.Map         // ident.SwarmID to the ident.NodeID that answered the last replay
+	lastLeader   sync.Map         // ident.SwarmID to the ident.NodeID that answered the last replay or order
 
 	// Set by Start.
 	mux        *consensus.Mux

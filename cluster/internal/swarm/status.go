@@ -44,7 +44,7 @@ func (svc *Service) AddStatus(s *wire.NodeStatus) {
 		}
 		if g.Leads && r.overLimit.Load() {
 			s.Problems = append(s.Problems, fmt.Sprintf("swarm %s rejects files until some expire, because it has "+
-				"used its share of the limit file-space-bytes", r.id))
+				"used its share of the limit file-space-bytes: raise it, or see swarmd files expire --help", r.id))
 		}
 		s.Problems = append(s.Problems, problems...)
 	}

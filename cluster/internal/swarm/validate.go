@@ -3,6 +3,7 @@ package swarm
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
@@ -52,6 +53,8 @@ func (j *validator) Commands(o consensus.Offer, commands [][]byte) error {
 			err = j.configuration(o, c)
 		case *statemachine.Floor:
 			err = j.svc.view.RequireProtocol("raise floor", directory.FloorProtocol)
+		case *statemachine.ExpireFiles:
+			err = j.fileOrder(o, c)
 		case *statemachine.Request:
 			err = j.request(c)
 		}
@@ -74,6 +77,20 @@ func (j *validator) request(c *statemachine.Request) error {
 		return j.svc.requirePush(req)
 	}
 	return nil // every replica refuses it when it is applied
+}
+
+// fileOrder checks that an admin has ordered a deletion of files.
+func (j *validator) fileOrder(o consensus.Offer, c *statemachine.ExpireFiles) error {
+	err := j.svc.checkFileOrder(&c.Order, c.Time)
+	switch {
+	case err == nil:
+		return nil
+	case j.svc.sup.AcceptedElsewhere(j.id, j.replicas(), o) == nil: // its key may have been revoked since
+		return nil
+	case !errors.Is(err, fault.Denied) || j.svc.outdated(o.Leader): // a newer directory may justify it
+		return fault.Wrap(fault.Unavailable, "check deletion of files", err)
+	}
+	return err
 }
 
 // configuration checks a configuration command against the signed directory.
@@ -189,6 +206,7 @@ func configOf(d *directory.Directory, id ident.SwarmID) (c statemachine.Config, 
 	if d.Protocol() >= directory.KeepProtocol {
 		c.MemoryDays, c.IdleYears = uint16(d.MemoryDays()), uint8(d.Params.IdleYears())
 	}
+	c.Files = statemachine.FileLimitsOf(d)
 	if m := d.Moving; m != nil && (m.From == id || m.To == id) {
 		c.Move = statemachine.Move{ID: m.ID, Number: m.Number, First: m.First, Last: m.Last,
 			Out: m.From == id}

@@ -1,0 +1,98 @@
+package stories
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cluster"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
+	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
+)
+
+func TestWaitingUploadCompletesAfterFilesAreExpired(t *testing.T) {
+	testenv.Extended(t)
+	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *swarmtest.World) {
+		w.Honest = false // to the sender, the deleted chunks look like a false acknowledgement
+		alice, bob := create(t, w, "alice"), create(t, w, "bob")
+		bobID := bob.id()
+		bob.stop()
+		alice.stored(t, alice.sends(t, bobID, "old.bin", noise(1, 1000)))
+		file := noise(2, 6<<20)
+		w.Net.Shape(memnet.Quality{Rate: 8 * memnet.Mbit}, "alice")
+		alice.sends(t, bobID, "half.bin", file)
+		alice.next(t, "half of the upload", func(e client.Event) bool { return e.Kind == client.EventFile && e.File.Done > 3<<20 })
+		alice.stop()
+		time.Sleep(5 * time.Second)
+		deleted, err := w.ExpireFiles(patient(t), cluster.FileExpiry{Until: time.Now()})
+		if err != nil || deleted.Files != 2 || deleted.Bytes > 6<<20 {
+			t.Fatalf("got %+v, %v, want one file and a part of another", deleted, err)
+		}
+		alice.reopen(t)
+		bob.reopen(t)
+		_, err = bob.OpenAttachment(patient(t), bob.gets(t, "old.bin").Attachments[0])
+		if !errors.Is(err, client.ErrNotFound) || !strings.Contains(err.Error(), "ask the sender") {
+			t.Errorf("a deleted file: got %v, want NotFound with the remedy", err)
+		}
+		bob.saves(t, "half.bin", file)
+	})
+}
+
+func TestQueuedFileOutlastsLoweredLimitsByADay(t *testing.T) {
+	testenv.Extended(t)
+	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *swarmtest.World) {
+		bob, file := create(t, w, "bob"), noise(1, 2<<20)
+		queue := func(name string) (*device, client.Sent) {
+			d := create(t, w, name)
+			w.Net.Shape(memnet.Quality{Rate: 8 * memnet.Mbit}, name)
+			defer d.stop()
+			return d, d.sends(t, bob.id(), name+".bin", file)
+		}
+		soon, _ := queue("soon")
+		late, sent := queue("late")
+		must(t, "set file-bytes", w.SetLimit(patient(t), "file-bytes", 1<<20))
+		must(t, "set file-days", w.SetLimit(patient(t), "file-days", 1))
+		time.Sleep(time.Minute)
+		soon.reopen(t)
+		bob.saves(t, "soon.bin", file)
+		soon.stop()
+		bob.stop()
+		w.Off(t, 25*time.Hour)
+		late.reopen(t)
+		time.Sleep(time.Minute)
+		got, err := late.Messages(patient(t), client.Filter{ID: &sent.ID})
+		if err != nil || got[0].State != client.StateFailed || !strings.Contains(fmt.Sprint(got[0].Cause), "limit of this cluster") {
+			t.Errorf("got %+v, %v, want the message to fail for the limit", got, err)
+		}
+	})
+}
+
+func TestHistoryCanBeSentAgainAfterFilesAreExpired(t *testing.T) {
+	testenv.Extended(t)
+	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *swarmtest.World) {
+		w.Honest = false // the phone warns of the deleted files
+		alice, bob := create(t, w, "alice"), create(t, w, "bob")
+		phone := alice.link(t, w, "phone")
+		to, file := alice.Device(phone.Account().Device), noise(1, 200_000)
+		time.Sleep(time.Minute)
+		phone.stop()
+		alice.stored(t, alice.sends(t, bob.id(), "photo.bin", file))
+		alice.stored(t, alice.writes(t, bob.id(), fmt.Sprintf("%x", noise(2, 15_000))))
+		must(t, "send the history", to.SendHistory(patient(t)))
+		time.Sleep(time.Minute)
+		if deleted, err := w.ExpireFiles(patient(t), cluster.FileExpiry{Until: time.Now()}); err != nil || deleted.Files != 3 {
+			t.Fatalf("got %+v, %v, want the file, and the history's texts and files", deleted, err)
+		}
+		phone.reopen(t)
+		m := phone.gets(t, "photo.bin")
+		time.Sleep(time.Minute)
+		must(t, "send the history again", to.SendHistory(patient(t)))
+		time.Sleep(time.Minute)
+		phone.savesOf(t, m, "photo.bin", file)
+	})
+}
