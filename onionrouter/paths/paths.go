@@ -85,6 +85,8 @@ type Query struct {
 	// Avoid, if not nil, reports nodes not to use as middle or exit (RoleRelay) or, unless Storage is set, as
 	// the storage node (RoleStorage).
 	Avoid func(ident.NodeID, directory.Role) bool
+	// AvoidLink, if not nil, reports nodes not to use one after the other in a path of three relays.
+	AvoidLink func(from, to ident.NodeID) bool
 }
 
 // relaxable lists the rules that the choice of middle, exit and storage node can break, in the order in which
@@ -187,7 +189,7 @@ func (c *chooser) find(allowed Rules) (Path, bool) {
 		}
 		for _, e := range c.relays {
 			if e.inSwarm && allowed&ExitInSwarm == 0 || !c.apart(allowed, c.guard, e) ||
-				!c.hopAndStorage(allowed, e, s) {
+				!c.hopAndStorage(allowed, e, s) || c.avoids(e, s) {
 				continue
 			}
 			middles = middles[:0]
@@ -195,7 +197,7 @@ func (c *chooser) find(allowed Rules) (Path, bool) {
 			for _, m := range c.relays {
 				if m.node.ID == e.node.ID || m.inSwarm && allowed&MiddleInSwarm == 0 ||
 					!c.apart(allowed, c.guard, m) || !c.apart(allowed, m, e) ||
-					!c.hopAndStorage(allowed, m, s) {
+					!c.hopAndStorage(allowed, m, s) || c.avoids(c.guard, m) || c.avoids(m, e) {
 					continue
 				}
 				middles = append(middles, m)
@@ -215,6 +217,10 @@ func (c *chooser) find(allowed Rules) (Path, bool) {
 		}
 	}
 	return Path{}, false
+}
+
+func (c *chooser) avoids(from, to candidate) bool {
+	return c.q.AvoidLink != nil && c.q.AvoidLink(from.node.ID, to.node.ID)
 }
 
 // short returns a path that uses a node more than once, if the directory allows one. The node forwards the

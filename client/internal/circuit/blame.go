@@ -20,6 +20,7 @@ const (
 	avoidStorage = 3 * time.Second  // a replica that did not serve a request
 	avoidAsked   = 30 * time.Second // a replica whose response is to be compared with others
 	avoidDoubted = 5 * time.Minute  // a replica whose response others may not, or do not, confirm
+	avoidLink    = 2 * time.Minute  // two nodes in a row, while no path is left without avoided ones
 	avoidMax     = 10 * time.Minute // upper bound for a relay that keeps losing circuits
 )
 
@@ -79,6 +80,10 @@ func (n *Network) createFailed(p *plan, began time.Time, err error) {
 		n.avoid(asRelay(p.path.Middle), avoidSilent)
 		n.avoid(asRelay(p.path.Exit), avoidSilent)
 	}
+	if missing > 1 && missing <= onion.Hops {
+		hops := p.path.Hops()
+		n.noteFailedLink(link{hops[missing-2], hops[missing-1]})
+	}
 	if missing <= 2 {
 		n.strike(p.guard, p.path.Middle, began)
 	}
@@ -87,6 +92,24 @@ func (n *Network) createFailed(p *plan, began time.Time, err error) {
 	} else {
 		n.blame(p.path, missing, avoidFailed)
 	}
+}
+
+// A link is two consecutive nodes of a path.
+type link struct{ from, to ident.NodeID }
+
+// noteFailedLink records that a node has not extended a circuit to the next, whichever is to blame.
+func (n *Network) noteFailedLink(l link) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	maps.DeleteFunc(n.failedLinks, func(_ link, at time.Time) bool { return time.Since(at) >= avoidLink })
+	if _, known := n.failedLinks[l]; !known {
+		n.linksFound.Add(1)
+	}
+	n.failedLinks[l] = time.Now()
+}
+
+func (n *Network) linkFailedLocked(from, to ident.NodeID) bool {
+	return time.Since(n.failedLinks[link{from, to}]) < avoidLink
 }
 
 // reportedUnreachable avoids an exit that a middle reports as unreachable. A middle that reports a second

@@ -111,17 +111,25 @@ func (n *Network) plan(ctx context.Context, k key, guard ident.NodeID, skip ...n
 // choose chooses a path that avoids skip and the nodes that failed recently. If there is none, it readmits
 // them, least recently failed first: in a small cluster a node may have been blamed for a dead neighbour,
 // while the dead one keeps failing.
+//
+// If many nodes are dead, the others are blamed for them as often. Readmitted nodes are therefore not combined in ways
+// that have failed, unless nothing else is left.
 func (n *Network) choose(q paths.Query, skip []nodeRole) (path paths.Path, err error) {
-	avoided := append(n.avoidedNow(), skip...)
-	for {
-		q.Avoid = func(id ident.NodeID, as directory.Role) bool {
-			return slices.Contains(avoided, nodeRole{id, as})
+	all := append(n.avoidedNow(), skip...)
+	for _, failed := range []func(from, to ident.NodeID) bool{n.linkFailedLocked, nil} {
+		for readmitted := range len(all) + 1 {
+			q.Avoid = func(id ident.NodeID, as directory.Role) bool {
+				return slices.Contains(all[readmitted:], nodeRole{id, as})
+			}
+			if readmitted > 0 {
+				q.AvoidLink = failed
+			}
+			if path, err = paths.Choose(n.rng, q); err == nil {
+				return path, nil
+			}
 		}
-		if path, err = paths.Choose(n.rng, q); err == nil || len(avoided) == 0 {
-			return path, err
-		}
-		avoided = avoided[1:]
 	}
+	return path, err
 }
 
 // create sends the packet and waits for the answer.

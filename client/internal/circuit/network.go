@@ -140,6 +140,8 @@ type Network struct {
 	guards       map[ident.NodeID]*guard
 	penalties    map[ident.NodeID]guardPenalty // guards that failed
 	avoided      map[nodeRole]avoidance        // nodes kept off new paths
+	failedLinks  map[link]time.Time            // when each last failed
+	linksFound   atomic.Uint64                 // additions to failedLinks
 	losses       map[ident.NodeID]*losses      // of relays
 	clockSamples map[ident.NodeID]clockSample  // the nodes' clocks
 	admission    admissionState
@@ -165,7 +167,7 @@ func New(cfg Config) (*Network, error) {
 	crand.Read(seed[:]) // never fails
 	n := &Network{
 		cfg: cfg, log: cfg.Logger, clock: newClock(cfg.Clock), budget: rate.NewLimiter(budgetRate, budgetBurst),
-		creates: rate.NewLimiter(budgetRate, maxPool),
+		creates: rate.NewLimiter(budgetRate, maxPool), failedLinks: map[link]time.Time{},
 		started: make(chan struct{}), fresh: make(chan struct{}), wake: make(chan struct{}, 1),
 		rng:          rand.New(rand.NewChaCha8(seed)),
 		guards:       map[ident.NodeID]*guard{},

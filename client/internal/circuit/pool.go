@@ -95,7 +95,15 @@ func (n *Network) circuit(ctx context.Context, k key) (*openCircuit, error) {
 		return c, nil
 	}
 	defer n.excuseDownload(ctx)()
-	return n.fill(ctx, k, s)
+	for {
+		// A failure that has ruled out a link is progress, and the caller's backoff would outlast that knowledge.
+		known := n.linksFound.Load()
+		c, err := n.fill(ctx, k, s)
+		e, reported := errors.AsType[*onion.ExtendError](err)
+		if !reported || e.Missing() >= onion.Hops || n.linksFound.Load() == known {
+			return c, err
+		}
+	}
 }
 
 // slotLocked returns the slot for k, and marks it as used.
