@@ -100,7 +100,7 @@ var (
 		"internal/account", "cluster/internal/statemachine", "cluster/internal/dirstate", "onionrouter/onion",
 		"onionrouter/paths", "devicesync", "groups", "client/internal/content", "internal/naming",
 		"internal/username", "client/internal/callsdp", "client/internal/catalog", "client/internal/membership",
-		"client/internal/succession",
+		"client/internal/succession", "internal/spread",
 		"internal/text/plain", "internal/sealedfile", "internal/calling/callwire", "internal/admission", "internal/pushwire",
 	}
 	clocks = []string{"time.Now", "time.Sleep", "time.After", "time.NewTimer", "time.NewTicker", "time.Tick",
