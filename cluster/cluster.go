@@ -125,8 +125,9 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n.dir = dirservice.New(dirservice.Config{Identity: cfg.Identity, ClusterFile: cfg.ClusterFile,
-		RosterFile: filepath.Join(cfg.Dir, rosterFile),
-		Secret:     cfg.Secret, Ticket: cfg.Ticket, Entry: cfg.entry(), BootstrapExpect: cfg.BootstrapExpect,
+		RosterFile:  filepath.Join(cfg.Dir, rosterFile),
+		Certificate: cfg.FounderCertificate,
+		Secret:      cfg.Secret, Ticket: cfg.Ticket, Entry: cfg.entry(), BootstrapExpect: cfg.BootstrapExpect,
 		Swarms: cfg.Swarms, Replication: cfg.Replication, Params: cfg.Params,
 		View: v, Peers: n.peers, Clock: n.clock, Disk: below, Supervisor: n.sup, Logger: cfg.Logger,
 		OnFatal: n.fail, CheckClone: n.checkMovedClone, CheckJoiner: n.checkJoiner, CallContext: n.callContext,

@@ -29,7 +29,7 @@ type Config struct {
 	// (storage and relay; signers add directory themselves)
 	Roles           directory.Role
 	Zone, Operator  string           // for placement and path choice; at most 64 bytes each
-	Weight          uint16           // capacity for placement and path choice (100)
+	Weight          uint16           // capacity for placement (100)
 	PeerAddr        string           // host:port of the peer listener as other nodes dial it; required
 	ClientAddrs     []string         // host:port of the client listener as clients dial it; at most 8
 	GossipBind      string           // host:port (gossip's default)
@@ -54,6 +54,10 @@ type Config struct {
 	// Notify sends the push notifications of a batch, and returns an outcome for each target. If nil, the node sends
 	// none.
 	Notify func(context.Context, *pushwire.Batch) []pushwire.Outcome
+
+	// FounderCertificate is the result of CertifyFounder, or nil. Zone, Operator and Weight count for placement only once
+	// an admin has confirmed them.
+	FounderCertificate []byte
 
 	Disk DiskConfig // tests only: a disk that hangs, is slow or full
 	// tests only: added to the machine's clock
@@ -122,7 +126,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.Roles &^= directory.RoleDirectory // the directory assigns this role
 	}
 	if c.Weight == 0 {
-		c.Weight = 100
+		c.Weight = directory.DefaultWeight
 	}
 	if c.Replication == 0 {
 		c.Replication = 3

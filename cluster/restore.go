@@ -66,6 +66,7 @@ func RestoreDirectory(cfg Config, admin private.SigningKey, backup *directory.Si
 	self := cfg.entry()
 	self.Announce(directory.CurrentProtocol)
 	d.Nodes = []directory.Node{self}
+	d.Annex.Confirmed = map[ident.NodeID]directory.Declaration{self.ID: {Labels: self.Labels()}}
 	for i := range d.Swarms {
 		w := &d.Swarms[i]
 		*w = directory.Swarm{ID: w.ID, Config: w.Config + 1, Replicas: []ident.NodeID{self.ID}}
@@ -101,6 +102,8 @@ func signAlone(file *directory.ClusterFile, d *directory.Directory, last *direct
 	d.Version, d.Previous = uint64(number)*directory.VersionsPerSet, directory.Digest(last.Body)
 	d.IssuedAt = unixms.Of(now) - 1 // the node's registration needs a later time
 	d.ValidUntil = d.IssuedAt.Add(directory.Validity)
+	signed.Annex = d.Annex.Encode()
+	d.AnnexDigest = directory.AnnexDigest(signed.Annex)
 	if signed.Body, err = d.Encode(); err != nil {
 		return nil, err
 	}

@@ -36,6 +36,7 @@ type Status struct {
 	Users            int      // in the roster, and not revoked
 
 	LastBackup unixms.Time // the newest that a node which answers has recorded; 0: none
+	Placement  Placement
 }
 
 // NodeStatus is one node in a Status.
@@ -143,6 +144,7 @@ func (n *Node) status(ctx context.Context, ports portSource) Status {
 		}
 		s.Nodes = append(s.Nodes, ns)
 	}
+	s.Placement = placementOf(d, n.view.SignerSet(), s.Nodes)
 	s.Swarms = append(s.Swarms, groupStatus(ident.DirectoryGroup, n.view.SignerNodes(), answers))
 	for i := range d.Swarms {
 		sw := &d.Swarms[i]

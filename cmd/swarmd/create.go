@@ -18,6 +18,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/retry"
@@ -40,7 +41,9 @@ func (s *siteFlags) add(c *cobra.Command, hostDefault string) {
 	f.StringVar(&s.Name, "name", "", "name of the node in logs and status (default: the directory's name, "+
 		"or the host)")
 	f.StringVar(&s.Host, "host", "", "host name or address at which others reach this machine"+hostDefault)
-	f.StringVar(&s.Zone, "zone", "", "failure zone; the replicas of a swarm are spread over zones")
+	f.StringVar(&s.Zone, "zone", "", zoneUsage)
+	f.StringVar(&s.Operator, "operator", "", operatorUsage)
+	f.IntVar(&s.Weight, "weight", directory.DefaultWeight, weightUsage)
 	f.IntVar(&s.Port, "port", 0, "first of four ports (default 7700); one below 1024 moves only the port for clients")
 	f.StringVar(&s.Listen, "listen", "", "listen only on this IP `ADDRESS` of the machine (default: all)")
 	f.StringVar(&s.Data, "data", "", "`DIR`ectory for the node's data, as on another disk (default "+node.PackagedData+

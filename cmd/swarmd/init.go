@@ -38,7 +38,7 @@ existing cluster is left unchanged.`,
   swarmd run --config ./home/node-1/swarmd.yaml
 
   swarmd init --cluster home --nodes 3 --out ./home --for systemd \
-    --hosts a.example.net,b.example.net,c.example.net`,
+    --hosts a.example.net,b.example.net,c.example.net --operators ann,ben,cem`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			plan.Shape = node.Shape(shape)
@@ -59,6 +59,9 @@ existing cluster is left unchanged.`,
 	f.IntVar(&plan.BasePort, "base-port", 0, "first `PORT` on loopback (default 17700)")
 	f.StringSliceVar(&plan.Hosts, "hosts", nil,
 		"for systemd: names or addresses of the machines (default node-1,node-2,...)")
+	f.StringSliceVar(&plan.Operators, "operators", nil, "for each node, the person who controls it")
+	f.StringSliceVar(&plan.Zones, "zones", nil, "for each node, its site or provider")
+	f.IntSliceVar(&plan.Weights, "weights", nil, "for each node, its "+weightUsage)
 	f.IntVar(&plan.Swarms, "swarms", 0, "number of swarms; 0 is the larger of 3 and the number of nodes")
 	f.IntVar(&plan.Replication, "replication", 0, "replicas per swarm; 0 is 3")
 	f.IntVar(&plan.Limits.MailboxQuota, "mailbox-quota", 0, "mailbox quota in `BYTES`; 0 is the default")

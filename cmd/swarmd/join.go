@@ -28,6 +28,9 @@ founder's machine. If the directory already holds a node, the command runs it.
 Open the ports first. The cluster admits the node only if the clocks agree and the nodes
 reach each other.
 
+The node's operator, zone and weight count once an admin has confirmed them, with the
+token or with "swarmd node confirm".
+
 If the package is installed, the files go to /etc/swarmd and /var/lib/swarmd, and systemd
 runs the node. Otherwise it runs in the foreground.`,
 		Example: `  sudo swarmd join starling:join/AQAA... --host b.example.net

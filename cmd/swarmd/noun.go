@@ -68,7 +68,7 @@ func (a *app) nounCommand(n noun) *cobra.Command {
 
 func (a *app) nodeCommand() *cobra.Command {
 	cmd := a.nounCommand(noun{
-		name: "node", short: "Show, drain, remove and replace nodes",
+		name: "node", short: "Show, confirm, drain, remove and replace nodes",
 		list:      func(s *node.Status) map[string]any { return map[string]any{"nodes": s.Nodes} },
 		printList: printNodes,
 		find:      findNode,
@@ -117,6 +117,7 @@ func findNode(s *node.Status, id string) (map[string]any, string) {
 		"roles      %s\ndisk       %s\ndirectory  version %d\nreplicas   %s\n",
 		n.ID, stateText(n, left), n.PeerAddr, n.Addrs(), n.RoleList(), n.Disk(), n.DirectoryVersion,
 		strings.Join(replicas, ", "))
+	text += "placement  " + n.Placement() + "\n"
 	for _, m := range moves {
 		text += "on the way " + m + "\n"
 	}

@@ -94,7 +94,7 @@ func (a *app) orderCommands() (out []*cobra.Command) {
 	} {
 		out = append(out, a.nodeOrder(o))
 	}
-	return append(out, a.removeCommand(), a.replaceCommand())
+	return append(out, a.removeCommand(), a.replaceCommand(), a.confirmCommand())
 }
 
 func (a *app) nodeOrder(o nodeOrder) *cobra.Command {
@@ -302,20 +302,27 @@ func stuckIn(s *node.Status, id ident.NodeID) bool {
 // replaceCommand orders what drain, remove and join-token do, in one.
 func (a *app) replaceCommand() *cobra.Command {
 	v := &orderVerb{a: a}
+	var given labelFlags
 	c := &cobra.Command{
 		Use: "replace NODE", Short: "Replace a broken or lost node with a new machine",
 		Long: `Removes the node, moves its replicas, and prints the command to run on the new machine,
-which joins with its own key. Replicas that no other node can take wait for the new one.`,
+which joins with its own key. Replicas that no other node can take wait for the new one.
+It inherits the confirmed operator, zone and weight, except for those that are given.`,
 		Example: "  swarmd node replace node-3 --admin-key ./home/admin.key --config " +
 			"./home/node-1/swarmd.yaml",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			labels, err := v.successorLabels(cmd, &given, args)
+			if err != nil {
+				return err
+			}
 			if _, err := v.orderNode(cmd, cluster.Remove, args); err != nil || v.dryRun {
 				return err
 			}
-			return v.invite(cmd, 1, cluster.MaxTicketLife, false)
+			return v.invite(cmd, 1, cluster.MaxTicketLife, false, labels)
 		},
 	}
+	given.add(c, "")
 	v.flags(c)
 	return c
 }

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/text/plain"
@@ -167,6 +169,9 @@ func printStatus(w io.Writer, s *node.Status) error {
 	if err := printSwarms(w, s); err != nil {
 		return err
 	}
+	if err := printPlacement(w, s); err != nil {
+		return err
+	}
 	if s.Web != nil {
 		fmt.Fprintf(w, "\n%s\n", plain.Line(describeWeb(s.Web)))
 	}
@@ -229,6 +234,28 @@ func printSwarms(w io.Writer, s *node.Status) error {
 		}
 		fmt.Fprintf(t, "%s\t%d\t%s\t%s\n", sw.Title(), sw.Slots, sw.LeaderShort(),
 			strings.Join(replicas, ", "))
+	}
+	return t.Flush()
+}
+
+// printPlacement prints the weak points and the space, after the nodes' labels if there are any.
+func printPlacement(w io.Writer, s *node.Status) error {
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	placed := slices.DeleteFunc(slices.Clone(s.Nodes), func(n node.NodeStatus) bool { return n.Weight == 0 })
+	labelled := func(n node.NodeStatus) bool { return n.Proposed != nil || !cluster.Labels(n.Labels()).IsDefault() }
+	if slices.ContainsFunc(placed, labelled) {
+		fmt.Fprintln(t, "\nNODE\tOPERATOR\tZONE\tWEIGHT\tHOLDS\tFREE\tLABELS")
+		for _, n := range placed {
+			fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%s\t%s\n", plain.Line(n.Title()), node.LabelText(n.Operator),
+				node.LabelText(n.Zone), n.Weight, n.Share(), n.Free(), n.Confirmation())
+		}
+	}
+	lines := s.Placement.Lines()
+	if len(lines) > 0 {
+		fmt.Fprintln(t)
+	}
+	for _, line := range lines {
+		fmt.Fprintln(t, plain.Line(line))
 	}
 	return t.Flush()
 }

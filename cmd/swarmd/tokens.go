@@ -15,7 +15,8 @@ import (
 )
 
 // invite makes a join token and prints what to type with it.
-func (v *orderVerb) invite(cmd *cobra.Command, nodes int, life time.Duration, bySecret bool) error {
+func (v *orderVerb) invite(cmd *cobra.Command, nodes int, life time.Duration, bySecret bool,
+	labels cluster.Labels) error {
 	if nodes < 1 || nodes > 1000 || life <= 0 || life > cluster.MaxTicketLife {
 		return cli.Usage("%d nodes within %s: want 1 to 1000, within at most %s", nodes, life,
 			cluster.MaxTicketLife)
@@ -31,7 +32,7 @@ func (v *orderVerb) invite(cmd *cobra.Command, nodes int, life time.Duration, by
 	until := time.Now().Add(life)
 	ctx, cancel := context.WithTimeout(cmd.Context(), askTimeout)
 	defer cancel()
-	token, err := admin.Invite(ctx, key, nodes, until, bySecret)
+	token, err := admin.Invite(ctx, key, nodes, until, bySecret, labels)
 	if err != nil {
 		return cli.Fail("create join token", err)
 	}
@@ -61,19 +62,27 @@ func (a *app) tokenCommand() *cobra.Command {
 	var nodes int
 	var life time.Duration
 	var bySecret bool
+	var given labelFlags
 	create := &orderVerb{a: a}
 	c := &cobra.Command{
 		Use: "create", Short: "Create a token with which a new machine joins", Args: cobra.NoArgs,
-		Example: "  swarmd join-token create --admin-key ./home/admin.key --config ./home/node-1/swarmd.yaml",
+		Long: "With --operator, --zone or --weight, the token confirms those for the new node.",
+		Example: "  swarmd join-token create --operator ben --zone berlin\n" +
+			"  swarmd join-token create --admin-key ./home/admin.key --config ./home/node-1/swarmd.yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			labels, err := create.tokenLabels(cmd, &given)
+			if err != nil {
+				return err
+			}
 			if create.dryRun {
 				fmt.Fprintf(cmd.OutOrStdout(), "would let %s join within %s\n", count(nodes, "node"), life)
 				return nil
 			}
-			return create.invite(cmd, nodes, life, bySecret)
+			return create.invite(cmd, nodes, life, bySecret, labels)
 		},
 	}
 	create.flags(c)
+	given.add(c, "")
 	c.Flags().IntVar(&nodes, "nodes", 1, "number of nodes that may use it")
 	c.Flags().DurationVar(&life, "for", cluster.MaxTicketLife, "lifetime of the token, at most an hour")
 	c.Flags().BoolVar(&bySecret, "by-secret", false,
@@ -110,8 +119,12 @@ func (a *app) tokenList() *cobra.Command {
 				return cli.WriteJSON(cmd.OutOrStdout(), "join-token.list", map[string]any{"tokens": tickets})
 			}
 			for _, k := range tickets {
-				fmt.Fprintf(cmd.OutOrStdout(), "%s  %s until %s UTC\n", k.ID, count(k.Nodes, "node"),
-					time.UnixMilli(k.Until).UTC().Format("15:04"))
+				confirms := ""
+				if k.Labels != nil {
+					confirms = "; " + k.Labels.String()
+				}
+				fmt.Fprintf(cmd.OutOrStdout(), "%s  %s until %s UTC%s\n", k.ID, count(k.Nodes, "node"),
+					time.UnixMilli(k.Until).UTC().Format("15:04"), confirms)
 			}
 			return nil
 		},

@@ -57,12 +57,10 @@ func (d *Directory) Encode() ([]byte, error) {
 		d.Params.Bounds.append(&b)
 	}
 	b.AddUint16(uint16(len(d.Nodes)))
+	extension := d.extension()
 	for i := range d.Nodes {
-		var e extension
-		if i == 0 {
-			e = d.extension()
-		}
-		d.Nodes[i].withExtension(e).Append(&b)
+		d.Nodes[i].withExtension(extension).Append(&b)
+		clear(extension)
 	}
 	b.AddUint16(uint16(len(d.Swarms)))
 	for i := range d.Swarms {
@@ -256,12 +254,10 @@ func decode(body []byte, legacy bool) (*Directory, error) {
 		if !n.read(&s, legacy) {
 			return bad("has a malformed node")
 		}
-		if e := n.takeExtension(); len(d.Nodes) == 0 {
-			d.setExtension(e)
-		} else if e != (extension{}) {
-			return bad("has options in a node other than the first")
-		}
 		d.Nodes = append(d.Nodes, n)
+	}
+	if !d.takeExtension() {
+		return bad("has options in a node other than the first")
 	}
 	if !s.ReadUint16(&swarms) || swarms > MaxSwarms {
 		return bad("has a malformed list of swarms")

@@ -52,7 +52,7 @@ type Node struct {
 	Roles       Role
 	State       State
 	Incarnation uint32   // how often the node lost all its data; at most MaxIncarnation
-	Weight      uint16   // for placement and path choice; 100 is normal
+	Weight      uint16   // see Labels
 	PeerAddr    string   // host:port of the node-to-node listener; may be a name
 	ClientAddrs []string // host:port of the client listener, tried in parallel; see also WebAddrs
 	Zone        string
@@ -160,6 +160,9 @@ type Directory struct {
 	Moving    *SlotMove // nil: no slots move
 	// The charter in force. The signers attest it, so that no node can withhold a revocation.
 	Charter CharterID
+
+	AnnexDigest [32]byte // zero: there is none, as always before PlacementProtocol
+	Annex       Annex    // set by Signed.Decode if it accompanies the directory
 }
 
 // Signature is one signer's signature: its index in the set of signers, and the bytes.
@@ -173,6 +176,7 @@ type Signed struct {
 	Charters   []Charter   // all changes of the admin keys, in order
 	Sets       []SignerSet // the chain from the cluster file's signers to this version's, and on to the newest
 	Body       []byte      // an encoded Directory
+	Annex      []byte      // its encoded Annex, which clients do not get
 	Signatures []Signature
 }
 

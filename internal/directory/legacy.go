@@ -20,10 +20,6 @@ const (
 // Legacy reports whether the directory in s has format 1.
 func (s *Signed) Legacy() bool { return s != nil && len(s.Body) > 0 && s.Body[0] == legacyVersion }
 
-// Decode returns the directory in s, which may have format 1. It does not check the signatures. Errors:
-// Invalid.
-func (s *Signed) Decode() (*Directory, error) { return decode(s.Body, s.Legacy()) }
-
 // DecodeLegacySigned reads a signed directory as a node of protocol 1 stored it. Errors: Invalid.
 func DecodeLegacySigned(b []byte) (*Signed, error) {
 	p := cryptobyte.String(b)

@@ -1,17 +1,14 @@
 package directory
 
 import (
-	"encoding/binary"
-	"slices"
-
 	"golang.org/x/crypto/cryptobyte"
 
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // Options holds the operator's settings that were added in protocol 3 and later. An element is 0 for the
-// default and otherwise the value plus one. Elements that this release does not know are passed on.
+// default and otherwise the value plus one. Elements that this release does not know are passed on. All are in use:
+// further settings belong in the Annex.
 type Options [16]uint16
 
 // Indexes into Options.
@@ -151,60 +148,4 @@ func (o *Options) Read(s *cryptobyte.String) bool {
 		}
 	}
 	return *o != Options{}
-}
-
-// extension holds the fields that a directory has gained since protocol 2: its Charter and then its Options. It is
-// encoded as the first node's Rebuilt entries for a range of numbers that no Raft group has, because clients of
-// protocol 2 refuse any new field.
-type extension [charterWords + len(Options{})]uint16
-
-const (
-	charterWords        = len(CharterID{}) / 2
-	firstExtensionGroup = protocolGroup - ident.SwarmID(len(extension{}))
-)
-
-func (d *Directory) extension() (e extension) {
-	for i := range charterWords {
-		e[i] = binary.BigEndian.Uint16(d.Charter[2*i:])
-	}
-	copy(e[charterWords:], d.Params.Options[:])
-	return e
-}
-
-func (d *Directory) setExtension(e extension) {
-	for i := range charterWords {
-		binary.BigEndian.PutUint16(d.Charter[2*i:], e[i])
-	}
-	d.Params.Options = Options(e[charterWords:])
-}
-
-func isExtension(r Rebuilt) bool { return r.Group >= firstExtensionGroup && r.Group < protocolGroup }
-
-// withExtension returns a copy of n that carries o, and no such entries that the node announced itself.
-func (n Node) withExtension(o extension) *Node {
-	n.Rebuilt = slices.DeleteFunc(slices.Clone(n.Rebuilt), isExtension)
-	at := slices.IndexFunc(n.Rebuilt, func(r Rebuilt) bool { return r.Group >= protocolGroup })
-	if at < 0 {
-		at = len(n.Rebuilt)
-	}
-	for i, value := range slices.Backward(o[:]) {
-		if value != 0 {
-			r := Rebuilt{Group: firstExtensionGroup + ident.SwarmID(i), Times: value}
-			n.Rebuilt = slices.Insert(n.Rebuilt, at, r)
-		}
-	}
-	return &n
-}
-
-// takeExtension reverses withExtension.
-func (n *Node) takeExtension() (o extension) {
-	for _, r := range n.Rebuilt {
-		if isExtension(r) {
-			o[r.Group-firstExtensionGroup] = r.Times
-		}
-	}
-	if n.Rebuilt = slices.DeleteFunc(n.Rebuilt, isExtension); len(n.Rebuilt) == 0 {
-		n.Rebuilt = nil
-	}
-	return o
 }

@@ -8,7 +8,7 @@ import (
 
 func TestOptionsTravelInTheFormatOfProtocol2(t *testing.T) {
 	n := Node{Roles: RoleRelay, State: Alive, PeerAddr: "a:1",
-		Rebuilt: []Rebuilt{{Group: 1, Times: 2}, {Group: firstExtensionGroup, Times: 1},
+		Rebuilt: []Rebuilt{{Group: 1, Times: 2}, {Group: protocolGroup - 24, Times: 1},
 			{Group: protocolGroup - ident.SwarmID(len(Options{})), Times: 1}}} // it tries to set the charter and an option
 	n.ID = ident.NodeIDOf(n.Key[:])
 	n.Announce(3)

@@ -56,6 +56,8 @@ const (
 	LossProtocol  Protocol = 6 // the command Loss, which tells devices of lost data
 	DeltaProtocol Protocol = 6 // the roster travels as deltas and in parts, and a status has its serial
 	StepsProtocol Protocol = 6 // each transfer of slots begins with a small step
+
+	PlacementProtocol Protocol = 6 // the annex, and placement by confirmed labels
 )
 
 // protocolGroup is a number that no Raft group has. A node announces its protocol as the entry of

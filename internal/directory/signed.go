@@ -36,17 +36,23 @@ func signedBytes(body []byte) []byte {
 const (
 	signedVersion    = 2
 	charteredVersion = 3 // only if there are charters, which needs CharterProtocol
+	annexedVersion   = 4 // only if there is an annex, which needs PlacementProtocol
 )
 
-// Encode returns version u8 | charters, in version 3 | sets of signers | body bytes[u32] | count u8 | for each
-// signature: signer u8 | 64 bytes.
+// Encode returns version u8 | annex bytes[u24], in version 4 | charters, from version 3 | sets of signers |
+// body bytes[u32] | count u8 | for each signature: signer u8 | 64 bytes.
 func (s *Signed) Encode() []byte {
 	var b cryptobyte.Builder
-	if len(s.Charters) == 0 {
-		b.AddUint8(signedVersion)
-	} else {
+	switch {
+	case len(s.Annex) > 0:
+		b.AddUint8(annexedVersion)
+		b.AddUint24LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(s.Annex) })
+		AppendCharters(&b, s.Charters)
+	case len(s.Charters) > 0:
 		b.AddUint8(charteredVersion)
 		AppendCharters(&b, s.Charters)
+	default:
+		b.AddUint8(signedVersion)
 	}
 	AppendSets(&b, s.Sets)
 	b.AddUint32LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(s.Body) })
@@ -69,12 +75,16 @@ func DecodeSigned(b []byte) (*Signed, error) {
 	case version == legacyVersion:
 		return nil, fault.Mismatch("decode signed directory",
 			"the node runs protocol 1, this program needs %d: upgrade swarmd on all nodes", BaseProtocol)
-	case version > charteredVersion:
-		return nil, fault.Newer("decode signed directory", int(version), charteredVersion)
+	case version > annexedVersion:
+		return nil, fault.Newer("decode signed directory", int(version), annexedVersion)
 	case version < signedVersion:
 		return bad("has an unknown version")
 	}
-	if version == charteredVersion && (!ReadCharters(&p, &s.Charters) || len(s.Charters) == 0) {
+	if version == annexedVersion && (!p.ReadUint24LengthPrefixed((*cryptobyte.String)(&s.Annex)) ||
+		len(s.Annex) == 0 || len(s.Annex) > MaxAnnex) {
+		return bad("has a malformed annex")
+	}
+	if version >= charteredVersion && !ReadCharters(&p, &s.Charters) || version == charteredVersion && len(s.Charters) == 0 {
 		return bad("has a malformed list of charters")
 	}
 	if !ReadSets(&p, &s.Sets) {
@@ -87,6 +97,28 @@ func DecodeSigned(b []byte) (*Signed, error) {
 		return bad("has a malformed list of signatures")
 	}
 	return s, nil
+}
+
+// Decode returns the directory in s, which may have format 1. It does not check the signatures. Errors:
+// Invalid.
+func (s *Signed) Decode() (*Directory, error) {
+	d, err := decode(s.Body, s.Legacy())
+	if err != nil || len(s.Annex) == 0 {
+		return d, err
+	}
+	if err := s.CheckAnnex(d); err != nil {
+		return nil, err
+	}
+	d.Annex, err = DecodeAnnex(s.Annex)
+	return d, err
+}
+
+// CheckAnnex returns nil if s has the annex of its directory d. Nodes require that. Errors: Invalid.
+func (s *Signed) CheckAnnex(d *Directory) error {
+	if AnnexDigest(s.Annex) != d.AnnexDigest {
+		return fault.New(fault.Invalid, "decode directory", "its annex is missing or was changed")
+	}
+	return nil
 }
 
 // Verify returns the directory in s if it belongs to this cluster and enough signers of its version have

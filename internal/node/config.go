@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/node/webgate"
 )
 
@@ -20,9 +21,10 @@ type Config struct {
 	Incarnation     int            `koanf:"incarnation" doc:"set by earlier releases for nodes that lost their data; do not change it"`
 	Join            []string       `koanf:"join" doc:"gossip addresses of other nodes, host:port; names are resolved on every attempt"`
 	Roles           []string       `koanf:"roles" doc:"roles of the node: directory, storage, relay; directory is for signers of the cluster file"`
-	Zone            string         `koanf:"zone" doc:"failure zone; replicas of a swarm and hops of a path prefer distinct ones"`
-	Operator        string         `koanf:"operator" doc:"operator of the node; hops of a path prefer distinct operators"`
-	Weight          int            `koanf:"weight" doc:"capacity for placement and path choice, 1 to 10000; 100 is normal"`
+	Zone            string         `koanf:"zone" doc:"site or provider whose nodes can fail together; see swarmd node confirm"`
+	Operator        string         `koanf:"operator" doc:"person who controls the node; see swarmd node confirm"`
+	Weight          int            `koanf:"weight" doc:"capacity relative to other nodes, 1 to 10000; 100 is normal; see swarmd node confirm"`
+	Confirmation    string         `koanf:"confirmation" doc:"the admin's signature of a founder's zone, operator and weight, written by swarmd init; needed once"`
 	Listen          Listen         `koanf:"listen"`
 	Advertise       Advertise      `koanf:"advertise"`
 	AllowLoopback   bool           `koanf:"allow_loopback" doc:"let nodes advertise loopback addresses to each other (all on one machine)"`
@@ -80,7 +82,7 @@ func Defaults() Config {
 		SecretFile:   "cluster.secret",
 		JoinFile:     "join.secret",
 		Roles:        []string{"directory", "storage", "relay"},
-		Weight:       100,
+		Weight:       directory.DefaultWeight,
 		Listen:       Listen{Client: ":7700", Peer: ":7701", Gossip: ":7702", Ops: "127.0.0.1:7703"},
 		AdminSocket:  "admin.sock",
 		Log:          Log{Level: "info", Format: "text"},

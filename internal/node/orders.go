@@ -31,6 +31,8 @@ type Ticket struct {
 	Nodes int    `json:"nodes"`
 	Until int64  `json:"until"` // Unix milliseconds
 
+	Labels *Labels `json:"labels,omitempty"` // that it confirms
+
 	key [32]byte
 }
 
@@ -51,9 +53,10 @@ type introduction struct {
 
 // ticketBody is a Ticket with its whole key.
 type ticketBody struct {
-	Key   ident.NodeID `json:"key"`
-	Nodes int          `json:"nodes"`
-	Until int64        `json:"until"`
+	Key    ident.NodeID `json:"key"`
+	Nodes  int          `json:"nodes"`
+	Until  int64        `json:"until"`
+	Labels *Labels      `json:"labels,omitempty"`
 }
 
 // handleOrders registers the handlers for operator orders. The command signs, so the admin key never reaches the
@@ -80,7 +83,7 @@ func (p *parts) handleOrders(mux *http.ServeMux) {
 		tickets, err := p.cluster.Tickets()
 		out := []ticketBody{}
 		for _, t := range tickets {
-			out = append(out, ticketBody{Key: t.Key, Nodes: int(t.Nodes), Until: int64(t.Until)})
+			out = append(out, ticketBody{Key: t.Key, Nodes: int(t.Nodes), Until: int64(t.Until), Labels: labelsOf(t.Labels)})
 		}
 		answer(w, out, err)
 	})
@@ -150,7 +153,7 @@ func (a *Admin) Tickets(ctx context.Context) ([]Ticket, error) {
 		if !t.Key.IsZero() {
 			id = t.Key.Short()
 		}
-		out = append(out, Ticket{ID: id, Nodes: t.Nodes, Until: t.Until, key: t.Key})
+		out = append(out, Ticket{ID: id, Nodes: t.Nodes, Until: t.Until, Labels: t.Labels, key: t.Key})
 	}
 	return out, err
 }
@@ -161,9 +164,9 @@ func (a *Admin) Revoke(ctx context.Context, admin private.SigningKey, t Ticket) 
 }
 
 // Invite lets a number of nodes join until the given time, and returns their token. There is no token if they
-// join by the cluster secret.
+// join by the cluster secret. It confirms labels for them, unless those are zero.
 func (a *Admin) Invite(ctx context.Context, admin private.SigningKey, nodes int, until time.Time,
-	bySecret bool) (*JoinToken, error) {
+	bySecret bool, labels cluster.Labels) (*JoinToken, error) {
 	i, err := a.introduction(ctx)
 	if err != nil {
 		return nil, err
@@ -172,7 +175,8 @@ func (a *Admin) Invite(ctx context.Context, admin private.SigningKey, nodes int,
 	if err != nil {
 		return nil, err
 	}
-	ticket := cluster.Ticket{Key: t.Ticket.Signing().Public(), Until: unixms.Of(until), Nodes: uint16(nodes)}
+	ticket := cluster.Ticket{Key: t.Ticket.Signing().Public(), Until: unixms.Of(until), Nodes: uint16(nodes),
+		Labels: labels}
 	if bySecret {
 		t, ticket.Key = nil, [32]byte{}
 	}

@@ -157,6 +157,8 @@ func (n *Node) clusterConfig(data *dataDir, end *end, onHung func(error)) cluste
 		OnFatal:         func(err error) { n.fatal(end, err) },
 		OnHung:          onHung,
 		Disk:            n.disk,
+
+		FounderCertificate: c.founderCertificate(),
 	}
 }
 

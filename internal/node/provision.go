@@ -50,6 +50,10 @@ type Plan struct {
 	BasePort int      // Procs: first of four ports per node. Compose: client ports published on 127.0.0.1
 	Hosts    []string // Systemd: one name or address per node; empty: node-1 to node-N
 
+	// One for each node, or none. The admin key confirms them.
+	Operators, Zones []string
+	Weights          []int
+
 	Swarms, Replication, WALSegment int // as in Config
 	Limits                          Limits
 	TestFaults                      bool
@@ -90,7 +94,7 @@ func (p *Plan) Validate() Problems {
 	default:
 		bad("unknown deployment %q, want procs, compose or systemd", p.Shape)
 	}
-	return out
+	return append(out, p.labelProblems()...)
 }
 
 // Provision creates the keys and files of a cluster and reports whether it did. It leaves an existing cluster
@@ -177,7 +181,7 @@ func (p *Plan) write() (*directory.ClusterFile, error) {
 	}
 	var signers [][32]byte
 	var bootstrap []directory.Bootstrap
-	configs := make([]Config, p.Nodes)
+	configs, signing := make([]Config, p.Nodes), p.signers()
 	for i := range configs {
 		dir := p.NodeDir(i + 1)
 		if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -193,7 +197,7 @@ func (p *Plan) write() (*directory.ClusterFile, error) {
 		}
 		pub := key.Public()
 		configs[i] = p.config(i)
-		if len(signers) < p.signers() {
+		if slices.Contains(signing, i) {
 			signers = append(signers, pub)
 		} else {
 			configs[i].Roles = []string{"storage", "relay"}
@@ -210,6 +214,7 @@ func (p *Plan) write() (*directory.ClusterFile, error) {
 		return nil, err
 	}
 	for i := range configs {
+		p.certify(&configs[i], i, admin, cf)
 		dir := p.NodeDir(i + 1)
 		if err := safefile.ReplaceMode(filepath.Join(dir, "cluster.json"), body, plainMode); err != nil {
 			return nil, err
@@ -220,13 +225,6 @@ func (p *Plan) write() (*directory.ClusterFile, error) {
 		}
 	}
 	return cf, safefile.ReplaceMode(filepath.Join(p.Out, "cluster.json"), body, plainMode)
-}
-
-// signers returns the size of the directory's Raft group. It is odd, because an even size tolerates no more
-// failures than the odd one below it.
-func (p *Plan) signers() int {
-	n := min(p.Nodes, maxSigners)
-	return n - 1 + n%2
 }
 
 // config returns the configuration of node i, counted from 0.

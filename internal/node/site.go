@@ -40,12 +40,14 @@ type Site struct {
 	Out    string // directory for its keys and configuration, and unless it is PackagedDir for its data
 	Name   string // "" is the directory's name, or the host for PackagedDir
 	Host   string // name or address by which others reach this machine
-	Zone   string
 	Port   int    // first of four, or if it is below 1024 only that for clients; 0: 7700
 	Listen string // the IP address to listen on; "": all
 	Data   string // directory for its data; "": in Out, or PackagedData
 	// Clients are the addresses for clients, host:port; none: Host with the first port.
 	Clients []string
+
+	Zone, Operator string
+	Weight         int // 0: the default
 
 	Resolve func(ctx context.Context, host string) ([]string, error) // nil: the machine's resolver
 
@@ -80,6 +82,7 @@ func (s *Site) config() (Config, error) {
 			65_536-portsPerNode)
 	}
 	c.Name, c.Zone = cmp.Or(s.Name, filepath.Base(s.Out)), s.Zone
+	c.Operator, c.Weight = s.Operator, cmp.Or(s.Weight, c.Weight)
 	if s.Packaged() {
 		c.Name, c.DataDir, c.AdminSocket = cmp.Or(s.Name, host), PackagedData, PackagedData+"/admin.sock"
 	} else if path := filepath.Join(s.Out, c.AdminSocket); len(path) > maxSocketPath && !s.embedded {

@@ -34,6 +34,8 @@ type Status struct {
 	Slots            *SlotMove       `json:"slots_moving,omitempty"`
 	Problems         []StatusProblem `json:"problems"`
 
+	Placement Placement `json:"placement"`
+
 	Limits map[string]uint64 `json:"limits"` // directory.Limits, by their names
 
 	Users       int             `json:"users"`       // known to the cluster, and not revoked
@@ -78,6 +80,8 @@ type NodeStatus struct {
 	Leads            int      `json:"leads"` // swarms led
 
 	RosterBehind bool `json:"roster_behind,omitempty"` // it answered, and lacks a change of the users or invitations
+
+	NodePlacement
 }
 
 // SlotMove is a move of slots between swarms.
@@ -157,7 +161,7 @@ func (n *Node) status(ctx context.Context, poll func(*cluster.Node, context.Cont
 		Cut:      n.faults.IsCut(), Nodes: []NodeStatus{}, Swarms: []SwarmStatus{},
 		Problems: []StatusProblem{}, Suggestions: []StatusProblem{},
 		Moves: []string{}, Limits: map[string]uint64{},
-		Caveats: []string{}, Ports: []PortCheck{},
+		Caveats: []string{}, Ports: []PortCheck{}, Placement: Placement{CannotLose: []WeakPoint{}},
 	}
 	c, err := n.running()
 	if err == nil {
@@ -269,6 +273,7 @@ func (s *Status) add(c cluster.Status) {
 			"more will follow",
 			m.First, m.Last, m.From, m.To, m.Behind))
 	}
+	s.addPlacement(c.Placement)
 	s.countRelays(c.ShortestPath)
 	s.suggestKeepDays()
 }

@@ -84,7 +84,15 @@ func (c *Config) Validate() Problems {
 		}
 	}
 	between("incarnation", c.Incarnation, 0, directory.MaxIncarnation)
-	between("weight", c.Weight, 1, 10_000)
+	between("weight", c.Weight, 1, directory.MaxWeight)
+	for _, label := range [][2]string{{"zone", c.Zone}, {"operator", c.Operator}} {
+		if len(label[1]) > directory.MaxLabel {
+			bad(label[0], "has %d bytes, want at most %d", len(label[1]), directory.MaxLabel)
+		}
+	}
+	if c.Confirmation != "" && c.founderCertificate() == nil {
+		bad("confirmation", "is damaged: delete it, and run swarmd node confirm once the cluster runs")
+	}
 	between("swarms", c.Swarms, 0, 64)
 	between("replication", c.Replication, 0, 7)
 	between("limits.stamp_difficulty", c.Limits.StampDifficulty, 0, 32)

@@ -23,7 +23,8 @@ type procs struct {
 	joined int     // nodes that joined
 	disks  []*disk // of the nodes' data; none: it lies on the machine's
 
-	prepare func() // called before the nodes start; may be nil
+	flags   []string // further ones for swarmd init
+	prepare func()   // called before the nodes start; may be nil
 }
 
 // portsPerNode is what `swarmd init --for procs` takes for each node.
@@ -40,9 +41,10 @@ func (p *procs) Start(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	p.dir = filepath.Join(dir, "c")
-	mustRun(t, dir, nil, p.swarmd, "init", "--cluster", "e2e", "--nodes", fmt.Sprint(size), "--out", p.dir,
+	args := []string{"init", "--cluster", "e2e", "--nodes", fmt.Sprint(size), "--out", p.dir,
 		"--for", "procs", "--base-port", fmt.Sprint(testenv.Ports(t, size*portsPerNode)), "--test-faults",
-		"--mailbox-quota", fmt.Sprint(1<<30)) // a long run of the chaos fills the default
+		"--mailbox-quota", fmt.Sprint(1 << 30)} // a long run of the chaos fills the default
+	mustRun(t, dir, nil, p.swarmd, append(args, p.flags...)...)
 	if p.prepare != nil {
 		p.prepare()
 	}

@@ -141,6 +141,7 @@ var actions = []*action{
 	control("throttle", classNodes, 1, throttleNode, healthyNode),
 	control("split", classNodes, 1, splitNetwork, healthyNode, onlineDevice),
 	control("mend", classNodes, 24, mendCluster, faultyCluster),
+	control("relabel", classNodes, 1, relabelNodes, healthyNode),
 	control("grow", classNodes, 1, growCluster, smallCluster),
 	control("shrink", classNodes, 1, shrinkCluster, spareNode),
 	control("lose", classNodes, 1, loseNode, spareNode),

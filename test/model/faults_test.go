@@ -3,6 +3,7 @@ package model
 import (
 	"context"
 	"errors"
+	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -83,6 +84,22 @@ func (m *model) mend() {
 func growCluster(m *model, _ *call) {
 	time.Sleep(10 * time.Second) // nodes that have just started have yet to elect the directory's leader
 	m.world.Join(m.t)
+}
+
+// relabelNodes confirms three zones, and a small disk for one node, so that replicas and signers move.
+func relabelNodes(m *model, c *call) {
+	time.Sleep(electionTime)
+	order := cluster.Order{Verb: cluster.Confirm}
+	for at, i := range m.runningNodes() {
+		labels := cluster.Labels{Zone: strconv.Itoa(at % 3), Weight: 100}
+		if i == c.number {
+			labels.Weight = 1
+		}
+		order.Confirmations = append(order.Confirmations, cluster.Confirmation{Node: m.world.Nodes()[i].ID, Labels: labels})
+	}
+	ctx, cancel := context.WithTimeout(m.t.Context(), patience)
+	defer cancel()
+	m.must("confirm nodes", m.world.Submit(ctx, order))
 }
 
 // withDevicesOff mends the cluster and runs f while no device runs.

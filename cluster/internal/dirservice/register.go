@@ -156,6 +156,10 @@ func (svc *Service) listedAs(keys []directory.OnionKey) bool {
 		return false
 	}
 	want := svc.Entry(keys)
+	if want.Labels() != d.Declared(got) {
+		return false
+	}
+	want.SetLabels(got.Labels())
 	want.State = got.State
 	want.Roles |= got.Roles & directory.RoleDirectory // the directory assigns both
 	return reflect.DeepEqual(normalized(*got), normalized(want))
@@ -185,6 +189,7 @@ func (svc *Service) submitEntry(ctx context.Context, keys []directory.OnionKey) 
 	d := &dirstate.Descriptor{Cluster: svc.cfg.ClusterFile.ID, Serial: serial, Node: svc.Entry(keys)}
 	proof := Proof(svc.cfg.Secret, svc.cfg.ClusterFile.ID, d.Node.Key)
 	command := dirstate.NewRegister(svc.cfg.Identity, proof, d)
+	command.Certificate = svc.cfg.Certificate
 	if !svc.cfg.Ticket.IsZero() {
 		command.UseTicket(svc.cfg.Ticket.Signing())
 	}

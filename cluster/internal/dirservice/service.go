@@ -30,6 +30,7 @@ type Config struct {
 	ClusterFile *directory.ClusterFile
 	Secret      private.Key    // of the cluster
 	Ticket      private.Key    // of a join token; may be zero
+	Certificate []byte         // of a founder's labels; may be empty
 	RosterFile  string         // where the roster is stored
 	Entry       directory.Node // the node's entry, without onion keys and rebuilt replicas
 

@@ -115,9 +115,20 @@ func (svc *Service) HandleSubmission(ctx context.Context, q Submission) (uint64,
 		}
 		c.Now = unixms.Of(svc.now())
 	case *dirstate.Operate:
+		if err := svc.checkDecodable(c); err != nil {
+			return 0, err
+		}
 		c.Now = unixms.Of(svc.now())
 	}
 	return g.propose(ctx, c)
+}
+
+// checkDecodable refuses an order that a member of an earlier release cannot decode, which could stall the log.
+func (svc *Service) checkDecodable(c *dirstate.Operate) error {
+	if d, _ := svc.view.Current(); d != nil && c.NeedsPlacementProtocol() {
+		return dirstate.RequireConfirming(d)
+	}
+	return nil
 }
 
 // checkSubmitter allows a node to submit only its own registration and self-authenticating commands.
@@ -157,6 +168,9 @@ func (g *Replica) admit(ctx context.Context, r *dirstate.Register, expect int) e
 			uninvited = s.Invited(r, d.Node.ID, unixms.Of(g.svc.now()))
 		}
 	})
+	if listed || !open { // it has no effect, and members of earlier releases cannot decode it
+		r.Certificate = nil
+	}
 	if listed {
 		return nil
 	}
@@ -274,6 +288,9 @@ func (svc *Service) Operate(ctx context.Context, order []byte) error {
 	operate, ok := c.(*dirstate.Operate)
 	if !ok {
 		return fault.New(fault.Invalid, op, "is a %T, want an order", c)
+	}
+	if err := svc.checkDecodable(operate); err != nil {
+		return err
 	}
 	// The replicas cannot refuse these limits, because those of earlier releases would accept them.
 	if d, _ := svc.view.Current(); d != nil && operate.NeedsKeepProtocol() {

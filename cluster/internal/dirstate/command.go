@@ -26,20 +26,21 @@ const maxTime = 1 << 47
 type commandKind uint8
 
 const (
-	kindFound    commandKind = 1
-	kindRegister commandKind = 2
-	kindSign     commandKind = 3
-	kindReissue  commandKind = 4
-	kindOperate  commandKind = 6 // 5 is retired: it set parameters
-	kindReport   commandKind = 7
-	kindAbsent   commandKind = 8
-	kindSlots    commandKind = 9
-	kindThaw     commandKind = 10
-	kindEnroll   commandKind = 11 // roster.go
-	kindAmend    commandKind = 12 // charters.go
-	kindLoss     commandKind = 13 // loss.go
-	kindAppoint  commandKind = 64 // signers.go
-	kindRecover  commandKind = 65 // recover.go
+	kindFound       commandKind = 1
+	kindRegister    commandKind = 2
+	kindSign        commandKind = 3
+	kindReissue     commandKind = 4
+	kindOperate     commandKind = 6 // 5 is retired: it set parameters
+	kindReport      commandKind = 7
+	kindAbsent      commandKind = 8
+	kindSlots       commandKind = 9
+	kindThaw        commandKind = 10
+	kindEnroll      commandKind = 11 // roster.go
+	kindAmend       commandKind = 12 // charters.go
+	kindLoss        commandKind = 13 // loss.go
+	kindOperateLong commandKind = 14 // an Operate whose order has more than 255 bytes
+	kindAppoint     commandKind = 64 // signers.go
+	kindRecover     commandKind = 65 // recover.go
 )
 
 // Command is one of Found, Register, Sign, Reissue, Operate, Report, Absent, SlotReport, Thaw, Enroll,
@@ -68,6 +69,8 @@ type Register struct {
 	Signature  [64]byte // by the node's key, over label and Descriptor
 	// admits a node that did not found the cluster; may be nil
 	Ticket *TicketProof
+	// of a founder, from CertifyFounder; may be empty
+	Certificate []byte
 }
 
 // Sign carries one member's signature over the directory of a version.
@@ -108,6 +111,7 @@ func (c *Register) body(b *cryptobyte.Builder) {
 			b.AddBytes(c.Ticket.Signature[:])
 		}
 	})
+	b.AddBytes(c.Certificate)
 }
 
 func (c *Sign) body(b *cryptobyte.Builder) {
@@ -193,9 +197,9 @@ func Decode(p []byte) (Command, error) {
 		r := new(Recover)
 		ok = r.read(&s)
 		c = r
-	case kindOperate:
+	case kindOperate, kindOperateLong:
 		o := new(Operate)
-		ok = o.read(&s)
+		ok = o.read(&s, commandKind(kind))
 		c = o
 	case kindReport:
 		r := new(Report)
@@ -237,6 +241,9 @@ func (c *Register) read(s *cryptobyte.String) bool {
 		return false
 	}
 	c.Descriptor = d
+	if !s.Empty() {
+		s.ReadBytes(&c.Certificate, len(*s))
+	}
 	if ticket.Empty() {
 		return true
 	}

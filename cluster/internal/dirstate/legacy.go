@@ -5,3 +5,9 @@ func (c *Operate) NeedsKeepProtocol() bool {
 	o, ok := decodeOrder(c.Order)
 	return ok && o.Verb == Limit && o.Params.NeedsKeepProtocol()
 }
+
+// NeedsPlacementProtocol reports whether nodes before directory.PlacementProtocol cannot decode c or its order.
+func (c *Operate) NeedsPlacementProtocol() bool {
+	o, ok := decodeOrder(c.Order)
+	return c.kind() == kindOperateLong || ok && o.confirms()
+}

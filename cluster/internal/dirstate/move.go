@@ -124,20 +124,28 @@ func (s *State) rename(id ident.NodeID, swarm ident.SwarmID) {
 
 func compareIDs(a, b ident.NodeID) int { return bytes.Compare(a[:], b[:]) }
 
+// abandonMove removes the joining node as if it had been a replica.
+func abandonMove(w *directory.Swarm) {
+	w.Joining, w.Leaving = ident.NodeID{}, w.Joining
+	w.Config++
+}
+
 // move starts the replica moves that are due and reports whether it changed anything. Moves off dead, draining
 // or leaving nodes come first. Rebalancing starts only when there are none.
 func (s *State) move() (changed bool) {
 	l := s.layout()
+	p := s.policy(l)
 	for i := range s.swarms {
 		w := &s.swarms[i]
-		if n := l.nodes[w.Joining]; n != nil && (!n.acceptsReplicas() || n.down && l.hasOtherDestination(w)) {
-			// The joining node cannot complete the move. Remove it as if it had been a replica.
-			w.Joining, w.Leaving = ident.NodeID{}, w.Joining
-			w.Config++
+		if n := l.nodes[w.Joining]; n != nil && (!n.acceptsReplicas() || n.down && hasOtherDestination(p, w)) {
+			abandonMove(w)
 			changed = true
 		}
 	}
-	l = s.layout()
+	if changed {
+		l = s.layout()
+		p = s.policy(l)
+	}
 	ill := false
 	for i := range s.swarms {
 		w := &s.swarms[i]
@@ -146,176 +154,19 @@ func (s *State) move() (changed bool) {
 		if !needs || moving(w) {
 			continue
 		}
-		if to := l.bestDestination(w, from); to != nil {
+		if to := p.destination(w, from); to != nil && to.coming < maxComing {
 			l.begin(w, from, to)
 			changed = true
 		}
 	}
-	for i := 0; i < len(s.swarms) && !ill; i++ {
-		w := &s.swarms[i]
-		if moving(w) {
-			continue
-		}
-		if from, to := l.better(w); to != nil {
-			l.begin(w, from.node.ID, to)
-			changed = true
-		}
+	if !ill && p.improve(s.swarms) {
+		changed = true
 	}
 	return changed
 }
 
-// layout is the placement of replicas once the current moves have completed.
-type layout struct {
-	replication int
-	nodes       map[ident.NodeID]*candidate
-	sorted      []*candidate // by ID, so that all directory members iterate in the same order
-}
-
-func (s *State) layout() *layout {
-	l := &layout{nodes: make(map[ident.NodeID]*candidate)}
-	total, homes := 0, 0
-	for i := range s.nodes {
-		c := &candidate{node: &s.nodes[i].node}
-		_, c.down = s.missing(c.node.ID)
-		l.nodes[c.node.ID] = c
-		l.sorted = append(l.sorted, c)
-		if c.acceptsReplicas() {
-			total += weight(c.node)
-			homes++
-		}
-	}
-	l.replication = min(int(s.replication), homes)
-	for _, c := range l.sorted {
-		if c.acceptsReplicas() {
-			c.limit = limit(len(s.swarms)*l.replication, weight(c.node), total)
-		}
-	}
-	for i := range s.swarms {
-		w := &s.swarms[i]
-		for _, id := range w.Wanted() {
-			if id != w.Leaving {
-				l.nodes[id].load++
-			}
-		}
-		if c := l.nodes[w.Joining]; c != nil {
-			c.coming++
-		}
-	}
-	return l
-}
-
-// acceptsReplicas reports whether a node may get replicas.
-func (c *candidate) acceptsReplicas() bool {
-	return c.node.Roles&directory.RoleStorage != 0 && c.node.State == directory.Alive
-}
-
-// begin starts a move; from may be zero.
-func (l *layout) begin(w *directory.Swarm, from ident.NodeID, to *candidate) {
-	w.Joining, w.Leaving = to.node.ID, from
-	w.Config++
-	to.load++
-	to.coming++
-	if c := l.nodes[from]; c != nil {
-		c.load--
-	}
-}
-
-// replicaToReplace returns the replica of a swarm that must move, dead before drained, and whether the swarm
-// needs another.
-func (l *layout) replicaToReplace(w *directory.Swarm) (from ident.NodeID, needs bool) {
-	if len(w.Replicas) < l.replication {
-		return from, true
-	}
-	for _, id := range w.Replicas {
-		n := l.nodes[id]
-		if !n.acceptsReplicas() && (!needs || n.node.State == directory.Dead) {
-			from, needs = id, true
-		}
-	}
-	return from, needs
-}
-
-// bestDestination returns the best node for the replica on from, or nil.
-func (l *layout) bestDestination(w *directory.Swarm, from ident.NodeID) (best *candidate) {
-	rest := l.without(w, from)
-	for _, c := range l.sorted {
-		if l.canHost(c, w) && c.coming < maxComing && (best == nil || l.compare(w.ID, rest, c, best) < 0) {
-			best = c
-		}
-	}
-	return best
-}
-
 // hasOtherDestination reports whether another reachable node could host the moving replica.
-func (l *layout) hasOtherDestination(w *directory.Swarm) bool {
-	other := l.bestDestination(w, w.Leaving)
+func hasOtherDestination(p policy, w *directory.Swarm) bool {
+	other := p.destination(w, w.Leaving)
 	return other != nil && !other.down
-}
-
-func (l *layout) canHost(c *candidate, w *directory.Swarm) bool {
-	return c.acceptsReplicas() && c.load < maxPerNode && len(c.node.Rebuilt) < directory.MaxRebuilt &&
-		!slices.Contains(w.Members(), c.node.ID)
-}
-
-// without returns the replicas of w other than from.
-func (l *layout) without(w *directory.Swarm, from ident.NodeID) (rest []*candidate) {
-	for _, id := range w.Replicas {
-		if id != from {
-			rest = append(rest, l.nodes[id])
-		}
-	}
-	return rest
-}
-
-// compare orders two destinations for a replica, better first. It prefers, in order, a node that is reachable,
-// is below its limit, shares fewer zones and hosts with rest, has fewer replicas, and ranks higher.
-func (l *layout) compare(swarm ident.SwarmID, rest []*candidate, a, b *candidate) int {
-	full := func(c *candidate) int { return int(flag(c.load >= c.limit)) }
-	for _, d := range []int{
-		int(flag(a.down)) - int(flag(b.down)), full(a) - full(b),
-		sharedDomains(rest, a) - sharedDomains(rest, b),
-		a.load*weight(b.node) - b.load*weight(a.node),
-	} {
-		if d != 0 {
-			return d
-		}
-	}
-	return compareRank(swarm, a.node, b.node)
-}
-
-// sharedDomains scores the failure domains that c shares with a swarm's other replicas. A zone counts more
-// than a host.
-func sharedDomains(rest []*candidate, c *candidate) (n int) {
-	for _, o := range rest {
-		if o.node.Zone != "" && o.node.Zone == c.node.Zone {
-			n += 2
-		}
-		if sameHost(o.node, c.node) {
-			n++
-		}
-	}
-	return n
-}
-
-// better returns a move that spreads the replicas over more zones or hosts, or improves the load balance by
-// more than a tenth. to is nil if there is none. Every move is an improvement, so rebalancing terminates.
-func (l *layout) better(w *directory.Swarm) (from, to *candidate) {
-	for _, id := range w.Replicas {
-		f, rest := l.nodes[id], l.without(w, id)
-		for _, t := range l.sorted {
-			if !l.canHost(t, w) || t.coming > 0 || t.down {
-				continue
-			}
-			before, after := sharedDomains(rest, f), sharedDomains(rest, t)
-			apart := after < before && t.load < t.limit
-			lighter := after <= before && 10*f.load*weight(t.node) > 11*(t.load+1)*weight(f.node)
-			if !apart && !lighter {
-				continue
-			}
-			if to == nil || l.compare(w.ID, rest, t, to) < 0 || t == to && f.load > from.load {
-				from, to = f, t
-			}
-		}
-	}
-	return from, to
 }

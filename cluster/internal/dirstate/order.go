@@ -3,6 +3,7 @@ package dirstate
 import (
 	"bytes"
 	"crypto/ed25519"
+	"math"
 	"slices"
 	"time"
 
@@ -48,6 +49,8 @@ const (
 	// Verbs that remove Node and Others although no other node can take their replicas. They need protocol 4.
 	Shrink Verb = 11 // like Remove, but each swarm gives up one such replica
 	Lost   Verb = 12 // removes the nodes at once; they must not be signers
+
+	Confirm Verb = 13 // sets the labels of the nodes in Confirmations
 )
 
 func (v Verb) movesSlots() bool   { return v >= Split && v <= Halt }
@@ -59,6 +62,8 @@ type Ticket struct {
 	Key   [32]byte
 	Until unixms.Time
 	Nodes uint16 // how many more nodes may join
+	// confirmed for those nodes; zero: none
+	Labels directory.Labels
 }
 
 // TicketProof proves that a node has the secret of a ticket.
@@ -77,10 +82,12 @@ type Order struct {
 	Params  directory.Params // for Limit: the complete parameters
 	Slots   Transfer         // for the verbs that move slots
 	Others  []ident.NodeID   // for Shrink and Lost: further nodes, fewer than MaxOrderNodes
+
+	Confirmations []Confirmation // for Confirm: at most MaxConfirmations
 }
 
 // Encode returns version u8 | cluster 32 | serial u64 | verb u8 | node 32 | ticket, followed by the
-// parameters for Limit, the transfer for verbs about slots, or the other nodes.
+// parameters for Limit, the transfer for verbs about slots, the other nodes, the ticket's labels or the confirmations.
 func (o *Order) Encode() []byte {
 	var b cryptobyte.Builder
 	b.AddUint8(commandVersion)
@@ -101,6 +108,12 @@ func (o *Order) Encode() []byte {
 	for _, id := range o.Others {
 		b.AddBytes(id[:])
 	}
+	if o.Verb == Admit && o.confirms() {
+		o.Ticket.Labels.Append(&b)
+	}
+	for _, c := range o.Confirmations {
+		c.append(&b)
+	}
 	return b.BytesOrPanic()
 }
 
@@ -113,7 +126,9 @@ func decodeOrder(p []byte) (*Order, bool) {
 		s.CopyBytes(o.Node[:]) && o.Ticket.read(&s) &&
 		(o.Verb != Limit || o.Params.Read(&s) && o.Params.ReadBounds(&s) &&
 			(s.Empty() || o.Params.Options.Read(&s))) &&
-		(!o.Verb.movesSlots() || o.Slots.read(&s)) && (!o.Verb.removesNodes() || o.readOthers(&s)) && s.Empty()
+		(!o.Verb.movesSlots() || o.Slots.read(&s)) && (!o.Verb.removesNodes() || o.readOthers(&s)) &&
+		(o.Verb != Admit || s.Empty() || o.Ticket.Labels.Read(&s) && o.Ticket.Labels.Weight > 0) &&
+		(o.Verb != Confirm || o.readConfirmations(&s)) && s.Empty()
 }
 
 func (o *Order) readOthers(s *cryptobyte.String) bool {
@@ -146,19 +161,32 @@ type Operate struct {
 	Signature [64]byte
 }
 
-func (*Operate) kind() commandKind { return kindOperate }
+func (c *Operate) kind() commandKind {
+	if len(c.Order) > math.MaxUint8 {
+		return kindOperateLong
+	}
+	return kindOperate
+}
 
 func (c *Operate) body(b *cryptobyte.Builder) {
 	b.AddUint64(uint64(c.Now))
-	b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(c.Order) })
+	add := b.AddUint8LengthPrefixed
+	if c.kind() == kindOperateLong {
+		add = b.AddUint16LengthPrefixed
+	}
+	add(func(b *cryptobyte.Builder) { b.AddBytes(c.Order) })
 	b.AddBytes(c.Signature[:])
 }
 
-func (c *Operate) read(s *cryptobyte.String) bool {
+func (c *Operate) read(s *cryptobyte.String, kind commandKind) bool {
+	read := s.ReadUint8LengthPrefixed
+	if kind == kindOperateLong {
+		read = s.ReadUint16LengthPrefixed
+	}
 	var order cryptobyte.String
-	ok := readTime(s, &c.Now) && s.ReadUint8LengthPrefixed(&order) && s.CopyBytes(c.Signature[:])
+	ok := readTime(s, &c.Now) && read(&order) && s.CopyBytes(c.Signature[:])
 	c.Order = order
-	return ok
+	return ok && c.kind() == kind
 }
 
 // NewOperate signs an order with the cluster's admin key.
@@ -195,6 +223,11 @@ func (s *State) operate(c *Operate) Result {
 	case o.Serial <= s.ordered:
 		return s.refuse(fault.New(fault.Stale, op, "another order was signed at the same time or later"))
 	}
+	if o.confirms() {
+		if err := RequireConfirming(s.listing()); err != nil {
+			return s.refuse(err)
+		}
+	}
 	var err error
 	changed := false
 	switch o.Verb {
@@ -223,6 +256,8 @@ func (s *State) operate(c *Operate) Result {
 		}
 	case Split, Merge, MoveSlots:
 		_, err = s.transfer(o)
+	case Confirm:
+		changed, err = true, s.confirm(o)
 	case Halt:
 		changed = s.halt()
 	case Shrink, Lost:
@@ -309,15 +344,16 @@ func (s *State) Tickets(now unixms.Time) []Ticket {
 
 // admit consumes one use of the ticket that a new node presents, or of one without a key. Errors:
 // Unauthenticated.
-func (s *State) admit(op string, c *Register, now unixms.Time) error {
+func (s *State) admit(op string, c *Register, now unixms.Time) (Ticket, error) {
 	s.dropTickets(now)
 	i, err := s.findTicket(op, c, now)
 	if err != nil {
-		return err
+		return Ticket{}, err
 	}
 	s.tickets[i].Nodes--
+	used := s.tickets[i]
 	s.dropTickets(now)
-	return nil
+	return used, nil
 }
 
 // Invited returns nil if a new node may register at the given time. Errors: Unauthenticated.

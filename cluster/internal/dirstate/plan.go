@@ -16,23 +16,14 @@ type Move struct {
 // Foresee returns the replicas that an order about a node would move, and those that would wait for a
 // destination. Verb 0 stands for no order. Later decisions may change the outcome.
 func Foresee(d *directory.Directory, order Verb, node ident.NodeID) (moves, waiting []Move) {
-	s := new(State)
-	for _, n := range d.Nodes {
-		switch {
-		case n.ID != node || n.State == directory.Removed:
-		case order == Drain || order == Remove:
+	s := settled(d)
+	if n, ok := s.Node(node); ok && n.State != directory.Removed {
+		switch order {
+		case Drain, Remove:
 			n.State = directory.Draining
-		case order == Undrain:
+		case Undrain:
 			n.State = directory.Alive
 		}
-		s.nodes = append(s.nodes, member{node: n})
-	}
-	for _, w := range d.Swarms {
-		for moving(&w) { // moves already in progress are not part of the result
-			s.advance(&w)
-		}
-		s.swarms = append(s.swarms, w)
-		s.replication = max(s.replication, uint8(len(w.Replicas)))
 	}
 	for s.move() {
 		for i := range s.swarms {
@@ -48,8 +39,27 @@ func Foresee(d *directory.Directory, order Verb, node ident.NodeID) (moves, wait
 	return moves, s.waiting()
 }
 
+// settled returns the nodes and swarms of d as they are once the moves of replicas in progress have completed.
+func settled(d *directory.Directory) *State {
+	s := &State{slots: d.Slots, annex: d.Annex}
+	for _, n := range d.Nodes {
+		s.nodes = append(s.nodes, member{node: n})
+	}
+	for _, w := range d.Swarms {
+		for moving(&w) {
+			s.advance(&w)
+		}
+		s.swarms = append(s.swarms, w)
+		s.replication = max(s.replication, uint8(len(w.Replicas)))
+	}
+	return s
+}
+
 // Waiting returns the replicas that must move and have no destination.
 func Waiting(d *directory.Directory) []Move {
+	if len(settled(d).waiting()) == 0 { // spare the planning of a long rebalancing
+		return nil
+	}
 	_, waiting := Foresee(d, 0, ident.NodeID{})
 	return waiting
 }

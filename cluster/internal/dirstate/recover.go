@@ -13,7 +13,7 @@ import (
 const recoverPart = 24 << 10
 
 // maxRecovery is the size in bytes of the largest Recovery.
-const maxRecovery = directory.MaxSize + admission.MaxRoster + 1<<20
+const maxRecovery = directory.MaxSize + directory.MaxAnnex + admission.MaxRoster + 1<<20
 
 // Recover is one of the first commands of a recovered directory group. Together they carry the newest signed
 // directory, from which the group continues.
@@ -110,6 +110,9 @@ func (s *State) adoptDirectory(recovery []byte) error {
 	if err != nil {
 		return err
 	}
+	if err := signed.CheckAnnex(d); err != nil {
+		return err
+	}
 	set := file.Newest(signed.Sets)
 	switch {
 	case signed.Legacy() && len(signed.Sets) == 0 && len(d.Swarms) > 0 && len(in) == 32*len(d.Nodes):
@@ -120,7 +123,7 @@ func (s *State) adoptDirectory(recovery []byte) error {
 		return fault.New(fault.Invalid, op, "has no swarms, or lacks the proof of a node")
 	}
 	s.founded, s.expect, s.wantSwarms, s.params = true, uint16(len(d.Nodes)), uint16(len(d.Swarms)), d.Params
-	s.clock, s.swarms, s.slots = d.IssuedAt, d.Swarms, d.Slots
+	s.clock, s.swarms, s.slots, s.annex = d.IssuedAt, d.Swarms, d.Slots, d.Annex
 	s.lastSwarm = d.Newest() // slot moves that were in progress are abandoned
 	for i := range d.Swarms {
 		s.replication = max(s.replication, uint8(len(d.Swarms[i].Replicas)))
@@ -144,7 +147,7 @@ func (s *State) adoptDirectory(recovery []byte) error {
 		number += directory.UpgradeGap
 	}
 	s.recent = []version{{number: number, body: signed.Body, digest: directory.Digest(signed.Body),
-		sigs: signed.Signatures}}
-	s.signed, s.signedNo = &directory.Signed{Body: signed.Body, Signatures: signed.Signatures}, d.Version
+		annex: signed.Annex, sigs: signed.Signatures}}
+	s.signed, s.signedNo = &directory.Signed{Body: signed.Body, Annex: signed.Annex, Signatures: signed.Signatures}, d.Version
 	return nil
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // signers holds the signer sets and the charters that succeeded the cluster file, and the proposed ones.
@@ -177,98 +176,6 @@ func (s *State) withRole(n directory.Node) directory.Node {
 		n.Roles = others
 	}
 	return n
-}
-
-// WantedSigners returns the nodes that should sign the directory, if they differ from the current signers. A
-// dead, drained or removed signer is replaced by the highest-ranked other node. If there is none it stays,
-// unless it is being removed; the next node to join then makes the number odd again, since an even number
-// tolerates no more losses than one less. A cluster that grows drops a second signer instead. The result is
-// deterministic, so no member has to propose it. An admin key's order takes precedence.
-func (s *State) WantedSigners() []directory.HexKey {
-	if ordered := s.orderedSigners(); ordered != nil {
-		return ordered
-	}
-	now := s.Signers()
-	wanted := slices.Clone(now.Signers)
-	for i, id := range now.Nodes() {
-		at, listed := s.find(id)
-		if !listed || s.nodes[at].node.State == directory.Alive { // a founder may not have registered yet
-			continue
-		}
-		if next := s.replacementSigner(wanted); next != nil {
-			wanted[i] = next.Key
-		} else if s.nodes[at].wanted == Remove {
-			wanted[i] = directory.HexKey{}
-		}
-	}
-	wanted = slices.DeleteFunc(wanted, func(k directory.HexKey) bool { return k == directory.HexKey{} })
-	if next := s.replacementSigner(wanted); len(wanted) > 0 && len(wanted)%2 == 0 && next != nil {
-		wanted = append(wanted, next.Key)
-	}
-	if len(wanted) < len(now.Signers) && s.params.Grows() && s.allHave(directory.ShrinkProtocol) {
-		wanted = s.oddSigners(wanted)
-	}
-	wanted = s.grownSigners(wanted)
-	if len(wanted) == 0 || slices.Equal(wanted, now.Signers) {
-		return nil
-	}
-	return wanted
-}
-
-// oddSigners drops one of an even number of signers: one that is down, or else the last.
-func (s *State) oddSigners(signers []directory.HexKey) []directory.HexKey {
-	if len(signers) == 0 || len(signers)%2 == 1 {
-		return signers
-	}
-	drop := len(signers) - 1
-	for i, key := range signers {
-		if _, down := s.missing(ident.NodeIDOf(key[:])); down {
-			drop = i
-		}
-	}
-	return slices.Delete(signers, drop, drop+1)
-}
-
-// The size that a cluster which began with one node grows to.
-const (
-	grownReplicas = 3
-	grownSigners  = 5
-)
-
-// grownSigners adds two signers if the cluster grows and has them. A node qualifies once it has become a
-// replica, which proves that it and the others reach each other: new signers that do not would stop the
-// directory.
-func (s *State) grownSigners(signers []directory.HexKey) []directory.HexKey {
-	if !s.params.Grows() || len(signers) == 0 || len(signers)+2 > grownSigners {
-		return signers
-	}
-	more := slices.Clone(signers)
-	for i := range s.nodes {
-		n := &s.nodes[i].node
-		hosts := slices.ContainsFunc(s.swarms, func(w directory.Swarm) bool {
-			return slices.Contains(w.Replicas, n.ID)
-		})
-		if _, down := s.missing(n.ID); hosts && !down && n.State == directory.Alive &&
-			!slices.Contains(more, n.Key) {
-			more = append(more, n.Key)
-		}
-	}
-	if len(more) < len(signers)+2 {
-		return signers
-	}
-	return more[:len(signers)+2]
-}
-
-// replacementSigner returns the highest-ranked live node that is not a signer, or nil.
-func (s *State) replacementSigner(signers []directory.HexKey) (best *directory.Node) {
-	for i := range s.nodes {
-		n := &s.nodes[i].node
-		if n.State == directory.Alive && !slices.Contains(signers, n.Key) &&
-			(best == nil || compareRank(ident.DirectoryGroup, n, best) < 0) {
-			best = n
-		}
-	}
-	return best
 }
 
 // HasVoted reports whether a signer has voted for a set of signers with these keys.

@@ -19,6 +19,9 @@ const optionsVersion = 5
 // needs directory.CharterProtocol.
 const chartersVersion = 6
 
+// confirmedVersion adds confirmed labels. It is written only if there are any, which needs directory.PlacementProtocol.
+const confirmedVersion = 7
+
 // MaxSnapshot is the size in bytes of the largest snapshot.
 const MaxSnapshot = (keepVersions + 4) * directory.MaxSize
 
@@ -28,13 +31,15 @@ func (s *State) Snapshot() []byte {
 	version := uint8(snapshotVersion)
 	hasOptions := s.params.Options != (directory.Options{})
 	switch {
+	case s.hasConfirmations():
+		version = confirmedVersion
 	case len(s.signers.charters)+len(s.signers.ballots) > 0:
 		version = chartersVersion
 	case hasOptions:
 		version = optionsVersion
 	}
 	b.AddUint8(version)
-	if version == chartersVersion {
+	if version >= chartersVersion {
 		b.AddUint8(flag(hasOptions))
 		directory.AppendCharters(&b, s.signers.charters)
 		directory.AppendCharters(&b, s.signers.ballots)
@@ -71,11 +76,14 @@ func (s *State) Snapshot() []byte {
 	}
 	s.appendOrders(&b)
 	s.appendSlotMoves(&b)
+	if version == confirmedVersion {
+		s.appendConfirmations(&b)
+	}
 	b.AddUint8(uint8(len(s.recent)))
 	for i := range s.recent {
 		v := &s.recent[i]
 		b.AddUint64(v.number)
-		signed := directory.Signed{Body: v.body, Signatures: v.sigs}
+		signed := directory.Signed{Body: v.body, Annex: v.annex, Signatures: v.sigs}
 		b.AddUint32LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(signed.Encode()) })
 	}
 	b.AddUint64(s.signedNo)
@@ -99,11 +107,11 @@ func (s *State) Restore(p []byte) error {
 	var version, founded uint8
 	var nodes, swarms, slots uint16
 	var recovery uint32
-	if !in.ReadUint8(&version) || version < 2 || version > chartersVersion {
+	if !in.ReadUint8(&version) || version < 2 || version > confirmedVersion {
 		return bad
 	}
 	hasOptions := flag(version == optionsVersion)
-	if version == chartersVersion && (!in.ReadUint8(&hasOptions) || hasOptions > 1 ||
+	if version >= chartersVersion && (!in.ReadUint8(&hasOptions) || hasOptions > 1 ||
 		!directory.ReadCharters(&in, &n.signers.charters) || !directory.ReadCharters(&in, &n.signers.ballots)) {
 		return bad
 	}
@@ -145,7 +153,7 @@ func (s *State) Restore(p []byte) error {
 	for range slots {
 		var r directory.SlotRange
 		if !in.ReadUint16((*uint16)(&r.First)) || !in.ReadUint16((*uint16)(&r.Last)) ||
-			!in.ReadUint32((*uint32)(&r.Swarm)) || !in.ReadUint64(&r.Config) {
+			!in.ReadUint32((*uint32)(&r.Swarm)) || !in.ReadUint64(&r.Config) || r.Last >= ident.SlotCount {
 			return bad
 		}
 		n.slots = append(n.slots, r)
@@ -153,8 +161,8 @@ func (s *State) Restore(p []byte) error {
 	if len(n.swarms) > 0 {
 		n.lastSwarm = n.swarms[len(n.swarms)-1].ID
 	}
-	if !n.readOrders(&in) || version > 3 && !n.readSlotMoves(&in) || !n.restoreVersions(&in) ||
-		!n.readRoster(in) {
+	if !n.readOrders(&in) || version > 3 && !n.readSlotMoves(&in) ||
+		version == confirmedVersion && !n.readConfirmations(&in) || !n.restoreVersions(&in) || !n.readRoster(in) {
 		return bad
 	}
 	*s = *n
@@ -214,6 +222,7 @@ func (s *State) restoreVersions(in *cryptobyte.String) bool {
 			return false
 		}
 		v.body, v.sigs, v.digest = signed.Body, signed.Signatures, directory.Digest(signed.Body)
+		v.annex = signed.Annex
 		s.recent = append(s.recent, v)
 	}
 	var ok bool

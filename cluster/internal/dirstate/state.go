@@ -2,7 +2,6 @@ package dirstate
 
 import (
 	"bytes"
-	"reflect"
 	"slices"
 
 	"github.com/starling-swarm/starling/internal/admission"
@@ -31,6 +30,7 @@ type State struct {
 	params      directory.Params
 	clock       unixms.Time // Now of the command that made the current version
 	nodes       []member
+	annex       directory.Annex
 	swarms      []directory.Swarm
 	slots       []directory.SlotRange
 	lastSwarm   ident.SwarmID       // the highest swarm ID ever used
@@ -62,6 +62,7 @@ type member struct {
 type version struct {
 	number uint64
 	body   []byte
+	annex  []byte
 	digest [32]byte
 	sigs   []directory.Signature // sorted by signer
 }
@@ -96,7 +97,7 @@ func (s *State) Signed() *directory.Signed {
 		return nil
 	}
 	return &directory.Signed{Charters: s.signers.charters, Sets: directory.Needed(s.signers.sets, s.signedNo),
-		Body: s.signed.Body, Signatures: s.signed.Signatures}
+		Body: s.signed.Body, Annex: s.signed.Annex, Signatures: s.signed.Signatures}
 }
 
 // Open reports whether nodes that only know the cluster secret may still register.
@@ -205,83 +206,6 @@ func (s *State) refuse(err error) Result {
 	return Result{Version: s.Version(), Err: e}
 }
 
-func (s *State) bootstrap(c *Found) Result {
-	switch {
-	case s.founded:
-		return s.unchanged()
-	case c.Expect == 0 || c.Expect > directory.MaxNodes || c.Swarms == 0 || c.Swarms > directory.MaxSwarms ||
-		c.Replication == 0 || c.Replication > directory.MaxReplicas:
-		return s.refuse(fault.New(fault.Invalid, "found cluster",
-			"%d nodes, %d swarms of %d replicas: out of range", c.Expect, c.Swarms, c.Replication))
-	}
-	s.founded, s.expect, s.wantSwarms, s.replication, s.params = true, c.Expect, c.Swarms,
-		c.Replication, c.Params
-	s.clock = c.Now
-	return s.unchanged() // a version without nodes would be useless
-}
-
-func (s *State) register(c *Register) Result {
-	d, err := c.Open()
-	if err != nil {
-		return s.refuse(err)
-	}
-	op := "register node " + d.Node.ID.Short()
-	if d.Cluster != s.cluster {
-		return s.refuse(fault.New(fault.Denied, op, "descriptor is for cluster %s, want %s",
-			d.Cluster, s.cluster))
-	}
-	i, listed := s.find(d.Node.ID)
-	if !listed {
-		founds := s.Open()
-		if len(s.nodes) == directory.MaxNodes {
-			return s.refuse(fault.New(fault.Limited, op, "the directory lists %d nodes already",
-				len(s.nodes)))
-		}
-		if len(s.signers.charters) > 0 && d.Node.Protocol() < directory.CharterProtocol {
-			return s.refuse(fault.New(fault.Denied, op, "its release cannot follow the cluster's admin keys: "+
-				"upgrade swarmd"))
-		}
-		if !founds {
-			if err := s.admit(op, c, max(s.clock, c.Now)); err != nil {
-				return s.refuse(err)
-			}
-		}
-		s.nodes = slices.Insert(s.nodes, i, member{node: d.Node, serial: d.Serial, proof: c.Proof})
-		if founds && len(s.nodes) >= int(s.expect) {
-			s.makeSwarms()
-		}
-		return s.reconcile(c.Now, true)
-	}
-	m := &s.nodes[i]
-	switch {
-	case m.node.State == directory.Removed:
-		return s.refuse(fault.New(fault.Unauthenticated, op,
-			"the node was removed from the cluster: its machine can join again after swarmd reset"))
-	case d.Serial == m.serial:
-		return s.unchanged()
-	case d.Serial < m.serial:
-		e := fault.New(fault.Stale, op, "serial %d, have %d", d.Serial, m.serial)
-		e.Head = m.serial
-		return s.refuse(e)
-	case d.Node.Incarnation < m.node.Incarnation:
-		return s.refuse(fault.New(fault.Denied, op, "incarnation %d, have %d", d.Node.Incarnation,
-			m.node.Incarnation))
-	}
-	for _, r := range m.node.Rebuilt { // it must not vote under a retired identity
-		if now, had := d.Node.ReplicaIncarnation(r.Group), m.node.ReplicaIncarnation(r.Group); now < had {
-			return s.refuse(fault.New(fault.Denied, op, "its replica of swarm %s has incarnation %d, had %d",
-				r.Group, now, had))
-		}
-	}
-	m.serial = d.Serial
-	d.Node.State = m.node.State
-	if reflect.DeepEqual(d.Node, m.node) {
-		return s.unchanged()
-	}
-	m.node = d.Node
-	return s.reconcile(c.Now, true)
-}
-
 func (s *State) sign(c *Sign) Result {
 	i := slices.IndexFunc(s.recent, func(v version) bool { return v.number == c.Version })
 	if i < 0 {
@@ -313,34 +237,8 @@ func (s *State) sign(c *Sign) Result {
 		return s.unchanged()
 	}
 	newer := v.number > s.signedNo
-	s.signed, s.signedNo = &directory.Signed{Body: v.body, Signatures: slices.Clone(v.sigs)}, v.number
+	s.signed, s.signedNo = &directory.Signed{Body: v.body, Annex: v.annex, Signatures: slices.Clone(v.sigs)}, v.number
 	return Result{Version: s.Version(), Signed: newer}
-}
-
-// makeSwarms places the initial swarms on the storage nodes and divides the slots into equal ranges.
-func (s *State) makeSwarms() {
-	var nodes []directory.Node
-	for _, m := range s.nodes {
-		nodes = append(nodes, m.node)
-	}
-	n := int(s.wantSwarms)
-	for i, replicas := range place(n, int(s.replication), nodes) {
-		id := ident.SwarmID(i + 1)
-		s.swarms = append(s.swarms, directory.Swarm{ID: id, Config: 1, Replicas: replicas})
-		s.slots = append(s.slots, directory.SlotRange{
-			First: ident.Slot(i * ident.SlotCount / n), Last: ident.Slot((i+1)*ident.SlotCount/n - 1),
-			Swarm: id, Config: 1,
-		})
-	}
-	s.lastSwarm = ident.SwarmID(n)
-	for s.move() { // apply now the moves that would start immediately
-		for i := range s.swarms {
-			if w := &s.swarms[i]; moving(w) {
-				promoteJoining(w)
-				w.Leaving, w.Config = ident.NodeID{}, 1
-			}
-		}
-	}
 }
 
 // commit creates the next version from the state. Its date may precede the previous one's if an earlier clock
@@ -361,6 +259,8 @@ func (s *State) commit(now unixms.Time) Result {
 	for i := range s.nodes {
 		d.Nodes = append(d.Nodes, s.withRole(s.nodes[i].node))
 	}
+	annex := s.annex.Encode()
+	d.AnnexDigest = directory.AnnexDigest(annex)
 	body, err := d.Encode()
 	if err != nil { // cannot happen while the limits of commands are within those of a directory
 		return s.refuse(fault.Wrap(fault.Internal, "make directory version", err))
@@ -368,7 +268,7 @@ func (s *State) commit(now unixms.Time) Result {
 	if len(s.recent) == keepVersions {
 		s.recent = slices.Delete(s.recent, 0, 1)
 	}
-	s.recent = append(s.recent, version{number: d.Version, body: body, digest: directory.Digest(body)})
+	s.recent = append(s.recent, version{number: d.Version, body: body, annex: annex, digest: directory.Digest(body)})
 	return Result{Version: d.Version, Changed: true}
 }
 

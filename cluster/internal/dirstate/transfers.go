@@ -59,24 +59,27 @@ func (s *State) transfer(o *Order) (t Transfer, err error) {
 	return t, nil
 }
 
-// split creates a swarm and queues the transfer of the upper half of swarm id's slots to it.
-func (s *State) split(op string, id ident.SwarmID) (t Transfer, err error) {
+// split creates a swarm and queues the transfer of the upper half of swarm id's slots to it. The policy chooses
+// the replicas, unless they are given.
+func (s *State) split(op string, id ident.SwarmID, replicas ...*candidate) (t Transfer, err error) {
 	half := s.count(id, 0) / 2
 	if half == 0 || len(s.swarms) == directory.MaxSwarms || len(s.transfers) == maxTransfers {
 		return t, fault.New(fault.Limited, op, "it has %d slots, and there are %d swarms", s.count(id, 0),
 			len(s.swarms))
 	}
 	next := directory.Swarm{ID: s.lastSwarm + 1, Config: 1}
-	l := s.layout()
-	for len(next.Replicas) < l.replication {
-		home := l.bestDestination(&next, ident.NodeID{})
-		if home == nil {
-			return t, fault.New(fault.Limited, op, "no node can take another replica: add one")
-		}
-		home.load++
-		next.Replicas = append(next.Replicas, home.node.ID)
+	for _, c := range replicas {
+		next.Replicas = append(next.Replicas, c.node.ID)
 	}
-	slices.SortFunc(next.Replicas, compareIDs)
+	l := s.layout()
+	l.size[id] -= int64(half)
+	l.size[next.ID] = int64(half)
+	for _, c := range l.replicas(s.swarm(id)) {
+		c.slots -= int64(half)
+	}
+	if !s.policy(l).populate(&next) {
+		return t, fault.New(fault.Limited, op, "no node can take another replica: add one")
+	}
 	t = Transfer{Last: ident.SlotCount - 1, From: id, To: next.ID}
 	for s.count(id, t.First) > half {
 		t.First++
@@ -107,17 +110,19 @@ func (s *State) anyDown() bool {
 }
 
 // grow splits the largest swarm if nodes have joined since the cluster was founded. The target is one more
-// swarm for each node beyond the number of founders or three, whichever is larger.
+// swarm for each node beyond the number of founders or three, whichever is larger. Before that, it splits a swarm
+// if that relieves a node.
 func (s *State) grow() bool {
-	homes := 0
-	for _, c := range s.layout().sorted {
-		if c.acceptsReplicas() {
-			homes++
-		}
-	}
 	if len(s.swarms) == 0 || len(s.transfers) > 0 || slices.ContainsFunc(s.swarms,
-		func(w directory.Swarm) bool { return moving(&w) }) ||
-		len(s.swarms) >= int(s.wantSwarms)+homes-max(int(s.expect), 3) {
+		func(w directory.Swarm) bool { return moving(&w) }) {
+		return false
+	}
+	p := newPlacer(s.layout())
+	if w, replicas := p.relievingSplit(s.swarms); w != nil { // never without confirmed labels
+		_, err := s.split("split swarm", w.ID, replicas...)
+		return err == nil
+	}
+	if len(s.swarms) >= int(s.wantSwarms)+len(p.homes)-max(int(s.expect), 3) {
 		return false
 	}
 	largest := s.swarms[0].ID

@@ -129,6 +129,9 @@ func (v *View) Adopt(signed *directory.Signed) error {
 	if err != nil {
 		return err
 	}
+	if err := signed.CheckAnnex(d); err != nil {
+		return err
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if now := v.now.Load(); now != nil {
@@ -148,15 +151,19 @@ func (v *View) Adopt(signed *directory.Signed) error {
 	}
 	v.now.Store(&verified{d, signed})
 	light := *d
-	light.Nodes = make([]directory.Node, 1)
+	light.Nodes, light.Annex = make([]directory.Node, 1), directory.Annex{}
 	light.Nodes[0].Announce(d.Protocol())
 	v.past = append(v.past[max(0, len(v.past)+1-historySize):], &light)
 	v.changed.Fire()
 	return nil
 }
 
-// appoints reports whether next has newer signers or more charters than have.
+// appoints reports whether next has newer signers or more charters than have, or its annex. A node that follows a
+// refounded cluster gets its first directory as a client does.
 func (v *View) appoints(have, next *directory.Signed) bool {
+	if len(have.Annex) < len(next.Annex) && bytes.Equal(have.Body, next.Body) {
+		return true
+	}
 	return v.file.Newest(next.Sets).Number > v.file.Newest(have.Sets).Number || len(next.Charters) > len(have.Charters)
 }
 
@@ -164,7 +171,7 @@ func (v *View) appoints(have, next *directory.Signed) bool {
 func (v *View) merge(have *verified, next verified) *directory.Signed {
 	out := *next.signed
 	if next.dir.Version < have.dir.Version {
-		out.Body, out.Signatures = have.signed.Body, have.signed.Signatures
+		out.Body, out.Annex, out.Signatures = have.signed.Body, have.signed.Annex, have.signed.Signatures
 	}
 	if v.file.Newest(out.Sets).Number < v.file.Newest(have.signed.Sets).Number {
 		out.Sets = have.signed.Sets

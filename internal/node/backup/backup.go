@@ -20,7 +20,7 @@ import (
 
 const (
 	magic     = "starling/backup\n"
-	version   = 3 // laid out as 1 and 2; its directory and states may hold the records of protocol 5
+	version   = 4 // laid out as earlier ones; its directory and states may hold the records of protocol 6
 	maxHeader = 64 << 20
 	op        = "read backup"
 )

@@ -1,0 +1,156 @@
+package dirstate
+
+import (
+	"slices"
+
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/spread"
+)
+
+// WantedSigners returns the nodes that should sign the directory, if they differ from the current signers. The result
+// is deterministic, so no member has to propose it. An admin key's order takes precedence.
+func (s *State) WantedSigners() (wanted []directory.HexKey) {
+	if ordered := s.orderedSigners(); ordered != nil {
+		return ordered
+	}
+	if !s.Open() {
+		wanted = s.spreadSigners()
+	}
+	if wanted == nil {
+		wanted = s.liveSigners()
+	}
+	if len(wanted) == 0 || slices.Equal(wanted, s.Signers().Signers) {
+		return nil
+	}
+	return wanted
+}
+
+// liveSigners returns the signers of a cluster with too few operators and zones for spreadSigners. A dead, drained or
+// removed signer is replaced by the highest-ranked other node. If there is none it stays, unless it is being removed;
+// the next node to join then makes the number odd again. A cluster that grows drops a second signer instead.
+func (s *State) liveSigners() []directory.HexKey {
+	now := s.Signers()
+	wanted := slices.Clone(now.Signers)
+	for i, id := range now.Nodes() {
+		at, listed := s.find(id)
+		if !listed || s.nodes[at].node.State == directory.Alive { // a founder may not have registered yet
+			continue
+		}
+		if next := s.replacementSigner(wanted); next != nil {
+			wanted[i] = next.Key
+		} else if s.nodes[at].wanted == Remove {
+			wanted[i] = directory.HexKey{}
+		}
+	}
+	wanted = slices.DeleteFunc(wanted, func(k directory.HexKey) bool { return k == directory.HexKey{} })
+	if next := s.replacementSigner(wanted); len(wanted) > 0 && len(wanted)%2 == 0 && next != nil {
+		wanted = append(wanted, next.Key)
+	}
+	if len(wanted) < len(now.Signers) && s.params.Grows() && s.allHave(directory.ShrinkProtocol) {
+		wanted = s.oddSigners(wanted)
+	}
+	return s.grownSigners(wanted)
+}
+
+// oddSigners drops one of an even number of signers: one that is down, or else the last.
+func (s *State) oddSigners(signers []directory.HexKey) []directory.HexKey {
+	if len(signers) == 0 || len(signers)%2 == 1 {
+		return signers
+	}
+	drop := len(signers) - 1
+	for i, key := range signers {
+		if _, down := s.missing(ident.NodeIDOf(key[:])); down {
+			drop = i
+		}
+	}
+	return slices.Delete(signers, drop, drop+1)
+}
+
+// The size that a cluster which began with one node grows to.
+const (
+	grownReplicas = 3
+	grownSigners  = 5
+)
+
+// grownSigners adds two signers if the cluster grows and has them. A node qualifies once it has become a
+// replica, which proves that it and the others reach each other: new signers that do not would stop the
+// directory.
+func (s *State) grownSigners(signers []directory.HexKey) []directory.HexKey {
+	if !s.params.Grows() || len(signers) == 0 || len(signers)+2 > grownSigners {
+		return signers
+	}
+	more := slices.Clone(signers)
+	for i := range s.nodes {
+		n := &s.nodes[i].node
+		if _, down := s.missing(n.ID); s.isReplica(n.ID) && !down && n.State == directory.Alive &&
+			!slices.Contains(more, n.Key) {
+			more = append(more, n.Key)
+		}
+	}
+	if len(more) < len(signers)+2 {
+		return signers
+	}
+	return more[:len(signers)+2]
+}
+
+// replacementSigner returns the highest-ranked live node that is not a signer, or nil.
+func (s *State) replacementSigner(signers []directory.HexKey) (best *directory.Node) {
+	ignoreWeights := s.allHave(directory.PlacementProtocol) // signing takes no space, and a weight may be invented
+	for _, m := range s.nodes {
+		n := &m.node
+		if ignoreWeights {
+			n.Weight = directory.DefaultWeight
+		}
+		if n.State == directory.Alive && !slices.Contains(signers, n.Key) &&
+			(best == nil || compareRank(ident.DirectoryGroup, n, best) < 0) {
+			best = n
+		}
+	}
+	return best
+}
+
+// spreadSigners returns signers that can do without any one confirmed operator or zone, or nil if there are none. A
+// signer that is dead or drained stays unless a node can take its place safely: a majority of the signers can replace the
+// admin keys, so no operator may gain one by attacking another.
+func (s *State) spreadSigners() (wanted []directory.HexKey) {
+	const kept, added, unwanted = 0, 1, 2
+	var nodes []spread.Node
+	var candidates []*candidate
+	for i, c := range s.layout().sorted {
+		sound := c.isConfirmed() && c.node.State == directory.Alive
+		n := c.confirmed
+		switch signs := s.signs(c.node.Key); {
+		case signs && sound:
+			n.Cost = kept
+		case signs && s.nodes[i].wanted != Remove:
+			n.Cost = unwanted
+		case sound && !c.down && (!s.params.Grows() || s.isReplica(c.node.ID)): // as in grownSigners
+			n.Cost = added
+		default:
+			continue
+		}
+		nodes, candidates = append(nodes, n), append(candidates, c)
+	}
+	now := s.Signers().Signers
+	most := max(len(now), len(s.signers.file.Founders().Signers))
+	if s.params.Grows() {
+		most = max(most, grownSigners)
+	}
+	up, changes := 0, false
+	for _, i := range spread.Signers(most, nodes) {
+		c := candidates[i]
+		wanted = append(wanted, c.node.Key)
+		up += int(flag(!c.down))
+		changes = changes || !s.signs(c.node.Key)
+	}
+	if wanted != nil && (up < directory.Threshold(len(wanted)) || !changes && len(wanted) == len(now)) {
+		return now
+	}
+	return wanted
+}
+
+// isReplica reports whether a node has a complete replica of any swarm.
+func (s *State) isReplica(id ident.NodeID) bool {
+	return slices.ContainsFunc(s.swarms, func(w directory.Swarm) bool { return slices.Contains(w.Replicas, id) })
+}
