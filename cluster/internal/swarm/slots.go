@@ -209,7 +209,8 @@ func (r *Replica) prepareImport(ctx context.Context, m *directory.SlotMove) erro
 			"the swarm's clock is %s ahead: the move waits until the time has caught up",
 			ahead.Round(time.Second))
 	}
-	if r.swarmFull.Load() {
+	// Steps follow each other faster than the leader's own polls, and would use up the room of the directory's log.
+	if r.swarmFull.Load() || r.filesFull.Load() && r.majorityFull(ctx) {
 		return fault.New(fault.Unavailable, "take slots", "the disks of its replicas are full")
 	}
 	for more := true; more; {
