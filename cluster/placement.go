@@ -39,6 +39,7 @@ func CertifyFounder(admin private.SigningKey, cluster ident.ClusterID, c Confirm
 // Placement describes in a Status how safely and how evenly the data is placed.
 type Placement struct {
 	Nodes      map[ident.NodeID]NodePlacement
+	Spread     bool        // enough operators or zones are confirmed for none to have a majority
 	WeakPoints []WeakPoint // among the nodes that are running
 	Avoidable  []WeakPoint // that the present nodes need not have, once all are running and confirmed
 	Space      *Space      // nil: no node has reported its disk
@@ -49,7 +50,7 @@ type NodePlacement struct {
 	Labels            // as in the directory
 	Confirmed  bool   // by an admin
 	Proposed   Labels // that await a confirmation; zero: none
-	Distrusted bool   // it gets no replicas until it is confirmed
+	Distrusted bool   // it gets no replicas until its operator or zone is confirmed
 	Slots      int    // in its replicas, once the moves in progress have completed
 	DiskWeight uint16 // the weight that matches its disk; 0: unknown
 }
@@ -69,10 +70,6 @@ func placementOf(d *directory.Directory, signers *directory.SignerSet, nodes []N
 	}
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n NodeStatus) bool { return n.State == directory.Removed })
 	a, weights := dirstate.Assess(d), diskWeights(nodes)
-	// A cluster without any labels has nothing to confirm.
-	labelled := slices.ContainsFunc(d.Nodes, func(n directory.Node) bool {
-		return n.State != directory.Removed && !n.Labels().IsDefault()
-	})
 	p.Nodes = make(map[ident.NodeID]NodePlacement)
 	var down []ident.NodeID
 	for _, n := range nodes {
@@ -80,7 +77,7 @@ func placementOf(d *directory.Directory, signers *directory.SignerSet, nodes []N
 		declared, confirmed := d.Annex.Confirmed[n.ID]
 		np := NodePlacement{Labels: e.Labels(), Confirmed: confirmed, Distrusted: a.Distrusts(n.ID),
 			Slots: a.Slots(n.ID), DiskWeight: weights[n.ID]}
-		if !confirmed && labelled {
+		if !confirmed && !np.IsDefault() {
 			np.Proposed = np.Labels
 		} else if declared.Unreviewed && np.With(declared.Labels) != np.Labels {
 			np.Proposed = np.With(declared.Labels)
@@ -91,7 +88,7 @@ func placementOf(d *directory.Directory, signers *directory.SignerSet, nodes []N
 		}
 	}
 	p.WeakPoints = dirstate.WeakPoints(d, signers, down)
-	p.Avoidable = a.Avoidable(signers)
+	p.Spread, p.Avoidable = a.Spreads(), a.Avoidable(signers)
 	p.Space = spaceOf(a, nodes, weights)
 	return p
 }

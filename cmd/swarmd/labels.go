@@ -68,33 +68,6 @@ func (f *labelFlags) over(s *node.Status, l node.Labels, diskWeight uint16) (nod
 	return l, nil
 }
 
-// omitted returns the flag of a name that was left out although other nodes have one, or "". The empty name would count
-// as one more operator or zone, which might then get a copy of everything.
-func (f *labelFlags) omitted(l node.Labels, others []node.Labels) string {
-	for _, o := range others {
-		switch {
-		case l.Operator == "" && o.Operator != "" && !f.isSet("operator"):
-			return "operator"
-		case l.Zone == "" && o.Zone != "" && !f.isSet("zone"):
-			return "zone"
-		}
-	}
-	return ""
-}
-
-func errOmitted(subject, flag string) *cli.Error {
-	return cli.Usage("%s has no %s, but other nodes have one: name it with --%[2]s", subject, flag)
-}
-
-func confirmedLabels(s *node.Status) (out []node.Labels) {
-	for _, n := range s.Nodes {
-		if n.Confirmed {
-			out = append(out, n.Labels())
-		}
-	}
-	return out
-}
-
 // tokenLabels returns the labels that a join token confirms, or zero.
 func (v *orderVerb) tokenLabels(cmd *cobra.Command, f *labelFlags) (none cluster.Labels, err error) {
 	if !f.any() {
@@ -105,13 +78,7 @@ func (v *orderVerb) tokenLabels(cmd *cobra.Command, f *labelFlags) (none cluster
 		return none, err
 	}
 	l, err := f.over(s, node.Labels{Weight: directory.DefaultWeight}, 0)
-	if err != nil {
-		return none, err
-	}
-	if omitted := f.omitted(l, confirmedLabels(s)); omitted != "" {
-		return none, errOmitted("the new node", omitted)
-	}
-	return cluster.Labels(l), nil
+	return cluster.Labels(l), err
 }
 
 // successorLabels is tokenLabels for the successor of the node in args.

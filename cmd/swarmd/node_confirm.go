@@ -93,21 +93,12 @@ func (v *confirmVerb) plan(s *node.Status, args []string) (plan []confirmed, err
 	if err != nil {
 		return nil, err
 	}
-	all := confirmedLabels(s)
 	for _, id := range ids {
 		c, err := v.planNode(s, id)
 		if err != nil {
 			return nil, err
 		}
-		plan, all = append(plan, c), append(all, c.Labels)
-	}
-	for _, c := range plan {
-		n := nodeOf(s, c.Node)
-		if omitted := v.given.omitted(c.Labels, all); omitted != "" && !n.Confirmed {
-			e := errOmitted(n.Title(), omitted)
-			e.List = []string{"confirm that node first, by its name"}
-			return nil, e
-		}
+		plan = append(plan, c)
 	}
 	return plan, nil
 }

@@ -26,8 +26,7 @@ func TestConfirmAsksOnlyAboutValuesFromNodes(t *testing.T) {
 		"known --weight 1TB":  `weight "1TB", want a number`,
 		"claims":              `operator "x\x1b[2J", zone moon, weight 10000; asks: true`,
 		"claims --operator ANN --zone oslo --weight 100": "operator Ann, zone oslo, weight 100; asks: false",
-		"silent --operator ben":                          "has no zone, but other nodes have one",
-		"silent --operator ben --zone=":                  "operator ben, zone -, weight 100; asks: false",
+		"silent --operator ben":                          "operator ben, zone -, weight 100; asks: false",
 		"silent --zone " + strings.Repeat("z", 65):       "has 65 bytes",
 	} {
 		var v confirmVerb

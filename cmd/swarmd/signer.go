@@ -312,6 +312,10 @@ func (v *signerVerb) wait(cmd *cobra.Command, set *directory.SignerSet) error {
 	for {
 		s, err := v.a.ask(cmd.Context(), v.t)
 		if err == nil && s.DirectoryVersion >= uint64(set.Number)*directory.VersionsPerSet {
+			if s.Placement.Spread {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: the signers are spread over operators and zones automatically, "+
+					"which may undo this; to keep a node from becoming one, drain it")
+			}
 			if v.a.json {
 				return cli.WriteJSON(cmd.OutOrStdout(), "signer.change",
 					map[string]any{"signers": set.Nodes(),

@@ -144,7 +144,7 @@ func TestProvisionRefusesAnotherCluster(t *testing.T) {
 
 func TestDirectorySignersAreOdd(t *testing.T) {
 	for nodes, want := range map[int]int{3: 3, 4: 3, 5: 5, 6: 5, 7: 7, 20: 7} {
-		if got := (&Plan{Nodes: nodes}).signers(); got != want {
+		if got := len((&Plan{Nodes: nodes}).signers()); got != want {
 			t.Errorf("%d nodes: got %d signers, want %d", nodes, got, want)
 		}
 	}

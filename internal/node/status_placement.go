@@ -6,11 +6,14 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/cluster"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // Placement describes how safely and how evenly the data is placed.
 type Placement struct {
+	Spread      bool        `json:"spread"`            // enough operators or zones are confirmed for none to have a majority
 	CannotLose  []WeakPoint `json:"cannot_lose"`       // among the nodes that are running
 	Avoidable   int         `json:"avoidable"`         // zones and operators on which the cluster depends needlessly
 	Unconfirmed int         `json:"unconfirmed_nodes"` // whose labels await a confirmation
@@ -42,42 +45,68 @@ type NodePlacement struct {
 	Proposed   *Labels `json:"proposed,omitempty"`    // labels that await a confirmation
 	Slots      int     `json:"slots"`                 // in its replicas, once the moves in progress have completed
 	DiskWeight uint16  `json:"disk_weight,omitempty"` // the weight that matches its disk
+	Excluded   bool    `json:"excluded,omitempty"`    // it gets no replicas until its operator or zone is confirmed
 }
 
 const confirmAll = "swarmd node confirm --all"
 
 // addPlacement adds the placement, after the nodes and moves.
 func (s *Status) addPlacement(p cluster.Placement) {
-	var unconfirmed, distrusted []string
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		id, _ := ident.ParseNodeID(n.ID)
 		np := p.Nodes[id]
-		n.NodePlacement = NodePlacement{np.Weight, np.Confirmed, labelsOf(np.Proposed), np.Slots, np.DiskWeight}
-		if np.Distrusted {
-			distrusted = append(distrusted, n.Title())
-		} else if n.Proposed != nil {
-			unconfirmed = append(unconfirmed, n.Title())
-		}
+		n.NodePlacement = NodePlacement{np.Weight, np.Confirmed, labelsOf(np.Proposed), np.Slots, np.DiskWeight, np.Distrusted}
 	}
-	s.Placement.Unconfirmed, s.Placement.Avoidable = len(unconfirmed)+len(distrusted), len(p.Avoidable)
+	s.Placement.Spread, s.Placement.Avoidable = p.Spread, len(p.Avoidable)
 	for _, w := range p.WeakPoints {
 		s.Placement.CannotLose = append(s.Placement.CannotLose, s.weakPoint(w))
 	}
 	for _, w := range p.Avoidable {
 		s.Problems = append(s.Problems, s.avoidableProblem(s.weakPoint(w)))
 	}
-	if len(distrusted) > 0 {
-		s.Problems = append(s.Problems, StatusProblem{"no replicas go to " + someOf(distrusted) +
-			" until an admin confirms operator and zone", confirmAll})
-	}
-	if len(unconfirmed) > 0 {
-		s.Suggestions = append(s.Suggestions, StatusProblem{"the operator, zone and weight of " + someOf(unconfirmed) +
-			" count for placement once an admin confirms them", confirmAll})
-	}
+	s.reportLabels()
 	if p.Space != nil {
 		s.addSpace(p.Space)
 	}
+}
+
+// reportLabels names the nodes whose labels are not confirmed, and those that lack a name which others have.
+func (s *Status) reportLabels() {
+	var unconfirmed, noOperator, noZone []NodeStatus
+	placed := slices.DeleteFunc(slices.Clone(s.Nodes), func(n NodeStatus) bool { return n.State == stateName(directory.Removed) })
+	operators := slices.ContainsFunc(placed, func(n NodeStatus) bool { return n.Confirmed && n.Operator != "" })
+	zones := slices.ContainsFunc(placed, func(n NodeStatus) bool { return n.Confirmed && n.Zone != "" })
+	for _, n := range placed {
+		switch {
+		case n.Proposed != nil:
+			unconfirmed = append(unconfirmed, n)
+		case operators && n.Operator == "":
+			noOperator = append(noOperator, n)
+		case zones && n.Zone == "":
+			noZone = append(noZone, n)
+		}
+	}
+	report := func(nodes []NodeStatus, what, flag string) {
+		if len(nodes) == 0 {
+			return
+		}
+		s.Placement.Unconfirmed += len(nodes)
+		p := StatusProblem{"no admin has confirmed the " + what + " of " + someOf(nodes), confirmAll}
+		if flag != "" {
+			p.Try = "swarmd node confirm " + nodes[0].Short() + " " + flag + " NAME"
+		}
+		if slices.ContainsFunc(nodes, func(n NodeStatus) bool { return n.Excluded }) {
+			p.What += ", so no replicas move there"
+			s.Problems = append(s.Problems, p)
+		} else {
+			p.What += ", so placement cannot rely on that"
+			s.Suggestions = append(s.Suggestions, p)
+		}
+	}
+	report(unconfirmed, "declared operator, zone and weight", "")
+	report(noOperator, "operator", "--operator")
+	report(noZone, "zone", "--zone")
 }
 
 func (s *Status) weakPoint(w cluster.WeakPoint) WeakPoint {
@@ -121,11 +150,8 @@ func (s *Status) addSpace(space *cluster.Space) {
 }
 
 func domainTitle(kind, name string) string {
-	switch {
-	case kind == cluster.NodeDomain:
+	if kind == cluster.NodeDomain {
 		return name
-	case name == "":
-		return "the unnamed " + kind
 	}
 	return kind + " " + LabelText(name)
 }
@@ -168,9 +194,13 @@ func (p Placement) Lines() (lines []string) {
 	return lines
 }
 
-// someOf lists the first few names.
-func someOf(names []string) string {
+// someOf lists the first few nodes.
+func someOf(nodes []NodeStatus) string {
 	const most = 3
+	var names []string
+	for _, n := range nodes {
+		names = append(names, plain.Line(n.Title()))
+	}
 	if len(names) > most+1 {
 		return fmt.Sprintf("%s and %d other nodes", strings.Join(names[:most], ", "), len(names)-most)
 	}

@@ -1,23 +1,29 @@
 package spread
 
 import (
-	"slices"
-
 	"github.com/starling-swarm/starling/internal/directory"
 )
 
 // fewestSigners is the size of the smallest set of signers that can lose one.
 const fewestSigners = 3
 
-// Signers returns the indexes of the largest set, of at most the given size, that can still sign without any one
-// operator or zone. It returns nil if the nodes of known domains have no such set.
-func Signers(most int, nodes []Node) []int {
-	known := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Operator == 0 })
-	// Whenever a rule allows a larger set, it allows the smallest.
-	rule := slices.IndexFunc(Rules(1), func(r Rule) bool { return r.Choose(fewestSigners, known) != nil })
-	for size := most; rule >= 0 && size >= fewestSigners; size-- {
+// SignerRule returns the strictest of Rules(1) that the smallest set of signers can obey. Whenever such a rule allows a
+// larger set, it allows that one.
+func SignerRule(nodes []Node) (Rule, bool) {
+	for _, r := range Rules(1) {
+		if r.Feasible(fewestSigners, nodes) {
+			return r, true
+		}
+	}
+	return Rule{}, false
+}
+
+// Signers returns the indexes of the largest set, of at most the given size, that can still sign without any one domain
+// that the SignerRule r limits. It returns nil if there is none.
+func (r Rule) Signers(most int, nodes []Node) []int {
+	for size := most; size >= fewestSigners; size-- {
 		spare := size - directory.Threshold(size)
-		if chosen := Rules(spare)[rule].Choose(size, nodes); chosen != nil {
+		if chosen := (Rule{spare * r.PerOperator, spare * r.PerZone}).Choose(size, nodes); chosen != nil {
 			return chosen
 		}
 	}

@@ -16,9 +16,9 @@ type Domain int
 // Domains numbers the names of operators or zones.
 type Domains map[string]Domain
 
-// Of returns the Domain with the given name.
+// Of returns the Domain with the given name, or zero if that is empty.
 func (d Domains) Of(name string) Domain {
-	if d[name] == 0 {
+	if d[name] == 0 && name != "" {
 		d[name] = Domain(len(d) + 1)
 	}
 	return d[name]
@@ -40,6 +40,16 @@ func Rules(limit int) []Rule {
 		return nil
 	}
 	return []Rule{{limit, limit}, {PerOperator: limit}, {PerZone: limit}}
+}
+
+// Knows reports whether n has the domains that r limits.
+func (r Rule) Knows(n Node) bool {
+	return (r.PerOperator == 0 || n.Operator != 0) && (r.PerZone == 0 || n.Zone != 0)
+}
+
+// Feasible reports whether a group of a size obeys r, and has only nodes that r knows.
+func (r Rule) Feasible(size int, nodes []Node) bool {
+	return r.Choose(size, slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !r.Knows(n) })) != nil
 }
 
 // Allows reports whether a group obeys r.

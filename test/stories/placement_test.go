@@ -89,7 +89,7 @@ func TestConfirmationsOutlastTheDirectorysGroup(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		w.Join(t)
 		time.Sleep(time.Minute)
-		wantPlacement(t, w, 0, "no replicas go to node-5", "node confirm --all", "!mailboxes would stop")
+		wantPlacement(t, w, 0, "the zone of node-5", "no replicas move there", "!mailboxes would stop")
 		confirmZones(t, w, "aabcc")
 		wantPlacement(t, w, 0, "!confirm", "!cannot lose")
 	})

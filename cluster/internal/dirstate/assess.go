@@ -19,7 +19,7 @@ const (
 // Domain is a set of nodes that can fail together.
 type Domain struct {
 	Kind  string
-	Name  string // of a zone or an operator; may be empty
+	Name  string // of a zone or an operator
 	Nodes []ident.NodeID
 }
 
@@ -42,15 +42,12 @@ func domains(d *directory.Directory) (out []Domain) {
 			if kind == OperatorDomain {
 				name = n.Operator
 			}
-			if _, confirmed := d.Annex.Confirmed[n.ID]; confirmed || name != "" {
-				key := directory.FoldLabel(name)
+			if key := directory.FoldLabel(name); key != "" {
 				named[key] = Domain{kind, name, append(named[key].Nodes, n.ID)}
 			}
 		}
 		for _, key := range slices.Sorted(maps.Keys(named)) {
-			if key != "" || len(named) > 1 {
-				out = append(out, named[key])
-			}
+			out = append(out, named[key])
 		}
 	}
 	for _, n := range listed {
@@ -118,10 +115,13 @@ func (a *Assessment) ifConfirmed(weights map[ident.NodeID]uint16) *Assessment {
 	return Assess(&d)
 }
 
+// Spreads reports whether placement limits the replicas of operators or zones.
+func (a *Assessment) Spreads() bool { return len(a.placer.rules) > 0 }
+
 // limit returns the number of a swarm's replicas that placement allows a domain of a kind, or 0 for any.
 func (a *Assessment) limit(kind string) int {
 	var rule spread.Rule
-	if len(a.placer.rules) > 0 {
+	if a.Spreads() {
 		rule = a.placer.rules[0]
 	}
 	switch kind {
@@ -133,7 +133,7 @@ func (a *Assessment) limit(kind string) int {
 	return 0
 }
 
-// Distrusts reports whether a node gets no replicas until it is confirmed.
+// Distrusts reports whether a node gets no replicas until its operator or zone is confirmed.
 func (a *Assessment) Distrusts(id ident.NodeID) bool {
 	c := a.placer.nodes[id]
 	return c.acceptsReplicas() && a.placer.distrusts(c)
@@ -180,11 +180,11 @@ func (a *Assessment) Indispensable(id ident.NodeID) (Domain, bool) {
 		}
 		var others []spread.Node
 		for _, c := range a.placer.homes {
-			if c.isConfirmed() && !slices.Contains(domain.Nodes, c.node.ID) {
+			if !slices.Contains(domain.Nodes, c.node.ID) {
 				others = append(others, c.confirmed)
 			}
 		}
-		if a.placer.rules[0].Choose(a.placer.replication, others) == nil {
+		if !a.placer.rules[0].Feasible(a.placer.replication, others) {
 			return domain, true
 		}
 	}

@@ -60,15 +60,9 @@ func (s *State) layout() *layout {
 func (s *State) candidate(n *directory.Node, names, hosts spread.Domains) *candidate {
 	c := &candidate{node: n, weight: directory.DefaultWeight}
 	_, c.down = s.missing(n.ID)
-	operator, zone := names.Of(directory.FoldLabel(n.Operator)), names.Of(directory.FoldLabel(n.Zone))
-	if _, ok := s.annex.Confirmed[n.ID]; ok { // an empty name then counts like any other
-		c.confirmed, c.weight = spread.Node{Operator: operator, Zone: zone}, int64(weight(n))
-	}
-	if n.Operator != "" {
-		c.operator = operator
-	}
-	if n.Zone != "" {
-		c.zone = zone
+	c.operator, c.zone = names.Of(directory.FoldLabel(n.Operator)), names.Of(directory.FoldLabel(n.Zone))
+	if _, ok := s.annex.Confirmed[n.ID]; ok {
+		c.confirmed, c.weight = spread.Node{Operator: c.operator, Zone: c.zone}, int64(weight(n))
 	}
 	if h := host(n.PeerAddr); !isLoopback(h) {
 		c.host = hosts.Of(h)
@@ -108,7 +102,13 @@ func (l *layout) homes() []*candidate {
 	return slices.DeleteFunc(slices.Clone(l.sorted), func(c *candidate) bool { return !c.acceptsReplicas() })
 }
 
-func (c *candidate) isConfirmed() bool { return c.confirmed != spread.Node{} }
+func confirmedOf(group []*candidate) []spread.Node {
+	nodes := make([]spread.Node, len(group))
+	for i, c := range group {
+		nodes[i] = c.confirmed
+	}
+	return nodes
+}
 
 // assign counts a replica of a swarm for to instead of from, which may be nil.
 func (l *layout) assign(swarm ident.SwarmID, from, to *candidate) {

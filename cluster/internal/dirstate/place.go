@@ -63,17 +63,12 @@ func (c *candidate) fillWith(slots int64) fill { return fill{c.slots + slots, c.
 
 func newPlacer(l *layout) *placer {
 	p := &placer{layout: l, homes: l.homes()}
-	var confirmed []spread.Node
-	for _, c := range p.homes {
-		if c.isConfirmed() {
-			confirmed = append(confirmed, c.confirmed)
-		}
-	}
+	confirmed := confirmedOf(p.homes)
 	rules := spread.Rules((l.replication - 1) / 2)
 	if l.replication%2 == 0 { // half of a swarm is no majority, but its loss stops the swarm
 		rules = append(rules, spread.Rules(l.replication/2)...)
 	}
-	p.rules = slices.DeleteFunc(rules, func(r spread.Rule) bool { return r.Choose(l.replication, confirmed) == nil })
+	p.rules = slices.DeleteFunc(rules, func(r spread.Rule) bool { return !r.Feasible(l.replication, confirmed) })
 
 	// Both levels are the same for all nodes, or replicas could move in a circle. They are therefore the lowest that any
 	// node would have.
@@ -105,7 +100,7 @@ func (p *placer) lowestShare() fill {
 		}
 	}
 	for _, c := range p.homes {
-		if len(p.rules) > 0 && c.isConfirmed() {
+		if len(p.rules) > 0 && !p.distrusts(c) {
 			limit(p.rules[0].PerOperator, operators[c.confirmed.Operator])
 			limit(p.rules[0].PerZone, zones[c.confirmed.Zone])
 		}
@@ -115,10 +110,7 @@ func (p *placer) lowestShare() fill {
 
 // risk returns the index of the strictest rule that a group obeys, or the number of rules.
 func (p *placer) risk(group []*candidate) int {
-	nodes := make([]spread.Node, 0, directory.MaxReplicas)
-	for _, c := range group {
-		nodes = append(nodes, c.confirmed)
-	}
+	nodes := confirmedOf(group)
 	for i, r := range p.rules {
 		if r.Allows(nodes) {
 			return i
@@ -127,9 +119,11 @@ func (p *placer) risk(group []*candidate) int {
 	return len(p.rules)
 }
 
-// distrusts reports whether a node should get no further replicas. Where a rule applies, an unconfirmed node could
-// complete the majority of any operator or zone.
-func (p *placer) distrusts(c *candidate) bool { return len(p.rules) > 0 && !c.isConfirmed() }
+// distrusts reports whether a node should get no further replicas. Where a rule applies, one without a confirmed name
+// could complete the majority of any operator or zone.
+func (p *placer) distrusts(c *candidate) bool {
+	return len(p.rules) > 0 && !p.rules[0].Knows(c.confirmed)
+}
 
 // overlap scores the labels and hosts that c shares with other replicas.
 func overlap(rest []*candidate, c *candidate) (score int) {
@@ -226,7 +220,7 @@ func (p *placer) safer(w *directory.Swarm) (from, to *candidate) {
 // newHosts returns the confirmed nodes that can take a replica of w now.
 func (p *placer) newHosts(w *directory.Swarm) []*candidate {
 	return slices.DeleteFunc(slices.Clone(p.homes), func(c *candidate) bool {
-		return !p.canHost(c, w) || c.down || !c.isConfirmed()
+		return !p.canHost(c, w) || c.down || p.distrusts(c)
 	})
 }
 

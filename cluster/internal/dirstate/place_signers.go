@@ -114,23 +114,28 @@ func (s *State) replacementSigner(signers []directory.HexKey) (best *directory.N
 // signer that is dead or drained stays unless a node can take its place safely: a majority of the signers can replace the
 // admin keys, so no operator may gain one by attacking another.
 func (s *State) spreadSigners() (wanted []directory.HexKey) {
-	const kept, added, unwanted = 0, 1, 2
-	var nodes []spread.Node
 	var candidates []*candidate
 	for i, c := range s.layout().sorted {
-		sound := c.isConfirmed() && c.node.State == directory.Alive
-		n := c.confirmed
-		switch signs := s.signs(c.node.Key); {
-		case signs && sound:
-			n.Cost = kept
-		case signs && s.nodes[i].wanted != Remove:
-			n.Cost = unwanted
-		case sound && !c.down && (!s.params.Grows() || s.isReplica(c.node.ID)): // as in grownSigners
-			n.Cost = added
-		default:
-			continue
+		proven := !s.params.Grows() || s.isReplica(c.node.ID) // as in grownSigners
+		if s.signs(c.node.Key) && s.nodes[i].wanted != Remove || c.node.State == directory.Alive && !c.down && proven {
+			candidates = append(candidates, c)
 		}
-		nodes, candidates = append(nodes, n), append(candidates, c)
+	}
+	rule, ok := spread.SignerRule(confirmedOf(candidates))
+	if !ok {
+		return nil
+	}
+	candidates = slices.DeleteFunc(candidates, func(c *candidate) bool {
+		return !rule.Knows(c.confirmed) && !s.signs(c.node.Key)
+	})
+	const added, unwanted = 1, 2
+	nodes := confirmedOf(candidates)
+	for i, c := range candidates {
+		if !s.signs(c.node.Key) {
+			nodes[i].Cost = added
+		} else if !rule.Knows(c.confirmed) || c.node.State != directory.Alive {
+			nodes[i].Cost = unwanted
+		}
 	}
 	now := s.Signers().Signers
 	most := max(len(now), len(s.signers.file.Founders().Signers))
@@ -138,7 +143,7 @@ func (s *State) spreadSigners() (wanted []directory.HexKey) {
 		most = max(most, grownSigners)
 	}
 	up, changes := 0, false
-	for _, i := range spread.Signers(most, nodes) {
+	for _, i := range rule.Signers(most, nodes) {
 		c := candidates[i]
 		wanted = append(wanted, c.node.Key)
 		up += int(flag(!c.down))
