@@ -25,7 +25,9 @@ func (c *logCache) add(l *raft.Log) {
 	if len(c.logs) == 0 {
 		c.first = l.Index
 	}
-	c.logs = append(c.logs, l)
+	// On a leader, l points into Raft's future, and would keep that alive with the results of the entry.
+	entry := *l
+	c.logs = append(c.logs, &entry)
 	c.bytes += entryCost + len(l.Data)
 	for c.bytes > c.limit && len(c.logs) > 0 {
 		c.shift()
