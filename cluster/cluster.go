@@ -34,6 +34,7 @@ import (
 	"google.golang.org/grpc/health"
 
 	"github.com/starling-swarm/starling/cluster/internal/clock"
+	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirservice"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/disk"
@@ -59,6 +60,7 @@ type Node struct {
 	view      *dirview.View
 	disk      *disk.Disk // monitors Config.Dir
 	processor processorWait
+	elections consensus.Elections
 	dir       *dirservice.Service
 	swarms    *swarm.Service
 	sup       *supervisor.Supervisor
@@ -131,12 +133,12 @@ func New(cfg Config) (*Node, error) {
 		Swarms: cfg.Swarms, Replication: cfg.Replication, Params: cfg.Params,
 		View: v, Peers: n.peers, Clock: n.clock, Disk: below, Supervisor: n.sup, Logger: cfg.Logger,
 		OnFatal: n.fail, CheckClone: n.checkMovedClone, CheckJoiner: n.checkJoiner, CallContext: n.callContext,
-		WALSegmentBytes: cfg.WALSegmentBytes, CheckInterval: cfg.tallyAge})
+		WALSegmentBytes: cfg.WALSegmentBytes, CheckInterval: cfg.tallyAge, Elections: &n.elections})
 	n.swarms = swarm.New(swarm.Config{Self: n.id, Identity: cfg.Identity, Incarnation: cfg.Incarnation,
 		View: v, Peers: n.peers, Clock: n.clock, Disk: below, Supervisor: n.sup, Directory: n.dir,
 		Changed: n.changed, Logger: cfg.Logger, OnFatal: n.fail, WALSegmentBytes: cfg.WALSegmentBytes,
 		RetainBytes: cfg.retainBytes, CheckInterval: cfg.tallyAge, RoomEvery: cfg.roomEvery,
-		TidyAfter: cfg.tidyAfter, Notify: cfg.Notify})
+		TidyAfter: cfg.tidyAfter, Notify: cfg.Notify, Elections: &n.elections})
 	return n, nil
 }
 

@@ -59,7 +59,7 @@ type Config struct {
 	// an admin has confirmed them.
 	FounderCertificate []byte
 
-	Disk DiskConfig // tests only: a disk that hangs, is slow or full
+	Disk DiskConfig // observes writes; in tests, a disk that hangs, is slow or full
 	// tests only: added to the machine's clock
 	ClockOffset time.Duration
 

@@ -99,7 +99,7 @@ func (c *circuit) guard(f cellstream.Frame, from entry, forward chan<- func(cell
 	}
 	if err != nil {
 		cellstream.Put(f)
-		c.refuse()
+		c.refuse(guardCause(err))
 		return err
 	}
 	c.create(f, from, forward)
@@ -144,7 +144,7 @@ func (c *circuit) create(f cellstream.Frame, from entry, forward chan<- func(cel
 		c.hop, err = cr.Accept(crand.Reader)
 	}
 	if err != nil {
-		c.refuse()
+		c.refuse(causeBadCreate)
 		return
 	}
 	c.r.created.Add(1)
@@ -163,8 +163,9 @@ func (c *circuit) create(f cellstream.Frame, from entry, forward chan<- func(cel
 }
 
 // refuse counts a refused circuit and waits for a random delay before it ends.
-func (c *circuit) refuse() {
+func (c *circuit) refuse(cause string) {
 	c.r.refused.Add(1)
+	c.r.refusals.add(cause)
 	select {
 	case <-time.After(rand.N(failDelay)):
 	case <-c.ctx.Done():

@@ -26,6 +26,7 @@ func (r *Router) RegisterClient(s grpc.ServiceRegistrar) {
 			var err error
 			if from.admitted, err = r.cfg.Admit(ctx, cellstream.Pass(ctx)); err != nil {
 				r.refused.Add(1)
+				r.refusals.add(causeNotAdmitted)
 				return err
 			}
 		}

@@ -173,6 +173,9 @@ func TestGarbageUsesUpAConnectionsBudget(t *testing.T) {
 		if !serves(n.open(0), fine()) {
 			t.Error("another connection of the same address was refused")
 		}
+		if got := n.nodes[0].router.Refusals(); got[causeBadCreate] == 0 || got["creates_per_connection"] == 0 || len(got) != len(causes) {
+			t.Errorf("got the refusals %v, want some for garbage and for the limit", got)
+		}
 	})
 }
 
@@ -341,13 +344,14 @@ func TestACircuitLeadsToFewMailboxesAndSubscriptions(t *testing.T) {
 			return (&envelope.Signed{Bytes: sub.Encode()}).Encode()
 		}
 		for _, row := range []struct {
-			name string
-			cmd  onion.Command
-			box  func(i int) byte
-			most int
+			name  string
+			cmd   onion.Command
+			box   func(i int) byte
+			most  int
+			cause string
 		}{
-			{"subscriptions", onion.Sub, func(int) byte { return 1 }, int(usual.Subscriptions)},
-			{"mailboxes", onion.Req, func(i int) byte { return byte(i) }, int(usual.Mailboxes)},
+			{"subscriptions", onion.Sub, func(int) byte { return 1 }, int(usual.Subscriptions), causeStreams}, // the limits are equal
+			{"mailboxes", onion.Req, func(i int) byte { return byte(i) }, int(usual.Mailboxes), causeMailboxes},
 		} {
 			c := n.mustCreate(0, 1, 2, 3)
 			stream := uint16(1)
@@ -370,6 +374,9 @@ func TestACircuitLeadsToFewMailboxesAndSubscriptions(t *testing.T) {
 			}
 			if p := ask(row.most); p.Command != onion.End || p.Data[0] != onion.EndFault {
 				t.Errorf("%s: got %v for one more than %d", row.name, p.Command, row.most)
+			}
+			if got := n.nodes[3].router.Refusals()[row.cause]; got != 1 {
+				t.Errorf("%s: got %d refusals, want 1", row.name, got)
 			}
 			c.cancel()
 		}

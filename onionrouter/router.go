@@ -95,6 +95,7 @@ type Router struct {
 
 	intake   intake
 	requests requestTimes
+	refusals refusals
 
 	running sync.WaitGroup // circuits and links
 	mu      sync.Mutex

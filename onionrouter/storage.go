@@ -173,14 +173,17 @@ func (e *storageEnd) start(m onion.Received) bool {
 // admit returns Limited if m would exceed a limit of the circuit. mu is held.
 func (e *storageEnd) admit(m onion.Received) *fault.Error {
 	if len(e.streams) >= onion.MaxStreams {
+		e.c.r.refusals.add(causeStreams)
 		return fault.New(fault.Limited, "", "more than %d active streams", onion.MaxStreams)
 	}
 	most := e.c.r.params()
 	if m.Command == onion.Sub && e.subscriptions() >= int(most.Subscriptions) {
+		e.c.r.refusals.add(causeSubscriptions)
 		return fault.New(fault.Limited, "", "more than %d subscriptions on a circuit", most.Subscriptions)
 	}
 	if box, ok := envelope.MailboxOf(m.Body); ok && !slices.Contains(e.led, box) {
 		if len(e.led) >= int(most.Mailboxes) {
+			e.c.r.refusals.add(causeMailboxes)
 			return fault.New(fault.Limited, "", "more than %d mailboxes on a circuit", most.Mailboxes)
 		}
 		e.led = append(e.led, box)
@@ -214,16 +217,6 @@ func followsGroup(signed []byte) bool {
 	return err == nil && slices.ContainsFunc(sub.Namespaces, envelope.Namespace.IsGroup)
 }
 
-// writes reports whether a signed request can change a mailbox.
-func writes(signed []byte) bool {
-	s, err := envelope.DecodeSigned(signed)
-	if err != nil {
-		return false
-	}
-	req, err := envelope.DecodeRequest(s.Bytes)
-	return err == nil && !req.ReadOnly()
-}
-
 // answer executes a request and sends its response.
 func (e *storageEnd) answer(ctx context.Context, m onion.Received) {
 	began := time.Now()
@@ -235,7 +228,7 @@ func (e *storageEnd) answer(ctx context.Context, m onion.Received) {
 		select {
 		case e.large <- struct{}{}:
 		default: // another large response is pending: drop this one, unless the request cannot be repeated
-			if !writes(m.Body) {
+			if !envelope.Writes(m.Body) {
 				b = nil
 			}
 			release := e.c.r.hold(e.c, len(b))

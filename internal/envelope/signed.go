@@ -49,6 +49,16 @@ func (s *Signed) Marshal(b *cryptobyte.Builder) error {
 	return nil
 }
 
+// Writes reports whether an encoded Signed holds a request that can change a mailbox.
+func Writes(signed []byte) bool {
+	s, err := DecodeSigned(signed)
+	if err != nil {
+		return false
+	}
+	req, err := DecodeRequest(s.Bytes)
+	return err == nil && !req.ReadOnly()
+}
+
 // MailboxOf returns the mailbox of an encoded Signed, which is at the same offset in every request and
 // subscription. It returns false if signed is too short.
 func MailboxOf(signed []byte) (m ident.MailboxID, ok bool) {

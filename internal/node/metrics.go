@@ -2,12 +2,14 @@ package node
 
 import (
 	"context"
+	"net/http"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/cli"
@@ -20,6 +22,8 @@ const metricsEvery = 5 * time.Second
 type metrics struct {
 	registry *prometheus.Registry
 	parts    *parts
+	requests *requestMetrics
+	load     *loadMetrics
 
 	mu   sync.Mutex
 	at   time.Time
@@ -58,9 +62,15 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 
 func newMetrics(p *parts) *metrics {
 	m := &metrics{registry: prometheus.NewRegistry(), parts: p}
-	m.registry.MustRegister(m, collectors.NewGoCollector(),
+	m.requests = newRequestMetrics(m.registry)
+	m.load = newLoadMetrics(p)
+	m.registry.MustRegister(m, m.load, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
+}
+
+func (m *metrics) handler() http.Handler {
+	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{})
 }
 
 // Describe implements prometheus.Collector.
@@ -75,44 +85,42 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (m *metrics) Collect(ch chan<- prometheus.Metric) {
-	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
-		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
-	}
+	out := samples(ch)
 	s := m.status()
 	relay := m.parts.router.Stats()
-	gauge(descCircuits, float64(relay.Circuits))
+	out.gauge(descCircuits, float64(relay.Circuits))
 	for result, n := range map[string]uint64{"served": relay.Created, "refused": relay.Refused,
 		"failed": relay.Failed} {
-		ch <- prometheus.MustNewConstMetric(descCreates, prometheus.CounterValue, float64(n), result)
+		out.counter(descCreates, n, result)
 	}
 	if m.parts.calls != nil {
 		calls := m.parts.calls.Stats()
-		gauge(descCalls, float64(calls.Allocations))
-		ch <- prometheus.MustNewConstMetric(descCallBytes, prometheus.CounterValue, float64(calls.Forwarded))
+		out.gauge(descCalls, float64(calls.Allocations))
+		out.counter(descCallBytes, calls.Forwarded)
 		for what, n := range map[string]uint64{"participant": calls.Refused, "datagram": calls.Dropped} {
-			ch <- prometheus.MustNewConstMetric(descCallDrops, prometheus.CounterValue, float64(n), what)
+			out.counter(descCallDrops, n, what)
 		}
 	}
-	m.parts.collectPushes(ch)
+	m.parts.collectPushes(out)
 	v := cli.ReadVersion()
-	gauge(descBuildInfo, 1, v.Version, v.Go)
-	gauge(descReady, oneIf(s.Ready))
-	gauge(descVersion, float64(s.DirectoryVersion))
-	gauge(descDisk, float64(s.DiskBytes))
-	gauge(descProblems, float64(len(s.Problems)))
-	gauge(descUsers, float64(s.Users))
-	gauge(descBlocked, float64(s.Blocked))
+	out.gauge(descBuildInfo, 1, v.Version, v.Go)
+	out.gauge(descReady, oneIf(s.Ready))
+	out.gauge(descVersion, float64(s.DirectoryVersion))
+	out.gauge(descDisk, float64(s.DiskBytes))
+	out.gauge(descProblems, float64(len(s.Problems)))
+	out.gauge(descUsers, float64(s.Users))
+	out.gauge(descBlocked, float64(s.Blocked))
 	if s.ValidUntil != 0 {
-		gauge(descValid, time.Until(time.UnixMilli(s.ValidUntil)).Seconds())
+		out.gauge(descValid, time.Until(time.UnixMilli(s.ValidUntil)).Seconds())
 	}
 	if s.BackupAgeMS != nil {
-		gauge(descBackupAge, float64(*s.BackupAgeMS)/1000)
+		out.gauge(descBackupAge, float64(*s.BackupAgeMS)/1000)
 	}
 	type class struct{ state, reachable string }
 	classes := make(map[class]int)
 	for _, n := range s.Nodes {
 		if n.ID == s.Node && n.FreeBytes > 0 {
-			gauge(descFree, float64(n.FreeBytes))
+			out.gauge(descFree, float64(n.FreeBytes))
 		}
 		reachable := "no"
 		if n.Reachable {
@@ -121,7 +129,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 		classes[class{n.State, reachable}]++
 	}
 	for c, count := range classes {
-		gauge(descNodes, float64(count), c.state, c.reachable)
+		out.gauge(descNodes, float64(count), c.state, c.reachable)
 	}
 	for _, sw := range s.Swarms {
 		id := strconv.FormatUint(uint64(sw.ID), 10)
@@ -131,13 +139,13 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 				known++
 			}
 			if r.Node == s.Node && r.Known {
-				gauge(descLeads, oneIf(r.Leader), id)
-				gauge(descApplied, float64(r.Applied), id)
-				gauge(descLag, float64(r.Lag), id)
+				out.gauge(descLeads, oneIf(r.Leader), id)
+				out.gauge(descApplied, float64(r.Applied), id)
+				out.gauge(descLag, float64(r.Lag), id)
 			}
 		}
-		gauge(descHosted, float64(known), id)
-		gauge(descLeader, oneIf(sw.Leader != ""), id)
+		out.gauge(descHosted, float64(known), id)
+		out.gauge(descLeader, oneIf(sw.Leader != ""), id)
 	}
 }
 
@@ -150,6 +158,17 @@ func (m *metrics) status() Status {
 		m.at = time.Now()
 	}
 	return m.last
+}
+
+// samples receives the values of a collector.
+type samples chan<- prometheus.Metric
+
+func (s samples) gauge(d *prometheus.Desc, v float64, labels ...string) {
+	s <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
+}
+
+func (s samples) counter(d *prometheus.Desc, n uint64, labels ...string) {
+	s <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), labels...)
 }
 
 func oneIf(b bool) float64 {

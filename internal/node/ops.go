@@ -10,8 +10,6 @@ import (
 	"net"
 	"net/http"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
 //go:embed status.html
@@ -32,7 +30,7 @@ func (p *parts) opsHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", p.readyz)
-	mux.Handle("GET /metrics", promhttp.HandlerFor(p.metrics.registry, promhttp.HandlerOpts{}))
+	mux.Handle("GET /metrics", p.metrics.handler())
 	mux.HandleFunc("GET /status.json", p.statusJSON)
 	mux.HandleFunc("GET /signers.json", p.signersJSON)
 	mux.HandleFunc("GET /{$}", p.status)

@@ -45,6 +45,8 @@ func (n *Node) build(data *dataDir, end *end) (_ *parts, err error) {
 		}
 	}()
 	cfg := n.clusterConfig(data, end, p.hung)
+	p.metrics = newMetrics(p)
+	cfg.Disk.OnWrite = p.metrics.load.observeWrite
 	p.push = p.newPushSender()
 	cfg.ProbeCalls, cfg.Notify, cfg.RelayProblems = p.probeCalls, p.notifyFunc(), p.relayProblems
 	if p.cluster, err = cluster.New(cfg); err != nil {
@@ -55,7 +57,7 @@ func (n *Node) build(data *dataDir, end *end) (_ *parts, err error) {
 		p.cluster.AnnounceWeb(web.Announcement())
 	}
 	p.calls = n.newCallRelay(p.cluster)
-	routing := n.routerConfig(p.cluster)
+	routing := n.routerConfig(p.cluster, p.metrics.requests)
 	routing.Storage = callTickets{p.calls, routing.Storage}
 	if p.router, err = onionrouter.New(routing); err != nil {
 		return nil, err
@@ -64,7 +66,6 @@ func (n *Node) build(data *dataDir, end *end) (_ *parts, err error) {
 		// Before Run, this only records the keys for the first registration.
 		return nil, err
 	}
-	p.metrics = newMetrics(p)
 
 	peer, err := n.listen("nodes", n.cfg.Listen.Peer)
 	if err != nil {
@@ -97,7 +98,7 @@ func (n *Node) build(data *dataDir, end *end) (_ *parts, err error) {
 
 func (n *Node) onionDir() string { return filepath.Join(n.cfg.DataDir, "onion") }
 
-func (n *Node) routerConfig(c *cluster.Node) onionrouter.Config {
+func (n *Node) routerConfig(c *cluster.Node, requests *requestMetrics) onionrouter.Config {
 	out := onionrouter.Config{
 		Self:      n.id,
 		Dir:       n.onionDir(),
@@ -111,7 +112,7 @@ func (n *Node) routerConfig(c *cluster.Node) onionrouter.Config {
 		Logger:    n.log,
 	}
 	if n.cfg.roles()&directory.RoleStorage != 0 {
-		out.Storage = storage{c}
+		out.Storage = measuredStorage{storage{c}, requests}
 		if n.storage != nil {
 			out.Storage = n.storage(n.id, out.Storage)
 		}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/starling-swarm/starling/internal/node/webpush"
 	"github.com/starling-swarm/starling/internal/pushwire"
 )
@@ -38,9 +36,9 @@ var pushResults = map[pushwire.Step]string{
 	pushwire.Unreadable: "invalid",
 }
 
-func (p *parts) collectPushes(ch chan<- prometheus.Metric) {
+func (p *parts) collectPushes(out samples) {
 	counts := p.push.Counts()
 	for step, result := range pushResults {
-		ch <- prometheus.MustNewConstMetric(descPushes, prometheus.CounterValue, float64(counts[step]), result)
+		out.counter(descPushes, counts[step], result)
 	}
 }

@@ -23,7 +23,7 @@ const maxClientStreams = 100
 // ClientListener serves clients: TLS 1.3 with the node's certificate, which the client compares with its pin;
 // the client has none.
 type ClientListener struct {
-	inner  net.Listener
+	inner  *lobby
 	server *grpc.Server
 	merged *mergedListener
 	shared atomic.Pointer[connQueue] // nil before Share

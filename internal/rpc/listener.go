@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -69,6 +70,8 @@ type PeerListener struct {
 	server *grpc.Server
 	grpc   *connQueue
 	raft   *connQueue
+
+	opened, strangers atomic.Uint64
 
 	mu    sync.Mutex
 	conns map[*peerConn]struct{}
@@ -167,6 +170,7 @@ func (p *PeerListener) handshake(ctx context.Context, raw net.Conn) {
 			}
 			switch trust := p.cfg.Trust(id); {
 			case trust == Stranger:
+				p.strangers.Add(1)
 				return fault.New(fault.Denied, "accept peer", "node %s is not of the cluster", id.Short())
 			case trust != Member && s.NegotiatedProtocol != protoGRPC:
 				return fault.New(fault.Denied, "accept peer", "node %s is not a member yet", id.Short())
@@ -210,6 +214,7 @@ func (p *PeerListener) track(c net.Conn, id ident.NodeID) (*peerConn, Trust) {
 		pc.trust = p.cfg.Trust(id)
 	}
 	p.conns[pc] = struct{}{}
+	p.opened.Add(1)
 	return pc, pc.trust
 }
 

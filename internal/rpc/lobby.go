@@ -71,6 +71,7 @@ type lobby struct {
 	weight  int
 	sources map[netip.Prefix]*source
 	pruneAt int // the number of sources at which idle ones are forgotten
+	stats   ListenerStats
 }
 
 func newLobby(l net.Listener, maxWeight int) *lobby {
@@ -103,6 +104,12 @@ func (l *lobby) Accept() (net.Conn, error) {
 		v.change(func() {
 			allowed = l.source(v.prefix).connects.Allow()
 			v.closed = !allowed
+			if allowed {
+				l.stats.Open++
+				l.stats.Opened++
+			} else {
+				l.stats.TooFrequent++
+			}
 		})
 		if allowed {
 			return v, nil
@@ -184,13 +191,22 @@ func (l *lobby) evict(s *source) *visitor {
 		e = e.Next()
 	}
 	v := e.Value.(*visitor)
-	v.closed = true
+	v.markClosed()
+	l.stats.Evicted++
 	l.weigh(v)
 	return v
 }
 
+// markClosed may be called repeatedly. lobby.mu is held.
+func (v *visitor) markClosed() {
+	if !v.closed {
+		v.closed = true
+		v.lobby.stats.Open--
+	}
+}
+
 func (v *visitor) Close() error {
-	v.change(func() { v.closed = true })
+	v.change(v.markClosed)
 	return v.Conn.Close()
 }
 
@@ -235,6 +251,7 @@ func beginCall(ctx context.Context, info *tap.Info) (_ context.Context, err erro
 		case v.tokens >= cost:
 			v.tokens -= cost
 		case !v.source.calls.AllowN(now, cost) || !v.lobby.calls.AllowN(now, cost):
+			v.lobby.stats.RefusedCalls++
 			err = errBusy
 			return
 		}

@@ -102,6 +102,10 @@ func TestFloodOfConnectionsDisplacesOnlyItself(t *testing.T) {
 				if !admitted.closed {
 					t.Error("a connection without a circuit is still exempt")
 				}
+				all := append(flood, waiting, admitted, late)
+				if s := l.stats; s.Open != countOpen(all) || s.Open+int(s.Evicted+s.TooFrequent) != len(all) {
+					t.Errorf("got %+v, want %d of %d connections open and the others refused", s, countOpen(all), len(all))
+				}
 			})
 		})
 	}
@@ -133,6 +137,9 @@ func TestCallsBeforeAdmissionAreLimited(t *testing.T) {
 		}
 		if most := (sourceBurst + 10*sourceRate) * bytesPerToken; served == 0 || served > most {
 			t.Errorf("got %d bytes in 10 s, want some and at most %d", served, most)
+		}
+		if got, want := int(l.stats.RefusedCalls), 10_000-served/size; got != want {
+			t.Errorf("got %d refused calls, want %d", got, want)
 		}
 
 		_, user := enter(t.Context(), l, "192.0.2.1")

@@ -146,8 +146,9 @@ type Config struct {
 	// damaged (Corrupt). The replica has stopped sending and writing by then. After a failed write the
 	// process should exit, or Crash and reopen the group. A damaged replica should be reopened, and rebuilt
 	// under a new name if Open finds the damage too. It is also called with ErrWithdrawn.
-	OnFatal func(error)
-	Disk    *disk.Disk // monitors Dir; may be nil
+	OnFatal   func(error)
+	Disk      *disk.Disk // monitors Dir; may be nil
+	Elections *Elections // counts those of this replica; may be nil
 	// Wrote is set if this replica has written to its log before, so that an empty log means data loss.
 	Wrote bool
 	// OnWrite, if not nil, is called after the first write since Open, before that is acknowledged.

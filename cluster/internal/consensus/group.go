@@ -182,6 +182,7 @@ func (g *Group) open() (err error) {
 	g.raft.RegisterObserver(raft.NewObserver(g.wake, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
 		case raft.LeaderObservation, raft.RaftState:
+			g.cfg.Elections.observe(g.cfg.Group, o) // here, because g.wake drops observations
 			return true
 		}
 		return false

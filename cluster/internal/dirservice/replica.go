@@ -49,8 +49,8 @@ func (svc *Service) openDirectory(ctx context.Context, set *directory.SignerSet)
 	g.group, err = consensus.Open(consensus.Config{
 		Group: id, Self: self, Dir: svc.sup.RaftDir(id), FSM: g.fsm, Mux: svc.mux, Validator: g,
 		WALSegmentBytes: svc.cfg.WALSegmentBytes, Logger: svc.cfg.Logger, OnFatal: g.fail, Disk: svc.disk,
-		CheckInterval: svc.cfg.CheckInterval,
-		Wrote:         k.Wrote, OnWrite: func() error { return svc.sup.RecordWrite(id) },
+		CheckInterval: svc.cfg.CheckInterval, Elections: svc.cfg.Elections,
+		Wrote: k.Wrote, OnWrite: func() error { return svc.sup.RecordWrite(id) },
 		LastCopy: svc.sup.IsLastCopy(id),
 		Required: svc.sup.RequiredAtOpen(ctx, k),
 	})

@@ -43,6 +43,7 @@ type Config struct {
 	Clock      *clock.Clock
 	Disk       *disk.Disk
 	Supervisor *supervisor.Supervisor
+	Elections  *consensus.Elections
 	Logger     *slog.Logger
 	OnFatal    func(error) // called when a write fails; the node must then stop
 	// CheckClone is called before each registration. Its error ends Register.

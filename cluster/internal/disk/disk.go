@@ -21,7 +21,9 @@ type Config struct {
 	// OnGiveUp, if not nil, is called in its own goroutine for the first such write. Files on the disk can no
 	// longer be closed, so the process must exit.
 	OnGiveUp func(error)
-	Before   func() // tests only: called before each write, may hang
+	// OnWrite, if not nil, is called after each Write with its name and duration.
+	OnWrite func(what string, took time.Duration)
+	Before  func() // tests only: called before each write, may hang
 	// FreeBytes returns the free and the total space below a directory (asks the system).
 	FreeBytes func(dir string) (free, total uint64, err error)
 }
@@ -70,14 +72,19 @@ func New(cfg Config) *Disk {
 	return &Disk{cfg: cfg, hanging: make(map[*write]struct{}), changed: make(chan struct{})}
 }
 
-// Write runs f, which writes to the disk, and returns its error. what names the write in messages.
+// Write runs f, which writes to the disk, and returns its error. what names the write in messages and metrics.
 func (d *Disk) Write(what string, f func() error) error {
 	if d == nil {
 		return f()
 	}
 	began := time.Now()
-	defer func() { d.pace.record(began, time.Now()) }()
-	return d.watch(what, f)
+	err := d.watch(what, f)
+	ended := time.Now()
+	d.pace.record(began, ended)
+	if d.cfg.OnWrite != nil {
+		d.cfg.OnWrite(what, ended.Sub(began))
+	}
+	return err
 }
 
 // watch runs f and detects whether it hangs.

@@ -84,8 +84,8 @@ func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica
 		// An entry may need a damaged record. Without a leader the replica stays open, so that its copy can be accepted.
 		ApplyAtOpen:   !lastCopy && !failedBefore,
 		RetainBytes:   svc.cfg.RetainBytes,
-		CheckInterval: svc.cfg.CheckInterval,
-		Mux:           svc.mux, WALSegmentBytes: svc.cfg.WALSegmentBytes, Logger: svc.cfg.Logger,
+		CheckInterval: svc.cfg.CheckInterval, Elections: svc.cfg.Elections,
+		Mux: svc.mux, WALSegmentBytes: svc.cfg.WALSegmentBytes, Logger: svc.cfg.Logger,
 		OnFatal: r.logFailed,
 		Disk:    svc.disk,
 		Wrote:   k.Wrote, OnWrite: func() error { return svc.sup.RecordWrite(id) },

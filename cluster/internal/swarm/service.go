@@ -40,6 +40,7 @@ type Config struct {
 	Supervisor *supervisor.Supervisor
 	Directory  Directory
 	Changed    *notify.Broadcast // fired when a replica opens, catches up or changes its role
+	Elections  *consensus.Elections
 	Logger     *slog.Logger
 	OnFatal    func(error) // called when a write fails; the node must then stop
 	// Notify sends push notifications; nil: this node sends none.
