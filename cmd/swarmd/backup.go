@@ -18,7 +18,6 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/node/backup"
-	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
@@ -69,14 +68,9 @@ func (v *orderVerb) saveBackup(cmd *cobra.Command, keys *backupKeys, path string
 	if err != nil {
 		return err
 	}
-	stdout, report := cli.NewOutput(cmd.OutOrStdout()), cmd.OutOrStdout()
-	if path == "-" {
-		report = cmd.ErrOrStderr()
-		if stdout.Screen() != nil {
-			return cli.Usage("a backup is not text: redirect stdout, or name a file")
-		}
-	} else if err := checkReplaceable(path); err != nil {
-		return cli.Fail("save backup", err)
+	file, err := v.a.newDestination(cmd, path, "backup", ageHeader)
+	if err != nil {
+		return err
 	}
 	to, err := keys.chosenRecipients()
 	byDefault := err == nil && len(to) == 0
@@ -100,14 +94,7 @@ func (v *orderVerb) saveBackup(cmd *cobra.Command, keys *backupKeys, path string
 		h, behind = b.Header, b.Behind
 		return encryptBackup(w, to, h, p.reader(b.States, h.Size()))
 	}
-	if path == "-" {
-		err = write(stdout.Binary())
-	} else {
-		err = safefile.ReplaceWith(path, 0o600, func(f *os.File) error {
-			v.a.giveToCaller(f)
-			return write(f)
-		})
-	}
+	err = file.save(write)
 	switch {
 	case cmd.Context().Err() != nil:
 		return cli.Fail("save backup", cmd.Context().Err())
@@ -125,7 +112,7 @@ func (v *orderVerb) saveBackup(cmd *cobra.Command, keys *backupKeys, path string
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the backup is complete, but the status will not show it: %s\n",
 			plain.Line(err.Error()))
 	}
-	return v.a.describeBackup(report, "save", h, "saved")
+	return v.a.describeBackup(file.report, "save", h, "saved")
 }
 
 // giveToCaller makes the user who ran sudo the owner of a new file.
@@ -138,28 +125,6 @@ func (a *app) giveToCaller(f *os.File) {
 
 // ageHeader begins every backup.
 const ageHeader = "age-encryption.org/"
-
-// checkReplaceable lets a backup replace only an earlier one.
-func checkReplaceable(path string) error {
-	info, err := os.Stat(path)
-	if err != nil {
-		_, err := os.Stat(filepath.Dir(path))
-		return err
-	}
-	if !info.Mode().IsRegular() {
-		return fault.New(fault.Exists, "", "%s is not a regular file: name a file, or - for stdout", path)
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if start, _ := io.ReadAll(io.LimitReader(f, int64(len(ageHeader)))); len(start) > 0 &&
-		string(start) != ageHeader {
-		return fault.New(fault.Exists, "", "%s exists and is not a backup: name another file", path)
-	}
-	return nil
-}
 
 func encryptBackup(w io.Writer, to []age.Recipient, h *backup.Header, states io.Reader) error {
 	buffered := bufio.NewWriterSize(w, 1<<20)

@@ -53,7 +53,7 @@ what its users send and receive.`,
 	add("start", a.createCommand(), a.devCommand(), a.initCommand(), a.joinCommand(), a.runCommand(),
 		a.configCommand())
 	add("watch", a.statusCommand(), a.nodeCommand(), a.swarmCommand(), a.healthCommand(), a.checkCommand(),
-		a.faultCommand())
+		a.debugCommand(), a.faultCommand())
 	add("users", a.inviteCommand(), a.userCommand(), a.admissionCommand(), a.linkCommand(), a.webCommand())
 	add("repair", a.tokenCommand(), a.backupCommand(), a.limitCommand(), a.adminCommand(), a.signerCommand(),
 		a.filesCommand(), a.recoverCommand(), a.resetCommand())

@@ -42,6 +42,7 @@ func (p *parts) serveAdmin(ctx context.Context) error {
 	p.handleOrders(mux)
 	p.handleUsers(mux)
 	p.handleWeb(mux)
+	p.handleDebug(mux)
 	p.handleBackups(mux)
 	mux.HandleFunc("POST /v1/check", p.checkDisk)
 	mux.HandleFunc("POST /v1/files/expire", p.expireFiles)

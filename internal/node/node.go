@@ -65,6 +65,7 @@ type Node struct {
 	ticket  private.Key // of a join token; zero: none
 	file    *directory.ClusterFile
 	log     *slog.Logger
+	recent  recentLog
 	faults  *netfault.Switch
 	storage func(ident.NodeID, onionrouter.Storage) onionrouter.Storage
 	onHung  func(error)
@@ -119,7 +120,7 @@ func New(cfg Config, opts Options) (*Node, error) {
 	}
 	pub := n.key.Public()
 	n.id = ident.NodeIDOf(pub[:])
-	n.log = n.log.With("node", cfg.Name)
+	n.log = n.recent.tee(n.log).With("node", cfg.Name)
 	return n, nil
 }
 

@@ -34,7 +34,7 @@ var realTimeInGate = map[string][]string{
 		"TestDocumentedCommandsParse"},
 	"cmd/swarmd": {"TestScripts", "TestCheckDiskReportsDamageOfAStoppedNode",
 		"TestFounderInvitesBacksUpAndRestores", "TestOperatorEnablesTheWebApp",
-		"TestSavedKeyOpensEveryLaterBackup"},
+		"TestSavedKeyOpensEveryLaterBackup", "TestDebugBundleHasNoSecrets"},
 
 	// These run the go command.
 	"internal/account": {"TestKnownAnswersOfTheHPKESuite"},
