@@ -20,6 +20,7 @@ contents:
   - {src: licenses.txt, dst: /usr/share/doc/swarmd/licenses.txt}
   - {src: docs/*.md, dst: /usr/share/doc/swarmd/}
   - {src: alerts.yml, dst: /usr/share/swarmd/alerts.yml}
+  - {src: dashboard.json, dst: /usr/share/swarmd/dashboard.json}
   - {src: web, dst: /usr/share/swarmd/web, type: tree}
   - {src: swarmd.service, dst: /usr/lib/systemd/system/swarmd.service}
 scripts:

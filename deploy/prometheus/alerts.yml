@@ -74,3 +74,57 @@ groups:
         annotations:
           summary: "Problems in the cluster's status: {{ $value }}"
           remedy: Run "swarmd status", which gives a command for each.
+      # An average, because a node at its limit recovers for moments.
+      - alert: StarlingOverloaded
+        expr: avg_over_time(swarmd_overloaded[10m]) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is overloaded: {{ $labels.resource }}"
+          remedy: Run "swarmd status" on it. Give it more of that resource, or add nodes.
+      # The causes that are left out need no operator: strangers, and full mailboxes.
+      - alert: StarlingClientsRefused
+        expr: rate(swarmd_refusals_total{cause!~"not_admitted|unknown_node|bad_create|quota"}[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps refusing clients: {{ $labels.cause }}"
+          remedy: Run "swarmd status" on it. monitoring.md explains each cause.
+      - alert: StarlingWritesSlow
+        expr: histogram_quantile(0.9, rate(swarmd_request_duration_seconds_bucket{op="write"}[5m])) > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "One write in ten on {{ $labels.instance }} takes over {{ $value | humanizeDuration }}"
+          remedy: Run "swarmd status", and compare the nodes' fsync times.
+      - alert: StarlingRequestsFail
+        expr: >-
+          sum by (job, instance) (rate(swarmd_requests_total{result=~"unavailable|corrupt|internal"}[5m]))
+          / sum by (job, instance) (rate(swarmd_requests_total[5m])) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.instance }} fail"
+          remedy: Run "swarmd status" on it, and read its log.
+      # It waits longer than its window, so that a rolling restart does not raise it.
+      - alert: StarlingLeaderUnstable
+        expr: max by (job, swarm) (increase(swarmd_leader_changes_total[15m])) > 4
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "Swarm {{ $labels.swarm }} keeps changing its leader"
+          remedy: Check the lines and disks of the nodes that "swarmd swarm show {{ $labels.swarm }}" names.
+      - alert: StarlingPlacementUnsafe
+        expr: max by (job, domain) (swarmd_placement_unsafe) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The loss of one {{ $labels.domain }} would stop a swarm or the directory"
+          remedy: Add nodes elsewhere. "swarmd status" names the {{ $labels.domain }}.
+      - alert: StarlingPlacementUnconfirmed
+        expr: max by (job) (swarmd_placement_unconfirmed_nodes) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Nodes whose operator, zone or weight is not confirmed: {{ $value }}"
+          remedy: Check their claims, and run the command that "swarmd status" suggests.

@@ -78,7 +78,8 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{descReady, descVersion, descValid, descNodes, descHosted,
 		descLeader, descLeads,
 		descApplied, descLag, descDisk, descProblems, descCircuits, descCreates, descBuildInfo,
-		descCalls, descCallBytes, descCallDrops, descUsers, descFree, descBlocked, descPushes, descBackupAge} {
+		descCalls, descCallBytes, descCallDrops, descUsers, descFree, descBlocked, descPushes, descBackupAge,
+		descUnsafe, descUnconfirmed} {
 		ch <- d
 	}
 }
@@ -102,6 +103,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 		}
 	}
 	m.parts.collectPushes(out)
+	collectPlacement(out, s.Placement)
 	v := cli.ReadVersion()
 	out.gauge(descBuildInfo, 1, v.Version, v.Go)
 	out.gauge(descReady, oneIf(s.Ready))

@@ -228,7 +228,8 @@ func TestMetricsFollowLoadAndFaults(t *testing.T) {
 			t.Fatal(err)
 		}
 		running = slices.Delete(running, leader, leader+1)
-		raises(func() error { return s.Crash(leader) }, `elections_total{swarm="1"}`, `leader_changes_total{swarm="1"}`)
+		raises(func() error { return s.Crash(leader) }, `elections_total{swarm="1"}`, `leader_changes_total{swarm="1"}`,
+			`placement_unsafe{domain="node"}`)
 		checkConventions(t, s.scrape(running[0]))
 	})
 }
