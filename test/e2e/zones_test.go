@@ -44,6 +44,9 @@ func (p *procs) survivesTheNorth(t *testing.T, awaitStores func()) {
 	awaitStores()
 	p.operate(t, 3, "limit", "set", "user-invites=7")
 	p.lastSays(t, "a new directory", func(s node.Status) bool { return s.Limits["user-invites"] == 7 })
+	for i := range 4 { // the ledger compares all replicas
+		p.Restart(t, i)
+	}
 }
 
 func TestClusterFoundedInZonesSurvivesTheLargest(t *testing.T) {
