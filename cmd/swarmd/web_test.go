@@ -204,4 +204,10 @@ func TestCertificateIsOrderedAndRenewed(t *testing.T) {
 	}
 	first := served()
 	o.until(func(string) bool { return served() != first })
+
+	renewed := served()
+	o.wants("certificate from acme", append(enable, "--acme", "https://"+at(5)+"/dir?other")...)
+	if served() == renewed {
+		t.Error("the former authority's certificate is still served")
+	}
 }

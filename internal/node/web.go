@@ -35,7 +35,7 @@ func (e *webEndpoint) run(ctx context.Context) error {
 	for {
 		e.mu.Lock()
 		if cfg := e.parts.node.webConfig(); e.gate == nil && cfg.Enabled() {
-			if e.failed = e.start(cfg); e.failed != nil {
+			if e.failed = e.start(cfg, false); e.failed != nil {
 				e.parts.node.log.Error("the web endpoint does not run", "err", e.failed)
 			}
 		}
@@ -65,9 +65,9 @@ func (e *webEndpoint) change(cfg webgate.Config) error {
 	}
 	if !cfg.Enabled() {
 		e.halt()
-	} else if err := e.start(cfg); err != nil {
+	} else if err := e.start(cfg, true); err != nil {
 		if old := n.webConfig(); e.gate == nil && old.Enabled() {
-			e.failed = e.start(old)
+			e.failed = e.start(old, false)
 		}
 		return err
 	}
@@ -81,11 +81,11 @@ func (e *webEndpoint) change(cfg webgate.Config) error {
 }
 
 // start replaces the running gate. e.mu is held.
-func (e *webEndpoint) start(cfg webgate.Config) error {
+func (e *webEndpoint) start(cfg webgate.Config, byOperator bool) error {
 	n := e.parts.node
 	gate, err := webgate.New(cfg, webgate.Env{Dir: filepath.Join(n.cfg.DataDir, "acme"), Take: e.parts.client.Take,
 		Link: func() string { return e.parts.cluster.ClusterFile().Link().String() }, TURN: e.parts.serveTURN(),
-		Logger: n.log})
+		Logger: n.log, OrderNow: byOperator})
 	if err != nil {
 		return err
 	}

@@ -54,10 +54,13 @@ type acmeCerts struct {
 	log    *slog.Logger
 	client *acmez.Client
 
-	mu        sync.Mutex
-	pair      *tls.Certificate
-	challenge *tls.Certificate // during an order
-	trouble   error            // of the last order
+	backoff backoff // owned by run
+
+	mu         sync.Mutex
+	pair       *tls.Certificate
+	superseded bool             // pair is from another authority, and is served only until this one issues its own
+	challenge  *tls.Certificate // during an order
+	trouble    error            // of the last order
 }
 
 func newACMECerts(cfg Config, env Env) (*acmeCerts, error) {
@@ -84,11 +87,12 @@ func newACMECerts(cfg Config, env Env) (*acmeCerts, error) {
 		Client:           &acme.Client{Directory: cfg.ACME, UserAgent: "swarmd", HTTPClient: &http.Client{Transport: transport}},
 		ChallengeSolvers: map[string]acmez.Solver{acme.ChallengeTypeTLSALPN01: a},
 	}
-	a.pair, _ = readPair(a.pairFile(), a.pairFile(), cfg.Host) // without one, run orders it
+	a.loadPair()
+	if !env.OrderNow {
+		a.loadBackoff()
+	}
 	return a, nil
 }
-
-func (a *acmeCerts) pairFile() string { return filepath.Join(a.dir, a.cfg.Host) }
 
 // get never orders a certificate, so that visitors cannot use up the authority's limits.
 func (a *acmeCerts) get(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
@@ -107,18 +111,20 @@ func (a *acmeCerts) get(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 func (a *acmeCerts) state() (*x509.Certificate, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.pair == nil {
+	if a.pair == nil || a.superseded {
 		return nil, a.trouble
 	}
 	return a.pair.Leaf, a.trouble
 }
 
-// run orders a certificate whenever there is none, or a third of its lifetime is left.
+// run orders a certificate whenever there is none from the authority, or a third of its lifetime is left.
 func (a *acmeCerts) run(ctx context.Context) {
-	var pause time.Duration
+	if err := a.adoptPair(); err != nil {
+		a.log.Warn("cannot record the authority of the certificate", "err", err)
+	}
+	_ = retry.Sleep(ctx, a.backoff.left())
 	for ctx.Err() == nil {
 		if wait := a.untilDue(); wait > 0 {
-			pause = 0
 			_ = retry.Sleep(ctx, min(wait, renewalCheck))
 			continue
 		}
@@ -136,15 +142,25 @@ func (a *acmeCerts) run(ctx context.Context) {
 		} else if _, silent := errors.AsType[net.Error](err); silent {
 			limit = retryMaxSilence
 		}
-		pause = retry.Double(pause, retryMin, limit)
 		a.mu.Lock()
 		a.trouble = err
 		a.mu.Unlock()
 		if err != nil {
-			a.log.Warn("the certificate of the web endpoint was not issued", "err", err, "retry_in", pause)
-			_ = retry.Sleep(ctx, pause)
+			a.pause(ctx, err, limit)
+			continue
 		}
+		a.backoff = backoff{}
+		_ = os.Remove(a.backoffFile()) // it rarely exists, and has run out by the next renewal
 	}
+}
+
+// pause waits after a failed order, twice as long as the last time and at most for limit.
+func (a *acmeCerts) pause(ctx context.Context, cause error, limit time.Duration) {
+	pause := retry.Double(a.backoff.Pause, retryMin, limit)
+	a.backoff = backoff{Settings: a.settings(), Pause: pause, Until: time.Now().Add(pause), Cause: cause.Error()}
+	a.log.Warn("the certificate of the web endpoint was not issued", "err", errors.Join(cause, a.storeBackoff()),
+		"retry_in", pause)
+	_ = retry.Sleep(ctx, pause)
 }
 
 // untilDue returns the time until the next order.
@@ -188,9 +204,9 @@ func (a *acmeCerts) order(ctx context.Context) error {
 		return err
 	}
 	a.mu.Lock()
-	a.pair = &pair
+	a.pair, a.superseded, a.trouble = &pair, false, nil
 	a.mu.Unlock()
-	return safefile.Replace(a.pairFile(), text)
+	return a.storePair(text)
 }
 
 // accountKey returns the stored key of the account, which it creates on first use.

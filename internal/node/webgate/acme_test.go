@@ -99,3 +99,52 @@ func TestRefusedRenewalIsReportedAndRetriedEverLessOften(t *testing.T) {
 		}
 	})
 }
+
+func TestRestartKeepsTheBackoffAndNoticesAnotherAuthority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network, dir := memnet.New(1), t.TempDir()
+		roots, orders := refusingAuthority(t, network)
+		stored := Config{Host: "a.example", Cert: filepath.Join(dir, "c"), Key: filepath.Join(dir, "k")}
+		writePair(t, stored, time.Now())
+		key, _ := os.ReadFile(stored.Key)
+		cert, _ := os.ReadFile(stored.Cert)
+		if err := os.WriteFile(filepath.Join(dir, stored.Host), append(key, cert...), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		runMinute := func(authority string, orderNow bool) (ordered int32, problem string) {
+			g, err := New(Config{Host: stored.Host, Port: 443, NoApp: true, ACME: authority, ACMERoots: roots},
+				Env{Dir: dir, Logger: slog.New(slog.DiscardHandler), DialACME: network.Host("node").DialContext, OrderNow: orderNow})
+			if err != nil {
+				t.Fatal(err)
+			}
+			ctx, stop := context.WithTimeout(t.Context(), 59*time.Second)
+			defer stop()
+			g.certificate.run(ctx)
+			if _, err := g.certificate.get(new(tls.ClientHelloInfo)); err != nil {
+				t.Errorf("the stored certificate is not served: %v", err)
+			}
+			return orders.Swap(0), g.State(time.Now()).Problem
+		}
+		const staging, real = "https://ca.example/?staging", "https://ca.example/"
+		if n, problem := runMinute(staging, false); n != 0 || problem != "" {
+			t.Errorf("after an upgrade: got %d orders and problem %q, want none", n, problem)
+		}
+		total := int32(0)
+		for range 20 {
+			n, problem := runMinute(real, false)
+			total += n
+			if !strings.Contains(problem, "too many failures") {
+				t.Fatalf("got problem %q, want the new authority's reason", problem)
+			}
+		}
+		if total != 5 {
+			t.Errorf("got %d orders in 20 restarts, want those after 0, 1, 3, 7 and 15 minutes", total)
+		}
+		if n, _ := runMinute(real, true); n != 1 {
+			t.Errorf("at the operator's request: got %d orders, want 1", n)
+		}
+		if n, _ := runMinute(real+"?third", false); n != 1 {
+			t.Errorf("with other settings: got %d orders, want 1", n)
+		}
+	})
+}

@@ -31,6 +31,8 @@ type Env struct {
 	// TURN serves the media of a call on a connection until that or ctx ends. Nil means that the node relays no calls.
 	TURN func(ctx context.Context, conn net.Conn)
 
+	// OrderNow ends the pause after a failed order of an earlier Gate.
+	OrderNow bool
 	// DialACME connects to the certificate authority. Nil means the machine's network.
 	DialACME func(ctx context.Context, network, addr string) (net.Conn, error)
 }
