@@ -110,6 +110,10 @@ func runError(cfg node.Config, err error) error {
 			List: []string{"the node's user must own " + cfg.DataDir + "; under systemd, a directory outside " +
 				"/var/lib/swarmd, /mnt, /media and /srv must also be in the unit's ReadWritePaths"},
 			Try: []string{"systemctl edit swarmd"}}
+	case errors.Is(err, node.ErrMarker):
+		return &cli.Error{What: "run node " + cfg.Name, Cause: err, Code: "CFG-102", Exit: cli.ExitUsage,
+			List: []string{"this file keeps a node that has lost its data from voting twice",
+				"set marker_file, or SWARMD_MARKER_FILE, to a file in a lasting, writable directory outside " + cfg.DataDir}}
 	case errors.Is(err, node.ErrKeyGone):
 		return &cli.Error{What: "run node " + cfg.Name, Cause: err, Code: "NET-108", Exit: cli.ExitNetwork,
 			Try: []string{"swarmd node replace " + plain.Arg(cfg.Advertise.Peer) +

@@ -15,6 +15,7 @@ type Config struct {
 	ClusterFile     string         `koanf:"cluster_file" doc:"path of the cluster file (cluster.json)"`
 	DataDir         string         `koanf:"data_dir" doc:"directory for all of the node's data; created if missing"`
 	IdentityFile    string         `koanf:"identity_file" doc:"path of the node's private key; created at first start if missing"`
+	MarkerFile      string         `koanf:"marker_file" doc:"path of the file that records that the node has run; must be writable and outlast data_dir; empty: beside the key"`
 	SecretFile      string         `koanf:"secret_file" doc:"path of the cluster secret, the same for all nodes"`
 	JoinFile        string         `koanf:"join_file" doc:"path of the secret of a join token, for a node that did not found the cluster; needed once"`
 	BootstrapExpect int            `koanf:"bootstrap_expect" doc:"nodes that must register before the first swarms are created, the same on all founders; 1: it founds a cluster that grows; 0: the cluster exists"`

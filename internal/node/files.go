@@ -14,7 +14,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -165,6 +164,10 @@ func (n *Node) openData() (*dataDir, error) {
 	if err := checkWritable(path); err != nil {
 		return nil, fault.Wrap(fault.Invalid, op, err)
 	}
+	ran := n.cfg.marker()
+	if err := ran.checkOutside(path); err != nil {
+		return nil, fault.Wrap(fault.Invalid, op, err)
+	}
 	d := &dataDir{path: path, lock: flock.New(filepath.Join(path, lockFile))}
 	ok, err := d.lock.TryLock()
 	if err != nil {
@@ -182,9 +185,17 @@ func (n *Node) openData() (*dataDir, error) {
 			return nil, err
 		}
 	}
-	if err := d.claim(op, n.cfg.IdentityFile+".ran", want, n.log); err != nil {
+	if err := d.claim(op, ran, want, n.log); err != nil {
 		d.close()
 		return nil, err
+	}
+	// The marker may have been lost or moved since the directory was claimed. Earlier releases ran without
+	// it then, and an upgrade must not stop such a node; with empty data, claim does.
+	if err := ran.record(want.Incarnation); err != nil && n.cfg.MarkerFile == "" {
+		n.log.Warn("set marker_file to a writable place outside the data directory", "err", err)
+	} else if err != nil {
+		d.close()
+		return nil, fault.Wrap(fault.Invalid, op, err)
 	}
 	return d, nil
 }
@@ -207,14 +218,13 @@ func checkWritable(dir string) error {
 	return err
 }
 
-// claim checks that d belongs to want, or claims it if it has no owner. ran is the file next to the key that
-// records the last incarnation that ran.
-func (d *dataDir) claim(op, ran string, want dataInfo, log *slog.Logger) error {
+// claim checks that d belongs to want, or claims it if it has no owner.
+func (d *dataDir) claim(op string, ran marker, want dataInfo, log *slog.Logger) error {
 	file := filepath.Join(d.path, "node.json")
 	body, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		// A node that has voted must not vote again with empty state, so its replicas get new identities.
-		last, ranErr := lastRun(ran)
+		last, ranErr := ran.last()
 		lost := !errors.Is(ranErr, fs.ErrNotExist) && (ranErr != nil || uint64(want.Incarnation) <= last)
 		if lost {
 			log.Warn("the data directory is empty, but this node has run before: its data is rebuilt "+
@@ -223,7 +233,7 @@ func (d *dataDir) claim(op, ran string, want dataInfo, log *slog.Logger) error {
 		}
 		// Write the markers before node.json. A crash in between costs an incarnation; the other order could
 		// lose votes.
-		if err := safefile.Replace(ran, fmt.Appendf(nil, "%d\n", want.Incarnation)); err != nil {
+		if err := ran.record(want.Incarnation); err != nil {
 			return fault.Wrap(fault.Invalid, op, err)
 		}
 		if err := cluster.Claim(d.path, lost); err != nil {
@@ -239,8 +249,8 @@ func (d *dataDir) claim(op, ran string, want dataInfo, log *slog.Logger) error {
 		return fault.Newer(op, version.V, DataVersion)
 	}
 	if err := json.Unmarshal(body, &d.info); err != nil {
-		// The file can be rebuilt from the configuration and the file next to the key.
-		if last, ranErr := lastRun(ran); ranErr != nil || last != uint64(want.Incarnation) {
+		// The file can be rebuilt from the configuration and the marker.
+		if last, ranErr := ran.last(); ranErr != nil || last != uint64(want.Incarnation) {
 			return fault.Wrap(fault.Corrupt, op, err)
 		}
 		log.Warn("node.json is damaged and will be recreated", "file", file, "err", err)
@@ -290,15 +300,6 @@ func (d *dataDir) write(op, file string, info dataInfo) error {
 		return fault.Wrap(fault.Invalid, op, err)
 	}
 	return nil
-}
-
-// lastRun returns the highest incarnation that has run.
-func lastRun(ran string) (uint64, error) {
-	body, err := os.ReadFile(ran)
-	if err != nil {
-		return 0, err
-	}
-	return strconv.ParseUint(strings.TrimSpace(string(body)), 10, 32)
 }
 
 func (d *dataDir) close() { _ = d.lock.Unlock() }

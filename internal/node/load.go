@@ -290,7 +290,7 @@ func distance(a, b string) int {
 func (c *Config) resolve(base string, source map[string]string) {
 	for name, p := range map[string]*string{
 		"cluster_file": &c.ClusterFile, "data_dir": &c.DataDir, "identity_file": &c.IdentityFile,
-		"join_file":   &c.JoinFile,
+		"join_file": &c.JoinFile, "marker_file": &c.MarkerFile,
 		"secret_file": &c.SecretFile, "admin_socket": &c.AdminSocket,
 		"web.cert": &c.Web.Cert, "web.key": &c.Web.Key, "web.acme_roots": &c.Web.ACMERoots, "web.app_dir": &c.Web.AppDir,
 	} {

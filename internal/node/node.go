@@ -126,7 +126,7 @@ func New(cfg Config, opts Options) (*Node, error) {
 
 // withRemedy adds the remedy to the error for a damaged or missing file of a node that has run before.
 func withRemedy(cfg Config, err error, otherwise string) error {
-	if _, ranErr := os.Stat(cfg.IdentityFile + ".ran"); ranErr != nil || errors.Is(err, ErrKeyGone) ||
+	if _, ranErr := os.Stat(cfg.marker().path); ranErr != nil || errors.Is(err, ErrKeyGone) ||
 		errors.Is(err, fs.ErrPermission) || errors.Is(err, fault.ErrNewer) {
 		return err
 	}

@@ -3,11 +3,13 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster"
@@ -223,6 +225,9 @@ func listenUnix(path string) (net.Listener, error) {
 		_ = os.Remove(path)
 	}
 	l, err := net.Listen("unix", path)
+	if errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
+		err = fmt.Errorf("%w: set admin_socket to a path in a writable directory, such as data_dir", err)
+	}
 	if err != nil {
 		return nil, fault.Wrap(fault.Unavailable, "listen for admin", err)
 	}

@@ -195,7 +195,7 @@ func (s *Site) resolved(c Config) Config {
 func (s *Site) files(c Config) []string {
 	c = s.resolved(c)
 	paths := []string{filepath.Join(s.Out, ConfigFile), filepath.Join(s.Out, AdminKeyFile), c.ClusterFile,
-		c.IdentityFile, c.IdentityFile + ".ran", c.SecretFile, c.JoinFile}
+		c.IdentityFile, c.marker().besideKey, c.SecretFile, c.JoinFile}
 	entries, _ := os.ReadDir(c.DataDir) // populate reports a directory that cannot be used
 	for _, e := range entries {
 		if isNodeData(e.Name()) {
