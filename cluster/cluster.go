@@ -61,6 +61,7 @@ type Node struct {
 	disk      *disk.Disk // monitors Config.Dir
 	processor processorWait
 	elections consensus.Elections
+	refusals  refusals
 	dir       *dirservice.Service
 	swarms    *swarm.Service
 	sup       *supervisor.Supervisor

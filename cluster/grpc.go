@@ -77,6 +77,7 @@ func (s clientServer) Directory(_ context.Context, q *pb.DirectoryRequest) (*pb.
 		return nil, withDetail(fault.Mismatch("fetch directory",
 			"this client is too old for the cluster: upgrade it"))
 	}
+	s.n.noteFetch(d, q.GetNewerThan())
 	resp.Version = d.Version
 	if d.Version > q.GetNewerThan() {
 		resp.SignedDirectory, resp.Charters = signed.EncodeApart()

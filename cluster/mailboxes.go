@@ -15,6 +15,7 @@ import (
 // Denied, Stale, NotFound, Limited, WrongSwarm (refresh the directory), Unavailable (no leader before ctx
 // ended, or the outcome is unknown; retrying the same bytes is safe).
 func (n *Node) Do(ctx context.Context, tag [32]byte, signed []byte) []byte {
+	n.refusals.accepted()
 	return n.swarms.Do(ctx, tag, signed)
 }
 

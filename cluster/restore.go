@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
@@ -50,6 +51,13 @@ func RestoreSwarm(cfg Config, id ident.SwarmID, state io.Reader) error {
 // Errors: those of directory.ClusterFile.Verify, Invalid (cfg), and those of the disk.
 func RestoreDirectory(cfg Config, admin private.SigningKey, backup *directory.Signed,
 	roster *admission.Roster) error {
+	return RestoreDirectoryFor(cfg, admin, admin, backup, roster)
+}
+
+// RestoreDirectoryFor is RestoreDirectory for an admin key that may be newer than the backup. If it is, sponsor adds it,
+// and must be one of the backup's.
+func RestoreDirectoryFor(cfg Config, admin, sponsor private.SigningKey, backup *directory.Signed,
+	roster *admission.Roster) error {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return err
@@ -78,6 +86,15 @@ func RestoreDirectory(cfg Config, admin private.SigningKey, backup *directory.Si
 	if err := directory.FindLimit("grow").Set(&d.Params, 1); err != nil {
 		return err
 	}
+	if admins := file.Admins(backup.Charters); !admins.Operates(admin.Public()) {
+		added := directory.AdminKey{Key: admin.Public()}
+		added.Name = "restorer-" + added.ID()
+		c := directory.Charter{Previous: admins.Charter, Keys: append(slices.Clip(admins.Keys), added),
+			Sets: []directory.SignerSet{soleSigner(restoredSet(file.Newest(backup.Sets).Number, now), cfg.Identity)}}
+		c.Votes = []directory.Signature{c.Vote(file.ID, directory.AdminSigner, sponsor)}
+		d.Charter = c.ID(file.ID)
+		backup = &directory.Signed{Body: backup.Body, Sets: backup.Sets, Charters: append(slices.Clip(backup.Charters), c)}
+	}
 	signed, err := signAlone(file, d, backup, admin, cfg.Identity, now)
 	if err != nil {
 		return err
@@ -91,7 +108,7 @@ func signAlone(file *directory.ClusterFile, d *directory.Directory, last *direct
 	node private.SigningKey, now time.Time) (signed *directory.Signed, err error) {
 	number := restoredSet(file.Newest(last.Sets).Number, now)
 	sign := func(number uint32) directory.SignerSet {
-		s := directory.SignerSet{Number: number, Group: number, Signers: []directory.HexKey{node.Public()}, T: 1}
+		s := soleSigner(number, node)
 		s.Votes = []directory.Signature{s.Vote(file.ID, directory.AdminSigner, admin)}
 		return s
 	}
@@ -112,6 +129,10 @@ func signAlone(file *directory.ClusterFile, d *directory.Directory, last *direct
 		return nil, fault.Wrap(fault.Denied, "sign the directory", err)
 	}
 	return signed, nil
+}
+
+func soleSigner(number uint32, node private.SigningKey) directory.SignerSet {
+	return directory.SignerSet{Number: number, Group: number, Signers: []directory.HexKey{node.Public()}, T: 1}
 }
 
 // restoredSet returns the number of the signer set of a cluster that is restored now from a backup whose

@@ -183,7 +183,7 @@ func (a *app) adminRevoke() *cobra.Command {
 		Long: `Nodes and clients refuse the key from then on, and all unused join tokens end with it. Its
 holder's invitations and nodes stay; see "swarmd invite list" and "swarmd node list".
 
-` + earlierClients,
+` + signersCanRecover + "\n\n" + earlierClients,
 		Example: "  swarmd admin revoke founder --admin-key bob.key",
 		RunE:    func(cmd *cobra.Command, args []string) error { return v.revokeAdmin(cmd, strings.TrimSpace(args[0])) },
 	}
@@ -204,14 +204,12 @@ func (v *orderVerb) revokeAdmin(cmd *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	if !revoked.ExportOnly {
-		fmt.Fprintln(cmd.ErrOrStderr(), "Save a new backup: earlier ones list the key, and may contain it.")
-	}
-	if _, keys, err := v.a.adminKeys(cmd.Context(), v.t); err == nil && keys.FirstKey == revoked.Key {
-		fmt.Fprintln(cmd.ErrOrStderr(), earlierClients)
+	warnings := v.revocationWarnings(cmd.Context(), revoked)
+	for _, line := range warnings {
+		fmt.Fprintln(cmd.ErrOrStderr(), line)
 	}
 	if v.a.json {
-		return cli.WriteJSON(cmd.OutOrStdout(), "admin.revoke", map[string]any{"key": keyJSON(revoked)})
+		return cli.WriteJSON(cmd.OutOrStdout(), "admin.revoke", map[string]any{"key": keyJSON(revoked), "warnings": warnings})
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "revoked key %q (%s)\n", revoked.Name, revoked.ID())
 	return nil
@@ -220,7 +218,7 @@ func (v *orderVerb) revokeAdmin(cmd *cobra.Command, name string) error {
 // amend signs and submits a change of the list of admin keys.
 func (v *orderVerb) amend(ctx context.Context, op string,
 	change func([]directory.AdminKey) ([]directory.AdminKey, error)) error {
-	key, err := v.key()
+	key, err := v.key(ctx)
 	if err != nil {
 		return err
 	}

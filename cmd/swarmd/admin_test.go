@@ -105,3 +105,34 @@ func TestSurvivorContinuesUnderANewLink(t *testing.T) {
 	o.wants("successor", "admin", "list", "--config", o.config(2))
 	o.wants("starling:invite/", "invite", "create")
 }
+
+func TestEndedKeysAreExplainedAndPassedOver(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	o := newOperator(t)
+	bob, export := filepath.Join(o.home, "bob.key"), filepath.Join(filepath.Dir(o.config(1)), exportKeyFile)
+	early := filepath.Join(t.TempDir(), "early.backup")
+	o.wants("", "backup", "save", early)
+	o.wants("added key", "admin", "add", "bob", "--out", bob)
+	o.wants("added key", "admin", "add", "nightly", "--export-only", "--out", export)
+	o.wants("sign the directory", "signer", "remove", "node-2", "node-3")
+	o.wants("node-1 is the only signer", "admin", "revoke", "founder", "--admin-key", bob)
+	o.wants("only admin key", "admin", "recover", "--yes")
+	o.wants("export.key has ended", "backup", "save", early+"2", "--new-key")
+	o.refuses(cli.ExitFailed, "revoked", "backup", "save", early+"2", "--admin-key", export)
+	o.wants(leftCluster, "node", "remove", "node-3", "--yes", "--config", o.config(3)) // beside the founder's key
+	o.stops(1)
+	o.stops(2)
+
+	restore, dir := []string{"backup", "restore", early, "--identity", filepath.Join(o.home, backupKeyFile)}, filepath.Join(o.home, "r")
+	o.wants("signer renew", append(restore, "--out", dir+"0")...)
+	o.wants("which was added", append(restore, "--out", dir, "--admin-key", bob)...)
+	o.env = []string{"SWARMD_CONFIG=" + filepath.Join(dir, node.ConfigFile)}
+	o.runs("run")
+	o.until(func(s string) bool { return strings.Contains(s, ": ready") })
+	restorer := regexp.MustCompile(`restorer-\w+`).FindString(o.wants("founder", "admin", "list"))
+	o.wants("signer renew", "admin", "revoke", restorer)
+	o.wants("signer renew", "status")
+	o.wants("sign the directory", "signer", "renew") // with the key beside the directory
+	o.until(func(s string) bool { return !strings.Contains(s, "signer renew") })
+}

@@ -63,8 +63,9 @@ func (v *orderVerb) saveBackup(cmd *cobra.Command, keys *backupKeys, path string
 	if err != nil {
 		return err
 	}
-	v.preferExportKey()
-	key, err := v.key()
+	v.exports = true
+	key, err := v.key(cmd.Context())
+	v.warnOfEndedExportKey(cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}

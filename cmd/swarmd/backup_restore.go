@@ -28,7 +28,10 @@ identity, accounts and users. Use it only when all nodes are lost or stopped for
 machines join again as new nodes.
 
 At the host and port of the node that made the backup, clients reconnect by themselves.
-Elsewhere they need the new link once.`,
+Elsewhere they need the new link once.
+
+If admin keys were revoked or recovered after the backup, pass a current one as --admin-key.
+Devices refuse a cluster that an ended key has restored.`,
 		Example: `  swarmd backup restore club.backup --identity backup.key
   swarmd backup restore club.backup --identity backup.key --host c.example.net`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -113,6 +116,7 @@ func (a *app) restore(cmd *cobra.Command, site *siteFlags, keys *backupKeys, adm
 	}
 	link, moved := made.Cluster.Link().String(), !slices.Equal(made.Config.Advertise.Client, h.ClientAddrs)
 	warnAboutRestoredWeb(cmd.ErrOrStderr(), made)
+	warnOfRestoringKey(cmd.ErrOrStderr(), h, by)
 	if by.Admin.Public() != h.Cluster.AdminKey {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+needUpgrade)
 	}

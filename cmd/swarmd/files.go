@@ -105,7 +105,7 @@ func (v *expireVerb) run(cmd *cobra.Command) error {
 
 // carryOut sends e to all swarms, and shows the progress towards total bytes.
 func (v *expireVerb) carryOut(cmd *cobra.Command, e cluster.FileExpiry, what string, total uint64) (node.ExpiredFiles, error) {
-	key, err := v.key()
+	key, err := v.key(cmd.Context())
 	if err != nil {
 		return node.ExpiredFiles{}, err
 	}

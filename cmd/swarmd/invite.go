@@ -154,7 +154,7 @@ func (v *orderVerb) sign(ctx context.Context, what string,
 	if err != nil {
 		return err
 	}
-	key, err := v.key()
+	key, err := v.key(ctx)
 	if err != nil {
 		return err
 	}

@@ -126,7 +126,7 @@ func (v *confirmVerb) planNode(s *node.Status, id ident.NodeID) (c confirmed, er
 }
 
 func (v *confirmVerb) submit(cmd *cobra.Command, plan []confirmed) error {
-	if _, err := v.key(); err != nil {
+	if _, err := v.key(cmd.Context()); err != nil {
 		return err
 	}
 	var lines []string

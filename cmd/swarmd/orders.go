@@ -1,12 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -15,10 +11,8 @@ import (
 
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/cli"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/reason"
 )
 
@@ -28,7 +22,9 @@ type orderVerb struct {
 	t        target
 	adminKey string
 	dryRun   bool
-	nodeKey  string // file of the node's own key, if that may sign in place of a missing admin key
+	nodeKey  string   // file of the node's own key, if that may sign in place of an admin key
+	exports  bool     // an export-only key suffices
+	ended    []string // the files that key has passed over
 }
 
 func (v *orderVerb) flags(c *cobra.Command) {
@@ -42,37 +38,6 @@ func (v *orderVerb) keyFlags(c *cobra.Command) {
 	c.Flags().StringVar(&v.adminKey, "admin-key", "",
 		"an admin key `FILE`, which is never sent to "+
 			"a node (default $SWARMD_ADMIN_KEY, then admin.key in or beside the node's directory)")
-}
-
-// keyFile returns the admin key's file: the one that is named, or where swarmd create or init leaves it.
-func (v *orderVerb) keyFile() string {
-	if file := cmp.Or(v.adminKey, v.a.getenv("SWARMD_ADMIN_KEY")); file != "" {
-		return file
-	}
-	dir := filepath.Dir(v.a.configFile(v.t.file))
-	if _, err := os.Stat(filepath.Join(dir, node.AdminKeyFile)); err != nil {
-		dir = filepath.Join(dir, "..")
-	}
-	return filepath.Join(dir, node.AdminKeyFile)
-}
-
-// key reads the admin key.
-func (v *orderVerb) key() (private.SigningKey, error) {
-	key, err := node.ReadIdentity(v.keyFile())
-	missing := errors.Is(err, fault.NotFound) && v.adminKey+v.a.getenv("SWARMD_ADMIN_KEY") == ""
-	switch {
-	case missing && v.nodeKey != "":
-		return node.ReadIdentity(v.nodeKey)
-	case missing:
-		return key, &cli.Error{What: "sign the order", Exit: cli.ExitUsage, Code: "CFG-103",
-			Cause: errors.New("the cluster's admin key was not found; it is on the founder's machine, " +
-				"where swarmd create or init wrote it"),
-			List:  []string{"if no admin key is left, see: swarmd admin recover --help"},
-			Needs: []string{"--admin-key", "admin.key"}}
-	case err != nil:
-		return key, cli.Fail("read the admin key", err)
-	}
-	return key, nil
 }
 
 // nodeOrder is an order about a node: how it is typed, and what it says when there is nothing left to do.
@@ -172,7 +137,7 @@ func (v *orderVerb) orderNode(cmd *cobra.Command, verb cluster.Verb, args []stri
 }
 
 func (v *orderVerb) order(ctx context.Context, o cluster.Order) error {
-	key, err := v.key()
+	key, err := v.key(ctx)
 	if err != nil {
 		return err
 	}

@@ -71,7 +71,7 @@ func (v *removeVerb) run(cmd *cobra.Command, args []string) error {
 	case v.dryRun:
 		return v.printRemoval(cmd, s, r, plan)
 	}
-	key, err := v.key()
+	key, err := v.key(cmd.Context())
 	if err != nil {
 		return err
 	}

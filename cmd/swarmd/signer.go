@@ -289,7 +289,7 @@ func (v *signerVerb) countUnreachable(s *node.Status, set *directory.SignerSet) 
 
 // sign signs the set with the admin key and hands it to the node.
 func (v *signerVerb) sign(ctx context.Context, cmd *cobra.Command, admin *node.Admin, set *directory.SignerSet) error {
-	key, err := v.key()
+	key, err := v.key(ctx)
 	if err != nil {
 		return err
 	}

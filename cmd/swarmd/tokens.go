@@ -21,7 +21,7 @@ func (v *orderVerb) invite(cmd *cobra.Command, nodes int, life time.Duration, by
 		return cli.Usage("%d nodes within %s: want 1 to 1000, within at most %s", nodes, life,
 			cluster.MaxTicketLife)
 	}
-	key, err := v.key()
+	key, err := v.key(cmd.Context())
 	if err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (a *app) tokenRevoke() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			key, err := v.key()
+			key, err := v.key(cmd.Context())
 			if err != nil {
 				return err
 			}

@@ -22,6 +22,9 @@ type AdminKeys struct {
 	Next    *directory.Charter  `json:"next"`
 	Signers []ident.NodeID      `json:"signers"`
 	Ballots []directory.Charter `json:"ballots"` // recoveries that lack votes; only signers know them
+	// See cluster.Node.SignsOfRefusal.
+	RestoreUnused      bool `json:"restore_unused"`
+	RestoredByEndedKey bool `json:"restored_by_ended_key"`
 }
 
 // Majority returns how many signers can replace the admin keys.
@@ -46,8 +49,9 @@ func (n *Node) adminKeys(c *cluster.Node) *AdminKeys {
 		unsigned.Votes = nil
 		next.Sets = []directory.SignerSet{unsigned}
 	}
+	unused, endedKey := c.SignsOfRefusal()
 	return &AdminKeys{Cluster: admins.Cluster, FirstKey: n.file.AdminKey, Next: next, Signers: signers.Nodes(),
-		Ballots: ballots}
+		Ballots: ballots, RestoreUnused: unused, RestoredByEndedKey: endedKey}
 }
 
 // handleAdmins registers the handlers for swarmd admin. As with orders, the command signs.
@@ -111,13 +115,24 @@ func (a *Admin) requireAdmin(ctx context.Context, link directory.Link, key priva
 	return fault.New(fault.Denied, "", "the request %s", admins.NotAdmin())
 }
 
-// reportAdmins suggests a second admin key, and warns of a recovery that has begun.
+// reportAdmins suggests a second admin key, and warns of a recovery that has begun and of a restore that devices refuse.
 func (s *Status) reportAdmins(k *AdminKeys) {
 	operators := slices.DeleteFunc(slices.Clone(k.Next.Keys), func(k directory.AdminKey) bool { return k.ExportOnly })
 	if s.DirectoryVersion > 0 && len(operators) == 1 {
 		s.Suggestions = append(s.Suggestions, StatusProblem{
 			What: "the cluster has one admin key; give a second one to another person, in case the first is lost",
 			Try:  "swarmd admin add NAME --out FILE"})
+	}
+	const renew = "swarmd signer renew --admin-key FILE"
+	switch {
+	case k.RestoreUnused:
+		s.Problems = append(s.Problems, StatusProblem{Try: renew,
+			What: "devices fetch the directory of the restored cluster, but do not use it; if the key that restored it was " +
+				"revoked after the backup, sign with a current one, or restore with that if it is newer than the backup"})
+	case k.RestoredByEndedKey:
+		s.Suggestions = append(s.Suggestions, StatusProblem{Try: renew,
+			What: "the key that restored the cluster has ended; devices that knew so before the restore refuse the cluster " +
+				"until a current key signs"})
 	}
 	if len(k.Ballots) > 0 {
 		s.Problems = append(s.Problems, StatusProblem{

@@ -48,6 +48,8 @@ type EmbeddedConfig struct {
 	Logger     *slog.Logger  // nil discards
 	InviteOnly bool          // for one node
 	Backup     io.Reader     // for one node: the unencrypted backup to restore
+	// Restorer, if not nil, restores Backup in place of the admin key in it.
+	Restorer *Restorer
 	// how far ahead the nodes' clocks are when they start, in order; as SetClock does
 	Clocks []time.Duration
 	// Options.Storage of every node

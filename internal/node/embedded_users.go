@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"io"
@@ -30,7 +31,8 @@ func foundEmbedded(ctx context.Context, cfg EmbeddedConfig, plan Plan) (*directo
 	if cfg.Backup == nil {
 		made, err = Create(ctx, Founding{Site: site, Cluster: cfg.Name, Open: !cfg.InviteOnly, KeepDays: cfg.KeepDays})
 	} else if h, err = backup.ReadHeader(cfg.Backup); err == nil {
-		made, err = Restore(ctx, site, Restorer{Admin: private.KeyOf(h.AdminSeed).Signing()}, h, cfg.Backup)
+		saved := Restorer{Admin: private.KeyOf(h.AdminSeed).Signing()}
+		made, err = Restore(ctx, site, *cmp.Or(cfg.Restorer, &saved), h, cfg.Backup)
 	}
 	if err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
@@ -168,4 +170,43 @@ func continueUnderNewLink(t *testing.T, w *swarmtest.World, lost []int) {
 	if err := alice.UpdateCluster(patient(t), oldLink); !errors.Is(err, client.ErrNewAdmin) {
 		t.Errorf("the old link: got %v, want ErrNewAdmin", err)
 	}
+}
+
+func TestRestoreByAnEndedKeyIsReportedAndALaterKeyRestores(t *testing.T) {
+	testenv.Extended(t)
+	club(t, func(t *testing.T, w *swarmtest.World) {
+		w.Honest = false
+		alice, away := invited(t, w, "alice"), invited(t, w, "away")
+		talk(t, alice, away, "before")
+		backup, err := w.SaveBackup(patient(t))
+		must(t, "save a backup", err)
+		away.stop()
+		recoverAdmin(t, w, 0)
+		later, err := node.ReadIdentity(filepath.Join(w.Dir(), node.AdminKeyFile))
+		must(t, "read the new key", err)
+		alice.stop()
+		alice.reopen(t)
+		time.Sleep(time.Minute)
+		reported := func() bool {
+			time.Sleep(2 * time.Minute)
+			conn, err := rpc.DialNode(w.Nodes()[0].ID, w.ClusterFile().Bootstrap[0].ClientAddrs, w.Net.Host("alice").DialContext)
+			must(t, "dial", err)
+			defer conn.Close()
+			_, _, err = rpc.DirectoryVersion(patient(t), conn) // as a device that diagnoses its connection
+			must(t, "probe", err)
+			s, err := w.Status(patient(t), 0)
+			must(t, "status", err)
+			return slices.ContainsFunc(s.Problems, func(p node.StatusProblem) bool { return strings.Contains(p.Try, "signer renew") })
+		}
+		w.Restore(t, backup, w.NodeHost(0))
+		if !reported() {
+			t.Error("status does not report that devices refuse the cluster")
+		}
+		w.RestoreBy(t, &node.Restorer{Admin: later}, backup, w.NodeHost(0))
+		if reported() {
+			t.Error("status reports a refusal after a restore with the later key")
+		}
+		away.reopen(t)
+		talk(t, alice, away, "after")
+	})
 }

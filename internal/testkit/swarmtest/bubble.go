@@ -104,6 +104,12 @@ func (w *World) Backup(t testing.TB) (restore func()) {
 // Restore loses all nodes, and continues the cluster of a backup on the named host.
 func (w *World) Restore(t testing.TB, backup []byte, host string) {
 	t.Helper()
+	w.RestoreBy(t, nil, backup, host)
+}
+
+// RestoreBy is Restore with another admin key than the backup's, unless by is nil.
+func (w *World) RestoreBy(t testing.TB, by *node.Restorer, backup []byte, host string) {
+	t.Helper()
 	for i, n := range w.Nodes() {
 		if n.Running {
 			w.Crash(t, i)
@@ -111,7 +117,7 @@ func (w *World) Restore(t testing.TB, backup []byte, host string) {
 	}
 	time.Sleep(time.Minute)
 	w.Cluster = start(t, node.EmbeddedConfig{Hosts: []node.Host{w.Net.Host(host)}, NoOps: true,
-		Backup: bytes.NewReader(backup), PushNetwork: w.push})
+		Backup: bytes.NewReader(backup), Restorer: by, PushNetwork: w.push})
 }
 
 func (w *World) whileOff(t testing.TB, do func()) {
