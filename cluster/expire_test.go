@@ -65,6 +65,22 @@ func TestExpiryMakesRoomOnAFullDisk(t *testing.T) {
 	})
 }
 
+func TestExpiryReturnsTheSpaceAtOnce(t *testing.T) {
+	testenv.Extended(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startForPhotos(t, 1, nil)
+		n := c.nodes[0]
+		uploadPhotos(t, n.node, 0, 30, time.Hour) // enough for their deletion to start a flush
+		c.snapshot(t)
+		c.expireAll(t, n.node, false)
+		time.Sleep(5 * time.Second)
+		if got := testenv.DiskUsage(filepath.Join(n.cfg.Dir, "swarms", "1", "mail", "segments")); got > mb {
+			t.Errorf("got %d bytes of segments, want none", got)
+		}
+	})
+}
+
 func TestExpiryFollowsMovingSlotsAndReportsSwarmsWithoutALeader(t *testing.T) {
 	testenv.Extended(t)
 	t.Parallel()

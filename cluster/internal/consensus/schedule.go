@@ -54,10 +54,11 @@ func (g *Group) Compact() {
 	}
 }
 
-// Reclaim is Compact for a deletion whose space is wanted at once, even if it is less than a log segment.
-func (g *Group) Reclaim() {
-	if g.freedBySnapshot() >= max(minFreed, g.snaps.newest().kept.Bytes) {
-		notify.Wake(g.snapshotDue)
+// Reclaim is Compact after a deletion of bytes whose space is wanted at once. It relies neither on a snapshot that has
+// begun, nor on Keeper.Freed, which lags during a flush.
+func (g *Group) Reclaim(bytes uint64) {
+	if bytes >= max(minFreed, g.snaps.newest().kept.Bytes) {
+		g.spawn(func() { _ = g.TakeSnapshot(g.ctx) }) // a failure was logged, or another replica leads
 	}
 }
 

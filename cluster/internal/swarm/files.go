@@ -116,19 +116,19 @@ func (svc *Service) HandleExpireFiles(ctx context.Context, q *wire.ExpireFiles) 
 	}
 	found, err := r.store.FindFiles(o, statemachine.FileCursor(q.Cursor), q.Last)
 	if err == nil && !o.DryRun {
-		err = r.deleteChunks(ctx, o, found.Chunks)
+		err = r.deleteChunks(ctx, o, found)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if !o.DryRun && found.Next.Slot() > q.Last {
-		r.group.Reclaim()
+		r.group.Reclaim(r.deletedBytes.Swap(0))
 	}
 	return &wire.ExpiredFiles{Files: found.Files, Bytes: found.Bytes, Cursor: found.Next[:]}, nil
 }
 
-func (r *Replica) deleteChunks(ctx context.Context, o *statemachine.FileOrder, chunks []statemachine.Chunk) error {
-	if len(chunks) == 0 {
+func (r *Replica) deleteChunks(ctx context.Context, o *statemachine.FileOrder, found statemachine.FoundFiles) error {
+	if len(found.Chunks) == 0 {
 		return nil
 	}
 	if room := r.svc.disk.Room(); room.Level == disk.Out {
@@ -136,8 +136,11 @@ func (r *Replica) deleteChunks(ctx context.Context, o *statemachine.FileOrder, c
 			"delete other files on its disk first", r.svc.id.Short(), room)
 	}
 	_, err := r.Propose(ctx, func(s statemachine.Stamp) statemachine.Command {
-		return &statemachine.ExpireFiles{Stamp: s, Order: *o, Chunks: chunks}
+		return &statemachine.ExpireFiles{Stamp: s, Order: *o, Chunks: found.Chunks}
 	})
+	if err == nil {
+		r.deletedBytes.Add(found.Bytes)
+	}
 	return err
 }
 

@@ -36,6 +36,7 @@ type Replica struct {
 	damage        chan error            // receives errors from the replica's own files
 	readOnly      atomic.Bool           // leader only: its disk was too full for prepare
 	overLimit     atomic.Bool           // leader only: the swarm stores more than its share of the space for files
+	deletedBytes  atomic.Uint64         // leader only: of files that an order has deleted, until they are reclaimed
 	swarmFull     atomic.Bool           // leader only: too few replicas have space
 	filesFull     atomic.Bool           // leader only: too few have space for files
 	caughtUp      atomic.Bool           // it has caught up since it was opened
