@@ -17,7 +17,7 @@ import (
 
 func TestWaitingUploadCompletesAfterFilesAreExpired(t *testing.T) {
 	testenv.Extended(t)
-	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *swarmtest.World) {
+	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 3}, func(t *testing.T, w *swarmtest.World) {
 		w.Honest = false // to the sender, the deleted chunks look like a false acknowledgement
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		bobID := bob.id()
