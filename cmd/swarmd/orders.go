@@ -281,10 +281,13 @@ It inherits the confirmed operator, zone and weight, except for those that are g
 			if err != nil {
 				return err
 			}
-			if _, err := v.orderNode(cmd, cluster.Remove, args); err != nil || v.dryRun {
-				return err
+			if !v.dryRun { // first, so that a signer waits for its successor
+				if err := v.invite(cmd, 1, cluster.MaxTicketLife, false, labels); err != nil {
+					return err
+				}
 			}
-			return v.invite(cmd, 1, cluster.MaxTicketLife, false, labels)
+			_, err = v.orderNode(cmd, cluster.Remove, args)
+			return err
 		},
 	}
 	given.add(c, "")

@@ -119,6 +119,9 @@ func (p *Plan) signers() (indexes []int) {
 		nodes = append(nodes, spread.Node{Operator: names.Of(directory.FoldLabel(operator)),
 			Zone: names.Of(directory.FoldLabel(zone)), Cost: i})
 	}
-	rule, _ := spread.SignerRule(nodes) // the zero Rule chooses the first nodes
-	return rule.Signers(most, nodes)
+	rule, _ := spread.SignerRule(nodes)
+	if chosen := rule.Signers(most, nodes); chosen != nil {
+		return chosen
+	}
+	return spread.Rule{}.Choose(most, nodes)
 }

@@ -147,13 +147,25 @@ func (a *Assessment) Slots(id ident.NodeID) int { return int(a.placer.nodes[id].
 func (a *Assessment) Avoidable(signers *directory.SignerSet) (out []WeakPoint) {
 	best := a.ifConfirmed(nil)
 	for _, p := range WeakPoints(a.d, signers, nil) {
+		if limit := best.limit(p.Kind); limit == 0 || 2*limit >= best.placer.replication {
+			continue
+		}
 		p.Clients = false // placement cannot add relays
-		p.Directory = p.Directory && len(signers.Signers) > 2
-		if limit := best.limit(p.Kind); limit > 0 && 2*limit < best.placer.replication && (p.Slots > 0 || p.Directory) {
+		p.Directory = p.Directory && best.canSignWithout(p.Domain, signers)
+		if p.Slots > 0 || p.Directory {
 			out = append(out, p)
 		}
 	}
 	return out
+}
+
+// canSignWithout reports whether the signers that would follow the present ones do not depend on a domain.
+func (a *Assessment) canSignWithout(domain Domain, now *directory.SignerSet) bool {
+	s := settled(a.d)
+	s.params = a.d.Params
+	s.signers.file = &directory.ClusterFile{Signers: now.Signers}
+	next := directory.SignerSet{Signers: s.spreadSigners()}
+	return len(next.Signers) > 0 && len(Without(next.Nodes(), domain.Nodes)) >= directory.Threshold(len(next.Signers))
 }
 
 // Overweight reports whether the given weights would cut a node's share by more than a fifth, and move a replica off it.

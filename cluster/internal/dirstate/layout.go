@@ -27,7 +27,7 @@ type candidate struct {
 	down   bool  // the signers cannot reach it
 
 	confirmed spread.Node // zero if no admin has confirmed its labels
-	weight    int64       // the default in that case
+	weight    int64       // at most the default in that case
 	// Its labels, confirmed or not, and its host. They are zero if it has none.
 	operator, zone, host spread.Domain
 
@@ -58,7 +58,7 @@ func (s *State) layout() *layout {
 }
 
 func (s *State) candidate(n *directory.Node, names, hosts spread.Domains) *candidate {
-	c := &candidate{node: n, weight: directory.DefaultWeight}
+	c := &candidate{node: n, weight: int64(min(weight(n), directory.DefaultWeight))}
 	_, c.down = s.missing(n.ID)
 	c.operator, c.zone = names.Of(directory.FoldLabel(n.Operator)), names.Of(directory.FoldLabel(n.Zone))
 	if _, ok := s.annex.Confirmed[n.ID]; ok {

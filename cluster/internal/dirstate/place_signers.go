@@ -111,36 +111,50 @@ func (s *State) replacementSigner(signers []directory.HexKey) (best *directory.N
 }
 
 // spreadSigners returns signers that can do without any one confirmed operator or zone, or nil if there are none. A
-// signer that is dead or drained stays unless a node can take its place safely: a majority of the signers can replace the
+// signer that is dead or drained stays if the live nodes have no such set: a majority of the signers can replace the
 // admin keys, so no operator may gain one by attacking another.
-func (s *State) spreadSigners() (wanted []directory.HexKey) {
-	var candidates []*candidate
+func (s *State) spreadSigners() []directory.HexKey {
+	var live, absent []*candidate
 	for i, c := range s.layout().sorted {
+		signs := s.signs(c.node.Key)
 		proven := !s.params.Grows() || s.isReplica(c.node.ID) // as in grownSigners
-		if s.signs(c.node.Key) && s.nodes[i].wanted != Remove || c.node.State == directory.Alive && !c.down && proven {
-			candidates = append(candidates, c)
+		switch {
+		case c.node.State == directory.Alive && (signs || proven && !c.down):
+			live = append(live, c)
+		case signs && (s.nodes[i].wanted != Remove || s.awaitsSuccessor(c.node)):
+			absent = append(absent, c)
 		}
 	}
-	rule, ok := spread.SignerRule(confirmedOf(candidates))
-	if !ok {
+	size, all := len(s.Signers().Signers), slices.Concat(live, absent)
+	liveRule, ok := spread.SignerRule(confirmedOf(live))
+	rule, possible := spread.SignerRule(confirmedOf(all))
+	if !possible {
 		return nil
 	}
-	candidates = slices.DeleteFunc(candidates, func(c *candidate) bool {
-		return !rule.Knows(c.confirmed) && !s.signs(c.node.Key)
-	})
-	const added, unwanted = 1, 2
+	if ok && liveRule.PerOperator == rule.PerOperator {
+		most := max(size, len(s.signers.file.Founders().Signers))
+		if s.params.Grows() {
+			most = max(most, grownSigners)
+		}
+		if wanted := s.chooseSigners(liveRule, most, live); wanted != nil {
+			return wanted
+		}
+	}
+	return s.chooseSigners(rule, size, all)
+}
+
+// chooseSigners returns the largest set that obeys a rule, with the fewest changes; or nil. It returns the current
+// signers if too few of that set are up.
+func (s *State) chooseSigners(rule spread.Rule, most int, candidates []*candidate) (wanted []directory.HexKey) {
+	candidates = slices.DeleteFunc(candidates, func(c *candidate) bool { return !rule.Knows(c.confirmed) })
+	const added, absent = 1, 2
 	nodes := confirmedOf(candidates)
 	for i, c := range candidates {
 		if !s.signs(c.node.Key) {
 			nodes[i].Cost = added
-		} else if !rule.Knows(c.confirmed) || c.node.State != directory.Alive {
-			nodes[i].Cost = unwanted
+		} else if c.node.State != directory.Alive {
+			nodes[i].Cost = absent
 		}
-	}
-	now := s.Signers().Signers
-	most := max(len(now), len(s.signers.file.Founders().Signers))
-	if s.params.Grows() {
-		most = max(most, grownSigners)
 	}
 	up, changes := 0, false
 	for _, i := range rule.Signers(most, nodes) {
@@ -149,10 +163,24 @@ func (s *State) spreadSigners() (wanted []directory.HexKey) {
 		up += int(flag(!c.down))
 		changes = changes || !s.signs(c.node.Key)
 	}
+	now := s.Signers().Signers
 	if wanted != nil && (up < directory.Threshold(len(wanted)) || !changes && len(wanted) == len(now)) {
 		return now
 	}
 	return wanted
+}
+
+// awaitsSuccessor reports whether another node of the same operator has a ticket, or is getting its first replica.
+func (s *State) awaitsSuccessor(n *directory.Node) bool {
+	same := func(operator string) bool {
+		return operator != "" && directory.FoldLabel(operator) == directory.FoldLabel(n.Operator)
+	}
+	return slices.ContainsFunc(s.Tickets(s.clock), func(t Ticket) bool { return same(t.Labels.Operator) }) ||
+		slices.ContainsFunc(s.nodes, func(m member) bool {
+			_, confirmed := s.annex.Confirmed[m.node.ID]
+			return confirmed && same(m.node.Operator) && m.node.State == directory.Alive && !s.isReplica(m.node.ID) &&
+				slices.ContainsFunc(s.swarms, func(w directory.Swarm) bool { return moving(&w) })
+		})
 }
 
 // isReplica reports whether a node has a complete replica of any swarm.

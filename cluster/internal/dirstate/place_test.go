@@ -38,6 +38,16 @@ func allowsSpread(nodes []directory.Labels, kinds ...string) bool {
 	return false
 }
 
+// wantSafeZones is wantSafe with fewer than three operators. Two must share the signers, which has a test of its own.
+func (w *fleet) wantSafeZones(nodes []directory.Labels) {
+	w.t.Helper()
+	if slices.ContainsFunc(nodes, func(l directory.Labels) bool { return l.Operator != nodes[0].Operator }) {
+		w.wantSafeSwarms(ZoneDomain)
+	} else {
+		w.wantSafe(ZoneDomain)
+	}
+}
+
 // checkPlacement checks the promises for three replicas.
 func checkPlacement(t *testing.T, name string, nodes []directory.Labels) {
 	for _, origin := range slices.Sorted(maps.Keys(origins)) {
@@ -51,7 +61,7 @@ func checkPlacement(t *testing.T, name string, nodes []directory.Labels) {
 				w.wantSafe(OperatorDomain)
 				w.wantBalanced(nodes, OperatorDomain)
 			case allowsSpread(nodes, ZoneDomain):
-				w.wantSafe(ZoneDomain)
+				w.wantSafeZones(nodes)
 				w.wantBalanced(nodes, ZoneDomain)
 			default:
 				w.wantBalanced(nodes, "")
@@ -172,6 +182,12 @@ func TestUpgradedClusterMovesAtABoundedRate(t *testing.T) {
 	w.confirmAll(nodes).settle().wantSafe(OperatorDomain)
 }
 
+func TestUpgradeSparesASmallDisk(t *testing.T) {
+	nodes := spell("aaaaaaaa", "")
+	nodes[0].Weight = 10
+	upgradedFleet(t, nodes, 3).settle().wantBalanced(nodes, "")
+}
+
 func TestLostOperatorGivesNoOtherTheDirectory(t *testing.T) {
 	w := grownFleet(t, spell("aaabbc", ""), 3)
 	signers := w.Signers().Nodes()
@@ -234,7 +250,7 @@ func TestAnyEventsEndInASafeCluster(t *testing.T) {
 		if allowsSpread(nodes, OperatorDomain) {
 			w.wantSafe(OperatorDomain)
 		} else if allowsSpread(nodes, ZoneDomain) {
-			w.wantSafe(ZoneDomain)
+			w.wantSafeZones(nodes)
 		}
 	}
 }
