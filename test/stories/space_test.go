@@ -22,7 +22,8 @@ func TestWaitingUploadCompletesAfterFilesAreExpired(t *testing.T) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		bobID := bob.id()
 		bob.stop()
-		alice.stored(t, alice.sends(t, bobID, "old.bin", noise(1, 1000)))
+		old := alice.sends(t, bobID, "old.bin", noise(1, 1000))
+		alice.stored(t, old)
 		file := noise(2, 6<<20)
 		w.Net.Shape(memnet.Quality{Rate: 8 * memnet.Mbit}, "alice")
 		alice.sends(t, bobID, "half.bin", file)
@@ -40,6 +41,11 @@ func TestWaitingUploadCompletesAfterFilesAreExpired(t *testing.T) {
 			t.Errorf("a deleted file: got %v, want NotFound with the remedy", err)
 		}
 		bob.saves(t, "half.bin", file)
+		own, err := alice.Messages(patient(t), client.Filter{ID: &old.ID})
+		must(t, "find the message", err)
+		_, err = alice.Send(patient(t), bobID, client.Outgoing{Text: "again", Forward: own[0].Attachments})
+		must(t, "forward", err)
+		bob.savesOf(t, bob.gets(t, "again"), "old.bin", noise(1, 1000))
 	})
 }
 

@@ -152,9 +152,14 @@ func (c *Attachments) Attach(tx *store.Tx, fx *core.Effects, message ident.Messa
 		tx.AddSentFile(t.row)
 	}
 	for _, f := range files {
-		if id := idOf(keyOf(f)); tx.HasSentFile(id) {
-			tx.UseSentFile(id, message)
+		sent, ok := tx.SentFile(idOf(keyOf(f)))
+		if !ok {
+			continue
 		}
+		if sent.StoredAt != 0 { // it is forwarded, and an admin may have deleted it
+			c.verifyAgain(tx, sent)
+		}
+		tx.UseSentFile(sent.ID, message)
 	}
 	fx.Then(func() {
 		c.release(taken)

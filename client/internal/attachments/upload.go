@@ -77,13 +77,18 @@ func (c *Attachments) Run(ctx context.Context) error {
 // Reupload verifies the files that were uploaded for current messages, and uploads what the nodes have lost.
 func (c *Attachments) Reupload(tx *store.Tx, fx *core.Effects) {
 	for _, f := range tx.SentFiles() {
-		expired := c.expired(f)
-		f.StoredAt = 0
-		if _, err := os.Stat(c.path(f.ID)); err == nil && !expired && c.wanted(tx, f) == wanted {
-			tx.SaveSentFile(f)
-		}
+		c.verifyAgain(tx, f)
 	}
 	fx.Then(func() { notify.Wake(c.woken) })
+}
+
+// verifyAgain has Run verify an uploaded file, if this device could replace its lost chunks.
+func (c *Attachments) verifyAgain(tx *store.Tx, f store.SentFile) {
+	expired := c.expired(f)
+	f.StoredAt = 0
+	if _, err := os.Stat(c.path(f.ID)); err == nil && !expired && c.wanted(tx, f) == wanted {
+		tx.SaveSentFile(f)
+	}
 }
 
 // fileStatus says whether a file is still needed on the nodes.

@@ -28,12 +28,6 @@ func (tx *Tx) AddSentFile(f SentFile) {
 		f.Mailboxes, int64(f.Size), int64(f.TTL))
 }
 
-// HasSentFile reports whether a file was uploaded by this device or is queued for upload.
-func (tx *Tx) HasSentFile(id FileID) bool {
-	_, ok := tx.SentFile(id)
-	return ok
-}
-
 // UseSentFile records that an own message refers to a file.
 func (tx *Tx) UseSentFile(id FileID, message ident.MessageID) {
 	tx.Exec("INSERT OR IGNORE INTO sent_file_uses (file, message) VALUES (?,?)", id[:], message[:])
