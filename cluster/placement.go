@@ -40,6 +40,7 @@ func CertifyFounder(admin private.SigningKey, cluster ident.ClusterID, c Confirm
 type Placement struct {
 	Nodes      map[ident.NodeID]NodePlacement
 	Spread     bool        // enough operators or zones are confirmed for none to have a majority
+	Current    bool        // all nodes can follow a confirmation
 	WeakPoints []WeakPoint // among the nodes that are running
 	Avoidable  []WeakPoint // that the present nodes need not have, once all are running and confirmed
 	Space      *Space      // nil: no node has reported its disk
@@ -89,7 +90,11 @@ func placementOf(d *directory.Directory, signers *directory.SignerSet, nodes []N
 	}
 	p.WeakPoints = dirstate.WeakPoints(d, signers, down)
 	p.Spread, p.Avoidable = a.Spreads(), a.Avoidable(signers)
-	p.Space = spaceOf(a, nodes, weights)
+	p.Current = dirstate.RequireConfirming(d) == nil
+	p.Space = spaceOf(a, nodes)
+	if p.Space != nil && p.Current {
+		p.Space.Reweigh = a.Overweight(p.Space.Node, weights)
+	}
 	return p
 }
 
@@ -115,7 +120,7 @@ func diskWeights(nodes []NodeStatus) map[ident.NodeID]uint16 {
 	return weights
 }
 
-func spaceOf(a *dirstate.Assessment, nodes []NodeStatus, weights map[ident.NodeID]uint16) (s *Space) {
+func spaceOf(a *dirstate.Assessment, nodes []NodeStatus) (s *Space) {
 	for _, n := range nodes {
 		slots := uint64(a.Slots(n.ID))
 		if slots == 0 || n.capacity() == 0 {
@@ -131,6 +136,5 @@ func spaceOf(a *dirstate.Assessment, nodes []NodeStatus, weights map[ident.NodeI
 	if domain, ok := a.Indispensable(s.Node); ok {
 		s.Domain = &domain
 	}
-	s.Reweigh = a.Overweight(s.Node, weights)
 	return s
 }

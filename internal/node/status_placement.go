@@ -62,13 +62,16 @@ func (s *Status) addPlacement(p cluster.Placement) {
 	for _, w := range p.WeakPoints {
 		s.Placement.CannotLose = append(s.Placement.CannotLose, s.weakPoint(w))
 	}
+	if p.Space != nil {
+		s.addSpace(p.Space)
+	}
+	if !p.Current { // another problem asks for the upgrade
+		return
+	}
 	for _, w := range p.Avoidable {
 		s.Problems = append(s.Problems, s.avoidableProblem(s.weakPoint(w)))
 	}
 	s.reportLabels()
-	if p.Space != nil {
-		s.addSpace(p.Space)
-	}
 }
 
 // reportLabels names the nodes whose labels are not confirmed, and those that lack a name which others have.

@@ -59,6 +59,9 @@ func newFleet(t testing.TB, founders []directory.Labels, replicas uint8, p direc
 		r := NewRegister(nodeKey(i), [32]byte{}, &Descriptor{Cluster: f.ID, Serial: 1, Node: entry(i, declaring(l, p))})
 		r.Now, r.Certificate = begin, CertifyFounder(adminKey, f.ID, Confirmation{idOf(i), l})
 		apply(t, w.State, Encode(r))
+		if w.Open() && w.WantedSigners() != nil {
+			t.Fatal("the signers change before all founders have registered")
+		}
 	}
 	return w.settle()
 }

@@ -14,9 +14,10 @@ func (s *State) WantedSigners() (wanted []directory.HexKey) {
 	if ordered := s.orderedSigners(); ordered != nil {
 		return ordered
 	}
-	if !s.Open() {
-		wanted = s.spreadSigners()
+	if s.Open() && s.hasConfirmations() { // the founders' labels are not all known yet
+		return nil
 	}
+	wanted = s.spreadSigners()
 	if wanted == nil {
 		wanted = s.liveSigners()
 	}
