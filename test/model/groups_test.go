@@ -132,6 +132,9 @@ func (s *membership) depart(operation func() error) (done bool, err error) {
 func removeMember(ctx context.Context, m *model, c *call) error {
 	s := c.group.member(c.account)
 	done, err := s.depart(func() error { return c.groupHandle().Remove(ctx, c.account.id) })
+	if err == nil {
+		s.removed = time.Now()
+	}
 	if done {
 		s.possible.set(false)
 		s.leaving = false

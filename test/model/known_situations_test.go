@@ -3,6 +3,8 @@ package model
 import (
 	"slices"
 	"strings"
+
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // This file holds the situations in which the known failures arise.
@@ -95,6 +97,15 @@ func lostHeir(m *model, f finding) bool {
 		}
 	}
 	return false
+}
+
+// removedByUnknownHeir applies to an account without keys that was removed, if every admin but an heir is deleted.
+func removedByUnknownHeir(m *model, f finding) bool {
+	a, g := f.device.account, f.group
+	known := func(admin *account) bool { return admin != a && !admin.isDeleted && !g.member(admin).succeeds }
+	deleted := func(admin *account) bool { return admin.isDeleted }
+	return strings.Contains(f.detail, reason.TextGroupKeysRequested) && g.member(a).removed.After(g.member(a).admitted) &&
+		slices.ContainsFunc(m.admins(g), deleted) && !slices.ContainsFunc(m.admins(g), known)
 }
 
 // founderOf returns the account that has taken over g, or nil.

@@ -28,6 +28,7 @@ var knownFailures = []knownFailure{
 	{"request-after-stolen-rotation", []string{"lost", "lost-silently"}, heldByMisledStranger},
 	{"deletion-without-author", []string{"undeleted-by-backup"}, deletedByAbsentAuthor},
 	{"heir-loses-phone", []string{"group-without-admin"}, lostHeir},
+	{"removed-by-unknown-heir", []string{"group-warning"}, removedByUnknownHeir},
 	{"successor-without-admin", []string{"group-without-admin"}, deletedFounder},
 }
 

@@ -187,6 +187,8 @@ type membership struct {
 	succeeds bool
 	// demoted is when it was last made an ordinary member.
 	demoted time.Time
+	// removed is when an admin last removed it.
+	removed time.Time
 }
 
 // A journal collects what devices report in the background.
