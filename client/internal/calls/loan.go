@@ -130,23 +130,24 @@ func turnURLs(d *directory.Directory, relay *callrelay.Conn, streams bool) (urls
 	if !listed {
 		return nil
 	}
-	add := func(scheme, hostPort, transport string) {
+	// Some WebKit builds reject a query, so default transports are left out: UDP for turn, and TCP for turns.
+	add := func(scheme, hostPort, query string) {
 		if plainHostPort.MatchString(hostPort) {
-			urls = append(urls, scheme+":"+hostPort+"?transport="+transport)
+			urls = append(urls, scheme+":"+hostPort+query)
 		}
 	}
 	for _, addr := range directory.DirectAddrs(node.ClientAddrs) {
-		add("turn", addr, "udp")
+		add("turn", addr, "")
 	}
 	if !streams {
 		return urls
 	}
 	for _, addr := range directory.WebAddrs(node.ClientAddrs) {
-		scheme := "turns"
+		scheme, query := "turns", ""
 		if socket, _ := directory.WebSocketURL(addr); strings.HasPrefix(socket, "ws:") {
-			scheme = "turn"
+			scheme, query = "turn", "?transport=tcp"
 		}
-		add(scheme, directory.WebHostPort(addr), "tcp")
+		add(scheme, directory.WebHostPort(addr), query)
 	}
 	return urls
 }

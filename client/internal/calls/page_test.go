@@ -99,8 +99,11 @@ func (p *page) Run(ctx context.Context, step browsercall.Step) (_ string, err er
 }
 
 func (p *page) gather(ctx context.Context, url string, access browsercall.Access) {
-	_, rest, _ := strings.Cut(url, ":")
-	addr, network, _ := strings.Cut(rest, "?transport=")
+	scheme, addr, _ := strings.Cut(url, ":") // as in some WebKit builds, a URL with a query fails
+	network := "udp"
+	if scheme == "turns" {
+		network = "tcp"
+	}
 	if name, port, _ := net.SplitHostPort(addr); network == "tcp" {
 		addr = net.JoinHostPort(p.browser.hosts[name], port)
 	}

@@ -201,15 +201,17 @@ func TestTURNServerIsNoOpenRelayAndNoAmplifier(t *testing.T) {
 		}
 		page.SendTo(target, []byte("up"))
 		// The page's user forges the bystander's address, with the nonce for its own.
-		forge(1, stun.MethodAllocate, turntest.UDP, stun.NewUsername("page"), stun.NewRealm("call"),
-			stun.Nonce(page.Nonce), stun.NewLongTermIntegrity("page", "call", "secret"))
+		stale := []stun.Setter{turntest.UDP, stun.NewUsername("page"), stun.NewRealm("call"),
+			stun.Nonce(page.Nonce), stun.NewLongTermIntegrity("page", "call", "secret")}
+		forge(1, stun.MethodAllocate, stale...)
 		forge(1, stun.MethodBinding)
 		l.bobSends(callwire.KindMedia, make([]byte, 1000))
-		if n, _ := received(); n > 0 || len(l.bobGot()[callwire.KindMedia]) > 0 {
-			t.Errorf("the bystander got %d datagrams, want none for it or for bob", n)
+		if n, size := received(); n != 1 || size > 52 || len(l.bobGot()[callwire.KindMedia]) > 0 {
+			t.Errorf("the bystander got %d datagrams, want one challenge for it and nothing for bob", n)
 		}
 
-		forge(2000, stun.MethodAllocate, turntest.UDP)
+		forge(1000, stun.MethodAllocate, turntest.UDP)
+		forge(1000, stun.MethodAllocate, stale...)
 		if n, size := received(); n == 0 || n > 220 || size > 52 {
 			t.Errorf("2,000 requests in 2 s caused %d challenges of %d bytes, want 1 to 220 of at most 52", n, size)
 		}
@@ -293,6 +295,21 @@ func TestRelayKeepsTheCallOfABusyClient(t *testing.T) {
 		if n := len(l.bobGot()[callwire.KindStatus]); n > int(presentFor/statusEvery)+1 || l.carries(page) ||
 			w.relays[0].Stats().Allocations != 1 {
 			t.Errorf("got %d more statuses and %+v, want the loan and its allocation ended", n, w.relays[0].Stats())
+		}
+	})
+}
+
+func TestStaleNonceIsReplaced(t *testing.T) {
+	inWorld(t, Limits{}, func(t *testing.T, w *world) {
+		page := w.lender().page("udp")
+		page.Nonce = []byte("of another address")
+		m, err := page.Request(stun.MethodRefresh)
+		if err != turntest.Refusal(stun.CodeStaleNonce) {
+			t.Fatalf("got %v, want error 438", err)
+		}
+		page.Nonce, _ = m.Get(stun.AttrNonce)
+		if _, err := page.Request(stun.MethodRefresh); err != nil {
+			t.Errorf("with the new nonce: %v", err)
 		}
 	})
 }

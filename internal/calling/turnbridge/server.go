@@ -161,21 +161,32 @@ func (s *Server) nonceFor(p path) stun.Nonce {
 	return stun.NewNonce(base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:9]))
 }
 
+// challenge returns an error response with the nonce for a path, or nil if its network has had too many.
+func (s *Server) challenge(request *stun.Message, to path, code stun.ErrorCode) []byte {
+	if !s.mayChallenge(to) {
+		return nil
+	}
+	return response(request, code, s.nonceFor(to), stun.NewRealm(realm))
+}
+
 // answer returns the response to a request, or nil. a is the allocation of its path, if any. Without credentials, only
 // a request for an allocation is answered.
 func (s *Server) answer(request *stun.Message, from path, a *allocation) []byte {
 	allocates := request.Type.Method == stun.MethodAllocate && request.Contains(stun.AttrRequestedTransport)
 	if !request.Contains(stun.AttrMessageIntegrity) {
-		if !allocates || !s.mayChallenge(from) {
+		if !allocates {
 			return nil
 		}
-		return response(request, stun.CodeUnauthorized, s.nonceFor(from), stun.NewRealm(realm))
+		return s.challenge(request, from, stun.CodeUnauthorized)
 	}
 	user, _ := request.Get(stun.AttrUsername)
 	nonce, _ := request.Get(stun.AttrNonce)
 	b := s.bridges[string(user)]
-	if b == nil || !hmac.Equal(nonce, s.nonceFor(from)) || stun.MessageIntegrity(b.key).Check(request) != nil {
+	if b == nil || stun.MessageIntegrity(b.key).Check(request) != nil {
 		return nil
+	}
+	if !hmac.Equal(nonce, s.nonceFor(from)) { // a NAT has given the browser another address
+		return s.challenge(request, from, stun.CodeStaleNonce)
 	}
 	var code stun.ErrorCode
 	var attributes []stun.Setter
