@@ -130,6 +130,24 @@ func TestVoiceMessagesInteroperateWithTheCommandLine(t *testing.T) {
 	alice.eventually(`"played":true`, "log", bob.id, "--json")
 }
 
+func TestHiddenRecordingStopsAndIsKept(t *testing.T) {
+	testenv.Long(t)
+	alice, bob := friends(t)
+	p := alice.open()
+	eval[bool](p, `window.streams = []; {
+		const devices = navigator.mediaDevices, get = devices.getUserMedia.bind(devices);
+		devices.getUserMedia = async (c) => streams[streams.push(await get(c)) - 1];
+	} true`)
+	p.press("Bob", "Record a voice message")
+	p.sees("0:01")
+	p.press("Voice call")
+	p.until("!streams[0].active && streams[1].active")
+	p.press("Hang up")
+	p.screen("recording-kept")
+	p.press("Listen to the recording", "Send the voice message")
+	bob.eventually(".ogg", "attachment", "list", alice.id)
+}
+
 func TestManyPicturesAreSentAsSeveralAlbums(t *testing.T) {
 	testenv.Long(t)
 	alice, bob := friends(t)

@@ -1,6 +1,6 @@
 // Reads a QR code with the camera into the first field of a form. The user still submits the form.
 import {local, report} from './controls.js';
-import {element} from './dom.js';
+import {element, isShown} from './dom.js';
 import {t} from './language.js';
 import {on} from './socket.js';
 import {upload} from './upload.js';
@@ -37,7 +37,7 @@ local.scan = async (button) => {
     stream = await navigator.mediaDevices.getUserMedia({video: {facingMode: 'environment', width: frameSide}});
     video.srcObject = stream;
     await video.play();
-    while (video.isConnected) {
+    while (isShown(video)) {
       await upload({scan: '1'}, [await frameOf(video)]);
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }

@@ -1,7 +1,7 @@
 // Recording voice messages, and listening to them before they are sent.
 import {stayAwake} from './awake.js';
 import {local} from './controls.js';
-import {byId, toast} from './dom.js';
+import {byId, isShown, toast} from './dom.js';
 import {t} from './language.js';
 import {clock} from './player.js';
 import {on, tab} from './socket.js';
@@ -38,6 +38,14 @@ function show() {
   if (take) byId('recorded').textContent = clock(preview.paused ? take.seconds : preview.currentTime);
 }
 for (const name of ['timeupdate', 'play', 'pause']) preview.addEventListener(name, show);
+
+/** Reports whether the button that stops a recording is in reach, and not behind a call, a dialog or another screen. */
+function canBeStopped() {
+  const button = byId('stop-recording');
+  const {x, y, width, height} = button.getBoundingClientRect();
+  const top = document.elementFromPoint(x + width / 2, y + height / 2);
+  return isShown(button) && !document.querySelector('dialog[open]') && !byId('details').contains(top);
+}
 
 function stopListening() {
   if (!preview.src) return;
@@ -81,7 +89,7 @@ function startTake(peer, microphone, mimeType) {
     analyser.getFloatTimeDomainData(samples);
     byId('level').setAttribute('value', String(Math.sqrt(Math.max(0, ...samples))));
     // The recorder stops by itself if the microphone is unplugged.
-    if (take.seconds >= maxSeconds || recorder.state === 'inactive') end(take);
+    if (take.seconds >= maxSeconds || recorder.state === 'inactive' || !canBeStopped()) end(take);
     show();
   }, 80);
   /** @type {Blob[]} */
