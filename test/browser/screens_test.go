@@ -159,7 +159,7 @@ func (tr *tour) continueBackup() {
 	tr.dialog(p, "backup-continue")
 	p.ask("backup.continue", "phrase", phone.phrase)
 	p.until(`!document.querySelector('.banner [data-name="backup-continue"]') && !document.querySelector('.banner.history')`)
-	p.ask("page", "name", "security")
+	p.ask("page", "name", "backup")
 	tr.check(p, "backup-continued", `[data-do="backup.now"]`)
 }
 
@@ -245,7 +245,7 @@ func (tr *tour) chats(p *page, alice *user) {
 
 func (tr *tour) settings(p *page, alice *user) {
 	for _, name := range []string{"index", "profile", "privacy", "notifications", "calls", "appearance", "storage",
-		"devices", "security", "network"} {
+		"devices", "backup", "security", "network"} {
 		p.ask("page", "name", name)
 		tr.check(p, "page-"+name, ".settings")
 	}

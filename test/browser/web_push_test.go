@@ -286,7 +286,7 @@ func TestNotificationsAreOfferedAndTested(t *testing.T) {
 	p.sees("Notifications do not work")
 	p.phoneScreen("push-broken")
 	p.press("Back to settings", "Privacy")
-	p.click("switch", "Quiet mode")
+	p.click("switch", "Extra privacy")
 	p.press("Back to settings", "Notifications")
 	p.sees("Notifications are paused", "uiet mode")
 	p.press("Turn off")

@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -61,8 +62,17 @@ func TestInvitationIsNotSpentWhereTheAccountWouldBeLost(t *testing.T) {
 	p.fill("Your name", "Alice")
 	p.press("Create account")
 	p.awaits("Save your recovery phrase")
-	p.press("Remind me later", "Skip")
-	p.sees("it is your only device") // the banner moves the buttons
+	words := eval[[]string](p, `[...document.querySelectorAll('#start li')].map((word) => word.textContent)`)
+	p.press("I have written them down")
+	p.sees("Check your copy")
+	for _, n := range eval[[]int](p, `[...document.querySelectorAll('#start label')].map((l) => +l.textContent.match(/\d+/))`) {
+		p.fill(fmt.Sprint("Word number ", n), words[n-1])
+	}
+	p.press("Continue", "Skip")
+	p.sees("it is your only device")
+	p.phoneScreen("evictable")
+	p.press("Dismiss")
+	p.seesNo("it is your only device")
 	p.press("Settings", "Network")
 	p.linksToSource()
 }

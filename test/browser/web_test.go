@@ -31,10 +31,11 @@ func TestPhoneGoesFromALinkToAFirstMessage(t *testing.T) {
 	p.phoneScreen("name")
 	p.press("Create account")
 	p.awaits("Save your recovery phrase")
+	p.until(`document.querySelector('#start h1').getBoundingClientRect().top >= 0`)
 	p.phoneScreen("phrase")
 	p.press("Remind me later", "Skip")
 	p.press("Not now")
-	p.sees("it is your only device")
+	p.sees("Save it now")
 
 	bob.eventually("Alice", "contact", "list")
 	bob.run("send", "Alice", "Hello Alice", "-f", picture(t, "view.png", 900, 500))

@@ -23,6 +23,7 @@ const (
 	prefTheme    = "ui-theme"    // light or dark; "": the system's
 	prefNotify   = "ui-notify"   // off, none, name or text; "": see notifyDetail
 	prefOffered  = "ui-offered"  // the user has answered the offer of push notifications
+	prefEvict    = "ui-evict"    // the user has dismissed the warning that the browser may erase its storage
 	prefSecret   = "ui-secret"   // see derive
 	prefLanguage = "ui-language" // of the browser that was used last, for notifications
 	prefSpelling = "ui-spelling"

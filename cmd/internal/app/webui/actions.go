@@ -244,6 +244,7 @@ func (k *call) writeTo(typed string) error {
 	}
 	if err == nil {
 		k.show(peer.String())
+		k.then(func(v *view) { v.Panel = "" }) // on a phone it would cover the chat
 	}
 	return err
 }

@@ -18,7 +18,7 @@ import (
 func (k *call) set() error {
 	name, value := k.args.Get("name"), k.args.Get("value")
 	switch {
-	case slices.Contains([]string{prefTheme, prefNotify, prefOffered, prefSpelling, prefHelpKey, prefTone, prefLock}, name):
+	case slices.Contains([]string{prefTheme, prefNotify, prefOffered, prefEvict, prefSpelling, prefHelpKey, prefTone, prefLock}, name):
 		defer k.srv.redraw()
 		return k.c.SetPreference(k.ctx, name, value)
 	case name == "links" || name == "download-size" || name == service.LanguageSetting ||

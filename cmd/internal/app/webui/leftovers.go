@@ -17,7 +17,7 @@ var leftoverKinds = map[string]string{
 }
 
 var settingTitles = map[string]string{
-	"calls": msg("Calls"), "quiet": msg("Quiet mode"), "receipts": msg("Read receipts"),
+	"calls": msg("Calls"), "quiet": msg("Extra privacy"), "receipts": msg("Read receipts"),
 	"requests": msg("Message requests"), "typing": msg("Typing indicators"),
 }
 

@@ -57,8 +57,8 @@ var (
 	joinedByLink = toWhom{msg("You joined by a link"), msg("{names} joined by a link#one person"),
 		msg("{names} joined by a link#several people")}
 	left     = toWhom{msg("You left"), msg("{names} left#one person"), msg("{names} left#several people")}
-	returned = toWhom{msg("You are back with new keys"), msg("{names} is back with new keys"),
-		msg("{names} are back with new keys")}
+	returned = toWhom{msg("You were let back into the group"), msg("{names} was let back into the group"),
+		msg("{names} were let back into the group")}
 )
 
 // memberChanges is indexed by the kind of a notice, or by the role that it gives.

@@ -68,7 +68,7 @@ var reasonMessages = map[reason.ID]string{
 	reason.AdminActive:       msg("An admin has been active recently; ask them to promote you"),
 	reason.TakenOver:         msg("Another member is already taking over this group"),
 
-	reason.PushQuiet:              msg("Quiet mode is on, and excludes them"),
+	reason.PushQuiet:              msg("Extra privacy is on, and excludes them"),
 	reason.PushNotOffered:         msg("The operator has not turned notifications on"),
 	reason.PushServiceUnknown:     msg("The server does not know the push service {host}; ask the operator to add it"),
 	reason.PushServiceUnreachable: msg("The server cannot reach {host}; the operator must allow outgoing HTTPS"),

@@ -59,11 +59,10 @@ export const isComposing = (event) => event.isComposing || event.keyCode === 229
 export const hasDialog = () => Boolean(byId('dialog').firstChild || byId('menu').firstChild);
 
 /**
- * Reports whether an element is rendered in a page that is in the foreground.
+ * Reports whether an element is rendered.
  * @param {Element} part
  */
-export const isShown = (part) =>
-  !document.hidden && part.getClientRects().length > 0 && getComputedStyle(part).visibility === 'visible';
+export const isShown = (part) => part.getClientRects().length > 0 && getComputedStyle(part).visibility === 'visible';
 
 /**
  * Has a screen reader speak a text. It does not stay on the page, because a message may disappear.

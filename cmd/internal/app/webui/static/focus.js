@@ -1,10 +1,7 @@
 // Keeps the keyboard's focus on the page. Browsers drop it when its element is removed or hidden, and a screen reader
 // then starts again at the top.
-import {all, hasDialog} from './dom.js';
+import {all, hasDialog, isShown} from './dom.js';
 import {on, tab} from './socket.js';
-
-/** @param {Element} part */
-const isShown = (part) => part.getClientRects().length > 0 && getComputedStyle(part).visibility === 'visible';
 
 /**
  * What had the focus before an update, the ID of its region, and the state at that time.

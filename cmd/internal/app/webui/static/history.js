@@ -1,7 +1,8 @@
 // The browser's Back button and reloading. Each entry of its history holds the server's token for a place, and
-// whether a dialog or the screen of a call was open there.
+// whether something that Back closes was open there: a dialog, the screen of a call, a selection or a search.
 import {leaveCallScreen} from './calls.js';
 import {hasDialog} from './dom.js';
+import {endSearch, showsSearch} from './keys.js';
 import {closeMenu} from './menus.js';
 import {on, request, tab} from './socket.js';
 
@@ -21,10 +22,12 @@ let leaving = false;
 /** The number of entries that the server has yet to show. */
 let returning = 0;
 
+const isCovered = () => hasDialog() || document.body.dataset.call === 'full';
+
 function record() {
-  const {screen, place, home} = tab.state;
+  const {screen, place, home, selecting} = tab.state;
   if (screen !== 'main' || !place || leaving || returning) return;
-  const now = {place, dialog: hasDialog() || document.body.dataset.call === 'full'};
+  const now = {place, dialog: isCovered() || Boolean(selecting) || showsSearch()};
   const last = entry();
   if (!last) {
     // Back leads to the list of chats first, also if a tap has skipped that while the app started.
@@ -42,13 +45,23 @@ function record() {
   }
 }
 
+function closeTopmost() {
+  if (isCovered()) {
+    closeMenu();
+    leaveCallScreen();
+  } else if (showsSearch()) {
+    endSearch();
+  } else if (tab.state.selecting) {
+    request('select');
+  }
+}
+
 /** @param {boolean} closing whether the user has gone back or forward */
 async function show(closing) {
   const last = entry();
   if (!last) return;
   returning++;
-  if (closing) closeMenu();
-  if (closing) leaveCallScreen();
+  if (closing) closeTopmost();
   await request('return', {place: last.place});
   returning--;
   if (!returning && tab.state.place !== last.place) history.replaceState(null, ''); // it is from an earlier run

@@ -1,7 +1,8 @@
 // Keyboard shortcuts, and lists that are one stop for the Tab key with the arrow keys inside.
 import {local, openMenu} from './controls.js';
-import {all, byId, isComposing, within} from './dom.js';
+import {all, byId, isComposing, isShown, within} from './dom.js';
 import {mirrored} from './language.js';
+import {closeMenu} from './menus.js';
 import {on, request, tab} from './socket.js';
 
 const search = /** @type {HTMLInputElement} */ (byId('search'));
@@ -55,12 +56,21 @@ function startSearch(here) {
   search.select();
 }
 
-function endSearch() {
+/** Reports whether a search has the screen, and no chat or page is shown. */
+export function showsSearch() {
+  const searching = Boolean(search.value || tab.state.searchHere) || document.body.hasAttribute('data-searching');
+  return searching && (tab.state.pane === 'list' || !isShown(byId('main')));
+}
+
+export function endSearch() {
   request('search', {text: search.value = '', here: ''});
   document.body.toggleAttribute('data-searching', false);
 }
 
-local['search-here'] = () => startSearch(true);
+local['search-here'] = () => {
+  closeMenu();
+  startSearch(true);
+};
 byId('search-here').addEventListener('click', () => search.value ? startSearch(false) : endSearch());
 search.addEventListener('input', () => request('search', {text: search.value}));
 byId('list').addEventListener('click', () => document.body.toggleAttribute('data-searching', false));

@@ -37,7 +37,7 @@ local.scan = async (button) => {
     stream = await navigator.mediaDevices.getUserMedia({video: {facingMode: 'environment', width: frameSide}});
     video.srcObject = stream;
     await video.play();
-    while (isShown(video)) {
+    while (isShown(video) && !document.hidden) {
       await upload({scan: '1'}, [await frameOf(video)]);
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }

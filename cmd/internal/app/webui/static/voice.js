@@ -44,7 +44,8 @@ function canBeStopped() {
   const button = byId('stop-recording');
   const {x, y, width, height} = button.getBoundingClientRect();
   const top = document.elementFromPoint(x + width / 2, y + height / 2);
-  return isShown(button) && !document.querySelector('dialog[open]') && !byId('details').contains(top);
+  const covered = document.querySelector('dialog[open]') || byId('details').contains(top);
+  return isShown(button) && !covered && !document.hidden;
 }
 
 function stopListening() {
