@@ -12,6 +12,9 @@ import (
 // EchoDelay is the delay with which a test call returns audio.
 const EchoDelay = calls.EchoDelay
 
+// CallRoomRings is the Event.Text of an EventCall when the call of Event.Group begins to ring. See [call.Room.Rings].
+const CallRoomRings = calls.RoomRings
+
 // A Call is this device's part in a voice or video call. A device is in at most one call; further callers get
 // a busy signal. Calls need Run, and their methods are safe for concurrent use.
 //
@@ -49,10 +52,10 @@ func (c *Client) CurrentCall() *Call {
 }
 
 // CallChanged returns a channel that is closed at the next change of the current call, its participants or
-// their states. Obtain it before reading the state.
+// their states, or when a group's call begins or ceases to ring. Obtain it before reading the state.
 func (c *Client) CallChanged() <-chan struct{} { return c.calls.Changed.Watch() }
 
-// IncomingCall waits until a call rings. Only approved contacts ring. Errors: ctx's.
+// IncomingCall waits until a direct call rings. Only approved contacts ring. Errors: ctx's.
 func (c *Client) IncomingCall(ctx context.Context) (*Call, error) {
 	for {
 		changed := c.CallChanged()
@@ -68,12 +71,22 @@ func (c *Client) IncomingCall(ctx context.Context) (*Call, error) {
 	}
 }
 
-// GroupCalls returns the calls that are in progress in the account's groups. They do not ring.
+// GroupCalls returns the calls that are in progress in the account's groups. One that rings is not the current call:
+// StartCall joins it, and [GroupHandle.DeclineCall] declines it.
 func (c *Client) GroupCalls(ctx context.Context) ([]call.Room, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	return c.calls.Rooms()
+}
+
+// DeclineCall stops the ringing of the group's call on all devices of the account. The group is not told, and the call
+// can still be joined. Errors: NotFound (no call of the group rings).
+func (g GroupHandle) DeclineCall(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return g.c.calls.Decline(g.c.groups.ConversationOf(g.id))
 }
 
 // Info returns the call's state and statistics. After the end it returns their last values.

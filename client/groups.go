@@ -266,6 +266,12 @@ func (g GroupHandle) SetInfo(ctx context.Context, info GroupInfo) error {
 // Rekey starts a new generation of keys. It needs Run. Errors: Denied (not an admin).
 func (g GroupHandle) Rekey(ctx context.Context) error { return g.c.groups.Rekey(ctx, g.id) }
 
+// MailboxUsage asks the nodes what percentage of the group's room for messages is in use. It needs Run. Errors:
+// NotFound, Denied (the account is not a member), Unavailable.
+func (g GroupHandle) MailboxUsage(ctx context.Context) (percent int, err error) {
+	return g.c.groups.MailboxUsage(ctx, g.id)
+}
+
 // ClearMailbox deletes the group's messages from the nodes, to make room in a full mailbox. Devices keep the messages
 // that they have, and those that had not fetched some are told. It needs Run. Errors: Denied (not an admin),
 // Unavailable.

@@ -124,6 +124,9 @@ func TestAdminClearsAFloodedGroup(t *testing.T) {
 			t.Errorf("Bob was told %q, want one notice", told)
 		}
 
+		if percent, err := alice.Group(id).MailboxUsage(patient(t)); err != nil || percent < 80 {
+			t.Errorf("got a usage of %d %%, %v, want at least 80", percent, err)
+		}
 		if err := bob.Group(id).ClearMailbox(patient(t)); !errors.Is(err, fault.Denied) {
 			t.Errorf("a member clears the mailbox: got %v, want Denied", err)
 		}

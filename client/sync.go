@@ -20,6 +20,7 @@ func (c *Client) SyncToHeads(ctx context.Context) error {
 	if err := c.syncWith(ctx, c.groups.CatchUpAll); err != nil {
 		return err
 	}
+	c.calls.GroupsCaughtUp()
 	c.devices.CheckQuotaIfFilling(ctx) // a command may end before upkeep gets to it
 	if err := c.histories.WaitRepairs(ctx, histories.Incoming); err != nil {
 		return err

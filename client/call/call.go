@@ -143,6 +143,10 @@ type Room struct {
 	Group   ident.GroupID
 	ID      ident.MessageID
 	Members []ident.AccountID // in the order of joining
+	Video   bool
+	// Rings is set in the first minute of a contact's call in an unmuted group that is not public and has at most
+	// MaxParticipants members. It ends when the caller leaves, or a device of this account joins or declines.
+	Rings bool
 }
 
 // An Outcome is the result of a call between two accounts.

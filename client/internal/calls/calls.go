@@ -10,6 +10,7 @@ import (
 	"crypto/rand"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/client/internal/conv"
@@ -42,9 +43,10 @@ type Calls struct {
 	stop    context.CancelFunc
 	wg      sync.WaitGroup
 	recheck chan struct{}
-	off     sync.Map // ident.NodeID to the time.Time at which it said that it relays no calls
+	off     sync.Map          // ident.NodeID to the time.Time at which it said that it relays no calls
+	ringing []ident.MessageID // the group calls that announceRinging found last
 
-	Changed notify.Broadcast // the current call has changed, or there is another
+	Changed notify.Broadcast // the current call has changed, or there is another, or other rooms ring
 	// ManualRinging leaves it to Call.Ring to tell a caller that this device rings. Set it before Resume.
 	ManualRinging bool
 
@@ -86,7 +88,13 @@ func (e *Calls) Resume() {
 // process.
 func (e *Calls) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
+		var again <-chan time.Time
+		held, young := e.releaseHeld(groupsCatchUp), e.announceRinging()
+		if held || young {
+			again = time.After(reconcileEvery)
+		}
 		select {
+		case <-again:
 		case <-e.recheck:
 			e.locked(func() {
 				if c := e.current; c != nil {
@@ -111,7 +119,7 @@ func (e *Calls) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Recheck makes the current call verify its participants: a group, a contact or a device has changed.
+// Recheck makes Run verify who may call and take part: a room, a group, a contact or a device has changed.
 func (e *Calls) Recheck() { notify.Wake(e.recheck) }
 
 func (e *Calls) locked(f func()) {

@@ -3,6 +3,7 @@ package calls
 import (
 	"crypto/rand"
 	"encoding/json"
+	"math/big"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -61,11 +62,27 @@ func forgetInvitation(tx *store.Tx) error {
 
 func (e *Calls) mayTalkTo(id ident.AccountID) (ok bool) {
 	_ = e.core.View(func(tx *store.Tx) error {
-		p, err := e.people.Get(tx, id)
-		ok = err == nil && p.Approved && !e.people.Blocked(id) && !e.people.Contested(&p.Peer)
+		ok = e.isContact(tx, id)
 		return nil
 	})
 	return ok
+}
+
+func (e *Calls) isContact(tx *store.Tx, id ident.AccountID) bool {
+	p, err := e.people.Get(tx, id)
+	return err == nil && p.Approved && !e.people.Blocked(id) && !e.people.Contested(&p.Peer)
+}
+
+// winningID derives from a random ID one that wins a collision with other. It returns the random one if other is so
+// small that the result might not be unique.
+func winningID(random, other ident.MessageID) (id ident.MessageID) {
+	const uniqueBits = 96
+	n, limit := new(big.Int).SetBytes(random[:]), new(big.Int).SetBytes(other[:])
+	if limit.BitLen() < uniqueBits {
+		return random
+	}
+	n.Mod(n, limit).FillBytes(id[:])
+	return id
 }
 
 // dial calls an account, which approves it as a message does.
@@ -83,7 +100,14 @@ func (c *Call) dial(peer ident.AccountID) error {
 		}
 		c.e.people.Save(tx, p)
 		c.unaccepted = p.Access.IsZero()
-		return tx.Err()
+		// The peer may still wait in a call that did not ring here. Its offer is gone, so this call must be the one
+		// that continues.
+		recent, err := tx.Messages(store.Query{Conversation: peer.String(), Sender: &peer, Calls: true,
+			Since: unixms.Of(fx.Now).Add(-callstate.RingFor - clockSlack), Newest: true, Limit: 1})
+		if len(recent) > 0 {
+			c.id = winningID(c.id, recent[0].ID)
+		}
+		return err
 	})
 	if err == nil {
 		c.members = []*member{c.newMember(callstate.Dial(time.Now(), c.self, callstate.RingFor), peer, c.id)}
@@ -92,11 +116,17 @@ func (c *Call) dial(peer ident.AccountID) error {
 	return err
 }
 
-// handleMail applies a signal from a verified account that is not blocked. A stranger's has no effect, so
-// nothing tells it that a device is online.
+// handleMail applies a signal from a verified account that is not blocked. Only a contact gets a reply, so
+// nothing tells others that a device is online.
 func (e *Calls) handleMail(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	s := signalOf(m.Body)
-	if s == nil || m.Sender == e.core.Me || !m.From.Approved || e.people.Contested(&m.From.Peer) {
+	if s == nil || m.Sender == e.core.Me || e.people.Contested(&m.From.Peer) {
+		return tx.Err()
+	}
+	if !m.From.Approved {
+		if s.GetKind() == bodyv1.CallSignal_KIND_OFFER {
+			e.hold(tx, fx, m, s)
+		}
 		return tx.Err()
 	}
 	in := invitation{From: m.Sender, SentAt: sentAt(m.SentAt, m.Envelope.StoredAt), Seq: m.Envelope.Seq,

@@ -50,13 +50,16 @@ func (a *attendance) isNew(p presence) bool {
 func (c *Call) join(group ident.GroupID) error {
 	c.room = &attendance{group: group, state: call.Connecting, deadline: time.Now().Add(joinWithin),
 		tried: map[ident.AccountID]presence{}}
-	return c.e.core.View(func(tx *store.Tx) error {
+	return c.e.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		r := c.e.roomOf(tx, group, c.e.core.NowMS())
 		switch {
 		case !c.e.groups.HasMember(tx, group, c.e.core.Me):
 			return fault.New(fault.Denied, "join call", reason.TextNotMember)
 		case len(r.Present) >= call.MaxParticipants && r.find(c.e.core.Me) < 0:
 			return fault.New(fault.Limited, "join call", "%s", call.Full.Text())
+		}
+		if r.RingsUntil != 0 {
+			c.e.silence(tx, fx, r.ID) // also if the attempt fails
 		}
 		c.avoidRelaysOf(r)
 		return tx.Err()

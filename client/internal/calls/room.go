@@ -30,6 +30,9 @@ type room struct {
 	ID      ident.MessageID `json:"id"`
 	Video   bool            `json:"video"`
 	Present []presence      `json:"present"` // at most one for each account
+
+	Caller     ident.AccountID `json:"caller,omitzero"`       // who began it; zero if this device missed that
+	RingsUntil unixms.Time     `json:"rings_until,omitempty"` // 0 once this account has joined
 }
 
 type presence struct {
@@ -92,8 +95,9 @@ func withRoom(rooms []room, r room, at unixms.Time) (out []room) {
 func (e *Calls) Rooms() (out []call.Room, err error) {
 	err = e.core.View(func(tx *store.Tx) error {
 		for _, r := range loadRooms(tx) {
-			public := call.Room{Group: r.Group, ID: r.ID}
-			for _, p := range e.roomOf(tx, r.Group, e.core.NowMS()).Present {
+			r = e.roomOf(tx, r.Group, e.core.NowMS())
+			public := call.Room{Group: r.Group, ID: r.ID, Video: r.Video, Rings: e.rings(tx, r)}
+			for _, p := range r.Present {
 				public.Members = append(public.Members, p.Account)
 			}
 			if len(public.Members) > 0 {
@@ -143,12 +147,19 @@ func (e *Calls) updateRoom(tx *store.Tx, fx *core.Effects, m groupchat.Signal, s
 		r.Present[i] = presence{m.Sender, senderOf(s), addressOf(s), at, s.GetLent()}
 	}
 	if before == 0 && len(r.Present) == 1 {
-		r.ID, r.Video = idOf(s), s.GetRecord().GetVideo()
+		r = room{Group: r.Group, ID: idOf(s), Video: s.GetRecord().GetVideo(), Present: r.Present}
 		if first {
+			r.Caller, r.RingsUntil = m.Sender, min(at, unixms.Of(fx.Now)).Add(callstate.RingFor)
 			record := &bodyv1.CallRecord{Group: true, Video: r.Video, StartedAt: int64(at)}
 			e.saveRow(tx, fx, row{id: r.ID, peer: m.Group, caller: m.Sender, seq: m.Envelope.Seq,
 				timer: m.Timer, record: record}, false)
 		}
+	}
+	if r.RingsUntil > unixms.Of(fx.Now) {
+		fx.Then(e.Recheck)
+	}
+	if r.find(e.core.Me) >= 0 {
+		r.RingsUntil = 0
 	}
 	saveRoom(tx, r, m.Envelope.StoredAt)
 	if len(r.Present) != before && unixms.Of(fx.Now).Sub(at) < presentFor {

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -37,6 +38,7 @@ type row struct {
 	seq        envelope.Seq // in the conversation's mailbox; 0: unknown
 	record     *bodyv1.CallRecord
 	timer      *bodyv1.Timer // of a group
+	request    bool          // the caller is no contact
 	updateOnly bool          // the call is withheld history, or another account claims that this one has called
 }
 
@@ -94,7 +96,7 @@ func (e *Calls) addRow(tx *store.Tx, fx *core.Effects, r row) {
 	notice, at := conv.NoticeOf(n), unixms.Time(r.record.GetStartedAt())
 	m := store.Message{ID: r.id, Sender: r.caller, Conversation: r.peer.String(), Body: body,
 		Text: e.convs.NoticeText(tx, notice), SentAt: at, StoredAt: at, ReceivedAt: unixms.Of(fx.Now),
-		HandedOut: true, Notice: true, MailboxSeq: max(r.seq, 1)}
+		HandedOut: true, Notice: true, Request: r.request, MailboxSeq: max(r.seq, 1)}
 	if peer, direct := r.peer.(ident.AccountID); direct {
 		// Nobody reads a notice, so its timer begins with the call.
 		if r.timer = e.convs.ExpireOf(peer, nil); r.timer != nil {
@@ -106,7 +108,12 @@ func (e *Calls) addRow(tx *store.Tx, fx *core.Effects, r row) {
 			m.Notice = false // so that it counts as unread
 		}
 	}
-	if e.convs.AddMessage(tx, fx, &m, r.timer) {
+	if !e.convs.AddMessage(tx, fx, &m, r.timer) {
+		return
+	}
+	if m.Request && !e.core.Setting(devicesync.SettingRequests) {
+		e.convs.EmitUpdate(tx, fx, m)
+	} else {
 		fx.Emit(core.Event{Kind: core.EventNotice, Row: &m, Conversation: m.Conversation})
 	}
 }
@@ -124,13 +131,17 @@ func (e *Calls) queueCopy(tx *store.Tx, fx *core.Effects, r row) {
 // handleCopy applies a record from another device of the account.
 func (e *Calls) handleCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms.Time) error {
 	sent, err := account.DecodeSentCopy(b)
-	if err != nil || sent.To[0] != ident.AccountType {
+	if err != nil {
 		return nil
 	}
 	body, ok := content.DecodeBody(sent.Body)
 	n := body.GetNotice()
 	if !ok || n.GetCall() == nil || len(n.GetBy()) == 0 {
 		return nil
+	}
+	if sent.To[0] != ident.AccountType {
+		e.silence(tx, fx, sent.ID)
+		return tx.Err()
 	}
 	e.saveRow(tx, fx, row{id: sent.ID, peer: ident.AccountID(sent.To), caller: ident.AccountID(n.GetBy()),
 		record: n.GetCall(), updateOnly: e.core.Withheld(tx, sent.SentAt)}, false)

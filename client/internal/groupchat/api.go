@@ -144,6 +144,19 @@ func (c *Groups) HasMember(tx *store.Tx, id ident.GroupID, account ident.Account
 	return c.messages.HasMember(tx, id, account)
 }
 
+// Fellows calls [messages.Messages.Fellows].
+func (c *Groups) Fellows(tx *store.Tx) map[ident.AccountID]bool { return c.messages.Fellows(tx) }
+
+// IsSmallAndClosed calls [messages.Messages.IsSmallAndClosed].
+func (c *Groups) IsSmallAndClosed(tx *store.Tx, id ident.GroupID, limit int) bool {
+	return c.messages.IsSmallAndClosed(tx, id, limit)
+}
+
+// MailboxUsage calls [messages.Messages.MailboxUsage].
+func (c *Groups) MailboxUsage(ctx context.Context, id ident.GroupID) (int, error) {
+	return c.messages.MailboxUsage(ctx, id)
+}
+
 // IsVerified calls [messages.Messages.IsVerified].
 func (c *Groups) IsVerified(tx *store.Tx, id ident.GroupID, account ident.AccountID) bool {
 	return c.messages.IsVerified(tx, id, account)

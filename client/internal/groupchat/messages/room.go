@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"context"
 	"errors"
 	"strings"
 
@@ -43,6 +44,36 @@ func (c *Messages) noteRoom(id ident.GroupID, outcome error) error {
 		}
 		return tx.Err()
 	})
+}
+
+// MailboxUsage asks the nodes what percentage of the group's room for messages is in use.
+func (c *Messages) MailboxUsage(ctx context.Context, id ident.GroupID) (int, error) {
+	const op = "measure group's mailbox"
+	id = c.Resolve(id)
+	var key member.SeedKey
+	err := c.Core.View(func(tx *store.Tx) error {
+		g, err := c.Get(tx, id)
+		if err != nil {
+			return err
+		}
+		if !g.Opens() {
+			return fault.New(fault.Denied, op, reason.TextNotMember)
+		}
+		key.Seed = g.State.ReadKey()
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	resp, _, err := c.Request(ctx, id, key, envelope.Info{})
+	if err != nil {
+		return 0, err
+	}
+	info := resp.Results[0].Info
+	if info == nil {
+		return 0, fault.New(fault.Unavailable, op, "the node's answer is empty")
+	}
+	return min(int(info.Filled), 100), nil
 }
 
 // MailboxCleared sends the messages that were waiting for room.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -38,6 +39,27 @@ func (c *Messages) QueueSignal(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 func (c *Messages) HasMember(tx *store.Tx, id ident.GroupID, account ident.AccountID) bool {
 	g, err := c.GetNewest(tx, id)
 	return err == nil && g.Opens() && g.State.Member(account) != nil
+}
+
+// Fellows returns the members of all groups that this account is in.
+func (c *Messages) Fellows(tx *store.Tx) map[ident.AccountID]bool {
+	fellows := map[ident.AccountID]bool{}
+	for _, id := range tx.GroupIDs() {
+		g, err := c.Get(tx, id)
+		if err != nil || !g.Opens() || !c.Shown(tx, id) || g.State.Member(c.Core.Me) == nil {
+			continue
+		}
+		for _, m := range g.State.Members() {
+			fellows[m.Account] = true
+		}
+	}
+	return fellows
+}
+
+// IsSmallAndClosed reports whether a group has at most limit members, and is not public.
+func (c *Messages) IsSmallAndClosed(tx *store.Tx, id ident.GroupID, limit int) bool {
+	g, err := c.GetNewest(tx, id)
+	return err == nil && g.Opens() && g.State.Form() != groups.FormPublic && len(g.State.Members()) <= limit
 }
 
 // IsVerified reports whether a member's account is known to vouch for its keys in the group. Missing

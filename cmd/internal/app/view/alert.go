@@ -83,7 +83,7 @@ func (a *Alerts) Text(ctx context.Context, c *client.Client, e client.Event) str
 		return a.callAlert(ctx, c, e)
 	case e.Kind == client.EventNotice && e.Message != nil && e.Message.Notice != nil &&
 		e.Message.Notice.Call != nil:
-		return missedCall(ctx, c, e.Message)
+		return a.missedCall(ctx, c, e.Message)
 	case e.Kind == client.EventNotice && e.Message != nil:
 		return a.invited(ctx, c, e.Message) // other notices appear in the conversation
 	case e.Kind == client.EventNotice && a.Joining && e.Group != nil && !isMember(ctx, c, *e.Group):

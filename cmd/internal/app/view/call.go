@@ -33,9 +33,13 @@ func (a *Alerts) callAlert(ctx context.Context, c *client.Client, e client.Event
 }
 
 // missedCall reports the row of a call that nobody answered.
-func missedCall(ctx context.Context, c *client.Client, m *client.Message) string {
+func (a *Alerts) missedCall(ctx context.Context, c *client.Client, m *client.Message) string {
 	if !m.Notice.Call.Missed() || m.Mine {
 		return ""
+	}
+	if m.Request {
+		return fmt.Sprintf("missed call from %s, who is not a contact; to let them call: %s request accept %s",
+			refs.Say(refs.Called(ctx, c, m.From)), a.Self, m.From)
 	}
 	return "missed call from " + refs.Say(refs.Called(ctx, c, m.From))
 }

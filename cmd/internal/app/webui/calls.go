@@ -53,6 +53,8 @@ func (a *account) watchCalls() {
 					c.Ring()
 				}
 			}
+		} else {
+			ringing = a.ringingRoom()
 		}
 		b.update(a, ringing)
 		a.srv.each(func(t *tab) { t.invalidate(frame) })
@@ -65,6 +67,28 @@ func (a *account) watchCalls() {
 	}
 }
 
+// ringingRoom describes a group's call that rings as if it were a direct one, or returns nil.
+func (a *account) ringingRoom() *calls.Info {
+	rooms, _ := a.c.GroupCalls(a.ctx) // a failed store ends the process
+	for _, r := range rooms {
+		if r.Rings {
+			return &calls.Info{ID: r.ID, Peer: r.Group, Video: r.Video, State: calls.Ringing}
+		}
+	}
+	return nil
+}
+
+// namedRoom returns the group whose ringing call the argument id names.
+func (k *call) namedRoom() (ident.GroupID, bool) {
+	rooms, _ := k.c.GroupCalls(k.ctx) // a failed store ends the process
+	for _, r := range rooms {
+		if r.Rings && r.ID.String() == k.args.Get("id") {
+			return r.Group, true
+		}
+	}
+	return ident.GroupID{}, false
+}
+
 func (k *call) callOptions() calls.Options {
 	return calls.Options{Video: k.args.Get("video") != "", Media: pageMedia{k.account, k.tab}}
 }
@@ -74,6 +98,10 @@ func (k *call) startCall() error {
 	if err != nil {
 		return err
 	}
+	return k.startCallWith(peer)
+}
+
+func (k *call) startCallWith(peer ident.Peer) error {
 	started, err := k.c.StartCall(k.ctx, peer, k.callOptions())
 	if err == nil {
 		k.own(started)
@@ -100,6 +128,9 @@ func (k *call) noteRinging() error {
 func (k *call) answerCall() error {
 	ringing := k.namedCall()
 	if ringing == nil {
+		if group, ok := k.namedRoom(); ok {
+			return k.startCallWith(group)
+		}
 		return problem("The call has ended")
 	}
 	err := ringing.Answer(k.callOptions())
@@ -151,6 +182,8 @@ func obstacleOf(cause error) string {
 func (k *call) hangup() error {
 	if c := k.namedCall(); c != nil {
 		c.Hangup()
+	} else if group, ok := k.namedRoom(); ok {
+		return k.c.Group(group).DeclineCall(k.ctx)
 	}
 	return nil
 }

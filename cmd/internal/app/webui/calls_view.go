@@ -30,11 +30,15 @@ type tile struct {
 
 // Call returns the call that rings or is in progress, or nil.
 func (p *page) Call() *callView {
-	c := p.c.CurrentCall()
-	if c == nil {
+	v := new(callView)
+	if c := p.c.CurrentCall(); c != nil {
+		v.Info, v.Here = c.Info(), p.phone.ownCall(p.tab) != nil
+	} else if ringing := p.ringingRoom(); ringing != nil {
+		v.Info = *ringing
+	} else {
 		return nil
 	}
-	v := &callView{Info: c.Info(), Here: p.phone.ownCall(p.tab) != nil, Me: p.Person(p.me)}
+	v.Me = p.Person(p.me)
 	var err error
 	if v.Chat, err = p.Chat(v.Peer.String()); err != nil || v.State == calls.Ended {
 		return nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	states "github.com/starling-swarm/starling/client/call"
+	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // callNotes are shown while a call is in a state.
@@ -20,6 +21,9 @@ var callNotes = map[states.State]string{
 
 // applyCall shows what can be done with a call.
 func (m *Model) applyCall(e client.Event) tea.Cmd {
+	if e.Text == client.CallRoomRings { // the event of its room has said how to join
+		return m.ringFor(*e.Group)
+	}
 	if e.Text != string(states.Ringing) {
 		if note := callNotes[states.State(e.Text)]; note != "" {
 			m.note = note
@@ -28,11 +32,15 @@ func (m *Model) applyCall(e client.Event) tea.Cmd {
 		}
 		return m.showAlert(e)
 	}
-	name := e.Contact.Short()
-	if i := m.list.index(e.Contact.String()); i >= 0 {
+	return tea.Batch(m.showAlert(e), m.ringFor(*e.Contact))
+}
+
+func (m *Model) ringFor(caller ident.Peer) tea.Cmd {
+	name := caller.Short()
+	if i := m.list.index(caller.String()); i >= 0 {
 		name = m.list.rows[i].Name
 	}
-	return tea.Batch(m.showAlert(e), m.ring("call", name, false))
+	return m.ring("call", name, false)
 }
 
 // commandContext returns the context for a slash command. Quitting waits for commands, so it must end those

@@ -1,10 +1,12 @@
 package chat
 
 import (
+	"context"
 	"strings"
 	"testing"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 )
 
 func TestScreenSaysWhatCanBeDoneWithACall(t *testing.T) {
@@ -23,5 +25,19 @@ func TestScreenSaysWhatCanBeDoneWithACall(t *testing.T) {
 		if !strings.Contains(got, step.want) || strings.Contains(got, "/call") != (step.want != "") {
 			t.Errorf("after %s: want %q in\n%s", step.state, step.want, got)
 		}
+	}
+}
+
+type withBell struct{ *fake }
+
+func (withBell) ListSettings(context.Context, sessionapi.NoParams) (sessionapi.Settings, error) {
+	return sessionapi.Settings{Settings: []sessionapi.Setting{{Name: "bell", On: true}}}, nil
+}
+
+func TestGroupCallRingsTheBell(t *testing.T) {
+	m := New(t.Context(), withBell{busy()}, Options{})
+	cmd := m.applyCall(client.Event{Kind: client.EventCall, Group: &team, Text: client.CallRoomRings})
+	if cmd == nil || cmd() != ringMsg("\a") {
+		t.Error("the bell did not ring")
 	}
 }
