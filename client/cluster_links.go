@@ -155,7 +155,7 @@ func (c *Client) LinkNews(ctx context.Context, text string) (news LinkNews, err 
 		return news, nil // another kind of link
 	}
 	_, refusal := c.core.Link.Get()
-	news.Admission = errors.Is(refusal, ErrNotAdmitted)
+	news.Admission = errors.Is(refusal, ErrNotAdmitted) && invitation.Admits()
 	if !c.hasInviter(invitation) {
 		return news, nil
 	}

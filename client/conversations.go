@@ -42,6 +42,8 @@ type Conversation struct {
 	Timer      Timer
 	Draft      string
 	Status     GroupStatus // of a group
+	// JoinRequests counts the people who wait for this account, as an admin, to let them into the group.
+	JoinRequests int
 }
 
 // forever is the last millisecond of the year 9999.
@@ -204,6 +206,7 @@ func (c *Client) inGroup(tx *store.Tx, v *Conversation) {
 	}
 	v.Name, v.Status, v.Request, v.Timer = h.Name, GroupStatus(h.Status), h.Status == groupchat.Invited,
 		Timer(h.Timer)
+	v.JoinRequests = h.Requests
 	if v.StartedAt.IsZero() {
 		v.StartedAt = h.Since
 	}

@@ -96,14 +96,14 @@ func (a *creation) run(ctx context.Context) (words string, err error) {
 	if err != nil {
 		return "", err
 	}
-	stored := a.resumed || a.invitation != nil || a.options.KeepPhrase
+	stored := a.resumed || a.invitation.Admits() || a.options.KeepPhrase
 	if stored && !a.resumed {
 		b := entropy.Reveal()
 		if err := file.Replace(b[:]); err != nil {
 			return "", err
 		}
 	}
-	a.client, c.invited = c, a.invitation != nil
+	a.client, c.invited = c, a.invitation.Admits()
 	err = c.devices.Create(ctx, root, a.options.Name, a.invitation, func() error { return a.complete(ctx) })
 	if err == nil && stored && !a.options.KeepPhrase {
 		err = file.Remove()
@@ -126,7 +126,7 @@ func (a *creation) complete(ctx context.Context) error {
 
 // holdsInvitation tries to return the invitation of a failed attempt, and reports whether it may still be used up.
 func (a *creation) holdsInvitation() bool {
-	if a.client == nil || a.invitation == nil {
+	if a.client == nil || !a.invitation.Admits() {
 		return a.resumed
 	}
 	return !a.client.devices.ReturnInvitation()

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -54,14 +55,36 @@ type InviteOptions struct {
 	Label string        // what the operator sees beside the users who accept it
 	Uses  int           // how many users may accept it; 0 means 1
 	For   time.Duration // its lifetime, at most 30 days; 0 means 7 days
+	// History is the number of days of earlier messages that newcomers get in its groups, as for [GroupHandle.Add].
+	History int
+	// NoAdmission makes a link that does not admit to the cluster, and so needs no permission from the operator.
+	NoAdmission bool
 }
 
 // ClusterInvitation is an invitation to the cluster.
 type ClusterInvitation struct {
-	ID    string // by which the operator can revoke it
+	ID    string // for [Client.WithdrawInvitation], and for the operator
 	Link  string // secret: anyone who has it can accept the invitation
 	Uses  int
 	Until time.Time
+	// NamedLink is Link with the account's name, for the reader's first screen. Without groups, it needs release 0.6, and
+	// equals Link until the nodes have that release. With groups, both have all names.
+	NamedLink string
+	Admits    bool // it also works for people without an account
+}
+
+func (c *Client) invitationOf(l *admission.Link) ClusterInvitation {
+	until, uses := l.Terms()
+	compatible := *l
+	if len(l.Groups) == 0 {
+		compatible.InviterName = ""
+	}
+	i := ClusterInvitation{ID: l.Key().ID(), Link: compatible.Text(), NamedLink: l.Text(), Uses: int(uses),
+		Until: until.Time(), Admits: l.Admits() || !c.core.InviteOnly()}
+	if !c.nodesHave(directory.OwnInvitationsProtocol) { // they serve the web app
+		i.NamedLink = i.Link
+	}
+	return i
 }
 
 // Invite creates an invitation to the cluster. Each user who accepts it becomes a contact of this account,
@@ -83,7 +106,7 @@ func (c *Client) InviteToGroups(ctx context.Context, o InviteOptions, groups ...
 	if err := cmp.Or(err, c.core.Keys.CheckActive(op)); err != nil {
 		return ClusterInvitation{}, err
 	}
-	if groups, err = c.checkInvitationGroups(ctx, groups); err != nil {
+	if groups, err = c.checkInvitationGroups(ctx, groups, o); err != nil {
 		return ClusterInvitation{}, err
 	}
 	if err := c.WaitOnline(ctx); err != nil {
@@ -96,19 +119,23 @@ func (c *Client) InviteToGroups(ctx context.Context, o InviteOptions, groups ...
 	if err != nil {
 		return ClusterInvitation{}, err
 	}
-	link.Inviter, link.Token = c.core.Me, admission.Token(c.tokenKey(), change)
-	if err := c.core.EnrollAsDevice(ctx, op, change); err != nil {
+	if o.NoAdmission {
+		change.Subject = link.NoAdmission()
+	} else if err := c.core.EnrollAsDevice(ctx, op, change); err != nil {
 		if e, ok := errors.AsType[*fault.Error](err); ok && e.Kind == fault.Denied {
 			err = fault.New(fault.Denied, op, "%s", e.Detail) // the user is still admitted
 		}
 		return ClusterInvitation{}, err
 	}
+	link.Inviter, link.InviterName, link.Token = c.core.Me, c.Account().Name, admission.Token(c.tokenKey(), change)
+	record := invitationRecord{Label: o.Label, History: o.History, parsed: link}
 	// These come last, so that a refused invitation leaves no group link open.
-	if err := c.addGroupLinks(ctx, link, groups, until.Time(), o.Uses); err != nil {
-		return ClusterInvitation{}, err
+	err = c.addGroupLinks(ctx, &record, groups)
+	if err := errors.Join(err, c.saveInvitation(record)); err != nil {
+		defer c.upkeep.wake() // it closes the parts that exist, which frees the allowance
+		return ClusterInvitation{}, errors.Join(err, c.markWithdrawn(link))
 	}
-	return ClusterInvitation{ID: change.Subject.ID(), Link: link.Text(), Uses: o.Uses, Until: until.Time()},
-		nil
+	return c.invitationOf(link), nil
 }
 
 // AcceptInvitation admits an existing account that the cluster does not admit. An account that it admits does
@@ -120,8 +147,10 @@ func (c *Client) AcceptInvitation(ctx context.Context, link string) error {
 	if err == nil {
 		err = cmp.Or(checkInvitation(l, c.core.Cluster), c.core.Keys.CheckActive(op))
 	}
-	if err == nil {
+	if err == nil && l.Admits() {
 		err = c.core.Enroll(ctx, op, l.Redeem(c.core.Identity().Key))
+	} else if err == nil {
+		err = c.WaitOnline(ctx) // fails for an account that the cluster refuses
 	}
 	if err != nil {
 		return err
@@ -167,7 +196,7 @@ func (c *Client) hasInviter(l *admission.Link) bool {
 
 // acceptedKey returns the meta key that marks a user's invitation as accepted on this device.
 func acceptedKey(l *admission.Link) string {
-	return "accepted_" + admission.Key(l.Secret.Signing().Public()).ID()
+	return "accepted_" + l.Key().ID()
 }
 
 // greetInviter adds the inviting user as a contact, queues the token that makes them add this account, and keeps
@@ -199,8 +228,17 @@ func (c *Client) greetInviter(l *admission.Link) error {
 	})
 }
 
-// metaInvited is the prefix of the meta key that counts the contacts made with a token.
-const metaInvited = "invited_"
+// usesKey returns the meta key that counts the contacts made with a token.
+func usesKey(token []byte) string { return "invited_" + hex.EncodeToString(token) }
+
+// openToken is admission.OpenToken with the keys that the account accepts.
+func (c *Client) openToken(token []byte) (until unixms.Time, uses uint16, ok bool) {
+	until, uses, ok = admission.OpenToken(c.tokenKey(), token)
+	if !ok {
+		c.core.Keys.Read(func(s *account.State) { until, uses, ok = admission.OpenToken(s.EarlierTokenKey(), token) })
+	}
+	return until, uses, ok
+}
 
 // greetingDelay is how long after an invitation's expiry its token is honored: the new user may be offline.
 const greetingDelay = 7 * 24 * time.Hour
@@ -208,14 +246,14 @@ const greetingDelay = 7 * 24 * time.Hour
 // handleInvited approves a sender who presents the token of this account's invitation.
 func (c *Client) handleInvited(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	token := m.Body.GetInvited().GetToken()
-	until, uses, ok := admission.OpenToken(c.tokenKey(), token)
-	if !ok {
-		c.core.Keys.Read(func(s *account.State) { until, uses, ok = admission.OpenToken(s.EarlierTokenKey(), token) })
-	}
+	until, uses, ok := c.openToken(token)
 	if !ok || m.From.Approved || m.Envelope.StoredAt > until.Add(greetingDelay) {
 		return tx.Err()
 	}
-	counter := metaInvited + hex.EncodeToString(token)
+	if withdrawn := c.core.Millis(devicesync.InvitationWithdrawn, string(token)); withdrawn != 0 && m.Envelope.StoredAt >= withdrawn {
+		return tx.Err()
+	}
+	counter := usesKey(token)
 	used := tx.Number(counter)
 	if used >= uint64(uses) {
 		return tx.Err()

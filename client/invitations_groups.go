@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -22,8 +21,12 @@ import (
 const metaGroupLink = "invited_to_"
 
 // checkInvitationGroups returns the distinct groups of an invitation, if this account can make links to them.
-func (c *Client) checkInvitationGroups(ctx context.Context, ids []ident.GroupID) (distinct []ident.GroupID, err error) {
+func (c *Client) checkInvitationGroups(ctx context.Context, ids []ident.GroupID,
+	o InviteOptions) (distinct []ident.GroupID, err error) {
 	const op = "create invitation"
+	if o.History != 0 && len(ids) == 0 {
+		return nil, fault.New(fault.Invalid, op, "history needs a group")
+	}
 	for _, id := range ids {
 		g, err := c.Group(id).Get(ctx)
 		if err != nil {
@@ -44,17 +47,42 @@ func (c *Client) checkInvitationGroups(ctx context.Context, ids []ident.GroupID)
 	return distinct, nil
 }
 
-// addGroupLinks adds this account's name and a new link of each group to an invitation.
-func (c *Client) addGroupLinks(ctx context.Context, l *admission.Link, ids []ident.GroupID, until time.Time,
-	uses int) error {
+// addGroupLinks adds a new link of each group to an invitation.
+func (c *Client) addGroupLinks(ctx context.Context, r *invitationRecord, ids []ident.GroupID) error {
+	l := r.parsed
+	until, uses := l.Terms()
 	for _, id := range ids {
-		made, err := c.Group(id).CreateLink(ctx, until, uses, 0)
+		made, err := c.Group(id).CreateLink(ctx, until.Time(), int(uses), r.History)
 		if err != nil {
 			return err
 		}
-		l.InviterName, l.Groups = c.Account().Name, append(l.Groups, made.Link)
+		g, err := c.Group(id).Get(context.WithoutCancel(ctx))
+		if err != nil {
+			return err
+		}
+		l.Groups = append(l.Groups, made.Link)
+		l.GroupNames = append(l.GroupNames, g.Name)
+		r.Groups = append(r.Groups, linkedGroup{ID: id, Serial: made.Serial, Commits: g.Commits})
 	}
 	return nil
+}
+
+// CheckInvitation returns an error if a user's invitation has expired, or leads to none of its groups any more. It tells
+// the inviter nothing, and needs Run. Errors: NotFound, Invalid (a malformed link), Unavailable.
+func (c *Client) CheckInvitation(ctx context.Context, link string) error {
+	l, err := admission.ParseLink(link)
+	if err != nil {
+		return err
+	}
+	if l.Expired(c.core.NowMS()) {
+		return fault.New(fault.NotFound, "check invitation", "it has expired: ask for a new one").Because(reason.InvitationExpired)
+	}
+	for _, text := range l.Groups {
+		if err = c.groups.CheckLink(ctx, text); !errors.Is(err, fault.NotFound) {
+			break
+		}
+	}
+	return err
 }
 
 // keepGroupLinks stores the group links of an accepted invitation for joinInvitedGroups.

@@ -94,7 +94,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 		c.people.RefreshCerts,
 		c.in.SendOwed, c.out.PollRecipients, c.devices.CheckOwnContest, c.devices.PublishDevices,
 		c.docs.CatchUp, c.docs.RepeatRemovals, c.docs.PublishAccess, c.docs.OfferRenewals, c.docs.SnapshotIfDue,
-		c.docs.DropSpentKeys,
+		c.docs.DropSpentKeys, c.tidyInvitations,
 		c.devices.WarnOfSilence, c.devices.RotateIfDue, c.devices.EraseSeeds, c.devices.CollectTombstones, c.devices.CheckQuota,
 		func(ctx context.Context) error { return c.out.FailExpired(ctx, c.in.Sync) },
 	} {

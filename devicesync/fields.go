@@ -20,7 +20,8 @@ const (
 	Push          Doc = 8 // subject: device ID, 16 bytes, or account ID, 33 bytes
 	Histories     Doc = 9 // subject: device ID, 16 bytes
 
-	Deletions Doc = 10 // subject: any; the value names the message
+	Deletions   Doc = 10 // subject: any; the value names the message
+	Invitations Doc = 11 // subject: the token of an invitation that the account has made, 32 bytes
 )
 
 // Shape determines how two values of a field merge.
@@ -113,6 +114,10 @@ var (
 	DeviceRenews = Field{Histories, 3, Latest}
 
 	DeletedMessage = Field{Deletions, 1, Latest} // Deletion.Pack
+
+	InvitationMade      = Field{Invitations, 1, Latest} // its link, label and groups, encoded by package client
+	InvitationWithdrawn = Field{Invitations, 2, Latest} // Unix milliseconds
+	InvitationClosed    = Field{Invitations, 3, Latest} // neither the roster nor a group accepts it any more
 
 	SettingReceipts = Field{Settings, 1, Latest}
 	SettingTyping   = Field{Settings, 2, Latest}

@@ -13,7 +13,7 @@ var Docs = []Doc{Profile, Contacts, Conversations, Groups, Settings, Names, Sche
 
 var docNames = [...]string{Profile: "profile", Contacts: "contacts", Conversations: "conversations",
 	Groups: "groups", Settings: "settings", Names: "names", Scheduled: "scheduled", Push: "push",
-	Histories: "histories", Deletions: "deletions"}
+	Histories: "histories", Deletions: "deletions", Invitations: "invitations"}
 
 // String returns the document's name, "unknown" for one of a later version.
 func (d Doc) String() string {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
@@ -27,7 +28,7 @@ func (a *app) inviteCommand() *cobra.Command {
 		Use: "create", Args: exactly(), Example: "  sessionctl invite create --label carol --group family --for 2d",
 		Long: `create prints a link with which somebody creates an account in your cluster, if its operator
 lets you invite. The two of you then become contacts, and the newcomer joins the groups that
-you name.`,
+you name. The link also works for people who have an account.`,
 	}, (*service.Service).CreateInvite, withArgs(&r), func(w io.Writer, st render.Style,
 		i sessionapi.Invite) {
 		if render.IsTerminal(a.Err) {
@@ -35,6 +36,9 @@ you name.`,
 		}
 		fmt.Fprintln(w, st.Bold(i.Link))
 		a.sayWebLink(i.WebLink)
+		if !i.Admits {
+			a.Say("It works only for people who have an account in this cluster.")
+		}
 		a.Say("Send it as you would a password. It expires on %s.",
 			time.UnixMilli(i.Until).In(a.zone).Format("2006-01-02 at 15:04"))
 	})
@@ -42,6 +46,16 @@ you name.`,
 	create.Flags().StringArrayVar(&r.Groups, "group", nil, "`GROUP` that the new user joins, if you are its admin; repeatable")
 	create.Flags().IntVar(&r.Uses, "uses", 1, "number of accounts that it admits")
 	create.Flags().StringVar(&r.For, "for", "7d", "its lifetime, a `DURATION` of at most 30d")
+	create.Flags().IntVar(&r.History, "history", 0, "let newcomers read the last `DAYS` of the groups' messages")
+	create.Flags().BoolVar(&r.NoAdmission, "no-admission", false, "make a link that does not admit to the cluster, and needs no permission")
+	list := bind(a, &cobra.Command{Use: "list", Args: exactly(), Example: "  sessionctl invite list"},
+		(*service.Service).ListInvites, withArgs(new(sessionapi.NoParams)), a.writeInvites)
+	var withdrawal sessionapi.RevokeInviteRequest
+	revoke := bind(a, &cobra.Command{
+		Use: "revoke INVITATION", Args: exactly("INVITATION"), Example: "  sessionctl invite revoke carol",
+		Long: `revoke ends the invitation with a label or an ID, and closes its links to groups. Those who
+are already in stay.`,
+	}, (*service.Service).RevokeInvite, withArgs(&withdrawal, &withdrawal.ID), writeSummary)
 	status := bind(a, &cobra.Command{Use: "status", Args: exactly(), Example: "  sessionctl invite status"},
 		(*service.Service).InviteStatus, withArgs(new(sessionapi.NoParams)),
 		func(w io.Writer, st render.Style, s sessionapi.InviteStatus) {
@@ -52,7 +66,7 @@ you name.`,
 			fmt.Fprintf(w, "The operator lists you as %s (%s).\n%s\n", st.Bold(s.Label), s.ID, may)
 		})
 	var accept sessionapi.AcceptInviteRequest
-	c.AddCommand(create, status, bind(a, &cobra.Command{
+	c.AddCommand(create, list, revoke, status, bind(a, &cobra.Command{
 		Use: "accept LINK", Args: exactly("LINK"),
 		Example: "  sessionctl invite accept starling:invite/AQ3f...",
 		Long: `accept admits an existing account that the cluster refuses: its access was revoked, or the
@@ -60,6 +74,23 @@ cluster was restored from an earlier backup. Any account gets the invitation's c
 groups. To create an account, use "init --invite".`,
 	}, (*service.Service).AcceptInvite, withArgs(&accept, &accept.Link), writeSummary))
 	return c
+}
+
+func (a *app) writeInvites(w io.Writer, _ render.Style, list sessionapi.InviteList) {
+	if len(list.Invites) == 0 {
+		a.Say("You have no open invitations.")
+		return
+	}
+	t := render.NewTable("ID", "LABEL", "USED", "UNTIL", "STATE", "GROUPS")
+	for _, i := range list.Invites {
+		var groups []string
+		for _, g := range i.Groups {
+			groups = append(groups, refs.Cell(g.Name))
+		}
+		t.Row(i.ID, refs.Cell(i.Label), fmt.Sprintf("%d of %d", i.Used, i.Uses),
+			time.UnixMilli(i.Until).In(a.zone).Format("2006-01-02 15:04"), i.State, strings.Join(groups, ", "))
+	}
+	t.Write(w)
 }
 
 // configFor returns the configuration for a new profile from the value of --invite, which may be empty.

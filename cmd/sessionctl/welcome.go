@@ -158,6 +158,11 @@ func (a *app) makeAccount(cmd *cobra.Command, ask *asker) (created bool, err err
 		usual = me.Username
 	}
 	if l, err := admission.ParseLink(ask.invitation); err == nil && l.Token != nil {
+		if l.InviterName != "" && len(l.GroupNames) > 0 {
+			a.Say("%s invites you to %s.", l.InviterName, strings.Join(l.GroupNames, ", "))
+		} else if l.InviterName != "" {
+			a.Say("%s invites you.", l.InviterName)
+		}
 		a.Say("If you create an account, the person who invited you becomes your contact and sees your name.")
 	}
 	a.Say("\nIf you already have an account, type /link to use it here too, or /restore to enter its " +

@@ -47,7 +47,8 @@ func (r *Roster) Apply(c *Change, admins directory.Admins, p directory.Params, p
 	if c.Cluster != admins.Cluster {
 		return nil, fault.New(fault.Denied, "", "the request is for another cluster")
 	}
-	if !admin && (c.Verb == Withdraw || c.Verb == Revoke || c.Verb == Set || c.Verb == InviteInviters) {
+	adminWithdraws := c.Verb == Withdraw && protocol < directory.OwnInvitationsProtocol
+	if !admin && (adminWithdraws || c.Verb == Revoke || c.Verb == Set || c.Verb == InviteInviters) {
 		return nil, fault.New(fault.Denied, "", "the request %s", admins.NotAdmin())
 	}
 	if c.listsDevices() && protocol < directory.DevicesProtocol {
@@ -63,7 +64,9 @@ func (r *Roster) Apply(c *Change, admins directory.Admins, p directory.Params, p
 	case Invite, InviteInviters:
 		changed, err = next.invite(c, admin, p, now)
 	case Withdraw:
-		changed, err = next.withdraw(c)
+		changed, err = next.withdraw(c, admin)
+	case Ask:
+		err = r.ask(c, p, now)
 	case Redeem:
 		changed, err = next.redeem(c, p, now)
 	case Register:
@@ -168,10 +171,16 @@ func (r *Roster) mayInvite(actor Key, i *Invitation, p directory.Params, now uni
 	return nil
 }
 
-func (r *Roster) withdraw(c *Change) (bool, error) {
+func (r *Roster) withdraw(c *Change, admin bool) (bool, error) {
 	at := r.invitation(c.Subject)
 	if at < 0 {
 		return false, fault.New(fault.NotFound, "", "there is no invitation %s", c.Subject.ID())
+	}
+	if !admin {
+		user, err := r.actingFor(c.Actor)
+		if err != nil || user != r.Invitations[at].By {
+			return false, fault.New(fault.Denied, "", "only the operator and its maker may withdraw an invitation")
+		}
 	}
 	was := r.Invitations[at].Withdrawn
 	r.Invitations = slices.Clone(r.Invitations)
@@ -192,16 +201,8 @@ func (r *Roster) redeem(c *Change, p directory.Params, now unixms.Time) (bool, e
 	if u, revoked := r.find(c.Actor); revoked && (i.By != Key{} || i.CreatedAt <= r.Users[u].RevokedAt) {
 		return refuse(reason.TextAccessWasRevoked + ", and only a new invitation from the operator restores it")
 	}
-	switch i.State(now) {
-	case "used":
-		return refuse(reason.TextInvitationUsed)
-	case "revoked":
-		return refuse(reason.TextInvitationRevoked)
-	case "expired":
-		return refuse(reason.TextInvitationExpired + " " + i.Until.Time().UTC().Format("2006-01-02 at 15:04 UTC"))
-	}
-	if i.By != (Key{}) && r.allowance(i.By, p) == 0 {
-		return refuse(reason.TextUserInvitationsOff)
+	if why := r.whyNotValid(&i, p, now); why != "" {
+		return refuse(why)
 	}
 	r.Invitations = slices.Clone(r.Invitations)
 	r.Invitations[at].Used++
@@ -211,6 +212,39 @@ func (r *Roster) redeem(c *Change, p directory.Params, now unixms.Time) (bool, e
 		u.SetAt = r.Users[before].SetAt // so that no earlier Set can be replayed
 	}
 	return r.put(u, MaxUsers)
+}
+
+// whyNotValid returns the reason for which an invitation admits nobody, or "".
+func (r *Roster) whyNotValid(i *Invitation, p directory.Params, now unixms.Time) string {
+	switch i.State(now) {
+	case "used":
+		return reason.TextInvitationUsed
+	case "revoked":
+		return reason.TextInvitationRevoked
+	case "expired":
+		return reason.TextInvitationExpired + " " + i.Until.Time().UTC().Format("2006-01-02 at 15:04 UTC")
+	}
+	if i.By != (Key{}) && r.allowance(i.By, p) == 0 {
+		return reason.TextUserInvitationsOff
+	}
+	return ""
+}
+
+func (r *Roster) ask(c *Change, p directory.Params, now unixms.Time) error {
+	if c.Subject != c.Actor {
+		if p.InviteOnly() {
+			return ErrStranger()
+		}
+		return nil
+	}
+	why := reason.TextInvitationUnknown
+	if at := r.invitation(c.Subject); at >= 0 {
+		why = r.whyNotValid(&r.Invitations[at], p, now)
+	}
+	if why != "" {
+		return fault.New(fault.Denied, "", "%s", why)
+	}
+	return nil
 }
 
 func (r *Roster) register(c *Change, p directory.Params, now unixms.Time) (bool, error) {

@@ -43,7 +43,7 @@ type Verb uint8
 // The verbs.
 const (
 	Invite   Verb = 1 // the admin or a user creates the invitation Subject
-	Withdraw Verb = 2 // the admin ends the invitation Subject
+	Withdraw Verb = 2 // the admin or its maker ends the invitation Subject
 	Redeem   Verb = 3 // a new user presents the invitation Subject
 	Register Verb = 4 // a user enters without an invitation, while the cluster allows that
 	Sponsor  Verb = 5 // a user admits Subject, a device that is being linked, for a short time
@@ -54,6 +54,9 @@ const (
 
 	Set            Verb = 10 // the admin gives the user Subject a label, and allows inviting if Uses is 1
 	InviteInviters Verb = 11 // the admin creates the invitation Subject, whose users may invite
+
+	// Ask changes nothing. It is refused if a new user would be, with the invitation Subject, which signs, or with none.
+	Ask Verb = 12
 )
 
 // A Change is a request to change the roster of one cluster. Applying it twice has the effect of applying it

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"bytes"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
@@ -23,11 +24,14 @@ import (
 const (
 	linkPrefix = "starling:invite/"
 	labelToken = "starling/v1/admission-token\x00"
-	tokenBody  = 8 + 2 + 6 // expiry, uses, invitation
+	tokenTerms = 8 + 2          // expiry, uses
+	tokenBody  = tokenTerms + 6 // and the start of the invitation's key
 	tokenSize  = tokenBody + 16
 
 	// groupsVersion is the format of a link that has Groups.
 	groupsVersion = 2
+	// namedVersion is that of a link with an InviterName and no Groups, which release 0.5 cannot read.
+	namedVersion = 3
 	// groupPrefix begins the text of a group's link. The rest is base64url.
 	groupPrefix = "starling:group/"
 )
@@ -42,9 +46,49 @@ type Link struct {
 	// Inviter and Token are set in a user's link. No node sees them.
 	Inviter ident.AccountID
 	Token   []byte
-	// Groups holds links of groups that a user's invitation leads to. InviterName is set only with them.
-	Groups      []string
+	// Groups holds links of groups that a user's invitation leads to.
+	Groups []string
+	// The names are the maker's claims. GroupNames is empty or has one for each of Groups.
 	InviterName string
+	GroupNames  []string
+}
+
+// Key returns the key by which the roster knows the invitation.
+func (l *Link) Key() Key { return l.Secret.Signing().Public() }
+
+// Admits reports whether l, which may be nil, was entered in the roster. Otherwise its token names NoAdmission, and it
+// leads only to its maker and groups.
+func (l *Link) Admits() bool {
+	if l == nil {
+		return false
+	}
+	mark := l.NoAdmission()
+	return l.Token == nil || !bytes.HasPrefix(mark[:], l.Token[tokenTerms:tokenBody])
+}
+
+// NoAdmission returns the subject for the token of a link that is not entered in the roster.
+func (l *Link) NoAdmission() Key {
+	key := l.Key()
+	key[0] ^= 0xff
+	return key
+}
+
+// Terms returns the expiry and the number of uses that a user's link states. They are zero for the operator's.
+func (l *Link) Terms() (until unixms.Time, uses uint16) {
+	if l.Token == nil {
+		return 0, 0
+	}
+	return termsOf(l.Token)
+}
+
+func termsOf(token []byte) (until unixms.Time, uses uint16) {
+	return unixms.Time(binary.BigEndian.Uint64(token)), binary.BigEndian.Uint16(token[8:])
+}
+
+// Expired reports whether a user's link states an expiry that has passed.
+func (l *Link) Expired(now unixms.Time) bool {
+	until, _ := l.Terms()
+	return l.Token != nil && now >= until
 }
 
 // NewLink returns a link with a new secret, and the change that makes it valid once it is signed and applied.
@@ -70,6 +114,8 @@ func (l *Link) Text() string {
 	version := uint8(formatVersion)
 	if len(l.Groups) > 0 {
 		version = groupsVersion
+	} else if l.InviterName != "" {
+		version = namedVersion
 	}
 	b.AddUint8(version)
 	b.AddBytes(secret[:])
@@ -78,8 +124,8 @@ func (l *Link) Text() string {
 		b.AddBytes(l.Inviter[:])
 		b.AddBytes(l.Token)
 	}
-	if version == groupsVersion {
-		b.AddUint16LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(l.InviterName)) })
+	if version >= groupsVersion {
+		b.AddUint16LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(l.caption())) })
 		for _, text := range l.Groups {
 			raw, _ := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(text, groupPrefix)) // this program made it
 			b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(raw) })
@@ -88,15 +134,18 @@ func (l *Link) Text() string {
 	return directory.LinkText(linkPrefix, b.BytesOrPanic())
 }
 
-// readGroups reads the end of a link of groupsVersion.
-func (l *Link) readGroups(in *cryptobyte.String) bool {
+// readGroups reads the end of a link of groupsVersion or namedVersion.
+func (l *Link) readGroups(in *cryptobyte.String, version uint8) bool {
 	var name, raw cryptobyte.String
 	if !in.ReadUint16LengthPrefixed(&name) {
 		return false
 	}
-	l.InviterName = string(name)
 	for len(l.Groups) < MaxLinkGroups && in.ReadUint8LengthPrefixed(&raw) {
 		l.Groups = append(l.Groups, groupPrefix+base64.RawURLEncoding.EncodeToString(raw))
+	}
+	l.setCaption(string(name))
+	if version == namedVersion {
+		return len(l.Groups) == 0
 	}
 	return len(l.Groups) > 0
 }
@@ -117,12 +166,12 @@ func ParseLink(s string) (*Link, error) {
 	l := new(Link)
 	var version uint8
 	var secret [private.Size]byte
-	if in.ReadUint8(&version) && version > groupsVersion {
-		return nil, fault.Newer(op, int(version), groupsVersion)
+	if in.ReadUint8(&version) && version > namedVersion {
+		return nil, fault.Newer(op, int(version), namedVersion)
 	}
 	if version == 0 || !in.CopyBytes(secret[:]) || !l.Cluster.Read(&in) ||
 		!in.Empty() && (!in.CopyBytes(l.Inviter[:]) || !in.ReadBytes(&l.Token, tokenSize)) ||
-		version == groupsVersion && !l.readGroups(&in) || !in.Empty() {
+		version >= groupsVersion && !l.readGroups(&in, version) || !in.Empty() {
 		return nil, fault.New(fault.Invalid, op, "is malformed").Because(reason.BrokenLink)
 	}
 	l.Secret = private.KeyOf(secret)
@@ -142,7 +191,8 @@ func OpenToken(user private.SigningKey, token []byte) (until unixms.Time, uses u
 	if len(token) != tokenSize || !hmac.Equal(token, authenticate(user, token[:tokenBody])) {
 		return 0, 0, false
 	}
-	return unixms.Time(binary.BigEndian.Uint64(token)), binary.BigEndian.Uint16(token[8:]), true
+	until, uses = termsOf(token)
+	return until, uses, true
 }
 
 func authenticate(user private.SigningKey, body []byte) []byte {

@@ -113,3 +113,28 @@ func TestLinkCarriesGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyItsMakerWithdrawsAnInvitation(t *testing.T) {
+	c := newClub(t)
+	c.want(nil, c.invite(admin, 1, nil).Redeem(bob))
+	link, operators := c.invite(alice, 2, nil), c.invite(admin, 1, nil)
+	withdrawal := c.change(Withdraw, link.Secret.Signing(), 0)
+	question := c.change(Ask, link.Secret.Signing(), 0).Sign(link.Secret.Signing())
+	c.want(fault.Denied, withdrawal.Sign(alice)) // older nodes would refuse it
+
+	c.protocol = directory.OwnInvitationsProtocol
+	c.want(fault.Denied, withdrawal.Sign(bob))
+	c.want(fault.Denied, withdrawal.Sign(link.Secret.Signing()))
+	c.want(fault.Denied, c.change(Withdraw, operators.Secret.Signing(), 0).Sign(alice))
+	before := c.Roster
+	c.want(nil, question)
+	c.want(fault.Unauthenticated, c.change(Ask, link.Secret.Signing(), 0).Sign(carol))
+	if c.Roster != before {
+		t.Error("a question changed the roster")
+	}
+	c.invite(alice, 1, fault.Limited)
+	c.want(nil, withdrawal.Sign(alice))
+	c.want(fault.Denied, question)
+	c.want(fault.Denied, link.Redeem(carol))
+	c.invite(alice, 2, nil)
+}

@@ -58,6 +58,8 @@ const (
 	StepsProtocol Protocol = 6 // each transfer of slots begins with a small step
 
 	PlacementProtocol Protocol = 6 // the annex, and placement by confirmed labels
+
+	OwnInvitationsProtocol Protocol = 6 // users withdraw their invitations
 )
 
 // protocolGroup is a number that no Raft group has. A node announces its protocol as the entry of

@@ -174,7 +174,7 @@ func TestGroupsAreManaged(t *testing.T) {
 
 	a.press("Chat menu", "Details", "Name, description and picture")
 	a.fill("Description", "Thursdays at eight")
-	a.press("Save", "Invitation links")
+	a.press("Save", "Invite")
 	a.screen("links")
 	a.press("Create link")
 	a.find("image", "QR code")
@@ -184,8 +184,8 @@ func TestGroupsAreManaged(t *testing.T) {
 	c.press("New chat")
 	c.fill("Username, link or account ID", link)
 	c.press("Find")
-	c.sees("Join this group?")
-	c.press("Join")
+	c.sees("invites you to")
+	c.press("Use link")
 	c.say("I am in")
 	a.sees("I am in", "3 members")
 

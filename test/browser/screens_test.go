@@ -230,10 +230,14 @@ func (tr *tour) chats(p *page, alice *user) {
 	tr.check(p, "group-details", "#details .panel")
 	p.ask("panel")
 	tr.check(p, "group", ".pinned")
-	for _, name := range []string{"group-add", "group-edit", "group-links", "share", "expel", "leave", "clear-mailbox",
-		"take-over", "disband", "member", "pinned", "invite-groups", "invite"} {
-		tr.dialog(p, name, "member", bob.id, "link", "starling:group/x", "groups", group)
+	for _, name := range []string{"group-add", "group-edit", "share", "expel", "leave", "clear-mailbox",
+		"take-over", "disband", "member", "pinned"} {
+		tr.dialog(p, name, "member", bob.id, "link", "starling:group/x")
 	}
+	invitation := alice.json("invite", "create", "--group", group, "--no-admission", "--label", "view")
+	tr.dialog(p, "invite", "id", invitation["id"].(string))
+	tr.dialog(p, "invite-form", "group", group, "members", "1")
+	tr.dialog(p, "cluster-link", "link", invitation["link"].(string), "contact", "true")
 	p.ask("open", "peer", stranger.id)
 	tr.check(p, "request", ".obstacle")
 	p.ask("open")

@@ -95,7 +95,7 @@ func TestPhotosAreScaledSharedAndSwiped(t *testing.T) {
 	p.back()
 	p.until(`!document.querySelector('dialog')`)
 	p.back()
-	p.press("Settings", "Profile", "Invite a friend")
+	p.press("Settings", "Profile", "Invite", "Create link")
 	p.find("button", "Share the link")
 	p.phoneScreen("invite")
 	p.press("Share the link")

@@ -143,7 +143,7 @@ func (c *Manager) Create(ctx context.Context, root *account.Root, name string, i
 	complete func() error) error {
 	key := root.AdmissionKey(c.core.Cluster.ID)
 	c.core.SetIdentity(core.Identity{Key: key, Lasting: true})
-	if invitation != nil {
+	if invitation.Admits() {
 		if err := c.enroll(ctx, "accept invitation", invitation.Redeem(key)); err != nil {
 			return err
 		}

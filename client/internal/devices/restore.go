@@ -346,7 +346,7 @@ func (c *Manager) Restore(ctx context.Context, root *account.Root, o RestoreOpti
 	invitation *admission.Link) (recovered bool, err error) {
 	key := root.AdmissionKey(c.core.Cluster.ID)
 	c.core.SetIdentity(core.Identity{Key: key, Spare: root.KeeperKey(c.core.Cluster.ID), Returning: true})
-	if invitation != nil {
+	if invitation.Admits() {
 		if err := c.enroll(ctx, "accept invitation", invitation.Redeem(key)); err != nil {
 			return false, err
 		}
@@ -363,7 +363,7 @@ func (c *Manager) Restore(ctx context.Context, root *account.Root, o RestoreOpti
 		return c.publishKeeper(ctx, root)
 	})
 	if err != nil {
-		if invitation != nil && errors.Is(err, fault.NotFound) {
+		if invitation.Admits() && errors.Is(err, fault.NotFound) {
 			c.ReturnInvitation()
 		}
 		return false, err

@@ -79,19 +79,30 @@ func (c *Groups) applyRejoin(tx *store.Tx, fx *core.Effects, m *inbox.Mail) erro
 // (the published invitation was replaced), Unavailable. A join that has started continues after Unavailable
 // and after ctx ends.
 func (c *Groups) JoinLink(ctx context.Context, text string) (out View, err error) {
-	link, err := groups.ParseLink(text)
-	if err != nil {
-		return out, err
-	}
-	if err := c.core.Keys.CheckActive("join group"); err != nil {
-		return out, err
-	}
-	if err := c.core.WaitOnline(ctx); err != nil {
-		return out, err
-	}
-	in, _, err := c.admin.FetchLink(ctx, link)
+	in, err := c.fetchLink(ctx, text)
 	if err != nil {
 		return out, err
 	}
 	return c.join.JoinBy(ctx, in)
+}
+
+// CheckLink returns the error with which JoinLink would fail to find a link's invitation.
+func (c *Groups) CheckLink(ctx context.Context, text string) error {
+	_, err := c.fetchLink(ctx, text)
+	return err
+}
+
+func (c *Groups) fetchLink(ctx context.Context, text string) (*groups.Invitation, error) {
+	link, err := groups.ParseLink(text)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.core.Keys.CheckActive("join group"); err != nil {
+		return nil, err
+	}
+	if err := c.core.WaitOnline(ctx); err != nil {
+		return nil, err
+	}
+	in, _, err := c.admin.FetchLink(ctx, link)
+	return in, err
 }

@@ -40,7 +40,8 @@ func (s *State) RosterAfter(c *Enroll) (*admission.Roster, error) {
 		return nil, err
 	}
 	protocol := directory.RosterProtocol
-	for _, later := range []directory.Protocol{directory.DevicesProtocol, directory.InvitersProtocol} {
+	for _, later := range []directory.Protocol{directory.DevicesProtocol, directory.InvitersProtocol,
+		directory.OwnInvitationsProtocol} {
 		if s.require("", later) == nil {
 			protocol = later
 		}

@@ -110,11 +110,14 @@ func (a *answers) newcomers(tx *store.Tx, g *member.Group) (*groups.Change, erro
 		if ask.Kind != member.AskRequest || ask.Held {
 			continue
 		}
+		late := false
 		ch, err := g.State.OpenRequest(ask.Body)
 		if err == nil {
 			err = g.State.CheckAdd(ch, a.Now)
+			// The link has expired while the request waited for an admin.
+			late = err != nil && g.State.CheckAdd(ch, ask.At.Time()) == nil
 		}
-		if err == nil {
+		if err == nil || late {
 			m := ch.Adds[0].Member
 			if ask.Account != m.Account {
 				ask.Account = m.Account
@@ -131,6 +134,9 @@ func (a *answers) newcomers(tx *store.Tx, g *member.Group) (*groups.Change, erro
 			}
 		}
 		switch {
+		case err == nil && late:
+			a.w.c.answered(tx, a.Effects, &ask)
+			a.w.c.noteUndone(tx, g, ask)
 		case err == nil:
 			all, a.asked = append(all, ch), append(a.asked, ask)
 		case errors.Is(err, fault.Limited):

@@ -13,7 +13,8 @@ import (
 
 // A restore of the cluster can undo an admission of which no admin's device knows any more. The account then asks to
 // rejoin a group whose log has never had it. Its evidence could come from a thief with the admin's lost device, so an
-// admin has to approve the request, which invites the account again.
+// admin has to approve the request, which invites the account again. So it is with a request whose link expired before
+// an admin was online, because only the nodes say when it was made.
 
 // mayBeUndone reports whether a restore can explain a stranger's request to rejoin that was stored at a time.
 func (c *Admin) mayBeUndone(tx *store.Tx, at unixms.Time) bool {

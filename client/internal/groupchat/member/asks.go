@@ -12,7 +12,7 @@ const (
 	AskLeaf    = "leaf"    // Body is a groups.LeafUpdate
 	AskUrgent  = "urgent"  // like AskLeaf, but starts a new generation immediately
 	AskReturn  = "return"  // Body is the rejoin request of a member without keys
-	AskUndone  = "undone"  // Body is an account whose admission a restore may have undone; always held
+	AskUndone  = "undone"  // Body is an account that needs a new invitation, as after a restore; always held
 	AskDone    = "done"    // Body is the hash of an answered request to delete from the nodes
 )
 
@@ -26,6 +26,19 @@ func Rank(s *groups.State) (n int) {
 			break
 		}
 		if m.Role == groups.Admin {
+			n++
+		}
+	}
+	return n
+}
+
+// heldRequests returns the number of accounts that wait for this admin's approval.
+func heldRequests(tx *store.Tx, g *Group) (n int) {
+	if !g.Admin() {
+		return 0
+	}
+	for _, ask := range tx.GroupAsks(g.ID) {
+		if ask.Held && (ask.Kind == AskRequest || ask.Kind == AskReturn || ask.Kind == AskUndone) {
 			n++
 		}
 	}

@@ -188,10 +188,11 @@ func (c *Engine) IsOpen(tx *store.Tx, id ident.GroupID) bool {
 
 // Heading summarizes a group for the list of conversations.
 type Heading struct {
-	Name   string
-	Status membership.Status
-	Timer  conv.Timer
-	Since  time.Time
+	Name     string
+	Status   membership.Status
+	Timer    conv.Timer
+	Since    time.Time
+	Requests int // that wait for this account's approval
 }
 
 // Heading returns the summary of a group. Errors: NotFound.
@@ -201,7 +202,7 @@ func (c *Engine) Heading(tx *store.Tx, id ident.GroupID) (h Heading, err error) 
 		return h, err
 	}
 	return Heading{Name: g.Name, Status: g.View.Status, Timer: conv.TimerOfSeconds(c.TimerOf(g)),
-		Since: g.Since.Time()}, nil
+		Since: g.Since.Time(), Requests: heldRequests(tx, g)}, nil
 }
 
 // linkText returns the text of a link, or "" if its invitation is not published yet.

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/internal/app/view"
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -89,6 +90,10 @@ func (s *Service) joinOnce(ctx context.Context, c *client.Client, ref string,
 
 // requestJoin follows a link or accepts an invitation. It does nothing for a member or an open request.
 func (s *Service) requestJoin(ctx context.Context, c *client.Client, ref string) (client.Group, error) {
+	if l, err := admission.ParseLink(ref); err == nil {
+		return client.Group{}, cli.Fail("group join", fault.New(fault.Invalid, "", "this invitation also adds a contact"),
+			"sessionctl invite accept "+l.Text())
+	}
 	if refs.IsGroupLink(ref) {
 		defer s.ui.Waiting("looking up the link")()
 		g, err := c.JoinGroup(ctx, ref)

@@ -6,6 +6,14 @@ type InviteRequest struct {
 	Uses   int      `json:"uses" help:"number of accounts that it admits; 0 means 1"`
 	For    string   `json:"for" help:"its lifetime, such as 12h or 30d; the default is 7d"`
 	Groups []string `json:"groups" help:"groups that the new user joins; you must be an admin of them"`
+
+	History     int  `json:"history" help:"days of earlier messages that newcomers get in the groups, at most 30"`
+	NoAdmission bool `json:"no_admission" help:"make a link that does not admit to the cluster, and needs no permission"`
+}
+
+// RevokeInviteRequest names one of the account's invitations.
+type RevokeInviteRequest struct {
+	ID string `json:"id" required:"true" help:"the invitation's label, or the start of its ID"`
 }
 
 // AcceptInviteRequest names an invitation to the cluster.
@@ -25,6 +33,28 @@ type Invite struct {
 	WebLink string `json:"web_link,omitempty"` // the same for a phone, if the cluster has a web app
 	Uses    int    `json:"uses"`
 	Until   int64  `json:"until"`
+	Admits  bool   `json:"admits"` // it also works for people without an account
+}
+
+// OpenInvite is an invitation that the account has made, and that has not ended.
+type OpenInvite struct {
+	Invite
+	Label  string        `json:"label"`
+	Used   int           `json:"used"`
+	Groups []InviteGroup `json:"groups"`
+	// State is "open", "withdrawing", or "outdated" if a removed device knows the link.
+	State string `json:"state"`
+}
+
+// InviteGroup is a group to which an invitation leads.
+type InviteGroup struct {
+	GroupID string `json:"group_id"`
+	Name    string `json:"name"`
+}
+
+// InviteList has the account's open invitations; kind invite.list.
+type InviteList struct {
+	Invites []OpenInvite `json:"invites"`
 }
 
 // InviteStatus is the account's entry in the operator's list of users.

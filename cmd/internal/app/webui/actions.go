@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
@@ -44,8 +45,8 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"group.decline": leaving(op((*svc).DeclineInvitation)), "group.info": (*call).setGroupInfo,
 		"group.add": withMembers(op((*svc).AddMembers)), "group.remove": op((*svc).RemoveMembers),
 		"group.promote": op((*svc).Promote), "group.demote": op((*svc).Demote),
-		"group.approve": op((*svc).ApproveMember), "group.link": (*call).createGroupLink,
-		"group.unlink": op((*svc).RevokeLink), "group.leave": op((*svc).LeaveGroup),
+		"group.approve": op((*svc).ApproveMember),
+		"group.unlink":  op((*svc).RevokeLink), "group.leave": op((*svc).LeaveGroup),
 		"group.disband": op((*svc).DisbandGroup), "group.clear-mailbox": op((*svc).ClearGroupMailbox),
 		"group.take-over": op((*svc).TakeOverGroup),
 
@@ -55,8 +56,9 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"name.hide": op((*svc).HideName), "name.repin": all(op((*svc).LookUpName), (*call).write),
 		"setting": (*call).set, "setup": (*call).advanceSetup, "dismiss": (*call).dismiss,
 		"storage.free":   (*call).freeStorage,
-		"start-at-login": (*call).setStartAtLogin, "invite": (*call).invite, "proxy": (*call).setProxy,
+		"start-at-login": (*call).setStartAtLogin, "proxy": (*call).setProxy,
 
+		"invite": (*call).showInviteForm, "invite.create": (*call).invite, "invite.revoke": op((*svc).RevokeInvite),
 		"standing": (*call).showStanding, "cluster.paste": (*call).pasteClusterLink, "cluster.use": (*call).useClusterLink,
 		"device.pair": (*call).pairDevice, "saved": func(*call) error { return nil },
 		"device.add": withPassword((*call).addDevice), "device.rename": op((*svc).RenameDevice),
@@ -206,6 +208,9 @@ func (k *call) markPlayed() error {
 // write opens the conversation with whomever the user typed: a contact, a username or an ID. For a link it asks first.
 func (k *call) write() error {
 	typed := refs.LinkIn(k.args.Get("name"))
+	if admission.IsLink(typed) {
+		return k.offerClusterLink(k.c, typed)
+	}
 	if client.IsClusterLink(typed) {
 		return problem("This link is for people without an account, and you have one")
 	}
@@ -291,14 +296,6 @@ func (k *call) setGroupInfo() error {
 	}
 	if err == nil && g.Description != k.args.Get("text") {
 		err = op((*svc).DescribeGroup)(k)
-	}
-	return err
-}
-
-func (k *call) createGroupLink() error {
-	made, err := perform(k, (*svc).CreateLink)
-	if err == nil {
-		k.showDialog("share", url.Values{"link": {made.Link.Link}})
 	}
 	return err
 }

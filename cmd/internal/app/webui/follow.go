@@ -19,13 +19,13 @@ var errBusy = problem("The link was not used; finish this step or go back, and t
 // follow handles a link with which the app was opened. Unlike the profileActions, it interrupts nothing.
 func (s *Server) follow(k *call) error {
 	link := ident.Pasted(k.args.Get("link"))
-	if !s.takesLinks() { // another action may hold the lock for as long as it waits for a device
+	if !s.takes(link) { // another action may hold the lock for as long as it waits for a device
 		return errBusy
 	}
 	s.lifecycle.Lock()
 	defer s.lifecycle.Unlock()
 	switch hasAccount := s.cfg.Session.Client != nil; {
-	case !s.takesLinks():
+	case !s.takes(link):
 		return errBusy
 	case !hasAccount && opensChat(link):
 		return problem("This link leads to a chat; set up your account first, and then open it again")
@@ -47,10 +47,14 @@ func (s *Server) follow(k *call) error {
 	return nil
 }
 
-// takesLinks reports whether the profile is open, or its setup has not begun.
-func (s *Server) takesLinks() bool {
+// takes reports whether a link can be followed now: the profile is open, or its setup has not begun. An invitation is
+// also taken at the question for a name, where a user who was refused waits for it.
+func (s *Server) takes(link string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.start.Step == "create" && admission.IsLink(link) {
+		return true
+	}
 	return s.account != nil || s.start.Step == "cluster" || s.start.Step == "choose"
 }
 
@@ -88,11 +92,8 @@ func (s *Server) acceptOffer(k *call) error {
 	return s.makeAccount(func(ctx context.Context, _ client.Config) error { return s.join(ctx, paired) })
 }
 
-// HasInviter reports whether a new account becomes the contact of the user who made its invitation.
-func (st start) HasInviter() bool {
-	l, err := admission.ParseLink(st.config.Invitation)
-	return err == nil && l.Token != nil
-}
+// Invitation returns the link with which the account is to be created, or "".
+func (st start) Invitation() string { return st.config.Invitation }
 
 // acceptLink joins the group or opens the chat of a link that the user has agreed to.
 func (k *call) acceptLink() error {

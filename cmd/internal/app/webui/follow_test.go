@@ -3,7 +3,6 @@ package webui
 import (
 	"context"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -104,10 +103,9 @@ func TestLinksAskAnExistingAccount(t *testing.T) {
 		bob.sees("head", "Walkers")
 		groups, err := bob.sess.Client.Groups(t.Context())
 		must(t, err)
-		bob.do("group.link", "group", groups[0].ID.String())
-		bob.sees("dialog", "starling:group/")
-		_, groupLink, _ := strings.Cut(bob.html("dialog"), "<code>")
-		groupLink, _, _ = strings.Cut(groupLink, "</code>")
+		made, err := bob.sess.Client.Group(groups[0].ID).CreateLink(t.Context(), time.Now().Add(time.Hour), 1, 0)
+		must(t, err)
+		groupLink := made.Link
 		deviceLink, opened := offerOf(bob)
 		count := func() int {
 			contacts, _ := alice.sess.Client.Contacts(t.Context())

@@ -1,15 +1,18 @@
 package webui
 
 import (
+	"context"
 	"errors"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/admission"
-	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // OwnGroups returns the groups to which the account can invite.
@@ -32,17 +35,108 @@ func (k *call) groupsWithAdminRole() (out []client.Group) {
 	return out
 }
 
-// invite makes an invitation to the cluster, after asking which groups it leads to if there is a choice.
-func (k *call) invite() error {
-	if !k.args.Has("chosen") && len(k.groupsWithAdminRole()) > 0 {
-		k.showDialog("invite-groups", nil)
-		return nil
+// standingTimeout bounds the wait before the form opens. Without an answer, the finished link says whom it serves.
+const standingTimeout = 2 * time.Second
+
+// showInviteForm opens the form for an invitation, to the group in the arguments if there is one.
+func (k *call) showInviteForm() error {
+	ctx, cancel := context.WithTimeout(k.ctx, standingTimeout)
+	defer cancel()
+	args := url.Values{"group": {k.args.Get("peer")}}
+	if s, err := k.c.Standing(ctx); err == nil && !s.CanInvite {
+		args.Set("members", "1")
 	}
+	k.showDialog("invite-form", args)
+	return nil
+}
+
+// invite makes an invitation, which also admits to the cluster if the operator allows that.
+func (k *call) invite() error {
 	made, err := perform(k, (*svc).CreateInvite)
+	if err != nil && strings.Contains(err.Error(), reason.TextMayNotInvite) {
+		k.args.Set("no_admission", "1")
+		made, err = perform(k, (*svc).CreateInvite)
+	}
+	if errors.Is(err, fault.Limited) && strings.Contains(err.Error(), reason.TextUnusedInvitations) {
+		return problem("The operator does not let you invite that many at a time; choose fewer people, or revoke a link")
+	}
 	if err == nil {
-		k.showDialog("invite", url.Values{"link": {made.Link}, "groups": k.args["groups"]})
+		k.showDialog("invite", url.Values{"id": {made.ID}})
 	}
 	return err
+}
+
+// Invitations returns the account's open invitations to a group, or all if group is "".
+func (p *page) Invitations(group string) ([]client.OpenInvitation, error) {
+	all, err := p.c.Invitations(p.ctx)
+	leadsThere := func(g client.InvitationGroup) bool { return g.ID.String() == group }
+	return slices.DeleteFunc(all, func(i client.OpenInvitation) bool {
+		return group != "" && !slices.ContainsFunc(i.Groups, leadsThere)
+	}), err
+}
+
+// Invitation returns the open invitation with an ID, or nil.
+func (p *page) Invitation(id string) (*client.OpenInvitation, error) {
+	all, err := p.c.Invitations(p.ctx)
+	for _, i := range all {
+		if i.ID == id {
+			return &i, nil
+		}
+	}
+	return nil, err
+}
+
+// OtherLinks returns the valid links of a group that are not part of the account's invitations.
+func (p *page) OtherLinks(g *client.Group) ([]client.GroupLink, error) {
+	all, err := p.c.Invitations(p.ctx)
+	own := map[uint64]bool{}
+	for _, i := range all {
+		for _, linked := range i.Groups {
+			own[linked.Serial] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(g.Links), func(l client.GroupLink) bool {
+		return own[l.Serial] || l.Expires.Before(p.Now)
+	}), err
+}
+
+// AdminNames lists the admins of a group.
+func (p *page) AdminNames(g *client.Group) string {
+	var names []string
+	for _, m := range g.Members {
+		if m.Role == client.RoleAdmin {
+			names = append(names, p.Name(m.Account))
+		}
+	}
+	return p.joinNames(names)
+}
+
+// A caption is the description that a user's invitation gives of itself.
+type caption struct {
+	Inviter, Groups string // each can be empty
+	Count           int    // of groups
+}
+
+// Caption returns the caption of a link, or nil if it is not a user's invitation.
+func (p *page) Caption(link string) *caption {
+	l, err := admission.ParseLink(link)
+	if err != nil || l.Token == nil {
+		return nil
+	}
+	return &caption{Inviter: l.InviterName, Groups: p.joinNames(l.GroupNames), Count: len(l.Groups)}
+}
+
+func isUsersInvitation(link string) bool {
+	l, err := admission.ParseLink(link)
+	return err == nil && l.Token != nil
+}
+
+func (p *page) joinNames(names []string) string {
+	var isolated []string
+	for _, name := range names {
+		isolated = append(isolated, p.language().Isolate(name))
+	}
+	return strings.Join(isolated, p.T(", #between the names in a list"))
 }
 
 // showStanding shows how the operator lists the account.
@@ -56,84 +150,4 @@ func (k *call) showStanding() error {
 		k.showDialog("standing", url.Values{"label": {s.Label}, "invite": {strconv.FormatBool(s.CanInvite)}})
 	}
 	return err
-}
-
-// InvitedGroups returns the number of groups that a new account joins by its invitation.
-func (st start) InvitedGroups() int {
-	l, err := admission.ParseLink(st.config.Invitation)
-	if err != nil {
-		return 0
-	}
-	return len(l.Groups)
-}
-
-// offerClusterLink asks whether the account should use a cluster link or an invitation, if that has anything new.
-func (k *call) offerClusterLink(c *client.Client, link string) error {
-	news, err := c.LinkNews(k.ctx, link)
-	switch {
-	case errors.Is(err, fault.Denied):
-		return problem("You already have an account, and this link is for another server")
-	case err != nil:
-		return err
-	case len(news.Addresses) == 0 && !news.Contact && news.Groups == 0 && !news.Admission && !news.NewAdmin:
-		k.toast(k.T("You already have an account, so the link was not used"))
-		return nil
-	}
-	k.showDialog("cluster-link", url.Values{"link": {link}, "address": news.Addresses,
-		"contact": {strconv.FormatBool(news.Contact)}, "groups": {strconv.Itoa(news.Groups)},
-		"admission": {strconv.FormatBool(news.Admission)}, "admin": {strconv.FormatBool(news.NewAdmin)}})
-	return nil
-}
-
-// pasteClusterLink is follow for a link that the user has entered in the settings.
-func (k *call) pasteClusterLink() error {
-	link := ident.Pasted(k.args.Get("link"))
-	if !client.IsClusterLink(link) || client.IsDeviceLink(link) {
-		return problem("Paste the whole link; it contains starling:cluster/ or starling:invite/")
-	}
-	return k.offerClusterLink(k.c, link)
-}
-
-// useClusterLink uses the link that the user has agreed to.
-func (k *call) useClusterLink() error {
-	link := k.args.Get("link")
-	use := k.c.UpdateCluster
-	if k.args.Get("admin") == "true" { // the dialog has warned of it
-		use = k.c.AcceptNewLink
-	}
-	if err := use(k.ctx, link); err != nil {
-		return err
-	}
-	if admission.IsLink(link) {
-		if _, err := perform(k, (*svc).AcceptInvite); err != nil {
-			return err
-		}
-	}
-	if k.NewAppAddress() != "" {
-		k.showDialog("move", nil)
-		return nil
-	}
-	k.showDialog("", nil)
-	k.toast(k.T("The link was used"))
-	return nil
-}
-
-// NewAppAddress returns the origin at which the cluster serves the web app, if this is a web app from another. Users
-// must trust its host, so only a node that the cluster file names can attract them.
-func (k *call) NewAppAddress() (address string) {
-	own := k.tab.srv.cfg.Origin
-	link, err := directory.ParseLink(k.c.ClusterLink())
-	if own == "" || err != nil {
-		return ""
-	}
-	for _, node := range link.Bootstrap {
-		app := directory.AppURL(node.ClientAddrs)
-		if app == own {
-			return ""
-		}
-		if _, named := k.c.ClusterFile().Signer(node.NodeID); named && address == "" {
-			address = app
-		}
-	}
-	return address
 }

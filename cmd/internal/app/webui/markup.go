@@ -46,7 +46,7 @@ func findLinks(text string) (found []atom) {
 		if !refs.IsLink(text[start:end]) {
 			end = start + len(withoutClosingMarks(text[:start], text[start:end], found))
 		}
-		if link := text[start:end]; hostOf(link) != "" || opensChat(link) {
+		if link := text[start:end]; hostOf(link) != "" || opensChat(link) || isUsersInvitation(link) {
 			found = append(found, atom{start, end, true})
 		}
 	}

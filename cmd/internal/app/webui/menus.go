@@ -3,6 +3,8 @@ package webui
 import (
 	"encoding/base64"
 	"strings"
+
+	"github.com/starling-swarm/starling/client"
 )
 
 // The page opens the menus of chats and messages by itself, so that they do not wait for a busy client. Each owner
@@ -32,6 +34,7 @@ func (c *chat) Can(open bool) string {
 	w.add("muted", c.Muted)
 	w.add("archived", c.Archived)
 	w.add("open", open)
+	w.add("invite", open && c.Status == client.GroupJoined)
 	w.add("timer", open && (c.Type != "group" || c.IsAdmin()))
 	return strings.Join(w, " ")
 }

@@ -27,6 +27,7 @@ type start struct {
 	Offer   string // a device link that waits for the user's consent
 	Back    string // the step to which declining the Offer leads
 	Words   string // the recovery phrase as it was typed, so that going back loses nothing
+	Refusal error  // why, by one node's word, the cluster would not admit a new account
 
 	config client.Config
 	cancel context.CancelFunc // ends a wait for another device
@@ -180,6 +181,9 @@ func (s *Server) chooseCluster(k *call) error {
 		return err
 	}
 	link := refs.LinkIn(k.args.Get("link"))
+	if opensChat(link) {
+		return problem("This link works only for people who have an account; ask its sender for an invitation")
+	}
 	if !client.IsClusterLink(link) {
 		return problem("Paste the whole link; it begins with starling:invite/ or starling:cluster/")
 	}
@@ -187,10 +191,17 @@ func (s *Server) chooseCluster(k *call) error {
 		return s.showOffer(link)
 	}
 	cfg, err := s.cfg.Session.ConfigFor(k.ctx, link)
-	if err == nil {
-		s.setStart(func(st *start) { *st = start{Step: "choose", Cluster: cfg.Cluster.Name, Proxy: st.Proxy, config: cfg} })
+	if err != nil {
+		return err
 	}
-	return err
+	refusal := cfg.CheckAdmission(k.ctx)
+	if !errors.Is(refusal, client.ErrNotAdmitted) {
+		refusal = nil // the attempt will tell
+	}
+	s.setStart(func(st *start) {
+		*st = start{Step: "choose", Cluster: cfg.Cluster.Name, Proxy: st.Proxy, Refusal: refusal, config: cfg}
+	})
+	return nil
 }
 
 // makeAccount runs a function that gives the profile an account. It continues if the tab is closed.

@@ -7,7 +7,7 @@ import {connectPage} from './bridge.js';
 import {actions, ask, gate, scriptURL, show} from './gate.js';
 import {deviceName, hadAccount, markAccount, mustInstall, protectStorage, suggestInstalling} from './install.js';
 import {readLastList, showLastList} from './last-list.js';
-import {forgetLink, homeLink, leadsToCluster, offerToCopy, pendingLink, takeLink} from './links.js';
+import {forgetLink, homeLink, isInvitation, leadsToCluster, offerToCopy, pendingLink, takeLink} from './links.js';
 import './notify.js';
 import './push.js';
 import './share-target.js';
@@ -107,8 +107,9 @@ async function followLink() {
   const link = pendingLink();
   const {screen, step} = tab.state;
   if (!link || stopped) return;
+  const takesIt = step === 'cluster' || step === 'choose' || step === 'create' && isInvitation(link);
   if (screen === 'main') forgetLink();
-  else if (step !== 'cluster' && step !== 'choose') return;
+  else if (!takesIt) return;
   else if (!leadsToCluster(link)) return followHomeLink();
   clearTimeout(retryTimer);
   unanswered = false;
@@ -173,7 +174,12 @@ function onState({screen, step}) {
   if (!['main', 'phrase', 'locked'].includes(seen)) return;
   markAccount(true);
   if (!document.body.dataset.persistent) protectStorage();
-  if (before && before !== 'locked' && leadsToCluster(pendingLink())) forgetLink(); // it has been used
+  const link = pendingLink();
+  if (before && before !== 'locked' && leadsToCluster(link)) {
+    forgetLink();
+    // An account that was linked or restored has yet to get the invitation's contact and groups.
+    if (seen === 'main' && isInvitation(link)) request('follow', {link, used: '1'});
+  }
   followLink();
 }
 

@@ -25,6 +25,9 @@ export const forgetLink = () => localStorage.removeItem(key);
 /** @param {string} link */
 export const leadsToCluster = (link) => /#starling(:|%3A)(invite|cluster|device)/i.test(link);
 
+/** @param {string} link */
+export const isInvitation = (link) => /#starling(:|%3A)invite/i.test(link);
+
 /**
  * Offers a link for copying on the gate's screens.
  * @param {string} link

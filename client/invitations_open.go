@@ -1,0 +1,279 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/text/plain"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// An invitation has parts in the roster and in the logs of its groups. The account's documents record them, so that any
+// of its devices can show the link again, and can finish closing them.
+
+// OpenInvitation is an invitation that this account has made, and that has not ended.
+type OpenInvitation struct {
+	ClusterInvitation
+	Label   string
+	Used    int // as far as this device knows
+	History int // as in InviteOptions
+	Groups  []InvitationGroup
+	// Withdrawn is set while the withdrawal has not reached the cluster or a group, so that the link may still work.
+	Withdrawn bool
+	// Outdated is set if a device that knew the link has been removed. The link makes no contacts any more.
+	Outdated bool
+}
+
+// InvitationGroup is a group to which an invitation leads.
+type InvitationGroup struct {
+	ID     ident.GroupID
+	Name   string
+	Serial uint64 // of the invitation's GroupLink
+}
+
+// invitationRecord is the JSON of devicesync.InvitationMade.
+type invitationRecord struct {
+	Link    string        `json:"link"`
+	Label   string        `json:"label"`
+	History int           `json:"history"`
+	Groups  []linkedGroup `json:"groups"`
+
+	parsed            *admission.Link
+	withdrawn, closed bool
+}
+
+type linkedGroup struct {
+	ID     ident.GroupID `json:"id"`
+	Serial uint64        `json:"serial"`
+	// Commits is a length of the log that includes the link. It tells a closed link from one that is not known yet.
+	Commits uint64 `json:"commits"`
+}
+
+// invitationRecords returns the well-formed records.
+func (c *Client) invitationRecords() (all []invitationRecord, err error) {
+	err = c.core.View(func(*store.Tx) error {
+		for _, token := range c.core.Docs.Subjects(devicesync.Invitations) {
+			var r invitationRecord
+			raw, _ := c.core.Docs.Get(devicesync.InvitationMade, token)
+			if json.Unmarshal(raw, &r) != nil {
+				continue
+			}
+			link, err := admission.ParseLink(r.Link)
+			if err != nil || link.Token == nil || string(link.Token) != token {
+				continue
+			}
+			r.parsed = link
+			r.withdrawn = c.core.Millis(devicesync.InvitationWithdrawn, token) != 0
+			r.closed = c.core.IsTrue(devicesync.InvitationClosed, token)
+			all = append(all, r)
+		}
+		return nil
+	})
+	return all, err
+}
+
+func (c *Client) setInvitationField(l *admission.Link, f devicesync.Field, value []byte) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		if err := c.core.Docs.Set(unixms.Of(fx.Now), f, string(l.Token), value); err != nil {
+			return err
+		}
+		return c.core.SaveDocuments(tx)
+	})
+}
+
+func (c *Client) saveInvitation(r invitationRecord) error {
+	r.Link = r.parsed.Text()
+	raw, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return c.setInvitationField(r.parsed, devicesync.InvitationMade, raw)
+}
+
+func (c *Client) markWithdrawn(l *admission.Link) error {
+	return c.setInvitationField(l, devicesync.InvitationWithdrawn, devicesync.Uint(uint64(c.core.NowMS())))
+}
+
+// Invitations returns the open invitations that the account's devices have made, ordered by expiry. Those of release 0.5
+// and earlier are not recorded.
+func (c *Client) Invitations(ctx context.Context) (out []OpenInvitation, err error) {
+	records, err := c.invitationRecords()
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range records {
+		if r.closed || r.parsed.Expired(c.core.NowMS()) {
+			continue
+		}
+		i, spent, err := c.describeInvitation(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		if !spent || r.withdrawn {
+			out = append(out, i)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b OpenInvitation) int { return a.Until.Compare(b.Until) })
+	return out, ctx.Err()
+}
+
+// describeInvitation also reports whether the invitation is spent: it is used up, or leads to none of its groups any more.
+func (c *Client) describeInvitation(ctx context.Context, r invitationRecord) (i OpenInvitation, spent bool, err error) {
+	i = OpenInvitation{ClusterInvitation: c.invitationOf(r.parsed), Label: plain.Line(r.Label), History: r.History,
+		Withdrawn: r.withdrawn}
+	_, _, valid := c.openToken(r.parsed.Token)
+	i.Outdated = !valid
+	err = c.core.View(func(tx *store.Tx) error {
+		i.Used = int(tx.Number(usesKey(r.parsed.Token)))
+		return tx.Err()
+	})
+	if err != nil || len(r.Groups) == 0 {
+		return i, i.Used >= i.Uses, err
+	}
+	for _, linked := range r.Groups {
+		g, err := c.Group(linked.ID).Get(ctx)
+		if err != nil && !errors.Is(err, fault.NotFound) {
+			return i, false, err
+		}
+		at := slices.IndexFunc(g.Links, func(l GroupLink) bool { return l.Serial == linked.Serial })
+		if at < 0 && linked.isKnownTo(g) {
+			continue
+		}
+		if at >= 0 {
+			i.Used = max(i.Used, i.Uses-g.Links[at].Uses)
+		}
+		i.Groups = append(i.Groups, InvitationGroup{ID: linked.ID, Name: g.Name, Serial: linked.Serial})
+	}
+	return i, len(i.Groups) == 0, nil
+}
+
+// isKnownTo reports whether this device has learned all that it will about the link's creation.
+func (l linkedGroup) isKnownTo(g Group) bool {
+	return g.Commits >= l.Commits || g.Status == GroupLeft || g.Status == GroupRemoved || g.Status == GroupDisbanded
+}
+
+// WithdrawInvitation ends the invitation with an ID, and closes its links to the groups of which this account is an admin.
+// Those who are in stay. If it is interrupted, any device of the account finishes it. It needs Run. Errors: NotFound,
+// Invalid (only the operator can end the admission until all nodes are upgraded), Unavailable.
+func (c *Client) WithdrawInvitation(ctx context.Context, id string) error {
+	records, err := c.invitationRecords()
+	if err := errors.Join(err, c.core.Keys.CheckActive(opWithdraw)); err != nil {
+		return err
+	}
+	at := slices.IndexFunc(records, func(r invitationRecord) bool { return r.parsed.Key().ID() == id })
+	if at < 0 {
+		return fault.New(fault.NotFound, opWithdraw, "this account has no invitation %.40q", id)
+	}
+	r := records[at]
+	if !r.withdrawn {
+		if err := c.markWithdrawn(r.parsed); err != nil {
+			return err
+		}
+	}
+	if err := c.closeInvitation(ctx, r); err != nil {
+		c.upkeep.wake()
+		return err
+	}
+	return nil
+}
+
+const opWithdraw = "withdraw invitation"
+
+// closeInvitation closes each part of an invitation, even if another fails.
+func (c *Client) closeInvitation(ctx context.Context, r invitationRecord) (failed error) {
+	for _, linked := range r.Groups {
+		failed = errors.Join(failed, c.closeGroupLink(ctx, linked))
+	}
+	if err := errors.Join(failed, c.endAdmission(ctx, r.parsed)); err != nil {
+		return err
+	}
+	return c.setInvitationField(r.parsed, devicesync.InvitationClosed, devicesync.Bool(true))
+}
+
+var errLinkUnknown = fault.New(fault.Unavailable, opWithdraw,
+	"this device has yet to catch up with one of its groups, and closes that link then")
+
+func (c *Client) closeGroupLink(ctx context.Context, l linkedGroup) error {
+	g, err := c.Group(l.ID).Get(ctx)
+	if err != nil && !errors.Is(err, fault.NotFound) {
+		return err
+	}
+	if !l.isKnownTo(g) {
+		return errLinkUnknown
+	}
+	if g.Role != RoleAdmin {
+		return nil
+	}
+	if err := c.Group(l.ID).RevokeLink(ctx, l.Serial); !errors.Is(err, fault.NotFound) {
+		return err
+	}
+	return nil
+}
+
+func (c *Client) endAdmission(ctx context.Context, l *admission.Link) error {
+	if !l.Admits() {
+		return nil
+	}
+	if err := c.WaitOnline(ctx); err != nil {
+		return err
+	}
+	if !c.nodesHave(directory.OwnInvitationsProtocol) {
+		return fault.Mismatch(opWithdraw, "it admits new users until all nodes are upgraded, "+
+			"or the operator runs: swarmd invite revoke %s", l.Key().ID())
+	}
+	change := admission.Change{Verb: admission.Withdraw, Cluster: c.core.Cluster.ID, Subject: l.Key()}
+	if err := c.core.EnrollAsDevice(ctx, opWithdraw, change); !errors.Is(err, fault.NotFound) {
+		return err
+	}
+	return nil
+}
+
+func (c *Client) nodesHave(p directory.Protocol) bool {
+	d := c.core.Net.Directory()
+	return d != nil && d.Protocol() >= p
+}
+
+// tidyInvitationsTimeout keeps a group that cannot be changed from delaying the rest of the upkeep.
+const tidyInvitationsTimeout = time.Minute
+
+// tidyInvitations finishes withdrawals, closes spent invitations, and forgets those whose tokens have expired.
+func (c *Client) tidyInvitations(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, tidyInvitationsTimeout)
+	defer cancel()
+	records, failed := c.invitationRecords()
+	for _, r := range records {
+		// An upgrade or a readmission can take days, so these wait for the next regular round.
+		if err := c.tidyInvitation(ctx, r); !errors.Is(err, fault.ErrVersion) && !errors.Is(err, errLinkUnknown) {
+			failed = errors.Join(failed, err)
+		}
+	}
+	return failed
+}
+
+func (c *Client) tidyInvitation(ctx context.Context, r invitationRecord) error {
+	now := c.core.NowMS()
+	if r.parsed.Expired(now.Add(-greetingDelay - c.core.Keep())) {
+		return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+			err := c.core.Docs.Remove(now, devicesync.Invitations, string(r.parsed.Token))
+			return errors.Join(err, c.core.SaveDocuments(tx))
+		})
+	}
+	if r.closed || r.parsed.Expired(now) {
+		return nil
+	}
+	_, spent, err := c.describeInvitation(ctx, r)
+	if err != nil || !spent && !r.withdrawn {
+		return err
+	}
+	return c.closeInvitation(ctx, r)
+}
