@@ -50,8 +50,10 @@ func TestExpiryMakesRoomOnAFullDisk(t *testing.T) {
 			cfg.Disk.FreeBytes = func(dir string) (uint64, uint64, error) { return diskOf(size.Load())(dir) }
 		})
 		n := c.nodes[0].node
-		uploadPhotos(t, n, 0, 40, time.Hour)
-		c.snapshot(t)
+		for from := 0; from < 40; from += 10 { // the disk has no room for a second copy of all in the log
+			uploadPhotos(t, n, from, from+10, time.Hour)
+			c.snapshot(t)
+		}
 		size.Store(testenv.DiskUsage(c.nodes[0].cfg.Dir))
 		time.Sleep(10 * time.Second)
 		if err := newPhoto(40).upload(t, n, time.Hour); !errors.Is(err, fault.Limited) || n.disk.Room().Level != disk.Spent {

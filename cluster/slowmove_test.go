@@ -107,6 +107,7 @@ func TestSlotsMoveBetweenReplicasOnSlowLines(t *testing.T) {
 	testenv.Bubble(t, func(t *testing.T) {
 		c := startForPhotos(t, 3, func(_ int, cfg *Config) { cfg.Swarms = 2 })
 		c.uploadToFirstSlots(t, 1)
+		time.Sleep(time.Second) // the last follower may still be fetching the uploads
 		c.network.Shape(memnet.Quality{Rate: 1_000_000 / 8})
 		waitFor(t, c.nodes[0].node, c.moveFirstSlots(t, 31), "the move")
 	})
