@@ -201,7 +201,8 @@ func TestGroupsAreManaged(t *testing.T) {
 	c.say("back again")
 	a.sees("back again")
 
-	a.press("Clear mailbox")
+	a.seesNo("Clear mailbox") // it is nearly empty
+	a.ask("dialog", "name", "clear-mailbox")
 	a.sees("Everyone keeps the messages that they have")
 	a.screen("clear-mailbox")
 	a.press("Clear mailbox")

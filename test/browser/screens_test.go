@@ -231,7 +231,7 @@ func (tr *tour) chats(p *page, alice *user) {
 	p.ask("panel")
 	tr.check(p, "group", ".pinned")
 	for _, name := range []string{"group-add", "group-edit", "share", "expel", "leave", "clear-mailbox",
-		"take-over", "disband", "member", "pinned"} {
+		"take-over", "group-contacts", "disband", "member", "pinned"} {
 		tr.dialog(p, name, "member", bob.id, "link", "starling:group/x")
 	}
 	invitation := alice.json("invite", "create", "--group", group, "--no-admission", "--label", "view")

@@ -45,6 +45,7 @@ type account struct {
 
 	phone       phone
 	burst       burst
+	gauge       gauge
 	progressDue atomic.Bool                 // a redraw for transfers is scheduled
 	announced   map[ident.GroupID]time.Time // the newest request to join; only the goroutine of events uses it
 	secretOnce  sync.Once
@@ -77,6 +78,7 @@ func newAccount(s *Server, c *client.Client) *account {
 		typing:   map[string]time.Time{},
 		pictures: map[string][]byte{}, names: map[string]namesakes{}, places: map[place]string{}, usedAt: time.Now()}
 	a.announced = map[ident.GroupID]time.Time{}
+	a.gauge.readings = map[ident.GroupID]*reading{}
 	a.burst.redraw = s.redraw
 	a.ctx, a.cancel = context.WithCancel(s.ctx)
 	a.events = s.cfg.Service.Interactive(service.Unattended{}).Subscribe(a.ctx)

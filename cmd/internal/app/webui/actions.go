@@ -47,8 +47,8 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"group.promote": op((*svc).Promote), "group.demote": op((*svc).Demote),
 		"group.approve": op((*svc).ApproveMember),
 		"group.unlink":  op((*svc).RevokeLink), "group.leave": op((*svc).LeaveGroup),
-		"group.disband": op((*svc).DisbandGroup), "group.clear-mailbox": op((*svc).ClearGroupMailbox),
-		"group.take-over": op((*svc).TakeOverGroup),
+		"group.disband": op((*svc).DisbandGroup), "group.clear-mailbox": (*call).clearMailbox,
+		"group.take-over": op((*svc).TakeOverGroup), "group.contacts": (*call).addMembersAsContacts,
 
 		"rename": op((*svc).RenameAccount), "avatar.remove": op((*svc).SetAvatar),
 		"name.claim": op((*svc).ClaimName), "name.release": op((*svc).ReleaseName),

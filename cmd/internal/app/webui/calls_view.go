@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/client"
 	calls "github.com/starling-swarm/starling/client/call"
 )
 
@@ -112,6 +113,12 @@ func (p *page) Room() (string, error) {
 		}
 	}
 	return strings.Join(names, p.T(", #between the names in a list")), err
+}
+
+// EndsWithCall reports whether the newest row of the open conversation is a call.
+func (p *page) EndsWithCall() (bool, error) {
+	last, err := p.c.Messages(p.ctx, client.Filter{Conversation: p.Conversation, Newest: true, Limit: 1})
+	return len(last) == 1 && last[0].Notice != nil && last[0].Notice.Call != nil, err
 }
 
 var callCaveats = map[string]string{
