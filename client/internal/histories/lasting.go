@@ -18,11 +18,11 @@ import (
 func (c *Histories) PackLasting(tx *store.Tx, from, to unixms.Time) (records []byte, messages int) {
 	all := tx.LastingMessages(from, to)
 	for _, m := range all {
-		changes, message := history.NewPacker(history.MaxRecords), history.NewPacker(history.MaxRecords)
-		c.packRef(tx, changes, store.Ref{Kind: store.RefChanges, ID: m.ID, Account: m.Sender})
+		records = appendChanges(records, tx, store.Ref{Kind: store.RefChanges, ID: m.ID, Account: m.Sender})
+		message := history.NewPacker(history.MaxRecords)
 		m.Seq = 0 // the reader keeps the order of the records
 		c.packMessage(tx, message, &m)
-		records = append(append(records, changes.Bytes()...), message.Bytes()...)
+		records = append(records, message.Bytes()...)
 	}
 	return records, len(all)
 }

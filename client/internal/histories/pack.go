@@ -21,7 +21,12 @@ func (s *sending) pack(n int) (records []byte, messages int, spilled bool, err e
 			at := p.Len()
 			if !s.c.packRef(tx, p, r) {
 				p.Cut(at)
-				return refs, i, tx.Err()
+				if at > 0 || r.Kind != store.RefChanges && r.Kind != store.RefPart {
+					return refs, i, tx.Err()
+				}
+				// Another chunk would have no more room than this empty one.
+				first, rest := packFirstPart(tx, p, r)
+				return slices.Concat(refs[:i], []store.Ref{first}, rest, refs[i+1:]), i + 1, tx.Err()
 			}
 			if r.Kind == store.RefMessage {
 				messages++
@@ -71,23 +76,8 @@ func (c *Histories) packRef(tx *store.Tx, p *history.Packer, r store.Ref) bool {
 		}
 	case store.RefPeer:
 		return p.Person(historyPerson(tx.Peer(r.Account), tx.PeerEvents(r.Account)))
-	case store.RefChanges:
-		for _, ch := range tx.Changes(r.ID, r.Account) {
-			if ch.Kind == store.ChangeAcceptedPin {
-				continue
-			}
-			if !p.Change(historyChange(ch)) {
-				return false
-			}
-		}
-		for _, re := range tx.AllReactions(r.ID, r.Account) {
-			ok := p.Reaction(&history.Reaction{Message: re.Message, Author: re.Author, From: re.Sender,
-				Emoji: re.Emoji, Conversation: re.Conversation,
-				At: re.At, ID: re.Change, Removed: re.Removed})
-			if !ok && p.Len() > history.MaxRecords/2 {
-				return false
-			}
-		}
+	case store.RefChanges, store.RefPart:
+		return packChanges(tx, p, r)
 	}
 	return true
 }

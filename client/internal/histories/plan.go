@@ -52,7 +52,7 @@ func (c *Histories) newManifest(to ident.DeviceID) (m *history.Manifest, err err
 // chunksOf divides refs into chunks. There is at least one.
 func chunksOf(refs []store.Ref) [][]store.Ref {
 	chunks, size := [][]store.Ref{{}}, 0
-	for _, r := range refs {
+	for _, r := range divideChanges(refs) {
 		last := len(chunks) - 1
 		size += r.Size
 		if size > history.ChunkTarget && len(chunks[last]) > 0 {

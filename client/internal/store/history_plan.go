@@ -24,21 +24,23 @@ const (
 	RefFile    RefKind = 4 // Size bytes of the sealed File, from At on
 	RefDraft   RefKind = 5 // the draft of the conversation with Account, which may be a group's ID
 	RefOffers  RefKind = 6 // the usernames that Account offers
+	RefPart    RefKind = 7 // like RefChanges, but only Part of Parts
 )
 
 // Ref identifies an item of the store to include in a history.
 type Ref struct {
-	Kind    RefKind
-	Seq     int64
-	Account ident.AccountID
-	ID      ident.MessageID
-	File    FileID
-	At      int64
-	Size    int // bytes; except for a file, an estimate that is not stored
+	Kind        RefKind
+	Seq         int64
+	Account     ident.AccountID
+	ID          ident.MessageID
+	File        FileID
+	At          int64
+	Part, Parts uint16
+	Size        int // bytes; except for a file, an estimate that is not stored
 }
 
-// encodeRefs encodes the refs column: kind u8, then seq u64; account 33; message ID 16 and account 33; or
-// file 16, at u64 and size u32.
+// encodeRefs encodes the refs column: kind u8, then seq u64; account 33; message ID 16 and account 33, which
+// part u16 and parts u16 may follow; or file 16, at u64 and size u32.
 func encodeRefs(refs []Ref) (out []byte) {
 	for _, r := range refs {
 		out = append(out, byte(r.Kind))
@@ -49,6 +51,10 @@ func encodeRefs(refs []Ref) (out []byte) {
 			out = append(out, r.Account[:]...)
 		case RefChanges:
 			out = append(append(out, r.ID[:]...), r.Account[:]...)
+		case RefPart:
+			out = append(append(out, r.ID[:]...), r.Account[:]...)
+			out = binary.BigEndian.AppendUint16(out, r.Part)
+			out = binary.BigEndian.AppendUint16(out, r.Parts)
 		case RefFile:
 			out = binary.BigEndian.AppendUint64(append(out, r.File[:]...), uint64(r.At))
 			out = binary.BigEndian.AppendUint32(out, uint32(r.Size))
@@ -58,7 +64,7 @@ func encodeRefs(refs []Ref) (out []byte) {
 }
 
 var refSizes = map[RefKind]int{RefMessage: 8, RefPeer: 33, RefChanges: 16 + 33, RefFile: 16 + 8 + 4, RefDraft: 33,
-	RefOffers: 33}
+	RefOffers: 33, RefPart: 16 + 33 + 2 + 2}
 
 func decodeRefs(b []byte) (out []Ref, err error) {
 	bad := fault.New(fault.Corrupt, "read history plan", "malformed")
@@ -77,6 +83,10 @@ func decodeRefs(b []byte) (out []Ref, err error) {
 		case RefChanges:
 			copy(r.ID[:], p)
 			copy(r.Account[:], p[16:])
+		case RefPart:
+			copy(r.ID[:], p)
+			copy(r.Account[:], p[16:])
+			r.Part, r.Parts = binary.BigEndian.Uint16(p[49:]), binary.BigEndian.Uint16(p[51:])
 		case RefFile:
 			copy(r.File[:], p)
 			r.At, r.Size = int64(binary.BigEndian.Uint64(p[16:])), int(binary.BigEndian.Uint32(p[24:]))
