@@ -75,7 +75,7 @@ func (h MessageHandle) react(ctx context.Context, r *bodyv1.Reaction) (Message, 
 	})
 }
 
-// Edit replaces the text of an own message for everyone. Errors: NotFound, Invalid (limits, or a deleted
+// Edit replaces the text of an own message for everyone. Errors: NotFound, Invalid (limits, a poll, or a deleted
 // message), Denied (another author's message, or the peer is blocked).
 func (h MessageHandle) Edit(ctx context.Context, text string) (Message, error) {
 	if plain.Blank(text) || len(text) > content.MaxText || !utf8.ValidString(text) {
@@ -102,6 +102,9 @@ func (h MessageHandle) Edit(ctx context.Context, text string) (Message, error) {
 			default:
 				return nil, fault.New(fault.Invalid, "edit "+m.ID.Short(), "only texts can be edited")
 			}
+		}
+		if _, isPoll := content.PollOf(old); isPoll {
+			return nil, fault.New(fault.Invalid, "edit "+m.ID.Short(), "a poll cannot be edited")
 		}
 		old.Text = text
 		edited, err := content.Fit(old)
@@ -157,7 +160,15 @@ func (h MessageHandle) MarkPlayed(ctx context.Context) (Message, error) {
 
 // change applies a change to the message, queues its delivery, and returns the changed message.
 func (h MessageHandle) change(ctx context.Context, op string,
-	make func(*conv.Origin, store.Message) (*bodyv1.Body, error)) (out Message, err error) {
+	make func(*conv.Origin, store.Message) (*bodyv1.Body, error)) (Message, error) {
+	return h.changeIn(ctx, op, func(_ *store.Tx, s *conv.Origin, m store.Message) (*bodyv1.Body, error) {
+		return make(s, m)
+	})
+}
+
+// changeIn is change for a body that depends on other rows of the store.
+func (h MessageHandle) changeIn(ctx context.Context, op string,
+	make func(*store.Tx, *conv.Origin, store.Message) (*bodyv1.Body, error)) (out Message, err error) {
 	c, ref := h.c, h.ref
 	if err := ctx.Err(); err != nil {
 		return out, err
@@ -184,7 +195,7 @@ func (h MessageHandle) change(ctx context.Context, op string,
 				return err
 			}
 		}
-		body, err := make(&s, m)
+		body, err := make(tx, &s, m)
 		if err != nil {
 			return err
 		}

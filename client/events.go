@@ -21,7 +21,7 @@ const (
 	EventMessage EventKind = "message"
 	EventState   EventKind = "state" // an own message changed state, or an attempt failed; Event.Receipt
 	// A message changed. Event.Message is its new state. Event.Text is UpdateEdit or one of its siblings, or
-	// "" for a change that need not be shown. Event.Contact is the author of a reaction.
+	// "" for a change that need not be shown. Event.Contact is the author of a reaction or a vote.
 	EventUpdate EventKind = "update"
 	// Event.Contact is typing, or has stopped if Event.Text is "stopped".
 	EventTyping  EventKind = "typing"
@@ -54,6 +54,7 @@ const (
 	UpdateEdit     = core.UpdateEdit
 	UpdateDeletion = core.UpdateDeletion // also when its timer expired
 	UpdateReaction = core.UpdateReaction // added or removed; see Message.Reactions
+	UpdateVote     = core.UpdateVote     // cast, changed or withdrawn; see Message.Poll. Closing is an UpdateEdit.
 )
 
 // Values of Event.Text in an EventCall, besides the states.

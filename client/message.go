@@ -73,6 +73,7 @@ type Message struct {
 	Reactions   []Reaction
 	Attachments []Attachment
 	Link        *Link     // the sender's preview of a link in the text, or nil
+	Poll        *Poll     // nil unless it is a poll; Text then has the question and the numbered options
 	Played      bool      // a received voice message that was played on any device
 	State       State     // of sent messages; otherwise StateReceived
 	Cause       error     // why it failed, or why the last attempt did while it is queued
@@ -230,6 +231,10 @@ func (c *Client) addBody(tx *store.Tx, m *Message, r *store.Message) {
 	m.ReplyToAuthor = content.ReplyToAuthor(body)
 	m.Played = !m.Mine && slices.ContainsFunc(m.Attachments, func(a Attachment) bool { return len(a.Waveform) > 0 }) &&
 		tx.Played(m.ID, m.From)
+	m.Poll = pollOf(tx, r, textOf(body))
+	if m.Poll != nil && m.Poll.Closed {
+		m.Edited = false // the edit is the closing
+	}
 	switch k := body.GetKind().(type) {
 	case *bodyv1.Body_Text:
 		m.Mentions, m.Link, m.Automatic = content.Mentioned(k.Text), linkOf(k.Text), k.Text.GetAutomatic()

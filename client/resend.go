@@ -160,5 +160,6 @@ func outgoingOf(m *store.Message) (out Outgoing, err error) {
 	}
 	out.Mentions, out.files, out.Link = content.Mentioned(text), text.GetAttachments(), linkOf(text)
 	out.Automatic = text.GetAutomatic()
+	out.poll = text.GetPoll()
 	return out, nil
 }

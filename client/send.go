@@ -45,10 +45,13 @@ type Outgoing struct {
 
 	Link *Link // preview of a link in Text, or nil
 
+	Poll *OutgoingPoll // if set, Text, Files, Forward and Link must be empty
+
 	// Automatic marks a reply written by a program. Bots do not reply to such messages by default.
 	Automatic bool
 
 	files []*bodyv1.Attachment // as encoded in the body
+	poll  *bodyv1.Poll         // likewise
 	wait  time.Duration        // until the message that forwards Files is due
 }
 
@@ -114,6 +117,9 @@ func (c *Client) checkOutgoing(peer ident.Peer, m *Outgoing) error {
 	if err := c.checkWrite("send message", peer); err != nil {
 		return err
 	}
+	if err := encodePoll(m); err != nil {
+		return err
+	}
 	if m.Expire != nil {
 		if err := (*conv.Timer)(m.Expire).Check(); err != nil {
 			return err
@@ -149,7 +155,7 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 	if id, ok := to.(ident.GroupID); ok {
 		s, err := c.groups.Queue(tx, fx, id, conv.Outgoing{ID: m.ID, Text: m.Text, ReplyTo: m.ReplyTo,
 			Expire: (*conv.Timer)(m.Expire), Mentions: m.Mentions, Files: m.files,
-			Link: m.Link.body(), ReplyToAuthor: m.ReplyToAuthor, Automatic: m.Automatic})
+			Link: m.Link.body(), ReplyToAuthor: m.ReplyToAuthor, Automatic: m.Automatic, Poll: m.poll})
 		return Sent(s), err
 	}
 	peer, ms := ident.AccountID(to.Key()), tx.After(to.String(), unixms.Of(fx.Now))
@@ -226,7 +232,7 @@ func (c *Client) queueMail(tx *store.Tx, p *people.Person, leg store.Delivery, n
 // composeText encodes a text message, with this account's profile if the recipient lacks its latest version.
 func (c *Client) composeText(tx *store.Tx, p *people.Person, m Outgoing) ([]byte, error) {
 	text := &bodyv1.Text{Text: m.Text, Mentions: content.MentionBytes(m.Mentions), Attachments: m.files,
-		LinkPreview: m.Link.body(), Automatic: m.Automatic}
+		LinkPreview: m.Link.body(), Automatic: m.Automatic, Poll: m.poll}
 	if m.ReplyTo != nil {
 		q, err := conv.Quote(tx, p.Account, *m.ReplyTo, m.ReplyToAuthor)
 		if err != nil {

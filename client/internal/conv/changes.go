@@ -38,8 +38,12 @@ func (c *Conversations) reaction(tx *store.Tx, fx *core.Effects, s Origin, r *bo
 		Stamp:        s.Stamp, Removed: r.GetRemove()}) {
 		return
 	}
+	update := core.UpdateReaction
+	if content.IsVote(r) {
+		update = core.UpdateVote
+	}
 	if m, ok := tx.MessageOf(ref.Author, ref.ID); ok && m.Conversation == s.Conversation && !m.Deleted {
-		fx.Emit(core.Event{Kind: core.EventUpdate, Row: &m, Contact: &s.By, Text: core.UpdateReaction})
+		fx.Emit(core.Event{Kind: core.EventUpdate, Row: &m, Contact: &s.By, Text: update})
 	}
 }
 

@@ -138,6 +138,7 @@ type Outgoing struct {
 	Files         []*bodyv1.Attachment // the message is sent once they are uploaded
 	Link          *bodyv1.LinkPreview
 	Automatic     bool
+	Poll          *bodyv1.Poll
 }
 
 // Sent describes a text that is durably queued but not yet sent.

@@ -62,6 +62,7 @@ const (
 	UpdateEdit     = "edit"     // by Contact
 	UpdateDeletion = "deletion" // the message was deleted or has expired
 	UpdateReaction = "reaction" // added or removed by Contact
+	UpdateVote     = "vote"     // cast, changed or withdrawn by Contact
 )
 
 // Transfer is the progress of a history transfer between two devices of the account.

@@ -59,7 +59,7 @@ func (c *Messages) QueueText(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 		return sent, err
 	}
 	text := &bodyv1.Text{Text: m.Text, Mentions: content.MentionBytes(m.Mentions), Attachments: m.Files,
-		LinkPreview: m.Link, Automatic: m.Automatic}
+		LinkPreview: m.Link, Automatic: m.Automatic, Poll: m.Poll}
 	if m.ReplyTo != nil {
 		if text.Quote, err = conv.Quote(tx, conversation, *m.ReplyTo, m.ReplyToAuthor); err != nil {
 			return sent, err

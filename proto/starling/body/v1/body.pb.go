@@ -115,7 +115,7 @@ func (x Notice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Notice_Kind.Descriptor instead.
 func (Notice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{12, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{14, 0}
 }
 
 type Receipt_Kind int32
@@ -172,7 +172,7 @@ func (x Receipt_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Receipt_Kind.Descriptor instead.
 func (Receipt_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{16, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{18, 0}
 }
 
 type Timer_Mode int32
@@ -224,7 +224,7 @@ func (x Timer_Mode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Timer_Mode.Descriptor instead.
 func (Timer_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{17, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{19, 0}
 }
 
 type CallSignal_Kind int32
@@ -309,7 +309,7 @@ func (x CallSignal_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CallSignal_Kind.Descriptor instead.
 func (CallSignal_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{26, 0}
 }
 
 type CallRecord_Outcome int32
@@ -374,7 +374,7 @@ func (x CallRecord_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CallRecord_Outcome.Descriptor instead.
 func (CallRecord_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{26, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{28, 0}
 }
 
 type MediaNotice_Kind int32
@@ -423,7 +423,7 @@ func (x MediaNotice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MediaNotice_Kind.Descriptor instead.
 func (MediaNotice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{27, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{29, 0}
 }
 
 // Body is what one envelope says. The envelope carries sender, message ID and time.
@@ -974,7 +974,8 @@ type Text struct {
 	// Account IDs of whom the text names, 33 bytes each.
 	Mentions [][]byte `protobuf:"bytes,5,rep,name=mentions,proto3" json:"mentions,omitempty"`
 	// A program wrote it in reply to a message. Programs do not reply to it by default, which prevents loops.
-	Automatic     bool `protobuf:"varint,6,opt,name=automatic,proto3" json:"automatic,omitempty"`
+	Automatic     bool  `protobuf:"varint,6,opt,name=automatic,proto3" json:"automatic,omitempty"`
+	Poll          *Poll `protobuf:"bytes,7,opt,name=poll,proto3" json:"poll,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1051,6 +1052,140 @@ func (x *Text) GetAutomatic() bool {
 	return false
 }
 
+func (x *Text) GetPoll() *Poll {
+	if x != nil {
+		return x.Poll
+	}
+	return nil
+}
+
+// Poll makes a text a poll (docs/formats.md, section 10.3). The text has the question and the options.
+type Poll struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first 16 bytes of the text's SHA-256. A release without polls keeps this message when it edits the text.
+	Digest []byte `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	// A voter may choose several options.
+	Multiple bool `protobuf:"varint,2,opt,name=multiple,proto3" json:"multiple,omitempty"`
+	Closed   bool `protobuf:"varint,3,opt,name=closed,proto3" json:"closed,omitempty"`
+	// Of a closed poll: the votes that its author had received, ordered by voter.
+	Result        []*Vote `protobuf:"bytes,4,rep,name=result,proto3" json:"result,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Poll) Reset() {
+	*x = Poll{}
+	mi := &file_starling_body_v1_body_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Poll) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Poll) ProtoMessage() {}
+
+func (x *Poll) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_body_v1_body_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Poll.ProtoReflect.Descriptor instead.
+func (*Poll) Descriptor() ([]byte, []int) {
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Poll) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *Poll) GetMultiple() bool {
+	if x != nil {
+		return x.Multiple
+	}
+	return false
+}
+
+func (x *Poll) GetClosed() bool {
+	if x != nil {
+		return x.Closed
+	}
+	return false
+}
+
+func (x *Poll) GetResult() []*Vote {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
+// Vote is one account's answer in the result of a poll.
+type Vote struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Account ID, 33 bytes.
+	Voter []byte `protobuf:"bytes,1,opt,name=voter,proto3" json:"voter,omitempty"`
+	// The lowest bit stands for the first option.
+	Choices       uint32 `protobuf:"varint,2,opt,name=choices,proto3" json:"choices,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Vote) Reset() {
+	*x = Vote{}
+	mi := &file_starling_body_v1_body_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Vote) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Vote) ProtoMessage() {}
+
+func (x *Vote) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_body_v1_body_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Vote.ProtoReflect.Descriptor instead.
+func (*Vote) Descriptor() ([]byte, []int) {
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Vote) GetVoter() []byte {
+	if x != nil {
+		return x.Voter
+	}
+	return nil
+}
+
+func (x *Vote) GetChoices() uint32 {
+	if x != nil {
+		return x.Choices
+	}
+	return 0
+}
+
 // Quote names the message that a text answers.
 type Quote struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1066,7 +1201,7 @@ type Quote struct {
 
 func (x *Quote) Reset() {
 	*x = Quote{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[4]
+	mi := &file_starling_body_v1_body_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1078,7 +1213,7 @@ func (x *Quote) String() string {
 func (*Quote) ProtoMessage() {}
 
 func (x *Quote) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[4]
+	mi := &file_starling_body_v1_body_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1091,7 +1226,7 @@ func (x *Quote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quote.ProtoReflect.Descriptor instead.
 func (*Quote) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{4}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Quote) GetMessageId() []byte {
@@ -1149,7 +1284,7 @@ type Attachment struct {
 
 func (x *Attachment) Reset() {
 	*x = Attachment{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[5]
+	mi := &file_starling_body_v1_body_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1161,7 +1296,7 @@ func (x *Attachment) String() string {
 func (*Attachment) ProtoMessage() {}
 
 func (x *Attachment) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[5]
+	mi := &file_starling_body_v1_body_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1174,7 +1309,7 @@ func (x *Attachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
 func (*Attachment) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{5}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Attachment) GetMailboxes() [][]byte {
@@ -1283,7 +1418,7 @@ type Voice struct {
 
 func (x *Voice) Reset() {
 	*x = Voice{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[6]
+	mi := &file_starling_body_v1_body_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1295,7 +1430,7 @@ func (x *Voice) String() string {
 func (*Voice) ProtoMessage() {}
 
 func (x *Voice) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[6]
+	mi := &file_starling_body_v1_body_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1308,7 +1443,7 @@ func (x *Voice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voice.ProtoReflect.Descriptor instead.
 func (*Voice) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{6}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Voice) GetAudio() *Attachment {
@@ -1344,7 +1479,7 @@ type LinkPreview struct {
 
 func (x *LinkPreview) Reset() {
 	*x = LinkPreview{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[7]
+	mi := &file_starling_body_v1_body_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1356,7 +1491,7 @@ func (x *LinkPreview) String() string {
 func (*LinkPreview) ProtoMessage() {}
 
 func (x *LinkPreview) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[7]
+	mi := &file_starling_body_v1_body_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1369,7 +1504,7 @@ func (x *LinkPreview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkPreview.ProtoReflect.Descriptor instead.
 func (*LinkPreview) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{7}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LinkPreview) GetUrl() string {
@@ -1414,7 +1549,7 @@ type Reaction struct {
 
 func (x *Reaction) Reset() {
 	*x = Reaction{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[8]
+	mi := &file_starling_body_v1_body_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1426,7 +1561,7 @@ func (x *Reaction) String() string {
 func (*Reaction) ProtoMessage() {}
 
 func (x *Reaction) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[8]
+	mi := &file_starling_body_v1_body_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1439,7 +1574,7 @@ func (x *Reaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reaction.ProtoReflect.Descriptor instead.
 func (*Reaction) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{8}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Reaction) GetMessageId() []byte {
@@ -1481,7 +1616,7 @@ type Edit struct {
 
 func (x *Edit) Reset() {
 	*x = Edit{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[9]
+	mi := &file_starling_body_v1_body_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1493,7 +1628,7 @@ func (x *Edit) String() string {
 func (*Edit) ProtoMessage() {}
 
 func (x *Edit) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[9]
+	mi := &file_starling_body_v1_body_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1506,7 +1641,7 @@ func (x *Edit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Edit.ProtoReflect.Descriptor instead.
 func (*Edit) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{9}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Edit) GetMessageId() []byte {
@@ -1536,7 +1671,7 @@ type Deletion struct {
 
 func (x *Deletion) Reset() {
 	*x = Deletion{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[10]
+	mi := &file_starling_body_v1_body_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1548,7 +1683,7 @@ func (x *Deletion) String() string {
 func (*Deletion) ProtoMessage() {}
 
 func (x *Deletion) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[10]
+	mi := &file_starling_body_v1_body_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1561,7 +1696,7 @@ func (x *Deletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deletion.ProtoReflect.Descriptor instead.
 func (*Deletion) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{10}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Deletion) GetMessageIds() [][]byte {
@@ -1589,7 +1724,7 @@ type Pin struct {
 
 func (x *Pin) Reset() {
 	*x = Pin{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[11]
+	mi := &file_starling_body_v1_body_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1601,7 +1736,7 @@ func (x *Pin) String() string {
 func (*Pin) ProtoMessage() {}
 
 func (x *Pin) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[11]
+	mi := &file_starling_body_v1_body_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1614,7 +1749,7 @@ func (x *Pin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pin.ProtoReflect.Descriptor instead.
 func (*Pin) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{11}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Pin) GetMessage() *MessageRef {
@@ -1656,7 +1791,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[12]
+	mi := &file_starling_body_v1_body_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1668,7 +1803,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[12]
+	mi := &file_starling_body_v1_body_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1681,7 +1816,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{12}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Notice) GetKind() Notice_Kind {
@@ -1751,7 +1886,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[13]
+	mi := &file_starling_body_v1_body_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1763,7 +1898,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[13]
+	mi := &file_starling_body_v1_body_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1776,7 +1911,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{13}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Removal) GetMessages() []*MessageRef {
@@ -1796,7 +1931,7 @@ type Played struct {
 
 func (x *Played) Reset() {
 	*x = Played{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[14]
+	mi := &file_starling_body_v1_body_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1808,7 +1943,7 @@ func (x *Played) String() string {
 func (*Played) ProtoMessage() {}
 
 func (x *Played) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[14]
+	mi := &file_starling_body_v1_body_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1821,7 +1956,7 @@ func (x *Played) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Played.ProtoReflect.Descriptor instead.
 func (*Played) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{14}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Played) GetMessages() []*MessageRef {
@@ -1844,7 +1979,7 @@ type MessageRef struct {
 
 func (x *MessageRef) Reset() {
 	*x = MessageRef{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[15]
+	mi := &file_starling_body_v1_body_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +1991,7 @@ func (x *MessageRef) String() string {
 func (*MessageRef) ProtoMessage() {}
 
 func (x *MessageRef) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[15]
+	mi := &file_starling_body_v1_body_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +2004,7 @@ func (x *MessageRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageRef.ProtoReflect.Descriptor instead.
 func (*MessageRef) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{15}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *MessageRef) GetMessageId() []byte {
@@ -1899,7 +2034,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[16]
+	mi := &file_starling_body_v1_body_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1911,7 +2046,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[16]
+	mi := &file_starling_body_v1_body_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1924,7 +2059,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{16}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Receipt) GetKind() Receipt_Kind {
@@ -1959,7 +2094,7 @@ type Timer struct {
 
 func (x *Timer) Reset() {
 	*x = Timer{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[17]
+	mi := &file_starling_body_v1_body_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2106,7 @@ func (x *Timer) String() string {
 func (*Timer) ProtoMessage() {}
 
 func (x *Timer) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[17]
+	mi := &file_starling_body_v1_body_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2119,7 @@ func (x *Timer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timer.ProtoReflect.Descriptor instead.
 func (*Timer) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{17}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Timer) GetMode() Timer_Mode {
@@ -2010,7 +2145,7 @@ type Typing struct {
 
 func (x *Typing) Reset() {
 	*x = Typing{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[18]
+	mi := &file_starling_body_v1_body_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2022,7 +2157,7 @@ func (x *Typing) String() string {
 func (*Typing) ProtoMessage() {}
 
 func (x *Typing) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[18]
+	mi := &file_starling_body_v1_body_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2035,7 +2170,7 @@ func (x *Typing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Typing.ProtoReflect.Descriptor instead.
 func (*Typing) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{18}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Typing) GetStopped() bool {
@@ -2060,7 +2195,7 @@ type Profile struct {
 
 func (x *Profile) Reset() {
 	*x = Profile{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[19]
+	mi := &file_starling_body_v1_body_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2072,7 +2207,7 @@ func (x *Profile) String() string {
 func (*Profile) ProtoMessage() {}
 
 func (x *Profile) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[19]
+	mi := &file_starling_body_v1_body_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2085,7 +2220,7 @@ func (x *Profile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Profile.ProtoReflect.Descriptor instead.
 func (*Profile) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{19}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Profile) GetName() string {
@@ -2129,7 +2264,7 @@ type NameOffer struct {
 
 func (x *NameOffer) Reset() {
 	*x = NameOffer{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[20]
+	mi := &file_starling_body_v1_body_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2141,7 +2276,7 @@ func (x *NameOffer) String() string {
 func (*NameOffer) ProtoMessage() {}
 
 func (x *NameOffer) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[20]
+	mi := &file_starling_body_v1_body_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2154,7 +2289,7 @@ func (x *NameOffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameOffer.ProtoReflect.Descriptor instead.
 func (*NameOffer) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{20}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *NameOffer) GetName() string {
@@ -2181,7 +2316,7 @@ type RequestResponse struct {
 
 func (x *RequestResponse) Reset() {
 	*x = RequestResponse{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[21]
+	mi := &file_starling_body_v1_body_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2193,7 +2328,7 @@ func (x *RequestResponse) String() string {
 func (*RequestResponse) ProtoMessage() {}
 
 func (x *RequestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[21]
+	mi := &file_starling_body_v1_body_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2206,7 +2341,7 @@ func (x *RequestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestResponse.ProtoReflect.Descriptor instead.
 func (*RequestResponse) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{21}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RequestResponse) GetAccepted() bool {
@@ -2238,7 +2373,7 @@ type GroupInvitation struct {
 
 func (x *GroupInvitation) Reset() {
 	*x = GroupInvitation{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[22]
+	mi := &file_starling_body_v1_body_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2250,7 +2385,7 @@ func (x *GroupInvitation) String() string {
 func (*GroupInvitation) ProtoMessage() {}
 
 func (x *GroupInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[22]
+	mi := &file_starling_body_v1_body_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2263,7 +2398,7 @@ func (x *GroupInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInvitation.ProtoReflect.Descriptor instead.
 func (*GroupInvitation) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{22}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GroupInvitation) GetGroupId() []byte {
@@ -2348,7 +2483,7 @@ type GroupReturn struct {
 
 func (x *GroupReturn) Reset() {
 	*x = GroupReturn{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[23]
+	mi := &file_starling_body_v1_body_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2360,7 +2495,7 @@ func (x *GroupReturn) String() string {
 func (*GroupReturn) ProtoMessage() {}
 
 func (x *GroupReturn) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[23]
+	mi := &file_starling_body_v1_body_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2373,7 +2508,7 @@ func (x *GroupReturn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReturn.ProtoReflect.Descriptor instead.
 func (*GroupReturn) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GroupReturn) GetGroupId() []byte {
@@ -2460,7 +2595,7 @@ type CallSignal struct {
 
 func (x *CallSignal) Reset() {
 	*x = CallSignal{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[24]
+	mi := &file_starling_body_v1_body_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2472,7 +2607,7 @@ func (x *CallSignal) String() string {
 func (*CallSignal) ProtoMessage() {}
 
 func (x *CallSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[24]
+	mi := &file_starling_body_v1_body_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2485,7 +2620,7 @@ func (x *CallSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallSignal.ProtoReflect.Descriptor instead.
 func (*CallSignal) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CallSignal) GetKind() CallSignal_Kind {
@@ -2589,7 +2724,7 @@ type CallMedia struct {
 
 func (x *CallMedia) Reset() {
 	*x = CallMedia{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[25]
+	mi := &file_starling_body_v1_body_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2601,7 +2736,7 @@ func (x *CallMedia) String() string {
 func (*CallMedia) ProtoMessage() {}
 
 func (x *CallMedia) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[25]
+	mi := &file_starling_body_v1_body_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2614,7 +2749,7 @@ func (x *CallMedia) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallMedia.ProtoReflect.Descriptor instead.
 func (*CallMedia) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{25}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CallMedia) GetIceUfrag() string {
@@ -2709,7 +2844,7 @@ type CallRecord struct {
 
 func (x *CallRecord) Reset() {
 	*x = CallRecord{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[26]
+	mi := &file_starling_body_v1_body_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +2856,7 @@ func (x *CallRecord) String() string {
 func (*CallRecord) ProtoMessage() {}
 
 func (x *CallRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[26]
+	mi := &file_starling_body_v1_body_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +2869,7 @@ func (x *CallRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallRecord.ProtoReflect.Descriptor instead.
 func (*CallRecord) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{26}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CallRecord) GetOutcome() CallRecord_Outcome {
@@ -2783,7 +2918,7 @@ type MediaNotice struct {
 
 func (x *MediaNotice) Reset() {
 	*x = MediaNotice{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[27]
+	mi := &file_starling_body_v1_body_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2795,7 +2930,7 @@ func (x *MediaNotice) String() string {
 func (*MediaNotice) ProtoMessage() {}
 
 func (x *MediaNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[27]
+	mi := &file_starling_body_v1_body_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2808,7 +2943,7 @@ func (x *MediaNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaNotice.ProtoReflect.Descriptor instead.
 func (*MediaNotice) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{27}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *MediaNotice) GetKind() MediaNotice_Kind {
@@ -2838,7 +2973,7 @@ type Draft struct {
 
 func (x *Draft) Reset() {
 	*x = Draft{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[28]
+	mi := &file_starling_body_v1_body_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2850,7 +2985,7 @@ func (x *Draft) String() string {
 func (*Draft) ProtoMessage() {}
 
 func (x *Draft) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[28]
+	mi := &file_starling_body_v1_body_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2863,7 +2998,7 @@ func (x *Draft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Draft.ProtoReflect.Descriptor instead.
 func (*Draft) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{28}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Draft) GetConversation() string {
@@ -2898,7 +3033,7 @@ type Contest struct {
 
 func (x *Contest) Reset() {
 	*x = Contest{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[29]
+	mi := &file_starling_body_v1_body_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2910,7 +3045,7 @@ func (x *Contest) String() string {
 func (*Contest) ProtoMessage() {}
 
 func (x *Contest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[29]
+	mi := &file_starling_body_v1_body_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2923,7 +3058,7 @@ func (x *Contest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contest.ProtoReflect.Descriptor instead.
 func (*Contest) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{29}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Contest) GetEntry() []byte {
@@ -2973,14 +3108,23 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\x04seed\x18\x01 \x01(\fR\x04seed\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\"\x1f\n" +
 	"\aInvited\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\fR\x05token\"\x85\x02\n" +
+	"\x05token\x18\x01 \x01(\fR\x05token\"\xb1\x02\n" +
 	"\x04Text\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12-\n" +
 	"\x05quote\x18\x02 \x01(\v2\x17.starling.body.v1.QuoteR\x05quote\x12>\n" +
 	"\vattachments\x18\x03 \x03(\v2\x1c.starling.body.v1.AttachmentR\vattachments\x12@\n" +
 	"\flink_preview\x18\x04 \x01(\v2\x1d.starling.body.v1.LinkPreviewR\vlinkPreview\x12\x1a\n" +
 	"\bmentions\x18\x05 \x03(\fR\bmentions\x12\x1c\n" +
-	"\tautomatic\x18\x06 \x01(\bR\tautomatic\"X\n" +
+	"\tautomatic\x18\x06 \x01(\bR\tautomatic\x12*\n" +
+	"\x04poll\x18\a \x01(\v2\x16.starling.body.v1.PollR\x04poll\"\x82\x01\n" +
+	"\x04Poll\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x1a\n" +
+	"\bmultiple\x18\x02 \x01(\bR\bmultiple\x12\x16\n" +
+	"\x06closed\x18\x03 \x01(\bR\x06closed\x12.\n" +
+	"\x06result\x18\x04 \x03(\v2\x16.starling.body.v1.VoteR\x06result\"6\n" +
+	"\x04Vote\x12\x14\n" +
+	"\x05voter\x18\x01 \x01(\fR\x05voter\x12\x18\n" +
+	"\achoices\x18\x02 \x01(\rR\achoices\"X\n" +
 	"\x05Quote\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\fR\tmessageId\x12\x16\n" +
@@ -3223,7 +3367,7 @@ func file_starling_body_v1_body_proto_rawDescGZIP() []byte {
 }
 
 var file_starling_body_v1_body_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_starling_body_v1_body_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_starling_body_v1_body_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_starling_body_v1_body_proto_goTypes = []any{
 	(Notice_Kind)(0),        // 0: starling.body.v1.Notice.Kind
 	(Receipt_Kind)(0),       // 1: starling.body.v1.Receipt.Kind
@@ -3235,84 +3379,88 @@ var file_starling_body_v1_body_proto_goTypes = []any{
 	(*Access)(nil),          // 7: starling.body.v1.Access
 	(*Invited)(nil),         // 8: starling.body.v1.Invited
 	(*Text)(nil),            // 9: starling.body.v1.Text
-	(*Quote)(nil),           // 10: starling.body.v1.Quote
-	(*Attachment)(nil),      // 11: starling.body.v1.Attachment
-	(*Voice)(nil),           // 12: starling.body.v1.Voice
-	(*LinkPreview)(nil),     // 13: starling.body.v1.LinkPreview
-	(*Reaction)(nil),        // 14: starling.body.v1.Reaction
-	(*Edit)(nil),            // 15: starling.body.v1.Edit
-	(*Deletion)(nil),        // 16: starling.body.v1.Deletion
-	(*Pin)(nil),             // 17: starling.body.v1.Pin
-	(*Notice)(nil),          // 18: starling.body.v1.Notice
-	(*Removal)(nil),         // 19: starling.body.v1.Removal
-	(*Played)(nil),          // 20: starling.body.v1.Played
-	(*MessageRef)(nil),      // 21: starling.body.v1.MessageRef
-	(*Receipt)(nil),         // 22: starling.body.v1.Receipt
-	(*Timer)(nil),           // 23: starling.body.v1.Timer
-	(*Typing)(nil),          // 24: starling.body.v1.Typing
-	(*Profile)(nil),         // 25: starling.body.v1.Profile
-	(*NameOffer)(nil),       // 26: starling.body.v1.NameOffer
-	(*RequestResponse)(nil), // 27: starling.body.v1.RequestResponse
-	(*GroupInvitation)(nil), // 28: starling.body.v1.GroupInvitation
-	(*GroupReturn)(nil),     // 29: starling.body.v1.GroupReturn
-	(*CallSignal)(nil),      // 30: starling.body.v1.CallSignal
-	(*CallMedia)(nil),       // 31: starling.body.v1.CallMedia
-	(*CallRecord)(nil),      // 32: starling.body.v1.CallRecord
-	(*MediaNotice)(nil),     // 33: starling.body.v1.MediaNotice
-	(*Draft)(nil),           // 34: starling.body.v1.Draft
-	(*Contest)(nil),         // 35: starling.body.v1.Contest
+	(*Poll)(nil),            // 10: starling.body.v1.Poll
+	(*Vote)(nil),            // 11: starling.body.v1.Vote
+	(*Quote)(nil),           // 12: starling.body.v1.Quote
+	(*Attachment)(nil),      // 13: starling.body.v1.Attachment
+	(*Voice)(nil),           // 14: starling.body.v1.Voice
+	(*LinkPreview)(nil),     // 15: starling.body.v1.LinkPreview
+	(*Reaction)(nil),        // 16: starling.body.v1.Reaction
+	(*Edit)(nil),            // 17: starling.body.v1.Edit
+	(*Deletion)(nil),        // 18: starling.body.v1.Deletion
+	(*Pin)(nil),             // 19: starling.body.v1.Pin
+	(*Notice)(nil),          // 20: starling.body.v1.Notice
+	(*Removal)(nil),         // 21: starling.body.v1.Removal
+	(*Played)(nil),          // 22: starling.body.v1.Played
+	(*MessageRef)(nil),      // 23: starling.body.v1.MessageRef
+	(*Receipt)(nil),         // 24: starling.body.v1.Receipt
+	(*Timer)(nil),           // 25: starling.body.v1.Timer
+	(*Typing)(nil),          // 26: starling.body.v1.Typing
+	(*Profile)(nil),         // 27: starling.body.v1.Profile
+	(*NameOffer)(nil),       // 28: starling.body.v1.NameOffer
+	(*RequestResponse)(nil), // 29: starling.body.v1.RequestResponse
+	(*GroupInvitation)(nil), // 30: starling.body.v1.GroupInvitation
+	(*GroupReturn)(nil),     // 31: starling.body.v1.GroupReturn
+	(*CallSignal)(nil),      // 32: starling.body.v1.CallSignal
+	(*CallMedia)(nil),       // 33: starling.body.v1.CallMedia
+	(*CallRecord)(nil),      // 34: starling.body.v1.CallRecord
+	(*MediaNotice)(nil),     // 35: starling.body.v1.MediaNotice
+	(*Draft)(nil),           // 36: starling.body.v1.Draft
+	(*Contest)(nil),         // 37: starling.body.v1.Contest
 }
 var file_starling_body_v1_body_proto_depIdxs = []int32{
 	9,  // 0: starling.body.v1.Body.text:type_name -> starling.body.v1.Text
-	14, // 1: starling.body.v1.Body.reaction:type_name -> starling.body.v1.Reaction
-	15, // 2: starling.body.v1.Body.edit:type_name -> starling.body.v1.Edit
-	16, // 3: starling.body.v1.Body.deletion:type_name -> starling.body.v1.Deletion
-	22, // 4: starling.body.v1.Body.receipt:type_name -> starling.body.v1.Receipt
-	23, // 5: starling.body.v1.Body.timer:type_name -> starling.body.v1.Timer
-	24, // 6: starling.body.v1.Body.typing:type_name -> starling.body.v1.Typing
-	27, // 7: starling.body.v1.Body.request_response:type_name -> starling.body.v1.RequestResponse
-	12, // 8: starling.body.v1.Body.voice:type_name -> starling.body.v1.Voice
-	28, // 9: starling.body.v1.Body.group_invitation:type_name -> starling.body.v1.GroupInvitation
-	30, // 10: starling.body.v1.Body.call_signal:type_name -> starling.body.v1.CallSignal
-	33, // 11: starling.body.v1.Body.media_notice:type_name -> starling.body.v1.MediaNotice
-	34, // 12: starling.body.v1.Body.draft:type_name -> starling.body.v1.Draft
-	35, // 13: starling.body.v1.Body.contest:type_name -> starling.body.v1.Contest
-	19, // 14: starling.body.v1.Body.removal:type_name -> starling.body.v1.Removal
-	29, // 15: starling.body.v1.Body.group_return:type_name -> starling.body.v1.GroupReturn
-	17, // 16: starling.body.v1.Body.pin:type_name -> starling.body.v1.Pin
-	18, // 17: starling.body.v1.Body.notice:type_name -> starling.body.v1.Notice
-	20, // 18: starling.body.v1.Body.played:type_name -> starling.body.v1.Played
-	26, // 19: starling.body.v1.Body.name_offer:type_name -> starling.body.v1.NameOffer
+	16, // 1: starling.body.v1.Body.reaction:type_name -> starling.body.v1.Reaction
+	17, // 2: starling.body.v1.Body.edit:type_name -> starling.body.v1.Edit
+	18, // 3: starling.body.v1.Body.deletion:type_name -> starling.body.v1.Deletion
+	24, // 4: starling.body.v1.Body.receipt:type_name -> starling.body.v1.Receipt
+	25, // 5: starling.body.v1.Body.timer:type_name -> starling.body.v1.Timer
+	26, // 6: starling.body.v1.Body.typing:type_name -> starling.body.v1.Typing
+	29, // 7: starling.body.v1.Body.request_response:type_name -> starling.body.v1.RequestResponse
+	14, // 8: starling.body.v1.Body.voice:type_name -> starling.body.v1.Voice
+	30, // 9: starling.body.v1.Body.group_invitation:type_name -> starling.body.v1.GroupInvitation
+	32, // 10: starling.body.v1.Body.call_signal:type_name -> starling.body.v1.CallSignal
+	35, // 11: starling.body.v1.Body.media_notice:type_name -> starling.body.v1.MediaNotice
+	36, // 12: starling.body.v1.Body.draft:type_name -> starling.body.v1.Draft
+	37, // 13: starling.body.v1.Body.contest:type_name -> starling.body.v1.Contest
+	21, // 14: starling.body.v1.Body.removal:type_name -> starling.body.v1.Removal
+	31, // 15: starling.body.v1.Body.group_return:type_name -> starling.body.v1.GroupReturn
+	19, // 16: starling.body.v1.Body.pin:type_name -> starling.body.v1.Pin
+	20, // 17: starling.body.v1.Body.notice:type_name -> starling.body.v1.Notice
+	22, // 18: starling.body.v1.Body.played:type_name -> starling.body.v1.Played
+	28, // 19: starling.body.v1.Body.name_offer:type_name -> starling.body.v1.NameOffer
 	8,  // 20: starling.body.v1.Body.invited:type_name -> starling.body.v1.Invited
-	25, // 21: starling.body.v1.Body.profile:type_name -> starling.body.v1.Profile
-	23, // 22: starling.body.v1.Body.expire:type_name -> starling.body.v1.Timer
+	27, // 21: starling.body.v1.Body.profile:type_name -> starling.body.v1.Profile
+	25, // 22: starling.body.v1.Body.expire:type_name -> starling.body.v1.Timer
 	7,  // 23: starling.body.v1.Body.access:type_name -> starling.body.v1.Access
-	10, // 24: starling.body.v1.Text.quote:type_name -> starling.body.v1.Quote
-	11, // 25: starling.body.v1.Text.attachments:type_name -> starling.body.v1.Attachment
-	13, // 26: starling.body.v1.Text.link_preview:type_name -> starling.body.v1.LinkPreview
-	11, // 27: starling.body.v1.Voice.audio:type_name -> starling.body.v1.Attachment
-	11, // 28: starling.body.v1.LinkPreview.image:type_name -> starling.body.v1.Attachment
-	9,  // 29: starling.body.v1.Edit.text:type_name -> starling.body.v1.Text
-	21, // 30: starling.body.v1.Deletion.messages:type_name -> starling.body.v1.MessageRef
-	21, // 31: starling.body.v1.Pin.message:type_name -> starling.body.v1.MessageRef
-	0,  // 32: starling.body.v1.Notice.kind:type_name -> starling.body.v1.Notice.Kind
-	32, // 33: starling.body.v1.Notice.call:type_name -> starling.body.v1.CallRecord
-	30, // 34: starling.body.v1.Notice.signal:type_name -> starling.body.v1.CallSignal
-	21, // 35: starling.body.v1.Removal.messages:type_name -> starling.body.v1.MessageRef
-	21, // 36: starling.body.v1.Played.messages:type_name -> starling.body.v1.MessageRef
-	1,  // 37: starling.body.v1.Receipt.kind:type_name -> starling.body.v1.Receipt.Kind
-	2,  // 38: starling.body.v1.Timer.mode:type_name -> starling.body.v1.Timer.Mode
-	11, // 39: starling.body.v1.Profile.picture:type_name -> starling.body.v1.Attachment
-	3,  // 40: starling.body.v1.CallSignal.kind:type_name -> starling.body.v1.CallSignal.Kind
-	31, // 41: starling.body.v1.CallSignal.media:type_name -> starling.body.v1.CallMedia
-	32, // 42: starling.body.v1.CallSignal.record:type_name -> starling.body.v1.CallRecord
-	4,  // 43: starling.body.v1.CallRecord.outcome:type_name -> starling.body.v1.CallRecord.Outcome
-	5,  // 44: starling.body.v1.MediaNotice.kind:type_name -> starling.body.v1.MediaNotice.Kind
-	45, // [45:45] is the sub-list for method output_type
-	45, // [45:45] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	12, // 24: starling.body.v1.Text.quote:type_name -> starling.body.v1.Quote
+	13, // 25: starling.body.v1.Text.attachments:type_name -> starling.body.v1.Attachment
+	15, // 26: starling.body.v1.Text.link_preview:type_name -> starling.body.v1.LinkPreview
+	10, // 27: starling.body.v1.Text.poll:type_name -> starling.body.v1.Poll
+	11, // 28: starling.body.v1.Poll.result:type_name -> starling.body.v1.Vote
+	13, // 29: starling.body.v1.Voice.audio:type_name -> starling.body.v1.Attachment
+	13, // 30: starling.body.v1.LinkPreview.image:type_name -> starling.body.v1.Attachment
+	9,  // 31: starling.body.v1.Edit.text:type_name -> starling.body.v1.Text
+	23, // 32: starling.body.v1.Deletion.messages:type_name -> starling.body.v1.MessageRef
+	23, // 33: starling.body.v1.Pin.message:type_name -> starling.body.v1.MessageRef
+	0,  // 34: starling.body.v1.Notice.kind:type_name -> starling.body.v1.Notice.Kind
+	34, // 35: starling.body.v1.Notice.call:type_name -> starling.body.v1.CallRecord
+	32, // 36: starling.body.v1.Notice.signal:type_name -> starling.body.v1.CallSignal
+	23, // 37: starling.body.v1.Removal.messages:type_name -> starling.body.v1.MessageRef
+	23, // 38: starling.body.v1.Played.messages:type_name -> starling.body.v1.MessageRef
+	1,  // 39: starling.body.v1.Receipt.kind:type_name -> starling.body.v1.Receipt.Kind
+	2,  // 40: starling.body.v1.Timer.mode:type_name -> starling.body.v1.Timer.Mode
+	13, // 41: starling.body.v1.Profile.picture:type_name -> starling.body.v1.Attachment
+	3,  // 42: starling.body.v1.CallSignal.kind:type_name -> starling.body.v1.CallSignal.Kind
+	33, // 43: starling.body.v1.CallSignal.media:type_name -> starling.body.v1.CallMedia
+	34, // 44: starling.body.v1.CallSignal.record:type_name -> starling.body.v1.CallRecord
+	4,  // 45: starling.body.v1.CallRecord.outcome:type_name -> starling.body.v1.CallRecord.Outcome
+	5,  // 46: starling.body.v1.MediaNotice.kind:type_name -> starling.body.v1.MediaNotice.Kind
+	47, // [47:47] is the sub-list for method output_type
+	47, // [47:47] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_starling_body_v1_body_proto_init() }
@@ -3349,7 +3497,7 @@ func file_starling_body_v1_body_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_starling_body_v1_body_proto_rawDesc), len(file_starling_body_v1_body_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   30,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
