@@ -61,6 +61,7 @@ var actions = []*action{
 
 	operation("send", classMessages, 44, sendText, anyDevice, anyPeer, newLabel),
 	operation("file", classMessages, 4, sendFile, anyDevice, anyPeer, newLabel),
+	operation("poll", classMessages, 4, sendPoll, anyDevice, anyPeer, newLabel, oneOf("single", "multiple")),
 	operation("free", scriptsOnly, 0, freeFiles, anyDevice, anyPeer),
 	operation("reply", classMessages, 4, sendReply, anyDevice, shownMessage, newLabel),
 	operation("forward", classMessages, 2, forward, anyDevice, fileMessage, anyPeer, newLabel),
@@ -71,6 +72,8 @@ var actions = []*action{
 	operation("edit", classChanges, 7, edit, anyDevice, ownMessage, anyText),
 	operation("react", classChanges, 6, react, anyDevice, shownMessage),
 	operation("unreact", classChanges, 3, unreact, anyDevice, shownMessage),
+	operation("vote", classChanges, 12, vote, anyDevice, openPoll, oneOf("1", "2", "3", "13", "none")),
+	operation("close-poll", classChanges, 3, closePoll, anyDevice, ownPoll),
 	operation("pin", classChanges, 3, pin, anyDevice, shownMessage),
 	operation("unpin", classChanges, 1, unpin, anyDevice, shownMessage),
 	operation("delete", classChanges, 3, deleteMessage, anyDevice, shownMessage),

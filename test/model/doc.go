@@ -63,7 +63,7 @@
 //   - each acknowledged message reaches every account that is entitled to it, once, or its sender is told;
 //   - nobody else shows it, and no member shows messages from outside its membership and granted history;
 //   - the devices of an account show the same messages, order, states, unread counts, contacts and settings;
-//   - accounts agree on edits, reactions and pins, on the state of groups, and with the records of usernames;
+//   - accounts agree on edits, reactions, polls and pins, on the state of groups, and with the records of usernames;
 //   - a message is read, or missing from the unread count, only if its recipient has read the conversation;
 //   - nothing that was deleted or has expired returns, and a message gets its conversation's timer;
 //   - a recovered account has its backup with the files, returns to its groups, and gets what they wrote meanwhile;

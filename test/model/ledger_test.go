@@ -100,6 +100,7 @@ type message struct {
 	agreedTimer time.Duration // the timer that its sender's account must have known; 0: none
 	resent      time.Time     // when it was last resent; zero: never
 	resentBy    *device
+	poll        string // the value of fieldPoll, or ""
 	replyTo     string // a label
 	file        string // the contents of its file, or ""
 

@@ -37,7 +37,9 @@ func (m *model) compose(ctx context.Context, c *call) *message {
 }
 
 func (m *model) send(ctx context.Context, x *message, out client.Outgoing) error {
-	out.Text = x.label
+	if out.Poll == nil {
+		out.Text = x.label
+	}
 	sent, err := x.from.Send(ctx, x.to.id(), out)
 	if err != nil {
 		return err

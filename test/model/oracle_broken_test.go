@@ -55,6 +55,7 @@ var falsifications = map[string]func(s scene){
 	"diverged-unread":            func(s scene) { s.view("A2").facts[factUnread+"B"] = "7" },
 	"diverged-hidden":            func(s scene) { s.view("A2").facts["hidden B"] = yes },
 	"forgotten-setting":          func(s scene) { s.view("A1").facts[factSetting+"typing"] = yes },
+	"false-result":               func(s scene) { s.shown("B1", "second").fields[fieldResult] = "closed A=1" },
 	"wrong-text":                 func(s scene) { s.shown("B1", "second").fields[fieldText] = "second" },
 	"accounts-disagree":          func(s scene) { s.shown("B1", "first").fields[fieldPinned] = yes },
 	"stuck":                      func(s scene) { s.shown("A1", "first").state = client.StateQueued },

@@ -17,6 +17,7 @@ func (o *oracle) judgeMessage(x *message) {
 			o.judgeRemoval(x, t, d)
 			o.judgeMark(x, d)
 			o.judgeTimer(x, d)
+			o.judgeResult(x, d)
 			o.judgeRestoredDeletion(x, d)
 		}
 	}
@@ -262,14 +263,15 @@ func racesDemotion(x *message, w write) bool {
 
 // judgeContent requires that accounts that are owed all changes of x show it alike, and as it was written.
 func (o *oracle) judgeContent(x *message) {
-	want := map[string]string{fieldText: x.label, fieldReply: x.replyTo, fieldFiles: ""}
+	want := map[string]string{fieldText: x.firstText(), fieldPoll: x.poll, fieldReply: x.replyTo, fieldFiles: ""}
 	if x.file != "" {
 		want[fieldFiles] = "1"
 	}
-	for _, w := range x.changes {
+	changes := x.effectiveChanges()
+	for _, w := range changes {
 		delete(want, w.key)
 	}
-	for key, w := range settledValues(x.changes) {
+	for key, w := range settledValues(changes) {
 		if key != fieldPinned || !racesDemotion(x, w) {
 			want[key] = w.value
 		}
@@ -277,7 +279,7 @@ func (o *oracle) judgeContent(x *message) {
 
 	versions := map[string][]*device{}
 	for _, d := range o.members {
-		excused := slices.ContainsFunc(x.changes, func(w write) bool {
+		excused := slices.ContainsFunc(changes, func(w write) bool {
 			return !o.changeIsDue(x, w, d.account) || missedChangeLimit(d, x, w) != noLimit
 		})
 		if excused || x.deletedForEveryone() || !o.views[d].readable(x) {

@@ -77,6 +77,11 @@ var procedures = []procedure{
 		{"followed", "downtime 2d; on C1", "A1 B1 C1"},
 		{"admin-back", "on A1; sleep 70s; try send A1 G1 back", "A1 B1"},
 	}},
+	{name: "poll", keepDays: pairsKeepDays, form: "shared", third: asMember, steps: []step{
+		{"asked", "poll A1 G1 question multiple; sleep 10s", "B1"},
+		{"voted", "try vote B1 question 13; vote C1 question 2; sleep 10s", "A1 B1"},
+		{"closed", "try close-poll A1 question", "B1"},
+	}},
 	{name: "delete-account", keepDays: pairsKeepDays, form: "shared", third: asMember, steps: []step{
 		{"ready", "", "A1 B1 C1"},
 		{"deleted", "delete-account A1", "B1 C1"},

@@ -194,6 +194,9 @@ func (m *model) describeMessage(msg client.Message) *shown {
 	if len(msg.Attachments) > 0 {
 		s.fields[fieldFiles] = fmt.Sprint(len(msg.Attachments))
 	}
+	if msg.Poll != nil {
+		m.describePoll(msg.Poll, s.fields)
+	}
 	for _, r := range msg.Reactions {
 		s.fields[fieldReaction+m.nameOf(r.From.String())] += r.Emoji
 	}
