@@ -54,6 +54,8 @@ func TestTokensEnforceTheirScopes(t *testing.T) {
 	}
 	reads, bound := token("reads"), token("bound", "--scope", "send", "--conversation", bob)
 	send := func(to string) string { return fmt.Sprintf(`{"to": %q, "text": "hello"}`, to) }
+	sends := token("sends", "--scope", "send")
+	poll := func(to string) string { return fmt.Sprintf(`{"peer": %q, "question": "When?", "options": ["a", "b"]}`, to) }
 	for _, tc := range []struct {
 		token, method, params string
 		works                 bool
@@ -66,6 +68,13 @@ func TestTokensEnforceTheirScopes(t *testing.T) {
 		{bound, "send", send(alice), false},
 		{bound, "send", fmt.Sprintf(`{"to": [%q, %q], "text": "hello"}`, bob, alice), false},
 		{bound, "send", fmt.Sprintf(`{"to": %q, "text": "hello", "files": ["/etc/passwd"]}`, bob), false},
+		{bound, "poll.create", poll(alice), false},
+		{sends, "poll.create", poll(bob), true},
+		{reads, "poll.vote", `{"message": "last", "options": [2]}`, false},
+		{sends, "poll.vote", `{"message": "last", "options": [2]}`, true},
+		{reads, "poll.show", `{"message": "last"}`, true},
+		{reads, "poll.close", `{"message": "last"}`, false},
+		{sends, "poll.close", `{"message": "last"}`, true},
 		{bound, "conv.list", "{}", false},
 		{bound, "log", fmt.Sprintf(`{"peer": %q, "around": "last"}`, bob), false},
 		{reads, "events.read", `{"consumer": "bound"}`, false},

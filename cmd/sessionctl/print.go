@@ -24,6 +24,7 @@ func (a *app) writeMessage(w io.Writer, st render.Style, m client.Message) {
 	a.tryWriting(w, st, m, func() {
 		view.WriteMessage(w, st, m, a.placeOf(m), a.now())
 		view.WriteAttachments(w, st, m, a.now(), a.drawPreviews(m))
+		view.WritePoll(w, st, m, a.displayName)
 		view.WriteReactions(w, st, m, a.displayName)
 	})
 }

@@ -47,6 +47,7 @@ not allow that, send asks first on a terminal, and otherwise warns.`,
   sessionctl send bob "happy birthday" --at 08:00
   sessionctl send team "@bob lunch?"
   sessionctl send bob "from the beach" -f one.jpg -f two.jpg
+  sessionctl send bob --location 52.5163,13.3777
   tar cz notes | sessionctl send me -f - --name notes.tar.gz`,
 		GroupID: "talk",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -57,7 +58,7 @@ not allow that, send asks first on a terminal, and otherwise warns.`,
 		},
 		ValidArgsFunction: a.completePeers,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if r.To, r.Text, err = a.sendArgs(args, r.Files, r.Record); err != nil {
+			if r.To, r.Text, err = a.sendArgs(args, r.Files, r.Record || r.Location != ""); err != nil {
 				return err
 			}
 			sent, err := a.svc.Send(cmd.Context(), r)
@@ -73,6 +74,7 @@ not allow that, send asks first on a terminal, and otherwise warns.`,
 	originalFlag(c, &r.Original)
 	f.BoolVar(&r.Voice, "voice", false, "the file is a voice message (Ogg Opus or WAV)")
 	f.BoolVar(&r.Record, "record", false, `record a voice message with the command in the setting recorder`)
+	f.StringVar(&r.Location, "location", "", "send the place at `LAT,LON` as a geo: link; TEXT is then optional")
 	f.StringVar(&r.At, "at", "", "send at `TIME`: 18:30, tomorrow 8am, 2d, or 2026-12-24 18:30")
 	f.StringVar(&r.Reply, "reply", "", "reply to `MESSAGE`: ID, ID@AUTHOR, last, or last:PEER")
 	return c
@@ -86,10 +88,15 @@ func sendFlags(c *cobra.Command, o *sessionapi.SendOptions) {
 	f := c.Flags()
 	f.StringArrayVarP(&o.Files, "file", "f", nil, "attach `FILE`; - is stdin; can be repeated")
 	f.StringVar(&o.Name, "name", "", "the file `NAME` that recipients see")
-	f.StringVar(&o.ID, "id", "", "a `UUID` of your choice; a repeated ID sends nothing")
 	f.StringVar(&o.Expire, "expire", "", "delete the message after `D`, such as 1h or 1h:read; off keeps it")
-	f.StringVar(&o.Wait, "wait", "stored", "wait until `STATE`: queued, stored, delivered or read")
 	f.BoolVar(&o.Automatic, "automatic", false, "mark it as a bot's reply, which bots do not answer")
+	deliveryFlags(c, &o.ID, &o.Wait)
+}
+
+func deliveryFlags(c *cobra.Command, id, wait *string) {
+	f := c.Flags()
+	f.StringVar(id, "id", "", "a `UUID` of your choice; a repeated ID sends nothing")
+	f.StringVar(wait, "wait", "stored", "wait until `STATE`: queued, stored, delivered or read")
 	choices(c, "wait", "queued", "stored", "delivered", "read")
 }
 
@@ -140,12 +147,12 @@ nodes will store them long enough.`,
 }
 
 // sendArgs splits the arguments into peers and text. A single argument is a peer; its text is read from a
-// pipe, unless the message has files.
-func (a *app) sendArgs(args, files []string, record bool) (peers []string, text string, err error) {
+// pipe, unless the message has files or other content.
+func (a *app) sendArgs(args, files []string, hasContent bool) (peers []string, text string, err error) {
 	peers, text = args[:len(args)-1], args[len(args)-1]
 	switch {
 	case len(args) > 1:
-	case len(files) > 0 || record:
+	case len(files) > 0 || hasContent:
 		return args, "", nil
 	case render.IsTerminal(a.In):
 		e := cli.Usage("send %s: no text", args[0])

@@ -126,6 +126,7 @@ type entry struct {
 	Time      string
 	Who, Text string
 	Marks     []string // labels such as "edited"
+	Votes     []string // of a poll
 	Saved     []saved
 	Face      int   // number of the author's avatar, from 1; 0: none
 	Page      *link // link preview
@@ -169,7 +170,7 @@ func (v Conversation) entries() (out []entry) {
 
 func (v Conversation) entry(m client.Message) entry {
 	e := entry{Message: m, Time: m.SentAt.In(v.zone()).Format("15:04"), Who: render.Printable(v.Called(m.From)),
-		Text: keptText(m.Text)}
+		Text: keptText(m.Text), Votes: refs.PollLines(m.Poll, v.Called)}
 	for _, mark := range []struct {
 		on   bool
 		text string
@@ -283,6 +284,9 @@ func writeMarkdown(w io.Writer, v Conversation) error {
 		fmt.Fprintf(w, "> %s\n", strings.Join(lines, "\\\n> "))
 		if e.Page != nil {
 			fmt.Fprintf(w, ">\n> Preview: %s\n", markdown(e.Page.Title+" "+e.Page.About))
+		}
+		for _, line := range e.Votes {
+			fmt.Fprintf(w, "\n- %s\n", markdown(line))
 		}
 		for _, f := range e.Saved {
 			fmt.Fprint(w, "\n")

@@ -47,7 +47,7 @@ func paramsOf(request reflect.Type) (params []Param) {
 			continue
 		}
 		t := f.Type
-		if t.Kind() == reflect.Pointer {
+		if t.Kind() == reflect.Pointer || p.Many {
 			t = t.Elem()
 		}
 		switch {

@@ -42,7 +42,7 @@ func (s *Service) Forward(ctx context.Context, r sessionapi.ForwardRequest) ([]S
 	}
 	ctx, cancel := s.sendDeadline(ctx, len(m.Attachments))
 	defer cancel()
-	out := client.Outgoing{Text: m.Text}
+	out := forwardedText(m)
 	set := &fileSet{s: s, limit: c.FileLimit()}
 	defer set.close()
 	// A file stays unchanged within the account.

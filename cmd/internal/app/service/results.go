@@ -18,6 +18,7 @@ var (
 	deviceDoc       = change(document("device", sessionapi.DeviceOf))
 	messageDoc      = document("message", sessionapi.MessageOf)
 	netDoc          = document("net.status", sessionapi.NetStatusOf)
+	pollDoc         = document("poll", sessionapi.PollMessageOf)
 	receiptDoc      = document("message.sent", sessionapi.SentOf)
 	scheduledDoc    = document("schedule", sessionapi.ScheduledOf)
 	settingDoc      = document("setting", itself[sessionapi.Setting])

@@ -57,7 +57,23 @@ func (s *Service) Reply(ctx context.Context, r sessionapi.ReplyRequest) ([]Sent,
 // Send queues or schedules a message for each recipient, and waits for the requested state. The result lists
 // every message that was queued, even if there is an error; such a message must not be sent again.
 func (s *Service) Send(ctx context.Context, r sessionapi.SendRequest) ([]Sent, error) {
-	out, state, err := s.parseSend(r)
+	if r.Location != "" {
+		at, ok := refs.Coordinates(r.Location)
+		if !ok {
+			return nil, s.usage("{location} %q: want a latitude from -90 to 90 and a longitude from -180 to 180, "+
+				"such as 52.52,13.405", r.Location)
+		}
+		if r.Text != "" {
+			r.Text += "\n"
+		}
+		r.Text += "geo:" + at
+	}
+	return s.send(ctx, r, nil)
+}
+
+// send is Send for a text or, if it is not nil, a poll.
+func (s *Service) send(ctx context.Context, r sessionapi.SendRequest, poll *client.OutgoingPoll) ([]Sent, error) {
+	out, state, err := s.parseSend(r, poll)
 	if err != nil {
 		return nil, err
 	}
@@ -109,8 +125,9 @@ func (s *Service) Send(ctx context.Context, r sessionapi.SendRequest) ([]Sent, e
 }
 
 // parseSend validates a request and returns the message without its files, and the state to wait for.
-func (s *Service) parseSend(r sessionapi.SendRequest) (out client.Outgoing, state client.State, err error) {
-	out = client.Outgoing{Text: r.Text, Automatic: r.Automatic}
+func (s *Service) parseSend(r sessionapi.SendRequest, poll *client.OutgoingPoll) (out client.Outgoing,
+	state client.State, err error) {
+	out = client.Outgoing{Text: r.Text, Automatic: r.Automatic, Poll: poll}
 	state, err = client.ParseState(cmp.Or(r.Wait, "queued"))
 	switch {
 	case err != nil || state < client.StateQueued || state > client.StateRead:
@@ -119,7 +136,7 @@ func (s *Service) parseSend(r sessionapi.SendRequest) (out client.Outgoing, stat
 		return out, 0, cli.Usage("send: missing PEER")
 	case r.Record && (len(r.Files) > 0 || r.Name != ""):
 		return out, 0, s.usage("{record} cannot be combined with {files} or {name}")
-	case plain.Blank(r.Text) && len(r.Files) == 0 && !r.Record:
+	case plain.Blank(r.Text) && len(r.Files) == 0 && !r.Record && poll == nil:
 		return out, 0, cli.Usage("send: the text is empty")
 	case len(r.Text) > client.MaxText:
 		return out, 0, cli.Fail("send", fault.New(fault.Invalid, "", "the text is longer than %d bytes",

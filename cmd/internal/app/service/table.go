@@ -124,8 +124,8 @@ func conversationMethods() []*Method {
 func messageMethods() []*Method {
 	return []*Method{
 		method("send", (*Service).Send, list(oneOrAll, sentOrScheduledDoc), "Send a message", partial,
-			allow(ScopeSend, "to text id wait expire reply at automatic"),
-			limited("to text id wait expire reply automatic")),
+			allow(ScopeSend, "to text id wait expire reply at automatic location"),
+			limited("to text id wait expire reply automatic location")),
 		method("reply", (*Service).Reply, list(single, sentDoc), "Reply to a message in its conversation",
 			partial, allow(ScopeSend, "message text id wait expire automatic")),
 		method("forward", (*Service).Forward, list(oneOrAll, sentDoc),
@@ -148,6 +148,12 @@ func messageMethods() []*Method {
 			allow(ScopeSend, "message text")),
 		method("delete", (*Service).Delete, messageDoc, "Delete a message from your devices, or for everyone",
 			allow(ScopeSend, "message for_everyone")),
+		method("poll.create", (*Service).CreatePoll, list(single, sentDoc), "Send a poll", partial,
+			allow(ScopeSend, "peer question options multiple id wait")),
+		method("poll.vote", (*Service).Vote, pollDoc, "Cast, change or withdraw your vote",
+			allow(ScopeSend, "message options")),
+		method("poll.close", (*Service).ClosePoll, pollDoc, "Close one of your polls", allow(ScopeSend, "message")),
+		method("poll.show", (*Service).ShowPoll, pollDoc, "Show a poll with its votes", allow(ScopeRead, "message")),
 		method("schedule.list", (*Service).ListScheduled, document("schedule.list", sessionapi.ScheduleOf),
 			"List scheduled messages, earliest first", allow(ScopeRead, "")),
 		method("schedule.cancel", (*Service).Unschedule,

@@ -41,7 +41,7 @@ type EventKind struct {
 var EventKinds = []EventKind{
 	{"message", "A message arrived, or one of the account's devices queued one (it has the field state), or " +
 		"there was a call or a change in a group (it has the field notice).", MessageEvent{}, nil},
-	{"message.changed", "A message was edited, deleted or expired, or its reactions changed. The fields show " +
+	{"message.changed", "A message was edited, deleted or expired, or its reactions or votes changed. The fields show " +
 		"its current state.", ChangeEvent{}, nil},
 	{"message.sent", "One of the account's messages reached a new status.", SentEvent{}, nil},
 	{"conversation.changed", "A conversation's state changed, such as its pin, timer or draft.", OtherEvent{},
@@ -70,7 +70,7 @@ type MessageEvent struct {
 	Message
 }
 
-// ChangeEvent is an edit, deletion or reaction; kind message.changed.
+// ChangeEvent is an edit, deletion, reaction or vote; kind message.changed.
 type ChangeEvent struct {
 	Logged
 	MessageChange

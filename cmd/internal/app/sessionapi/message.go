@@ -25,6 +25,7 @@ type Message struct {
 	Reactions    []Reaction   `json:"reactions"`
 	Attachments  []Attachment `json:"attachments"`
 	Link         *Link        `json:"link,omitempty" jsonschema:"a preview supplied by the author"`
+	Poll         *Poll        `json:"poll,omitempty" jsonschema:"set for a poll; text then has its question and options"`
 	Played       bool         `json:"played,omitempty" jsonschema:"this voice message was played"`
 	State        *string      `json:"state,omitempty" jsonschema:"the status, of your own messages only"`
 	Cause        string       `json:"cause,omitempty" jsonschema:"why it failed or is still queued"`
@@ -38,8 +39,8 @@ type Message struct {
 // MessageChange is a message after a change; kind message.changed.
 type MessageChange struct {
 	Message
-	Change string `json:"change" jsonschema:"edit, deletion or reaction"`
-	By     string `json:"by,omitempty" jsonschema:"the account that edited or reacted"`
+	Change string `json:"change" jsonschema:"edit, deletion, reaction or vote; closing a poll is an edit"`
+	By     string `json:"by,omitempty" jsonschema:"the account that edited, reacted or voted"`
 }
 
 // MessageChangeOf returns the document for a message's change.
@@ -117,7 +118,7 @@ func MessageOf(m client.Message) Message {
 		Deleted:   m.Deleted,
 		Reactions: []Reaction{}, Attachments: []Attachment{}, Cursor: m.Seq,
 		Mentions: accountStrings(m.Mentions), MentionsMe: m.MentionsMe, Notice: noticeOf(m.Notice),
-		Automatic: m.Automatic, Unsupported: m.Unsupported,
+		Automatic: m.Automatic, Unsupported: m.Unsupported, Poll: pollOf(m.Poll),
 	}
 	if m.Link != nil {
 		d.Link = &Link{URL: m.Link.URL, Title: m.Link.Title, About: m.Link.About}

@@ -16,6 +16,7 @@ type SendRequest struct {
 	To []string `json:"to" required:"true" help:"the recipients"`
 	SendOptions
 	Reply    string `json:"reply" help:"the message that this one replies to"`
+	Location string `json:"location" help:"LAT,LON in decimal degrees, added to the text as a geo: link"`
 	At       string `json:"at" help:"send later: 18:30, tomorrow 8am, 2d, or ISO 8601"`
 	Keep     string `json:"keep" help:"how long nodes store the files (default 14d)"`
 	Original bool   `json:"original" help:"keep the metadata of pictures, videos and sounds"`

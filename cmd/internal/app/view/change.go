@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// WriteChange prints an edit, a deletion or a reaction. called returns an account's display name.
+// WriteChange prints an edit, a deletion, a reaction or a vote. called returns an account's display name.
 func WriteChange(w io.Writer, st render.Style, e client.Event, where Place,
 	called func(ident.AccountID) string, now time.Time) {
 	m := e.Message
@@ -24,6 +24,11 @@ func WriteChange(w io.Writer, st render.Style, e client.Event, where Place,
 	switch e.Text {
 	case client.UpdateEdit:
 		line = refs.Say(called(m.From)) + " edited" + id + ":"
+		if m.Poll != nil && m.Poll.Closed {
+			line = refs.Say(called(m.From)) + " closed" + id + ":"
+		}
+	case client.UpdateVote:
+		line = "votes in" + id + ":"
 	case client.UpdateDeletion:
 		line = "deleted: " + refs.Say(called(m.From)) + id
 	case client.UpdateReaction:
@@ -38,6 +43,9 @@ func WriteChange(w io.Writer, st render.Style, e client.Event, where Place,
 		text = " " + written(w, m.Text, render.Width(line)+1)
 	}
 	fmt.Fprintln(w, st.Dim(line)+text)
+	if edit || e.Text == client.UpdateVote {
+		WritePoll(w, st, *m, called)
+	}
 }
 
 // WriteReactions prints a message's reactions, if any, in a line that message text cannot imitate.

@@ -55,6 +55,7 @@ var commandHelp = [][2]string{
 	{"/help", "this page; /help COMMAND explains a command"},
 	{"/to PEER", "open a conversation"},
 	{"/call", "calls: /call start ., /call answer, /call decline, /call hangup"},
+	{"/poll", `/poll create . "When?" Fri Sat; enter on a selected poll votes`},
 	{"/quit", "exit"},
 	{"/COMMAND", "run a sessionctl command; . is this conversation, as in /log . -n 5"},
 	{"//TEXT", "send a text that begins with /"},

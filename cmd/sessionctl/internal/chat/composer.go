@@ -111,7 +111,7 @@ func (m *Model) compose(msg tea.KeyPressMsg) tea.Cmd {
 	case does == actSend:
 		return m.send()
 	case does == actLast && empty && m.write.edits == nil:
-		if last, ok := m.thread.ownLast(); ok {
+		if last, ok := m.thread.ownLast(); ok && last.Poll == nil {
 			m.write.edit(last)
 		}
 		return nil

@@ -76,6 +76,8 @@ func (p *painter) draw(before, m *client.Message) (lines []string, pictures []te
 	case m.Unsupported:
 		body = nil
 		lines = append(lines, p.remark("·", "this version of Starling cannot show this message", paintWarning)...)
+	case m.Poll != nil:
+		body = p.text(m.Poll.Question, p.width-gutter)
 	case m.Text == "" && len(m.Attachments) > 0:
 		body = nil
 	}
@@ -91,6 +93,9 @@ func (p *painter) draw(before, m *client.Message) (lines []string, pictures []te
 			left = p.gutter("", m)
 		}
 		lines = append(lines, left+line)
+	}
+	if m.Poll != nil {
+		lines = append(lines, p.poll(m.Poll)...)
 	}
 	for i, a := range m.Attachments {
 		sign := " ·"

@@ -47,6 +47,9 @@ func (m *Model) onMessage(msg tea.KeyPressMsg) tea.Cmd {
 	}
 	does := m.keys.in(onMessage, msg)
 	if m.keys.in(inLists, msg) == actOpen {
+		if chosen.Poll != nil {
+			return m.show(m.pollMenu(chosen))
+		}
 		does = actReply
 	}
 	switch does {
@@ -58,6 +61,10 @@ func (m *Model) onMessage(msg tea.KeyPressMsg) tea.Cmd {
 	case actEdit:
 		if !chosen.Mine || chosen.Deleted {
 			m.warn("you can edit only your own messages")
+			return nil
+		}
+		if chosen.Poll != nil {
+			m.warn("a poll cannot be edited")
 			return nil
 		}
 		m.write.edit(chosen)

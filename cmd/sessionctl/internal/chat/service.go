@@ -51,6 +51,8 @@ type messages interface {
 	Edit(context.Context, sessionapi.EditRequest) (client.Message, error)
 	React(context.Context, sessionapi.ReactRequest) (client.Message, error)
 	Unreact(context.Context, sessionapi.ReactRequest) (client.Message, error)
+	Vote(context.Context, sessionapi.PollVoteRequest) (client.Message, error)
+	ClosePoll(context.Context, sessionapi.MessageRequest) (client.Message, error)
 	Delete(context.Context, sessionapi.DeleteRequest) (client.Message, error)
 }
 

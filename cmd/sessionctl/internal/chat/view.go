@@ -299,6 +299,10 @@ func (m *Model) status() string {
 	case m.focus == choosing:
 		hints = []string{k(onMessage, actReply, "answer"), k(onMessage, actReact, "react"),
 			k(onMessage, actEdit, "edit"), k(onMessage, actDelete, "delete"), k(everywhere, actBack, "back")}
+		if chosen, ok := m.thread.message(); ok && chosen.Poll != nil {
+			hints = []string{k(inLists, actOpen, "vote"), k(onMessage, actReply, "answer"),
+				k(onMessage, actDelete, "delete"), k(everywhere, actBack, "back")}
+		}
 	}
 	right := strings.Join(hints, "  ") + " "
 	if m.width < len(right)+12 {
