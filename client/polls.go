@@ -156,7 +156,7 @@ func openPoll(op string, m *store.Message) (content.Poll, *bodyv1.Body, error) {
 	case !valid || !isPoll:
 		return p, nil, fault.New(fault.Invalid, op, "the message is not a poll")
 	case textOf(body).GetPoll().GetClosed():
-		return p, nil, fault.New(fault.Invalid, op, "the poll is closed")
+		return p, nil, fault.New(fault.Invalid, op, "the poll is closed").Because(reason.PollClosed)
 	}
 	return p, body, nil
 }

@@ -41,6 +41,8 @@ const (
 	TextTooLong        ID = "text-too-long"
 	MessageTooLong     ID = "message-too-long"
 	MessageGone        ID = "message-gone"
+	PollClosed         ID = "poll-closed"
+	PollInvalid        ID = "poll-invalid"
 	OnlyTextsResent    ID = "only-texts-resent"
 	TimePassed         ID = "time-passed"
 	FilesScheduledLate ID = "files-scheduled-late"

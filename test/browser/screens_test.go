@@ -219,6 +219,7 @@ func (tr *tour) chats(p *page, alice *user) {
 	}
 	tr.dialog(p, "viewer", "file", message+".0")
 	tr.dialog(p, "link", "link", "https://example.org")
+	tr.polls(p, alice, bob)
 	p.ask("safety", "peer", bob.id)
 	tr.closeDialog(p, "safety")
 	for _, name := range []string{"details", "media"} {

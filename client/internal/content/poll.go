@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/text/plain"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -39,17 +40,20 @@ type Poll struct {
 func (p Poll) Check() error {
 	const op = "create poll"
 	if !isPollLine(p.Question, MaxPollQuestion) {
-		return fault.New(fault.Invalid, op, "want a question of 1 to %d characters on one line", MaxPollQuestion)
+		return fault.New(fault.Invalid, op, "want a question of 1 to %d characters on one line", MaxPollQuestion).
+			Because(reason.PollInvalid)
 	}
 	if len(p.Options) < 2 || len(p.Options) > MaxPollOptions {
-		return fault.New(fault.Invalid, op, "want 2 to %d options, got %d", MaxPollOptions, len(p.Options))
+		return fault.New(fault.Invalid, op, "want 2 to %d options, got %d", MaxPollOptions, len(p.Options)).
+			Because(reason.PollInvalid)
 	}
 	for i, option := range p.Options {
 		if !isPollLine(option, MaxPollOption) {
-			return fault.New(fault.Invalid, op, "option %d: want 1 to %d characters on one line", i+1, MaxPollOption)
+			return fault.New(fault.Invalid, op, "option %d: want 1 to %d characters on one line", i+1, MaxPollOption).
+				Because(reason.PollInvalid)
 		}
 		if slices.Contains(p.Options[:i], option) {
-			return fault.New(fault.Invalid, op, "the option %q is repeated", option)
+			return fault.New(fault.Invalid, op, "the option %q is repeated", option).Because(reason.PollInvalid)
 		}
 	}
 	return nil

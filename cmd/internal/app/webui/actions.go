@@ -29,6 +29,8 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"cancel": op((*svc).Cancel), "resend": op((*svc).Resend), "forward": (*call).forward,
 		"message.pin": op((*svc).PinMessage), "message.unpin": op((*svc).UnpinMessage),
 		"played": (*call).markPlayed, "unschedule": op((*svc).Unschedule),
+		"poll.create": (*call).createPoll, "poll.vote": (*call).vote, "poll.close": op((*svc).ClosePoll),
+		"location.send": (*call).sendLocation,
 
 		"conv.pin": op((*svc).PinConversation), "conv.archive": op((*svc).Archive),
 		"conv.mute":   op((*svc).Mute),
@@ -77,7 +79,7 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 }
 
 // orderedActions run one at a time, in the order of the page's requests. "saved" only waits for the others.
-var orderedActions = map[string]bool{"send": true, "draft": true, "saved": true}
+var orderedActions = map[string]bool{"send": true, "draft": true, "poll.vote": true, "saved": true}
 
 // quietActions need no rendering other than what their events cause.
 var quietActions = map[string]bool{"typing": true, "read": true, "played": true, "saved": true,

@@ -2,6 +2,7 @@ package webui
 
 import (
 	"cmp"
+	"html/template"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,7 +21,8 @@ import (
 type span struct {
 	Text          string
 	Link, Mention bool
-	Style         string // of Inner, as a CSS class; "": the span is Text
+	App           template.URL // opens Text in another app; see applinks.go
+	Style         string       // of Inner, as a CSS class; "": the span is Text
 	Inner         []span
 }
 
@@ -32,6 +34,7 @@ var markers = []struct{ mark, style string }{{"```", "block"}, {"`", "mono"}, {"
 type atom struct {
 	start, end int
 	link       bool
+	app        template.URL // of a link to another app
 }
 
 var otherLink = regexp.MustCompile(`(?i)\b(?:starling:[\w/-]+|www\.[\pL\d])`)
@@ -47,7 +50,7 @@ func findLinks(text string) (found []atom) {
 			end = start + len(withoutClosingMarks(text[:start], text[start:end], found))
 		}
 		if link := text[start:end]; hostOf(link) != "" || opensChat(link) || isUsersInvitation(link) {
-			found = append(found, atom{start, end, true})
+			found = append(found, atom{start: start, end: end, link: true})
 		}
 	}
 	for _, at := range webpage.FindLinks(text) {
@@ -120,8 +123,11 @@ func opensChat(link string) bool {
 func spans(text string, mentioned []refs.Named, links bool) []span {
 	m := markup{text: plain.Text(text), atoms: map[int]atom{}, links: links}
 	atoms := findLinks(m.text)
+	if links {
+		atoms = append(atoms, findAppLinks(m.text)...)
+	}
 	for _, at := range refs.MentionSpans(m.text, mentioned) {
-		atoms = append(atoms, atom{at[0], at[1], false})
+		atoms = append(atoms, atom{start: at[0], end: at[1]})
 	}
 	slices.SortStableFunc(atoms, func(a, b atom) int { return cmp.Compare(a.start, b.start) })
 	done := 0
@@ -150,7 +156,8 @@ func (m markup) parse(from, to int, outer []string) (out []span) {
 	}
 	for at := from; at < to; {
 		if a, ok := m.atoms[at]; ok && a.end <= to {
-			at = emit(at, span{Text: m.text[at:a.end], Link: a.link && m.links, Mention: !a.link}, a.end)
+			at = emit(at, span{Text: m.text[at:a.end], Link: a.link && m.links, App: a.app,
+				Mention: !a.link && a.app == ""}, a.end)
 			continue
 		}
 		mark, style := m.opening(from, at, to)

@@ -46,6 +46,7 @@ func (b *bubble) Can() string {
 	w.add("act", b.CanAct)
 	w.add("mine", b.Mine)
 	w.add("text", b.Text != "" && !b.Deleted)
+	w.add("poll", b.Poll != nil)
 	w.add("forward", !b.Deleted && !b.Request)
 	w.add("file", only != nil)
 	w.add("picture", only != nil && only.Kind == "picture")

@@ -136,7 +136,7 @@ func (k *call) startEdit(v *view) {
 			m, err = own[0], nil
 		}
 	}
-	if err == nil && m.Mine && !m.Deleted && m.Notice == nil && m.Text != "" {
+	if err == nil && m.Mine && !m.Deleted && m.Notice == nil && m.Poll == nil && m.Text != "" {
 		v.Reply, v.Edit = "", m.Ref().String()
 		k.tab.command("compose", m.Text)
 	}

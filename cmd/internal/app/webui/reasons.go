@@ -44,6 +44,8 @@ var reasonMessages = map[reason.ID]string{
 	reason.MessageTooLong: msg("The text and the names of its files are too long together; shorten the text or " +
 		"send fewer files"),
 	reason.MessageGone:        msg("That message was deleted"),
+	reason.PollClosed:         msg("This poll is closed"),
+	reason.PollInvalid:        msg("Enter a question and at least two different options. No option may be repeated."),
 	reason.OnlyTextsResent:    msg("Only texts can be sent again; attach the files to a new message"),
 	reason.TimePassed:         msg("Choose a time in the future."),
 	reason.FilesScheduledLate: msg("A message with files cannot be scheduled that far ahead"),

@@ -82,6 +82,10 @@ func (k *call) summaryOf(m *client.Message) string {
 		return k.T("This message was deleted")
 	case m.Unsupported:
 		return k.T(unsupported)
+	case m.Poll != nil:
+		return "📊 " + shorten(oneLine(withoutMarkup(m.Poll.Question)))
+	case isLocation(m.Text):
+		return "📍 " + k.T("Location")
 	case len(m.Attachments) == 0:
 		return text
 	}

@@ -210,7 +210,11 @@ func (p *page) fullBubble(m *client.Message, transfers []client.FileTransfer) *b
 		who.Known = who.Name
 		mentioned = append(mentioned, who)
 	}
-	b.Spans = spans(m.Text, mentioned, !m.Request)
+	text := m.Text
+	if m.Poll != nil {
+		text = m.Poll.Question
+	}
+	b.Spans = spans(text, mentioned, !m.Request)
 	b.Large = len(m.Attachments) == 0 && m.ReplyTo == nil && isFewEmoji(m.Text)
 	if m.Mine && m.State == client.StateFailed {
 		b.Problem = p.tab.describe(m.Cause)

@@ -7,6 +7,7 @@ import './composer.js';
 import './focus.js';
 import './history.js';
 import './keys.js';
+import './location.js';
 import './phone.js';
 import './phrase.js';
 import './scan.js';
