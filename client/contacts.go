@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
@@ -33,6 +34,8 @@ type Contact struct {
 	Contested bool
 	Deleted   bool // its owner has deleted the account
 	Events    []PeerEvent
+	// NameUnconfirmed reports that Name is only the word of a group's admin.
+	NameUnconfirmed bool
 }
 
 // PeerEvent is a security-relevant change of a contact's account.
@@ -100,6 +103,7 @@ func (c *Client) contact(tx *store.Tx, id ident.AccountID) Contact {
 	if p.Name != "" {
 		out.Name = p.Name
 	}
+	out.NameUnconfirmed = people.HasPassedName(p)
 	out.Contested = c.people.Contested(&p)
 	for _, e := range tx.PeerEvents(id) {
 		out.Events = append(out.Events, PeerEvent{Kind: e.Kind, At: e.At.Time()})

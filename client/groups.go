@@ -108,6 +108,8 @@ type GroupMember struct {
 	// Invitation is the state of their invitation: "queued", "sent", "delivered", "declined", "failed" or
 	// "joined"; "" for the group's creator. The inviting admin's devices know it best.
 	Invitation string
+	// NameUnconfirmed reports that Name is only an admin's word. The member's next message replaces it.
+	NameUnconfirmed bool
 }
 
 // GroupLink is an open invitation by link.
@@ -172,7 +174,7 @@ func (c *Client) groupOf(v groupchat.View) Group {
 		AbandonedSince: v.AbandonedSince, TakeOver: (*GroupTakeOver)(v.TakeOver)}
 	for _, m := range v.Members {
 		g.Members = append(g.Members, GroupMember{Account: m.Account, Name: m.Name, Role: GroupRole(m.Role),
-			Status:     m.Status,
+			Status: m.Status, NameUnconfirmed: m.NameUnconfirmed,
 			Unverified: m.Unverified, Joined: m.Joined, Invitation: string(m.Invitation)})
 	}
 	for _, l := range v.Links {

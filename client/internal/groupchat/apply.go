@@ -176,6 +176,11 @@ func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *member.Group, b me
 		c.member.CheckRecoveriesSoon(tx, g)
 	}
 	c.noteDepartures(tx, g, b)
+	if c.admin.OwesNames(tx, g) {
+		if err := c.messages.IntroduceAll(tx, fx, g); err != nil {
+			return err
+		}
+	}
 	if err := errors.Join(c.admin.WelcomeBack(tx, g, b), c.admin.SettleUndone(tx, g)); err != nil {
 		return err
 	}

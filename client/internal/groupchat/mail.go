@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/groupchat/messages"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -68,7 +68,7 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 		}
 		if e.Namespace == envelope.GroupMail && g.Opens() {
 			m, err := g.State.Open(e.Body)
-			if quiet && !isIntroduction(m) {
+			if quiet && (m == nil || !messages.IsIntroduction(m.Body)) {
 				quiet = false
 				member.MarkerQuiet.Drop(tx, g.ID)
 			}
@@ -111,14 +111,4 @@ func (w *worker) advanceCursor(g *member.Group, e envelope.Envelope) {
 func (c *Groups) saveCursor(tx *store.Tx, g *member.Group) error {
 	c.member.Save(tx, g)
 	return tx.Err()
-}
-
-// isIntroduction reports whether m holds only its sender's profile, which later members receive anyway. m may
-// be nil.
-func isIntroduction(m *groups.Message) bool {
-	if m == nil {
-		return false
-	}
-	body, ok := content.DecodeBody(m.Body)
-	return ok && body.GetKind() == nil && len(body.ProtoReflect().GetUnknown()) == 0
 }

@@ -143,7 +143,7 @@ func (c *People) Approve(tx *store.Tx, p *Person, now unixms.Time) (dirty bool, 
 		devicesync.Uint(uint64(now))); err != nil {
 		return false, err
 	}
-	if p.Name != "" {
+	if p.Name != "" && !HasPassedName(p.Peer) {
 		if err := c.core.Docs.Set(now, devicesync.ContactName, subject, devicesync.Text(p.Name)); err != nil {
 			return false, err
 		}

@@ -22,6 +22,9 @@ var markerWatched = &member.AccountTask[watched]{Kind: "watched/", Codec: member
 		return g.State.Member(who) == nil && g.OpenInvite(who) == nil
 	}}
 
+// markerNames notes this device's last proposal after which newcomers need the members' names.
+var markerNames = &member.Task[[32]byte]{Kind: "names", Codec: member.FixedCodec[[32]byte](), NeedsKeys: true}
+
 // Tasks returns the tasks that this package runs, and the markers that it declares.
 func (c *Admin) Tasks() member.Tasks {
 	return member.Tasks{
@@ -30,6 +33,7 @@ func (c *Admin) Tasks() member.Tasks {
 		member.TaskReinvite:   c.reinvite,
 		member.TaskRemind:     c.remind,
 		markerWatched:         nil,
+		markerNames:           nil,
 		markerAway:            nil,
 		markerRation:          nil,
 		markerSince:           nil,

@@ -2,6 +2,7 @@ package member
 
 import (
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -59,6 +60,10 @@ var taskGap = &Task[Gap]{Kind: "gap", Codec: JSONCodec[Gap](), NeedsKeys: true, 
 
 // TaskBorrow asks other members for the keys of the part of that period that follows the account's recovery.
 var TaskBorrow = &Task[Gap]{Kind: "borrow", Codec: JSONCodec[Gap](), NeedsKeys: true, Pressing: true}
+
+// TaskNames reads the introductions after the sequence number in its note. Whoever joins a public group by a link needs
+// it, because no admin takes part in that.
+var TaskNames = &Task[envelope.Seq]{Kind: "read-names", Codec: FixedCodec[envelope.Seq](), NeedsKeys: true, Pressing: true}
 
 // TaskRemind tells the accounts that may know no admin to ask this one for keys.
 var TaskRemind = &Task[None]{Kind: "remind", NeedsKeys: true}

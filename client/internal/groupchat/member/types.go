@@ -95,6 +95,8 @@ type Member struct {
 	Unverified bool   // the member's key is not yet verified against the account's certificates
 	Joined     uint64 // index of the commit that admitted them; 0: invited
 	Invitation Reach  // delivery state of their invitation; "" for the group's creator
+
+	NameUnconfirmed bool // Name was passed on by an admin
 }
 
 // Link is an open invitation by link.

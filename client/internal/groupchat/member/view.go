@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/membership"
+	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
@@ -102,6 +103,8 @@ func (c *Engine) viewState(tx *store.Tx, g *Group, asks []store.GroupAsk, out *V
 	for _, m := range members {
 		v := Member{Account: m.Account, Name: c.People.Name(tx, m.Account), Role: RoleOf(m.Role),
 			Status: "member", Joined: m.Joined}
+		peer := tx.Peer(m.Account)
+		v.NameUnconfirmed = people.HasPassedName(peer) && v.Name == peer.Name
 		if m.Joined > 1 {
 			v.Invitation = ReachJoined
 		}

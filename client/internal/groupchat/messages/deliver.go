@@ -115,7 +115,9 @@ func (c *Messages) withTimer(g *member.Group, raw []byte) []byte {
 
 // storeOf returns the operation that stores a sealed message.
 func (c *Messages) storeOf(tx *store.Tx, g *member.Group, leg store.Delivery) envelope.Store {
-	member.MarkerQuiet.Drop(tx, g.ID) // the message may be stored long before it is read back
+	if !IsIntroduction(leg.Body) {
+		member.MarkerQuiet.Drop(tx, g.ID) // the message may be stored long before it is read back
+	}
 	generation := g.State.Generation()
 	put := envelope.Store{Namespace: envelope.GroupMail, TTL: c.Core.LongTTL(), IfGeneration: &generation,
 		Body: leg.Sealed}

@@ -2,7 +2,7 @@
 //
 // send.go queues a message, deliver.go and backlog.go store it in the group's mailbox, and room.go handles a full one.
 // receive.go applies a decrypted message to the conversation, notices.go describes commits there, and signals.go passes
-// on messages about calls. deletions.go repeats deletions for a member that returns.
+// on messages about calls. deletions.go repeats deletions for a member that returns, and names.go introduces members.
 package messages
 
 import (

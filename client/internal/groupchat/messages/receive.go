@@ -59,6 +59,7 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 		return tx.Err()
 	}
 	c.ApplyProfile(tx, fx, g, m.Sender, body.GetProfile(), verified)
+	c.applyPassedNames(tx, fx, g, m.Sender, body.GetProfile().GetMembers())
 	s := conv.Origin{By: m.Sender, Conversation: conversation.String(), MailboxSeq: position, StoredAt: env.StoredAt,
 		Stamp: store.Stamp{At: content.Capped(m.SentAt,
 			env.StoredAt), Change: m.ID}, InGroup: true, Moderates: moderates(g, m.Sender) && !replaced}

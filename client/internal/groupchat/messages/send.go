@@ -1,7 +1,6 @@
 package messages
 
 import (
-	"crypto/rand"
 	"errors"
 
 	"google.golang.org/protobuf/proto"
@@ -156,28 +155,6 @@ func (c *Messages) attachProfile(tx *store.Tx, id ident.GroupID, b *bodyv1.Body)
 	if c.People.AddProfile(tx, b, unixms.Time(tx.Number(toldKey(id)))) {
 		tx.SetNumber(toldKey(id), uint64(b.Profile.ChangedAt))
 	}
-}
-
-// introduced is the largest group in which a new member announces its name on joining. In larger groups the
-// name is sent with the first message.
-const introduced = 100
-
-// Introduce sends this account's profile to the other members.
-func (c *Messages) Introduce(tx *store.Tx, g *member.Group) error {
-	body := new(bodyv1.Body)
-	if len(g.State.Members()) <= introduced {
-		c.attachProfile(tx, g.ID, body)
-	}
-	if body.Profile == nil {
-		return tx.Err()
-	}
-	raw, err := proto.Marshal(body)
-	if err != nil {
-		return fault.Wrap(fault.Internal, "encode profile", err)
-	}
-	leg := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key(), SentAt: c.Core.NowMS(), Body: raw}
-	rand.Read(leg.Message[:])
-	return c.queueGroupDelivery(tx, g, leg)
 }
 
 // QueueErase queues a moderator's deletion of a message from the nodes, if its envelope hash is known.

@@ -59,6 +59,8 @@ type GroupMember struct {
 	Unverified bool   `json:"unverified,omitempty"`
 	// queued, sent, delivered, declined, failed or joined
 	Invitation string `json:"invitation,omitempty"`
+	// an admin has passed the name on
+	NameUnconfirmed bool `json:"name_unconfirmed,omitempty"`
 }
 
 // GroupPending is a change to a group that has not taken effect yet.
@@ -143,7 +145,7 @@ func GroupOf(g client.Group, name func(ident.AccountID) string) Group {
 	for _, m := range SortedMembers(g.Members) {
 		d.Members = append(d.Members,
 			GroupMember{AccountID: m.Account.String(), Name: m.Name, Role: string(m.Role), Status: m.Status,
-				Unverified: m.Unverified, Invitation: m.Invitation})
+				Unverified: m.Unverified, Invitation: m.Invitation, NameUnconfirmed: m.NameUnconfirmed})
 	}
 	for _, p := range g.Pending {
 		e := GroupPending{Kind: p.Kind, Since: Millis(p.Since), WaitsFor: WaitsFor(p), Cause: p.Cause}

@@ -192,6 +192,9 @@ func (v Group) writeMembers(w io.Writer, st render.Style) {
 		if m.Unverified && m.Status != "invited" {
 			status, unverified = status+", unverified", true
 		}
+		if m.NameUnconfirmed {
+			status += ", name unconfirmed"
+		}
 		t.Row(name, role, status, refs.ShortAccount(m.Account))
 	}
 	t.Write(w)

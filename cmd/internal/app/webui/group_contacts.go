@@ -12,7 +12,7 @@ import (
 
 // mayBecomeContact reports whether a member is offered as a new contact.
 func (k *call) mayBecomeContact(m client.GroupMember) bool {
-	if m.Account == k.me || m.Status != "member" || m.Unverified {
+	if m.Account == k.me || m.Status != "member" || m.Unverified || m.NameUnconfirmed {
 		return false
 	}
 	c, _ := k.c.Contact(m.Account).Get(k.ctx) // an unknown account has none of these marks

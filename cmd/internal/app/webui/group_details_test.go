@@ -74,6 +74,7 @@ func TestOnlyChosenAndEligibleMembersBecomeContacts(t *testing.T) {
 			id := dave.sess.Client.Account().ID
 			for _, m := range []client.GroupMember{
 				{Account: id, Status: "member", Unverified: true},
+				{Account: id, Status: "member", NameUnconfirmed: true},
 				{Account: id, Status: "invited"},
 			} {
 				if p.mayBecomeContact(m) {

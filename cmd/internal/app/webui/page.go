@@ -220,6 +220,7 @@ type person struct {
 	Avatar             avatar
 	Role, Status       string // in a group
 	IsMe               bool
+	Unconfirmed        bool // the name is only an admin's word
 }
 
 var memberLabels = map[string]string{"invited": msg("Invited"), "removing": msg("Being removed"),
@@ -233,7 +234,7 @@ func (p *page) Person(id ident.AccountID) person {
 	contact, _ := p.c.Contact(id).Get(p.ctx) // a group's member may be unknown
 	name := p.Name(id)
 	who := person{ID: id.String(), Name: name, Username: contact.Username, IsMe: id == p.me,
-		Mention: plain.Line(refs.Called(p.ctx, p.c, id))}
+		Mention: plain.Line(refs.Called(p.ctx, p.c, id)), Unconfirmed: contact.NameUnconfirmed}
 	if who.IsMe {
 		name = p.Me.Name
 	}
@@ -249,7 +250,7 @@ func (p *page) Contacts(blocked bool, group *client.Group) (out []person, err er
 		if c.Blocked == blocked && (group == nil || !slices.ContainsFunc(group.Members, member)) {
 			name := p.nameIn(p.ctx, "", c.ID)
 			out = append(out, person{ID: c.ID.String(), Name: name, Username: c.Username,
-				Avatar: p.Avatar(c.ID.String(), name)})
+				Avatar: p.Avatar(c.ID.String(), name), Unconfirmed: c.NameUnconfirmed})
 		}
 	}
 	return out, err

@@ -309,7 +309,7 @@ func (x CallSignal_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CallSignal_Kind.Descriptor instead.
 func (CallSignal_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{26, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{27, 0}
 }
 
 type CallRecord_Outcome int32
@@ -374,7 +374,7 @@ func (x CallRecord_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CallRecord_Outcome.Descriptor instead.
 func (CallRecord_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{28, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{29, 0}
 }
 
 type MediaNotice_Kind int32
@@ -423,7 +423,7 @@ func (x MediaNotice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MediaNotice_Kind.Descriptor instead.
 func (MediaNotice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{29, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{30, 0}
 }
 
 // Body is what one envelope says. The envelope carries sender, message ID and time.
@@ -2188,7 +2188,9 @@ type Profile struct {
 	// Unix milliseconds; the newest wins.
 	ChangedAt int64 `protobuf:"varint,3,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`
 	// Without the @. Recipients show it only after checking the name's record.
-	Username      string `protobuf:"bytes,4,opt,name=username,proto3" json:"username,omitempty"`
+	Username string `protobuf:"bytes,4,opt,name=username,proto3" json:"username,omitempty"`
+	// From a group's admin: the names of other members, for newcomers. At most 200 count.
+	Members       []*MemberName `protobuf:"bytes,5,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2251,6 +2253,67 @@ func (x *Profile) GetUsername() string {
 	return ""
 }
 
+func (x *Profile) GetMembers() []*MemberName {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+// MemberName is the name that a member has given itself, as another member knows it.
+type MemberName struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 33 bytes.
+	Account       []byte `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	Name          string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MemberName) Reset() {
+	*x = MemberName{}
+	mi := &file_starling_body_v1_body_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MemberName) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MemberName) ProtoMessage() {}
+
+func (x *MemberName) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_body_v1_body_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MemberName.ProtoReflect.Descriptor instead.
+func (*MemberName) Descriptor() ([]byte, []int) {
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *MemberName) GetAccount() []byte {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
+func (x *MemberName) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
 // NameOffer offers the recipient a username.
 type NameOffer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2264,7 +2327,7 @@ type NameOffer struct {
 
 func (x *NameOffer) Reset() {
 	*x = NameOffer{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[22]
+	mi := &file_starling_body_v1_body_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2276,7 +2339,7 @@ func (x *NameOffer) String() string {
 func (*NameOffer) ProtoMessage() {}
 
 func (x *NameOffer) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[22]
+	mi := &file_starling_body_v1_body_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2289,7 +2352,7 @@ func (x *NameOffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameOffer.ProtoReflect.Descriptor instead.
 func (*NameOffer) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{22}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NameOffer) GetName() string {
@@ -2316,7 +2379,7 @@ type RequestResponse struct {
 
 func (x *RequestResponse) Reset() {
 	*x = RequestResponse{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[23]
+	mi := &file_starling_body_v1_body_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2328,7 +2391,7 @@ func (x *RequestResponse) String() string {
 func (*RequestResponse) ProtoMessage() {}
 
 func (x *RequestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[23]
+	mi := &file_starling_body_v1_body_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2341,7 +2404,7 @@ func (x *RequestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestResponse.ProtoReflect.Descriptor instead.
 func (*RequestResponse) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RequestResponse) GetAccepted() bool {
@@ -2373,7 +2436,7 @@ type GroupInvitation struct {
 
 func (x *GroupInvitation) Reset() {
 	*x = GroupInvitation{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[24]
+	mi := &file_starling_body_v1_body_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2385,7 +2448,7 @@ func (x *GroupInvitation) String() string {
 func (*GroupInvitation) ProtoMessage() {}
 
 func (x *GroupInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[24]
+	mi := &file_starling_body_v1_body_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2398,7 +2461,7 @@ func (x *GroupInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInvitation.ProtoReflect.Descriptor instead.
 func (*GroupInvitation) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GroupInvitation) GetGroupId() []byte {
@@ -2483,7 +2546,7 @@ type GroupReturn struct {
 
 func (x *GroupReturn) Reset() {
 	*x = GroupReturn{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[25]
+	mi := &file_starling_body_v1_body_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2495,7 +2558,7 @@ func (x *GroupReturn) String() string {
 func (*GroupReturn) ProtoMessage() {}
 
 func (x *GroupReturn) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[25]
+	mi := &file_starling_body_v1_body_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2508,7 +2571,7 @@ func (x *GroupReturn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReturn.ProtoReflect.Descriptor instead.
 func (*GroupReturn) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{25}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GroupReturn) GetGroupId() []byte {
@@ -2595,7 +2658,7 @@ type CallSignal struct {
 
 func (x *CallSignal) Reset() {
 	*x = CallSignal{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[26]
+	mi := &file_starling_body_v1_body_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2607,7 +2670,7 @@ func (x *CallSignal) String() string {
 func (*CallSignal) ProtoMessage() {}
 
 func (x *CallSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[26]
+	mi := &file_starling_body_v1_body_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +2683,7 @@ func (x *CallSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallSignal.ProtoReflect.Descriptor instead.
 func (*CallSignal) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{26}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CallSignal) GetKind() CallSignal_Kind {
@@ -2724,7 +2787,7 @@ type CallMedia struct {
 
 func (x *CallMedia) Reset() {
 	*x = CallMedia{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[27]
+	mi := &file_starling_body_v1_body_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2736,7 +2799,7 @@ func (x *CallMedia) String() string {
 func (*CallMedia) ProtoMessage() {}
 
 func (x *CallMedia) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[27]
+	mi := &file_starling_body_v1_body_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2749,7 +2812,7 @@ func (x *CallMedia) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallMedia.ProtoReflect.Descriptor instead.
 func (*CallMedia) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{27}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CallMedia) GetIceUfrag() string {
@@ -2844,7 +2907,7 @@ type CallRecord struct {
 
 func (x *CallRecord) Reset() {
 	*x = CallRecord{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[28]
+	mi := &file_starling_body_v1_body_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2856,7 +2919,7 @@ func (x *CallRecord) String() string {
 func (*CallRecord) ProtoMessage() {}
 
 func (x *CallRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[28]
+	mi := &file_starling_body_v1_body_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2869,7 +2932,7 @@ func (x *CallRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallRecord.ProtoReflect.Descriptor instead.
 func (*CallRecord) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{28}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CallRecord) GetOutcome() CallRecord_Outcome {
@@ -2918,7 +2981,7 @@ type MediaNotice struct {
 
 func (x *MediaNotice) Reset() {
 	*x = MediaNotice{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[29]
+	mi := &file_starling_body_v1_body_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2930,7 +2993,7 @@ func (x *MediaNotice) String() string {
 func (*MediaNotice) ProtoMessage() {}
 
 func (x *MediaNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[29]
+	mi := &file_starling_body_v1_body_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2943,7 +3006,7 @@ func (x *MediaNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaNotice.ProtoReflect.Descriptor instead.
 func (*MediaNotice) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{29}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *MediaNotice) GetKind() MediaNotice_Kind {
@@ -2973,7 +3036,7 @@ type Draft struct {
 
 func (x *Draft) Reset() {
 	*x = Draft{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[30]
+	mi := &file_starling_body_v1_body_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2985,7 +3048,7 @@ func (x *Draft) String() string {
 func (*Draft) ProtoMessage() {}
 
 func (x *Draft) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[30]
+	mi := &file_starling_body_v1_body_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2998,7 +3061,7 @@ func (x *Draft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Draft.ProtoReflect.Descriptor instead.
 func (*Draft) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{30}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Draft) GetConversation() string {
@@ -3033,7 +3096,7 @@ type Contest struct {
 
 func (x *Contest) Reset() {
 	*x = Contest{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[31]
+	mi := &file_starling_body_v1_body_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3045,7 +3108,7 @@ func (x *Contest) String() string {
 func (*Contest) ProtoMessage() {}
 
 func (x *Contest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[31]
+	mi := &file_starling_body_v1_body_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3058,7 +3121,7 @@ func (x *Contest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contest.ProtoReflect.Descriptor instead.
 func (*Contest) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{31}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Contest) GetEntry() []byte {
@@ -3235,13 +3298,18 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\x0fMODE_AFTER_SEND\x10\x02\x12\x13\n" +
 	"\x0fMODE_AFTER_READ\x10\x03\"\"\n" +
 	"\x06Typing\x12\x18\n" +
-	"\astopped\x18\x01 \x01(\bR\astopped\"\x90\x01\n" +
+	"\astopped\x18\x01 \x01(\bR\astopped\"\xc8\x01\n" +
 	"\aProfile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x126\n" +
 	"\apicture\x18\x02 \x01(\v2\x1c.starling.body.v1.AttachmentR\apicture\x12\x1d\n" +
 	"\n" +
 	"changed_at\x18\x03 \x01(\x03R\tchangedAt\x12\x1a\n" +
-	"\busername\x18\x04 \x01(\tR\busername\"3\n" +
+	"\busername\x18\x04 \x01(\tR\busername\x126\n" +
+	"\amembers\x18\x05 \x03(\v2\x1c.starling.body.v1.MemberNameR\amembers\":\n" +
+	"\n" +
+	"MemberName\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\fR\aaccount\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"3\n" +
 	"\tNameOffer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04seed\x18\x02 \x01(\fR\x04seed\"-\n" +
@@ -3367,7 +3435,7 @@ func file_starling_body_v1_body_proto_rawDescGZIP() []byte {
 }
 
 var file_starling_body_v1_body_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_starling_body_v1_body_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_starling_body_v1_body_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_starling_body_v1_body_proto_goTypes = []any{
 	(Notice_Kind)(0),        // 0: starling.body.v1.Notice.Kind
 	(Receipt_Kind)(0),       // 1: starling.body.v1.Receipt.Kind
@@ -3397,16 +3465,17 @@ var file_starling_body_v1_body_proto_goTypes = []any{
 	(*Timer)(nil),           // 25: starling.body.v1.Timer
 	(*Typing)(nil),          // 26: starling.body.v1.Typing
 	(*Profile)(nil),         // 27: starling.body.v1.Profile
-	(*NameOffer)(nil),       // 28: starling.body.v1.NameOffer
-	(*RequestResponse)(nil), // 29: starling.body.v1.RequestResponse
-	(*GroupInvitation)(nil), // 30: starling.body.v1.GroupInvitation
-	(*GroupReturn)(nil),     // 31: starling.body.v1.GroupReturn
-	(*CallSignal)(nil),      // 32: starling.body.v1.CallSignal
-	(*CallMedia)(nil),       // 33: starling.body.v1.CallMedia
-	(*CallRecord)(nil),      // 34: starling.body.v1.CallRecord
-	(*MediaNotice)(nil),     // 35: starling.body.v1.MediaNotice
-	(*Draft)(nil),           // 36: starling.body.v1.Draft
-	(*Contest)(nil),         // 37: starling.body.v1.Contest
+	(*MemberName)(nil),      // 28: starling.body.v1.MemberName
+	(*NameOffer)(nil),       // 29: starling.body.v1.NameOffer
+	(*RequestResponse)(nil), // 30: starling.body.v1.RequestResponse
+	(*GroupInvitation)(nil), // 31: starling.body.v1.GroupInvitation
+	(*GroupReturn)(nil),     // 32: starling.body.v1.GroupReturn
+	(*CallSignal)(nil),      // 33: starling.body.v1.CallSignal
+	(*CallMedia)(nil),       // 34: starling.body.v1.CallMedia
+	(*CallRecord)(nil),      // 35: starling.body.v1.CallRecord
+	(*MediaNotice)(nil),     // 36: starling.body.v1.MediaNotice
+	(*Draft)(nil),           // 37: starling.body.v1.Draft
+	(*Contest)(nil),         // 38: starling.body.v1.Contest
 }
 var file_starling_body_v1_body_proto_depIdxs = []int32{
 	9,  // 0: starling.body.v1.Body.text:type_name -> starling.body.v1.Text
@@ -3416,19 +3485,19 @@ var file_starling_body_v1_body_proto_depIdxs = []int32{
 	24, // 4: starling.body.v1.Body.receipt:type_name -> starling.body.v1.Receipt
 	25, // 5: starling.body.v1.Body.timer:type_name -> starling.body.v1.Timer
 	26, // 6: starling.body.v1.Body.typing:type_name -> starling.body.v1.Typing
-	29, // 7: starling.body.v1.Body.request_response:type_name -> starling.body.v1.RequestResponse
+	30, // 7: starling.body.v1.Body.request_response:type_name -> starling.body.v1.RequestResponse
 	14, // 8: starling.body.v1.Body.voice:type_name -> starling.body.v1.Voice
-	30, // 9: starling.body.v1.Body.group_invitation:type_name -> starling.body.v1.GroupInvitation
-	32, // 10: starling.body.v1.Body.call_signal:type_name -> starling.body.v1.CallSignal
-	35, // 11: starling.body.v1.Body.media_notice:type_name -> starling.body.v1.MediaNotice
-	36, // 12: starling.body.v1.Body.draft:type_name -> starling.body.v1.Draft
-	37, // 13: starling.body.v1.Body.contest:type_name -> starling.body.v1.Contest
+	31, // 9: starling.body.v1.Body.group_invitation:type_name -> starling.body.v1.GroupInvitation
+	33, // 10: starling.body.v1.Body.call_signal:type_name -> starling.body.v1.CallSignal
+	36, // 11: starling.body.v1.Body.media_notice:type_name -> starling.body.v1.MediaNotice
+	37, // 12: starling.body.v1.Body.draft:type_name -> starling.body.v1.Draft
+	38, // 13: starling.body.v1.Body.contest:type_name -> starling.body.v1.Contest
 	21, // 14: starling.body.v1.Body.removal:type_name -> starling.body.v1.Removal
-	31, // 15: starling.body.v1.Body.group_return:type_name -> starling.body.v1.GroupReturn
+	32, // 15: starling.body.v1.Body.group_return:type_name -> starling.body.v1.GroupReturn
 	19, // 16: starling.body.v1.Body.pin:type_name -> starling.body.v1.Pin
 	20, // 17: starling.body.v1.Body.notice:type_name -> starling.body.v1.Notice
 	22, // 18: starling.body.v1.Body.played:type_name -> starling.body.v1.Played
-	28, // 19: starling.body.v1.Body.name_offer:type_name -> starling.body.v1.NameOffer
+	29, // 19: starling.body.v1.Body.name_offer:type_name -> starling.body.v1.NameOffer
 	8,  // 20: starling.body.v1.Body.invited:type_name -> starling.body.v1.Invited
 	27, // 21: starling.body.v1.Body.profile:type_name -> starling.body.v1.Profile
 	25, // 22: starling.body.v1.Body.expire:type_name -> starling.body.v1.Timer
@@ -3444,23 +3513,24 @@ var file_starling_body_v1_body_proto_depIdxs = []int32{
 	23, // 32: starling.body.v1.Deletion.messages:type_name -> starling.body.v1.MessageRef
 	23, // 33: starling.body.v1.Pin.message:type_name -> starling.body.v1.MessageRef
 	0,  // 34: starling.body.v1.Notice.kind:type_name -> starling.body.v1.Notice.Kind
-	34, // 35: starling.body.v1.Notice.call:type_name -> starling.body.v1.CallRecord
-	32, // 36: starling.body.v1.Notice.signal:type_name -> starling.body.v1.CallSignal
+	35, // 35: starling.body.v1.Notice.call:type_name -> starling.body.v1.CallRecord
+	33, // 36: starling.body.v1.Notice.signal:type_name -> starling.body.v1.CallSignal
 	23, // 37: starling.body.v1.Removal.messages:type_name -> starling.body.v1.MessageRef
 	23, // 38: starling.body.v1.Played.messages:type_name -> starling.body.v1.MessageRef
 	1,  // 39: starling.body.v1.Receipt.kind:type_name -> starling.body.v1.Receipt.Kind
 	2,  // 40: starling.body.v1.Timer.mode:type_name -> starling.body.v1.Timer.Mode
 	13, // 41: starling.body.v1.Profile.picture:type_name -> starling.body.v1.Attachment
-	3,  // 42: starling.body.v1.CallSignal.kind:type_name -> starling.body.v1.CallSignal.Kind
-	33, // 43: starling.body.v1.CallSignal.media:type_name -> starling.body.v1.CallMedia
-	34, // 44: starling.body.v1.CallSignal.record:type_name -> starling.body.v1.CallRecord
-	4,  // 45: starling.body.v1.CallRecord.outcome:type_name -> starling.body.v1.CallRecord.Outcome
-	5,  // 46: starling.body.v1.MediaNotice.kind:type_name -> starling.body.v1.MediaNotice.Kind
-	47, // [47:47] is the sub-list for method output_type
-	47, // [47:47] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	28, // 42: starling.body.v1.Profile.members:type_name -> starling.body.v1.MemberName
+	3,  // 43: starling.body.v1.CallSignal.kind:type_name -> starling.body.v1.CallSignal.Kind
+	34, // 44: starling.body.v1.CallSignal.media:type_name -> starling.body.v1.CallMedia
+	35, // 45: starling.body.v1.CallSignal.record:type_name -> starling.body.v1.CallRecord
+	4,  // 46: starling.body.v1.CallRecord.outcome:type_name -> starling.body.v1.CallRecord.Outcome
+	5,  // 47: starling.body.v1.MediaNotice.kind:type_name -> starling.body.v1.MediaNotice.Kind
+	48, // [48:48] is the sub-list for method output_type
+	48, // [48:48] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_starling_body_v1_body_proto_init() }
@@ -3497,7 +3567,7 @@ func file_starling_body_v1_body_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_starling_body_v1_body_proto_rawDesc), len(file_starling_body_v1_body_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   32,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,74 @@
+package stories
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+)
+
+func named(name string, unconfirmed bool) func(client.Group) bool {
+	return func(g client.Group) bool {
+		return slices.ContainsFunc(g.Members, func(m client.GroupMember) bool {
+			return m.Name == name && m.NameUnconfirmed == unconfirmed
+		})
+	}
+}
+
+func TestNewcomerSeesTheNamesOfAbsentMembers(t *testing.T) {
+	for _, way := range []string{"added", "link", "public link", "public link and new keys"} {
+		t.Run(way, func(t *testing.T) {
+			club(t, func(t *testing.T, w *swarmtest.World) {
+				alice, bob, carol := invited(t, w, "alice"), invited(t, w, "bob"), invited(t, w, "carol")
+				form := client.GroupPublic
+				if way == "added" || way == "link" {
+					form = client.GroupShared
+				}
+				g, err := alice.CreateGroup(patient(t), client.GroupInfo{Name: new("family")}, form)
+				must(t, "create group", err)
+				group := alice.Group(g.ID)
+				bob.knows(t, alice)
+				_, err = alice.AddContact(patient(t), bob.id(), "Grumpy")
+				must(t, "give a nickname", err)
+				must(t, "add", group.Add(patient(t), 0, bob.id()))
+				bob.sees(t, g.ID, "in", joined(2))
+				bob.writes(t, g.ID, "before")
+				alice.gets(t, "before")
+				quit(t, bob)
+
+				link, err := group.CreateLink(patient(t), time.Now().Add(time.Hour), 5, 0)
+				must(t, "make link", err)
+				if way == "added" {
+					must(t, "add", group.Add(patient(t), 0, carol.id()))
+				} else if way == "public link and new keys" {
+					must(t, "rekey", group.Rekey(patient(t)))
+				}
+				time.Sleep(time.Minute)
+				if way == "link" {
+					defer quit(t, alice)
+				} else {
+					quit(t, alice)
+				}
+				if way == "added" {
+					err = carol.Group(g.ID).Accept(patient(t))
+				} else {
+					_, err = carol.JoinGroup(patient(t), link.Link)
+				}
+				must(t, "join", err)
+				time.Sleep(time.Minute)
+				carol.sees(t, g.ID, "the admin's name", named("alice", false))
+				carol.sees(t, g.ID, "the passed name", named("bob", true))
+
+				bob.reopen(t)
+				bob.sees(t, g.ID, "the newcomer", joined(3))
+				bob.writes(t, g.ID, "hello")
+				carol.gets(t, "hello")
+				time.Sleep(time.Minute)
+				carol.sees(t, g.ID, "the confirmed name", named("bob", false))
+				quit(t, bob, carol)
+			})
+		})
+	}
+}
