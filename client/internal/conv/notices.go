@@ -146,11 +146,7 @@ func NoticeSentence(n *Notice, me ident.AccountID, name func(ident.AccountID) st
 			s += " by a link"
 		}
 	case NoticeReturned:
-		is := "is"
-		if were == "were" {
-			is = "are"
-		}
-		s = whom + " " + is + " back with new keys"
+		s = whom + " " + were + " let back into the group"
 	case NoticeRemoved:
 		s = done("removed", "")
 	case NoticeLeft:

@@ -56,7 +56,8 @@ var EventKinds = []EventKind{
 	{"device.pending", "A device with the recovery phrase asks to be linked. Tokens need scope admin to see it.",
 		OtherEvent{}, []string{"device_id", "code", "label"}},
 	{"call.changed", "This device's call has a new state. The field change is ringing, calling, " +
-		"connecting, active, reconnecting, or ended with a reason; or room if a group's call has changed.",
+		"connecting, active, reconnecting, or ended with a reason; room if a group's call has changed; " +
+		"or room_rings if it begins to ring.",
 		OtherEvent{}, []string{"change", "reason", "account_id", "group_id"}},
 	{"notice", "Something that the user should be told, such as that the mailbox is nearly full.", OtherEvent{},
 		[]string{"text", "account_id", "group_id", "conversation"}},

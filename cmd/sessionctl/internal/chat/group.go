@@ -44,10 +44,12 @@ func (m *Model) groupRows(id string) (out []row, err error) {
 			}),
 			m.asks("Describe", g.Description, "text", func(text string) task {
 				return change(m.svc.DescribeGroup, sessionapi.GroupDescribeRequest{Group: id, Text: text})
-			}),
-			m.confirms("Clear the mailbox", "if it is full",
+			}))
+		if g.Full {
+			out = append(out, m.confirms("Clear the mailbox", "it is full",
 				"Clear the mailbox? Members lose the messages that they have not fetched.",
 				change(m.svc.ClearGroupMailbox, group)))
+		}
 	}
 	return append(out, m.confirms("Leave the group", "", "Leave the group?", change(m.svc.LeaveGroup, group)),
 		row{}), nil
