@@ -54,6 +54,7 @@ func TestMembersBecomeContactsAndTheirGroupCallRings(t *testing.T) {
 	a.seesNo("Save members as contacts")
 	a.press("Close details")
 
+	dmitri.serve() // holds the profile beyond the end of the call
 	dmitri.start("call", "start", group, "--out", t.TempDir()+"/heard.ogg")
 	a.sees("Incoming voice call")
 	fitsInGerman("fellow-ringing")

@@ -193,11 +193,11 @@ func TestGroupsAreManaged(t *testing.T) {
 	a.screen("member")
 	a.press("Make moderator")
 	a.sees("Moderator")
-	a.press("Carol", "Remove or ban…", "Ban")
+	a.press("Carol Moderator", "Remove or ban…", "Ban")
 	a.sees("Banned")
 	c.sees("You are no longer in this group")
 	a.press("Invite back")
-	c.press("Message requests", "Book club", "Join")
+	c.seesNo("You are no longer in this group") // the invitation has made Alice her contact
 	c.say("back again")
 	a.sees("back again")
 
