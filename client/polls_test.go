@@ -148,3 +148,23 @@ func TestVotesThatExceedAChunkReachHistoriesRepairsAndBackups(t *testing.T) {
 		wantVotes("backup", restored(t, cluster, words), 1000)
 	})
 }
+
+func TestVotesThatOutgrowAPlannedChunkReachTheHistory(t *testing.T) {
+	testenv.Extended(t)
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, words := create(t, cluster, "Alice")
+		poll := alice.sendPoll(t, alice.id())
+		must(t, alice.SeedVotes(poll, 1))
+		second := link(t, cluster, alice, words, "alice-2")
+		second.whole(t)
+		must(t, alice.WaitHistoriesSent(patient(t)))
+		alice.damage(t, func(stopped *client.Client) error {
+			must(t, stopped.Device(second.Account().Device).SendHistory(patient(t)))
+			return stopped.SeedVotes(poll, 1000)
+		})
+		second.whole(t)
+		if got := second.tally(t, poll); !slices.Equal(got, []int{1000, 0}) {
+			t.Errorf("got the votes %v, want 1000 and 0", got)
+		}
+	})
+}
