@@ -107,6 +107,8 @@ func TestAnyTextIsShownEverywhere(t *testing.T) {
 					Attachments: []client.Attachment{{Name: text, Type: text, Size: maxInline + 1}},
 					Reactions:   []client.Reaction{{Emoji: text}}}
 				p.tab.execute(&one, "bubble", p.bubble(m, nil))
+				poll := &client.Poll{Question: "?", Options: []client.PollOption{{Text: text}}}
+				p.tab.execute(&one, "bubble", p.bubble(&client.Message{Conversation: bob.id(), From: to, Poll: poll}, nil))
 				all.Write(one.Bytes())
 				p.Avatar(bob.id(), text)
 				lookOf(text)

@@ -21,7 +21,7 @@ local.locate = (button) => {
   const failed = () => {
     button.ariaBusy = null;
     if (!form.isConnected) return;
-    report(form, t('Your location is not available. Allow access to it in the settings of your device or browser, or enter it here.'));
+    report(form, t('Your location is not available. Allow it in your device or browser settings, or enter it here.'));
   };
 
   report(form, '');
