@@ -1,0 +1,54 @@
+package browser
+
+import (
+	"testing"
+
+	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
+)
+
+func TestNewcomerIsToldWhatALinkLacksAndTakesTheNext(t *testing.T) {
+	testenv.Long(t)
+	needBrowser(t)
+	s := newSite(t, node.EmbeddedConfig{Nodes: 1, InviteOnly: true})
+	alice := s.user("Alice")
+	alice.run("group", "create", "Choir")
+	p := newPhone(t, android).visit(alice.json("group", "link", "Choir")["web_link"].(string))
+	p.awaits("Add Starling to your home screen")
+	p.press("Continue in this browser")
+	p.sees("only by invitation", "This link cannot create an account")
+	p.phoneScreen("invite-missing")
+	p.press("Try anyway")
+	p.fill("Your name", "Bob")
+
+	link := alice.json("invite", "create", "--group", "Choir")["web_link"].(string)
+	eval[bool](p, "location.href = '"+link+"'; true")
+	p.sees("Alice", "invites you to", "Choir")
+	p.press("Create an account")
+	p.fill("Your name", "Bob")
+	p.press("Create account")
+	p.awaits("Save your recovery phrase")
+	p.press("Remind me later", "Skip")
+	p.click("StaticText", "Choir")
+	p.sees("Alice", "or another admin opens Starling")
+	p.phoneScreen("invite-waiting")
+	alice.eventually("Bob", "group", "show", "Choir")
+	p.find("textbox", "Message")
+}
+
+func TestRestoredAccountIsAskedAboutItsInvitation(t *testing.T) {
+	testenv.Long(t)
+	needBrowser(t)
+	s := newSite(t, node.EmbeddedConfig{Nodes: 1, InviteOnly: true})
+	alice, bob := s.user("Alice"), s.user("Bob")
+	alice.run("group", "create", "Choir")
+	p := newPhone(t, android).visit(alice.json("invite", "create", "--group", "Choir")["web_link"].(string))
+	p.awaits("Add Starling to your home screen")
+	p.press("Continue in this browser", "Restore from a recovery phrase")
+	p.fill("Recovery phrase", bob.phrase)
+	p.click("checkbox", "I have no other device left")
+	p.press("Restore")
+	p.awaits("Use this link?")
+	p.press("Use link")
+	alice.eventually("Bob", "group", "show", "Choir")
+}
