@@ -69,6 +69,11 @@ func TestInvitationIsNotSpentWhereTheAccountWouldBeLost(t *testing.T) {
 		p.fill(fmt.Sprint("Word number ", n), words[n-1])
 	}
 	p.press("Continue", "Skip")
+	p.sees("No chats yet")
+	if strings.Contains(p.text(), "it is your only device") {
+		t.Error("the storage banner is shown before the offer of notifications, which replaces it")
+	}
+	p.press("Not now")
 	p.sees("it is your only device")
 	p.phoneScreen("evictable")
 	p.press("Dismiss")

@@ -30,6 +30,9 @@ let granted = false;
 const statedPermission = transport.permission;
 transport.permission = () => granted ? 'granted' : statedPermission();
 
+// The push manager answers late. The offer would then replace another banner while the user aims at that.
+document.body.toggleAttribute('data-can-push', supported && Notification.permission !== 'denied');
+
 /**
  * Reports whether the app may notify. In an app that a notification has opened, iOS can give Notification.permission
  * as 'default'.
