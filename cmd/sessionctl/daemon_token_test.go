@@ -55,7 +55,9 @@ func TestTokensEnforceTheirScopes(t *testing.T) {
 	reads, bound := token("reads"), token("bound", "--scope", "send", "--conversation", bob)
 	send := func(to string) string { return fmt.Sprintf(`{"to": %q, "text": "hello"}`, to) }
 	sends := token("sends", "--scope", "send")
-	poll := func(to string) string { return fmt.Sprintf(`{"peer": %q, "question": "When?", "options": ["a", "b"]}`, to) }
+	poll := func(to string) string {
+		return fmt.Sprintf(`{"peer": %q, "question": "When?", "options": ["a", "b"]}`, to)
+	}
 	for _, tc := range []struct {
 		token, method, params string
 		works                 bool
