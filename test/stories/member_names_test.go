@@ -72,3 +72,29 @@ func TestNewcomerSeesTheNamesOfAbsentMembers(t *testing.T) {
 		})
 	}
 }
+
+func TestPassedNameIsNotRememberedForAContact(t *testing.T) {
+	club(t, func(t *testing.T, w *swarmtest.World) {
+		alice, groups := inviter(t, w)
+		i, err := alice.InviteToGroups(patient(t), client.InviteOptions{Uses: 2}, groups[0])
+		must(t, "invite", err)
+		bob, err := accept(t, w, "bob", i.Link)
+		must(t, "accept", err)
+		time.Sleep(time.Minute)
+		carol, err := accept(t, w, "carol", i.Link)
+		must(t, "accept", err)
+		carol.sees(t, groups[0], "the passed name", named("bob", true))
+		_, err = carol.AddContact(patient(t), bob.id(), "")
+		must(t, "add contact", err)
+
+		must(t, "rename", bob.Rename(patient(t), "robert"))
+		bob.sees(t, groups[0], "the newcomer", joined(3))
+		bob.writes(t, groups[0], "hello")
+		carol.gets(t, "hello")
+		time.Sleep(time.Minute)
+		if got, err := carol.Contact(bob.id()).Get(t.Context()); err != nil || got.Name != "robert" || got.Known == "bob" {
+			t.Errorf("got %+v, %v, want only the name that he gave", got, err)
+		}
+		quit(t, alice, bob, carol)
+	})
+}

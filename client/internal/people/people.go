@@ -62,7 +62,7 @@ func (c *People) LearnProfile(tx *store.Tx, fx *core.Effects, p *Person, pr *bod
 // SetName stores the name that an account gave itself at a time.
 func (c *People) SetName(tx *store.Tx, fx *core.Effects, p *Person, name string, at unixms.Time) {
 	name = naming.Clean(name)
-	if p.Approved && p.Name != "" && p.Name != name {
+	if p.Approved && p.Name != "" && p.Name != name && !HasPassedName(p.Peer) {
 		c.rememberName(tx, p)
 	}
 	p.Name, p.NameAt = name, at
