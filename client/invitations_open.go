@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/text/plain"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -164,7 +165,8 @@ func (l linkedGroup) isKnownTo(g Group) bool {
 
 // WithdrawInvitation ends the invitation with an ID, and closes its links to the groups of which this account is an admin.
 // Those who are in stay. If it is interrupted, any device of the account finishes it. It needs Run. Errors: NotFound,
-// Invalid (only the operator can end the admission until all nodes are upgraded), Unavailable.
+// Invalid (only the operator can end the admission until all nodes are upgraded), Denied (a link stays open in a group in
+// which this account has lost the admin's role), Unavailable.
 func (c *Client) WithdrawInvitation(ctx context.Context, id string) error {
 	records, err := c.invitationRecords()
 	if err := errors.Join(err, c.core.Keys.CheckActive(opWithdraw)); err != nil {
@@ -203,6 +205,9 @@ func (c *Client) closeInvitation(ctx context.Context, r invitationRecord) (faile
 var errLinkUnknown = fault.New(fault.Unavailable, opWithdraw,
 	"this device has yet to catch up with one of its groups, and closes that link then")
 
+var errLinkNeedsAdmin = fault.New(fault.Denied, opWithdraw,
+	"it still leads to a group of which you are no longer an admin: ask an admin to revoke that link").Because(reason.NotAdmin)
+
 func (c *Client) closeGroupLink(ctx context.Context, l linkedGroup) error {
 	g, err := c.Group(l.ID).Get(ctx)
 	if err != nil && !errors.Is(err, fault.NotFound) {
@@ -212,6 +217,9 @@ func (c *Client) closeGroupLink(ctx context.Context, l linkedGroup) error {
 		return errLinkUnknown
 	}
 	if g.Role != RoleAdmin {
+		if slices.ContainsFunc(g.Links, func(open GroupLink) bool { return open.Serial == l.Serial }) {
+			return errLinkNeedsAdmin
+		}
 		return nil
 	}
 	if err := c.Group(l.ID).RevokeLink(ctx, l.Serial); !errors.Is(err, fault.NotFound) {
@@ -252,8 +260,9 @@ func (c *Client) tidyInvitations(ctx context.Context) error {
 	defer cancel()
 	records, failed := c.invitationRecords()
 	for _, r := range records {
-		// An upgrade or a readmission can take days, so these wait for the next regular round.
-		if err := c.tidyInvitation(ctx, r); !errors.Is(err, fault.ErrVersion) && !errors.Is(err, errLinkUnknown) {
+		// An upgrade, a readmission or another admin can take days, so these wait for the next regular round.
+		err := c.tidyInvitation(ctx, r)
+		if !errors.Is(err, fault.ErrVersion) && !errors.Is(err, errLinkUnknown) && !errors.Is(err, errLinkNeedsAdmin) {
 			failed = errors.Join(failed, err)
 		}
 	}

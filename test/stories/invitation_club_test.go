@@ -141,3 +141,30 @@ func TestRequestThatOutlastsItsLinkWaitsForApproval(t *testing.T) {
 		quit(t, alice, bob)
 	})
 }
+
+func TestFormerAdminIsToldThatHerLinkStaysOpen(t *testing.T) {
+	club(t, func(t *testing.T, w *swarmtest.World) {
+		alice, groups := inviter(t, w)
+		group := groups[0]
+		i, err := alice.InviteToGroups(patient(t), client.InviteOptions{Uses: 3}, group)
+		must(t, "invite", err)
+		bob, err := accept(t, w, "bob", i.Link)
+		must(t, "accept", err)
+		alice.sees(t, group, "in", joined(2))
+		must(t, "promote", alice.Group(group).SetRole(patient(t), bob.id(), client.RoleAdmin))
+		bob.sees(t, group, "promoted", func(g client.Group) bool { return g.Role == client.RoleAdmin })
+		must(t, "demote", bob.Group(group).SetRole(patient(t), alice.id(), client.RoleMember))
+		alice.sees(t, group, "demoted", func(g client.Group) bool { return g.Role == client.RoleMember })
+
+		if err := alice.WithdrawInvitation(patient(t), i.ID); !errors.Is(err, client.ErrDenied) {
+			t.Errorf("withdraw: got %v, want Denied", err)
+		}
+		wantRefusal(t, "check", checkAdmission(t, w, i.Link), "revoked")
+		open := alice.invitations(t, 1)[0]
+		must(t, "revoke", bob.Group(group).RevokeLink(patient(t), open.Groups[0].Serial))
+		alice.sees(t, group, "no link", func(g client.Group) bool { return len(g.Links) == 0 })
+		must(t, "withdraw again", alice.WithdrawInvitation(patient(t), i.ID))
+		alice.invitations(t, 0)
+		quit(t, alice, bob)
+	})
+}
