@@ -17,10 +17,12 @@ const (
 	defaultShrinkRuns = 40
 )
 
-// fixedHistories are played by every long run of the tests, and the first two by the gate.
+// fixedHistories are played by every long run of the tests, and the first three by the gate. Those must find
+// every sabotage, so run TestOracleFindsSabotages after a change of the actions or their weights.
 var fixedHistories = []history{
 	{seed: 4, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: defaultClasses()},
 	{seed: 27, steps: defaultSteps, setup: setup{nodes: 3, keepDays: 90}, classes: gateClasses},
+	{seed: 11, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: defaultClasses()},
 	{seed: 21, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: gateClasses},
 	{seed: 8, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: defaultClasses()},
 	{seed: 14, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 90}, classes: defaultClasses()},
@@ -90,7 +92,7 @@ func asserts(c command) bool { return c.words[0] == "check" || c.words[0] == "ex
 func TestFixedHistories(t *testing.T) {
 	testenv.Extended(t)
 	t.Parallel()
-	for _, h := range fixedHistories[:2] {
+	for _, h := range fixedHistories[:3] {
 		runHistory(t, h)
 	}
 }
@@ -98,7 +100,7 @@ func TestFixedHistories(t *testing.T) {
 func TestFurtherFixedHistories(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	for _, h := range fixedHistories[2:] {
+	for _, h := range fixedHistories[3:] {
 		runHistory(t, h)
 	}
 }
