@@ -44,7 +44,7 @@ func TestScreenReaderFollowsTheFocusAndHearsMessages(t *testing.T) {
 	p.hasFocusOn("textbox Your name")
 	p.keys("Alice")
 	p.keys(kb.Enter)
-	p.hasFocusOn("button I have written them down")
+	p.hasFocusOn("heading Save your recovery phrase") // a button below would scroll past the warning
 	enter("button Remind me later")
 	p.hasFocusOn("textbox Username")
 	enter("button Skip")

@@ -316,7 +316,9 @@ func TestOfflineReadsSearchesAndQueues(t *testing.T) {
 	p.fill("Search", "outage")
 	p.click("StaticText", "before the")
 	p.press("Picture far.png")
-	p.sees("not on this device yet")
+	if !*webMode { // the web app downloads files as they arrive
+		p.sees("not on this device yet")
+	}
 	p.screen("offline-file")
 	p.keys(kb.Escape)
 	p.say("during the outage")
