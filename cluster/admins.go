@@ -62,6 +62,7 @@ func Resign(file *directory.ClusterFile, last *directory.Signed, admin,
 		return nil, err
 	}
 	d.Charter = directory.CharterID{}
+	d.Params.SetBeganEmpty(false) // devices would give up the groups that this link inherits
 	return signAlone(file, d, &directory.Signed{Sets: last.Sets, Body: last.Body}, admin, node, time.Now())
 }
 

@@ -103,6 +103,31 @@ func RestoreDirectoryFor(cfg Config, admin, sponsor private.SigningKey, backup *
 		safefile.Replace(filepath.Join(cfg.Dir, viewFile), dirview.Encode(signed)))
 }
 
+// ContinueEmpty makes the node of cfg, which must be new, the only one of a cluster that has lost all its nodes and data.
+// admin is the root key of cfg.ClusterFile. Errors: Invalid (cfg), and those of the disk.
+func ContinueEmpty(cfg Config, admin private.SigningKey) error {
+	cfg, err := cfg.withDefaults()
+	if err != nil {
+		return err
+	}
+	now, self := time.Now(), cfg.entry()
+	self.Announce(directory.CurrentProtocol)
+	d := &directory.Directory{Cluster: cfg.ClusterFile.ID, Params: cfg.Params, Nodes: []directory.Node{self},
+		Swarms: []directory.Swarm{{ID: 1, Config: 1, Replicas: []ident.NodeID{self.ID}}},
+		Slots:  []directory.SlotRange{{Last: ident.SlotCount - 1, Swarm: 1, Config: 1}}}
+	d.Annex.Confirmed = map[ident.NodeID]directory.Declaration{self.ID: {Labels: self.Labels()}}
+	d.Params.SetRestoredAt(unixms.Of(now) - 1)
+	d.Params.SetBeganEmpty(true)
+	signed, err := signAlone(cfg.ClusterFile, d, new(directory.Signed), admin, cfg.Identity, now)
+	if err != nil {
+		return err
+	}
+	if err := ClaimNew(cfg.Dir); err != nil {
+		return err
+	}
+	return safefile.Replace(filepath.Join(cfg.Dir, viewFile), dirview.Encode(signed))
+}
+
 // signAlone makes d the successor of last, with node as its only signer.
 func signAlone(file *directory.ClusterFile, d *directory.Directory, last *directory.Signed, admin,
 	node private.SigningKey, now time.Time) (signed *directory.Signed, err error) {

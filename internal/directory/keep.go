@@ -102,6 +102,7 @@ func (p Params) formerKeepDays(now unixms.Time) uint64 {
 func (p Params) Replacing(old Params, now unixms.Time) Params {
 	p.SetRestoredAt(old.RestoredAt())
 	p.SetLosses(old.Losses())
+	p.SetBeganEmpty(old.BeganEmpty())
 	p.Options[optionLoweredOn] = old.Options[optionLoweredOn]
 	p.Options[optionLoweredFrom] = old.Options[optionLoweredFrom]
 	if p.keepDays() < old.keepDays() {

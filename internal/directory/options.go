@@ -21,7 +21,7 @@ const (
 	optionGraceDays
 	optionFileSpace
 	optionKeepDays
-	optionChosen      // which limits the operator has set to their default of protocol 4, as bits; and Losses
+	optionChosen      // which limits the operator has set to their default of protocol 4, as bits; BeganEmpty; Losses
 	optionLoweredOn   // the day on which keep-days was last lowered, as in unixms.Time.Day
 	optionLoweredFrom // the highest value of keep-days that still mattered on that day
 	optionIdleYears
@@ -46,6 +46,15 @@ func (p *Params) SetRestoredAt(t unixms.Time) {
 		t >>= 16
 	}
 }
+
+// beganEmpty is the bit of Params.BeganEmpty in optionChosen. Clients need it, so it is not in the Annex.
+const beganEmpty = 1 << 2
+
+// BeganEmpty reports whether the cluster's link continues a lost cluster, without any of its data.
+func (p Params) BeganEmpty() bool { return p.chosen(beganEmpty) }
+
+// SetBeganEmpty sets the result of BeganEmpty.
+func (p *Params) SetBeganEmpty(empty bool) { p.setChosen(beganEmpty, empty) }
 
 // lossesShift is the position of Params.Losses in optionChosen. Earlier releases ignore these bits.
 const lossesShift = 4

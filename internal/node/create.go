@@ -29,6 +29,8 @@ type Founding struct {
 	Cluster  string // its name
 	Open     bool   // users need no invitation
 	KeepDays int    // 0 is the default
+	// Continue, if not nil, is the file of a lost cluster. The new one takes its ID and name, under a new link.
+	Continue *directory.ClusterFile
 }
 
 // Founded describes the node that Create or Restore has written.
@@ -45,6 +47,9 @@ type Founded struct {
 // Errors: Invalid (also with ErrHost or ErrPort), Exists (the site holds a node or a part of one).
 func Create(ctx context.Context, f Founding) (*Founded, error) {
 	const op = "create cluster"
+	if f.Continue != nil {
+		f.Cluster = f.Continue.Name
+	}
 	name, err := naming.Check(op, f.Cluster)
 	if err != nil {
 		return nil, err
@@ -70,6 +75,12 @@ func Create(ctx context.Context, f Founding) (*Founded, error) {
 	if err != nil {
 		return nil, err
 	}
+	claim := func(n *Node) error { return cluster.ClaimNew(n.cfg.DataDir) }
+	if f.Continue != nil {
+		file = f.Continue.SucceededBy(admin.Public())
+		file.Bootstrap, file.Digest = onlyNode(key, c), nil
+		claim = func(n *Node) error { return cluster.ContinueEmpty(n.clusterConfig(new(dataDir), nil, nil), admin) }
+	}
 	link, invite, err := admission.NewLink(rand.Reader, file.Link(), "founder", 1,
 		unixms.Of(time.Now().Add(admission.DefaultLife)))
 	if err != nil {
@@ -77,8 +88,7 @@ func Create(ctx context.Context, f Founding) (*Founded, error) {
 	}
 	invite.Verb = admission.InviteInviters
 	out, err := f.found(ctx, op, c, file, admin, key, func(n *Node) error {
-		return errors.Join(cluster.ClaimNew(n.cfg.DataDir),
-			safefile.Replace(filepath.Join(n.cfg.DataDir, founderFile), invite.Sign(admin)))
+		return errors.Join(claim(n), safefile.Replace(filepath.Join(n.cfg.DataDir, founderFile), invite.Sign(admin)))
 	})
 	if err != nil {
 		return nil, err

@@ -50,6 +50,8 @@ type EmbeddedConfig struct {
 	Backup     io.Reader     // for one node: the unencrypted backup to restore
 	// Restorer, if not nil, restores Backup in place of the admin key in it.
 	Restorer *Restorer
+	// Continue, for one node, is as in Founding.
+	Continue *directory.ClusterFile
 	// how far ahead the nodes' clocks are when they start, in order; as SetClock does
 	Clocks []time.Duration
 	// Options.Storage of every node

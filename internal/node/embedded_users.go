@@ -29,7 +29,8 @@ func foundEmbedded(ctx context.Context, cfg EmbeddedConfig, plan Plan) (*directo
 	var h *backup.Header
 	var err error
 	if cfg.Backup == nil {
-		made, err = Create(ctx, Founding{Site: site, Cluster: cfg.Name, Open: !cfg.InviteOnly, KeepDays: cfg.KeepDays})
+		made, err = Create(ctx, Founding{Site: site, Cluster: cfg.Name, Open: !cfg.InviteOnly, KeepDays: cfg.KeepDays,
+			Continue: cfg.Continue})
 	} else if h, err = backup.ReadHeader(cfg.Backup); err == nil {
 		saved := Restorer{Admin: private.KeyOf(h.AdminSeed).Signing()}
 		made, err = Restore(ctx, site, *cmp.Or(cfg.Restorer, &saved), h, cfg.Backup)

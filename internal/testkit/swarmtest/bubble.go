@@ -110,14 +110,25 @@ func (w *World) Restore(t testing.TB, backup []byte, host string) {
 // RestoreBy is Restore with another admin key than the backup's, unless by is nil.
 func (w *World) RestoreBy(t testing.TB, by *node.Restorer, backup []byte, host string) {
 	t.Helper()
+	w.replace(t, host, node.EmbeddedConfig{Backup: bytes.NewReader(backup), Restorer: by})
+}
+
+// Continue crashes all nodes, and continues the cluster on another host, without its data and under a new link.
+func (w *World) Continue(t testing.TB, host string, inviteOnly bool) {
+	t.Helper()
+	w.replace(t, host, node.EmbeddedConfig{Continue: w.ClusterFile(), InviteOnly: inviteOnly})
+}
+
+func (w *World) replace(t testing.TB, host string, cfg node.EmbeddedConfig) {
+	t.Helper()
 	for i, n := range w.Nodes() {
 		if n.Running {
 			w.Crash(t, i)
 		}
 	}
 	time.Sleep(time.Minute)
-	w.Cluster = start(t, node.EmbeddedConfig{Hosts: []node.Host{w.Net.Host(host)}, NoOps: true,
-		Backup: bytes.NewReader(backup), Restorer: by, PushNetwork: w.push})
+	cfg.Hosts, cfg.NoOps, cfg.PushNetwork = []node.Host{w.Net.Host(host)}, true, w.push
+	w.Cluster = start(t, cfg)
 }
 
 func (w *World) whileOff(t testing.TB, do func()) {
