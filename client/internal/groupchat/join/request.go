@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -49,7 +50,7 @@ func (w *Worker) Ask(ctx context.Context, a membership.Attempt) error {
 	if err != nil {
 		return err
 	}
-	if gone {
+	if gone || a.Request.Stored && !in.Door && w.isRevoked(ctx, in) {
 		if err := w.look(ctx); err != nil { // the follow loop may not have read the admission
 			return err
 		}
@@ -61,6 +62,20 @@ func (w *Worker) Ask(ctx context.Context, a membership.Attempt) error {
 		g.AskedAt = time.Now()
 		return nil
 	})
+}
+
+// isRevoked reports whether several nodes say that an invitation has ended. They acknowledge a repeated request even then, so it
+// asks for something else, which they deny to a valid invitation.
+func (w *Worker) isRevoked(ctx context.Context, in *groups.Invitation) bool {
+	read := envelope.RetrieveKey{Namespace: envelope.GroupSlots}
+	for range member.SlotWitnesses {
+		_, _, err := w.c.Request(ctx, w.Group, member.SeedKey{Seed: in.RequestSigner()}, read)
+		if !errors.Is(err, fault.Stale) {
+			return false
+		}
+		w.c.Core.Net.Elsewhere(w.ID)
+	}
+	return true
 }
 
 const causeDisbanded = "the group was disbanded"
@@ -98,6 +113,7 @@ func (w *Worker) ApplyLogWhileJoining(ctx context.Context, batch []envelope.Enve
 	if err != nil || current == nil {
 		return err
 	}
+	mayHaveEnded := false
 	for _, e := range batch {
 		c, err := envelope.DecodeCommit(e.Body)
 		if err != nil {
@@ -113,13 +129,32 @@ func (w *Worker) ApplyLogWhileJoining(ctx context.Context, batch []envelope.Enve
 		if c.Kind == envelope.CommitDisband {
 			return w.failJoin(*current, causeDisbanded)
 		}
+		if (c.Kind == groups.KindAdd || c.Kind == groups.KindRevokeInvite) && e.StoredAt > current.Touched {
+			mayHaveEnded = true
+		}
 	}
 	for _, a := range all {
 		if entered, err := w.enterIfGranted(ctx, a, w.log.Commits, len(batch)); entered || err != nil {
 			return err
 		}
 	}
+	if mayHaveEnded && !current.Invitation.Direct {
+		return w.askSoon()
+	}
 	return w.endIfWithdrawn(ctx, *current, len(batch))
+}
+
+// askAfterCommit lets an admin finish a series of admissions.
+const askAfterCommit = 10 * time.Second
+
+// askSoon brings the next repetition of the request forward. Only the nodes' answer shows that a link has ended.
+func (w *Worker) askSoon() error {
+	return w.Update(func(_ *store.Tx, fx *core.Effects, g *member.Group) {
+		if asked := time.Now().Add(askAfterCommit - RequestInterval); asked.Before(g.AskedAt) {
+			g.AskedAt = asked
+		}
+		fx.Then(func() { w.c.Kick(g.ID) })
+	})
 }
 
 // enterIfGranted enters the group if one of the last n commits of log has granted an attempt's request.

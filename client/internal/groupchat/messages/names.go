@@ -43,13 +43,12 @@ func (c *Messages) Introduce(tx *store.Tx, g *member.Group) error {
 
 // IntroduceAll sends this account's profile and the names that the members gave themselves, never their nicknames.
 func (c *Messages) IntroduceAll(tx *store.Tx, fx *core.Effects, g *member.Group) error {
-	head, _ := g.State.Head()
 	var names []*bodyv1.MemberName
 	for _, m := range g.State.Members() {
 		if len(names) == maxPassedNames {
 			break
 		}
-		if name := tx.Peer(m.Account).Name; name != "" && m.Account != c.Core.Me && m.Joined < head {
+		if name := tx.Peer(m.Account).Name; name != "" && m.Account != c.Core.Me {
 			names = append(names, &bodyv1.MemberName{Account: m.Account[:], Name: name})
 		}
 	}
