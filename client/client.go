@@ -156,9 +156,8 @@ type Client struct {
 	scheduled notify.Broadcast // the scheduled messages changed
 	preferred notify.Broadcast // a preference was set
 
-	succeeded atomic.Pointer[ClusterFile] // replaces core.Cluster after AcceptNewLink
-	ran       atomic.Bool
-	invited   bool // Create has used an invitation
+	ran     atomic.Bool
+	invited bool // Create has used an invitation
 }
 
 // Open opens a profile. Errors: NotFound if there is none, an error for which IsBusy is true if another

@@ -110,11 +110,17 @@ func (c *Client) useLink(ctx context.Context, link directory.Link) error {
 	if err != nil {
 		return err
 	}
+	newRoot := file.RootKey() != c.ClusterFile().RootKey()
+	if newRoot {
+		if err := c.core.Update(c.groups.NoteRoot); err != nil {
+			return err
+		}
+	}
 	if err := c.core.Profile.SetCluster(file); err != nil {
 		return err
 	}
-	if file.RootKey() != c.ClusterFile().RootKey() {
-		c.succeeded.Store(file)
+	if newRoot {
+		c.core.SetClusterFile(file)
 	}
 	c.core.Net.SetCluster(file)
 	c.core.Link.Retry()

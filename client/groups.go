@@ -89,6 +89,18 @@ type Group struct {
 	// and otherwise zero. See GroupHandle.TakeOver.
 	AbandonedSince time.Time
 	TakeOver       *GroupTakeOver // nil: none is pending
+	// Stranded is set while a group of a lost cluster waits for an admin to come to the cluster that continues it. Messages stay
+	// queued meanwhile.
+	Stranded *GroupStranding
+}
+
+// GroupStranding describes a group that has yet to move from a lost cluster.
+type GroupStranding struct {
+	// MembersFrom is the time from which any member can continue it with [GroupHandle.TakeOver]. An admin can at once.
+	MembersFrom time.Time
+	// OfferedBy, if it is not zero, has continued the group without being its admin. Answer with [GroupHandle.Accept] or
+	// [GroupHandle.Decline].
+	OfferedBy ident.AccountID
 }
 
 // GroupTakeOver is a member's announcement that they become the admin of an abandoned group.
@@ -171,7 +183,7 @@ func (c *Client) groupOf(v groupchat.View) Group {
 		Banned:     v.Banned,
 		Invitation: (*GroupInvitation)(v.Invitation), Cause: v.Cause, Warning: v.Warning, Full: v.Full,
 		Exposed: v.Exposed, Admins: v.Admins, ReadmissionAt: v.ReadmissionAt,
-		AbandonedSince: v.AbandonedSince, TakeOver: (*GroupTakeOver)(v.TakeOver)}
+		AbandonedSince: v.AbandonedSince, TakeOver: (*GroupTakeOver)(v.TakeOver), Stranded: (*GroupStranding)(v.Stranded)}
 	for _, m := range v.Members {
 		g.Members = append(g.Members, GroupMember{Account: m.Account, Name: m.Name, Role: GroupRole(m.Role),
 			Status: m.Status, NameUnconfirmed: m.NameUnconfirmed,

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
@@ -51,4 +50,4 @@ type Circuit struct {
 
 // ClusterFile returns the file of the account's cluster. Another device needs its Link to find the account. The
 // caller must not change it.
-func (c *Client) ClusterFile() *ClusterFile { return cmp.Or(c.succeeded.Load(), c.core.Cluster) }
+func (c *Client) ClusterFile() *ClusterFile { return c.core.ClusterFile() }

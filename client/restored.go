@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/devices"
@@ -94,7 +95,8 @@ func (c *Client) storeLostDataNow(ctx context.Context) error {
 func (c *Client) replayGroups(ctx context.Context) (next uint64, err error) {
 	var mailboxes []ident.MailboxID
 	if err := c.core.View(func(tx *store.Tx) error {
-		mailboxes = tx.JournalMailboxes()
+		stranded := c.groups.StrandedMailboxes(tx)
+		mailboxes = slices.DeleteFunc(tx.JournalMailboxes(), func(m ident.MailboxID) bool { return slices.Contains(stranded, m) })
 		return tx.Err()
 	}); err != nil {
 		return 0, err

@@ -93,6 +93,8 @@ var (
 	GroupPointer      = Field{Groups, 15, Latest} // of a successor: the pointer to the record of its take-over
 	GroupTimer        = Field{Groups, 16, Latest} // the lifetime of its messages in seconds; 0: unlimited
 	GroupMissedFrom   = Field{Groups, 17, Latest} // from when the account lacks its messages; 0: it has the keys
+	GroupRoot         = Field{Groups, 18, Latest} // the cluster's root key when the account first accepted another
+	GroupOwedRoles    = Field{Groups, 19, Set}    // role and account ID of those who get a role back when they join
 
 	// the account's state of its own username, encoded by package client
 	NameHolding = Field{Names, 1, Latest}

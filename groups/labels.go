@@ -56,6 +56,9 @@ const (
 	labelLinkPin       = "starling/v1/group-link-pin\x00"
 	labelLinkText      = "starling/v1/group-link-text\x00"
 
+	labelContinuation        = "starling/v1/group-continuation\x00"
+	labelContinuationVouch   = "starling/v1/group-continuation-vouch\x00"
+	labelRoster              = "starling/v1/group-roster\x00"
 	labelSuccession          = "starling/v1/group-succession\x00"
 	labelSuccessionMailbox   = "starling/v1/group-succession-mailbox\x00"
 	labelSuccessionAuthority = "starling/v1/group-succession-authority\x00"
@@ -77,6 +80,7 @@ var labels = []string{
 	labelDoor, labelDoorSlot, labelDoorSecret,
 	labelGuest, labelGuestLeaf, labelEntry,
 	labelLinkMailbox, labelLinkAuthority, labelLinkKey, labelLinkBlob, labelLinkPin, labelLinkText,
+	labelContinuation, labelContinuationVouch, labelRoster,
 	labelSuccession, labelSuccessionMailbox, labelSuccessionAuthority, labelSuccessionEntry, labelSuccessionSign,
 	labelSuccessionVouch, labelDepositLocator, labelDepositKey,
 }

@@ -126,6 +126,7 @@ const (
 	TakeOverEnded       ID = "take-over-ended"
 	TakeOverLapsed      ID = "take-over-lapsed"
 	GroupTakenOver      ID = "group-taken-over"
+	GroupStranded       ID = "group-stranded"
 	RemovedIsBack       ID = "removed-is-back"
 	AdminsLackKeys      ID = "admins-lack-keys"
 )

@@ -9,6 +9,7 @@ func TestPhrasesAreFrozen(t *testing.T) {
 		id        ID
 	}{
 		{TextInvitationUnknown, "the cluster does not know this invitation", InvitationUnknown},
+		{TextGroupStranded, "the group has yet to move to the new server", GroupStranded},
 		{TextInvitationUsed, "the invitation was already used", InvitationUsed},
 		{TextInvitationReturned, "the invitation was returned", InvitationUsed},
 		{TextInvitationRevoked, "the invitation was revoked", InvitationRevoked},

@@ -114,7 +114,8 @@ func TestInvitationEndsWithItsGroupLinks(t *testing.T) {
 func TestRequestThatOutlastsItsLinkWaitsForApproval(t *testing.T) {
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		alice, groups := inviter(t, w)
-		i, err := alice.InviteToGroups(patient(t), client.InviteOptions{For: 2 * time.Minute}, groups[0])
+		alice.writes(t, groups[0], "welcome")
+		i, err := alice.InviteToGroups(patient(t), client.InviteOptions{For: 2 * time.Minute, History: 14}, groups[0])
 		must(t, "invite", err)
 		quit(t, alice)
 		bob, err := accept(t, w, "bob", i.Link)
@@ -134,6 +135,7 @@ func TestRequestThatOutlastsItsLinkWaitsForApproval(t *testing.T) {
 			t.Fatalf("got %d requests in the list of chats, want 1", got)
 		}
 		must(t, "approve", alice.Group(groups[0]).Approve(patient(t), bob.id()))
+		bob.gets(t, "welcome")
 		bob.sees(t, groups[0], "in", joined(2))
 		if got := waiting(); got != 0 {
 			t.Errorf("got %d requests after the approval, want none", got)
@@ -166,5 +168,35 @@ func TestFormerAdminIsToldThatHerLinkStaysOpen(t *testing.T) {
 		must(t, "withdraw again", alice.WithdrawInvitation(patient(t), i.ID))
 		alice.invitations(t, 0)
 		quit(t, alice, bob)
+	})
+}
+
+func TestGuestLearnsThatOthersHaveUsedUpTheLink(t *testing.T) {
+	club(t, func(t *testing.T, w *swarmtest.World) {
+		alice, groups := inviter(t, w)
+		i, err := alice.InviteToGroups(patient(t), client.InviteOptions{Uses: 2}, groups[0])
+		must(t, "invite", err)
+		quit(t, alice)
+		bob, carol, dave := invited(t, w, "bob"), invited(t, w, "carol"), invited(t, w, "dave")
+		for _, d := range []*device{bob, carol, dave} {
+			must(t, "accept", d.AcceptInvitation(patient(t), i.Link))
+			time.Sleep(time.Minute)
+		}
+		alice.reopen(t)
+		time.Sleep(time.Minute)
+		in, told := 0, 0
+		for _, d := range []*device{bob, carol, dave} {
+			g, err := d.Group(groups[0]).Get(t.Context())
+			must(t, "get group", err)
+			if g.Status == client.GroupJoined {
+				in++
+			} else if g.Status != client.GroupWaiting && g.Cause != "" {
+				told++
+			}
+		}
+		if in != 2 || told != 1 {
+			t.Errorf("%d are in and %d were told, want 2 and 1", in, told)
+		}
+		quit(t, alice, bob, carol, dave)
 	})
 }

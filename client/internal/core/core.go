@@ -122,7 +122,8 @@ type Core struct {
 	mailboxKey atomic.Pointer[account.MailboxKey]
 	making     atomic.Pointer[account.Change] // set during Begin and AdoptKnown; saves a device group read
 	hooks      hooks
-	identity   atomic.Pointer[Identity] // see Identity
+	identity   atomic.Pointer[Identity]              // see Identity
+	succeeded  atomic.Pointer[directory.ClusterFile] // see ClusterFile
 	// cache of mailbox IDs by ident.PeerKey; computing one takes 0.2 ms
 	mailboxes sync.Map
 	quorums   sync.Map // ident.MailboxID to the quorum of its last store, if that was reduced

@@ -260,13 +260,19 @@ func (c *Groups) SetRole(ctx context.Context, id ident.GroupID, account ident.Ac
 	return c.admin.SetRole(ctx, id, account, role)
 }
 
-// Accept calls [join.Joiner.Accept].
+// Accept calls [join.Joiner.Accept], or [takeover.TakeOvers.Answer] for a stranded group.
 func (c *Groups) Accept(ctx context.Context, id ident.GroupID) error {
+	if newest := c.member.Resolve(id); c.takeover.HasOffer(newest) {
+		return c.takeover.Answer(ctx, newest, true)
+	}
 	return c.join.Accept(ctx, id)
 }
 
-// Decline calls [join.Joiner.Decline].
+// Decline calls [join.Joiner.Decline], or [takeover.TakeOvers.Answer] for a stranded group.
 func (c *Groups) Decline(ctx context.Context, id ident.GroupID) error {
+	if newest := c.member.Resolve(id); c.takeover.HasOffer(newest) {
+		return c.takeover.Answer(ctx, newest, false)
+	}
 	return c.join.Decline(ctx, id)
 }
 
@@ -278,4 +284,12 @@ func (c *Groups) DropBlocked(tx *store.Tx, fx *core.Effects, from ident.AccountI
 // TakeOver calls [takeover.TakeOvers.TakeOver].
 func (c *Groups) TakeOver(ctx context.Context, id ident.GroupID) error {
 	return c.takeover.TakeOver(ctx, id)
+}
+
+// NoteRoot calls [member.Engine.NoteRoot].
+func (c *Groups) NoteRoot(tx *store.Tx, fx *core.Effects) error { return c.member.NoteRoot(tx, fx) }
+
+// StrandedMailboxes calls [member.Engine.StrandedMailboxes].
+func (c *Groups) StrandedMailboxes(tx *store.Tx) []ident.MailboxID {
+	return c.member.StrandedMailboxes(tx)
 }

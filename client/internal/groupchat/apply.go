@@ -176,8 +176,9 @@ func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *member.Group, b me
 		c.member.CheckRecoveriesSoon(tx, g)
 	}
 	c.noteDepartures(tx, g, b)
+	c.takeover.Committed(tx, g)
 	if c.admin.OwesNames(tx, g) {
-		if err := c.messages.IntroduceAll(tx, fx, g); err != nil {
+		if err := errors.Join(c.messages.IntroduceAll(tx, fx, g), c.admin.RevokeUsedUp(tx, g, b)); err != nil {
 			return err
 		}
 	}

@@ -29,18 +29,7 @@ func (c *Groups) eraseGroup(ctx context.Context, e store.GroupTask) error {
 	if err != nil {
 		return err
 	}
-	fctx, stop := stall.WithTimeout(ctx, member.RequestTimeout)
-	defer stop()
-	if err := c.member.CatchUp(fctx, e.Group); err != nil {
-		return errors.Join(err, ctx.Err())
-	}
-	if err := c.takeover.LearnActive(fctx, e.Group); err != nil {
-		return err
-	}
-	if err := c.admin.AwaitRequests(fctx, e.Group, c.core.NowMS().Sub(e.Due)); err != nil {
-		return err
-	}
-	if err := c.takeover.CheckProposed(ctx, e.Group); err != nil {
+	if err := c.fetchBeforeErasing(ctx, e); err != nil {
 		return err
 	}
 	return c.member.RunIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *member.Group) error {
@@ -62,6 +51,24 @@ func (c *Groups) eraseGroup(ctx context.Context, e store.GroupTask) error {
 		err := errors.Join(c.member.ShareTimer(g.ID, c.member.TimerOf(g)), c.member.ShareLookout(tx, g))
 		return errors.Join(err, c.member.TidyGroup(tx, g), c.takeover.Retire(tx, g), c.member.Settle(tx, fx, g))
 	})
+}
+
+func (c *Groups) fetchBeforeErasing(ctx context.Context, e store.GroupTask) error {
+	if c.member.IsStranded(e.Group) {
+		return nil
+	}
+	fctx, stop := stall.WithTimeout(ctx, member.RequestTimeout)
+	defer stop()
+	if err := c.member.CatchUp(fctx, e.Group); err != nil {
+		return errors.Join(err, ctx.Err())
+	}
+	if err := c.takeover.LearnActive(fctx, e.Group); err != nil {
+		return err
+	}
+	if err := c.admin.AwaitRequests(fctx, e.Group, c.core.NowMS().Sub(e.Due)); err != nil {
+		return err
+	}
+	return c.takeover.CheckProposed(ctx, e.Group)
 }
 
 // tasks returns the tables of all packages.

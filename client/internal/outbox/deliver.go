@@ -57,7 +57,8 @@ func (o *Outbox) deliver(ctx context.Context, leg store.Delivery) error {
 // awaitsRestore reports whether peer is a known account whose missing mailbox a restore explains.
 func (o *Outbox) awaitsRestore(ctx context.Context, peer ident.PeerKey) bool {
 	p, err := o.people.Lookup(ident.AccountID(peer))
-	return err == nil && p.Certs != nil && (o.core.CheckRestore(ctx) != nil || o.core.RecentlyRestored())
+	return err == nil && p.Certs != nil && (o.core.CheckRestore(ctx) != nil || o.core.RecentlyRestored() ||
+		o.core.AwaitsLatecomers())
 }
 
 // refused reports whether err is a permanent failure.

@@ -136,7 +136,7 @@ func (a *answers) newcomers(tx *store.Tx, g *member.Group) (*groups.Change, erro
 		switch {
 		case err == nil && late:
 			a.w.c.answered(tx, a.Effects, &ask)
-			a.w.c.noteUndone(tx, g, ask)
+			a.w.c.noteUndone(tx, g, ask, ch.Adds[0].ShareDays)
 		case err == nil:
 			all, a.asked = append(all, ch), append(a.asked, ask)
 		case errors.Is(err, fault.Limited):

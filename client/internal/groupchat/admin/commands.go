@@ -161,7 +161,7 @@ func (c *Admin) Approve(ctx context.Context, id ident.GroupID, account ident.Acc
 		found := false
 		for _, ask := range tx.GroupAsks(g.ID) {
 			if ask.Account == account && ask.Kind == member.AskUndone {
-				return c.WantInvitations(uint16(history), []ident.AccountID{account})
+				return c.WantInvitations(uint16(max(history, historyOf(ask))), []ident.AccountID{account})
 			}
 			if ask.Account == account && ask.Held {
 				ask.Held, found = false, true
@@ -231,7 +231,11 @@ func (c *Admin) changeGroup(ctx context.Context, id ident.GroupID, by changer, p
 		case by != byMember && !g.State.Admin():
 			return fault.New(fault.Denied, "change group",
 				"this account is not an admin of the group: ask an admin").Because(reason.NotAdmin)
+		case by != byMember && c.Stranded(id):
+			return fault.New(fault.Denied, "change group", reason.TextGroupStranded+": take it over first").
+				Because(reason.GroupStranded)
 		}
+		c.ContinueSoon(tx, id) // which carries out a departure
 		all, err := plan(tx, g)
 		if err != nil {
 			return err

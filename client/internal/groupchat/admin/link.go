@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
@@ -188,6 +189,25 @@ func (c *Admin) waitCleared(ctx context.Context, id ident.GroupID, serial uint64
 			return
 		}
 	}
+}
+
+// RevokeUsedUp queues the revocation on the nodes of the links that an admission has used up. Those who still wait with
+// one learn of its end only from that.
+func (c *Admin) RevokeUsedUp(tx *store.Tx, g *member.Group, b member.Before) error {
+	if g.State.Form() == groups.FormPublic {
+		return nil
+	}
+	open := g.State.Invites()
+	for _, in := range b.Invites {
+		remains := slices.ContainsFunc(open, func(i groups.Invite) bool { return i.Serial == in.Serial })
+		if remains || len(in.For) > 0 || in.NotAfter < c.Core.NowMS() {
+			continue
+		}
+		if _, err := c.QueuePending(tx, g.ID, member.PendingChange{Revoke: envelope.Serial(in.Commit, 0)}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // endedLink returns a link created by this device whose invitation is no longer open.

@@ -329,12 +329,12 @@ func (c *Admin) dropOutdatedReturns(ctx context.Context, id ident.GroupID) error
 			}
 			m := g.State.Member(ask.Account)
 			stranger := m == nil && !g.State.WasMember(ask.Account) && c.StandingInvite(g, ask.Account) == nil // see keepReturn
-			if stranger || m != nil && m.Joined <= uint64(len(log)) && ask.At < log[m.Joined-1].StoredAt {
+			if stranger || m != nil && m.Joined <= uint64(len(log)) && ask.At < log[m.Joined-1].StoredAt.Add(c.crossing(g, m)) {
 				tx.DropGroupAsk(ask.N)
 				c.Changed(fx, id)
 			}
 			if stranger && c.mayBeUndone(tx, ask.At) && !isListed(g, ask.Account) {
-				c.noteUndone(tx, g, ask)
+				c.noteUndone(tx, g, ask, 0)
 			} else if stranger && c.isSuccessor(g) { // a member of the predecessor whose invitation was withdrawn
 				refusal := &bodyv1.GroupReturn{GroupId: id[:], Ended: uint64(len(log))}
 				if err := c.answerUnseen(tx, ask.Account, refusal); err != nil {
@@ -344,6 +344,15 @@ func (c *Admin) dropOutdatedReturns(ctx context.Context, id ident.GroupID) error
 		}
 		return tx.Err()
 	})
+}
+
+// crossing returns the time after a member's join in which a request is taken to be older. In a stranded group's successor,
+// members ask until their invitation comes, so the two can cross.
+func (c *Admin) crossing(g *member.Group, m *groups.Member) time.Duration {
+	if _, ok := c.StrandedPredecessor(g.ID); ok && m.Door {
+		return invitationPatience
+	}
+	return 0
 }
 
 // dropForgedReturn drops an account's rejoin request if its keys are not certified by the pinned chain, and reports

@@ -136,7 +136,7 @@ func (c *Admin) RecoveredAt(ctx context.Context, id ident.AccountID) (at time.Ti
 	certs, err := c.ReadCerts(ctx, id)
 	for _, e := range certs {
 		for _, l := range account.OpenCerts(id, []envelope.Envelope{e}) {
-			if l.Cert.Kind == account.CertRecover {
+			if l.Cert.Kind == account.CertRecover && !c.AdmittedAfter(l.Cert) {
 				at = e.StoredAt.Time()
 			}
 		}

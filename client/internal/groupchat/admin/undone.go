@@ -23,16 +23,28 @@ func (c *Admin) mayBeUndone(tx *store.Tx, at unixms.Time) bool {
 }
 
 // noteUndone holds such a request, unless this device knows the lost changes and repeats them by itself.
-func (c *Admin) noteUndone(tx *store.Tx, g *member.Group, request store.GroupAsk) {
+func (c *Admin) noteUndone(tx *store.Tx, g *member.Group, request store.GroupAsk, history uint16) {
 	from := request.Account
 	if !g.Admin() || c.People.Blocked(from) || member.LostOf(tx, g.ID) != nil || member.HasPendingChange(tx, g.ID, from) {
 		return
 	}
 	held := slices.DeleteFunc(tx.GroupAsks(g.ID), func(ask store.GroupAsk) bool { return ask.Kind != member.AskUndone })
 	if len(held) < maxKeptReturns { // the store ignores a repetition
-		tx.AddGroupAsk(&store.GroupAsk{Group: g.ID, Kind: member.AskUndone, Account: from, Body: from[:], At: request.At,
+		body := from[:]
+		if history > 0 {
+			body = append(body, byte(min(history, member.MaxHistory)))
+		}
+		tx.AddGroupAsk(&store.GroupAsk{Group: g.ID, Kind: member.AskUndone, Account: from, Body: body, At: request.At,
 			Held: true})
 	}
+}
+
+// historyOf returns the days of history that the link of such a request had.
+func historyOf(ask store.GroupAsk) int {
+	if len(ask.Body) <= len(ask.Account) {
+		return 0
+	}
+	return int(ask.Body[len(ask.Account)])
 }
 
 // isListed reports whether the log has admitted, invited or banned an account.

@@ -12,7 +12,7 @@ const (
 	AskLeaf    = "leaf"    // Body is a groups.LeafUpdate
 	AskUrgent  = "urgent"  // like AskLeaf, but starts a new generation immediately
 	AskReturn  = "return"  // Body is the rejoin request of a member without keys
-	AskUndone  = "undone"  // Body is an account that needs a new invitation, as after a restore; always held
+	AskUndone  = "undone"  // Body is an account that needs a new invitation, and any days of history; always held
 	AskDone    = "done"    // Body is the hash of an answered request to delete from the nodes
 )
 

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"bytes"
 	"crypto/rand"
 
 	"google.golang.org/protobuf/proto"
@@ -32,4 +33,27 @@ func (c *Engine) QueueControl(tx *store.Tx, to ident.AccountID, b *bodyv1.Body, 
 	tx.AddDelivery(&leg)
 	c.Core.Kick(to)
 	return tx.Err()
+}
+
+// dropControls drops the queued direct messages to accounts that obsolete accepts.
+func dropControls(tx *store.Tx, to []ident.AccountID, obsolete func(*bodyv1.Body) bool) {
+	for _, id := range to {
+		for _, leg := range tx.DeliveriesTo(id.Key(), store.DeliveryReceipt) {
+			if body := new(bodyv1.Body); proto.Unmarshal(leg.Body, body) == nil && obsolete(body) {
+				tx.DropDelivery(leg.ID)
+			}
+		}
+	}
+}
+
+// dropRequests drops the queued requests for a group's keys. An admin who got one later would replace the keys in use.
+func (c *Engine) dropRequests(tx *store.Tx, id ident.GroupID) {
+	dropControls(tx, c.Admins(id), func(b *bodyv1.Body) bool {
+		return len(b.GetGroupReturn().GetRequest()) > 0 && bytes.Equal(b.GetGroupReturn().GetGroupId(), id[:])
+	})
+}
+
+// dropInvitations drops the queued invitations to a group.
+func dropInvitations(tx *store.Tx, g *Group) {
+	dropControls(tx, g.State.Invited(), func(b *bodyv1.Body) bool { return bytes.Equal(b.GetGroupInvitation().GetGroupId(), g.ID[:]) })
 }

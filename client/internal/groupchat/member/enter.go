@@ -54,6 +54,7 @@ func (c *Engine) Enter(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State
 	c.groupStarted(tx, fx, g)
 	tx.DropGroupTasks(g.ID)
 	c.takeHandovers(tx, g)
+	c.dropRequests(tx, g.ID)
 	c.NoteActive(tx, fx, g, at.Active)
 	c.askForDeletions(tx, fx, g)
 	if start := GenerationStart(at.log, s.Generation()).Seq; s.Form() == groups.FormPublic && start != 0 && start < at.Cursor {

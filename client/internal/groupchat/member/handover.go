@@ -105,7 +105,7 @@ func (c *Engine) applyHandover(ctx context.Context, h store.GroupHandover) error
 		return err
 	}
 	box, err := c.Mailbox(h.Group)
-	if err != nil || len(all) == 0 {
+	if err != nil || len(all) == 0 || c.IsStranded(h.Group) {
 		return c.dropHandover(h)
 	}
 	for _, given := range all {

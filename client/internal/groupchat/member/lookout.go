@@ -21,7 +21,7 @@ type Lookout struct {
 // LookoutOf returns a group's Lookout, or false if the device has nothing to look for. Without keys it is that of the
 // groups document.
 func (c *Engine) LookoutOf(tx *store.Tx, g *Group) (Lookout, bool) {
-	if !c.Followable(tx, g) {
+	if !c.Followable(tx, g) || c.Stranded(g.ID) {
 		return Lookout{}, false
 	}
 	if l, ok := TaskLookout.Note(tx, g.ID); ok {

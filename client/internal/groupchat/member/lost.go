@@ -59,6 +59,9 @@ func (l *LostChanges) Intruders(s *groups.State) []groups.Target {
 // CheckRepaired fails while a member whose removal was lost could read new messages, or while this device has
 // yet to invite those whose admission was lost.
 func (c *Engine) CheckRepaired(tx *store.Tx, g *Group) error {
+	if err := c.checkContinued(tx, g); err != nil {
+		return err
+	}
 	l := LostOf(tx, g.ID)
 	if l == nil {
 		return nil
@@ -71,8 +74,12 @@ func (c *Engine) CheckRepaired(tx *store.Tx, g *Group) error {
 	if len(intruders) == 0 {
 		return nil
 	}
+	return c.errRemovalUndone(tx, intruders[0].Account)
+}
+
+func (c *Engine) errRemovalUndone(tx *store.Tx, id ident.AccountID) error {
 	return fault.New(fault.Unavailable, "send to group", "a restore of the cluster has undone the removal of %s; "+
-		"the message stays queued until an admin removes them again", c.NameOf(tx, intruders[0].Account))
+		"the message stays queued until an admin removes them again", c.NameOf(tx, id))
 }
 
 // EndedMembership returns the commit up to which the memberships of a former member have ended, or 0 for a stranger.

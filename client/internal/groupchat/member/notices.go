@@ -60,7 +60,7 @@ func NoticeID(what string, id ident.GroupID, n uint64) ident.MessageID {
 // AddNotice adds a notice row. Its sender is the actor or, if there is none, the first affected member.
 func (c *Engine) AddNotice(tx *store.Tx, fx *core.Effects, g *Group, id ident.MessageID, n *bodyv1.Notice,
 	at unixms.Time, seq envelope.Seq) {
-	if !c.Shown(tx, g.ID) {
+	if !c.Shown(tx, g.ID) || c.recreates(tx, g, n) {
 		return
 	}
 	conversation := c.ConversationOf(g.ID)
@@ -82,4 +82,28 @@ func (c *Engine) AddNotice(tx *store.Tx, fx *core.Effects, g *Group, id ident.Me
 		return
 	}
 	fx.Emit(core.Event{Kind: core.EventNotice, Row: &m, Group: &conversation, Conversation: m.Conversation})
+}
+
+// recreates reports whether a notice says only that a stranded group's successor has got its members back.
+func (c *Engine) recreates(tx *store.Tx, g *Group, n *bodyv1.Notice) bool {
+	earlier, ok := c.StrandedPredecessor(g.ID)
+	if !ok {
+		return false
+	}
+	old, err := c.Get(tx, earlier)
+	if err != nil || old.State == nil {
+		return false
+	}
+	switch n.GetKind() {
+	case bodyv1.Notice_KIND_CREATED, bodyv1.Notice_KIND_INVITED, bodyv1.Notice_KIND_ADDED, bodyv1.Notice_KIND_JOINED:
+	default:
+		return false
+	}
+	for _, b := range n.GetMembers() {
+		id := ident.AccountID(b)
+		if old.State.Member(id) == nil || g.State != nil && g.State.WasMember(id) {
+			return false
+		}
+	}
+	return true
 }

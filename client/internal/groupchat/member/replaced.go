@@ -69,6 +69,7 @@ func (c *Engine) handOn(tx *store.Tx, fx *core.Effects, g *Group) {
 	c.CancelChanges(tx, fx, g)
 	successor := c.Newest(tx, g.ID)
 	tx.RedirectGroupDeliveries(g.ID, successor)
+	c.ContinueSoon(tx, g.ID)
 	c.Changed(fx, successor)
 }
 
@@ -77,22 +78,36 @@ func removedByAdmin(tx *store.Tx, g *Group) []ident.AccountID {
 	if !g.Admin() {
 		return nil
 	}
-	out := append(g.State.Former(), g.State.Banned()...)
+	return slices.Concat(g.State.Former(), g.State.Banned(), beingRemoved(tx, g))
+}
+
+// beingRemoved returns the accounts that this device's pending changes put out of g.
+func beingRemoved(tx *store.Tx, g *Group) (out []ident.AccountID) {
 	for _, row := range tx.GroupChanges(g.ID) {
 		w, _ := DecodePending(row.Want) // a malformed change removes nobody
-		ch, err := groups.DecodeChange(w.Change)
-		if err == nil && (ch.Kind == groups.KindRemove && !ch.Return || ch.Kind == groups.KindRevokeInvite) {
-			out = append(out, AccountsOf(&ch)...)
-		}
+		out = append(out, w.removes()...)
 	}
 	return out
+}
+
+func (w *PendingChange) removes() []ident.AccountID {
+	ch, err := groups.DecodeChange(w.Change)
+	if err == nil && (ch.Kind == groups.KindRemove && !ch.Return || ch.Kind == groups.KindRevokeInvite) {
+		return AccountsOf(&ch)
+	}
+	return nil
+}
+
+func (w *PendingChange) isRekey() bool {
+	ch, err := groups.DecodeChange(w.Change)
+	return err == nil && ch.Kind == groups.KindRekey
 }
 
 // CancelChanges drops the pending changes of a group that has been replaced. The user is told of all but new generations.
 func (c *Engine) CancelChanges(tx *store.Tx, fx *core.Effects, g *Group) {
 	for _, row := range tx.GroupChanges(g.ID) {
 		w, _ := DecodePending(row.Want)
-		if ch, err := groups.DecodeChange(w.Change); err == nil && ch.Kind == groups.KindRekey {
+		if w.isRekey() {
 			c.forgetChange(tx, row, errReplaced)
 		} else {
 			c.GiveUp(tx, fx, g, row, errReplaced)
@@ -116,7 +131,7 @@ func (c *Engine) CheckAudience(tx *store.Tx, g *Group, leg store.Delivery) error
 			break
 		}
 		for _, who := range excluded.Accounts {
-			if g.State.Member(who) != nil || g.OpenInvite(who) != nil {
+			if g.Includes(who) {
 				return fault.New(fault.Denied, "send to group", reason.TextRemovedIsBack+" (%s): send the message again "+
 					"if they may read it", c.NameOf(tx, who)).Because(reason.RemovedIsBack)
 			}

@@ -23,6 +23,9 @@ func (k SeedKey) Sign(msg []byte) [64]byte { return k.Seed.Signing().Sign(msg) }
 // Request sends operations to a group's mailbox over the circuit of its subscription.
 func (c *Engine) Request(ctx context.Context, id ident.GroupID, key account.Signer,
 	ops ...envelope.Op) (*envelope.Response, ident.Path, error) {
+	if c.IsStranded(id) {
+		return nil, ident.Path{}, ErrStranded
+	}
 	mailbox, err := account.GroupMailboxOf(id, c.Core.Cluster.ID)
 	if err != nil {
 		return nil, ident.Path{}, err

@@ -67,6 +67,9 @@ func (c *Engine) resumeGroup(tx *store.Tx, fx *core.Effects, id ident.GroupID) e
 	if err != nil {
 		return OrNoGroup(err)
 	}
+	if due, _ := TaskContinue.Due(tx, id); due != store.Held {
+		c.ContinueSoon(tx, id)
+	}
 	if g.Opens() {
 		c.scheduleGroup(tx, g)
 		c.refetchUnverified(tx, g)
@@ -126,8 +129,15 @@ func (c *Engine) After(delay time.Duration) unixms.Time {
 
 // runTask runs one task, which is then dropped or rescheduled.
 func (c *Engine) runTask(ctx context.Context, e store.GroupTask) error {
-	if run := c.ruleOf(e).run; run != nil {
-		return run(ctx, e)
+	rule := c.ruleOf(e)
+	if rule.run != nil && !rule.whileStranded && c.IsStranded(e.Group) {
+		return c.UpdateForTask(e, func(tx *store.Tx, _ *Group) error {
+			tx.SetGroupTask(store.GroupTask{Group: e.Group, Kind: e.Kind, Due: c.After(Day), Note: e.Note})
+			return tx.Err()
+		})
+	}
+	if rule.run != nil {
+		return rule.run(ctx, e)
 	}
 	return c.UpdateForTask(e, func(tx *store.Tx, _ *Group) error {
 		tx.DropGroupTasks(e.Group, e.Kind) // a marker, or a kind from another release
@@ -222,6 +232,9 @@ func (c *Engine) CountBusy(tx *store.Tx) int {
 		}
 	}
 	for g := range c.Stored(tx) {
+		if c.Stranded(g.ID) {
+			continue
+		}
 		_, joins := g.Due(membership.SelfJoin)
 		_, withdraws := g.Due(membership.Withdraw)
 		if joins || withdraws || g.View.Status == membership.Waiting && !g.Asked() {

@@ -81,6 +81,7 @@ func (c *Engine) Settle(tx *store.Tx, fx *core.Effects, g *Group) error {
 			return err
 		}
 	}
+	c.Strand(tx, fx, g)
 	c.handOn(tx, fx, g)
 	c.scheduleLookout(tx, g)
 	return c.writeTerm(tx, g)
@@ -213,10 +214,10 @@ func (c *Engine) forgetGroup(tx *store.Tx, fx *core.Effects, g *Group) error {
 }
 
 // CountAwaitingAdmission returns the number of deliveries to groups whose admins have yet to answer a request to join
-// or to rejoin.
+// or to rejoin, or to continue them.
 func (c *Engine) CountAwaitingAdmission(tx *store.Tx) (n int) {
 	for g := range c.Stored(tx) {
-		if g.Asked() || g.View.Status == membership.Returning && g.AwaitsWelcome() {
+		if c.Stranded(g.ID) || g.Asked() || g.View.Status == membership.Returning && g.AwaitsWelcome() {
 			n += tx.CountGroupDeliveries(g.ID)
 		}
 	}

@@ -18,6 +18,8 @@ type Task[T any] struct {
 	// Pressing tasks count as unfinished work once they are due. If they waited for the next start, the device would miss
 	// its turn in a take-over, or a removed device would keep its access.
 	Pressing bool
+	// WhileStranded tasks also run for a stranded group. The others wait, in case the user returns to the old link.
+	WhileStranded bool
 }
 
 // Has reports whether a group has the task.
@@ -77,14 +79,15 @@ func (t *Task[T]) Hasten(tx *store.Tx, id ident.GroupID, by unixms.Time) bool {
 func (t *Task[T]) Drop(tx *store.Tx, id ident.GroupID) { tx.DropGroupTasks(id, t.Kind) }
 
 func (t *Task[T]) rule() taskRule {
-	return taskRule{kind: t.Kind, needsKeys: t.NeedsKeys, pressing: t.Pressing}
+	return taskRule{kind: t.Kind, needsKeys: t.NeedsKeys, pressing: t.Pressing, whileStranded: t.WhileStranded}
 }
 
 // An AccountTask is like a Task, but a group has one for each account.
 type AccountTask[T any] struct {
-	Kind     string // ends with a slash, which the account's ID follows in the store
-	Codec    Codec[T]
-	Pressing bool
+	Kind          string // ends with a slash, which the account's ID follows in the store
+	Codec         Codec[T]
+	Pressing      bool
+	WhileStranded bool
 	// Stale reports whether the daily tidying drops an account's task. g has keys. If it is nil, all are kept.
 	Stale func(tx *store.Tx, g *Group, who ident.AccountID, note T) bool
 }
@@ -109,7 +112,7 @@ func (t *AccountTask[T]) Accounts(tx *store.Tx, id ident.GroupID) (all []ident.A
 }
 
 func (t *AccountTask[T]) rule() taskRule {
-	return taskRule{kind: t.Kind, pressing: t.Pressing, stale: t.isStale}
+	return taskRule{kind: t.Kind, pressing: t.Pressing, whileStranded: t.WhileStranded, stale: t.isStale}
 }
 
 func (t *AccountTask[T]) isStale(tx *store.Tx, g *Group, e store.GroupTask) bool {
@@ -130,11 +133,12 @@ type Tasks map[interface{ rule() taskRule }]func(context.Context, store.GroupTas
 
 // A taskRule is an entry of Tasks without the type of its note.
 type taskRule struct {
-	kind      string
-	needsKeys bool
-	pressing  bool
-	run       func(context.Context, store.GroupTask) error
-	stale     func(*store.Tx, *Group, store.GroupTask) bool
+	kind          string
+	needsKeys     bool
+	pressing      bool
+	whileStranded bool
+	run           func(context.Context, store.GroupTask) error
+	stale         func(*store.Tx, *Group, store.GroupTask) bool
 }
 
 // Register adds kinds of task. Call it before any group is read. It panics if a kind is registered twice.

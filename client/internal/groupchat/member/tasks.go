@@ -35,7 +35,7 @@ var taskExposed = &Task[uint32]{Kind: "exposed", Codec: numberCodec[uint32]()}
 var taskRekey = &Task[None]{Kind: "rekey", NeedsKeys: true}
 
 // TaskErase erases expired day keys and leaf keys.
-var TaskErase = &Task[None]{Kind: "erase", NeedsKeys: true}
+var TaskErase = &Task[None]{Kind: "erase", NeedsKeys: true, WhileStranded: true}
 
 // TaskJudge decides which rejoin requests to approve automatically.
 var TaskJudge = &Task[None]{Kind: "judge", NeedsKeys: true, Pressing: true}
@@ -54,6 +54,9 @@ var TaskRedo = &Task[None]{Kind: "redo", NeedsKeys: true}
 
 // TaskLookout looks for the record of a take-over.
 var TaskLookout = &Task[Lookout]{Kind: "lookout", Codec: JSONCodec[Lookout]()}
+
+// TaskContinue finds or founds the successor of a stranded group, and completes it.
+var TaskContinue = &Task[Continuation]{Kind: "continue", Codec: JSONCodec[Continuation](), Pressing: true, WhileStranded: true}
 
 // taskGap marks the period that a member cannot read.
 var taskGap = &Task[Gap]{Kind: "gap", Codec: JSONCodec[Gap](), NeedsKeys: true, Pressing: true}

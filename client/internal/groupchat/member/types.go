@@ -77,7 +77,8 @@ type View struct {
 	ReadmissionAt time.Time // from when no approval is needed; zero: none is
 	// AbandonedSince is the time of the last activity of an admin if a member can take over, and otherwise zero.
 	AbandonedSince time.Time
-	TakeOver       *TakeOver // nil: none is pending
+	TakeOver       *TakeOver  // nil: none is pending
+	Stranded       *Stranding // nil: it is not
 }
 
 // TakeOver is a member's announcement that it becomes the admin of an abandoned group.

@@ -29,7 +29,7 @@ func RoleOf(r groups.Role) Role {
 // ViewOf returns the View of g.
 func (c *Engine) ViewOf(tx *store.Tx, g *Group) View {
 	out := View{ID: c.ConversationOf(g.ID), Status: g.View.Status, Name: g.Name, Known: g.Name,
-		Warning: g.Warning, Cause: g.View.Cause}
+		Warning: g.Warning, Cause: g.View.Cause, Stranded: c.strandingOf(tx, g)}
 	if known, ok := c.Core.Docs.Get(devicesync.GroupKnown, string(g.ID[:])); ok {
 		out.Known = naming.Clean(string(known))
 	}

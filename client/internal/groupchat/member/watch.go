@@ -69,7 +69,7 @@ func (c *Engine) NoteClaim(tx *store.Tx, fx *core.Effects, g *Group, claim succe
 
 // abandoned reports whether no admin had been active for long when this device last had all of g's messages.
 func (c *Engine) abandoned(tx *store.Tx, g *Group) bool {
-	return g.Opens() && !g.Admin() && WatchOf(tx, g.ID).Abandoned(LastCurrent(tx, g.ID), c.Core.Keep())
+	return g.Opens() && !g.Admin() && !c.Stranded(g.ID) && WatchOf(tx, g.ID).Abandoned(LastCurrent(tx, g.ID), c.Core.Keep())
 }
 
 // TellAbandoned notifies the user once that a group's admins are gone.

@@ -173,7 +173,7 @@ func (c *Messages) deliverErase(ctx context.Context, leg store.Delivery) (path i
 		return envelope.Delete{Namespace: envelope.GroupMail,
 			Hashes: []envelope.Hash{envelope.Hash(leg.Body)}}, member.SeedKey{Seed: seed}, nil
 	})
-	if errors.Is(err, fault.Denied) || errors.Is(err, fault.NotFound) {
+	if errors.Is(err, fault.Denied) || errors.Is(err, fault.NotFound) || errors.Is(err, member.ErrStranded) {
 		return path, nil // left to other moderators, or already deleted
 	}
 	return path, err
@@ -293,6 +293,8 @@ func (c *Messages) buildForGroup(tx *store.Tx, id ident.GroupID, build func(*sto
 		return nil, nil, err
 	}
 	switch {
+	case c.Stranded(id):
+		return nil, nil, member.ErrStranded
 	case g.View.Attempt != nil && !g.View.Attempt.NeedsAdmin:
 		return nil, nil, fault.New(fault.Unavailable, "send to group",
 			"this account is about to join; the message stays queued")

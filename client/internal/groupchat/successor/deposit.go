@@ -9,7 +9,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/onetime"
-	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
@@ -30,7 +29,8 @@ func (c *Successors) deposit(ctx context.Context, e store.GroupTask) error {
 	wanted := false
 	err := c.Core.View(func(tx *store.Tx) error {
 		g, err := c.Get(tx, e.Group)
-		if err == nil && c.StandingInvite(g, d.For) != nil {
+		// The last known keys of an account that has yet to come to a continued cluster may be those of a revoked device.
+		if _, stranded := c.StrandedPredecessor(e.Group); err == nil && !stranded && c.StandingInvite(g, d.For) != nil {
 			pointer, _ := c.Core.Docs.Get(devicesync.GroupPointer, string(g.ID[:]))
 			p, wanted = DecodePointer(pointer)
 		}
@@ -52,18 +52,9 @@ func (c *Successors) deposit(ctx context.Context, e store.GroupTask) error {
 
 // storeDeposit returns only the errors that a retry can overcome. Without a deposit the account asks an admin.
 func (c *Successors) storeDeposit(ctx context.Context, key *groups.SuccessionKey, d Deposit) error {
-	if err := c.People.FetchCurrent(ctx, d.For); !people.Answered(err) {
+	chain, err := c.currentChain(ctx, d.For)
+	if err != nil || chain == nil || chain.Deleted() {
 		return err
-	}
-	var chain *account.Chain
-	if err := c.Core.View(func(tx *store.Tx) error {
-		chain, _, _ = c.Chain(tx, d.For) // nil if the account does not exist
-		return tx.Err()
-	}); err != nil {
-		return core.WrapStoreError(err)
-	}
-	if chain == nil || chain.Deleted() {
-		return nil
 	}
 	inner, err := chain.SealDeposit(d.Invitation)
 	if err != nil {

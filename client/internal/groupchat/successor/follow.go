@@ -52,12 +52,18 @@ func (c *Successors) follow(ctx context.Context, key *groups.SuccessionKey, reco
 	if err != nil {
 		return err
 	}
+	return c.Adopt(key, record.By, record.Successor, in)
+}
+
+// Adopt makes the group that an account has founded the successor of the group of key, unless that has one. in is this
+// account's invitation, or nil.
+func (c *Successors) Adopt(key *groups.SuccessionKey, founder ident.AccountID, id ident.GroupID, in *groups.Invitation) error {
 	return c.Core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		old, err := c.Get(tx, key.Group)
 		if err != nil || !c.Followable(tx, old) {
 			return member.OrNoGroup(err)
 		}
-		g, err := c.GetOrNew(tx, record.Successor)
+		g, err := c.GetOrNew(tx, id)
 		if err != nil {
 			return err
 		}
@@ -65,7 +71,7 @@ func (c *Successors) follow(ctx context.Context, key *groups.SuccessionKey, reco
 			c.Core.Log.Debug("the record of a take-over names an unrelated group")
 			return nil
 		}
-		if err := errors.Join(c.Propose(key, g.ID), c.Link(old.ID, g.ID), c.NoteAdmin(g.ID, record.By)); err != nil {
+		if err := errors.Join(c.Propose(key, g.ID), c.Link(old.ID, g.ID), c.NoteAdmin(g.ID, founder)); err != nil {
 			return err
 		}
 		if g.Record.Term.Phase == membership.TermNone {
@@ -81,8 +87,8 @@ func (c *Successors) follow(ctx context.Context, key *groups.SuccessionKey, reco
 			g.Record.Receive(offer)
 			g.Unshared = true
 		}
-		if record.By != c.Core.Me {
-			c.EmitNotice(fx, old, c.NameOf(tx, record.By)+" has taken over, because no admin was active",
+		if founder != c.Core.Me && !c.Stranded(old.ID) {
+			c.EmitNotice(fx, old, c.NameOf(tx, founder)+" has taken over, because no admin was active",
 				reason.Of(reason.GroupTakenOver))
 		}
 		fx.Kick(c.Core.Me)

@@ -26,12 +26,20 @@ type log struct {
 	head    envelope.Seq
 }
 
-func (c *Successors) readLog(ctx context.Context, key *groups.SuccessionKey) (*log, error) {
+func (c *Successors) readEntries(ctx context.Context, key *groups.SuccessionKey) ([]envelope.Envelope, error) {
 	ctx, stop := stall.WithTimeout(ctx, member.RequestTimeout)
 	defer stop()
 	all, _, err := c.Core.ReadAll(ctx, core.Range{Purpose: core.PurposeFetch, Mailbox: key.Mailbox(),
 		Namespaces: []envelope.Namespace{envelope.Certs}, Current: true})
 	if err != nil && !core.IsGone(err) {
+		return nil, err
+	}
+	return all, nil
+}
+
+func (c *Successors) readLog(ctx context.Context, key *groups.SuccessionKey) (*log, error) {
+	all, err := c.readEntries(ctx, key)
+	if err != nil {
 		return nil, err
 	}
 	l := &log{key: key}

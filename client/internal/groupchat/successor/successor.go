@@ -4,6 +4,7 @@
 // by the rules of package succession (judge.go). It looks before it writes to a group that may have been replaced, and
 // daily while no admin is active (look.go). Following makes the account a member of the successor that lacks the keys
 // (follow.go): package join then accepts its invitation, from mail or from a deposit (deposit.go), or asks the admins.
+// A stranded group has a log of another kind (continuation.go).
 package successor
 
 import "github.com/starling-swarm/starling/client/internal/groupchat/member"

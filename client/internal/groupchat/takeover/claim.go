@@ -50,6 +50,9 @@ func (c *TakeOvers) TakeOver(ctx context.Context, id ident.GroupID) error {
 	if err := c.Core.WaitOnline(ctx); err != nil {
 		return err
 	}
+	if newest := c.Resolve(id); c.IsStranded(newest) {
+		return c.insist(ctx, newest)
+	}
 	if err := c.successors.Look(ctx, c.Resolve(id), nil); err != nil {
 		return err
 	}

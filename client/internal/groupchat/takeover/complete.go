@@ -54,7 +54,7 @@ func (c *TakeOvers) completeTakeOver(ctx context.Context, e store.GroupTask) err
 	if due := max(claim.Due(), announced.Due()).Add(succession.Margin); now < due {
 		return c.postpone(e, due)
 	}
-	id, err := c.prepare(ctx, s)
+	id, err := c.prepare(ctx, founding{old: s, key: s.SuccessionKey()})
 	if err != nil {
 		return err
 	}
@@ -108,23 +108,31 @@ func (c *TakeOvers) founded(tx *store.Tx, old ident.GroupID) *member.Group {
 	return nil
 }
 
-// prepare returns a proposed successor of old whose log has the members and bans of old.
-func (c *TakeOvers) prepare(ctx context.Context, old *groups.State) (id ident.GroupID, err error) {
-	doubted, err := c.doubted(ctx, old)
+// A founding describes the successor that this device is to create.
+type founding struct {
+	old     *groups.State
+	key     *groups.SuccessionKey // of the log that will record it
+	without []ident.AccountID     // members of old who are not invited
+	doubted []ident.AccountID     // set by prepare
+}
+
+// prepare returns a proposed successor whose log has the members and bans of its predecessor.
+func (c *TakeOvers) prepare(ctx context.Context, f founding) (id ident.GroupID, err error) {
+	f.doubted, err = c.doubted(ctx, f.old)
 	if err != nil {
 		return id, err
 	}
 	exists := false
 	err = c.Core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		g := c.founded(tx, old.Group())
+		g := c.founded(tx, f.old.Group())
 		if g == nil {
 			return tx.Err()
 		}
 		id, exists = g.ID, true
-		return c.carryOver(tx, g, old, doubted)
+		return c.carryOver(tx, g, f)
 	})
 	if err == nil && !exists {
-		id, err = c.found(ctx, old, doubted)
+		id, err = c.found(ctx, f)
 	}
 	if err != nil {
 		return id, err
@@ -148,8 +156,8 @@ func (c *TakeOvers) prepare(ctx context.Context, old *groups.State) (id ident.Gr
 	return id, c.successors.AwaitDocuments(ctx)
 }
 
-// found creates a proposed successor of old.
-func (c *TakeOvers) found(ctx context.Context, old *groups.State, doubted []ident.AccountID) (id ident.GroupID, err error) {
+// found creates a proposed successor.
+func (c *TakeOvers) found(ctx context.Context, f founding) (id ident.GroupID, err error) {
 	genesis, err := groups.NewGenesis(rand.Reader)
 	if err != nil {
 		return id, err
@@ -157,7 +165,7 @@ func (c *TakeOvers) found(ctx context.Context, old *groups.State, doubted []iden
 	defer genesis.Wipe()
 	id = genesis.Group()
 	err = c.Core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		return errors.Join(c.successors.Propose(old.SuccessionKey(), id), c.Core.SaveDocuments(tx))
+		return errors.Join(c.successors.Propose(f.key, id), c.Core.SaveDocuments(tx))
 	})
 	if err != nil {
 		return id, err
@@ -165,22 +173,27 @@ func (c *TakeOvers) found(ctx context.Context, old *groups.State, doubted []iden
 	if err := c.successors.AwaitDocuments(ctx); err != nil {
 		return id, err
 	}
-	return id, c.admin.Found(ctx, genesis, old.Info(), old.Form(), func(tx *store.Tx, _ *core.Effects, g *member.Group) error {
-		return c.carryOver(tx, g, old, doubted)
+	return id, c.admin.Found(ctx, genesis, f.old.Info(), f.old.Form(), func(tx *store.Tx, _ *core.Effects, g *member.Group) error {
+		return c.carryOver(tx, g, f)
 	})
 }
 
-// carryOver queues the changes that give a successor the members, standing guests and bans of old that it lacks.
-func (c *TakeOvers) carryOver(tx *store.Tx, g *member.Group, old *groups.State, doubted []ident.AccountID) error {
+// carryOver queues the changes that give a successor the members, standing guests and bans that it lacks.
+func (c *TakeOvers) carryOver(tx *store.Tx, g *member.Group, f founding) error {
 	if len(tx.GroupChanges(g.ID)) > 0 {
 		return tx.Err()
 	}
+	if c.Stranded(f.old.Group()) {
+		if err := errors.Join(c.oweRoles(g, f.old, groups.Moderator), c.Core.SaveDocuments(tx)); err != nil {
+			return err
+		}
+	}
 	invited, banned := g.State.Invited(), g.State.Banned()
 	var trusted, asking []ident.AccountID
-	for _, id := range c.guestsOf(old) {
+	for _, id := range c.guestsOf(f.old) {
 		switch {
-		case slices.Contains(invited, id):
-		case slices.Contains(doubted, id):
+		case slices.Contains(invited, id), slices.Contains(f.without, id):
+		case slices.Contains(f.doubted, id):
 			asking = append(asking, id)
 		default:
 			trusted = append(trusted, id)
@@ -198,7 +211,7 @@ func (c *TakeOvers) carryOver(tx *store.Tx, g *member.Group, old *groups.State, 
 		change.Seed = nil
 		all = append(all, change)
 	}
-	bans := slices.DeleteFunc(old.Banned(), func(id ident.AccountID) bool { return slices.Contains(banned, id) })
+	bans := slices.DeleteFunc(f.old.Banned(), func(id ident.AccountID) bool { return slices.Contains(banned, id) })
 	for some := range slices.Chunk(bans, groups.MaxGuests) {
 		all = append(all, member.WantChange(groups.Change{Kind: groups.KindRevokeInvite, Ban: true, Accounts: some}))
 	}

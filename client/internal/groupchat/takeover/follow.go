@@ -117,14 +117,16 @@ func (c *TakeOvers) followTakeOver(ctx context.Context, e store.GroupTask) error
 	if err := c.HearFromDevices(ctx); err != nil {
 		return err
 	}
-	if err := c.lookAlong(ctx, e.Group, held.Pointer); err != nil {
+	in, malformed := groups.DecodeInvitation(held.Invitation)
+	found, err := c.lookFor(ctx, e.Group, in, held)
+	if err != nil {
 		return err
 	}
-	in, malformed := groups.DecodeInvitation(held.Invitation)
-	if malformed == nil {
-		if err := c.followUnrecorded(ctx, e.Group, in, held); err != nil {
-			return err
-		}
+	if found == pending { // see releaseHeld
+		return c.UpdateForTask(e, func(tx *store.Tx, _ *member.Group) error {
+			tx.SetGroupTask(store.GroupTask{Group: e.Group, Kind: e.Kind, Due: store.Held, Note: e.Note})
+			return tx.Err()
+		})
 	}
 	if err := c.successors.AwaitDocuments(ctx); err != nil {
 		return err
@@ -146,11 +148,32 @@ func (c *TakeOvers) followTakeOver(ctx context.Context, e store.GroupTask) error
 			return nil // invalid account ID
 		}
 		answer := join.ByDefault
-		if c.awaitsAdmission(tx, in.Group) {
+		switch {
+		case c.awaitsAdmission(tx, in.Group):
 			answer = join.BySuccession
+		case found == rival:
+			answer = join.ByUser
+		case found == void:
+			return tx.Err()
 		}
 		return c.join.ApplyInvitation(tx, fx, from, in, held.At, answer)
 	})
+}
+
+// lookFor follows the successor that held speaks of. in is its invitation, or nil.
+func (c *TakeOvers) lookFor(ctx context.Context, id ident.GroupID, in *groups.Invitation, held HeldInvitation) (verdict, error) {
+	if p, ok := successor.DecodePointer(held.Pointer); ok {
+		if stranded, ok := c.strandedOf(id, p); ok {
+			return c.followStranded(ctx, stranded, in, p.Key)
+		}
+	}
+	if c.IsStranded(id) {
+		return rival, nil
+	}
+	if err := c.lookAlong(ctx, id, held.Pointer); err != nil || in == nil {
+		return ordinary, err
+	}
+	return ordinary, c.followUnrecorded(ctx, id, in, held)
 }
 
 // lookAlong follows the take-overs of a group until there is no further one.

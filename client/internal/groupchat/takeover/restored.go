@@ -17,6 +17,7 @@ import (
 
 func (c *TakeOvers) onRestored(tx *store.Tx, fx *core.Effects) error {
 	for old := range c.Stored(tx) {
+		c.Strand(tx, fx, old)
 		if _, ok := c.ownSuccessor(tx, old.ID); ok && old.State != nil {
 			taskRecord.Set(tx, old.ID, c.After(member.CompareAfter))
 		}

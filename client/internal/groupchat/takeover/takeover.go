@@ -3,6 +3,8 @@
 // A member announces its claim (claim.go). Unless an admin returns, it creates a successor, invites all members, and stores
 // the record that package successor follows (complete.go). Invitations and reminders make the members' devices look for
 // that record at once (follow.go). restored.go stores a lost record again.
+//
+// It also continues the groups of a lost cluster (stranded*.go).
 package takeover
 
 import (

@@ -11,13 +11,15 @@ var taskTakeOver = &member.Task[member.None]{Kind: "take-over", NeedsKeys: true,
 var taskRecord = &member.Task[member.None]{Kind: "record", NeedsKeys: true, Pressing: true}
 
 // taskFollow looks for the take-over that an account's invitation or reminder speaks of.
-var taskFollow = &member.AccountTask[HeldInvitation]{Kind: "follow/", Codec: member.JSONCodec[HeldInvitation](), Pressing: true}
+var taskFollow = &member.AccountTask[HeldInvitation]{Kind: "follow/", Codec: member.JSONCodec[HeldInvitation](), Pressing: true,
+	WhileStranded: true}
 
 // Tasks returns the tasks that this package runs.
 func (c *TakeOvers) Tasks() member.Tasks {
 	return member.Tasks{
-		taskTakeOver: c.completeTakeOver,
-		taskRecord:   c.recordAgain,
-		taskFollow:   c.followTakeOver,
+		taskTakeOver:        c.completeTakeOver,
+		member.TaskContinue: c.continueStranded,
+		taskRecord:          c.recordAgain,
+		taskFollow:          c.followTakeOver,
 	}
 }

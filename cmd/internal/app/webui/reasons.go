@@ -61,6 +61,7 @@ var reasonMessages = map[reason.ID]string{
 	reason.NotMember:       msg("You are not a member of this group, or this device lacks its keys"),
 	reason.AlreadyMembers:  msg("All of them are already members"),
 	reason.OwnRole:         msg("You cannot lower your own role; ask another admin"),
+	reason.GroupStranded:   msg("This group has yet to move to the new server"),
 	reason.NoRequest:       msg("That request is no longer waiting"),
 	reason.GroupLinkClosed: msg("The link has expired, is used up or was revoked; ask for a new one"),
 	reason.GroupLinkOutdated: msg("You left or were removed after this link was made; ask an admin to invite you " +

@@ -1,0 +1,190 @@
+package member
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// A group is stranded if its log was on a lost cluster that the account's cluster continues. The log cannot be stored
+// again, so package takeover gives the group a successor. No device reads or writes a stranded group's mailbox: a part
+// of it that came back would split the members.
+
+// ErrStranded is the error of any use of a stranded group's mailbox.
+var ErrStranded = fault.New(fault.Unavailable, "use group", reason.TextGroupStranded+"; messages stay queued").
+	Because(reason.GroupStranded)
+
+// Continuation is the JSON of TaskContinue.
+type Continuation struct {
+	Since    unixms.Time       // when this device found the group stranded
+	Excluded []ident.AccountID `json:",omitempty"` // whose removal the successor may lack
+	Offer    *Offer            `json:",omitempty"` // awaits the user's answer
+	Accepted ident.GroupID     `json:",omitzero"`  // the successor of an Offer
+	Declined []ident.AccountID `json:",omitempty"`
+	Insists  bool              `json:",omitempty"` // the user has told this device to found a successor
+	Compared unixms.Time       `json:",omitempty"` // when it compared its state with that of the successor's founder
+	Ahead    bool              `json:",omitempty"` // it knows changes that the founder has missed
+}
+
+// An Offer is a successor whose founder is no admin, as far as this device knows.
+type Offer struct {
+	By        ident.AccountID
+	Successor ident.GroupID
+}
+
+// Stranding describes a stranded group.
+type Stranding struct {
+	MembersFrom time.Time       // from when any member can continue it
+	OfferedBy   ident.AccountID // zero: there is no Offer
+}
+
+// NoteRoot records the present root key for each group that has none. Call it before the device accepts another.
+func (c *Engine) NoteRoot(tx *store.Tx, _ *core.Effects) error {
+	root := c.Core.ClusterFile().RootKey()
+	for g := range c.Stored(tx) {
+		if _, noted := c.Core.Docs.Get(devicesync.GroupRoot, string(g.ID[:])); noted {
+			continue
+		}
+		if err := c.Core.Docs.Set(c.Core.NowMS(), devicesync.GroupRoot, string(g.ID[:]), root[:]); err != nil {
+			return err
+		}
+	}
+	return c.Core.SaveDocuments(tx)
+}
+
+// Stranded reports whether a group is stranded. It must run inside a transaction.
+func (c *Engine) Stranded(id ident.GroupID) bool {
+	noted, ok := c.Core.Docs.Get(devicesync.GroupRoot, string(id[:]))
+	root := c.Core.ClusterFile().RootKey()
+	return ok && !bytes.Equal(noted, root[:]) && c.Core.ContinuedAt() != 0
+}
+
+// IsStranded is Stranded outside a transaction. The caller's next one reports a failure of the store.
+func (c *Engine) IsStranded(id ident.GroupID) (stranded bool) {
+	if c.Core.ContinuedAt() == 0 {
+		return false
+	}
+	_ = c.Core.View(func(*store.Tx) error {
+		stranded = c.Stranded(id)
+		return nil
+	})
+	return stranded
+}
+
+// StrandedMailboxes returns the mailboxes of the stranded groups.
+func (c *Engine) StrandedMailboxes(tx *store.Tx) (all []ident.MailboxID) {
+	for _, id := range tx.GroupIDs() {
+		if c.Stranded(id) {
+			all = append(all, c.MailboxID(id))
+		}
+	}
+	return all
+}
+
+// StrandedPredecessor returns the stranded group that a group continues, or false.
+func (c *Engine) StrandedPredecessor(id ident.GroupID) (ident.GroupID, bool) {
+	earlier, ok := c.Linked(devicesync.GroupPredecessor, id)
+	return earlier, ok && c.Stranded(earlier) && !c.Stranded(id)
+}
+
+// Strand starts TaskContinue for a stranded group, once. Its pending removals carry over, and other changes fail.
+func (c *Engine) Strand(tx *store.Tx, fx *core.Effects, g *Group) {
+	if !g.Lives() || !c.Stranded(g.ID) || TaskContinue.Has(tx, g.ID) {
+		return
+	}
+	now := c.Core.NowMS()
+	TaskContinue.SetNote(tx, g.ID, now, Continuation{Since: now, Excluded: beingRemoved(tx, g)})
+	for _, row := range tx.GroupChanges(g.ID) {
+		w, _ := DecodePending(row.Want)
+		switch {
+		case w.Leave: // TaskContinue ends the membership
+		case w.isRekey() || len(w.removes()) > 0:
+			c.forgetChange(tx, row, ErrStranded)
+		default:
+			c.GiveUp(tx, fx, g, row, ErrStranded)
+		}
+	}
+	if g.State != nil {
+		dropInvitations(tx, g)
+	}
+	g.Warning = ""
+	c.Save(tx, g)
+	c.Changed(fx, g.ID)
+	c.WakeScheduler()
+}
+
+// ContinueSoon makes the TaskContinue of a stranded group due.
+func (c *Engine) ContinueSoon(tx *store.Tx, id ident.GroupID) {
+	if TaskContinue.Hasten(tx, id, c.Core.NowMS()) {
+		c.WakeScheduler()
+	}
+}
+
+// MembersContinueFrom returns the time from which any member can continue a stranded group.
+func (c *Engine) MembersContinueFrom() unixms.Time {
+	return c.Core.ContinuedAt().Add(core.RestoreWindow)
+}
+
+func (c *Engine) strandingOf(tx *store.Tx, g *Group) *Stranding {
+	if !g.Lives() || !c.Stranded(g.ID) {
+		return nil
+	}
+	s := &Stranding{MembersFrom: c.MembersContinueFrom().Time()}
+	if note, _ := TaskContinue.Note(tx, g.ID); note.Offer != nil {
+		s.OfferedBy = note.Offer.By
+	}
+	return s
+}
+
+// Includes reports whether an account is a member or is invited.
+func (g *Group) Includes(id ident.AccountID) bool {
+	return g.State.Member(id) != nil || g.OpenInvite(id) != nil
+}
+
+// checkContinued fails while the successor of a stranded group may have a member who was removed from that.
+func (c *Engine) checkContinued(tx *store.Tx, g *Group) error {
+	earlier, ok := c.StrandedPredecessor(g.ID)
+	if !ok {
+		return nil
+	}
+	note, ok := TaskContinue.Note(tx, earlier)
+	if ok && note.Compared == 0 {
+		return ErrStranded
+	}
+	if i := slices.IndexFunc(note.Excluded, g.Includes); i >= 0 {
+		return c.errRemovalUndone(tx, note.Excluded[i])
+	}
+	return nil
+}
+
+// AdmittedAfter reports whether a stranded group has admitted keys that follow a recovery. The recovery is then older than the
+// cluster, whatever the time at which the nodes stored it.
+func (c *Engine) AdmittedAfter(recovery *account.Cert) (admitted bool) {
+	_ = c.Core.View(func(tx *store.Tx) error { // the caller's next transaction reports a failure
+		chain, _, _ := c.Chain(tx, recovery.Account)
+		if chain == nil || !chain.Holds(recovery) {
+			return nil
+		}
+		for g := range c.Stored(tx) {
+			if g.State == nil || !c.Stranded(g.ID) {
+				continue
+			}
+			m := g.State.Member(recovery.Account)
+			if m != nil && chain.CheckVouch(groups.CredentialBytes(g.ID, m.Account, m.Sign), m.Credential) == nil {
+				admitted = true
+			}
+		}
+		return nil
+	})
+	return admitted
+}

@@ -1,0 +1,118 @@
+package successor
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/people"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// A ContinuationLog has the records of a stranded group's successors, in order.
+type ContinuationLog struct {
+	Key     *groups.SuccessionKey
+	Records []Record
+	head    envelope.Seq
+}
+
+// A Record is an entry of a ContinuationLog that its author's account has vouched for.
+type Record struct {
+	*groups.Continuation
+	// EndedAt is set if the record is outdated: the account's generation had ended at that time. The author's device was then
+	// either behind or revoked, and only its own account can tell which.
+	EndedAt unixms.Time
+	// Unproven means that it is from before the account's last recovery, so that its vouch cannot be checked.
+	Unproven bool
+}
+
+// ReadContinuations returns a stranded group's log, with the records of the accounts that counts accepts.
+func (c *Successors) ReadContinuations(ctx context.Context, id ident.GroupID,
+	counts func(ident.AccountID) bool) (*ContinuationLog, error) {
+	l := &ContinuationLog{Key: groups.ContinuationKey(id, c.Core.ClusterFile().RootKey())}
+	all, err := c.readEntries(ctx, l.Key)
+	if err != nil {
+		return nil, err
+	}
+	chains := map[ident.AccountID]*account.Chain{}
+	for _, stored := range all {
+		l.head = stored.Seq
+		entry, err := l.Key.OpenContinuation(stored.Body)
+		if err != nil || !counts(entry.By) {
+			continue
+		}
+		if _, fetched := chains[entry.By]; !fetched && len(chains) < maxJudged {
+			if chains[entry.By], err = c.currentChain(ctx, entry.By); err != nil {
+				return nil, err
+			}
+		}
+		if r, ok := judgeContinuation(l.Key, entry, chains[entry.By], stored.StoredAt); ok {
+			l.Records = append(l.Records, r)
+		}
+	}
+	return l, nil
+}
+
+// currentChain returns an account's certificates, or nil. They include those that this device knew before, which a revoked
+// device does not store again.
+func (c *Successors) currentChain(ctx context.Context, id ident.AccountID) (chain *account.Chain, err error) {
+	ctx, stop := stall.WithTimeout(ctx, member.RequestTimeout)
+	defer stop()
+	if id != c.Core.Me {
+		if err := c.People.FetchCurrent(ctx, id); !people.Answered(err) {
+			return nil, err
+		}
+	}
+	if err := c.Core.View(func(tx *store.Tx) error {
+		chain, _, _ = c.Chain(tx, id) // nil if the account does not exist
+		return tx.Err()
+	}); err != nil {
+		return nil, core.WrapStoreError(err)
+	}
+	return chain, nil
+}
+
+// judgeContinuation goes by the dates in the certificates, because the nodes have stored them all anew.
+func judgeContinuation(key *groups.SuccessionKey, entry *groups.Continuation, chain *account.Chain,
+	storedAt unixms.Time) (r Record, ok bool) {
+	generation, err := account.VouchGeneration(entry.Vouch)
+	if err != nil || chain == nil {
+		return r, false
+	}
+	r = Record{Continuation: entry}
+	for _, cert := range slices.Backward(chain.Certs()) {
+		if cert.G > generation && cert.Created < storedAt {
+			r.EndedAt = cert.Created
+		}
+	}
+	err = chain.CheckVouch(entry.Statement(key), entry.Vouch)
+	if errors.Is(err, fault.Stale) {
+		r.EndedAt, r.Unproven = chain.First().Created, true
+		return r, true
+	}
+	return r, err == nil
+}
+
+// AppendContinuation adds this account's record to l. Errors: Stale (the log has grown), Denied or Limited (a former member has
+// taken or filled its mailbox), Unavailable.
+func (c *Successors) AppendContinuation(ctx context.Context, l *ContinuationLog, entry groups.Continuation) (err error) {
+	entry.By = c.Core.Me
+	if entry.Vouch, err = c.vouch(entry.Statement(l.Key)); err != nil {
+		return err
+	}
+	sealed, err := l.Key.SealContinuation(rand.Reader, &entry)
+	if err != nil {
+		return err
+	}
+	return c.store(ctx, &log{key: l.Key, head: l.head}, sealed)
+}

@@ -1,0 +1,207 @@
+package takeover
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/groupchat/successor"
+	"github.com/starling-swarm/starling/client/internal/membership"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// A stranded group gets its successor as in a take-over, on other evidence: each device judges the founder by its own last
+// state. It follows the first record of an admin, and asks its user about that of another member. An admin's device that
+// finds no record founds the successor.
+
+// A stranding is a device's knowledge of a stranded group during one run of member.TaskContinue.
+type stranding struct {
+	member.Continuation
+	id      ident.GroupID
+	state   *groups.State     // a copy; nil without keys
+	admins  []ident.AccountID // without keys, as the groups document has them
+	removal unixms.Time       // when the account last removed a device
+}
+
+func (s *stranding) isAdmin(id ident.AccountID) bool {
+	if s.state == nil {
+		return slices.Contains(s.admins, id)
+	}
+	m := s.state.Member(id)
+	return m != nil && m.Role == groups.Admin && !slices.Contains(s.Excluded, id)
+}
+
+// mayBeMember is true for any account if the device lacks the keys.
+func (s *stranding) mayBeMember(id ident.AccountID) bool {
+	return s.state == nil || s.state.Member(id) != nil && !slices.Contains(s.Excluded, id)
+}
+
+// disowns reports whether a removed device of this account could have written one of its records.
+func (s *stranding) disowns(r successor.Record) bool {
+	return r.Unproven || r.EndedAt != 0 && r.EndedAt <= s.removal
+}
+
+// knowsNewerKeys reports whether a record's author has had newer keys in the group. That is all that a member who is no contact
+// sees of a revocation. A modified client can hide it.
+func (s *stranding) knowsNewerKeys(r successor.Record) bool {
+	return s.state != nil && s.state.Member(r.By).KeysNumber() > r.Keys
+}
+
+func (c *TakeOvers) strandingOf(tx *store.Tx, g *member.Group) *stranding {
+	s := &stranding{id: g.ID, admins: c.Admins(g.ID), removal: c.Local(tx, g).Removal}
+	s.Continuation, _ = member.TaskContinue.Note(tx, g.ID)
+	if g.Opens() {
+		s.state = g.State.Clone()
+	}
+	return s
+}
+
+// continueStranded runs member.TaskContinue.
+func (c *TakeOvers) continueStranded(ctx context.Context, e store.GroupTask) error {
+	if err := c.Core.WaitOnline(ctx); err != nil {
+		return err
+	}
+	if err := errors.Join(c.Core.CheckRestore(ctx), c.CheckMayStore(ctx), c.HearFromDevices(ctx)); err != nil {
+		return err
+	}
+	var s *stranding
+	err := c.RunIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *member.Group) error {
+		newest := c.Newest(tx, g.ID)
+		earlier, continued := c.StrandedPredecessor(newest)
+		switch {
+		case !c.Stranded(g.ID): // the user has returned to the old link
+			member.TaskContinue.Drop(tx, g.ID)
+		case continued && earlier == g.ID, c.Followable(tx, g):
+			s = c.strandingOf(tx, g)
+		default:
+			member.TaskContinue.Set(tx, g.ID, store.Held)
+			if newest == g.ID && g.State != nil {
+				return c.leaveStranded(tx, fx, g)
+			}
+		}
+		return tx.Err()
+	})
+	if err != nil || s == nil {
+		return err
+	}
+	if c.Resolve(s.id) == s.id {
+		if err := c.findSuccessor(ctx, s); err != nil {
+			return err
+		}
+	}
+	if c.Resolve(s.id) != s.id {
+		return c.completeSuccessor(ctx, e, s)
+	}
+	return c.UpdateForTask(e, func(tx *store.Tx, _ *member.Group) error {
+		member.TaskContinue.SetNote(tx, s.id, c.nextLook(s.Since), s.Continuation)
+		return tx.Err()
+	})
+}
+
+// leaveStranded completes the account's departure, of which it can tell nobody.
+func (c *TakeOvers) leaveStranded(tx *store.Tx, fx *core.Effects, g *member.Group) error {
+	for _, row := range tx.GroupChanges(g.ID) {
+		tx.DropGroupChange(row.N)
+	}
+	g.EndTerm(membership.TermLeft)
+	c.NoticeEnded(tx, fx, g, membership.TermLeft, envelope.Envelope{StoredAt: unixms.Of(fx.Now)})
+	return errors.Join(c.EraseKeys(tx, g), c.Settle(tx, fx, g))
+}
+
+// nextLook returns when to run member.TaskContinue again. It also runs at each start, and when an invitation arrives.
+func (c *TakeOvers) nextLook(since unixms.Time) unixms.Time {
+	const shortest, longest = 10 * time.Second, 10 * time.Minute
+	return c.After(min(max(c.Core.NowMS().Sub(since)/8, shortest), longest))
+}
+
+// findSuccessor follows a record, notes one that the user must be asked about, or founds the successor.
+func (c *TakeOvers) findSuccessor(ctx context.Context, s *stranding) error {
+	for range 2 { // the second round follows the record that has won
+		l, err := c.successors.ReadContinuations(ctx, s.id, s.mayBeMember)
+		if err != nil {
+			return err
+		}
+		awaited, err := c.followRecords(s, l)
+		if err != nil || c.Resolve(s.id) != s.id || s.state == nil {
+			return err
+		}
+		if !s.Insists && (!s.state.Admin() || awaited || s.Offer != nil || !c.hasCompany(ctx, s.state)) {
+			return nil
+		}
+		if err := c.foundForStranded(ctx, s, l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// followRecords reports whether another admin's account may yet confirm an outdated record.
+func (c *TakeOvers) followRecords(s *stranding, l *successor.ContinuationLog) (awaited bool, err error) {
+	s.Offer = nil
+	early := c.Core.NowMS() < c.MembersContinueFrom()
+	for _, r := range l.Records {
+		own := r.By == c.Core.Me
+		switch {
+		case own && s.disowns(r):
+		case !own && (r.EndedAt != 0 || early && s.knowsNewerKeys(r)):
+			awaited = awaited || early && s.isAdmin(r.By)
+		case own, r.Successor == s.Accepted, s.isAdmin(r.By) && !s.knowsNewerKeys(r):
+			if err := c.successors.Adopt(l.Key, r.By, r.Successor, nil); err != nil {
+				return false, err
+			}
+		case s.Offer == nil && !slices.Contains(s.Declined, r.By):
+			s.Offer = &member.Offer{By: r.By, Successor: r.Successor}
+		}
+	}
+	return awaited, nil
+}
+
+// maxAskedFor limits the members that one call of hasCompany looks for.
+const maxAskedFor = 32
+
+// hasCompany reports whether another member has come to this cluster. A group moves for good, which it should not because one
+// admin has accepted a stranger's link.
+func (c *TakeOvers) hasCompany(ctx context.Context, old *groups.State) bool {
+	ctx, stop := stall.WithTimeout(ctx, member.RequestTimeout)
+	defer stop()
+	others := c.guestsOf(old)
+	for _, i := range rand.Perm(len(others))[:min(len(others), maxAskedFor)] {
+		if c.People.Fetch(ctx, others[i], 0) == nil {
+			return true
+		}
+	}
+	return len(others) == 0
+}
+
+// foundForStranded prepares a successor, and records it unless the log has grown meanwhile.
+func (c *TakeOvers) foundForStranded(ctx context.Context, s *stranding, l *successor.ContinuationLog) error {
+	id, err := c.prepare(ctx, founding{old: s.state, key: l.Key, without: s.Excluded})
+	if err != nil {
+		return err
+	}
+	head, _ := s.state.Head()
+	entry := groups.Continuation{Successor: id, Head: head, Roster: s.state.Roster(), Keys: s.state.OwnKeys()}
+	for range member.LogWitnesses {
+		err := c.successors.AppendContinuation(ctx, l, entry)
+		if err == nil || errors.Is(err, fault.Unavailable) || ctx.Err() != nil {
+			return err
+		}
+		c.Core.Net.Elsewhere(l.Key.Mailbox())
+		known := len(l.Records)
+		if l, err = c.successors.ReadContinuations(ctx, s.id, s.mayBeMember); err != nil || len(l.Records) > known {
+			return err
+		}
+	}
+	// A former member can make the log unusable. The members then follow their invitations alone.
+	return c.successors.Adopt(l.Key, c.Core.Me, id, nil)
+}

@@ -1,0 +1,103 @@
+package takeover
+
+import (
+	"context"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
+)
+
+const opContinue = "continue group"
+
+// insist founds the successor of a stranded group without waiting for others, unless an admin's is recorded.
+func (c *TakeOvers) insist(ctx context.Context, id ident.GroupID) error {
+	err := c.decide(id, func(g *member.Group, note *member.Continuation) error {
+		if !g.Opens() {
+			return fault.New(fault.Denied, opContinue, "this account is not a member, or this device lacks the group's keys").
+				Because(reason.NotMember)
+		}
+		if from := c.MembersContinueFrom(); !g.Admin() && c.Core.NowMS() < from {
+			return fault.New(fault.Denied, opContinue, "only an admin can until %s: ask one to open the new invitation",
+				from.Time().UTC().Format(time.DateOnly)).Because(reason.GroupStranded)
+		}
+		note.Insists = true
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return c.awaitSuccessor(ctx, id)
+}
+
+// HasOffer reports whether the user is asked about the successor of a stranded group.
+func (c *TakeOvers) HasOffer(id ident.GroupID) (has bool) {
+	_ = c.Core.View(func(tx *store.Tx) error { // the caller's next transaction reports a failure
+		note, _ := member.TaskContinue.Note(tx, id)
+		has = note.Offer != nil
+		return nil
+	})
+	return has
+}
+
+// Answer accepts or declines the successor that a member has founded for a stranded group. It needs Run. Errors: NotFound (there
+// is none), Unavailable.
+func (c *TakeOvers) Answer(ctx context.Context, id ident.GroupID, accept bool) error {
+	err := c.decide(id, func(_ *member.Group, note *member.Continuation) error {
+		switch {
+		case note.Offer == nil:
+			return fault.New(fault.NotFound, opContinue, "no member has continued it").Because(reason.NoRequest)
+		case accept:
+			note.Accepted = note.Offer.Successor
+		default:
+			note.Declined = append(note.Declined, note.Offer.By)
+		}
+		note.Offer = nil
+		return nil
+	})
+	if err != nil || !accept {
+		return err
+	}
+	return c.awaitSuccessor(ctx, id)
+}
+
+// decide stores the user's decision about a stranded group, for member.TaskContinue to carry out.
+func (c *TakeOvers) decide(id ident.GroupID, change func(*member.Group, *member.Continuation) error) error {
+	return c.Core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		g, err := c.Get(tx, id)
+		if err != nil {
+			return err
+		}
+		c.Strand(tx, fx, g)
+		note, _ := member.TaskContinue.Note(tx, id)
+		if err := change(g, &note); err != nil {
+			return err
+		}
+		member.TaskContinue.SetNote(tx, id, c.Core.NowMS(), note)
+		c.Changed(fx, id)
+		fx.Then(c.WakeScheduler)
+		return tx.Err()
+	})
+}
+
+func (c *TakeOvers) awaitSuccessor(ctx context.Context, id ident.GroupID) error {
+	for {
+		moved, changed := c.Moved.Watch(), c.Core.Link.Changed.Watch()
+		if c.Resolve(id) != id {
+			return nil
+		}
+		if _, cause := c.Core.Link.Get(); cause != nil {
+			return cause
+		}
+		select {
+		case <-moved:
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package groups
+
+import (
+	"encoding/binary"
+	"io"
+	"slices"
+
+	"golang.org/x/crypto/cryptobyte"
+
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// ContinuationKey returns the key of the log in which members record the successor of a group whose cluster was lost.
+// root is the root key of the cluster that continues it. The members' devices may be in any generation, so the key needs
+// only the group's ID, and former members can derive it too.
+func ContinuationKey(group ident.GroupID, root [32]byte) *SuccessionKey {
+	return &SuccessionKey{Group: group, seed: derive(group[:], nil, labelContinuation, root[:]...)}
+}
+
+// A Continuation is the record of such a successor.
+type Continuation struct {
+	By        ident.AccountID
+	Successor ident.GroupID
+	Head      uint64   // the index of the last commit that the founder had of the group
+	Roster    [32]byte // its State.Roster
+	Keys      uint64   // its State.OwnKeys
+	Vouch     []byte   // of the account By for Statement; the reader must verify it
+}
+
+func (c *Continuation) fields() []byte {
+	return slices.Concat(c.By[:], c.Successor[:], binary.BigEndian.AppendUint64(nil, c.Head), c.Roster[:],
+		binary.BigEndian.AppendUint64(nil, c.Keys))
+}
+
+// Statement returns the bytes that the founder's account vouches for in the log of k.
+func (c *Continuation) Statement(k *SuccessionKey) []byte {
+	mailbox := k.Mailbox()
+	return concat(labelContinuationVouch, mailbox[:], c.fields())
+}
+
+// SealContinuation encrypts a record. Errors: Internal (rng failed).
+func (k *SuccessionKey) SealContinuation(rng io.Reader, c *Continuation) ([]byte, error) {
+	key := k.cipherKey()
+	return key.seal(rng, k.Group[:], slices.Concat([]byte{formatVersion}, c.fields(), c.Vouch))
+}
+
+// OpenContinuation decrypts the output of SealContinuation. Errors: Corrupt, Denied (it is encrypted to another key).
+func (k *SuccessionKey) OpenContinuation(b []byte) (*Continuation, error) {
+	const op = "open continuation"
+	key := k.cipherKey()
+	plain, err := key.open(op, k.Group[:], b)
+	if err != nil {
+		return nil, err
+	}
+	s, c := cryptobyte.String(plain), new(Continuation)
+	var version uint8
+	if !s.ReadUint8(&version) || version != formatVersion || !s.CopyBytes(c.By[:]) || !s.CopyBytes(c.Successor[:]) ||
+		!s.ReadUint64(&c.Head) || !s.CopyBytes(c.Roster[:]) || !s.ReadUint64(&c.Keys) || len(s) > MaxCredential {
+		return nil, fault.New(fault.Corrupt, op, "malformed")
+	}
+	if c.By[0] != ident.AccountType || c.Successor[0] != ident.GroupType || c.Successor == k.Group {
+		return nil, fault.New(fault.Corrupt, op, "it names no account, or no other group")
+	}
+	c.Vouch = s
+	return c, nil
+}
+
+// Roster returns a hash of the members, their roles and the bans.
+func (s *State) Roster() [32]byte {
+	var b []byte
+	for _, m := range s.Members() {
+		b = append(append(b, byte(m.Role)), m.Account[:]...)
+	}
+	for _, id := range s.Banned() {
+		b = append(append(b, 0xff), id[:]...)
+	}
+	return hash(labelRoster, b)
+}
+
+// KeysNumber returns a number that rises whenever the member's keys in the group change, as they do when its account revokes a
+// device.
+func (m *Member) KeysNumber() uint64 { return m.Joined<<32 | uint64(m.LeafNumber) }
+
+// OwnKeys returns this account's KeysNumber, counting a leaf key that the log does not have yet.
+func (s *State) OwnKeys() uint64 {
+	m := s.Member(s.self)
+	if m == nil {
+		return 0
+	}
+	return max(m.KeysNumber(), m.Joined<<32|uint64(s.NewestLeaf()))
+}
