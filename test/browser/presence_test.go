@@ -26,6 +26,7 @@ func TestUnattendedWindowReadsNothing(t *testing.T) {
 	p.press("Bob")
 	bob.run("send", alice.id, "while she looks")
 	p.sees("while she looks")
+	bob.eventually(`"read"`, "--json", "log", alice.id, "-n", "1") // the title may not have counted it yet
 	p.until(`document.title === 'Starling'`)
 	if got := eval[int](p, "notified.length"); got != 0 {
 		t.Errorf("got %d notifications in front of the user, want 0", got)

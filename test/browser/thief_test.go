@@ -14,15 +14,15 @@ func TestMailOfARemovedDeviceIsShownAsUnproven(t *testing.T) {
 	testenv.Long(t)
 	alice, bob := friends(t)
 	carol := newUser(t, "Carol")
+	p, carols := bob.open(), carol.open() // the web app is a further device, and gets no earlier unverified mail
 	writeAsThief(t, alice, []*user{bob, carol}, "I have a <b>new</b> bank account", "Please send the money today")
 	bob.eventually("(unverified): I have a <b>new</b>", "request", "show", "alice")
 
-	p := bob.open()
 	p.press("Message requests", "Claims to be Alice")
 	p.sees("Nothing proves that", "I have a <b>new</b> bank account")
 	p.screen("claim")
 
-	p = carol.open()
+	p = carols
 	p.press("Message requests", alice.id[:10]+"…")
 	p.sees("unverified")
 	p.screen("late-request")
