@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"bytes"
 	"encoding/binary"
 	"io"
 	"slices"
@@ -24,13 +25,13 @@ type Continuation struct {
 	Successor ident.GroupID
 	Head      uint64   // the index of the last commit that the founder had of the group
 	Roster    [32]byte // its State.Roster
-	Keys      uint64   // its State.OwnKeys
+	Keys      OwnKeys  // its State.OwnKeys
 	Vouch     []byte   // of the account By for Statement; the reader must verify it
 }
 
 func (c *Continuation) fields() []byte {
 	return slices.Concat(c.By[:], c.Successor[:], binary.BigEndian.AppendUint64(nil, c.Head), c.Roster[:],
-		binary.BigEndian.AppendUint64(nil, c.Keys))
+		binary.BigEndian.AppendUint64(nil, c.Keys.logged), c.Keys.leaves[:])
 }
 
 // Statement returns the bytes that the founder's account vouches for in the log of k.
@@ -56,7 +57,8 @@ func (k *SuccessionKey) OpenContinuation(b []byte) (*Continuation, error) {
 	s, c := cryptobyte.String(plain), new(Continuation)
 	var version uint8
 	if !s.ReadUint8(&version) || version != formatVersion || !s.CopyBytes(c.By[:]) || !s.CopyBytes(c.Successor[:]) ||
-		!s.ReadUint64(&c.Head) || !s.CopyBytes(c.Roster[:]) || !s.ReadUint64(&c.Keys) || len(s) > MaxCredential {
+		!s.ReadUint64(&c.Head) || !s.CopyBytes(c.Roster[:]) || !s.ReadUint64(&c.Keys.logged) ||
+		!s.CopyBytes(c.Keys.leaves[:]) || len(s) > MaxCredential {
 		return nil, fault.New(fault.Corrupt, op, "malformed")
 	}
 	if c.By[0] != ident.AccountType || c.Successor[0] != ident.GroupType || c.Successor == k.Group {
@@ -78,15 +80,35 @@ func (s *State) Roster() [32]byte {
 	return hash(labelRoster, b)
 }
 
-// KeysNumber returns a number that rises whenever the member's keys in the group change, as they do when its account revokes a
-// device.
-func (m *Member) KeysNumber() uint64 { return m.Joined<<32 | uint64(m.LeafNumber) }
+// OwnKeys describes the keys that a device has for its account in a group. They change when the account revokes a device.
+type OwnKeys struct {
+	logged uint64   // keysNumber in the device's log
+	leaves [32]byte // the starts of its newest leaf keys, which an admin may have committed since
+}
 
-// OwnKeys returns this account's KeysNumber, counting a leaf key that the log does not have yet.
-func (s *State) OwnKeys() uint64 {
-	m := s.Member(s.self)
-	if m == nil {
-		return 0
+const leafStart = 8
+
+func (m *Member) keysNumber() uint64 { return m.Joined<<32 | uint64(m.LeafNumber) }
+
+// OwnKeys returns the description of the keys in s.
+func (s *State) OwnKeys() (k OwnKeys) {
+	if m := s.Member(s.self); m != nil {
+		k.logged = m.keysNumber()
 	}
-	return max(m.KeysNumber(), m.Joined<<32|uint64(s.NewestLeaf()))
+	var starts []byte
+	for _, l := range slices.Backward(s.leaves) {
+		starts = append(starts, l.key.box().PublicKey().Bytes()[:leafStart]...)
+	}
+	copy(k.leaves[:], starts)
+	return k
+}
+
+// Precede reports whether m has newer keys.
+func (k OwnKeys) Precede(m *Member) bool {
+	for start := range slices.Chunk(k.leaves[:], leafStart) {
+		if bytes.HasPrefix(m.Leaf, start) {
+			return false
+		}
+	}
+	return m.keysNumber() > k.logged
 }

@@ -333,7 +333,7 @@ func (c *Admin) dropOutdatedReturns(ctx context.Context, id ident.GroupID) error
 				tx.DropGroupAsk(ask.N)
 				c.Changed(fx, id)
 			}
-			if stranger && c.mayBeUndone(tx, ask.At) && !isListed(g, ask.Account) {
+			if stranger && c.mayBeUndone(tx, ask.At) && !isListed(g, ask.Account) && !c.leftPredecessor(tx, g, ask.Account) {
 				c.noteUndone(tx, g, ask, 0)
 			} else if stranger && c.isSuccessor(g) { // a member of the predecessor whose invitation was withdrawn
 				refusal := &bodyv1.GroupReturn{GroupId: id[:], Ended: uint64(len(log))}

@@ -52,6 +52,17 @@ func isListed(g *member.Group, id ident.AccountID) bool {
 	return g.State.Member(id) != nil || g.State.WasMember(id) || g.OpenInvite(id) != nil || slices.Contains(g.State.Banned(), id)
 }
 
+// leftPredecessor reports whether the stranded group that g continues had already lost a member.
+func (c *Admin) leftPredecessor(tx *store.Tx, g *member.Group, id ident.AccountID) bool {
+	earlier, ok := c.StrandedPredecessor(g.ID)
+	if !ok {
+		return false
+	}
+	old, err := c.Get(tx, earlier)
+	// A member of it whom g does not list was being removed.
+	return err == nil && old.State != nil && (old.State.Member(id) != nil || old.State.WasMember(id))
+}
+
 // SettleUndone drops the requests of noteUndone that a commit has answered. A banned account is told.
 func (c *Admin) SettleUndone(tx *store.Tx, g *member.Group) error {
 	for _, ask := range tx.GroupAsks(g.ID) {

@@ -34,6 +34,9 @@ type Continuation struct {
 	Insists  bool              `json:",omitempty"` // the user has told this device to found a successor
 	Compared unixms.Time       `json:",omitempty"` // when it compared its state with that of the successor's founder
 	Ahead    bool              `json:",omitempty"` // it knows changes that the founder has missed
+
+	// Pinned has the hash of the newest certificate that it knew of each admin on the lost cluster.
+	Pinned map[ident.AccountID][]byte `json:",omitempty"`
 }
 
 // An Offer is a successor whose founder is no admin, as far as this device knows.
@@ -103,7 +106,14 @@ func (c *Engine) Strand(tx *store.Tx, fx *core.Effects, g *Group) {
 		return
 	}
 	now := c.Core.NowMS()
-	TaskContinue.SetNote(tx, g.ID, now, Continuation{Since: now, Excluded: beingRemoved(tx, g)})
+	note := Continuation{Since: now, Excluded: beingRemoved(tx, g), Pinned: map[ident.AccountID][]byte{}}
+	for _, admin := range c.Admins(g.ID) {
+		if chain, _, _ := c.Chain(tx, admin); chain != nil {
+			hash := chain.Head().Hash()
+			note.Pinned[admin] = hash[:]
+		}
+	}
+	TaskContinue.SetNote(tx, g.ID, now, note)
 	for _, row := range tx.GroupChanges(g.ID) {
 		w, _ := DecodePending(row.Want)
 		switch {

@@ -1,6 +1,7 @@
 package successor
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -36,8 +37,9 @@ type Record struct {
 	Unproven bool
 }
 
-// ReadContinuations returns a stranded group's log, with the records of the accounts that counts accepts.
-func (c *Successors) ReadContinuations(ctx context.Context, id ident.GroupID,
+// ReadContinuations returns a stranded group's log, with the records of the accounts that counts accepts. pinned is
+// member.Continuation.Pinned.
+func (c *Successors) ReadContinuations(ctx context.Context, id ident.GroupID, pinned map[ident.AccountID][]byte,
 	counts func(ident.AccountID) bool) (*ContinuationLog, error) {
 	l := &ContinuationLog{Key: groups.ContinuationKey(id, c.Core.ClusterFile().RootKey())}
 	all, err := c.readEntries(ctx, l.Key)
@@ -45,6 +47,7 @@ func (c *Successors) ReadContinuations(ctx context.Context, id ident.GroupID,
 		return nil, err
 	}
 	chains := map[ident.AccountID]*account.Chain{}
+	earlier := map[ident.AccountID]account.Log{}
 	for _, stored := range all {
 		l.head = stored.Seq
 		entry, err := l.Key.OpenContinuation(stored.Body)
@@ -56,9 +59,19 @@ func (c *Successors) ReadContinuations(ctx context.Context, id ident.GroupID,
 				return nil, err
 			}
 		}
-		if r, ok := judgeContinuation(l.Key, entry, chains[entry.By], stored.StoredAt); ok {
-			l.Records = append(l.Records, r)
+		r, ok := judgeContinuation(l.Key, entry, chains[entry.By], stored.StoredAt)
+		if !ok {
+			continue
 		}
+		if r.Unproven && r.EndedAt > stored.StoredAt && entry.By != c.Core.Me {
+			if _, fetched := earlier[entry.By]; !fetched {
+				if earlier[entry.By], err = c.loggedChains(ctx, entry.By, pinned[entry.By]); err != nil {
+					return nil, err
+				}
+			}
+			r = r.proven(l.Key, earlier[entry.By], stored.StoredAt)
+		}
+		l.Records = append(l.Records, r)
 	}
 	return l, nil
 }
@@ -80,6 +93,40 @@ func (c *Successors) currentChain(ctx context.Context, id ident.AccountID) (chai
 		return nil, core.WrapStoreError(err)
 	}
 	return chain, nil
+}
+
+// loggedChains returns the chains of an account that was recovered or deleted, or nil if they lack the certificate with the
+// hash pinned. A revoked device may then have forked the account, which the recovery has repaired.
+func (c *Successors) loggedChains(ctx context.Context, id ident.AccountID, pinned []byte) (account.Log, error) {
+	ctx, stop := stall.WithTimeout(ctx, member.RequestTimeout)
+	defer stop()
+	stored, err := c.ReadCerts(ctx, id)
+	if !people.Answered(err) {
+		return nil, err
+	}
+	chains, _ := account.Log{}.Follow(id, account.OpenCerts(id, stored))
+	for _, chain := range chains {
+		for _, cert := range chain.Certs() {
+			if hash := cert.Hash(); bytes.Equal(hash[:], pinned) {
+				return chains, nil
+			}
+		}
+	}
+	return nil, nil
+}
+
+// proven judges an unproven record by the chain that was its author's when it was stored.
+func (r Record) proven(key *groups.SuccessionKey, chains account.Log, storedAt unixms.Time) Record {
+	for _, chain := range slices.Backward(chains) {
+		if chain.First().Created > storedAt {
+			continue
+		}
+		if then, ok := judgeContinuation(key, r.Continuation, chain, storedAt); ok {
+			return then
+		}
+		break
+	}
+	return r
 }
 
 // judgeContinuation goes by the dates in the certificates, because the nodes have stored them all anew.

@@ -54,7 +54,7 @@ func (s *stranding) disowns(r successor.Record) bool {
 // knowsNewerKeys reports whether a record's author has had newer keys in the group. That is all that a member who is no contact
 // sees of a revocation. A modified client can hide it.
 func (s *stranding) knowsNewerKeys(r successor.Record) bool {
-	return s.state != nil && s.state.Member(r.By).KeysNumber() > r.Keys
+	return s.state != nil && r.Keys.Precede(s.state.Member(r.By))
 }
 
 func (c *TakeOvers) strandingOf(tx *store.Tx, g *member.Group) *stranding {
@@ -127,7 +127,7 @@ func (c *TakeOvers) nextLook(since unixms.Time) unixms.Time {
 // findSuccessor follows a record, notes one that the user must be asked about, or founds the successor.
 func (c *TakeOvers) findSuccessor(ctx context.Context, s *stranding) error {
 	for range 2 { // the second round follows the record that has won
-		l, err := c.successors.ReadContinuations(ctx, s.id, s.mayBeMember)
+		l, err := c.successors.ReadContinuations(ctx, s.id, s.Pinned, s.mayBeMember)
 		if err != nil {
 			return err
 		}
@@ -198,7 +198,7 @@ func (c *TakeOvers) foundForStranded(ctx context.Context, s *stranding, l *succe
 		}
 		c.Core.Net.Elsewhere(l.Key.Mailbox())
 		known := len(l.Records)
-		if l, err = c.successors.ReadContinuations(ctx, s.id, s.mayBeMember); err != nil || len(l.Records) > known {
+		if l, err = c.successors.ReadContinuations(ctx, s.id, s.Pinned, s.mayBeMember); err != nil || len(l.Records) > known {
 			return err
 		}
 	}

@@ -68,7 +68,7 @@ func (c *TakeOvers) completeSuccessor(ctx context.Context, e store.GroupTask, s 
 // compare notes whether this device knows more of a stranded group than the founder of its successor. If that was a sibling
 // with outdated keys, it confirms the record.
 func (c *TakeOvers) compare(ctx context.Context, s *stranding, id ident.GroupID) error {
-	l, err := c.successors.ReadContinuations(ctx, s.id, s.mayBeMember)
+	l, err := c.successors.ReadContinuations(ctx, s.id, s.Pinned, s.mayBeMember)
 	if err != nil {
 		return err
 	}
@@ -79,8 +79,8 @@ func (c *TakeOvers) compare(ctx context.Context, s *stranding, id ident.GroupID)
 		}
 	}
 	if record.By == c.Core.Me && (record.EndedAt != 0 || s.knowsNewerKeys(record)) && !s.disowns(record) {
-		if s.state != nil {
-			record.Keys = max(record.Keys, s.state.OwnKeys())
+		if s.knowsNewerKeys(record) {
+			record.Keys = s.state.OwnKeys()
 		}
 		if err := member.UnlessUnknownKey(c.successors.AppendContinuation(ctx, l, *record.Continuation)); err != nil {
 			return err

@@ -40,7 +40,7 @@ func (c *TakeOvers) followStranded(ctx context.Context, id ident.GroupID, in *gr
 	if err != nil || s == nil {
 		return void, err
 	}
-	l, err := c.successors.ReadContinuations(ctx, id, s.mayBeMember)
+	l, err := c.successors.ReadContinuations(ctx, id, s.Pinned, s.mayBeMember)
 	if err != nil {
 		return void, err
 	}
