@@ -160,6 +160,7 @@ var actions = []*action{
 	control("backup", classRestores, 4, takeBackup, backupKind),
 	control("restore", classRestores, 3, restoreBackup, savedBackup),
 	control("destroy", classRestores, 2, destroySegments, singleNode),
+	control("continue", scriptsOnly, 0, continueCluster, singleNode),
 	control("reckless", scriptsOnly, 0, ignoreWarnings, anyDevice),
 	operation("reinstate", scriptsOnly, 0, reinstateAccount, anyDevice),
 

@@ -95,6 +95,8 @@ func (m *model) start(d *device) {
 		}
 	})
 	wg.Go(func() { m.watch(ctx, d, events) })
+	file := m.world.ClusterFile()
+	wg.Go(func() { d.acceptLink(ctx, file) })
 	d.stop = func() {
 		cancel()
 		wg.Wait()

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/internal/reason"
+	"time"
 )
 
 // This file holds the situations in which the known failures arise.
@@ -158,4 +159,60 @@ func deletedByAbsentAuthor(m *model, f finding) bool {
 		}
 	}
 	return true
+}
+
+// followedRevokedFounder applies if an admin's revoked device has come to a continued cluster, and so has a member's that was
+// offline from the revocation until the loss.
+func followedRevokedFounder(m *model, f finding) bool {
+	g := f.concernedGroup()
+	for _, r := range m.rollbacks {
+		if g == nil || !r.continued {
+			continue
+		}
+		for _, revoked := range m.devices() {
+			came := revoked.removedAt.Before(r.lost.until) && revoked.connected.overlaps(span{r.lost.until, time.Now()})
+			unaware := func(d *device) bool {
+				return !d.removed() && d.born.Before(revoked.removedAt) && d.online.heldFor(opportunity, revoked.removedAt).After(r.lost.until)
+			}
+			if came && slices.Contains(m.admins(g), revoked.account) && slices.ContainsFunc(m.devices(), unaware) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// groupKeysLife is the time for which members keep the keys of a group's messages.
+const groupKeysLife = 16 * day
+
+// invitationLostWithFounder applies to a message of a continued group whose keys the members had erased before a latecomer
+// arrived, if an admin's device was lost in between.
+func invitationLostWithFounder(m *model, f finding) bool {
+	g := f.concernedGroup()
+	for _, r := range m.rollbacks {
+		if g == nil || f.message == nil || !r.continued {
+			continue
+		}
+		for _, late := range m.devices() {
+			arrived := late.online.heldFor(opportunity, r.lost.until)
+			lostMeanwhile := func(d *device) bool {
+				return slices.Contains(m.admins(g), d.account) && d.removedAt.After(r.lost.until) && d.removedAt.Before(arrived.Add(day))
+			}
+			concerned := strings.HasSuffix(f.detail, " of "+late.account.name) && late.born.Before(r.lost.until)
+			if concerned && arrived.Sub(f.message.queued) > groupKeysLife && slices.ContainsFunc(m.devices(), lostMeanwhile) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// writtenBeforeComeback applies to a message from before the only admin's recovered device was first online for a moment.
+func writtenBeforeComeback(m *model, f finding) bool {
+	g := f.concernedGroup()
+	if g == nil || f.message == nil || f.device == nil || !slices.Equal(m.admins(g), []*account{f.device.account}) {
+		return false
+	}
+	recovered := f.device.root()
+	return f.message.queued.Before(recovered.online.heldFor(5*time.Second, recovered.born))
 }

@@ -30,6 +30,9 @@ var knownFailures = []knownFailure{
 	{"heir-loses-phone", []string{"group-without-admin"}, lostHeir},
 	{"removed-by-unknown-heir", []string{"group-warning"}, removedByUnknownHeir},
 	{"successor-without-admin", []string{"group-without-admin"}, deletedFounder},
+	{"before-sole-admin-returns", []string{"lost-in-return"}, writtenBeforeComeback},
+	{"revoked-founder", []string{"group-fork"}, followedRevokedFounder},
+	{"latecomer-without-invitation", []string{"lost"}, invitationLostWithFounder},
 }
 
 // explain returns the name of the known failure that causes f, or "".

@@ -92,4 +92,11 @@ var procedures = []procedure{
 		{"changed", "add A1 G1 C 0; sleep 10s; send B1 G1 undone; send A1 B undone-too", "A1 B1 C1"},
 		{"restored", "restore cluster", "A1 B1 C1"},
 	}},
+	// The accounts are older than the journals of their groups. B comes first, and C three weeks late.
+	{name: "continue", keepDays: pairsKeepDays, form: "shared", third: asMember, backup: "B", steps: []step{
+		{"aged", "downtime 25d; sleep 70s; downtime 25d; sleep 70s; back-up B1", "A1 B1"},
+		{"continued", "off A1; off C1; continue cluster; sleep 70s; send B1 G1 queued-all; send B1 A queued", "A1 B1"},
+		{"admin-moved", "downtime 2d; on A1; sleep 70s; send A1 G1 moved; send A1 C awaited", "A1 B1 C1"},
+		{"all-moved", "downtime 20d; on C1; sleep 70s; send C1 G1 late", "A1 C1"},
+	}},
 }

@@ -80,6 +80,7 @@ var sampledPairs = []string{
 	"back-up.updated.B1.loses-device",
 	"take-over.completed.C1.loses-device",
 	"restore.restored.B1.sets-timer",
+	"continue.admin-moved.B1.closed",
 	"invite.invited.C1.away-long",
 	"join.asked.C1.closed",
 	"rejoin.waiting.A1.away-9d",

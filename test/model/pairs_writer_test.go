@@ -20,6 +20,7 @@ type scriptWriter struct {
 
 	devices   map[string][]string // the current ones, by account
 	off       map[string]bool
+	unmoved   map[string]bool   // accounts that a continued cluster does not have yet
 	standIns  map[string]string // for lost devices
 	labels    map[string]bool
 	recovered bool // some account was
@@ -32,6 +33,7 @@ func newScriptWriter(keepDays int) *scriptWriter {
 		script:   script{setup: setup{nodes: 1, keepDays: keepDays}},
 		devices:  map[string][]string{},
 		off:      map[string]bool{},
+		unmoved:  map[string]bool{},
 		standIns: map[string]string{},
 		labels:   map[string]bool{},
 	}
@@ -110,13 +112,23 @@ func (w *scriptWriter) follow(c command) {
 		a := accountOf(args[1])
 		w.devices[a] = filter(w.devices[a], func(d string) bool { return d != args[1] })
 		w.removed = true
+	case "continue":
+		for a, devices := range w.devices {
+			w.unmoved[a] = !slices.ContainsFunc(devices, func(d string) bool { return !w.off[d] })
+		}
 	case "recover":
+		if w.unmoved[args[0]] { // with its cluster and all its devices, an account is gone
+			w.impossible = true
+		}
 		w.devices[args[0]] = []string{args[1]}
 		w.recovered, w.removed = true, true
 	case "delete-account":
 		w.devices[accountOf(args[0])] = nil
 	case "on", "off":
 		w.off[args[0]] = c.words[0] == "off"
+		if !w.off[args[0]] {
+			delete(w.unmoved, accountOf(args[0]))
+		}
 	case "block":
 		w.blocked = true
 	case "check":

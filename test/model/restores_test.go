@@ -14,7 +14,10 @@ import (
 )
 
 // A rollback is a restore of the whole cluster, which lost the writes from one time until another.
-type rollback struct{ lost span }
+type rollback struct {
+	lost      span
+	continued bool // the cluster began empty, under a new link
+}
 
 // The kinds of backups.
 const (
@@ -52,10 +55,7 @@ func takeBackup(m *model, c *call) {
 		m.must("save backup", err)
 		m.faults.restore = func() {
 			m.world.Restore(m.t, backup, m.world.NodeHost(0))
-			for _, reconnect := range m.faults.vanished {
-				reconnect()
-			}
-			m.faults.vanished = nil
+			m.reconnectVanished()
 			m.noteRollback(taken)
 		}
 	case backupCold, backupUnnoticed:
@@ -90,6 +90,13 @@ func takeBackup(m *model, c *call) {
 	}
 }
 
+func (m *model) reconnectVanished() {
+	for _, reconnect := range m.faults.vanished {
+		reconnect()
+	}
+	m.faults.vanished = nil
+}
+
 // replaceTreeOfFirstNode copies a directory while node 0 is down.
 func (m *model) replaceTreeOfFirstNode(to, from string) {
 	crashNode(m, &call{number: 0})
@@ -112,7 +119,7 @@ func restoreBackup(m *model, _ *call) {
 }
 
 func (m *model) noteRollback(backup time.Time) {
-	m.rollbacks = append(m.rollbacks, rollback{span{backup, time.Now()}})
+	m.rollbacks = append(m.rollbacks, rollback{lost: span{backup, time.Now()}})
 }
 
 // gatherDevices brings the devices online that have not been removed, first those that were last online.

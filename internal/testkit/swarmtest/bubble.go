@@ -17,7 +17,6 @@ import (
 
 	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/node/webpush"
 )
 
 // calm is how long the goroutines of a story have, in fake time, to end after it: libraries let probes and
@@ -31,7 +30,7 @@ type World struct {
 	Net    *memnet.Network
 	Honest bool // no node lies
 
-	push webpush.Network // kept for a restored cluster
+	first node.EmbeddedConfig // a cluster that replaces the first keeps parts of it
 }
 
 // Bubble plays a story with a cluster of its own in a testing/synctest bubble; cfg is as for Start, but for
@@ -49,7 +48,7 @@ func SerialBubble(t *testing.T, cfg node.EmbeddedConfig, story func(t *testing.T
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(calm) })
-		w := &World{Net: memnet.New(1), Honest: cfg.Storage == nil, push: cfg.PushNetwork}
+		w := &World{Net: memnet.New(1), Honest: cfg.Storage == nil, first: cfg}
 		if cfg.Nodes == 0 {
 			cfg.Nodes = 5
 		}
@@ -116,7 +115,7 @@ func (w *World) RestoreBy(t testing.TB, by *node.Restorer, backup []byte, host s
 // Continue crashes all nodes, and continues the cluster on another host, without its data and under a new link.
 func (w *World) Continue(t testing.TB, host string, inviteOnly bool) {
 	t.Helper()
-	w.replace(t, host, node.EmbeddedConfig{Continue: w.ClusterFile(), InviteOnly: inviteOnly})
+	w.replace(t, host, node.EmbeddedConfig{Continue: w.ClusterFile(), InviteOnly: inviteOnly, Storage: w.first.Storage})
 }
 
 func (w *World) replace(t testing.TB, host string, cfg node.EmbeddedConfig) {
@@ -127,7 +126,7 @@ func (w *World) replace(t testing.TB, host string, cfg node.EmbeddedConfig) {
 		}
 	}
 	time.Sleep(time.Minute)
-	cfg.Hosts, cfg.NoOps, cfg.PushNetwork = []node.Host{w.Net.Host(host)}, true, w.push
+	cfg.Hosts, cfg.NoOps, cfg.PushNetwork = []node.Host{w.Net.Host(host)}, true, w.first.PushNetwork
 	w.Cluster = start(t, cfg)
 }
 
