@@ -260,6 +260,7 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	k.OnOnline(c.upkeep.wake)
 	k.OnOnline(c.names.Wake)
 	k.OnRestored(c.onRestored)
+	k.OnAdopted(c.onUndoneRemoval)
 	k.OnAdopted(func(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
 		c.devices.RecordChanges(tx, fx, a)
 		c.devices.NoteFirstRecords(tx, a)

@@ -37,6 +37,15 @@ func (c *Client) onRestored(tx *store.Tx, fx *core.Effects) error {
 	return tx.Err()
 }
 
+// onUndoneRemoval repeats this device's writes if it learns of a removal only after a restore. The other devices disown them.
+func (c *Client) onUndoneRemoval(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
+	if c.core.UndoneRemovals(tx).Find(a.G) == nil {
+		return tx.Err()
+	}
+	c.core.Doubt(tx, fx)
+	return c.onRestored(tx, fx)
+}
+
 // storeLostData stores again what a restored cluster has lost. It does nothing otherwise. Errors:
 // errGroupsWait, Unavailable.
 func (c *Client) storeLostData(ctx context.Context) error {
@@ -60,7 +69,7 @@ func (c *Client) storeLostData(ctx context.Context) error {
 	}
 	if stage == restoreAll {
 		for _, step := range []func(context.Context) error{
-			c.devices.PublishDayKeys, c.docs.PublishAccess, c.storeVaultWrap, c.docs.WriteSnapshot,
+			c.devices.PublishDayKeys, c.docs.PublishAccess, c.storeVaultWrap, c.docs.StoreAgain,
 		} {
 			if err := step(ctx); err != nil {
 				return err

@@ -95,6 +95,7 @@ var (
 	GroupMissedFrom   = Field{Groups, 17, Latest} // from when the account lacks its messages; 0: it has the keys
 	GroupRoot         = Field{Groups, 18, Latest} // the cluster's root key when the account first accepted another
 	GroupOwedRoles    = Field{Groups, 19, Set}    // role and account ID of those who get a role back when they join
+	GroupDisowned     = Field{Groups, 20, Latest} // it is a successor whose keys a removed device may have
 
 	// the account's state of its own username, encoded by package client
 	NameHolding = Field{Names, 1, Latest}

@@ -1,7 +1,10 @@
 package account
 
 import (
+	"slices"
+
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -26,4 +29,45 @@ func (s *State) LastRemoval() (seq envelope.Seq) {
 		previous = l.Cert.Created
 	}
 	return seq
+}
+
+// Removals holds certificates that removed devices. Each came with a new data key.
+type Removals []*Cert
+
+// RemovalsBefore returns the adopted removals that were made before a time.
+func (s *State) RemovalsBefore(t unixms.Time) (out Removals) {
+	tombs := s.Tombstones()
+	var previous unixms.Time
+	for _, l := range s.log {
+		cert, unmatched := l.Cert, len(tombs)
+		tombs = slices.DeleteFunc(tombs, func(t Tombstone) bool { return cert.Created == max(t.At, previous) })
+		// A recovery by a new device excludes all others, but has no tombstones.
+		removes := len(tombs) < unmatched || cert.Kind == CertRecover && len(cert.sigPrev) == 0
+		if removes && cert.Created < t && cert.G <= s.VaultGen() {
+			out = append(out, cert)
+		}
+		previous = cert.Created
+	}
+	return out
+}
+
+// Find returns the removal that began generation g, or nil.
+func (r Removals) Find(g ident.Generation) *Cert {
+	for _, cert := range r {
+		if cert.G == g {
+			return cert
+		}
+	}
+	return nil
+}
+
+// Disown reports whether a device that had been removed at a time may have the keys of generation g.
+func (r Removals) Disown(g ident.Generation, at unixms.Time) bool {
+	return slices.ContainsFunc(r, func(c *Cert) bool { return g < c.G && c.Created < at })
+}
+
+// DisownBlob is Disown for the key of a document or a copy, whose headers begin alike.
+func (r Removals) DisownBlob(blob []byte, storedAt unixms.Time) bool {
+	g, err := DocumentGen(blob)
+	return err == nil && r.Disown(g, storedAt)
 }

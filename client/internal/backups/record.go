@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/catalog"
+	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -29,6 +30,7 @@ type reading struct {
 	body  []byte
 	head  envelope.Seq // of the vault's envelope, also an unreadable one; 0: there is none
 
+	storedAt unixms.Time // of body
 	fromCopy bool
 	copies   []envelope.Hash // of all copies
 }
@@ -43,7 +45,7 @@ func (b *Backups) read(ctx context.Context, switched unixms.Time) (out reading, 
 	if e != nil {
 		out.head = e.Seq
 		if out.found, err = b.decode(e.Body, nil); err == nil {
-			out.body = e.Body
+			out.body, out.storedAt = e.Body, e.StoredAt
 		} else if !errors.Is(err, fault.Corrupt) {
 			return out, err
 		}
@@ -60,11 +62,31 @@ func (b *Backups) read(ctx context.Context, switched unixms.Time) (out reading, 
 			found, err := b.decode(e.Body, nil)
 			if err == nil && found.Summary.Switched >= switched && found.Summary.Saved > out.found.Summary.Saved {
 				out.found, out.body, out.fromCopy = found, e.Body, true
+				out.storedAt = e.StoredAt
 			}
 		}
 		return nil
 	}, account.BackupCopies)
 	return out, err
+}
+
+// disowns reports whether a removed device may have stored a record on a restored cluster. This device's backup would otherwise
+// go on under keys of that device's choice.
+func (r *round) disowns(read reading) (disowns bool) {
+	found := read.found
+	switch {
+	case !r.Holder || !r.Summary.On:
+		return false
+	case !found.Summary.On && uint64(found.Summary.Switched) == r.Hint: // the documents confirm it
+		return false
+	case found.DataKey == 0 && !r.Probe: // earlier releases name no key
+		return false
+	}
+	_ = r.core.View(func(tx *store.Tx) error { // the round's next transaction reports a failure
+		disowns = r.core.UndoneRemovals(tx).Disown(found.DataKey, read.storedAt)
+		return nil
+	})
+	return disowns
 }
 
 func (b *Backups) hashOfCopy(body []byte) envelope.Hash {

@@ -195,6 +195,9 @@ func (r *round) open(ctx context.Context, root *account.Root) error {
 		return err
 	}
 	r.head, r.copies = read.head, read.copies
+	if r.disowns(read) {
+		read = reading{}
+	}
 	repair := r.adopt(r.unlocked(read, root))
 	repair = repair || read.fromCopy && r.Holder
 	if err := r.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {

@@ -12,13 +12,13 @@ import (
 // author has stored them again, the account's chain would fork, and only the recovery phrase repairs that.
 
 // replayWindow is how long after a restore the weekly generations pause. It does not follow keep-days, because keys
-// are not renewed meanwhile.
+// are not renewed meanwhile. Only a continued cluster, to which each device must be brought by hand, waits longer for absent ones.
 const replayWindow = 16 * core.Day
 
 // awaitsReplay reports whether a restore is so recent that a device with a lost generation may still return.
 func (c *Manager) awaitsReplay() (waits bool) {
 	c.core.View(func(tx *store.Tx) error {
-		waits = c.inReplayWindow(tx)
+		waits = c.inReplayWindow(tx) || len(c.Awaited(tx)) > 0
 		return nil
 	})
 	return waits
@@ -32,7 +32,7 @@ func (c *Manager) inReplayWindow(tx *store.Tx) bool {
 // Awaited returns the other devices that have not been online since a recent restore, and so may hold a
 // generation that the cluster has lost.
 func (c *Manager) Awaited(tx *store.Tx) (out []ident.DeviceID) {
-	if !c.inReplayWindow(tx) {
+	if !c.inReplayWindow(tx) && !c.core.AwaitsLatecomers() {
 		return nil
 	}
 	restored, me := c.core.RestoreTime(tx), c.core.Keys.Device()

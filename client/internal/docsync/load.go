@@ -96,7 +96,7 @@ func (c *Syncer) FetchSnapshotIfNew(ctx context.Context, manifest envelope.Resul
 // mergeDeltas applies the deltas among envelopes of the mailbox.
 func (c *Syncer) mergeDeltas(ctx context.Context, root *account.Root, page []envelope.Envelope) error {
 	for _, e := range page {
-		if e.Expiry != 0 {
+		if e.Expiry != 0 || c.core.Disowns(e.Body, e.StoredAt) {
 			continue
 		}
 		plain, err := c.openDocument(ctx, root, e.Body)

@@ -55,6 +55,29 @@ func (c *Syncer) SnapshotIfDue(ctx context.Context) error {
 // WriteSnapshot writes a snapshot of all acknowledged state. It merges the newest snapshot first, which may
 // hold entries that this device lacks.
 func (c *Syncer) WriteSnapshot(ctx context.Context) error {
+	if err := c.writeSnapshot(ctx); !errors.Is(err, errOvertaken) {
+		return err
+	}
+	return nil // the other snapshot is equivalent, or the next round decides again
+}
+
+var errOvertaken = fault.New(fault.Unavailable, "write snapshot", "another device wrote one meanwhile")
+
+// StoreAgain is WriteSnapshot after a restore of the cluster. Another device's snapshot is no substitute then, because only
+// this one may have some entries.
+func (c *Syncer) StoreAgain(ctx context.Context) (err error) {
+	if err := c.sweepDisowned(ctx); err != nil {
+		return err
+	}
+	for range account.MaxDevices {
+		if err = c.writeSnapshot(ctx); !errors.Is(err, errOvertaken) {
+			break
+		}
+	}
+	return err
+}
+
+func (c *Syncer) writeSnapshot(ctx context.Context) error {
 	var vaultGen ident.Generation // no part is under an older key, even if the key changes meanwhile
 	c.core.Keys.Read(func(s *account.State) { vaultGen = s.VaultGen() })
 	// A snapshot covers only confirmed deltas, and the next one may not be due for a long time.
@@ -68,8 +91,10 @@ func (c *Syncer) WriteSnapshot(ctx context.Context) error {
 	switch {
 	case unreadable(err) && !c.lacksShared():
 		old = nil // no device can read it
-	case err != nil, old != nil && !c.hasSnapshot(old):
-		return err // another was written meanwhile; the next round decides again
+	case err != nil:
+		return err
+	case old != nil && !c.hasSnapshot(old):
+		return errOvertaken
 	}
 	head := envelope.Seq(0)
 	if was != nil {
@@ -118,7 +143,7 @@ func (c *Syncer) WriteSnapshot(ctx context.Context) error {
 		return &envelope.Request{Ops: append(ops, deletes(deltas, old)...)}, err
 	})
 	if errors.Is(err, fault.Stale) {
-		return nil // another device wrote an equivalent one meanwhile
+		return errOvertaken
 	}
 	if err != nil {
 		return err
@@ -177,6 +202,9 @@ func (c *Syncer) stagePart(ctx context.Context, key [envelope.KeySize]byte,
 func (c *Syncer) readManifest(ctx context.Context,
 	root *account.Root) (*devicesync.Manifest, *envelope.Envelope, error) {
 	read := func(e *envelope.Envelope) (*devicesync.Manifest, error) {
+		if c.core.Disowns(e.Body, e.StoredAt) {
+			return nil, fault.New(fault.Corrupt, "read snapshot", "a removed device may have written it")
+		}
 		plain, err := c.openDocument(ctx, root, e.Body)
 		if err != nil {
 			return nil, err

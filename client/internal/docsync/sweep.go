@@ -97,6 +97,24 @@ func (c *Syncer) sweepRest(ctx context.Context, upTo envelope.Seq) error {
 	})
 }
 
+// sweepDisowned deletes the deltas and copies that a removed device may have stored on a restored cluster. A device that
+// recovers the account later could not recognize them.
+func (c *Syncer) sweepDisowned(ctx context.Context) error {
+	var undone account.Removals
+	err := c.core.View(func(tx *store.Tx) error {
+		undone = c.core.UndoneRemovals(tx)
+		return tx.Err()
+	})
+	if err != nil || len(undone) == 0 {
+		return err
+	}
+	// The snapshot that follows has only stored changes, and must include those that undo what was disowned.
+	if _, err := c.Push(ctx); err != nil {
+		return err
+	}
+	return c.Sweep(ctx, func(e *envelope.Envelope) bool { return !undone.DisownBlob(e.Body, e.StoredAt) }, envelope.Sync)
+}
+
 // KeepAfterSnapshot returns the predicate for the envelopes that sweepRest keeps.
 func (c *Syncer) KeepAfterSnapshot(upTo envelope.Seq) func(*envelope.Envelope) bool {
 	g, last := c.newest()

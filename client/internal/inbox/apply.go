@@ -24,6 +24,9 @@ func (c *Inbox) apply(tx *store.Tx, fx *core.Effects, o *opened) error {
 	case o.in != nil && o.in.Link != nil:
 		c.handlers.link(tx, fx, o.in.Link)
 		return tx.Err()
+	case c.disowns(tx, o):
+		c.core.Doubt(tx, fx) // its author may be honest
+		return tx.Err()
 	case o.in != nil:
 		if err := c.applyOlder(tx, fx, o); err != nil {
 			return err
@@ -36,6 +39,14 @@ func (c *Inbox) apply(tx *store.Tx, fx *core.Effects, o *opened) error {
 		return c.core.Contain(c.core.Me, o.env, func() error { return take(tx, fx, o.copy, o.env.StoredAt) })
 	}
 	return nil // a kind from another version
+}
+
+// disowns reports whether a removed device of this account may have written o.
+func (c *Inbox) disowns(tx *store.Tx, o *opened) bool {
+	if o.in == nil {
+		return c.core.UndoneRemovals(tx).DisownBlob(o.env.Body, o.env.StoredAt)
+	}
+	return o.in.Sender == c.core.Me && c.core.UndoneRemovals(tx).Disown(o.in.SenderG, o.env.StoredAt)
 }
 
 // applyOlder applies the held messages that the certificates in o verify.

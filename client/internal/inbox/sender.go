@@ -49,6 +49,7 @@ func (c *Inbox) judge(tx *store.Tx, o *opened) {
 	if o.err != nil || o.in == nil || o.in.Sender == c.core.Me {
 		return
 	}
+	c.people.KeepPins(tx)
 	p, err := c.people.Get(tx, o.in.Sender)
 	if err != nil {
 		return
@@ -62,6 +63,9 @@ func (c *Inbox) judge(tx *store.Tx, o *opened) {
 		c.verifyWithOtherChains(o, &p)
 	case c.people.Follows(&p) && !p.Covers(o.env.StoredAt, c.core.NowMS()):
 		o.in.Verified, o.unchecked = false, true
+	}
+	if o.err == nil && o.in.Verified && c.people.EndedOnLostCluster(&p, o.in.SenderG, o.env.StoredAt) {
+		o.in.Verified, o.in.Late = false, true
 	}
 }
 

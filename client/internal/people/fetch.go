@@ -116,6 +116,7 @@ func (c *People) readLog(ctx context.Context, p *Person, r core.Range) (read log
 
 // learnPerson applies a read of an account's public records. forked is the error of account.Log.Settle.
 func (c *People) learnPerson(tx *store.Tx, fx *core.Effects, id ident.AccountID, read logRead) (forked, err error) {
+	c.KeepPins(tx)
 	p, err := c.Get(tx, id)
 	if err != nil || p.Certs == nil && len(read.log) == 0 && !c.Follows(&p) {
 		return nil, err

@@ -77,6 +77,7 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	in.OnCopy(account.CopyGroup, e.applyOwnCopy)
 	out.Register(store.DeliveryGroupCopy, outbox.Deliverer{Try: out.DeliverOwn, Done: e.copyStored,
 		Namespace: envelope.Sync})
+	c.OnAdopted(e.disownSuccessors)
 	c.OnRollback(e.forgetKnown)
 	c.OnOnline(e.kickAll)
 	return e

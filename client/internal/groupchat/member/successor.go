@@ -21,7 +21,7 @@ const (
 // Linked returns the successor or predecessor that field f of the groups document names for a group, or false.
 func (c *Engine) Linked(f devicesync.Field, id ident.GroupID) (ident.GroupID, bool) {
 	b, _ := c.Core.Docs.Get(f, string(id[:]))
-	if len(b) != len(id) {
+	if len(b) != len(id) || f == devicesync.GroupSuccessor && c.Disowned(ident.GroupID(b)) {
 		return id, false
 	}
 	return ident.GroupID(b), true

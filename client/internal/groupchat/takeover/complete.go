@@ -101,7 +101,8 @@ func (c *TakeOvers) postpone(e store.GroupTask, until unixms.Time) error {
 // founded returns the group that this account has created as a successor of old and is an admin of, or nil.
 func (c *TakeOvers) founded(tx *store.Tx, old ident.GroupID) *member.Group {
 	for g := range c.Stored(tx) {
-		if earlier, ok := c.Linked(devicesync.GroupPredecessor, g.ID); ok && earlier == old && g.Admin() && g.Joined() == 1 {
+		earlier, ok := c.Linked(devicesync.GroupPredecessor, g.ID)
+		if ok && earlier == old && g.Admin() && g.Joined() == 1 && !c.Disowned(g.ID) {
 			return g
 		}
 	}
