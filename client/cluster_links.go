@@ -7,11 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/rpc"
@@ -94,8 +96,9 @@ func (c *Client) UpdateCluster(ctx context.Context, text string) error {
 }
 
 // AcceptNewLink is UpdateCluster for a link that may name another admin key, which then replaces all that the device
-// trusts. Operators who have lost their admin keys and most signers continue a cluster in this way, but anybody can
-// make such a link: call it only if the user trusts the link's source. Errors: those of UpdateCluster.
+// trusts. Operators who have lost their admin keys and most signers, or all nodes, continue a cluster in this way. But anybody
+// can make such a link, and groups that move to an empty cluster do not return: call it only if the user trusts the link's
+// source. Pass an invitation to [Client.AcceptInvitation] afterwards. Errors: those of UpdateCluster.
 func (c *Client) AcceptNewLink(ctx context.Context, text string) error {
 	link, err := c.ownClusterLink(text)
 	if err != nil {
@@ -112,7 +115,11 @@ func (c *Client) useLink(ctx context.Context, link directory.Link) error {
 	}
 	newRoot := file.RootKey() != c.ClusterFile().RootKey()
 	if newRoot {
-		if err := c.core.Update(c.groups.NoteRoot); err != nil {
+		err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+			tx.SetMeta(store.MetaNewHost, link.Bootstrap[0].NodeID[:])
+			return c.groups.NoteRoot(tx, fx)
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -125,6 +132,25 @@ func (c *Client) useLink(ctx context.Context, link directory.Link) error {
 	c.core.Net.SetCluster(file)
 	c.core.Link.Retry()
 	return c.awaitAddresses(ctx, file.Link())
+}
+
+// TrustsAppOf reports whether the user has a reason to trust a web app that a node serves: the node is a founder of the
+// cluster, or the first in a link that was given to [Client.AcceptNewLink].
+func (c *Client) TrustsAppOf(node ident.NodeID) bool {
+	_, founder := c.ClusterFile().Signer(node)
+	return founder || node == c.newHost()
+}
+
+// newHost returns the node of store.MetaNewHost, or zero.
+func (c *Client) newHost() (id ident.NodeID) {
+	if c.ClusterFile().Successor == nil {
+		return id
+	}
+	_ = c.core.View(func(tx *store.Tx) error { // after a failure no node is trusted
+		copy(id[:], tx.Meta(store.MetaNewHost))
+		return nil
+	})
+	return id
 }
 
 // ownClusterLink is clusterLinkIn for a link that must be of the account's cluster.

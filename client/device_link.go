@@ -5,13 +5,12 @@ import (
 
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/directory"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
 // currentLink returns the cluster's link with the nodes of the newest known directory.
 func (c *Client) currentLink() directory.Link {
-	return c.ClusterFile().Current(c.core.Net.Directory(), ident.NodeID{}).Link()
+	return c.ClusterFile().Current(c.core.Net.Directory(), c.newHost()).Link()
 }
 
 // ClusterLink returns the link with which another device, also a browser, finds the account's cluster.

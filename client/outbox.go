@@ -35,7 +35,7 @@ func (c *Client) Idle(ctx context.Context) error {
 		err := c.core.View(func(tx *store.Tx) error {
 			busy = tx.CountDeliveries(store.Held) + c.core.Docs.Dirty() + c.groups.CountBusy(tx) + c.countDue(tx)
 			busy += tx.CountUploadingNotes(c.core.Me) // without siblings, they have no delivery
-			busy -= c.groups.CountAwaitingAdmission(tx)
+			busy -= c.groups.CountAwaitingAdmission(tx) + c.out.CountAbsent(tx, store.Held)
 			// What was queued in quiet mode waits for its round even if the mode has been turned off since.
 			round := core.NextRound(c.core.NowMS())
 			busy -= tx.CountDeliveries(round) - tx.CountDeliveries(round-1)

@@ -73,7 +73,8 @@ func (c *Client) Push(ctx context.Context) error {
 }
 
 // Flush returns once all due messages, document changes and group changes are stored. Copies and receipts
-// that are deliberately delayed may remain. Errors: as for Push.
+// that are deliberately delayed may remain, and so may messages for accounts and groups that have yet to come to a
+// continued cluster. Errors: as for Push.
 func (c *Client) Flush(ctx context.Context) error {
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
@@ -85,7 +86,7 @@ func (c *Client) Flush(ctx context.Context) error {
 		gone, moved, changed := c.out.Removed.Watch(), c.groups.Moved.Watch(), c.core.Link.Changed.Watch()
 		busy := 0
 		err := c.core.View(func(tx *store.Tx) error {
-			busy = tx.CountDeliveries(c.core.NowMS()) + c.core.Docs.Dirty() + c.groups.CountBusy(tx)
+			busy = c.countDeliverable(tx) + c.core.Docs.Dirty() + c.groups.CountBusy(tx)
 			return nil
 		})
 		if err != nil {
@@ -106,4 +107,14 @@ func (c *Client) Flush(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// countDeliverable returns the number of deliveries that Flush waits for.
+func (c *Client) countDeliverable(tx *store.Tx) int {
+	now := c.core.NowMS()
+	n := tx.CountDeliveries(now) - c.out.CountAbsent(tx, now)
+	if c.core.ContinuedAt() != 0 {
+		n -= c.groups.CountAwaitingAdmission(tx)
+	}
+	return max(n, 0)
 }

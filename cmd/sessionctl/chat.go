@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/picture"
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
+	"github.com/starling-swarm/starling/cmd/internal/app/session"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/chat"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/media"
@@ -99,6 +100,9 @@ func (a *app) chat(cmd *cobra.Command, args []string, plain bool) error {
 	o := chat.Options{
 		Conversation: conversation, Dir: a.Dir, Note: a.note, ASCII: chat.ASCII(env.Getenv), Now: a.now,
 		Alert: func(e client.Event) string {
+			if e.Kind == client.EventOffline && !session.LostSince(c).IsZero() {
+				return "the cluster has not answered for over a week: /net status says what you can do"
+			}
 			return asSlashCommands.Replace(a.alerts.Text(context.WithoutCancel(ctx), c, e))
 		},
 		Execute: func(ctx context.Context, args []string) (string, int) {

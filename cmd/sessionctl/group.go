@@ -51,7 +51,11 @@ fetched some are told. Remove whoever filled the mailbox first, with "group remo
 	takeOver.Long = `take-over makes you the only admin of a group whose admins have not been active for the
 cluster's keep-days, and at least 60 days. All members are told. It takes effect after seven
 days, unless an admin returns, when this device is next online within a week. The group keeps
-its members and messages, but not its roles and links. Public groups cannot be taken over.`
+its members and messages, but not its roles and links. Public groups cannot be taken over.
+
+For a group of a lost cluster that is waiting for an admin to move, it continues the group at
+once. A member who is no admin can do that 14 days after the new cluster began. Each of the
+others then answers with "group join" or "group decline".`
 	c.AddCommand(list, clearMailbox, takeOver, a.groupCreateCommand(), a.groupJoinCommand(), a.groupLinkCommand(),
 		bind(a, a.groupVerb("show G", exactly("G"), "show team"), (*service.Service).ShowGroup, groupArg,
 			func(w io.Writer, st render.Style, g view.Group) {

@@ -39,7 +39,7 @@ func codeLines(t *testing.T, file string, languages ...string) []string {
 }
 
 func TestDocumentedCommandsParse(t *testing.T) {
-	for _, file := range []string{"README.md", "docs/guide.md", "docs/daemon.md"} {
+	for _, file := range []string{"README.md", "docs/guide.md", "docs/daemon.md", "docs/restore.md"} {
 		for _, line := range codeLines(t, file, "", "sh") {
 			line = strings.TrimPrefix(line, "go run ./cmd/")
 			if !strings.HasPrefix(line, "sessionctl ") {

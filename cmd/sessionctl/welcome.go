@@ -45,6 +45,9 @@ func (a *app) welcome(cmd *cobra.Command) error {
 	if err := a.chooseCluster(cmd.Context(), &ask); err != nil {
 		return err
 	}
+	if moves, err := a.askIfMoving(cmd.Context(), &ask); err != nil || moves {
+		return err
+	}
 	created, err := a.makeAccount(cmd, &ask)
 	if err == nil && created {
 		err = a.offerUsername(cmd.Context(), &ask)
@@ -87,6 +90,22 @@ func (a *asker) line(ctx context.Context, question string) (string, error) {
 				Exit: cli.ExitCancelled}
 		}
 		return got.text, nil
+	}
+}
+
+// yes prompts until the answer is yes or no. Errors: those of line.
+func (a *asker) yes(ctx context.Context, question string) (bool, error) {
+	for {
+		answer, err := a.line(ctx, question+" (yes or no)?")
+		if err != nil {
+			return false, err
+		}
+		switch strings.ToLower(answer) {
+		case "y", "yes":
+			return true, nil
+		case "n", "no":
+			return false, nil
+		}
 	}
 }
 
@@ -148,6 +167,20 @@ func (a *app) useCluster(ctx context.Context, typed string) error {
 	}
 	a.Cluster = ""
 	return nil
+}
+
+// askIfMoving keeps the user of a cluster that continues under a new link from creating a second account.
+func (a *app) askIfMoving(ctx context.Context, ask *asker) (moves bool, err error) {
+	cf, err := a.ClusterFile(ctx)
+	if err != nil || cf.Successor == nil {
+		return false, err
+	}
+	a.Say("The cluster %s has moved, and its accounts move with their devices.", render.Printable(cf.Name))
+	if moves, err = ask.yes(ctx, "Already using Starling, with an account that has yet to move"); moves {
+		a.Say("Paste the link into that app, under Settings > Network > Use a new server link. Or run this with that profile:\n\n"+
+			"  sessionctl net accept %s", render.Printable(cmp.Or(ask.invitation, cf.Link().String())))
+	}
+	return moves, err
 }
 
 // makeAccount creates an account, or adds this device to the one that the user has. It discards a new account
@@ -245,15 +278,11 @@ func (a *app) guidedRestore(cmd *cobra.Command, ask *asker) error {
 	}
 	a.Say("Another device of the account can approve this one and pass on its messages. Without one, the " +
 		"account is recovered: only a backup brings messages back, and contacts see the recovery.")
-	for {
-		switch answer, err := ask.line(cmd.Context(), "Do you still have such a device (yes or no)?"); {
-		case err != nil:
-			return err
-		case slices.Contains([]string{"y", "yes", "n", "no"}, strings.ToLower(answer)):
-			return a.restore(cmd, cfg, words,
-				client.RestoreOptions{NoWait: strings.ToLower(answer)[0] == 'n'})
-		}
+	has, err := ask.yes(cmd.Context(), "Do you still have such a device")
+	if err != nil {
+		return err
 	}
+	return a.restore(cmd, cfg, words, client.RestoreOptions{NoWait: !has})
 }
 
 // confirmPhrase shows the recovery phrase and asks for two of its words.

@@ -119,6 +119,7 @@ func (a *app) createCommand() *cobra.Command {
 	var f node.Founding
 	site := siteFlags{Site: &f.Site}
 	var prepare bool
+	var lost string
 	c := &cobra.Command{
 		Use:   "create --cluster NAME --host HOST",
 		Short: "Create a cluster on this machine, and run it",
@@ -127,11 +128,19 @@ to open. Users need an invitation unless you give --open. The cluster grows by i
 other machines run "swarmd join".
 
 If the package is installed, the files go to /etc/swarmd and /var/lib/swarmd, and systemd
-runs the node. Otherwise it runs in the foreground.`,
+runs the node. Otherwise it runs in the foreground.
+
+With --continue instead of --cluster, it replaces a cluster whose nodes are all lost without
+a backup. Any user saves FILE with "sessionctl net export", or in the app's network settings.
+Their devices then bring back accounts and groups; see docs/restore.md.`,
 		Example: `  sudo swarmd create --cluster club --host a.example.net
-  swarmd create --cluster trial --host 127.0.0.1 --out ./trial --open`,
+  swarmd create --cluster trial --host 127.0.0.1 --out ./trial --open
+  sudo swarmd create --continue family.json --host d.example.net`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if f.Continue, err = lostCluster(cmd, lost); err != nil {
+				return err
+			}
 			if err := site.complete(); err != nil {
 				return err
 			}
@@ -157,7 +166,7 @@ runs the node. Otherwise it runs in the foreground.`,
 	c.Flags().StringVar(&f.Cluster, "cluster", "", "`NAME` of the cluster")
 	c.Flags().BoolVar(&f.Open, "open", false, "let anyone who has the cluster link create accounts")
 	c.Flags().BoolVar(&prepare, "prepare", false, "write the files but do not run the node")
-	_ = c.MarkFlagRequired("cluster")
+	c.Flags().StringVar(&lost, "continue", "", "continue the lost cluster that has this cluster `FILE`")
 	_ = c.MarkFlagRequired("host")
 	return c
 }
@@ -216,10 +225,14 @@ func (a *app) reportCreate(cmd *cobra.Command, made *node.Founded) error {
 			"config": made.File, "admin_key": key, "ports": portsOf(made.Config)})
 	}
 	var b strings.Builder // in one piece, between the lines of the node's log
-	fmt.Fprintf(&b, "\nCreated cluster %q. Your invitation is valid for one account, for %d days:\n\n"+
-		"  sessionctl init --name NAME --invite %s\n\n", made.Cluster.Name,
-		admission.DefaultLife/(24*time.Hour),
-		invite)
+	if made.Cluster.Successor != nil {
+		writeContinued(&b, made)
+	} else {
+		fmt.Fprintf(&b, "\nCreated cluster %q. Your invitation is valid for one account, for %d days:\n\n"+
+			"  sessionctl init --name NAME --invite %s\n\n", made.Cluster.Name,
+			admission.DefaultLife/(24*time.Hour),
+			invite)
+	}
 	if !made.Config.Limits.InviteOnly {
 		fmt.Fprintf(&b, "Anyone can create an account with the cluster link:\n\n  %s\n\n",
 			made.Cluster.Link())

@@ -9,7 +9,7 @@ var realTimeInGate = map[string][]string{
 	"client/internal/circuit": {"TestRequestReachesTheSwarmThroughThreeHops"},
 	"cluster":                 {"TestFiveNodesFormAClusterAndStoreFromAnyReplica"},
 	"onionrouter":             {"TestCircuitMayPassOneNodeTwice"},
-	"test/e2e":                {"TestDevicesOnThreeProcesses", "TestFirstMessageIsTwoCommandsAway"},
+	"test/e2e":                {"TestDevicesOnThreeProcesses", "TestFirstMessageIsTwoCommandsAway", "TestFamilyContinuesItsLostCluster"},
 
 	"test/browser": {"TestFirstStartToFirstMessage", "TestOnlyTheLaunchedPageIsServed",
 		"TestPhoneGoesFromALinkToAFirstMessage"},

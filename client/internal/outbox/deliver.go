@@ -42,8 +42,7 @@ func (o *Outbox) deliver(ctx context.Context, leg store.Delivery) error {
 	case err == nil:
 		return o.markAllStored(path, by, leg)
 	case errors.Is(err, fault.NotFound) && o.awaitsRestore(ctx, leg.Peer):
-		return o.markDelayed(leg, fault.New(fault.Unavailable, "send message "+leg.Message.Short(),
-			"the cluster has lost the recipient's mailbox; the message stays queued until they come online"))
+		return o.markDelayed(leg, fault.Wrap(fault.Unavailable, "send message "+leg.Message.Short(), errAbsent))
 	case d.refused(err):
 		// The attempt may have found that the peer is contested, which is not a permanent failure.
 		if ok, perr := o.checkSendable(ctx, leg); perr != nil || !ok {

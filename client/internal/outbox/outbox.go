@@ -60,8 +60,9 @@ type Outbox struct {
 
 	lockstep atomic.Int64  // pipelining is off until this time, in Unix nanoseconds
 	retries  atomic.Uint64 // calls of RetryNow
+	absent   sync.Map      // a set of ident.PeerKey; see noteAbsence
 
-	Removed notify.Broadcast // fires when a delivery leaves the queue, or a message stops waiting for its files
+	Removed notify.Broadcast // fires when a delivery leaves the queue or finds its peer absent, or a message stops waiting for its files
 	failed  chan error       // a failure of the local store, which ends Run
 }
 
@@ -240,6 +241,7 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 		case peer == o.core.Me.Key():
 			ok, err = o.push(ctx)
 		}
+		o.noteAbsence(peer, err)
 		var refused *mailboxFull
 		switch {
 		case errors.As(err, &refused):

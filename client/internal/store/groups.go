@@ -174,13 +174,8 @@ func (tx *Tx) CountGroupChanges() (n int) {
 }
 
 // CountGroupDeliveries returns the number of unacknowledged deliveries to a group.
-func (tx *Tx) CountGroupDeliveries(id ident.GroupID) (n int) {
-	tx.Query("SELECT count(*) FROM outbox WHERE "+unacked+" AND due <= ? AND peer = ?", []any{Held, id[:]},
-		func(s *sqlite3.Stmt) bool {
-			n = s.ColumnInt(0)
-			return false
-		})
-	return n
+func (tx *Tx) CountGroupDeliveries(id ident.GroupID) int {
+	return tx.CountDeliveriesTo(id.Key(), Held)
 }
 
 const redirect = "UPDATE outbox SET peer = ?, sealed = NULL WHERE " + unacked

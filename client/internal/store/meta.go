@@ -11,11 +11,12 @@ const (
 	metaCommits = "commits" // transactions that wrote; see mark.go
 
 	// package core
-	MetaStage   = "stage"   // progress of creating the profile
-	MetaCluster = "cluster" // the pinned cluster file
-	MetaMend    = "mend"    // 1: rows were lost; the shared documents must be refetched
-	MetaFence   = "fence"   // the fencing record, which detects copies of the profile
-	MetaAccount = "account" // the account ID, in case the keys are lost
+	MetaStage   = "stage"    // progress of creating the profile
+	MetaCluster = "cluster"  // the pinned cluster file
+	MetaNewHost = "new_host" // the first node of the last link with another root key that the user has accepted
+	MetaMend    = "mend"     // 1: rows were lost; the shared documents must be refetched
+	MetaFence   = "fence"    // the fencing record, which detects copies of the profile
+	MetaAccount = "account"  // the account ID, in case the keys are lost
 
 	MetaWitnessRead  = "witness/read"      // the last envelope read from the own mailbox
 	MetaWitnessToken = "witness/token"     // the last fencing token stored there

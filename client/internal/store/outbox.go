@@ -311,6 +311,16 @@ func (tx *Tx) CountDeliveries(due unixms.Time) (n int) {
 	return n
 }
 
+// CountDeliveriesTo is CountDeliveries for one mailbox.
+func (tx *Tx) CountDeliveriesTo(peer ident.PeerKey, due unixms.Time) (n int) {
+	tx.Query("SELECT count(*) FROM outbox WHERE peer = ? AND "+unacked+" AND due <= ?", []any{peer[:], due},
+		func(s *sqlite3.Stmt) bool {
+			n = s.ColumnInt(0)
+			return false
+		})
+	return n
+}
+
 // CountUnsent returns how many of an account's messages have a delivery to their conversation that no node has
 // acknowledged.
 func (tx *Tx) CountUnsent(me ident.AccountID) (n int) {

@@ -106,12 +106,13 @@ func (s *Service) requestJoin(ctx context.Context, c *client.Client, ref string)
 	if err != nil {
 		return g, err
 	}
-	switch g.Status {
-	case client.GroupInvited:
+	if g.Status == client.GroupInvited || g.Offered() {
 		if err := c.Group(g.ID).Accept(ctx); err != nil {
 			return g, wrap("group join", err)
 		}
 		return c.Group(g.ID).Get(ctx)
+	}
+	switch g.Status {
 	case client.GroupJoined, client.GroupWaiting, client.GroupReturning:
 		return g, nil
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 )
 
-// TakeOverGroup announces that this account becomes the admin of a group whose admins are gone.
+// TakeOverGroup announces that this account becomes the admin of a group whose admins are gone, or continues a stranded one.
 func (s *Service) TakeOverGroup(ctx context.Context, r sessionapi.GroupRequest) (GroupChange, error) {
 	return s.changeGroup(ctx, "group take-over", r.Group,
 		func(ctx context.Context, h client.GroupHandle, g client.Group) (string, error) {
@@ -22,6 +22,9 @@ func (s *Service) TakeOverGroup(ctx context.Context, r sessionapi.GroupRequest) 
 			}
 			if err != nil {
 				return "", err
+			}
+			if g.Stranded != nil {
+				return refs.SayGroup(g) + " continues on this cluster, and its members are invited", nil
 			}
 			now, err := h.Get(ctx)
 			if err != nil || now.TakeOver == nil {

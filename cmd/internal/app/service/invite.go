@@ -165,43 +165,25 @@ func (s *Service) AcceptInvite(ctx context.Context,
 	if err != nil {
 		return out, err
 	}
-	ctx, cancel := s.deadline(ctx)
-	defer cancel()
-	if news, err := c.LinkNews(ctx, r.Link); err == nil && (news.Contact || news.Groups > 0) {
-		// An account that the cluster refuses cannot check, and must go on.
-		if err := c.CheckInvitation(ctx, r.Link); errors.Is(err, fault.NotFound) {
-			return out, s.sess.WrapError("accept invitation", err)
-		}
+	if news, err := c.LinkNews(ctx, r.Link); err == nil && news.NewAdmin {
+		return s.AcceptNewLink(ctx, sessionapi.NewLinkRequest{Link: r.Link})
 	}
-	if err := c.AcceptInvitation(ctx, r.Link); err != nil {
-		return out, s.sess.WrapError("accept invitation", err)
+	if err := s.redeem(ctx, c, r.Link); err != nil {
+		return out, err
 	}
 	s.lingerLater(c)
 	return changed(c.Account(), "cluster %s admits this account", c.Account().ClusterName)
 }
 
-// AcceptNewLink follows the cluster to a new link, after asking if that changes its admin key.
-func (s *Service) AcceptNewLink(ctx context.Context, r sessionapi.NewLinkRequest) (out Change[client.Account], err error) {
-	c, err := s.sess.Online(ctx)
-	if err != nil {
-		return out, err
-	}
-	news, err := c.LinkNews(ctx, r.Link)
-	if err != nil {
-		return out, s.sess.WrapError("accept link", err)
-	}
-	if news.NewAdmin {
-		err := s.ui.Permit("Whoever made this link will run your cluster from now on. They can watch and block " +
-			"your traffic, and could read the messages of anyone who uses a web app that they serve. " +
-			"Did it come from an operator whom you trust?")
-		if err != nil {
-			return out, err
-		}
-	}
+// redeem accepts an invitation of the cluster that the device follows.
+func (s *Service) redeem(ctx context.Context, c *client.Client, link string) error {
 	ctx, cancel := s.deadline(ctx)
 	defer cancel()
-	if err := c.AcceptNewLink(ctx, r.Link); err != nil {
-		return out, s.sess.WrapError("accept link", err)
+	if news, err := c.LinkNews(ctx, link); err == nil && (news.Contact || news.Groups > 0) {
+		// An account that the cluster refuses cannot check, and must go on.
+		if err := c.CheckInvitation(ctx, link); errors.Is(err, fault.NotFound) {
+			return s.sess.WrapError("accept invitation", err)
+		}
 	}
-	return changed(c.Account(), "this device follows the new link of cluster %s", c.Account().ClusterName)
+	return s.sess.WrapError("accept invitation", c.AcceptInvitation(ctx, link))
 }

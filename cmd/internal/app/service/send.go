@@ -325,7 +325,7 @@ func (s *Service) awaitSent(ctx context.Context, c *client.Client, to recipient,
 	return r, err
 }
 
-// checkAdmitted fails if peer is a group that an admin must first admit this account to.
+// checkAdmitted fails if peer is a group that an admin must first admit this account to, or move.
 func (s *Service) checkAdmitted(ctx context.Context, c *client.Client, peer ident.Peer) error {
 	id, ok := peer.(ident.GroupID)
 	if !ok {
@@ -341,6 +341,10 @@ func (s *Service) checkAdmitted(ctx context.Context, c *client.Client, peer iden
 	if !waits {
 		return nil
 	}
+	if g.Stranded != nil {
+		return cli.Fail("send to "+refs.SayGroup(g)+": queued until the group is on the new cluster",
+			fault.New(fault.Unavailable, "", "%s", view.StrandedText(g)), s.groupHint("show", g, ""))
+	}
 	return cli.Fail("send to "+refs.SayGroup(g)+": queued until an admin lets this account in",
 		fault.New(fault.Unavailable, "", "%s", view.StatusText(g.Status)),
 		s.groupHint("join", g, " --wait joined --timeout 10m"))
@@ -348,6 +352,9 @@ func (s *Service) checkAdmitted(ctx context.Context, c *client.Client, peer iden
 
 func awaitsAdmin(ctx context.Context, c *client.Client, id ident.GroupID) (client.Group, bool) {
 	g, err := c.Group(id).Get(ctx)
+	if g.Stranded != nil {
+		return g, true
+	}
 	_, held := view.JoinCause(g)
 	return g, err == nil && held && (g.Status == client.GroupWaiting || g.Status == client.GroupReturning)
 }

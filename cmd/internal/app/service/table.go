@@ -42,6 +42,8 @@ func accountMethods() []*Method {
 			"Show the relays of each circuit, and any relaxed path rules"),
 		method("net.accept", (*Service).AcceptNewLink, change(document("account", sessionapi.AccountOf)),
 			"Follow the cluster to a new link, with another admin key or address"),
+		method("net.export", (*Service).ExportCluster, document("net.export", itself[sessionapi.NetExport]),
+			"Print the cluster file, from which a lost cluster can be continued"),
 	}
 }
 

@@ -123,7 +123,7 @@ func (s *Session) Flush(ctx context.Context, c *client.Client, what string) erro
 func (s *Session) NoteOffline(ctx context.Context, c *client.Client) {
 	go func() {
 		if err := c.WaitOnline(ctx); errors.Is(err, fault.Unavailable) && ctx.Err() == nil {
-			s.Report.Warn("%s, retrying: %v", Outage(err), err)
+			s.warnOffline(c, "retrying", err)
 		}
 	}()
 }

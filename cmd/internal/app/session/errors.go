@@ -189,7 +189,7 @@ func (s *Session) NetworkHints() []string {
 		}
 	}
 	if s.Client != nil {
-		return []string{s.Self() + " sync pull --timeout 10m   # retries until the cluster answers"}
+		return append([]string{s.Self() + " sync pull --timeout 10m   # retries until the cluster answers"}, s.lostHints(s.Client)...)
 	}
 	return []string{"sessionctl wait cluster --timeout 10m   # until it answers"}
 }

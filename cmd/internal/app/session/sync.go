@@ -197,7 +197,7 @@ func (s *Session) WarnIfStale() {
 	if try := s.RemovedHints(); try != nil {
 		s.Report.Warn("showing local data, which may be out of date: %v\n%s", s.stale, strings.Join(try, "\n"))
 	} else {
-		s.Report.Warn("%s, showing local data: %v", Outage(s.stale), s.stale)
+		s.warnOffline(s.Client, "showing local data", s.stale)
 	}
 	s.stale = nil
 }
@@ -213,8 +213,8 @@ func (s *Session) processGroups(ctx context.Context, c *client.Client) {
 	defer cancel()
 	defer s.Report.Waiting("updating groups")()
 	for _, g := range all {
-		if g.Status == client.GroupWaiting {
-			_ = c.Flush(ctx) // sends the join request
+		if g.Status == client.GroupWaiting || g.Stranded != nil {
+			_ = c.Flush(ctx) // sends the join request, or looks for the successor
 		}
 		if !groupIdle(g) {
 			_, _ = c.Group(g.ID).Wait(ctx, groupIdle)
@@ -224,6 +224,9 @@ func (s *Session) processGroups(ctx context.Context, c *client.Client) {
 
 // groupIdle reports whether a group has no join, admission or removal that waits for this device.
 func groupIdle(g client.Group) bool {
+	if g.Stranded != nil {
+		return true
+	}
 	joining := func(p client.GroupPending) bool { return p.Kind == "join" && !p.Held }
 	if slices.ContainsFunc(g.Pending, joining) {
 		return false

@@ -34,8 +34,16 @@ type Group struct {
 	Admins        []string `json:"admins,omitempty"`
 	ReadmissionAt *Millis  `json:"readmission_at,omitempty"`
 	// when an admin was last active, if a member can take over
-	AbandonedSince int64          `json:"abandoned_since,omitempty"`
-	TakeOver       *GroupTakeOver `json:"take_over,omitempty"`
+	AbandonedSince int64           `json:"abandoned_since,omitempty"`
+	TakeOver       *GroupTakeOver  `json:"take_over,omitempty"`
+	Stranded       *GroupStranding `json:"stranded,omitempty"`
+}
+
+// GroupStranding describes a group that has yet to move from a lost cluster.
+type GroupStranding struct {
+	MembersFrom Millis `json:"members_from"` // from when any member can continue it with group.take-over
+	// a member who has continued it; answer with group.join or group.decline
+	OfferedBy string `json:"offered_by,omitempty"`
 }
 
 // GroupTakeOver is a member's pending take-over of a group.
@@ -127,6 +135,12 @@ func GroupOf(g client.Group, name func(ident.AccountID) string) Group {
 	}
 	if !g.AbandonedSince.IsZero() {
 		d.AbandonedSince = g.AbandonedSince.UnixMilli()
+	}
+	if s := g.Stranded; s != nil {
+		d.Stranded = &GroupStranding{MembersFrom: Millis(s.MembersFrom)}
+		if g.Offered() {
+			d.Stranded.OfferedBy = s.OfferedBy.String()
+		}
 	}
 	if t := g.TakeOver; t != nil {
 		d.TakeOver = &GroupTakeOver{AccountID: t.By.String(), Name: name(t.By), At: t.At.UnixMilli()}

@@ -69,3 +69,8 @@ type Cluster struct {
 	Nodes     int    `json:"nodes"`
 	Swarms    int    `json:"swarms"`
 }
+
+// NetExport is the file of the account's cluster; kind net.export.
+type NetExport struct {
+	File string `json:"file"` // its text, for swarmd create --continue
+}

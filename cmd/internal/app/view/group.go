@@ -35,7 +35,9 @@ func (v Group) Write(w io.Writer, st render.Style, now time.Time) {
 		fmt.Fprintln(w, st.Red("! messages wait because the mailbox is full. An admin can clear it:"))
 		fmt.Fprintln(w, "  "+v.Command+" clear-mailbox "+render.Quote(refs.GroupArg(v.Group)))
 	}
-	if t := v.TakeOver; t != nil {
+	if v.Stranded != nil {
+		v.writeStranded(w, st, now)
+	} else if t := v.TakeOver; t != nil {
 		fmt.Fprintln(w, st.Red("! "+render.Printable(v.Called(t.By))+" takes over on "+render.Day(t.At, now)+
 			", unless an admin returns"))
 	} else if !v.AbandonedSince.IsZero() {
@@ -300,12 +302,17 @@ func WriteGroups(w io.Writer, all []client.Group, known int) {
 			pending = fmt.Sprint(n)
 		}
 		name := refs.Cell(refs.GroupLabel(g))
-		if g.Warning != "" {
+		if g.Warning != "" || g.Stranded != nil {
 			name += " (!)"
 		}
 		t.Row(name, you, string(g.Form), members, pending, g.ID.Short()+"…")
 	}
 	t.Write(w)
+	for _, g := range all {
+		if g.Stranded != nil {
+			fmt.Fprintf(w, "! %s is %s\n", refs.SayGroup(g), StrandedText(g))
+		}
+	}
 }
 
 // formText explains a group's form. It returns "" for the default form and an unknown one.
@@ -332,6 +339,10 @@ func JoinCause(g client.Group) (why string, held bool) {
 // WriteJoin prints the outcome of an attempt to join a group.
 func WriteJoin(w io.Writer, st render.Style, g client.Group) {
 	name := refs.SayGroup(g)
+	if g.Stranded != nil {
+		fmt.Fprintf(w, "%s %s is %s\n", st.Yellow("…"), name, StrandedText(g))
+		return
+	}
 	switch g.Status {
 	case client.GroupJoined:
 		fmt.Fprintf(w, "%s you are in %s, with %s\n", st.Green("✓"), name,

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/session"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -43,18 +45,8 @@ func (k *call) pasteClusterLink() error {
 
 // useClusterLink uses the link that the user has agreed to.
 func (k *call) useClusterLink() error {
-	link := k.args.Get("link")
-	use := k.c.UpdateCluster
-	if k.args.Get("admin") == "true" { // the dialog has warned of it
-		use = k.c.AcceptNewLink
-	}
-	if err := use(k.ctx, link); err != nil {
+	if err := k.applyClusterLink(); err != nil {
 		return err
-	}
-	if admission.IsLink(link) {
-		if err := k.acceptInvitation(); err != nil {
-			return err
-		}
 	}
 	if k.NewAppAddress() != "" {
 		k.showDialog("move", nil)
@@ -63,6 +55,18 @@ func (k *call) useClusterLink() error {
 	k.showDialog("", nil)
 	k.toast(k.T("The link was used"))
 	return nil
+}
+
+func (k *call) applyClusterLink() error {
+	link := k.args.Get("link")
+	if k.args.Get("admin") == "true" { // the dialog has warned of it
+		defer k.srv.redraw()
+		return k.svc.FollowNewLink(k.ctx, k.c, link)
+	}
+	if err := k.c.UpdateCluster(k.ctx, link); err != nil || !admission.IsLink(link) {
+		return err
+	}
+	return k.acceptInvitation()
 }
 
 // acceptInvitation accepts an invitation, and opens a group that it has added.
@@ -82,7 +86,7 @@ func (k *call) acceptInvitation() error {
 }
 
 // NewAppAddress returns the origin at which the cluster serves the web app, if this is a web app from another. Users
-// must trust its host, so only a node that the cluster file names can attract them.
+// must trust its host, so not every node can attract them.
 func (k *call) NewAppAddress() (address string) {
 	own := k.tab.srv.cfg.Origin
 	link, err := directory.ParseLink(k.c.ClusterLink())
@@ -94,9 +98,18 @@ func (k *call) NewAppAddress() (address string) {
 		if app == own {
 			return ""
 		}
-		if _, named := k.c.ClusterFile().Signer(node.NodeID); named && address == "" {
+		if address == "" && k.c.TrustsAppOf(node.NodeID) {
 			address = app
 		}
 	}
 	return address
 }
+
+// MustMove reports whether this is a web app from an address that the cluster's new operator may not control.
+func (p *page) MustMove() bool { return p.c.ClusterFile().Successor != nil && p.NewAppAddress() != "" }
+
+// LastOnline returns when the cluster last answered, or zero.
+func (p *page) LastOnline() time.Time { return p.c.LastOnline() }
+
+// LongOutage reports whether the cluster has not answered for so long that it may be lost.
+func (p *page) LongOutage() bool { return !session.LostSince(p.c).IsZero() }

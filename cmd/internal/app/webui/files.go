@@ -77,6 +77,9 @@ func serveFile(k *call, w http.ResponseWriter, r *http.Request) {
 	case "backup":
 		serveProfileExport(k, w, r)
 		return
+	case "cluster":
+		serveClusterFile(k, w)
+		return
 	case "avatar":
 		content = bytes.NewReader(k.picture(id))
 	case "link":

@@ -1,6 +1,7 @@
 package webui
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 
@@ -55,7 +56,7 @@ func (s *Server) takes(link string) bool {
 	if s.start.Step == "create" && admission.IsLink(link) {
 		return true
 	}
-	return s.account != nil || s.start.Step == "cluster" || s.start.Step == "choose"
+	return s.account != nil || s.start.Step == "cluster" || s.start.Step == "choose" || s.start.Step == "moved"
 }
 
 // showOffer asks whether to use a device link. Nothing is sent meanwhile.
@@ -94,6 +95,9 @@ func (s *Server) acceptOffer(k *call) error {
 
 // Invitation returns the link with which the account is to be created, or "".
 func (st start) Invitation() string { return st.config.Invitation }
+
+// Link returns the Invitation, or else the link of the chosen cluster.
+func (st start) Link() string { return cmp.Or(st.config.Invitation, st.config.Cluster.Link().String()) }
 
 // acceptLink joins the group or opens the chat of a link that the user has agreed to.
 func (k *call) acceptLink() error {

@@ -58,7 +58,7 @@ func (s *Server) openOrAsk() error {
 	if errors.Is(err, fault.NotFound) {
 		first := start{Step: "cluster"}
 		if cfg, err := sess.Config(s.ctx); err == nil {
-			first = start{Step: "choose", Cluster: cfg.Cluster.Name, config: cfg}
+			first = start{Step: firstStep(cfg), Cluster: cfg.Cluster.Name, config: cfg}
 		}
 		s.setStart(func(st *start) { *st = first })
 		return nil
@@ -199,9 +199,18 @@ func (s *Server) chooseCluster(k *call) error {
 		refusal = nil // the attempt will tell
 	}
 	s.setStart(func(st *start) {
-		*st = start{Step: "choose", Cluster: cfg.Cluster.Name, Proxy: st.Proxy, Refusal: refusal, config: cfg}
+		*st = start{Step: firstStep(cfg), Cluster: cfg.Cluster.Name, Proxy: st.Proxy, Refusal: refusal, config: cfg}
 	})
 	return nil
+}
+
+// firstStep returns the screen that follows the choice of a cluster. A tap on the link of one that has moved opens a new
+// copy of the app, in which its users must not create second accounts.
+func firstStep(cfg client.Config) string {
+	if cfg.Cluster.Successor != nil {
+		return "moved"
+	}
+	return "choose"
 }
 
 // makeAccount runs a function that gives the profile an account. It continues if the tab is closed.

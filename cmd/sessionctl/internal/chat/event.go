@@ -37,7 +37,7 @@ func (m *Model) event(e client.Event) tea.Cmd {
 		if e.Cause != nil {
 			m.offline = e.Cause.Error()
 		}
-		return nil
+		return m.showAlert(e)
 	case client.EventFile:
 		if f := e.File; !f.Outgoing && f.Done == f.Total && m.thread.has(f.Message) {
 			return m.refresh()

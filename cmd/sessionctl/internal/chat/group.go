@@ -27,6 +27,7 @@ func (m *Model) groupRows(id string) (out []row, err error) {
 		return []row{m.closes("Join", "accept the invitation", m.join(id)),
 			m.closes("Decline", "", change(m.svc.DeclineInvitation, group)), {}}, nil
 	}
+	out = m.strandedRows(g)
 	members := func() tea.Cmd { return m.show(m.membersMenu(id)) }
 	if len(g.Members) > 0 { // they are unknown without the group's keys
 		out = append(out, row{left: "Members", right: render.Count(len(g.Members), "member"), choose: members})
@@ -53,6 +54,22 @@ func (m *Model) groupRows(id string) (out []row, err error) {
 	}
 	return append(out, m.confirms("Leave the group", "", "Leave the group?", change(m.svc.LeaveGroup, group)),
 		row{}), nil
+}
+
+// strandedRows returns the actions for a group that has yet to move from a lost cluster.
+func (m *Model) strandedRows(g view.Group) []row {
+	group := sessionapi.GroupRequest{Group: g.ID.String()}
+	switch {
+	case g.Offered():
+		return []row{m.closes("Accept", refs.Say(g.Called(g.Stranded.OfferedBy))+" continues the group as its admin", m.join(group.Group)),
+			m.closes("Decline", "", change(m.svc.DeclineInvitation, group))}
+	case g.CanContinue(m.now()):
+		return []row{m.confirms("Continue the group", view.StrandedText(g.Group),
+			"Continue the group here, as its admin? It cannot move back.", change(m.svc.TakeOverGroup, group))}
+	case g.Stranded != nil:
+		return []row{{left: "Messages stay queued", right: view.StrandedText(g.Group)}}
+	}
+	return nil
 }
 
 func (m *Model) join(link string) task {

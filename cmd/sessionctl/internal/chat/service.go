@@ -79,6 +79,7 @@ type groups interface {
 	JoinGroup(context.Context, sessionapi.GroupJoinRequest) (view.Group, error)
 	DeclineInvitation(context.Context, sessionapi.GroupRequest) (service.Change[sessionapi.GroupDeclined], error)
 	ClearGroupMailbox(context.Context, sessionapi.GroupRequest) (service.GroupChange, error)
+	TakeOverGroup(context.Context, sessionapi.GroupRequest) (service.GroupChange, error)
 	LeaveGroup(context.Context, sessionapi.GroupRequest) (service.GroupChange, error)
 	RenameGroup(context.Context, sessionapi.GroupRenameRequest) (service.GroupChange, error)
 	DescribeGroup(context.Context, sessionapi.GroupDescribeRequest) (service.GroupChange, error)

@@ -107,7 +107,7 @@ async function followLink() {
   const link = pendingLink();
   const {screen, step} = tab.state;
   if (!link || stopped) return;
-  const takesIt = step === 'cluster' || step === 'choose' || step === 'create' && isInvitation(link);
+  const takesIt = step === 'cluster' || step === 'moved' || step === 'choose' || step === 'create' && isInvitation(link);
   if (screen === 'main') forgetLink();
   else if (!takesIt) return;
   else if (!leadsToCluster(link)) return followHomeLink();
@@ -165,7 +165,7 @@ let seen = '';
 /** @param {import('../static/socket.js').State} state */
 function onState({screen, step}) {
   const before = seen;
-  seen = step === 'cluster' || step === 'choose' ? 'new' : step || screen;
+  seen = step === 'cluster' || step === 'moved' || step === 'choose' ? 'new' : step || screen;
   if (seen === before || stopped) return;
   if (seen === 'new' && !before) return welcome();
   show('');

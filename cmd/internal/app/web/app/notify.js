@@ -52,7 +52,7 @@ let shownScreen = '';
 on('state', ({screen, step}) => {
   if (shownScreen === (step || screen)) return;
   shownScreen = step || screen;
-  if (step === 'cluster' || step === 'choose') { // there is no account
+  if (step === 'cluster' || step === 'moved' || step === 'choose') { // there is no account
     tell({legend: {unread: 0, unsent: 0, mailboxes: [], chats: {}}, visible: true});
   }
   if (screen === 'main') tell({hide: 'test'});

@@ -205,7 +205,7 @@ on('state', ({screen, step}) => {
   const before = shownScreen;
   shownScreen = step || screen;
   if (shownScreen === before) return;
-  if (step === 'cluster' || step === 'choose') unsubscribe().catch(() => {}); // there is no account
+  if (step === 'cluster' || step === 'moved' || step === 'choose') unsubscribe().catch(() => {}); // there is no account
   attend();
 });
 

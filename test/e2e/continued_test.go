@@ -1,0 +1,104 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/encoding/unicode"
+
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
+)
+
+// hostAlone creates a cluster of one node and runs it. It also returns an invitation for three accounts.
+func hostAlone(t *testing.T, flags ...string) (*procs, string) {
+	dir, err := os.MkdirTemp("", "e2e-") // short, for Unix sockets
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	p := &procs{swarmd: binary(t, "swarmd"), dir: dir, node: make([]*exec.Cmd, 1)}
+	mustRun(t, dir, nil, p.swarmd, append([]string{"create", "--prepare", "--host", "127.0.0.1", "--listen", "127.0.0.1",
+		"--port", fmt.Sprint(testenv.Ports(t, portsPerNode)), "--out", filepath.Dir(p.config(0))}, flags...)...)
+	p.run(t, 0)
+	t.Cleanup(func() { p.stop(t, 0) })
+	p.ready(t, 0)
+	out := mustRun(t, dir, nil, p.swarmd, "invite", "create", "--config", p.config(0), "--label", "everybody", "--uses", "3", "--for", "30d")
+	return p, regexp.MustCompile(`starling:invite/\S+`).FindString(out)
+}
+
+// The procedure of docs/restore.md. No two devices are ever online together.
+func TestFamilyContinuesItsLostCluster(t *testing.T) {
+	testenv.Extended(t)
+	t.Parallel()
+	old, invitation := hostAlone(t, "--cluster", "Müllers")
+	person := func(name string) (*device, string) {
+		d := &device{t: t, bin: binary(t, "sessionctl"), home: t.TempDir(), name: name, cluster: filepath.Join(old.dir, "node-1", "cluster.json")}
+		return d, d.do("init", "--name", name, "--invite", invitation).text("account_id")
+	}
+	alice, aliceID := person("alice")
+	bob, bobID := person("bob")
+	carol, carolID := person("carol")
+	visit := func(all ...*device) {
+		for _, d := range all {
+			d.do("sync", "pull")
+		}
+	}
+	bob.do("contact", "add", aliceID)
+	carol.do("contact", "add", aliceID)
+	alice.do("group", "create", "family", bobID, carolID)
+	visit(bob, carol, alice)
+	alice.send("family", "before")
+	bob.send(aliceID, "hello")
+	visit(bob, carol, alice)
+
+	old.Crash(t, 0)
+	bob.do("send", "family", "queued", "--wait", "queued")
+	bob.do("send", aliceID, "are you there?", "--wait", "queued")
+	exported := mustRun(t, bob.home, nil, bob.bin, "--home", bob.home, "-p", bob.name, "net", "export")
+	if !strings.Contains(exported, `M\u00fcllers`) {
+		t.Errorf("got %s, want ASCII, which no shell recodes", exported)
+	}
+	file := filepath.Join(t.TempDir(), "family.json")
+	redirected, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(strings.ReplaceAll(exported, "\n", "\r\n"))
+	if err := os.WriteFile(file, []byte(redirected), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, invitation = hostAlone(t, "--continue", file)
+
+	for _, noun := range []string{"net", "invite"} {
+		if code, _, said := bob.try(noun, "accept", invitation); code != 2 || !strings.Contains(said, "does not answer (last reached") {
+			t.Fatalf("%s accept without consent: got exit code %d and %s, want the question", noun, code, said)
+		}
+	}
+	bob.do("net", "accept", invitation, "--yes")
+	bob.do("sync", "push")
+	if g := bob.do("group", "show", "family"); g["stranded"] == nil {
+		t.Errorf("got %v, want a stranded group", g)
+	}
+	if _, _, said := bob.try("send", "family", "early"); !strings.Contains(said, "waiting for an admin to move") {
+		t.Errorf("send to the stranded group: got %s", said)
+	}
+	if _, _, said := bob.try("group", "take-over", "family"); !strings.Contains(said, "only an admin can until") {
+		t.Errorf("a member's early take-over: got %s", said)
+	}
+	alice.do("invite", "accept", invitation, "--yes")
+	alice.do("sync", "push")
+	carol.do("net", "accept", invitation, "--yes")
+	carol.do("net", "accept", invitation) // as on a second device, with all uses spent
+	visit(bob, alice, carol, bob, alice)
+	carol.send("family", "after")
+	for _, d := range []*device{alice, bob} {
+		if got, want := d.texts("family"), []string{"before", "queued", "early", "after"}; !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", d.name, got, want)
+		}
+	}
+	if got, want := alice.texts(bobID), []string{"hello", "are you there?"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
