@@ -30,7 +30,6 @@ func TestRevokedAdminDeviceAttractsNobody(t *testing.T) {
 	})
 }
 
-
 // absentDevice links a device to Alice's account, and stops it.
 func (h *household) absentDevice(name string) *device {
 	d := h.alice.link(h.t, h.w, name)
