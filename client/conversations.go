@@ -42,6 +42,7 @@ type Conversation struct {
 	Timer      Timer
 	Draft      string
 	Status     GroupStatus // of a group
+	Stranded   bool        // see Group.Stranded
 	// JoinRequests counts the people who wait for this account, as an admin, to let them into the group.
 	JoinRequests int
 }
@@ -206,7 +207,7 @@ func (c *Client) inGroup(tx *store.Tx, v *Conversation) {
 	}
 	v.Name, v.Status, v.Request, v.Timer = h.Name, GroupStatus(h.Status), h.Status == groupchat.Invited,
 		Timer(h.Timer)
-	v.JoinRequests = h.Requests
+	v.JoinRequests, v.Stranded = h.Requests, h.Stranded
 	if v.StartedAt.IsZero() {
 		v.StartedAt = h.Since
 	}

@@ -320,6 +320,9 @@ func (c *Client) Wait(ctx context.Context, id ident.MessageID, state State) (Rec
 			if r, rerr := c.Receipt(context.WithoutCancel(ctx), id); rerr == nil && r.Cause != nil {
 				return r, r.Cause
 			}
+			if absent := c.out.CheckPresent(r.Conversation); absent != nil && r.State == StateQueued {
+				return r, absent // it waits behind another delivery, and has had no attempt of its own
+			}
 			return r, err
 		}
 	}

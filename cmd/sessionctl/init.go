@@ -41,6 +41,11 @@ account.`,
 			ctx, cancel := a.UntilStalled(cmd.Context(), 30*time.Second)
 			defer cancel()
 			phrase, err := a.svc.CreateAccount(ctx, cfg, client.CreateOptions{Name: name})
+			if errors.Is(err, fault.Exists) && cfg.Invitation != "" && cfg.Cluster.Successor != nil {
+				return cli.Fail("profile "+a.Profile+" already has an account", err,
+					a.Self()+" net accept "+render.Quote(cfg.Invitation)+"   # move it to the cluster's new host",
+					a.Other()+" init --invite "+render.Quote(cfg.Invitation)+"   # create a second one")
+			}
 			if err != nil {
 				return a.createError(err)
 			}

@@ -93,6 +93,7 @@ func TestEveryScreenIsAccessibleTranslatedAndFits(t *testing.T) {
 			tr.takeBack()
 			tr.claim()
 			tr.continueBackup()
+			tr.newHost()
 			tr.checkComplete()
 		})
 	}
@@ -232,7 +233,7 @@ func (tr *tour) chats(p *page, alice *user) {
 	p.ask("panel")
 	tr.check(p, "group", ".pinned")
 	for _, name := range []string{"group-add", "group-edit", "share", "expel", "leave", "clear-mailbox",
-		"take-over", "group-contacts", "disband", "member", "pinned"} {
+		"take-over", "group-continue", "group-contacts", "disband", "member", "pinned"} {
 		tr.dialog(p, name, "member", bob.id, "link", "starling:group/x")
 	}
 	invitation := alice.json("invite", "create", "--group", group, "--no-admission", "--label", "view")
@@ -257,7 +258,7 @@ func (tr *tour) settings(p *page, alice *user) {
 	for _, name := range []string{"rename", "proxy", "username", "release", "device-add", "relink", "device-rename",
 		"revoke", "phrase-ask", "phrase-check", "password", "backup", "backup-ready", "resume", "standing",
 		"cluster-paste", "cluster-link", "move", "pair-confirm", "push", "push-test", "backup-on", "backup-off",
-		"account-delete", "reinstate"} {
+		"account-delete", "reinstate", "cluster-lost"} {
 		tr.dialog(p, name, "username", "alice", "label", "Телефон", "check", "1234 5678", "step", "delivery")
 	}
 	p.ask("dialog", "name", "moved", "was", alice.id, "now", alice.id)

@@ -89,7 +89,13 @@ func TestFamilyContinuesItsLostCluster(t *testing.T) {
 	}
 	alice.do("invite", "accept", invitation, "--yes")
 	alice.do("sync", "push")
+	old.Restart(t, 0) // it must not hold back those who leave
+	old.ready(t, 0)
+	if _, _, said := carol.try("net", "accept", invitation); !strings.Contains(said, "STILL ANSWERS") {
+		t.Errorf("got %s, want a warning that the old cluster runs", said)
+	}
 	carol.do("net", "accept", invitation, "--yes")
+	carol.send(aliceID, "I have moved")
 	carol.do("net", "accept", invitation) // as on a second device, with all uses spent
 	visit(bob, alice, carol, bob, alice)
 	carol.send("family", "after")

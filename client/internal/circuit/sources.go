@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/rpc"
 )
@@ -28,7 +29,7 @@ func (n *Network) sources() (out []source) {
 			out = append(out, source{id, addrs})
 		}
 	}
-	if n.view != nil {
+	if n.trustedView() != nil {
 		for i := range n.view.dir.Nodes {
 			if m := &n.view.dir.Nodes[i]; m.State == directory.Alive {
 				add(m.ID, m.ClientAddrs)
@@ -47,8 +48,12 @@ func (n *Network) sources() (out []source) {
 // directory need not follow the present one.
 func (n *Network) SetCluster(file *directory.ClusterFile) {
 	n.mu.Lock()
+	newRoot := file.RootKey() != n.cluster.RootKey()
 	n.cluster, n.missed = file, nil
 	n.mu.Unlock()
+	if newRoot { // the former nodes may still be running
+		n.endAll(fault.New(fault.Unavailable, "use circuit", "the cluster has a new link"))
+	}
 	n.refetch()
 }
 
@@ -56,10 +61,15 @@ func (n *Network) SetCluster(file *directory.ClusterFile) {
 func (n *Network) trusted() (*directory.ClusterFile, *view) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	return n.cluster, n.trustedView()
+}
+
+// trustedView returns the view of trusted. n.mu is held.
+func (n *Network) trustedView() *view {
 	if n.view == nil || n.view.file.RootKey() != n.cluster.RootKey() {
-		return n.cluster, nil
+		return nil
 	}
-	return n.cluster, n.view
+	return n.view
 }
 
 func (n *Network) sourceRank(s source) int {

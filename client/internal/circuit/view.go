@@ -35,6 +35,9 @@ func (n *Network) verify(s *directory.Signed) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
+	if file.Successor != nil && !fromRoot(s, d.Version) {
+		return nil, fault.New(fault.Unavailable, "check directory", "it is from before the cluster's new link")
+	}
 	if s.Legacy() {
 		return nil, fault.New(fault.Unavailable, "check directory", "directory predates the cluster's "+
 			"upgrade")
@@ -75,6 +78,19 @@ func (v *view) hopKey(id ident.NodeID, period uint32) (onion.HopKey, error) {
 		v.keys[kid] = pub
 	}
 	return onion.HopKey{Node: id, Period: k.Period, Key: pub}, nil
+}
+
+// fromRoot reports whether the signers of a verified directory derive from the root key, and not only from the founders. The
+// file of a new link still names those, whose cluster may be running.
+func fromRoot(s *directory.Signed, version uint64) bool {
+	sets := s.Sets
+	if len(s.Charters) > 0 {
+		if s.Charters[0].ByAdmin() {
+			return true
+		}
+		sets = s.Charters[0].Sets
+	}
+	return len(sets) > 0 && sets[0].ByAdmin() && uint64(sets[0].Number) <= version/directory.VersionsPerSet
 }
 
 // accept installs a verified directory unless a newer one has arrived. It writes it to disk first, so that a
@@ -134,7 +150,7 @@ func (n *Network) current(ctx context.Context) (*view, error) {
 	waited := false
 	for {
 		n.mu.Lock()
-		v, fresh, missed := n.view, n.fresh, n.missed
+		v, fresh, missed := n.trustedView(), n.fresh, n.missed
 		n.mu.Unlock()
 		err := missed
 		if errors.Is(missed, directory.ErrOtherAdmins) { // the nodes of v now serve someone whom the user has not accepted

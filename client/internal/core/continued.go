@@ -11,7 +11,13 @@ import (
 func (c *Core) ClusterFile() *directory.ClusterFile { return cmp.Or(c.succeeded.Load(), c.Cluster) }
 
 // SetClusterFile sets the result of ClusterFile.
-func (c *Core) SetClusterFile(file *directory.ClusterFile) { c.succeeded.Store(file) }
+func (c *Core) SetClusterFile(file *directory.ClusterFile) {
+	c.succeeded.Store(file)
+	c.moving.Store(true)
+}
+
+// expectsLoss reports, once, that the user has just moved to a cluster that began empty, and needs no notice of that.
+func (c *Core) expectsLoss() bool { return c.moving.Swap(false) && c.ContinuedAt() != 0 }
 
 // ContinuedAt returns 0 unless the cluster's link began without the data of the one before. It then returns when that was, or
 // the time of a later restore.

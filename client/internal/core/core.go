@@ -124,6 +124,7 @@ type Core struct {
 	hooks      hooks
 	identity   atomic.Pointer[Identity]              // see Identity
 	succeeded  atomic.Pointer[directory.ClusterFile] // see ClusterFile
+	moving     atomic.Bool                           // see expectsLoss
 	// cache of mailbox IDs by ident.PeerKey; computing one takes 0.2 ms
 	mailboxes sync.Map
 	quorums   sync.Map // ident.MailboxID to the quorum of its last store, if that was reduced

@@ -228,7 +228,7 @@ func (c *Core) checkRestore(ctx context.Context) error {
 		if found > lostToken && stated != lostMail {
 			tx.SetNumber(store.MetaRestoreTime, uint64(unixms.Of(fx.Now)))
 		}
-		if found > lostToken {
+		if found > lostToken && !c.expectsLoss() {
 			fx.Emit(notice)
 		}
 		return tx.Err()

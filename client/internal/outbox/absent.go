@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -27,4 +28,14 @@ func (o *Outbox) CountAbsent(tx *store.Tx, due unixms.Time) (n int) {
 		n += tx.CountDeliveriesTo(peer.(ident.PeerKey), due)
 	}
 	return n
+}
+
+// CheckPresent returns an Unavailable error for the conversation with such a peer, and nil for any other.
+func (o *Outbox) CheckPresent(conversation string) error {
+	if peer, err := ident.ParseAccountID(conversation); err == nil {
+		if _, absent := o.absent.Load(peer.Key()); absent {
+			return fault.Wrap(fault.Unavailable, "", errAbsent)
+		}
+	}
+	return nil
 }

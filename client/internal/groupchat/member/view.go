@@ -196,6 +196,7 @@ type Heading struct {
 	Timer    conv.Timer
 	Since    time.Time
 	Requests int // that wait for this account's approval
+	Stranded bool
 }
 
 // Heading returns the summary of a group. Errors: NotFound.
@@ -205,7 +206,7 @@ func (c *Engine) Heading(tx *store.Tx, id ident.GroupID) (h Heading, err error) 
 		return h, err
 	}
 	return Heading{Name: g.Name, Status: g.View.Status, Timer: conv.TimerOfSeconds(c.TimerOf(g)),
-		Since: g.Since.Time(), Requests: heldRequests(tx, g)}, nil
+		Since: g.Since.Time(), Requests: heldRequests(tx, g), Stranded: c.strandingOf(tx, g) != nil}, nil
 }
 
 // linkText returns the text of a link, or "" if its invitation is not published yet.

@@ -100,7 +100,10 @@ func (s *Service) arrive(ctx context.Context, c *client.Client, link string) err
 			return nil
 		}
 		// Until its next attempt, the client reports the failure that the link has ended.
-		outdated := errors.Is(err, fault.Unavailable) || redeemed && errors.Is(err, client.ErrNotAdmitted)
+		outdated := errors.Is(err, fault.Unavailable)
+		if errors.Is(err, client.ErrNotAdmitted) {
+			outdated = redeemed
+		}
 		if !outdated || c.Account().KeysLost || retry.Sleep(ctx, poll) != nil {
 			return cmp.Or(refusal, err)
 		}

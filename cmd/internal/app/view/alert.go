@@ -47,9 +47,6 @@ func (a *Alerts) groupWarning(ctx context.Context, c *client.Client, id ident.Gr
 			refs.Say(refs.Called(ctx, c, g.Invitation.From)), refs.SayGroup(g),
 			group, name, group, name)
 	}
-	if g.Stranded != nil && !g.Offered() && g.Role != client.RoleAdmin && once("stranded", ident.AccountID{}) {
-		return fmt.Sprintf("%s is %s, and messages stay queued: %sshow %s", refs.SayGroup(g), StrandedText(g), group, name)
-	}
 	if g.Offered() && once("offered", g.Stranded.OfferedBy) {
 		return fmt.Sprintf("%s has continued %s on the new cluster, and is its admin if you join: %sjoin %s, or %sdecline %s",
 			refs.Say(refs.Called(ctx, c, g.Stranded.OfferedBy)), refs.SayGroup(g), group, name, group, name)

@@ -250,6 +250,8 @@ func (m *Model) heading(width int) string {
 		about = append(about, "writes…")
 	case v.Request:
 		about = append(about, "message request: replying accepts it")
+	case v.Stranded:
+		about = append(about, "waiting to move to the new cluster: see /group show")
 	}
 	if v.MutedUntil.After(m.now()) {
 		about = append(about, "muted")
