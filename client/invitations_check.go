@@ -5,10 +5,13 @@ import (
 	"crypto/rand"
 	"errors"
 	"net"
+	"os"
+	"path/filepath"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
@@ -28,6 +31,9 @@ func (cfg Config) CheckAdmission(ctx context.Context) error {
 	}
 	if cfg.Cluster == nil {
 		return fault.New(fault.Invalid, op, "the configuration has no cluster")
+	}
+	if _, err := os.Stat(filepath.Join(cfg.Dir, core.PhraseFile)); err == nil {
+		return fault.New(fault.Exists, op, "the profile has an unfinished account, which may have used it")
 	}
 	through, err := cfg.ChooseProxy()
 	if err != nil {

@@ -100,6 +100,9 @@ func TestInterruptedCreationKeepsItsInvitation(t *testing.T) {
 			if round == 3 {
 				time.Sleep(2 * time.Hour) // too late to return an invitation
 			}
+			if err := cfg.CheckAdmission(patient(t)); errors.Is(err, client.ErrNotAdmitted) {
+				t.Errorf("round %d: the first screen would say: %v", round, err)
+			}
 			keep := round%3 == 0
 			c, words, err := client.CreateWith(patient(t), cfg, client.CreateOptions{Name: "Bob", KeepPhrase: keep})
 			must(t, "create again", err)
