@@ -288,7 +288,7 @@ func TestNotificationsAreOfferedAndTested(t *testing.T) {
 	p.press("Back to settings", "Privacy")
 	p.click("switch", "Extra privacy")
 	p.press("Back to settings", "Notifications")
-	p.sees("Notifications are paused", "uiet mode")
+	p.sees("Notifications are paused", "Extra privacy")
 	p.press("Turn off")
 	p.sees("Notifications are off")
 	p.until(`!localStorage.subscription`)
