@@ -45,6 +45,7 @@ func TestDocumentedCommandsParse(t *testing.T) {
 			if !strings.HasPrefix(line, "sessionctl ") {
 				continue
 			}
+			line, _, _ = strings.Cut(line, " > ") // the shell would write the words to that file, unchecked
 			// isCommand looks at what follows a pipe, but here the only pipe is within quotes.
 			if err := isCommand(strings.ReplaceAll(line, " | ", "|")); err != nil {
 				t.Errorf("%s: %v", file, err)
