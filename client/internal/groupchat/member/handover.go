@@ -32,6 +32,7 @@ func (c *Engine) HandOver() error {
 			if g.Opens() {
 				c.addHandover(tx, g)
 				c.shareReturns(tx, g.ID)
+				c.noteLinked(tx, g)
 			}
 		}
 		return c.ShareRecords(tx)

@@ -28,12 +28,15 @@ var ErrStranded = fault.New(fault.Unavailable, "use group", reason.TextGroupStra
 type Continuation struct {
 	Since    unixms.Time       // when this device found the group stranded
 	Excluded []ident.AccountID `json:",omitempty"` // whose removal the successor may lack
+	Bans     []ident.AccountID `json:",omitempty"` // whose ban it may lack
 	Offer    *Offer            `json:",omitempty"` // awaits the user's answer
 	Accepted ident.GroupID     `json:",omitzero"`  // the successor of an Offer
 	Declined []ident.AccountID `json:",omitempty"`
 	Insists  bool              `json:",omitempty"` // the user has told this device to found a successor
+	Linked   bool              `json:",omitempty"` // this device has linked another, which cannot get the group's keys
 	Compared unixms.Time       `json:",omitempty"` // when it compared its state with that of the successor's founder
 	Ahead    bool              `json:",omitempty"` // it knows changes that the founder has missed
+	Missed   []ident.AccountID `json:",omitempty"` // whose admission is among those
 
 	// Pinned has the hash of the newest certificate that it knew of each admin on the lost cluster.
 	Pinned map[ident.AccountID][]byte `json:",omitempty"`
@@ -113,17 +116,20 @@ func (c *Engine) Strand(tx *store.Tx, fx *core.Effects, g *Group) {
 			note.Pinned[admin] = hash[:]
 		}
 	}
-	TaskContinue.SetNote(tx, g.ID, now, note)
 	for _, row := range tx.GroupChanges(g.ID) {
 		w, _ := DecodePending(row.Want)
 		switch {
 		case w.Leave: // TaskContinue ends the membership
 		case w.isRekey() || len(w.removes()) > 0:
+			if ch, err := groups.DecodeChange(w.Change); err == nil && ch.Ban {
+				note.Bans = append(note.Bans, w.removes()...)
+			}
 			c.forgetChange(tx, row, ErrStranded)
 		default:
 			c.GiveUp(tx, fx, g, row, ErrStranded)
 		}
 	}
+	TaskContinue.SetNote(tx, g.ID, now, note)
 	if g.State != nil {
 		dropInvitations(tx, g)
 	}
@@ -136,6 +142,16 @@ func (c *Engine) Strand(tx *store.Tx, fx *core.Effects, g *Group) {
 // ContinueSoon makes the TaskContinue of a stranded group due.
 func (c *Engine) ContinueSoon(tx *store.Tx, id ident.GroupID) {
 	if TaskContinue.Hasten(tx, id, c.Core.NowMS()) {
+		c.WakeScheduler()
+	}
+}
+
+// noteLinked makes an admin's device continue a stranded group without waiting for company. A handover is useless without
+// the log, and a user who moves to a new device removes this one next.
+func (c *Engine) noteLinked(tx *store.Tx, g *Group) {
+	if note, ok := TaskContinue.Note(tx, g.ID); ok && g.Admin() && c.Followable(tx, g) {
+		note.Linked = true
+		TaskContinue.SetNote(tx, g.ID, c.Core.NowMS(), note)
 		c.WakeScheduler()
 	}
 }

@@ -2,12 +2,18 @@ package takeover
 
 import (
 	"context"
+	"errors"
+	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/groupchat/successor"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/client/internal/succession"
 	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -62,6 +68,9 @@ func (c *TakeOvers) restoreRecord(ctx context.Context, old ident.GroupID) (next 
 	if s == nil || !own {
 		return 0, nil
 	}
+	if c.IsStranded(old) {
+		return c.restoreContinuation(ctx, s, id)
+	}
 	if recorded, err := c.successors.Recorded(ctx, s); recorded || err != nil {
 		return 0, err
 	}
@@ -78,4 +87,23 @@ func (c *TakeOvers) restoreRecord(ctx context.Context, old ident.GroupID) (next 
 	}
 	_, err = c.successors.Append(ctx, s, id)
 	return now.Add(member.Day), err
+}
+
+// restoreContinuation is restoreRecord for a stranded group. Without the record, an admin who comes later would found a rival.
+func (c *TakeOvers) restoreContinuation(ctx context.Context, old *groups.State, id ident.GroupID) (next unixms.Time, err error) {
+	if c.IsStranded(id) {
+		return 0, nil
+	}
+	l, err := c.successors.ReadContinuations(ctx, old.Group(), nil, func(by ident.AccountID) bool { return by == c.Core.Me })
+	if err != nil || slices.ContainsFunc(l.Records, func(r successor.Record) bool { return r.Successor == id }) {
+		return 0, err
+	}
+	err = c.successors.AppendContinuation(ctx, l, continuationOf(old, id))
+	switch {
+	case errors.Is(err, fault.Unavailable), ctx.Err() != nil:
+		return 0, err
+	case errors.Is(err, fault.Stale):
+		return c.After(time.Hour), nil
+	}
+	return 0, nil // also if a former member has made the log unusable
 }

@@ -135,7 +135,7 @@ func (c *TakeOvers) findSuccessor(ctx context.Context, s *stranding) error {
 		if err != nil || c.Resolve(s.id) != s.id || s.state == nil {
 			return err
 		}
-		if !s.Insists && (!s.state.Admin() || awaited || s.Offer != nil || !c.hasCompany(ctx, s.state)) {
+		if !s.Insists && (!s.state.Admin() || awaited || s.Offer != nil || !s.Linked && !c.hasCompany(ctx, s.state)) {
 			return nil
 		}
 		if err := c.foundForStranded(ctx, s, l); err != nil {
@@ -183,14 +183,18 @@ func (c *TakeOvers) hasCompany(ctx context.Context, old *groups.State) bool {
 	return len(others) == 0
 }
 
+func continuationOf(old *groups.State, id ident.GroupID) groups.Continuation {
+	head, _ := old.Head()
+	return groups.Continuation{Successor: id, Head: head, Roster: old.Roster(), Keys: old.OwnKeys()}
+}
+
 // foundForStranded prepares a successor, and records it unless the log has grown meanwhile.
 func (c *TakeOvers) foundForStranded(ctx context.Context, s *stranding, l *successor.ContinuationLog) error {
 	id, err := c.prepare(ctx, founding{old: s.state, key: l.Key, without: s.Excluded})
 	if err != nil {
 		return err
 	}
-	head, _ := s.state.Head()
-	entry := groups.Continuation{Successor: id, Head: head, Roster: s.state.Roster(), Keys: s.state.OwnKeys()}
+	entry := continuationOf(s.state, id)
 	for range member.LogWitnesses {
 		err := c.successors.AppendContinuation(ctx, l, entry)
 		if err == nil || errors.Is(err, fault.Unavailable) || ctx.Err() != nil {

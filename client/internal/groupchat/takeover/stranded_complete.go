@@ -44,7 +44,7 @@ func (c *TakeOvers) completeSuccessor(ctx context.Context, e store.GroupTask, s 
 			}
 		}
 		if c.Core.NowMS().Sub(s.Compared) >= core.RestoreWindow && !g.Admin() && g.Opens() || !g.Lives() {
-			s.Ahead, s.Excluded = false, nil
+			s.Ahead, s.Excluded, s.Bans = false, nil, nil
 		}
 		if g.Opens() {
 			s.Excluded = slices.DeleteFunc(s.Excluded, func(who ident.AccountID) bool { return !g.Includes(who) })
@@ -55,7 +55,7 @@ func (c *TakeOvers) completeSuccessor(ctx context.Context, e store.GroupTask, s 
 			}
 		}
 		next := store.Held
-		if s.Ahead || len(s.Excluded) > 0 {
+		if s.Ahead || len(s.Excluded) > 0 || len(s.Bans) > 0 {
 			next = c.nextLook(s.Compared)
 		}
 		member.TaskContinue.SetNote(tx, s.id, next, s.Continuation)
@@ -92,6 +92,8 @@ func (c *TakeOvers) compare(ctx context.Context, s *stranding, id ident.GroupID)
 	}
 	if head, _ := s.state.Head(); head > record.Head && s.state.Roster() != record.Roster {
 		s.Ahead = record.Head != 0 // without a record this device may be behind, so it only keeps accounts out
+		s.Missed = c.admittedAfter(s, record.Head)
+		s.Bans = append(s.Bans, s.state.Banned()...)
 		for _, who := range slices.Concat(s.state.Former(), s.state.Banned()) {
 			if !slices.Contains(s.Excluded, who) && !slices.Contains(s.state.Invited(), who) {
 				s.Excluded = append(s.Excluded, who)
@@ -99,6 +101,22 @@ func (c *TakeOvers) compare(ctx context.Context, s *stranding, id ident.GroupID)
 		}
 	}
 	return nil
+}
+
+// admittedAfter returns the accounts that a stranded group gained after a commit. If the successor lacks any other, an admin has
+// put it out: a withdrawn invitation leaves no trace.
+func (c *TakeOvers) admittedAfter(s *stranding, commit uint64) []ident.AccountID {
+	var invited []ident.AccountID
+	for _, in := range s.state.Invites() {
+		if in.Commit > commit {
+			invited = append(invited, in.Accounts()...)
+		}
+	}
+	return slices.DeleteFunc(c.guestsOf(s.state), func(who ident.AccountID) bool {
+		m := s.state.Member(who)
+		gained := m != nil && m.Joined > commit || slices.Contains(invited, who)
+		return !gained || slices.Contains(s.Excluded, who)
+	})
 }
 
 // releaseHeld lets go the invitations that waited for the choice of g as the successor of old, sent or received.
@@ -115,13 +133,13 @@ func (c *TakeOvers) releaseHeld(tx *store.Tx, fx *core.Effects, old ident.GroupI
 	return tx.Err()
 }
 
-// repeatMissed queues the removals, invitations and changes of role that the founder of g has missed.
+// repeatMissed queues the removals, bans, invitations and changes of role that the founder of g has missed.
 func (c *TakeOvers) repeatMissed(tx *store.Tx, s *stranding, g *member.Group) error {
 	var all []member.PendingChange
 	for _, who := range s.Excluded {
 		if !member.HasPendingChange(tx, g.ID, who) {
 			// This becomes a removal if the account has joined.
-			ban := s.state != nil && slices.Contains(s.state.Banned(), who)
+			ban := slices.Contains(s.Bans, who) || s.state != nil && slices.Contains(s.state.Banned(), who)
 			all = append(all, member.WantChange(groups.Change{Kind: groups.KindRevokeInvite, Ban: ban,
 				Accounts: []ident.AccountID{who}}))
 		}
@@ -129,10 +147,15 @@ func (c *TakeOvers) repeatMissed(tx *store.Tx, s *stranding, g *member.Group) er
 	if len(all) > 0 {
 		all = append(all, member.WantChange(groups.Change{Kind: groups.KindRekey}))
 	}
+	bans := slices.DeleteFunc(slices.Clone(s.Bans), func(who ident.AccountID) bool {
+		return g.Includes(who) || slices.Contains(g.State.Banned(), who)
+	})
+	for _, who := range bans {
+		all = append(all, member.WantChange(groups.Change{Kind: groups.KindRevokeInvite, Ban: true, Accounts: []ident.AccountID{who}}))
+	}
 	if s.Ahead && s.state != nil {
-		missing := slices.DeleteFunc(c.guestsOf(s.state), func(who ident.AccountID) bool {
-			return g.Includes(who) || g.State.WasMember(who) || slices.Contains(s.Excluded, who) ||
-				slices.Contains(g.State.Banned(), who)
+		missing := slices.DeleteFunc(slices.Clone(s.Missed), func(who ident.AccountID) bool {
+			return g.Includes(who) || g.State.WasMember(who) || slices.Contains(g.State.Banned(), who)
 		})
 		invitations, err := c.admin.WantStanding(member.MaxHistory, missing)
 		if err := errors.Join(err, c.oweRoles(g, s.state, groups.Plain)); err != nil {
@@ -140,7 +163,7 @@ func (c *TakeOvers) repeatMissed(tx *store.Tx, s *stranding, g *member.Group) er
 		}
 		all = append(all, invitations...)
 	}
-	s.Ahead = false
+	s.Ahead, s.Missed, s.Bans = false, nil, nil
 	for _, change := range all {
 		if _, err := c.QueuePending(tx, g.ID, change); err != nil {
 			return err

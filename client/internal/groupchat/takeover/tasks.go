@@ -8,7 +8,7 @@ import (
 var taskTakeOver = &member.Task[member.None]{Kind: "take-over", NeedsKeys: true, Pressing: true}
 
 // taskRecord stores the record of this account's take-over again after a restore of the cluster.
-var taskRecord = &member.Task[member.None]{Kind: "record", NeedsKeys: true, Pressing: true}
+var taskRecord = &member.Task[member.None]{Kind: "record", NeedsKeys: true, Pressing: true, WhileStranded: true}
 
 // taskFollow looks for the take-over that an account's invitation or reminder speaks of.
 var taskFollow = &member.AccountTask[HeldInvitation]{Kind: "follow/", Codec: member.JSONCodec[HeldInvitation](), Pressing: true,
