@@ -133,7 +133,7 @@ func newHostQuestion(news client.LinkNews, present string) string {
 	}
 	sentences = append(sentences,
 		"They will see your IP address and when you are online, can work out whom you write to, and can block your traffic.",
-		"They cannot read messages, except those of anyone who uses a web app that they serve.",
+		"Messages stay encrypted, but they could read the chats of anyone who uses a web app that they serve.",
 		present, "Groups that move there cannot move back.")
 	if news.Contact {
 		sentences = append(sentences, "The inviter becomes your contact.")
