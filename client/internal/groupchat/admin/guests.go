@@ -45,7 +45,8 @@ func (c *Admin) pointerTo(id ident.GroupID) []byte {
 func (c *Admin) ReleaseInvitations(tx *store.Tx, fx *core.Effects, g *member.Group) error {
 	for _, in := range g.State.Invites() {
 		for _, id := range in.Accounts() {
-			if tx.ReleaseDeliveries(member.InvitationID(g.ID, in.Serial, id), store.DeliveryReceipt, c.Core.NowMS()) {
+			released := tx.ReleaseDeliveries(member.InvitationID(g.ID, in.Serial, id), store.DeliveryReceipt, c.Core.NowMS())
+			if released && !c.People.Blocked(id) { // only a reminder passes a block
 				fx.Kick(id)
 			} else if err := c.sendReminder(tx, g, id); err != nil {
 				return err
