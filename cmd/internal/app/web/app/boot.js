@@ -107,7 +107,8 @@ async function followLink() {
   const link = pendingLink();
   const {screen, step} = tab.state;
   if (!link || stopped) return;
-  const takesIt = step === 'cluster' || step === 'moved' || step === 'choose' || step === 'create' && isInvitation(link);
+  const takesIt = step === 'cluster' || step === 'moved' || step === 'choose' ||
+    step === 'create' && isInvitation(link);
   if (screen === 'main') forgetLink();
   else if (!takesIt) return;
   else if (!leadsToCluster(link)) return followHomeLink();
