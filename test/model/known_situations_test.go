@@ -186,7 +186,7 @@ func followedRevokedFounder(m *model, f finding) bool {
 const groupKeysLife = 16 * day
 
 // invitationLostWithFounder applies to a message of a continued group whose keys the members had erased before a latecomer
-// arrived, if an admin's device was lost in between.
+// arrived, if an admin's device was lost in between, or the latecomer has blocked an admin.
 func invitationLostWithFounder(m *model, f finding) bool {
 	g := f.concernedGroup()
 	for _, r := range m.rollbacks {
@@ -198,8 +198,10 @@ func invitationLostWithFounder(m *model, f finding) bool {
 			lostMeanwhile := func(d *device) bool {
 				return slices.Contains(m.admins(g), d.account) && d.removedAt.After(r.lost.until) && d.removedAt.Before(arrived.Add(day))
 			}
+			blocked := func(a *account) bool { return late.account.blocks[a] != nil && late.account.blocks[a].isOpen() }
+			uninvited := slices.ContainsFunc(m.devices(), lostMeanwhile) || slices.ContainsFunc(m.admins(g), blocked)
 			concerned := strings.HasSuffix(f.detail, " of "+late.account.name) && late.born.Before(r.lost.until)
-			if concerned && arrived.Sub(f.message.queued) > groupKeysLife && slices.ContainsFunc(m.devices(), lostMeanwhile) {
+			if concerned && arrived.Sub(f.message.queued) > groupKeysLife && uninvited {
 				return true
 			}
 		}
