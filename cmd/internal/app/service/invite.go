@@ -166,7 +166,7 @@ func (s *Service) AcceptInvite(ctx context.Context,
 		return out, err
 	}
 	if news, err := c.LinkNews(ctx, r.Link); err == nil && news.NewAdmin {
-		return s.AcceptNewLink(ctx, sessionapi.NewLinkRequest{Link: r.Link})
+		return s.AcceptNewLink(ctx, sessionapi.NewLinkRequest(r))
 	}
 	if err := s.redeem(ctx, c, r.Link); err != nil {
 		return out, err
