@@ -20,12 +20,16 @@ func TestSnapshotsPassBetweenReleases(t *testing.T) {
 	l := newLab(t, old)
 	l.pair(old, "sender", current, "recipient")
 	sent, saved := filepath.Join(l.dir, "video"), filepath.Join(l.dir, "saved")
-	content := make([]byte, 90<<20) // more than the logs of both swarms keep
+	content := make([]byte, 90<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(content)
 	if err := os.WriteFile(sent, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	l.ok(old, "sessionctl", "-p", "sender", "--timeout", "10m", "send", "recipient", "--file", sent)
+	// The few parts of one file can leave a swarm with less than its log keeps.
+	for range 2 {
+		l.ok(old, "sessionctl", "-p", "sender", "--timeout", "10m", "send", "me", "--file", sent)
+	}
 	installed := make(map[release]int)
 	rebuild := func(r release, n int) {
 		l.stop(n, syscall.SIGTERM)
