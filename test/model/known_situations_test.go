@@ -41,6 +41,23 @@ func deletedAdminInRestore(m *model, f finding) bool {
 	return false
 }
 
+// recoveredAdminInRestore applies if a group's only admin was recovered between a backup and its restore.
+func recoveredAdminInRestore(m *model, f finding) bool {
+	g := f.concernedGroup()
+	if g == nil || len(m.admins(g)) != 1 {
+		return false
+	}
+	for _, r := range m.rollbacks {
+		undone := func(d *device) bool {
+			return d.excluded && d.removedAt.After(r.lost.from) && d.removedAt.Before(r.lost.until)
+		}
+		if !r.continued && slices.ContainsFunc(m.admins(g)[0].devices, undone) {
+			return true
+		}
+	}
+	return false
+}
+
 // restoreWindow is the time for which the members of a restored group wait for its lost changes.
 const restoreWindow = 14 * day
 

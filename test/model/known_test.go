@@ -22,6 +22,8 @@ const knownDir = "testdata/known"
 var knownFailures = []knownFailure{
 	{"restore-without-admin", []string{"group-limbo", "group-warning", "group-pending", "group-without-admin", "stuck"},
 		deletedAdminInRestore},
+	{"restore-undoes-admins-recovery", []string{"group-limbo", "group-warning", "group-pending", "group-without-admin", "stuck"},
+		recoveredAdminInRestore},
 	{"restore-admin-returns-late", []string{"lost"}, writtenBeforeLateRepair},
 	{"all-admins-lose-keys", []string{"group-without-admin"}, lostAllAdmins},
 	{"relink-without-history", []string{"undeleted", "diverged-message"}, keptByLimitedProfile},
