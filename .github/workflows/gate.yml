@@ -11,7 +11,7 @@ jobs:
     container: golang:1-bookworm # the gate installs Debian's Chromium, tsc and eslint
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
