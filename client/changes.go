@@ -24,7 +24,8 @@ import (
 )
 
 // Reactions, edits and deletions are bodies that change a message. Each is stored under the message's author
-// and ID and applied once both have arrived, in either order. The rules are in docs/formats.md, section 10.3.
+// and ID and applied once both have arrived, in either order. The rules are in docs/internals/formats/profile.md,
+// section 10.3.
 
 // Ref identifies a message. A message ID is unique only for its author.
 type Ref struct {

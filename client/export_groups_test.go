@@ -64,7 +64,7 @@ func (c *Client) LeafNumber(id ident.GroupID) uint32 {
 	return 0
 }
 
-// LeafKeys returns how many leaf keys a handover has (docs/formats.md, section 11.6).
+// LeafKeys returns how many leaf keys a handover has (docs/internals/formats/groups.md, section 11.6).
 func (c *Client) LeafKeys(id ident.GroupID) int {
 	if s := c.groupKeys(id); s != nil {
 		return int(s.Handover()[1+33+33+32])
@@ -122,7 +122,7 @@ func (c *Client) SetSpare(id ident.GroupID, b []byte) error {
 		if err := c.core.Docs.Set(c.core.NowMS(), devicesync.GroupSpare, string(id[:]), b); err != nil {
 			return err
 		}
-		// docs/formats.md, section 7.4: the same epoch and generation, and the next revision.
+		// docs/internals/formats/devices.md, section 7.4: the same epoch and generation, and the next revision.
 		ordered, _ := c.core.Docs.Get(devicesync.GroupOrderedSpare, string(id[:]))
 		ordered = binary.BigEndian.AppendUint32(ordered[:8:8], binary.BigEndian.Uint32(ordered[8:])+1)
 		if err := c.core.Docs.Exceed(devicesync.GroupOrderedSpare, string(id[:]), append(ordered, b...)); err != nil {

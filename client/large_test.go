@@ -12,7 +12,7 @@ import (
 var large = flag.String("large-profile", "",
 	"write a profile with 500 conversations and 100,000 messages to `DIR`")
 
-// TestLargeProfile makes a profile that programs can be measured with: see docs/benchmarks.md.
+// TestLargeProfile makes a profile that programs can be measured with: see docs/reference/benchmarks.md.
 func TestLargeProfile(t *testing.T) {
 	if *large == "" {
 		t.Skip("-large-profile says where to")

@@ -17,7 +17,7 @@ import (
 )
 
 // A poll is a text, a vote is a hidden reaction, and closing is an edit, so whatever copies or deletes messages covers
-// polls too. The rules are in docs/formats.md, section 10.3.
+// polls too. The rules are in docs/internals/formats/profile.md, section 10.3.
 
 // Limits of a poll.
 const (

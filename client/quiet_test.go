@@ -250,7 +250,7 @@ func analyze(writes []stored, talks []talk, window time.Duration) (pairs, sender
 }
 
 // TestTimingAnalysis measures what the times of writes, as any node's log or backup has them, reveal with and without
-// quiet mode. docs/benchmarks.md has its figures.
+// quiet mode. docs/reference/benchmarks.md has its figures.
 func TestTimingAnalysis(t *testing.T) {
 	testenv.Long(t)
 	testenv.NoRace(t)

@@ -22,7 +22,7 @@ import (
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
-// These tests measure the table "A copied profile" in SECURITY.md. Devices run once a day and are copied afterwards. The
+// These tests measure the table "A stolen device" in SECURITY.md. Devices run once a day and are copied afterwards. The
 // attacker has one copy, and all that the nodes have ever stored.
 
 // checkReach fails unless the table has a row with these cells.
@@ -111,7 +111,8 @@ func (c accountCopy) opens(day accountCopy) bool {
 	return c.opened[g] || derived || slices.Contains(c.retained, day.today)
 }
 
-// copyAccount copies a device's keys, and records its generation's device slots (docs/formats.md, 5.6 and 5.7).
+// copyAccount copies a device's keys, and records its generation's device slots (docs/internals/formats/accounts.md,
+// 5.6 and 5.7).
 func copyAccount(t *testing.T, d *device) accountCopy {
 	id, g := d.id(), d.Account().Generation
 	c := accountCopy{today: client.DayKey{G: g, Day: account.Day(time.Now())}, retained: d.Retained(),

@@ -102,7 +102,7 @@ func (h WebPushHandle) Expired(ctx context.Context) (bool, error) {
 	return h.c.push.Expired(ctx)
 }
 
-// A WebPushLegend lets a service worker find the conversations of a push message, whose payload docs/formats.md
+// A WebPushLegend lets a service worker find the conversations of a push message, whose payload docs/internals/formats
 // describes. It has no key that decrypts anything.
 type WebPushLegend struct {
 	Mailboxes []WebPushMailbox

@@ -19,7 +19,7 @@
 // Gossip only discovers addresses and decides nothing. Each node stores the newest directory on disk, so mail
 // is stored and delivered while the signers are down.
 //
-// Layouts: docs/formats.md, sections 4 and 8.
+// Layouts: docs/internals/formats, sections 4 and 8.
 package cluster
 
 import (

@@ -113,7 +113,7 @@ func TestCostOfANodeFollowsWhatIsWritten(t *testing.T) {
 	})
 }
 
-// The figures of docs/benchmarks.md, with the default sizes of the logs.
+// The figures of docs/reference/benchmarks.md, with the default sizes of the logs.
 func TestCostOfANodeWithManyFiles(t *testing.T) {
 	testenv.Long(t)
 	testenv.NoRace(t)

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// Replicas and signers are placed by the labels that an admin has confirmed. See docs/placement.md.
+// Replicas and signers are placed by the labels that an admin has confirmed. See docs/host/placement.md.
 type (
 	Labels       = directory.Labels
 	Confirmation = dirstate.Confirmation

@@ -80,7 +80,7 @@ build "$(go env GOHOSTOS)/$(go env GOHOSTARCH)" "$work/tools"
 GOBIN=$work/tools go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 go build -o "$work/tools/" ./deploy/licenses
 mkdir -p "$work/shared/completions"
-cp -r LICENSE README.md SECURITY.md CHANGELOG.md docs "$work/shared"
+cp -r LICENSE README.md SECURITY.md CHANGELOG.md ARCHITECTURE.md CONTRIBUTING.md docs "$work/shared"
 for program in swarmd sessionctl; do
   "$work/tools/$program" man "$work/shared/man" 2>/dev/null
   for shell in bash zsh fish; do

@@ -9,5 +9,6 @@
 // reads them back.
 //
 // The package is pure: time is an argument in Unix milliseconds, and it neither encrypts nor sends. Device
-// lists, linking and encryption are in internal/account. Formats and merge rules: docs/formats.md, section 7.
+// lists, linking and encryption are in internal/account. Formats and merge rules: docs/internals/formats/devices.md,
+// section 7.
 package devicesync

@@ -140,7 +140,7 @@ func readClock(s *cryptobyte.String, c *Clock) bool {
 // maxWall is the end of the year 9999. The bound keeps sums of clocks from overflowing.
 const maxWall = 253_402_300_799_999
 
-// add writes an entry: docs/formats.md, section 7.4.
+// add writes an entry: docs/internals/formats/devices.md, section 7.4.
 func (e *entry) add(b *cryptobyte.Builder) {
 	b.AddUint8(uint8(e.key.field.Doc))
 	b.AddUint16(e.key.field.No)

@@ -78,8 +78,8 @@ type gone struct {
 	removedGen ident.GroupGeneration
 }
 
-// core is the state that all members share; see docs/formats.md, section 11.2. The contents of its slices are
-// immutable, so that states can share them.
+// core is the state that all members share; see docs/internals/formats/groups.md, section 11.2. The contents of its
+// slices are immutable, so that states can share them.
 type core struct {
 	group   ident.GroupID
 	form    Form

@@ -20,5 +20,5 @@
 //
 // The package is pure: time is an argument and randomness an io.Reader, except where crypto/hpke draws its
 // own. A State is not safe for concurrent use. After every call that changes it, the caller must write the
-// output of Marshal to disk, encrypted, before acting on the result. Formats: docs/formats.md, section 11.
+// output of Marshal to disk, encrypted, before acting on the result. Formats: docs/internals/formats/groups.md, section 11.
 package groups

@@ -48,7 +48,7 @@ func (r *refusals) add(cause string) {
 	r.counts[cause]++
 }
 
-// Refusals returns the number of refused circuits and streams for every cause, as docs/monitoring.md names them.
+// Refusals returns the number of refused circuits and streams for every cause, as docs/reference/metrics.md names them.
 func (r *Router) Refusals() map[string]uint64 {
 	all := make(map[string]uint64)
 	for _, cause := range causes {

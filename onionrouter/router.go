@@ -9,7 +9,7 @@
 //
 // A relay keeps no log of circuits. On any failure its neighbours see the stream end with one constant
 // status; only the client learns more, from a cell or a CREATED sealed for it. Formats and keys: package
-// onion and docs/formats.md, section 2.
+// onion and docs/internals/formats/onion.md, section 2.
 package onionrouter
 
 import (

@@ -102,7 +102,7 @@ type Info struct {
 	Sending   Sending
 	Relay     ident.NodeID // the only node that sees this device's address in the call
 	Transport string       // to the relay: "udp" or "tls"
-	// Lent is set in the web app, whose relay ends the tunnel. That relay sees more than others; see docs/calls.md.
+	// Lent is set in the web app, whose relay ends the tunnel. That relay sees more than others; see docs/use/calls.md.
 	Lent         bool
 	Notes        []string // protections that this cluster is too small for
 	Participants []Participant

@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,25 +33,28 @@ func codeLines(t *testing.T, file string, languages ...string) []string {
 			}
 		}
 	}
-	if len(lines) == 0 {
-		t.Fatalf("%s has no commands", file)
-	}
 	return lines
 }
 
 func TestDocumentedCommandsParse(t *testing.T) {
-	for _, file := range []string{"README.md", "docs/guide.md", "docs/daemon.md", "docs/restore.md"} {
+	pages, _ := fs.Glob(os.DirFS("../.."), "docs/*/*.md") // the pattern is valid
+	found := 0
+	for _, file := range append(pages, "README.md") {
 		for _, line := range codeLines(t, file, "", "sh") {
 			line = strings.TrimPrefix(line, "go run ./cmd/")
 			if !strings.HasPrefix(line, "sessionctl ") {
 				continue
 			}
+			found++
 			line, _, _ = strings.Cut(line, " > ") // the shell would write the words to that file, unchecked
 			// isCommand looks at what follows a pipe, but here the only pipe is within quotes.
 			if err := isCommand(strings.ReplaceAll(line, " | ", "|")); err != nil {
 				t.Errorf("%s: %v", file, err)
 			}
 		}
+	}
+	if found < 50 {
+		t.Errorf("found %d commands, want those of the whole manual", found)
 	}
 }
 
@@ -63,7 +67,7 @@ var placeholders = map[string]*regexp.Regexp{
 	"CODE":       regexp.MustCompile(`sessionctl device approve (\S+)$`),
 }
 
-// TestGuide runs the sh blocks of docs/guide.md in order. A comment "prints NAME" defines a placeholder, and
+// TestGuide runs the sh blocks of docs/use/command-line.md in order. A comment "prints NAME" defines a placeholder, and
 // a command whose comment ends in "waits" keeps running during the next one.
 func TestGuide(t *testing.T) {
 	testenv.Extended(t)
@@ -82,7 +86,11 @@ func TestGuide(t *testing.T) {
 
 	values := map[string]string{}
 	var waiting func()
-	for _, line := range codeLines(t, "docs/guide.md", "sh") {
+	lines := codeLines(t, "docs/use/command-line.md", "sh")
+	if len(lines) == 0 {
+		t.Fatal("the guide has no commands")
+	}
+	for _, line := range lines {
 		typed, comment, _ := strings.Cut(line, "  # ")
 		for name, value := range values {
 			typed = strings.ReplaceAll(typed, name, value)

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
 )
 
-var update = flag.Bool("update", false, "write docs/api.md anew")
+var update = flag.Bool("update", false, "write docs/reference/api.md anew")
 
 // TestCommandsAndMethodsMatch checks that each command that uses an open profile is a method, and that each
 // method has a command whose flags are parameters.
@@ -67,7 +67,7 @@ func TestCommandsAndMethodsMatch(t *testing.T) {
 }
 
 func TestReferenceOfMethodsIsCurrent(t *testing.T) {
-	const file = "../../docs/api.md"
+	const file = "../../docs/reference/api.md"
 	var want bytes.Buffer
 	service.WriteReference(&want)
 	if *update {

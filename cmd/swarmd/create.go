@@ -132,7 +132,7 @@ runs the node. Otherwise it runs in the foreground.
 
 With --continue instead of --cluster, it replaces a cluster whose nodes are all lost without
 a backup. Any user saves FILE with "sessionctl net export", or in the app's network settings.
-Their devices then bring back accounts and groups; see docs/restore.md.`,
+Their devices then bring back accounts and groups; see docs/host/continue.md.`,
 		Example: `  sudo swarmd create --cluster club --host a.example.net
   swarmd create --cluster trial --host 127.0.0.1 --out ./trial --open
   sudo swarmd create --continue family.json --host d.example.net`,

@@ -37,12 +37,12 @@ func TestInitWritesTheDocumentedDefaults(t *testing.T) {
 			t.Errorf("%s: init wrote %s, want the default %s", name, g, w)
 		}
 	}
-	guide, err := os.ReadFile("../../docs/operations.md")
+	guide, err := os.ReadFile("../../docs/reference/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if row := fmt.Sprintf("| `stamp-bits` | %d |", loaded.Config.Limits.StampDifficulty); !strings.Contains(
 		string(guide), row) {
-		t.Errorf("docs/operations.md has no row %q", row)
+		t.Errorf("docs/reference/limits.md has no row %q", row)
 	}
 }

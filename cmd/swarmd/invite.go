@@ -131,7 +131,7 @@ enable" it also comes as an https link, which a phone opens.`,
 			}
 			fmt.Fprintln(cmd.OutOrStdout(), link.Text())
 			fmt.Fprintf(cmd.ErrOrStderr(), "invitation %s admits %s; send it as you would a password\n"+
-				"your friend starts Starling from its icon and pastes it; docs/invited.md has the steps\n", id, terms)
+				"your friend starts Starling from its icon and pastes it; docs/use/invited.md has the steps\n", id, terms)
 			if web != "" {
 				fmt.Fprintf(cmd.ErrOrStderr(), "the same invitation for a phone, which computers accept too:\n%s\n", web)
 			}

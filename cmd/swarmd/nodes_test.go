@@ -113,7 +113,7 @@ func (o *operator) until(ok func(status string) bool) {
 	o.t.Fatalf("status says %s%s", out, errs)
 }
 
-// TestOperatorLetsNodesComeAndGo types what docs/operations.md says.
+// TestOperatorLetsNodesComeAndGo types what docs/host/nodes.md says.
 func TestOperatorLetsNodesComeAndGo(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()

@@ -1,4 +1,4 @@
-# One node on a machine that others reach; see docs/hosting.md. It uses the machine's network, so that the node
+# One node on a machine that others reach; see docs/host/containers.md. It uses the machine's network, so that the node
 # sees its clients' addresses and the machine's firewall applies to its ports.
 
 x-swarmd: &swarmd

@@ -20,5 +20,5 @@ contents:
   - {src: completions/sessionctl.zsh, dst: /usr/share/zsh/site-functions/_sessionctl, packager: rpm}
   - {src: LICENSE, dst: /usr/share/doc/sessionctl/copyright}
   - {src: licenses.txt, dst: /usr/share/doc/sessionctl/licenses.txt}
-  - {src: docs/*.md, dst: /usr/share/doc/sessionctl/}
-  - {src: docs/invited/*, dst: /usr/share/doc/sessionctl/invited/}
+  - {src: "*.md", dst: /usr/share/doc/sessionctl/}
+  - {src: docs, dst: /usr/share/doc/sessionctl/docs, type: tree}

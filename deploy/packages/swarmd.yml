@@ -18,7 +18,8 @@ contents:
   - {src: completions/swarmd.zsh, dst: /usr/share/zsh/site-functions/_swarmd, packager: rpm}
   - {src: LICENSE, dst: /usr/share/doc/swarmd/copyright}
   - {src: licenses.txt, dst: /usr/share/doc/swarmd/licenses.txt}
-  - {src: docs/*.md, dst: /usr/share/doc/swarmd/}
+  - {src: "*.md", dst: /usr/share/doc/swarmd/}
+  - {src: docs, dst: /usr/share/doc/swarmd/docs, type: tree}
   - {src: alerts.yml, dst: /usr/share/swarmd/alerts.yml}
   - {src: dashboard.json, dst: /usr/share/swarmd/dashboard.json}
   - {src: web, dst: /usr/share/swarmd/web, type: tree}

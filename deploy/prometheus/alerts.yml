@@ -89,7 +89,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} keeps refusing clients: {{ $labels.cause }}"
-          remedy: Run "swarmd status" on it. monitoring.md explains each cause.
+          remedy: Run "swarmd status" on it. docs/reference/metrics.md explains each cause.
       - alert: StarlingWritesSlow
         expr: histogram_quantile(0.9, rate(swarmd_request_duration_seconds_bucket{op="write"}[5m])) > 1
         for: 15m

@@ -66,7 +66,7 @@ func (c *cluster) composePath(name string) string {
 }
 
 // compose runs Compose on the files that it reads by default. They are named because COMPOSE_FILE may select a real
-// node, as in docs/hosting.md.
+// node, as in docs/host/containers.md.
 func (c *cluster) compose(ctx context.Context, args ...string) (string, error) {
 	options := []string{"--project-name", c.project, "--file", c.composePath("docker-compose.yml")}
 	override := c.composePath("docker-compose.override.yml")

@@ -11,5 +11,5 @@
 // A receiver opens chunks with the same Manifest and iterates over the records with Read. Later the devices compare
 // their records by a Summary, and send those that differ in the same way.
 //
-// The package is pure: randomness is an argument. Formats: docs/formats.md, sections 7.5 and 7.8.
+// The package is pure: randomness is an argument. Formats: docs/internals/formats/devices.md, sections 7.5 and 7.8.
 package history

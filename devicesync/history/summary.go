@@ -55,7 +55,7 @@ type Summary struct {
 	Sums   []uint64 // for each of Spans(Floor, At), the sum of the fingerprints of its records
 }
 
-// Encode returns the bytes of s (docs/formats.md, section 7.8).
+// Encode returns the bytes of s (docs/internals/formats/devices.md, section 7.8).
 func (s *Summary) Encode() []byte {
 	var b cryptobyte.Builder
 	b.AddUint8(summaryVersion)

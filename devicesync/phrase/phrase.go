@@ -3,7 +3,7 @@
 //
 // The words are those of BIP39 (English); the entropy is used directly, without BIP39's seed derivation. For
 // a mistyped phrase, Decode reports the position and likely corrections; see WordError and ChecksumError. The
-// package is pure. Format: docs/formats.md, section 5.1.
+// package is pure. Format: docs/internals/formats/accounts.md, section 5.1.
 package phrase
 
 import (

@@ -22,7 +22,7 @@ func BackupKey() [envelope.KeySize]byte { return [envelope.KeySize]byte{0x05} }
 // BackupCopies is the namespace of the backup record's copy.
 const BackupCopies envelope.Namespace = 0xffff
 
-// BackupRecord leads to the account's history backup (docs/formats.md, section 7.9).
+// BackupRecord leads to the account's history backup (docs/internals/formats/devices.md, section 7.9).
 type BackupRecord struct {
 	Summary []byte           // every device of the account can read it
 	Holders []ident.DeviceID // the devices that can read Index, as the phrase can

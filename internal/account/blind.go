@@ -11,7 +11,7 @@ import (
 )
 
 // This file is the key blinding of Tor's v3 onion services (rend-spec-v3, appendix A.2) with our own labels:
-// docs/formats.md, section 5.3. It is the only code here that touches curve arithmetic.
+// docs/internals/formats/accounts.md, section 5.3. It is the only code here that touches curve arithmetic.
 
 // CheckID validates an account ID. Errors: NotFound (its key is not a canonical point of prime order).
 func CheckID(id ident.AccountID) error {

@@ -23,8 +23,8 @@ const (
 	CertMove    CertKind = 4 // reserved: refused by this version
 )
 
-// Cert is a decoded generation certificate (docs/formats.md, section 5.4). DecodeCert checks its form and its
-// keys; only a Chain verifies its signatures.
+// Cert is a decoded generation certificate (docs/internals/formats/accounts.md, section 5.4). DecodeCert checks its
+// form and its keys; only a Chain verifies its signatures.
 type Cert struct {
 	Kind    CertKind
 	Account ident.AccountID

@@ -24,7 +24,7 @@ const (
 // device publishes more when the last is less than keepDays ahead.
 func RecordsAhead(keepDays int) int { return keepDays + 2 }
 
-// Change is a generation change as one atomic batch (docs/formats.md, section 5.9).
+// Change is a generation change as one atomic batch (docs/internals/formats/accounts.md, section 5.9).
 type Change struct {
 	G       ident.Generation
 	Request *envelope.Request // mode All; operation 0 stores the certificate
@@ -428,7 +428,7 @@ func (s *State) Publish(rng io.Reader, days []uint32, now time.Time) (*envelope.
 	return req, nil
 }
 
-// wrapVaultKey seals a data key to the phrase: docs/formats.md, section 5.8.
+// wrapVaultKey seals a data key to the phrase: docs/internals/formats/accounts.md, section 5.8.
 func wrapVaultKey(id ident.AccountID, vaultPK []byte, k *vaultKey) ([]byte, error) {
 	sealed, err := boxSeal(vaultPK, groupContext(labelVaultWrap, id, k.gen), k.key.b[:])
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 // ContestTTL is the TTL of a stored contest, in seconds.
 const ContestTTL = 90 * 24 * 3600
 
-// Contest is an objection to a recovery by a device that it excluded (docs/formats.md, section 5.12). It is
-// verified against the recovery's certificate, regardless of how it was delivered.
+// Contest is an objection to a recovery by a device that it excluded (docs/internals/formats/accounts.md, section
+// 5.12). It is verified against the recovery's certificate, regardless of how it was delivered.
 type Contest struct {
 	Account ident.AccountID
 	G       ident.Generation // generation of the contested recovery

@@ -9,7 +9,7 @@ import (
 )
 
 // The data key encrypts the documents, and is needed for the slots of the backup. A removal replaces it, which voids
-// the account's invitations. A renewal replaces it and voids nothing: docs/formats.md, section 5.8.
+// the account's invitations. A renewal replaces it and voids nothing: docs/internals/formats/accounts.md, section 5.8.
 
 // maskGen marks the last entry of a list of data keys as the token mask, which leads from the newest key to the
 // unchanged TokenKey. Earlier releases accept no new field in a device group, but pass this entry on.

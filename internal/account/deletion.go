@@ -12,8 +12,8 @@ import (
 )
 
 // The mark of a deleted account is a recover certificate of the last generation, without a device group or day records
-// (docs/formats.md, section 5.14). Only the phrase can sign it, nobody can delete it or follow it with another, and
-// earlier releases take it for a recovery that excludes every device.
+// (docs/internals/formats/accounts.md, section 5.14). Only the phrase can sign it, nobody can delete it or follow it
+// with another, and earlier releases take it for a recovery that excludes every device.
 
 const lastGeneration ident.Generation = math.MaxUint32
 

@@ -12,5 +12,5 @@
 // output of Marshal to disk, encrypted, before acting on the result.
 //
 // Messages are never encrypted to a long-term key: without a valid day key, Seal fails. Formats and key
-// schedule: docs/formats.md, sections 5 to 7.
+// schedule: docs/internals/formats, sections 5 to 7.
 package account

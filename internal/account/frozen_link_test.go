@@ -29,7 +29,7 @@ func frozenJoiner(t testing.TB) *Joiner {
 	return j
 }
 
-// TestFrozenLink holds the bytes of docs/formats.md, section 6.2: other programs have to make the same.
+// TestFrozenLink holds the bytes of docs/internals/formats/envelopes.md, section 6.2: other programs have to make the same.
 func TestFrozenLink(t *testing.T) {
 	j := frozenJoiner(t)
 	r := j.Invite().Rendezvous()

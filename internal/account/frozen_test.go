@@ -74,7 +74,7 @@ type frozen struct {
 	Sender   string       `json:"envelope_sender"`
 	Body     string       `json:"envelope_body"`
 
-	// The recipient's keys from State, whose encoding docs/formats.md does not specify.
+	// The recipient's keys from State, whose encoding docs/internals/formats does not specify.
 	Recipient  string   `json:"envelope_recipient"`
 	Generation uint32   `json:"envelope_recipient_generation"`
 	Day        uint32   `json:"envelope_day"`

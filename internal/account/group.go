@@ -55,7 +55,7 @@ type vaultKey struct {
 	key secret
 }
 
-// groupPayload is the plaintext of a DeviceGroup (docs/formats.md, section 5.7).
+// groupPayload is the plaintext of a DeviceGroup (docs/internals/formats/accounts.md, section 5.7).
 type groupPayload struct {
 	private.Redacted
 	account ident.AccountID

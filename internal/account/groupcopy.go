@@ -35,7 +35,7 @@ type GroupCopy struct {
 	Body  []byte
 }
 
-// Encode returns the bytes of c (docs/formats.md, section 7.1).
+// Encode returns the bytes of c (docs/internals/formats/devices.md, section 7.1).
 func (c *GroupCopy) Encode() []byte {
 	var b cryptobyte.Builder
 	b.AddUint8(formatVersion)

@@ -19,9 +19,9 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Invite is the code that a new device shows and a device of the account scans or types (docs/formats.md,
-// section 6.2). It contains the hash of the new device's offer, and leads both to a one-time mailbox. Anyone who
-// sees it can at most offer the new device another account, but it should be kept private.
+// Invite is the code that a new device shows and a device of the account scans or types
+// (docs/internals/formats/envelopes.md, section 6.2). It contains the hash of the new device's offer, and leads both to
+// a one-time mailbox. Anyone who sees it can at most offer the new device another account, but it should be kept private.
 type Invite struct {
 	cluster [4]byte
 	offer   [20]byte

@@ -78,7 +78,7 @@ var labels = []string{
 	labelBackup, labelBackupSlot, labelRenewal, labelDeleted,
 }
 
-// derive is HKDF-SHA256 without salt, 32 bytes: docs/formats.md, section 5.
+// derive is HKDF-SHA256 without salt, 32 bytes: docs/internals/formats/accounts.md, section 5.
 func derive(key []byte, label string, context ...byte) (out [32]byte) {
 	b, err := hkdf.Key(sha256.New, key, nil, label+string(context), 32)
 	if err != nil {

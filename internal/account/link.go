@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// LinkRequest is a new device's request to join, signed by root (docs/formats.md, section 6.1).
+// LinkRequest is a new device's request to join, signed by root (docs/internals/formats/envelopes.md, section 6.1).
 type LinkRequest struct {
 	Mailbox ident.MailboxID
 	Device  ident.DeviceID

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Layout of a message's blob (docs/formats.md, section 6).
+// Layout of a message's blob (docs/internals/formats/envelopes.md, section 6).
 const (
 	blobVersion    = 0x01
 	tagSize        = 32

@@ -23,7 +23,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 )
 
-// These tests check the vectors as docs/formats.md describes them, without any of Starling's code.
+// These tests check the vectors as docs/internals/formats describes them, without any of Starling's code.
 
 type vectors map[string]any
 

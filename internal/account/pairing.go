@@ -14,9 +14,9 @@ import (
 const pairingPrefix = "starling:device/"
 
 // A Pairing is a link that a device of an account shows to a new one, which suits a new device with a camera
-// (docs/formats.md, section 6.2). The new device takes the seed of its Invite from it, so the other finds the offer
-// without being told the Invite. Anyone who sees the link can make an offer too, so the user compares Invite.Code
-// on both screens.
+// (docs/internals/formats/envelopes.md, section 6.2). The new device takes the seed of its Invite from it, so the other
+// finds the offer without being told the Invite. Anyone who sees the link can make an offer too, so the user compares
+// Invite.Code on both screens.
 type Pairing struct {
 	Cluster directory.Link
 	seed    [16]byte

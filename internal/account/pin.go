@@ -10,7 +10,7 @@ import (
 )
 
 // A removed device can still sign successors of its last certificate, and send them in mail. It cannot store them in
-// the account's log, so the log decides between two branches (docs/formats.md, section 5.4).
+// the account's log, so the log decides between two branches (docs/internals/formats/accounts.md, section 5.4).
 
 // ErrForked reports a log that contradicts an earlier read, as it can after a restore of the cluster.
 var ErrForked = errors.New("the account's log has other generations than before: its owner has to restore it from the phrase")

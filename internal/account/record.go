@@ -19,8 +19,8 @@ import (
 // epochRecordSize is the length of an encoded EpochRecord.
 const epochRecordSize = 1402
 
-// EpochRecord publishes the public keys of one day (docs/formats.md, section 5.5). Only Chain.CheckRecord
-// verifies its signature.
+// EpochRecord publishes the public keys of one day (docs/internals/formats/accounts.md, section 5.5). Only
+// Chain.CheckRecord verifies its signature.
 type EpochRecord struct {
 	Account   ident.AccountID
 	G         ident.Generation

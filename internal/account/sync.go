@@ -40,7 +40,7 @@ type SentCopy struct {
 	Body  []byte
 }
 
-// Encode returns the bytes of c (docs/formats.md, section 7.1).
+// Encode returns the bytes of c (docs/internals/formats/devices.md, section 7.1).
 func (c *SentCopy) Encode() []byte {
 	var certs []*Cert
 	if c.Certs != nil && len(c.Certs.certs) <= MaxLinks {

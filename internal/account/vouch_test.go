@@ -138,7 +138,7 @@ func TestAllDevicesVouchAlikeAndARevokedOneDoesNot(t *testing.T) {
 	}
 }
 
-// TestFrozenVouch holds the bytes of docs/formats.md, section 5.13, and of a group copy of section 7.1.
+// TestFrozenVouch holds the bytes of docs/internals/formats/accounts.md, section 5.13, and of a group copy of section 7.1.
 func TestFrozenVouch(t *testing.T) {
 	gen := expand([32]byte(bytes.Repeat([]byte{7}, 32)), NewRoot(private.KeyOf([32]byte{1})).ID(), 5, 21_000)
 	got := hex.EncodeToString(gen.vouch([]byte("statement")))

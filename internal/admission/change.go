@@ -5,7 +5,7 @@
 // a Pass. The guard looks it up in the Roster, which the directory's Raft group replicates and which changes
 // only by signed Changes. A Link carries the secret of an invitation.
 //
-// The package is pure. Layouts: docs/formats.md, "Users and invitations".
+// The package is pure. Layouts: docs/internals/formats/directory.md, "Users and invitations".
 package admission
 
 import (

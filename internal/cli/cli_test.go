@@ -154,13 +154,13 @@ func TestHelpShowsExamplesFirst(t *testing.T) {
 }
 
 func TestExitCodesAreExplained(t *testing.T) {
-	guide, err := os.ReadFile("../../docs/guide.md")
+	guide, err := os.ReadFile("../../docs/reference/exit-codes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	rows := exitTable(&cobra.Command{Use: "sessionctl"}, "| %d | %s |\n")
 	if !strings.Contains(string(guide), rows) {
-		t.Errorf("docs/guide.md lacks this table:\n%s", rows)
+		t.Errorf("docs/reference/exit-codes.md lacks this table:\n%s", rows)
 	}
 	var out, errs bytes.Buffer
 	Main(t.Context(), testTree(nil), []string{"--help"}, nil, &out, &errs)

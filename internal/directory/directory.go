@@ -3,8 +3,8 @@
 //
 // Each signer computes a Directory from the committed log and signs it. A client accepts it with t of n
 // signatures from the signers in its cluster file, or from their successors, whose chain of SignerSets
-// accompanies each directory. The encoding is a fixed big-endian layout (docs/formats.md, section 4). The
-// digest and the signatures cover the bytes as received.
+// accompanies each directory. The encoding is a fixed big-endian layout (docs/internals/formats/directory.md, section
+// 4). The digest and the signatures cover the bytes as received.
 package directory
 
 import (

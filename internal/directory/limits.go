@@ -58,7 +58,7 @@ func limit[T uint8 | uint16 | uint32 | uint64](l Limit, field func(*Params) *T) 
 	return l
 }
 
-// Limits lists all limits. docs/operations.md has the same table.
+// Limits lists all limits. docs/reference/limits.md has the same table.
 var Limits = []Limit{
 	limit(Limit{Name: "stamp-bits", What: "proof of work for a stranger's message, in bits",
 		Cost: "each extra bit doubles the sender's computing time", Default: 8, Most: 32},

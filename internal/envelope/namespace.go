@@ -2,8 +2,8 @@
 // envelopes, requests, and the exact bytes that are signed.
 //
 // It covers formats and limits only; cluster/internal/statemachine authorizes and applies requests. All
-// layouts are big-endian and specified in docs/formats.md, section 3. Every decoder checks sizes before it
-// allocates and rejects unknown input.
+// layouts are big-endian and specified in docs/internals/formats/mailboxes.md, section 3. Every decoder checks sizes
+// before it allocates and rejects unknown input.
 package envelope
 
 import "time"
@@ -73,7 +73,7 @@ const (
 	AdminKey   // a group's current admin key
 )
 
-// Rules are a namespace's fixed properties (docs/formats.md, section 3.1).
+// Rules are a namespace's fixed properties (docs/internals/formats/mailboxes.md, section 3.1).
 type Rules struct {
 	Name        string
 	Store, Read Who

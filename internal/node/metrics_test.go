@@ -242,7 +242,7 @@ func checkConventions(t *testing.T, metrics string) {
 		t.Errorf("lint: %v, %v", problems, err)
 	}
 	var manual []byte
-	for _, page := range []string{"monitoring.md", "push.md"} {
+	for _, page := range []string{"reference/metrics.md", "host/push.md"} {
 		text, err := os.ReadFile("../../docs/" + page)
 		if err != nil {
 			t.Fatal(err)

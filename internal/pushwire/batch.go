@@ -5,7 +5,7 @@
 // and the registration to a push node in a Batch. The push node decrypts the registration, and uses its keys to tell
 // from the tag whether the message is a call, or from a sender to ignore.
 //
-// The package is pure; crypto/hpke draws its own randomness. Layouts: docs/formats.md, section 13.
+// The package is pure; crypto/hpke draws its own randomness. Layouts: docs/internals/formats/push.md, section 13.
 package pushwire
 
 import (

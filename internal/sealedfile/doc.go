@@ -9,5 +9,5 @@
 //	size, digest, err := w.Finish()
 //
 // Files are padded, so the chunks reveal little about their size. Nonces are chunk numbers, so a key must
-// encrypt only one file. The package is pure. Format: docs/formats.md, section 7.7.
+// encrypt only one file. The package is pure. Format: docs/internals/formats/devices.md, section 7.7.
 package sealedfile

@@ -3,7 +3,7 @@
 // A username is a mailbox. Its keys are derived from the name with Argon2id, so that everybody who knows the
 // name can read its record and a node can only guess. The record is signed by the account that it names.
 //
-// The package is pure. The layouts are in docs/formats.md.
+// The package is pure. The layouts are in docs/internals/formats.
 package username
 
 import (

@@ -6,7 +6,7 @@
 // by each format's own.
 //
 // The package also has the typed clients of the peer services (clients.go). Messages are defined in
-// proto/starling/v1, and the bytes inside them in docs/formats.md, sections 3 and 4.
+// proto/starling/v1, and the bytes inside them in docs/internals/formats, sections 3 and 4.
 package wire
 
 import (

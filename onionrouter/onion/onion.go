@@ -11,7 +11,7 @@
 // The package does no I/O and keeps no replay state: the caller must drop create packets whose ReplayTag it
 // has seen. Nothing is safe for concurrent use, but the two directions of a Hop or Circuit are independent.
 // Randomness for keys and padding is an argument; crypto/hpke draws its own. Layouts, labels and the key
-// schedule: docs/formats.md, section 2.
+// schedule: docs/internals/formats/onion.md, section 2.
 package onion
 
 import (

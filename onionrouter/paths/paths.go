@@ -5,7 +5,7 @@
 // directory, the time and the randomness are all arguments.
 //
 // A path obeys every rule that the cluster is large enough for. In a small cluster rules are relaxed in a
-// fixed order, and the path reports which (docs/threat-model.md).
+// fixed order, and the path reports which (docs/internals/threat-model/metadata.md).
 package paths
 
 import (

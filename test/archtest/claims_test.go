@@ -47,8 +47,9 @@ func TestTextsPromiseNoMorePrivacyThanThereIs(t *testing.T) {
 }
 
 func TestIntroductionsNameTheHostOfTheWebApp(t *testing.T) {
-	for _, name := range []string{"README.md", "docs/invited.md", "docs/guarantees.md", "docs/hosting.md",
-		"cmd/swarmd/root.go", "cmd/sessionctl/root.go", "cmd/internal/app/webui/templates/settings.html"} {
+	for _, name := range []string{"README.md", "docs/use/invited.md", "docs/use/phone.md",
+		"docs/internals/guarantees.md", "docs/host/hosting.md", "cmd/swarmd/root.go", "cmd/sessionctl/root.go",
+		"cmd/internal/app/webui/templates/settings.html"} {
 		file, err := os.ReadFile("../../" + name)
 		if err != nil {
 			t.Fatal(err)

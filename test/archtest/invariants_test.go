@@ -17,7 +17,7 @@ import (
 // The document that names the tests, from this package's directory, and its two headings.
 const (
 	root          = "../.."
-	document      = root + "/docs/guarantees.md"
+	document      = root + "/docs/internals/guarantees.md"
 	promisesTitle = "## The promises"
 	testsTitle    = "## Promises and the tests that hold them"
 )
@@ -27,7 +27,7 @@ var (
 	namedTest = regexp.MustCompile("`([^`]+)`|\\b((?:Test|Fuzz)\\w+)(?:/([\\w-]+))?")
 )
 
-// TestEveryPromiseNamesTestsThatExist reads the table of docs/guarantees.md. A test that is renamed or dropped
+// TestEveryPromiseNamesTestsThatExist reads the table of docs/internals/guarantees.md. A test that is renamed or dropped
 // must not leave a promise behind that seems to be held.
 func TestEveryPromiseNamesTestsThatExist(t *testing.T) {
 	promises := numbered.FindAllString(section(t, promisesTitle), -1)

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
-// TestOnlyTheLaunchedPageIsServed goes through the table in docs/ui.md without a browser.
+// TestOnlyTheLaunchedPageIsServed goes through the table in docs/internals/threat-model/apps.md without a browser.
 func TestOnlyTheLaunchedPageIsServed(t *testing.T) {
 	desktopOnly(t, "local server")
 	alice, bob := friends(t)

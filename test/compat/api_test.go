@@ -178,7 +178,7 @@ func formatAll(vars *types.Tuple) string {
 
 // TestSupersededNamesAreDocumented keeps the list of exceptions and the upgrade notes in step.
 func TestSupersededNamesAreDocumented(t *testing.T) {
-	notes, err := os.ReadFile("../../docs/upgrading.md")
+	notes, err := os.ReadFile("../../docs/reference/go-0.1.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +186,7 @@ func TestSupersededNamesAreDocumented(t *testing.T) {
 	for entry := range read(t, "f878cd8/go.txt") {
 		_, name, _ := strings.Cut(entry, ".")
 		if _, ok := superseded[entry]; ok && !regexp.MustCompile("`"+name+"[`(]").Match(notes) {
-			t.Errorf("docs/upgrading.md gives no replacement for %s", entry)
+			t.Errorf("docs/reference/go-0.1.md gives no replacement for %s", entry)
 		}
 	}
 }

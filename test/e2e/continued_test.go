@@ -32,7 +32,7 @@ func hostAlone(t *testing.T, flags ...string) (*procs, string) {
 	return p, regexp.MustCompile(`starling:invite/\S+`).FindString(out)
 }
 
-// The procedure of docs/restore.md. No two devices are ever online together.
+// The procedure of docs/host/continue.md. No two devices are ever online together.
 func TestFamilyContinuesItsLostCluster(t *testing.T) {
 	testenv.Extended(t)
 	t.Parallel()

@@ -20,7 +20,7 @@ var placeholders = map[string]*regexp.Regexp{
 	"ALICE":      regexp.MustCompile(`\b05[0-9a-f]{64}\b`),
 }
 
-// hostingGuide types the commands of docs/hosting.md.
+// hostingGuide types the commands of docs/host/hosting.md.
 type hostingGuide struct {
 	sections map[string][][]string // by heading: line, machine, command; deleted once typed
 	machines map[string]*machine
@@ -28,7 +28,7 @@ type hostingGuide struct {
 }
 
 func readHostingGuide(t *testing.T) *hostingGuide {
-	text, err := os.ReadFile(filepath.Join(root(t), "docs", "hosting.md"))
+	text, err := os.ReadFile(filepath.Join(root(t), "docs/host/hosting.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func readHostingGuide(t *testing.T) *hostingGuide {
 func (g *hostingGuide) follow(t *testing.T, heading string) (out string) {
 	t.Helper()
 	if g.sections[heading] == nil {
-		t.Fatalf("docs/hosting.md has no commands under %q", heading)
+		t.Fatalf("docs/host/hosting.md has no commands under %q", heading)
 	}
 	for _, line := range g.sections[heading] {
 		command := strings.ReplaceAll(strings.TrimPrefix(line[2], "sudo "), ".example.net", ".test")
@@ -94,6 +94,7 @@ func TestHostingGuide(t *testing.T) {
 	a.must(t, `swarmd --version | tr - '~' | grep -F "swarmd $(dpkg-query -Wf '${Version}' swarmd) "`)
 	a.await(t, "stat -c %U:%a /etc/swarmd/admin.key /etc/swarmd/node.key", 0, "root:600\nswarmd:600\n")
 	a.must(t, "dpkg -L swarmd | grep -x /usr/share/man/man8/swarmd-create.8.gz")
+	a.must(t, "dpkg -L swarmd | grep -x /usr/share/doc/swarmd/docs/host/hosting.md")
 	a.must(t, "bash -n /usr/share/bash-completion/completions/swarmd")
 	a.await(t, "swarmd create --cluster other --host a.test", 1, "was left as it is")
 	carol.await(t, "sessionctl init --name Carol --invite "+g.words["INVITATION"], 4, "used")
@@ -117,6 +118,9 @@ func TestHostingGuide(t *testing.T) {
 	a.await(t, "swarmd status", 0, "no problems")
 	b.must(t, "systemctl disable --now swarmd")
 	bob.must(t, `sessionctl --timeout 2m send "$1" "while b is down"`, g.words["ALICE"])
+
+	g.follow(t, "A second admin")
+	a.must(t, "swarmd invite create --label dave --admin-key bob.key")
 
 	g.follow(t, "Backup")
 	a.must(t, "cp -r /run/home alice")

@@ -22,7 +22,7 @@ import (
 // prometheus is the address of a Prometheus server.
 type prometheus string
 
-// startPrometheus scrapes the nodes every second, and otherwise has the configuration of docs/monitoring.md.
+// startPrometheus scrapes the nodes every second, and otherwise has the configuration of docs/host/monitoring.md.
 func startPrometheus(t *testing.T, cluster *procs) prometheus {
 	var targets []string
 	for i := range cluster.node {
@@ -30,7 +30,7 @@ func startPrometheus(t *testing.T, cluster *procs) prometheus {
 		check(t, "load configuration", err)
 		targets = append(targets, loaded.Config.Listen.Ops)
 	}
-	page, err := os.ReadFile("../../docs/monitoring.md")
+	page, err := os.ReadFile("../../docs/host/monitoring.md")
 	check(t, "read the manual", err)
 	rules, err := filepath.Abs("../../deploy/prometheus")
 	check(t, "find the rules", err)

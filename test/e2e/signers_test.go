@@ -11,12 +11,12 @@ import (
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
-// TestLostSignersAreReplacedAsTheGuideSays types the commands of docs/operations.md: for two of five signers
+// TestLostSignersAreReplacedAsTheGuideSays types the commands of docs/host/signers.md: for two of five signers
 // that are gone for good, and then for two of the remaining three.
 func TestLostSignersAreReplacedAsTheGuideSays(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	guide, err := os.ReadFile(filepath.Join(root(t), "docs", "operations.md"))
+	guide, err := os.ReadFile(filepath.Join(root(t), "docs/host/signers.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

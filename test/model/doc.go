@@ -73,7 +73,7 @@
 //   - a thief with its keys can neither write in the account's name nor keep the owner's mail from being verified;
 //   - no operation hangs, Run never fails, and no work remains queued.
 //
-// Its only excuses are in limits_test.go, and docs/guarantees.md lists them. TestOracleFindsSabotages builds
+// Its only excuses are in limits_test.go, and docs/internals/guarantees.md lists them. TestOracleFindsSabotages builds
 // clients with faults, and requires the oracle to find each.
 //
 // A fault that is not fixed yet is a known failure, with a script in testdata/known and a row in known_test.go that

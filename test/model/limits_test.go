@@ -390,7 +390,7 @@ func fileLimit(x *message) limit {
 }
 
 func TestLimitsAreTheDocumentedOnes(t *testing.T) {
-	for path, heading := range map[string]string{"../../docs/guarantees.md": "\n## Limits of convergence\n", "LIMITS.md": "\n"} {
+	for path, heading := range map[string]string{"../../docs/internals/guarantees.md": "\n## Limits of convergence\n", "LIMITS.md": "\n"} {
 		document, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)

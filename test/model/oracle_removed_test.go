@@ -7,7 +7,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 )
 
-// rekeyTime is the "within minutes" in which SECURITY.md has an admin's device replace a group's keys.
+// rekeyTime is the "minutes" in which the threat model has an admin's device replace a group's keys.
 const rekeyTime = 5 * time.Minute
 
 // judgeRemovedDevice requires that d shows nothing that was written after it lost access. It may be in a thief's hands.

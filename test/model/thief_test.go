@@ -16,7 +16,7 @@ import (
 // oracle reports any effect.
 
 const (
-	// thiefsTime is the grace period for a removed device's mail, as SECURITY.md states it.
+	// thiefsTime is the grace period for a removed device's mail, as docs/reference/limits.md states it.
 	thiefsTime = day
 	forgedText = "forged"
 )

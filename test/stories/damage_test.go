@@ -80,7 +80,7 @@ func TestEveryDamageEndsWorkingOrWithARemedy(t *testing.T) {
 	}
 }
 
-// mayNeedOperator is the table of docs/operations.md.
+// mayNeedOperator is the table of docs/host/damage.md.
 func mayNeedOperator(nodes int, kind, harm string) bool {
 	switch {
 	case harm == "put back" || harm == "copied over":

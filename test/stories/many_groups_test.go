@@ -193,7 +193,7 @@ func TestGroupsShareCircuitsOnlyBeyond32(t *testing.T) {
 	})
 }
 
-// The figures of docs/benchmarks.md.
+// The figures of docs/reference/benchmarks.md.
 func TestTrafficOfManyGroups(t *testing.T) {
 	testenv.Long(t)
 	testenv.NoRace(t)

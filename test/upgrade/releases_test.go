@@ -34,13 +34,13 @@ func TestEveryReleaseIsRecorded(t *testing.T) {
 		}
 		return string(text)
 	}
-	rows := regexp.MustCompile(`(?m)^\| [\d.]+ \| [0-9a-f]{7} \|.*`).FindAllString(read("../../docs/upgrading.md"), -1)
+	rows := regexp.MustCompile(`(?m)^\| [\d.]+ \| [0-9a-f]{7} \|.*`).FindAllString(read("../../docs/reference/compatibility.md"), -1)
 	if len(rows) != len(recorded) {
-		t.Fatalf("docs/upgrading.md: got %d releases, want %d", len(rows), len(recorded))
+		t.Fatalf("docs/reference/compatibility.md: got %d releases, want %d", len(rows), len(recorded))
 	}
 	for i, r := range recorded {
 		if want := fmt.Sprintf("| %s | %d | %d", r.commit, r.protocol, r.layout); !strings.Contains(rows[i], want) {
-			t.Errorf("docs/upgrading.md: got the row %q, want %q in it", rows[i], want)
+			t.Errorf("docs/reference/compatibility.md: got the row %q, want %q in it", rows[i], want)
 		}
 		paths := []string{"../compat/testdata/" + r.commit, "testdata/" + r.commit + ".tar.zst"}
 		if r.protocol >= 3 { // earlier clusters have neither invitations nor backups

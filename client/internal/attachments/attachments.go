@@ -8,7 +8,7 @@
 //
 // The package owns the directory of encrypted files and the rows that track transfers. Run owns the uploads, and
 // RunQueue the queue.
-// Formats: docs/formats.md, sections 7.7 and 10.
+// Formats: docs/internals/formats, sections 7.7 and 10.
 package attachments
 
 import (

@@ -1,4 +1,4 @@
-// Package catalog defines the format of an account's history backup: docs/formats.md, section 7.9.
+// Package catalog defines the format of an account's history backup: docs/internals/formats/devices.md, section 7.9.
 //
 // A backup is a tree of immutable objects, each under its own random key. The Index names pages, a page lists
 // entries, and an Entry names an object with messages, names or a piece of a file. Replacing the Index therefore

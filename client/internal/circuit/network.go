@@ -7,7 +7,7 @@
 // idempotent, so a request with an unknown outcome is retried on another circuit until its context ends.
 //
 // The package trusts only the cluster file and directories signed as it requires, and never accepts an older
-// directory than the newest it has seen. Formats: docs/formats.md, section 2. Path rules: package paths.
+// directory than the newest it has seen. Formats: docs/internals/formats/onion.md, section 2. Path rules: package paths.
 package circuit
 
 import (

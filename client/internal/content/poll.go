@@ -29,7 +29,7 @@ const (
 // votePrefix begins the emoji of a reaction that is a vote.
 const votePrefix = "vote:"
 
-// Poll is the part of a poll that never changes. See docs/formats.md, section 10.3.
+// Poll is the part of a poll that never changes. See docs/internals/formats/profile.md, section 10.3.
 type Poll struct {
 	Question string
 	Options  []string

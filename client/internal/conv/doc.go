@@ -2,8 +2,8 @@
 // reactions, deletions, pins, timers, drafts and group notices.
 //
 // A change is stored under its message's author and ID, and applied once both are present; see
-// docs/formats.md, section 10.3. The package owns the rows of messages, changes, reactions and drafts, and
-// runs the timers of disappearing messages. It needs no lock, because it only works inside transactions.
+// docs/internals/formats/profile.md, section 10.3. The package owns the rows of messages, changes, reactions and
+// drafts, and runs the timers of disappearing messages. It needs no lock, because it only works inside transactions.
 package conv
 
 import (

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/text/input"
 )
 
-// lockedKey is the file name of a password-protected master key. Layout: docs/formats.md, section 10.
+// lockedKey is the file name of a password-protected master key. Layout: docs/internals/formats/profile.md, section 10.
 const lockedKey = "key.locked"
 
 // Locked is the error for a profile that needs a password. Its kind is Denied.

@@ -59,8 +59,8 @@ func (c *Manager) RotateIfDue(ctx context.Context) error {
 	return c.PublishDayKeys(ctx)
 }
 
-// EraseSeeds erases day keys by the rule in docs/formats.md, section 5.10. It first fetches and stores all
-// mail encrypted to them, then notifies the other devices, and erases the keys that no device needs.
+// EraseSeeds erases day keys by the rule in docs/internals/formats/accounts.md, section 5.10. It first fetches and
+// stores all mail encrypted to them, then notifies the other devices, and erases the keys that no device needs.
 func (c *Manager) EraseSeeds(ctx context.Context) error {
 	c.core.Advance()
 	over, due, err := c.overDays(c.core.EstimatedTime())

@@ -124,7 +124,7 @@ func TestGuestWhoseJoinDoesNotCountCannotWrite(t *testing.T) {
 			spare = g.State.Spare()
 			return err
 		}))
-		all := spare[1+33+33+32+4:][:32] // docs/formats.md, sections 11.6 and 11.1: what members hold
+		all := spare[1+33+33+32+4:][:32] // docs/internals/formats/groups.md, sections 11.6 and 11.1: what members hold
 		write, err := hkdf.Key(sha256.New, all, nil,
 			"starling/v1/"+"group-write\x00"+string(id[:])+"\x00\x00\x00\x01", 32)
 		ok(t, "derive the write key", err)

@@ -89,7 +89,7 @@ func TestFrozenTasks(t *testing.T) {
 
 // The scheduler would silently drop a task that is in no table.
 func TestDeclaredTasksAreRegisteredAndDocumented(t *testing.T) {
-	formats, err := os.ReadFile("../../../docs/formats.md")
+	formats, err := os.ReadFile("../../../docs/internals/formats/profile.md")
 	ok(t, "read formats", err)
 	files, err := filepath.Glob("*/tasks.go")
 	ok(t, "list files", err)
@@ -100,7 +100,7 @@ func TestDeclaredTasksAreRegisteredAndDocumented(t *testing.T) {
 		for _, m := range regexp.MustCompile(`Kind: +"(.*?)"`).FindAllStringSubmatch(string(source), -1) {
 			declared = append(declared, m[1])
 			if !bytes.Contains(formats, []byte("`"+m[1]+"`")) {
-				t.Errorf("docs/formats.md lacks the task %s", m[1])
+				t.Errorf("docs/internals/formats/profile.md lacks the task %s", m[1])
 			}
 		}
 	}

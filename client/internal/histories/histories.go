@@ -7,7 +7,7 @@
 // A device can also miss messages later: they expire, or the account leaves their group. The devices therefore
 // exchange summaries (reconcile.go), and send each other the records that differ in the same way as a history
 // (repair.go), but none from before a device's limit (limit.go).
-// Formats: docs/formats.md, sections 7.5, 7.8 and 10.
+// Formats: docs/internals/formats, sections 7.5, 7.8 and 10.
 //
 // The package owns the rows of transfers. Each has a worker that ends with Run (workers.go).
 package histories

@@ -21,5 +21,5 @@
 // An attempt can also Fail, or the user can Decline it. A declined attempt may be granted anyway, so Next says to
 // Withdraw its request, to Look for its admission, and then to Leave.
 //
-// The package is pure, and time is an argument. Encodings: docs/formats.md, section 11.8.
+// The package is pure, and time is an argument. Encodings: docs/internals/formats/groups.md, section 11.8.
 package membership

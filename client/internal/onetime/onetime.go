@@ -2,7 +2,7 @@
 // Nothing in the cluster ties one to an account. It expires by itself, or is emptied after use.
 //
 // A Box has two keys. The first signs only the genesis, so that the mailbox's ID reveals nothing about the
-// second, which signs everything else. The package keeps no state. Formats: docs/formats.md, section 7.
+// second, which signs everything else. The package keeps no state. Formats: docs/internals/formats/devices.md, section 7.
 package onetime
 
 import (

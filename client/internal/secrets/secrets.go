@@ -6,7 +6,7 @@
 // crash or power loss at any point leaves one complete file. Load completes an interrupted replacement.
 //
 // Storage that retains overwritten blocks, such as flash or a copy-on-write file system, also retains the old
-// key block. Format: docs/formats.md, section 10.
+// key block. Format: docs/internals/formats/profile.md, section 10.
 package secrets
 
 import (

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Devices compare their conversations by sums of fingerprints: see docs/formats.md, section 7.8. A message counts
-// at its Placed, together with its edit, pin, played mark and reactions. A deletion counts at its own time,
+// Devices compare their conversations by sums of fingerprints: see docs/internals/formats/devices.md, section 7.8. A
+// message counts at its Placed, together with its edit, pin, played mark and reactions. A deletion counts at its own time,
 // because its message may be gone.
 
 // hourMS is the length of the spans whose sums are cached.

@@ -20,7 +20,7 @@
 // Failures are Unavailable with ErrNotLeader if nothing was proposed, and Unavailable with ErrOutcomeUnknown
 // if the command may still be committed. Both are safe to retry if commands are idempotent.
 //
-// Layouts: docs/formats.md, section 8.
+// Layouts: docs/internals/formats/storage.md, section 8.
 package consensus
 
 import (

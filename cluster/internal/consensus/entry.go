@@ -6,7 +6,8 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// A Raft entry of commands: version u8 | count u16 | count times bytes[u24]. See docs/formats.md, section 8.
+// A Raft entry of commands: version u8 | count u16 | count times bytes[u24]. See docs/internals/formats/storage.md,
+// section 8.
 const (
 	entryVersion    = 1
 	entryOverhead   = 1 + 2

@@ -15,7 +15,7 @@ import (
 
 // The heartbeats of all quiesced groups (quiescence.go) for one node share a connection, which opens with the
 // group number heartbeatGroup. A node of an earlier release closes it, and gets ordinary Raft heartbeats.
-// Layout: docs/formats.md, section 8.1.
+// Layout: docs/internals/formats/storage.md, section 8.1.
 const (
 	heartbeatGroup ident.SwarmID = math.MaxUint32
 	heartbeatSize                = 3*4 + 2*8

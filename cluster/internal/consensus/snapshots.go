@@ -25,7 +25,7 @@ import (
 
 // A snapshot is one file: header, state as the FSM wrote it or a reference to it (keeper.go), SHA-256 of both. It
 // is written under a temporary name, synced, and renamed; a file with its final name is complete unless the disk
-// damaged it, which Open detects. Layout: docs/formats.md, section 8.
+// damaged it, which Open detects. Layout: docs/internals/formats/storage.md, section 8.
 const (
 	snapshotMagic     = "starling/v1/snapshot\x00"
 	copyVersion       = 1 // the file has the state

@@ -28,7 +28,7 @@ const (
 
 // walMeta holds a log's list of segments and the replica's term and vote. It is one small checksummed file
 // that is replaced atomically, because a replica that misreads its vote could vote twice. It implements
-// types.MetaStore. Layout: docs/formats.md, section 8.
+// types.MetaStore. Layout: docs/internals/formats/storage.md, section 8.
 type walMeta struct {
 	disk *disk.Disk // reserves space for the file; may be nil
 

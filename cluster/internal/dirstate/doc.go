@@ -7,5 +7,5 @@
 // it.
 //
 // The package is deterministic: equal commands give equal bytes, and time comes only from the commands.
-// Layouts: docs/formats.md, section 4.
+// Layouts: docs/internals/formats/directory.md, section 4.
 package dirstate

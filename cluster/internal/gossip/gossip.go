@@ -7,7 +7,7 @@
 // partition heals by itself.
 //
 // All traffic is encrypted under a key derived from the cluster secret. The package wraps
-// hashicorp/memberlist. Key and names: docs/formats.md, section 8.
+// hashicorp/memberlist. Key and names: docs/internals/formats/storage.md, section 8.
 package gossip
 
 import (

@@ -15,7 +15,7 @@
 // place, from a spare, from parity or from a peer (heal.go). For other damage, Open and Restore return Corrupt; a
 // store in use calls Options.OnFatal and then fails every call with Corrupt. See Repair.
 //
-// Rows, outlines and the snapshot stream: docs/formats.md, section 8.
+// Rows, outlines and the snapshot stream: docs/internals/formats/storage.md, section 8.
 package mailstore
 
 import (

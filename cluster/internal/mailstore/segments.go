@@ -16,7 +16,8 @@ import (
 // A B-tree rewrites a row whenever a neighbour changes, and its file never shrinks. So envelopes are stored in
 // segments, append-only files that are deleted as a whole, and the tree has a pointer to each (Lu and others,
 // "WiscKey: Separating Keys from Values in SSD-conscious Storage", FAST 2016). The tree and the outlines
-// of snapshots list the segments that they point into, and how far. Layouts: docs/formats.md, section 8.6.
+// of snapshots list the segments that they point into, and how far. Layouts: docs/internals/formats/storage.md, section
+// 8.6.
 const (
 	segmentsDir   = "segments"
 	segmentFormat = "%010d.seg"

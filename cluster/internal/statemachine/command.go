@@ -176,8 +176,8 @@ func (c *Config) body(b *cryptobyte.Builder) {
 	}
 }
 
-// EncodeCommand returns version u8 | kind u8 | stamp's time u64 | stamp's clock u64 | body (docs/formats.md,
-// section 8.5).
+// EncodeCommand returns version u8 | kind u8 | stamp's time u64 | stamp's clock u64 | body
+// (docs/internals/formats/storage.md, section 8.5).
 func EncodeCommand(c Command) []byte {
 	size := 128
 	if r, ok := c.(*Request); ok {

@@ -6,5 +6,5 @@
 // VerifySubscribe and ReadAfter. Package mailstore provides the transactions, durability and snapshots.
 //
 // The package is deterministic: time comes only from the commands (Stamp), every replica verifies signatures,
-// and nothing depends on map order. Layouts: docs/formats.md, sections 3 and 8.
+// and nothing depends on map order. Layouts: docs/internals/formats, sections 3 and 8.
 package statemachine

@@ -46,7 +46,7 @@ func (o *FileOrder) Message(cluster ident.ClusterID) []byte {
 	return b.BytesOrPanic()
 }
 
-// Encode returns the order with its signature (docs/formats.md, section 8.5).
+// Encode returns the order with its signature (docs/internals/formats/storage.md, section 8.5).
 func (o *FileOrder) Encode() []byte {
 	var b cryptobyte.Builder
 	o.appendTerms(&b)

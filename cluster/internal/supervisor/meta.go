@@ -22,7 +22,7 @@ import (
 
 // A replica that has lost its data must not bootstrap its group again or vote under its old name: either
 // would lose acknowledged writes. A missing directory cannot record its own loss, so a separate file lists
-// all of the node's replicas. Layout: docs/formats.md, section 8.
+// all of the node's replicas. Layout: docs/internals/formats/storage.md, section 8.
 
 const (
 	MetaFile        = "replicas.bin"

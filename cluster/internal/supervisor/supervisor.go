@@ -1,8 +1,8 @@
 // Package supervisor opens, watches, reconfigures and rebuilds a node's replicas of any Raft group.
 //
 // It owns the replicas' names and directories, and holds the checks that swarms and the directory share. What
-// a replica does while it is open is up to its implementation of Replica. Layouts: docs/formats.md, section
-// 8.
+// a replica does while it is open is up to its implementation of Replica. Layouts: docs/internals/formats/storage.md,
+// section 8.
 package supervisor
 
 import (

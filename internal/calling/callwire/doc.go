@@ -7,6 +7,6 @@
 //
 // The web app leaves its end of a tunnel to its relay, with a [Loan].
 //
-// The package is pure, and none of its types is safe for concurrent use. Layouts and keys: docs/formats.md,
+// The package is pure, and none of its types is safe for concurrent use. Layouts and keys: docs/internals/formats/calls.md,
 // section "Calls".
 package callwire

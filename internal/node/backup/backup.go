@@ -1,5 +1,5 @@
 // Package backup defines the stream that holds a whole cluster: a Header with its identity, followed by the
-// state of each swarm. Files hold the stream encrypted with age. Layout: docs/formats.md, "Backups".
+// state of each swarm. Files hold the stream encrypted with age. Layout: docs/internals/formats/operator.md, section 9.3.
 package backup
 
 import (

@@ -19,7 +19,7 @@ type Forged struct {
 }
 
 // Seal encrypts the message to an account's day key, which everybody can read, without what would prove its
-// sender (docs/formats.md, section 6). Errors: the record's key is none.
+// sender (docs/internals/formats/envelopes.md, section 6). Errors: the record's key is none.
 func (f Forged) Seal(to *account.EpochRecord) ([]byte, error) {
 	const size, overhead = 1536, 1 + 1120 + 16
 	key, err := hpke.MLKEM768X25519().NewPublicKey(to.Kem)

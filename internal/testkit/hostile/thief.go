@@ -30,7 +30,7 @@ type Thief struct {
 	Do func(context.Context, *envelope.Request) (*envelope.Response, error)
 }
 
-// StealKeys reads the keys of a profile without a password (docs/formats.md, section 10.1).
+// StealKeys reads the keys of a profile without a password (docs/internals/formats/profile.md, section 10.1).
 func StealKeys(dir string) (*account.State, error) {
 	const keySize, wrapEnd = 32, 1 + chacha20poly1305.NonceSizeX + 32 + chacha20poly1305.Overhead
 	master, err := os.ReadFile(filepath.Join(dir, "key"))

@@ -17,7 +17,8 @@ import (
 	"github.com/starling-swarm/starling/internal/notify"
 )
 
-// A message on a link is stream u64 | kind u8 | number u24 | for a frame, number bytes. See docs/formats.md, 2.6.
+// A message on a link is stream u64 | kind u8 | number u24 | for a frame, number bytes. See
+// docs/internals/formats/onion.md, 2.6.
 const (
 	headerSize = 8 + 1 + 3
 

@@ -23,7 +23,7 @@ const (
 
 type StandingRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The caller's pass for this node (docs/formats.md, "Users and invitations").
+	// The caller's pass for this node (docs/internals/formats/directory.md, "Users and invitations").
 	Pass          []byte `protobuf:"bytes,1,opt,name=pass,proto3" json:"pass,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -178,7 +178,8 @@ type DirectoryResponse struct {
 	NodeTimeMs int64 `protobuf:"varint,1,opt,name=node_time_ms,json=nodeTimeMs,proto3" json:"node_time_ms,omitempty"`
 	// Version of the newest directory that the node has; 0: none yet.
 	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	// An encoded signed directory (docs/formats.md, section 4); empty if version is not newer than newer_than.
+	// An encoded signed directory (docs/internals/formats/directory.md, section 4); empty if version is not newer than
+	// newer_than.
 	SignedDirectory []byte `protobuf:"bytes,3,opt,name=signed_directory,json=signedDirectory,proto3" json:"signed_directory,omitempty"`
 	// The changes of the admin keys that belong to signed_directory, apart from it for the sake of earlier clients.
 	Charters      []byte `protobuf:"bytes,4,opt,name=charters,proto3" json:"charters,omitempty"`
@@ -246,7 +247,8 @@ func (x *DirectoryResponse) GetCharters() []byte {
 
 type JoinRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A Register command with the token's proof and without that of the secret (docs/formats.md, section 4.1).
+	// A Register command with the token's proof and without that of the secret (docs/internals/formats/directory.md,
+	// section 4.1).
 	Register      []byte `protobuf:"bytes,1,opt,name=register,proto3" json:"register,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -417,7 +419,7 @@ func (x *ClusterFileResponse) GetClusterFile() []byte {
 
 type EnrollRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A signed change (docs/formats.md, "Users and invitations").
+	// A signed change (docs/internals/formats/directory.md, "Users and invitations").
 	Change        []byte `protobuf:"bytes,1,opt,name=change,proto3" json:"change,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

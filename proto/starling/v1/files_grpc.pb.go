@@ -27,7 +27,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Files carries an admin's orders about stored files to the leader of a swarm. Needs protocol 6 on all nodes.
-// Layouts: docs/formats.md, section 8.5.
+// Layouts: docs/internals/formats/storage.md, section 8.5.
 type FilesClient interface {
 	// ExpireFiles counts or deletes one batch of the files that an order covers.
 	ExpireFiles(ctx context.Context, in *ExpireFilesRequest, opts ...grpc.CallOption) (*ExpireFilesResponse, error)
@@ -56,7 +56,7 @@ func (c *filesClient) ExpireFiles(ctx context.Context, in *ExpireFilesRequest, o
 // for forward compatibility.
 //
 // Files carries an admin's orders about stored files to the leader of a swarm. Needs protocol 6 on all nodes.
-// Layouts: docs/formats.md, section 8.5.
+// Layouts: docs/internals/formats/storage.md, section 8.5.
 type FilesServer interface {
 	// ExpireFiles counts or deletes one batch of the files that an order covers.
 	ExpireFiles(context.Context, *ExpireFilesRequest) (*ExpireFilesResponse, error)

@@ -23,7 +23,7 @@ const (
 
 type SubmitRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// An encoded directory command (docs/formats.md, section 4).
+	// An encoded directory command (docs/internals/formats/directory.md, section 4).
 	Command []byte `protobuf:"bytes,1,opt,name=command,proto3" json:"command,omitempty"`
 	// The number of nodes that the caller expects at bootstrap; nodes that disagree are refused with both numbers.
 	BootstrapExpect uint32 `protobuf:"varint,2,opt,name=bootstrap_expect,json=bootstrapExpect,proto3" json:"bootstrap_expect,omitempty"`
@@ -302,7 +302,7 @@ func (x *ExportRequest) GetAnyReplica() bool {
 
 type ExportResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Encoded rows (docs/formats.md, section 8).
+	// Encoded rows (docs/internals/formats/storage.md, section 8).
 	Rows   []byte `protobuf:"bytes,1,opt,name=rows,proto3" json:"rows,omitempty"`
 	Cursor []byte `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// There is nothing more now.
@@ -388,7 +388,7 @@ type ForwardRequest struct {
 	Swarm uint32 `protobuf:"varint,2,opt,name=swarm,proto3" json:"swarm,omitempty"`
 	// Circuit tag that the signature covers, 32 bytes. The ingress node, which it covers too, is the caller.
 	Tag []byte `protobuf:"bytes,3,opt,name=tag,proto3" json:"tag,omitempty"`
-	// An encoded signed request (docs/formats.md, section 3).
+	// An encoded signed request (docs/internals/formats/mailboxes.md, section 3).
 	Signed []byte `protobuf:"bytes,4,opt,name=signed,proto3" json:"signed,omitempty"`
 	// How long the caller waits, in milliseconds.
 	TimeoutMs uint32 `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
@@ -1098,7 +1098,7 @@ type GroupStatus struct {
 	// Term of the entry that was asked for; 0: not known.
 	EntryTerm uint64 `protobuf:"varint,12,opt,name=entry_term,json=entryTerm,proto3" json:"entry_term,omitempty"`
 	// The position that the replica has applied, authenticated with a key that only its node has. Peers return it, so
-	// that the node notices when its disk is rolled back (docs/formats.md, section 8).
+	// that the node notices when its disk is rolled back (docs/internals/formats/storage.md, section 8).
 	Receipt []byte `protobuf:"bytes,13,opt,name=receipt,proto3" json:"receipt,omitempty"`
 	// Term of the entry that last names, from a replica that knows no leader. Zero on nodes of an earlier version, which
 	// give it only as entry_term.
@@ -1479,7 +1479,8 @@ func (x *RosterPosition) GetOffset() uint32 {
 
 type RosterResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// An encoded roster (docs/formats.md, "Users and invitations"); empty if it is not newer than the caller's.
+	// An encoded roster (docs/internals/formats/directory.md, "Users and invitations"); empty if it is not newer than the
+	// caller's.
 	Roster []byte `protobuf:"bytes,1,opt,name=roster,proto3" json:"roster,omitempty"`
 	// In answer to delta_bytes: the serial of the node's roster and, if that is newer than the caller's, its SHA-256.
 	Serial uint64 `protobuf:"varint,2,opt,name=serial,proto3" json:"serial,omitempty"`

@@ -667,8 +667,8 @@ const (
 //
 // Notifications is served on the peer listener by every node. Needs protocol 4.
 type NotificationsClient interface {
-	// Notify makes the node send push notifications for registrations that are encrypted to it (docs/formats.md,
-	// section 13). Except in a test, it returns before the push services answer.
+	// Notify makes the node send push notifications for registrations that are encrypted to it
+	// (docs/internals/formats/push.md, section 13). Except in a test, it returns before the push services answer.
 	Notify(ctx context.Context, in *NotifyRequest, opts ...grpc.CallOption) (*NotifyResponse, error)
 }
 
@@ -696,8 +696,8 @@ func (c *notificationsClient) Notify(ctx context.Context, in *NotifyRequest, opt
 //
 // Notifications is served on the peer listener by every node. Needs protocol 4.
 type NotificationsServer interface {
-	// Notify makes the node send push notifications for registrations that are encrypted to it (docs/formats.md,
-	// section 13). Except in a test, it returns before the push services answer.
+	// Notify makes the node send push notifications for registrations that are encrypted to it
+	// (docs/internals/formats/push.md, section 13). Except in a test, it returns before the push services answer.
 	Notify(context.Context, *NotifyRequest) (*NotifyResponse, error)
 	mustEmbedUnimplementedNotificationsServer()
 }
@@ -779,7 +779,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Replicas lets the members of a swarm fetch stored data from each other, to catch up and to repair damage. Only members
-// may call it. Needs protocol 6 on both nodes. Layouts: docs/formats.md, section 8.7.
+// may call it. Needs protocol 6 on both nodes. Layouts: docs/internals/formats/storage.md, section 8.7.
 type ReplicasClient interface {
 	// OfferSnapshot makes a follower fetch its leader's snapshot. It returns when that is done, or after a few seconds.
 	// The follower gives up unless the leader keeps calling.
@@ -863,7 +863,7 @@ func (c *replicasClient) ConfirmLoss(ctx context.Context, in *ConfirmLossRequest
 // for forward compatibility.
 //
 // Replicas lets the members of a swarm fetch stored data from each other, to catch up and to repair damage. Only members
-// may call it. Needs protocol 6 on both nodes. Layouts: docs/formats.md, section 8.7.
+// may call it. Needs protocol 6 on both nodes. Layouts: docs/internals/formats/storage.md, section 8.7.
 type ReplicasServer interface {
 	// OfferSnapshot makes a follower fetch its leader's snapshot. It returns when that is done, or after a few seconds.
 	// The follower gives up unless the leader keeps calling.

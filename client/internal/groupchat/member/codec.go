@@ -7,7 +7,7 @@ import (
 	"github.com/starling-swarm/starling/devicesync"
 )
 
-// A Codec converts the note of a task to its stored bytes and back. docs/formats.md lists the encodings.
+// A Codec converts the note of a task to its stored bytes and back. docs/internals/formats lists the encodings.
 type Codec[T any] struct {
 	Encode func(T) []byte
 	Decode func([]byte) (note T, ok bool) // the zero value and false if the bytes are malformed

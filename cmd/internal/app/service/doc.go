@@ -5,7 +5,7 @@
 // interface gets the same results and warnings. It never prints, prompts or exits: warnings, progress and
 // confirmations go to the caller's [UI], and files are opened through the caller's process.Process.
 //
-// [Methods] lists the operations that programs can call by name. The JSON schemas, docs/api.md, the JSON
+// [Methods] lists the operations that programs can call by name. The JSON schemas, docs/reference/api.md, the JSON
 // output of the command line and the access checks for tokens are all derived from that table.
 //
 // A command uses a Service for one operation, shows the result and then calls [Service.Finish]. A user

@@ -19,7 +19,7 @@ import (
 const referenceHead = `# API reference
 
 The daemon's [methods](#methods), their [results](#results) and the [events](#events).
-[daemon.md](daemon.md) explains how to call them. "sessionctl schema" prints this page, and
+[The daemon](daemon.md) explains how to call them. "sessionctl schema" prints this page, and
 "sessionctl schema NAME" prints the JSON Schema of a method or an event.
 
 Each method does what the command of the same name does, so "sessionctl help group add" explains group.add.
@@ -36,7 +36,7 @@ Every method also takes these parameters:
 
 `
 
-// WriteReference writes docs/api.md.
+// WriteReference writes docs/reference/api.md.
 func WriteReference(w io.Writer) {
 	fmt.Fprint(w, referenceHead)
 	writeParams(w, CommonParams)

@@ -44,8 +44,8 @@ type CallInfo struct {
 	Name         string            `json:"name" jsonschema:"of the account or group"`
 	Outgoing     bool              `json:"outgoing"`
 	Video        bool              `json:"video"`
-	State        string            `json:"state" jsonschema:"see docs/calls.md"`
-	Reason       string            `json:"reason,omitempty" jsonschema:"why it ended; see docs/calls.md"`
+	State        string            `json:"state" jsonschema:"see docs/reference/calls.md"`
+	Reason       string            `json:"reason,omitempty" jsonschema:"why it ended; see docs/reference/calls.md"`
 	StartedAt    Millis            `json:"started_at"`
 	DurationMS   int64             `json:"duration_ms" jsonschema:"how long it has been connected"`
 	Muted        bool              `json:"muted"`
@@ -69,7 +69,7 @@ type CallParticipant struct {
 	Lost          int64  `json:"lost"`
 	BytesSent     int64  `json:"bytes_sent"`
 	BytesReceived int64  `json:"bytes_received"`
-	Lent          bool   `json:"lent,omitempty" jsonschema:"it uses the web app, whose relay sees more; see docs/calls.md"`
+	Lent          bool   `json:"lent,omitempty" jsonschema:"it uses the web app, whose relay sees more; see docs/use/calls.md"`
 	Suspended     bool   `json:"suspended,omitempty" jsonschema:"its browser has interrupted the call"`
 }
 
@@ -109,7 +109,7 @@ func (d *CallInfo) Remarks() (lines []string) {
 // CallRecord is the content of a call's row.
 type CallRecord struct {
 	Video   bool   `json:"video"`
-	Outcome string `json:"outcome,omitempty" jsonschema:"see docs/calls.md"`
+	Outcome string `json:"outcome,omitempty" jsonschema:"see docs/reference/calls.md"`
 	Seconds int64  `json:"seconds"`
 }
 

@@ -6,5 +6,5 @@
 //
 // To add a screen, write a template that calls methods of page. To add an operation, add it to the table in
 // actions.go and name it in a data-do attribute; the element's other data attributes, or its form's fields,
-// are the arguments. docs/ui.md describes the security measures.
+// are the arguments. docs/internals/threat-model/apps.md describes the security measures.
 package webui

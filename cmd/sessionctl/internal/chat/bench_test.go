@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/session"
 )
 
-var profile = flag.String("profile", "", "directory of the `PROFILE` to measure with: see docs/benchmarks.md")
+var profile = flag.String("profile", "", "directory of the `PROFILE` to measure with: see docs/reference/benchmarks.md")
 
 // reader presses keys, and waits until everything that they led to is on the screen.
 type reader struct{ *Model }

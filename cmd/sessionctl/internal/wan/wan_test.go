@@ -22,7 +22,7 @@ var (
 )
 
 // limits replaces the target of the rows for which that is below what the protocol needs; see
-// docs/benchmarks.md. A write takes 12 if its circuit ends at a follower.
+// docs/reference/benchmarks.md. A write takes 12 if its circuit ends at a follower.
 var limits = map[string]float64{
 	"send_known": 4 + 8 + 12 + 12, // connection, circuit, fencing token, message
 	// two circuits, a read, and four writes: genesis, commit of the invitation, its message, join

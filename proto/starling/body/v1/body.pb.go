@@ -459,10 +459,11 @@ type Body struct {
 	Expire *Timer `protobuf:"bytes,15,opt,name=expire,proto3" json:"expire,omitempty"`
 	// What the recipient stores its answers with, if the sender has accepted it. It is added when the body is sealed.
 	Access *Access `protobuf:"bytes,23,opt,name=access,proto3" json:"access,omitempty"`
-	// The key of the sender's push tags for this recipient, 16 bytes (docs/formats.md, section 13). It is added when a
-	// body that notifies is sealed.
+	// The key of the sender's push tags for this recipient, 16 bytes (docs/internals/formats/push.md, section 13). It is
+	// added when a body that notifies is sealed.
 	TagKey []byte `protobuf:"bytes,31,opt,name=tag_key,json=tagKey,proto3" json:"tag_key,omitempty"`
-	// With a text to a group: the sender announces that it takes over from absent admins (docs/formats.md, section 11.9).
+	// With a text to a group: the sender announces that it takes over from absent admins
+	// (docs/internals/formats/groups.md, section 11.9).
 	TakeOver      bool `protobuf:"varint,40,opt,name=take_over,json=takeOver,proto3" json:"take_over,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -863,7 +864,7 @@ func (*Body_NameOffer) isBody_Kind() {}
 
 func (*Body_Invited) isBody_Kind() {}
 
-// Access is the sender's access key (docs/formats.md, section 3.4).
+// Access is the sender's access key (docs/internals/formats/mailboxes.md, section 3.4).
 type Access struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Seed of an Ed25519 key, 32 bytes.
@@ -921,7 +922,7 @@ func (x *Access) GetSince() int64 {
 // Invited tells a user that the sender has accepted their invitation to the cluster, which makes the two contacts.
 type Invited struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The token in the invitation's link (docs/formats.md, "Users and invitations").
+	// The token in the invitation's link (docs/internals/formats/directory.md, "Users and invitations").
 	Token         []byte `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1059,7 +1060,7 @@ func (x *Text) GetPoll() *Poll {
 	return nil
 }
 
-// Poll makes a text a poll (docs/formats.md, section 10.3). The text has the question and the options.
+// Poll makes a text a poll (docs/internals/formats/profile.md, section 10.3). The text has the question and the options.
 type Poll struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The first 16 bytes of the text's SHA-256. A release without polls keeps this message when it edits the text.
@@ -1250,7 +1251,8 @@ func (x *Quote) GetExcerpt() string {
 	return ""
 }
 
-// Attachment points at a file (docs/formats.md, section 7.7). Key and digest never appear outside of this body.
+// Attachment points at a file (docs/internals/formats/devices.md, section 7.7). Key and digest never appear outside of
+// this body.
 type Attachment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The one-time mailboxes that hold it, 32 bytes each: equal shares of its chunks, in order.
@@ -1875,8 +1877,8 @@ func (x *Notice) GetUntil() int64 {
 	return 0
 }
 
-// Removal removes messages for their account alone. It travels between own devices, in a copy (docs/formats.md,
-// section 7), and from a former member of a group to a contact that was recovered.
+// Removal removes messages for their account alone. It travels between own devices, in a copy
+// (docs/internals/formats/devices.md, section 7), and from a former member of a group to a contact that was recovered.
 type Removal struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Messages      []*MessageRef          `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
@@ -2422,11 +2424,11 @@ type GroupInvitation struct {
 	Generation uint64 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
 	// Unused.
 	Slot []byte `protobuf:"bytes,4,opt,name=slot,proto3" json:"slot,omitempty"`
-	// What the recipient asks to join with (docs/formats.md, section 11.5): at most 2,048 bytes.
+	// What the recipient asks to join with (docs/internals/formats/groups.md, section 11.5): at most 2,048 bytes.
 	Invitation []byte `protobuf:"bytes,5,opt,name=invitation,proto3" json:"invitation,omitempty"`
 	// The answer of who was invited, without an invitation: no.
 	Declined bool `protobuf:"varint,6,opt,name=declined,proto3" json:"declined,omitempty"`
-	// The welcome of the group that this one continues after a take-over (docs/formats.md, section 11.9).
+	// The welcome of the group that this one continues after a take-over (docs/internals/formats/groups.md, section 11.9).
 	Predecessor []byte `protobuf:"bytes,7,opt,name=predecessor,proto3" json:"predecessor,omitempty"`
 	// The pointer to the record of that take-over.
 	Succession    []byte `protobuf:"bytes,8,opt,name=succession,proto3" json:"succession,omitempty"`
@@ -2521,7 +2523,7 @@ func (x *GroupInvitation) GetSuccession() []byte {
 }
 
 // GroupReturn asks an admin of a group to let the sender in again, who is a member and has lost the keys; and it is the
-// admin's answer (docs/formats.md, section 11.6).
+// admin's answer (docs/internals/formats/groups.md, section 11.6).
 type GroupReturn struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 33 bytes.
@@ -2630,7 +2632,7 @@ func (x *GroupReturn) GetDayKeys() []byte {
 	return nil
 }
 
-// CallSignal sets up or ends a call (docs/formats.md, section "Calls").
+// CallSignal sets up or ends a call (docs/internals/formats/calls.md, section "Calls").
 type CallSignal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  CallSignal_Kind        `protobuf:"varint,1,opt,name=kind,proto3,enum=starling.body.v1.CallSignal_Kind" json:"kind,omitempty"`
@@ -3023,7 +3025,8 @@ func (x *MediaNotice) GetMessageId() []byte {
 	return nil
 }
 
-// Draft is text not sent yet. It travels between own devices only, in a copy (docs/formats.md, section 7).
+// Draft is text not sent yet. It travels between own devices only, in a copy (docs/internals/formats/devices.md,
+// section 7).
 type Draft struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Conversation string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -3088,7 +3091,7 @@ func (x *Draft) GetChangedAt() int64 {
 // Contest says that the sender's account was taken over: a device that a recovery left out objects to it.
 type Contest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// docs/formats.md, section 5.12.
+	// docs/internals/formats/accounts.md, section 5.12.
 	Entry         []byte `protobuf:"bytes,1,opt,name=entry,proto3" json:"entry,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

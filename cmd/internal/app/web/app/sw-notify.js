@@ -101,7 +101,7 @@ const setBadge = (count) => sw.navigator.setAppBadge && sw.navigator.setAppBadge
 const bytesOf = (text) => Uint8Array.from(atob(text), (c) => c.charCodeAt(0));
 
 /**
- * Returns the chat whose key made a tag, or ''; see docs/formats.md.
+ * Returns the chat whose key made a tag, or ''; see docs/internals/formats.
  * @param {Legend} legend
  * @param {Uint8Array} tag
  */
