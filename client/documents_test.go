@@ -290,6 +290,7 @@ func TestDeviceThatWasAwayMissesNothing(t *testing.T) {
 		if m := alice2.conv(t, carol.id()); m.Request || m.Unread != 1 {
 			t.Errorf("deleted conversation after a message: got %+v, want it back, no request", m)
 		}
+		time.Sleep(time.Second) // only a note that is later than the hiding shows the conversation
 		alice2.send(t, alice2.id(), "another note")
 		alice1.message(t, "another note")
 		if alice1.conv(t, alice1.id()).Hidden || alice2.conv(t, alice1.id()).Hidden {

@@ -3,6 +3,7 @@ package client_test
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -152,7 +153,12 @@ func hasText(all []client.Message, text string) bool {
 // keyless waits until a device holds no keys of a group.
 func (d *device) keyless(t testing.TB, id ident.GroupID) {
 	t.Helper()
-	d.in(t, id, "its keys are erased", func(client.Group) bool { return d.CountGroupKeys(id) == 0 })
+	// No event reports that a sibling's late handover is dropped.
+	for ctx := patient(t); d.CountGroupKeys(id) > 0; time.Sleep(100 * time.Millisecond) {
+		if ctx.Err() != nil {
+			t.Fatalf("got %d keys of the group, want none", d.CountGroupKeys(id))
+		}
+	}
 }
 
 func TestRemovedAccountLosesTheKeysOnAllDevices(t *testing.T) {
