@@ -5,13 +5,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -26,10 +24,6 @@ const (
 	lostMail
 	lostKeys // the mailbox does not exist, or does not know this device's authority
 )
-
-// lossRetryTime is how long findLoss retries replicas that it cannot reach. Ask tries each only once, and
-// circuits fail for a moment when restored nodes start.
-const lossRetryTime = 5 * time.Second
 
 // findLoss returns the least loss that any replica reports. The first query is a plain read, so an intact
 // mailbox costs no Raft entry.
@@ -47,8 +41,6 @@ func (c *Core) findLoss(ctx context.Context) (loss, error) {
 	// cannot answer it from its own state.
 	r.Ops = append(r.Ops, envelope.DeleteBefore{Namespace: envelope.Sync})
 	least := lostKeys
-	deadline := time.Now().Add(lossRetryTime)
-	var delay time.Duration
 	for asked := []ident.NodeID(nil); least > lostNothing; {
 		var by ident.NodeID
 		resp, by, err = c.Ask(ctx, r, key, asked...)
@@ -56,10 +48,6 @@ func (c *Core) findLoss(ctx context.Context) (loss, error) {
 		case len(asked) > 0 && noOtherReplica(by, err), len(asked) > 1 && errors.Is(err, fault.Unavailable):
 			return least, nil
 		case errors.Is(err, fault.NotFound) && !noOtherReplica(by, err):
-		case errors.Is(err, fault.Unavailable) && ctx.Err() == nil && time.Now().Before(deadline):
-			delay = retry.NextDelay(delay, err)
-			retry.Sleep(ctx, min(delay, time.Until(deadline)))
-			continue
 		case err != nil:
 			return lostNothing, fault.Wrap(fault.Unavailable, "check mailbox", err)
 		default:

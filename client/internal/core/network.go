@@ -262,19 +262,6 @@ func check(r *envelope.Request, resp *envelope.Response) (*envelope.Response, er
 	return resp, nil
 }
 
-// Ask sends r, signed by key (nil: unsigned), to a replica not in besides for a second opinion, and returns
-// which replica responded. The replica answers from its own state if r holds a Digest or Has. Errors:
-// NotFound (there is no other replica), Unavailable (none responded), and those of the request.
-func (c *Core) Ask(ctx context.Context, r *envelope.Request, key account.Signer,
-	besides ...ident.NodeID) (resp *envelope.Response, by ident.NodeID, err error) {
-	sign := signBy(r, key)
-	if resp, err = c.Net.Ask(ctx, r.Mailbox, r.Encode(), Noting(sign, &by), besides...); err != nil {
-		return nil, by, err
-	}
-	resp, err = check(r, resp)
-	return resp, by, err
-}
-
 // noted is the context key for NoteStorage.
 type noted struct{}
 

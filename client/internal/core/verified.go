@@ -94,7 +94,7 @@ func (c *Core) confirmedByReplica(ctx context.Context, p *proof, key account.Sig
 	p.ask.Mode = envelope.Each // so that a rejection is a result
 	asked := []ident.NodeID{by}
 	for tries := 0; tries < lagTries; {
-		resp, other, err := c.Ask(ctx, &p.ask, key, asked...)
+		resp, other, err := c.AskOnce(ctx, &p.ask, key, asked...)
 		alone := len(asked) == 1
 		switch {
 		case err == nil && p.agree(resp.Results), alone && noOtherReplica(other, err):
