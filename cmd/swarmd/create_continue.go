@@ -37,7 +37,7 @@ func lostCluster(cmd *cobra.Command, path string) (*directory.ClusterFile, error
 	return file, nil
 }
 
-// writeContinued says how users come to a continued cluster.
+// writeContinued prints the steps that bring users to a continued cluster.
 func writeContinued(w io.Writer, made *node.Founded) {
 	fmt.Fprintf(w, `
 Cluster %q continues here. Devices bring back their accounts and groups.

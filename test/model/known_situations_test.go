@@ -3,9 +3,9 @@ package model
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/starling-swarm/starling/internal/reason"
-	"time"
 )
 
 // This file holds the situations in which the known failures arise.

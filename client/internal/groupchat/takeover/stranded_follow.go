@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// A verdict says what becomes of a held invitation that does not lead to the successor which the account follows.
+// A verdict is the action to take on a held invitation that does not lead to the successor which the account follows.
 type verdict int
 
 const (

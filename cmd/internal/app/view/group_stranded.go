@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 )
 
-// StrandedText says what a stranded group is waiting for.
+// StrandedText returns the reason why a stranded group waits.
 func StrandedText(g client.Group) string {
 	switch {
 	case g.Offered():
