@@ -69,7 +69,7 @@ type SecondOpinion struct {
 }
 
 // AskAlongside returns the context for a Request of the given purpose. As soon as that request has its
-// replica, r goes to another one, as with AskOnce. The caller must close the SecondOpinion.
+// replica, r goes to another one, as with Ask. The caller must close the SecondOpinion.
 func (c *Core) AskAlongside(ctx context.Context, purpose string, r *envelope.Request,
 	key account.Signer) (context.Context, *SecondOpinion) {
 	c.WarmPair(purpose, r.Mailbox)
@@ -79,7 +79,7 @@ func (c *Core) AskAlongside(ctx context.Context, purpose string, r *envelope.Req
 		o.start.Do(func() {
 			go func() {
 				defer close(o.done)
-				o.resp, o.by, o.err = c.AskOnce(asking, r, key, first)
+				o.resp, o.by, o.err = c.Ask(asking, r, key, first)
 			}()
 		})
 	}), o

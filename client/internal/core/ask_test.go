@@ -45,10 +45,25 @@ func TestSecondOpinionOutlastsCircuitsThatFailBriefly(t *testing.T) {
 			defer stop()
 			r := &envelope.Request{Mailbox: box, Mode: envelope.Each,
 				Ops: []envelope.Op{envelope.Digest{Namespaces: []envelope.Namespace{envelope.Inbox}, UpTo: 1}}}
-			_, _, err := core.Ask(ctx, r, nil, row.besides...)
+			_, _, err := core.askRetrying(ctx, r, nil, row.besides...)
 			if took := time.Since(began); !errors.Is(err, row.want) || took > row.within {
 				t.Errorf("%s: got %v after %s, want %v within %s", name, err, took, row.want, row.within)
 			}
 		})
 	}
+}
+
+// A sync goes on without the comparison, so it must not wait for one.
+func TestComparisonDoesNotWaitForUnreachableReplicas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		core := &Core{Net: restarting{ready: began.Add(time.Hour)}}
+		var tail Unconfirmed
+		tail.Add(box, ident.NodeID{1}, mail(1)[0])
+		r := Reader{Mailbox: box, Namespaces: []envelope.Namespace{envelope.Inbox}}
+		_, err := core.Compare(t.Context(), r, tail, 1, ident.NodeID{1})
+		if took := time.Since(began); !errors.Is(err, fault.Unavailable) || took > 0 {
+			t.Errorf("got %v after %s, want Unavailable at once", err, took)
+		}
+	})
 }

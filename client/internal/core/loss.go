@@ -43,7 +43,7 @@ func (c *Core) findLoss(ctx context.Context) (loss, error) {
 	least := lostKeys
 	for asked := []ident.NodeID(nil); least > lostNothing; {
 		var by ident.NodeID
-		resp, by, err = c.Ask(ctx, r, key, asked...)
+		resp, by, err = c.askRetrying(ctx, r, key, asked...)
 		switch {
 		case len(asked) > 0 && noOtherReplica(by, err), len(asked) > 1 && errors.Is(err, fault.Unavailable):
 			return least, nil

@@ -69,7 +69,7 @@ func (c *Core) requestExcluding(ctx context.Context, purpose string, r *envelope
 		resp, _, err = c.Request(NoteStorage(ctx, &by), purpose, r, key)
 		return resp, by, err
 	}
-	resp, by, err = c.Ask(ctx, r, key, doubted...)
+	resp, by, err = c.askRetrying(ctx, r, key, doubted...)
 	if noOtherReplica(by, err) {
 		err = fault.Wrap(fault.Unavailable, "reach mailbox", errDisagree)
 	}
@@ -94,7 +94,7 @@ func (c *Core) confirmedByReplica(ctx context.Context, p *proof, key account.Sig
 	p.ask.Mode = envelope.Each // so that a rejection is a result
 	asked := []ident.NodeID{by}
 	for tries := 0; tries < lagTries; {
-		resp, other, err := c.AskOnce(ctx, &p.ask, key, asked...)
+		resp, other, err := c.Ask(ctx, &p.ask, key, asked...)
 		alone := len(asked) == 1
 		switch {
 		case err == nil && p.agree(resp.Results), alone && noOtherReplica(other, err):

@@ -243,7 +243,7 @@ func (c *Manager) submitGenesis(ctx context.Context, delta []byte) (err error) {
 			storing.Go(func() error {
 				// Together they exceed a new circuit's window, so half take the circuit that confirms the genesis.
 				if i%2 == 1 {
-					if _, _, err := c.core.AskOnce(ctx, request, signer, by); err == nil {
+					if _, _, err := c.core.Ask(ctx, request, signer, by); err == nil {
 						return nil
 					}
 				}

@@ -81,7 +81,7 @@ func (c *Syncer) writeSnapshot(ctx context.Context) error {
 	var vaultGen ident.Generation // no part is under an older key, even if the key changes meanwhile
 	c.core.Keys.Read(func(s *account.State) { vaultGen = s.VaultGen() })
 	// A snapshot covers only confirmed deltas, and the next one may not be due for a long time.
-	if err := c.in.Confirm(ctx); err != nil {
+	if err := core.RetryAsking(ctx, c.in.Confirm); err != nil {
 		return err
 	}
 	if _, err := c.mergeSnapshot(ctx, nil); err != nil {

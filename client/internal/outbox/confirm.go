@@ -102,7 +102,7 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Delivery) error {
 			r.Ops = append(r.Ops, envelope.Has{Namespace: ns,
 				Hash: envelope.HashOf(mailbox, ns, [envelope.KeySize]byte{}, l.Sealed)})
 		}
-		resp, by, err := o.core.AskOnce(ctx, r, nil, asked...)
+		resp, by, err := o.core.Ask(ctx, r, nil, asked...)
 		if errors.Is(err, fault.NotFound) {
 			if len(asked) == 1 { // the swarm has one replica
 				there, missing = append(there, missing...), nil
