@@ -280,7 +280,7 @@ func (p *page) Groups() (out []person) {
 // ClusterLink returns the link with which another device finds the account's cluster.
 func (p *page) ClusterLink() string { return p.Shared(p.c.ClusterLink()) }
 
-// maxMembers bounds the members that are drawn; a public group can have 10,000.
+// maxMembers bounds the members that are drawn; a group can have 1,000.
 const maxMembers = 300
 
 // Members returns a group's members: the account itself, then by role and name.
