@@ -165,8 +165,11 @@ func (b *browser) takeFailures() (all []string) {
 
 // inTab runs f with a page, in the goroutine of the tab.
 func (b *browser) inTab(f func(*page)) {
+	var running sync.WaitGroup
 	b.srv.each(func(t *tab) {
+		running.Add(1)
 		t.post(func() {
+			defer running.Done()
 			k, done := t.begin(t.ctx, nil)
 			defer done()
 			p := &page{call: k, view: &t.view}
@@ -174,6 +177,7 @@ func (b *browser) inTab(f func(*page)) {
 			f(p)
 		})
 	})
+	running.Wait()
 	time.Sleep(time.Second)
 }
 
