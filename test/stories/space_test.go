@@ -34,6 +34,7 @@ func TestWaitingUploadCompletesAfterFilesAreExpired(t *testing.T) {
 		if err != nil || deleted.Files != 2 || deleted.Bytes > 6<<20 {
 			t.Fatalf("got %+v, %v, want one file and a part of another", deleted, err)
 		}
+		time.Sleep(time.Second) // followers serve the files until they learn of the commit
 		alice.reopen(t)
 		bob.reopen(t)
 		_, err = bob.OpenAttachment(patient(t), bob.gets(t, "old.bin").Attachments[0])
