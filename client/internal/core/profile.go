@@ -311,3 +311,6 @@ func (p *Profile) File(name string) *secrets.File {
 
 // SetHook calls f around each step of a commit of the store, for crash tests: see store.DB.SetHook.
 func (p *Profile) SetHook(f func(point string) error) { p.db.SetHook(f) }
+
+// GroupTaskScheduled calls [store.DB.GroupTaskScheduled].
+func (p *Profile) GroupTaskScheduled() <-chan struct{} { return p.db.GroupTaskScheduled() }

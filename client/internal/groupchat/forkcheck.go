@@ -115,7 +115,6 @@ func (w *worker) checkFork(ctx context.Context, e envelope.Envelope,
 	return false, w.Update(func(tx *store.Tx, fx *core.Effects, g *member.Group) {
 		if w.c.core.SuspectsRestore(tx) { // the sender has lost commits, and finds that out itself
 			markerDoubted.For(m.Sender).Set(tx, g.ID, w.c.member.After(noiseRest))
-			w.c.member.WakeScheduler()
 			return
 		}
 		markerDoubted.For(m.Sender).Set(tx, g.ID, store.Held)

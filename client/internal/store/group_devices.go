@@ -24,7 +24,14 @@ func (tx *Tx) SetGroupTask(e GroupTask) {
 	tx.Exec("INSERT INTO group_errands (grp, kind, due, note) VALUES (?,?,?,?) ON CONFLICT (grp, kind) "+
 		"DO UPDATE SET due = excluded.due, note = excluded.note",
 		e.Group[:], e.Kind, e.Due, e.Note)
+	if e.Due != Held {
+		tx.db.scheduled.Fire() // a reader waits for the end of this transaction
+	}
 }
+
+// GroupTaskScheduled returns a channel that is closed when a task with a due time is next stored. Call it before
+// reading the tasks.
+func (db *DB) GroupTaskScheduled() <-chan struct{} { return db.scheduled.Watch() }
 
 // GroupTasks returns all tasks, ordered by due time.
 func (tx *Tx) GroupTasks() (out []GroupTask) {

@@ -48,6 +48,8 @@ type DB struct {
 	emptying bool        // empty is armed
 	erased   chan struct{}
 
+	scheduled notify.Broadcast // see GroupTaskScheduled
+
 	damage  error // the damage found; nil: none
 	damaged chan struct{}
 }

@@ -54,7 +54,6 @@ func (c *Admin) ReleaseInvitations(tx *store.Tx, fx *core.Effects, g *member.Gro
 			successor.TaskDeposit.For(id).Hasten(tx, g.ID, c.Core.NowMS())
 		}
 	}
-	fx.Then(c.WakeScheduler)
 	return tx.Err()
 }
 

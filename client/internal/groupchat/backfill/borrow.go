@@ -53,7 +53,6 @@ func (c *Backfiller) applyAnswer(tx *store.Tx, g *member.Group, from ident.Accou
 	if missed, asked := markerAsked.For(from).Note(tx, g.ID); asked {
 		markerAsked.For(from).Drop(tx, g.ID)
 		taskRead.For(from).SetNote(tx, g.ID, c.Core.NowMS(), Loan{missed, keys})
-		c.WakeScheduler()
 	}
 }
 

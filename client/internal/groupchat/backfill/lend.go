@@ -18,7 +18,6 @@ func (c *Backfiller) applyRequest(tx *store.Tx, g *member.Group, from ident.Acco
 	known := g.Opens() && (g.State.Member(from) != nil || g.State.WasMember(from))
 	if known && c.Inbox.MayAnswer(tx, from) {
 		taskLend.For(from).SetNote(tx, g.ID, c.Core.CopyDue(c.Core.NowMS()), from)
-		c.WakeScheduler()
 	}
 }
 

@@ -57,12 +57,8 @@ func (c *Joiner) askDevices(_ context.Context, e store.GroupTask) error {
 // stopAwaitingDevices shortens the wait that askDevices began, after the account's other devices were removed.
 func (c *Joiner) stopAwaitingDevices(tx *store.Tx, id ident.GroupID) {
 	by := c.After(c.Core.Tunables.GroupAlone)
-	if member.TaskSpare.Hasten(tx, id, by) {
-		c.WakeScheduler()
-	}
-	if member.TaskReturn.Hasten(tx, id, by) {
-		c.WakeScheduler()
-	}
+	member.TaskSpare.Hasten(tx, id, by)
+	member.TaskReturn.Hasten(tx, id, by)
 }
 
 // addKeyRequest queues a request to the account's other devices for a group's keys.
@@ -145,13 +141,11 @@ func (c *Joiner) scheduleRejoin(tx *store.Tx, g *member.Group, after time.Durati
 		return
 	}
 	member.TaskSpare.Set(tx, g.ID, c.After(after))
-	c.WakeScheduler()
 }
 
 // scheduleReturn schedules member.TaskReturn.
 func (c *Joiner) scheduleReturn(tx *store.Tx, g *member.Group, after time.Duration) {
 	member.TaskReturn.SetNote(tx, g.ID, c.After(after), g.Record.Term.Index())
-	c.WakeScheduler()
 }
 
 func (c *Joiner) askAdmin(tx *store.Tx, admin ident.AccountID, id ident.GroupID, keys *groups.Keys) error {

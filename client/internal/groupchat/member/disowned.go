@@ -53,6 +53,5 @@ func (c *Engine) disown(tx *store.Tx, fx *core.Effects, g *Group, stranded ident
 	note.Compared = 0
 	TaskContinue.SetNote(tx, stranded, c.Core.NowMS(), note)
 	c.Changed(fx, stranded)
-	fx.Then(c.WakeScheduler)
 	return errors.Join(c.Settle(tx, fx, old), c.Core.SaveDocuments(tx))
 }

@@ -135,7 +135,6 @@ func (c *Engine) changeLeaf(ctx context.Context, e store.GroupTask) error {
 			tx.AddGroupAsk(&store.GroupAsk{Group: g.ID, Kind: AskUrgent, Account: c.Core.Me, Body: change.update.Encode(),
 				At: c.Core.NowMS()})
 			taskRekey.Set(tx, g.ID, c.Core.NowMS())
-			c.WakeScheduler()
 		}
 		return tx.Err()
 	})
@@ -150,7 +149,6 @@ func (c *Engine) handoverStored(tx *store.Tx, leg store.Delivery) {
 		}
 		if change, _ := leafCodec.Decode(e.Note); change.update != nil && change.delivery == leg.ID {
 			task.reschedule(tx, e.Group, c.Core.NowMS())
-			c.WakeScheduler()
 		}
 	}
 }
@@ -171,7 +169,6 @@ func (c *Engine) makeLeaf(e store.GroupTask, known *uint32) error {
 			// Another device generated a key but may have stopped before notifying the admins. Send the
 			// update again; a duplicate is harmless.
 			task.SetNote(tx, e.Group, c.Core.NowMS(), leafChange{update: g.State.LeafUpdate()})
-			c.WakeScheduler()
 			return tx.Err()
 		}
 		u, err := g.State.NewLeaf(rand.Reader)
@@ -184,7 +181,6 @@ func (c *Engine) makeLeaf(e store.GroupTask, known *uint32) error {
 			leg = c.addHandover(tx, g)
 		}
 		task.SetNote(tx, e.Group, c.Core.NowMS(), leafChange{update: u, delivery: leg})
-		c.WakeScheduler()
 		return tx.Err()
 	})
 }

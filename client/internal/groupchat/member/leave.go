@@ -57,7 +57,6 @@ func (box *Mailbox) SendLeave(ctx context.Context, ch store.GroupChange) error {
 		}
 		// The note expires if no admin comes online, and the comparison sends it again.
 		TaskCompare.Set(tx, g.ID, box.c.After(box.c.Core.LongKeep()/2))
-		box.c.WakeScheduler()
 		return tx.Err()
 	})
 	if err != nil {

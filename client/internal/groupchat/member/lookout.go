@@ -37,7 +37,6 @@ func (c *Engine) LookoutOf(tx *store.Tx, g *Group) (Lookout, bool) {
 // SetLookout stores a Lookout and schedules the next look: from when a member can claim the group, and not before next.
 func (c *Engine) SetLookout(tx *store.Tx, g *Group, l Lookout, next unixms.Time) {
 	TaskLookout.SetNote(tx, g.ID, max(next, l.Clear.Add(-succession.Notice)), l)
-	c.WakeScheduler()
 }
 
 // scheduleLookout ensures that TaskLookout exists if there is something to look for.

@@ -22,7 +22,6 @@ func (c *Engine) CheckRecoveriesSoon(tx *store.Tx, g *Group) {
 	if g.Admin() {
 		TaskRecoveries.add(tx, g.ID, c.Core.NowMS())
 		TaskRemind.add(tx, g.ID, c.Core.NowMS())
-		c.WakeScheduler()
 	}
 }
 
@@ -61,7 +60,6 @@ func (c *Engine) JudgeReturns(tx *store.Tx, id ident.GroupID) {
 		if ask.Kind == AskReturn {
 			MarkerBack.For(ask.Account).Set(tx, id, store.Held)
 			TaskJudge.Set(tx, id, c.Core.NowMS())
-			c.WakeScheduler()
 		}
 	}
 }

@@ -23,7 +23,6 @@ func (c *Engine) CompareSoon(tx *store.Tx, g *Group) {
 	due, ok := TaskCompare.Due(tx, g.ID)
 	if !ok || due.Sub(c.Core.NowMS()) > CompareAfter {
 		TaskCompare.reschedule(tx, g.ID, c.After(CompareAfter))
-		c.WakeScheduler()
 	}
 }
 

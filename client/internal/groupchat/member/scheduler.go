@@ -25,8 +25,8 @@ func (k *scheduler) init() {
 // wake makes the scheduler check for due tasks.
 func (k *scheduler) wake() { notify.Wake(k.woken) }
 
-// sleep waits until the scheduler is woken or, if timed is set, d has passed.
-func (k *scheduler) sleep(ctx context.Context, d time.Duration, timed bool) {
+// sleep waits until the scheduler is woken, scheduled is closed or, if timed is set, d has passed.
+func (k *scheduler) sleep(ctx context.Context, scheduled <-chan struct{}, d time.Duration, timed bool) {
 	var after <-chan time.Time
 	if timed {
 		t := time.NewTimer(max(d, 10*time.Millisecond))
@@ -35,6 +35,7 @@ func (k *scheduler) sleep(ctx context.Context, d time.Duration, timed bool) {
 	}
 	select {
 	case <-after:
+	case <-scheduled:
 	case <-k.woken:
 	case <-ctx.Done():
 	}
@@ -86,7 +87,7 @@ type scheduler struct {
 	woken chan struct{}
 }
 
-// WakeScheduler makes the scheduler check for due tasks.
+// WakeScheduler makes the scheduler look for work. Storing a task does so by itself.
 func (c *Engine) WakeScheduler() { c.scheduler.wake() }
 
 // UpdateForTask is RunIfUnchanged for functions without effects.
@@ -145,8 +146,14 @@ func (c *Engine) runTask(ctx context.Context, e store.GroupTask) error {
 	})
 }
 
-// runDueTasks runs all due tasks. A failing task does not stop the others.
-func (c *Engine) runDueTasks(ctx context.Context) (failed error) {
+// A taskID identifies a row of the table of group tasks.
+type taskID struct {
+	group ident.GroupID
+	kind  string
+}
+
+// runDueTasks runs all due tasks, and returns those that failed. A failing task does not stop the others.
+func (c *Engine) runDueTasks(ctx context.Context) (failed map[taskID]bool, errs error) {
 	var handovers []store.GroupHandover
 	var due []store.GroupTask
 	now := c.Core.NowMS()
@@ -160,31 +167,36 @@ func (c *Engine) runDueTasks(ctx context.Context) (failed error) {
 		return tx.Err()
 	})
 	if err != nil {
-		return core.WrapStoreError(err)
+		return nil, core.WrapStoreError(err)
 	}
+	failed = make(map[taskID]bool)
 	tasks := []func(context.Context) error{c.checkVouches}
 	for _, h := range handovers {
 		tasks = append(tasks, func(ctx context.Context) error { return c.applyHandover(ctx, h) })
 	}
 	for _, e := range due {
-		tasks = append(tasks, func(ctx context.Context) error { return c.runTask(ctx, e) })
+		tasks = append(tasks, func(ctx context.Context) error {
+			err := c.runTask(ctx, e)
+			failed[taskID{e.Group, e.Kind}] = err != nil
+			return err
+		})
 	}
 	for _, task := range tasks {
 		err := task(ctx)
 		if StoreFailure(err) != nil || ctx.Err() != nil {
-			return err
+			return nil, err
 		}
-		failed = errors.Join(failed, err)
+		errs = errors.Join(errs, err)
 	}
-	return failed
+	return failed, errs
 }
 
-// nextTask returns the time until the next task that is due from an instant on, or false if there is none.
-func (c *Engine) nextTask(from unixms.Time) (d time.Duration, ok bool) {
+// nextTask returns the time until the next task that has not just failed, or false if there is none.
+func (c *Engine) nextTask(failed map[taskID]bool) (d time.Duration, ok bool) {
 	now := c.Core.NowMS()
 	c.Core.View(func(tx *store.Tx) error {
 		for _, e := range tx.GroupTasks() {
-			if e.Due != store.Held && e.Due >= from {
+			if e.Due != store.Held && !failed[taskID{e.Group, e.Kind}] {
 				d, ok = time.Duration(max(e.Due-now, 0))*time.Millisecond, true
 				return nil
 			}
@@ -201,24 +213,25 @@ func (c *Engine) runScheduler(ctx context.Context) error {
 	}
 	delay := time.Duration(0)
 	for ctx.Err() == nil {
-		began := c.Core.NowMS()
-		err := c.runDueTasks(ctx)
+		failed, err := c.runDueTasks(ctx)
 		if cause := StoreFailure(err); cause != nil {
 			return cause
 		}
+		// Watching only from here on keeps a task that stores itself and then fails from ending its own backoff.
+		scheduled := c.Core.Profile.GroupTaskScheduled()
+		next, ok := c.nextTask(failed)
 		if err == nil || ctx.Err() != nil {
 			delay = 0
-			next, ok := c.nextTask(0)
-			c.scheduler.sleep(ctx, next, ok)
+			c.scheduler.sleep(ctx, scheduled, next, ok)
 			continue
 		}
 		c.Core.Log.Debug("group task failed", "error", err)
 		delay = retry.NextDelay(delay, err)
 		wait := c.RetryAfter(delay)
-		if next, ok := c.nextTask(began + 1); ok { // the backoff of the tasks that failed delays no others
+		if ok { // the backoff of the tasks that failed delays no others
 			wait = min(wait, next)
 		}
-		c.scheduler.sleep(ctx, wait, true)
+		c.scheduler.sleep(ctx, scheduled, wait, true)
 	}
 	return ctx.Err()
 }

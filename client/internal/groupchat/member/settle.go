@@ -149,9 +149,6 @@ func (c *Engine) scheduleNext(tx *store.Tx, g *Group, changed bool) {
 	default:
 		TaskLook.add(tx, g.ID, c.After(firstLook))
 	}
-	if seeks || looks {
-		c.WakeScheduler()
-	}
 }
 
 // announce stores g and tells the user what has changed since the view was and the encoded record stored.

@@ -136,14 +136,11 @@ func (c *Engine) Strand(tx *store.Tx, fx *core.Effects, g *Group) {
 	g.Warning = ""
 	c.Save(tx, g)
 	c.Changed(fx, g.ID)
-	c.WakeScheduler()
 }
 
 // ContinueSoon makes the TaskContinue of a stranded group due.
 func (c *Engine) ContinueSoon(tx *store.Tx, id ident.GroupID) {
-	if TaskContinue.Hasten(tx, id, c.Core.NowMS()) {
-		c.WakeScheduler()
-	}
+	TaskContinue.Hasten(tx, id, c.Core.NowMS())
 }
 
 // noteLinked makes an admin's device continue a stranded group without waiting for company. A handover is useless without
@@ -152,7 +149,6 @@ func (c *Engine) noteLinked(tx *store.Tx, g *Group) {
 	if note, ok := TaskContinue.Note(tx, g.ID); ok && g.Admin() && c.Followable(tx, g) {
 		note.Linked = true
 		TaskContinue.SetNote(tx, g.ID, c.Core.NowMS(), note)
-		c.WakeScheduler()
 	}
 }
 

@@ -66,13 +66,11 @@ func (t *Task[T]) reschedule(tx *store.Tx, id ident.GroupID, due unixms.Time) {
 	tx.SetGroupTask(store.GroupTask{Group: id, Kind: t.Kind, Due: due, Note: e.Note})
 }
 
-// Hasten makes a group's task due by a time at the latest, and reports whether it has one.
-func (t *Task[T]) Hasten(tx *store.Tx, id ident.GroupID, by unixms.Time) bool {
-	due, ok := t.Due(tx, id)
-	if ok {
+// Hasten makes a group's task due by a time at the latest, if it has one.
+func (t *Task[T]) Hasten(tx *store.Tx, id ident.GroupID, by unixms.Time) {
+	if due, ok := t.Due(tx, id); ok {
 		t.reschedule(tx, id, min(due, by))
 	}
-	return ok
 }
 
 // Drop deletes a group's task.

@@ -49,7 +49,6 @@ func (c *Engine) urgent(tx *store.Tx, when func(*Group) (wait time.Duration, kno
 func (c *Engine) replaceLeaf(tx *store.Tx, id ident.GroupID, exposed uint32, wait time.Duration, known *uint32) {
 	taskUrgent.SetNote(tx, id, c.After(wait), leafChange{known: known})
 	taskExposed.SetNote(tx, id, c.After(core.JournalLife), exposed)
-	c.WakeScheduler()
 }
 
 // exposed reports whether a device that was removed from this account still has g's current keys.
@@ -169,7 +168,6 @@ func (c *Engine) hurryRekey(tx *store.Tx, g *Group) {
 	}
 	if due, ok := taskRekey.Due(tx, g.ID); !ok || due.Sub(now) > soon {
 		taskRekey.Set(tx, g.ID, c.After(soon))
-		c.WakeScheduler()
 	}
 }
 

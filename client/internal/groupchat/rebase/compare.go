@@ -40,7 +40,6 @@ func (c *Rebaser) onRestored(tx *store.Tx, fx *core.Effects) error {
 			c.AskAgain(tx, id)
 		}
 	}
-	fx.Then(c.WakeScheduler)
 	if c.Core.Keys.ManyDevices() {
 		return c.ShareRecords(tx)
 	}

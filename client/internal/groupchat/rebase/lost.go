@@ -58,7 +58,6 @@ func (c *Rebaser) noteLost(tx *store.Tx, id ident.GroupID, l *member.LostChanges
 	}
 	member.MarkerLost.SetNote(tx, id, c.After(core.RestoreWindow), l)
 	member.TaskRedo.Set(tx, id, c.Core.NowMS())
-	c.WakeScheduler()
 	return c.banRemovedGuests(tx, id, l.Added)
 }
 

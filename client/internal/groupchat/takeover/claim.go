@@ -83,7 +83,6 @@ func (c *TakeOvers) TakeOver(ctx context.Context, id ident.GroupID) error {
 	}
 	err = c.Core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		taskTakeOver.Set(tx, id, c.After(announceAgain))
-		c.WakeScheduler()
 		return c.say(tx, fx, id, fmt.Sprintf("No admin has been active for %d days, so I am taking over this group. "+
 			"That takes effect in 7 days, unless an admin returns.", absence/member.Day))
 	})

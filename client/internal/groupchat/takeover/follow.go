@@ -107,7 +107,6 @@ func (c *TakeOvers) hold(tx *store.Tx, old *member.Group, from ident.AccountID, 
 		return false
 	}
 	taskFollow.For(from).SetNote(tx, old.ID, c.Core.NowMS(), held)
-	c.WakeScheduler()
 	return true
 }
 

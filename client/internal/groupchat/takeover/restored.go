@@ -28,7 +28,6 @@ func (c *TakeOvers) onRestored(tx *store.Tx, fx *core.Effects) error {
 			taskRecord.Set(tx, old.ID, c.After(member.CompareAfter))
 		}
 	}
-	fx.Then(c.WakeScheduler)
 	return tx.Err()
 }
 

@@ -79,7 +79,6 @@ func (c *TakeOvers) decide(id ident.GroupID, change func(*member.Group, *member.
 		}
 		member.TaskContinue.SetNote(tx, id, c.Core.NowMS(), note)
 		c.Changed(fx, id)
-		fx.Then(c.WakeScheduler)
 		return tx.Err()
 	})
 }
