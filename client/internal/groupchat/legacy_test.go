@@ -31,15 +31,19 @@ func (d *device) asSchema27(t *testing.T, id ident.GroupID, status string, invit
 	k, err := d.cfg.core(p, ring.Account(), ring)
 	ok(t, "make core", err)
 	ok(t, "write row", k.Update(func(tx *store.Tx, _ *core.Effects) error {
-		g, _ := tx.Group(id)
-		g.ID, g.Name = id, "walkers"
-		g.Membership = fmt.Appendf(nil, `{"Status":%q,"Invitation":"%X","Keys":"%X","Request":"%X","Asked":0,"Past":%d,`+
-			`"Cause":"","Markers":{%s}}`, status, invitation, keys, request, past, markers)
-		tx.SaveGroup(&g)
+		saveOldRow(tx, id, status, invitation, keys, request, past, markers)
 		return tx.Err()
 	}))
 	ok(t, "close profile", p.Close())
 	return d.cfg.open(t)
+}
+
+func saveOldRow(tx *store.Tx, id ident.GroupID, status string, invitation, keys, request []byte, past int, markers string) {
+	g, _ := tx.Group(id)
+	g.ID, g.Name = id, "walkers"
+	g.Membership = fmt.Appendf(nil, `{"Status":%q,"Invitation":"%X","Keys":"%X","Request":"%X","Asked":0,"Past":%d,`+
+		`"Cause":"","Markers":{%s}}`, status, invitation, keys, request, past, markers)
+	tx.SaveGroup(&g)
 }
 
 func marker(kind string, note []byte) string {
@@ -138,6 +142,25 @@ func TestMembershipsOfEarlierProfilesContinue(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A group's worker starts beside the scheduler, which converts the rows, and can be the first to settle a group.
+func TestJoinThatFailsBeforeItsRowIsConvertedIsReported(t *testing.T) {
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		alice, bob := create(t, m), create(t, m)
+		id := alice.group(t, "walkers").ID
+		invitation, keys, request := bob.oldRequest(t, alice.link(t, id, 1, 0))
+		ok(t, "fail the join", bob.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+			saveOldRow(tx, id, "waiting", invitation, keys, request, 0, "")
+			g, err := bob.member.Get(tx, id)
+			if err != nil {
+				return err
+			}
+			g.Record.Fail(g.View.Attempt.Invitation.ID, "the link has expired")
+			return bob.member.Settle(tx, fx, g)
+		}))
+		bob.isTold(t, "cannot join: the link has expired")
+	})
 }
 
 func (d *device) storeOldRequest(t *testing.T, invitation, request []byte) {

@@ -106,6 +106,7 @@ func (c *Engine) Get(tx *store.Tx, id ident.GroupID) (*Group, error) {
 	var err error
 	if isOldMembership(g.Membership) {
 		err = c.migrate(tx, g)
+		g.migrated = g.Record.Encode()
 	} else {
 		g.Record, err = membership.Decode(g.Membership)
 	}

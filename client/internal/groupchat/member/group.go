@@ -23,6 +23,7 @@ type Group struct {
 	Unshared bool      // the record has facts that the next Settle sends to the account's other devices
 	AskedAt  time.Time // when this device last stored the join request
 	welcomed uint64    // the head of the newest welcome that askAfterWelcome acted on
+	migrated []byte    // the encoded record that Get made of an oldMembership, until Settle replaces that
 	// RemovalStands is set once a message has waited in vain for a rejoin, so that no other waits.
 	RemovalStands bool
 }

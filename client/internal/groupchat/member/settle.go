@@ -75,6 +75,9 @@ func (c *Engine) Settle(tx *store.Tx, fx *core.Effects, g *Group) error {
 	stored := g.Membership
 	g.Membership = g.Record.Encode()
 	changed := !bytes.Equal(stored, g.Membership) || was.Status != g.View.Status
+	if g.migrated != nil { // announce must see what was learned since the migration
+		stored, g.migrated = g.migrated, nil
+	}
 	c.scheduleNext(tx, g, changed)
 	if changed {
 		if err := c.announce(tx, fx, g, was, stored); err != nil {
