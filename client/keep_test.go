@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
@@ -126,4 +127,60 @@ func TestDeviceListShowsAComingRemoval(t *testing.T) {
 			t.Errorf("after its return: got a removal at %v, want none", at)
 		}
 	})
+}
+
+func TestSenderNoticesTheExpiryOfMailSentWhileKeepDaysWasRaised(t *testing.T) {
+	testenv.Slow(t)
+	for name, c := range map[string]struct {
+		texts  int
+		answer error
+	}{"one": {1, nil}, "batch": {5, nil}, "lost answer": {1, errLost}} {
+		t.Run(name, func(t *testing.T) {
+			inFakeTime(t, func(t *testing.T, m mailboxes) {
+				must(t, m.SetLimit("keep-days", 14))
+				net := &tapped{}
+				alice := createTapped(t, m, "Alice", net)
+				bob, _ := create(t, m, "Bob")
+				bob.storeTexts(t, alice.id(), "with the access key", 1)
+				_, err := alice.AddContact(patient(t), bob.id(), "")
+				must(t, err)
+				alice.storeTexts(t, bob.id(), "hello", 1)
+				time.Sleep(time.Minute)
+				bob.stop()
+
+				raised, queued := false, time.Now().Add(time.Second)
+				net.tap(func(_ string, r *envelope.Request, _ *envelope.Response) error {
+					switch _, mail := inboxStore(r); {
+					case !mail || raised:
+						return nil
+					case time.Now().Before(queued): // the texts behind the first form a batch
+						return errLost
+					case c.texts > 1 && len(r.Ops) == 1:
+						return nil
+					}
+					raised = true
+					return errors.Join(m.SetLimit("keep-days", 90), c.answer)
+				})
+				var sent []client.Sent
+				for range c.texts {
+					sent = append(sent, alice.send(t, bob.id(), "text"))
+				}
+				time.Sleep(time.Minute)
+				if got := alice.KeepDays(); got != 90 {
+					t.Fatalf("KeepDays after sending: got %d, want 90", got)
+				}
+				pass(t, 10*wholeDay, &alice)
+				pass(t, 10*wholeDay, &alice)
+				alice.storeTexts(t, alice.id(), "only writes advance the clock of these mailboxes", 1)
+				bob.reopen(t)
+				time.Sleep(time.Minute)
+				for i, s := range sent {
+					r, err := alice.Wait(patient(t), s.ID, client.StateDelivered)
+					if err != nil && r.State != client.StateFailed {
+						t.Errorf("text %d: got state %v, want delivered or failed", i, r.State)
+					}
+				}
+			})
+		})
+	}
 }

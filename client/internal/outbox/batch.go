@@ -104,6 +104,7 @@ func (o *Outbox) launch(ctx context.Context, requests *sync.WaitGroup, legs []st
 	requests.Go(func() {
 		defer close(f.done)
 		defer stop()
+		f.keepTTL = o.core.KeepTTL()
 		f.path, f.err = send(core.NoteStorage(ctx, &f.by), f.legs)
 	})
 	return f, 0, nil

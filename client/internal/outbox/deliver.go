@@ -33,14 +33,14 @@ func (o *Outbox) deliver(ctx context.Context, leg store.Delivery) error {
 	if !ok {
 		return err
 	}
-	var by ident.NodeID
-	path, err := d.Try(core.NoteStorage(ctx, &by), leg)
-	if by != (ident.NodeID{}) && err != nil && !errors.Is(err, fault.Unavailable) {
-		path, err = o.retryAtOtherReplica(ctx, d, leg, &by, err)
+	a := attempt{keepTTL: o.core.KeepTTL()}
+	a.path, err = d.Try(core.NoteStorage(ctx, &a.by), leg)
+	if a.by != (ident.NodeID{}) && err != nil && !errors.Is(err, fault.Unavailable) {
+		a.path, err = o.retryAtOtherReplica(ctx, d, leg, &a.by, err)
 	}
 	switch {
 	case err == nil:
-		return o.markAllStored(path, by, leg)
+		return o.markAllStored(a, leg)
 	case errors.Is(err, fault.NotFound) && o.awaitsRestore(ctx, leg.Peer):
 		return o.markDelayed(leg, fault.Wrap(fault.Unavailable, "send message "+leg.Message.Short(), errAbsent))
 	case d.refused(err):

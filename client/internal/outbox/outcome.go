@@ -13,14 +13,21 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// markAllStored records that the storage node by acknowledged deliveries to one mailbox. The write is lazy:
+// An attempt describes one try at storing deliveries in a mailbox.
+type attempt struct {
+	keepTTL uint32 // core.KeepTTL at its start
+	path    ident.Path
+	by      ident.NodeID // the storage node that was tried last
+}
+
+// markAllStored records that a storage node acknowledged deliveries to one mailbox. The write is lazy:
 // after a power loss the same bytes are sent again, which is idempotent.
-func (o *Outbox) markAllStored(path ident.Path, by ident.NodeID, legs ...store.Delivery) error {
+func (o *Outbox) markAllStored(a attempt, legs ...store.Delivery) error {
 	replicas := o.core.Majority(legs[0].Peer)
 	return o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		fx.Then(o.Removed.Fire)
 		for _, leg := range legs {
-			if err := o.markStored(tx, fx, leg, path, by, replicas); err != nil {
+			if err := o.markStored(tx, fx, leg, a, replicas); err != nil {
 				return err
 			}
 		}
@@ -28,19 +35,17 @@ func (o *Outbox) markAllStored(path ident.Path, by ident.NodeID, legs ...store.D
 	})
 }
 
-func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, leg store.Delivery, path ident.Path,
-	by ident.NodeID,
-	replicas int) error {
+func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, leg store.Delivery, a attempt, replicas int) error {
 	m, ok := tx.MessageOf(o.core.Me, leg.Message)
 	delivered := ok && m.DeliveredAt != 0 && leg.Kind == store.DeliveryMessage // the receipt arrived first
 	withdrawn := !ok && isUnsent(leg) && tx.NeverAcked(leg.ID)                 // it was deleted during the attempt
 	if !delivered {
-		o.track(tx, leg, fx.Now)
+		o.track(tx, leg, a, fx.Now)
 	}
-	if delivered || o.deliverers[leg.Kind].Namespace == 0 || by == (ident.NodeID{}) {
+	if delivered || o.deliverers[leg.Kind].Namespace == 0 || a.by == (ident.NodeID{}) {
 		tx.DropDelivery(leg.ID)
 	} else {
-		tx.AckDelivery(leg.ID, by, unixms.Of(fx.Now))
+		tx.AckDelivery(leg.ID, a.by, unixms.Of(fx.Now))
 	}
 	if done := o.deliverers[leg.Kind].Done; done != nil {
 		done(tx, leg)
@@ -62,7 +67,7 @@ func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, leg store.Delivery, 
 			m.State, m.StoredAt, m.Cause = store.StateStored, unixms.Of(fx.Now), ""
 		}
 		if !note {
-			m.Path = path
+			m.Path = a.path
 		}
 		o.convs.SaveState(tx, fx, &m)
 	}

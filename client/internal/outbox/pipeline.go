@@ -10,7 +10,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // A backlog is sent as several batches in flight, up to the send window. Each batch is stored only if the last
@@ -33,9 +32,8 @@ type flight struct {
 	last *envelope.Hash // hash of the last envelope; nil if no batch may follow
 
 	done chan struct{} // closed when the fields below are set
-	path ident.Path
-	by   ident.NodeID
-	err  error
+	attempt
+	err error
 }
 
 // deliverBatches makes one attempt at a batch and at those that follow it, until one fails or none is left. If
@@ -81,7 +79,7 @@ func (o *Outbox) deliverBatches(ctx context.Context, legs []store.Delivery,
 			if f.err != nil {
 				return o.flightFailed(f, f == first)
 			}
-			if err := o.markAllStored(f.path, f.by, f.legs...); err != nil {
+			if err := o.markAllStored(f.attempt, f.legs...); err != nil {
 				return 0, err
 			}
 		}

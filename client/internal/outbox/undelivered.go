@@ -22,7 +22,7 @@ import (
 
 // track records a message that the cluster has acknowledged. Texts are not copied: a deleted or disappeared
 // message must leave nothing behind, so they are read from the conversation when needed.
-func (o *Outbox) track(tx *store.Tx, leg store.Delivery, now time.Time) {
+func (o *Outbox) track(tx *store.Tx, leg store.Delivery, a attempt, now time.Time) {
 	ns := o.deliverers[leg.Kind].Namespace
 	if ns != envelope.Inbox && ns != envelope.GroupMail {
 		return
@@ -38,7 +38,12 @@ func (o *Outbox) track(tx *store.Tx, leg store.Delivery, now time.Time) {
 	} else if edit := body.GetEdit(); edit != nil {
 		edit.Text = &bodyv1.Text{}
 	}
-	u := store.Undelivered{Delivery: leg, Expires: unixms.Of(now).Add(time.Duration(o.life(leg)) * time.Second)}
+	life := o.life(leg)
+	if leg.Kind == store.DeliveryMessage {
+		// A directory with a higher keep-days may have arrived after the request left, as when the program starts.
+		life = min(life, a.keepTTL)
+	}
+	u := store.Undelivered{Delivery: leg, Expires: unixms.Of(now).Add(time.Duration(life) * time.Second)}
 	if u.Body, err = proto.Marshal(body); err == nil {
 		u.Hash = envelope.HashOf(mailbox, ns, [envelope.KeySize]byte{}, tx.DeliverySealed(leg.ID))
 		tx.PutUndelivered(u)
