@@ -188,19 +188,26 @@ func TestDeletedFilesMakeRoomOnATightDisk(t *testing.T) {
 	testenv.Extended(t)
 	t.Parallel()
 	testenv.Bubble(t, func(t *testing.T) {
-		// Files are refused once less than 48 MB are left besides the reserve of 16.
+		// Files are refused once less than 30 MB are left besides the reserve of 10.
 		c := startForPhotos(t, 1, func(_ int, cfg *Config) { cfg.Disk.FreeBytes = diskOf(100 * mb) })
 		n, stored := c.nodes[0].node, 0
 		for newPhoto(stored).upload(t, n, time.Minute) == nil {
 			stored++
 			time.Sleep(time.Second)
 		}
-		if stored < 20 {
-			t.Errorf("got %d MB of files stored, want 20", stored)
+		if stored < 35 {
+			t.Errorf("got %d MB of files stored, want 35", stored)
 		}
 		time.Sleep(2 * time.Minute)
 		for i := range stored * 3 / 4 {
-			if err := newPhoto(1000+i).upload(t, n, time.Hour); err != nil {
+			err := newPhoto(1000+i).upload(t, n, time.Hour)
+			if errors.Is(err, fault.Limited) {
+				// A flush copies a quarter of this disk from the log, at a random point. If that makes the disk
+				// tight, the node must have trimmed the log by its next measurement.
+				time.Sleep(2 * measureEvery)
+				err = newPhoto(2000+i).upload(t, n, time.Hour)
+			}
+			if err != nil {
 				t.Fatalf("photo %d after %d have expired: %v", i, stored, err)
 			}
 			time.Sleep(time.Second)

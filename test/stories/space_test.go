@@ -50,6 +50,39 @@ func TestWaitingUploadCompletesAfterFilesAreExpired(t *testing.T) {
 	})
 }
 
+func TestRefusedUploadContinuesWhenTheDiskHasSpace(t *testing.T) {
+	testenv.Extended(t)
+	const size = 70_000_000
+	small := cluster.DiskConfig{FreeBytes: func(dir string) (free, total uint64, err error) {
+		return uint64(max(size-testenv.DiskUsage(dir), 0)), size, nil
+	}}
+	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1, Disks: []cluster.DiskConfig{small}}, func(t *testing.T, w *swarmtest.World) {
+		w.Honest = false // to the sender, the deleted chunks look like a false acknowledgement
+		alice, bob := create(t, w, "alice"), create(t, w, "bob")
+		bobID := bob.id()
+		bob.stop()
+		w.Net.Shape(memnet.Quality{Rate: 8 * memnet.Mbit}, "alice")
+		var name string
+		var file []byte
+		for i := 0; ; i++ {
+			name = fmt.Sprintf("%d.bin", i)
+			file = append(noise(1, 12<<20), name...)
+			sent := alice.sends(t, bobID, name, file)
+			time.Sleep(3 * time.Minute)
+			_, err := alice.Wait(patient(t), sent.ID, client.StateStored)
+			if errors.Is(err, client.ErrLimited) {
+				break
+			}
+			must(t, "store "+name, err)
+		}
+		_, err := w.ExpireFiles(patient(t), cluster.FileExpiry{Until: time.Now()})
+		must(t, "expire the files", err)
+		time.Sleep(5 * time.Minute)
+		bob.reopen(t)
+		bob.saves(t, name, file)
+	})
+}
+
 func TestQueuedFileOutlastsLoweredLimitsByADay(t *testing.T) {
 	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *swarmtest.World) {

@@ -32,19 +32,29 @@ const (
 // sparse returns the segments of table that should be compacted now, sparsest first. writing is the size of the
 // changes that need disk space too.
 func (s *Store) sparse(table segmentTable, writing int) []uint32 {
-	d, free := s.pending.disk, math.Inf(1)
-	if room := d.Room(); room.Total > 0 {
+	d := s.pending.disk
+	room, free, slack := d.Room(), math.Inf(1), s.segments.full
+	if room.Total > 0 {
 		free = float64(room.Free)
 	}
-	ids := table.sparse(free, s.segments.full)
-	if len(ids) == 0 || s.repairing || len(s.suspects.list()) > 0 ||
-		!d.Spares(uint64(writing+maxCopied)+uint64(s.segments.full)) {
+	if room.Tight {
+		slack = 0
+	}
+	ids := table.sparse(free, slack)
+	if len(ids) == 0 || s.repairing || len(s.suspects.list()) > 0 {
 		return nil
 	}
-	if o := s.segments.newestOutline(); o != nil && d.Room().Tight && s.segments.held() >= maxHeldTight+2*o.Bytes {
+	if o := s.segments.newestOutline(); o != nil && room.Tight && s.segments.held() >= maxHeldTight+2*o.Bytes {
 		return nil
 	}
-	return ids
+	if d.Spares(uint64(writing+maxCopied) + uint64(s.segments.full)) {
+		return ids
+	}
+	// A disk without space for a whole batch needs compaction most. The factor allows for the pages of the index.
+	if d.Spares(uint64(writing) + 2*uint64(table[ids[0]].live)) {
+		return ids[:1]
+	}
+	return nil
 }
 
 // sparse returns the segments to compact on a disk with free bytes, sparsest first. It allows slack dead bytes more
