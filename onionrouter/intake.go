@@ -56,7 +56,7 @@ func (in *intake) allow(full bool, now time.Time) bool {
 
 // awaitRoom returns once the line has room for a client's new circuit. Errors: errBusy.
 func (r *Router) awaitRoom(ctx context.Context) error {
-	for began := time.Now(); !r.intake.allow(r.LineFull(), time.Now()); {
+	for began := time.Now(); !r.intake.allow(r.lineFullNow(), time.Now()); {
 		// The longer the wait, the rarer the tries, so that those who wait do not all enter at once.
 		pause := retry.Jitter(100*time.Millisecond, time.Second+time.Since(began)/2)
 		if time.Since(began) >= holdCreate || retry.Sleep(ctx, pause) != nil {

@@ -25,15 +25,26 @@ func (r *Router) isSlow() bool {
 	return r.requests.slow() || slices.ContainsFunc(r.links.loads(), func(l cellstream.Load) bool { return l.Slow })
 }
 
-// LineFull reports whether cells queue for most other nodes. One neighbour of several cannot cause that.
+// LineFull reports whether cells have queued for most other nodes in the last half minute. The queues of one moment would
+// mislead an operator, because the node drains them by holding back circuits.
 func (r *Router) LineFull() bool {
-	all, full := r.links.loads(), 0
-	for _, l := range all {
-		if l.Full {
-			full++
+	return r.links.most(func(l cellstream.Load) bool { return l.WasFull })
+}
+
+// lineFullNow reports whether cells queue for most other nodes.
+func (r *Router) lineFullNow() bool {
+	return r.links.most(func(l cellstream.Load) bool { return l.Full })
+}
+
+// most reports whether the loads of most other nodes match. One neighbour of several cannot cause that.
+func (l *links) most(match func(cellstream.Load) bool) bool {
+	all, matching := l.loads(), 0
+	for _, load := range all {
+		if match(load) {
+			matching++
 		}
 	}
-	return 2*full > len(all)
+	return 2*matching > len(all)
 }
 
 // loads returns one Load for each node that has a link.
@@ -44,7 +55,10 @@ func (l *links) loads() (all []cellstream.Load) {
 		var sum cellstream.Load
 		for _, link := range open {
 			one := link.Load()
-			sum = cellstream.Load{Slow: sum.Slow || one.Slow, Full: sum.Full || one.Full, PeerSlow: sum.PeerSlow || one.PeerSlow}
+			sum.Slow = sum.Slow || one.Slow
+			sum.Full = sum.Full || one.Full
+			sum.WasFull = sum.WasFull || one.WasFull
+			sum.PeerSlow = sum.PeerSlow || one.PeerSlow
 		}
 		if len(open) > 0 {
 			all = append(all, sum)

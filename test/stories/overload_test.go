@@ -62,8 +62,12 @@ func TestFullLinesAreReportedAsSuch(t *testing.T) {
 		if !slices.ContainsFunc(all, func(d *device) bool { return d.Net().Busy }) {
 			t.Error("no device knows that the cluster is busy")
 		}
-		if got := problemsOf(t, w); !strings.Contains(got, "its line is full") || strings.Contains(got, "; start") {
-			t.Errorf("got the problems %s, want a full line and no node to start", got)
+		// The queues drain and fill again while the guards hold back circuits. The report must not depend on the moment.
+		for i := range 8 {
+			if got := problemsOf(t, w); !strings.Contains(got, "its line is full") || strings.Contains(got, "; start") {
+				t.Errorf("status %d: got the problems %s, want a full line and no node to start", i, got)
+			}
+			time.Sleep(time.Second)
 		}
 		time.Sleep(2 * time.Minute)
 		for i, d := range all {

@@ -41,6 +41,7 @@ type congestion struct {
 
 	window   int       // bytes that may be in flight
 	rested   time.Time // no frame is sent before; it makes a window smaller than a frame effective
+	frame    int       // size of the newest frame
 	flight   int
 	unmarked int    // of flight
 	marks    []mark // not yet echoed
@@ -83,6 +84,7 @@ func (c *congestion) send(size int, now time.Time) uint64 {
 	if now.Sub(c.newest.sent) >= staleAfter { // the line may have become busy
 		c.window = min(c.window, firstWindow)
 	}
+	c.frame = size
 	c.flight += size
 	c.unmarked += size
 	due := now.Sub(c.newest.sent) >= markEvery || c.unmarked >= c.window/4 || c.flight >= c.window
@@ -115,8 +117,9 @@ func (c *congestion) echo(number uint64, now time.Time) (queued time.Duration, o
 	rtt := max(now.Sub(m.sent), 1)
 	c.base.add(m, rtt, now)
 	c.adjust(m, rtt, now)
-	if c.flight == 0 && m.bytes > c.window {
-		c.rested = now.Add(min(rtt*time.Duration(m.bytes-c.window)/time.Duration(c.window), maxRest))
+	// Only the last frame can have exceeded the window. The mark's other bytes fitted it before it shrank.
+	if c.flight == 0 && c.frame > c.window {
+		c.rested = now.Add(min(rtt*time.Duration(c.frame-c.window)/time.Duration(c.window), maxRest))
 	}
 	return rtt - c.base.rtt, true
 }

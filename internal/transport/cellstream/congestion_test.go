@@ -131,7 +131,7 @@ func TestOnlyALinkThatAnswersHasLoad(t *testing.T) {
 			}
 			l.flood(t, 200, msgSize)
 			time.Sleep(2 * time.Second)
-			if got, want := l.near.Load(), (Load{Slow: !cut, Full: !cut}); got != want {
+			if got, want := l.near.Load(), (Load{Slow: !cut, Full: !cut, WasFull: !cut}); got != want {
 				t.Errorf("cut %t: got %+v, want %+v", cut, got, want)
 			}
 		})
@@ -185,4 +185,38 @@ func TestFilesAloneDoNotMakeALinkFull(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestShortStallDelaysOnlyItsOwnBurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newSlowLine(t)
+		fast := memnet.Quality{Delay: time.Millisecond}
+		l.Shape(fast)
+		s := open(t, t.Context(), l.near)
+		burst := func(cells int) time.Duration {
+			began, want := time.Now(), l.received.Load()+int64(cells*msgSize)
+			for range cells {
+				if err := s.Send(new(make([]byte, msgSize))); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for l.received.Load() < want {
+				time.Sleep(time.Millisecond)
+			}
+			return time.Since(began)
+		}
+		burst(1000) // makes the stream bulk, and opens the window
+		time.Sleep(time.Second)
+		burst(1)
+		time.Sleep(time.Second)
+
+		l.Shape(memnet.Quality{Delay: bulkTarget})
+		burst(60)
+		time.Sleep(2 * bulkTarget)
+		burst(1) // its mark covers the burst
+		l.Shape(fast)
+		if took := burst(60); took > mailTarget {
+			t.Errorf("the burst after the stall took %v, want at most %v", took, mailTarget)
+		}
+	})
 }

@@ -12,12 +12,15 @@ const (
 	fullDelay = 500 * time.Millisecond
 	// LoadMemory is how long a sign of load counts.
 	LoadMemory = 5 * time.Second
+	// fullMemory is about as long as a guard holds back circuits after its line was full.
+	fullMemory = 30 * time.Second
 )
 
 // Load describes the queues of a link. Only answers of the other end change it, so a dead node never counts as slow.
 type Load struct {
 	Slow     bool // a frame has been delayed
 	Full     bool // frames are delayed on average; the wait of bulk streams for their turn does not count
+	WasFull  bool // Full has been true in the last half minute
 	PeerSlow bool // the other end says that it delays circuits
 }
 
@@ -50,8 +53,12 @@ func (m *loadMeter) noteWait(waited time.Duration, now time.Time) {
 func (l *Link) Load() Load {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return Load{Slow: time.Since(l.load.slow) < LoadMemory, Full: time.Since(l.load.full) < 2*fullDelay,
-		PeerSlow: time.Since(l.load.peerSlow) < LoadMemory}
+	return Load{
+		Slow:     time.Since(l.load.slow) < LoadMemory,
+		Full:     time.Since(l.load.full) < 2*fullDelay,
+		WasFull:  time.Since(l.load.full) < fullMemory,
+		PeerSlow: time.Since(l.load.peerSlow) < LoadMemory,
+	}
 }
 
 type patientKey struct{}
