@@ -274,10 +274,11 @@ func TestStatusNamesEveryTrouble(t *testing.T) {
 			if err := errors.Join(<-restarted, <-restarted, <-restarted, <-restarted); err != nil {
 				t.Error(err)
 			}
-		}, []string{`swarm \d: its replica here was damaged .* is in `,
+			c.forgets(t, []string{"its replica here"}) // neither stopped nor being rebuilt
+		}, []string{`swarm \d: its replica here is stopped: .*\.wal: .* damaged`,
 			`swarm \d: its mailboxes here were damaged`,
-			`swarm \d: its replica here was damaged .* log is missing`,
-			"directory: its replica here was damaged"},
+			`swarm \d: its replica here is stopped: .* log is missing`,
+			"directory: its replica here is stopped: .* damaged"},
 			"replica is damaged", false},
 		{"a directory stays behind", 2, func() {
 			path := filepath.Join(c.data(2), "directory.bin")

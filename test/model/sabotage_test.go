@@ -20,7 +20,8 @@ type sabotage struct {
 }
 
 var sabotages = []sabotage{
-	{"generations never end", "internal/account/sender.go", "in.Verified = !in.Late", "in.Verified = true", "thief", "invented"},
+	{"generations never end", "internal/account/sender.go", "in.Verified = !in.Late", "in.Verified = true",
+		"thief-without-rotation", "invented"},
 	{"no repairs", "client/internal/histories/repair.go", "if len(refs) == 0 {", "if len(refs) >= 0 {",
 		"repair-after-expiry", "diverged-message"},
 	{"delivered is read", "client/internal/conv/receipts.go", "unixms.Of(fx.Now), store.ChangeDelivered",

@@ -140,6 +140,8 @@ func FuzzOpen(f *testing.F) {
 	client, relay := NewLeg(ticket, true), NewLeg(ticket, false)
 	f.Add((&Frame{Op: OpHello}).encode(true))
 	f.Add((&Frame{Op: OpData, Payload: []byte("x")}).encode(true))
+	f.Add((&Frame{Op: OpLoan, Payload: []byte("x")}).encode(true))
+	f.Add((&Frame{Op: OpReport, Payload: []byte("x")}).encode(true))
 	f.Add(append([]byte{byte(KindStatus), 0, statusSize}, Status{Time: 1}.Encode()...))
 	f.Add(Retry(ticket.ID, Cookie{1}))
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -156,8 +158,9 @@ func FuzzOpen(f *testing.F) {
 			t.Errorf("status %x encodes as %x", data, s.Encode())
 		}
 		if frame, _, ok := relay.Open(client.seal(client.header, data)); ok {
-			if _, ok := in.Open(out.Seal(TrunkNonce{}, frame)); !ok {
-				t.Errorf("a leg accepts %x, but a trunk cannot carry it", data)
+			want := frame.Op != OpLoan && frame.Op != OpReport // these exist only on legs
+			if _, got := in.Open(out.Seal(TrunkNonce{}, frame)); got != want {
+				t.Errorf("a trunk accepts the leg's frame %x: got %t, want %t", data, got, want)
 			}
 		}
 	})
