@@ -19,8 +19,7 @@ func (s *story) linkLaptop() error {
 	if err != nil {
 		return err
 	}
-	s.note("Approving created a new secret for all devices. The words alone decrypt no message, old or " +
-		"new.")
+	s.note("Approving created a new secret for all devices. Without a backup, the words decrypt no message.")
 	s.laptop = p
 	s.figure("link a device", took)
 	return nil
