@@ -47,9 +47,14 @@ func (g *Group) freedBySnapshot() uint64 {
 }
 
 // Compact frees disk space by making all replicas take a snapshot. It does so only if this replica leads, and the
-// snapshot frees a log segment's worth of bytes and more than it takes.
+// snapshot frees a log segment's worth of bytes and more than it takes, or enough of the Keeper's to pay for itself.
 func (g *Group) Compact() {
-	if g.freedBySnapshot() >= max(uint64(g.cfg.WALSegmentBytes), g.snaps.newest().kept.Bytes) {
+	due := g.freedBySnapshot() >= max(uint64(g.cfg.WALSegmentBytes), g.snaps.newest().kept.Bytes)
+	if !due && g.snaps.keeper != nil { // only the log is freed in whole segments
+		cost, _ := g.snapshotCost()
+		due = g.snaps.keeper.Freed() >= max(minFreed, freedPerCost*cost)
+	}
+	if due {
 		notify.Wake(g.snapshotDue)
 	}
 }

@@ -37,6 +37,7 @@ type Disk struct {
 	hanging map[*write]struct{}
 	gaveUp  bool
 	room    Room
+	lent    uint64 // bytes of the loans that are not repaid
 	pace    latency
 	changed chan struct{} // closed and replaced when Hung or the level of Room changes
 }

@@ -81,12 +81,15 @@ func (d *Disk) Measure() {
 	}
 	keep := d.reserveSize(total)
 	held := d.reserved()
+	d.mu.Lock()
+	lent := d.lent
+	d.mu.Unlock()
 	switch {
 	case held && free < keep/4:
 		if os.Remove(d.reservePath()) == nil {
 			held, free = false, free+keep
 		}
-	case !held && free >= keep*9/4:
+	case !held && free >= keep+relieved(keep)+lent:
 		if d.reserve(int64(keep)) == nil {
 			held, free = true, free-keep
 		}
@@ -107,12 +110,15 @@ func (d *Disk) Touch() {
 	_ = d.watch("reserve", func() error { return os.Chtimes(d.reservePath(), now, now) }) // it may not exist
 }
 
-// level classifies a measurement. Leaving Full takes some extra space, so that the level does not oscillate.
-// d.mu is held.
+// relieved returns the free space beside a reserve of keep bytes at which a disk is no longer full. That is more than
+// made it full, so that the level does not oscillate.
+func relieved(keep uint64) uint64 { return keep * 5 / 4 }
+
+// level classifies a measurement. d.mu is held.
 func (d *Disk) level(free, total, keep uint64, held bool) Level {
 	full := keep
 	if d.room.Level >= Full {
-		full = keep * 5 / 4
+		full = relieved(keep)
 	}
 	switch {
 	case !held && free < uint64(d.cfg.Segment):

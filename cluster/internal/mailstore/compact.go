@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/fault"
 )
@@ -24,14 +25,16 @@ const (
 
 	// maxCopied limits the bytes that one flush copies.
 	maxCopied = 8 << 20
+	// pagesPerCopied estimates the bytes of the tree that copying one byte rewrites: a page for each row of 1 KiB.
+	pagesPerCopied = 4
 	// A compacted segment stays until the next snapshot. On a tight disk, compaction waits for that once such
 	// segments have maxHeldTight bytes plus twice the size of the outline.
 	maxHeldTight = 64 << 20
 )
 
-// sparse returns the segments of table that should be compacted now, sparsest first. writing is the size of the
-// changes that need disk space too.
-func (s *Store) sparse(table segmentTable, writing int) []uint32 {
+// nextBatch returns the segments of table that the next flush should compact, and the space that this needs. writing is
+// the size of the flush's own changes.
+func (s *Store) nextBatch(table segmentTable, writing int) (batch []uint32, loan disk.Loan) {
 	d := s.pending.disk
 	room, free, slack := d.Room(), math.Inf(1), s.segments.full
 	if room.Total > 0 {
@@ -42,19 +45,36 @@ func (s *Store) sparse(table segmentTable, writing int) []uint32 {
 	}
 	ids := table.sparse(free, slack)
 	if len(ids) == 0 || s.repairing || len(s.suspects.list()) > 0 {
-		return nil
+		return nil, loan
 	}
-	if o := s.segments.newestOutline(); o != nil && room.Tight && s.segments.held() >= maxHeldTight+2*o.Bytes {
-		return nil
+	var outlineBytes uint64
+	if o := s.segments.newestOutline(); o != nil {
+		outlineBytes = o.Bytes
 	}
-	if d.Spares(uint64(writing+maxCopied) + uint64(s.segments.full)) {
-		return ids
+	held := s.segments.held()
+	if room.Tight && held >= maxHeldTight+2*outlineBytes {
+		return nil, loan
 	}
-	// A disk without space for a whole batch needs compaction most. The factor allows for the pages of the index.
-	if d.Spares(uint64(writing) + 2*uint64(table[ids[0]].live)) {
-		return ids[:1]
+	larger := disk.Loan{Gain: held}
+	for _, id := range ids {
+		larger.Gain += uint64(table[id].size - table[id].live)
 	}
-	return nil
+	// The snapshot that frees the segments must fit after the copies.
+	fixed := uint64(writing) + outlineBytes + roomCheck
+	treeBytes := fileSize(s.path)
+	var copied uint64
+	for _, id := range ids {
+		if copied >= uint64(min(s.share(), maxCopied)) {
+			break
+		}
+		copied += uint64(table[id].live)
+		larger.Bytes = fixed + copied + min(pagesPerCopied*copied, treeBytes)
+		if !d.Affords(larger) {
+			break
+		}
+		batch, loan = append(batch, id), larger
+	}
+	return batch, loan
 }
 
 // sparse returns the segments to compact on a disk with free bytes, sparsest first. It allows slack dead bytes more
@@ -85,14 +105,19 @@ func (t segmentTable) sparse(free float64, slack uint32) (ids []uint32) {
 // Compact starts to compact segments in the background if any need it. Flushes do so themselves; call it when the
 // disk's free space has changed.
 func (s *Store) Compact() {
-	if len(s.sparse(s.segments.treeTable(), 0)) > 0 {
+	if s.wantsCompaction(0) {
 		s.flushSoon()
 	}
 }
 
-// compact copies the live records out of segments until it has copied budget bytes. It leaves damaged records where
-// they are, and returns their segments.
-func (w *writer) compact(ids []uint32, budget int) (damaged []uint32, _ error) {
+// wantsCompaction reports whether a flush of writing bytes would compact a segment.
+func (s *Store) wantsCompaction(writing int) bool {
+	batch, _ := s.nextBatch(s.segments.treeTable(), writing)
+	return len(batch) > 0
+}
+
+// compact copies the live records out of segments. It leaves damaged records where they are, and returns their segments.
+func (w *writer) compact(ids []uint32) (damaged []uint32, _ error) {
 	b, err := w.table(statemachine.TableMail)
 	if err != nil {
 		return nil, err
@@ -100,12 +125,12 @@ func (w *writer) compact(ids []uint32, budget int) (damaged []uint32, _ error) {
 	for _, id := range ids {
 		s := w.after[id]
 		if s.size != w.before[id].size {
-			continue // its new records are not on disk yet
+			// Its new records are not on disk yet. It gets no more, so that the next flush can compact it.
+			if w.tails[s.class] == id {
+				delete(w.tails, s.class)
+			}
+			continue
 		}
-		if budget <= 0 {
-			break
-		}
-		budget -= int(s.live)
 		w.after[id] = segment{s.class, s.size, 0} // so nothing is appended to it
 		var failed error
 		move := func(at pointer, key, stored []byte) error {

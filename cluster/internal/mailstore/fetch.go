@@ -47,7 +47,7 @@ func (s *Store) Fetch(ctx context.Context, from Peer, want Kept, reuse bool, pro
 	name := sha256.Sum256([]byte(want.Name)) // the peer has chosen it
 	f := &fetcher{store: s, from: from, want: want, reuse: reuse, progress: progress, total: want.Bytes,
 		path: filepath.Join(s.dir, incomingDir, fmt.Sprintf("%x%s", name[:8], outlineSuffix)),
-		room: roomMeter{disk: s.pending.disk}}
+		room: roomMeter{spares: s.pending.disk.Spares}}
 	kept, err := f.run(ctx)
 	return kept, classified("fetch snapshot", err)
 }
@@ -129,7 +129,8 @@ func (f *fetcher) run(ctx context.Context) (Kept, error) {
 		return Kept{}, err
 	}
 	table := make(segmentTable)
-	return s.writeOutline(at, table, func(row rowFunc) error {
+	room := roomMeter{spares: s.pending.disk.Spares}
+	return s.writeOutline(at, table, room, func(row rowFunc) error {
 		_, err := f.walk(row, func(r *record, p place) error {
 			if !p.found {
 				return fault.New(fault.Corrupt, "fetch snapshot", "the other replica has not sent all records")

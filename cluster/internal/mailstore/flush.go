@@ -71,7 +71,7 @@ func (s *Store) scheduledFlush() {
 	case p.leaving != nil:
 		s.flushSoon()
 	case s.urgency() > whenDue && p.disk.Fits(2*uint64(p.fresh.bytes)),
-		len(s.sparse(s.segments.treeTable(), p.fresh.bytes)) > 0:
+		s.wantsCompaction(p.fresh.bytes):
 		s.beginFlush(func(error) {})
 	}
 }
@@ -157,10 +157,16 @@ func (s *Store) write(w *writer, m *memtable) error {
 			}
 		}
 	}
-	damaged, err := w.compact(s.sparse(w.after, m.bytes), min(s.share(), maxCopied))
-	if err != nil {
-		return err
+	if batch, loan := s.nextBatch(w.after, m.bytes); len(batch) > 0 {
+		repay, ok := s.pending.disk.Lend(loan)
+		defer repay()
+		if ok {
+			damaged, err := w.compact(batch)
+			if err != nil {
+				return err
+			}
+			s.suspect(damaged...)
+		}
 	}
-	s.suspect(damaged...)
 	return s.pending.disk.Write("mailboxes", func() error { return w.commit(m.at) })
 }

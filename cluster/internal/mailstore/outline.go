@@ -96,12 +96,11 @@ func (s *Store) loadOutlines() error {
 
 // writeOutline writes an outline of the rows that each produces. When each returns, table must list their segments,
 // and these must be on disk and pinned.
-func (s *Store) writeOutline(at position, table segmentTable, each func(rowFunc) error) (Kept, error) {
+func (s *Store) writeOutline(at position, table segmentTable, room roomMeter, each func(rowFunc) error) (Kept, error) {
 	// Two snapshots of one entry can differ, if a leader has forged one.
 	name := fmt.Sprintf("%020d-%.8s", at.index, rand.Text())
 	o := &outline{Kept: Kept{Name: name, Size: snapshotFormat.emptySize(), Bytes: outlineFormat.emptySize()},
 		segments: table}
-	room := roomMeter{disk: s.pending.disk}
 	err := safefile.ReplaceWith(outlinePath(s.dir, name), 0o600, func(f *os.File) error {
 		buffered := bufio.NewWriterSize(f, streamBuffer)
 		out := outlineFormat.newWriter(buffered, at.index, at.term)
@@ -266,8 +265,8 @@ func checkOutline(dir, name string, read func(bytes int) error) (segmentTable, e
 
 // roomMeter stops the writer of a snapshot before it takes the space that the log needs.
 type roomMeter struct {
-	disk      *disk.Disk
-	unchecked int // bytes for which space was checked
+	spares    func(n uint64) bool // see disk.Disk.Spares
+	unchecked int                 // bytes for which space was checked
 }
 
 func (m *roomMeter) take(n int) error {
@@ -276,7 +275,7 @@ func (m *roomMeter) take(n int) error {
 		return nil
 	}
 	m.unchecked = roomCheck
-	if !m.disk.Spares(roomCheck) {
+	if !m.spares(roomCheck) {
 		return disk.NoRoom("write snapshot")
 	}
 	return nil

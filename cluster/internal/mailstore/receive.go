@@ -18,14 +18,15 @@ func (s *Store) Receive(r io.Reader) (Kept, error) {
 	}
 	defer s.segments.pin()()
 	v := &receiver{appender: newAppender(&s.segments, make(segmentTable), make(map[uint8]uint32)),
-		known: openKnown(s.dir), own: resolver{segments: &s.segments}, room: roomMeter{disk: s.pending.disk}}
+		known: openKnown(s.dir), own: resolver{segments: &s.segments}, room: roomMeter{spares: s.pending.disk.Spares}}
 	defer func() {
 		v.close()
 		v.known.close()
 		v.own.close()
 		s.segments.retire(v.made)
 	}()
-	return s.writeOutline(position{index: in.index, term: in.term}, v.after, func(row rowFunc) error {
+	room := roomMeter{spares: s.pending.disk.Spares}
+	return s.writeOutline(position{index: in.index, term: in.term}, v.after, room, func(row rowFunc) error {
 		err := in.eachUpgraded(func(t statemachine.Table, key, value []byte) error {
 			stored, err := v.store(t, key, appendChecksum(t, key, value))
 			if err != nil {

@@ -101,7 +101,9 @@ func (s *Snapshot) Keep() (kept Kept, err error) {
 		if err != nil {
 			return err
 		}
-		kept, err = s.store.writeOutline(s.at, table, func(row rowFunc) error {
+		// A replica's own snapshot frees the log and the segments of deleted mail.
+		room := roomMeter{spares: s.store.pending.disk.SparesWithReserve}
+		kept, err = s.store.writeOutline(s.at, table, room, func(row rowFunc) error {
 			return eachRow(s.tx, statemachine.TableCount, row)
 		})
 		return err

@@ -61,20 +61,25 @@ func (r *Replica) watchCapacity(ctx context.Context) {
 	}
 }
 
-// compactWhenTight frees the space of deleted mail whenever the disk becomes tight, until ctx ends.
+// compactWhenTight frees the space of deleted mail while the disk is tight, until ctx ends.
 func (r *Replica) compactWhenTight(ctx context.Context) {
-	for {
+	for changed := true; ; {
 		changes := r.svc.disk.Changes()
+		var again <-chan time.Time // compaction may be waiting for less space than changes the level
 		if r.svc.disk.Room().Tight {
 			r.store.Compact()
+			again = time.After(retry.UntilNext(roomEvery))
 		}
-		if r.svc.disk.Room().Level >= disk.Low && r.CaughtUp() && !r.svc.sup.HasLoss(r.id) {
+		if changed && r.svc.disk.Room().Level >= disk.Low && r.CaughtUp() && !r.svc.sup.HasLoss(r.id) {
 			if err := r.store.EmptyAside(); err != nil {
 				r.svc.cfg.Logger.Warn("cannot delete files that were set aside", "swarm", r.id, "err", err)
 			}
 		}
 		select {
 		case <-changes:
+			changed = true
+		case <-again:
+			changed = false
 		case <-ctx.Done():
 			return
 		}
