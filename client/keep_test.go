@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
@@ -183,4 +184,45 @@ func TestSenderNoticesTheExpiryOfMailSentWhileKeepDaysWasRaised(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The raised keep-days arrives while the attempt fetches the recipient's day key, so the message is stored for 90 days.
+func TestMailSentWithARaisedKeepDaysDoesNotFailEarly(t *testing.T) {
+	testenv.Slow(t)
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		must(t, m.SetLimit("keep-days", 14))
+		net := &tapped{}
+		alice := createTapped(t, m, "Alice", net)
+		bob, _ := create(t, m, "Bob")
+		bob.storeTexts(t, alice.id(), "with the access key", 1)
+		_, err := alice.AddContact(patient(t), bob.id(), "")
+		must(t, err)
+		alice.storeTexts(t, bob.id(), "hello", 1)
+		time.Sleep(time.Minute)
+		box, err := account.MailboxOf(bob.id(), m.ClusterFile().ID)
+		must(t, err)
+		bob.stop()
+		time.Sleep(2 * wholeDay)
+		raised, ttl := false, uint32(0)
+		net.tap(func(_ string, r *envelope.Request, _ *envelope.Response) error {
+			if _, mail := inboxStore(r); mail {
+				ttl = r.Ops[0].(envelope.Store).TTL
+			} else if r.Mailbox == box && !raised {
+				raised = true
+				return m.SetLimit("keep-days", 90)
+			}
+			return nil
+		})
+		sent := alice.send(t, bob.id(), "text")
+		time.Sleep(time.Minute)
+		if got := time.Duration(ttl) * time.Second; got != 90*wholeDay {
+			t.Fatalf("got the TTL %v, want 90 days", got)
+		}
+		pass(t, 10*wholeDay, &alice)
+		pass(t, 10*wholeDay, &alice)
+		if r, _ := alice.Wait(patient(t), sent.ID, client.StateStored); r.State != client.StateStored {
+			t.Errorf("after 20 days: got state %v (%v), want stored", r.State, r.Cause)
+		}
+		bob.reopen(t).message(t, "text")
+	})
 }

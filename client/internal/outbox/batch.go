@@ -104,8 +104,7 @@ func (o *Outbox) launch(ctx context.Context, requests *sync.WaitGroup, legs []st
 	requests.Go(func() {
 		defer close(f.done)
 		defer stop()
-		f.keepTTL = o.core.KeepTTL()
-		f.path, f.err = send(core.NoteStorage(ctx, &f.by), f.legs)
+		f.path, f.err = send(f.record(ctx), f.legs)
 	})
 	return f, 0, nil
 }
@@ -128,7 +127,7 @@ func (o *Outbox) senderOf(first store.Delivery,
 	return func(ctx context.Context, legs []store.Delivery) (ident.Path, error) {
 		var mail []envelope.Store
 		for _, leg := range legs {
-			mail = append(mail, o.mailOf(&p, leg))
+			mail = append(mail, o.mailOf(ctx, &p, leg))
 		}
 		return o.core.MailAfter(ctx, core.PurposeSend, p.Mailbox(), p.AccessKey(), after, mail...)
 	}, nil

@@ -33,10 +33,10 @@ func (o *Outbox) deliver(ctx context.Context, leg store.Delivery) error {
 	if !ok {
 		return err
 	}
-	a := attempt{keepTTL: o.core.KeepTTL()}
-	a.path, err = d.Try(core.NoteStorage(ctx, &a.by), leg)
+	var a attempt
+	a.path, err = d.Try(a.record(ctx), leg)
 	if a.by != (ident.NodeID{}) && err != nil && !errors.Is(err, fault.Unavailable) {
-		a.path, err = o.retryAtOtherReplica(ctx, d, leg, &a.by, err)
+		a.path, err = o.retryAtOtherReplica(ctx, d, leg, &a, err)
 	}
 	switch {
 	case err == nil:
@@ -66,18 +66,18 @@ func (d Deliverer) refused(err error) bool {
 		d.DeniedForGood && errors.Is(err, fault.Denied)
 }
 
-// retryAtOtherReplica repeats at another replica a delivery that the storage node by refused: one node's refusal
+// retryAtOtherReplica repeats at another replica a delivery that the storage node a.by refused: one node's refusal
 // is not final.
-func (o *Outbox) retryAtOtherReplica(ctx context.Context, d Deliverer, leg store.Delivery, by *ident.NodeID,
+func (o *Outbox) retryAtOtherReplica(ctx context.Context, d Deliverer, leg store.Delivery, a *attempt,
 	refusal error) (path ident.Path, err error) {
 	mailbox, err := o.core.MailboxOf(leg.Peer)
 	if err != nil {
 		return path, refusal
 	}
-	first := *by
+	first := a.by
 	o.core.Net.Elsewhere(mailbox, first)
-	path, err = d.Try(core.NoteStorage(ctx, by), leg)
-	if dir := o.core.Net.Directory(); d.refused(err) && *by == first && dir != nil {
+	path, err = d.Try(a.record(ctx), leg)
+	if dir := o.core.Net.Directory(); d.refused(err) && a.by == first && dir != nil {
 		if swarm, _ := dir.SwarmOf(mailbox); len(swarm.Replicas) > 1 {
 			return path, fault.New(fault.Unavailable, "send message "+leg.Message.Short(),
 				"one node refuses the message (%v), and no other answers", err)
@@ -103,7 +103,7 @@ func (o *Outbox) deliverInbox(ctx context.Context, leg store.Delivery) (path ide
 		if err != nil {
 			return path, err
 		}
-		path, err = o.core.Mail(ctx, core.PurposeSend, p.Mailbox(), p.AccessKey(), o.mailOf(&p, leg))
+		path, err = o.core.Mail(ctx, core.PurposeSend, p.Mailbox(), p.AccessKey(), o.mailOf(ctx, &p, leg))
 		var f *fault.Error
 		if !errors.As(err, &f) || f.Kind != fault.Stale {
 			return path, err
@@ -124,9 +124,14 @@ func (o *Outbox) senderSuperseded(leg store.Delivery) bool {
 	return o.deliverers[leg.Kind].Namespace == envelope.Inbox && leg.SenderG != g
 }
 
-// mailOf returns the operation that stores a sealed delivery in the recipient's inbox.
-func (o *Outbox) mailOf(p *people.Person, leg store.Delivery) envelope.Store {
-	return envelope.Store{Namespace: envelope.Inbox, TTL: o.life(leg), IfCerts: (*envelope.Seq)(&leg.Certs),
+// mailOf returns the operation that stores a sealed delivery in the recipient's inbox, and records its TTL in the
+// attempt of ctx.
+func (o *Outbox) mailOf(ctx context.Context, p *people.Person, leg store.Delivery) envelope.Store {
+	life := o.life(leg)
+	if a, ok := ctx.Value(attemptKey{}).(*attempt); ok {
+		a.lives[leg.ID] = life
+	}
+	return envelope.Store{Namespace: envelope.Inbox, TTL: life, IfCerts: (*envelope.Seq)(&leg.Certs),
 		Body: leg.Sealed, Wake: o.people.Tag(p, leg.Body)}
 }
 

@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"context"
 	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/conv"
@@ -15,9 +16,19 @@ import (
 
 // An attempt describes one try at storing deliveries in a mailbox.
 type attempt struct {
-	keepTTL uint32 // core.KeepTTL at its start
-	path    ident.Path
-	by      ident.NodeID // the storage node that was tried last
+	path ident.Path
+	by   ident.NodeID // the storage node that was tried last
+	// lives has the TTL that mail was last sent with, by delivery. A directory with another keep-days can arrive at any
+	// point of the attempt, as when the program starts.
+	lives map[int64]uint32
+}
+
+type attemptKey struct{}
+
+// record returns a context with which requests fill in a.
+func (a *attempt) record(ctx context.Context) context.Context {
+	a.lives = make(map[int64]uint32)
+	return context.WithValue(core.NoteStorage(ctx, &a.by), attemptKey{}, a)
 }
 
 // markAllStored records that a storage node acknowledged deliveries to one mailbox. The write is lazy:

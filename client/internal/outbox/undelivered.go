@@ -38,10 +38,9 @@ func (o *Outbox) track(tx *store.Tx, leg store.Delivery, a attempt, now time.Tim
 	} else if edit := body.GetEdit(); edit != nil {
 		edit.Text = &bodyv1.Text{}
 	}
-	life := o.life(leg)
-	if leg.Kind == store.DeliveryMessage {
-		// A directory with a higher keep-days may have arrived after the request left, as when the program starts.
-		life = min(life, a.keepTTL)
+	life, ok := a.lives[leg.ID]
+	if !ok {
+		life = o.life(leg)
 	}
 	u := store.Undelivered{Delivery: leg, Expires: unixms.Of(now).Add(time.Duration(life) * time.Second)}
 	if u.Body, err = proto.Marshal(body); err == nil {
