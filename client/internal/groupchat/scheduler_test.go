@@ -82,3 +82,43 @@ func TestFailingTaskBacksOffAndDelaysNoOther(t *testing.T) {
 		other.hasRun(t, 1)
 	})
 }
+
+// A command stores the task again while the round in which it has failed is still running another.
+func TestFailedTaskThatIsStoredAgainDoesNotWait(t *testing.T) {
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		alice := create(t, m)
+		id := alice.group(t, "walkers").ID
+		time.Sleep(time.Hour)
+		a, b := &countedTask{}, &countedTask{}
+		a.Kind, b.Kind = "a", "b"
+		drop := func(e store.GroupTask) error {
+			return alice.member.UpdateForTask(e, func(tx *store.Tx, _ *member.Group) error {
+				tx.DropGroupTasks(id, e.Kind)
+				return tx.Err()
+			})
+		}
+		ok(t, "store", alice.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+			alice.member.Register(member.Tasks{
+				&a.Task: func(_ context.Context, e store.GroupTask) error {
+					if a.runs.Add(1) == 1 {
+						return limited(5 * time.Minute)
+					}
+					return drop(e)
+				},
+				&b.Task: func(_ context.Context, e store.GroupTask) error {
+					time.Sleep(10 * time.Second)
+					return drop(e)
+				}})
+			a.Set(tx, id, alice.core.NowMS())
+			b.Set(tx, id, alice.core.NowMS())
+			return tx.Err()
+		}))
+		time.Sleep(5 * time.Second)
+		ok(t, "store again", alice.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+			a.Set(tx, id, alice.core.NowMS())
+			return tx.Err()
+		}))
+		time.Sleep(time.Minute)
+		a.hasRun(t, 2)
+	})
+}

@@ -146,14 +146,28 @@ func (c *Engine) runTask(ctx context.Context, e store.GroupTask) error {
 	})
 }
 
-// A taskID identifies a row of the table of group tasks.
-type taskID struct {
-	group ident.GroupID
-	kind  string
+// A taskRow is a comparable store.GroupTask.
+type taskRow struct {
+	group      ident.GroupID
+	kind, note string
+	due        unixms.Time
+}
+
+func rowOf(e store.GroupTask) taskRow { return taskRow{e.Group, e.Kind, string(e.Note), e.Due} }
+
+// noteFailed adds a task to failed as its run has left it. If it is stored again later, it no longer counts as failed.
+func (c *Engine) noteFailed(failed map[taskRow]bool, e store.GroupTask) {
+	c.Core.View(func(tx *store.Tx) error {
+		if stored, ok := tx.GroupTask(e.Group, e.Kind); ok {
+			e.Due, e.Note = stored.Due, stored.Note
+		}
+		return nil
+	})
+	failed[rowOf(e)] = true
 }
 
 // runDueTasks runs all due tasks, and returns those that failed. A failing task does not stop the others.
-func (c *Engine) runDueTasks(ctx context.Context) (failed map[taskID]bool, errs error) {
+func (c *Engine) runDueTasks(ctx context.Context) (failed map[taskRow]bool, errs error) {
 	var handovers []store.GroupHandover
 	var due []store.GroupTask
 	now := c.Core.NowMS()
@@ -169,7 +183,7 @@ func (c *Engine) runDueTasks(ctx context.Context) (failed map[taskID]bool, errs 
 	if err != nil {
 		return nil, core.WrapStoreError(err)
 	}
-	failed = make(map[taskID]bool)
+	failed = make(map[taskRow]bool)
 	tasks := []func(context.Context) error{c.checkVouches}
 	for _, h := range handovers {
 		tasks = append(tasks, func(ctx context.Context) error { return c.applyHandover(ctx, h) })
@@ -177,7 +191,9 @@ func (c *Engine) runDueTasks(ctx context.Context) (failed map[taskID]bool, errs 
 	for _, e := range due {
 		tasks = append(tasks, func(ctx context.Context) error {
 			err := c.runTask(ctx, e)
-			failed[taskID{e.Group, e.Kind}] = err != nil
+			if err != nil {
+				c.noteFailed(failed, e)
+			}
 			return err
 		})
 	}
@@ -192,11 +208,11 @@ func (c *Engine) runDueTasks(ctx context.Context) (failed map[taskID]bool, errs 
 }
 
 // nextTask returns the time until the next task that has not just failed, or false if there is none.
-func (c *Engine) nextTask(failed map[taskID]bool) (d time.Duration, ok bool) {
+func (c *Engine) nextTask(failed map[taskRow]bool) (d time.Duration, ok bool) {
 	now := c.Core.NowMS()
 	c.Core.View(func(tx *store.Tx) error {
 		for _, e := range tx.GroupTasks() {
-			if e.Due != store.Held && !failed[taskID{e.Group, e.Kind}] {
+			if e.Due != store.Held && !failed[rowOf(e)] {
 				d, ok = time.Duration(max(e.Due-now, 0))*time.Millisecond, true
 				return nil
 			}
