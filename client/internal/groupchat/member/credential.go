@@ -25,7 +25,7 @@ func (c *Engine) isVerified(tx *store.Tx, g *Group, m *groups.Member) bool {
 	good, known := tx.GroupVouched(g.ID, m.Account, m.Joined)
 	if !known {
 		chain, _, _ := c.Chain(tx, m.Account) // without a chain nothing is known
-		good, _ = vouched(chain, g.ID, m)
+		good, _ = c.vouched(tx, chain, g.ID, m)
 	}
 	return good
 }
@@ -56,7 +56,7 @@ func (c *Engine) CheckCredential(tx *store.Tx, id ident.GroupID, m *groups.Membe
 		if err != nil {
 			return err
 		}
-		if good, known = vouched(chain, id, m); known {
+		if good, known = c.vouched(tx, chain, id, m); known {
 			c.scheduler.note(k, good)
 			c.WakeScheduler()
 		}
@@ -108,8 +108,9 @@ func (c *Engine) checkNewcomer(tx *store.Tx, id ident.GroupID, m *groups.Member)
 }
 
 // vouched reports whether an account vouches for a member's key. known is false if the chain cannot decide:
-// it ends before the credential's generation, or starts after it with a recovery.
-func vouched(chain *account.Chain, id ident.GroupID, m *groups.Member) (good, known bool) {
+// it ends before the credential's generation, or starts after it with a recovery. Nor can a certificate that the
+// account's log has not shown refute a key, because a stolen device can mail one of its own making.
+func (c *Engine) vouched(tx *store.Tx, chain *account.Chain, id ident.GroupID, m *groups.Member) (good, known bool) {
 	if chain == nil {
 		return false, false
 	}
@@ -117,6 +118,9 @@ func vouched(chain *account.Chain, id ident.GroupID, m *groups.Member) (good, kn
 	switch fault.KindOf(err) {
 	case fault.NotFound, fault.Stale:
 		return false, false
+	case fault.Unauthenticated:
+		generation, _ := account.VouchGeneration(m.Credential) // CheckVouch has parsed it
+		return false, m.Account == c.Core.Me || generation <= tx.Peer(m.Account).LoggedG
 	}
 	return err == nil, true
 }

@@ -174,7 +174,7 @@ func (c *Engine) recheckMember(k vouchKey, confirmed bool) error {
 			c.CheckRecoveriesSoon(tx, g)
 		}
 		chain, current, err := c.Chain(tx, k.account)
-		good, known := vouched(chain, k.group, m)
+		good, known := c.vouched(tx, chain, k.group, m)
 		if current && confirmed && farAhead(chain, m) {
 			known = true
 		}
