@@ -1,6 +1,7 @@
 package model
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -78,6 +79,14 @@ func keptByLimitedProfile(m *model, f finding) bool {
 	d, x := f.device, f.message
 	return d.formerly != nil && x.queued.Before(d.floor()) && len(x.deletions) > 0 &&
 		m.journal.everShown(x, []*device{d.formerly})
+}
+
+// draftedBelowOwnFloor applies to a draft that is too old for a repair, on the device that wrote it before its own floor.
+func draftedBelowOwnFloor(_ *model, f finding) bool {
+	return slices.ContainsFunc(f.device.account.drafts, func(w write) bool {
+		return w.at.Before(w.by.floor()) && time.Since(w.at) >= window &&
+			strings.Contains(f.detail, fmt.Sprintf("%q on %s", w.value, w.by))
+	})
 }
 
 // lostAllAdmins applies if a group has several admins, and each has lost a device. Only a sole admin keeps spare keys.
