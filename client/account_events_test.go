@@ -9,11 +9,7 @@ import (
 // The client does not run, so no event can come from reading the change back from the mailbox.
 func TestLocalChangesOfTheAccountAreEvents(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
-		alice, _ := create(t, cluster, "Alice")
-		alice.stop()
-		c, err := client.Open(alice.cfg)
-		must(t, err)
-		defer c.Close()
+		c := idleClient(t, cluster)
 		events := c.Events()
 		defer events.Close()
 		must(t, c.Rename(t.Context(), "Alicia"))
@@ -22,6 +18,7 @@ func TestLocalChangesOfTheAccountAreEvents(t *testing.T) {
 		for _, want := range []string{"profile", "settings", "profile"} {
 			var e client.Event
 			for e.Kind != client.EventAccount {
+				var err error
 				e, err = events.Next(patient(t))
 				must(t, err)
 			}

@@ -148,7 +148,7 @@ type bus struct {
 	closed bool
 }
 
-// Subscription delivers events in order, from the moment it was made.
+// Subscription delivers events in the order in which the changes were stored, from the moment it was made.
 type Subscription struct {
 	bus    *bus
 	wake   chan struct{}

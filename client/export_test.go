@@ -71,6 +71,15 @@ func (cfg *Config) SendAhead(bytes uint64) { cfg.tunables.HistoryAhead = bytes }
 // SetStoreHook is store.DB.SetHook.
 func (c *Client) SetStoreHook(f func(point string) error) { c.core.Profile.SetHook(f) }
 
+// EmitNotice runs a transaction with one notice, and calls then as soon as another transaction can begin.
+func (c *Client) EmitNotice(text string, then func()) error {
+	return c.core.Update(func(_ *store.Tx, fx *core.Effects) error {
+		fx.Emit(core.Event{Kind: core.EventNotice, Text: text})
+		fx.Then(then)
+		return nil
+	})
+}
+
 // Upkeep starts a round of upkeep now.
 func (c *Client) Upkeep() { c.upkeep.wake() }
 

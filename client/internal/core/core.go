@@ -223,7 +223,8 @@ func (c *Core) OnAdopted(f func(*store.Tx, *Effects, *account.Adoption) error) {
 func (c *Core) OnKick(f func(peer ident.PeerKey)) { c.hooks.kick = f }
 
 // OnEvents registers the function that converts a transaction's events to client events. render runs inside
-// the transaction and publish after it.
+// the transaction. publish runs after the commit and before the next transaction, which keeps the events in the order
+// of the changes; it must not block or use the store.
 func (c *Core) OnEvents(render func(*store.Tx, []Event) (publish func())) { c.hooks.render = render }
 
 // Kick makes the outbox look for deliveries to an account or a group.
@@ -248,7 +249,6 @@ func (c *Core) UpdateLazy(f func(*store.Tx, *Effects) error) error {
 
 func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx, *Effects) error) error {
 	var fx *Effects
-	var publish func()
 	logged := false
 	err := run(func(tx *store.Tx) error {
 		fx, c.toShare = &Effects{Now: c.Net.Now()}, false
@@ -259,7 +259,7 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 			fx.Kick(c.Me)
 		}
 		logged = logEvents(tx, fx)
-		publish = c.hooks.render(tx, fx.events)
+		tx.OnCommit(c.hooks.render(tx, fx.events))
 		return tx.Err()
 	})
 	if err != nil {
@@ -284,7 +284,6 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 	for _, then := range fx.after {
 		then()
 	}
-	publish()
 	if logged {
 		c.Logged.Fire()
 	}
@@ -295,13 +294,13 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 func (c *Core) Announce(facts ...Event) {
 	fx := Effects{Now: c.Net.Now()}
 	fx.Emit(facts...)
-	var publish func()
-	if err := c.View(func(tx *store.Tx) error {
-		publish = c.hooks.render(tx, fx.events)
+	c.View(func(tx *store.Tx) error {
+		publish := c.hooks.render(tx, fx.events)
+		if tx.Err() == nil {
+			publish()
+		}
 		return nil
-	}); err == nil {
-		publish()
-	}
+	})
 }
 
 // Number returns a number from the store's meta table, or 0 if it is unset or the store is closed.

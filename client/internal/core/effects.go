@@ -132,5 +132,5 @@ func (fx *Effects) Delivered(from ident.AccountID, id ident.MessageID) {
 	fx.Receipts[from] = append(fx.Receipts[from], id)
 }
 
-// Then runs f after the transaction, before its events are published.
+// Then runs f after the transaction, once its events are published. Other transactions may have run by then.
 func (fx *Effects) Then(f func()) { fx.after = append(fx.after, f) }

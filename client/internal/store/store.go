@@ -94,10 +94,15 @@ func (db *DB) SetHook(f func(point string) error) {
 // Tx is a transaction. It records the first error of its statements, which Err, Update and View return, so a
 // sequence of statements needs only one check.
 type Tx struct {
-	db     *DB
-	err    error
-	erased bool // it has deleted messages
+	db       *DB
+	err      error
+	erased   bool     // it has deleted messages
+	onCommit []func() // see OnCommit
 }
+
+// OnCommit registers f to run once an update has committed, before any other transaction begins. f must not block
+// or use the store.
+func (tx *Tx) OnCommit(f func()) { tx.onCommit = append(tx.onCommit, f) }
 
 // Update runs f in a transaction. When it returns nil, that transaction and all earlier ones are on disk,
 // even if f wrote nothing.
@@ -168,7 +173,13 @@ func (db *DB) update(survives durability, f func(*Tx) error) (err error) {
 	if tx.erased {
 		notify.Wake(db.erased)
 	}
-	return db.point("committed")
+	if err := db.point("committed"); err != nil {
+		return err
+	}
+	for _, f := range tx.onCommit {
+		f()
+	}
+	return nil
 }
 
 // committed raises the mark.
