@@ -2,7 +2,6 @@ package core
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"sync"
@@ -112,6 +111,7 @@ type Core struct {
 
 	cfg     Config
 	panics  map[position]int // see Contain; guarded like Docs
+	unsaved bool             // the caches may hold changes of a transaction that did not commit; guarded like Docs
 	lastDay atomic.Uint64    // generation<<32 | day of the last Advance
 	full    atomic.Bool      // the last transaction found the disk full
 	own     chan struct{}    // serializes catch-ups of the account's certificates
@@ -208,7 +208,8 @@ func (c *Core) SetKeys(state *account.State) error {
 	return c.loadDocuments()
 }
 
-// OnRollback registers a function that discards in-memory caches after a failed transaction.
+// OnRollback registers a function that discards in-memory caches after a failed transaction. It runs at the start
+// of the next one.
 func (c *Core) OnRollback(f func()) { c.hooks.rollback = append(c.hooks.rollback, f) }
 
 // OnOnline registers a function that retries pending work when the network is back.
@@ -232,7 +233,14 @@ func (c *Core) Kick(peer ident.Peer) { c.hooks.kick(peer.Key()) }
 
 // View runs f in a read-only transaction, serialized with Update. Errors: those of f; Corrupt and Internal of
 // the store.
-func (c *Core) View(f func(*store.Tx) error) error { return c.Profile.db.View(f) }
+func (c *Core) View(f func(*store.Tx) error) error {
+	return c.Profile.db.View(func(tx *store.Tx) error {
+		if err := c.discardUnsaved(tx); err != nil {
+			return err
+		}
+		return f(tx)
+	})
+}
 
 // Update runs f in a transaction that is durable on return, and then releases its Effects. If it fails,
 // in-memory caches are discarded.
@@ -251,6 +259,11 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 	var fx *Effects
 	logged := false
 	err := run(func(tx *store.Tx) error {
+		if err := c.discardUnsaved(tx); err != nil {
+			return err
+		}
+		c.unsaved = true
+		tx.OnCommit(func() { c.unsaved = false })
 		fx, c.toShare = &Effects{Now: c.Net.Now()}, false
 		if err := f(tx, fx); err != nil {
 			return err
@@ -262,22 +275,13 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 		tx.OnCommit(c.hooks.render(tx, fx.events))
 		return tx.Err()
 	})
+	if err == errRepeat {
+		return c.transact(run, f)
+	}
+	c.noteDisk(err)
 	if err != nil {
-		for _, forget := range c.hooks.rollback {
-			forget()
-		}
-		if c.Keys != nil { // documents exist only with keys
-			if loadErr := c.loadDocuments(); loadErr != nil {
-				err = errors.Join(err, loadErr)
-			}
-		}
-		if err == errRepeat {
-			return c.transact(run, f)
-		}
-		c.noteDisk(err)
 		return err
 	}
-	c.noteDisk(nil)
 	for _, peer := range fx.kicks {
 		c.hooks.kick(peer)
 	}
@@ -287,6 +291,24 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 	if logged {
 		c.Logged.Fire()
 	}
+	return nil
+}
+
+// discardUnsaved resets the caches if the previous update did not commit. Every transaction begins with it: a reset
+// right after the failure would come too late for one that is already waiting for the store.
+func (c *Core) discardUnsaved(tx *store.Tx) error {
+	if !c.unsaved {
+		return nil
+	}
+	for _, forget := range c.hooks.rollback {
+		forget()
+	}
+	if c.Keys != nil { // documents exist only with keys
+		if err := c.readDocuments(tx); err != nil {
+			return err
+		}
+	}
+	c.unsaved = false
 	return nil
 }
 

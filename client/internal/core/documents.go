@@ -1,6 +1,8 @@
 package core
 
 import (
+	"cmp"
+
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
@@ -22,21 +24,21 @@ func (c *Core) Millis(f devicesync.Field, subject string) unixms.Time {
 }
 
 // loadDocuments reads the documents from disk.
-func (c *Core) loadDocuments() error {
+func (c *Core) loadDocuments() error { return c.View(c.readDocuments) }
+
+func (c *Core) readDocuments(tx *store.Tx) (err error) {
 	r := devicesync.New(c.Keys.Device())
-	return c.View(func(tx *store.Tx) (err error) {
-		tx.Rows(func(key, value []byte) {
-			if lerr := r.Load(devicesync.Row{Key: key, Value: value}); err == nil {
-				err = lerr
-			}
-		})
-		c.Docs = r
-		return err
+	tx.Rows(func(key, value []byte) {
+		if lerr := r.Load(devicesync.Row{Key: key, Value: value}); err == nil {
+			err = lerr
+		}
 	})
+	c.Docs = r
+	return cmp.Or(err, tx.Err())
 }
 
 // SaveDocuments writes the changed rows. After the transaction commits, the outbox is woken to send them to
-// the other devices; if it fails, transact reloads the documents.
+// the other devices; if it fails, the next one reloads the documents.
 func (c *Core) SaveDocuments(tx *store.Tx) error {
 	for _, row := range c.Docs.Changed() {
 		tx.SetRow(row.Key, row.Value)

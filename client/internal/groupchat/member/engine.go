@@ -142,12 +142,7 @@ func (c *Engine) Stored(tx *store.Tx) iter.Seq[*Group] {
 }
 
 // forgetKnown clears the cache of groups after a failed transaction.
-func (c *Engine) forgetKnown() {
-	c.Core.View(func(*store.Tx) error {
-		clear(c.known)
-		return nil
-	})
-}
+func (c *Engine) forgetKnown() { clear(c.known) }
 
 // Save writes a group without its secret state.
 func (c *Engine) Save(tx *store.Tx, g *Group) {
