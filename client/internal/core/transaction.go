@@ -1,0 +1,97 @@
+package core
+
+import "github.com/starling-swarm/starling/client/internal/store"
+
+// View runs f in a read-only transaction, serialized with Update. Errors: those of f; Corrupt and Internal of
+// the store.
+func (c *Core) View(f func(*store.Tx) error) error {
+	return c.Profile.db.View(func(tx *store.Tx) error {
+		if err := c.discardUnsaved(tx); err != nil {
+			return err
+		}
+		return f(tx)
+	})
+}
+
+// Update runs f in a transaction that is durable on return, and then releases its Effects. If it fails,
+// in-memory caches are discarded.
+//
+// Errors: those of f; Limited (the disk is full), Corrupt, Internal of the store.
+func (c *Core) Update(f func(*store.Tx, *Effects) error) error {
+	return c.transact(c.Profile.db.Update, f)
+}
+
+// UpdateLazy is Update for data that can be refetched from the cluster: see store.DB.UpdateLazy.
+func (c *Core) UpdateLazy(f func(*store.Tx, *Effects) error) error {
+	return c.transact(c.Profile.db.UpdateLazy, f)
+}
+
+func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx, *Effects) error) error {
+	var fx *Effects
+	logged := false
+	err := run(func(tx *store.Tx) error {
+		if err := c.discardUnsaved(tx); err != nil {
+			return err
+		}
+		c.unsaved = true
+		tx.OnCommit(func() { c.unsaved = false })
+		fx, c.toShare = &Effects{Now: c.Net.Now()}, false
+		if err := f(tx, fx); err != nil {
+			return err
+		}
+		if c.toShare {
+			fx.Kick(c.Me)
+		}
+		logged = logEvents(tx, fx)
+		tx.OnCommit(c.hooks.render(tx, fx.events))
+		return tx.Err()
+	})
+	if err == errRepeat {
+		return c.transact(run, f)
+	}
+	c.noteDisk(err)
+	if err != nil {
+		return err
+	}
+	for _, peer := range fx.kicks {
+		c.hooks.kick(peer)
+	}
+	for _, then := range fx.after {
+		then()
+	}
+	if logged {
+		c.Logged.Fire()
+	}
+	return nil
+}
+
+// discardUnsaved resets the caches if the previous update did not commit. Every transaction begins with it: a reset
+// right after the failure would come too late for one that is already waiting for the store.
+func (c *Core) discardUnsaved(tx *store.Tx) error {
+	if !c.unsaved {
+		return nil
+	}
+	for _, forget := range c.hooks.rollback {
+		forget()
+	}
+	if c.Keys != nil { // documents exist only with keys
+		if err := c.readDocuments(tx); err != nil {
+			return err
+		}
+	}
+	c.unsaved = false
+	return nil
+}
+
+// Announce publishes events outside a transaction.
+func (c *Core) Announce(facts ...Event) {
+	fx := Effects{Now: c.Net.Now()}
+	fx.Emit(facts...)
+	c.View(func(tx *store.Tx) error {
+		publish := c.hooks.render(tx, fx.events)
+		if tx.Err() == nil {
+			publish()
+		}
+		return nil
+	})
+}
