@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -15,19 +16,22 @@ func TestExpiryMakesRoomForMessages(t *testing.T) {
 	testenv.Extended(t)
 	const mib, total = 1 << 20, 400 << 20
 	most := func(photo int) bool { return photo%8 != 0 }
+	few := func(photo int) bool { return photo < 16 && photo%5 < 2 }
 	for name, c := range map[string]struct {
 		freeMiB int64
 		photos  int
 		expires func(photo int) bool
+		texts   int // small messages, which make the snapshot large
 	}{
-		"no space for a snapshot":         {12, 48, func(int) bool { return true }},
-		"no space for a copy":             {12, 56, most},
-		"no space for both":               {17, 56, most},
-		"the copy fills the disk briefly": {46, 40, func(photo int) bool { return photo < 16 && photo%5 < 2 }},
-		"the copy would leave it full":    {42, 16, func(photo int) bool { return photo%4 == 0 }},
+		"no space for a snapshot":         {12, 48, func(int) bool { return true }, 0},
+		"no space for a copy":             {12, 56, most, 0},
+		"no space for both":               {17, 56, most, 0},
+		"the copy fills the disk briefly": {46, 40, few, 0},
+		"the snapshot is large":           {46, 40, few, 12_000},
+		"the copy would leave it full":    {42, 16, func(photo int) bool { return photo%4 == 0 }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			testenv.LongExcept(t, "no_space_for_a_copy", "the_copy_would_leave_it_full")
+			testenv.LongExcept(t, "no_space_for_a_copy", "the_snapshot_is_large", "the_copy_would_leave_it_full")
 			testenv.Bubble(t, func(t *testing.T) {
 				var size atomic.Int64
 				size.Store(5 * total)
@@ -39,6 +43,7 @@ func TestExpiryMakesRoomForMessages(t *testing.T) {
 				})
 				n, m := cluster.nodes[0], newMailbox("alice")
 				m.genesis(t, n.node)
+				storeSmallMessages(t, n.node, c.texts)
 				for i := range c.photos {
 					life := 47 * time.Hour
 					if c.expires(i) {
@@ -67,5 +72,26 @@ func TestExpiryMakesRoomForMessages(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// storeSmallMessages stores about count messages for two days, in as many mailboxes as their quotas require.
+func storeSmallMessages(t *testing.T, n *Node, count int) {
+	t.Helper()
+	const perRequest, perMailbox = 24, 480
+	var m *mailbox
+	for i := 0; i < count; i += perRequest {
+		if i%perMailbox == 0 {
+			m = newMailbox(fmt.Sprint("user", i))
+			m.genesis(t, n)
+		}
+		var ops []envelope.Op
+		for j := range perRequest {
+			text := append(body(i+j), make([]byte, 100)...)
+			ops = append(ops, envelope.Store{Namespace: envelope.Inbox, TTL: 47 * 3600, Body: text})
+		}
+		if err := m.served(t, n, m.own, 0, ops...).Err(); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

@@ -48,11 +48,16 @@ func (g *Group) freedBySnapshot() uint64 {
 
 // Compact frees disk space by making all replicas take a snapshot. It does so only if this replica leads, and the
 // snapshot frees a log segment's worth of bytes and more than it takes, or enough of the Keeper's to pay for itself.
-func (g *Group) Compact() {
+// If the disk of a replica is full, it is enough that the Keeper's bytes exceed the cost: compaction counts on
+// them to repay the space for its copies.
+func (g *Group) Compact(full bool) {
 	due := g.freedBySnapshot() >= max(uint64(g.cfg.WALSegmentBytes), g.snaps.newest().kept.Bytes)
 	if !due && g.snaps.keeper != nil { // only the log is freed in whole segments
 		cost, _ := g.snapshotCost()
-		due = g.snaps.keeper.Freed() >= max(minFreed, freedPerCost*cost)
+		if !full {
+			cost *= freedPerCost
+		}
+		due = g.snaps.keeper.Freed() >= max(minFreed, cost)
 	}
 	if due {
 		notify.Wake(g.snapshotDue)

@@ -44,7 +44,7 @@ func (r *Replica) watchCapacity(ctx context.Context) {
 		successor, any, full, tight := r.pollCapacity(ctx, w.Replicas)
 		r.filesFull.Store(tight)
 		if any || tight || r.svc.disk.Room().Level >= disk.Low {
-			r.group.Compact()
+			r.group.Compact(any)
 		}
 		if was := r.swarmFull.Swap(full); was != full && ctx.Err() == nil {
 			r.svc.cfg.Logger.Warn("free space of the swarm has changed", "swarm", r.id, "full", full)
