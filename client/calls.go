@@ -86,7 +86,7 @@ func (g GroupHandle) DeclineCall(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return g.c.calls.Decline(g.c.groups.ConversationOf(g.id))
+	return g.c.calls.Decline(g.id)
 }
 
 // Info returns the call's state and statistics. After the end it returns their last values.

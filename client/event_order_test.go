@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // idleClient returns a client that does not run, so that all its events come from the test.
@@ -77,6 +80,40 @@ func TestFailedTransactionHasNoEvents(t *testing.T) {
 		}
 		if got := queuedEvents(t, events); len(got) != 0 {
 			t.Errorf("got events %+v, want none", got)
+		}
+	})
+}
+
+func TestLastDiskEventTellsTheCurrentState(t *testing.T) {
+	testenv.Slow(t)
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		c := idleClient(t, cluster)
+		events := c.Events()
+		defer events.Close()
+		var failOnce atomic.Bool
+		c.SetStoreHook(func(point string) error {
+			if point == "commit" && failOnce.Swap(false) {
+				return errDiskFull
+			}
+			return nil
+		})
+		for round := range 1000 {
+			failOnce.Store(true)
+			var writers sync.WaitGroup
+			for range 3 {
+				writers.Go(func() { c.EmitNotice("one of these fails", func() {}) })
+			}
+			writers.Wait()
+			must(t, c.EmitNotice("the disk has space", func() {}))
+			var got []bool
+			for _, e := range queuedEvents(t, events) {
+				if e.Kind == client.EventDisk {
+					got = append(got, e.Cause != nil)
+				}
+			}
+			if want := []bool{true, false}; !slices.Equal(got, want) {
+				t.Fatalf("round %d: got full = %v, want %v", round, got, want)
+			}
 		}
 	})
 }

@@ -71,6 +71,35 @@ func (cfg *Config) SendAhead(bytes uint64) { cfg.tunables.HistoryAhead = bytes }
 // SetStoreHook is store.DB.SetHook.
 func (c *Client) SetStoreHook(f func(point string) error) { c.core.Profile.SetHook(f) }
 
+// ReadPersonAfterFailure looks up an account in a transaction in which a statement has failed.
+func (c *Client) ReadPersonAfterFailure(id ident.AccountID) error {
+	return c.core.View(func(tx *store.Tx) error {
+		tx.Exec("SELECT 1 FROM no_such_table")
+		_, err := c.people.Get(tx, id)
+		return err
+	})
+}
+
+// KnowsCertificates reports whether an account's certificates are pinned.
+func (c *Client) KnowsCertificates(id ident.AccountID) (bool, error) {
+	p, err := c.people.Lookup(id)
+	return p.Certs != nil, err
+}
+
+// NameGroups names n unknown groups in one transaction, which calls each before every name.
+func (c *Client) NameGroups(n int, each func()) error {
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		for i := range n {
+			each()
+			id := ident.GroupID{byte(i), byte(i >> 8)}
+			if err := c.core.Docs.Set(c.core.NowMS(), devicesync.GroupName, string(id[:]), []byte("name")); err != nil {
+				return err
+			}
+		}
+		return c.core.SaveDocuments(tx)
+	})
+}
+
 // EmitNotice runs a transaction with one notice, and calls then as soon as another transaction can begin.
 func (c *Client) EmitNotice(text string, then func()) error {
 	return c.core.Update(func(_ *store.Tx, fx *core.Effects) error {

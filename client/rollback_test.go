@@ -2,10 +2,21 @@ package client_test
 
 import (
 	"errors"
+	"runtime/debug"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
+
+var errDiskFull = &fault.Error{Kind: fault.Limited, Op: "store", Detail: "the disk is full", Cause: syscall.ENOSPC}
 
 // Transactions change the documents in memory. One that begins just as another fails must not get those changes, because
 // it would store them.
@@ -51,5 +62,78 @@ func TestChangeThatPanicsIsNotStoredByTheNext(t *testing.T) {
 		if name := c.Account().Name; name != "Alice" {
 			t.Errorf("got name %q, want Alice", name)
 		}
+	})
+}
+
+func TestFailedReadDoesNotBlankAContact(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, _ := create(t, cluster, "Alice")
+		bob, _ := create(t, cluster, "Bob")
+		_, err := alice.AddContact(patient(t), bob.id(), "")
+		must(t, err)
+		bob.storeTexts(t, alice.id(), "hello", 1)
+		alice.stop()
+		c, err := client.Open(alice.cfg)
+		must(t, err)
+		defer c.Close()
+		if c.ReadPersonAfterFailure(bob.id()) == nil {
+			t.Fatal("read: got no error after a failed statement")
+		}
+		if known, err := c.KnowsCertificates(bob.id()); err != nil || !known {
+			t.Errorf("got %v, %v, want the contact's certificates", known, err)
+		}
+	})
+}
+
+func TestRemovalOfAContactIsRepeatedAfterAFullDisk(t *testing.T) {
+	testenv.Slow(t)
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		phone, words := create(t, cluster, "Alice")
+		bob, _ := create(t, cluster, "Bob")
+		_, err := phone.AddContact(patient(t), bob.id(), "")
+		must(t, err)
+		laptop := link(t, cluster, phone, words, "laptop")
+		time.Sleep(time.Minute)
+		laptop.stop()
+		must(t, phone.Contact(bob.id()).Remove(patient(t)))
+		time.Sleep(time.Minute)
+		offline, err := client.Open(laptop.cfg)
+		must(t, err)
+		must(t, offline.Contact(bob.id()).SetNick(t.Context(), "stale"))
+
+		var failed atomic.Bool
+		offline.SetStoreHook(func(string) error {
+			stack := string(debug.Stack())
+			if strings.Contains(stack, "RepeatRemovals") && !strings.Contains(stack, "inbox.") && !failed.Swap(true) {
+				return errDiskFull
+			}
+			return nil
+		})
+		laptop = run(t, offline, laptop.cfg)
+		time.Sleep(3 * time.Hour)
+		if !failed.Load() {
+			t.Fatal("the removal was never repeated")
+		}
+		for name, d := range map[string]*device{"phone": phone, "laptop": laptop} {
+			if got, _ := d.Contact(bob.id()).Get(t.Context()); got.Nick != "" {
+				t.Errorf("%s: the removed contact has the nickname %q", name, got.Nick)
+			}
+		}
+	})
+}
+
+// The race detector fails this test if DeclineCall reads the documents outside a transaction.
+func TestCallIsDeclinedWhileGroupsChange(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		c := idleClient(t, cluster)
+		var decliners sync.WaitGroup
+		must(t, c.NameGroups(50, func() {
+			decliners.Go(func() {
+				if err := c.Group(ident.GroupID{1}).DeclineCall(t.Context()); !errors.Is(err, fault.NotFound) {
+					t.Errorf("decline: got %v, want not found", err)
+				}
+			})
+		}))
+		decliners.Wait()
 	})
 }

@@ -92,8 +92,9 @@ func (e *Calls) announceRinging() (pending bool) {
 }
 
 // Decline stops the ringing of a group's call on all devices of the account. Errors: NotFound (it does not ring).
-func (e *Calls) Decline(group ident.GroupID) error {
+func (e *Calls) Decline(id ident.GroupID) error {
 	return e.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		group := e.groups.ConversationOf(id)
 		r := e.roomOf(tx, group, e.core.NowMS())
 		if !e.rings(tx, r) {
 			return fault.New(fault.NotFound, "decline call", "no call of the group rings on this device")

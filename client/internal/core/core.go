@@ -111,7 +111,7 @@ type Core struct {
 
 	cfg     Config
 	panics  map[position]int // see Contain; guarded like Docs
-	unsaved bool             // the caches may hold changes of a transaction that did not commit; guarded like Docs
+	stale   bool             // the caches may differ from the store, because a transaction failed; guarded like Docs
 	lastDay atomic.Uint64    // generation<<32 | day of the last Advance
 	full    atomic.Bool      // the last transaction found the disk full
 	own     chan struct{}    // serializes catch-ups of the account's certificates
@@ -125,6 +125,7 @@ type Core struct {
 	identity   atomic.Pointer[Identity]              // see Identity
 	succeeded  atomic.Pointer[directory.ClusterFile] // see ClusterFile
 	moving     atomic.Bool                           // see expectsLoss
+	announcing sync.Mutex                            // see announceChange; never locked inside a transaction
 	// cache of mailbox IDs by ident.PeerKey; computing one takes 0.2 ms
 	mailboxes sync.Map
 	quorums   sync.Map // ident.MailboxID to the quorum of its last store, if that was reduced

@@ -65,7 +65,7 @@ func (c *Core) RetryWhileDiskFull(ctx context.Context, f func() error) error {
 // noteDisk emits an event when the disk becomes full and when it has space again.
 func (c *Core) noteDisk(err error) {
 	full := IsDiskFull(err)
-	if (full || err == nil) && c.full.Swap(full) != full {
-		c.Announce(Event{Kind: EventDisk, Cause: err})
+	if full || err == nil {
+		c.announceChange(func() bool { return c.full.Swap(full) != full }, Event{Kind: EventDisk, Cause: err})
 	}
 }

@@ -295,8 +295,7 @@ func (c *Core) WentOnline() {
 	if c.Keys != nil && c.Keys.Copied() {
 		return // a displaced copy can send nothing
 	}
-	if c.Link.up() {
-		c.Announce(Event{Kind: EventOnline})
+	if c.announceChange(c.Link.up, Event{Kind: EventOnline}) {
 		for _, again := range c.hooks.online {
 			again()
 		}
@@ -311,9 +310,7 @@ func (c *Core) WentOffline(cause error) {
 	if errors.Is(cause, fault.Unavailable) && !errors.Is(cause, fault.ErrNotAdmitted) && c.Net.Status().Busy {
 		cause = fmt.Errorf("%w: %w", errBusy, cause)
 	}
-	if c.Link.down(c.watchSilence) {
-		c.Announce(Event{Kind: EventOffline, Cause: cause})
-	}
+	c.announceChange(func() bool { return c.Link.down(c.watchSilence) }, Event{Kind: EventOffline, Cause: cause})
 	if errors.Is(cause, fault.ErrNotAdmitted) {
 		if _, was := c.Link.Get(); !errors.Is(was, fault.ErrNotAdmitted) {
 			c.Announce(Event{Kind: EventOffline, Cause: cause})

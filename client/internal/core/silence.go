@@ -48,10 +48,10 @@ var errBusy = fault.Wrap(fault.Unavailable, "connect", fault.ErrBusy)
 
 // onBusy corrects the reason of a client that is not online, because the cluster turns out to answer.
 func (c *Core) onBusy() {
-	online, cause := c.Link.Get()
-	if !online && (cause == nil || errors.Is(cause, fault.Unavailable) && !errors.Is(cause, fault.ErrNotAdmitted)) {
-		c.Announce(Event{Kind: EventOffline, Cause: errBusy})
-	}
+	c.announceChange(func() bool {
+		online, cause := c.Link.Get()
+		return !online && (cause == nil || errors.Is(cause, fault.Unavailable) && !errors.Is(cause, fault.ErrNotAdmitted))
+	}, Event{Kind: EventOffline, Cause: errBusy})
 }
 
 // ProxyTime returns the time that a proxy may add to a request on a new connection.

@@ -6,10 +6,12 @@ import "github.com/starling-swarm/starling/client/internal/store"
 // the store.
 func (c *Core) View(f func(*store.Tx) error) error {
 	return c.Profile.db.View(func(tx *store.Tx) error {
-		if err := c.discardUnsaved(tx); err != nil {
+		if err := c.resetStaleCaches(tx); err != nil {
 			return err
 		}
-		return f(tx)
+		err := f(tx)
+		c.stale = tx.Err() != nil // a row that was not read may have been cached as absent
+		return err
 	})
 }
 
@@ -30,11 +32,11 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 	var fx *Effects
 	logged := false
 	err := run(func(tx *store.Tx) error {
-		if err := c.discardUnsaved(tx); err != nil {
+		if err := c.resetStaleCaches(tx); err != nil {
 			return err
 		}
-		c.unsaved = true
-		tx.OnCommit(func() { c.unsaved = false })
+		c.stale = true
+		tx.OnCommit(func() { c.stale = false })
 		fx, c.toShare = &Effects{Now: c.Net.Now()}, false
 		if err := f(tx, fx); err != nil {
 			return err
@@ -65,10 +67,10 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 	return nil
 }
 
-// discardUnsaved resets the caches if the previous update did not commit. Every transaction begins with it: a reset
+// resetStaleCaches resets the caches if the previous transaction failed. Every transaction begins with it: a reset
 // right after the failure would come too late for one that is already waiting for the store.
-func (c *Core) discardUnsaved(tx *store.Tx) error {
-	if !c.unsaved {
+func (c *Core) resetStaleCaches(tx *store.Tx) error {
+	if !c.stale {
 		return nil
 	}
 	for _, forget := range c.hooks.rollback {
@@ -79,8 +81,20 @@ func (c *Core) discardUnsaved(tx *store.Tx) error {
 			return err
 		}
 	}
-	c.unsaved = false
+	c.stale = false
 	return nil
+}
+
+// announceChange returns the result of change, and publishes e if it is true. The events of concurrent changes keep
+// their order, so that the last one describes the current state.
+func (c *Core) announceChange(change func() bool, e Event) bool {
+	c.announcing.Lock()
+	defer c.announcing.Unlock()
+	changed := change()
+	if changed {
+		c.Announce(e)
+	}
+	return changed
 }
 
 // Announce publishes events outside a transaction.

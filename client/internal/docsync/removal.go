@@ -81,7 +81,7 @@ func (c *Syncer) RepeatRemovals(ctx context.Context) error {
 			c.convs.ConversationChanged(fx, id.String())
 			fx.Emit(core.Event{Kind: core.EventContact, Contact: &id})
 		}
-		c.removals = nil
+		tx.OnCommit(func() { c.removals = nil })
 		return c.core.SaveDocuments(tx)
 	})
 }
