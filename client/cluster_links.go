@@ -192,7 +192,7 @@ func (c *Client) LinkNews(ctx context.Context, text string) (news LinkNews, err 
 		return news, nil
 	}
 	err = c.core.View(func(tx *store.Tx) error {
-		if tx.Meta(acceptedKey(invitation)) != nil {
+		if c.people.Blocked(invitation.Inviter) || tx.Meta(acceptedKey(invitation)) != nil {
 			return tx.Err()
 		}
 		inviter, err := c.people.Get(tx, invitation.Inviter)

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -86,13 +87,16 @@ func (c *Client) KnowsCertificates(id ident.AccountID) (bool, error) {
 	return p.Certs != nil, err
 }
 
-// NameGroups names n unknown groups in one transaction, which calls each before every name.
-func (c *Client) NameGroups(n int, each func()) error {
-	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+// NameStrangers names n unknown groups and accounts in one transaction, which calls each before every pair.
+func (c *Client) NameStrangers(n int, each func()) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		for i := range n {
 			each()
-			id := ident.GroupID{byte(i), byte(i >> 8)}
-			if err := c.core.Docs.Set(c.core.NowMS(), devicesync.GroupName, string(id[:]), []byte("name")); err != nil {
+			group, contact := ident.GroupID{byte(i)}, ident.AccountID{ident.AccountType, byte(i)}
+			if err := c.core.Docs.Set(unixms.Of(fx.Now), devicesync.GroupName, string(group[:]), []byte("name")); err != nil {
+				return err
+			}
+			if err := c.core.Docs.Set(unixms.Of(fx.Now), devicesync.ContactNick, string(contact[:]), []byte("name")); err != nil {
 				return err
 			}
 		}

@@ -189,9 +189,9 @@ func (c *Client) tokenKey() (key private.SigningKey) {
 	return key
 }
 
-// hasInviter reports whether an invitation is that of another account, which is not blocked.
+// hasInviter reports whether an invitation is that of another account.
 func (c *Client) hasInviter(l *admission.Link) bool {
-	return l.Token != nil && l.Inviter != c.core.Me && account.CheckID(l.Inviter) == nil && !c.people.Blocked(l.Inviter)
+	return l.Token != nil && l.Inviter != c.core.Me && account.CheckID(l.Inviter) == nil
 }
 
 // acceptedKey returns the meta key that marks a user's invitation as accepted on this device.
@@ -200,12 +200,15 @@ func acceptedKey(l *admission.Link) string {
 }
 
 // greetInviter adds the inviting user as a contact, queues the token that makes them add this account, and keeps
-// the invitation's group links.
+// the invitation's group links. It does nothing if that user is blocked.
 func (c *Client) greetInviter(l *admission.Link) error {
 	if !c.hasInviter(l) {
 		return nil
 	}
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		if c.people.Blocked(l.Inviter) {
+			return nil
+		}
 		tx.SetMeta(acceptedKey(l), []byte{1})
 		keepGroupLinks(tx, l)
 		fx.Then(c.upkeep.wake)

@@ -11,8 +11,11 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/admission"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
@@ -122,18 +125,28 @@ func TestRemovalOfAContactIsRepeatedAfterAFullDisk(t *testing.T) {
 	})
 }
 
-// The race detector fails this test if DeclineCall reads the documents outside a transaction.
-func TestCallIsDeclinedWhileGroupsChange(t *testing.T) {
+// The race detector fails this test if a method reads the documents outside a transaction.
+func TestMethodsWaitWhileDocumentsChange(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		bob, _ := create(t, cluster, "Bob")
 		c := idleClient(t, cluster)
-		var decliners sync.WaitGroup
-		must(t, c.NameGroups(50, func() {
-			decliners.Go(func() {
+		key := private.KeyOf([private.Size]byte{1})
+		invitation := admission.Link{Cluster: cluster.ClusterFile().Link(), Secret: key, Inviter: bob.id(),
+			Token: admission.Token(key.Signing(), admission.Change{})}
+		invitation.Cluster.Bootstrap = []directory.Bootstrap{{ClientAddrs: []string{"127.0.0.1:1"}}} // never dialed
+		var callers sync.WaitGroup
+		must(t, c.NameStrangers(50, func() {
+			callers.Go(func() {
 				if err := c.Group(ident.GroupID{1}).DeclineCall(t.Context()); !errors.Is(err, fault.NotFound) {
-					t.Errorf("decline: got %v, want not found", err)
+					t.Errorf("decline call: got %v, want not found", err)
+				}
+			})
+			callers.Go(func() {
+				if news, err := c.LinkNews(t.Context(), invitation.Text()); err != nil || !news.Contact {
+					t.Errorf("inspect invitation: got %+v, %v, want a new contact", news, err)
 				}
 			})
 		}))
-		decliners.Wait()
+		callers.Wait()
 	})
 }
