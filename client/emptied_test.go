@@ -2,6 +2,8 @@ package client_test
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -78,4 +80,77 @@ func testMissedChange(t *testing.T, net emptied, within time.Duration) {
 			t.Errorf("the first device calls Bob %q, want bobby", got)
 		}
 	})
+}
+
+// beforeDeltas is a network that calls f before it first reads the changes of the documents. All such reads wait for it.
+type beforeDeltas struct {
+	client.Network
+	f      func()
+	called atomic.Bool
+	done   chan struct{}
+}
+
+func (n *beforeDeltas) Do(ctx context.Context, purpose string, m ident.MailboxID, b []byte,
+	sign client.SignFunc) (*envelope.Response, ident.Path, error) {
+	if r, err := envelope.DecodeRequest(b); err == nil {
+		if read, ok := r.Ops[0].(envelope.Retrieve); ok && slices.Equal(read.Namespaces, []envelope.Namespace{envelope.Sync}) {
+			if !n.called.Swap(true) {
+				n.f()
+				close(n.done)
+			}
+			<-n.done
+		}
+	}
+	return n.Network.Do(ctx, purpose, m, b, sign)
+}
+
+// The new device looks for a snapshot before another one replaces the changes by it, and for the changes afterwards.
+func TestDeviceThatJoinsDuringASnapshotHasTheDocuments(t *testing.T) {
+	for _, how := range []string{"invitation", "phrase"} {
+		t.Run(how, func(t *testing.T) {
+			inFakeTime(t, func(t *testing.T, m mailboxes) {
+				bob, _ := create(t, m, "Bob")
+				alice, words := create(t, m, "Alice")
+				_, err := alice.AddContact(patient(t), bob.id(), "bobby")
+				must(t, err)
+				must(t, alice.Idle(patient(t)))
+				cfg := config(t, m, "new")
+				cfg.SetNetwork(func(inner client.Network) client.Network {
+					return &beforeDeltas{Network: inner, done: make(chan struct{}), f: func() {
+						time.Sleep(time.Second)
+						if err := alice.WriteSnapshot(patient(t)); err != nil {
+							t.Errorf("write snapshot: %v", err)
+						}
+					}}
+				})
+
+				var admitting sync.WaitGroup
+				admit := func(by func(context.Context, string) (client.Device, error)) func(string, ident.DeviceID) {
+					return func(text string, _ ident.DeviceID) {
+						admitting.Go(func() {
+							time.Sleep(time.Second) // Alice receives the request
+							if _, err := by(patient(t), text); err != nil {
+								t.Errorf("admit the device: %v", err)
+							}
+						})
+					}
+				}
+				var c *client.Client
+				if how == "invitation" {
+					c, err = client.Join(patient(t), cfg, client.JoinOptions{OnInvite: admit(alice.LinkDevice)})
+				} else {
+					c, _, err = client.Restore(patient(t), cfg, words, client.RestoreOptions{OnPending: admit(alice.Approve)})
+				}
+				admitting.Wait()
+				must(t, err)
+				defer c.Close()
+				if !alice.HasSnapshot() {
+					t.Fatal("no snapshot was written")
+				}
+				if got := (&device{Client: c}).contact(t, bob.id()).Nick; got != "bobby" {
+					t.Errorf("before it runs, the new device calls Bob %q, want bobby", got)
+				}
+			})
+		})
+	}
 }

@@ -119,6 +119,12 @@ func (c *Client) Upkeep() { c.upkeep.wake() }
 // Round does one round of upkeep.
 func (c *Client) Round(ctx context.Context) error { return c.upkeepRound(ctx) }
 
+// StallUpkeep acts like a round of upkeep that never ends.
+func (c *Client) StallUpkeep() { c.upkeep.round <- struct{}{} }
+
+// WriteSnapshot replaces the stored changes of the documents by a snapshot.
+func (c *Client) WriteSnapshot(ctx context.Context) error { return c.docs.WriteSnapshot(ctx) }
+
 // Erase does the last part of a round of upkeep alone: it drops day keys that are over.
 func (c *Client) Erase(ctx context.Context) error { return c.devices.EraseSeeds(ctx) }
 

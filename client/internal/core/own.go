@@ -70,15 +70,23 @@ func (c *Core) OwnKey(ctx context.Context, ns envelope.Namespace, key [envelope.
 // generation changes.
 func (c *Core) OwnRead(ctx context.Context, take func([]envelope.Envelope) error,
 	namespaces ...envelope.Namespace) error {
-	return c.WithNewest(ctx, func() error {
+	_, err := c.OwnReadWith(ctx, nil, take, namespaces...)
+	return err
+}
+
+// OwnReadWith is like OwnRead, but sends extra with each page and returns its last results, also if take fails.
+func (c *Core) OwnReadWith(ctx context.Context, extra []envelope.Op, take func([]envelope.Envelope) error,
+	namespaces ...envelope.Namespace) (beside []envelope.Result, err error) {
+	err = c.WithNewest(ctx, func() error {
 		key, err := c.Keys.Authority()
 		if err != nil {
 			return err
 		}
-		_, err = c.Read(ctx, Range{Purpose: PurposeInbox, Mailbox: c.Mailbox, Namespaces: namespaces,
-			Key: key, Current: true}, take)
+		beside, err = c.Read(ctx, Range{Purpose: PurposeInbox, Mailbox: c.Mailbox, Namespaces: namespaces,
+			Key: key, Current: true, Extra: extra}, take)
 		return err
 	})
+	return beside, err
 }
 
 // WithNewest calls request, which signs with the device's current authority, and retries it after catching up

@@ -27,7 +27,7 @@ type Range struct {
 	// Current is for callers that act on the absence of an envelope. The swarm's leader answers, and a second replica
 	// confirms even an empty page. Two other replicas could lag alike, such as after a restart.
 	Current bool
-	Extra   []envelope.Op // sent with the first page; the results are not confirmed
+	Extra   []envelope.Op // sent with each page; the results are not confirmed
 	// Peek, if set, sees each non-empty page before it is confirmed. The page may be forged.
 	Peek func([]envelope.Envelope)
 
@@ -37,7 +37,7 @@ type Range struct {
 // reachTimeout is how long a replica has to reach MinSeq, which may be fabricated.
 const reachTimeout = 2 * time.Second
 
-// Read passes the pages of a range to take in order and returns the results of s.Extra. A second replica
+// Read passes the pages of a range to take in order and returns the last results of s.Extra. A second replica
 // confirms each page, so that a single node cannot invent, withhold, reorder or renumber envelopes. An empty
 // result is trusted without confirmation if After is set but neither MinSeq nor Current: a caller that misses
 // something learns of it from a later rejection.
@@ -52,9 +52,7 @@ func (c *Core) Read(ctx context.Context, s Range,
 		if err != nil {
 			return beside, err
 		}
-		if beside == nil {
-			beside = rest
-		}
+		beside = rest
 		if n := len(page.Envelopes); n > 0 {
 			if err := take(page.Envelopes); err != nil {
 				return beside, err
@@ -64,7 +62,6 @@ func (c *Core) Read(ctx context.Context, s Range,
 		if !page.More {
 			return beside, nil
 		}
-		s.Extra = nil
 	}
 }
 

@@ -26,29 +26,32 @@ var errLoaded = errors.New("loaded")
 
 // LoadUpTo is Load for a device whose cursor will begin at last. It can leave later deltas to the inbox.
 func (c *Syncer) LoadUpTo(ctx context.Context, root *account.Root, last envelope.Seq) error {
-	// The deltas are read at the same time as the snapshot, and merged after it.
+	// The deltas are read at the same time as the snapshot, and merged after it. Another device may replace them by a
+	// new snapshot meanwhile, so the manifest is read again with them.
+	readManifest := []envelope.Op{envelope.RetrieveKey{Namespace: envelope.Vault, Key: devicesync.ManifestKey()}}
+	var manifest []envelope.Result
 	var oldest ident.Generation
 	merged := make(chan struct{})
-	g, ctx := errgroup.WithContext(ctx)
+	g, reading := errgroup.WithContext(ctx)
 	g.Go(func() (err error) {
-		if oldest, err = c.mergeSnapshot(ctx, root); err == nil {
+		if oldest, err = c.mergeSnapshot(reading, root); err == nil {
 			close(merged)
 		}
 		return err
 	})
-	g.Go(func() error {
-		err := c.core.OwnRead(ctx, func(page []envelope.Envelope) error {
+	g.Go(func() (err error) {
+		manifest, err = c.core.OwnReadWith(reading, readManifest, func(page []envelope.Envelope) error {
 			select {
 			case <-merged:
-			case <-ctx.Done():
-				return ctx.Err()
+			case <-reading.Done():
+				return reading.Err()
 			}
 			for _, e := range page {
 				if e.Expiry == 0 { // a delta; copies expire
 					oldest = olderGen(oldest, e.Body)
 				}
 			}
-			if err := c.mergeDeltas(ctx, root, page); err != nil || page[len(page)-1].Seq < last {
+			if err := c.mergeDeltas(reading, root, page); err != nil || page[len(page)-1].Seq < last {
 				return err
 			}
 			return errLoaded
@@ -60,6 +63,13 @@ func (c *Syncer) LoadUpTo(ctx context.Context, root *account.Root, last envelope
 	})
 	if err := g.Wait(); err != nil {
 		return err
+	}
+	if c.mayLackSnapshot(ctx, manifest[0]) {
+		newer, err := c.mergeSnapshot(ctx, root)
+		if err != nil {
+			return err
+		}
+		oldest = min(oldest, newer)
 	}
 	if oldest == math.MaxUint32 { // there are no documents
 		c.core.Keys.Read(func(s *account.State) { oldest = s.VaultGen() })
@@ -80,17 +90,25 @@ func (c *Syncer) FetchSnapshot(ctx context.Context) error {
 // FetchSnapshotIfNew is FetchSnapshot for a caller that has just read the manifest. It sends no request if there is
 // no snapshot, or if this device has applied it.
 func (c *Syncer) FetchSnapshotIfNew(ctx context.Context, manifest envelope.Result) error {
-	if manifest.Err != nil && manifest.Err.Kind == fault.NotFound {
+	if !c.mayLackSnapshot(ctx, manifest) {
 		return nil
+	}
+	return c.FetchSnapshot(ctx)
+}
+
+// mayLackSnapshot reports whether the result of reading the manifest leaves open that there is a snapshot to apply.
+func (c *Syncer) mayLackSnapshot(ctx context.Context, manifest envelope.Result) bool {
+	if manifest.Err != nil && manifest.Err.Kind == fault.NotFound {
+		return false
 	}
 	if manifest.Err == nil && len(manifest.Envelopes) == 1 {
 		if plain, err := c.openDocument(ctx, nil, manifest.Envelopes[0].Body); err == nil {
 			if m, err := devicesync.DecodeManifest(plain); err == nil && c.hasSnapshot(m) {
-				return nil
+				return false
 			}
 		}
 	}
-	return c.FetchSnapshot(ctx)
+	return true
 }
 
 // mergeDeltas applies the deltas among envelopes of the mailbox.
