@@ -259,6 +259,7 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	k.OnEvents(c.render)
 	k.OnOnline(c.upkeep.wake)
 	k.OnOnline(c.names.Wake)
+	k.OnOnline(c.devices.Untold.Fire)
 	k.OnRestored(c.onRestored)
 	k.OnAdopted(c.onUndoneRemoval)
 	k.OnAdopted(func(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
@@ -332,6 +333,7 @@ func (c *Client) Run(ctx context.Context) error {
 	g.Go(func() error { return c.in.Run(ctx) })
 	g.Go(func() error { return c.out.Run(ctx) })
 	g.Go(func() error { return c.upkeepLoop(ctx) })
+	g.Go(func() error { return c.announceLoop(ctx) })
 	g.Go(func() error { return c.scheduleLoop(ctx) })
 	g.Go(func() error { return c.indexLoop(ctx) })
 	g.Go(func() error { return c.purgeLoop(ctx) })

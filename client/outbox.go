@@ -21,7 +21,7 @@ func (c *Client) Idle(ctx context.Context) error {
 	}
 	if c.core.Keys.CheckActive("") == nil {
 		if err := c.announceRecovery(ctx); err != nil {
-			c.core.Log.Debug("contacts not told of the recovery", "error", err) // upkeep tries again
+			c.core.Log.Debug("contacts not told of the recovery", "error", err) // announceLoop tries again
 		}
 	}
 	if err := c.joinInvitedGroups(ctx); err != nil {

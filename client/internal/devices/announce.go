@@ -25,7 +25,7 @@ func (c *Manager) scheduleAnnouncements() error {
 		for _, id := range c.people.Contacts() {
 			tx.SetNumber(store.MetaUntold+id.String(), 1)
 		}
-		fx.Then(c.wakeUpkeep)
+		fx.Then(c.Untold.Fire)
 		return tx.Err()
 	})
 }

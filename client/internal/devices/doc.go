@@ -14,11 +14,14 @@ import (
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/notify"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // Manager acts for one device.
 type Manager struct {
+	Untold notify.Broadcast // fires when AnnounceRecovery should be called
+
 	core      *core.Core
 	people    *people.People
 	in        *inbox.Inbox
