@@ -36,8 +36,16 @@ func (n slowCircuits) Subscribe(ctx context.Context, m ident.MailboxID, build fu
 
 // Canceling the subscription would make the chunks in flight cross the line twice.
 func TestHistoryWaitsForPushesOnASlowCircuit(t *testing.T) {
-	for _, delay := range []time.Duration{3 * time.Second, 8 * time.Second} {
-		t.Run(delay.String(), func(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		delay time.Duration
+		sends bool // the receiver sends a history of its own while the chunk is in flight
+	}{
+		{"3s", 3 * time.Second, false},
+		{"8s", 8 * time.Second, false},
+		{"beside another transfer", 8 * time.Second, true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T, cluster mailboxes) {
 				alice, words := create(t, cluster, "Alice")
 				alice.send(t, alice.id(), "note")
@@ -48,8 +56,14 @@ func TestHistoryWaitsForPushesOnASlowCircuit(t *testing.T) {
 				must(t, alice.WaitHistoriesSent(patient(t)))
 
 				var pushed atomic.Int32
-				phone.cfg.SetNetwork(func(n client.Network) client.Network { return slowCircuits{n, delay, &pushed} })
-				start(t, phone.cfg).whole(t)
+				phone.cfg.SetNetwork(func(n client.Network) client.Network { return slowCircuits{n, c.delay, &pushed} })
+				phone = start(t, phone.cfg)
+				if c.sends {
+					time.Sleep(c.delay * 3 / 2)
+					must(t, phone.Device(alice.Account().Device).SendHistory(patient(t)))
+					time.Sleep(c.delay)
+				}
+				phone.whole(t)
 				if pushed.Load() == 0 {
 					t.Error("the subscription was canceled before its first chunk arrived")
 				}

@@ -47,6 +47,7 @@ type Histories struct {
 	in     *inbox.Inbox
 
 	added      notify.Broadcast // a history was planned or offered
+	offered    notify.Broadcast // a history that is no repair was offered to this device
 	withhold   atomic.Bool      // do not send a history to newly linked devices automatically
 	filesLimit atomic.Int64     // bytes of files sent with a history
 	moved      notify.Broadcast // a transfer made progress

@@ -52,6 +52,7 @@ func (c *Histories) applyOffer(tx *store.Tx, fx *core.Effects, body []byte, stor
 	c.receivedAt.Store(fx.Now.UnixMilli())
 	fx.Then(c.added.Fire)
 	if !m.Repair {
+		fx.Then(c.offered.Fire)
 		t := inTransfer(m, &store.HistoryIn{})
 		fx.Emit(core.Event{Kind: core.EventHistory, History: &t})
 		c.core.LowerFloor(tx)
@@ -179,7 +180,7 @@ func (r *receiving) follow(ctx context.Context) error {
 			}
 		})
 	})
-	added := r.c.added.Watch()
+	offered := r.c.offered.Watch()
 	latest := began
 	for {
 		var idle <-chan time.Time
@@ -204,7 +205,7 @@ func (r *receiving) follow(ctx context.Context) error {
 			}
 			r.patience = retry.Double(r.patience, 0, maxPatience)
 			return nil
-		case <-added: // perhaps the history that replaces this one
+		case <-offered: // perhaps the history that replaces this one
 			return nil
 		case err := <-ended:
 			return err
