@@ -35,8 +35,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/starling-swarm/starling/client/internal/attachments"
 	"github.com/starling-swarm/starling/client/internal/backups"
 	"github.com/starling-swarm/starling/client/internal/calls"
@@ -291,73 +289,6 @@ func (c *Client) Discard() error {
 	}
 	c.bus.close()
 	return c.core.Profile.Wipe()
-}
-
-// Run connects to the cluster and owns every goroutine until ctx ends or the local store fails. It returns
-// nil when ctx ended. A Client runs once.
-func (c *Client) Run(ctx context.Context) error {
-	if c.ran.Swap(true) {
-		return fault.New(fault.Exists, "run client", "a client runs once: open the profile again")
-	}
-	err := c.core.RetryWhileDiskFull(ctx, func() error {
-		if err := c.devices.ReportRecovery(); err != nil {
-			return err
-		}
-		return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-			if tx.Meta(store.MetaAccount) == nil { // the profile was created by an earlier version
-				tx.SetMeta(store.MetaAccount, c.core.Me[:])
-			}
-			c.devices.RecordChanges(tx, fx, nil)
-			return nil
-		})
-	})
-	if err != nil {
-		return runEnded(err)
-	}
-	c.core.Advance()
-	c.core.ScheduleRestoreCheck()
-	c.core.EnableFencing()
-	c.calls.Resume()
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error {
-		select {
-		case <-c.core.Profile.Damaged():
-			return c.core.Profile.Damage()
-		case <-ctx.Done():
-			return nil
-		}
-	})
-	g.Go(func() error { return c.core.Net.Run(ctx) })
-	g.Go(func() error { return c.core.RunFencing(ctx) })
-	g.Go(func() error { return c.core.RunRestoreChecks(ctx) })
-	g.Go(func() error { return c.in.Run(ctx) })
-	g.Go(func() error { return c.out.Run(ctx) })
-	g.Go(func() error { return c.upkeepLoop(ctx) })
-	g.Go(func() error { return c.announceLoop(ctx) })
-	g.Go(func() error { return c.scheduleLoop(ctx) })
-	g.Go(func() error { return c.indexLoop(ctx) })
-	g.Go(func() error { return c.purgeLoop(ctx) })
-	g.Go(func() error { return c.histories.Run(ctx) })
-	g.Go(func() error { return c.histories.RunReconciliation(ctx, c.syncMailboxes) })
-	g.Go(func() error { return c.backups.Run(ctx) })
-	g.Go(func() error { return c.convs.ExpireLoop(ctx) })
-	g.Go(func() error { return c.groups.Run(ctx) })
-	g.Go(func() error { return c.files.Run(ctx) })
-	g.Go(func() error { return c.files.RunQueue(ctx) })
-	g.Go(func() error { return c.names.Run(ctx) })
-	g.Go(func() error { return c.calls.Run(ctx) })
-	g.Go(func() error { return c.push.Run(ctx) })
-	err = g.Wait()
-	c.core.Link.Reset()
-	return runEnded(err)
-}
-
-// runEnded returns Run's result for err: nil if the context ended.
-func runEnded(err error) error {
-	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return nil
-	}
-	return err
 }
 
 // Account returns the account and device of the profile.
