@@ -58,6 +58,10 @@ func Next(r Record, l Local, now unixms.Time) []Action {
 	}
 	for _, a := range r.Candidates(false) {
 		if r.live(a, l) {
+			// A rejoin suspends the join, but an admin can still grant a request that was sent before.
+			if v.Attempt == nil && a.Request.Body != nil {
+				all = append(all, Action{Look, a})
+			}
 			continue
 		}
 		if a.NeedsAdmin && !a.Withdrawn && !r.overtaken(a) {

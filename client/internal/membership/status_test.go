@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/starling-swarm/starling/devicesync"
@@ -47,6 +48,25 @@ func TestRefusalErasesNoKeys(t *testing.T) {
 	}
 	if !r.Enters(5, ID{1}, Local{}) {
 		t.Error("another admin's welcome is not accepted")
+	}
+}
+
+func TestSentJoinRequestIsLookedForWhileTheAccountSeeksItsKeys(t *testing.T) {
+	var r Record
+	r.Admit(3)
+	r.Begin(ID{1}, []byte{1}, Invitation{}, Local{}, now)
+	r.Begin(ID{2}, []byte{1}, Invitation{ID: ID{9}, Head: 5}, Local{}, now)
+	if got, want := verbs(r, Local{}), []Verb{SeekKeys}; !slices.Equal(got, want) {
+		t.Errorf("before the request: got the actions %v, want %v", got, want)
+	}
+	r.Refuse(3)
+	r.SetRequest(ID{2}, Request{Body: []byte{1}})
+	if got, want := verbs(r, Local{}), []Verb{AskAdmins}; !slices.Equal(got, want) {
+		t.Errorf("after the refusal: got the actions %v, want %v", got, want)
+	}
+	r.Begin(ID{3}, []byte{1}, Invitation{}, Local{}, now)
+	if got, want := verbs(r, Local{}), []Verb{Look, SeekKeys}; !slices.Equal(got, want) {
+		t.Errorf("after another rejoin: got the actions %v, want %v", got, want)
 	}
 }
 

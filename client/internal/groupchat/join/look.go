@@ -111,6 +111,11 @@ func (w *Worker) look(ctx context.Context) error {
 	if err := w.c.HearFromDevices(ctx); err != nil {
 		return err
 	}
+	return w.lookForKnown(ctx)
+}
+
+// lookForKnown is look for the attempts that this device has heard of.
+func (w *Worker) lookForKnown(ctx context.Context) error {
 	_, all, err := w.candidates()
 	if err != nil {
 		return err

@@ -94,13 +94,21 @@ func (c *Joiner) ApplyReminder(tx *store.Tx, g *member.Group, from ident.Account
 
 // askAdmins sends a rejoin request to every known admin.
 func (c *Joiner) askAdmins(ctx context.Context, e store.GroupTask) error {
-	// Another device may have rejoined while this one was offline. The request would replace those keys.
+	// Another device may have rejoined while this one was offline, or an admin may have granted a join. The request
+	// would replace those keys.
 	if err := c.HearFromDevices(ctx); err != nil {
 		return err
 	}
 	waiting := c.ApplyHandovers(ctx)
 	if err := waiting[e.Group]; err != nil {
 		return err
+	}
+	box, err := c.Mailbox(e.Group)
+	if err == nil {
+		err = c.NewWorker(box).lookForKnown(ctx)
+	}
+	if err != nil { // a forged invitation can make it fail indefinitely
+		c.Core.Log.Debug("log not searched for an admission", "error", err)
 	}
 	return c.RunIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *member.Group) error {
 		member.TaskReturn.Drop(tx, e.Group)
