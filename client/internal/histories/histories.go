@@ -2,7 +2,8 @@
 //
 // A new device gets contacts and settings from the shared documents, but cannot decrypt earlier messages. The
 // device that linked it therefore sends its own store (send.go) through a one-time mailbox, and the new
-// device applies it while already in use (receive.go, records.go). Its files follow the messages (files.go).
+// device applies it while already in use (offers.go, receive.go, records.go). Its files follow the messages
+// (files.go).
 //
 // A device can also miss messages later: they expire, or the account leaves their group. The devices therefore
 // exchange summaries (reconcile.go), and send each other the records that differ in the same way as a history
@@ -47,7 +48,6 @@ type Histories struct {
 	in     *inbox.Inbox
 
 	added      notify.Broadcast // a history was planned or offered
-	offered    notify.Broadcast // a history that is no repair was offered to this device
 	withhold   atomic.Bool      // do not send a history to newly linked devices automatically
 	filesLimit atomic.Int64     // bytes of files sent with a history
 	moved      notify.Broadcast // a transfer made progress

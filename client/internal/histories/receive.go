@@ -12,13 +12,10 @@ import (
 	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync/history"
-	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/stall"
-	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // Stages of an incoming history.
@@ -39,74 +36,6 @@ const (
 	firstPatience = 5 * time.Second
 	maxPatience   = 5 * time.Minute
 )
-
-// applyOffer stores the manifest of a history, unless it is for another device.
-func (c *Histories) applyOffer(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
-	m, err := history.DecodeManifest(body)
-	if err != nil || m.To != c.core.Keys.Device() {
-		return nil
-	}
-	if !tx.AddHistoryIn(m.Transfer, body, max(storedAt, 1)) {
-		return tx.Err()
-	}
-	c.receivedAt.Store(fx.Now.UnixMilli())
-	fx.Then(c.added.Fire)
-	if !m.Repair {
-		fx.Then(c.offered.Fire)
-		t := inTransfer(m, &store.HistoryIn{})
-		fx.Emit(core.Event{Kind: core.EventHistory, History: &t})
-		c.core.LowerFloor(tx)
-		c.core.Doubt(tx, fx)
-	}
-	return tx.Err()
-}
-
-// FindOffer looks for the offer of a history, for a device that has just joined and does not run yet. Run can then
-// fetch the history at once. The inbox delivers the offer in any case, so a failure only costs time.
-func (c *Histories) FindOffer(ctx context.Context) (found bool) {
-	after := envelope.Retrieve{Namespaces: []envelope.Namespace{envelope.Sync}}
-	c.core.Keys.Read(func(s *account.State) { after.After = s.FirstSeq() })
-	resp, _, err := c.core.OwnRequest(ctx, &envelope.Request{Ops: []envelope.Op{after}})
-	if err != nil {
-		return false
-	}
-	for _, e := range resp.Results[0].Envelopes {
-		var kind account.CopyKind
-		var body []byte
-		c.core.Keys.Read(func(s *account.State) { kind, body, err = s.OpenCopy(e.Body) })
-		if err == nil && kind == account.CopyHistory {
-			found = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-				return c.applyOffer(tx, fx, body, e.StoredAt)
-			}) == nil
-		}
-	}
-	return found
-}
-
-// toReceive adds a job for each incoming history that is not done.
-func (c *Histories) toReceive(tx *store.Tx, all jobs) error {
-	previous := map[ident.DeviceID]*receiving{}
-	for _, h := range tx.HistoriesIn() {
-		m, err := history.DecodeManifest(h.Manifest)
-		if err != nil {
-			return err
-		}
-		r := &receiving{c: c, m: m, h: h}
-		switch older := previous[m.From]; {
-		case m.Repair, older != nil && older.m.MadeAt > m.MadeAt:
-			r.ended = true
-		default:
-			previous[m.From] = r
-			if older != nil {
-				older.ended = true
-			}
-		}
-		if h.Stage != store.HistoryDone {
-			all[h.Transfer] = r.run
-		}
-	}
-	return nil
-}
 
 // receiving is one attempt to receive a history.
 type receiving struct {
@@ -180,9 +109,15 @@ func (r *receiving) follow(ctx context.Context) error {
 			}
 		})
 	})
-	offered := r.c.offered.Watch()
+	var added <-chan struct{} // nil: the store has yet to be checked
 	latest := began
 	for {
+		if added == nil {
+			added = r.c.added.Watch()
+			if replaced, err := r.isReplaced(); replaced || err != nil {
+				return err
+			}
+		}
 		var idle <-chan time.Time
 		if len(r.stale) > 0 {
 			idle = time.After(deleteAfter)
@@ -205,8 +140,8 @@ func (r *receiving) follow(ctx context.Context) error {
 			}
 			r.patience = retry.Double(r.patience, 0, maxPatience)
 			return nil
-		case <-offered: // perhaps the history that replaces this one
-			return nil
+		case <-added:
+			added = nil
 		case err := <-ended:
 			return err
 		}
