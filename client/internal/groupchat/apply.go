@@ -147,6 +147,9 @@ func (w *worker) end(e envelope.Envelope, how membership.Phase) error {
 		case g.Leaving:
 			g.EndTerm(membership.TermLeft)
 		case how == membership.TermRemoved:
+			if g.CompleteDeparture(tx) {
+				how = membership.TermLeft
+			}
 			w.c.member.NoticeEnded(tx, fx, g, how, e)
 			g.EndTerm(how)
 			g.Cursor = max(g.Cursor, e.Seq) // so that the notice of a later invitation follows that of the removal

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"time"
 
+	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/devicesync"
@@ -62,4 +65,45 @@ func (d *device) mergeDeparture(t *testing.T, id ident.GroupID) {
 		d.Merged(tx, fx, id)
 		return tx.Err()
 	}))
+}
+
+// The answer to the departure is lost, so the device first hears of the removal that confirms it.
+func TestRemovalThatOvertakesADepartureCompletesIt(t *testing.T) {
+	for _, source := range []string{"log", "sibling"} {
+		t.Run(source, func(t *testing.T) {
+			play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+				net := &losing{}
+				cfg := configure(t, m)
+				cfg.wrap = func(inner core.Network) core.Network { net.Network = inner; return net }
+				alice, bob := create(t, m), createWith(t, cfg)
+				id, link := alice.open(t, "open evening", 5)
+				bob.walkIn(t, link)
+				if source == "sibling" {
+					alice.stop()
+				}
+				net.lose(func(_ string, r *envelope.Request) bool {
+					put, ok := r.Ops[0].(envelope.Store)
+					return ok && put.Namespace == envelope.GroupLeaves
+				})
+				left := make(chan error, 1)
+				go func() { left <- bob.Leave(patient(t), id) }()
+				time.Sleep(time.Minute)
+				if source == "sibling" {
+					ok(t, "merge the sibling's term", bob.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+						g, err := bob.member.Get(tx, id)
+						if err != nil {
+							return err
+						}
+						g.EndTerm(membership.TermRemoved)
+						return bob.member.Settle(tx, fx, g)
+					}))
+				}
+				ok(t, "leave", <-left)
+				bob.in(t, id, "it has left", status(Left))
+				if told := bob.told(t, id, bob.id()); told[conv.NoticeLeft] != 1 || told[conv.NoticeRemoved] != 0 {
+					t.Errorf("got the notices %v, want one departure and no removal", told)
+				}
+			})
+		})
+	}
 }

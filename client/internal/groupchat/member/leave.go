@@ -64,3 +64,20 @@ func (box *Mailbox) SendLeave(ctx context.Context, ch store.GroupChange) error {
 	}
 	return nil
 }
+
+// CompleteDeparture completes a pending departure when the membership ends, and reports whether there was one. The
+// removal that confirms a departure can arrive before the nodes' answer to it.
+func (g *Group) CompleteDeparture(tx *store.Tx) (pending bool) {
+	for _, row := range tx.GroupChanges(g.ID) {
+		if isDeparture(row) {
+			tx.DropGroupChange(row.N)
+			pending = true
+		}
+	}
+	return pending
+}
+
+func isDeparture(row store.GroupChange) bool {
+	w, err := DecodePending(row.Want)
+	return err == nil && w.Leave
+}

@@ -37,10 +37,7 @@ func (c *Engine) Followable(tx *store.Tx, g *Group) bool {
 	if g.View.Status != membership.Joined && g.View.Status != membership.Returning || c.Replaced(tx, g.ID) {
 		return false
 	}
-	return !slices.ContainsFunc(tx.GroupChanges(g.ID), func(row store.GroupChange) bool {
-		w, err := DecodePending(row.Want)
-		return err == nil && w.Leave
-	})
+	return !slices.ContainsFunc(tx.GroupChanges(g.ID), isDeparture)
 }
 
 // settlePredecessor lets the predecessor of a group that is first stored hand on its work.

@@ -109,6 +109,9 @@ func (c *Engine) performImmediate(tx *store.Tx, fx *core.Effects, g *Group) erro
 func (c *Engine) perform(tx *store.Tx, fx *core.Effects, g *Group, action membership.Action) error {
 	switch action.Verb {
 	case membership.EraseKeys: // a sibling has seen the end
+		if g.CompleteDeparture(tx) {
+			g.EndTerm(membership.TermLeft)
+		}
 		if how := g.Record.Term.Phase; how != membership.TermDisbanded { // that notice derives from the commit
 			c.NoticeEnded(tx, fx, g, how, envelope.Envelope{StoredAt: unixms.Of(fx.Now)})
 		}
