@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
@@ -88,6 +90,20 @@ func TestCheckOfADiskFindsAndHealsDamage(t *testing.T) {
 		check(running, mail)
 		c.waitReady()
 		checkAll(t, m.fetch(t, hurt.node, seqs[19]), seqs)
+	})
+}
+
+func TestNodeIsNotReadyFromTheMomentThatAReplicaFails(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 1, 1)
+		n := c.nodes[0].node
+		n.swarms.Replicas()[0].Fail(fault.New(fault.Corrupt, "read log", "an entry is damaged"))
+		if err := n.Ready(); !errors.Is(err, fault.Unavailable) {
+			t.Errorf("got %v, want unavailable", err)
+		}
+		c.waitReady()
 	})
 }
 

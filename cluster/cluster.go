@@ -200,6 +200,9 @@ func (n *Node) Ready() error {
 		if r == nil {
 			return fault.New(fault.Unavailable, op, "the replica of swarm %s is not open yet", w.ID)
 		}
+		if r.Closing() {
+			return fault.New(fault.Unavailable, op, "the replica of swarm %s is being reopened", w.ID)
+		}
 		if n.sup.IsDegraded(w.ID) {
 			return fault.New(fault.Unavailable, op, "the replica of swarm %s is being rebuilt", w.ID)
 		}

@@ -34,6 +34,7 @@ type Replica struct {
 	watches       map[*leaderWatch]struct{}
 	done          chan struct{}         // closed when work ends
 	damage        chan error            // receives errors from the replica's own files
+	closing       atomic.Bool           // an error was sent on damage
 	readOnly      atomic.Bool           // leader only: its disk was too full for prepare
 	overLimit     atomic.Bool           // leader only: the swarm stores more than its share of the space for files
 	deletedBytes  atomic.Uint64         // leader only: of files that an order has deleted, until they are reclaimed
@@ -155,6 +156,7 @@ func (r *Replica) Fail(err error) {
 // closeFor asks the supervisor to close the replica because of err. It reports false if an earlier error is already
 // closing it.
 func (r *Replica) closeFor(err error) bool {
+	r.closing.Store(true)
 	select {
 	case r.damage <- err:
 		return true
@@ -174,6 +176,9 @@ func (r *Replica) Raft() *consensus.Group { return r.group }
 
 // CaughtUp implements supervisor.Replica.
 func (r *Replica) CaughtUp() bool { return r.caughtUp.Load() }
+
+// Closing reports whether the supervisor has been asked to close the replica.
+func (r *Replica) Closing() bool { return r.closing.Load() }
 
 // Failed implements supervisor.Replica.
 func (r *Replica) Failed() <-chan error { return r.damage }
