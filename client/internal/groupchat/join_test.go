@@ -25,14 +25,13 @@ func TestMadeUpInvitationStopsNoJoin(t *testing.T) {
 		bob := create(t, m)
 		mallory := create(t, m)
 		id := alice.group(t, "walkers").ID
-		alice.add(t, id, bob)
-		bob.in(t, id, "the invitation", status(Invited))
+		link := alice.link(t, id, 1, 0) // unlike an invitation, it needs an admin
 		alice.kill()
-		ok(t, "accept", bob.Accept(patient(t), id))
-		bob.in(t, id, "no admin", status(Waiting))
+		bob.join(t, link)
 		ok(t, "forge", mallory.forgeInvitation(patient(t), id, bob.id()))
 		mallory.idle(t)
 		bob.sync(t)
+		bob.in(t, id, "no admin", status(Waiting))
 		alice.reopen(t)
 		bob.in(t, id, "joined", status(Joined))
 	})
