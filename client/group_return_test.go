@@ -87,13 +87,18 @@ func TestOwnerWhoContestsARecoveryGetsBackIntoTheGroup(t *testing.T) {
 		alice.in(t, id, "new keys", func(g client.Group) bool { return g.Generation > before.Generation })
 		_, err := bob.Contest(patient(t))
 		ok(t, "contest", err)
+		safety, err := alice.Contact(bob.id()).Safety(patient(t))
+		ok(t, "safety number", err)
+		if !safety.Contested {
+			t.Fatal("the account is not contested")
+		}
 
 		owner := recovered(t, cluster, words, "owner")
 		owner.in(t, id, "the request", func(g client.Group) bool { return g.Warning != "" })
 		time.Sleep(time.Minute)
-		safety, err := alice.Contact(bob.id()).Safety(patient(t))
-		ok(t, "safety number", err)
-		_, err = alice.Contact(bob.id()).Verify(patient(t), safety.Number)
+		shown, err := owner.Contact(alice.id()).Safety(patient(t))
+		ok(t, "the owner's safety number", err)
+		_, err = alice.Contact(bob.id()).Verify(patient(t), shown.Mine)
 		ok(t, "verify", err)
 		ok(t, "approve", alice.Group(id).Approve(patient(t), bob.id()))
 		owner.in(t, id, "the return", status(client.GroupJoined))
