@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 )
@@ -153,4 +154,70 @@ func TestDeviceThatJoinsDuringASnapshotHasTheDocuments(t *testing.T) {
 			})
 		})
 	}
+}
+
+// laggingManifest is a network whose replica has not applied the new snapshot when it is first asked for the manifest.
+type laggingManifest struct {
+	*beforeDeltas
+	old    atomic.Pointer[envelope.Response]
+	lagged atomic.Bool
+}
+
+func (n *laggingManifest) Do(ctx context.Context, purpose string, m ident.MailboxID, b []byte,
+	sign client.SignFunc) (*envelope.Response, ident.Path, error) {
+	resp, path, err := n.beforeDeltas.Do(ctx, purpose, m, b, sign)
+	manifest := envelope.RetrieveKey{Namespace: envelope.Vault, Key: devicesync.ManifestKey()}
+	if r, _ := envelope.DecodeRequest(b); err != nil || len(r.Ops) != 1 || r.Ops[0] != envelope.Op(manifest) {
+		return resp, path, err
+	}
+	select {
+	case <-n.done:
+		if !n.lagged.Swap(true) {
+			resp.Results = n.old.Load().Results
+		}
+	default:
+		n.old.Store(resp)
+	}
+	return resp, path, nil
+}
+
+func TestLaggingReplicaHidesNoSnapshotFromAJoiningDevice(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		bob, _ := create(t, m, "Bob")
+		alice, _ := create(t, m, "Alice")
+		must(t, alice.Idle(patient(t)))
+		must(t, alice.WriteSnapshot(patient(t)))
+		_, err := alice.AddContact(patient(t), bob.id(), "bobby")
+		must(t, err)
+		must(t, alice.Idle(patient(t)))
+		net := &laggingManifest{beforeDeltas: &beforeDeltas{done: make(chan struct{}), f: func() {
+			time.Sleep(time.Second)
+			if err := alice.WriteSnapshot(patient(t)); err != nil {
+				t.Errorf("write snapshot: %v", err)
+			}
+		}}}
+		cfg := config(t, m, "new")
+		cfg.SetNetwork(func(inner client.Network) client.Network {
+			net.Network = inner
+			return net
+		})
+
+		var admitting sync.WaitGroup
+		c, err := client.Join(patient(t), cfg, client.JoinOptions{OnInvite: func(text string, _ ident.DeviceID) {
+			admitting.Go(func() {
+				if _, err := alice.LinkDevice(patient(t), text); err != nil {
+					t.Errorf("link the device: %v", err)
+				}
+			})
+		}})
+		admitting.Wait()
+		must(t, err)
+		defer c.Close()
+		if !net.lagged.Load() {
+			t.Fatal("no replica lagged")
+		}
+		if got := (&device{Client: c}).contact(t, bob.id()).Nick; got != "bobby" {
+			t.Errorf("before it runs, the new device calls Bob %q, want bobby", got)
+		}
+	})
 }

@@ -21,26 +21,30 @@ func (c *Syncer) Load(ctx context.Context, root *account.Root) error {
 	return c.LoadUpTo(ctx, root, math.MaxUint64)
 }
 
+// besideDeltas returns the read of the manifest that accompanies each page of deltas. Another device may have replaced
+// them by a new snapshot since this one looked.
+func besideDeltas() []envelope.Op {
+	return []envelope.Op{envelope.RetrieveKey{Namespace: envelope.Vault, Key: devicesync.ManifestKey()}}
+}
+
 // errLoaded ends the reading of deltas.
 var errLoaded = errors.New("loaded")
 
 // LoadUpTo is Load for a device whose cursor will begin at last. It can leave later deltas to the inbox.
 func (c *Syncer) LoadUpTo(ctx context.Context, root *account.Root, last envelope.Seq) error {
-	// The deltas are read at the same time as the snapshot, and merged after it. Another device may replace them by a
-	// new snapshot meanwhile, so the manifest is read again with them.
-	readManifest := []envelope.Op{envelope.RetrieveKey{Namespace: envelope.Vault, Key: devicesync.ManifestKey()}}
+	// The deltas are read at the same time as the snapshot, and merged after it.
 	var manifest []envelope.Result
 	var oldest ident.Generation
 	merged := make(chan struct{})
 	g, reading := errgroup.WithContext(ctx)
 	g.Go(func() (err error) {
-		if oldest, err = c.mergeSnapshot(reading, root); err == nil {
+		if oldest, err = c.mergeSnapshot(reading, root, false); err == nil {
 			close(merged)
 		}
 		return err
 	})
 	g.Go(func() (err error) {
-		manifest, err = c.core.OwnReadWith(reading, readManifest, func(page []envelope.Envelope) error {
+		manifest, err = c.core.OwnReadWith(reading, besideDeltas(), func(page []envelope.Envelope) error {
 			select {
 			case <-merged:
 			case <-reading.Done():
@@ -65,7 +69,7 @@ func (c *Syncer) LoadUpTo(ctx context.Context, root *account.Root, last envelope
 		return err
 	}
 	if c.mayLackSnapshot(ctx, manifest[0]) {
-		newer, err := c.mergeSnapshot(ctx, root)
+		newer, err := c.mergeSnapshot(ctx, root, true)
 		if err != nil {
 			return err
 		}
@@ -80,20 +84,15 @@ func (c *Syncer) LoadUpTo(ctx context.Context, root *account.Root, last envelope
 	})
 }
 
-// FetchSnapshot applies the newest snapshot, which may contain deltas that were deleted while this device was
-// offline.
-func (c *Syncer) FetchSnapshot(ctx context.Context) error {
-	_, err := c.mergeSnapshot(ctx, nil)
-	return err
-}
-
-// FetchSnapshotIfNew is FetchSnapshot for a caller that has just read the manifest. It sends no request if there is
-// no snapshot, or if this device has applied it.
+// FetchSnapshotIfNew applies the newest snapshot, which may contain deltas that were deleted while this device was
+// offline. manifest is the result of a recent read. It sends no request if there is no snapshot, or if this device has
+// applied it.
 func (c *Syncer) FetchSnapshotIfNew(ctx context.Context, manifest envelope.Result) error {
 	if !c.mayLackSnapshot(ctx, manifest) {
 		return nil
 	}
-	return c.FetchSnapshot(ctx)
+	_, err := c.mergeSnapshot(ctx, nil, true)
+	return err
 }
 
 // mayLackSnapshot reports whether the result of reading the manifest leaves open that there is a snapshot to apply.
@@ -135,17 +134,20 @@ func (c *Syncer) mergeDeltas(ctx context.Context, root *account.Root, page []env
 
 // ReadAhead applies other devices' deltas that are beyond this device's cursor.
 func (c *Syncer) ReadAhead(ctx context.Context) error {
-	if err := c.FetchSnapshot(ctx); err != nil {
+	if _, err := c.mergeSnapshot(ctx, nil, false); err != nil {
 		return err
 	}
 	key, err := c.core.Keys.Authority()
 	if err != nil {
 		return err
 	}
-	_, err = c.core.Read(ctx, core.Range{Purpose: core.PurposeInbox, Mailbox: c.core.Mailbox,
-		Namespaces: []envelope.Namespace{envelope.Sync}, After: c.core.Cursor(), Key: key},
+	manifest, err := c.core.Read(ctx, core.Range{Purpose: core.PurposeInbox, Mailbox: c.core.Mailbox,
+		Namespaces: []envelope.Namespace{envelope.Sync}, After: c.core.Cursor(), Key: key, Extra: besideDeltas()},
 		func(page []envelope.Envelope) error { return c.mergeDeltas(ctx, nil, page) })
-	return err
+	if err != nil {
+		return err
+	}
+	return c.FetchSnapshotIfNew(ctx, manifest[0])
 }
 
 // RestoreDeletions applies the deletions in the loaded documents after a recovery. It returns only store errors.

@@ -24,7 +24,7 @@ func (c *Syncer) CatchUp(ctx context.Context) error {
 	if !c.core.Keys.ManyDevices() {
 		return nil
 	}
-	_, err := c.mergeSnapshot(ctx, nil)
+	_, err := c.mergeSnapshot(ctx, nil, false)
 	return err
 }
 
@@ -84,10 +84,10 @@ func (c *Syncer) writeSnapshot(ctx context.Context) error {
 	if err := core.RetryAsking(ctx, c.in.Confirm); err != nil {
 		return err
 	}
-	if _, err := c.mergeSnapshot(ctx, nil); err != nil {
+	if _, err := c.mergeSnapshot(ctx, nil, false); err != nil {
 		return err
 	}
-	old, was, err := c.readManifest(ctx, nil)
+	old, was, err := c.readManifest(ctx, nil, false)
 	switch {
 	case unreadable(err) && !c.lacksShared():
 		old = nil // no device can read it
@@ -198,9 +198,10 @@ func (c *Syncer) stagePart(ctx context.Context, key [envelope.KeySize]byte,
 
 // readManifest returns the current manifest and its envelope, or nil. root, if not nil, decrypts data keys
 // from before a recovery. Two replicas must confirm a new manifest, because its time dates all its entries.
-// After a recovery they must also confirm its absence, because a sole device never looks again.
-func (c *Syncer) readManifest(ctx context.Context,
-	root *account.Root) (*devicesync.Manifest, *envelope.Envelope, error) {
+// After a recovery they must also confirm its absence, because a sole device never looks again. If a new one is
+// expected, they must confirm any answer, because a replica may lag behind the one that has shown it.
+func (c *Syncer) readManifest(ctx context.Context, root *account.Root,
+	expected bool) (*devicesync.Manifest, *envelope.Envelope, error) {
 	read := func(e *envelope.Envelope) (*devicesync.Manifest, error) {
 		if c.core.Disowns(e.Body, e.StoredAt) {
 			return nil, fault.New(fault.Corrupt, "read snapshot", "a removed device may have written it")
@@ -212,8 +213,11 @@ func (c *Syncer) readManifest(ctx context.Context,
 		return devicesync.DecodeManifest(plain)
 	}
 	e, err := c.core.OwnKey(ctx, envelope.Vault, devicesync.ManifestKey(), func(e *envelope.Envelope) bool {
-		if root != nil || e == nil {
-			return root == nil
+		if root != nil || expected {
+			return false
+		}
+		if e == nil {
+			return true
 		}
 		m, err := read(e)
 		return err == nil && c.hasSnapshot(m)
@@ -251,11 +255,12 @@ func (c *Syncer) openDocument(ctx context.Context, root *account.Root,
 }
 
 // mergeSnapshot applies the newest snapshot unless it is already applied. It returns the generation of the
-// oldest data key that a part uses.
-func (c *Syncer) mergeSnapshot(ctx context.Context, root *account.Root) (oldest ident.Generation, err error) {
+// oldest data key that a part uses. root and expected are as for readManifest.
+func (c *Syncer) mergeSnapshot(ctx context.Context, root *account.Root,
+	expected bool) (oldest ident.Generation, err error) {
 	var last *devicesync.Manifest
 	for range 4 {
-		m, e, rerr := c.readManifest(ctx, root)
+		m, e, rerr := c.readManifest(ctx, root, expected)
 		if unreadable(rerr) {
 			// From before a recovery, or written by a malicious device.
 			c.core.Log.Debug("snapshot not opened", "error", rerr)
