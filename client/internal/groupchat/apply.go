@@ -126,6 +126,7 @@ func (w *worker) commitTo(tx *store.Tx, fx *core.Effects, g *member.Group, e env
 		}
 	}
 	if g.State != nil && g.State.Disbanded() {
+		g.CompleteDeparture(tx)
 		g.EndTerm(membership.TermDisbanded)
 		if err := errors.Join(c.member.EraseKeys(tx, g), c.member.Settle(tx, fx, g)); err != nil {
 			return nil, err

@@ -107,3 +107,24 @@ func TestRemovalThatOvertakesADepartureCompletesIt(t *testing.T) {
 		})
 	}
 }
+
+func TestDisbandThatOvertakesADepartureCompletesIt(t *testing.T) {
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		alice := create(t, m)
+		bob, net := refused(t, m)
+		id, link := alice.open(t, "open evening", 5)
+		bob.walkIn(t, link)
+		net.refuse(func(r *envelope.Request) error {
+			if put, ok := r.Ops[0].(envelope.Store); ok && put.Namespace == envelope.GroupLeaves {
+				return fault.New(fault.Unavailable, "test", "the request is lost")
+			}
+			return nil
+		})
+		left := make(chan error, 1)
+		go func() { left <- bob.Leave(patient(t), id) }()
+		time.Sleep(time.Minute)
+		ok(t, "disband", alice.Disband(patient(t), id))
+		ok(t, "leave", <-left)
+		bob.in(t, id, "the group has ended", status(Disbanded))
+	})
+}

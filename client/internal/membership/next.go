@@ -133,6 +133,9 @@ func (r Record) followed(a Attempt) bool {
 
 // Settled reports whether a look at the log that found no admission was the last one that an attempt needs. A request
 // can be granted for as long as the nodes keep it. Any other join is committed at once.
-func (a Attempt) Settled(l Local, now unixms.Time) bool {
+func (r Record) Settled(a Attempt, l Local, now unixms.Time) bool {
+	if r.live(a, l) { // it continues if the rejoin that suspends it is refused
+		return false
+	}
 	return now.Sub(a.Touched) > l.Keep || a.Canceled && !a.NeedsAdmin && a.By == l.Device
 }

@@ -3,8 +3,10 @@ package membership
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 func verbs(r Record, l Local) (out []Verb) {
@@ -67,6 +69,11 @@ func TestSentJoinRequestIsLookedForWhileTheAccountSeeksItsKeys(t *testing.T) {
 	r.Begin(ID{3}, []byte{1}, Invitation{}, Local{}, now)
 	if got, want := verbs(r, Local{}), []Verb{Look, SeekKeys}; !slices.Equal(got, want) {
 		t.Errorf("after another rejoin: got the actions %v, want %v", got, want)
+	}
+	// The request was renewed until the rejoin began, so its age says nothing.
+	l := Local{Keep: time.Hour}
+	if r.Settled(r.Attempts[ID{2}], l, unixms.Time(now).Add(2*l.Keep)) {
+		t.Error("the join is settled, although the account still wants it")
 	}
 }
 

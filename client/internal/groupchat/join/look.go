@@ -63,7 +63,7 @@ func (c *Joiner) reviewed(tx *store.Tx, fx *core.Effects, g *member.Group, actio
 		switch a := action.Attempt; {
 		case action.Verb == membership.Withdraw:
 			g.Record.NoteWithdrawn(a.ID)
-		case action.Verb == membership.Look && a.Settled(l, now):
+		case action.Verb == membership.Look && g.Record.Settled(a, l, now):
 			g.Record.Close(a.ID)
 		}
 	}
