@@ -121,7 +121,7 @@ func TestDiskIsCheckedOnceAWeek(t *testing.T) {
 			}
 			return last
 		}
-		for len(read()) < 5 && t.Context().Err() == nil {
+		for len(read()) < len(n.node.parts()) && t.Context().Err() == nil {
 			time.Sleep(10 * time.Millisecond)
 		}
 		n.crash()
