@@ -4,7 +4,9 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"time"
 
+	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/internal/ident"
 )
@@ -46,4 +48,19 @@ func TestAdminThatWasAwayChangesTheCurrentMembership(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSyncWaitsForTheGroupsToStart(t *testing.T) {
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		all, id := band(t, m, 2)
+		alice, bob := all[0], all[1]
+		bob.stop()
+		alice.say(t, id, "hello")
+		bob.cfg.late = time.Second
+		bob = bob.reopen(t)
+		bob.sync(t)
+		if !slices.ContainsFunc(bob.messages(t, id), func(m store.Message) bool { return m.Text == "hello" }) {
+			t.Error("the sync has not fetched the message")
+		}
+	})
 }

@@ -68,6 +68,7 @@ type config struct {
 	pace      core.Tunables
 	root      *account.Root                   // set by createWith
 	wrap      func(core.Network) core.Network // nil: nothing stands between the device and the mailboxes
+	late      time.Duration                   // by which the groups start after the other loops
 }
 
 // reached is the mailboxes as core.Network.
@@ -148,10 +149,14 @@ func (cfg *config) open(t testing.TB) *device {
 	ctx, cancel := context.WithCancel(t.Context())
 	g, ctx := errgroup.WithContext(ctx)
 	k.Advance()
-	for _, loop := range []func(context.Context) error{k.Net.Run, d.inbox.Run, d.outbox.Run, rows.ExpireLoop,
-		d.Groups.Run} {
+	for _, loop := range []func(context.Context) error{k.Net.Run, d.inbox.Run, d.outbox.Run, rows.ExpireLoop} {
 		g.Go(func() error { return loop(ctx) })
 	}
+	late := cfg.late
+	g.Go(func() error {
+		time.Sleep(late)
+		return d.Groups.Run(ctx)
+	})
 	d.stop = sync.OnceFunc(func() {
 		cancel()
 		if err := g.Wait(); !errors.Is(err, context.Canceled) && !d.killed {

@@ -28,10 +28,9 @@ func IsUnreadable(err error) bool { return errors.Is(err, errBehind) || errors.I
 // CatchUp waits until the group has applied everything that its swarm's leader had at the time of the call,
 // or until the account is no longer a member. It needs Run.
 func (c *Engine) CatchUp(ctx context.Context, id ident.GroupID) error {
-	c.Kick(id)
-	box := c.Running(id)
-	if box == nil {
-		return fault.New(fault.Unavailable, "fetch group", "the client is not running")
+	box, err := c.awaitWorker(ctx, id)
+	if err != nil {
+		return err
 	}
 	if err := box.reachHead(ctx, box.MemberSubscription, len(Namespaces)); err != nil {
 		return err
@@ -47,17 +46,11 @@ func (c *Engine) TryCatchUp(ctx context.Context, id ident.GroupID) {
 	if c.Core.WaitOnline(ctx) != nil {
 		return
 	}
-	select {
-	case <-c.started:
-	case <-ctx.Done():
-		return
+	box, err := c.awaitWorker(ctx, id)
+	if err == nil {
+		err = box.reachHead(ctx, box.MemberSubscription, len(Namespaces))
 	}
-	c.Kick(id)
-	box := c.Running(id)
-	if box == nil {
-		return
-	}
-	if err := box.reachHead(ctx, box.MemberSubscription, len(Namespaces)); err != nil {
+	if err != nil {
 		c.Core.Log.Debug("group not fetched before a change", "error", err)
 	}
 }
@@ -154,9 +147,9 @@ func catchUpAtOnce(n int) int {
 // catchUpAsks waits until the requests to the admins that were stored before the call are applied. It does
 // nothing unless the account is an admin.
 func (c *Engine) catchUpAsks(ctx context.Context, id ident.GroupID) error {
-	box := c.Running(id)
-	if box == nil {
-		return fault.New(fault.Unavailable, "fetch group", "the client is not running")
+	box, err := c.awaitWorker(ctx, id)
+	if err != nil {
+		return err
 	}
 	return box.reachHead(ctx, box.AdminSubscription, len(adminNamespaces))
 }

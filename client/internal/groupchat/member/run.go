@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
@@ -86,17 +87,34 @@ func (c *Engine) followed() int {
 }
 
 // Kick wakes the worker of a group, starting one if necessary.
-func (c *Engine) Kick(id ident.GroupID) {
+func (c *Engine) Kick(id ident.GroupID) { c.wakeWorker(id) }
+
+// awaitWorker is like Kick, but first waits for Run, which can start after the client is online. It returns the worker.
+func (c *Engine) awaitWorker(ctx context.Context, id ident.GroupID) (*Mailbox, error) {
+	select {
+	case <-c.started:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	box := c.wakeWorker(id)
+	if box == nil {
+		return nil, fault.New(fault.Unavailable, "fetch group", "the client is not running")
+	}
+	return box, nil
+}
+
+// wakeWorker implements Kick, and returns the worker or nil.
+func (c *Engine) wakeWorker(id ident.GroupID) *Mailbox {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ctx == nil {
-		return
+		return nil
 	}
 	box := c.workers[id]
 	if box == nil {
 		mailbox, err := account.GroupMailboxOf(id, c.Core.Cluster.ID)
 		if err != nil {
-			return // invalid group ID
+			return nil // invalid group ID
 		}
 		box = &Mailbox{c: c, Group: id, ID: mailbox, wake: make(chan struct{}, 1)}
 		box.Confirmer = c.Core.Confirmer(box.followed())
@@ -104,9 +122,10 @@ func (c *Engine) Kick(id ident.GroupID) {
 		c.Core.FollowGroups(mailbox)
 		ctx := c.ctx
 		c.wg.Go(func() { box.run(ctx) })
-		return
+		return box
 	}
 	box.kick()
+	return box
 }
 
 // kickAll makes every worker retry immediately when the network is back.
