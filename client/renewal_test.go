@@ -247,3 +247,27 @@ func TestClusterIsRestoredToDroppedKeys(t *testing.T) {
 		})
 	}
 }
+
+func TestDevicesThatAreDueTogetherStartOneGeneration(t *testing.T) {
+	testenv.Slow(t)
+	onCurrent(t, func(t *testing.T, m mailboxes) {
+		alice, words := create(t, m, "Alice")
+		laptop := link(t, m, alice, words, "laptop")
+		laptop.whole(t)
+		generation := func() (g ident.Generation) {
+			alice.Keys(func(s *account.State) { g = s.G() })
+			return g
+		}
+		for week := range 3 {
+			want := generation() + 1
+			alice.stop()
+			laptop.stop()
+			time.Sleep(8 * 24 * time.Hour)
+			alice, laptop = alice.reopen(t), laptop.reopen(t)
+			time.Sleep(time.Minute)
+			if got := generation(); got != want {
+				t.Fatalf("week %d: got generation %d, want %d", week, got, want)
+			}
+		}
+	})
+}

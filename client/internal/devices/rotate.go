@@ -56,12 +56,11 @@ func (c *Manager) flushAfterLink(ctx context.Context) {
 	c.backups.Share(ctx)
 }
 
-// Rotate starts the next generation. After a lost race, done reports whether another device has made the same
-// change.
+// Rotate starts the next generation, unless done reports that another device has made the same change.
 func (c *Manager) Rotate(ctx context.Context, r account.Rotation, done func(*account.State) bool) error {
 	for range 8 {
-		change, err := c.tryRotate(ctx, r)
-		if err == nil {
+		change, err := c.tryRotate(ctx, r, done)
+		if err == nil && change != nil {
 			c.provision(ctx, r)
 		}
 		if err == nil || !core.Superseded(err) && !errors.Is(err, fault.Exists) {
@@ -89,7 +88,8 @@ func (c *Manager) Rotate(ctx context.Context, r account.Rotation, done func(*acc
 }
 
 // tryRotate makes one attempt. The change is nil if it was not even sent.
-func (c *Manager) tryRotate(ctx context.Context, r account.Rotation) (*account.Change, error) {
+func (c *Manager) tryRotate(ctx context.Context, r account.Rotation,
+	done func(*account.State) bool) (*account.Change, error) {
 	var change *account.Change
 	var err error
 	key, err := c.core.Keys.Authority()
@@ -101,8 +101,11 @@ func (c *Manager) tryRotate(ctx context.Context, r account.Rotation) (*account.C
 	}
 	c.core.Keys.Read(func(s *account.State) {
 		change, err = s.Rotate(rand.Reader, r, c.core.Net.Now())
+		if done(s) { // the other device's generation may have been adopted since the caller looked
+			change = nil
+		}
 	})
-	if err != nil {
+	if err != nil || change == nil {
 		return nil, err
 	}
 	return change, c.core.Begin(ctx, change, key)
