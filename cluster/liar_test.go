@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
@@ -53,6 +54,7 @@ func nameOf(id ident.NodeID) string { return consensus.ServerID{Node: id}.String
 // refused sends entries of a liar to a node, and returns an error unless it refuses them for a reason.
 func refused(l *liar.Liar, n *testNode, g *consensus.Group, why string, entries []liar.Entry) error {
 	for deadline := time.Now().Add(patience); ; {
+		synctest.Wait() // an entry that is being committed would give the node another reason to refuse
 		s := g.Stats()
 		a := liar.Append{Term: s.Term + laterTerms, Prev: s.LastIndex, PrevTerm: s.Term, Commit: s.LastIndex +
 			1,
