@@ -31,6 +31,8 @@ type Mailboxes struct {
 	mu    sync.Mutex
 	state storetest.Memory
 	moved map[ident.MailboxID]chan struct{} // closed when something happens to the mailbox
+
+	ticked unixms.Time // of the last tick
 }
 
 // sign is how a client signs b for the node and circuit that carry it.
@@ -153,6 +155,7 @@ func (m *Mailboxes) do(node ident.NodeID, mailbox ident.MailboxID, request []byt
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if r, err := envelope.DecodeRequest(request); err == nil && r.ReadOnly() {
+		m.tick()
 		resp, _ = m.state.Read(in, r)
 	} else {
 		res := m.state.Apply(statemachine.EncodeCommand(&statemachine.Request{Stamp: now, Ingress: in}))
@@ -175,6 +178,14 @@ func ingress(node ident.NodeID, label string, b []byte, sign sign) (statemachine
 	statemachine.Stamp) {
 	now := stamp()
 	return statemachine.Ingress{Node: node, Tag: tag, Signed: sign(node, tag, now.Time, label, b)}, now
+}
+
+// tick advances the swarm's clock before a read. A real leader does so when an envelope expires. It needs mu.
+func (m *Mailboxes) tick() {
+	if now := stamp(); now.Time > m.ticked {
+		m.ticked = now.Time
+		m.state.Apply(statemachine.EncodeCommand(&statemachine.Expire{Stamp: now, Max: 1}))
+	}
 }
 
 // watch returns what is closed when something happens to a mailbox. It needs mu.
@@ -226,6 +237,7 @@ func (m *Mailboxes) page(mailbox ident.MailboxID, sub *envelope.Subscribe, after
 	verify func(*statemachine.View) *fault.Error) (statemachine.Page, <-chan struct{}, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.tick()
 	v := statemachine.NewView(&m.state)
 	if err := verify(v); err != nil {
 		return statemachine.Page{}, nil, err
