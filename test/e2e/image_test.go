@@ -76,7 +76,7 @@ func TestPipedBackupIsReadInContainers(t *testing.T) {
 		t.Skip("starts a container; run with -containers")
 	}
 	t.Parallel() // and so after TestImagesAreBuilt
-	dir := upgrade.Unpack(t, "private/current")
+	dir := upgrade.Unpack(t, "private/"+upgrade.SixthRelease)
 	backup, err := os.ReadFile(filepath.Join(dir, "club.backup"))
 	if err != nil {
 		t.Fatal(err)

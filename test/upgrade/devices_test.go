@@ -47,7 +47,7 @@ func (l *lab) createAlice(r release) (created, wordsFile string) {
 // People upgrade their devices one at a time. Each release links a device of the other here.
 func TestDevicesOfTwoReleasesShareAnAccount(t *testing.T) {
 	testenv.Long(t)
-	for _, commit := range []string{ThirdRelease, FourthRelease, FifthRelease} {
+	for _, commit := range []string{ThirdRelease, FourthRelease, FifthRelease, SixthRelease} {
 		t.Run(commit, func(t *testing.T) { shareAccount(t, commit) })
 	}
 }

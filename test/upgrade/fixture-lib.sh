@@ -1,6 +1,15 @@
 # shellcheck shell=bash
 # Functions of the scripts that record fixtures. They run in the fixture's directory, and keep other files in its parent.
 
+# copy_source CHECKOUT COMMIT DIR copies the files of a commit, or of the working tree if COMMIT is ".".
+copy_source() {
+  if [ "$2" = . ]; then
+    git -C "$1" ls-files -z --cached --others --exclude-standard | tar -c -C "$1" --null --ignore-failed-read -T -
+  else
+    git -C "$1" archive "$2"
+  fi | tar -x -C "$3"
+}
+
 as() { sessionctl --yes --timeout 60s -p "$@"; }
 
 # create_account PROFILE [FLAG...] prints the ID of a new account, and saves its phrase as PROFILE.words.

@@ -1,8 +1,8 @@
 // Package upgrade tests that this release opens the data of earlier ones. Only tests import it.
 //
 // The fixtures in testdata are clusters and profiles that the binaries of each release wrote; make-fixture.sh
-// and make-private-fixture.sh record them. The gate opens them in fake time. The long tests build earlier releases
-// from git, and upgrade running clusters.
+// and make-private-fixture.sh record them. The gate opens them in fake time. The long tests record and open
+// fixtures of the working tree, build earlier releases from git, and upgrade running clusters.
 package upgrade
 
 import (
@@ -25,7 +25,10 @@ const (
 	ThirdRelease  = "51a4ce5"
 	FourthRelease = "a7eee73"
 	FifthRelease  = "b187518"
+	SixthRelease  = "c427ae0"
 )
+
+const archiveSuffix = ".tar.zst"
 
 // fixtureDir returns the directory of the fixtures. They are not embedded, because they are not part of the module.
 func fixtureDir() string {
@@ -43,9 +46,9 @@ func fixtureDir() string {
 func Fixtures() []string { return fixturesIn(".") }
 
 func fixturesIn(subdir string) (names []string) {
-	files, _ := filepath.Glob(filepath.Join(fixtureDir(), subdir, "*.tar.zst")) // the pattern is valid
+	files, _ := filepath.Glob(filepath.Join(fixtureDir(), subdir, "*"+archiveSuffix)) // the pattern is valid
 	for _, f := range files {
-		names = append(names, filepath.Join(subdir, strings.TrimSuffix(filepath.Base(f), ".tar.zst")))
+		names = append(names, filepath.Join(subdir, strings.TrimSuffix(filepath.Base(f), archiveSuffix)))
 	}
 	if len(names) == 0 {
 		panic("upgrade: no fixtures found: run the tests in a checkout of the repository")
@@ -53,7 +56,7 @@ func fixturesIn(subdir string) (names []string) {
 	return names
 }
 
-// Unpack returns a temporary directory with the files of a fixture.
+// Unpack returns a temporary directory with the files of a fixture. A relative name is one in testdata.
 func Unpack(t testing.TB, name string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -64,7 +67,10 @@ func Unpack(t testing.TB, name string) string {
 }
 
 func unpack(name, dir string) error {
-	f, err := os.Open(filepath.Join(fixtureDir(), name+".tar.zst"))
+	if !filepath.IsAbs(name) {
+		name = filepath.Join(fixtureDir(), name)
+	}
+	f, err := os.Open(name + archiveSuffix)
 	if err != nil {
 		return err
 	}

@@ -1,23 +1,24 @@
 #!/usr/bin/env bash
-# Makes testdata/NAME.tar.zst: a cluster and its users as the binaries of one commit leave them on disk.
+# Records a cluster and its users as the binaries of one commit leave them on disk.
 #
-#   test/upgrade/make-fixture.sh COMMIT [NAME]
+#   test/upgrade/make-fixture.sh COMMIT      writes testdata/COMMIT.tar.zst, for a release
+#   test/upgrade/make-fixture.sh . ARCHIVE   records the working tree
 #
 # Needs git, Go, jq and zstd, and the ports from BASE_PORT (default 27700) on 127.0.0.1. fixture_test.go
 # expects the people, groups and texts below.
 set -Eeuo pipefail
-commit=${1:?usage: make-fixture.sh COMMIT [NAME]}
+commit=${1:?usage: make-fixture.sh COMMIT [ARCHIVE]}
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=test/upgrade/fixture-lib.sh
 . "$here/fixture-lib.sh"
-archive=$here/testdata/${2:-$commit}.tar.zst
+archive=$(realpath "${2:-$here/testdata/$commit.tar.zst}")
 work=$(mktemp -d)
 declare -A pid
 trap 'kill -KILL "${pid[@]}" 2>/dev/null || true; rm -rf "$work"' EXIT
 trap 'tail -n 5 "$work"/node-*.log' ERR
 
 mkdir "$work/src" "$work/fixture"
-git -C "$here/../.." archive "$commit" | tar -x -C "$work/src"
+copy_source "$here/../.." "$commit" "$work/src"
 (
   cd "$work/src"
   go build -trimpath -o ../bin/ ./cmd/...

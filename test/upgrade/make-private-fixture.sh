@@ -1,22 +1,26 @@
 #!/usr/bin/env bash
-# Makes testdata/private/NAME.tar.zst: a one-node cluster that requires invitations, its backup and its users, as the
-# binaries of one commit leave them on disk.
+# Records a one-node cluster that requires invitations, its backup and its users, as the binaries of one commit leave
+# them on disk.
 #
-#   test/upgrade/make-private-fixture.sh COMMIT [NAME]
+#   test/upgrade/make-private-fixture.sh COMMIT      writes testdata/private/COMMIT.tar.zst, for a release
+#   test/upgrade/make-private-fixture.sh . ARCHIVE   records the working tree
 #
-# Needs git, Go, jq and zstd, and the ports 7700 to 7704 on 127.0.0.1. private_test.go expects the people and texts below.
+# Needs git, Go, jq and zstd, and five ports from BASE_PORT (default 7700) on 127.0.0.1. private_test.go expects the people
+# and texts below.
 set -Eeuo pipefail
-commit=${1:?usage: make-private-fixture.sh COMMIT [NAME]}
+commit=${1:?usage: make-private-fixture.sh COMMIT [ARCHIVE]}
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=test/upgrade/fixture-lib.sh
 . "$here/fixture-lib.sh"
+archive=$(realpath "${2:-$here/testdata/private/$commit.tar.zst}")
+port=${BASE_PORT:-7700}
 work=$(mktemp -d)
 node=
 trap 'kill -KILL $node 2>/dev/null || true; rm -rf "$work"' EXIT
 trap 'tail -n 5 "$work/node.log"' ERR
 
 mkdir "$work/src" "$work/fixture"
-git -C "$here/../.." archive "$commit" | tar -x -C "$work/src"
+copy_source "$here/../.." "$commit" "$work/src"
 cd "$work/src"
 if [ -f client/webpush.go ]; then cp -r "$here/internal/subscribe" cmd/; fi
 go build -trimpath -o ../bin/ ./cmd/...
@@ -27,10 +31,10 @@ export SESSIONCTL_HOME=$PWD/home
 operator() { swarmd "$@" --config cluster/node-1/swarmd.yaml; }
 invitation() { operator invite create --label "$1" --json | jq -r .link; }
 
-swarmd create --cluster fixture --name first --host 127.0.0.1 --out cluster/node-1 >"$work/node.log" 2>&1 &
+swarmd create --cluster fixture --name first --host 127.0.0.1 --port "$port" --out cluster/node-1 >"$work/node.log" 2>&1 &
 node=$!
 timeout 60 sh -c 'until swarmd health --ready --config cluster/node-1/swarmd.yaml; do sleep 0.5; done' >/dev/null 2>&1
-if [ -x ../bin/subscribe ]; then operator web enable --no-app --host localhost --port 7704; fi
+if [ -x ../bin/subscribe ]; then operator web enable --no-app --host localhost --port $((port + 4)); fi
 
 if [ -f ../src/cmd/swarmd/admin.go ]; then # the directory and the restore then verify only with their charters
   operator admin add second --out ../second.key
@@ -69,4 +73,4 @@ as asking sync push
 operator backup save club.backup
 kill "$node"
 wait "$node"
-pack "$here/testdata/private/${2:-$commit}.tar.zst"
+pack "$archive"

@@ -27,25 +27,25 @@ const pushHost = "push.example.net"
 func TestPrivateClustersOpenWhole(t *testing.T) {
 	testenv.Extended(t)
 	for _, name := range fixturesIn("private") {
-		t.Run(filepath.Base(name), func(t *testing.T) {
-			inFixture(t, name, func(w *world) { w.checkPrivateCluster(w.nodeConfig(1)) })
-		})
+		t.Run(filepath.Base(name), func(t *testing.T) { inFixture(t, name, checkPrivateNode) })
 	}
 }
 
 func TestBackupsRestoreWhole(t *testing.T) {
 	testenv.Extended(t)
 	for _, name := range fixturesIn("private") {
-		t.Run(filepath.Base(name), func(t *testing.T) {
-			inFixture(t, name, func(w *world) {
-				web := w.nodeConfig(1).Web // a backup has no configuration
-				w.restoreBackup()
-				cfg := w.nodeConfig(1)
-				cfg.Web = web
-				w.checkPrivateCluster(cfg)
-			})
-		})
+		t.Run(filepath.Base(name), func(t *testing.T) { inFixture(t, name, checkPrivateBackup) })
 	}
+}
+
+func checkPrivateNode(w *world) { w.checkPrivateCluster(w.nodeConfig(1)) }
+
+func checkPrivateBackup(w *world) {
+	web := w.nodeConfig(1).Web // a backup has no configuration
+	w.restoreBackup()
+	cfg := w.nodeConfig(1)
+	cfg.Web = web
+	w.checkPrivateCluster(cfg)
 }
 
 // restoreBackup replaces the node with one that is made from the backup.

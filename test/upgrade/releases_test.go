@@ -3,7 +3,9 @@ package upgrade
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -24,6 +26,7 @@ var recorded = []formats{
 	{ThirdRelease, 3, 2},
 	{FourthRelease, 4, 3},
 	{FifthRelease, 5, 4},
+	{SixthRelease, 6, 5},
 }
 
 func TestEveryReleaseIsRecorded(t *testing.T) {
@@ -54,5 +57,15 @@ func TestEveryReleaseIsRecorded(t *testing.T) {
 	}
 	if newest := recorded[len(recorded)-1].commit; !strings.Contains(read("../../.ci/long"), "/^"+newest+"$") {
 		t.Errorf(".ci/long quick does not upgrade from the newest release, %s", newest)
+	}
+}
+
+// A fixture takes 5 MB, which stay in the repository's history for good.
+func TestOnlyReleasesHaveFixtures(t *testing.T) {
+	for _, name := range slices.Concat(Fixtures(), fixturesIn("private")) {
+		if !slices.ContainsFunc(recorded, func(r formats) bool { return r.commit == filepath.Base(name) }) {
+			t.Errorf("testdata/%s%s is not of a release: delete it; .ci/long upgrade records the current formats",
+				name, archiveSuffix)
+		}
 	}
 }
