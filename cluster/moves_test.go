@@ -72,7 +72,7 @@ func atRest(d *directory.Directory) bool {
 			return false
 		}
 	}
-	return len(blockedMoves(d)) == 0
+	return len(dirstate.Waiting(d)) == 0
 }
 
 func hosts(d *directory.Directory, id ident.NodeID) (n int) {

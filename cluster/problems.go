@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -62,7 +63,7 @@ func (s *Status) lostHint() string {
 	var down []string
 	for _, e := range s.Nodes {
 		if !e.Reachable && !e.Slow && e.State != directory.Removed {
-			down = append(down, e.ID.Short())
+			down = append(down, e.Arg)
 		}
 	}
 	if len(down) == 0 {
@@ -71,11 +72,25 @@ func (s *Status) lostHint() string {
 	return "; if gone for good, run `swarmd node remove " + strings.Join(down, " ") + " --lost`"
 }
 
-// slowProblem reports a node that is connected but has not answered.
-func slowProblem(e *directory.Node) Problem {
-	return Problem{What: fmt.Sprintf("node %s at %s does not answer within %s, but is still connected: it or the line "+
-		"to it is overloaded, or has only just failed", e.ID.Short(), e.PeerAddr, peers.Timeout),
-		Try: "swarmd status --watch"}
+// nodeProblems returns the problems that the nodes report, and one for each node that has not answered.
+func (n *Node) nodeProblems(s *Status, d *directory.Directory, answers map[ident.NodeID]*wire.NodeStatus) (out []Problem) {
+	for _, e := range s.Nodes {
+		switch {
+		case e.Reachable:
+			for _, reported := range answers[e.ID].Problems {
+				out = append(out, s.nodeProblem(e.ID, ": "+reported))
+			}
+		case e.Slow:
+			p := s.nodeProblem(e.ID, fmt.Sprintf(" at %s does not answer within %s, but is still connected: it or the "+
+				"line to it is overloaded, or has only just failed", e.PeerAddr, peers.Timeout))
+			p.Try = "swarmd status --watch"
+			out = append(out, p)
+		case e.State != directory.Removed:
+			listed, _ := d.Node(e.ID)
+			out = append(out, s.nodeProblem(e.ID, " at "+e.PeerAddr+" does not answer"+n.dir.DescribeAbsence(listed)))
+		}
+	}
+	return out
 }
 
 // absences counts the replicas that have not reported: those on slow nodes, and the others. start is the clause that
@@ -91,7 +106,7 @@ func (w *SwarmStatus) absences(s *Status) (slow, away int, start string) {
 		default:
 			away++
 			if i >= 0 && !s.Nodes[i].Reachable && s.Nodes[i].State != directory.Removed {
-				down = append(down, r.Node.Short()+" at "+s.Nodes[i].PeerAddr)
+				down = append(down, s.Nodes[i].DisplayName+" at "+s.Nodes[i].PeerAddr)
 			}
 		}
 	}
@@ -115,7 +130,7 @@ func (w *SwarmStatus) problems(d *directory.Directory, signers *directory.Signer
 	if w.ID == ident.DirectoryGroup {
 		return signerProblems(signers, d, !w.Leader.IsZero(), away, start)
 	}
-	if lost, ok := w.majorityLost(d); ok {
+	if lost, ok := w.majorityLost(d, s); ok {
 		return append(out, lost)
 	}
 	if w.Leader.IsZero() {
@@ -127,12 +142,12 @@ func (w *SwarmStatus) problems(d *directory.Directory, signers *directory.Signer
 
 // majorityLost reports a swarm whose replicas are mostly damaged and empty. Only the operator can choose the
 // copy to continue from.
-func (w *SwarmStatus) majorityLost(d *directory.Directory) (p Problem, ok bool) {
+func (w *SwarmStatus) majorityLost(d *directory.Directory, s *Status) (p Problem, ok bool) {
 	var empty []string
 	for _, r := range w.Replicas {
 		e, listed := d.Node(r.Node)
 		if r.Stopped || r.Known && r.Last == 0 && listed && e.ReplicaIncarnation(w.ID) != e.Incarnation<<16 {
-			empty = append(empty, r.Node.Short())
+			empty = append(empty, s.node(r.Node).DisplayName)
 		}
 	}
 	if !w.Leader.IsZero() || len(w.Replicas)-len(empty) > len(w.Replicas)/2 {
@@ -144,7 +159,7 @@ func (w *SwarmStatus) majorityLost(d *directory.Directory) (p Problem, ok bool) 
 	}
 	left := "no other node has a copy"
 	if best := w.bestCopy(); best.Last > 0 {
-		left = "node " + best.Node.Short() + " has the log up to entry " + strconv.FormatUint(best.Last, 10)
+		left = s.subject(best.Node) + " has the log up to entry " + strconv.FormatUint(best.Last, 10)
 	}
 	return Problem{What: "swarm " + w.ID.String() + " rejects writes: most of its replicas, on " +
 		strings.Join(empty, " and ") + ", are damaged; " + left +
@@ -153,21 +168,20 @@ func (w *SwarmStatus) majorityLost(d *directory.Directory) (p Problem, ok bool) 
 }
 
 // blockedMoves reports replicas that must leave their node and have no destination.
-func blockedMoves(d *directory.Directory) (out []Problem) {
+func (s *Status) blockedMoves(d *directory.Directory) (out []Problem) {
 	replicas := make(map[ident.NodeID]int)
 	for _, m := range dirstate.Waiting(d) {
 		replicas[m.From]++
 	}
-	for i := range d.Nodes {
-		e := &d.Nodes[i]
+	for _, e := range s.Nodes {
 		if n := replicas[e.ID]; n > 0 {
-			why, remove := "is drained", "swarmd node remove "+e.ID.Short()
+			why, remove := "is drained", "swarmd node remove "+e.Arg
 			if e.State == directory.Dead {
 				why, remove = "is dead", remove+" --lost"
 			}
-			what := fmt.Sprintf("node %s %s, and "+reason.TextNoTaker+" its %d replicas: add one, or keep fewer "+
-				"copies with `%s`", e.ID.Short(), why, n, remove)
-			out = append(out, Problem{What: what, Try: "swarmd join-token create"})
+			what := fmt.Sprintf("%s %s, and "+reason.TextNoTaker+" its %d replicas: add one, or keep fewer "+
+				"copies with `%s`", s.subject(e.ID), why, n, remove)
+			out = append(out, Problem{What: what, Try: "swarmd join-token create", Node: e.ID})
 		}
 	}
 	return out
@@ -210,8 +224,11 @@ func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
 		}
 		for _, r := range w.Replicas {
 			empty := r.Known && r.Last == 0 // its node reports the rebuild
-			if r.Node != w.Joining && answers[r.Node] && !empty &&
-				(!r.Known || r.Lag > supervisor.CaughtUpLag) {
+			if r.Node == w.Joining || !answers[r.Node] || empty {
+				continue
+			}
+			unled := r.Leaderless && r.Node != w.Leaving
+			if !r.Known || unled || r.Lag > supervisor.CaughtUpLag {
 				add(laggard{r.Node, w.ID, r.Applied + r.Lag})
 			}
 		}
@@ -224,32 +241,34 @@ func (n *Node) lagProblems(ctx context.Context, s *Status) (out []Problem) {
 	defer cancel()
 	again := n.peers.Ask(ctx, nodes, wire.Peer.BriefStatus)
 	again[n.id] = n.briefStatus()
+	slices.SortStableFunc(found, func(a, b laggard) int { return cmp.Compare(s.position(a.node), s.position(b.node)) })
 	for _, l := range found {
 		a := again[l.node]
 		if a == nil {
 			continue // the replica was removed
 		}
-		name := "node " + l.node.Short()
-		p := Problem{Try: "swarmd node show " + l.node.Short()}
+		var predicate string
 		switch g, known := peers.GroupIn(a, l.group); {
 		case l.group == 0 && a.DirectoryVersion < l.want:
-			p.What = fmt.Sprintf("%s has version %d of the directory, others have %d: it may route "+
-				"requests to the wrong swarm",
-				name, a.DirectoryVersion, l.want)
+			predicate = fmt.Sprintf(" has version %d of the directory, others have %d: it may route "+
+				"requests to the wrong swarm", a.DirectoryVersion, l.want)
 		case l.group == 0:
 			continue
 		case !known && len(a.Problems) == 0:
-			p.What = fmt.Sprintf("%s is running, but its replica of swarm %s is not", name, l.group)
+			predicate = fmt.Sprintf(" is running, but its replica of swarm %s is not", l.group)
 		case g.Fetch.Total > 0:
-			p.What = fmt.Sprintf("%s: its replica of swarm %s is fetching the data that it missed: keep the other "+
-				"replicas running until it has caught up", name, l.group)
+			predicate = fmt.Sprintf(": its replica of swarm %s is fetching the data that it missed: keep the other "+
+				"replicas running until it has caught up", l.group)
+		case known && !g.Stopped && !g.Leads && g.Leader.IsZero():
+			predicate = fmt.Sprintf(": its replica of swarm %s has not heard from the leader: it has only just "+
+				"started, or the line between them is broken", l.group)
 		case known && g.Applied < l.want:
-			p.What = fmt.Sprintf("%s: its replica of swarm %s is %d entries behind and is not catching "+
-				"up: its disk or network is too slow", name, l.group, l.want-g.Applied)
+			predicate = fmt.Sprintf(": its replica of swarm %s is %d entries behind and is not catching "+
+				"up: its disk or network is too slow", l.group, l.want-g.Applied)
 		default:
 			continue
 		}
-		out = append(out, p)
+		out = append(out, s.nodeProblem(l.node, predicate))
 	}
 	return out
 }

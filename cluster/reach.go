@@ -287,6 +287,8 @@ func (n *Node) checkEntry(ctx context.Context) []PortCheck {
 // addPorts adds checks to s, and a problem for each blocked port. A node without any open port is down, which
 // is reported elsewhere.
 func (s *Status) addPorts(checks []PortCheck) {
+	checks = slices.Clone(checks) // they may be the cache's
+	slices.SortStableFunc(checks, func(a, b PortCheck) int { return cmp.Compare(s.position(a.Node), s.position(b.Node)) })
 	s.Ports = checks
 	for i, c := range checks {
 		up := c.Node.IsZero() || slices.ContainsFunc(checks, func(o PortCheck) bool {
@@ -301,24 +303,24 @@ func (s *Status) addPorts(checks []PortCheck) {
 		}
 		s.Blocked++
 		if c.Unresolved {
-			p := Problem{What: "node " + c.From.Short() + " " + notResolved(host),
+			p := Problem{What: s.subject(c.From) + " " + notResolved(host), Node: c.From,
 				Try: "getent hosts " + plain.Arg(host) + "   # on that node"}
 			if !slices.Contains(s.Problems, p) {
 				s.Problems = append(s.Problems, p)
 			}
 			continue
 		}
-		what := fmt.Sprintf("%s port %s (for %s) of %s is blocked: node %s gets no answer there",
-			strings.ToUpper(c.Protocol), port, c.Purpose, host, c.From.Short())
+		what := fmt.Sprintf("%s port %s (for %s) of %s is blocked: %s gets no answer there",
+			strings.ToUpper(c.Protocol), port, c.Purpose, host, s.subject(c.From))
 		if c.Node.IsZero() {
 			what += ", unless the node is down"
 		} else {
-			what = "node " + c.Node.Short() + ": " + what
+			what = s.subject(c.Node) + ": " + what
 		}
 		if c.Purpose == "calls" {
 			what += "; calls use TLS instead, which suffers more from packet loss"
 		}
-		s.Problems = append(s.Problems, Problem{What: what, Try: fmt.Sprintf(
+		s.Problems = append(s.Problems, Problem{What: what, Node: c.Node, Try: fmt.Sprintf(
 			"ufw allow %s   # on that machine; also check its provider's firewall and any NAT",
 			plain.Arg(port+"/"+c.Protocol))})
 	}

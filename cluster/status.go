@@ -22,8 +22,8 @@ type Status struct {
 	Node             ident.NodeID
 	Cluster          string
 	DirectoryVersion uint64
-	ValidUntil       time.Time // zero: no directory yet
-	Nodes            []NodeStatus
+	ValidUntil       time.Time           // zero: no directory yet
+	Nodes            []NodeStatus        // sorted by name, with numbers by value
 	Swarms           []SwarmStatus       // sorted by ID; 0 is the directory
 	Moving           *directory.SlotMove // the slots that are moving, or nil
 	DiskBytes        uint64              // used by this node
@@ -56,6 +56,10 @@ type NodeStatus struct {
 	Version     uint64 // of its directory; 0 if unknown
 
 	RosterBehind bool // it answered, and lacks a change of the roster that a signer has
+
+	// Both are Name if that is a plain word which means no other node.
+	DisplayName string // otherwise Name, made safe to print, and the short ID
+	Arg         string // selects it in a command; otherwise the short ID
 }
 
 // SwarmStatus is one Raft group in a Status; ID 0 is the directory.
@@ -81,7 +85,8 @@ type ReplicaStatus struct {
 
 	LastTerm uint64 // of the entry Last, while the swarm has no leader; 0 if it is not known
 
-	Stopped bool // damage keeps it closed, so it counts as empty
+	Stopped    bool // damage keeps it closed, so it counts as empty
+	Leaderless bool // it answered, and knows no leader
 	// While it fetches a snapshot: the bytes that it has of those that it lacked, and an estimate or 0.
 	FetchedBytes, FetchTotalBytes uint64
 	FetchLeft                     time.Duration
@@ -91,6 +96,7 @@ type ReplicaStatus struct {
 type Problem struct {
 	What string
 	Try  string
+	Node ident.NodeID // the node that has the problem; zero if it is not one node's
 }
 
 // Status polls the other nodes for at most two seconds and combines their answers. It first waits as long for nodes
@@ -120,7 +126,6 @@ func (n *Node) status(ctx context.Context, ports portSource) Status {
 	cancel()
 	answers[n.id] = own
 	s.Caveats, s.ShortestPath = d.Caveats(), d.ShortestPath()
-	s.addPorts(ports(ctx, d, answers))
 	s.Users, s.LastBackup = n.dir.Roster().Admitted(), lastBackup(answers, n.now())
 	for i := range d.Nodes {
 		e := &d.Nodes[i]
@@ -131,24 +136,20 @@ func (n *Node) status(ctx context.Context, ports portSource) Status {
 		if a := answers[e.ID]; a != nil {
 			ns.Name, ns.Reachable, ns.DiskBytes, ns.Version = a.Name, true, a.DiskBytes, a.DirectoryVersion
 			ns.FreeBytes = a.FreeBytes
-			for _, p := range a.Problems {
-				s.Problems = append(s.Problems, Problem{What: "node " + e.ID.Short() + ": " + p,
-					Try: "swarmd node show " + e.ID.Short()})
-			}
 		} else if e.State != directory.Removed && n.peers.Connected(e.ID) {
 			ns.Slow = true
-			s.Problems = append(s.Problems, slowProblem(e))
-		} else if e.State != directory.Removed {
-			s.Problems = append(s.Problems, Problem{What: "node " + e.ID.Short() + " at " + e.PeerAddr +
-				" does not answer" + n.dir.DescribeAbsence(e), Try: "swarmd node show " + e.ID.Short()})
 		}
 		s.Nodes = append(s.Nodes, ns)
 	}
+	s.nameNodes()
+	s.addPorts(ports(ctx, d, answers))
+	s.Problems = append(s.Problems, n.nodeProblems(&s, d, answers)...)
 	s.Placement = placementOf(d, n.view.SignerSet(), s.Nodes)
-	s.Swarms = append(s.Swarms, groupStatus(ident.DirectoryGroup, n.view.SignerNodes(), answers))
+	slices.SortStableFunc(s.Placement.WeakPoints, s.compareWeakPoints)
+	s.Swarms = append(s.Swarms, groupStatus(ident.DirectoryGroup, s.inOrder(n.view.SignerNodes()), answers))
 	for i := range d.Swarms {
 		sw := &d.Swarms[i]
-		w := groupStatus(sw.ID, sw.Members(), answers)
+		w := groupStatus(sw.ID, s.inOrder(sw.Members()), answers)
 		if w.Leader.IsZero() {
 			_ = n.askLastTerms(ctx, &w) // without the terms, the longest log is suggested
 		}
@@ -171,7 +172,7 @@ func (n *Node) status(ctx context.Context, ports portSource) Status {
 	s.Problems = append(s.Problems, n.lagProblems(ctx, &s)...)
 	s.addRosterLag(n.rosterLaggards(ctx, d, answers))
 	s.Problems = append(s.Problems, limitProblems(d, n.dir.Roster())...)
-	s.Problems = append(s.Problems, blockedMoves(d)...)
+	s.Problems = append(s.Problems, s.blockedMoves(d)...)
 	if err := d.Require("features of this release", directory.CurrentProtocol); err != nil {
 		s.Problems = append(s.Problems, Problem{What: err.Error(), Try: "swarmd version   # on those nodes"})
 	}
@@ -198,6 +199,7 @@ func groupStatus(id ident.SwarmID, members []ident.NodeID,
 				g := a.Groups[i]
 				r.Known, r.Leads, r.Applied = true, g.Leads, g.Applied
 				r.Last, r.LastTerm, r.Stopped = g.Last, g.LastTerm, g.Stopped
+				r.Leaderless = !g.Leads && g.Leader.IsZero()
 				r.FetchedBytes, r.FetchTotalBytes = g.Fetch.Bytes, g.Fetch.Total
 				r.FetchLeft = time.Duration(g.Fetch.SecondsLeft) * time.Second
 				furthest = max(furthest, g.Applied)

@@ -76,9 +76,8 @@ func (s *Status) addRosterLag(behind []ident.NodeID) {
 	for i := range s.Nodes {
 		if e := &s.Nodes[i]; slices.Contains(behind, e.ID) {
 			e.RosterBehind = true
-			s.Problems = append(s.Problems, Problem{What: "node " + e.ID.Short() + " has an outdated list of users, so it " +
-				"may serve revoked users and refuse new ones: its line is slow, or it reaches too few signers",
-				Try: "swarmd node show " + e.ID.Short()})
+			s.Problems = append(s.Problems, s.nodeProblem(e.ID, " has an outdated list of users, so it "+
+				"may serve revoked users and refuse new ones: its line is slow, or it reaches too few signers"))
 		}
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // confirmVerb is the command swarmd node confirm.
@@ -116,7 +115,7 @@ func (v *confirmVerb) planNode(s *node.Status, id ident.NodeID) (c confirmed, er
 	}
 	known, err = v.given.over(s, known, known.Weight)
 	c.claimed = c.Labels != known
-	c.line = plain.Line(n.Title()) + ": " + c.Labels.String()
+	c.line = n.Title() + ": " + c.Labels.String()
 	if v.given.byDisk() && n.DiskWeight == 0 {
 		c.line += " (the size of its disk is unknown)"
 	} else if v.given.byDisk() {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // noun is a thing that an operator lists and looks at.
@@ -113,17 +115,17 @@ func findNode(s *node.Status, id string) (map[string]any, string) {
 		}
 	}
 	left, moves := replicasOn(s, n.ID)
-	text := fmt.Sprintf("node       %s\nstate      %s\npeers at   %s\nclients at %s\n"+
+	text := fmt.Sprintf("node       %s\nname       %s\nstate      %s\npeers at   %s\nclients at %s\n"+
 		"roles      %s\ndisk       %s\ndirectory  version %d\nreplicas   %s\n",
-		n.ID, stateText(n, left), n.PeerAddr, n.Addrs(), n.RoleList(), n.Disk(), n.DirectoryVersion,
+		n.ID, cmp.Or(plain.Line(n.Name), "-"), stateText(n, left), n.PeerAddr, n.Addrs(), n.RoleList(), n.Disk(), n.DirectoryVersion,
 		strings.Join(replicas, ", "))
 	text += "placement  " + n.Placement() + "\n"
 	for _, m := range moves {
 		text += "on the way " + m + "\n"
 	}
 	for _, p := range s.Problems {
-		if strings.HasPrefix(p.What, "node "+n.Short()) {
-			text += "problem    " + p.What + "\n           try: " + p.Try + "\n"
+		if p.Node == n.ID {
+			text += "problem    " + plain.Line(p.What) + "\n           try: " + p.Try + "\n"
 		}
 	}
 	return map[string]any{"node": n, "replicas": replicas, "moves": moves}, text
@@ -180,7 +182,7 @@ func findSwarm(s *node.Status, id string) (map[string]any, string) {
 			case r.Known:
 				state = fmt.Sprintf("follows, position %d, %d behind", r.Applied, r.Lag)
 			}
-			fmt.Fprintf(&b, "  %s  %s\n", r.Short(), state)
+			fmt.Fprintf(&b, "  %s  %s\n", r.Name, state)
 		}
 		return map[string]any{"swarm": sw}, b.String()
 	}

@@ -181,14 +181,7 @@ func (v *orderVerb) printPlan(cmd *cobra.Command, s *node.Status, verb cluster.V
 	return nil
 }
 
-func nameOf(s *node.Status, id string) string {
-	for _, n := range s.Nodes {
-		if n.ID == id {
-			return n.Title()
-		}
-	}
-	return node.Short(id)
-}
+func nameOf(s *node.Status, id string) string { return s.NodeByID(id).Title() }
 
 // heirsWithin is how long a signer that leaves may wait for another node to sign in its place.
 const heirsWithin = 30 * time.Second
@@ -256,8 +249,7 @@ func replicasOn(s *node.Status, id string) (left int, moves []string) {
 
 func stuckIn(s *node.Status, id ident.NodeID) bool {
 	for _, p := range s.Problems {
-		if strings.HasPrefix(p.What, "node "+id.Short()) &&
-			strings.Contains(p.What, reason.TextNoTaker) {
+		if p.Node == id.String() && strings.Contains(p.What, reason.TextNoTaker) {
 			return true
 		}
 	}

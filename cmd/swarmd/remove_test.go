@@ -123,8 +123,9 @@ func TestResetMakesRoomAndDeletesNothing(t *testing.T) {
 
 func TestNameComesBeforeAnIDThatBeginsAlike(t *testing.T) {
 	s := &node.Status{Nodes: []node.NodeStatus{{ID: "c1", Name: "a"}, {ID: "d2", Name: "c", State: "removed"},
-		{ID: "e3", Name: "c"}, {ID: "f4", Name: "e", State: "removed"}}}
-	for arg, want := range map[string]string{"c": "e3", "e": "f4", "c1": "c1", "d": "d2"} {
+		{ID: "e3", Name: "c"}, {ID: "f4", Name: "e", State: "removed"},
+		{ID: "0123456789"}, {ID: "99", Name: "01234567"}}}
+	for arg, want := range map[string]string{"c": "e3", "e": "f4", "c1": "c1", "d": "d2", "01234567": "0123456789"} {
 		if got := matchingNodes(s, arg); len(got) != 1 || got[0].ID != want {
 			t.Errorf("%s: got %v, want node %s", arg, got, want)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // signerVerb is a verb that changes who signs the directory.
@@ -105,12 +106,15 @@ func nodesOf(s *node.Status, args []string) (out []ident.NodeID, err error) {
 }
 
 // matchingNodes returns the nodes that arg may mean. A name or an address takes precedence over an ID that begins with
-// the same letters, and a removed node's successor over that node.
+// the same letters, and a removed node's successor over that node. No name hides a short ID, because nodes choose
+// their own names.
 func matchingNodes(s *node.Status, arg string) []node.NodeStatus {
-	var named, removed, byID []node.NodeStatus
+	var short, named, removed, byID []node.NodeStatus
 	for _, n := range s.Nodes {
 		switch hasName := n.Name == arg || n.PeerAddr == arg; {
 		case arg == "":
+		case arg == n.Short():
+			short = append(short, n)
 		case hasName && n.State == "removed":
 			removed = []node.NodeStatus{n} // no command acts on it, so any will do
 		case hasName:
@@ -120,6 +124,8 @@ func matchingNodes(s *node.Status, arg string) []node.NodeStatus {
 		}
 	}
 	switch {
+	case short != nil:
+		return short
 	case named != nil:
 		return named
 	case removed != nil:
@@ -149,7 +155,7 @@ func (a *app) signerList() *cobra.Command {
 			fmt.Fprintln(w, "NODE\tNAME\tSTATE\tPEERS AT")
 			for _, id := range s.Signers {
 				n := nodeOf(status, id)
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", id.Short(), n.Name, n.Condition(), n.PeerAddr)
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", id.Short(), plain.Line(n.Name), n.Condition(), n.PeerAddr)
 			}
 			if err := w.Flush(); err != nil {
 				return err
@@ -182,7 +188,7 @@ func replaceHint(status *node.Status, s *node.Signers) string {
 	case i < 0:
 		return ""
 	case hasLeader(status):
-		return "swarmd signer replace " + s.Signers[i].Short() + " NEW"
+		return "swarmd signer replace " + nodeOf(status, s.Signers[i]).Arg + " NEW"
 	}
 	return "swarmd node remove NODE... --lost"
 }
@@ -207,10 +213,7 @@ func (a *app) signers(ctx context.Context, t target) (*node.Signers, error) {
 }
 
 func nodeOf(s *node.Status, id ident.NodeID) node.NodeStatus {
-	if i := slices.IndexFunc(s.Nodes, func(n node.NodeStatus) bool { return n.ID == id.String() }); i >= 0 {
-		return s.Nodes[i]
-	}
-	return node.NodeStatus{ID: id.String()}
+	return s.NodeByID(id.String())
 }
 
 func names(s *node.Status, ids []ident.NodeID) string {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,31 +101,52 @@ func (t target) String() string {
 
 func (a *app) statusCommand() *cobra.Command {
 	var t target
-	var watch bool
+	var watch, check bool
+	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show nodes, swarms, leaders, lag, disk and problems",
+		Long: `Asks one node, which polls the others, and shows the cluster and its problems.
+
+With --check, the exit code is 1 if there is a problem or the node is not ready. With --wait,
+the command asks until there is no problem and all replicas have caught up, also while the node
+does not answer. If problems remain when the time is up, it shows them and exits with code 6.`,
 		Example: `  swarmd status --config ./home/node-1/swarmd.yaml
+  swarmd status --config ./home/node-1/swarmd.yaml --check --wait 2m
   swarmd status --ops 127.0.0.1:7703 --watch`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if watch {
 				return a.watch(cmd, t)
 			}
+			if cmd.Flags().Changed("wait") {
+				return a.waitUntilWell(cmd, t, wait)
+			}
 			a.awaitService(cmd.Context(), t)
 			s, err := a.ask(cmd.Context(), t)
 			if err != nil {
 				return err
 			}
-			if a.json {
-				return cli.WriteJSON(cmd.OutOrStdout(), "status", s)
+			if check {
+				return a.showChecked(cmd, s, &cli.Error{Code: "NET-112", Exit: cli.ExitFailed})
 			}
-			return printStatus(cmd.OutOrStdout(), s)
+			return a.showStatus(cmd, s)
 		},
 	}
 	t.flags(cmd)
 	cmd.Flags().BoolVar(&watch, "watch", false, "refresh every 2 s (with --json, one line each time)")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with code 1 if there is a problem")
+	cmd.Flags().DurationVar(&wait, "wait", 0, "wait up to `DURATION` until there is no problem, or exit with code 6")
+	cmd.MarkFlagsMutuallyExclusive("watch", "check")
+	cmd.MarkFlagsMutuallyExclusive("watch", "wait")
 	return cmd
+}
+
+func (a *app) showStatus(cmd *cobra.Command, s *node.Status) error {
+	if a.json {
+		return cli.WriteJSON(cmd.OutOrStdout(), "status", s)
+	}
+	return printStatus(cmd.OutOrStdout(), s)
 }
 
 func (a *app) watch(cmd *cobra.Command, t target) error {
@@ -159,7 +181,7 @@ func printStatus(w io.Writer, s *node.Status) error {
 	if !s.Ready {
 		ready = "NOT READY: " + s.NotReady
 	}
-	fmt.Fprintf(w, "cluster %s, node %s (%s): %s\n", s.Cluster, s.Name, node.Short(s.Node), ready)
+	fmt.Fprintf(w, "cluster %s, node %s (%s): %s\n", s.Cluster, plain.Line(s.Name), node.Short(s.Node), ready)
 	fmt.Fprintf(w, "directory version %d, up %s, %s on disk; %s\n%s\n\n", s.DirectoryVersion, s.Uptime(),
 		s.Disk(), s.Admission(), s.Backup())
 	if err := printNodes(w, s); err != nil {
@@ -194,7 +216,7 @@ func printProblems(w io.Writer, problems []node.StatusProblem) error {
 	}
 	fmt.Fprintf(w, "\n%s:\n", count(len(problems), "problem"))
 	for _, p := range problems {
-		fmt.Fprintf(w, "  ! %s\n", p.What)
+		fmt.Fprintf(w, "  ! %s\n", plain.Line(p.What))
 		if p.Try != "" {
 			fmt.Fprintf(w, "    try: %s\n", p.Try)
 		}
@@ -221,21 +243,24 @@ func printSwarms(w io.Writer, s *node.Status) error {
 	for _, sw := range s.Swarms {
 		var replicas []string
 		for _, r := range sw.Replicas {
-			text := r.Short() + " ?"
-			if r.Stopped {
-				text = r.Short() + " stopped"
-			} else if r.Known {
-				text = fmt.Sprintf("%s %d", r.Short(), r.Applied)
-				if r.Lag > 0 {
-					text += fmt.Sprintf(" -%d", r.Lag)
-				}
-			}
-			replicas = append(replicas, text)
+			replicas = append(replicas, r.Name+" ("+positionText(r)+")")
 		}
-		fmt.Fprintf(t, "%s\t%d\t%s\t%s\n", sw.Title(), sw.Slots, sw.LeaderShort(),
+		fmt.Fprintf(t, "%s\t%d\t%s\t%s\n", sw.Title(), sw.Slots, cmp.Or(sw.LeaderName, "-"),
 			strings.Join(replicas, ", "))
 	}
 	return t.Flush()
+}
+
+func positionText(r node.ReplicaStatus) string {
+	switch {
+	case r.Stopped:
+		return "stopped"
+	case !r.Known:
+		return "no answer"
+	case r.Lag > 0:
+		return fmt.Sprintf("%d, -%d", r.Applied, r.Lag)
+	}
+	return fmt.Sprint(r.Applied)
 }
 
 // printPlacement prints the weak points and the space, after the nodes' labels if there are any.
@@ -246,7 +271,7 @@ func printPlacement(w io.Writer, s *node.Status) error {
 	if slices.ContainsFunc(placed, labelled) {
 		fmt.Fprintln(t, "\nNODE\tOPERATOR\tZONE\tWEIGHT\tHOLDS\tFREE\tLABELS")
 		for _, n := range placed {
-			fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%s\t%s\n", plain.Line(n.Title()), node.LabelText(n.Operator),
+			fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%s\t%s\n", n.Title(), node.LabelText(n.Operator),
 				node.LabelText(n.Zone), n.Weight, n.Share(), n.Free(), n.Confirmation())
 		}
 	}

@@ -46,7 +46,7 @@ func checkWeb(ctx context.Context, s *node.Status) (notes []string) {
 			Purpose: "browsers", Open: errs[i] == nil})
 		if errs[i] != nil {
 			s.Problems = append(s.Problems, node.StatusProblem{
-				What: plain.Line("browsers cannot reach node " + n.Short() + " at " + n.Web + ": " + errs[i].Error()),
+				What: plain.Line("browsers cannot reach node " + n.Title() + " at " + n.Web + ": " + errs[i].Error()),
 				Try:  "swarmd web status   # on that node"})
 		}
 		if callErrs[i] != nil {
@@ -59,7 +59,7 @@ func checkWeb(ctx context.Context, s *node.Status) (notes []string) {
 // explainPhoneCalls describes what phones lose at a node whose web endpoint carries no calls.
 func explainPhoneCalls(s *node.Status, n node.NodeStatus, cause error) string {
 	if errors.Is(cause, webgate.ErrNoCalls) {
-		return "phones cannot call through node " + n.Short() + ": calls.enabled is off there"
+		return "phones cannot call through node " + n.Title() + ": calls.enabled is off there"
 	}
 	why := "its web endpoint does not carry calls: " + cause.Error()
 	if errors.Is(cause, webgate.ErrOnlyHTTP) {
@@ -69,9 +69,9 @@ func explainPhoneCalls(s *node.Status, n node.NodeStatus, cause error) string {
 	if slices.ContainsFunc(s.Ports, func(p node.PortCheck) bool {
 		return p.Node == n.ID && p.Purpose == "calls" && !p.Open
 	}) {
-		return "phones cannot call through node " + n.Short() + ": its UDP port is blocked, and " + why
+		return "phones cannot call through node " + n.Title() + ": its UDP port is blocked, and " + why
 	}
-	return "phones can call through node " + n.Short() + " only from networks that let UDP reach " +
+	return "phones can call through node " + n.Title() + " only from networks that let UDP reach " +
 		cmp.Or(n.ClientAddrs...) + ": " + why
 }
 

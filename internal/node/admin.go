@@ -116,6 +116,7 @@ func (a *Admin) Status(ctx context.Context) (*Status, error) {
 	if err := json.Unmarshal(body, s); err != nil {
 		return nil, fault.Wrap(fault.Corrupt, "read status", err)
 	}
+	s.completeLegacy()
 	return s, nil
 }
 

@@ -134,7 +134,7 @@ func TestOpsListenerReportsTheStateOfTheNode(t *testing.T) {
 			`swarmd_pushes_total{result="sent"} 0`, `swarmd_pushes_total{result="refused"} 0`,
 			`swarmd_pushes_total{result="expired"} 0`}},
 		{"/", []string{"ops &lt;test&gt;", "✓ ready", self.ID.Short(), self.ClientAddr, "directory",
-			"swarm 1", `http-equiv="refresh"`}},
+			"swarm 1", "<td>node-1 <small>(", `http-equiv="refresh"`}},
 	} {
 		code, body := get(t, self.OpsAddr, tt.path)
 		if code != http.StatusOK {

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node/webgate"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // Status is one node's view of its cluster, for swarmd status, the status page and scripts. Times are Unix
@@ -79,6 +80,10 @@ type NodeStatus struct {
 	DirectoryVersion uint64   `json:"directory_version"`
 	Leads            int      `json:"leads"` // swarms led
 
+	// Both are Name if that is a plain word which means no other node.
+	DisplayName string `json:"display_name"` // otherwise Name, made safe to print, and the short ID
+	Arg         string `json:"arg"`          // selects it in a command; otherwise the short ID
+
 	RosterBehind bool `json:"roster_behind,omitempty"` // it answered, and lacks a change of the users or invitations
 
 	NodePlacement
@@ -111,11 +116,14 @@ type SwarmStatus struct {
 	Joining  string          `json:"joining,omitempty"` // node that is gaining a replica
 	Leaving  string          `json:"leaving,omitempty"` // node that is losing its replica
 	Replicas []ReplicaStatus `json:"replicas"`          // including the joining and the leaving one
+
+	LeaderName string `json:"leader_name"` // the leader's DisplayName
 }
 
 // ReplicaStatus is one replica of a swarm.
 type ReplicaStatus struct {
 	Node    string `json:"node"`
+	Name    string `json:"name"`  // the node's DisplayName
 	Known   bool   `json:"known"` // it answered
 	Leader  bool   `json:"leader"`
 	Applied uint64 `json:"applied"`
@@ -149,6 +157,7 @@ func (r ReplicaStatus) Progress() string {
 type StatusProblem struct {
 	What string `json:"what"`
 	Try  string `json:"try"`
+	Node string `json:"node,omitempty"` // the node that has the problem, if it is one node's
 }
 
 // Status polls the other nodes, for at most a few seconds, and returns the cluster's status.
@@ -181,8 +190,8 @@ func (n *Node) status(ctx context.Context, poll func(*cluster.Node, context.Cont
 	}
 	s.Web = n.endpoint.Load().state()
 	if s.Web != nil && s.Web.Problem != "" {
-		s.Problems = append(s.Problems, StatusProblem{"web endpoint " + s.Web.URL + ": " + s.Web.Problem,
-			"swarmd web status"})
+		s.Problems = append(s.Problems, StatusProblem{What: "web endpoint " + s.Web.URL + ": " + s.Web.Problem,
+			Try: "swarmd web status"})
 	}
 	n.reportLostWeb(&s)
 	return s
@@ -238,7 +247,7 @@ func (s *Status) add(c cluster.Status) {
 			leads[sw.Leader]++
 		}
 		for _, r := range sw.Replicas {
-			out.Replicas = append(out.Replicas, ReplicaStatus{r.Node.String(), r.Known, r.Leads,
+			out.Replicas = append(out.Replicas, ReplicaStatus{r.Node.String(), "", r.Known, r.Leads,
 				r.Applied, r.Lag, r.Stopped, r.FetchedBytes, r.FetchTotalBytes, r.FetchLeft.Milliseconds()})
 		}
 		s.Swarms = append(s.Swarms, out)
@@ -251,11 +260,12 @@ func (s *Status) add(c cluster.Status) {
 			State: stateName(n.State),
 			Zone:  n.Zone, Operator: n.Operator, Reachable: n.Reachable, Slow: n.Slow,
 			DiskBytes: n.DiskBytes, FreeBytes: n.FreeBytes, DirectoryVersion: n.Version, Leads: leads[n.ID],
-			RosterBehind: n.RosterBehind,
+			RosterBehind: n.RosterBehind, DisplayName: n.DisplayName, Arg: n.Arg,
 		})
 	}
+	s.nameReplicas()
 	for _, p := range c.Problems {
-		s.Problems = append(s.Problems, StatusProblem{p.What, p.Try})
+		s.Problems = append(s.Problems, StatusProblem{What: p.What, Try: p.Try, Node: idText(p.Node)})
 	}
 	for i := range s.Swarms {
 		if move := s.move(&s.Swarms[i]); move != "" {
@@ -263,7 +273,7 @@ func (s *Status) add(c cluster.Status) {
 		}
 		for _, r := range s.Swarms[i].Replicas {
 			if r.Progress() != "" && r.Node != s.Swarms[i].Joining {
-				s.Moves = append(s.Moves, s.Swarms[i].Title()+": "+s.titleOf(r.Node)+" catches up; "+r.Progress())
+				s.Moves = append(s.Moves, s.Swarms[i].Title()+": "+s.NameOf(r.Node)+" catches up; "+r.Progress())
 			}
 		}
 	}
@@ -299,9 +309,9 @@ func (s *Status) suggestKeepDays() {
 func (s *Status) move(w *SwarmStatus) string {
 	switch {
 	case w.Joining != "":
-		text := w.Title() + ": " + s.titleOf(w.Joining) + " gets a copy"
+		text := w.Title() + ": " + s.NameOf(w.Joining) + " gets a copy"
 		if w.Leaving != "" {
-			text += ", to replace " + s.titleOf(w.Leaving)
+			text += ", to replace " + s.NameOf(w.Leaving)
 		}
 		i := slices.IndexFunc(w.Replicas, func(r ReplicaStatus) bool { return r.Node == w.Joining })
 		switch r := w.Replicas[i]; {
@@ -316,18 +326,35 @@ func (s *Status) move(w *SwarmStatus) string {
 		}
 		return text + "; it has caught up"
 	case w.Leaving != "":
-		return w.Title() + ": " + s.titleOf(w.Leaving) + " drops its replica, which other nodes have"
+		return w.Title() + ": " + s.NameOf(w.Leaving) + " drops its replica, which other nodes have"
 	}
 	return ""
 }
 
-func (s *Status) titleOf(id string) string {
+// NodeByID returns a node's entry. A node that is not listed is named by its ID.
+func (s *Status) NodeByID(id string) NodeStatus {
 	for _, n := range s.Nodes {
 		if n.ID == id {
-			return n.Title()
+			return n
 		}
 	}
-	return Short(id)
+	return NodeStatus{ID: id, DisplayName: Short(id), Arg: Short(id)}
+}
+
+// NameOf returns a node's DisplayName, or "-" for the empty ID.
+func (s *Status) NameOf(id string) string { return s.NodeByID(id).DisplayName }
+
+// nameReplicas copies the nodes' names to the leaders and replicas.
+func (s *Status) nameReplicas() {
+	for i := range s.Swarms {
+		w := &s.Swarms[i]
+		if w.Leader != "" {
+			w.LeaderName = s.NameOf(w.Leader)
+		}
+		for j := range w.Replicas {
+			w.Replicas[j].Name = s.NameOf(w.Replicas[j].Node)
+		}
+	}
 }
 
 // countRelays adds a problem if clients cannot build a path, or could not if one more node stopped.
@@ -410,7 +437,7 @@ func (n NodeStatus) Short() string {
 }
 
 // Title returns the node's name together with its short ID.
-func (n NodeStatus) Title() string { return strings.TrimSpace(n.Name + " " + n.Short()) }
+func (n NodeStatus) Title() string { return strings.TrimSpace(plain.Line(n.Name) + " " + n.Short()) }
 
 // Condition returns the node's state in one word: its state in the directory, unless it does not answer.
 func (n NodeStatus) Condition() string {
@@ -426,16 +453,14 @@ func (n NodeStatus) Condition() string {
 func (n NodeStatus) Addrs() string {
 	return strings.TrimSuffix(strings.Join(n.ClientAddrs, ", ")+", "+n.Web, ", ")
 }
-func (n NodeStatus) RoleList() string     { return strings.Join(n.Roles, ", ") }
-func (n NodeStatus) Disk() string         { return Bytes(n.DiskBytes) }
-func (s SwarmStatus) LeaderShort() string { return Short(s.Leader) }
+func (n NodeStatus) RoleList() string { return strings.Join(n.Roles, ", ") }
+func (n NodeStatus) Disk() string     { return Bytes(n.DiskBytes) }
 func (s SwarmStatus) Title() string {
 	if s.ID == 0 {
 		return "directory"
 	}
 	return fmt.Sprintf("swarm %d", s.ID)
 }
-func (r ReplicaStatus) Short() string { return Short(r.Node) }
 
 // InviteOnly reports whether new users need an invitation.
 func (s Status) InviteOnly() bool { return s.Limits["invite-only"] == 1 }

@@ -8,7 +8,6 @@ import (
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // Placement describes how safely and how evenly the data is placed.
@@ -95,9 +94,9 @@ func (s *Status) reportLabels() {
 			return
 		}
 		s.Placement.Unconfirmed += len(nodes)
-		p := StatusProblem{"no admin has confirmed the " + what + " of " + someOf(nodes), confirmAll}
+		p := StatusProblem{What: "no admin has confirmed the " + what + " of " + someOf(nodes), Try: confirmAll}
 		if flag != "" {
-			p.Try = "swarmd node confirm " + nodes[0].Short() + " " + flag + " NAME"
+			p.Try = "swarmd node confirm " + nodes[0].Arg + " " + flag + " NAME"
 		}
 		if slices.ContainsFunc(nodes, func(n NodeStatus) bool { return n.Excluded }) {
 			p.What += ", so no replicas move there"
@@ -119,7 +118,7 @@ func (s *Status) weakPoint(w cluster.WeakPoint) WeakPoint {
 		out.Nodes = append(out.Nodes, id.String())
 	}
 	if w.Kind == cluster.NodeDomain {
-		out.Name = s.titleOf(out.Nodes[0])
+		out.Name = s.NodeByID(out.Nodes[0]).Title()
 	}
 	return out
 }
@@ -128,17 +127,17 @@ func (s *Status) avoidableProblem(w WeakPoint) StatusProblem {
 	what := "the cluster cannot lose " + domainTitle(w.Kind, w.Name) + ": " + w.effect()
 	switch {
 	case slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.Proposed != nil && !n.Confirmed }):
-		return StatusProblem{what + "; replicas and signers are spread once an admin confirms the nodes", confirmAll}
+		return StatusProblem{What: what + "; replicas and signers are spread once an admin confirms the nodes", Try: confirmAll}
 	case len(s.Moves) > 0 || w.Slots == 0:
-		return StatusProblem{what + "; replicas and signers are being spread", "swarmd status --watch"}
+		return StatusProblem{What: what + "; replicas and signers are being spread", Try: "swarmd status --watch"}
 	}
-	return StatusProblem{what + "; no node of another " + w.Kind + " can take more replicas", "swarmd node list"}
+	return StatusProblem{What: what + "; no node of another " + w.Kind + " can take more replicas", Try: "swarmd node list"}
 }
 
 func (s *Status) addSpace(space *cluster.Space) {
 	n := s.Nodes[slices.IndexFunc(s.Nodes, func(n NodeStatus) bool { return n.ID == space.Node.String() })]
 	what := fmt.Sprintf("about %s more, limited by the disk of %s, which holds %s of the data", Bytes(space.RoomBytes),
-		n.Title(), n.Share())
+		n.DisplayName, n.Share())
 	if d := space.Domain; d != nil {
 		what += "; " + domainTitle(d.Kind, d.Name) + " needs a copy of everything, so add space there"
 	}
@@ -147,8 +146,8 @@ func (s *Status) addSpace(space *cluster.Space) {
 	}
 	s.Placement.Space = &Space{Node: n.ID, RoomBytes: space.RoomBytes, What: what}
 	if space.Reweigh {
-		s.Suggestions = append(s.Suggestions, StatusProblem{"the disk of " + n.Title() +
-			" is small for its share of the data; weights that match the disks make more room", confirmAll + " --weight disk"})
+		s.Suggestions = append(s.Suggestions, StatusProblem{What: "the disk of " + n.DisplayName +
+			" is small for its share of the data; weights that match the disks make more room", Try: confirmAll + " --weight disk"})
 	}
 }
 
@@ -202,7 +201,7 @@ func someOf(nodes []NodeStatus) string {
 	const most = 3
 	var names []string
 	for _, n := range nodes {
-		names = append(names, plain.Line(n.Title()))
+		names = append(names, n.DisplayName)
 	}
 	if len(names) > most+1 {
 		return fmt.Sprintf("%s and %d other nodes", strings.Join(names[:most], ", "), len(names)-most)
