@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -36,6 +37,7 @@ func (p *parts) serveAdmin(ctx context.Context) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/status", p.statusJSON)
 	mux.HandleFunc("GET /v1/ready", p.readyz)
+	mux.HandleFunc("GET /v1/fault", p.showFault)
 	mux.HandleFunc("POST /v1/fault", p.setFault)
 	p.handleSigners(mux)
 	p.handleAdmins(mux)
@@ -49,6 +51,11 @@ func (p *parts) serveAdmin(ctx context.Context) error {
 	mux.HandleFunc("POST /v1/swarms/accept", p.acceptCopy)
 	mux.HandleFunc("POST /v1/removal", p.planRemoval)
 	return serveHTTP(ctx, p.admin, mux)
+}
+
+func (p *parts) showFault(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(cmp.Or(p.injected.Load(), new(Fault)))
 }
 
 // setFault sets the injected faults. It refuses unless test_faults is configured.
@@ -67,6 +74,7 @@ func (p *parts) setFault(w http.ResponseWriter, r *http.Request) {
 	p.node.faults.SetDelay(time.Duration(f.DelayMS)*time.Millisecond, f.Loss)
 	p.node.faults.Cut(f.Cut)
 	p.node.faults.SetClock(time.Duration(f.ClockMS) * time.Millisecond)
+	p.injected.Store(&f)
 	p.node.log.Warn("test fault set", "cut", f.Cut, "delay_ms", f.DelayMS, "loss", f.Loss, "clock_ms",
 		f.ClockMS)
 	w.WriteHeader(http.StatusNoContent)
@@ -136,6 +144,19 @@ func (a *Admin) SetFault(ctx context.Context, f Fault) error {
 	}
 	_, err = a.call(ctx, http.MethodPost, "fault", body)
 	return err
+}
+
+// Fault returns the faults that SetFault has injected since the node started. Errors: Unavailable (no node answers).
+func (a *Admin) Fault(ctx context.Context) (Fault, error) {
+	var f Fault
+	body, err := a.call(ctx, http.MethodGet, "fault", nil)
+	if err != nil {
+		return f, err
+	}
+	if err := json.Unmarshal(body, &f); err != nil {
+		return f, fault.Wrap(fault.Corrupt, "read faults", err)
+	}
+	return f, nil
 }
 
 // Live and Ready query an ops listener. They return its answer, and an error if the check fails.

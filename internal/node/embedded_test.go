@@ -263,6 +263,9 @@ func TestAdminSocketCutsAndHealsOnlyWhereTestsMay(t *testing.T) {
 		if s.Cut != cut {
 			t.Errorf("got cut %v, want %v", s.Cut, cut)
 		}
+		if got, err := may.Fault(t.Context()); err != nil || got != (node.Fault{Cut: cut}) {
+			t.Errorf("got faults %+v, %v, want cut %v alone", got, err, cut)
+		}
 	}
 	info, err := os.Stat(nodes[0].Config().AdminSocket)
 	if err != nil || info.Mode().Perm() != 0o600 {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -36,6 +37,8 @@ type parts struct {
 	metrics *metrics
 	web     *webEndpoint
 	push    *webpush.Sender
+
+	injected atomic.Pointer[Fault] // the last that the admin socket has set; nil: none
 }
 
 // build creates the parts and binds the listeners. It starts nothing.
