@@ -62,17 +62,17 @@ func LeaderOf(ctx context.Context, c *node.Embedded, id ident.Peer) (int, error)
 	return leaderOf(ctx, c, id, -1)
 }
 
-// mailboxOf returns the mailbox of an account or a group.
-func mailboxOf(c *node.Embedded, id ident.Peer) (ident.MailboxID, error) {
+// MailboxOf returns the mailbox of an account or a group in a cluster.
+func MailboxOf(cluster ident.ClusterID, id ident.Peer) (ident.MailboxID, error) {
 	if g, ok := id.(ident.GroupID); ok {
-		return account.GroupMailboxOf(g, c.ClusterFile().ID)
+		return account.GroupMailboxOf(g, cluster)
 	}
-	return account.MailboxOf(ident.AccountID(id.Key()), c.ClusterFile().ID)
+	return account.MailboxOf(ident.AccountID(id.Key()), cluster)
 }
 
 // leaderOf asks a running node other than besides for the leader of the peer's swarm.
 func leaderOf(ctx context.Context, c *node.Embedded, id ident.Peer, besides int) (int, error) {
-	mailbox, err := mailboxOf(c, id)
+	mailbox, err := MailboxOf(c.ClusterFile().ID, id)
 	if err != nil {
 		return 0, err
 	}

@@ -23,6 +23,29 @@ type ScenarioPlay struct {
 	Changes  int     `json:"changes"`
 	P50      float64 `json:"p50_ms"`
 	P95      float64 `json:"p95_ms"`
+
+	FaultKind string `json:"fault_kind,omitempty"` // with Fault: FaultKill or FaultCut
+}
+
+// The faults that the leader of a scenario's mailbox can suffer.
+const (
+	FaultKill = "kill"
+	FaultCut  = "cut"
+)
+
+// ScenarioPlan is a run of a scenario that has no result.
+type ScenarioPlan struct {
+	Scenario  string `json:"scenario"`
+	Devices   int    `json:"devices"`
+	FaultKind string `json:"fault_kind,omitempty"`
+}
+
+// DescribeFault returns a kind of fault as text for reports.
+func DescribeFault(kind string) string {
+	if kind == FaultCut {
+		return "leader cut off"
+	}
+	return "leader killed"
 }
 
 // ScenarioRun is the result of a run of scenarios; kind e2e.run.
@@ -35,7 +58,8 @@ type ScenarioRun struct {
 	P50     float64 `json:"p50_ms"`
 	P95     float64 `json:"p95_ms"`
 
-	Plays []ScenarioPlay `json:"plays"`
+	Plays  []ScenarioPlay `json:"plays"`
+	NotRun []ScenarioPlan `json:"not_run,omitempty"` // if the run ended early
 }
 
 // Demo holds the measurements of the demo; kind demo.

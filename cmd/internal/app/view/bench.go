@@ -101,14 +101,18 @@ func WritePlays(w io.Writer, st render.Style, doc sessionapi.ScenarioRun) {
 			result = "FAILED"
 		}
 		if p.Fault {
-			broken = "leader killed"
+			broken = sessionapi.DescribeFault(p.FaultKind)
 		}
 		t.Row(p.Scenario, fmt.Sprint(p.Devices), broken, result, render.Milliseconds(p.MS),
 			fmt.Sprint(p.Changes),
 			converged(p, p.P50), converged(p, p.P95), p.Note)
 	}
 	t.Write(w)
-	fmt.Fprintf(w, "\n%d passed, %d failed, %s, seed %d\n", doc.Passed, doc.Failed, doc.Cluster, doc.Seed)
+	fmt.Fprintf(w, "\n%d passed, %d failed, ", doc.Passed, doc.Failed)
+	if len(doc.NotRun) > 0 {
+		fmt.Fprintf(w, "%d not run, ", len(doc.NotRun))
+	}
+	fmt.Fprintf(w, "%s, seed %d\n", doc.Cluster, doc.Seed)
 	if doc.Changes > 0 {
 		fmt.Fprintf(w, "%d changes converged without faults: p50 %s, p95 %s\n", doc.Changes,
 			st.Cyan(render.Milliseconds(doc.P50)), st.Cyan(render.Milliseconds(doc.P95)))
