@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,16 +20,17 @@ const composeDir = "../../deploy/compose"
 
 type composeFile struct {
 	Services map[string]struct {
-		Image       string         `yaml:"image"`
-		Build       map[string]any `yaml:"build"`
-		User        string         `yaml:"user"`
-		Command     []string       `yaml:"command"`
-		ReadOnly    bool           `yaml:"read_only"`
-		CapDrop     []string       `yaml:"cap_drop"`
-		CapAdd      []string       `yaml:"cap_add"`
-		SecurityOpt []string       `yaml:"security_opt"`
-		Ports       []string       `yaml:"ports"`
-		Volumes     []string       `yaml:"volumes"`
+		Image       string            `yaml:"image"`
+		Build       map[string]any    `yaml:"build"`
+		User        string            `yaml:"user"`
+		Command     []string          `yaml:"command"`
+		Environment map[string]string `yaml:"environment"`
+		ReadOnly    bool              `yaml:"read_only"`
+		CapDrop     []string          `yaml:"cap_drop"`
+		CapAdd      []string          `yaml:"cap_add"`
+		SecurityOpt []string          `yaml:"security_opt"`
+		Ports       []string          `yaml:"ports"`
+		Volumes     []string          `yaml:"volumes"`
 		DependsOn   map[string]struct {
 			Condition string `yaml:"condition"`
 		} `yaml:"depends_on"`
@@ -175,5 +177,23 @@ func TestOutputOfComposeStaysOutOfGit(t *testing.T) {
 	body, err := os.ReadFile(filepath.Join(composeDir, "out", ".gitignore"))
 	if err != nil || !strings.HasPrefix(string(body), "*\n") {
 		t.Errorf("deploy/compose/out/.gitignore: got %q, %v; want it to ignore everything", body, err)
+	}
+}
+
+func TestOnlyTheTestClusterAcceptsFaults(t *testing.T) {
+	for name, s := range readCompose(t).Services {
+		if got := s.Environment["SWARMD_TEST_FAULTS"]; name != "init" && got != "true" {
+			t.Errorf("%s: got SWARMD_TEST_FAULTS %q, want true", name, got)
+		}
+	}
+	// A real node has the image of the Dockerfile, and the defaults.
+	for _, name := range []string{"host.yml", "Dockerfile"} {
+		body, err := os.ReadFile(filepath.Join(composeDir, name))
+		if err != nil || regexp.MustCompile(`(?i)test.faults`).Match(body) {
+			t.Errorf("%s: got %v, want a file that does not set test_faults", name, err)
+		}
+	}
+	if node.Defaults().TestFaults {
+		t.Error("test_faults is on by default")
 	}
 }

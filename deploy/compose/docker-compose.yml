@@ -4,11 +4,20 @@
 #   go run ../../cmd/sessionctl --cluster out/cluster.json -p alice init --name Alice
 #
 # `init` runs once: it makes keys and configurations into one volume per node and writes ./out/cluster.json for clients.
-# Nodes speak to each other on the network "peers" under the names peer-1 to peer-5, which exist on that network only:
-# disconnecting a node from it cuts it off from the others. Clients in containers join "clients" and use node-1 to
-# node-5; clients on this machine use the ports published on 127.0.0.1. Ports: 17700 to 17704 for clients (UDP carries
-# calls), 17710 to 17714 for health, metrics and the status page, 17780 and 17781 for browsers. For the web app, open the
-# link that `docker compose exec node-1 swarmd link` prints for a phone.
+# Nodes speak to each other on the network "peers" under the names peer-1 to peer-5, which exist on that network only.
+# Clients in containers join "clients" and use node-1 to node-5; clients on this machine use the ports published on
+# 127.0.0.1. Ports: 17700 to 17704 for clients (UDP carries calls), 17710 to 17714 for health, metrics and the status
+# page, 17780 and 17781 for browsers. For the web app, open the link that `docker compose exec node-1 swarmd link` prints
+# for a phone.
+#
+# To cut a node off from the others, and to reconnect it:
+#
+#   docker compose exec node-3 swarmd fault cut      (or: go run ../testcluster cut node-3)
+#   docker compose exec node-3 swarmd fault heal     (or: go run ../testcluster heal)
+#
+# `docker network disconnect` drops the node's alias, so reconnect it with `--alias peer-3`, or with `testcluster heal`.
+#
+# testcluster derives other sizes and ports from this file. Further nodes are copies of node-5.
 
 x-node: &node
   # `init` builds the image. Anyone could publish one of this name, so do not pull it: docker-compose 1.29 ignores
@@ -19,6 +28,8 @@ x-node: &node
   environment: &environment
     SWARMD_CONFIG: /node/swarmd.yaml
     SWARMD_LOG_FORMAT: json
+    # Here and not in the nodes' files, so that existing volumes get it too.
+    SWARMD_TEST_FAULTS: "true"
   depends_on:
     init:
       condition: service_completed_successfully
@@ -61,13 +72,13 @@ services:
     cap_add: [CHOWN, DAC_OVERRIDE]
     security_opt: ["no-new-privileges:true"]
     volumes:
+      - ${STARLING_OUT:-./out}:/out:z # "z" lets the container write there under SELinux
       - admin:/cluster
       - node-1:/cluster/node-1
       - node-2:/cluster/node-2
       - node-3:/cluster/node-3
       - node-4:/cluster/node-4
       - node-5:/cluster/node-5
-      - ${STARLING_OUT:-./out}:/out
 
   node-1:
     <<: *node

@@ -1,7 +1,7 @@
 package main
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,21 +9,14 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
-	"strings"
-	"time"
 
 	"github.com/starling-swarm/starling/internal/node/webapp"
 )
 
-// readyTimeout limits the wait for the health checks of started nodes.
-const readyTimeout = 2 * time.Minute
-
-// nodes lists the services of the compose file that keep running.
-var nodes = []string{"node-1", "node-2", "node-3", "node-4", "node-5"}
-
 // portTaken matches the errors of Docker Engine and Docker Desktop for a port that cannot be published.
 var portTaken = regexp.MustCompile(`(?i).*(address already in use|port is already allocated|ports are not available).*`)
+
+const portAdvice = "a port is in use: stop the program or the other cluster that has it, and repeat the command"
 
 // A cluster is one Compose project of a checkout.
 type cluster struct {
@@ -43,10 +36,6 @@ type cluster struct {
 
 func (c *cluster) clusterFile() string { return filepath.Join(c.out, "cluster.json") }
 
-// home returns the directory of the cluster's profiles. They are kept apart from the user's own, because they are
-// useless once the cluster is removed.
-func (c *cluster) home() string { return filepath.Join(c.out, "testhome") }
-
 // ownerFile holds the name of the project whose cluster file and profiles are in c.out.
 func (c *cluster) ownerFile() string { return filepath.Join(c.out, ".project") }
 
@@ -60,107 +49,112 @@ func (c *cluster) checkOwner() error {
 		"STARLING_OUT to another directory", c.path(c.out), owner, c.project)
 }
 
-func (c *cluster) up(ctx context.Context, web bool) error {
+type upOptions struct {
+	web         bool
+	nodes, port int // 0: as before, or the default
+}
+
+func (c *cluster) up(ctx context.Context, o upOptions) error {
 	if err := c.checkOwner(); err != nil {
 		return err
 	}
 	if err := c.findDocker(ctx); err != nil {
 		return err
 	}
-	if err := c.buildImage(ctx, web); err != nil {
+	if err := c.buildImage(ctx, o.web); err != nil {
 		return err
 	}
-	if err := c.step("start the containers", func() error { return c.start(ctx) }); err != nil {
+	l, err := c.chooseLayout(ctx, o)
+	if err != nil {
 		return err
 	}
-	if err := c.step("wait for the nodes", func() error { return c.awaitNodes(ctx) }); err != nil {
+	if err := c.step("start the containers", func() error { return c.startContainers(ctx, l) }); err != nil {
+		return err
+	}
+	if err := c.heal(ctx); err != nil {
 		return err
 	}
 	// Each change of the source leaves an image without a name. A failure only costs its space.
 	_, _ = c.docker(ctx, "image", "prune", "--force", "--filter", "label="+contentLabel)
-	if err := c.prepareHome(); err != nil {
+	if err := c.prepareHome(ctx); err != nil {
 		return err
 	}
-	return c.printNext(ctx, web)
+	return c.printNext(ctx, l, o.web)
 }
 
-func (c *cluster) start(ctx context.Context) error {
+// chooseLayout returns the layout of the existing cluster, which the options must not contradict, or that of a new one.
+func (c *cluster) chooseLayout(ctx context.Context, o upOptions) (layout, error) {
+	l, err := c.readLayout(ctx)
+	if err != nil {
+		return l, err
+	}
+	if l.founders == 0 {
+		if len(l.added) > 0 { // "docker compose down --volumes" does not know them
+			err = c.step("remove the added nodes of the previous cluster", func() error { return c.remove(ctx) })
+		}
+		return layout{founders: cmp.Or(o.nodes, defaultNodes), port: cmp.Or(o.port, defaultPort)}, err
+	}
+	startOver := fmt.Sprintf("try: %s down   # deletes the cluster's data", c.self())
+	size := len(l.nodes())
+	switch {
+	case o.port != 0 && o.port != l.port:
+		return l, fmt.Errorf("the cluster exists with --port %d, not %d: leave the flag out, or remove the cluster\n%s",
+			l.port, o.port, startOver)
+	case o.nodes > size:
+		return l, fmt.Errorf("the cluster exists with %d nodes, not %d: leave the flag out, or add a node\ntry: %s add",
+			size, o.nodes, c.self())
+	case o.nodes != 0 && o.nodes != size && o.nodes != l.founders:
+		return l, fmt.Errorf("the cluster exists with %d nodes, not %d: leave the flag out, or remove the cluster\n%s",
+			size, o.nodes, startOver)
+	}
+	return l, nil
+}
+
+func (c *cluster) startContainers(ctx context.Context, l layout) error {
 	if err := os.MkdirAll(c.out, 0o755); err != nil { // Docker would create it for root
 		return err
 	}
 	if err := os.WriteFile(c.ownerFile(), []byte(c.project), 0o644); err != nil {
 		return err
 	}
-	_, err := c.compose(ctx, "up", "--detach", "--no-build")
+	volumes, err := c.nodeVolumes(ctx)
+	if err != nil {
+		return err
+	}
+	if err := c.unpauseAll(ctx); err != nil {
+		return err
+	}
+	_, err = c.compose(ctx, l, "up", "--detach", "--no-build")
 	if err == nil {
 		return nil
 	}
 	refusal := portTaken.FindString(err.Error())
 	if refusal == "" {
-		return fmt.Errorf("%w\n%s", err, c.logs(ctx, "init"))
+		return fmt.Errorf("%w\n%s", err, c.lastLines(ctx, "init"))
+	}
+	if len(volumes) == 0 { // the new cluster would keep its ports, and has no data yet
+		return errors.Join(c.remove(ctx), fmt.Errorf("%s, or choose other ports with --port\n%s", portAdvice, refusal))
 	}
 	// Otherwise the other nodes would keep running. The volumes stay.
-	_, err = c.compose(ctx, "down")
-	return errors.Join(err, fmt.Errorf("a port is in use: stop the program or the other cluster that has it, and "+
-		"repeat the command\n%s", refusal))
+	_, err = c.compose(ctx, l, "down")
+	return errors.Join(err, fmt.Errorf("%s\n%s", portAdvice, refusal))
 }
 
-// awaitNodes returns when all nodes pass their health checks. Its error has the logs of those that do not.
-func (c *cluster) awaitNodes(ctx context.Context) error {
-	var waiting []string
-	err := poll(ctx, func() (bool, error) {
-		healthy, err := c.docker(ctx, "ps", "--filter", "label=com.docker.compose.project="+c.project,
-			"--filter", "health=healthy", "--format", `{{.Label "com.docker.compose.service"}}`)
-		waiting = slices.DeleteFunc(slices.Clone(nodes), func(name string) bool {
-			return slices.Contains(strings.Fields(healthy), name)
-		})
-		return len(waiting) == 0, err
-	})
-	if errors.Is(err, errNotReady) {
-		return fmt.Errorf("%w: %s\n%s\ntry: %s down   # deletes the cluster's data",
-			err, strings.Join(waiting, ", "), c.logs(ctx, waiting...), c.self())
-	}
-	return err
-}
-
-var errNotReady = fmt.Errorf("not ready after %v", readyTimeout)
-
-// poll calls ready until it returns true or an error. After readyTimeout it returns errNotReady.
-func poll(ctx context.Context, ready func() (bool, error)) error {
-	deadline := time.Now().Add(readyTimeout)
-	for {
-		if done, err := ready(); done || err != nil {
-			return err
-		}
-		if time.Now().After(deadline) {
-			return errNotReady
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(time.Second / 2):
-		}
-	}
-}
-
-// prepareHome removes the profiles of a cluster that was removed by other means than down. A copy of the cluster file
-// records the cluster that they belong to.
-func (c *cluster) prepareHome() error {
-	current, err := os.ReadFile(c.clusterFile())
+// unpauseAll resumes paused containers, which Compose cannot start.
+func (c *cluster) unpauseAll(ctx context.Context) error {
+	all, err := c.containers(ctx)
 	if err != nil {
-		return fmt.Errorf("read the cluster file: %w; the Docker engine must share this machine's files", err)
-	}
-	record := filepath.Join(c.home(), ".testcluster")
-	if previous, err := os.ReadFile(record); err == nil && !bytes.Equal(previous, current) {
-		fmt.Fprintf(c.stderr, "The cluster is new: removing the previous one's profiles in %s\n", c.path(c.home()))
-		if err := os.RemoveAll(c.home()); err != nil {
-			return err
-		}
-	}
-	if err := os.MkdirAll(c.home(), 0o700); err != nil {
 		return err
 	}
-	return os.WriteFile(record, current, 0o600)
+	for _, n := range all {
+		if n.state != paused {
+			continue
+		}
+		if _, err := c.docker(ctx, "unpause", n.container); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *cluster) down(ctx context.Context) error {
@@ -170,11 +164,25 @@ func (c *cluster) down(ctx context.Context) error {
 	if err := c.findDocker(ctx); err != nil {
 		return err
 	}
-	return c.step("remove the cluster, its data and its profiles", func() error {
-		// A node of host.yml has the same project name by default, so --remove-orphans would remove it.
-		if _, err := c.compose(ctx, "down", "--volumes"); err != nil {
-			return err
+	return c.step("remove the cluster, its data and its profiles", func() error { return c.remove(ctx) })
+}
+
+// remove deletes the containers, the volumes and the files in c.out.
+func (c *cluster) remove(ctx context.Context) error {
+	volumes, err := c.nodeVolumes(ctx)
+	if err != nil {
+		return err
+	}
+	l := layout{founders: defaultNodes, port: defaultPort}
+	for _, number := range volumes {
+		if number > l.founders {
+			l.added = append(l.added, number)
 		}
-		return errors.Join(os.RemoveAll(c.clusterFile()), os.RemoveAll(c.home()), os.RemoveAll(c.ownerFile()))
-	})
+	}
+	// A node of host.yml has the same project name by default, so --remove-orphans would remove it.
+	if _, err := c.compose(ctx, l, "down", "--volumes"); err != nil {
+		return err
+	}
+	return errors.Join(os.RemoveAll(c.clusterFile()), os.RemoveAll(c.home()), os.RemoveAll(c.composeFile()),
+		os.RemoveAll(c.ownerFile()))
 }

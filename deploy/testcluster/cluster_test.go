@@ -1,7 +1,6 @@
 package main
 
 import (
-	"archive/tar"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -9,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -17,117 +15,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/starling-swarm/starling/internal/node/webapp"
+	"github.com/starling-swarm/starling/internal/clictx"
 )
-
-// A machine is a checkout with a fake go, docker and Compose.
-type machine struct {
-	*cluster
-	t        *testing.T
-	platform string           // of the engine
-	program  string           // the compiler's output
-	identity string           // the cluster file that Compose writes
-	healthy  []string         // services
-	failures map[string]error // by a part of the command line
-
-	calls []string // of the last run
-	label string   // of the image
-	built files
-	modes map[string]int64
-}
-
-func newMachine(t *testing.T) *machine {
-	root := t.TempDir()
-	m := &machine{t: t, platform: "linux/amd64", program: "1", identity: "1", healthy: nodes}
-	m.cluster = &cluster{root: root, workDir: root, project: "compose", execute: m.answer}
-	m.out = m.composePath("out")
-	m.buildWeb = func(_ context.Context, o webapp.BuildOptions) (string, error) {
-		return "", write(filepath.Join(o.Out, "sw.js"), "app")
-	}
-	dockerfile, err := os.ReadFile("../compose/Dockerfile")
-	if err := errors.Join(err, write(m.composePath("Dockerfile"), string(dockerfile))); err != nil {
-		t.Fatal(err)
-	}
-	return m
-}
-
-func write(name, text string) error {
-	return errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text), 0o600))
-}
-
-func (m *machine) answer(_ context.Context, c command) (string, error) {
-	line := strings.Join(slices.Concat(c.env, c.args), " ")
-	m.calls = append(m.calls, line)
-	has := func(part string) bool { return strings.Contains(line, part) }
-	after := func(arg string) []string { return c.args[slices.Index(c.args, arg)+1:] }
-	for part, err := range m.failures {
-		if has(part) {
-			return "", err
-		}
-	}
-	switch {
-	case has("go env"):
-		return "linux\namd64\n1", nil
-	case has("go build"):
-		return "", write(after("-o")[0]+"swarmd", m.program)
-	case has("docker version"):
-		return m.platform, nil
-	case has("docker images") && after("--filter")[0] == "label="+m.label:
-		return "0123", nil
-	case has("docker build"):
-		m.label = after("--label")[0]
-		return "", m.unpack(tar.NewReader(c.stdin))
-	case has("docker ps"):
-		return strings.Join(m.healthy, "\n"), nil
-	case has(" up "):
-		return "", write(m.clusterFile(), m.identity)
-	case has(" logs "):
-		return "log of " + strings.Join(after("--tail")[1:], " "), nil
-	case has("swarmd link"):
-		return `{"web_link": "http://localhost:17780/#cluster"}`, nil
-	}
-	return "", nil
-}
-
-func (m *machine) unpack(r *tar.Reader) error {
-	m.built, m.modes = files{}, map[string]int64{}
-	for {
-		h, err := r.Next()
-		if err == io.EOF {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		m.modes[h.Name] = h.Mode
-		if m.built[h.Name], err = io.ReadAll(r); err != nil {
-			return err
-		}
-	}
-}
-
-// want runs a command line, checks its exit code and parts of its output, and returns the output.
-func (m *machine) want(args string, exit int, parts ...string) string {
-	m.t.Helper()
-	var out strings.Builder
-	m.stdout, m.stderr, m.calls = &out, &out, nil
-	if got := m.run(m.t.Context(), strings.Fields(args)); got != exit {
-		m.t.Fatalf("%s: got exit code %d, want %d:\n%s", args, got, exit, &out)
-	}
-	for _, part := range parts {
-		if !strings.Contains(out.String(), part) {
-			m.t.Errorf("%s: want %q in:\n%s", args, part, &out)
-		}
-	}
-	return out.String()
-}
-
-func (m *machine) wantCall(part string, want bool) {
-	m.t.Helper()
-	if calls := strings.Join(m.calls, "\n"); strings.Contains(calls, part) != want {
-		m.t.Errorf("want a call with %q: %t, got:\n%s", part, want, calls)
-	}
-}
 
 func TestUnusableDockerIsExplained(t *testing.T) {
 	for want, failures := range map[string]map[string]error{
@@ -144,7 +33,7 @@ func TestUnusableDockerIsExplained(t *testing.T) {
 		}
 	}
 	m := newMachine(t)
-	m.platform = "windows/amd64"
+	m.version = dockerVersion("windows", "amd64")
 	m.want("up", exitFailed, "Linux containers")
 }
 
@@ -166,7 +55,7 @@ func TestProgramsAreCompiledForTheEngine(t *testing.T) {
 	m.want("up", 0)
 	m.wantCall("GOOS=linux GOARCH=amd64 CGO_ENABLED=0", true)
 
-	m.platform = "linux/arm64"
+	m.version = dockerVersion("linux", "arm64")
 	m.want("up", 0)
 	m.wantCall("GOOS=linux GOARCH=arm64 CGO_ENABLED=0", true)
 	m.wantCall("CGO_ENABLED=1", false)
@@ -202,11 +91,11 @@ func TestImageIsBuiltOnlyAfterAChange(t *testing.T) {
 
 func TestWebAppFollowsTheFlag(t *testing.T) {
 	m := newMachine(t)
-	for _, args := range []string{"up", "up --web", "up"} {
+	for _, args := range []string{"up", "up --web", "up", "--web up"} {
 		linked := strings.Contains(m.want(args, 0), "http://localhost:17780/#cluster")
 		included := m.built["image/usr/share/swarmd/web/sw.js"] != nil
 		served := !strings.Contains(string(m.built["Dockerfile"]), "NO_APP")
-		if want := args == "up --web"; linked != want || included != want || served != want {
+		if want := args != "up"; linked != want || included != want || served != want {
 			t.Errorf("%s: got linked %t, included %t, served %t, want %t", args, linked, included, served, want)
 		}
 	}
@@ -214,21 +103,21 @@ func TestWebAppFollowsTheFlag(t *testing.T) {
 
 func TestProfilesLastAsLongAsTheirCluster(t *testing.T) {
 	m := newMachine(t)
-	createAlice := func() {
-		m.want("up", 0, "-p alice init")
-		if err := write(filepath.Join(m.home(), "profiles", "alice", "keys"), ""); err != nil {
-			t.Fatal(err)
-		}
-	}
-	createAlice()
+	m.want("up", 0, "-p alice send bob hello")
+	m.wantCall("-p alice contact add id-of-bob --nick bob", true)
+	m.wantCall("-p bob contact add id-of-alice --nick alice", true)
 	m.failures = map[string]error{" down": errors.New("volume is in use")}
 	m.want("down", exitFailed, "volume is in use")
 	m.failures = nil
-	if out := m.want("up", 0); strings.Contains(out, "-p alice init") {
-		t.Errorf("want Alice kept, got:\n%s", out)
-	}
+	m.want("up", 0)
+	m.wantCall("-p alice", false)
 	m.identity = "2"
-	createAlice()
+	m.want("up", 0, "The cluster is new")
+	m.wantCall("-p alice init", true)
+	path, err := clictx.Resolve(m.home(), "")
+	if got, _ := os.ReadFile(path); err != nil || string(got) != m.identity {
+		t.Errorf("the current context: got the cluster file %q, %v, want %q", got, err, m.identity)
+	}
 	m.want("down", 0)
 	m.want("down", 0)
 	m.wantCall("down --volumes", true)
@@ -240,12 +129,14 @@ func TestProfilesLastAsLongAsTheirCluster(t *testing.T) {
 func TestCommandsFitTheWorkingDirectory(t *testing.T) {
 	m := newMachine(t)
 	m.workDir = filepath.Join(m.root, "deploy")
-	m.want("up", 0, "go run ../cmd/sessionctl --cluster compose/out/cluster.json", "go run ./testcluster down")
+	m.want("up", 0, "go run ../cmd/sessionctl --home compose/out/testhome", "go run ./testcluster down")
 }
 
+var errPortTaken = errors.New("listen tcp4 127.0.0.1:17702: bind: address already in use")
+
 func TestTakenPortStopsTheClusterAndKeepsItsData(t *testing.T) {
-	m := newMachine(t)
-	m.failures = map[string]error{" up ": errors.New("listen tcp4 127.0.0.1:17702: bind: address already in use")}
+	m := newCluster(t)
+	m.failures = map[string]error{" up ": errPortTaken}
 	m.want("up", exitFailed, "a port is in use", "17702")
 	m.wantCall(" down", true)
 	m.wantCall("--volumes", false)
@@ -254,15 +145,16 @@ func TestTakenPortStopsTheClusterAndKeepsItsData(t *testing.T) {
 func TestNodeThatIsNeverReadyShowsItsLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachine(t)
-		m.healthy = nodes[:4]
-		m.want("up", exitFailed, "not ready after 2m0s: node-5\nlog of node-5\n")
+		m.unwell = "node-5"
+		m.want("up", exitFailed, "not ready after 2m0s: node-5\nfirst of node-5\n", "node-5 reports: the disk is full")
 	})
 }
 
 func TestInterruptEndsTheWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachine(t)
-		m.healthy, m.stderr = nil, io.Discard
+		m.unwell = "node-5"
+		m.stdout, m.stderr = io.Discard, io.Discard
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if got := m.run(ctx, []string{"up"}); got != exitInterrupted {
@@ -274,10 +166,17 @@ func TestInterruptEndsTheWait(t *testing.T) {
 
 func TestWrongArgumentsRunNothing(t *testing.T) {
 	m := newMachine(t)
-	for _, args := range []string{"", "start", "up --wbe", "down --web", "down node-1"} {
+	for _, args := range []string{"", "start", "up --wbe", "down --web", "down node-1", "slow 3", "halt 3", "--web"} {
 		m.want(args, exitUsage, "Usage:")
 		m.wantCall("docker", false)
 	}
+	for _, args := range []string{"up --nodes 0", "up --nodes 11", "up --port 80", "up --port 65500", "slow 3 200", "slow 3 0s"} {
+		m.want(args, exitUsage, "want ")
+		m.wantCall("docker", false)
+	}
+	m.project = "My Lab"
+	m.want("up", exitFailed, "COMPOSE_PROJECT_NAME")
+	m.wantCall("docker", false)
 }
 
 // docker-compose 1.29 ignores pull_policy, so a service must also build its image or wait for init, which does.
@@ -316,4 +215,25 @@ func TestAnotherProjectLeavesTheProfilesAlone(t *testing.T) {
 	m.want("down", 0)
 	m.project = "second"
 	m.want("up", 0)
+}
+
+func TestPodmanNamesItsPlatformInOneField(t *testing.T) {
+	for _, version := range []string{
+		`{"Client": {"OsArch": "linux/arm64", "Os": "linux"}}`,
+		`{"Client": {"OsArch": "darwin/amd64", "Os": "darwin"}, "Server": {"OsArch": "linux/arm64", "Os": "linux"}}`,
+	} {
+		m := newMachine(t)
+		m.version = version
+		m.want("up", 0, "for linux/arm64")
+	}
+}
+
+func TestInterruptedIntroductionIsCompleted(t *testing.T) {
+	m := newMachine(t)
+	m.failures = map[string]error{"-p bob contact add": errors.New("interrupted")}
+	m.want("up", exitFailed)
+	m.failures = nil
+	m.want("up", 0)
+	m.wantCall(" init ", false)
+	m.wantCall("-p bob contact add", true)
 }

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -30,7 +32,7 @@ func (c *cluster) findDocker(ctx context.Context) error {
 func (c *cluster) findEngine(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, engineTimeout)
 	defer cancel()
-	platform, err := c.docker(ctx, "version", "--format", "{{with .Server}}{{.Os}}/{{.Arch}}{{end}}")
+	version, err := c.docker(ctx, "version", "--format", "{{json .}}")
 	switch {
 	case errors.Is(err, exec.ErrNotFound):
 		return errors.New("find Docker: it is not installed")
@@ -39,12 +41,34 @@ func (c *cluster) findEngine(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("the Docker engine does not answer: start it\n%w", err)
 	}
+	platform, err := enginePlatformOf(version)
+	if err != nil {
+		return err
+	}
 	arch, ok := strings.CutPrefix(platform, "linux/")
 	if !ok {
 		return fmt.Errorf("the Docker engine runs containers for %q: switch it to Linux containers", platform)
 	}
 	c.arch = arch
 	return nil
+}
+
+// enginePlatformOf returns the OS/ARCH in the output of "docker version". Podman's docker command names it in one field,
+// and has a server only if the containers run on another machine.
+func enginePlatformOf(version string) (string, error) {
+	var v struct {
+		Client, Server struct{ Os, Arch, OsArch string }
+	}
+	if err := json.Unmarshal([]byte(version), &v); err != nil {
+		return "", fmt.Errorf("read the output of docker version: %w", err)
+	}
+	if v.Server.Arch != "" {
+		return v.Server.Os + "/" + v.Server.Arch, nil
+	}
+	if platform := cmp.Or(v.Server.OsArch, v.Client.OsArch); platform != "" {
+		return platform, nil
+	}
+	return "", errors.New("the Docker engine does not answer: start it")
 }
 
 func (c *cluster) findCompose(ctx context.Context) error {
@@ -65,10 +89,13 @@ func (c *cluster) composePath(name string) string {
 	return filepath.Join(c.root, "deploy", "compose", name)
 }
 
-// compose runs Compose on the files that it reads by default. They are named because COMPOSE_FILE may select a real
-// node, as in docs/host/containers.md.
-func (c *cluster) compose(ctx context.Context, args ...string) (string, error) {
-	options := []string{"--project-name", c.project, "--file", c.composePath("docker-compose.yml")}
+// compose runs Compose on the file for a layout, and on the user's override. The files are named because COMPOSE_FILE
+// may select a real node, as in docs/host/containers.md.
+func (c *cluster) compose(ctx context.Context, l layout, args ...string) (string, error) {
+	if err := c.writeComposeFile(l); err != nil {
+		return "", err
+	}
+	options := []string{"--project-name", c.project, "--file", c.composeFile(), "--project-directory", c.composePath("")}
 	override := c.composePath("docker-compose.override.yml")
 	if _, err := os.Stat(override); err == nil {
 		options = append(options, "--file", override)
@@ -82,11 +109,7 @@ func (c *cluster) compose(ctx context.Context, args ...string) (string, error) {
 // enginePlatform clears a user's choice of another platform than the engine's, for which the programs are compiled.
 const enginePlatform = "DOCKER_DEFAULT_PLATFORM="
 
-// logs returns the last lines of the services' logs, or the error that prevents it.
-func (c *cluster) logs(ctx context.Context, services ...string) string {
-	out, err := c.compose(ctx, append([]string{"logs", "--no-color", "--tail", "20"}, services...)...)
-	if err != nil {
-		return err.Error()
-	}
-	return out
+// swarmd runs a command of swarmd in a node's container.
+func (c *cluster) swarmd(ctx context.Context, n *node, args ...string) (string, error) {
+	return c.docker(ctx, append([]string{"exec", "--env", "SWARMD_CONFIG=" + nodeConfig, n.container, "swarmd"}, args...)...)
 }

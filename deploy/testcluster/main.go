@@ -1,10 +1,16 @@
-// Testcluster starts and removes the five nodes of deploy/compose/docker-compose.yml.
+// Testcluster runs the cluster of deploy/compose/docker-compose.yml, injects faults into it, and runs the multi-device
+// scenarios on it. docs/host/test-cluster.md describes the commands.
 //
-//	go run ./deploy/testcluster up [--web]
+//	go run ./deploy/testcluster up
+//	go run ./deploy/testcluster cut node-3
+//	go run ./deploy/testcluster heal
 //	go run ./deploy/testcluster down
 //
 // It compiles with this machine's Go and build cache, so it needs no registry. Like Compose, it takes the project's
-// name from COMPOSE_PROJECT_NAME, and the directory for the clients' files from STARLING_OUT.
+// name from COMPOSE_PROJECT_NAME, and the directory for the clients' files from STARLING_OUT. The cluster's size,
+// ports and faults are read from its volumes and containers, so they stay true when somebody uses Docker directly.
+//
+// It runs swarmd and sessionctl instead of importing their packages, so that it compiles in seconds.
 package main
 
 import (
@@ -20,15 +26,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/starling-swarm/starling/internal/node/webapp"
 )
-
-const usage = `Usage: go run ./deploy/testcluster COMMAND
-
-  up         build and start five nodes in containers; an existing cluster keeps its data
-  up --web   the same, with the web app
-  down       remove the cluster, its data and its profiles
-`
 
 // Exit codes.
 const (
@@ -38,8 +39,11 @@ const (
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
+	// An interrupted test heals the cluster, also if Ctrl-C has ended a program that reads its output.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	cobra.EnableCommandSorting = false
 	c, err := locate(ctx)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "error:", err)
@@ -70,51 +74,35 @@ func locate(ctx context.Context) (*cluster, error) {
 	return c, err
 }
 
-// run executes a command line and returns the exit code.
-func (c *cluster) run(ctx context.Context, args []string) int {
-	var err error
-	switch strings.Join(args, " ") {
-	case "up":
-		err = c.up(ctx, false)
-	case "up --web", "--web up":
-		err = c.up(ctx, true)
-	case "down":
-		err = c.down(ctx)
-	case "help", "-h", "--help", "up -h", "up --help", "down -h", "down --help":
-		fmt.Fprint(c.stdout, usage)
-	default:
-		fmt.Fprint(c.stderr, usage)
-		return exitUsage
-	}
-	if err == nil {
-		return 0
-	}
-	if ctx.Err() != nil {
-		fmt.Fprintf(c.stderr, "Interrupted. Repeat the command to continue, or remove the cluster: %s down\n", c.self())
-		return exitInterrupted
-	}
-	fmt.Fprintln(c.stderr, "error:", err)
-	return exitFailed
-}
-
 // A command is one run of another program.
 type command struct {
 	args  []string
 	env   []string // added to this program's environment
 	stdin io.Reader
+
+	stdout, stderr io.Writer // if set, they get the output as it is written
+	// grace delays the interrupt when the context ends. Ctrl-C has usually reached the program already, and a second
+	// one keeps sessionctl from reporting.
+	grace time.Duration
 }
 
-// execute runs a command and returns its standard output. An error includes all of its output.
+// execute runs a command and returns its standard output, also after a failure. An error includes all of its output.
 func execute(ctx context.Context, c command) (string, error) {
 	var stdout, stderr strings.Builder
 	cmd := exec.CommandContext(ctx, c.args[0], c.args[1:]...)
 	cmd.Env = append(os.Environ(), c.env...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.stdin, &stdout, &stderr
+	cmd.Stdin = c.stdin
+	cmd.Stdout = cmp.Or[io.Writer](c.stdout, &stdout)
+	cmd.Stderr = cmp.Or[io.Writer](c.stderr, &stderr)
 	// An interrupt lets the program end its own children. It is killed after the delay.
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	cmd.WaitDelay = 5 * time.Second
-	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("%s: %w\n%s", c.args[0], err, strings.TrimSpace(stdout.String()+stderr.String()))
+	cmd.Cancel = func() error {
+		time.AfterFunc(c.grace, func() { _ = cmd.Process.Signal(os.Interrupt) }) // it may have exited
+		return nil
 	}
-	return strings.TrimSpace(stdout.String()), nil
+	cmd.WaitDelay = c.grace + 5*time.Second
+	err := cmd.Run()
+	if err != nil {
+		err = fmt.Errorf("%s: %w\n%s", filepath.Base(c.args[0]), err, strings.TrimSpace(stdout.String()+stderr.String()))
+	}
+	return strings.TrimSpace(stdout.String()), err
 }

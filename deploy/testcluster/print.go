@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -33,6 +32,9 @@ func (c *cluster) step(name string, work func() error) error {
 	}
 }
 
+// say reports what a command has done.
+func (c *cluster) say(format string, args ...any) { fmt.Fprintf(c.stdout, format+"\n", args...) }
+
 // path returns an absolute path as the user would type it in the working directory.
 func (c *cluster) path(name string) string {
 	if relative, err := filepath.Rel(c.workDir, name); err == nil {
@@ -54,11 +56,15 @@ func (c *cluster) self() string { return c.goRun("deploy/testcluster") }
 
 // webLink returns the link for browsers. A ready node has none until the directory lists its app.
 func (c *cluster) webLink(ctx context.Context) (string, error) {
+	nodes, err := c.nodes(ctx)
+	if err != nil {
+		return "", err
+	}
 	var answer struct {
 		Link string `json:"web_link"`
 	}
-	err := poll(ctx, func() (bool, error) {
-		out, err := c.compose(ctx, "exec", "-T", nodes[0], "swarmd", "link", "--json")
+	err = poll(ctx, func() (bool, error) {
+		out, err := c.swarmd(ctx, nodes[0], "link", "--json")
 		if err == nil {
 			err = json.Unmarshal([]byte(out), &answer)
 		}
@@ -68,25 +74,19 @@ func (c *cluster) webLink(ctx context.Context) (string, error) {
 }
 
 // printNext prints commands to paste. They use no variables or comments, which differ between shells.
-func (c *cluster) printNext(ctx context.Context, web bool) error {
+func (c *cluster) printNext(ctx context.Context, l layout, web bool) error {
 	sessionctl := c.goRun("cmd/sessionctl")
 	as := func(profile, args string) {
 		fmt.Fprintf(c.stdout, "  %s --home %s -p %s %s\n", sessionctl, c.path(c.home()), profile, args)
 	}
-	fmt.Fprintln(c.stdout, "\nThe cluster is ready. Send a message:")
-	for _, name := range []string{"Alice", "Bob"} {
-		profile := strings.ToLower(name)
-		if _, err := os.Stat(filepath.Join(c.home(), "profiles", profile)); err != nil {
-			as(profile, "init --name "+name+" --cluster "+c.path(c.clusterFile()))
-		}
-	}
-	as("bob", "name claim bob")
-	as("alice", `send "@bob" hello`)
+	fmt.Fprintf(c.stdout, "\nThe cluster of %d nodes is ready. Status page: http://%s/\n", len(l.nodes()), l.pageAddr(1))
+	fmt.Fprintln(c.stdout, "\nAlice and Bob are each other's contacts. Send a message:")
+	as("alice", "send bob hello")
 	as("bob", "receive")
 	fmt.Fprintln(c.stdout, "\nOpen the messenger:")
 	as("alice", "ui")
-	fmt.Fprintf(c.stdout, "\nRun the first multi-device scenarios:\n  %s --cluster %s e2e run --quick\n",
-		sessionctl, c.path(c.clusterFile()))
+	fmt.Fprintf(c.stdout, "\nRun the first multi-device scenarios:\n  %s test --quick\n", c.self())
+	fmt.Fprintf(c.stdout, "\nBreak it, look, and repair it:\n  %[1]s kill node-3\n  %[1]s status\n  %[1]s heal\n", c.self())
 	if web {
 		link, err := c.webLink(ctx)
 		if err != nil {

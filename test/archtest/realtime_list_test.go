@@ -44,5 +44,6 @@ var realTimeInGate = map[string][]string{
 var skippedWithoutFlag = map[string][]string{
 	"client": {"TestLargeProfile"},
 	"test/e2e": {"TestChaos", "TestImagesAreBuilt", "TestDevicesStayInStepInContainers", "TestHostingGuide",
-		"TestPublicAuthoritiesAreTrustedInContainers", "TestPipedBackupIsReadInContainers", "TestFirstRunInContainers"},
+		"TestPublicAuthoritiesAreTrustedInContainers", "TestPipedBackupIsReadInContainers", "TestFirstRunInContainers",
+		"TestFaultsAreHealedInContainers", "TestHostRefusesFaultsInContainers"},
 }

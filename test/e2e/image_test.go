@@ -87,3 +87,17 @@ func TestPipedBackupIsReadInContainers(t *testing.T) {
 		t.Errorf("got %q, want %q in it", out, want)
 	}
 }
+
+func TestHostRefusesFaultsInContainers(t *testing.T) {
+	if !*containers {
+		t.Skip("starts a container; run with -containers")
+	}
+	t.Parallel() // and so after TestImagesAreBuilt
+	dir := t.TempDir()
+	mustRun(t, dir, nil, binary(t, "swarmd"), "init", "--cluster", "club", "--nodes", "3", "--for", "compose", "--out", dir)
+	out := inHostContainer(t, "", "--volume", filepath.Join(dir, "node-1", "swarmd.yaml")+":/node/swarmd.yaml:ro", "node",
+		"config", "explain", "test_faults", "--json")
+	if want := `"key":"test_faults","value":false`; !strings.Contains(out, want) {
+		t.Errorf("got %q, want %q in it", out, want)
+	}
+}
