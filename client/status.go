@@ -17,6 +17,9 @@ import (
 type SyncStatus struct {
 	Documents []DocumentStatus
 	Devices   []DeviceStatus
+	// Digest is equal on devices that agree, and Digests shows in which parts others differ. See [SharedState].
+	Digest  string
+	Digests map[string]string
 }
 
 // DocumentStatus is one document on this device.
@@ -37,9 +40,12 @@ type DeviceStatus struct {
 
 // SyncStatus returns the local state of the documents. Call SyncToHeads first for current data.
 func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
-	if err := ctx.Err(); err != nil {
+	shared, err := c.SharedState(ctx)
+	if err != nil {
 		return out, err
 	}
+	out.Digests = shared.Digests()
+	out.Digest = digestOf(out.Digests)
 	var all []account.Device
 	c.core.Keys.Read(func(s *account.State) { all = s.Devices() })
 	me := c.core.Keys.Device()

@@ -25,9 +25,15 @@ func (a *app) syncCommand() *cobra.Command {
 			Use: "status",
 			Long: `status shows each document's version (equal on devices in the same state), its unsent
 changes, and when a change from another device was last merged. A device is behind by the
-changes that were stored since it last reported a complete fetch.`,
-			Example: "  sessionctl sync status --json",
-			Args:    exactly(),
+changes that were stored since it last reported a complete fetch.
+
+The digest is equal on devices of the same release that agree, and the digests of its parts
+show where two differ. It covers the documents, the devices, groups, drafts, and the last 90
+days of messages with their order, state, edits and reactions. While the account has a device
+that was linked with --no-history, only the messages since that link count.`,
+			Example: `  sessionctl sync status
+  sessionctl -p laptop sync pull --json | jq -r .digest`,
+			Args: exactly(),
 		}, (*service.Service).SyncStatus, noParams, write),
 		bind(a, &cobra.Command{Use: "pull", Example: "  sessionctl sync pull", Args: exactly()},
 			(*service.Service).Pull, noParams, write),

@@ -66,6 +66,21 @@ func (o *oracle) judgeUnread(d *device) {
 }
 
 func (o *oracle) compareSiblings(d, e *device) {
+	before := len(o.verdict)
+	o.compareViews(d, e)
+	if len(o.verdict) == before { // a difference is one finding
+		o.compareDigests(d, e)
+	}
+}
+
+// compareDigests requires that "sync status" reports no difference between siblings that show the same.
+func (o *oracle) compareDigests(d, e *device) {
+	for _, diff := range o.views[d].shared.Diff(o.views[e].shared) {
+		o.fail("diverged-digest", "%s of %s is %q on %s and %q on %s", diff.Subject, diff.Part, diff.This, d, diff.Other, e)
+	}
+}
+
+func (o *oracle) compareViews(d, e *device) {
 	v, w := o.views[d], o.views[e]
 
 	// Facts that follow from the messages are compared only between equal conversations; a missing message is one

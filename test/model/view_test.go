@@ -46,6 +46,7 @@ type view struct {
 	groups   map[*group]client.Group
 	lastAt   map[string]time.Time // of the newest message or notice, by conversation
 	claimed  map[string]time.Time // arrival of the newest unverified message, by claimed sender
+	shared   client.SharedState
 }
 
 // shown is a message on a device.
@@ -104,6 +105,9 @@ func (m *model) observe(d *device) *view {
 		lastAt:   map[string]time.Time{},
 		claimed:  m.unverifiedRequests(d),
 	}
+	var err error
+	v.shared, err = d.SharedState(m.t.Context())
+	m.must("read the shared state of "+d.name, err)
 	m.observeConversations(d, v)
 	m.observeContacts(d, v)
 	m.observeAccount(d, v)

@@ -33,7 +33,7 @@ func accountMethods() []*Method {
 		method("device.history-send", (*Service).SendHistory, change(document("history", sessionapi.HistoryOf)),
 			"Transfer this device's messages to another of your devices"),
 		method("sync.status", (*Service).SyncStatus, syncDoc,
-			"Show the shared documents and how far behind each device is"),
+			"Show the shared documents, how far behind each device is, and digests to compare"),
 		method("sync.pull", (*Service).Pull, syncDoc, "Fetch and merge everything stored for this account"),
 		method("sync.push", (*Service).Push, syncDoc, "Send all queued messages and changes"),
 		method("net.status", (*Service).NetStatus, netDoc, "Show nodes, swarms, circuits and clock skew",

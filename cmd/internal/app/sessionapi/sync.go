@@ -7,6 +7,9 @@ import "github.com/starling-swarm/starling/client"
 type SyncStatus struct {
 	Documents []Document   `json:"documents"`
 	Devices   []DeviceSync `json:"devices"`
+
+	Digest  string            `json:"digest" jsonschema:"equal on devices of one release that agree"`
+	Digests map[string]string `json:"digests" jsonschema:"a digest for each part, such as messages or contacts"`
 }
 
 // Document is a map of settings or contacts that all devices share.
@@ -25,7 +28,7 @@ type DeviceSync struct {
 
 // SyncStatusOf returns the document for a sync status.
 func SyncStatusOf(s client.SyncStatus) SyncStatus {
-	doc := SyncStatus{[]Document{}, []DeviceSync{}}
+	doc := SyncStatus{Documents: []Document{}, Devices: []DeviceSync{}, Digest: s.Digest, Digests: s.Digests}
 	for _, d := range s.Documents {
 		doc.Documents = append(doc.Documents,
 			Document{Name: d.Name, Version: d.Version, Pending: d.Pending, MergedAt: Millis(d.MergedAt)})

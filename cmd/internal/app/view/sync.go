@@ -3,6 +3,8 @@ package view
 import (
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -30,5 +32,12 @@ func WriteSync(w io.Writer, s client.SyncStatus, now time.Time) {
 		}
 		t.Row(id, behind)
 	}
+	t.Write(w)
+	fmt.Fprintln(w)
+	t = render.NewTable("PART", "DIGEST")
+	for _, part := range slices.Sorted(maps.Keys(s.Digests)) {
+		t.Row(part, s.Digests[part])
+	}
+	t.Row("all", s.Digest)
 	t.Write(w)
 }

@@ -1,0 +1,93 @@
+package client
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// SharedState describes everything that the devices of an account must agree on, as one device has it. It maps a part,
+// such as "messages", and a subject in it, such as one message, to a description for people. Subjects and descriptions
+// may change between releases, so compare only states of the same one. They contain the account's private data.
+//
+// The parts are the shared documents ("profile", "contacts", "conversations", "groups", "settings", "names",
+// "scheduled", "push", "deletions" and "invitations"), "devices", "drafts" and "messages". Messages count
+// with their order, state, edits, reactions, votes and pins.
+//
+// The state leaves out what may differ for good: messages that are older than the 90 days in which devices repair each
+// other, messages and drafts from before a current device was linked without history, notices, and everything that
+// belongs to one device, such as its downloads and preferences.
+type SharedState map[string]map[string]string
+
+// Digest returns a short hash of s, which is equal on devices that agree.
+func (s SharedState) Digest() string { return digestOf(s.Digests()) }
+
+// Digests returns a short hash of each part.
+func (s SharedState) Digests() map[string]string {
+	digests := make(map[string]string, len(s))
+	for part, subjects := range s {
+		digests[part] = digestOf(subjects)
+	}
+	return digests
+}
+
+func digestOf(entries map[string]string) string {
+	h := sha256.New()
+	var b []byte
+	for _, key := range slices.Sorted(maps.Keys(entries)) {
+		b = b[:0]
+		for _, text := range []string{key, entries[key]} {
+			b = binary.BigEndian.AppendUint32(b, uint32(len(text)))
+			b = append(b, text...)
+		}
+		h.Write(b)
+	}
+	return hex.EncodeToString(h.Sum(nil)[:digestSize])
+}
+
+// digestSize is that of a document's version, in bytes.
+const digestSize = 8
+
+// A Difference is a subject on which two devices disagree.
+type Difference struct {
+	Part, Subject string
+	This, Other   string // the descriptions; "": the device lacks the subject
+}
+
+// Diff returns the differences between s and other, ordered by part and subject.
+func (s SharedState) Diff(other SharedState) (differences []Difference) {
+	for _, part := range keysOfBoth(s, other) {
+		for _, subject := range keysOfBoth(s[part], other[part]) {
+			d := Difference{Part: part, Subject: subject, This: s[part][subject], Other: other[part][subject]}
+			if d.This != d.Other {
+				differences = append(differences, d)
+			}
+		}
+	}
+	return differences
+}
+
+func keysOfBoth[V any](a, b map[string]V) []string {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// add appends an item to the description of a subject.
+func (s SharedState) add(part, subject, format string, args ...any) {
+	item := fmt.Sprintf(format, args...)
+	if before := s[part][subject]; before != "" {
+		item = before + ", " + item
+	}
+	s[part][subject] = item
+}
+
+// addIf is add for an item that is left out while it has its default.
+func (s SharedState) addIf(set bool, part, subject, format string, args ...any) {
+	if set {
+		s.add(part, subject, format, args...)
+	}
+}

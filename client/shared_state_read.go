@@ -1,0 +1,246 @@
+package client
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/devicesync/history"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// The parts of a SharedState that are no documents.
+const (
+	partDevices  = "devices"
+	partDrafts   = "drafts"
+	partMessages = "messages"
+)
+
+// SharedState reads the local state that the account's devices must agree on. Call Flush on the other devices and
+// SyncToHeads on this one first.
+//
+// A document's version covers all of its contents. The values that users see are described too, so that a Difference
+// names them, and shows a device that draws other conclusions from the same document.
+func (c *Client) SharedState(ctx context.Context) (SharedState, error) {
+	s := SharedState{partDevices: {}, partDrafts: {}, partMessages: {}}
+	var devices []account.Device
+	c.core.Keys.Read(func(a *account.State) { devices = a.Devices() })
+	var limit unixms.Time // the latest history limit of any device
+	err := c.core.View(func(tx *store.Tx) error {
+		for _, d := range devices {
+			s.add(partDevices, d.ID.String(), "label %q", d.Label)
+			own, _ := c.core.HistoryLimit(d.ID)
+			s.addIf(own > 0, partDevices, d.ID.String(), "history from %s", own.Time().UTC().Format(time.RFC3339))
+			limit = max(limit, own)
+		}
+		c.describeDocuments(s)
+		for _, conversation := range tx.DraftConversations() {
+			text, at := tx.Draft(conversation)
+			s.addIf(at >= limit, partDrafts, conversation, "%q", text)
+		}
+		return tx.Err()
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := c.describeAccount(ctx, s); err != nil {
+		return nil, err
+	}
+	if err := c.describeContacts(ctx, s); err != nil {
+		return nil, err
+	}
+	if err := c.describeGroups(ctx, s); err != nil {
+		return nil, err
+	}
+	if limit == 0 { // the list follows from all messages, which a device without history lacks
+		if err := c.describeConversations(ctx, s); err != nil {
+			return nil, err
+		}
+	}
+	if err := c.describeMessages(ctx, s, max(limit, history.WindowStart(c.core.NowMS()))); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// sharedDocuments are the documents that are parts of a SharedState. Histories is not one of them: each device notes its
+// abilities there at some time after its link, which would show as a difference between devices that agree.
+var sharedDocuments = []devicesync.Doc{devicesync.Profile, devicesync.Contacts, devicesync.Conversations,
+	devicesync.Groups, devicesync.Settings, devicesync.Names, devicesync.Scheduled, devicesync.Push, devicesync.Deletions,
+	devicesync.Invitations}
+
+// describeDocuments adds a part for each document. Call it inside a transaction.
+func (c *Client) describeDocuments(s SharedState) {
+	const subject = "document"
+	for _, doc := range sharedDocuments {
+		part := doc.String()
+		s[part] = map[string]string{}
+		version := c.core.Docs.Version(doc)
+		s.addIf(version != "", part, subject, "version %s", version)
+		// The version covers only stored changes, and no other device has the rest.
+		pending := c.core.Docs.Pending(doc)
+		s.addIf(pending > 0, part, subject, "%d unsent changes on device %s", pending, c.core.Keys.Device())
+	}
+}
+
+func (c *Client) describeAccount(ctx context.Context, s SharedState) error {
+	me := c.Account()
+	s.add(devicesync.Profile.String(), "account", "%s, name %q", me.ID, me.Name)
+	settings, err := c.Settings(ctx)
+	if err != nil {
+		return err
+	}
+	for _, setting := range settings {
+		s.add(devicesync.Settings.String(), setting.Name, "%t", setting.On)
+	}
+	names, err := c.Usernames(ctx)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		s.add(devicesync.Names.String(), "@"+name.Name, "%s", name.State)
+	}
+	scheduled, err := c.Scheduled(ctx)
+	if err != nil {
+		return err
+	}
+	for _, m := range scheduled {
+		s.add(devicesync.Scheduled.String(), m.ID.String(), "%q at %s", m.Text, m.At.UTC().Format(time.RFC3339))
+	}
+	return nil
+}
+
+func (c *Client) describeContacts(ctx context.Context, s SharedState) error {
+	contacts, err := c.Contacts(ctx)
+	part := devicesync.Contacts.String()
+	for _, p := range contacts {
+		id := p.ID.String()
+		s.add(part, id, "name %q", p.Name)
+		s.addIf(p.Nick != "", part, id, "nickname %q", p.Nick)
+		s.addIf(p.Approved, part, id, "approved")
+		s.addIf(p.Blocked, part, id, "blocked")
+	}
+	return err
+}
+
+func (c *Client) describeGroups(ctx context.Context, s SharedState) error {
+	groups, err := c.Groups(ctx)
+	part := devicesync.Groups.String()
+	for _, g := range groups {
+		id := g.ID.String()
+		s.add(part, id, "%s", g.Status)
+		if g.Status != GroupJoined { // each device has stopped reading the log at its own position
+			continue
+		}
+		s.add(part, id, "name %q, %d commits", g.Name, g.Commits)
+		for _, m := range g.Members {
+			s.add(part, id+" member "+m.Account.String(), "%s, %s", m.Role, m.Status)
+		}
+	}
+	return err
+}
+
+func (c *Client) describeConversations(ctx context.Context, s SharedState) error {
+	all, err := c.AllConversations(ctx)
+	part := devicesync.Conversations.String()
+	for _, v := range all {
+		s.addIf(v.Unread > 0, part, v.ID, "%d unread", v.Unread)
+		s.addIf(v.Marked, part, v.ID, "marked unread")
+		s.addIf(v.Request, part, v.ID, "request")
+		s.addIf(v.Pinned, part, v.ID, "pinned")
+		s.addIf(v.Archived, part, v.ID, "archived")
+		s.addIf(v.Hidden, part, v.ID, "hidden")
+		s.addIf(!v.MutedUntil.IsZero(), part, v.ID, "muted")
+	}
+	return err
+}
+
+// describeMessages reads one conversation at a time, so that a long history does not hold up the store.
+func (c *Client) describeMessages(ctx context.Context, s SharedState, since unixms.Time) error {
+	var conversations []string
+	err := c.core.View(func(tx *store.Tx) error {
+		conversations = slices.Collect(maps.Keys(tx.ConversationTimes()))
+		return tx.Err()
+	})
+	if err != nil {
+		return err
+	}
+	for _, conversation := range conversations {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		err := c.core.View(func(tx *store.Tx) error { return c.describeMessagesOf(tx, s, conversation, since) })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Client) describeMessagesOf(tx *store.Tx, s SharedState, conversation string, since unixms.Time) error {
+	rows, err := tx.Messages(store.Query{Conversation: conversation, Since: since})
+	if err != nil {
+		return err
+	}
+	pinned := map[int64]bool{}
+	for _, row := range tx.Pinned(conversation) {
+		pinned[row.Seq] = true
+	}
+	order := sha256.New()
+	count := 0
+	for _, row := range rows {
+		m := c.message(tx, row)
+		if m.Notice != nil {
+			continue
+		}
+		subject := m.Ref().String()
+		if m.Deleted {
+			s.add(partMessages, subject, "deleted")
+			continue
+		}
+		s.add(partMessages, subject, "%s", describeMessage(&m))
+		s.addIf(pinned[m.Seq], partMessages, subject, "pinned")
+		order.Write([]byte(subject))
+		count++
+	}
+	s.addIf(count > 0, partMessages, "order in "+conversation, "%d messages, hash %x", count, order.Sum(nil)[:digestSize])
+	return tx.Err()
+}
+
+func describeMessage(m *Message) string {
+	items := []string{fmt.Sprintf("%q", m.Text), m.State.String()}
+	if m.Edited {
+		items = append(items, "edited")
+	}
+	if m.Played {
+		items = append(items, "played")
+	}
+	if m.ReplyTo != nil {
+		items = append(items, "reply to "+m.ReplyTo.String())
+	}
+	for _, a := range m.Attachments {
+		items = append(items, fmt.Sprintf("file %q of %d bytes", a.Name, a.Size))
+	}
+	var reactions []string
+	for _, r := range m.Reactions {
+		reactions = append(reactions, fmt.Sprintf("reaction %q by %s", r.Emoji, r.From))
+	}
+	slices.Sort(reactions)
+	items = append(items, reactions...)
+	if m.Poll != nil {
+		for i, option := range m.Poll.Options {
+			items = append(items, fmt.Sprintf("votes for %d by %s", i+1, option.Voters))
+		}
+		if m.Poll.Closed {
+			items = append(items, "closed")
+		}
+	}
+	return strings.Join(items, ", ")
+}
