@@ -29,12 +29,10 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// same waits until all devices hold the same documents and nothing waits.
+// same waits until all devices hold the same documents and nothing waits. It compares repeatedly, because a device may
+// answer a change with one of its own.
 func same(t testing.TB, devices ...*device) {
 	t.Helper()
-	for _, d := range devices {
-		must(t, d.Push(patient(t)))
-	}
 	versions := func(d *device) (out []string) {
 		s, err := d.SyncStatus(t.Context())
 		must(t, err)
@@ -43,13 +41,27 @@ func same(t testing.TB, devices ...*device) {
 		}
 		return out
 	}
-	for _, d := range devices {
-		must(t, d.SyncToHeads(patient(t)))
-	}
-	for _, d := range devices[1:] {
-		if got, want := versions(d), versions(devices[0]); !slices.Equal(got, want) {
-			t.Errorf("documents of two devices differ: got %v, want %v", got, want)
+	compare := func() error {
+		for _, d := range devices {
+			must(t, d.Push(patient(t)))
 		}
+		for _, d := range devices {
+			must(t, d.SyncToHeads(patient(t)))
+		}
+		for _, d := range devices[1:] {
+			if got, want := versions(d), versions(devices[0]); !slices.Equal(got, want) {
+				return fmt.Errorf("documents of two devices differ: got %v, want %v", got, want)
+			}
+		}
+		return nil
+	}
+	err := compare()
+	for round := 0; err != nil && round < 20; round++ {
+		time.Sleep(100 * time.Millisecond)
+		err = compare()
+	}
+	if err != nil {
+		t.Error(err)
 	}
 }
 

@@ -25,42 +25,13 @@ var apart = []Scenario{
 		play: playKillInGeneration},
 }
 
-// same waits until every device of the account holds the same documents.
-func (s *stage) same() error {
-	if err := s.settle(); err != nil {
-		return err
-	}
-	var first []client.DocumentStatus
-	for i, d := range s.devices {
-		st, err := d.SyncStatus(s.ctx)
-		if err != nil {
-			return err
-		}
-		if i == 0 {
-			first = st.Documents
-			continue
-		}
-		for j, doc := range st.Documents {
-			if doc.Version != first[j].Version || doc.Pending != 0 {
-				return fmt.Errorf("document %s: version %q on %s, %q on %s (%d changes wait)", doc.Name,
-					first[j].Version, s.devices[0].cfg.Label,
-					doc.Version, d.cfg.Label, doc.Pending)
-			}
-		}
-	}
-	return nil
-}
-
 func playBothOffline(s *stage) error {
 	bob, err := s.familyAndFriend()
 	if err != nil {
 		return err
 	}
 	for _, d := range s.devices {
-		if err := d.stop(); err != nil {
-			return err
-		}
-		if err := d.open(); err != nil {
+		if err := d.Reopen(); err != nil {
 			return err
 		}
 	}
@@ -93,12 +64,12 @@ func playBothOffline(s *stage) error {
 	for _, d := range s.devices {
 		sub := d.Events()
 		defer sub.Close()
-		d.run()
+		d.Start()
 		at := time.Now()
 		g.Go(func() error {
 			for _, w := range []shows{want, pinned} {
 				if err := d.until(ctx, sub, w); err != nil {
-					return fmt.Errorf("%s: %w", d.cfg.Label, err)
+					return fmt.Errorf("%s: %w", d.Config.Label, err)
 				}
 			}
 			s.took(time.Since(at))
@@ -108,10 +79,7 @@ func playBothOffline(s *stage) error {
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	if err := s.startRepair(); err != nil {
-		return err
-	}
-	return s.same()
+	return s.startRepair()
 }
 
 // manyChanges is more changes than a device writes before it compacts them into a snapshot.
@@ -137,7 +105,7 @@ func playOfflineLong(s *stage) error {
 	}
 	last := len(s.devices) - 1
 	away := s.devices[last]
-	if err := away.stop(); err != nil {
+	if err := away.Stop(); err != nil {
 		return err
 	}
 	s.devices = s.devices[:last]
@@ -153,13 +121,13 @@ func playOfflineLong(s *stage) error {
 		}
 	}
 	s.devices = append(s.devices, away)
-	if err := away.open(); err != nil {
+	if err := away.Reopen(); err != nil {
 		return err
 	}
 	sub := away.Events()
 	defer sub.Close()
 	at := time.Now()
-	away.run()
+	away.Start()
 	want := contactIs(bob.id(), func(c client.Contact) bool {
 		return c.Nick == fmt.Sprintf("bob %d",
 			manyChanges-1)
@@ -170,18 +138,7 @@ func playOfflineLong(s *stage) error {
 		}
 	}
 	s.took(time.Since(at))
-	if err := s.same(); err != nil {
-		return err
-	}
-	return s.sameMessages()
-}
-
-// crash stops a device as abruptly as is possible in-process, and reopens it from disk without running it.
-func (d *device) crash() error {
-	if err := d.stop(); err != nil {
-		return err
-	}
-	return d.open()
+	return nil
 }
 
 func playKillInPush(s *stage) error {
@@ -194,7 +151,7 @@ func playKillInPush(s *stage) error {
 		if err := d.Contact(bob.id()).SetNick(s.ctx, nick); err != nil {
 			return err
 		}
-		if err := d.crash(); err != nil {
+		if err := d.Reopen(); err != nil {
 			return err
 		}
 		var others []*device
@@ -207,7 +164,7 @@ func playKillInPush(s *stage) error {
 		if err := s.middle(); err != nil {
 			return err
 		}
-		d.run()
+		d.Start()
 		if err := s.await("change of a device that died",
 			contactIs(bob.id(), func(c client.Contact) bool { return c.Nick == nick }),
 			others...); err != nil {
@@ -221,19 +178,18 @@ func playKillInPush(s *stage) error {
 	if _, err := s.devices[0].Send(s.ctx, bob.id(), client.Outgoing{Text: sent}); err != nil {
 		return err
 	}
-	if err := s.devices[0].crash(); err != nil {
+	if err := s.devices[0].Reopen(); err != nil {
 		return err
 	}
-	s.devices[0].run()
+	s.devices[0].Start()
 	if err := s.await("message", has(sent), append([]*device{bob}, s.devices...)...); err != nil {
 		return err
 	}
-	all, err := bob.Messages(s.ctx, client.Filter{})
-	if err := check(err == nil && len(all) == 1, "the friend has %d messages, %v, want one", len(all),
-		err); err != nil {
+	if err := s.converge(); err != nil { // a second copy would arrive by then
 		return err
 	}
-	return s.same()
+	all, err := bob.Messages(s.ctx, client.Filter{})
+	return check(err == nil && len(all) == 1, "the friend has %d messages, %v, want one", len(all), err)
 }
 
 func playKillInSnapshot(s *stage) error {
@@ -256,15 +212,15 @@ func playKillInSnapshot(s *stage) error {
 		if err := d.Push(s.ctx); err != nil {
 			return err
 		}
-		if err := d.crash(); err != nil {
+		if err := d.Reopen(); err != nil {
 			return err
 		}
-		d.run()
+		d.Start()
 		if err := d.SyncToHeads(s.ctx); err != nil {
 			return err
 		}
 	}
-	if err := s.same(); err != nil {
+	if err := s.converge(); err != nil {
 		return err
 	}
 	// A new device must see the same state.
@@ -274,11 +230,7 @@ func playKillInSnapshot(s *stage) error {
 	}
 	s.devices = append(s.devices, d)
 	c, err := d.Contact(bob.id()).Get(s.ctx)
-	if err := check(err == nil && c.Nick == "bobby 7", "the new device knows the friend as %+v, %v", c,
-		err); err != nil {
-		return err
-	}
-	return s.same()
+	return check(err == nil && c.Nick == "bobby 7", "the new device knows the friend as %+v, %v", c, err)
 }
 
 func playKillInGeneration(s *stage) error {
@@ -320,13 +272,13 @@ func playKillInGeneration(s *stage) error {
 	}
 	die()
 	first := <-tried
-	if err := by.crash(); err != nil {
+	if err := by.Reopen(); err != nil {
 		return err
 	}
 	if err := s.middle(); err != nil {
 		return err
 	}
-	by.run()
+	by.Start()
 	if first != nil {
 		// Repeating the call resumes the link, which may be complete: the answer is stored, or the new device
 		// already has it.

@@ -43,7 +43,7 @@ func (p *party) sing(devices ...*device) *chorus {
 			if err := c.speak(ctx, d); err != nil {
 				c.mu.Lock()
 				defer c.mu.Unlock()
-				c.failed = errors.Join(c.failed, fmt.Errorf("%s: %w", d.cfg.Label, err))
+				c.failed = errors.Join(c.failed, fmt.Errorf("%s: %w", d.Config.Label, err))
 			}
 		})
 	}
@@ -60,7 +60,7 @@ func (c *chorus) speak(ctx context.Context, d *device) error {
 			return nil
 		case <-pause.C:
 		}
-		l := line{text: fmt.Sprintf("%s %d.%d", d.cfg.Label, c.song, i), began: time.Now()}
+		l := line{text: fmt.Sprintf("%s %d.%d", d.Config.Label, c.song, i), began: time.Now()}
 		sent, err := d.Send(c.p.ctx, c.p.group, client.Outgoing{Text: l.text})
 		if err == nil {
 			_, err = d.Wait(c.p.ctx, sent.ID, client.StateStored)
@@ -134,11 +134,11 @@ func (p *party) heard(said []line, in, out []span, by ...*device) error {
 			holds := func(s span) bool { return s.holds(l) }
 			switch n := have[l.text]; {
 			case n > 1:
-				return fmt.Errorf("%s has %q %d times", d.cfg.Label, l.text, n)
+				return fmt.Errorf("%s has %q %d times", d.Config.Label, l.text, n)
 			case n == 0 && slices.ContainsFunc(in, holds):
-				return fmt.Errorf("%s was a member and misses %q", d.cfg.Label, l.text)
+				return fmt.Errorf("%s was a member and misses %q", d.Config.Label, l.text)
 			case n == 1 && slices.ContainsFunc(out, holds):
-				return fmt.Errorf("%s was no member and has %q", d.cfg.Label, l.text)
+				return fmt.Errorf("%s was no member and has %q", d.Config.Label, l.text)
 			}
 		}
 	}

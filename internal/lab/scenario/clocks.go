@@ -25,14 +25,11 @@ func at(off time.Duration) func() time.Time {
 
 // setClock restarts a device with another clock, and does not wait until it is online.
 func (d *device) setClock(now func() time.Time) error {
-	if err := d.stop(); err != nil {
+	d.Config.Clock = now
+	if err := d.Reopen(); err != nil {
 		return err
 	}
-	d.cfg.Clock = now
-	if err := d.open(); err != nil {
-		return err
-	}
-	d.run()
+	d.Start()
 	return nil
 }
 
@@ -72,11 +69,7 @@ func playClock(off time.Duration) func(*stage) error {
 			return err
 		}
 		m, _, err := bob.find("what time is it?")
-		if err := check(err == nil && time.Since(m.SentAt).Abs() < 2*time.Minute, "sent at %s, %v", m.SentAt,
-			err); err != nil {
-			return err
-		}
-		return s.same()
+		return check(err == nil && time.Since(m.SentAt).Abs() < 2*time.Minute, "sent at %s, %v", m.SentAt, err)
 	}
 }
 

@@ -116,7 +116,7 @@ func playDeleteConversation(s *stage) error {
 	}
 	for _, d := range s.devices {
 		m, err := d.Messages(s.ctx, client.Filter{Conversation: bob.id().String()})
-		if err := check(err == nil && len(m) == 1, "%s has %d messages, %v, want the new one", d.cfg.Label,
+		if err := check(err == nil && len(m) == 1, "%s has %d messages, %v, want the new one", d.Config.Label,
 			len(m), err); err != nil {
 			return err
 		}

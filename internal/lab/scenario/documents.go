@@ -110,11 +110,11 @@ func playBlock(s *stage) error {
 	for _, d := range s.devices {
 		got, err := d.Messages(s.ctx, client.Filter{Conversation: bob.id().String()})
 		if err := check(err == nil && len(got) == 0, "%s has %d messages of somebody blocked, %v",
-			d.cfg.Label, len(got), err); err != nil {
+			d.Config.Label, len(got), err); err != nil {
 			return err
 		}
 		_, err = d.Send(s.ctx, bob.id(), client.Outgoing{Text: "x"})
-		if err := refused(d.cfg.Label+" writes to somebody blocked", err, fault.Denied); err != nil {
+		if err := refused(d.Config.Label+" writes to somebody blocked", err, fault.Denied); err != nil {
 			return err
 		}
 	}
@@ -192,7 +192,7 @@ func playDecline(s *stage) error {
 	}
 	for _, d := range s.devices {
 		if ok, err := requests(0)(d); err != nil || !ok {
-			return fmt.Errorf("%s still has a request, %w", d.cfg.Label, orNone(err))
+			return fmt.Errorf("%s still has a request, %w", d.Config.Label, orNone(err))
 		}
 	}
 	return nil
@@ -259,7 +259,7 @@ func playRenameDevice(s *stage) error {
 	}
 	for _, d := range s.devices {
 		if found, err := d.ResolveDevice(s.ctx, "kitchen"); err != nil || found.ID != id {
-			return fmt.Errorf("%s finds %v under the new label, %w", d.cfg.Label, found, orNone(err))
+			return fmt.Errorf("%s finds %v under the new label, %w", d.Config.Label, found, orNone(err))
 		}
 	}
 	return nil
@@ -300,7 +300,7 @@ func (s *stage) hear(from *device, text string) (client.Message, error) {
 	to := s.devices[0].id()
 	var running []*device
 	for _, d := range s.devices {
-		if d.cancel != nil {
+		if d.Running() {
 			running = append(running, d)
 		}
 	}

@@ -63,7 +63,7 @@ func playFile(s *stage) error {
 	for _, d := range append([]*device{bob, second}, s.devices[1:]...) {
 		g.Go(func() error {
 			if err := d.fetches(sent.ID, sha256.Sum256(file)); err != nil {
-				return fmt.Errorf("%s: %w", d.cfg.Label, err)
+				return fmt.Errorf("%s: %w", d.Config.Label, err)
 			}
 			s.took(time.Since(began))
 			return nil

@@ -16,7 +16,7 @@ func playGroupAway(s *stage) error {
 		return err
 	}
 	away := p.bob[1]
-	if err := away.stop(); err != nil {
+	if err := away.Stop(); err != nil {
 		return err
 	}
 	present := slices.DeleteFunc(p.everybody(), func(d *device) bool { return d == away })
@@ -42,7 +42,7 @@ func playGroupAway(s *stage) error {
 		present...); err != nil {
 		return err
 	}
-	if err := away.start(); err != nil {
+	if err := away.restart(); err != nil {
 		return err
 	}
 	at := time.Now()
@@ -66,7 +66,7 @@ func playGroupRestored(s *stage) error {
 	}
 	bob := p.bob.id()
 	for _, d := range p.bob {
-		if err := d.stop(); err != nil {
+		if err := d.Stop(); err != nil {
 			return err
 		}
 	}

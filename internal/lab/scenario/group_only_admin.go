@@ -35,7 +35,7 @@ func playGroupOnlyAdmin(s *stage) error {
 		return err
 	}
 	for _, d := range p.bob {
-		if err := d.stop(); err != nil {
+		if err := d.Stop(); err != nil {
 			return err
 		}
 	}

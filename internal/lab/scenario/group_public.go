@@ -36,7 +36,7 @@ func playGroupPublic(s *stage) error {
 // those messages.
 func (p *party) withoutAdmin(link string) ([]line, error) {
 	for _, d := range p.alice {
-		if err := d.stop(); err != nil {
+		if err := d.Stop(); err != nil {
 			return nil, err
 		}
 	}
@@ -66,11 +66,11 @@ func (p *party) comeBy(link string, all ...household) error {
 		g.Go(func() error {
 			got, err := h[0].JoinGroup(p.ctx, link)
 			if err != nil && !errors.Is(err, fault.Unavailable) {
-				return fmt.Errorf("%s follows the link: %w", h[0].cfg.Label, err)
+				return fmt.Errorf("%s follows the link: %w", h[0].Config.Label, err)
 			}
 			for _, w := range got.Pending {
 				if w.Kind == "join" && w.Held {
-					return fmt.Errorf("%s has to ask an admin: %s", h[0].cfg.Label, w.Cause)
+					return fmt.Errorf("%s has to ask an admin: %s", h[0].Config.Label, w.Cause)
 				}
 			}
 			return nil
@@ -91,7 +91,7 @@ func (p *party) awaitAll(said []line, on ...*device) error {
 // adminSees restarts the admin's devices and checks that they get the new members and messages.
 func (p *party) adminSees(before []line) error {
 	for _, d := range p.alice {
-		if err := d.start(); err != nil {
+		if err := d.restart(); err != nil {
 			return err
 		}
 	}
@@ -163,15 +163,15 @@ func (p *party) refusedLink(link string) error {
 		if _, err := d.JoinGroup(p.ctx, link); !errors.Is(err, fault.Denied) &&
 			!errors.Is(err, fault.NotFound) {
 			return fmt.Errorf("%s follows it after her removal: got %v, want it to be refused",
-				d.cfg.Label, err)
+				d.Config.Label, err)
 		}
 		g, err := d.Group(p.group).Get(p.ctx)
 		if err := check(err == nil && g.Status == client.GroupRemoved, "%s is %q, %v, want removed",
-			d.cfg.Label, g.Status, err); err != nil {
+			d.Config.Label, g.Status, err); err != nil {
 			return err
 		}
 		if err := p.tell(d, "am I in?"); !errors.Is(err, fault.Denied) {
-			return fmt.Errorf("%s sends after her removal: got %v, want %v", d.cfg.Label, err, fault.Denied)
+			return fmt.Errorf("%s sends after her removal: got %v, want %v", d.Config.Label, err, fault.Denied)
 		}
 	}
 	return nil

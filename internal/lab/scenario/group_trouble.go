@@ -33,7 +33,7 @@ func playGroupStaleRemoval(s *stage) error {
 	}
 	// Bob's device queues Carol's removal while it is offline.
 	away := p.bob[0]
-	if err := away.crash(); err != nil {
+	if err := away.Reopen(); err != nil {
 		return err
 	}
 	ctx, stop := context.WithTimeout(p.ctx, time.Second)
@@ -49,7 +49,7 @@ func playGroupStaleRemoval(s *stage) error {
 	if err := p.letIn(p.alice[0], p.carol); err != nil {
 		return err
 	}
-	away.run()
+	away.Start()
 	done := p.is(func(g client.Group) bool { return len(changesOf(g)) == 0 && count(g) == 3 })
 	if err := p.await("the old removal is over", done, away); err != nil {
 		return err
@@ -123,19 +123,29 @@ func playGroupTwoAdmins(s *stage) error {
 func (p *party) changeUntilDenied(by *device) error {
 	pause := time.NewTicker(breath)
 	defer pause.Stop()
+	unanswered := false
 	for n := 0; ; n++ {
 		select {
 		case <-pause.C:
 		case <-p.ctx.Done():
 			return p.ctx.Err()
 		}
-		about := fmt.Sprintf("%s was here %d times", by.cfg.Label, n)
+		about := fmt.Sprintf("%s was here %d times", by.Config.Label, n)
 		err := by.Group(p.group).SetInfo(p.ctx, client.GroupInfo{Description: &about})
 		if errors.Is(err, fault.Denied) || errors.Is(err, fault.NotFound) {
 			return nil
 		}
+		// A member who is removed while a change is on its way cannot learn whether it was applied. The next one must
+		// be refused.
+		if errors.Is(err, fault.Unavailable) && !unanswered {
+			unanswered = true
+			continue
+		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", about, err)
+		}
+		if unanswered {
+			return fmt.Errorf("%s: the change before it was given up, although the account is still an admin", about)
 		}
 	}
 }
@@ -214,13 +224,13 @@ func playGroupKillInRekey(s *stage) error {
 		}
 		die()
 		<-tried
-		if err := by.crash(); err != nil {
+		if err := by.Reopen(); err != nil {
 			return err
 		}
 		if err := p.middle(); err != nil {
 			return err
 		}
-		by.run()
+		by.Start()
 		// The call may have been interrupted before its change was on disk, so the user would repeat it.
 		if err := by.Group(p.group).Remove(p.ctx, p.carol.id()); err != nil &&
 			!errors.Is(err, fault.Exists) && !errors.Is(err, fault.NotFound) {
@@ -240,6 +250,9 @@ func playGroupKillInRekey(s *stage) error {
 			return err
 		}
 		if err := p.letIn(p.alice[0], p.carol); err != nil {
+			return err
+		}
+		if err := p.awaitMembers(3, insiders...); err != nil { // or the next round would take two for its result
 			return err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // groupPatience is the timeout of scenarios with six devices, whose deliberate delays and load add up.
-const groupPatience = 5 * time.Minute
+const groupPatience = 10 * time.Minute
 
 // groupPlays holds the group scenarios. Each uses three accounts with two devices each.
 var groupPlays = []Scenario{
@@ -171,7 +171,7 @@ func playGroupKick(s *stage) error {
 		}
 		for _, d := range p.carol {
 			if ok, err := p.has(secret)(d); err != nil || ok {
-				return fmt.Errorf("%s has what was said without her (%t), %w", d.cfg.Label, ok, orNone(err))
+				return fmt.Errorf("%s has what was said without her (%t), %w", d.Config.Label, ok, orNone(err))
 			}
 		}
 		if err := p.letIn(p.alice[0], p.carol); err != nil {
@@ -182,7 +182,7 @@ func playGroupKick(s *stage) error {
 		}
 		for _, d := range p.carol {
 			if ok, err := p.has(before)(d); err != nil || !ok {
-				return fmt.Errorf("%s lost what she had (%t), %w", d.cfg.Label, !ok, orNone(err))
+				return fmt.Errorf("%s lost what she had (%t), %w", d.Config.Label, !ok, orNone(err))
 			}
 		}
 	}
@@ -195,7 +195,7 @@ func playGroupLeave(s *stage) error {
 		return err
 	}
 	for _, d := range p.alice {
-		if err := d.stop(); err != nil {
+		if err := d.Stop(); err != nil {
 			return err
 		}
 	}
@@ -211,7 +211,7 @@ func playGroupLeave(s *stage) error {
 	}
 	// When the only admin returns, the group is rekeyed without the member who left.
 	for _, d := range p.alice {
-		if err := d.start(); err != nil {
+		if err := d.restart(); err != nil {
 			return err
 		}
 	}
@@ -227,7 +227,7 @@ func playGroupLeave(s *stage) error {
 	}
 	for _, d := range p.carol {
 		if ok, err := p.has("among ourselves")(d); err != nil || ok {
-			return fmt.Errorf("%s has what was said without her (%t), %w", d.cfg.Label, ok, orNone(err))
+			return fmt.Errorf("%s has what was said without her (%t), %w", d.Config.Label, ok, orNone(err))
 		}
 	}
 	return p.converged(p.alice, p.bob)

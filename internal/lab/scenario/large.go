@@ -16,7 +16,7 @@ const manyContacts = 20_000
 // large holds the scenarios whose documents need many parts.
 var large = []Scenario{
 	{Name: "many-contacts", About: "20,000 contacts come to all devices, and to a new one", Heavy: true,
-		play: playManyContacts},
+		play: playManyContacts, patience: 2 * patience},
 }
 
 func contacts(n int) shows {
@@ -49,7 +49,7 @@ func playManyContacts(s *stage) error {
 	if err := s.devices[0].ImportContacts(s.ctx, book); err != nil {
 		return err
 	}
-	if err := s.same(); err != nil {
+	if err := s.converge(); err != nil {
 		return err
 	}
 	begun := time.Now()
@@ -58,13 +58,13 @@ func playManyContacts(s *stage) error {
 		return err
 	}
 	s.devices = append(s.devices, d)
-	if err := s.same(); err != nil {
+	if err := s.converge(); err != nil {
 		return err
 	}
 	s.note += fmt.Sprintf(", on a new device after %.1f s", time.Since(begun).Seconds())
 	for _, d := range s.devices {
 		if ok, err := contacts(count)(d); err != nil || !ok {
-			return fmt.Errorf("%s does not have %d contacts, %w", d.cfg.Label, count, orNone(err))
+			return fmt.Errorf("%s does not have %d contacts, %w", d.Config.Label, count, orNone(err))
 		}
 	}
 	return s.startRepair()

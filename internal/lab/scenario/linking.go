@@ -35,7 +35,7 @@ func (s *stage) deviceEvent(d *device, sub *client.Subscription, kind string, of
 	for {
 		e, err := sub.Next(s.ctx)
 		if err != nil {
-			return fmt.Errorf("%s is not told of %q: %w", d.cfg.Label, kind, err)
+			return fmt.Errorf("%s is not told of %q: %w", d.Config.Label, kind, err)
 		}
 		if e.Kind == client.EventDevice && e.Device.Kind == kind && (of == nil ||
 			e.Device.Device == of.Account().Device) {
@@ -81,7 +81,7 @@ func (s *stage) inStep(bob *device) error {
 	}
 	for _, d := range s.devices {
 		c, err := d.Contact(bob.id()).Get(s.ctx)
-		if err := check(err == nil && c.Nick == "bobby", "%s knows the friend as %+v, %v", d.cfg.Label, c,
+		if err := check(err == nil && c.Nick == "bobby", "%s knows the friend as %+v, %v", d.Config.Label, c,
 			err); err != nil {
 			return err
 		}
@@ -222,7 +222,7 @@ func (s *stage) restored() (bob *device, lost []*device, err error) {
 		return nil, nil, err
 	}
 	for _, d := range s.devices {
-		if err := d.stop(); err != nil {
+		if err := d.Stop(); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -265,11 +265,11 @@ func playRestoreAndReturn(s *stage) error {
 		return err
 	}
 	for _, d := range lost {
-		if err := d.open(); err != nil {
+		if err := d.Reopen(); err != nil {
 			return err
 		}
 		sub := d.Events()
-		d.run()
+		d.Start()
 		err := s.deviceEvent(d, sub, "recovered", nil)
 		sub.Close()
 		if err != nil {
@@ -278,11 +278,11 @@ func playRestoreAndReturn(s *stage) error {
 		if err := s.outside(d, bob); err != nil {
 			return err
 		}
-		if err := d.stop(); err != nil {
+		if err := d.Stop(); err != nil {
 			return err
 		}
 		// The owner made the recovery, so the old profile rejoins the account.
-		again, _, err := s.joinAt(s.devices[0], d.cfg)
+		again, _, err := s.joinAt(s.devices[0], d.Config)
 		if err != nil {
 			return err
 		}
@@ -299,7 +299,7 @@ func (s *stage) outside(d, bob *device) error {
 	_, aerr := d.Approve(s.ctx, "ABCD-EFGH")
 	_, lerr := d.Device(d.Account().Device).Rename(s.ctx, "mine")
 	return errors.Join(err, refused("approve", aerr, fault.Denied), refused("rename", lerr, fault.Denied),
-		check(d.Account().Revoked, "%s does not say that it is out", d.cfg.Label))
+		check(d.Account().Revoked, "%s does not say that it is out", d.Config.Label))
 }
 
 func playContest(s *stage) error {

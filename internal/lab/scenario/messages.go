@@ -27,7 +27,7 @@ func (s *stage) await(what string, want shows, on ...*device) error {
 		err := d.until(s.ctx, sub, want)
 		sub.Close()
 		if err != nil {
-			return fmt.Errorf("%s: not on %s: %w", what, d.cfg.Label, err)
+			return fmt.Errorf("%s: not on %s: %w", what, d.Config.Label, err)
 		}
 	}
 	return nil
@@ -62,26 +62,6 @@ func playMessage(s *stage) error {
 			return err
 		}
 	}
-	return s.sameMessages()
-}
-
-// sameMessages checks that all devices of the account have the same messages.
-func (s *stage) sameMessages() error {
-	var first string
-	for i, d := range s.devices {
-		all, err := d.Messages(s.ctx, client.Filter{})
-		if err != nil {
-			return err
-		}
-		got := fingerprint(all)
-		if i == 0 {
-			first = got
-		}
-		if got != first {
-			return fmt.Errorf("messages of %s:\n%s\nand of %s:\n%s", s.devices[0].cfg.Label, first,
-				d.cfg.Label, got)
-		}
-	}
 	return nil
 }
 
@@ -89,7 +69,7 @@ func (s *stage) sameMessages() error {
 func (d *device) refOf(text string) (client.Ref, error) {
 	m, ok, err := d.find(text)
 	if err == nil && !ok {
-		err = fmt.Errorf("%s does not have %q", d.cfg.Label, text)
+		err = fmt.Errorf("%s does not have %q", d.Config.Label, text)
 	}
 	return m.Ref(), err
 }

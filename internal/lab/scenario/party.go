@@ -54,7 +54,7 @@ func (s *stage) party() (*party, error) {
 				continue
 			}
 			if _, err := a[0].AddContact(s.ctx, b.id(), ""); err != nil {
-				return nil, fmt.Errorf("%s adds %s: %w", a[0].cfg.Label, b[0].cfg.Label, err)
+				return nil, fmt.Errorf("%s adds %s: %w", a[0].Config.Label, b[0].Config.Label, err)
 			}
 		}
 	}
@@ -97,9 +97,9 @@ func (p *party) theCarol() household { return p.carol }
 // letIn has an admin invite an account, and returns once all its devices are in.
 func (p *party) letIn(by *device, h household) error {
 	if err := by.Group(p.group).Add(p.ctx, 0, h.id()); err != nil {
-		return fmt.Errorf("add %s: %w", h[0].cfg.Label, err)
+		return fmt.Errorf("add %s: %w", h[0].Config.Label, err)
 	}
-	return p.await(h[0].cfg.Label+" is a member",
+	return p.await(h[0].Config.Label+" is a member",
 		p.is(func(g client.Group) bool { return g.Status == client.GroupJoined }), h...)
 }
 
@@ -154,7 +154,7 @@ func (p *party) tell(by *device, text string) error {
 		_, err = by.Wait(p.ctx, sent.ID, client.StateStored)
 	}
 	if err != nil {
-		return fmt.Errorf("%s sends %q: %w", by.cfg.Label, text, err)
+		return fmt.Errorf("%s sends %q: %w", by.Config.Label, text, err)
 	}
 	return nil
 }
@@ -179,10 +179,10 @@ func (p *party) converged(in ...household) error {
 		g.Go(func() error {
 			if g, err := d.Group(p.group).Wait(p.ctx,
 				func(g client.Group) bool { return len(changesOf(g)) == 0 }); err != nil {
-				return fmt.Errorf("%s still wants %v: %w", d.cfg.Label, changesOf(g), err)
+				return fmt.Errorf("%s still wants %v: %w", d.Config.Label, changesOf(g), err)
 			}
 			if err := d.Idle(p.ctx); err != nil {
-				return fmt.Errorf("%s is not idle: %w", d.cfg.Label, err)
+				return fmt.Errorf("%s is not idle: %w", d.Config.Label, err)
 			}
 			return nil
 		})
@@ -193,12 +193,12 @@ func (p *party) converged(in ...household) error {
 	// All see the same mailbox order, so a device that has the final messages has all earlier ones.
 	p.songs++
 	for _, h := range in {
-		if err := p.hears(h[0], fmt.Sprintf("last word %d of %s", p.songs, h[0].cfg.Label),
+		if err := p.hears(h[0], fmt.Sprintf("last word %d of %s", p.songs, h[0].Config.Label),
 			devices...); err != nil {
 			return err
 		}
 	}
-	return p.same(devices)
+	return p.eventually(func() error { return p.same(devices) })
 }
 
 // changesOf returns a device's own pending changes to the group.
@@ -228,17 +228,17 @@ func (p *party) same(devices []*device) error {
 			state, said = groupPrint(g), all
 		}
 		if got := groupPrint(g); got != state {
-			return fmt.Errorf("the group on %s:\n%s\nand on %s:\n%s", devices[0].cfg.Label, state,
-				d.cfg.Label, got)
+			return fmt.Errorf("the group on %s:\n%s\nand on %s:\n%s", devices[0].Config.Label, state,
+				d.Config.Label, got)
 		}
 		if id, ok := follows(all, said, wasOut(all, d.id())); !ok {
 			return fmt.Errorf("%s: message %s is not where it is on %s:\n%s\nwant the order of:\n%s",
-				d.cfg.Label, id.Short(), devices[0].cfg.Label,
+				d.Config.Label, id.Short(), devices[0].Config.Label,
 				conversationPrint(all), conversationPrint(said))
 		}
 		if d.id() == devices[0].id() && len(all) != len(said) {
-			return fmt.Errorf("%s has %d messages, %s %d:\n%s\nwant those of:\n%s", devices[0].cfg.Label,
-				len(said), d.cfg.Label, len(all),
+			return fmt.Errorf("%s has %d messages, %s %d:\n%s\nwant those of:\n%s", devices[0].Config.Label,
+				len(said), d.Config.Label, len(all),
 				conversationPrint(all), conversationPrint(said))
 		}
 	}

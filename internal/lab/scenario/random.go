@@ -48,7 +48,8 @@ var verbs = []struct {
 		return d.Conversation(bob.id()).Mute(s.ctx, time.UnixMilli(4_000_000_000_000+int64(n%10)))
 	}},
 	{"setting", func(s *stage, d, _ *device, n uint64) error {
-		names := client.SettingNames()
+		// Quiet mode holds copies back for up to ten minutes, which is longer than a run.
+		names := slices.DeleteFunc(client.SettingNames(), func(name string) bool { return name == "quiet" })
 		return d.Set(s.ctx, names[n%uint64(len(names))], n%2 == 0)
 	}},
 	{"rename", func(s *stage, d, _ *device, n uint64) error {
@@ -78,15 +79,13 @@ var verbs = []struct {
 		})
 	}},
 	{"go offline", func(s *stage, d, _ *device, _ uint64) error {
-		if d.cancel == nil {
+		if !d.Running() {
 			return nil
 		}
-		return d.crash()
+		return d.Reopen()
 	}},
 	{"come back", func(s *stage, d, _ *device, _ uint64) error {
-		if d.cancel == nil {
-			d.run()
-		}
+		d.Start()
 		return nil
 	}},
 }
@@ -153,7 +152,7 @@ func (s *stage) fails(actions []action) bool {
 	}
 	defer os.RemoveAll(dir)
 	again := newStage(s.ctx, Config{Cluster: s.cfg.Cluster, Devices: s.cfg.Devices, Seed: s.cfg.Seed,
-		Logger: s.cfg.Logger}, dir)
+		Logger: s.cfg.Logger, Dial: s.cfg.Dial}, dir)
 	err = again.playActions(actions)
 	_ = again.end()
 	return err != nil
@@ -173,45 +172,19 @@ func (s *stage) playActions(actions []action) error {
 		d := s.devices[a.device]
 		err := verbs[a.kind].do(s, d, bob, a.draw)
 		if err != nil && !errors.Is(err, fault.NotFound) {
-			return fmt.Errorf("action %d, %s on %s: %w", i+1, verbs[a.kind].name, d.cfg.Label, err)
+			return fmt.Errorf("action %d, %s on %s: %w", i+1, verbs[a.kind].name, d.Config.Label, err)
 		}
 	}
 	at := time.Now()
-	if err := bob.Idle(s.ctx); err != nil {
-		return err
-	}
 	for _, d := range s.devices {
-		if d.cancel == nil {
-			d.run()
-		}
-	}
-	for _, d := range s.devices {
-		if err := d.Idle(s.ctx); err != nil {
-			return err
-		}
+		d.Start()
 	}
 	if err := s.startRepair(); err != nil {
 		return err
 	}
-	if err := s.same(); err != nil {
+	if err := s.converge(); err != nil {
 		return err
 	}
 	s.took(time.Since(at))
-	return s.sameMessages()
-}
-
-// fingerprint formats the parts of messages on which all devices of an account must agree.
-func fingerprint(all []client.Message) string {
-	lines := make([]string, 0, len(all))
-	for _, m := range all {
-		var reactions []string
-		for _, r := range m.Reactions {
-			reactions = append(reactions, r.Emoji+" "+r.From.String()[:8])
-		}
-		slices.Sort(reactions)
-		lines = append(lines, fmt.Sprintf("%s from %s: %q edited %t deleted %t %v", m.ID.Short(),
-			m.From.String()[:8], m.Text, m.Edited, m.Deleted, reactions))
-	}
-	slices.Sort(lines)
-	return strings.Join(lines, "\n")
+	return nil
 }

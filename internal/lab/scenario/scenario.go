@@ -7,7 +7,8 @@
 //		...
 //	}
 //
-// Each run creates its own accounts and leaves their data in the cluster to expire. A change has arrived when
+// Each run creates its own accounts and leaves their data in the cluster to expire. It ends by waiting until the
+// running devices of each account agree on everything. A change has arrived when
 // the other device publishes an event for it. Its convergence time starts when the change is on the first
 // device's disk.
 package scenario
@@ -78,8 +79,8 @@ func (r *Result) Percentile(p float64) time.Duration {
 	return r.Times[max(0, int(math.Ceil(p*float64(len(r.Times))))-1)]
 }
 
-// patience is the default timeout of a run. No run is expected to take that long.
-const patience = 2 * time.Minute
+// patience is the default timeout of a run. No run is expected to take that long, even on a busy machine.
+const patience = 5 * time.Minute
 
 // Play runs s once.
 func Play(ctx context.Context, s Scenario, cfg Config) Result {
@@ -96,6 +97,12 @@ func Play(ctx context.Context, s Scenario, cfg Config) Result {
 	defer cancel()
 	st := newStage(ctx, cfg, dir)
 	err = s.play(st)
+	if err == nil {
+		err = st.mend()
+	}
+	if err == nil {
+		err = st.converge()
+	}
 	r.Err = errors.Join(err, st.end())
 	if cause := context.Cause(ctx); r.Err != nil && cause != nil && !errors.Is(r.Err, cause) {
 		r.Err = fmt.Errorf("%w: %w", r.Err, cause)

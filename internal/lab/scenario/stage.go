@@ -14,6 +14,8 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/lab/rig"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // stage is the state of a run: the account under test, its devices, and the accounts it talks to.
@@ -23,10 +25,10 @@ type stage struct {
 	dir string
 	rng *rand.Rand
 
-	devices []*device  // of the account
-	all     []*device  // of all accounts
-	words   string     // the account's recovery phrase
-	target  ident.Peer // whose mailbox is disturbed; nil: that of the account
+	devices []*device     // of the account
+	all     []*rig.Device // of all accounts
+	words   string        // the account's recovery phrase
+	target  ident.Peer    // whose mailbox is disturbed; nil: that of the account
 	made    int
 
 	disturbed bool
@@ -46,19 +48,19 @@ func newStage(ctx context.Context, cfg Config, dir string) *stage {
 func (s *stage) end() error {
 	err := s.mend()
 	for _, d := range s.all {
-		err = errors.Join(err, d.stop())
+		err = errors.Join(err, d.Stop())
 	}
 	return err
 }
 
-// device is a client that can be stopped and restarted.
+// device is a device on a stage.
 type device struct {
-	*client.Client // nil if closed
-	stage          *stage
-	cfg            client.Config
-	cancel         context.CancelFunc // nil if not running
-	ended          chan error
+	*rigged
+	stage *stage
 }
+
+// rigged gives the embedded field a name that does not hide the client's method Device.
+type rigged = rig.Device
 
 func (s *stage) config(label string) client.Config {
 	s.made++
@@ -67,47 +69,19 @@ func (s *stage) config(label string) client.Config {
 }
 
 // enter runs an opened client.
-func (s *stage) enter(c *client.Client, cfg client.Config) *device {
-	d := &device{Client: c, stage: s, cfg: cfg}
+func (s *stage) enter(c *client.Client, cfg client.Config) *device { return s.add(rig.Run(c, cfg)) }
+
+func (s *stage) add(d *rig.Device) *device {
 	s.all = append(s.all, d)
-	d.run()
-	return d
+	return &device{rigged: d, stage: s}
 }
 
-func (d *device) run() {
-	ctx, cancel := context.WithCancel(d.stage.ctx)
-	d.cancel, d.ended = cancel, make(chan error, 1)
-	go func() { d.ended <- d.Client.Run(ctx) }()
-}
-
-// stop stops and closes a device immediately; nothing more is sent or written. It is idempotent.
-func (d *device) stop() (err error) {
-	if d.cancel != nil {
-		d.cancel()
-		if err = <-d.ended; err != nil {
-			err = fmt.Errorf("run %s: %w", d.cfg.Label, err)
-		}
-		d.cancel = nil
-	}
-	if d.Client != nil {
-		err = errors.Join(err, d.Client.Close())
-		d.Client = nil
-	}
-	return err
-}
-
-// open opens a stopped device without the network.
-func (d *device) open() (err error) {
-	d.Client, err = client.Open(d.cfg)
-	return err
-}
-
-// start opens a stopped device and runs it.
-func (d *device) start() error {
-	if err := d.open(); err != nil {
+// restart runs a stopped device, and waits until it is online.
+func (d *device) restart() error {
+	if err := d.Reopen(); err != nil {
 		return err
 	}
-	d.run()
+	d.Start()
 	return d.WaitOnline(d.stage.ctx)
 }
 
@@ -115,12 +89,11 @@ func (d *device) id() ident.AccountID { return d.Account().ID }
 
 // person makes an account with one device.
 func (s *stage) person(name string) (*device, string, error) {
-	cfg := s.config(name)
-	c, words, err := client.Create(s.ctx, cfg, name)
+	d, words, err := rig.Create(s.ctx, s.config(name), name)
 	if err != nil {
-		return nil, "", fmt.Errorf("make account of %s: %w", name, err)
+		return nil, "", err
 	}
-	return s.enter(c, cfg), words, nil
+	return s.add(d), words, nil
 }
 
 // family creates the account under test with the configured number of devices.
@@ -131,7 +104,6 @@ func (s *stage) familyOf(n int) error {
 	if err != nil {
 		return err
 	}
-	d.KeepHistory(true)
 	s.devices, s.words = []*device{d}, words
 	for len(s.devices) < n {
 		d, _, err := s.join(s.devices[0], fmt.Sprintf("alice-%d", len(s.devices)+1))
@@ -150,34 +122,11 @@ func (s *stage) join(by *device, label string) (*device, time.Time, error) {
 
 // joinAt is join for a profile that may have been part of the account.
 func (s *stage) joinAt(by *device, cfg client.Config) (*device, time.Time, error) {
-	shown := make(chan string, 1)
-	var c *client.Client
-	var at time.Time
-	g, ctx := errgroup.WithContext(s.ctx)
-	g.Go(func() (err error) {
-		c, err = client.Join(ctx, cfg, client.JoinOptions{OnInvite: func(text string,
-			_ ident.DeviceID) {
-			shown <- text
-		}})
-		return err
-	})
-	g.Go(func() error {
-		select {
-		case text := <-shown:
-			_, err := by.LinkDevice(ctx, text)
-			at = time.Now()
-			return err
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	})
-	if err := g.Wait(); err != nil {
-		if c != nil {
-			err = errors.Join(err, c.Close())
-		}
-		return nil, at, fmt.Errorf("link %s: %w", cfg.Label, err)
+	d, at, err := by.Link(s.ctx, cfg)
+	if err != nil {
+		return nil, at, err
 	}
-	return s.enter(c, cfg), at, nil
+	return s.add(d), at, nil
 }
 
 // friend makes another account; both know each other.
@@ -211,7 +160,7 @@ func (s *stage) settle() error {
 	} {
 		g := new(errgroup.Group)
 		for _, d := range s.devices {
-			if d.cancel != nil {
+			if d.Running() {
 				g.Go(func() error { return step(d) })
 			}
 		}
@@ -222,6 +171,25 @@ func (s *stage) settle() error {
 	return nil
 }
 
+// stillness is how long devices may differ without any of them changing. It exceeds the first two intervals at which they
+// compare their conversations.
+const stillness = 90 * time.Second
+
+// converge waits until the running devices of every account agree.
+func (s *stage) converge() error { return rig.Converge(s.ctx, stillness, s.all) }
+
+// eventually repeats a check until it passes, and returns its last error after the time of stillness.
+func (s *stage) eventually(check func() error) error {
+	ctx, cancel := context.WithTimeout(s.ctx, stillness)
+	defer cancel()
+	for {
+		err := check()
+		if err == nil || retry.Sleep(ctx, breath) != nil {
+			return err
+		}
+	}
+}
+
 // shows is a condition on the state that a device shows its user.
 type shows func(*device) (bool, error)
 
@@ -230,7 +198,7 @@ func (s *stage) change(what string, n int, do func(*device) error, want shows) e
 	by := s.devices[n]
 	var others []*device
 	for _, d := range s.devices {
-		if d != by && d.cancel != nil {
+		if d != by && d.Running() {
 			others = append(others, d)
 		}
 	}
@@ -248,7 +216,7 @@ func (s *stage) watch(what string, do func() error, want shows, on ...*device) e
 		subs[i] = d.Events()
 		defer subs[i].Close()
 		if ok, err := want(d); err != nil || ok {
-			return fmt.Errorf("%s: %s shows it before (%t), %w", what, d.cfg.Label, ok, orNone(err))
+			return fmt.Errorf("%s: %s shows it before (%t), %w", what, d.Config.Label, ok, orNone(err))
 		}
 	}
 	s.pause()
@@ -260,7 +228,7 @@ func (s *stage) watch(what string, do func() error, want shows, on ...*device) e
 	for i, d := range on {
 		g.Go(func() error {
 			if err := d.until(ctx, subs[i], want); err != nil {
-				return fmt.Errorf("%s: not on %s: %w", what, d.cfg.Label, err)
+				return fmt.Errorf("%s: not on %s: %w", what, d.Config.Label, err)
 			}
 			s.took(time.Since(at))
 			return nil
@@ -274,14 +242,8 @@ func (s *stage) watch(what string, do func() error, want shows, on ...*device) e
 
 // pause waits for Config.Pause, so that earlier activity can finish.
 func (s *stage) pause() {
-	if s.cfg.Pause <= 0 {
-		return
-	}
-	t := time.NewTimer(s.cfg.Pause)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-s.ctx.Done():
+	if s.cfg.Pause > 0 {
+		_ = retry.Sleep(s.ctx, s.cfg.Pause) // the next step reports the end of the context
 	}
 }
 

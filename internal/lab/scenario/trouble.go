@@ -96,10 +96,10 @@ func playOtherCluster(s *stage) error {
 	elsewhere := *s.cfg.Cluster
 	elsewhere.ID[0] ^= 1
 	d := s.devices[0]
-	if err := d.stop(); err != nil {
+	if err := d.Stop(); err != nil {
 		return err
 	}
-	cfg := d.cfg
+	cfg := d.Config
 	cfg.Cluster = &elsewhere
 	c, err := client.Open(cfg)
 	if err == nil {
@@ -108,7 +108,7 @@ func playOtherCluster(s *stage) error {
 	if err := refused("open the profile for another cluster", err, fault.Denied); err != nil {
 		return err
 	}
-	if err := d.start(); err != nil {
+	if err := d.restart(); err != nil {
 		return err
 	}
 	_, err = s.hear(bob, "hello")

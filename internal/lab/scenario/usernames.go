@@ -89,7 +89,7 @@ func playUsernameTransfer(s *stage) error {
 		_, err := d.ResolvePeer(s.ctx, "@"+name)
 		if moved, ok := errors.AsType[*client.UsernameChangedError](err); !ok ||
 			moved.Holder != p.carol.id() {
-			return fmt.Errorf("%s resolves @%s: got %w, want a change of hands", d.cfg.Label, name,
+			return fmt.Errorf("%s resolves @%s: got %w, want a change of hands", d.Config.Label, name,
 				orNone(err))
 		}
 	}
