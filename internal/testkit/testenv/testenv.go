@@ -8,7 +8,7 @@
 // It also moves temporary files to memory, if the machine has room. Clients and nodes sync everything they
 // acknowledge, and on a real disk tests would spend half of their time waiting for that. Tests of crashes and
 // disk failures simulate their own disk, so they are not affected. Benchmarks stay on the disk, as do runs
-// that set TMPDIR.
+// that set a short TMPDIR. A long one is not used, because it leaves no room for the paths of sockets.
 package testenv
 
 import (
@@ -125,7 +125,5 @@ func init() {
 		debug.SetGCPercent(gcPercent)
 		_ = os.Setenv("GOGC", strconv.Itoa(gcPercent)) // for the commands that tests start
 	}
-	if dir := inMemory(); dir != "" && os.Getenv("TMPDIR") == "" {
-		_ = os.Setenv("TMPDIR", dir) // else they stay on the disk
-	}
+	setTempDir()
 }
