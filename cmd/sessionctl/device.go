@@ -101,6 +101,9 @@ func (a *app) deviceLinkCommand() *cobra.Command {
 shows an invitation as a QR code and as text, and waits. A revoked device can return in
 the same way.
 
+The invitation goes to standard error, because standard output carries the result. With
+--json it is the field "invite" of a line of the kind device.invite.
+
 On a device of the account, run link INVITATION to admit the new one; - reads the
 invitation from stdin. The new device gets full access to the account, so at a terminal
 link asks first.

@@ -218,6 +218,9 @@ func (e *Embedded) Restart(ctx context.Context, i int) error {
 	return e.member(i).waitReady(ctx)
 }
 
+// Start is Restart without the wait, which does not end while the node's swarms lack their majorities.
+func (e *Embedded) Start(i int) error { return e.member(i).start() }
+
 // Cut isolates node i from the other nodes; its client listener stays.
 func (e *Embedded) Cut(i int) { e.member(i).faults.Cut(true) }
 

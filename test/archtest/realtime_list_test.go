@@ -31,10 +31,15 @@ var realTimeInGate = map[string][]string{
 		"runScripts", "TestOffline", "TestWebhookIsSignedAndAnswers",
 		"TestMessengerShowsPicturesAsTheTerminalCan", "TestTokensEnforceTheirScopes",
 		"TestWebhookRedirectIsAFailure", "TestCallsSurviveAClosedConnection", "TestGuide",
-		"TestDocumentedCommandsParse"},
+		"TestDocumentedCommandsParse", "TestScenarioInShell"},
 	"cmd/swarmd": {"TestScripts", "TestCheckDiskReportsDamageOfAStoppedNode",
 		"TestFounderInvitesBacksUpAndRestores", "TestOperatorEnablesTheWebApp",
 		"TestSavedKeyOpensEveryLaterBackup", "TestDebugBundleHasNoSecrets"},
+
+	// The public package for tests has its nodes on loopback.
+	"examples/scenario": {"TestLaptopCatchesUp"},
+	"test/starlingtest": {"newCluster", "TestSyncListsTheDifferences", "TestSyncCompletesAGroupsRoundTrips",
+		"TestMistakesAreExplained", "TestAnotherModuleRunsTheExample"},
 
 	// These run the go command.
 	"internal/account": {"TestKnownAnswersOfTheHPKESuite"},

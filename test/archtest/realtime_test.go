@@ -16,7 +16,7 @@ var realTime = []string{
 	"net.Listen", "net.ListenPacket", "net.ListenTCP", "net.ListenUDP", "net.ListenUnix", "net.ListenConfig",
 	"tls.Listen", "httptest.NewServer", "httptest.NewTLSServer", "httptest.NewUnstartedServer",
 	"exec.Command", "exec.CommandContext", "os.StartProcess", "testscript.Run",
-	"swarmtest.Start", "node.StartEmbedded", "testenv.InBubble", "testenv.Ports",
+	"swarmtest.Start", "node.StartEmbedded", "testenv.InBubble", "testenv.Ports", "starlingtest.NewCluster",
 }
 
 // anyLoopbackPort is the address that a test passes to code that listens on its behalf.

@@ -20,11 +20,13 @@ import (
 // baseline holds the export data of the newest release, one file for each importable package.
 const baseline = "newest-api.zip"
 
-// importable returns the packages that programs in other modules can import. Those below test/ are no product.
+// importable returns the packages that programs in other modules can import. Of those below test/, only
+// starlingtest is a product.
 func importable(pkgs []*packages.Package) (out []*types.Package) {
 	for _, p := range pkgs {
 		path := strings.Split(relative(p.PkgPath), "/")
-		if p.Name != "main" && path[0] != "test" && !slices.Contains(path, "internal") {
+		product := path[0] != "test" || p.Name == "starlingtest"
+		if p.Name != "main" && product && !slices.Contains(path, "internal") {
 			out = append(out, p.Types)
 		}
 	}
