@@ -24,16 +24,12 @@ import (
 var killMessages = flag.Int("messages", 60, "messages of TestBotSurvivesKills")
 
 // process is a command in a process of its own.
-func (term *shell) process(args ...string) (kill func()) {
+func (term *shell) process(args ...string) *testenv.Process {
 	cmd := exec.Command("sessionctl", term.args(args)...)
 	cmd.Stderr = os.Stderr
-	if err := cmd.Start(); err != nil {
-		term.t.Fatal(err)
-	}
-	return func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	}
+	p := testenv.Start(term.t, cmd)
+	term.t.Cleanup(func() { _ = p.Stop(os.Kill) })
+	return p
 }
 
 // handled returns the texts that the bot's command was given, by conversation.
@@ -72,25 +68,14 @@ func TestBotSurvivesKills(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "handled")
-	processes := []func() func(){
-		func() func() { return term.process("-p", "bot", "daemon", "run") },
-		func() func() {
-			return term.process("-p", "bot", "bot", "run", "--strangers", "--exec", "tee -a "+file+" | cut -c 1-20")
-		},
+	commands := [][]string{
+		{"-p", "bot", "daemon", "run"},
+		{"-p", "bot", "bot", "run", "--strangers", "--exec", "tee -a " + file + " | cut -c 1-20"},
 	}
-	kill := make([]func(), len(processes))
-	for i, start := range processes {
-		kill[i] = start()
-		for i == 0 && !client.InUse(filepath.Join(term.home, "profiles", "bot")) {
-			time.Sleep(10 * time.Millisecond)
-		}
-	}
-	defer func() {
-		for _, end := range kill {
-			end()
-		}
-	}()
-	term.awaitConsumer("bot")
+	processes := []*testenv.Process{term.process(commands[0]...)}
+	term.awaitProfile(processes[0], "bot")
+	processes = append(processes, term.process(commands[1]...))
+	term.awaitConsumer(processes[1], "bot")
 
 	const people = 5
 	each := *killMessages / people
@@ -119,9 +104,9 @@ func TestBotSurvivesKills(t *testing.T) {
 	random := testenv.Rand(t)
 	for deadline := time.Now().Add(patience * time.Duration(1+*killMessages/100)); got < people*each; {
 		if got >= next {
-			i := random.IntN(len(kill))
-			kill[i]()
-			kill[i] = processes[i]()
+			i := random.IntN(len(processes))
+			_ = processes[i].Stop(os.Kill)
+			processes[i] = term.process(commands[i]...)
 			kills, next = kills+1, got+1+random.IntN(1+min(*killMessages/5, 200))
 		}
 		got = 0

@@ -39,8 +39,27 @@ func (term *shell) asks(bot, text, want string) {
 	}
 }
 
+// A runner is a command or a process in the background.
+type runner interface {
+	// MustRun fails the test if it has ended.
+	MustRun(testing.TB)
+}
+
+// background is a command in a goroutine.
+type background struct {
+	args  []string
+	ended chan int
+}
+
+func (b background) MustRun(t testing.TB) {
+	t.Helper()
+	if len(b.ended) > 0 {
+		t.Fatalf("%v has ended", b.args)
+	}
+}
+
 // begin runs a command until the end of the test.
-func (term *shell) begin(args ...string) {
+func (term *shell) begin(args ...string) runner {
 	ctx, stop := context.WithCancel(term.t.Context())
 	ended := make(chan int, 1)
 	go func() { ended <- run(ctx, term.args(args), strings.NewReader(""), io.Discard, os.Stderr) }()
@@ -50,24 +69,29 @@ func (term *shell) begin(args ...string) {
 			term.t.Errorf("%v: got exit code %d, want 0", args, code)
 		}
 	})
+	return background{args, ended}
 }
 
-// program runs another program until the end of the test, and returns its first line.
-func program(t *testing.T, line bool, name string, args ...string) string {
+// program runs another program until the end of the test.
+func program(t *testing.T, stdout io.Writer, name string, args ...string) runner {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
+	cmd.Stdout, cmd.Stderr = stdout, os.Stderr
+	p := testenv.Start(t, cmd)
+	t.Cleanup(func() { _ = p.Wait() })
+	return p
+}
+
+// firstLine runs another program until the end of the test, and returns its first line.
+func firstLine(t *testing.T, name string, args ...string) string {
+	t.Helper()
+	out, in, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Wait() })
-	if !line {
-		return ""
-	}
+	t.Cleanup(func() { _ = out.Close() })
+	program(t, in, name, args...)
+	_ = in.Close() // so that the output ends with the program
 	first, err := bufio.NewReader(out).ReadString('\n')
 	if err != nil {
 		t.Fatalf("%s: %v", name, err)
@@ -75,16 +99,30 @@ func program(t *testing.T, line bool, name string, args ...string) string {
 	return strings.TrimSpace(first)
 }
 
-// awaitConsumer waits until the bot's profile has a consumer: it gets what comes from then on.
-func (term *shell) awaitConsumer(name string) {
+// waitUntil polls until r has brought about a condition.
+func (term *shell) waitUntil(r runner, what string, holds func() bool) {
 	term.t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		_, out, _ := term.try("-p", "bot", "events", "list")
-		if strings.Contains(out, `"name":"`+name+`"`) {
-			return
+	for deadline := time.Now().Add(patience); !holds(); time.Sleep(50 * time.Millisecond) {
+		r.MustRun(term.t)
+		if time.Now().After(deadline) {
+			term.t.Fatalf("waited %v until %s", patience, what)
 		}
 	}
-	term.t.Fatalf("no consumer %s", name)
+}
+
+// awaitConsumer waits until the bot's profile has the consumer of r: it gets what comes from then on.
+func (term *shell) awaitConsumer(r runner, name string) {
+	term.t.Helper()
+	term.waitUntil(r, "there is the consumer "+name, func() bool {
+		_, out, _ := term.try("-p", "bot", "events", "list")
+		return strings.Contains(out, `"name":"`+name+`"`)
+	})
+}
+
+// awaitProfile waits until r has opened a profile.
+func (term *shell) awaitProfile(r runner, profile string) {
+	term.t.Helper()
+	term.waitUntil(r, profile+" is open", func() bool { return client.InUse(filepath.Join(term.home, "profiles", profile)) })
 }
 
 func TestExamples(t *testing.T) {
@@ -97,13 +135,8 @@ func TestExamples(t *testing.T) {
 	}
 	profile := filepath.Join(term.home, "profiles", "bot")
 	t.Cleanup(term.daemon("bot"))
-	for consumer, start := range map[string]func(){
-		"bot":     func() { term.begin("-p", "bot", "bot", "run", "--exec", "../../examples/shout.sh") },
-		"echo.py": func() { program(t, false, python, "../../examples/echo.py", profile+"/socket") },
-	} {
-		start()
-		term.awaitConsumer(consumer)
-	}
+	term.awaitConsumer(term.begin("-p", "bot", "bot", "run", "--exec", "../../examples/shout.sh"), "bot")
+	term.awaitConsumer(program(t, nil, python, "../../examples/echo.py", profile+"/socket"), "echo.py")
 	picture := filepath.Join(t.TempDir(), "photo.png")
 	if err := os.WriteFile(picture, photo(), 0o600); err != nil {
 		t.Fatal(err)
@@ -121,7 +154,7 @@ func TestExamples(t *testing.T) {
 		t.Errorf("got %v, want an answer of the bot in Python and one of that in shell", got)
 	}
 
-	port := program(t, true, python, "../../examples/alerts.py", profile+"/socket", alice, "0")
+	port := firstLine(t, python, "../../examples/alerts.py", profile+"/socket", alice, "0")
 	port = port[strings.LastIndex(port, " ")+1:]
 	for range 2 { // as Alertmanager does until it is answered
 		resp, err := http.Post("http://127.0.0.1:"+port, "application/json", strings.NewReader(
@@ -142,10 +175,7 @@ func TestExamples(t *testing.T) {
 	}
 	id := term.do("-p", "echo", "init", "--name", "Echo")["account_id"].(string)
 	term.do("-p", "echo", "contact", "add", alice)
-	program(t, false, echo, filepath.Join(term.home, "profiles", "echo"))
-	for !client.InUse(filepath.Join(term.home, "profiles", "echo")) {
-		time.Sleep(10 * time.Millisecond)
-	}
+	term.awaitProfile(program(t, nil, echo, filepath.Join(term.home, "profiles", "echo")), "echo")
 	term.asks(id, "and you?", "and you?")
 }
 
@@ -167,8 +197,7 @@ func TestWebhookIsSignedAndAnswers(t *testing.T) {
 		_, _ = io.WriteString(w, "posted\n")
 	}))
 	defer srv.Close()
-	term.begin("-p", "bot", "bot", "run", "--webhook", srv.URL, "--secret-file", secret)
-	term.awaitConsumer("bot")
+	term.awaitConsumer(term.begin("-p", "bot", "bot", "run", "--webhook", srv.URL, "--secret-file", secret), "bot")
 	term.asks(bot, "hello", "posted")
 }
 

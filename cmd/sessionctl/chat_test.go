@@ -183,7 +183,7 @@ func (term *shell) link(device, account string) {
 		linked <- run(term.t.Context(), term.args([]string{"-p", device, "device", "link"}), strings.NewReader(""),
 			io.Discard, errs)
 	}()
-	term.do("-p", account, "device", "link", await(term.t, "the invitation", invited))
+	term.do("-p", account, "device", "link", awaitFrom(term.t, "the invitation", invited, linked))
 	if code := await(term.t, "the new device", linked); code != 0 {
 		term.t.Fatalf("device link: exit code %d", code)
 	}

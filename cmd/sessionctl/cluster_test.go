@@ -195,6 +195,7 @@ func (term *shell) restore(ctx context.Context, phrase string, args ...string) *
 				r.code <- doc.Code
 			}
 		}
+		close(r.code) // a command that has ended shows none
 	}()
 	go func() {
 		var out bytes.Buffer
@@ -211,14 +212,30 @@ func (term *shell) restore(ctx context.Context, phrase string, args ...string) *
 
 func await[T any](t *testing.T, what string, c <-chan T) T {
 	t.Helper()
+	return awaitFrom(t, what, c, nil)
+}
+
+// awaitFrom is await for the output of a command, whose exit code comes on ended. It fails if the command ends without it.
+func awaitFrom[T any](t *testing.T, what string, c <-chan T, ended chan int) T {
+	t.Helper()
 	select {
 	case v := <-c:
 		return v
+	case code := <-ended:
+		ended <- code
+		select {
+		case v := <-c: // the last output may still be on its way through a pipe
+			return v
+		case <-time.After(lastOutput):
+			t.Fatalf("%s did not happen: the command has ended with exit code %d", what, code)
+		}
 	case <-time.After(patience):
 		t.Fatalf("%s did not happen", what)
-		panic("unreachable")
 	}
+	panic("unreachable")
 }
+
+const lastOutput = 2 * time.Second
 
 func TestRestoreWithApprovalBringsContactsAndNewMail(t *testing.T) {
 	term := newShell(t)
@@ -344,7 +361,7 @@ func TestListenShowsMessagesAsTheyCome(t *testing.T) {
 	}()
 	for _, text := range []string{"one", "two"} {
 		term.do("-p", "bob", "send", alice["account_id"].(string), text)
-		if got := await(t, "message "+text, texts); got != text {
+		if got := awaitFrom(t, "message "+text, texts, ended); got != text {
 			t.Errorf("got %q, want %q", got, text)
 		}
 	}

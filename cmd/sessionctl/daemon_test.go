@@ -27,7 +27,7 @@ func (term *shell) daemonSaying(profile string, stderr io.Writer) (stop func()) 
 		ended <- run(ctx, term.args([]string{"-p", profile, "daemon", "run"}), strings.NewReader(""),
 			writerFunc(func(b []byte) (int, error) { ready <- string(b); return len(b), nil }), stderr)
 	}()
-	await(term.t, "the daemon", ready)
+	awaitFrom(term.t, "the start of the daemon", ready, ended)
 	return func() {
 		cancel()
 		if code := await(term.t, "the end of the daemon", ended); code != 0 {

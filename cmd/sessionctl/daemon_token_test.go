@@ -48,7 +48,7 @@ func TestTokensEnforceTheirScopes(t *testing.T) {
 		ended <- run(ctx, args, strings.NewReader(""), io.Discard,
 			writerFunc(func(b []byte) (int, error) { said <- string(b); return len(b), nil }))
 	}()
-	url := strings.Fields(await(t, "the address", said))[0]
+	url := strings.Fields(awaitFrom(t, "the address", said, ended))[0]
 	token := func(args ...string) string {
 		return term.do(append([]string{"-p", "alice", "daemon", "token", "create"}, args...)...)["token"].(string)
 	}

@@ -28,7 +28,7 @@ func TestKilledTransfersResume(t *testing.T) {
 		t.Fatal(err)
 	}
 	// inProfile waits until the profile has a sealed file, of so many bytes at least.
-	inProfile := func(name, pattern string, size int64) {
+	inProfile := func(writer runner, name, pattern string, size int64) {
 		t.Helper()
 		for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 			found, _ := filepath.Glob(filepath.Join(term.home, "profiles", name, "files", pattern))
@@ -37,15 +37,16 @@ func TestKilledTransfersResume(t *testing.T) {
 					return
 				}
 			}
+			writer.MustRun(t)
 		}
 		t.Fatalf("%s has no %s of %d bytes", name, pattern, size)
 	}
 
 	term.do("-p", "alice", "send", bob, "-f", file, "--wait", "queued")
 	for range 2 { // a machine that is fast may have stored it before the second death
-		kill := term.process("-p", "alice", "resend", "last")
+		sender := term.process("-p", "alice", "resend", "last")
 		time.Sleep(400 * time.Millisecond)
-		kill()
+		_ = sender.Stop(os.Kill)
 	}
 	if code, _, errs := term.try("-p", "alice", "resend", "last"); code != 0 &&
 		!strings.Contains(errs, "stored") {
@@ -53,9 +54,9 @@ func TestKilledTransfersResume(t *testing.T) {
 	}
 	term.do("-p", "bob", "receive")
 
-	kill := term.process("-p", "bob", "attachment", "get", "last:"+alice, "--out", out)
-	inProfile("bob", "part-*", int64(len(want)/4))
-	kill()
+	reader := term.process("-p", "bob", "attachment", "get", "last:"+alice, "--out", out)
+	inProfile(reader, "bob", "part-*", int64(len(want)/4))
+	_ = reader.Stop(os.Kill)
 	if left, err := os.ReadDir(out); err != nil || len(left) > 0 {
 		t.Errorf("after the reader's death the folder has %v, %v, want nothing", left, err)
 	}

@@ -46,21 +46,21 @@ func TestMessageChangesArePrintedAsLines(t *testing.T) {
 			}
 		}()
 		if verb[0] == "log" {
-			await(t, "the list", listed) // an edit that comes before it is in it
+			awaitFrom(t, "the list", listed, ended) // an edit that comes before it is in it
 		}
 		text := []string{"lunch", "lunch?"}[i]
 		term.do("-p", "bob", "edit", "last", text)
-		if l := await(t, "the edit", got); l.Change != "edit" || l.Text != text || l.By == "" {
+		if l := awaitFrom(t, "the edit", got, ended); l.Change != "edit" || l.Text != text || l.By == "" {
 			t.Errorf("%s: got %+v, want the edit", verb, l)
 		}
 		term.do("-p", "bob", "react", "last", []string{"👍", "🎉"}[i])
-		if l := await(t, "the reaction", got); l.Change != "reaction" || len(l.Reactions) != i+1 ||
+		if l := awaitFrom(t, "the reaction", got, ended); l.Change != "reaction" || len(l.Reactions) != i+1 ||
 			l.By == "" {
 			t.Errorf("%s: got %+v, want %d reactions", verb, l, i+1)
 		}
 		if i == 1 {
 			term.do("-p", "bob", "delete", "last", "--for-everyone")
-			if l := await(t, "the deletion", got); l.Change != "deletion" || !l.Deleted || l.Text != "" {
+			if l := awaitFrom(t, "the deletion", got, ended); l.Change != "deletion" || !l.Deleted || l.Text != "" {
 				t.Errorf("%s: got %+v, want the deletion", verb, l)
 			}
 		}

@@ -19,7 +19,7 @@ func listenAsAlice(t *testing.T, term *shell, alice string) (stop func() int) {
 			writerFunc(func(b []byte) (int, error) { came <- string(b); return len(b), nil }), io.Discard)
 	}()
 	term.do("-p", "bob", "send", alice, "hello")
-	await(t, "the message", came)
+	awaitFrom(t, "the message", came, ended)
 	return func() int {
 		cancel()
 		return await(t, "the end of listen", ended)

@@ -50,7 +50,7 @@ func TestFullDisk(t *testing.T) {
 	}()
 	hears := func(text string) {
 		t.Helper()
-		for !strings.Contains(await(t, text, said), text) {
+		for !strings.Contains(awaitFrom(t, text, said, listening), text) {
 		}
 	}
 	term.do("-p", "bob", "send", me, "while there is room")

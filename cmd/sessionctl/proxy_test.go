@@ -21,16 +21,11 @@ func TestProfileWorksThroughARealSOCKSServer(t *testing.T) {
 		t.Skip("microsocks is not installed")
 	}
 	term, port := newShell(t), fmt.Sprint(testenv.Ports(t, 1))
-	server := exec.Command(program, "-i", "127.0.0.1", "-p", port, "-u", "user", "-P", "secret")
-	if err := server.Start(); err != nil {
-		t.Fatal(err)
-	}
-	stop := func() {
-		_ = server.Process.Kill()
-		_ = server.Wait()
-	}
+	server := testenv.Start(t, exec.Command(program, "-i", "127.0.0.1", "-p", port, "-u", "user", "-P", "secret"))
+	stop := func() { _ = server.Stop(os.Kill) }
 	defer stop()
 	for began := time.Now(); time.Since(began) < patience; time.Sleep(10 * time.Millisecond) {
+		server.MustRun(t)
 		if conn, err := net.Dial("tcp", "127.0.0.1:"+port); err == nil {
 			conn.Close()
 			break

@@ -83,8 +83,7 @@ func TestBotAnswersEveryAuthorOfAnID(t *testing.T) {
 		_, _ = io.WriteString(w, r.Header.Get("Webhook-Id"))
 	}))
 	defer srv.Close()
-	term.begin("-p", "bot", "bot", "run", "--webhook", srv.URL, "--secret-file", secret)
-	term.awaitConsumer("bot")
+	term.awaitConsumer(term.begin("-p", "bot", "bot", "run", "--webhook", srv.URL, "--secret-file", secret), "bot")
 	const id = "0123456789abcdef0123456789abcdef"
 	for profile, account := range map[string]string{"alice": alice, "carol": carol} {
 		term.do("-p", profile, "send", bot, "hello", "--id", id)

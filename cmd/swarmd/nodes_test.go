@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,6 +29,8 @@ type operator struct {
 	ctx  context.Context
 	all  sync.WaitGroup
 	stop map[int]func() // of the founders, by their numbers
+
+	failure atomic.Pointer[string] // of a node that could not run
 }
 
 // idleOperator returns an operator who has no cluster yet.
@@ -97,7 +100,14 @@ func (o *operator) wants(say string, args ...string) string {
 func (o *operator) runs(args ...string) (ended <-chan int, stop func()) {
 	root, code := newRoot(o.env), make(chan int, 1)
 	ctx, stop := context.WithCancel(o.ctx)
-	o.all.Go(func() { code <- cli.Main(ctx, root, args, strings.NewReader(""), io.Discard, io.Discard) })
+	o.all.Go(func() {
+		exit := cli.Main(ctx, root, args, strings.NewReader(""), io.Discard, io.Discard)
+		// A node that was removed ends with another code, which its test expects.
+		if exit == cli.ExitFailed || exit == cli.ExitUsage {
+			o.failure.Store(new(fmt.Sprintf("swarmd %q has ended with exit code %d", args, exit)))
+		}
+		code <- exit
+	})
 	return code, stop
 }
 
@@ -107,6 +117,9 @@ func (o *operator) until(ok func(status string) bool) {
 	for began := time.Now(); time.Since(began) < patience; time.Sleep(100 * time.Millisecond) {
 		if code, out, _ := o.types("status"); code == 0 && ok(out) {
 			return
+		}
+		if failure := o.failure.Load(); failure != nil {
+			o.t.Fatal(*failure)
 		}
 	}
 	_, out, errs := o.types("status")

@@ -67,11 +67,10 @@ func TestReverseProxySamples(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), c.program, programs[c.program](dir, strings.NewReplacer(c.line, c.instead))...)
 			cmd.Env, cmd.Stderr = []string{"HOME=" + dir}, t.Output()
 			cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-			if err := cmd.Start(); err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { _ = cmd.Wait() })
+			proxy := testenv.Start(t, cmd)
+			t.Cleanup(func() { _ = proxy.Wait() })
 			o.until(func(string) bool {
+				proxy.MustRun(t)
 				conn, err := net.Dial("tcp", at(5))
 				return err == nil && conn.Close() == nil
 			})

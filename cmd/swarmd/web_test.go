@@ -173,11 +173,10 @@ func TestCertificateIsOrderedAndRenewed(t *testing.T) {
 	} {
 		cmd := exec.CommandContext(t.Context(), server.command[0], server.command[1:]...)
 		cmd.Env = []string{"PEBBLE_VA_NOSLEEP=1", "PEBBLE_WFE_NONCEREJECT=0"}
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = cmd.Wait() })
+		running := testenv.Start(t, cmd)
+		t.Cleanup(func() { _ = running.Wait() })
 		o.until(func(string) bool {
+			running.MustRun(t)
 			conn, err := net.Dial("tcp", server.addr)
 			return err == nil && conn.Close() == nil
 		})

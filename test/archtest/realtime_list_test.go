@@ -41,6 +41,8 @@ var realTimeInGate = map[string][]string{
 	"test/starlingtest": {"newCluster", "TestSyncListsTheDifferences", "TestSyncCompletesAGroupsRoundTrips",
 		"TestMistakesAreExplained", "TestAnotherModuleRunsTheExample"},
 
+	"internal/testkit/testenv": {"TestWaitForAProcessEndsWithItsExit"},
+
 	// These run the go command.
 	"internal/account": {"TestKnownAnswersOfTheHPKESuite"},
 }

@@ -340,13 +340,13 @@ func (d *desk) manageWindows() (stop func()) {
 	}
 	manager := exec.Command("openbox", "--sm-disable", "--startup", "touch "+filepath.Join(d.dir, "managed"))
 	manager.Env = d.env
-	must(d.t, manager.Start())
-	stop = sync.OnceFunc(func() {
-		_ = manager.Process.Signal(syscall.SIGTERM)
-		_ = manager.Wait()
-	})
+	running := testenv.Start(d.t, manager)
+	stop = func() { _ = running.Stop(syscall.SIGTERM) }
 	d.t.Cleanup(stop)
-	poll(func() bool { return exists(d.dir, "managed") })
+	poll(func() bool {
+		running.MustRun(d.t)
+		return exists(d.dir, "managed")
+	})
 	return stop
 }
 

@@ -30,7 +30,7 @@ type engine struct {
 	app     release
 	url     string
 	profile string
-	process *exec.Cmd
+	process *testenv.Process
 	steps   chan []byte
 	results chan [2]string // the step's number, and its result
 	count   int
@@ -98,10 +98,10 @@ func (e *engine) start(path string) {
 	if _, err := exec.LookPath(command[0]); err != nil {
 		e.t.Skip(command[0] + " is not installed")
 	}
-	e.process = exec.Command(command[0], append(command[1:], e.url+path)...)
-	e.process.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + e.profile, "TMPDIR=" + shared.dir.Path}
-	e.process.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	must(e.t, e.process.Start())
+	cmd := exec.Command(command[0], append(command[1:], e.url+path)...)
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + e.profile, "TMPDIR=" + shared.dir.Path}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	e.process = testenv.Start(e.t, cmd)
 }
 
 // group returns the fields of /proc/PID/stat, from the state on, for the browser's live processes.
@@ -111,7 +111,7 @@ func (e *engine) group() map[string][]string {
 	for _, path := range paths {
 		stat, _ := os.ReadFile(path) // the process may have ended
 		fields := strings.Fields(string(stat[strings.LastIndex(string(stat), ")")+1:]))
-		if len(fields) > 2 && fields[0] != "Z" && fields[2] == strconv.Itoa(e.process.Process.Pid) {
+		if len(fields) > 2 && fields[0] != "Z" && fields[2] == strconv.Itoa(e.process.Pid()) {
 			all[filepath.Dir(path)] = fields
 		}
 	}
@@ -123,7 +123,7 @@ func (e *engine) kill() {
 	if e.process == nil {
 		return
 	}
-	_ = syscall.Kill(-e.process.Process.Pid, syscall.SIGKILL)
+	_ = syscall.Kill(-e.process.Pid(), syscall.SIGKILL)
 	_ = e.process.Wait()
 	poll(func() bool { return len(e.group()) == 0 })
 	e.process = nil
@@ -157,6 +157,7 @@ const enginePatience = 8 * patience
 func (e *engine) until(step ...string) {
 	e.t.Helper()
 	for began := time.Now(); e.try(patience, step...) != "true"; time.Sleep(50 * time.Millisecond) {
+		e.process.MustRun(e.t)
 		if time.Since(began) > enginePatience {
 			e.t.Fatalf("%q never succeeded; the page shows %s", step, e.try(patience, "text"))
 		}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // harm is one way to break a node, or to change the cluster around it. do returns how to end it, after which
@@ -79,11 +80,10 @@ func freezeUntilExit(t *testing.T, p *procs, i int, _ *rand.Rand) (undo func()) 
 
 // awaitExit waits for a process that is expected to exit. One that keeps running is made to print its
 // goroutines and exit with code 2.
-func awaitExit(cmd *exec.Cmd) int {
-	timer := time.AfterFunc(patience, func() { _ = cmd.Process.Signal(syscall.SIGQUIT) })
+func awaitExit(p *testenv.Process) int {
+	timer := time.AfterFunc(patience, func() { _ = p.Signal(syscall.SIGQUIT) })
 	defer timer.Stop()
-	_ = cmd.Wait() // the exit code is the result
-	return cmd.ProcessState.ExitCode()
+	return p.ExitCode()
 }
 
 var harms = []harm{
@@ -156,16 +156,15 @@ var harms = []harm{
 			out := new(bytes.Buffer)
 			cmd := exec.Command(p.swarmd, "join", token, "--out", dir)
 			cmd.Stdout, cmd.Stderr = out, out
-			if err := cmd.Start(); err != nil {
-				t.Fatal(err)
-			}
+			joining := testenv.Start(t, cmd)
 			return func() {
 				config := filepath.Join(dir, "swarmd.yaml")
 				waitFor(t, "the node that joins to be ready", func() error {
+					joining.MustRun(t)
 					return exec.Command(p.swarmd, "health", "--ready", "--config", config).Run()
 				})
 				p.operate(t, i, "node", "remove", filepath.Base(dir))
-				if code := awaitExit(cmd); code != 3 {
+				if code := awaitExit(joining); code != 3 {
 					t.Errorf("the node that was removed ended with exit code %d, want 3: %s", code, out)
 				}
 			}
@@ -240,7 +239,7 @@ func (p *procs) operate(t *testing.T, i int, args ...string) (out string) {
 
 func signal(t *testing.T, p *procs, i int, s os.Signal) {
 	t.Helper()
-	if err := p.node[i].Process.Signal(s); err != nil {
+	if err := p.node[i].Signal(s); err != nil {
 		t.Fatalf("signal %v to node %d: %v", s, i, err)
 	}
 }

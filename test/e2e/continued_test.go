@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -22,7 +21,7 @@ func hostAlone(t *testing.T, flags ...string) (*procs, string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	p := &procs{swarmd: binary(t, "swarmd"), dir: dir, node: make([]*exec.Cmd, 1)}
+	p := &procs{swarmd: binary(t, "swarmd"), dir: dir, node: make([]*testenv.Process, 1)}
 	mustRun(t, dir, nil, p.swarmd, append([]string{"create", "--prepare", "--host", "127.0.0.1", "--listen", "127.0.0.1",
 		"--port", fmt.Sprint(testenv.Ports(t, portsPerNode)), "--out", filepath.Dir(p.config(0))}, flags...)...)
 	p.run(t, 0)

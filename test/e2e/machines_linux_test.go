@@ -5,11 +5,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // boot makes a machine's root: a private overlay of this machine's, so that packages can be installed in it.
@@ -51,7 +54,7 @@ esac`
 // A machine has its own files, processes and network, and no route to anything but the other machines.
 type machine struct {
 	name  string
-	init  *exec.Cmd
+	init  *testenv.Process
 	inner string // the ID of its first process, if init only supervises that
 }
 
@@ -77,17 +80,15 @@ func startMachines(t *testing.T, shared string, names ...string) map[string]*mac
 }
 
 func startMachine(t *testing.T, name, shared string) *machine {
-	m := &machine{name: name, init: exec.Command("sh", "-c", boot, "sh", t.TempDir(), shared)}
-	m.init.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL,
+	cmd := exec.Command("sh", "-c", boot, "sh", t.TempDir(), shared)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, // this needs root
 		Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWNET | syscall.CLONE_NEWPID}
-	out, err := m.init.StdoutPipe()
-	m.init.Stderr = m.init.Stdout
-	if err == nil {
-		err = m.init.Start()
-	}
-	if err != nil {
-		t.Fatalf("start machine %s, which needs root: %v", name, err)
-	}
+	out, in, err := os.Pipe()
+	check(t, "create a pipe", err)
+	t.Cleanup(func() { _ = out.Close() })
+	cmd.Stdout, cmd.Stderr = in, in
+	m := &machine{name: name, init: testenv.Start(t, cmd)}
+	check(t, "close the pipe", in.Close())
 	t.Cleanup(func() {
 		if log, code := m.run("tail -n 30 /run/swarmd.log"); t.Failed() && code == 0 {
 			t.Logf("log of %s:\n%s", name, log)
@@ -100,17 +101,14 @@ func startMachine(t *testing.T, name, shared string) *machine {
 	return m
 }
 
-func (m *machine) pid() string { return cmp.Or(m.inner, fmt.Sprint(m.init.Process.Pid)) }
+func (m *machine) pid() string { return cmp.Or(m.inner, fmt.Sprint(m.init.Pid())) }
 
 // destroy ends all processes of the machine, and with them its files.
-func (m *machine) destroy() {
-	_ = m.init.Process.Kill()
-	_ = m.init.Wait()
-}
+func (m *machine) destroy() { _ = m.init.Stop(os.Kill) }
 
 // run runs a shell script as root in the shared directory, and returns its output and exit code.
 func (m *machine) run(script string, args ...string) (string, int) {
-	if m.init.ProcessState != nil {
+	if m.init.Exited() {
 		return "the machine is destroyed", -1 // its process ID may be another's by now
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)

@@ -42,8 +42,12 @@ func startPrometheus(t *testing.T, cluster *procs) prometheus {
 	cmd := exec.CommandContext(t.Context(), "prometheus", "--web.listen-address", addr, "--storage.tsdb.path", t.TempDir(),
 		"--config.file", writeFile(t, config+"global: {evaluation_interval: 1s}\n"), "--log.level", "warn")
 	cmd.Stderr = t.Output()
-	check(t, "start Prometheus", cmd.Start())
-	t.Cleanup(func() { _ = cmd.Wait() })
+	server := testenv.Start(t, cmd)
+	t.Cleanup(func() { _ = server.Wait() })
+	waitFor(t, "Prometheus to start", func() error {
+		server.MustRun(t)
+		return prometheus(addr).get("status/buildinfo", nil)
+	})
 	return prometheus(addr)
 }
 

@@ -19,7 +19,7 @@ type procs struct {
 	swarmd string
 	dir    string
 	size   int // number of nodes; 0: nodes
-	node   []*exec.Cmd
+	node   []*testenv.Process
 	joined int     // nodes that joined
 	disks  []*disk // of the nodes' data; none: it lies on the machine's
 
@@ -33,7 +33,7 @@ const portsPerNode = 4
 func (p *procs) Start(t *testing.T) {
 	p.swarmd = binary(t, "swarmd")
 	size := cmp.Or(p.size, nodes)
-	p.node = make([]*exec.Cmd, size)
+	p.node = make([]*testenv.Process, size)
 	// Unix sockets have short paths: the node directories lie right below the temporary directory.
 	dir, err := os.MkdirTemp("", "e2e-")
 	if err != nil {
@@ -75,10 +75,7 @@ func (p *procs) run(t *testing.T, i int) {
 	defer log.Close()
 	cmd := exec.Command(p.swarmd, "run", "--config", p.config(i))
 	cmd.Stdout, cmd.Stderr = log, log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	p.node[i] = cmd
+	p.node[i] = testenv.Start(t, cmd)
 }
 
 // stop ends a node in order; what it says about its end is part of the test.
@@ -87,8 +84,8 @@ func (p *procs) stop(t *testing.T, i int) {
 	if cmd == nil {
 		return
 	}
-	_ = cmd.Process.Signal(os.Interrupt)
-	timer := time.AfterFunc(patience, func() { _ = cmd.Process.Signal(syscall.SIGQUIT) })
+	_ = cmd.Signal(os.Interrupt)
+	timer := time.AfterFunc(patience, func() { _ = cmd.Signal(syscall.SIGQUIT) })
 	defer timer.Stop()
 	if err := cmd.Wait(); err != nil {
 		t.Errorf("node %d ended with %v; its log: %s", i, err, p.log(i))
@@ -111,6 +108,9 @@ func (p *procs) wholeLog(i int) string {
 func (p *procs) ready(t *testing.T, i int) {
 	t.Helper()
 	waitFor(t, fmt.Sprintf("node %d to be ready", i), func() error {
+		if p.node[i].Exited() {
+			t.Fatalf("node %d has ended with %v; its log: %s", i, p.node[i].Wait(), p.log(i))
+		}
 		out, err := exec.Command(p.swarmd, "health", "--ready", "--config", p.config(i)).CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("%w: %s; its log: %s", err, out, p.log(i))
@@ -123,7 +123,7 @@ func (p *procs) ClusterFile() string { return filepath.Join(p.dir, "cluster.json
 
 func (p *procs) Crash(t *testing.T, i int) {
 	t.Helper()
-	if err := p.node[i].Process.Kill(); err != nil {
+	if err := p.node[i].Signal(os.Kill); err != nil {
 		t.Fatalf("kill node %d: %v", i, err)
 	}
 	_ = p.node[i].Wait()

@@ -24,18 +24,16 @@ func bootSystemd(t *testing.T, shared string) *machine {
 		"--machine", fmt.Sprint("starling", os.Getpid()))
 	nspawn.Stderr = os.Stderr
 	nspawn.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-	if err := nspawn.Start(); err != nil {
-		t.Fatalf("start systemd-nspawn, which needs root: %v", err)
-	}
-	m := &machine{name: "systemd", init: nspawn}
+	running := testenv.Start(t, nspawn)
+	m := &machine{name: "systemd", init: running}
 	t.Cleanup(func() {
 		if log, _ := m.run("journalctl -u swarmd -n 30"); t.Failed() {
 			t.Logf("journal:\n%s", log)
 		}
-		_ = nspawn.Process.Signal(syscall.SIGTERM) // an orderly shutdown
-		_ = nspawn.Wait()
+		_ = running.Stop(syscall.SIGTERM) // an orderly shutdown
 	})
 	waitFor(t, "systemd to start", func() error {
+		running.MustRun(t) // it needs root
 		children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", nspawn.Process.Pid))
 		m.inner = strings.TrimSpace(string(children))
 		if name, err := os.ReadFile("/proc/" + m.inner + "/comm"); string(name) != "systemd\n" {

@@ -33,8 +33,8 @@ func hostAndChat(t *testing.T, arch, emulator string) {
 	alice, bob := built(t, arch, "sessionctl", emulator), built(t, runtime.GOARCH, "sessionctl")
 
 	swarmd.run(t, "create", "--cluster", "pi", "--host", "127.0.0.1", "--out", dir, "--prepare")
-	kill := swarmd.start(t, "run")
-	swarmd.until(t, ": ready", "status")
+	node := swarmd.start(t, "run")
+	swarmd.until(t, node, ": ready", "status")
 	invitation := regexp.MustCompile(`starling:invite/[\w-]+`).FindString(
 		swarmd.run(t, "invite", "create", "--label", "friends", "--uses", "2"))
 	aliceID := alice.signUp(t, "--name", "Alice", "--invite", invitation)
@@ -45,9 +45,8 @@ func hostAndChat(t *testing.T, arch, emulator string) {
 	content, file := bytes.Repeat([]byte("starling"), 40_000), filepath.Join(t.TempDir(), "notes.txt")
 	must(t, os.WriteFile(file, content, 0o600))
 	alice.run(t, "send", bobID, "a file", "-f", file)
-	kill()
-	swarmd.start(t, "run")
-	swarmd.until(t, ": ready", "status")
+	_ = node.Stop(os.Kill)
+	swarmd.until(t, swarmd.start(t, "run"), ": ready", "status")
 	bob.receives(t, "^a file$")
 	saved := t.TempDir()
 	bob.run(t, "attachment", "get", "last:"+aliceID, "--out", saved)

@@ -103,31 +103,30 @@ func (p program) run(t *testing.T, args ...string) string {
 	return out
 }
 
-// start runs a command until kill is called or the test ends.
-func (p program) start(t *testing.T, args ...string) (kill func()) {
+// start runs a command until it is stopped or the test ends.
+func (p program) start(t *testing.T, args ...string) *testenv.Process {
 	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
-	cmd := p.command(ctx, args)
+	cmd := p.command(t.Context(), args)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &out, time.Second
-	must(t, cmd.Start())
-	kill = func() {
-		cancel()
-		_ = cmd.Wait() // it was killed
-	}
+	running := testenv.Start(t, cmd)
 	t.Cleanup(func() {
-		kill()
+		_ = running.Wait() // the end of the test's context has killed it
 		if t.Failed() {
 			t.Logf("%q:\n%s", args, &out)
 		}
 	})
-	return kill
+	return running
 }
 
-// until repeats a command until it succeeds and its output has the text.
-func (p program) until(t *testing.T, text string, args ...string) {
+// until repeats a command until it succeeds and its output has the text. It fails once server, if not nil, has
+// exited.
+func (p program) until(t *testing.T, server *testenv.Process, text string, args ...string) {
 	t.Helper()
 	await(t, strings.Join(args, " "), func() bool {
+		if server != nil {
+			server.MustRun(t)
+		}
 		out, err := p.try(t, args...)
 		return err == nil && strings.Contains(out, text)
 	})

@@ -79,8 +79,8 @@ func TestWindows(t *testing.T) {
 	})
 
 	t.Run("bot", func(t *testing.T) {
-		alice.start(t, "bot", "run", "--exec", helper+` answer "a b" c`)
-		alice.until(t, "connected", "daemon", "status")
+		bot := alice.start(t, "bot", "run", "--exec", helper+` answer "a b" c`)
+		alice.until(t, bot, "connected", "daemon", "status")
 		bob.run(t, "send", aliceID, "ping & echo %OS%")
 		bob.receives(t, `^a b\|c ping & echo %OS%$`)
 		alice.run(t, "daemon", "stop")
@@ -93,7 +93,7 @@ func TestWindows(t *testing.T) {
 			t.Fatalf("got %s, want a file in the Startup folder", unit.File)
 		}
 		w.wine.run(t, "cmd", "/c", unit.File)
-		alice.until(t, "connected", "daemon", "status")
+		alice.until(t, nil, "connected", "daemon", "status")
 		alice.run(t, "daemon", "stop")
 	})
 }

@@ -23,8 +23,9 @@ type windows struct {
 func startWindows(t *testing.T) *windows {
 	t.Helper()
 	// On TCP alone, the display belongs to this network namespace.
-	program{words: []string{"Xvfb"}}.start(t, ":1", "-nolock", "-nolisten", "unix", "-listen", "tcp", "-ac", "-noreset")
+	display := program{words: []string{"Xvfb"}}.start(t, ":1", "-nolock", "-nolisten", "unix", "-listen", "tcp", "-ac", "-noreset")
 	await(t, "the display", func() bool {
+		display.MustRun(t)
 		conn, err := net.Dial("tcp", "127.0.0.1:6001")
 		return err == nil && conn.Close() == nil
 	})

@@ -12,6 +12,15 @@ copy_source() {
 
 as() { sessionctl --yes --timeout 60s -p "$@"; }
 
+# await_ready PID CONFIG waits for a node. It fails once the process has exited, or after two minutes.
+await_ready() {
+  local end=$((SECONDS + 120))
+  until swarmd health --ready --config "$2" >/dev/null 2>&1; do
+    kill -0 "$1" && [ "$SECONDS" -lt "$end" ] || return
+    sleep 0.5
+  done
+}
+
 # create_account PROFILE [FLAG...] prints the ID of a new account, and saves its phrase as PROFILE.words.
 create_account() {
   as "$1" --json init --name "$@" >../init.json || return
@@ -25,6 +34,7 @@ link_device() {
   local restoring=$! code=
   until [ -n "$code" ]; do
     sleep 0.5
+    kill -0 "$restoring"
     code=$(as "$1" --json device list | jq -r '.pending[0].code // empty')
   done
   as "$1" device approve "$code"

@@ -48,10 +48,7 @@ stop() {
 }
 ready() {
   local n
-  for n; do
-    timeout 120 sh -c "until swarmd health --ready --config cluster/node-$n/swarmd.yaml; do sleep 0.5; done" \
-      >/dev/null 2>&1
-  done
+  for n; do await_ready "${pid[$n]}" "cluster/node-$n/swarmd.yaml"; done
 }
 sync_all() { for who; do as "$who" sync pull; done; }
 

@@ -33,7 +33,7 @@ invitation() { operator invite create --label "$1" --json | jq -r .link; }
 
 swarmd create --cluster fixture --name first --host 127.0.0.1 --port "$port" --out cluster/node-1 >"$work/node.log" 2>&1 &
 node=$!
-timeout 60 sh -c 'until swarmd health --ready --config cluster/node-1/swarmd.yaml; do sleep 0.5; done' >/dev/null 2>&1
+await_ready "$node" cluster/node-1/swarmd.yaml
 if [ -x ../bin/subscribe ]; then operator web enable --no-app --host localhost --port $((port + 4)); fi
 
 if [ -f ../src/cmd/swarmd/admin.go ]; then # the directory and the restore then verify only with their charters

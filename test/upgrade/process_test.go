@@ -47,7 +47,7 @@ func build(t *testing.T, commit string) release {
 type lab struct {
 	*testing.T
 	dir   string
-	nodes [6]*exec.Cmd // from 1
+	nodes [6]*testenv.Process // from 1
 }
 
 func newLab(t *testing.T, r release) *lab {
@@ -117,15 +117,13 @@ func (l *lab) start(r release, n int) {
 	defer log.Close()
 	cmd := exec.Command(filepath.Join(string(r), "swarmd"), "run", "--config", l.config(n))
 	cmd.Stderr = log
-	if err := cmd.Start(); err != nil {
-		l.Fatal(err)
-	}
-	l.nodes[n] = cmd
+	l.nodes[n] = testenv.Start(l.T, cmd)
 }
 
 func (l *lab) ready(r release, n int) {
 	l.Helper()
 	l.until(fmt.Sprintf("node %d is ready", n), func() bool {
+		l.nodes[n].MustRun(l.T)
 		_, _, exit := l.run(r, "swarmd", "health", "--ready", "--config", l.config(n))
 		return exit == 0
 	})
@@ -142,9 +140,8 @@ func (l *lab) startAll(r release) {
 }
 
 func (l *lab) stop(n int, signal syscall.Signal) {
-	if cmd := l.nodes[n]; cmd != nil {
-		_ = cmd.Process.Signal(signal) // it may have ended
-		_ = cmd.Wait()
+	if l.nodes[n] != nil {
+		_ = l.nodes[n].Stop(signal)
 		l.nodes[n] = nil
 	}
 }
