@@ -24,7 +24,7 @@ func (n *Node) Do(ctx context.Context, tag [32]byte, signed []byte) []byte {
 // handle blocks, it delays only this subscription. signed is as in Do, with an encoded envelope.Subscribe.
 //
 // Errors: ctx's, handle's, Stale (the mailbox's authority changed; the error has the head of the certificate
-// log), Unavailable (the node is stopping), and those of Do.
+// log), Unavailable (the node is stopping, or has lost the swarm's leader for five seconds), and those of Do.
 func (n *Node) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 	handle func(envelope.Envelope) error) error {
 	return n.swarms.Subscribe(ctx, tag, signed, handle)

@@ -27,7 +27,8 @@ const (
 	doTimeout = 10 * time.Second
 	// retryPause is the longest wait before a request looks for the leader again.
 	retryPause = 50 * time.Millisecond
-	// leaderless is how long a request waits for a leader before it checks whether full disks are the cause.
+	// leaderless is longer than a failover. After it, subscriptions end, and a request checks whether full disks are the
+	// cause.
 	leaderless = 5 * time.Second
 )
 

@@ -31,6 +31,8 @@ type Replica struct {
 	mu            sync.Mutex
 	leadership    chan struct{}    // non-nil while this replica serves as leader; closed after
 	changed       notify.Broadcast // fired when leadership or the leader changes
+	withLeader    context.Context  // see watchLeader
+	loseLeader    context.CancelFunc
 	watches       map[*leaderWatch]struct{}
 	done          chan struct{}         // closed when work ends
 	damage        chan error            // receives errors from the replica's own files
@@ -61,6 +63,7 @@ func (svc *Service) openReplica(ctx context.Context, id ident.SwarmID) (*Replica
 	r := &Replica{svc: svc, id: id, signatures: new(mailstore.Signatures), damage: make(chan error, 1),
 		watches: make(map[*leaderWatch]struct{}), done: make(chan struct{}),
 		fetches: fetches{wrong: make(map[ident.NodeID]int)}}
+	r.withLeader, r.loseLeader = context.WithCancel(context.Background())
 	onFatal := func(err error) {
 		if errors.Is(err, fault.Corrupt) {
 			svc.suspect.Store(id, true)
@@ -222,6 +225,7 @@ func (r *Replica) Run(ctx context.Context) {
 	var others sync.WaitGroup
 	defer others.Wait()
 	others.Go(func() { r.catchUp(ctx) })
+	others.Go(func() { r.watchLeader(ctx) })
 	others.Go(func() { r.reportDigests(ctx) })
 	others.Go(func() { r.surviveRemovals(ctx) })
 	others.Go(func() { r.compactWhenTight(ctx) })

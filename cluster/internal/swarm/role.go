@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"context"
+	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -32,6 +33,38 @@ func (r *Replica) catchUp(ctx context.Context) {
 		}
 		retry.Wait(ctx, changed, retryPause)
 	}
+}
+
+// watchLeader cancels withLeader and replaces it, each time that the replica has lost its leader for longer than a
+// failover takes. It returns when ctx ends.
+func (r *Replica) watchLeader(ctx context.Context) {
+	var overdue <-chan time.Time
+	for hadLeader := false; ; {
+		_, _, known, changed := r.Role()
+		if known {
+			overdue = nil
+		} else if hadLeader {
+			overdue = time.After(leaderless)
+		}
+		hadLeader = known
+		select {
+		case <-changed:
+		case <-overdue:
+			r.mu.Lock()
+			r.loseLeader()
+			r.withLeader, r.loseLeader = context.WithCancel(context.Background())
+			r.mu.Unlock()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// afterLeaderLoss calls f the next time that watchLeader gives up on the leader, unless stop is called first.
+func (r *Replica) afterLeaderLoss(f func()) (stop func() bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return context.AfterFunc(r.withLeader, f)
 }
 
 // setLeadership records whether this replica serves as leader, and wakes all waiters.

@@ -44,6 +44,8 @@ func (s *subscription) deliver(e envelope.Envelope) error {
 	return nil
 }
 
+var errLeaderLost = errors.New("the replica has lost its leader")
+
 // Subscribe follows a mailbox. See cluster.Node.Subscribe.
 func (svc *Service) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 	handle func(envelope.Envelope) error) error {
@@ -60,16 +62,28 @@ func (svc *Service) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 		return err
 	}
 	s.cursor = s.sub.Cursor
+	// A client cannot tell a swarm without a leader from an empty mailbox, so that ends the subscription. One that begins
+	// afterwards waits for a leader, or clients would keep subscribing.
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	var watched *Replica
 	for {
 		r, err := svc.replicaFor(op, s.sub.Mailbox)
 		if err != nil {
 			return err
+		}
+		if r != watched {
+			watched = r
+			stop := r.afterLeaderLoss(func() { end(errLeaderLost) })
+			defer stop()
 		}
 		err = r.attach(ctx, s)
 		var own errHandle
 		switch {
 		case errors.As(err, &own):
 			return own.error
+		case context.Cause(ctx) == errLeaderLost:
+			return fault.New(fault.Unavailable, op, "swarm %s has no leader", r.id)
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case fault.KindOf(err) == fault.WrongSwarm: // the mailbox is moving; wait for the next directory
