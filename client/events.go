@@ -42,6 +42,9 @@ const (
 	// EventDisk reports that the local disk is full (Event.Cause is set) or has space again. Failed writes
 	// are retried automatically.
 	EventDisk EventKind = "disk"
+	// EventMailbox reports that the account's mailbox is unavailable although the cluster answers (Event.Cause is set), or
+	// is no longer known to be. It is independent of EventOnline. A change of leader causes none.
+	EventMailbox EventKind = "mailbox"
 	// EventCall reports a new state of this device's call with Event.Contact or Event.Group. Event.Text is
 	// the state, CallEnded with the reason, or CallRoom.
 	EventCall EventKind = "call"

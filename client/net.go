@@ -17,6 +17,9 @@ func (c *Client) Net() NetStatus {
 	s := c.core.Net.Status()
 	out := NetStatus{Nodes: s.Nodes, Swarms: s.Swarms, Version: s.Version, ClockSkew: s.Skew,
 		Notes: s.Notes, Caveats: s.Caveats, Connected: s.Connected, Busy: s.Busy}
+	online, _ := c.core.Link.Get()
+	out.Mailbox = mailboxStatusOf(s.Mailbox, "your")
+	out.Mailbox.Available = online && !s.Mailbox.Down
 	if through := c.Proxy(); c.ProxyCoversCluster(through) {
 		out.Proxy = through.String()
 	}
@@ -44,6 +47,9 @@ type NetStatus struct {
 	Connected bool     // a node's client listener answers
 	Busy      bool     // the cluster says that it is slow from load
 	Proxy     string   // through which the nodes are reached, with its password masked; "": none
+
+	// Mailbox is that of the account. The client notices an outage by itself, usually within 15 s; CheckMailbox asks now.
+	Mailbox MailboxStatus
 }
 
 // Circuit describes an open circuit.

@@ -62,6 +62,9 @@ func (a *app) writeDaemonStatus(w io.Writer, st render.Style, s sessionapi.Daemo
 		state = "not connected"
 	}
 	fmt.Fprintf(w, "%s, process %d, since %s\n", state, s.PID, render.Minute(time.Time(s.Since), a.zone))
+	if s.Mailbox.Problem != "" {
+		fmt.Fprintln(w, st.Yellow("! ")+render.Printable(s.Mailbox.Problem))
+	}
 }
 
 func (a *app) daemonInstallCommand() *cobra.Command {

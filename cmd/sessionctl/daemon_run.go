@@ -159,9 +159,11 @@ func (d *daemonState) Status() sessionapi.DaemonStatus {
 	if _, statErr := os.Stat(socket); err != nil || statErr != nil {
 		socket = ""
 	}
+	network := a.Client.Net()
 	return sessionapi.DaemonStatus{Profile: a.Profile, AccountID: a.Client.Account().ID.String(),
 		PID:    os.Getpid(),
-		Socket: socket, Online: a.Client.Net().Connected, Since: sessionapi.Millis(d.since)}
+		Socket: socket, Online: network.Connected, Since: sessionapi.Millis(d.since),
+		Mailbox: sessionapi.MailboxOf(network.Mailbox)}
 }
 
 // stopTimeout is how long a stopping daemon waits for a caller to read its response.

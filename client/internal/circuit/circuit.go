@@ -179,6 +179,7 @@ func (c *openCircuit) end(cause error) {
 	}
 	if cause != nil {
 		c.failed.Store(true)
+		c.n.doubt(c.key.mailbox)
 	} else {
 		cause = fault.New(fault.Unavailable, "use circuit", "it was retired")
 	}

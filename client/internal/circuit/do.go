@@ -126,6 +126,7 @@ func (n *Network) attempt(ctx context.Context, k key, request []byte,
 // leave routes new requests away from the circuit's replica, which failed to serve one.
 func (n *Network) leave(c *openCircuit) {
 	n.blame(c.path, onion.Hops, avoidStorage)
+	n.doubt(c.key.mailbox)
 	c.failed.Store(true)
 	c.retire()
 }

@@ -61,6 +61,9 @@ type Config struct {
 
 	// OnBusy, if not nil, is called when a guard begins to say that the cluster is busy.
 	OnBusy func()
+	// OnOutage is called when Mailbox becomes unavailable, and with nil when it is no longer known to be. If OnOutage is
+	// nil, the mailbox is not watched.
+	OnOutage func(cause error)
 
 	Dial rpc.DialFunc // nil: the plain network
 
@@ -86,6 +89,7 @@ type Status struct {
 	Connected     bool          // the connection to a guard is up
 	Busy          bool          // a guard says that the cluster is slow from load
 	Receiving     bool          // an answer or a push is arriving slowly
+	Mailbox       Survey        // of the account; its replicas have states only while it is down
 
 	// Maximum bytes in flight for large requests and for large responses.
 	SendWindow, ReceiveWindow int
@@ -111,6 +115,7 @@ type Network struct {
 	state   *stateFile
 	line    line
 	busy    busyState
+	outage  outage
 	budget  *rate.Limiter // see budget.go
 	creates *rate.Limiter // see pace
 
@@ -169,6 +174,7 @@ func New(cfg Config) (*Network, error) {
 		cfg: cfg, log: cfg.Logger, clock: newClock(cfg.Clock), budget: rate.NewLimiter(budgetRate, budgetBurst),
 		creates: rate.NewLimiter(budgetRate, maxPool), failedLinks: map[link]time.Time{},
 		started: make(chan struct{}), fresh: make(chan struct{}), wake: make(chan struct{}, 1),
+		outage:       outage{doubted: make(chan struct{}, 1), ended: make(chan struct{}, 1)},
 		rng:          rand.New(rand.NewChaCha8(seed)),
 		guards:       map[ident.NodeID]*guard{},
 		avoided:      map[nodeRole]avoidance{},
@@ -206,6 +212,9 @@ func (n *Network) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.followDirectory(ctx) })
 	g.Go(func() error { return n.maintainPool(ctx) })
+	if n.cfg.OnOutage != nil {
+		g.Go(func() error { return n.watchMailbox(ctx) })
+	}
 	err := g.Wait()
 	cancel()
 	n.awaitRegistration()

@@ -141,6 +141,9 @@ func (n *Network) fill(ctx context.Context, k key, s *slot) (*openCircuit, error
 	c, err := n.buildAdmitted(ctx, k)
 	n.mu.Lock()
 	s.failed = err != nil
+	if s.failed {
+		n.doubt(k.mailbox)
+	}
 	if err == nil || ctx.Err() == nil && !errors.Is(err, fault.ErrBusy) && s.deferral.lasted < maxExcused {
 		s.deferral = deferral{}
 	}
@@ -358,6 +361,11 @@ func (n *Network) Status() Status {
 	d := n.view.dir
 	s.Nodes, s.Swarms, s.Version, s.Loopback = len(d.Nodes), len(d.Swarms), d.Version, paths.Loopback(d)
 	s.Caveats = d.Caveats()
+	if down := n.outage.last.Load(); down != nil {
+		s.Mailbox = *down
+	} else {
+		s.Mailbox = newSurvey(d, n.cfg.Mailbox)
+	}
 	if stale, err := d.CheckTime(n.clock.now()); stale || err != nil {
 		s.Notes = append(s.Notes, reason.TextDirectoryExpired)
 	}

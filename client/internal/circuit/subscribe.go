@@ -25,6 +25,7 @@ func (n *Network) Subscribe(ctx context.Context, mailbox ident.MailboxID, build 
 		n.note(err)
 		return err
 	}
+	n.doubt(mailbox) // a replica without a leader accepts a subscription too
 	n.noteSubscription(mailbox, c.path.Storage)
 	if err := c.acquireStream(ctx); err != nil {
 		return err
@@ -67,6 +68,9 @@ func (c *openCircuit) consume(ctx context.Context, stream uint16, cl *call,
 			return err
 		}
 		c.n.busy.served(c.path.Guard)
+		if c.key.mailbox == c.n.cfg.Mailbox { // only a leader pushes
+			c.n.outage.mayHaveEnded()
+		}
 		if credit, due := meter.note(cells, c.via.took); due {
 			if err := c.cell(onion.Hops, credit); err != nil {
 				return err

@@ -14,15 +14,19 @@ type circuits struct{ *circuit.Network }
 // NewCircuits returns the onion network of a cluster. It connects when Run is called. Errors: Invalid,
 // Corrupt (the files in its directory).
 func NewCircuits(cfg NetworkConfig) (Network, error) {
-	n, err := circuit.New(circuit.Config{
-		Cluster: cfg.Cluster, Dir: cfg.Dir, Mailbox: cfg.Mailbox, Logger: cfg.Logger, Clock: cfg.Clock,
-		Dial: onTCP(cfg.Dial), ProxyTime: cfg.ProxyTime, DialUDP: cfg.DialUDP, Identity: cfg.Identity,
-		OnBusy: cfg.OnBusy,
-	})
+	n, err := newCircuits(cfg)
 	if err != nil {
 		return nil, err
 	}
 	return circuits{n}, nil
+}
+
+func newCircuits(cfg NetworkConfig) (*circuit.Network, error) {
+	return circuit.New(circuit.Config{
+		Cluster: cfg.Cluster, Dir: cfg.Dir, Mailbox: cfg.Mailbox, Logger: cfg.Logger, Clock: cfg.Clock,
+		Dial: onTCP(cfg.Dial), ProxyTime: cfg.ProxyTime, DialUDP: cfg.DialUDP, Identity: cfg.Identity,
+		OnBusy: cfg.OnBusy, OnOutage: cfg.OnOutage,
+	})
 }
 
 // onTCP adapts a TCP dial function to rpc.DialFunc. It returns nil if dial is nil.

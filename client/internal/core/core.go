@@ -195,7 +195,7 @@ func (c *Core) Resume() (err error) {
 // Reconnect replaces the network with a new one that has not been started.
 func (c *Core) Reconnect() (err error) {
 	c.Net, err = c.cfg.Network(NetworkConfig{Cluster: c.Cluster, Dir: c.Profile.Dir, Mailbox: c.Mailbox,
-		ProxyTime: c.ProxyTime, OnBusy: c.onBusy,
+		ProxyTime: c.ProxyTime, OnBusy: c.onBusy, OnOutage: c.onOutage,
 		Logger: c.Log, Clock: c.cfg.Clock, Dial: c.cfg.Dial, DialUDP: c.cfg.DialUDP, Identity: c.Identity})
 	return err
 }

@@ -48,6 +48,7 @@ const (
 	EventOffline      EventKind = "offline"
 	EventNotice       EventKind = "notice"
 	EventDisk         EventKind = "disk"
+	EventMailbox      EventKind = "mailbox"
 	EventCall         EventKind = "call"
 )
 

@@ -10,7 +10,7 @@ import (
 // to current subscribers.
 func (f *Event) durable() bool {
 	switch f.Kind {
-	case EventTyping, EventHistory, EventFile, EventOnline, EventOffline, EventDisk:
+	case EventTyping, EventHistory, EventFile, EventOnline, EventOffline, EventDisk, EventMailbox:
 		return false
 	case EventUpdate:
 		return f.Text != ""

@@ -334,5 +334,6 @@ type NetworkConfig struct {
 	Dial      func(ctx context.Context, addr string) (net.Conn, error) // nil: TCP
 	DialUDP   func(ctx context.Context, addr string) (net.Conn, error) // nil: no UDP
 	OnBusy    func()                                                   // as in circuit.Config
+	OnOutage  func(cause error)                                        // as in circuit.Config
 	ProxyTime func() time.Duration                                     // as in circuit.Config
 }

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -37,6 +38,7 @@ func (c *Core) watchSilence(ctx context.Context) error {
 	why, answers := c.Diagnose(ctx)
 	if answers {
 		retry.Sleep(ctx, patienceFactor*patience)
+		why = cmp.Or(c.Net.Status().Mailbox.Err("your"), why)
 	}
 	if ctx.Err() != nil {
 		return nil

@@ -2,6 +2,8 @@ package service
 
 import (
 	"context"
+	"sync"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/session"
@@ -51,19 +53,46 @@ func (s *Service) changeAccount(ctx context.Context, what, summary string,
 	return Change[client.Account]{c.Account(), summary}, nil
 }
 
-// NetStatus waits for a connection and returns the state of the network.
+// NetStatus waits for a connection and returns the state of the network and of the account's mailbox.
 func (s *Service) NetStatus(ctx context.Context, _ sessionapi.NoParams) (client.NetStatus, error) {
 	c, err := s.sess.Online(ctx)
 	if err != nil {
 		return client.NetStatus{}, err
 	}
-	if s.sess.SyncMode != session.SyncNever {
-		ctx, cancel := s.deadline(ctx)
-		defer cancel()
-		err = s.sess.WaitOnline(ctx, c)
+	if s.sess.SyncMode == session.SyncNever {
+		return c.Net(), nil
 	}
-	return c.Net(), err
+	ctx, cancel := s.deadline(ctx)
+	defer cancel()
+	// The check runs beside the wait, because there may be no replica to connect to. Either's failure ends the other.
+	var mailbox client.MailboxStatus
+	var checking sync.WaitGroup
+	checking.Go(func() {
+		first, stop := context.WithTimeout(ctx, connectFirst)
+		defer stop()
+		_ = c.WaitOnline(first)
+		mailbox, _ = c.CheckMailbox(ctx, c.Account().ID) // its errors are also those of the wait
+		if mailbox.Err != nil {
+			cancel()
+		}
+	})
+	err = s.sess.WaitOnline(ctx, c)
+	status := c.Net()
+	if err != nil {
+		cancel()
+	}
+	checking.Wait()
+	if mailbox.Available || mailbox.Err != nil {
+		status.Mailbox = mailbox
+	}
+	if status.Mailbox.Err != nil {
+		return status, nil
+	}
+	return status, err
 }
+
+// connectFirst is how long NetStatus leaves the line to the connection, before it also checks the mailbox.
+const connectFirst = 2 * time.Second
 
 // SyncStatus returns the versions of the shared documents and how far behind each device is.
 func (s *Service) SyncStatus(ctx context.Context, _ sessionapi.NoParams) (client.SyncStatus, error) {

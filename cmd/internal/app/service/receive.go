@@ -175,14 +175,27 @@ func (s *Service) Subscribe(ctx context.Context) <-chan client.Event {
 				send(e)
 			}
 		})
+		down := false // what the receiver knows of the mailbox
+		updateMailbox := func() {
+			if cause := c.Net().Mailbox.Err; (cause != nil) != down {
+				down = cause != nil
+				send(client.Event{Kind: client.EventMailbox, At: time.Now(), Cause: cause})
+			}
+		}
+		updateMailbox()
 		for {
 			e, err := events.Next(ctx)
-			if errors.Is(err, fault.Limited) {
-				e = client.Event{Kind: client.EventGap, At: time.Now()}
-			} else if err != nil {
+			switch {
+			case errors.Is(err, fault.Limited):
+				send(client.Event{Kind: client.EventGap, At: time.Now()})
+				updateMailbox()
+			case err != nil:
 				return
+			case e.Kind == client.EventMailbox:
+				updateMailbox()
+			default:
+				send(e)
 			}
-			send(e)
 		}
 	}()
 	return out

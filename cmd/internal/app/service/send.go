@@ -307,7 +307,7 @@ func (s *Service) awaitSent(ctx context.Context, c *client.Client, to recipient,
 	state client.State) (r client.Receipt, err error) {
 	if err = s.checkAdmitted(ctx, c, to.id); err == nil {
 		stop := s.transferProgress(c, "sending", id, true)
-		r, err = c.Wait(ctx, id, state)
+		r, err = waitOrDiagnose(ctx, c, to.id, id, state)
 		stop()
 	}
 	if err == nil {
@@ -370,6 +370,9 @@ func (s *Service) sendError(to recipient, state client.State, r client.Receipt, 
 			s.hint("wait message "+short+" --for "+state.String()))
 	case errors.Is(err, context.Canceled):
 		return cli.Fail(what+": queued, not sent yet", err, s.sess.NetworkHints()...)
+	case errors.Is(err, client.ErrMailboxUnavailable):
+		return session.NetworkError(what+": queued, not sent yet", err,
+			s.hint("wait message "+short+" --timeout 10m   # sends it when the mailbox is back"))
 	case errors.Is(err, fault.Unavailable), errors.Is(err, context.DeadlineExceeded):
 		return session.NetworkError(what+": queued, not sent yet", err, s.sess.NetworkHints()...)
 	case errors.Is(err, fault.NotFound):

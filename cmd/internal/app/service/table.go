@@ -36,7 +36,7 @@ func accountMethods() []*Method {
 			"Show the shared documents, how far behind each device is, and digests to compare"),
 		method("sync.pull", (*Service).Pull, syncDoc, "Fetch and merge everything stored for this account"),
 		method("sync.push", (*Service).Push, syncDoc, "Send all queued messages and changes"),
-		method("net.status", (*Service).NetStatus, netDoc, "Show nodes, swarms, circuits and clock skew",
+		method("net.status", (*Service).NetStatus, netDoc, "Show the cluster, your mailbox's replicas and the circuits",
 			allow(ScopeRead, "")),
 		method("net.path", (*Service).NetStatus, netDoc,
 			"Show the relays of each circuit, and any relaxed path rules"),

@@ -3,6 +3,8 @@ package session
 import (
 	"context"
 	"errors"
+	"net"
+	"os"
 	"time"
 
 	"google.golang.org/grpc"
@@ -106,6 +108,38 @@ func completeDirectory(ctx context.Context, cf *directory.ClusterFile, dial rpc.
 		}
 		return d, nil
 	})
+}
+
+// WaitSwarms is client.WaitSwarms through the session's proxy.
+func (s *Session) WaitSwarms(ctx context.Context, cf *directory.ClusterFile) error {
+	dial, err := s.dialer(ctx)
+	if err != nil {
+		return err
+	}
+	return client.WaitSwarms(ctx, cf, func(ctx context.Context, addr string) (net.Conn, error) { return dial(ctx, "tcp", addr) })
+}
+
+// TryOpen opens the profile if it is an active device in the given cluster, and neither a lock nor a password is in the
+// way. Otherwise it returns nil.
+func (s *Session) TryOpen(cluster ident.ClusterID) *client.Client {
+	if s.Client != nil { // by an earlier call
+		return s.Client
+	}
+	if _, err := os.Stat(s.ProfileDir()); err != nil {
+		return nil
+	}
+	cfg := s.config()
+	cfg.Password = s.Password
+	c, err := client.Open(cfg)
+	if err != nil {
+		return nil
+	}
+	if c.Account().Cluster != cluster || c.Out() != nil {
+		_ = c.Close() // nothing was written
+		return nil
+	}
+	s.Client = c
+	return c
 }
 
 // clusterPoll is the retry interval of WaitCluster.

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -140,7 +141,7 @@ func (s *Session) Sync(ctx context.Context, c *client.Client) error {
 		err = context.Cause(reachable)
 	}
 	if errors.Is(err, fault.Unavailable) || errors.Is(err, context.DeadlineExceeded) || c.Account().Copied {
-		s.stale = explainTimeout(err)
+		s.stale = cmp.Or(s.outageBehind(err), explainTimeout(err))
 		return nil
 	}
 	return s.fetchError(ctx, err)

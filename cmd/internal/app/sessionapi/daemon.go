@@ -40,6 +40,8 @@ type DaemonStatus struct {
 	Socket    string `json:"socket"`
 	Online    bool   `json:"online"`
 	Since     Millis `json:"since"`
+
+	Mailbox Mailbox `json:"mailbox,omitzero"`
 }
 
 // DaemonUnit is the file that starts a daemon at login; kind daemon.unit.

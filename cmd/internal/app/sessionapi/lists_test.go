@@ -16,7 +16,8 @@ func TestListsAreNeverNull(t *testing.T) {
 	}{
 		"devices": {DevicesOf(client.Devices{}), `{"devices":[],"pending":[],"events":[]}`},
 		"net": {NetStatusOf(client.NetStatus{}),
-			`{"nodes":0,"swarms":0,"version":0,"circuits":[],"clock_skew_ms":0,"notes":[]}`},
+			`{"nodes":0,"swarms":0,"version":0,"circuits":[],"clock_skew_ms":0,"notes":[],` +
+				`"mailbox":{"swarm":0,"replicas":[],"available":false}}`},
 		"sync": {SyncStatusOf(client.SyncStatus{Devices: []client.DeviceStatus{{}}}),
 			`{"documents":[],"devices":[{"id":"` + ident.DeviceID{}.String() + `","behind":null}]}`},
 		"notice": {noticeOf(&client.Notice{Kind: "left"}), `{"kind":"left","members":[]}`},

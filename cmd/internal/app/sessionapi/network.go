@@ -15,6 +15,34 @@ type NetStatus struct {
 	Notes       []string  `json:"notes"`
 	Caveats     []string  `json:"caveats,omitempty"` // what the cluster is too small to provide
 	Proxy       string    `json:"proxy,omitempty"`   // through which the nodes are reached, with its password masked
+	Mailbox     Mailbox   `json:"mailbox,omitzero"`
+}
+
+// Mailbox is the swarm that stores the account's mailbox.
+type Mailbox struct {
+	Swarm     uint32    `json:"swarm"`
+	Replicas  []Replica `json:"replicas"`
+	Available bool      `json:"available"`
+	Problem   string    `json:"problem,omitempty"` // why it is unavailable; absent if the device cannot tell
+}
+
+// Replica is a node that stores the account's mailbox.
+type Replica struct {
+	ID    string `json:"id"`
+	Addr  string `json:"addr,omitempty"`
+	State string `json:"state"` // serving, waiting, unreachable, silent or unknown
+}
+
+// MailboxOf returns the document for the state of a mailbox.
+func MailboxOf(m client.MailboxStatus) Mailbox {
+	doc := Mailbox{Swarm: m.Swarm, Replicas: []Replica{}, Available: m.Available}
+	if m.Err != nil {
+		doc.Problem = m.Err.Error()
+	}
+	for _, r := range m.Replicas {
+		doc.Replicas = append(doc.Replicas, Replica{ID: r.ID.String(), Addr: r.Addr, State: r.State})
+	}
+	return doc
 }
 
 // Circuit is a path of three relays that is in use.
@@ -29,7 +57,7 @@ type Circuit struct {
 func NetStatusOf(n client.NetStatus) NetStatus {
 	doc := NetStatus{Nodes: n.Nodes, Swarms: n.Swarms, Version: n.Version, Circuits: []Circuit{},
 		ClockSkewMS: n.ClockSkew.Milliseconds(), Notes: []string{},
-		Caveats: n.Caveats, Proxy: n.Proxy}
+		Caveats: n.Caveats, Proxy: n.Proxy, Mailbox: MailboxOf(n.Mailbox)}
 	for _, c := range n.Circuits {
 		doc.Circuits = append(doc.Circuits,
 			Circuit{Purpose: c.Purpose, Path: pathIDs(c.Path), AgeMS: c.Age.Milliseconds(),

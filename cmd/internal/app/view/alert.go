@@ -101,6 +101,10 @@ func (a *Alerts) Text(ctx context.Context, c *client.Client, e client.Event) str
 			"space"
 	case e.Kind == client.EventDisk:
 		return "the disk has space again"
+	case e.Kind == client.EventMailbox && e.Cause != nil:
+		return e.Cause.Error() + ". Messages are queued until it is back"
+	case e.Kind == client.EventMailbox && c.Net().Connected:
+		return "your mailbox is available again"
 	case e.Kind == client.EventGroup:
 		return a.groupWarning(ctx, c, *e.Group)
 	case e.Kind == client.EventContact && (e.Text == "recovered" || e.Text == "contested"):

@@ -10,13 +10,14 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 )
 
-// WriteNetStatus prints the size of the cluster, the circuits and the clock.
+// WriteNetStatus prints the size of the cluster, the clock, the account's swarm and the circuits.
 func WriteNetStatus(w io.Writer, st render.Style, n client.NetStatus) {
 	fmt.Fprintf(w, "%s, %s, directory version %d, clock off by %s\n", render.Count(n.Nodes, "node"),
 		render.Count(n.Swarms, "swarm"), n.Version, render.Seconds(n.ClockSkew.Abs()))
 	if n.Proxy != "" {
 		fmt.Fprintf(w, "through proxy %s\n", render.Printable(n.Proxy))
 	}
+	writeMailbox(w, st, n.Mailbox)
 	fmt.Fprintln(w)
 	t := render.NewTable("CIRCUIT", "GUARD", "MIDDLE", "EXIT", "AGE", "ROUND TRIP")
 	for _, c := range n.Circuits {
@@ -28,6 +29,25 @@ func WriteNetStatus(w io.Writer, st render.Style, n client.NetStatus) {
 	}
 	t.Write(w)
 	writeNotes(w, st, slices.Concat(n.Caveats, n.Notes))
+}
+
+func writeMailbox(w io.Writer, st render.Style, m client.MailboxStatus) {
+	switch {
+	case len(m.Replicas) == 0:
+		return
+	case m.Err != nil:
+		fmt.Fprintln(w, st.Yellow("! ")+render.Printable(m.Err.Error()))
+	case m.Available:
+		fmt.Fprintf(w, "your mailbox is available, in swarm %d\n", m.Swarm)
+	default:
+		fmt.Fprintf(w, "your mailbox is in swarm %d, whose state is not known\n", m.Swarm)
+	}
+	fmt.Fprintln(w)
+	t := render.NewTable("REPLICA", "ADDRESS", "STATE")
+	for _, r := range m.Replicas {
+		t.Row(r.ID.Short(), render.Printable(r.Addr), r.State)
+	}
+	t.Write(w)
 }
 
 // WritePaths prints the relays of each circuit.

@@ -121,6 +121,8 @@ func (a *account) apply(e client.Event) {
 	switch e.Kind {
 	case client.EventOnline, client.EventOffline:
 		a.online, a.offline, parts = e.Kind == client.EventOnline, e.Cause, frame
+	case client.EventMailbox:
+		parts = frame
 	case client.EventDisk:
 		a.diskFull = e.Cause != nil
 	case client.EventTyping:

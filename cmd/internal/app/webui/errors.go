@@ -89,6 +89,8 @@ func (w wording) identify(err error) string {
 		return w.T("The password is wrong")
 	case isLocked:
 		return w.T("Enter your password")
+	case errors.Is(err, client.ErrMailboxUnavailable):
+		return w.T("Your mailbox is unavailable")
 	case errors.Is(err, client.ErrBusy):
 		return w.T("The server is busy. Messages may take longer than usual.")
 	case isUnanswered(err):

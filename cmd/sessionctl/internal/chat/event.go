@@ -38,6 +38,9 @@ func (m *Model) event(e client.Event) tea.Cmd {
 			m.offline = e.Cause.Error()
 		}
 		return m.showAlert(e)
+	case client.EventMailbox:
+		m.outage = e.Cause != nil
+		return nil
 	case client.EventFile:
 		if f := e.File; !f.Outgoing && f.Done == f.Total && m.thread.has(f.Message) {
 			return m.refresh()

@@ -79,6 +79,7 @@ type Model struct {
 	online    bool
 	offline   string    // why, once that is known
 	crowded   bool      // the cause is a busy cluster
+	outage    bool      // the account's mailbox is unavailable, online or not
 	away      bool      // the terminal does not have the focus
 	inputAt   time.Time // of the last input, or of the start
 	typists   map[ident.AccountID]time.Time

@@ -281,6 +281,8 @@ func (m *Model) border(width int) string {
 func (m *Model) status() string {
 	left := " ● online"
 	switch {
+	case m.outage:
+		left = " ○ your mailbox is unavailable, messages are queued"
 	case !m.online && m.crowded:
 		left = " ○ the cluster is busy, messages are queued"
 	case !m.online && m.offline == "":
@@ -290,7 +292,7 @@ func (m *Model) status() string {
 	}
 	if m.working != "" {
 		left = " … " + m.screen.line(m.working)
-	} else if name := m.account().Name; name != "" && m.online {
+	} else if name := m.account().Name; name != "" && m.online && !m.outage {
 		left += " as " + refs.Say(name)
 	}
 	k := func(where int, does action, what string) string { return m.keys.first(where, does) + " " + what }
