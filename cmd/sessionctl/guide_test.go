@@ -47,7 +47,8 @@ func TestDocumentedCommandsParse(t *testing.T) {
 			}
 			found++
 			line, _, _ = strings.Cut(line, " > ") // the shell would write the words to that file, unchecked
-			// isCommand looks at what follows a pipe, but here the only pipe is within quotes.
+			line, _, _ = strings.Cut(line, " | jq ")
+			// isCommand looks at what follows a pipe, but here the only other pipe is within quotes.
 			if err := isCommand(strings.ReplaceAll(line, " | ", "|")); err != nil {
 				t.Errorf("%s: %v", file, err)
 			}

@@ -41,10 +41,12 @@ func TestBackupsRestoreWhole(t *testing.T) {
 func checkPrivateNode(w *world) { w.checkPrivateCluster(w.nodeConfig(1)) }
 
 func checkPrivateBackup(w *world) {
-	web := w.nodeConfig(1).Web // a backup has no configuration
+	before := w.nodeConfig(1) // a backup has no configuration
 	w.restoreBackup()
 	cfg := w.nodeConfig(1)
-	cfg.Web = web
+	cfg.Web = before.Web
+	cfg.Listen.Client = before.Listen.Client
+	cfg.Advertise.Client = before.Advertise.Client
 	w.checkPrivateCluster(cfg)
 }
 

@@ -89,8 +89,9 @@ func (y *year) check(d *device, f *fact) {
 	}
 }
 
-// checkEverything checks all facts on a device that has no connection, and returns how many files it has opened.
-func (d *device) checkEverything(y *year) (files int) {
+// checkEverything checks all facts on a device that has no connection, and returns how many files it has opened, and
+// its state.
+func (d *device) checkEverything(y *year) (files int, state client.SharedState) {
 	d.open(y)
 	defer d.stop()
 	for _, f := range y.facts {
@@ -111,7 +112,9 @@ func (d *device) checkEverything(y *year) (files int) {
 	if err != nil || len(list.Devices) != len(d.owner.devices) {
 		y.t.Errorf("%s lists %d devices (%v), want %d", d.cfg.Label, len(list.Devices), err, len(d.owner.devices))
 	}
-	return files
+	state, err = d.SharedState(y.t.Context())
+	y.must("read the shared state", err)
+	return files, state
 }
 
 // message is a message that someone wrote.

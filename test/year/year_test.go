@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/node"
@@ -162,8 +163,14 @@ func (y *year) finish() {
 		y.world.Stop(y.t, i)
 	}
 	files := 0
+	states := map[*person]client.SharedState{}
 	for _, d := range y.devices() {
-		files += d.checkEverything(y)
+		opened, state := d.checkEverything(y)
+		files += opened
+		if sibling, ok := states[d.owner]; ok && state.Digest() != sibling.Digest() {
+			y.t.Errorf("%s differs from its sibling: %q", d.cfg.Label, state.Diff(sibling))
+		}
+		states[d.owner] = state
 	}
 	y.t.Logf("%d messages, %d facts, %d files opened on %d devices", len(y.messages), len(y.facts), files,
 		len(y.devices()))

@@ -8,8 +8,8 @@ type SyncStatus struct {
 	Documents []Document   `json:"documents"`
 	Devices   []DeviceSync `json:"devices"`
 
-	Digest  string            `json:"digest" jsonschema:"equal on devices of one release that agree"`
-	Digests map[string]string `json:"digests" jsonschema:"a digest for each part, such as messages or contacts"`
+	Digest  string            `json:"digest,omitempty" jsonschema:"equal on devices of one release that agree"`
+	Digests map[string]string `json:"digests,omitempty" jsonschema:"a digest for each part, such as messages or contacts"`
 }
 
 // Document is a map of settings or contacts that all devices share.
