@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/internal/lab/scenario"
 )
 
-// e2eTimeout bounds a whole run.
-const e2eTimeout = time.Hour
+// e2eTimeout bounds a whole run. Each scenario has its own limit, and a busy machine needs hours for all with faults.
+const e2eTimeout = 24 * time.Hour
 
 // e2ePause separates changes. Changes within 300 ms of each other are batched, which would distort the times.
 const e2ePause = 400 * time.Millisecond

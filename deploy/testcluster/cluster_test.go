@@ -103,17 +103,17 @@ func TestWebAppFollowsTheFlag(t *testing.T) {
 
 func TestProfilesLastAsLongAsTheirCluster(t *testing.T) {
 	m := newMachine(t)
-	m.want("up", 0, "-p alice send bob hello")
-	m.wantCall("-p alice contact add id-of-bob --nick bob", true)
-	m.wantCall("-p bob contact add id-of-alice --nick alice", true)
+	m.want("up", 0, "-p ada send ben hello")
+	m.wantCall("-p ada contact add id-of-ben --nick ben", true)
+	m.wantCall("-p ben contact add id-of-ada --nick ada", true)
 	m.failures = map[string]error{" down": errors.New("volume is in use")}
 	m.want("down", exitFailed, "volume is in use")
 	m.failures = nil
 	m.want("up", 0)
-	m.wantCall("-p alice", false)
+	m.wantCall("-p ada", false)
 	m.identity = "2"
 	m.want("up", 0, "The cluster is new")
-	m.wantCall("-p alice init", true)
+	m.wantCall("-p ada init", true)
 	path, err := clictx.Resolve(m.home(), "")
 	if got, _ := os.ReadFile(path); err != nil || string(got) != m.identity {
 		t.Errorf("the current context: got the cluster file %q, %v, want %q", got, err, m.identity)
@@ -230,10 +230,10 @@ func TestPodmanNamesItsPlatformInOneField(t *testing.T) {
 
 func TestInterruptedIntroductionIsCompleted(t *testing.T) {
 	m := newMachine(t)
-	m.failures = map[string]error{"-p bob contact add": errors.New("interrupted")}
+	m.failures = map[string]error{"-p ben contact add": errors.New("interrupted")}
 	m.want("up", exitFailed)
 	m.failures = nil
 	m.want("up", 0)
 	m.wantCall(" init ", false)
-	m.wantCall("-p bob contact add", true)
+	m.wantCall("-p ben contact add", true)
 }

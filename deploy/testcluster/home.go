@@ -15,8 +15,9 @@ import (
 // contextName is the cluster's name in its home.
 const contextName = "testcluster"
 
-// users are the names of the people in a new home.
-var users = [2]string{"Alice", "Bob"}
+// users are the names of the people in a new home. They are not Alice and Bob, whose profiles scripts for release 0.6
+// create there.
+var users = [2]string{"Ada", "Ben"}
 
 // home returns the directory of the cluster's profiles. They are kept apart from the user's own, because they are
 // useless once the cluster is removed.
@@ -34,7 +35,7 @@ func (c *cluster) prepareHome(ctx context.Context) error {
 	if _, err := clictx.Resolve(c.home(), contextName); err == nil {
 		return nil
 	}
-	if err := c.step("create Alice and Bob", func() error { return c.introduce(ctx, users) }); err != nil {
+	if err := c.step("create Ada and Ben", func() error { return c.introduce(ctx, users) }); err != nil {
 		return err
 	}
 	// The context is stored last, so that the next "up" completes an interrupted one.

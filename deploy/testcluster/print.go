@@ -80,11 +80,11 @@ func (c *cluster) printNext(ctx context.Context, l layout, web bool) error {
 		fmt.Fprintf(c.stdout, "  %s --home %s -p %s %s\n", sessionctl, c.path(c.home()), profile, args)
 	}
 	fmt.Fprintf(c.stdout, "\nThe cluster of %d nodes is ready. Status page: http://%s/\n", len(l.nodes()), l.pageAddr(1))
-	fmt.Fprintln(c.stdout, "\nAlice and Bob are each other's contacts. Send a message:")
-	as("alice", "send bob hello")
-	as("bob", "receive")
+	fmt.Fprintln(c.stdout, "\nAda and Ben are each other's contacts. Send a message:")
+	as("ada", "send ben hello")
+	as("ben", "receive")
 	fmt.Fprintln(c.stdout, "\nOpen the messenger:")
-	as("alice", "ui")
+	as("ada", "ui")
 	fmt.Fprintf(c.stdout, "\nRun the first multi-device scenarios:\n  %s test --quick\n", c.self())
 	fmt.Fprintf(c.stdout, "\nBreak it, look, and repair it:\n  %[1]s kill node-3\n  %[1]s status\n  %[1]s heal\n", c.self())
 	if web {

@@ -28,7 +28,7 @@ func TestFirstRunInContainers(t *testing.T) {
 	}
 
 	printed = c.testcluster(t, "up", "--web")
-	if !strings.Contains(printed, "http://localhost:17780/") || strings.Contains(printed, "create Alice") {
+	if !strings.Contains(printed, "http://localhost:17780/") || strings.Contains(printed, "create Ada") {
 		t.Errorf("want a link to the web app and no new accounts, got:\n%s", printed)
 	}
 	wantWebApp(t, true)
