@@ -107,7 +107,8 @@ func (a *app) faultShow() *cobra.Command {
 
 func (a *app) printFault(cmd *cobra.Command, f node.Fault) error {
 	if a.json {
-		return cli.WriteJSON(cmd.OutOrStdout(), "fault", f)
+		return cli.WriteJSON(cmd.OutOrStdout(), "fault",
+			map[string]any{"cut": f.Cut, "delay_ms": f.DelayMS, "loss": f.Loss, "clock_ms": f.ClockMS})
 	}
 	_, err := fmt.Fprintln(cmd.OutOrStdout(), "the node", describeFault(f))
 	return err
