@@ -8,7 +8,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/scratch"
 )
 
 // ErrMailboxUnavailable is in the chain of an ErrUnavailable if the cluster answers, but no majority of a mailbox's
@@ -64,10 +63,5 @@ func (c *Client) CheckMailbox(ctx context.Context, of ident.Peer) (MailboxStatus
 // ErrMailboxUnavailable if a swarm is known to be unavailable.
 func WaitSwarms(ctx context.Context, cluster *ClusterFile,
 	dial func(ctx context.Context, addr string) (net.Conn, error)) error {
-	dir, err := scratch.Make("wait")
-	if err != nil {
-		return err
-	}
-	defer dir.Remove()
-	return core.WaitSwarms(ctx, core.NetworkConfig{Cluster: cluster, Dir: dir.Path, Dial: dial})
+	return core.WaitSwarms(ctx, core.NetworkConfig{Cluster: cluster, Dial: dial})
 }

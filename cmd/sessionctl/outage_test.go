@@ -1,17 +1,23 @@
 package main
 
 import (
+	"bufio"
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
@@ -81,9 +87,38 @@ func TestCommandsSayWhoseMailboxIsUnavailable(t *testing.T) {
 		s.says("-p "+bob+" wait cluster", cli.ExitOK, "your mailbox is available")
 		s.says("-p "+bob+" send "+alice+" hello", cli.ExitNetwork, "queued, not sent yet: the recipient's "+outage)
 
+		var waiting sync.WaitGroup
+		waiting.Go(func() { s.says("-p alice wait cluster --timeout 5m", cli.ExitOK, "your mailbox is available") })
+		time.Sleep(time.Second)
+		s.says("-p alice account show", cli.ExitOK, "Alice") // the wait does not keep the profile
 		w.Restart(t, stopped[0])
-		s.says("-p alice wait cluster", cli.ExitOK, "your mailbox is available")
+		waiting.Wait()
 		s.says("-p nobody wait cluster", cli.ExitOK, "all mailboxes are available")
 		s.says("-p alice send "+bobID+" again", cli.ExitOK, "stored")
 	})
+}
+
+func TestWaitForTheClusterNeedsNoTemporaryDirectory(t *testing.T) {
+	cluster := testCluster(t)
+	cmd := exec.CommandContext(t.Context(), "sessionctl", "--home", t.TempDir(), "--cluster", cluster, "wait", "cluster",
+		"--timeout", patience.String())
+	cmd.Env = append(os.Environ(), "TMPDIR="+filepath.Join(t.TempDir(), "missing"))
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "all mailboxes are available") {
+		t.Errorf("got %v: %s", err, out)
+	}
+}
+
+// A daemon that cannot connect has no available mailbox, whereas one that is refused cannot tell.
+func TestWaitBelievesADaemonThatCannotConnect(t *testing.T) {
+	for exit, want := range map[int]bool{cli.ExitNetwork: true, cli.ExitTimeout: true, cli.ExitDenied: false} {
+		own, host := net.Pipe()
+		go func() {
+			defer host.Close()
+			_, _ = bufio.NewReader(host).ReadString('\n')
+			fmt.Fprintf(host, `{"jsonrpc":"2.0","id":1,"error":{"code":%d,"message":"connect"}}`+"\n", exit)
+		}()
+		if m, ok := mailboxOfHost(t.Context(), own, new(directory.Directory)); ok != want || m.Available {
+			t.Errorf("exit code %d: got %+v, %t, want no available mailbox and %t", exit, m, ok, want)
+		}
+	}
 }

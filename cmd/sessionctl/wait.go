@@ -41,7 +41,9 @@ func (a *app) waitCommand() *cobra.Command {
 		Long: `wait cluster waits for a complete, signed directory, and then until a majority of the
 replicas of the profile's mailbox serves. Without a profile in that cluster, or if the profile
 needs a password that was not given, it waits for all swarms instead. A cluster that requires
-invitations does not allow that, so only its directory is checked.`,
+invitations does not allow that, so only its directory is checked.
+
+Without a daemon, it holds the profile for some seconds at a time.`,
 		Example: "  sessionctl wait cluster --cluster out/cluster.json --timeout 1m",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -96,9 +98,9 @@ const mailboxPoll = time.Second
 // waitMailboxes waits for the profile's mailbox or else for all swarms, and says what it has checked.
 func (a *app) waitMailboxes(ctx context.Context, cf *directory.ClusterFile, d *directory.Directory) (string, error) {
 	var problem error
-	for {
+	for first := true; ; first = false {
 		m, ok := a.ownMailbox(ctx, cf, d)
-		if !ok && ctx.Err() == nil {
+		if !ok && first && ctx.Err() == nil { // later, another command may have the profile for a while
 			break
 		}
 		if m.Available {
@@ -122,24 +124,44 @@ func (a *app) waitMailboxes(ctx context.Context, cf *directory.ClusterFile, d *d
 func (a *app) ownMailbox(ctx context.Context, cf *directory.ClusterFile, d *directory.Directory) (sessionapi.Mailbox, bool) {
 	if conn := a.DialHost(ctx); conn != nil {
 		defer conn.Close()
+		if a.daemonIsElsewhere(ctx, d) {
+			return sessionapi.Mailbox{}, false
+		}
 		return mailboxOfHost(ctx, conn, d)
 	}
 	m, ok := a.svc.CheckMailbox(ctx, cf.ID)
 	return sessionapi.MailboxOf(m), ok
 }
 
+// daemonIsElsewhere reports whether a daemon holds the profile and knows of no mailbox in d. It answers without a network.
+func (a *app) daemonIsElsewhere(ctx context.Context, d *directory.Directory) bool {
+	conn := a.DialHost(ctx)
+	if conn == nil {
+		return false
+	}
+	defer conn.Close()
+	var status sessionapi.DaemonStatus
+	result, err := daemon.Call(ctx, conn, "daemon.status", sessionapi.NoParams{})
+	return err == nil && json.Unmarshal(result, &status) == nil && !isIn(status.Mailbox, d)
+}
+
 // mailboxOfHost is ownMailbox for a profile that the process at conn holds.
 func mailboxOfHost(ctx context.Context, conn net.Conn, d *directory.Directory) (sessionapi.Mailbox, bool) {
-	var status sessionapi.NetStatus
 	result, err := daemon.Call(ctx, conn, "net.status", sessionapi.NoParams{})
-	if err != nil || json.Unmarshal(result, &status) != nil {
-		return sessionapi.Mailbox{}, false
+	if err != nil {
+		exit := cli.Describe(err).Exit
+		return sessionapi.Mailbox{}, exit == cli.ExitNetwork || exit == cli.ExitTimeout // no replica may be left to answer
 	}
-	inCluster := slices.ContainsFunc(status.Mailbox.Replicas, func(r sessionapi.Replica) bool {
-		return slices.ContainsFunc(d.Nodes, func(n directory.Node) bool { return n.ID.String() == r.ID })
-	})
-	if !inCluster { // or the process is of a release that names no replicas
+	var status sessionapi.NetStatus
+	if json.Unmarshal(result, &status) != nil || !isIn(status.Mailbox, d) {
 		return sessionapi.Mailbox{}, false
 	}
 	return status.Mailbox, true
+}
+
+// isIn reports whether a mailbox has a replica in d. Releases up to 0.6 name none.
+func isIn(m sessionapi.Mailbox, d *directory.Directory) bool {
+	return slices.ContainsFunc(m.Replicas, func(r sessionapi.Replica) bool {
+		return slices.ContainsFunc(d.Nodes, func(n directory.Node) bool { return n.ID.String() == r.ID })
+	})
 }

@@ -31,7 +31,7 @@ var realTimeInGate = map[string][]string{
 		"runScripts", "TestOffline", "TestWebhookIsSignedAndAnswers",
 		"TestMessengerShowsPicturesAsTheTerminalCan", "TestTokensEnforceTheirScopes",
 		"TestWebhookRedirectIsAFailure", "TestCallsSurviveAClosedConnection", "TestGuide",
-		"TestDocumentedCommandsParse", "TestScenarioInShell"},
+		"TestDocumentedCommandsParse", "TestScenarioInShell", "TestWaitForTheClusterNeedsNoTemporaryDirectory"},
 	"cmd/swarmd": {"TestScripts", "TestCheckDiskReportsDamageOfAStoppedNode",
 		"TestFounderInvitesBacksUpAndRestores", "TestOperatorEnablesTheWebApp",
 		"TestSavedKeyOpensEveryLaterBackup", "TestDebugBundleHasNoSecrets"},

@@ -52,7 +52,7 @@ const purposeSend = "send"
 // Config configures a Network.
 type Config struct {
 	Cluster *directory.ClusterFile
-	Dir     string          // where guards and the newest directory are kept, in the file "network"
+	Dir     string          // where guards and the newest directory are kept, in the file "network"; "" only without a Mailbox
 	Mailbox ident.MailboxID // the account's own mailbox: no node of its swarm is a guard
 	Logger  *slog.Logger    // nil: nothing is logged
 
@@ -162,8 +162,8 @@ type Network struct {
 // New loads the profile's state. It starts nothing. Errors: Denied (the state belongs to another cluster),
 // Internal.
 func New(cfg Config) (*Network, error) {
-	if cfg.Cluster == nil || cfg.Dir == "" {
-		return nil, fault.New(fault.Invalid, "make network", "Cluster and Dir must be set")
+	if cfg.Cluster == nil || cfg.Dir == "" && cfg.Mailbox != (ident.MailboxID{}) {
+		return nil, fault.New(fault.Invalid, "make network", "Cluster must be set, and Dir for an account")
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)

@@ -59,7 +59,7 @@ func (k *savedState) trust(file *directory.ClusterFile) {
 
 // stateFile is a profile's persistent network state.
 type stateFile struct {
-	path string
+	path string // "": the state stays in memory
 
 	mu sync.Mutex
 	k  savedState
@@ -67,10 +67,14 @@ type stateFile struct {
 
 func openState(dir string, cluster ident.ClusterID) (*stateFile, error) {
 	const op = "load network state"
+	s := &stateFile{k: savedState{V: stateVersion, Cluster: cluster}}
+	if dir == "" {
+		return s, nil
+	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fault.Wrap(fault.Internal, op, err)
 	}
-	s := &stateFile{path: filepath.Join(dir, stateName), k: savedState{V: stateVersion, Cluster: cluster}}
+	s.path = filepath.Join(dir, stateName)
 	b, err := os.ReadFile(s.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
@@ -156,7 +160,8 @@ func (s *stateFile) middles() []ident.NodeID {
 func (s *stateFile) update(change func(*savedState) bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !change(&s.k) {
+	changed := change(&s.k)
+	if !changed || s.path == "" {
 		return nil
 	}
 	b, err := s.k.encode()

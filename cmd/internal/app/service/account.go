@@ -82,9 +82,7 @@ func (s *Service) NetStatus(ctx context.Context, _ sessionapi.NoParams) (client.
 		cancel()
 	}
 	checking.Wait()
-	if mailbox.Available || mailbox.Err != nil {
-		status.Mailbox = mailbox
-	}
+	status.Mailbox = latestOf(mailbox, c.Net().Mailbox)
 	if status.Mailbox.Err != nil {
 		return status, nil
 	}

@@ -11,27 +11,47 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // CheckMailbox asks the replicas of the account's mailbox. It returns false if the profile cannot do that in the given
-// cluster, or only after a wait or a prompt.
+// cluster, or only after a wait or a prompt. It closes the profile again, so that other commands can run during an outage.
 func (s *Service) CheckMailbox(ctx context.Context, cluster ident.ClusterID) (client.MailboxStatus, bool) {
 	c := s.sess.TryOpen(cluster)
 	if c == nil {
 		return client.MailboxStatus{}, false
 	}
+	defer s.sess.Close()
 	s.sess.Start(ctx, c)
+	ctx, cancel := stall.WithTimeout(ctx, checkTime)
+	defer cancel()
 	m, err := c.CheckMailbox(ctx, c.Account().ID)
 	return m, !errors.Is(err, client.ErrNotAdmitted)
+}
+
+// checkTime is how long CheckMailbox holds the profile without progress. Other commands wait longer for it.
+const checkTime = 10 * time.Second
+
+// latestOf returns the result of a check, unless that is inconclusive and the client knows of an outage. An inconclusive
+// check never yields "available": a connection stays open while its replicas hang.
+func latestOf(checked, known client.MailboxStatus) client.MailboxStatus {
+	if checked.Available || checked.Err != nil {
+		return checked
+	}
+	if known.Err == nil && len(checked.Replicas) > 0 {
+		return checked
+	}
+	known.Available = false
+	return known
 }
 
 // diagnosisTime is the last part of a send's timeout, in which it looks for the reason of a delay.
 const diagnosisTime = 4 * time.Second
 
 // waitOrDiagnose is Client.Wait. If the message stays queued because a mailbox is unavailable, it returns that error.
-func waitOrDiagnose(ctx context.Context, c *client.Client, to ident.Peer, id ident.MessageID,
+func (s *Service) waitOrDiagnose(ctx context.Context, c *client.Client, to ident.Peer, id ident.MessageID,
 	state client.State) (client.Receipt, error) {
-	outage := findOutage(ctx, c, to, id)
+	outage := s.findOutage(ctx, c, to, id)
 	r, err := c.Wait(ctx, id, state)
 	timedOut := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, fault.Unavailable)
 	if cause := outage(); cause != nil && timedOut && r.State == client.StateQueued {
@@ -42,7 +62,8 @@ func waitOrDiagnose(ctx context.Context, c *client.Client, to ident.Peer, id ide
 
 // findOutage checks the mailboxes that a message needs, if it is still queued shortly before ctx's deadline. The
 // returned function stops that, and returns the error of a mailbox that is unavailable, or nil.
-func findOutage(ctx context.Context, c *client.Client, to ident.Peer, id ident.MessageID) (result func() error) {
+func (s *Service) findOutage(ctx context.Context, c *client.Client, to ident.Peer,
+	id ident.MessageID) (result func() error) {
 	ctx, stop := context.WithCancel(ctx)
 	var checking sync.WaitGroup
 	check := func(of ident.Peer, found *error) {
@@ -59,7 +80,11 @@ func findOutage(ctx context.Context, c *client.Client, to ident.Peer, id ident.M
 		}
 	}
 	var own, theirs error
-	checking.Go(func() { check(c.Account().ID, &own) })
+	// Two checks at one instant would show nodes who writes to whom. A client that keeps running watches its mailbox by
+	// itself, and one that this command started has just written to it anyway.
+	if !s.sess.Forwarded && !s.sess.LongRunning {
+		checking.Go(func() { check(c.Account().ID, &own) })
+	}
 	checking.Go(func() { check(to, &theirs) })
 	return func() error {
 		stop()

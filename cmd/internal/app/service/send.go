@@ -307,7 +307,7 @@ func (s *Service) awaitSent(ctx context.Context, c *client.Client, to recipient,
 	state client.State) (r client.Receipt, err error) {
 	if err = s.checkAdmitted(ctx, c, to.id); err == nil {
 		stop := s.transferProgress(c, "sending", id, true)
-		r, err = waitOrDiagnose(ctx, c, to.id, id, state)
+		r, err = s.waitOrDiagnose(ctx, c, to.id, id, state)
 		stop()
 	}
 	if err == nil {

@@ -122,9 +122,6 @@ func (s *Session) WaitSwarms(ctx context.Context, cf *directory.ClusterFile) err
 // TryOpen opens the profile if it is an active device in the given cluster, and neither a lock nor a password is in the
 // way. Otherwise it returns nil.
 func (s *Session) TryOpen(cluster ident.ClusterID) *client.Client {
-	if s.Client != nil { // by an earlier call
-		return s.Client
-	}
 	if _, err := os.Stat(s.ProfileDir()); err != nil {
 		return nil
 	}
