@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/rpc"
+	_ "github.com/starling-swarm/starling/internal/testkit/testenv" // for a temporary directory with room for a socket
 )
 
 func TestProfilesOfAHome(t *testing.T) {
