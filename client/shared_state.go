@@ -18,8 +18,8 @@ import (
 // with their order, state, edits, reactions, votes and pins.
 //
 // The state leaves out what may differ for good: messages that are older than the 90 days in which devices repair each
-// other, messages and drafts from before a current device was linked without history, notices, and everything that
-// belongs to one device, such as its downloads and preferences.
+// other, messages and drafts from before a current device was linked without history, the unread counts that these
+// affect, notices, and everything that belongs to one device, such as its downloads and preferences.
 type SharedState map[string]map[string]string
 
 // Digest returns a short hash of s, which is equal on devices that agree.

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"maps"
 	"slices"
@@ -27,7 +28,7 @@ const (
 // SyncToHeads on this one first.
 //
 // A document's version covers all of its contents. The values that users see are described too, so that a Difference
-// names them, and shows a device that draws other conclusions from the same document.
+// names them.
 func (c *Client) SharedState(ctx context.Context) (SharedState, error) {
 	s := SharedState{partDevices: {}, partDrafts: {}, partMessages: {}}
 	var devices []account.Device
@@ -41,6 +42,7 @@ func (c *Client) SharedState(ctx context.Context) (SharedState, error) {
 			limit = max(limit, own)
 		}
 		c.describeDocuments(s)
+		c.describeConversations(s)
 		for _, conversation := range tx.DraftConversations() {
 			text, at := tx.Draft(conversation)
 			s.addIf(at >= limit, partDrafts, conversation, "%q", text)
@@ -58,11 +60,6 @@ func (c *Client) SharedState(ctx context.Context) (SharedState, error) {
 	}
 	if err := c.describeGroups(ctx, s); err != nil {
 		return nil, err
-	}
-	if limit == 0 { // the list follows from all messages, which a device without history lacks
-		if err := c.describeConversations(ctx, s); err != nil {
-			return nil, err
-		}
 	}
 	if err := c.describeMessages(ctx, s, max(limit, history.WindowStart(c.core.NowMS()))); err != nil {
 		return nil, err
@@ -147,19 +144,22 @@ func (c *Client) describeGroups(ctx context.Context, s SharedState) error {
 	return err
 }
 
-func (c *Client) describeConversations(ctx context.Context, s SharedState) error {
-	all, err := c.AllConversations(ctx)
+// describeConversations adds the marks of conversations. Call it inside a transaction. The list of conversations would
+// not do: its unread counts and requests also follow from old messages, which devices need not share.
+func (c *Client) describeConversations(s SharedState) {
 	part := devicesync.Conversations.String()
-	for _, v := range all {
-		s.addIf(v.Unread > 0, part, v.ID, "%d unread", v.Unread)
-		s.addIf(v.Marked, part, v.ID, "marked unread")
-		s.addIf(v.Request, part, v.ID, "request")
-		s.addIf(v.Pinned, part, v.ID, "pinned")
-		s.addIf(v.Archived, part, v.ID, "archived")
-		s.addIf(v.Hidden, part, v.ID, "hidden")
-		s.addIf(!v.MutedUntil.IsZero(), part, v.ID, "muted")
+	for _, subject := range c.core.Docs.Subjects(devicesync.Conversations) {
+		id := hex.EncodeToString([]byte(subject))
+		has := func(mark devicesync.Field) bool {
+			value, _ := c.core.Docs.Get(mark, subject)
+			return devicesync.IsTrue(value)
+		}
+		read := c.core.Docs.Number(devicesync.ConvReadUpTo, subject)
+		s.addIf(read > 0, part, id, "read up to position %d", read)
+		s.addIf(has(devicesync.ConvUnread), part, id, "marked unread")
+		s.addIf(has(devicesync.ConvPinned), part, id, "pinned")
+		s.addIf(has(devicesync.ConvArchived), part, id, "archived")
 	}
-	return err
 }
 
 // describeMessages reads one conversation at a time, so that a long history does not hold up the store.

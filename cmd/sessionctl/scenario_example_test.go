@@ -17,7 +17,7 @@ func TestScenarioInShell(t *testing.T) {
 	}
 	// TestMain has put this program on the path, as sessionctl.
 	out, err := exec.CommandContext(t.Context(), "../../examples/scenario.sh", testCluster(t)).CombinedOutput()
-	want := regexp.MustCompile(`they differ in: .*conversations messages.*\nphone and laptop agree\n$`)
+	want := regexp.MustCompile(`they differ in: .*messages.*\nphone and laptop agree\n$`)
 	if err != nil || !want.Match(out) {
 		t.Errorf("got %v and:\n%s\nwant a match of %s", err, out, want)
 	}
