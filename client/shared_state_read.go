@@ -150,15 +150,11 @@ func (c *Client) describeConversations(s SharedState) {
 	part := devicesync.Conversations.String()
 	for _, subject := range c.core.Docs.Subjects(devicesync.Conversations) {
 		id := hex.EncodeToString([]byte(subject))
-		has := func(mark devicesync.Field) bool {
-			value, _ := c.core.Docs.Get(mark, subject)
-			return devicesync.IsTrue(value)
-		}
 		read := c.core.Docs.Number(devicesync.ConvReadUpTo, subject)
 		s.addIf(read > 0, part, id, "read up to position %d", read)
-		s.addIf(has(devicesync.ConvUnread), part, id, "marked unread")
-		s.addIf(has(devicesync.ConvPinned), part, id, "pinned")
-		s.addIf(has(devicesync.ConvArchived), part, id, "archived")
+		s.addIf(c.core.IsTrue(devicesync.ConvUnread, subject), part, id, "marked unread")
+		s.addIf(c.core.IsTrue(devicesync.ConvPinned, subject), part, id, "pinned")
+		s.addIf(c.core.IsTrue(devicesync.ConvArchived, subject), part, id, "archived")
 	}
 }
 
