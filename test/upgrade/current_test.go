@@ -13,19 +13,23 @@ import (
 // The fixtures of the working tree are recorded anew in each run, because each pair would add 11 MB to the repository.
 func TestCurrentFormatsOpenWhole(t *testing.T) {
 	testenv.Long(t)
-	public := record(t, "make-fixture.sh")
+	ports := fmt.Sprint("BASE_PORT=", testenv.Ports(t, 20))
+	inFixture(t, record(t, "make-fixture.sh", ports), talkOn)
+}
+
+func TestCurrentFormatsOfAPrivateClusterOpenWhole(t *testing.T) {
+	testenv.Long(t)
 	private := record(t, "make-private-fixture.sh")
-	t.Run("five nodes", func(t *testing.T) { inFixture(t, public, talkOn) })
-	t.Run("private", func(t *testing.T) { inFixture(t, private, checkPrivateNode) })
+	t.Run("node", func(t *testing.T) { inFixture(t, private, checkPrivateNode) })
 	t.Run("backup", func(t *testing.T) { inFixture(t, private, checkPrivateBackup) })
 }
 
 // record runs a script that records a fixture of the working tree, and returns the fixture's name.
-func record(t *testing.T, script string) string {
+func record(t *testing.T, script string, env ...string) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "current")
 	cmd := exec.CommandContext(t.Context(), "bash", script, ".", name+archiveSuffix)
-	cmd.Env = append(os.Environ(), fmt.Sprint("BASE_PORT=", testenv.Ports(t, 20)))
+	cmd.Env = append(os.Environ(), env...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", script, err, out)
 	}

@@ -5,15 +5,14 @@
 #   test/upgrade/make-private-fixture.sh COMMIT      writes testdata/private/COMMIT.tar.zst, for a release
 #   test/upgrade/make-private-fixture.sh . ARCHIVE   records the working tree
 #
-# Needs git, Go, jq and zstd, and five ports from BASE_PORT (default 7700) on 127.0.0.1. private_test.go expects the people
-# and texts below.
+# Needs git, Go, jq and zstd, and the ports 7700 to 7704 on 127.0.0.1, which a node that the test restores has too.
+# private_test.go expects the people and texts below.
 set -Eeuo pipefail
 commit=${1:?usage: make-private-fixture.sh COMMIT [ARCHIVE]}
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=test/upgrade/fixture-lib.sh
 . "$here/fixture-lib.sh"
 archive=$(realpath "${2:-$here/testdata/private/$commit.tar.zst}")
-port=${BASE_PORT:-7700}
 work=$(mktemp -d)
 node=
 trap 'kill -KILL $node 2>/dev/null || true; rm -rf "$work"' EXIT
@@ -31,10 +30,10 @@ export SESSIONCTL_HOME=$PWD/home
 operator() { swarmd "$@" --config cluster/node-1/swarmd.yaml; }
 invitation() { operator invite create --label "$1" --json | jq -r .link; }
 
-swarmd create --cluster fixture --name first --host 127.0.0.1 --port "$port" --out cluster/node-1 >"$work/node.log" 2>&1 &
+swarmd create --cluster fixture --name first --host 127.0.0.1 --out cluster/node-1 >"$work/node.log" 2>&1 &
 node=$!
 await_ready "$node" cluster/node-1/swarmd.yaml
-if [ -x ../bin/subscribe ]; then operator web enable --no-app --host localhost --port $((port + 4)); fi
+if [ -x ../bin/subscribe ]; then operator web enable --no-app --host localhost --port 7704; fi
 
 if [ -f ../src/cmd/swarmd/admin.go ]; then # the directory and the restore then verify only with their charters
   operator admin add second --out ../second.key

@@ -41,12 +41,10 @@ func TestBackupsRestoreWhole(t *testing.T) {
 func checkPrivateNode(w *world) { w.checkPrivateCluster(w.nodeConfig(1)) }
 
 func checkPrivateBackup(w *world) {
-	before := w.nodeConfig(1) // a backup has no configuration
+	web := w.nodeConfig(1).Web // a backup has no configuration
 	w.restoreBackup()
 	cfg := w.nodeConfig(1)
-	cfg.Web = before.Web
-	cfg.Listen.Client = before.Listen.Client
-	cfg.Advertise.Client = before.Advertise.Client
+	cfg.Web = web
 	w.checkPrivateCluster(cfg)
 }
 
