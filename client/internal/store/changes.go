@@ -263,6 +263,18 @@ func (tx *Tx) After(conversation string, now unixms.Time) (at unixms.Time) {
 	return at
 }
 
+// AfterUnsent returns the time for a new message to a group: now, or just after the unsent messages of this moment, whose
+// IDs would otherwise order them. Those that are over a minute ahead were written with a wrong clock, and do not count.
+func (tx *Tx) AfterUnsent(group string, now unixms.Time) (at unixms.Time) {
+	tx.Query("SELECT max(?1, 1 + coalesce(max(sent_at), 0)) FROM messages INDEXED BY messages_placed_in "+
+		"WHERE conversation = ?2 AND placed BETWEEN ?1 AND ?1 + 60000 AND mailbox_seq = 0",
+		[]any{now, group}, func(s *sqlite3.Stmt) bool {
+			at = timeOf(s, 0)
+			return false
+		})
+	return at
+}
+
 // UnreadIDs returns the received messages with mailbox sequence numbers in (after, upTo], oldest first.
 func (tx *Tx) UnreadIDs(conversation string, after, upTo envelope.Seq) (out []ident.MessageID) {
 	tx.Query("SELECT id FROM messages WHERE conversation = ? AND mine = 0 AND unverified = 0 "+

@@ -245,10 +245,10 @@ func (tx *Tx) Messages(q Query) (out []Message, err error) {
 	case q.After > 0 || q.NotHandedOut:
 		order = []string{"seq"}
 	case strings.HasPrefix(q.Conversation, groupPrefix):
-		// The order of the group's mailbox, which all members share; unsent messages come last, by their time,
-		// because devices learn of them in any order.
+		// The order of the group's mailbox, which all members share; unsent messages come last, by their time
+		// and then their ID, because devices learn of them in any order.
 		add("conversation >= '03' AND conversation < '04'") // selects the partial index
-		order = []string{"mailbox_seq = 0", "mailbox_seq", "iif(mailbox_seq = 0, sent_at, 0)", "seq"}
+		order = []string{"mailbox_seq = 0", "mailbox_seq", "iif(mailbox_seq = 0, sent_at, 0)", "iif(mailbox_seq = 0, id, seq)"}
 	}
 	for op, seq := range map[string]int64{"<=": q.UpTo, ">": q.Beyond} {
 		if place := strings.Join(order, ", "); seq > 0 {

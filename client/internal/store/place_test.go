@@ -36,6 +36,7 @@ func TestGroupsAreReadInTheOrderOfTheirMailbox(t *testing.T) {
 			for _, text := range []string{"30", "0a", "20", "40", "0b"} { // by arrival; "0.": not there yet
 				m := newMessage(1, text)
 				m.Conversation = tc.conversation
+				m.SentAt = tx.AfterUnsent(m.Conversation, m.SentAt)
 				fmt.Sscanf(text, "%d", &m.MailboxSeq)
 				tx.AddMessage(m)
 				if tc.after && text == "30" {
@@ -95,6 +96,47 @@ func TestDirectMessageOrderIsIndependentOfArrival(t *testing.T) {
 			}
 			if at := tx.After(peer.String(), 50_000); at != 109_002 {
 				t.Fatalf("what is written next: got %d, want it below the last", at)
+			}
+			return tx.Err()
+		}))
+	}
+}
+
+func TestUnsentGroupMessagesOfOneMomentHaveOneOrder(t *testing.T) {
+	group := groupID(1).String()
+	// Two devices each write five messages within a millisecond, and then learn of the other's.
+	devices := []*DB{fresh(t), fresh(t)}
+	var written [2][]Message
+	for i, db := range devices {
+		must(t, db.Update(func(tx *Tx) error {
+			for n := range 5 {
+				m := Message{ID: ident.MessageID{byte(9 - n), byte(i)}, Conversation: group, Mine: true,
+					Text: string(rune('a' + 2*n + i)), SentAt: tx.AfterUnsent(group, 100_000)}
+				tx.AddMessage(&m)
+				written[i] = append(written[i], m)
+			}
+			return tx.Err()
+		}))
+	}
+	for i, db := range devices {
+		must(t, db.Update(func(tx *Tx) error {
+			for _, m := range written[1-i] {
+				tx.AddMessage(&m)
+			}
+			got := ""
+			for q := (Query{Conversation: group, Limit: 1}); ; {
+				page, err := tx.Messages(q)
+				if err != nil || len(page) == 0 {
+					break
+				}
+				got += page[0].Text
+				q.Beyond = page[0].Seq
+			}
+			if want := "abcdefghij"; got != want {
+				t.Errorf("device %d: got the order %s, want %s", i, got, want)
+			}
+			if at := tx.AfterUnsent(group, 1000); at != 1000 {
+				t.Errorf("after the clock was corrected: got the time %d, want 1000", at)
 			}
 			return tx.Err()
 		}))
