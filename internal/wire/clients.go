@@ -2,6 +2,7 @@ package wire
 
 import (
 	"context"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -73,6 +74,13 @@ func (p Peer) StatusOfEntry(ctx context.Context, group ident.SwarmID, index uint
 // later status has the result.
 func (p Peer) DigestSnapshot(ctx context.Context, group ident.SwarmID, index uint64) (*NodeStatus, error) {
 	return p.status(ctx, &pb.StatusRequest{Brief: true, Group: uint32(group), Index: index, DigestSnapshot: true})
+}
+
+// ReadReplica is BriefStatus that also makes the peer read all files of its replica of a group, unless it has begun to
+// since a time. The group's status has Reading until that ends, and then Read. An earlier release sets neither.
+func (p Peer) ReadReplica(ctx context.Context, group ident.SwarmID, since time.Time) (*NodeStatus, error) {
+	within := max(time.Since(since).Milliseconds(), 1) // the clocks of two nodes may differ
+	return p.status(ctx, &pb.StatusRequest{Brief: true, Group: uint32(group), ReadWithinMs: uint64(within)})
 }
 
 // Probe is BriefStatus for a node that calls its own address. It identifies the calling process.

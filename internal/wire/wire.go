@@ -281,7 +281,13 @@ type GroupStatus struct {
 	Stopped            bool            // damage keeps it closed
 	YieldsAt           uint64          // see supervisor.YieldError; 0: it does not
 	Fetch              FetchStatus
+	Incomplete         bool   // it lacks records of its state, and is fetching them
+	MissingBytes       uint64 // an upper bound of their size; 0: not known
+	Reading, Read      bool   // see Peer.ReadReplica
 }
+
+// Intact reports whether the replica has a state, and knows of nothing that it lacks.
+func (g GroupStatus) Intact() bool { return g.Last > 0 && !g.Incomplete && g.Fetch.Total == 0 }
 
 // FetchStatus is the progress of a replica that fetches a snapshot. It is zero for any other.
 type FetchStatus struct {
@@ -332,6 +338,7 @@ func StatusProto(s *NodeStatus) *pb.StatusResponse {
 		m := &pb.GroupStatus{Group: uint32(g.Group), Leader: g.Leads, Applied: g.Applied,
 			Last: g.Last, LastTerm: g.LastTerm, Committed: g.Committed, Full: g.Full, Tight: g.Tight,
 			EntryTerm: g.EntryTerm, Receipt: g.Receipt, SnapshotChecksum: g.SnapshotChecksum, Stopped: g.Stopped, YieldsAt: g.YieldsAt,
+			Incomplete: g.Incomplete, MissingBytes: g.MissingBytes, Reading: g.Reading, Read: g.Read,
 			FetchedBytes: g.Fetch.Bytes, FetchTotalBytes: g.Fetch.Total, FetchSecondsLeft: g.Fetch.SecondsLeft}
 		if !g.Leader.IsZero() {
 			m.LeaderNode = g.Leader[:]
@@ -367,6 +374,7 @@ func ReadStatus(p *pb.StatusResponse) (*NodeStatus, error) {
 			Last: m.GetLast(), Committed: m.GetCommitted(), Full: m.GetFull(), Tight: m.GetTight(),
 			LastTerm: m.GetLastTerm(), EntryTerm: m.GetEntryTerm(), SnapshotChecksum: m.GetSnapshotChecksum(),
 			Stopped: m.GetStopped(), YieldsAt: m.GetYieldsAt(),
+			Incomplete: m.GetIncomplete(), MissingBytes: m.GetMissingBytes(), Reading: m.GetReading(), Read: m.GetRead(),
 			Fetch: FetchStatus{Bytes: m.GetFetchedBytes(), Total: m.GetFetchTotalBytes(), SecondsLeft: m.GetFetchSecondsLeft()}}
 		if b := m.GetReceipt(); len(b) == ReceiptSize {
 			g.Receipt = b

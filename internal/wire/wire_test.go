@@ -38,6 +38,7 @@ func TestMessagesRoundTrip(t *testing.T) {
 		Name: "n", DirectoryVersion: 1, DiskBytes: 2, Now: time.UnixMilli(3), Problems: []string{"p"},
 		Groups: []GroupStatus{{Group: 1, Leads: true, Leader: ident.NodeID{1}, Applied: 2, Committed: 3,
 			Snapshot: &SnapshotStatus{Index: 1, Term: 2, Size: 3, Digest: [32]byte{4}}, SnapshotChecksum: 5,
+			Incomplete: true, MissingBytes: 10, Reading: true, Read: true,
 			Stopped: true, YieldsAt: 9, Fetch: FetchStatus{Bytes: 6, Total: 7, SecondsLeft: 8}},
 			{Group: 2, Full: true, Tight: true}},
 	}

@@ -32,6 +32,7 @@ func (svc *Service) AddStatus(s *wire.NodeStatus) {
 			led = append(led, r)
 		}
 		g.Fetch = r.fetches.progress.status()
+		g.Incomplete = r.store.Healing() != ""
 		s.Groups = append(s.Groups, g)
 		if files := r.store.Healing(); files != "" {
 			s.Problems = append(s.Problems, fmt.Sprintf("swarm %s: damaged or missing segments are being repaired; keep "+

@@ -854,8 +854,10 @@ type StatusRequest struct {
 	PeerAddr string `protobuf:"bytes,5,opt,name=peer_addr,json=peerAddr,proto3" json:"peer_addr,omitempty"`
 	// Start to compute the digest of the group's newest snapshot, if that ends at the entry. Needs protocol 5.
 	DigestSnapshot bool `protobuf:"varint,6,opt,name=digest_snapshot,json=digestSnapshot,proto3" json:"digest_snapshot,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Start to read all files of the group's replica, unless such a read began at most this long ago. Zero: do not.
+	ReadWithinMs  uint64 `protobuf:"varint,7,opt,name=read_within_ms,json=readWithinMs,proto3" json:"read_within_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusRequest) Reset() {
@@ -928,6 +930,13 @@ func (x *StatusRequest) GetDigestSnapshot() bool {
 		return x.DigestSnapshot
 	}
 	return false
+}
+
+func (x *StatusRequest) GetReadWithinMs() uint64 {
+	if x != nil {
+		return x.ReadWithinMs
+	}
+	return 0
 }
 
 type StatusResponse struct {
@@ -1113,7 +1122,14 @@ type GroupStatus struct {
 	FetchSecondsLeft uint32 `protobuf:"varint,19,opt,name=fetch_seconds_left,json=fetchSecondsLeft,proto3" json:"fetch_seconds_left,omitempty"`
 	// If not zero, the stopped replica's log is beyond repair, and had committed up to this entry. The other replica of two
 	// restarts the swarm if it has that.
-	YieldsAt      uint64 `protobuf:"varint,20,opt,name=yields_at,json=yieldsAt,proto3" json:"yields_at,omitempty"`
+	YieldsAt uint64 `protobuf:"varint,20,opt,name=yields_at,json=yieldsAt,proto3" json:"yields_at,omitempty"`
+	// The replica lacks records of its state, and is fetching them. They have at most missing_bytes.
+	Incomplete   bool   `protobuf:"varint,21,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	MissingBytes uint64 `protobuf:"varint,22,opt,name=missing_bytes,json=missingBytes,proto3" json:"missing_bytes,omitempty"`
+	// The answer to StatusRequest.read_within_ms: the read is under way, or it has ended and the other fields show its
+	// result. Nodes of an earlier version set neither.
+	Reading       bool `protobuf:"varint,23,opt,name=reading,proto3" json:"reading,omitempty"`
+	Read          bool `protobuf:"varint,24,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1286,6 +1302,34 @@ func (x *GroupStatus) GetYieldsAt() uint64 {
 		return x.YieldsAt
 	}
 	return 0
+}
+
+func (x *GroupStatus) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
+func (x *GroupStatus) GetMissingBytes() uint64 {
+	if x != nil {
+		return x.MissingBytes
+	}
+	return 0
+}
+
+func (x *GroupStatus) GetReading() bool {
+	if x != nil {
+		return x.Reading
+	}
+	return false
+}
+
+func (x *GroupStatus) GetRead() bool {
+	if x != nil {
+		return x.Read
+	}
+	return false
 }
 
 // SnapshotStatus says what a replica's state was after an entry of its log. Replicas that are in order agree.
@@ -2540,14 +2584,15 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\benvelope\x18\x02 \x01(\fH\x00R\benvelope\x12&\n" +
 	"\x03end\x18\x03 \x01(\v2\x12.starling.v1.FaultH\x00R\x03endB\a\n" +
-	"\x05event\"\xb3\x01\n" +
+	"\x05event\"\xd9\x01\n" +
 	"\rStatusRequest\x12\x14\n" +
 	"\x05brief\x18\x01 \x01(\bR\x05brief\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\rR\x05group\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x1a\n" +
 	"\binstance\x18\x04 \x01(\x04R\binstance\x12\x1b\n" +
 	"\tpeer_addr\x18\x05 \x01(\tR\bpeerAddr\x12'\n" +
-	"\x0fdigest_snapshot\x18\x06 \x01(\bR\x0edigestSnapshot\"\xa5\x03\n" +
+	"\x0fdigest_snapshot\x18\x06 \x01(\bR\x0edigestSnapshot\x12$\n" +
+	"\x0eread_within_ms\x18\a \x01(\x04R\freadWithinMs\"\xa5\x03\n" +
 	"\x0eStatusResponse\x12+\n" +
 	"\x11directory_version\x18\x01 \x01(\x04R\x10directoryVersion\x12\x1d\n" +
 	"\n" +
@@ -2564,7 +2609,7 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"free_bytes\x18\n" +
 	" \x01(\x04R\tfreeBytes\x12$\n" +
 	"\x0elast_backup_ms\x18\v \x01(\x03R\flastBackupMs\x12#\n" +
-	"\rroster_serial\x18\f \x01(\x04R\frosterSerial\"\x8d\x05\n" +
+	"\rroster_serial\x18\f \x01(\x04R\frosterSerial\"\x80\x06\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\bR\x06leader\x12\x1f\n" +
@@ -2588,7 +2633,13 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\rfetched_bytes\x18\x11 \x01(\x04R\ffetchedBytes\x12*\n" +
 	"\x11fetch_total_bytes\x18\x12 \x01(\x04R\x0ffetchTotalBytes\x12,\n" +
 	"\x12fetch_seconds_left\x18\x13 \x01(\rR\x10fetchSecondsLeft\x12\x1b\n" +
-	"\tyields_at\x18\x14 \x01(\x04R\byieldsAt\"f\n" +
+	"\tyields_at\x18\x14 \x01(\x04R\byieldsAt\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x15 \x01(\bR\n" +
+	"incomplete\x12#\n" +
+	"\rmissing_bytes\x18\x16 \x01(\x04R\fmissingBytes\x12\x18\n" +
+	"\areading\x18\x17 \x01(\bR\areading\x12\x12\n" +
+	"\x04read\x18\x18 \x01(\bR\x04read\"f\n" +
 	"\x0eSnapshotStatus\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
