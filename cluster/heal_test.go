@@ -50,7 +50,10 @@ func TestTwoDamagedReplicasRepairEachOtherWhileTheyServe(t *testing.T) {
 				t.Errorf("%d chunks are missing", missing)
 			}
 		},
-		"found when it expires": func(*testing.T, *testNode) { time.Sleep(life) },
+		"expired unread": func(t *testing.T, n *testNode) {
+			time.Sleep(life + 10*time.Second)
+			n.c.snapshot(t)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -235,11 +238,12 @@ func TestDamagedSurvivorOfTwoCanBeAccepted(t *testing.T) {
 		c := startForPhotos(t, 2, nil)
 		n := c.nodes[0]
 		uploadPhotos(t, n.node, 0, 1, time.Minute)
+		uploadPhotos(t, n.node, 1, 2, time.Hour)
 		c.snapshot(t)
-		time.Sleep(90 * time.Second) // its log has an entry that needs the damaged records
+		time.Sleep(90 * time.Second) // its log has an entry that removes half of the damaged records
 		n.crash()
 		c.nodes[1].crash()
-		spoilAt(t, n.mailFiles(t, "segments/*")[0], 100_000)
+		spoilAt(t, n.mailFiles(t, "segments/*")[0], photoBytes-100_000)
 		n.start()
 		time.Sleep(time.Minute)
 		if got, err := n.node.AcceptCopy(t.Context(), 1, false); err != nil || !strings.Contains(got.Damage, "1.seg") {

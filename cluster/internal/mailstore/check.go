@@ -31,7 +31,24 @@ var errGaveWay = fault.New(fault.Unavailable, "check mailbox store", "it is too 
 //
 // Errors: Corrupt (there was damage; the store has failed if it cannot heal it), Unavailable (closed, being restored,
 // or too busy), and those of read.
-func (s *Store) Check(read func(bytes int) error) (err error) {
+func (s *Store) Check(read func(bytes int) error) error { return s.check(read, s.healChecked) }
+
+// Survey is Check that does not wait for peers. Afterwards, Healing covers all that the store lacks.
+func (s *Store) Survey(read func(bytes int) error) error {
+	return s.check(read, func(failing []uint32) error {
+		for batch := range slices.Chunk(failing, surveyed) {
+			damaged, err := damagedIn(s.database(), &s.segments, batch)
+			if err != nil {
+				return err
+			}
+			s.suspect(segmentsOf(damaged)...)
+		}
+		return nil
+	})
+}
+
+// check reads the whole store, and passes the segments that fail to handle.
+func (s *Store) check(read func(bytes int) error, handle func(failing []uint32) error) (err error) {
 	whileOpen := func(n int) error {
 		if s.leaving.Load() {
 			return errLeaving()
@@ -44,7 +61,7 @@ func (s *Store) Check(read func(bytes int) error) (err error) {
 		}
 	}
 	if err == nil {
-		err = s.checkSegments(whileOpen)
+		err = s.checkSegments(whileOpen, handle)
 	}
 	if errors.Is(err, berrors.ErrDatabaseNotOpen) {
 		return errLeaving()
@@ -70,7 +87,7 @@ func (s *Store) checkTree(read func(bytes int) error) error {
 
 // checkSegments pins no segment while it waits for read, because a large store takes hours. One that is deleted
 // meanwhile has no records to heal.
-func (s *Store) checkSegments(read func(bytes int) error) error {
+func (s *Store) checkSegments(read func(bytes int) error, handle func(failing []uint32) error) error {
 	var failing []uint32
 	for id, segment := range s.segments.listed() {
 		switch err := s.segments.verify(id, segment.size, read); {
@@ -85,9 +102,13 @@ func (s *Store) checkSegments(read func(bytes int) error) error {
 		}
 	}
 	slices.Sort(failing)
+	return handle(failing)
+}
+
+// healChecked heals the segments that have failed a check, and reports their damage.
+func (s *Store) healChecked(failing []uint32) error {
 	found, err := s.healOrFail(failing)
 	if errors.Is(err, errPostponed) {
-		s.suspect(found...)
 		return fmt.Errorf("%w; %w", s.segments.describe(found), err)
 	}
 	if err == nil {

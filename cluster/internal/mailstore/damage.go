@@ -64,7 +64,11 @@ func (s *segments) describe(ids []uint32) error {
 			parts = append(parts, state+": "+nameSegments(groups[state]))
 		}
 	}
-	return fault.New(fault.Corrupt, "read "+s.dir, "%s", strings.Join(parts, "; "))
+	err := fault.New(fault.Corrupt, "read "+s.dir, "%s", strings.Join(parts, "; "))
+	if ids := groups[unreadableFile]; len(ids) > 0 { // the supervisor watches that file
+		err.Cause = s.extendParity(ids[0], new(parity), s.listed()[ids[0]].size)
+	}
+	return err
 }
 
 // nameSegments lists the files of the first segments, and counts the others.

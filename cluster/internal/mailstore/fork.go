@@ -5,7 +5,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"io"
+	"slices"
 
 	"go.etcd.io/bbolt"
 
@@ -19,12 +21,19 @@ type Fork struct {
 	tx      *bbolt.Tx
 	unpin   func()
 	pending pending
+	lost    []*record // damaged, and not to be had from a peer
 }
 
-// Fork returns a copy of the state on disk. The log has the entries after it. Errors: Unavailable (closed), Corrupt.
+// Fork returns a copy of the state on disk. The log has the entries after it. An incomplete store first fetches what its
+// peers can supply, and Persist leaves out the rest. Errors: Unavailable (closed), Corrupt.
 func (s *Store) Fork() (*Fork, error) {
-	f := &Fork{store: s, unpin: s.segments.pin()}
-	err := guard("read mailbox store", func() (err error) {
+	_, lost, err := s.healSegments(s.suspects.list())
+	if err != nil && !errors.Is(err, errPostponed) {
+		return nil, s.fail(err)
+	}
+	lost = slices.DeleteFunc(lost, func(r *record) bool { return r.matches(r.spare) })
+	f := &Fork{store: s, unpin: s.segments.pin(), lost: lost}
+	err = guard("read mailbox store", func() (err error) {
 		if f.tx, err = s.database().begin(false); err != nil {
 			return err
 		}
@@ -57,7 +66,7 @@ func (f *Fork) Applied() (index, term uint64) {
 
 func (f *Fork) withRows(fn func(*rows)) error {
 	return guard("read mailbox store", func() error {
-		r := &rows{tx: f.tx, pending: &f.pending, files: f.store.resolver(f.tx)}
+		r := &rows{tx: f.tx, pending: &f.pending, files: resolver{segments: &f.store.segments}, store: f.store, wait: unhurried}
 		defer r.files.close()
 		fn(r)
 		return r.err
@@ -81,6 +90,7 @@ func (f *Fork) Persist(w io.Writer) error {
 	index, term := f.Applied()
 	out := snapshotFormat.newWriter(buffered, index, term)
 	err := f.withRows(func(r *rows) {
+		forget(&edits{rows: r}, r.among(f.lost))
 		for t := statemachine.Table(1); t < statemachine.TableCount; t++ {
 			key, value := r.Next(t, nil)
 			for ; key != nil && r.err == nil; key, value = r.Next(t, append(bytes.Clone(key), 0)) {

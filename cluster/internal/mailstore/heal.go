@@ -2,6 +2,7 @@ package mailstore
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -9,10 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"go.etcd.io/bbolt"
-
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/safefile"
 )
 
@@ -22,42 +20,6 @@ import (
 // errPostponed is in the chain of the error for damage that a peer which does not answer may be able to heal.
 var errPostponed = errors.New("no other replica has supplied the records yet")
 
-// errHealing is errPostponed for a reader, which may try again.
-func errHealing() *fault.Error {
-	return fault.New(fault.Unavailable, "read mailbox store", "this replica is fetching a damaged record from another")
-}
-
-// A reader or an entry that meets damage heals up to healAhead bytes of the mailbox, and waits for each peer for
-// at most healWait. The background healer waits as long as the peer makes progress.
-const (
-	healAhead = 1 << 20
-	healWait  = 5 * time.Second
-	unhurried = 24 * time.Hour
-)
-
-// resolver returns a resolver for the pointers of a tree, which heals the damage that it meets.
-func (s *Store) resolver(tx *bbolt.Tx) resolver {
-	return resolver{segments: &s.segments, heal: func(from []byte, damaged pointer) error {
-		defer s.suspect(damaged.segment)
-		size := uint32(0)
-		records, err := collectInTree(tx, statemachine.OwnerPrefix(from), func(key []byte, at pointer) bool {
-			if at.segment != damaged.segment || size > healAhead || bytes.Compare(key, from) < 0 {
-				return false
-			}
-			size += at.length
-			return true
-		})
-		if err != nil {
-			return err
-		}
-		if records, err = s.segments.damaged(records); err != nil {
-			return err
-		}
-		_, err = s.heal(records, healWait)
-		return err
-	}}
-}
-
 // heal heals damaged records, and returns those that it could not. Their segments must not be deleted meanwhile.
 // Errors: errPostponed.
 func (s *Store) heal(damaged []*record, wait time.Duration) (left []*record, err error) {
@@ -66,6 +28,10 @@ func (s *Store) heal(damaged []*record, wait time.Duration) (left []*record, err
 	}
 	p := &patcher{store: s}
 	s.healLocally(p, damaged)
+	// Keys and texts are small, and needed sooner than files.
+	slices.SortStableFunc(damaged, func(a, b *record) int {
+		return cmp.Compare(min(a.at.length/statemachine.SmallBlob, 1), min(b.at.length/statemachine.SmallBlob, 1))
+	})
 	peers := s.peers()
 	answered := 0
 	for i, peer := range peers {
@@ -124,17 +90,28 @@ func (s *Store) healLocally(p *patcher, damaged []*record) {
 }
 
 // healFrom heals the records that a peer has. This replica's own hashes verify all of a row but two times in its header,
-// which no witness may contradict.
+// which the spare has. Without a spare, no witness may contradict them.
 func (s *Store) healFrom(p *patcher, peer Peer, witnesses []Peer, damaged []*record, wait time.Duration) error {
 	ask := func(peer Peer, batch []*record, headers bool, got func(*record, []byte) error) error {
 		ctx, cancel := context.WithTimeout(s.ctx, wait)
 		defer cancel()
-		return request(ctx, peer, batch, headers, got)
+		if headers {
+			return request(ctx, peer, batch, true, got)
+		}
+		return s.requestPaced(ctx, peer, batch, got)
 	}
 	for batch := range slices.Chunk(damaged, MaxReferences) {
 		headers := make(map[*record][][]byte)
+		var unknown []*record
+		for _, r := range batch {
+			if spare, err := verifyChecksum(statemachine.TableMail, r.key, r.spare); err == nil {
+				headers[r] = [][]byte{headerOf(spare)}
+			} else {
+				unknown = append(unknown, r)
+			}
+		}
 		for _, w := range witnesses {
-			_ = ask(w, batch, true, func(r *record, header []byte) error { // a witness may be down
+			_ = ask(w, unknown, true, func(r *record, header []byte) error { // a witness may be down
 				headers[r] = append(headers[r], header)
 				return nil
 			})

@@ -168,14 +168,14 @@ func TestRecordsOfPeersAreVerified(t *testing.T) {
 			liar.alter = forge(at)
 			dir, _, _, want := filled(t)
 			must(t, os.RemoveAll(filepath.Join(dir, "segments")))
-			if name != "time" { // only another peer can contradict that
-				s := withPeers(t, dir, liar)
-				_, err := s.ReadAfter(storetest.NewAccount("history").Mailbox(), []envelope.Namespace{envelope.Inbox}, 0, 0, 0)
-				if !errors.Is(err, fault.Corrupt) {
-					t.Errorf("with only the liar: got %v, want corrupt", err)
-				}
-				must(t, s.Crash())
+			s := withPeers(t, dir, liar)
+			_, err := s.ReadAfter(storetest.NewAccount("history").Mailbox(), []envelope.Namespace{envelope.Inbox}, 0, 0, 0)
+			if !errors.Is(err, fault.Corrupt) {
+				t.Errorf("with only the liar: got %v, want corrupt", err)
 			}
+			s.Interrupt()
+			must(t, s.DropSpares()) // only another peer can then contradict the time
+			must(t, s.Crash())
 			if !bytes.Equal(snapshot(t, withPeers(t, dir, liar, intactPeer(t))), want) {
 				t.Error("the state has changed")
 			}

@@ -12,7 +12,8 @@
 //
 // Damaged data is never served. Open reads the tree and the newest segments, Check reads everything, every read
 // verifies the row's checksum, and a panic or fault in bbolt counts as damage. A damaged record is healed in
-// place, from a spare, from parity or from a peer (heal.go). For other damage, Open and Restore return Corrupt; a
+// place, from a spare, from parity or from a peer (heal.go), while entries and readers go on (lacking.go).
+// For other damage, Open and Restore return Corrupt; a
 // store in use calls Options.OnFatal and then fails every call with Corrupt. See Repair.
 //
 // Rows, outlines and the snapshot stream: docs/internals/formats/storage.md, section 8.
@@ -129,6 +130,7 @@ func (s *Store) apply(entries []Batch, results [][]any) *fault.Error {
 	err := guard("apply commands", func() error {
 		return s.withRows(func(under *rows) {
 			r := &edits{rows: under}
+			r.wait = healWait // only for a record that was lost before it had a spare
 			m := statemachine.New(r)
 			at := s.pending.fresh.at
 			for i, e := range entries {
@@ -138,6 +140,10 @@ func (s *Store) apply(entries []Batch, results [][]any) *fault.Error {
 				results[i] = make([]any, len(e.Commands))
 				for j, c := range e.Commands {
 					res := m.Apply(c, s.signatures.popVerified(c))
+					if r.lacks != nil {
+						s.withhold(&res, r.lacks)
+						r.lacks = nil
+					}
 					detach(res.Response)
 					results[i][j] = res
 				}
@@ -193,27 +199,43 @@ func (s *Store) note(clock unixms.Time, config statemachine.Config, index, term 
 	s.index.Store(index)
 }
 
-// view runs fn on a consistent state.
+// view runs fn on a consistent state. If fn needs a damaged record, view heals that and runs fn again.
 func (s *Store) view(fn func(*statemachine.View)) *fault.Error {
-	return s.viewRows(func(r *rows) { fn(statemachine.NewView(r)) })
+	healed := make(map[pointer]bool) // a failing disk may lose a record again
+	for {
+		lacks, err := s.viewRows(func(r *rows) { fn(statemachine.NewView(r)) })
+		if lacks == nil || healed[lacks.at] {
+			return err
+		}
+		if err := s.healFirst(lacks); err != nil {
+			return err
+		}
+		healed[lacks.at] = true
+	}
 }
 
-func (s *Store) viewRows(fn func(*rows)) *fault.Error {
+// viewRows runs fn once. If fn needed a damaged record, viewRows returns that with errHealing.
+func (s *Store) viewRows(fn func(*rows)) (lacks *record, _ *fault.Error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	s.pending.mu.RLock()
 	defer s.pending.mu.RUnlock()
 	if err := s.failed.Load(); err != nil {
-		return err
+		return nil, err
 	}
-	err := guard("read mailbox store", func() error { return s.withRows(fn) })
-	if errors.Is(err, errPostponed) {
-		return errHealing()
+	err := guard("read mailbox store", func() error {
+		return s.withRows(func(r *rows) {
+			fn(r)
+			lacks = r.lacks
+		})
+	})
+	if lacks != nil {
+		return lacks, errHealing()
 	}
 	if err != nil {
-		return s.fail(err)
+		return nil, s.fail(err)
 	}
-	return nil
+	return nil, nil
 }
 
 // database returns the open file, which a restore may close at any time.

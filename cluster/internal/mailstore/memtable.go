@@ -21,7 +21,7 @@ type change struct {
 	below  bool   // an older version exists in the file or in the previous memtable
 }
 
-// void reports whether the row was created and deleted within one memtable, so that the flush can skip it.
+// void reports whether the change has no effect: it was withdrawn, or the row was created and deleted within one memtable.
 func (c change) void() bool { return c.stored == nil && !c.below }
 
 // memtable holds changed rows until they are flushed. A nil memtable is empty.
@@ -129,15 +129,16 @@ func (m *memtable) put(t statemachine.Table, key, value []byte, had bool) (store
 		x.grow()
 	}
 	s, hash := m.find(x, key)
-	old := change{below: had}
-	if s.hash != 0 {
-		old = m.arena.at(s.ref)
+	first := s.hash == 0 || m.arena.at(s.ref).void()
+	below := had
+	if !first {
+		below = m.arena.at(s.ref).below
 	}
 	size := 0
 	if value != nil {
 		size = len(value) + crc32Size
 	}
-	s.ref = m.add(key, size, old.below)
+	s.ref = m.add(key, size, below)
 	m.bytes += overhead + len(key) + size
 	c := m.arena.at(s.ref)
 	if value != nil {
@@ -146,13 +147,24 @@ func (m *memtable) put(t statemachine.Table, key, value []byte, had bool) (store
 	switch {
 	case c.void() && x.sorted != nil:
 		x.sorted.Delete(key)
-	case s.hash == 0 || old.void():
+	case first:
 		x.unsorted = append(x.unsorted, s.ref)
 	}
 	if s.hash == 0 {
 		s.hash, x.used = hash, x.used+1
 	}
 	return c.stored
+}
+
+// withdraw makes the existing change of a row void.
+func (m *memtable) withdraw(t statemachine.Table, key []byte) {
+	x := &m.tables[t]
+	s, _ := m.find(x, key)
+	s.ref = m.add(key, 0, false)
+	m.bytes += changeHeader + len(key)
+	if x.sorted != nil {
+		x.sorted.Delete(key)
+	}
 }
 
 // inOrder yields the non-void changes of a table in key order.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -37,12 +38,25 @@ func TestRowsAreTheSameWhereverTheyLie(t *testing.T) {
 		}
 		for range rapid.IntRange(1, 12).Draw(t, "entries") {
 			err := s.Edit(func(tx statemachine.Tx) {
+				var undo []func()
 				for range rapid.IntRange(1, 12).Draw(t, "steps") {
 					table, key := table.Draw(t, "table"), key.Draw(t, "key")
-					switch rapid.SampledFrom([]string{"get", "next", "take", "put", "delete"}).Draw(t,
+					switch rapid.SampledFrom([]string{"get", "next", "take", "put", "delete", "save", "undo"}).Draw(t,
 						"step") {
 					case "get":
 						same("get", tx.Get(table, key), want.Get(table, key))
+						header, size := tx.Header(key)
+						wantHeader, wantSize := want.Header(key)
+						same("header", fmt.Append(nil, header, size), fmt.Append(nil, wantHeader, wantSize))
+					case "save":
+						undo = append(undo, tx.Save(table, key), want.Save(table, key))
+						tx.Delete(table, key)
+						want.Delete(table, key)
+					case "undo":
+						for _, restore := range slices.Backward(undo) {
+							restore()
+						}
+						undo = nil
 					case "next":
 						k, v := tx.Next(table, key)
 						wantK, wantV := want.Next(table, key)

@@ -40,13 +40,12 @@ func (s *Store) MoveDigest(number uint64) (sum [32]byte, bytes uint64, err error
 	h := sha256.New()
 	for cursor := []byte{}; cursor != nil; {
 		var refused *fault.Error
+		var rows, next []byte
 		err := s.view(func(v *statemachine.View) {
-			var rows []byte
 			if v.Config().Move.Number != number {
 				refused = fault.New(fault.Unavailable, "compute digest of slots", "they are no longer frozen")
-			} else if rows, cursor, refused = v.Scan(cursor); refused == nil {
-				h.Write(rows)
-				bytes += uint64(len(rows))
+			} else {
+				rows, next, refused = v.Scan(cursor)
 			}
 		})
 		if err != nil {
@@ -55,6 +54,9 @@ func (s *Store) MoveDigest(number uint64) (sum [32]byte, bytes uint64, err error
 		if refused != nil {
 			return sum, 0, refused
 		}
+		h.Write(rows)
+		bytes += uint64(len(rows))
+		cursor = next
 	}
 	h.Sum(sum[:0])
 	return sum, bytes, nil

@@ -49,6 +49,7 @@ func (s *Store) start() error {
 	if err := s.protect(s.db); err != nil {
 		return err
 	}
+	s.suspect()
 	s.Compact()
 	return nil
 }
@@ -106,6 +107,7 @@ func openTree(ctx context.Context, dir string, o Options) (*Store, error) {
 		_ = s.db.Close() // nothing was written
 		return nil, err
 	}
+	s.suspects.add(s.loadSuspects())
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	s.counted.Store(true)
 	s.budget.stores.Add(1)

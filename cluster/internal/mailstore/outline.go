@@ -29,6 +29,7 @@ const (
 	outlinesDir   = "outlines"
 	outlineSuffix = ".outline"
 
+	maxListed   = 1 << 20 // 16 TiB of segments
 	listedSize  = 4 + segmentSize
 	trailerSize = 8 + 8 + 4 + crc32Size // without the segments
 
@@ -164,7 +165,6 @@ func readTrailer(f io.ReaderAt, size int64) (*outline, error) {
 	if _, err := f.ReadAt(count[:], size-crc32Size-4); err != nil {
 		return nil, err
 	}
-	const maxListed = 1 << 20 // 16 TiB of segments
 	n := int64(binary.BigEndian.Uint32(count[:]))
 	start := size - trailerSize - n*listedSize
 	if n > maxListed || start < 0 {

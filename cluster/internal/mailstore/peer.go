@@ -27,6 +27,9 @@ const MaxReferences = 4096
 
 // request asks a peer for records, and calls got with each that it has.
 func request(ctx context.Context, from Peer, records []*record, headers bool, got func(*record, []byte) error) error {
+	if len(records) == 0 {
+		return nil
+	}
 	references := make([][]byte, len(records))
 	for i, r := range records {
 		references[i] = r.reference()

@@ -19,10 +19,27 @@ func (s *Store) Read(in statemachine.Ingress, r *envelope.Request) (resp *envelo
 		detach(resp)
 	})
 	if err != nil {
-		resp, behind = envelope.Refuse(err), false
-		resp.Clock = s.Clock()
+		return s.refusal(err), false
 	}
 	return resp, behind
+}
+
+// TryRead is Read for a caller that can ask another replica. It waits for no damaged record, but reports behind.
+func (s *Store) TryRead(in statemachine.Ingress, r *envelope.Request) (resp *envelope.Response, behind bool) {
+	lacks, err := s.viewRows(func(rows *rows) {
+		resp, behind = statemachine.NewView(rows).Read(&in, r)
+		detach(resp)
+	})
+	if err != nil {
+		return s.refusal(err), lacks != nil
+	}
+	return resp, behind
+}
+
+func (s *Store) refusal(err *fault.Error) *envelope.Response {
+	resp := envelope.Refuse(err)
+	resp.Clock = s.Clock()
+	return resp
 }
 
 // VerifySubscribe checks that the subscription may be served now. Errors: Unauthenticated, Denied, Stale

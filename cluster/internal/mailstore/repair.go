@@ -3,6 +3,7 @@ package mailstore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -77,11 +78,11 @@ func (r *repair) run() error {
 	case r.outlineErr != nil && r.LogAlone && r.Accepted:
 		return r.restartFromLog()
 	case r.outlineErr != nil:
-		return fault.New(fault.Corrupt, "", "%v; no intact snapshot in %s can replace it", err, outlinesDir)
+		return fmt.Errorf("%w; no intact snapshot in %s can replace it", err, outlinesDir)
 	case r.awaitsFiles():
-		return fault.New(fault.Corrupt, "", "%v; %v", err, r.files.describe(r.files.incomplete(r.outlined)))
+		return fmt.Errorf("%w; %v", err, r.files.describe(r.files.incomplete(r.outlined)))
 	case !r.Log && !r.Accepted: // the tree may be the only copy of later entries
-		return fault.New(fault.Corrupt, "", "%v; the log cannot replace it", err)
+		return fmt.Errorf("%w; the log cannot replace it", err)
 	default:
 		err = r.restartFromSnapshot()
 	}
@@ -106,7 +107,7 @@ func (r *repair) awaitsFiles() bool {
 
 func (r *repair) repairSegments() error {
 	s := r.store
-	// A stopped replica tries again every few seconds, so this case must not read the whole store.
+	// A stopped replica tries again with each file that is put back, so this case must not read the whole store.
 	if ids := s.segments.incomplete(s.segments.treeTable()); len(ids) > 0 && r.awaitsFiles() {
 		return s.segments.describe(ids)
 	}

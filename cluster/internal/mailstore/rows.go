@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"hash/crc32"
+	"time"
 
 	"go.etcd.io/bbolt"
 
@@ -67,6 +68,10 @@ type rows struct {
 	seen    [statemachine.TableCount]row // the last row looked up; most writes follow a lookup
 	from    []byte                       // reusable buffer for the search key of next
 	err     error
+
+	store *Store        // is told of damaged records; may be nil
+	wait  time.Duration // for each peer, if a damaged record is indispensable; 0: the read fails instead
+	lacks *record       // the first damaged record that was needed
 }
 
 var _ statemachine.Reader = (*rows)(nil)
@@ -74,7 +79,7 @@ var _ statemachine.Reader = (*rows)(nil)
 // withRows runs fn on the newest state and returns the first read error. The caller holds pending.mu.
 func (s *Store) withRows(fn func(*rows)) error {
 	return s.db.view(func(tx *bbolt.Tx) error {
-		r := &rows{tx: tx, pending: &s.pending, files: s.resolver(tx)}
+		r := &rows{tx: tx, pending: &s.pending, files: resolver{segments: &s.segments}, store: s}
 		defer r.files.close()
 		fn(r)
 		return r.err
@@ -110,7 +115,7 @@ func (r *rows) saw(t statemachine.Table, found row) {
 
 func (r *rows) lookUp(t statemachine.Table, key []byte) row {
 	for _, m := range [...]*memtable{r.pending.fresh, r.pending.leaving} {
-		if c, ok := m.get(t, key); ok {
+		if c, ok := m.get(t, key); ok && !c.void() {
 			return row{key: key, stored: c.stored}
 		}
 	}
@@ -138,9 +143,8 @@ func (r *rows) value(t statemachine.Table, of row) (value []byte) {
 	var err error
 	switch {
 	case of.stored == nil:
-	case r.err != nil && isPointer(t, of.stored): // it would wait for the peers again
-	case of.inFile:
-		value, err = r.files.value(t, of.key, of.stored)
+	case of.inFile && isPointer(t, of.stored):
+		value, err = r.follow(of, r.wait)
 	default:
 		value, err = verifyChecksum(t, of.key, of.stored)
 	}
@@ -151,28 +155,39 @@ func (r *rows) value(t statemachine.Table, of row) (value []byte) {
 }
 
 func (r *rows) Next(t statemachine.Table, from []byte) (key, value []byte) {
-	key, value, _ = r.next(t, nil, from)
-	return key, value
+	return r.NextIn(t, nil, from)
 }
 
 func (r *rows) NextIn(t statemachine.Table, prefix, from []byte) (key, value []byte) {
-	key, value, _ = r.next(t, prefix, from)
+	return r.withValue(t, r.NextKey(t, prefix, from))
+}
+
+// withValue returns a key, which may be nil, and its value. Both are nil if the row cannot be read.
+func (r *rows) withValue(t statemachine.Table, key []byte) (_, value []byte) {
+	if key != nil {
+		value = r.Get(t, key)
+	}
+	if value == nil {
+		return nil, nil
+	}
 	return key, value
 }
 
-// next is like NextIn and also reports whether it skipped deleted rows.
-func (r *rows) next(t statemachine.Table, prefix, from []byte) (key, value []byte, passed bool) {
+func (r *rows) NextKey(t statemachine.Table, prefix, from []byte) []byte {
+	key, _ := r.next(t, prefix, from)
+	return key
+}
+
+// next is like NextKey and also reports whether it skipped deleted rows.
+func (r *rows) next(t statemachine.Table, prefix, from []byte) (key []byte, passed bool) {
 	for from = r.pending.gone[t].skip(from); ; passed = true {
 		c := r.first(t, from)
 		if c.key == nil || !bytes.HasPrefix(c.key, prefix) {
-			return nil, nil, passed
+			return nil, passed
 		}
 		if c.stored != nil {
 			r.saw(t, c)
-			if value = r.value(t, c); value == nil {
-				return nil, nil, false
-			}
-			return c.key, value, passed
+			return c.key, passed
 		}
 		r.from = append(append(r.from[:0], c.key...), 0)
 		from = r.from
@@ -199,11 +214,42 @@ type edits struct {
 var _ statemachine.Tx = (*edits)(nil)
 
 func (e *edits) Next(t statemachine.Table, from []byte) (key, value []byte) {
-	key, value, passed := e.rows.next(t, nil, from)
-	if passed {
+	return e.withValue(t, e.NextKey(t, nil, from))
+}
+
+func (e *edits) NextKey(t statemachine.Table, prefix, from []byte) []byte {
+	key, passed := e.rows.next(t, prefix, from)
+	if passed && (key != nil || len(prefix) == 0) {
 		e.pending.gone[t].add(from, key)
 	}
-	return key, value
+	return key
+}
+
+func (e *edits) Save(t statemachine.Table, key []byte) (restore func()) {
+	old := e.find(t, key)
+	switch {
+	case old.stored == nil:
+		return func() { e.Delete(t, key) }
+	case old.inFile:
+		return func() { e.revert(t, key, old.stored) }
+	}
+	value := e.value(t, old)
+	return func() { e.Put(t, key, value) }
+}
+
+// revert withdraws the change of a row that the file has as stored. It reads no segment.
+func (e *edits) revert(t statemachine.Table, key, stored []byte) {
+	now := e.find(t, key)
+	if now.inFile {
+		return
+	}
+	if at, ok := pointerIn(t, key, stored); ok {
+		e.pending.fresh.freed -= int(at.length)
+	}
+	e.sum += weight(stored) - weight(now.stored)
+	e.pending.fresh.withdraw(t, key)
+	e.pending.gone[t].cut(key)
+	e.saw(t, row{key: key, stored: stored, inFile: true})
 }
 
 func (e *edits) Put(t statemachine.Table, key, value []byte) {

@@ -86,22 +86,19 @@ func (s *Store) findSparesAside(records []*record) {
 // giveUp removes the records that are left damaged in some segments, and deletes the outlines, which have them too.
 // Nothing else may use the store.
 func (s *Store) giveUp(ids []uint32, left []*record, onLoss func(Loss) error) error {
-	var lost []statemachine.Lost
 	loss := make(Loss)
 	for _, r := range left {
 		if r.matches(r.spare) {
 			return fault.New(fault.Internal, "write "+s.segments.path(r.at.segment), "the disk is full or fails")
 		}
-		lost = append(lost, statemachine.Lost{Key: r.key, Size: r.at.valueSize(r.key)})
 		loss[statemachine.NamespaceOf(r.key)]++
 	}
-	if len(lost) > 0 {
+	if len(left) > 0 {
 		if err := onLoss(loss); err != nil {
 			return err
 		}
 	}
-	slices.SortFunc(lost, func(a, b statemachine.Lost) int { return bytes.Compare(a.Key, b.Key) })
-	if err := s.rewrite(func(e *edits) { statemachine.New(e).Forget(lost) }); err != nil {
+	if err := s.rewrite(func(e *edits) { forget(e, left) }); err != nil {
 		return err
 	}
 	for _, id := range ids {
@@ -111,6 +108,16 @@ func (s *Store) giveUp(ids []uint32, left []*record, onLoss func(Loss) error) er
 	}
 	defer s.unpin() // the operator has no use for the empty files
 	return s.Prune("")
+}
+
+// forget removes the envelopes of damaged records from a state.
+func forget(e *edits, damaged []*record) {
+	var lost []statemachine.Lost
+	for _, r := range damaged {
+		lost = append(lost, statemachine.Lost{Key: r.key, Size: r.at.valueSize(r.key)})
+	}
+	slices.SortFunc(lost, func(a, b statemachine.Lost) int { return bytes.Compare(a.Key, b.Key) })
+	statemachine.New(e).Forget(lost)
 }
 
 // rewrite changes rows without an entry, and flushes them. Nothing else may use the store.

@@ -87,7 +87,7 @@ func (s *Snapshot) Release() {
 // and those of w.
 func (s *Snapshot) Persist(w io.Writer) error {
 	return s.read(func() error {
-		files := s.store.resolver(s.tx)
+		files := s.store.resolver(s.tx, unhurried)
 		defer files.close()
 		return snapshotFormat.writeTables(w, s.tx, s.at, statemachine.TableCount, files.value)
 	})
@@ -118,6 +118,9 @@ func (s *Snapshot) read(fn func() error) error {
 		return s.err
 	}
 	err := guard("snapshot mailbox store", fn)
+	if errors.Is(err, errPostponed) {
+		return errHealing()
+	}
 	if errors.Is(err, fault.Corrupt) {
 		_ = s.store.fail(err)
 	}

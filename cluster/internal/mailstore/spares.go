@@ -11,12 +11,13 @@ import (
 
 // Accounts and groups end with their vital records: certificates, device groups, vaults, group logs and key slots.
 // The tree has a spare copy of each beside the pointer, so that they outlast all segments. A tree is in turn restored
-// from the outline and the segments. Spares are no part of the replicated state.
+// from the outline and the segments. The spare of any other record is its header, which is all that entries need of it.
+// Spares are no part of the replicated state.
 
-// bucketSpares maps keys of TableMail to their rows.
+// bucketSpares maps keys of TableMail to their rows or headers, with a checksum.
 var bucketSpares = []byte("spares")
 
-// isVital reports whether the row with a key, in a segment of a class, has a spare. History backups are permanent
+// isVital reports whether the row with a key, in a segment of a class, has a whole spare. History backups are permanent
 // too, but large; they have the parity of their segments.
 func isVital(key []byte, class uint8) bool {
 	switch statemachine.NamespaceOf(key) {
@@ -30,6 +31,17 @@ func isVital(key []byte, class uint8) bool {
 	return class == permanentClass
 }
 
+// headerOf returns the header in a value of TableMail.
+func headerOf(value []byte) []byte { return value[:min(len(value), statemachine.MailHeader)] }
+
+// spareFor returns a new spare for a row in a segment of a class.
+func spareFor(key, stored []byte, class uint8) []byte {
+	if isVital(key, class) {
+		return bytes.Clone(stored)
+	}
+	return appendChecksum(statemachine.TableMail, key, bytes.Clone(headerOf(stored[:len(stored)-crc32Size])))
+}
+
 // spareOf returns the spare of a row, or nil.
 func spareOf(tx *bbolt.Tx, key []byte) []byte {
 	if b := tx.Bucket(bucketSpares); b != nil { // schema 5 had none
@@ -38,33 +50,32 @@ func spareOf(tx *bbolt.Tx, key []byte) []byte {
 	return nil
 }
 
-// setSpare sets the spare of a row. A nil row deletes it.
-func (w *writer) setSpare(key, stored []byte) error {
+// setSpare sets the spare of a row. A nil spare deletes it.
+func (w *writer) setSpare(key, spare []byte) error {
 	b, err := w.tx.CreateBucketIfNotExists(bucketSpares)
 	if err != nil {
 		return err
 	}
-	if stored == nil {
+	b.FillPercent = 0.9 // see writer.table
+	switch {
+	case spare == nil:
 		return b.Delete(key)
+	case bytes.Equal(b.Get(key), spare): // compaction has moved the record
+		return nil
 	}
-	return b.Put(key, bytes.Clone(stored)) // compaction reuses its buffer
+	return b.Put(key, spare)
 }
 
-// protect adds the spares and the parity that permanent records lack, after an upgrade or a restore. It skips damaged
-// records, and on a full disk it leaves the rest to a later call.
+// protect adds the spares and the parity that records lack, after an upgrade or a restore. The spares of all but the vital
+// records take a read of the whole store, so they follow in the background.
 func (s *Store) protect(db *database) error {
 	defer s.segments.pin()()
-	for from := []byte{}; from != nil && s.pending.disk.Spares(2*restoreChunk); {
-		err := guard("write mailbox store", func() error {
-			return db.update(func(w *writer) (err error) {
-				from, err = w.addSpares(from)
-				return err
-			})
-		})
-		if err != nil {
-			return classified("write mailbox store", err)
-		}
+	if err := s.addSpares(db, isVital); err != nil {
+		return err
 	}
+	s.inBackground(func() {
+		_ = s.addSpares(db, func([]byte, uint8) bool { return true }) // the next Check tries again
+	})
 	for id, segment := range s.segments.treeTable() {
 		if segment.class == permanentClass {
 			s.segments.completeParity(id, segment.size)
@@ -73,8 +84,25 @@ func (s *Store) protect(db *database) error {
 	return nil
 }
 
+// addSpares adds the missing spares of the wanted records. It skips damaged ones, and on a full disk it leaves the rest to a
+// later call.
+func (s *Store) addSpares(db *database, wanted func(key []byte, class uint8) bool) error {
+	for from := []byte{}; from != nil && s.ctx.Err() == nil && s.pending.disk.Spares(2*restoreChunk); {
+		err := guard("write mailbox store", func() error {
+			return db.update(func(w *writer) (err error) {
+				from, err = w.addSpares(from, wanted)
+				return err
+			})
+		})
+		if err != nil {
+			return classified("write mailbox store", err)
+		}
+	}
+	return nil
+}
+
 // addSpares adds a chunk of missing spares, beginning at a key. It returns the key at which to continue, or nil.
-func (w *writer) addSpares(from []byte) (next []byte, err error) {
+func (w *writer) addSpares(from []byte, wanted func(key []byte, class uint8) bool) (next []byte, err error) {
 	const t = statemachine.TableMail
 	b, err := w.table(t)
 	if err != nil {
@@ -82,26 +110,30 @@ func (w *writer) addSpares(from []byte) (next []byte, err error) {
 	}
 	files := resolver{segments: w.segments}
 	defer files.close()
-	added, c := 0, b.Cursor()
+	added := false
+	c := b.Cursor()
 	key, stored := c.Seek(from)
-	for ; key != nil && added < restoreChunk; key, stored = c.Next() {
+	for read := 0; key != nil && read < restoreChunk; key, stored = c.Next() {
+		read += len(key) + len(stored)
 		p, ok := pointerIn(t, key, stored)
-		if !ok || !isVital(key, w.before[p.segment].class) || spareOf(w.tx, key) != nil {
+		class := w.before[p.segment].class
+		if !ok || !wanted(key, class) || spareOf(w.tx, key) != nil {
 			continue
 		}
+		read += int(p.length)
 		value, err := files.value(t, key, stored)
 		if err != nil {
 			continue
 		}
-		if err := w.setSpare(key, appendChecksum(t, key, value)); err != nil {
+		if err := w.setSpare(key, spareFor(key, appendChecksum(t, key, value), class)); err != nil {
 			return nil, err
 		}
-		added += len(value)
-	}
-	if added == 0 {
-		return nil, nil
+		added = true
 	}
 	next = bytes.Clone(key)
+	if !added {
+		return next, nil
+	}
 	at, err := readApplied(w.tx)
 	if err != nil {
 		return nil, err

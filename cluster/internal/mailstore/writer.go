@@ -72,10 +72,8 @@ func (w *writer) put(b *bbolt.Bucket, t statemachine.Table, c change) error {
 	if err != nil {
 		return err
 	}
-	if isVital(c.key, w.after[p.segment].class) {
-		if err := w.setSpare(c.key, c.stored); err != nil {
-			return err
-		}
+	if err := w.setSpare(c.key, spareFor(c.key, c.stored, w.after[p.segment].class)); err != nil {
+		return err
 	}
 	return b.Put(c.key, p.encode(c.key, c.stored))
 }
@@ -93,10 +91,7 @@ func (w *writer) release(key, stored []byte) error {
 	}
 	s.live -= p.length
 	w.after[p.segment] = s
-	if isVital(key, s.class) {
-		return w.setSpare(key, nil)
-	}
-	return nil
+	return w.setSpare(key, nil)
 }
 
 // commit makes the transaction durable as the state at the given position. Emptied segments leave w.after.

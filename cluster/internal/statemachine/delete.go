@@ -38,8 +38,8 @@ func (x *run) delete(op envelope.Delete) (envelope.Result, *fault.Error) {
 	for _, h := range op.Hashes {
 		d, ok := x.dup(x.box.owner, short(h))
 		if ok {
-			var e mail
-			e, ok = x.mail(x.box.owner, d.ns, d.seq)
+			var e header
+			e, ok = x.header(x.box.owner, d.ns, d.seq)
 			ok = ok && !x.expired(e.expiry) && (op.Namespace == 0 || op.Namespace == d.ns)
 		}
 		switch {
@@ -55,7 +55,7 @@ func (x *run) delete(op envelope.Delete) (envelope.Result, *fault.Error) {
 	var res envelope.Result
 	for _, d := range found {
 		// A hash that is listed twice has already been removed the second time.
-		if e, ok := x.mail(x.box.owner, d.ns, d.seq); ok {
+		if e, ok := x.header(x.box.owner, d.ns, d.seq); ok {
 			x.m.remove(x.box, d.ns, d.seq, &e)
 			res.Deleted++
 			x.dirty = true
@@ -80,9 +80,8 @@ func (x *run) deleteBefore(op envelope.DeleteBefore) (envelope.Result, *fault.Er
 		return x.deleteOldest(op), nil
 	}
 	for from := mailKey(x.box.owner, op.Namespace, 0); ; {
-		k, p := x.r.Next(TableMail, from)
-		o, ns, seq, ok := splitMailKey(k)
-		if !ok || o != x.box.owner || op.Namespace != 0 && ns != op.Namespace {
+		o, ns, seq, ok := splitMailKey(x.r.NextKey(TableMail, x.box.owner.key(), from))
+		if !ok || op.Namespace != 0 && ns != op.Namespace {
 			return res, nil
 		}
 		from = mailKey(o, ns, seq+1)
@@ -90,9 +89,8 @@ func (x *run) deleteBefore(op envelope.DeleteBefore) (envelope.Result, *fault.Er
 			from = mailKey(o, ns+1, 0)
 			continue
 		}
-		e, ok := decodeMail(p)
+		e, ok := x.header(o, ns, seq)
 		if !ok {
-			x.r.Fail(damaged("envelope", k))
 			return res, nil
 		}
 		if e.storedAt < op.Before && !x.expired(e.expiry) {

@@ -107,17 +107,15 @@ func (m *Machine) mailboxOf(o owner) *mailbox {
 // empty removes at most limit envelopes of box and reports whether none is left.
 func (m *Machine) empty(box *mailbox, limit int) (n int, done bool) {
 	for ; ; n++ {
-		k, p := m.r.Next(TableMail, mailKey(box.owner, 0, 0))
-		o, ns, seq, ok := splitMailKey(k)
-		if !ok || o != box.owner {
+		o, ns, seq, ok := splitMailKey(m.r.NextKey(TableMail, box.owner.key(), box.owner.key()))
+		if !ok {
 			return n, true
 		}
 		if n >= limit {
 			return n, false
 		}
-		e, ok := decodeMail(p)
+		e, ok := m.header(o, ns, seq)
 		if !ok {
-			m.r.Fail(damaged("envelope", k))
 			return n, true
 		}
 		m.remove(box, ns, seq, &e)

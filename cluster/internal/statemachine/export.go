@@ -96,9 +96,9 @@ func (v *View) Scan(cursor []byte) (rows, next []byte, _ *fault.Error) {
 			}
 			o = ownerOf(value)
 		}
-		k, value := v.r.Next(movedTables[table], append(o.key(), key...))
+		k, value := v.r.NextIn(movedTables[table], o.key(), append(o.key(), key...))
 		switch {
-		case hasPrefix(k, o):
+		case k != nil:
 			r := movedRow{box: ident.MailboxID(own[2:]), table: movedTables[table], key: k[ownerSize:],
 				value: value}
 			rows = r.append(rows)

@@ -59,7 +59,7 @@ func (m *Machine) expireFiles(c *ExpireFiles) (res Result) {
 		if box == nil {
 			continue
 		}
-		e, ok := m.mail(box.owner, envelope.Blobs, chunk.Seq)
+		e, ok := m.header(box.owner, envelope.Blobs, chunk.Seq)
 		if !ok || !c.Order.covers(&e) {
 			continue
 		}
@@ -82,7 +82,7 @@ func (m *Machine) removeLoneMarker(box *mailbox) {
 		return
 	}
 	seq := box.head(envelope.Days).seq
-	if marker, ok := m.mail(box.owner, envelope.Days, seq); ok {
+	if marker, ok := m.header(box.owner, envelope.Days, seq); ok {
 		m.remove(box, envelope.Days, seq, &marker)
 	}
 }

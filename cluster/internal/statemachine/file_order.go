@@ -6,6 +6,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/sealedfile"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -89,7 +90,7 @@ func (o *FileOrder) Check(admins directory.Admins, now, restoredAt unixms.Time) 
 
 // covers reports whether the order applies to a blob. Large blobs count as files whatever their shape, or a modified
 // client could disguise its own.
-func (o *FileOrder) covers(e *mail) bool {
-	isFile := len(e.body) > SmallBlob || shapeOf(e.key, e.body).IsChunk()
+func (o *FileOrder) covers(e *header) bool {
+	isFile := e.length > SmallBlob || sealedfile.Shape{Key: e.key, Length: e.length}.IsChunk()
 	return isFile && e.expiry != 0 && o.From <= e.storedAt && e.storedAt < o.Until
 }

@@ -107,7 +107,7 @@ func (s *fileSearch) searchMailbox(id ident.MailboxID) (done bool) {
 
 func (s *fileSearch) examine(box *mailbox, seq envelope.Seq) {
 	s.blobs++
-	e, ok := s.mail(box.owner, envelope.Blobs, seq)
+	e, ok := s.header(box.owner, envelope.Blobs, seq)
 	if !ok || !s.order.covers(&e) {
 		return
 	}

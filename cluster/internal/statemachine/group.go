@@ -302,7 +302,7 @@ func (x *run) install(c *envelope.Commit, slots []staged, body []byte) {
 // checkSlot refuses to overwrite a slot that a commit has included.
 func (x *run) checkSlot(op envelope.Store) *fault.Error {
 	seq := x.keyed(x.box.owner, op.Namespace, op.Key)
-	if e, ok := x.mail(x.box.owner, op.Namespace, seq); ok && !x.expired(e.expiry) {
+	if e, ok := x.header(x.box.owner, op.Namespace, seq); ok && !x.expired(e.expiry) {
 		if _, taken := e.committedIn(); taken {
 			return stale(x.box.certsHead(), "a commit has already included the slot")
 		}

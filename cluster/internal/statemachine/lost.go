@@ -40,9 +40,9 @@ func (m *Machine) Forget(lost []Lost) {
 
 // forgetIn removes lost envelopes of one mailbox. The other tables have what remove needs of them.
 func (m *Machine) forgetIn(box *mailbox, lost []Lost) {
-	known := make(map[string]*mail, len(lost)) // by key in TableMail
+	known := make(map[string]*header, len(lost)) // by key in TableMail
 	for _, l := range lost {
-		known[string(l.Key)] = new(mail)
+		known[string(l.Key)] = new(header)
 	}
 	m.eachIn(TableDup, box.owner.key(), func(k, v []byte) {
 		d, _ := decodeDup(v)
@@ -57,11 +57,10 @@ func (m *Machine) forgetIn(box *mailbox, lost []Lost) {
 		}
 	})
 	certs := box.head(envelope.Certs).count
-	body := make([]byte, envelope.MaxBody) // only its length counts
 	for _, l := range lost {
 		_, ns, seq, _ := splitMailKey(l.Key)
 		e := known[string(l.Key)]
-		e.body = body[:l.Size-mailHeader]
+		e.length = l.Size - mailHeader
 		m.erase(box, ns, seq, e)
 	}
 	if box.head(envelope.Certs).count < certs {
@@ -77,14 +76,14 @@ func (m *Machine) forgetCerts(box *mailbox) {
 		if d.ns != envelope.Certs {
 			return
 		}
-		if e, ok := m.mail(box.owner, d.ns, d.seq); ok {
+		if e, ok := m.header(box.owner, d.ns, d.seq); ok {
 			m.erase(box, d.ns, d.seq, &e)
 		}
 	})
 }
 
 // erase removes an envelope and its hash, so that a device can store it again.
-func (m *Machine) erase(box *mailbox, ns envelope.Namespace, seq envelope.Seq, e *mail) {
+func (m *Machine) erase(box *mailbox, ns envelope.Namespace, seq envelope.Seq, e *header) {
 	m.remove(box, ns, seq, e)
 	if d, ok := m.dup(box.owner, e.hash); ok {
 		m.forget(box, e.hash, d)

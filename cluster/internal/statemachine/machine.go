@@ -94,16 +94,34 @@ func (v *View) mailbox(m ident.MailboxID) *mailbox {
 	return box
 }
 
-// mail returns an envelope's row, whether it has expired or not.
-func (v *View) mail(o owner, ns envelope.Namespace, seq envelope.Seq) (mail, bool) {
+// header returns the header of an envelope, whether it has expired or not.
+func (v *View) header(o owner, ns envelope.Namespace, seq envelope.Seq) (header, bool) {
 	k := mailKey(o, ns, seq)
-	p := v.r.Get(TableMail, k)
+	p, size := v.r.Header(k)
 	if p == nil {
-		return mail{}, false
+		return header{}, false
 	}
-	e, ok := decodeMail(p)
+	e, ok := decodeHeader(p, size)
 	if !ok {
 		v.r.Fail(damaged("envelope", k))
+	}
+	return e, ok
+}
+
+// mail is header with the body. See Reader for the namespaces in which a command may use it.
+func (v *View) mail(o owner, ns envelope.Namespace, seq envelope.Seq) (mail, bool) {
+	k := mailKey(o, ns, seq)
+	return v.decode(k, v.r.Get(TableMail, k))
+}
+
+// answer is mail for a response. See Reader.Answer.
+func (v *View) answer(key []byte) (mail, bool) { return v.decode(key, v.r.Answer(key)) }
+
+// decode decodes a row of TableMail, which may be nil.
+func (v *View) decode(key, row []byte) (mail, bool) {
+	e, ok := decodeMail(row)
+	if !ok && row != nil {
+		v.r.Fail(damaged("envelope", key))
 	}
 	return e, ok
 }
@@ -280,7 +298,7 @@ func (m *Machine) insert(box *mailbox, ns envelope.Namespace, seq envelope.Seq, 
 	if r, _ := envelope.RulesOf(ns); r.Keyed {
 		m.tx.Put(TableKey, keyKey(box.owner, ns, e.key), binary.BigEndian.AppendUint64(nil, uint64(seq)))
 	}
-	m.account(box, ns, seq, e, 1)
+	m.account(box, ns, seq, &e.header, 1)
 }
 
 // setExpiry changes the expiry of a stored envelope.
@@ -309,7 +327,7 @@ const dupKeep = 60 * dayMS
 const dayMS = 24 * 3_600_000
 
 // remove deletes an envelope. Its dup row stays until the original expiry. The caller saves box.
-func (m *Machine) remove(box *mailbox, ns envelope.Namespace, seq envelope.Seq, e *mail) {
+func (m *Machine) remove(box *mailbox, ns envelope.Namespace, seq envelope.Seq, e *header) {
 	m.tx.Delete(TableMail, mailKey(box.owner, ns, seq))
 	if r, _ := envelope.RulesOf(ns); r.Keyed && m.keyed(box.owner, ns, e.key) == seq {
 		m.tx.Delete(TableKey, keyKey(box.owner, ns, e.key))
@@ -327,14 +345,14 @@ func (m *Machine) remove(box *mailbox, ns envelope.Namespace, seq envelope.Seq, 
 
 // forget deletes a dup row, its due row and, if it still exists, the envelope. The caller saves box.
 func (m *Machine) forget(box *mailbox, h shortHash, d dup) {
-	if e, ok := m.mail(box.owner, d.ns, d.seq); ok {
+	if e, ok := m.header(box.owner, d.ns, d.seq); ok {
 		m.remove(box, d.ns, d.seq, &e)
 	}
 	m.tx.Delete(TableDup, dupKey(box.owner, h))
 	m.tx.Delete(TableDue, dueKey(d.until, box.owner, d.seq))
 }
 
-func (m *Machine) account(box *mailbox, ns envelope.Namespace, seq envelope.Seq, e *mail, sign int) {
+func (m *Machine) account(box *mailbox, ns envelope.Namespace, seq envelope.Seq, e *header, sign int) {
 	h := box.head(ns)
 	h.count += uint32(sign)
 	h.bytes += uint64(int64(sign) * int64(e.size()))

@@ -188,13 +188,14 @@ func (m *Machine) put(r *movedRow) bool {
 	}
 	o := ownerOf(own)
 	key := append(o.key(), r.key...)
-	old := bytes.Clone(m.r.Get(r.table, key))
 	ok := true
 	switch r.table {
 	case TableDup:
+		old := m.r.Get(TableDup, key)
 		ok = m.due(o, r.key, old, false) && m.due(o, r.key, r.value, true)
 	case TableMail:
-		ok = m.count(r.box, key, old, -1) && m.count(r.box, key, r.value, 1)
+		old, size := m.r.Header(key)
+		ok = m.count(r.box, key, old, size, -1) && m.count(r.box, key, r.value, len(r.value), 1)
 	}
 	if r.value == nil {
 		m.tx.Delete(r.table, key)
@@ -259,13 +260,14 @@ func (m *Machine) due(o owner, hash, row []byte, add bool) bool {
 	return true
 }
 
-// count adds an envelope to its slot's digest and counters, or subtracts it. A nil row is ignored.
-func (m *Machine) count(box ident.MailboxID, key, row []byte, sign int) bool {
+// count adds an envelope to its slot's digest and counters, or subtracts it. row is at least the header of a row of size
+// bytes; a nil one is ignored.
+func (m *Machine) count(box ident.MailboxID, key, row []byte, size, sign int) bool {
 	if row == nil {
 		return true
 	}
 	_, ns, seq, placed := splitMailKey(key)
-	e, ok := decodeMail(row)
+	e, ok := decodeHeader(row, size)
 	if !ok || !placed {
 		return false
 	}
@@ -278,8 +280,8 @@ func (m *Machine) count(box ident.MailboxID, key, row []byte, sign int) bool {
 func (m *Machine) purge(box *mailbox, limit int) (n int) {
 	for _, t := range movedTables[1:] {
 		for ; ; n++ {
-			k, _ := m.r.Next(t, box.owner.key())
-			if !hasPrefix(k, box.owner) {
+			k := m.r.NextKey(t, box.owner.key(), box.owner.key())
+			if k == nil {
 				break
 			}
 			if n == limit {

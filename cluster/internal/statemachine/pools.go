@@ -65,7 +65,7 @@ func (x *run) giveWay(ns envelope.Namespace, p pool, e *mail) (dropped bool, err
 		return false, nil
 	}
 	var seqs []envelope.Seq
-	var olds []mail
+	var olds []header
 	var skipped uint64
 	for seq, old := range x.envelopes(ns) {
 		if p.keepWeek && !x.expired(old.expiry) && x.now.Sub(old.storedAt) < envelope.GivesWayAfter {
@@ -96,21 +96,15 @@ func (x *run) giveWay(ns envelope.Namespace, p pool, e *mail) (dropped bool, err
 }
 
 // envelopes yields the envelopes of ns in their order, including expired ones. The caller may remove them.
-func (x *run) envelopes(ns envelope.Namespace) iter.Seq2[envelope.Seq, mail] {
-	return func(yield func(envelope.Seq, mail) bool) {
+func (x *run) envelopes(ns envelope.Namespace) iter.Seq2[envelope.Seq, header] {
+	return func(yield func(envelope.Seq, header) bool) {
 		prefix := mailKey(x.box.owner, ns, 0)[:ownerSize+2]
 		for from := prefix; ; {
-			k, p := x.r.NextIn(TableMail, prefix, from)
-			_, _, seq, ok := splitMailKey(k)
+			_, _, seq, ok := splitMailKey(x.r.NextKey(TableMail, prefix, from))
 			if !ok {
 				return
 			}
-			e, ok := decodeMail(p)
-			if !ok {
-				x.r.Fail(damaged("envelope", k))
-				return
-			}
-			if !yield(seq, e) {
+			if e, ok := x.header(x.box.owner, ns, seq); !ok || !yield(seq, e) {
 				return
 			}
 			from = mailKey(x.box.owner, ns, seq+1)
@@ -119,7 +113,7 @@ func (x *run) envelopes(ns envelope.Namespace) iter.Seq2[envelope.Seq, mail] {
 }
 
 // noteDropped records the early end of a group's message, for the members that have not fetched it.
-func (x *run) noteDropped(ns envelope.Namespace, seq envelope.Seq, e *mail) {
+func (x *run) noteDropped(ns envelope.Namespace, seq envelope.Seq, e *header) {
 	if g := x.box.group; ns == envelope.GroupMail && seq > g.dropped {
 		g.dropped, g.droppedAt = seq, e.storedAt
 	}

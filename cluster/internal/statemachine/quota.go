@@ -22,7 +22,7 @@ func (x *run) room(ns envelope.Namespace, rules envelope.Rules, e *mail) *fault.
 	held, quota := x.share(ns)
 	if rules.Keyed {
 		if old := x.keyed(x.box.owner, ns, e.key); old != 0 {
-			if o, ok := x.mail(x.box.owner, ns, old); ok {
+			if o, ok := x.header(x.box.owner, ns, old); ok {
 				h.count--
 				h.bytes -= o.size()
 				held -= o.size()
@@ -108,12 +108,12 @@ func (x *run) keyChangeAllowance(half uint64) uint64 {
 // Otherwise a device that has filled the log could block all further key changes.
 func (x *run) dropCerts(n int) {
 	for ; n > 0; n-- {
-		k, _ := x.r.Next(TableMail, mailKey(x.box.owner, envelope.Certs, 0))
+		k := x.r.NextKey(TableMail, x.box.owner.key(), mailKey(x.box.owner, envelope.Certs, 0))
 		o, ns, seq, ok := splitMailKey(k)
-		if !ok || o != x.box.owner || ns != envelope.Certs {
+		if !ok || ns != envelope.Certs {
 			return
 		}
-		e, ok := x.mail(o, ns, seq)
+		e, ok := x.header(o, ns, seq)
 		if !ok {
 			x.r.Fail(damaged("certificate", k))
 			return
@@ -159,7 +159,7 @@ func (x *run) evictStrangers(e *mail) {
 			x.r.Fail(damaged("stranger's message", x.box.owner.key()))
 			return
 		}
-		old, ok := x.mail(x.box.owner, envelope.Inbox, envelope.Seq(binary.BigEndian.Uint64(p)))
+		old, ok := x.header(x.box.owner, envelope.Inbox, envelope.Seq(binary.BigEndian.Uint64(p)))
 		d, known := x.dup(x.box.owner, old.hash)
 		if !ok || !known {
 			x.r.Fail(damaged("stranger's message", p))
@@ -185,7 +185,7 @@ func (m *Machine) markStranger(box *mailbox, seq envelope.Seq, e *mail) {
 }
 
 // unmarkStranger undoes markStranger if the message was a stranger's.
-func (m *Machine) unmarkStranger(box *mailbox, seq envelope.Seq, e *mail) {
+func (m *Machine) unmarkStranger(box *mailbox, seq envelope.Seq, e *header) {
 	k := strangerKey(box.owner, seq)
 	if m.tx.Get(TableKey, k) == nil {
 		return

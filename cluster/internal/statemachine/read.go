@@ -170,14 +170,13 @@ func (v *View) liveEnvelopes(o owner, namespaces []envelope.Namespace,
 func (v *View) nextLive(o owner, ns envelope.Namespace, after envelope.Seq) envelope.Envelope {
 	prefix := mailKey(o, ns, 0)[:ownerSize+2]
 	for from := mailKey(o, ns, after+1); ; {
-		k, p := v.r.NextIn(TableMail, prefix, from)
+		k := v.r.NextKey(TableMail, prefix, from)
 		_, _, seq, ok := splitMailKey(k)
 		if !ok {
 			return envelope.Envelope{}
 		}
-		e, ok := decodeMail(p)
+		e, ok := v.answer(k)
 		if !ok {
-			v.r.Fail(damaged("envelope", k))
 			return envelope.Envelope{}
 		}
 		if !v.expired(e.expiry) {
@@ -226,7 +225,7 @@ func (x *run) retrieveKey(op envelope.RetrieveKey) (envelope.Result, *fault.Erro
 		return envelope.Result{}, err
 	}
 	seq := x.keyed(x.box.owner, op.Namespace, op.Key)
-	e, ok := x.mail(x.box.owner, op.Namespace, seq)
+	e, ok := x.answer(mailKey(x.box.owner, op.Namespace, seq))
 	if !ok || x.expired(e.expiry) {
 		return envelope.Result{}, fault.New(fault.NotFound, "retrieve by key",
 			"there is no envelope under key %x", op.Key)

@@ -168,12 +168,18 @@ func decodeMailbox(id ident.MailboxID, p []byte) (*mailbox, error) {
 
 // mail is the row of one envelope in TableMail; its namespace and sequence number are in the key.
 type mail struct {
+	header
+	body []byte
+}
+
+// header is all of a mail but its body. It is enough to remove the envelope.
+type header struct {
 	hash     shortHash
 	key      [envelope.KeySize]byte
 	storedAt unixms.Time
 	expiry   unixms.Time // 0: permanent
 	ttl      uint32      // as requested, in seconds
-	body     []byte
+	length   int         // of the body
 }
 
 const mailHeader = 16 + envelope.KeySize + 8 + 8 + 4
@@ -188,7 +194,16 @@ func (e *mail) append(b []byte) []byte {
 
 // decodeMail decodes the output of mail.append. The body aliases p.
 func decodeMail(p []byte) (e mail, ok bool) {
-	if len(p) < mailHeader || len(p) > mailHeader+envelope.MaxBody {
+	e.header, ok = decodeHeader(p, len(p))
+	if ok {
+		e.body = p[mailHeader:]
+	}
+	return e, ok
+}
+
+// decodeHeader decodes the beginning of a row that has size bytes.
+func decodeHeader(p []byte, size int) (e header, ok bool) {
+	if len(p) < mailHeader || size > mailHeader+envelope.MaxBody {
 		return e, false
 	}
 	copy(e.hash[:], p)
@@ -196,7 +211,7 @@ func decodeMail(p []byte) (e mail, ok bool) {
 	e.storedAt = unixms.Time(binary.BigEndian.Uint64(p[32:]))
 	e.expiry = unixms.Time(binary.BigEndian.Uint64(p[40:]))
 	e.ttl = binary.BigEndian.Uint32(p[48:])
-	e.body = p[mailHeader:]
+	e.length = size - mailHeader
 	return e, true
 }
 
@@ -208,10 +223,10 @@ func LifeOf(row []byte) (life time.Duration, ends bool) {
 }
 
 // size returns the bytes that the envelope counts against quotas.
-func (e *mail) size() uint64 { return uint64(len(e.body)) + EntryOverhead }
+func (e *header) size() uint64 { return uint64(e.length) + EntryOverhead }
 
 // digest returns the envelope's contribution to its slot's digest.
-func (e *mail) digest(m ident.MailboxID, ns envelope.Namespace, seq envelope.Seq) [32]byte {
+func (e *header) digest(m ident.MailboxID, ns envelope.Namespace, seq envelope.Seq) [32]byte {
 	var b [len(LabelDigest) + 32 + 2 + 8 + 16 + 8 + 8]byte
 	p := append(b[:0], LabelDigest...)
 	p = append(p, m[:]...)

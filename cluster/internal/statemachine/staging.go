@@ -9,7 +9,7 @@ import (
 )
 
 // committedIn returns the generation whose commit included a slot, or false if it is only staged.
-func (e *mail) committedIn() (generation ident.GroupGeneration, ok bool) {
+func (e *header) committedIn() (generation ident.GroupGeneration, ok bool) {
 	return ident.GroupGeneration(e.ttl &^ takenIn), e.ttl&takenIn != 0
 }
 
@@ -43,9 +43,9 @@ func (x *run) stagedSlots(root [32]byte) (out []staged) {
 func (x *run) eachSlot(fn func(staged) bool) {
 	prefix := mailKey(x.box.owner, envelope.GroupSlots, 0)[:ownerSize+2]
 	for from := prefix; ; {
-		k, p := x.r.Next(TableMail, from)
+		k, p := x.r.NextIn(TableMail, prefix, from)
 		_, _, seq, ok := splitMailKey(k)
-		if !ok || !bytes.HasPrefix(k, prefix) {
+		if !ok {
 			return
 		}
 		from = mailKey(x.box.owner, envelope.GroupSlots, seq+1)
@@ -92,7 +92,7 @@ func (x *run) dropRetired(count int, bytes uint64, replaced [envelope.KeySize]by
 		return false
 	}
 	for _, s := range found {
-		x.m.remove(x.box, envelope.GroupSlots, s.seq, &s.e)
+		x.m.remove(x.box, envelope.GroupSlots, s.seq, &s.e.header)
 	}
 	return true
 }

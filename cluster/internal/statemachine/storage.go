@@ -2,6 +2,7 @@ package statemachine
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -35,6 +36,10 @@ const (
 )
 
 // Reader is a consistent view of the tables. What it returns stays unchanged until the transaction ends.
+//
+// A damaged disk may have lost the bodies of envelopes, and commands must not wait until they are fetched again. So a command
+// reads TableMail with NextKey, Header and Answer. The exceptions are access keys, device groups and key slots, which a
+// store keeps with its other tables.
 type Reader interface {
 	// Get returns the value under key, nil if there is none.
 	Get(t Table, key []byte) []byte
@@ -42,6 +47,13 @@ type Reader interface {
 	Next(t Table, from []byte) (key, value []byte)
 	// NextIn is Next restricted to a prefix. It does not read the following row, which may be large.
 	NextIn(t Table, prefix, from []byte) (key, value []byte)
+	// NextKey is NextIn without the value.
+	NextKey(t Table, prefix, from []byte) []byte
+	// Header returns the first MailHeader bytes of a row of TableMail and its whole size; nil if there is none.
+	Header(key []byte) (header []byte, size int)
+	// Answer is Get for a row of TableMail whose body affects only a response. A lost body reads as zeros, and the
+	// owner of the Reader then withholds the response.
+	Answer(key []byte) []byte
 	// Fail marks the transaction as damaged, so that its results are discarded. A Reader that has failed
 	// behaves as if rows were absent.
 	Fail(err error)
@@ -55,6 +67,8 @@ type Tx interface {
 	// lookup.
 	Insert(t Table, key, value []byte)
 	Delete(t Table, key []byte)
+	// Save returns a function that gives a row its present value again, or deletes it if it has none.
+	Save(t Table, key []byte) (restore func())
 }
 
 const (
@@ -119,24 +133,12 @@ func hasPrefix(k []byte, o owner) bool { return len(k) >= ownerSize && ownerOf(k
 type journal struct {
 	Tx
 	keep bool // false: record nothing, the caller will not roll back
-	undo []row
+	undo []func()
 	note func(t Table, key []byte) // called before a row changes; may be nil
 }
 
-type row struct {
-	table      Table
-	key, value []byte // value nil: there was none
-}
-
 func (j *journal) Put(t Table, key, value []byte) {
-	if j.note != nil {
-		j.note(t, key)
-	}
-	if !j.keep {
-		j.Tx.Put(t, key, value)
-		return
-	}
-	j.undo = append(j.undo, row{t, key, j.Get(t, key)})
+	j.beforeChange(t, key)
 	j.Tx.Put(t, key, value)
 }
 
@@ -145,35 +147,29 @@ func (j *journal) Insert(t Table, key, value []byte) {
 		j.note(t, key)
 	}
 	if j.keep {
-		j.undo = append(j.undo, row{t, key, nil})
+		j.undo = append(j.undo, func() { j.Tx.Delete(t, key) })
 	}
 	j.Tx.Insert(t, key, value)
 }
 
 func (j *journal) Delete(t Table, key []byte) {
+	j.beforeChange(t, key)
+	j.Tx.Delete(t, key)
+}
+
+func (j *journal) beforeChange(t Table, key []byte) {
 	if j.note != nil {
 		j.note(t, key)
 	}
-	if !j.keep {
-		j.Tx.Delete(t, key)
-		return
+	if j.keep {
+		j.undo = append(j.undo, j.Save(t, key))
 	}
-	old := j.Get(t, key)
-	if old == nil {
-		return
-	}
-	j.undo = append(j.undo, row{t, key, old})
-	j.Tx.Delete(t, key)
 }
 
 // rollback undoes the writes after mark.
 func (j *journal) rollback(mark int) {
-	for i := len(j.undo) - 1; i >= mark; i-- {
-		if u := j.undo[i]; u.value == nil {
-			j.Tx.Delete(u.table, u.key)
-		} else {
-			j.Tx.Put(u.table, u.key, u.value)
-		}
+	for _, restore := range slices.Backward(j.undo[mark:]) {
+		restore()
 	}
 	j.undo = j.undo[:mark]
 }

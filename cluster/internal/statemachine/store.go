@@ -65,8 +65,8 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 			return envelope.Result{}, err
 		}
 	}
-	e := &mail{hash: short(hash), key: op.Key, storedAt: x.now, expiry: x.expiry(op),
-		ttl: op.TTL, body: op.Body}
+	e := &mail{body: op.Body, header: header{hash: short(hash), key: op.Key, storedAt: x.now, expiry: x.expiry(op),
+		ttl: op.TTL, length: len(op.Body)}}
 	dropped, err := x.makeRoom(op.Namespace, rules, e, commit)
 	if err != nil {
 		return envelope.Result{}, err
@@ -79,7 +79,7 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 	}
 	if rules.Keyed {
 		if old := x.keyed(x.box.owner, op.Namespace, op.Key); old != 0 {
-			if o, ok := x.mail(x.box.owner, op.Namespace, old); ok {
+			if o, ok := x.header(x.box.owner, op.Namespace, old); ok {
 				x.m.remove(x.box, op.Namespace, old, &o)
 			}
 		}
@@ -226,7 +226,7 @@ func duplicateResult(seen dup) envelope.Result {
 // extend handles a repeated store by an authorized writer. It may extend the expiry of the stored envelope.
 func (x *run) extend(op envelope.Store, seen dup) envelope.Result {
 	res := duplicateResult(seen)
-	e, ok := x.mail(x.box.owner, seen.ns, seen.seq)
+	e, ok := x.header(x.box.owner, seen.ns, seen.seq)
 	if !ok || e.expiry == 0 {
 		return res
 	}
@@ -237,7 +237,7 @@ func (x *run) extend(op envelope.Store, seen dup) envelope.Result {
 	if want != 0 && want <= e.expiry {
 		return res
 	}
-	x.m.setExpiry(x.box, seen.ns, seen.seq, e, want)
+	x.m.setExpiry(x.box, seen.ns, seen.seq, mail{e, op.Body}, want) // the hash shows that the bodies are equal
 	x.dirty = true
 	res.Expiry = want
 	return res
@@ -272,7 +272,7 @@ func (x *run) ifHead(op envelope.Store) *fault.Error {
 	head := x.box.head(op.Namespace).seq
 	if rules, _ := envelope.RulesOf(op.Namespace); rules.Keyed {
 		head = x.keyed(x.box.owner, op.Namespace, op.Key)
-		if e, ok := x.mail(x.box.owner, op.Namespace, head); !ok || x.expired(e.expiry) {
+		if e, ok := x.header(x.box.owner, op.Namespace, head); !ok || x.expired(e.expiry) {
 			head = 0
 		}
 	}

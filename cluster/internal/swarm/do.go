@@ -134,7 +134,11 @@ func (r *Replica) read(in statemachine.Ingress, req *envelope.Request) []byte {
 		}
 		return nil
 	}
-	resp, behind := r.store.Read(in, req)
+	read := r.store.Read
+	if known && leadership == nil && !req.OwnWord() {
+		read = r.store.TryRead
+	}
+	resp, behind := read(in, req)
 	if errors.Is(resp.Err(), fault.WrongSwarm) && !req.OwnWord() {
 		return nil
 	}

@@ -50,6 +50,30 @@ func (m *Memory) NextIn(t statemachine.Table, prefix, from []byte) (key, value [
 	return key, value
 }
 
+// NextKey implements statemachine.Reader.
+func (m *Memory) NextKey(t statemachine.Table, prefix, from []byte) []byte {
+	key, _ := m.NextIn(t, prefix, from)
+	return key
+}
+
+// Header implements statemachine.Reader.
+func (m *Memory) Header(key []byte) (header []byte, size int) {
+	row := m.Get(statemachine.TableMail, key)
+	return row[:min(len(row), statemachine.MailHeader)], len(row)
+}
+
+// Answer implements statemachine.Reader.
+func (m *Memory) Answer(key []byte) []byte { return m.Get(statemachine.TableMail, key) }
+
+// Save implements statemachine.Tx.
+func (m *Memory) Save(t statemachine.Table, key []byte) (restore func()) {
+	old := m.Get(t, key)
+	if old == nil {
+		return func() { m.Delete(t, key) }
+	}
+	return func() { m.Put(t, key, old) }
+}
+
 // Fail implements statemachine.Reader.
 func (m *Memory) Fail(err error) {
 	if m.err == nil {
@@ -97,7 +121,27 @@ func (m *Memory) Rows() [][]byte {
 
 // Apply implements Core.
 func (m *Memory) Apply(command []byte) statemachine.Result {
-	return statemachine.New(m).Apply(command, false)
+	return statemachine.New(bodiless{m}).Apply(command, false)
+}
+
+// bodiless panics if a command depends on a body that a damaged store may lack. See statemachine.Reader.
+type bodiless struct{ *Memory }
+
+func (b bodiless) Get(t statemachine.Table, key []byte) []byte {
+	kept := []envelope.Namespace{envelope.Access, envelope.Devices, envelope.GroupSlots}
+	if t == statemachine.TableMail && key != nil && !slices.Contains(kept, statemachine.NamespaceOf(key)) {
+		panic(fmt.Sprintf("a command reads the body of row %x", key))
+	}
+	return b.Memory.Get(t, key)
+}
+
+func (b bodiless) Next(t statemachine.Table, from []byte) (key, value []byte) {
+	return b.NextIn(t, nil, from)
+}
+
+func (b bodiless) NextIn(t statemachine.Table, prefix, from []byte) (key, value []byte) {
+	key = b.NextKey(t, prefix, from)
+	return key, b.Get(t, key)
 }
 
 // Read implements Core.
