@@ -13,7 +13,7 @@ import (
 )
 
 // A replica that cannot be opened gives up its files only if other replicas can rebuild it. Otherwise it is stopped: it
-// leaves them as they are, and tries again until the operator has put missing ones back or accepts the loss.
+// leaves them as they are, and waits until the operator has put missing ones back or accepts the loss (retry.go).
 
 // staleLeadership is longer than a leader goes on after it has lost its majority.
 const staleLeadership = 10 * time.Second
@@ -53,7 +53,8 @@ func (sv *Supervisor) IsLastCopy(group ident.SwarmID) bool {
 	return slices.Equal(sv.replicasOf(group), []ident.NodeID{sv.cfg.Self})
 }
 
-// othersCanRebuild reports whether a group can go on without this node's replica.
+// othersCanRebuild reports whether a group can go on without this node's replica. While all others are incomplete, it may
+// have the only copy of a record.
 func (sv *Supervisor) othersCanRebuild(group ident.SwarmID) bool {
 	if sv.IsLastCopy(group) {
 		return false
@@ -63,16 +64,17 @@ func (sv *Supervisor) othersCanRebuild(group ident.SwarmID) bool {
 		return true
 	}
 	s, stopped := sv.stopOf(group)
-	intact := 0
+	voting, anyIntact := 0, false
 	for _, g := range sv.cfg.Peers.GroupStatuses(statusGroup(group), replicas, sv.cfg.Self, wire.Peer.BriefStatus) {
-		if g.Leads && stopped && time.Since(s.since) > staleLeadership { // the group has restarted from that copy
+		if g.Leads && g.Intact() && stopped && time.Since(s.since) > staleLeadership { // the group has restarted from that copy
 			return true
 		}
 		if g.Last > 0 {
-			intact++
+			voting++
 		}
+		anyIntact = anyIntact || g.Intact()
 	}
-	return intact > len(replicas)/2
+	return anyIntact && voting > len(replicas)/2
 }
 
 func (sv *Supervisor) stopOf(group ident.SwarmID) (stop, bool) {

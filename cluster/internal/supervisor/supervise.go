@@ -48,9 +48,10 @@ type Replica interface {
 func (sv *Supervisor) Supervise(ctx context.Context, group ident.SwarmID, open func() (Replica, error),
 	forceNew func(accepted bool) error) error {
 	defer sv.setStopped(group, nil)
+	attempts := attempts{sv: sv, group: group}
 	for pause := minOpenPause; ctx.Err() == nil; pause = retry.Double(pause, minOpenPause, maxOpenPause) {
 		began := time.Now()
-		r, err := open()
+		r, err := attempts.open(open)
 		opening, opened := time.Since(began), err == nil
 		if opened {
 			sv.setStopped(group, nil)
@@ -88,6 +89,7 @@ func (sv *Supervisor) Supervise(ctx context.Context, group ident.SwarmID, open f
 				sv.setStopped(group, nil)
 			}
 			outcome <- err
+			attempts.reset()
 			pause = 0
 		case <-time.After(wait):
 		case <-ctx.Done():
