@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
@@ -167,6 +169,10 @@ func (s nodeServer) Status(ctx context.Context, q *pb.StatusRequest) (*pb.Status
 	from, _ := rpc.PeerOf(ctx)
 	if from == s.n.id && q.GetInstance() != s.n.instance {
 		s.n.recordClone(q.GetPeerAddr())
+	}
+	if ms := q.GetReadWithinMs(); ms > 0 {
+		since := time.Now().Add(-time.Duration(min(ms, math.MaxUint32)) * time.Millisecond)
+		return wire.StatusProto(s.n.swarms.Survey(ident.SwarmID(q.GetGroup()), since, s.n.briefStatus)), nil
 	}
 	if q.GetBrief() {
 		status := s.n.briefStatus()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
@@ -18,6 +19,9 @@ import (
 type Removal struct {
 	Nodes []ident.NodeID `json:"nodes"`
 	Lost  bool           `json:"lost"` // the machines are gone and cannot hand over their replicas
+	// Began is when the operator asked for it. If the cluster loses copies, those that stay are read in full after this time.
+	// RemoveNodes sets it if it is zero; PlanRemoval then reports only the damage that is known.
+	Began time.Time `json:"-"`
 }
 
 // RemovalPlan describes what is left to do of a Removal. It follows from the cluster's present state alone, so an
@@ -33,6 +37,9 @@ type RemovalPlan struct {
 	Recovered   bool            `json:"recovered"`    // the same for the directory
 	NodesBefore int             `json:"nodes_before"` // that are not removed
 	NodesAfter  int             `json:"nodes_after"`
+
+	// Staying lists the replicas that stay in a swarm that loses a copy, and are not known to be intact.
+	Staying []StayingReplica `json:"staying,omitempty"`
 
 	// The next step is the first of these that is set. If none is, the removal is complete.
 	Signers *directory.SignerSet `json:"signers,omitempty"` // to sign with the admin key, and appoint
@@ -78,12 +85,16 @@ func (n *Node) PlanRemoval(ctx context.Context, r Removal) (*RemovalPlan, error)
 	if err := v.check(p); err != nil {
 		return nil, err
 	}
+	if err := n.checkRestarts(ctx, v, p.Restarted); err != nil {
+		return nil, err
+	}
+	n.addStaying(ctx, v, p)
+	if p.Waiting != "" {
+		return p, nil
+	}
 	if !r.Lost {
 		v.addShrinkStep(p)
 		return p, nil
-	}
-	if err := n.checkRestarts(ctx, v, p.Restarted); err != nil {
-		return nil, err
 	}
 	signers := v.signers.Nodes()
 	switch {
@@ -143,11 +154,15 @@ func (v *removalView) hasPending(nodes []ident.NodeID) bool {
 	return len(dirstate.Without(nodes, v.pending)) < len(nodes)
 }
 
-// leaderlessSwarm describes a swarm that has no leader although all its replicas answer, or returns "".
+// leaderlessSwarm describes a swarm that has no leader although all its replicas run, or returns "".
 func (v *removalView) leaderlessSwarm() string {
 	for i := range v.d.Swarms {
 		w := &v.d.Swarms[i]
-		if members := w.Members(); len(v.reachable(members)) == len(members) && !v.led(w.ID, members) {
+		isDown := func(node ident.NodeID) bool {
+			g, _ := peers.GroupIn(v.answers[node], w.ID)
+			return v.answers[node] == nil || g.Stopped
+		}
+		if members := w.Members(); !slices.ContainsFunc(members, isDown) && !v.led(w.ID, members) {
 			return "swarm " + w.ID.String() + " is electing a leader"
 		}
 	}

@@ -35,6 +35,9 @@ type Remover interface {
 // Errors: Unauthenticated (another cluster's key), and those of the Remover.
 func RemoveNodes(ctx context.Context, at Remover, admin private.SigningKey, r Removal,
 	progress func(*RemovalPlan)) error {
+	if r.Began.IsZero() {
+		r.Began = time.Now()
+	}
 	var worked time.Time // when a step last succeeded
 	for {
 		p, err := at.PlanRemoval(ctx, r)

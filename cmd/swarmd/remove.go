@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -27,6 +28,9 @@ func (a *app) removeCommand() *cobra.Command {
 copies, after a confirmation. From then on it rejects the nodes' keys. To remove the node on
 which you run the command, you need no admin key.
 
+Before the cluster gives up a copy, the remaining ones are read in full. The command waits
+while one of them is being repaired or catches up.
+
 With --lost, the machines are gone for good and are removed at once, even if the remaining
 nodes are no majority. Name all of them, and run the command on a node that remains.
 
@@ -46,7 +50,7 @@ func (v *removeVerb) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	r := cluster.Removal{Lost: v.lost}
+	r := cluster.Removal{Lost: v.lost, Began: time.Now()}
 	if r.Nodes, err = nodesOf(s, args); err != nil {
 		return err
 	}
@@ -59,7 +63,7 @@ func (v *removeVerb) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	plan, err := admin.PlanRemoval(cmd.Context(), r)
+	plan, err := planAfterReading(cmd, admin, r)
 	switch {
 	case err != nil:
 		return cli.Fail("remove "+names(s, r.Nodes), err, v.commandLine("status"))
@@ -87,9 +91,9 @@ func (v *removeVerb) run(cmd *cobra.Command, args []string) error {
 	defer cancel()
 	shown := ""
 	err = cluster.RemoveNodes(ctx, remover{admin, v.hasLeft, cancel}, key, r, func(p *cluster.RemovalPlan) {
-		if p.Waiting != "" && p.Waiting != shown {
-			fmt.Fprintln(cmd.ErrOrStderr(), p.Waiting)
-			shown = p.Waiting
+		if line := describeWait(s, r, p); line != "" && line != shown {
+			fmt.Fprintln(cmd.ErrOrStderr(), line)
+			shown = line
 		}
 	})
 	if err != nil && !v.hasLeft() {
@@ -165,7 +169,8 @@ func consequences(s *node.Status, r cluster.Removal, p *cluster.RemovalPlan) []s
 		lines = append(lines, "The directory is recovered: unused join tokens are lost, and so are changes to users "+
 			"and limits that only the lost nodes had.")
 	}
-	if r.Lost && len(p.Restarted) == 0 {
+	lines = append(lines, stayingRisks(s, r, p)...)
+	if r.Lost && len(p.Restarted) == 0 && len(p.Staying) == 0 {
 		lines = append(lines, "No mail is lost.")
 	}
 	return append(lines, lostEndpoints(s, r.Nodes)...)

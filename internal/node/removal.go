@@ -3,7 +3,10 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"strconv"
+	"time"
 
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -19,6 +22,9 @@ func (p *parts) planRemoval(w http.ResponseWriter, r *http.Request) {
 		answer(w, nil, err)
 		return
 	}
+	if ms, err := strconv.ParseUint(r.URL.Query().Get("age_ms"), 10, 32); err == nil {
+		q.Began = time.Now().Add(-time.Duration(ms) * time.Millisecond)
+	}
 	plan, err := p.cluster.PlanRemoval(r.Context(), q)
 	if errors.Is(err, fault.ErrVersion) {
 		http.Error(w, err.Error(), http.StatusUpgradeRequired)
@@ -30,7 +36,11 @@ func (p *parts) planRemoval(w http.ResponseWriter, r *http.Request) {
 // PlanRemoval returns what is left to do of a removal. Errors: those of cluster.Node.PlanRemoval, as Invalid.
 func (a *Admin) PlanRemoval(ctx context.Context, r cluster.Removal) (*cluster.RemovalPlan, error) {
 	plan := new(cluster.RemovalPlan)
-	return plan, a.ask(ctx, http.MethodPost, "removal", r, plan)
+	route := "removal"
+	if !r.Began.IsZero() { // a node of an earlier release would refuse another field in the body
+		route += fmt.Sprint("?age_ms=", time.Since(r.Began).Milliseconds())
+	}
+	return plan, a.ask(ctx, http.MethodPost, route, r, plan)
 }
 
 // Operate submits a signed order. Errors: those of cluster.Node.Operate, as Invalid or Denied.

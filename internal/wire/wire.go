@@ -402,5 +402,6 @@ func ReadStatus(p *pb.StatusResponse) (*NodeStatus, error) {
 		}
 		s.Groups = append(s.Groups, g)
 	}
+	markIncomplete(s)
 	return s, nil
 }

@@ -150,6 +150,7 @@ var actions = []*action{
 	control("lose", classNodes, 1, loseNode, spareNode),
 	control("lose-others", classNodes, 1, loseOtherNodes, fullCopy),
 	control("damage", classNodes, 1, damageDisk, healthyNode, oneOf(sortedKeys(repairable)...)),
+	control("lose-segments", classNodes, 1, loseSegments, spareNode),
 	control("sleep", scriptsOnly, 0, sleep, duration()),
 	control("downtime", classDays, 4, passDowntime, duration("7h", "20h", "30h", "3d")),
 	control("downtime", classMonths, 1, passDowntime, duration("10d", "15d", "31d", "100d")),

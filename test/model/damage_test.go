@@ -42,6 +42,18 @@ func damageDisk(m *model, c *call) {
 	m.mend()
 }
 
+// loseSegments deletes all segments of a node, which then fetches them from the others while the history goes on.
+func loseSegments(m *model, c *call) {
+	m.mend()
+	time.Sleep(time.Minute)       // the other replicas finish their own repairs
+	m.world.Off(m.t, time.Second) // an orderly stop writes the mail to segments
+	crashNode(m, c)
+	for _, path := range m.mailFiles(c.number, "segments/*") {
+		m.must("remove "+path, os.Remove(path))
+	}
+	m.mend()
+}
+
 // destroySegments deletes all segments of the only node, and accepts the loss. For mail and files, that is a restore to
 // the beginning of the history.
 func destroySegments(m *model, _ *call) {

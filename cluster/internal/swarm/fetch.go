@@ -40,9 +40,13 @@ type storePeer struct {
 // storePeers returns the other members of a swarm from which records can be fetched.
 func (svc *Service) storePeers(id ident.SwarmID) (out []mailstore.Peer) {
 	d, _ := svc.view.Current()
-	for _, member := range membersOf(d, id) {
-		if member.Node != svc.id && svc.canFetch(member.Node) {
-			out = append(out, storePeer{svc, member.Node, id})
+	w, listed := d.Swarm(id)
+	if !listed {
+		return nil
+	}
+	for _, node := range w.Members() { // one that is leaving may have the only intact copy
+		if node != svc.id && svc.canFetch(node) {
+			out = append(out, storePeer{svc, node, id})
 		}
 	}
 	return out

@@ -59,6 +59,7 @@ func (r *Replica) lead(ctx context.Context, changes <-chan struct{}) {
 	if _, err := r.expire(ctx); err != nil && ctx.Err() == nil {
 		r.svc.cfg.Logger.Warn("cannot remove expired mail", "swarm", r.id, "err", err)
 	}
+	r.leavingSince = time.Time{}
 	leadership := make(chan struct{})
 	r.setLeadership(leadership)
 	var room sync.WaitGroup
@@ -73,6 +74,9 @@ func (r *Replica) lead(ctx context.Context, changes <-chan struct{}) {
 	defer tick.Stop()
 	for ticks := 1; ; ticks++ {
 		if ticks%balanceEvery == 0 && r.balanceLeadership(ctx) {
+			return
+		}
+		if r.yieldIfIncomplete(ctx) {
 			return
 		}
 		viewed := r.svc.view.Changes()

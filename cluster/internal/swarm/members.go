@@ -3,6 +3,7 @@ package swarm
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
@@ -41,7 +42,11 @@ func (r *Replica) changeMembers(ctx context.Context) (more bool, err error) {
 	})
 	more, err = r.svc.sup.Reconfigure(ctx, r.id, r.group, want, signed)
 	if more || err != nil || w.Joining.IsZero() && w.Leaving.IsZero() {
+		r.leavingSince = time.Time{}
 		return more, err
+	}
+	if w.Joining.IsZero() && !r.mayDropLeaving(ctx, d, w) {
+		return true, nil
 	}
 	_, err = r.svc.cfg.Directory.Submit(ctx,
 		dirstate.Encode(dirstate.NewReport(r.svc.cfg.Identity, d.Cluster, w)))

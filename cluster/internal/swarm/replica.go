@@ -27,6 +27,7 @@ type Replica struct {
 	signatures *mailstore.Signatures
 	order      ordering
 	fetches    fetches
+	survey     survey
 
 	mu            sync.Mutex
 	leadership    chan struct{}    // non-nil while this replica serves as leader; closed after
@@ -45,6 +46,8 @@ type Replica struct {
 	caughtUp      atomic.Bool           // it has caught up since it was opened
 	probed        atomic.Uint64         // the commit index at which checkBeforeSnapshot passed
 	quorum        atomic.Int32          // leader only: a majority of the voters
+	yieldedAt     time.Time             // leader only: see yieldIfIncomplete
+	leavingSince  time.Time             // leader only: since when a replica waits to be dropped, or zero
 	leftoverSince time.Time             // leader only: since when it holds rows of moved slots, or zero
 	stalled       atomic.Pointer[stall] // leader only: why slots do not arrive, or nil
 }
@@ -229,6 +232,7 @@ func (r *Replica) Run(ctx context.Context) {
 	others.Go(func() { r.reportDigests(ctx) })
 	others.Go(func() { r.surviveRemovals(ctx) })
 	others.Go(func() { r.compactWhenTight(ctx) })
+	others.Go(func() { r.runSurveys(ctx) })
 	for ctx.Err() == nil {
 		changes, diskChanges := r.group.LeaderChanges(), r.svc.disk.Changes()
 		if r.group.IsLeader() {

@@ -33,6 +33,7 @@ func (svc *Service) AddStatus(s *wire.NodeStatus) {
 		}
 		g.Fetch = r.fetches.progress.status()
 		g.Incomplete = r.store.Healing() != ""
+		g.MissingBytes = r.store.Missing()
 		s.Groups = append(s.Groups, g)
 		if files := r.store.Healing(); files != "" {
 			s.Problems = append(s.Problems, fmt.Sprintf("swarm %s: damaged or missing segments are being repaired; keep "+

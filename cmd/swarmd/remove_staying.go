@@ -1,0 +1,77 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/cluster"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/retry"
+)
+
+// planAfterReading returns the plan of a removal once the remaining copies have been read, so that its consequences are known.
+func planAfterReading(cmd *cobra.Command, admin *node.Admin, r cluster.Removal) (*cluster.RemovalPlan, error) {
+	isReading := func(c cluster.StayingReplica) bool { return c.State == cluster.StayingReading }
+	for told := false; ; {
+		plan, err := admin.PlanRemoval(cmd.Context(), r)
+		if err != nil || !slices.ContainsFunc(plan.Staying, isReading) {
+			return plan, err
+		}
+		if !told && time.Since(r.Began) > time.Second {
+			fmt.Fprintln(cmd.ErrOrStderr(), "reading the remaining copies in full, to be sure that they are intact")
+			told = true
+		}
+		if err := retry.Sleep(cmd.Context(), 250*time.Millisecond); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// describeStaying says why a remaining copy is not known to be intact.
+func describeStaying(s *node.Status, c cluster.StayingReplica) string {
+	subject := fmt.Sprintf("copy of swarm %s on %s", c.Swarm, names(s, []ident.NodeID{c.Node}))
+	switch c.State {
+	case cluster.StayingReading:
+		return subject + " is being read"
+	case cluster.StayingIncomplete:
+		if c.MissingBytes == 0 {
+			return subject + " is damaged, and lacks mail and files"
+		}
+		return subject + " is damaged, and lacks up to " + node.Bytes(c.MissingBytes) + " of mail and files"
+	case cluster.StayingUnread:
+		return subject + " was not read, because that node runs an earlier release: run swarmd check disk there first"
+	}
+	return subject + " is not up to date"
+}
+
+// describeWait says what a removal is waiting for, or returns "".
+func describeWait(s *node.Status, r cluster.Removal, p *cluster.RemovalPlan) string {
+	for _, c := range p.Staying {
+		if !r.Lost && c.State != cluster.StayingUnread {
+			return "waiting: the " + describeStaying(s, c)
+		}
+	}
+	return p.Waiting
+}
+
+// stayingRisks returns the consequences of a removal that follow from the state of the remaining copies.
+func stayingRisks(s *node.Status, r cluster.Removal, p *cluster.RemovalPlan) (lines []string) {
+	waits := false
+	for _, c := range p.Staying {
+		lines = append(lines, "The "+describeStaying(s, c)+".")
+		waits = waits || !r.Lost && c.State != cluster.StayingUnread
+		if r.Lost && c.State == cluster.StayingIncomplete {
+			lines = append(lines, fmt.Sprintf("If no remaining node has them, they are lost, and the swarm stops until you run "+
+				"swarmd swarm accept %s --yes there. To keep them, start %s instead.", c.Swarm, names(s, r.Nodes)))
+		}
+	}
+	if waits {
+		lines = append(lines, fmt.Sprintf("The removal waits until the remaining copies are complete, so keep %s running. To give up "+
+			"the data that they lack instead, stop it and add --lost.", names(s, r.Nodes)))
+	}
+	return lines
+}
