@@ -65,7 +65,7 @@ func stayingRisks(s *node.Status, r cluster.Removal, p *cluster.RemovalPlan) (li
 		lines = append(lines, "The "+describeStaying(s, c)+".")
 		waits = waits || !r.Lost && c.State != cluster.StayingUnread
 		if r.Lost && c.State == cluster.StayingIncomplete {
-			lines = append(lines, fmt.Sprintf("If no remaining node has them, they are lost, and the swarm stops until you run "+
+			lines = append(lines, fmt.Sprintf("If no remaining node has them, they are lost, and the swarm may stop until you run "+
 				"swarmd swarm accept %s --yes there. To keep them, start %s instead.", c.Swarm, names(s, r.Nodes)))
 		}
 	}

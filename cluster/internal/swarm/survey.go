@@ -60,12 +60,16 @@ func (r *Replica) runSurveys(ctx context.Context) {
 		begun := time.Now()
 		_ = r.group.CheckSnapshots(read) // the store replaces a damaged snapshot
 		if err := errors.Join(r.group.CheckLog(read), r.store.Survey(read)); err != nil {
+			if ctx.Err() == nil {
+				r.svc.cfg.Logger.Warn("cannot read the replica before a removal", "swarm", r.id, "err", err)
+			}
 			pause = retry.Double(pause, time.Second, 10*time.Minute)
 			retry.Wait(ctx, nil, pause)
 			continue
 		}
 		pause = 0
 		r.survey.finish(begun)
+		retry.Wait(ctx, nil, time.Since(begun)) // any node may ask, and must not keep the disk busy
 	}
 }
 

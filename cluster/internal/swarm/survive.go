@@ -49,6 +49,9 @@ func isPair(w *directory.Swarm) bool { return len(w.Replicas) == 2 && len(w.Memb
 // partnerYields reports whether the other replica of two has given up its log, and this one has all that was committed.
 // Two voters commit nothing alone, so only a rollback of this node's disk can prevent that.
 func (r *Replica) partnerYields(w *directory.Swarm) bool {
+	if r.store.Healing() != "" { // a restart gives up the log, which may have the only copy of a record
+		return false
+	}
 	servers, _, err := r.group.Servers()
 	votes := err == nil && len(servers) == 2 && slices.Contains(servers, consensus.Server{ID: r.svc.sup.ServerID(r.id)})
 	if _, rolledBack := r.group.MissingEntry(); rolledBack || !votes || !isPair(w) {
