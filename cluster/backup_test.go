@@ -14,13 +14,43 @@ import (
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
-// backedUpChunks restores a backup that a node makes, and returns how many chunks of the first photos it has.
-func backedUpChunks(t *testing.T, n *testNode, photos int) (chunks int, behind bool) {
+func (n *testNode) permit() Permit {
+	return SignPermit(signingKeyOf("admin"), n.c.file.ID, n.cfg.id(), time.Now())
+}
+
+func (n *testNode) openBackup(t *testing.T) *Backup {
 	t.Helper()
-	b, err := n.node.OpenBackup(t.Context(), SignPermit(signingKeyOf("admin"), n.c.file.ID, n.cfg.id(), time.Now()))
+	b, err := n.node.OpenBackup(t.Context(), n.permit())
 	if err != nil {
 		t.Fatal(err)
 	}
+	return b
+}
+
+// restore reads and closes a backup of c, and starts a cluster from it.
+func (c *testCluster) restore(t *testing.T, b *Backup) *testCluster {
+	t.Helper()
+	defer b.Close()
+	restored := prepareCluster(t, 1, 1, func(_ int, cfg *Config) { cfg.ClusterFile, cfg.BootstrapExpect = c.file, 0 })
+	n := restored.nodes[0]
+	for _, w := range b.Swarms {
+		digest := sha256.New()
+		if err := RestoreSwarm(n.cfg, w.ID, io.TeeReader(w.State, digest)); err != nil || [32]byte(digest.Sum(nil)) != w.Digest {
+			t.Fatalf("swarm %d: got %v, want a state that matches its digest", w.ID, err)
+		}
+	}
+	if err := RestoreDirectory(n.cfg, signingKeyOf("admin"), b.Directory, b.Roster); err != nil {
+		t.Fatal(err)
+	}
+	n.start()
+	restored.waitReady()
+	return restored
+}
+
+// backedUpChunks restores a backup that a node makes, and returns how many chunks of the first photos it has.
+func backedUpChunks(t *testing.T, n *testNode, photos int) (chunks int, behind bool) {
+	t.Helper()
+	b := n.openBackup(t)
 	defer b.Close()
 	state, err := io.ReadAll(b.Swarms[0].State)
 	if err != nil || sha256.Sum256(state) != b.Swarms[0].Digest || int64(len(state)) != b.Swarms[0].Size {

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/dirservice"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/mailstore"
+	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/cluster/internal/swarm"
 	"github.com/starling-swarm/starling/internal/admission"
@@ -45,8 +46,8 @@ func RestoreSwarm(cfg Config, id ident.SwarmID, state io.Reader) error {
 	return errors.Join(err, store.Close())
 }
 
-// RestoreDirectory completes a restore after RestoreSwarm was called for each swarm of the backup's
-// directory. The node of cfg becomes the cluster's only node and signer, and the cluster grows again as nodes
+// RestoreDirectory completes a restore after RestoreSwarm was called for each swarm of the backup.
+// The node of cfg becomes the cluster's only node and signer, and the cluster grows again as nodes
 // join.
 // Errors: those of directory.ClusterFile.Verify, Invalid (cfg), and those of the disk.
 func RestoreDirectory(cfg Config, admin private.SigningKey, backup *directory.Signed,
@@ -65,6 +66,9 @@ func RestoreDirectoryFor(cfg Config, admin, sponsor private.SigningKey, backup *
 	file, now := cfg.ClusterFile, time.Now()
 	d, err := file.Verify(backup)
 	if err != nil {
+		return err
+	}
+	if err := adoptRestoredSwarms(cfg.Dir, d); err != nil {
 		return err
 	}
 	meta, err := supervisor.CreateMeta(cfg.Dir)
@@ -101,6 +105,36 @@ func RestoreDirectoryFor(cfg Config, admin, sponsor private.SigningKey, backup *
 	}
 	return errors.Join(safefile.Replace(filepath.Join(cfg.Dir, rosterFile), dirservice.EncodeRoster(roster)),
 		safefile.Replace(filepath.Join(cfg.Dir, viewFile), dirview.Encode(signed)))
+}
+
+// adoptRestoredSwarms makes d list the swarms that were restored to dir, with the slots that they have, and no move.
+func adoptRestoredSwarms(dir string, d *directory.Directory) error {
+	held := make(map[ident.SwarmID]*statemachine.Holding)
+	for _, w := range d.Swarms {
+		mail := supervisor.MailDirOf(supervisor.SwarmRaftDir(dir, w.ID))
+		if _, err := os.Stat(mail); errors.Is(err, os.ErrNotExist) {
+			if d.HasSlots(w.ID) {
+				return fault.New(fault.Invalid, "restore directory", "swarm %s has not been restored", w.ID)
+			}
+			continue
+		}
+		store, err := mailstore.Open(mail, mailstore.Options{})
+		if err != nil {
+			return err
+		}
+		h, err := store.Holding()
+		if err := errors.Join(err, store.Close()); err != nil {
+			return err
+		}
+		held[w.ID] = &h
+	}
+	if newest := d.Newest(); held[newest] == nil {
+		d.LastSwarm = newest // its number is not used again
+	}
+	d.Swarms = slices.DeleteFunc(d.Swarms, func(w directory.Swarm) bool { return held[w.ID] == nil })
+	d.Slots = restoredSlots(d.Slots, held)
+	d.Moving = nil
+	return nil
 }
 
 // ContinueEmpty makes the node of cfg, which must be new, the only one of a cluster that has lost all its nodes and data.

@@ -211,6 +211,11 @@ func (d *Directory) Newest() ident.SwarmID {
 // SwarmOf returns the swarm that stores mailbox m; false before the first swarms exist.
 func (d *Directory) SwarmOf(m ident.MailboxID) (*Swarm, bool) { return d.SwarmOfSlot(m.Slot()) }
 
+// HasSlots reports whether a swarm owns any slot. A new one and a merged one do not.
+func (d *Directory) HasSlots(id ident.SwarmID) bool {
+	return slices.ContainsFunc(d.Slots, func(r SlotRange) bool { return r.Swarm == id })
+}
+
 // SwarmOfSlot returns the swarm that has a slot; false before the first swarms exist.
 func (d *Directory) SwarmOfSlot(slot ident.Slot) (*Swarm, bool) {
 	for i := range d.Slots {

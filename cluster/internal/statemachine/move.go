@@ -103,8 +103,10 @@ type Imported struct {
 }
 
 // Imported returns the progress of the last import.
-func (v *View) Imported() (i Imported) {
-	if p := v.r.Get(TableState, keyImport); len(p) >= 24 {
+func (v *View) Imported() Imported { return decodeImported(v.r.Get(TableState, keyImport)) }
+
+func decodeImported(p []byte) (i Imported) {
+	if len(p) >= 24 {
 		i = Imported{binary.BigEndian.Uint64(p), binary.BigEndian.Uint64(p[8:]),
 			binary.BigEndian.Uint64(p[16:]),
 			slices.Clone(p[24:])}

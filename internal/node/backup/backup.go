@@ -20,7 +20,7 @@ import (
 
 const (
 	magic     = "starling/backup\n"
-	version   = 4 // laid out as earlier ones; its directory and states may hold the records of protocol 6
+	version   = 5 // laid out as earlier ones; its states, not its directory, say which slots they have
 	maxHeader = 64 << 20
 	op        = "read backup"
 )
@@ -123,16 +123,28 @@ func (h *Header) Open() (id Identity, err error) {
 	if err == nil {
 		id.Roster, err = admission.DecodeRoster(h.Roster)
 	}
-	same := func(s Swarm, w directory.Swarm) bool { return s.ID == w.ID && s.Size > 0 }
 	switch {
 	case err != nil:
 		return id, fault.Wrap(fault.Corrupt, op, err)
 	case h.HasAdminKey() && !id.Admins.Operates(id.Admin.Public()):
 		return id, fault.New(fault.Corrupt, op, "its admin key is another cluster's")
-	case len(h.Swarms) == 0 || !slices.EqualFunc(h.Swarms, id.Directory.Swarms, same):
+	case !h.hasSwarmsOf(id.Directory):
 		return id, fault.New(fault.Corrupt, op, "it does not have the swarms of its directory")
 	}
 	return id, nil
+}
+
+// hasSwarmsOf reports whether h lists the swarms of d in order. Those without slots are optional.
+func (h *Header) hasSwarmsOf(d *directory.Directory) bool {
+	rest := h.Swarms
+	for _, w := range d.Swarms {
+		if len(rest) > 0 && rest[0].ID == w.ID && rest[0].Size > 0 {
+			rest = rest[1:]
+		} else if d.HasSlots(w.ID) {
+			return false
+		}
+	}
+	return len(h.Swarms) > 0 && len(rest) == 0
 }
 
 // ReadSwarms calls use with the state of each swarm in r, which follows the header. It verifies each state
