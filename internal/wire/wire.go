@@ -260,6 +260,12 @@ type NodeStatus struct {
 
 	LastBackup   unixms.Time // of those saved through this node; 0: none
 	RosterSerial uint64      // 0 before protocol 6
+
+	// Zero before release 0.7.
+	Release      string      // the version of its program
+	BackupsDaily bool        // its host has scheduled backups
+	BackupsOff   bool        // its host wants no reminder of them
+	LastLoss     unixms.Time // of its newest report of lost data; 0: none
 }
 
 // GroupStatus is a node's view of one group that it hosts.
@@ -306,6 +312,7 @@ type SnapshotStatus struct {
 const (
 	maxGroups   = 4096
 	maxProblems = 16
+	maxRelease  = 64 // bytes
 	MaxNodeName = 64 // bytes
 	ReceiptSize = 32 // bytes
 )
@@ -333,7 +340,8 @@ func readSnapshot(p *pb.SnapshotStatus) (*SnapshotStatus, error) {
 func StatusProto(s *NodeStatus) *pb.StatusResponse {
 	p := &pb.StatusResponse{Name: clip(s.Name, MaxNodeName), DirectoryVersion: s.DirectoryVersion,
 		DiskBytes: s.DiskBytes, NowMs: s.Now.UnixMilli(), Instance: s.Instance, CallerReceipts: s.CallerReceipts,
-		GossipAddr: s.GossipAddr, FreeBytes: s.FreeBytes, LastBackupMs: int64(s.LastBackup), RosterSerial: s.RosterSerial}
+		GossipAddr: s.GossipAddr, FreeBytes: s.FreeBytes, LastBackupMs: int64(s.LastBackup), RosterSerial: s.RosterSerial,
+		Release: s.Release, BackupsDaily: s.BackupsDaily, BackupsOff: s.BackupsOff, LastLossMs: int64(s.LastLoss)}
 	for _, g := range s.Groups {
 		m := &pb.GroupStatus{Group: uint32(g.Group), Leader: g.Leads, Applied: g.Applied,
 			Last: g.Last, LastTerm: g.LastTerm, Committed: g.Committed, Full: g.Full, Tight: g.Tight,
@@ -365,7 +373,9 @@ func ReadStatus(p *pb.StatusResponse) (*NodeStatus, error) {
 	s := &NodeStatus{Name: p.GetName(), DirectoryVersion: p.GetDirectoryVersion(), DiskBytes: p.GetDiskBytes(),
 		Now: time.UnixMilli(p.GetNowMs()), Problems: p.GetProblems(), Instance: p.GetInstance(),
 		CallerReceipts: p.GetCallerReceipts(), GossipAddr: p.GetGossipAddr(), FreeBytes: p.GetFreeBytes(),
-		LastBackup: unixms.Time(p.GetLastBackupMs()), RosterSerial: p.GetRosterSerial()}
+		LastBackup: unixms.Time(p.GetLastBackupMs()), RosterSerial: p.GetRosterSerial(),
+		Release: clip(p.GetRelease(), maxRelease), BackupsDaily: p.GetBackupsDaily(), BackupsOff: p.GetBackupsOff(),
+		LastLoss: unixms.Time(p.GetLastLossMs())}
 	if slices.ContainsFunc(s.CallerReceipts, func(r []byte) bool { return len(r) != ReceiptSize }) {
 		return nil, bad("status has a malformed receipt")
 	}

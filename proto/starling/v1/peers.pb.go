@@ -961,7 +961,14 @@ type StatusResponse struct {
 	// When the newest backup that was saved through this node began, Unix milliseconds; 0 if none is recorded.
 	LastBackupMs int64 `protobuf:"varint,11,opt,name=last_backup_ms,json=lastBackupMs,proto3" json:"last_backup_ms,omitempty"`
 	// Serial of the node's roster; 0 before protocol 6.
-	RosterSerial  uint64 `protobuf:"varint,12,opt,name=roster_serial,json=rosterSerial,proto3" json:"roster_serial,omitempty"`
+	RosterSerial uint64 `protobuf:"varint,12,opt,name=roster_serial,json=rosterSerial,proto3" json:"roster_serial,omitempty"`
+	// The version of the node's program, such as "0.7.0"; at most 64 bytes. Empty before release 0.7.
+	Release string `protobuf:"bytes,13,opt,name=release,proto3" json:"release,omitempty"`
+	// The node's host has scheduled daily backups, or has turned them and their reminder off.
+	BackupsDaily bool `protobuf:"varint,14,opt,name=backups_daily,json=backupsDaily,proto3" json:"backups_daily,omitempty"`
+	BackupsOff   bool `protobuf:"varint,15,opt,name=backups_off,json=backupsOff,proto3" json:"backups_off,omitempty"`
+	// When the node last reported a loss of data that is not dismissed, Unix milliseconds; 0 if there is none.
+	LastLossMs    int64 `protobuf:"varint,16,opt,name=last_loss_ms,json=lastLossMs,proto3" json:"last_loss_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1076,6 +1083,34 @@ func (x *StatusResponse) GetLastBackupMs() int64 {
 func (x *StatusResponse) GetRosterSerial() uint64 {
 	if x != nil {
 		return x.RosterSerial
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetRelease() string {
+	if x != nil {
+		return x.Release
+	}
+	return ""
+}
+
+func (x *StatusResponse) GetBackupsDaily() bool {
+	if x != nil {
+		return x.BackupsDaily
+	}
+	return false
+}
+
+func (x *StatusResponse) GetBackupsOff() bool {
+	if x != nil {
+		return x.BackupsOff
+	}
+	return false
+}
+
+func (x *StatusResponse) GetLastLossMs() int64 {
+	if x != nil {
+		return x.LastLossMs
 	}
 	return 0
 }
@@ -2592,7 +2627,7 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\binstance\x18\x04 \x01(\x04R\binstance\x12\x1b\n" +
 	"\tpeer_addr\x18\x05 \x01(\tR\bpeerAddr\x12'\n" +
 	"\x0fdigest_snapshot\x18\x06 \x01(\bR\x0edigestSnapshot\x12$\n" +
-	"\x0eread_within_ms\x18\a \x01(\x04R\freadWithinMs\"\xa5\x03\n" +
+	"\x0eread_within_ms\x18\a \x01(\x04R\freadWithinMs\"\xa7\x04\n" +
 	"\x0eStatusResponse\x12+\n" +
 	"\x11directory_version\x18\x01 \x01(\x04R\x10directoryVersion\x12\x1d\n" +
 	"\n" +
@@ -2609,7 +2644,13 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"free_bytes\x18\n" +
 	" \x01(\x04R\tfreeBytes\x12$\n" +
 	"\x0elast_backup_ms\x18\v \x01(\x03R\flastBackupMs\x12#\n" +
-	"\rroster_serial\x18\f \x01(\x04R\frosterSerial\"\x80\x06\n" +
+	"\rroster_serial\x18\f \x01(\x04R\frosterSerial\x12\x18\n" +
+	"\arelease\x18\r \x01(\tR\arelease\x12#\n" +
+	"\rbackups_daily\x18\x0e \x01(\bR\fbackupsDaily\x12\x1f\n" +
+	"\vbackups_off\x18\x0f \x01(\bR\n" +
+	"backupsOff\x12 \n" +
+	"\flast_loss_ms\x18\x10 \x01(\x03R\n" +
+	"lastLossMs\"\x80\x06\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\bR\x06leader\x12\x1f\n" +
