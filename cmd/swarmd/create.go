@@ -23,6 +23,7 @@ import (
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/text/plain"
+	"github.com/starling-swarm/starling/internal/volume"
 )
 
 // defaultOut is where a new node's files go on a machine without the package.
@@ -94,6 +95,8 @@ func (s *siteFlags) explain(err error, otherwise ...string) error {
 	case errors.Is(err, node.ErrPort):
 		e.List = []string{"a node needs four consecutive ports; --port names the first"}
 		e.Try = []string{"ss -tulpn   # shows which program has the port"}
+	case errors.Is(err, volume.ErrNoMapping):
+		e.List = []string{"nothing was changed; name such a directory with --data"}
 	case errors.Is(err, fs.ErrPermission):
 		e.List = []string{"run the command with sudo, or name a directory of your own with --out"}
 	case errors.Is(err, node.ErrRemoved):
@@ -250,7 +253,7 @@ Invite a friend:  in the app, or sessionctl invite create
 Serve phones:     %[1]s web enable
 Add a node:       %[1]s join-token create
 Add an admin:     %[1]s admin add NAME --out FILE
-Make a backup:    %[1]s backup save FILE
+Back up daily:    %[1]s backup schedule DIR
 `, cli.Typed("swarmd"), plain.Line(key))
 	if a.configFile("") != made.File {
 		fmt.Fprintf(&b, "Add --config %s to these commands.\n", plain.Arg(made.File))

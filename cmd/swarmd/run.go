@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/text/plain"
+	"github.com/starling-swarm/starling/internal/volume"
 )
 
 func (a *app) runCommand() *cobra.Command {
@@ -110,6 +111,9 @@ func runError(cfg node.Config, err error) error {
 			List: []string{"the node's user must own " + cfg.DataDir + "; under systemd, a directory outside " +
 				"/var/lib/swarmd, /mnt, /media and /srv must also be in the unit's ReadWritePaths"},
 			Try: []string{"systemctl edit swarmd"}}
+	case errors.Is(err, volume.ErrNoMapping):
+		return &cli.Error{What: "run node " + cfg.Name, Cause: err, Code: "CFG-102", Exit: cli.ExitUsage,
+			List: []string{"move the data there, and set data_dir in the configuration"}}
 	case errors.Is(err, node.ErrMarker):
 		return &cli.Error{What: "run node " + cfg.Name, Cause: err, Code: "CFG-102", Exit: cli.ExitUsage,
 			List: []string{"this file keeps a node that has lost its data from voting twice",

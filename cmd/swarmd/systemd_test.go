@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/volume"
 )
 
 // A clone that kept restarting would take over with its old disk when the original reboots. An outgrown
@@ -22,7 +23,7 @@ func TestSystemdRestartsANodeOnlyIfThatMayHelp(t *testing.T) {
 	}
 	final := regexp.MustCompile(`(?m)^RestartPreventExitStatus=(.*)`).FindStringSubmatch(string(unit))
 	for cause, restart := range map[error]bool{node.ErrClone: false, node.ErrOutgrown: false, node.ErrRemoved: false,
-		fault.Unauthenticated: false, fault.Unavailable: true, node.ErrDisk: true} {
+		fault.Unauthenticated: false, fault.Unavailable: true, node.ErrDisk: true, volume.ErrNoMapping: false} {
 		exit := cli.Describe(runError(node.Config{}, cause)).Exit
 		if final == nil || slices.Contains(strings.Fields(final[1]), strconv.Itoa(exit)) == restart {
 			t.Errorf("%v: exits %d, but the unit has %q", cause, exit, final)

@@ -28,6 +28,7 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/text/input"
+	"github.com/starling-swarm/starling/internal/volume"
 )
 
 // DataVersion is the version of the layout of a node's data directory. A node refuses a newer one.
@@ -162,6 +163,9 @@ func (n *Node) openData() (*dataDir, error) {
 	path := n.cfg.DataDir
 	op := "open data directory " + path
 	if err := checkWritable(path); err != nil {
+		return nil, fault.Wrap(fault.Invalid, op, err)
+	}
+	if err := volume.CheckMapping(path); err != nil {
 		return nil, fault.Wrap(fault.Invalid, op, err)
 	}
 	ran := n.cfg.marker()

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/safefile"
+	"github.com/starling-swarm/starling/internal/volume"
 )
 
 // Shape is the kind of deployment of a new cluster. It determines the nodes' addresses.
@@ -112,6 +113,11 @@ func Provision(p Plan) (cf *directory.ClusterFile, made bool, err error) {
 		return cf, false, err
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, false, fault.Wrap(fault.Invalid, "make cluster", err)
+	}
+	if p.Shape == Procs { // the others keep their data elsewhere
+		if err := volume.CheckMapping(p.Out); err != nil {
+			return nil, false, fault.Wrap(fault.Invalid, "use directory "+p.Out, err)
+		}
 	}
 	if err := p.clear(); err != nil {
 		return nil, false, err

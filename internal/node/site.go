@@ -18,6 +18,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/transport/machinenet"
+	"github.com/starling-swarm/starling/internal/volume"
 )
 
 // The directories of the packages and of deploy/systemd/swarmd.service.
@@ -133,7 +134,7 @@ var (
 	ErrPort = errors.New("choose other ports, or stop the program that uses it")
 )
 
-// check returns an error if the node of c could not start. Errors: Invalid with ErrHost or ErrPort.
+// check returns an error if the node of c could not start. Errors: Invalid with ErrHost, ErrPort or volume.ErrNoMapping.
 func (s *Site) check(ctx context.Context, c Config) error {
 	if _, err := netip.ParseAddr(s.host()); err != nil {
 		resolve := s.Resolve
@@ -148,6 +149,10 @@ func (s *Site) check(ctx context.Context, c Config) error {
 	}
 	if s.embedded {
 		return nil
+	}
+	dir := s.resolved(c).DataDir
+	if err := volume.CheckMapping(dir); err != nil {
+		return fault.Wrap(fault.Invalid, "use data directory "+dir, err)
 	}
 	inUse := func(err error) error {
 		if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EADDRNOTAVAIL) {

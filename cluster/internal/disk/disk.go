@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/volume"
 )
 
 // Config configures a Disk. Zero values take the defaults in parentheses.
@@ -65,7 +66,7 @@ func New(cfg Config) *Disk {
 		cfg.Segment = 32 << 20
 	}
 	if cfg.FreeBytes == nil {
-		cfg.FreeBytes = freeBytes
+		cfg.FreeBytes = volume.Free
 	}
 	if cfg.OnGiveUp == nil {
 		cfg.OnGiveUp = func(error) {}

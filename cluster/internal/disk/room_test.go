@@ -9,17 +9,18 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/volume"
 )
 
 const mb = 1 << 20
 
-// volume is a disk of 1,000 MiB whose only real file is the reserve.
-type volume struct {
+// fakeVolume is a disk of 1,000 MiB whose only real file is the reserve.
+type fakeVolume struct {
 	dir  string
 	used uint64
 }
 
-func (v *volume) free(dir string) (free, total uint64, err error) {
+func (v *fakeVolume) free(dir string) (free, total uint64, err error) {
 	used := v.used
 	if st, err := os.Stat(filepath.Join(v.dir, reserveFile)); err == nil {
 		used += uint64(st.Size())
@@ -27,8 +28,8 @@ func (v *volume) free(dir string) (free, total uint64, err error) {
 	return 1000*mb - min(used, 1000*mb), 1000 * mb, nil
 }
 
-func newVolume(t *testing.T) (*volume, *Disk) {
-	v := &volume{dir: t.TempDir()}
+func newVolume(t *testing.T) (*fakeVolume, *Disk) {
+	v := &fakeVolume{dir: t.TempDir()}
 	return v, New(Config{Dir: v.dir, Segment: 10 * mb, FreeBytes: v.free}) // keeps back 40 MiB
 }
 
@@ -93,7 +94,7 @@ func TestSpaceIsPrintedInCommonUnits(t *testing.T) {
 }
 
 func TestSystemSaysHowMuchIsFree(t *testing.T) {
-	free, total, err := freeBytes(t.TempDir())
+	free, total, err := volume.Free(t.TempDir())
 	if errors.Is(err, errors.ErrUnsupported) {
 		t.Skip(err)
 	}

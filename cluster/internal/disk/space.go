@@ -127,10 +127,17 @@ func (d *Disk) level(free, total, keep uint64, held bool) Level {
 		return Spent
 	case free < full:
 		return Full
-	case free < max(min(total/10, lowBytes), 4*keep):
+	case free < d.spare(total):
 		return Low
 	}
 	return Roomy
+}
+
+// Spare returns the free space below which the level is Low.
+func (d *Disk) Spare() uint64 { return d.spare(d.Room().Total) }
+
+func (d *Disk) spare(total uint64) uint64 {
+	return max(min(total/10, lowBytes), 4*d.reserveSize(total))
 }
 
 func (d *Disk) reservePath() string { return filepath.Join(d.cfg.Dir, reserveFile) }

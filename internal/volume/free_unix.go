@@ -1,11 +1,11 @@
 //go:build linux || darwin || freebsd
 
-package disk
+package volume
 
 import "syscall"
 
-// freeBytes returns how many bytes the owner of dir may still write, and the size of the disk.
-func freeBytes(dir string) (free, total uint64, err error) {
+// Free returns how many bytes the owner of dir may still write, and the size of the disk.
+func Free(dir string) (free, total uint64, err error) {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(dir, &s); err != nil {
 		return 0, 0, err

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package volume
+
+import "os"
+
+// DropCache does nothing on this platform.
+func DropCache(*os.File) {}
