@@ -55,6 +55,7 @@ func (n *Node) checkPermit(from ident.NodeID, p Permit) error {
 	if n.now().Sub(p.SignedAt.Time()).Abs() > permitLife {
 		return fault.New(fault.Denied, "back up", "the request is more than an hour old: check the clocks")
 	}
+	n.logSigned(permitBytes(admins.Cluster, from, p.SignedAt), p.Signature, "backup save", "on", n.nameOf(from))
 	return nil
 }
 

@@ -62,6 +62,7 @@ type Node struct {
 	processor processorWait
 	elections consensus.Elections
 	refusals  refusals
+	orders    recentOrders
 	dir       *dirservice.Service
 	swarms    *swarm.Service
 	sup       *supervisor.Supervisor
@@ -133,6 +134,7 @@ func New(cfg Config) (*Node, error) {
 		Secret:      cfg.Secret, Ticket: cfg.Ticket, Entry: cfg.entry(), BootstrapExpect: cfg.BootstrapExpect,
 		Swarms: cfg.Swarms, Replication: cfg.Replication, Params: cfg.Params,
 		View: v, Peers: n.peers, Clock: n.clock, Disk: below, Supervisor: n.sup, Logger: cfg.Logger,
+		OnOrder: n.logCommand,
 		OnFatal: n.fail, CheckClone: n.checkMovedClone, CheckJoiner: n.checkJoiner, CallContext: n.callContext,
 		WALSegmentBytes: cfg.WALSegmentBytes, CheckInterval: cfg.tallyAge, Elections: &n.elections})
 	n.swarms = swarm.New(swarm.Config{Self: n.id, Identity: cfg.Identity, Incarnation: cfg.Incarnation,

@@ -48,6 +48,7 @@ func (n *Node) ExpireFiles(ctx context.Context, order, cursor []byte) (FileBatch
 	if err != nil {
 		return FileBatch{}, err
 	}
+	n.logFileOrder(order)
 	out := FileBatch{Swarm: b.Swarm, Files: b.Files, Bytes: b.Bytes}
 	if b.Skipped != nil {
 		out.Skipped = b.Skipped.Error()

@@ -108,7 +108,11 @@ func (n *Node) VoteSigners(ctx context.Context, c SignerChange) (*directory.Sign
 // from node to node. Errors: Denied (too few votes, or none from a voter), Stale (the signers have changed),
 // Unavailable (the directory has no leader).
 func (n *Node) AppointSigners(ctx context.Context, set *directory.SignerSet) error {
-	return n.dir.AppointSigners(ctx, set)
+	if err := n.dir.AppointSigners(ctx, set); err != nil {
+		return err
+	}
+	n.logAppointment(set)
+	return nil
 }
 
 // PublishOnionKeys sets the node's onion keys and returns once the directory has committed them. Before Run

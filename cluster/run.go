@@ -162,6 +162,9 @@ func (n *Node) loops(ctx context.Context, gossiper *gossip.Gossip, mux *consensu
 	g.Go(func() error { return n.peerCache.Run(ctx) })
 	g.Go(func() error { return n.sup.RunSalvage(ctx, n.swarms.SalvageMail) })
 	g.Go(func() error { return n.finishUpgrade(ctx) })
+	g.Go(func() error { return n.logDirectory(ctx) })
+	g.Go(func() error { return n.logReplicas(ctx) })
+	g.Go(func() error { return n.logPeers(ctx) })
 	// Follow two nodes, so that one partitioned signer does not hold this node back.
 	g.Go(func() error { n.peers.Follow(ctx, false); return nil })
 	g.Go(func() error { n.peers.Follow(ctx, true); return nil })

@@ -164,7 +164,7 @@ func (g *Group) confirmedSum(leader ident.NodeID, at Position, size uint64) (*Su
 		return want, nil
 	}
 	err = fault.New(fault.Unavailable, g.op("install snapshot in"), "%s: %v", unconfirmed, err)
-	g.cfg.Logger.Warn("replica cannot catch up", "leader", leader, "err", err)
+	g.cfg.Logger.Warn("replica cannot catch up", "leader", leader.Short(), "err", err)
 	return nil, err
 }
 

@@ -163,7 +163,7 @@ func (g *Group) campaign(leader raft.ServerID, term uint64, unopposed bool) {
 		return
 	}
 	if _, now := g.raft.LeaderWithID(); (now == leader || now == "") && g.raft.CurrentTerm() == term {
-		g.cfg.Logger.Info("leader is gone or refused, standing for election")
+		g.cfg.Logger.Debug("leader is gone or refused, standing for election")
 		g.startElection()
 	}
 }

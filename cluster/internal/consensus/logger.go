@@ -3,11 +3,14 @@ package consensus
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log"
 	"log/slog"
 	"net"
+	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,7 +22,7 @@ import (
 const repeatAfter = 30 * time.Second
 
 // logger passes Raft's warnings and errors to slog. Raft reports many normal effects of a node's failure as
-// errors, so everything is logged as a warning.
+// errors, so nothing is logged above a warning.
 type logger struct {
 	to   *slog.Logger
 	name string
@@ -38,7 +41,7 @@ func newLogger(to *slog.Logger) hclog.Logger {
 }
 
 func (l *logger) Log(level hclog.Level, msg string, args ...any) {
-	if level < hclog.Warn || !l.to.Enabled(context.Background(), slog.LevelWarn) {
+	if level < hclog.Warn || !l.to.Enabled(context.Background(), levelOf(msg)) {
 		return
 	}
 	if slices.ContainsFunc(args, isStopError) {
@@ -55,8 +58,34 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	if repeat {
 		return
 	}
-	attrs := append([]any{"event", msg}, l.args...)
-	l.to.Warn("raft", append(attrs, args...)...)
+	attrs := slices.Concat([]any{"event", msg}, l.args, args)
+	for i, value := range attrs {
+		if text := fmt.Sprint(value); longID.MatchString(text) {
+			attrs[i] = longID.ReplaceAllString(text, "$1")
+		}
+	}
+	l.to.Log(context.Background(), levelOf(msg), "raft", attrs...)
+}
+
+// longID matches a node's ID, and captures the digits that status shows.
+var longID = regexp.MustCompile(`\b([0-9a-f]{8})[0-9a-f]{56}\b`)
+
+// routine has the beginnings of Raft's messages about elections, and about peers that are away or behind. The node logs
+// those events itself, once and with names.
+var routine = []string{
+	"failed to heartbeat to", "failed to appendEntries to", "failed to pipeline appendEntries",
+	"failed to start pipeline replication", "failed to contact", "failed to make requestVote RPC",
+	"heartbeat timeout reached", "Election timeout reached", "new leader elected", "peer has newer term",
+	"rejecting vote request", "rejecting pre-vote request", "duplicate requestVote",
+	"no known peers", "not part of stable configuration", "appendEntries rejected", "failed to get previous log",
+	"skipping application of old log",
+}
+
+func levelOf(msg string) slog.Level {
+	if slices.ContainsFunc(routine, func(start string) bool { return strings.HasPrefix(msg, start) }) {
+		return slog.LevelDebug
+	}
+	return slog.LevelWarn
 }
 
 // isStopError reports whether arg is an error that this node causes by closing its log or a connection. A log that has

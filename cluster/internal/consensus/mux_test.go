@@ -171,13 +171,14 @@ func TestLoggerPassesEachWarningOnce(t *testing.T) {
 	l.Info("not shown")
 	for range 3 {
 		l.Error("failed to heartbeat to", "error", "refused")
+		l.Error("failed to commit logs", "error", "refused", "id", strings.Repeat("ab", 32)+".0")
 	}
 	l.Warn("another")
 	if got := strings.Count(out.String(), "\n"); got != 2 {
 		t.Errorf("got %d lines, want 2:\n%s", got, out.String())
 	}
 	if !strings.Contains(out.String(),
-		`level=WARN msg=raft event="failed to heartbeat to" peer=p1 error=refused`) {
+		`level=WARN msg=raft event="failed to commit logs" peer=p1 error=refused id=abababab.0`) {
 		t.Errorf("got\n%s", out.String())
 	}
 }

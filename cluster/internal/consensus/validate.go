@@ -379,7 +379,7 @@ func (g *Group) recordVerdict(leader raft.ServerID, term uint64, err error) erro
 	w.refused = refusal{leader: leader, term: term, until: now.Add(distrustFor), err: err}
 	g.mu.Unlock()
 	if !again {
-		g.cfg.Logger.Error("rejected data from the leader", "leader", nodeOf(leader), "err", err)
+		g.cfg.Logger.Error("rejected data from the leader", "leader", nodeOf(leader).Short(), "err", err)
 		g.spawn(func() { g.depose(leader) })
 	}
 	return err

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/wire"
 )
@@ -93,7 +94,9 @@ func (g *Replica) watchNodes(ctx context.Context) {
 		}
 		serial = max(serial+1, uint64(g.svc.now().UnixMilli()))
 		c := dirstate.NewAbsent(g.svc.cfg.Identity, g.svc.cfg.ClusterFile.ID, serial, gone)
-		if _, err := g.svc.Submit(ctx, dirstate.Encode(c)); err != nil && ctx.Err() == nil {
+		_, err := g.svc.Submit(ctx, dirstate.Encode(c))
+		// Without a quorum, the log already names the nodes that are away.
+		if err != nil && ctx.Err() == nil && fault.KindOf(err) != fault.Unavailable {
 			g.svc.cfg.Logger.Warn("cannot report unreachable nodes to the directory", "err", err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // dirFSM adapts dirstate to consensus. Its state is in memory: a restart replays the snapshot and the log.
@@ -19,24 +20,54 @@ type dirFSM struct {
 	state       *dirstate.State
 	index, term uint64
 	changed     notify.Broadcast // fired after every batch that changed the state
+
+	opened  unixms.Time
+	onOrder func(dirstate.Command)
 }
 
-func newDirFSM(f *directory.ClusterFile) *dirFSM {
-	return &dirFSM{state: dirstate.New(f)}
+func newDirFSM(f *directory.ClusterFile, now unixms.Time, onOrder func(dirstate.Command)) *dirFSM {
+	return &dirFSM{state: dirstate.New(f), opened: now, onOrder: onOrder}
 }
 
 func (f *dirFSM) ApplyBatch(batches []consensus.Batch) [][]any {
+	out, accepted := f.apply(batches)
+	for _, c := range accepted {
+		f.announce(c)
+	}
+	return out
+}
+
+// announce passes on a command if it is an order, and not one from before the start that the log replays.
+func (f *dirFSM) announce(command []byte) {
+	c, _ := dirstate.Decode(command) // the state has accepted it
+	var at unixms.Time
+	switch c := c.(type) {
+	case *dirstate.Operate:
+		at = c.Now
+	case *dirstate.Enroll:
+		at = c.Now
+	}
+	if at > f.opened {
+		f.onOrder(c)
+	}
+}
+
+func (f *dirFSM) apply(batches []consensus.Batch) (out [][]any, accepted [][]byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	out := make([][]any, len(batches))
+	out = make([][]any, len(batches))
 	for i, b := range batches {
 		for _, c := range b.Commands {
-			out[i] = append(out[i], f.state.Apply(c))
+			result := f.state.Apply(c)
+			out[i] = append(out[i], result)
+			if result.Err == nil {
+				accepted = append(accepted, c)
+			}
 		}
 		f.index, f.term = b.Index, b.Term
 	}
 	f.changed.Fire()
-	return out
+	return out, accepted
 }
 
 func (f *dirFSM) Applied() (index, term uint64) {

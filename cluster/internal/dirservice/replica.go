@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // signAgain is how long a lagging member waits before it resends a signature.
@@ -43,7 +44,7 @@ func (svc *Service) openDirectory(ctx context.Context, set *directory.SignerSet)
 	if err != nil {
 		return nil, err
 	}
-	g := &Replica{svc: svc, foundingSet: set.Group, fsm: newDirFSM(svc.cfg.ClusterFile),
+	g := &Replica{svc: svc, foundingSet: set.Group, fsm: newDirFSM(svc.cfg.ClusterFile, unixms.Of(svc.now()), svc.cfg.OnOrder),
 		damage: make(chan error, 1)}
 	self := svc.sup.ServerID(id)
 	g.group, err = consensus.Open(consensus.Config{

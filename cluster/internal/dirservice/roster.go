@@ -170,9 +170,11 @@ func (svc *Service) Enroll(ctx context.Context, change []byte) error {
 		return err
 	}
 	defer cancel()
-	if _, err := svc.Submit(ctx, dirstate.Encode(&dirstate.Enroll{Change: change})); err != nil {
+	c := &dirstate.Enroll{Change: change}
+	if _, err := svc.Submit(ctx, dirstate.Encode(c)); err != nil {
 		return err
 	}
+	svc.cfg.OnOrder(c)
 	svc.RefreshRoster()
 	return nil
 }

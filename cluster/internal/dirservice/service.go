@@ -14,6 +14,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/clock"
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/peers"
@@ -46,6 +47,8 @@ type Config struct {
 	Elections  *consensus.Elections
 	Logger     *slog.Logger
 	OnFatal    func(error) // called when a write fails; the node must then stop
+	// OnOrder is called, maybe repeatedly, with each Operate and Enroll that this node has submitted or applied.
+	OnOrder func(dirstate.Command)
 	// CheckClone is called before each registration. Its error ends Register.
 	CheckClone func(context.Context) error
 	// CheckJoiner is called on the leader before a node with a valid token is registered. Its error refuses the node.

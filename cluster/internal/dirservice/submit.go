@@ -303,8 +303,11 @@ func (svc *Service) Operate(ctx context.Context, order []byte) error {
 		return err
 	}
 	defer cancel()
-	_, err = svc.Submit(ctx, order)
-	return err
+	if _, err := svc.Submit(ctx, order); err != nil {
+		return err
+	}
+	svc.cfg.OnOrder(operate)
+	return nil
 }
 
 // Tickets returns the join tokens that are still valid. Errors: Unavailable (this node is not a signer).

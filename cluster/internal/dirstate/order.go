@@ -276,6 +276,12 @@ func (s *State) operate(c *Operate) Result {
 
 func (c *Operate) message() []byte { return append([]byte(labelOrder), c.Order...) }
 
+// Open returns the order and the bytes that its signature covers. It verifies nothing.
+func (c *Operate) Open() (o *Order, message []byte, ok bool) {
+	o, ok = decodeOrder(c.Order)
+	return o, c.message(), ok
+}
+
 // isWithdrawal reports whether an order removes only the node that has signed it.
 func (s *State) isWithdrawal(o *Order, c *Operate) bool {
 	n, listed := s.Node(o.Node)

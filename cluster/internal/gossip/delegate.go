@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"log/slog"
 	"net"
+	"regexp"
 	"strconv"
 	"sync"
 	"time"
@@ -68,6 +69,11 @@ func (e events) update(n *memberlist.Node, state State) {
 // repeatAfter is how long repeats of a memberlist warning are suppressed.
 const repeatAfter = 30 * time.Second
 
+// routine matches memberlist's messages about nodes that are away or have restarted. The node logs those events itself,
+// and status reports a blocked port.
+var routine = regexp.MustCompile(`^(Got ping for unexpected node|Failed fallback TCP ping|Push/Pull with|Refuting|` +
+	`Failed to send|Was able to connect)`)
+
 // lines passes memberlist's warnings and errors to slog. Each line says "[LEVEL] memberlist: text".
 type lines struct {
 	to   *slog.Logger
@@ -83,6 +89,10 @@ func (l *lines) Write(p []byte) (int, error) {
 		return len(p), nil
 	}
 	if bytes.Contains(text, []byte("stream label header: EOF")) { // a test of the port, as by swarmd check
+		return len(p), nil
+	}
+	if routine.Match(text) {
+		l.to.Debug("gossip", "event", string(bytes.TrimSpace(text)))
 		return len(p), nil
 	}
 	what, _, _ := bytes.Cut(text, []byte(":")) // the rest varies between occurrences

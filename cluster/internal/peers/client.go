@@ -139,6 +139,25 @@ func (c *Client) Connected(id ident.NodeID) bool {
 	return err == nil && conn.GetState() == connectivity.Ready
 }
 
+// Reconnect is Connected, and also starts to connect if no call has done so.
+func (c *Client) Reconnect(id ident.NodeID) bool {
+	if conn, err := c.Conn(id); err == nil && conn.GetState() == connectivity.Idle {
+		conn.Connect()
+	}
+	return c.Connected(id)
+}
+
+// Meet asks a node that has never answered for its status, so that the cache has its name. It takes at most Timeout.
+func (c *Client) Meet(ctx context.Context, id ident.NodeID) {
+	if id == c.cfg.Self || c.cfg.Cache.has(id) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	c.AwaitNew(ctx, []ident.NodeID{id})
+	c.Ask(ctx, []ident.NodeID{id}, wire.Peer.BriefStatus)
+}
+
 // Peer returns a client of a node's peer service.
 func (c *Client) Peer(id ident.NodeID) (wire.Peer, error) {
 	conn, err := c.Conn(id)
