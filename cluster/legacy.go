@@ -263,3 +263,6 @@ func (n *Node) finishUpgrade(ctx context.Context) error {
 	}
 	return nil
 }
+
+// legacyRelease returns the release of a node that does not name it. Each of those has a protocol of its own number.
+func legacyRelease(e *directory.Node) string { return "0." + strconv.Itoa(int(e.Protocol())) }

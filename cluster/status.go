@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"io/fs"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
+	"github.com/starling-swarm/starling/internal/version"
 	"github.com/starling-swarm/starling/internal/wire"
 )
 
@@ -37,6 +39,10 @@ type Status struct {
 
 	LastBackup unixms.Time // the newest that a node which answers has recorded; 0: none
 	Placement  Placement
+
+	BackupsDaily bool        // a node that answers has a schedule
+	BackupsOff   bool        // none has, and one's host wants no reminder
+	LastLoss     unixms.Time // of the last restore, or of the newest loss of data that a node reports; 0: none
 }
 
 // NodeStatus is one node in a Status.
@@ -54,6 +60,8 @@ type NodeStatus struct {
 	DiskBytes   uint64 // 0 if unknown
 	FreeBytes   uint64 // on its disk; 0 if unknown
 	Version     uint64 // of its directory; 0 if unknown
+
+	Release string // the version of its program; empty if it has not answered
 
 	RosterBehind bool // it answered, and lacks a change of the roster that a signer has
 
@@ -126,7 +134,8 @@ func (n *Node) status(ctx context.Context, ports portSource) Status {
 	cancel()
 	answers[n.id] = own
 	s.Caveats, s.ShortestPath = d.Caveats(), d.ShortestPath()
-	s.Users, s.LastBackup = n.dir.Roster().Admitted(), lastBackup(answers, n.now())
+	s.Users = n.dir.Roster().Admitted()
+	s.addBackups(answers, n.now())
 	for i := range d.Nodes {
 		e := &d.Nodes[i]
 		ns := NodeStatus{
@@ -136,6 +145,7 @@ func (n *Node) status(ctx context.Context, ports portSource) Status {
 		if a := answers[e.ID]; a != nil {
 			ns.Name, ns.Reachable, ns.DiskBytes, ns.Version = a.Name, true, a.DiskBytes, a.DirectoryVersion
 			ns.FreeBytes = a.FreeBytes
+			ns.Release = cmp.Or(a.Release, legacyRelease(e))
 		} else if e.State != directory.Removed && n.peers.Connected(e.ID) {
 			ns.Slow = true
 		}
@@ -239,11 +249,12 @@ func differ(a, b wire.GroupStatus) bool {
 // ownStatus returns this node's own status.
 func (n *Node) ownStatus() *wire.NodeStatus {
 	s := n.briefStatus()
+	s.Release = version.Number
 	if n.disk.Hung() == nil {
 		s.Problems = append(s.Problems, resourceProblems(os.DirFS("/"))...)
 		s.Problems = append(s.Problems, n.sup.SalvageProblems()...)
 		s.DiskBytes, s.FreeBytes = diskBytes(n.cfg.Dir), n.disk.Room().Free
-		s.LastBackup = n.BackupRecord().SavedAt
+		n.addBackupStatus(s)
 	}
 	s.Problems = append(s.Problems, n.cloneProblems()...)
 	return s

@@ -104,7 +104,7 @@ for target; do
   add_launcher "$target" "$work/$name"
   GOOS=${target%/*} GOARCH=${target#*/} "$work/tools/licenses" ./cmd/swarmd ./cmd/sessionctl >"$work/$name/licenses.txt"
   if [[ $target == linux/* ]]; then
-    cp -r deploy/systemd/swarmd.service deploy/prometheus/alerts.yml deploy/grafana/dashboard.json \
+    cp -r deploy/systemd/* deploy/prometheus/alerts.yml deploy/grafana/dashboard.json \
       "$work/web" "$work/$name"
   fi
   chmod -R u=rwX,go=rX "$work/$name"

@@ -6,13 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
-	"path/filepath"
 
 	"filippo.io/age"
 	"github.com/spf13/cobra"
 
-	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -26,94 +25,10 @@ func (a *app) backupCommand() *cobra.Command {
 		Long: `A backup is one file, encrypted with age. It holds all mailboxes, the users, this node's key
 and the admin key that saved it, unless that is export-only. It restores the cluster on one
 machine after all nodes are lost. FILE may be - for stdout or stdin.`}
-	cmd.AddCommand(a.backupSave(), a.backupRead("verify", "Check that a backup is complete and unaltered"),
+	cmd.AddCommand(a.backupSave(), a.backupSchedule(),
+		a.backupRead("verify", "Check that a backup is complete and unaltered"),
 		a.backupRead("inspect", "Describe a backup without reading all of it"), a.backupRestore())
 	return cmd
-}
-
-func (a *app) backupSave() *cobra.Command {
-	v := &orderVerb{a: a}
-	var keys backupKeys
-	c := &cobra.Command{
-		Use: "save FILE", Short: "Save a backup while the cluster runs", Args: cobra.ExactArgs(1),
-		Long: `Saves everything that the cluster acknowledged before the command began. Of a swarm that
-has lost its majority it saves the best remaining copy, and warns that it may be behind.
-
-Without --recipient or --passphrase-file, the backup is encrypted to backup.pub beside the
-admin key. The first backup creates that file and its private key, backup.key. Move
-backup.key to another machine: saving does not need it.
-
-For scheduled backups, create export.key in the node's directory with "swarmd admin add
---export-only". This command then prefers it to admin.key.`,
-		Example: `  swarmd backup save club.backup
-  swarmd backup save - --recipient age1... > club.backup`,
-		RunE: func(cmd *cobra.Command, args []string) error { return v.saveBackup(cmd, &keys, args[0]) },
-	}
-	v.keyFlags(c)
-	c.Flags().StringArrayVar(&keys.recipients, "recipient", nil,
-		"encrypt to this age public `KEY`; repeatable")
-	keys.passphraseFlag(c)
-	c.Flags().BoolVar(&keys.renew, "new-key", false, "create a new "+backupKeyFile+", if the old one is lost")
-	c.MarkFlagsMutuallyExclusive("recipient", "passphrase-file", "new-key")
-	return c
-}
-
-func (v *orderVerb) saveBackup(cmd *cobra.Command, keys *backupKeys, path string) error {
-	admin, err := v.a.admin(v.t)
-	if err != nil {
-		return err
-	}
-	v.exports = true
-	key, err := v.key(cmd.Context())
-	v.warnOfEndedExportKey(cmd.ErrOrStderr())
-	if err != nil {
-		return err
-	}
-	file, err := v.a.newDestination(cmd, path, "backup", ageHeader)
-	if err != nil {
-		return err
-	}
-	to, err := keys.chosenRecipients()
-	byDefault := err == nil && len(to) == 0
-	if byDefault {
-		pair := backupKeyPair{dir: filepath.Dir(v.keyFile()), notes: cmd.ErrOrStderr()}
-		to, err = pair.recipients(keys.renew, func() (string, error) { return signOfAKey(cmd.Context(), admin, path) })
-	}
-	if err != nil {
-		return err
-	}
-	var h *backup.Header
-	var behind []string
-	write := func(w io.Writer) error {
-		p := newMeter(cmd, "saving")
-		defer p.stop()
-		b, err := admin.Backup(cmd.Context(), key)
-		if err != nil {
-			return err
-		}
-		defer b.States.Close()
-		h, behind = b.Header, b.Behind
-		return encryptBackup(w, to, h, p.reader(b.States, h.Size()))
-	}
-	err = file.save(write)
-	switch {
-	case cmd.Context().Err() != nil:
-		return cli.Fail("save backup", cmd.Context().Err())
-	case errors.Is(err, fault.Corrupt):
-		return &cli.Error{What: "save backup: the node did not send all of it", Cause: err, Code: "NET-100",
-			Exit: cli.ExitNetwork, Try: []string{v.commandLine("status")}}
-	case err != nil:
-		return cli.Fail("save backup", err)
-	}
-	for _, id := range behind {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: swarm %s has no working majority; its copy in this backup may be behind\n",
-			plain.Line(id))
-	}
-	if err := admin.RecordBackup(cmd.Context(), cluster.BackupRecord{SavedAt: h.SavedAt, HasKey: byDefault}); err != nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the backup is complete, but the status will not show it: %s\n",
-			plain.Line(err.Error()))
-	}
-	return v.a.describeBackup(file.report, "save", h, "saved")
 }
 
 // giveToCaller makes the user who ran sudo the owner of a new file.
@@ -127,30 +42,8 @@ func (a *app) giveToCaller(f *os.File) {
 // ageHeader begins every backup.
 const ageHeader = "age-encryption.org/"
 
-func encryptBackup(w io.Writer, to []age.Recipient, h *backup.Header, states io.Reader) error {
-	buffered := bufio.NewWriterSize(w, 1<<20)
-	sealed, err := age.Encrypt(buffered, to...)
-	if err != nil {
-		return err
-	}
-	if err := h.Write(sealed); err != nil {
-		return err
-	}
-	// After an error the stream stays without its last chunk, so that nobody takes it for complete.
-	if err := h.ReadSwarms(states, func(_ backup.Swarm, state io.Reader) error {
-		_, err := io.Copy(sealed, state)
-		return err
-	}); err != nil {
-		return err
-	}
-	if err := sealed.Close(); err != nil {
-		return err
-	}
-	return buffered.Flush()
-}
-
-// describeBackup prints what a backup holds. state may be empty.
-func (a *app) describeBackup(w io.Writer, verb string, h *backup.Header, state string) error {
+// describeBackup prints what a backup holds. state may be empty. more has further fields for JSON.
+func (a *app) describeBackup(w io.Writer, verb string, h *backup.Header, state string, more map[string]any) error {
 	id, err := h.Open()
 	if err != nil {
 		return backupError(err)
@@ -162,10 +55,12 @@ func (a *app) describeBackup(w io.Writer, verb string, h *backup.Header, state s
 		}
 	}
 	if a.json {
-		return cli.WriteJSON(w, "backup."+verb, map[string]any{"cluster": h.Cluster.Name,
+		fields := map[string]any{"cluster": h.Cluster.Name,
 			"cluster_id": h.Cluster.ID, "saved_at": h.SavedAt, "node": h.NodeName, "peer_addr": h.PeerAddr,
 			"nodes": nodes, "users": users, "swarms": h.Swarms, "bytes": h.Size(), "verified": state != "",
-			"has_admin_key": h.HasAdminKey()})
+			"has_admin_key": h.HasAdminKey()}
+		maps.Copy(fields, more)
+		return cli.WriteJSON(w, "backup."+verb, fields)
 	}
 	_, err = fmt.Fprintf(w, "cluster   %s (%s)\nsaved at  %s, on %s at %s\ncontents  %s in %s; %s, %s\n",
 		plain.Line(h.Cluster.Name), h.Cluster.ID.String()[:8], date(h.SavedAt), plain.Line(h.NodeName),
@@ -208,7 +103,7 @@ func (a *app) backupRead(verb, short string) *cobra.Command {
 			if err != nil {
 				return backupError(err)
 			}
-			return a.describeBackup(cmd.OutOrStdout(), verb, h, state)
+			return a.describeBackup(cmd.OutOrStdout(), verb, h, state, nil)
 		},
 	}
 	keys.readFlags(c)

@@ -35,6 +35,7 @@ type backupKeyPair struct {
 
 func (p backupKeyPair) private() string { return filepath.Join(p.dir, backupKeyFile) }
 func (p backupKeyPair) public() string  { return filepath.Join(p.dir, backupPublicFile) }
+func (p backupKeyPair) exists() bool    { return exists(p.private()) || exists(p.public()) }
 
 // exists reports whether anything is at path. What cannot be examined counts, so that it is not replaced.
 func exists(path string) bool {

@@ -125,7 +125,7 @@ func (k *backupKeys) identities(a *app, path string) ([]age.Identity, error) {
 // than the default may be a personal one, and stays where it is.
 func (k *backupKeys) keep(dir string, ids []age.Identity) error {
 	pair, public := backupKeyPair{dir: dir}, publicKeys(ids)
-	if len(public) == 0 || exists(pair.private()) || exists(pair.public()) {
+	if len(public) == 0 || pair.exists() {
 		return nil
 	}
 	if err := pair.writePublic(public); err != nil || filepath.Base(k.file) != backupKeyFile {

@@ -87,11 +87,13 @@ func (v *orderVerb) accepts(ctx context.Context, key private.SigningKey) bool {
 	})
 }
 
-// warnOfEndedExportKey tells the operator if the last call of key has passed over the export-only key.
-func (v *orderVerb) warnOfEndedExportKey(w io.Writer) {
+// warnOfEndedExportKey tells the operator if the last call of key has passed over the export-only key, and reports
+// whether it has.
+func (v *orderVerb) warnOfEndedExportKey(w io.Writer) bool {
 	if len(v.ended) == 0 || filepath.Base(v.ended[0]) != exportKeyFile {
-		return
+		return false
 	}
 	fmt.Fprintf(w, "warning: the key in %s has ended, so a backup needs an admin key, and then contains it. Delete the file, "+
 		"and run: %s\n", plain.Line(v.ended[0]), v.commandLine("admin add nightly --export-only --out "+plain.Arg(v.ended[0])))
+	return true
 }

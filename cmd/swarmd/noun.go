@@ -119,6 +119,7 @@ func findNode(s *node.Status, id string) (map[string]any, string) {
 		"roles      %s\ndisk       %s\ndirectory  version %d\nreplicas   %s\n",
 		n.ID, cmp.Or(plain.Line(n.Name), "-"), stateText(n, left), n.PeerAddr, n.Addrs(), n.RoleList(), n.Disk(), n.DirectoryVersion,
 		strings.Join(replicas, ", "))
+	text += "version    " + n.Release() + "\n"
 	text += "placement  " + n.Placement() + "\n"
 	for _, m := range moves {
 		text += "on the way " + m + "\n"

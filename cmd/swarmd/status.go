@@ -226,12 +226,12 @@ func printProblems(w io.Writer, problems []node.StatusProblem) error {
 
 func printNodes(w io.Writer, s *node.Status) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "NODE\tSTATE\tLEADS\tDISK\tDIRECTORY\tCLIENTS\tROLES")
+	fmt.Fprintln(t, "NODE\tSTATE\tVERSION\tLEADS\tDISK\tDIRECTORY\tCLIENTS\tROLES")
 	for _, n := range s.Nodes {
 		if n.State == "removed" && !n.Reachable {
 			continue // node show still knows it
 		}
-		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%d\t%s\t%s\n", n.Title(), n.Condition(), n.Leads, n.Disk(),
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%d\t%s\t%s\n", n.Title(), n.Condition(), n.Release(), n.Leads, n.Disk(),
 			n.DirectoryVersion, n.Addrs(), n.RoleList())
 	}
 	return t.Flush()

@@ -24,6 +24,8 @@ contents:
   - {src: dashboard.json, dst: /usr/share/swarmd/dashboard.json}
   - {src: web, dst: /usr/share/swarmd/web, type: tree}
   - {src: swarmd.service, dst: /usr/lib/systemd/system/swarmd.service}
+  - {src: swarmd-backup.service, dst: /usr/lib/systemd/system/swarmd-backup.service}
+  - {src: swarmd-backup.timer, dst: /usr/lib/systemd/system/swarmd-backup.timer}
 scripts:
   postinstall: postinstall.sh
   preremove: preremove.sh

@@ -58,6 +58,8 @@ func (n *Node) openBackup(ctx context.Context, permit cluster.Permit) (io.Reader
 
 func (p *parts) handleBackups(mux *http.ServeMux) {
 	mux.HandleFunc("POST /v1/backup", p.sendBackup)
+	mux.HandleFunc("GET /v1/backup/site", p.showBackupSite)
+	mux.HandleFunc("POST /v1/backup/schedule", p.setBackupSchedule)
 	mux.HandleFunc("GET /v1/backup/record", func(w http.ResponseWriter, _ *http.Request) {
 		answer(w, p.cluster.BackupRecord(), nil)
 	})

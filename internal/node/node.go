@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,6 +86,7 @@ type Node struct {
 	web      webgate.Config // cfg.Web, until it is changed
 
 	endpoint atomic.Pointer[webEndpoint] // nil before Run
+	madeAt   atomic.Int64                // as in dataInfo
 }
 
 // New reads the node's key, the cluster file and the secret, checks them against cfg, and starts nothing. It
@@ -201,6 +203,7 @@ func (n *Node) runOnce(ctx context.Context) error {
 		return err
 	}
 	defer data.close()
+	n.madeAt.Store(cmp.Or(data.info.MadeAt, n.started.UnixMilli()))
 	end := newEnd(ctx)
 	defer end.cancel()
 	if err := onionrouter.CheckFormat(n.onionDir()); err != nil {

@@ -48,6 +48,11 @@ type Status struct {
 	LastBackup  int64  `json:"last_backup,omitempty"`
 	BackupAgeMS *int64 `json:"backup_age_ms,omitempty"`
 
+	// As in cluster.Status.
+	BackupsDaily bool  `json:"backups_daily,omitempty"`
+	BackupsOff   bool  `json:"backups_off,omitempty"`
+	LastLoss     int64 `json:"last_loss,omitempty"`
+
 	Web *webgate.State `json:"web,omitempty"` // this node's web endpoint
 }
 
@@ -82,6 +87,8 @@ type NodeStatus struct {
 	// Both are Name if that is a plain word which means no other node.
 	DisplayName string `json:"display_name"` // otherwise Name, made safe to print, and the short ID
 	Arg         string `json:"arg"`          // selects it in a command; otherwise the short ID
+
+	Version string `json:"version,omitempty"` // of its program, if it has answered
 
 	RosterBehind bool `json:"roster_behind,omitempty"` // it answered, and lacks a change of the users or invitations
 
@@ -170,6 +177,7 @@ func (n *Node) status(ctx context.Context, poll func(*cluster.Node, context.Cont
 	if s.LastBackup != 0 {
 		s.BackupAgeMS = new(max(0, c.Now().UnixMilli()-s.LastBackup))
 	}
+	s.remindOfBackups(n.madeAt.Load(), c.Now())
 	s.Web = n.endpoint.Load().state()
 	if s.Web != nil && s.Web.Problem != "" {
 		s.Problems = append(s.Problems, StatusProblem{What: "web endpoint " + s.Web.URL + ": " + s.Web.Problem,
@@ -204,6 +212,8 @@ var shows = regexp.MustCompile(`^(status|web status|(node|swarm|signer) (list|sh
 func (s *Status) add(c cluster.Status) {
 	s.DirectoryVersion, s.DiskBytes = c.DirectoryVersion, c.DiskBytes
 	s.LastBackup = int64(c.LastBackup)
+	s.LastLoss = int64(c.LastLoss)
+	s.BackupsDaily, s.BackupsOff = c.BackupsDaily, c.BackupsOff
 	s.Users, s.Blocked, s.Caveats = c.Users, c.Blocked, append(s.Caveats, c.Caveats...)
 	for _, p := range c.Ports {
 		s.Ports = append(s.Ports, PortCheck{idText(p.Node), idText(p.From), p.Addr, p.Protocol, p.Purpose,
@@ -242,7 +252,7 @@ func (s *Status) add(c cluster.Status) {
 			State: stateName(n.State),
 			Zone:  n.Zone, Operator: n.Operator, Reachable: n.Reachable, Slow: n.Slow,
 			DiskBytes: n.DiskBytes, FreeBytes: n.FreeBytes, DirectoryVersion: n.Version, Leads: leads[n.ID],
-			RosterBehind: n.RosterBehind, DisplayName: n.DisplayName, Arg: n.Arg,
+			RosterBehind: n.RosterBehind, DisplayName: n.DisplayName, Arg: n.Arg, Version: n.Release,
 		})
 	}
 	s.nameReplicas()

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -82,8 +83,18 @@ func (s Status) Admission() string {
 	return users + ", open to anyone who has the link"
 }
 
-// Backup describes the age of the last backup.
+// Backup describes the last backup and the schedule.
 func (s Status) Backup() string {
+	switch {
+	case s.BackupsDaily:
+		return s.backupAge() + "; scheduled daily"
+	case s.BackupsOff:
+		return s.backupAge() + "; reminders are off"
+	}
+	return s.backupAge()
+}
+
+func (s Status) backupAge() string {
 	if s.BackupAgeMS == nil {
 		return "no backup is recorded"
 	}
@@ -149,3 +160,6 @@ func (s *Status) move(w *SwarmStatus) string {
 	}
 	return ""
 }
+
+// Release returns the version of the node's program, or "-".
+func (n NodeStatus) Release() string { return cmp.Or(plain.Line(n.Version), "-") }

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 )
 
@@ -47,6 +48,14 @@ func ReplaceWith(path string, mode fs.FileMode, write func(*os.File) error) erro
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return SyncDir(filepath.Dir(path))
+}
+
+var temporaryName = regexp.MustCompile(`\.new[0-9]+$`)
+
+// Target returns the name that a temporary file of Replace was to get. It returns any other name as it is.
+func Target(name string) (target string, temporary bool) {
+	target = temporaryName.ReplaceAllString(name, "")
+	return target, target != name
 }
 
 // Rename gives a file that is complete and synced the name to, in the same directory, and makes that durable.

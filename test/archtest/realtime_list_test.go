@@ -34,7 +34,7 @@ var realTimeInGate = map[string][]string{
 		"TestDocumentedCommandsParse", "TestScenarioInShell", "TestWaitForTheClusterNeedsNoTemporaryDirectory"},
 	"cmd/swarmd": {"TestScripts", "TestCheckDiskReportsDamageOfAStoppedNode",
 		"TestFounderInvitesBacksUpAndRestores", "TestOperatorEnablesTheWebApp",
-		"TestSavedKeyOpensEveryLaterBackup", "TestDebugBundleHasNoSecrets"},
+		"TestSavedKeyOpensEveryLaterBackup", "TestDebugBundleHasNoSecrets", "TestHostSchedulesBackups"},
 
 	// The public package for tests has its nodes on loopback.
 	"examples/scenario": {"TestLaptopCatchesUp"},

@@ -44,9 +44,9 @@ stop() {
   while kill -0 $pid 2>/dev/null; do sleep 0.1; done
 }
 case "$*" in
-daemon-reload) ;;
+daemon-reload | "enable --now swarmd-backup.timer" | "restart --no-block swarmd-backup.service") ;;
 "enable --now swarmd") start ;;
-"disable --now swarmd") stop ;;
+"disable --now swarmd"*) stop ;;
 "try-restart swarmd") if [ -e /run/swarmd.pid ]; then stop; start; fi ;;
 *) exit 1 ;;
 esac`

@@ -27,7 +27,7 @@ func bootSystemd(t *testing.T, shared string) *machine {
 	running := testenv.Start(t, nspawn)
 	m := &machine{name: "systemd", init: running}
 	t.Cleanup(func() {
-		if log, _ := m.run("journalctl -u swarmd -n 30"); t.Failed() {
+		if log, _ := m.run("journalctl -u swarmd -u swarmd-backup -n 30"); t.Failed() {
 			t.Logf("journal:\n%s", log)
 		}
 		_ = running.Stop(syscall.SIGTERM) // an orderly shutdown
@@ -62,6 +62,16 @@ func TestServiceUnderSystemd(t *testing.T) {
 	m.must(t, "dpkg -i /mnt/swarmd_*.deb && swarmd status")
 	m.await(t, "SUDO_UID=1000 SUDO_GID=1000 swarmd backup save /mnt/club.backup && stat -c owner=%u /mnt/club.backup",
 		0, "owner=1000")
+
+	const backups = "/srv/Ann's 100% $HOME"
+	m.must(t, `swarmd backup schedule "$1" --keep 2 --yes`, backups)
+	m.await(t, "systemctl list-timers", 0, "swarmd-backup.timer")
+	m.must(t, "for night in 1 2 3; do systemctl start swarmd-backup || exit; done")
+	m.must(t, `set -- "$1"/* && test $# = 2 && swarmd backup verify "$2"`, backups)
+	m.await(t, "stat -c %U:%a /etc/swarmd/export.key", 0, "root:600")
+	m.must(t, `rm -r "$1" && systemctl reset-failed && ! systemctl start swarmd-backup`, backups)
+	m.await(t, "swarmd status --check", 1, "scheduled backup failed")
+	m.must(t, "swarmd backup schedule --off && ! systemctl is-active swarmd-backup.timer && swarmd status --check")
 
 	// The unit does not let the node write to this directory.
 	m.must(t, "systemctl stop swarmd && mv /srv/swarmd /opt && sed -i s,/srv/,/opt/, /etc/swarmd/swarmd.yaml")

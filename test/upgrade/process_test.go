@@ -21,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	"github.com/starling-swarm/starling/internal/version"
 )
 
 // release is the directory of the two commands of one commit.
@@ -278,6 +279,10 @@ func upgradeUnderLoad(t *testing.T, from formats) {
 			l.ok(current, "swarmd", "web", "enable", "--config", l.config(n), "--no-app", "--host", "localhost", "--port",
 				fmt.Sprint(testenv.Ports(t, 1)))
 		}
+		l.until("status shows each node's version", func() bool {
+			s := status(n)
+			return strings.Count(s, "  "+version.Number+"  ") == i+1 && strings.Count(s, fmt.Sprintf("  0.%d  ", from.protocol)) == 4-i
+		})
 		behind := from.protocol < directory.CurrentProtocol
 		if s := status(n); i < 4 && strings.Contains(s, "upgrade swarmd on node") != behind {
 			t.Errorf("status names nodes to upgrade: got %v, want %v:\n%s", !behind, behind, s)

@@ -1,0 +1,93 @@
+package cluster
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/starling-swarm/starling/cluster/internal/clock"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/safefile"
+	"github.com/starling-swarm/starling/internal/unixms"
+	"github.com/starling-swarm/starling/internal/wire"
+)
+
+const (
+	backupScheduleFile = "backup-schedule.json"
+	// scheduleSlack is the time without a result after which a daily backup has been missed, however long one takes.
+	scheduleSlack = 48 * time.Hour
+)
+
+// BackupSchedule is what a node knows of the job that saves backups through it. The job runs outside the node, which has
+// no key to read all swarms.
+type BackupSchedule struct {
+	Dir     string      `json:"dir,omitempty"`      // of the daily backups; empty: there are none
+	OwnDisk bool        `json:"own_disk,omitempty"` // Dir was not on the node's disk when it was chosen
+	Off     bool        `json:"off,omitempty"`      // the host wants no reminder of backups
+	Failure string      `json:"failure,omitempty"`  // why the last run failed
+	At      unixms.Time `json:"at"`                 // of the last run or change; set by the node
+}
+
+// BackupSchedule returns what SetBackupSchedule has stored. A missing or damaged file gives the zero value.
+func (n *Node) BackupSchedule() BackupSchedule {
+	var s BackupSchedule
+	b, err := os.ReadFile(filepath.Join(n.cfg.Dir, backupScheduleFile))
+	if err != nil || json.Unmarshal(b, &s) != nil {
+		return BackupSchedule{}
+	}
+	return s
+}
+
+// SetBackupSchedule records a new schedule, or the result of a run, for Status. Errors: Internal.
+func (n *Node) SetBackupSchedule(s BackupSchedule) error {
+	if s.Failure != "" {
+		n.cfg.Logger.Warn("scheduled backup failed", "err", s.Failure)
+	}
+	s.At = unixms.Of(n.now())
+	b, err := json.Marshal(s)
+	if err == nil {
+		err = safefile.Replace(filepath.Join(n.cfg.Dir, backupScheduleFile), b)
+	}
+	if err != nil {
+		return fault.Wrap(fault.Internal, "record the schedule of backups", err)
+	}
+	return nil
+}
+
+// SpareBytes returns the free space below which the node reports that its disk is filling.
+func (n *Node) SpareBytes() uint64 { return n.disk.Spare() }
+
+// addBackupStatus adds this node's backups and their problems to its own status.
+func (n *Node) addBackupStatus(s *wire.NodeStatus) {
+	schedule := n.BackupSchedule()
+	s.LastBackup = n.BackupRecord().SavedAt
+	s.LastLoss = n.sup.LastLoss()
+	s.BackupsDaily = schedule.Dir != ""
+	s.BackupsOff = schedule.Off
+	day := schedule.At.Time().UTC().Format(time.DateOnly)
+	switch {
+	case schedule.Off:
+	case schedule.Failure != "" && (s.BackupsDaily || s.LastBackup < schedule.At):
+		s.Problems = append(s.Problems, "its scheduled backup failed on "+day+": "+schedule.Failure)
+	case s.BackupsDaily && n.now().Sub(schedule.At.Time()) > scheduleSlack:
+		// A job that is killed, or finds the node down, cannot report.
+		s.Problems = append(s.Problems, "its daily backup has not run since "+day+
+			": see `journalctl -u swarmd-backup` or the crontab there")
+	}
+}
+
+// addBackups combines what the nodes report of backups. One node's schedule outweighs another's wish for no reminder.
+func (s *Status) addBackups(answers map[ident.NodeID]*wire.NodeStatus, now time.Time) {
+	s.LastBackup = lastBackup(answers, now)
+	s.LastLoss = s.Params.RestoredAt()
+	for _, a := range answers {
+		s.BackupsDaily = s.BackupsDaily || a.BackupsDaily
+		s.BackupsOff = s.BackupsOff || a.BackupsOff
+		if a.LastLoss <= unixms.Of(now.Add(clock.Tolerance)) {
+			s.LastLoss = max(s.LastLoss, a.LastLoss)
+		}
+	}
+	s.BackupsOff = s.BackupsOff && !s.BackupsDaily
+}

@@ -1,0 +1,50 @@
+package cluster
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	"github.com/starling-swarm/starling/internal/version"
+)
+
+func TestOtherNodesShowAScheduleAndItsProblems(t *testing.T) {
+	testenv.Extended(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, 3)
+		set := func(node int, schedule BackupSchedule) Status {
+			t.Helper()
+			if err := c.nodes[node].node.SetBackupSchedule(schedule); err != nil {
+				t.Fatal(err)
+			}
+			return c.nodes[2].node.Status(t.Context())
+		}
+		if s := set(0, BackupSchedule{Off: true}); !s.BackupsOff {
+			t.Error("the reminder is off on one node only")
+		}
+		s := set(1, BackupSchedule{Dir: "/backups", Failure: "disk full"})
+		if s.BackupsOff || !s.BackupsDaily || len(s.Problems) != 1 || !strings.Contains(s.Problems[0].What, "disk full") {
+			t.Errorf("got off %v, daily %v and %v; want a schedule that has failed", s.BackupsOff, s.BackupsDaily, s.Problems)
+		}
+		if s = set(1, BackupSchedule{Dir: "/backups"}); len(s.Problems) > 0 {
+			t.Errorf("after a success: got %v", s.Problems)
+		}
+		for i, n := range c.nodes {
+			if got := s.Nodes[i].Release; got != version.Number {
+				t.Errorf("got version %q, want %q", got, version.Number)
+			}
+			n.crash()
+		}
+		time.Sleep(49 * time.Hour)
+		for _, n := range c.nodes {
+			n.start()
+		}
+		time.Sleep(time.Minute)
+		if got := fmt.Sprint(c.nodes[2].node.Status(t.Context()).Problems); !strings.Contains(got, "daily backup has not run") {
+			t.Errorf("after two days: got %s, want a missed backup", got)
+		}
+	})
+}
