@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirstate"
-	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -115,7 +114,7 @@ func (n *Node) orderAttrs(o *Order) []any {
 
 // logFileOrder logs an order that ExpireFiles has accepted. Each batch signs it anew, so its period identifies it.
 func (n *Node) logFileOrder(order []byte) {
-	o, err := statemachine.DecodeFileOrder(order)
+	o, err := directory.DecodeFileOrder(order)
 	if err != nil || o.DryRun || !n.orders.isNew(fmt.Append(nil, int64(o.From), int64(o.Until))) {
 		return
 	}

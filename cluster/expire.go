@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
@@ -19,7 +20,7 @@ type FileExpiry struct {
 
 // Sign returns the order for Node.ExpireFiles. It is valid for five minutes.
 func (e FileExpiry) Sign(admin private.SigningKey, cluster ident.ClusterID, now time.Time) []byte {
-	o := statemachine.FileOrder{From: unixms.Time(max(e.From.UnixMilli(), 0)),
+	o := directory.FileOrder{From: unixms.Time(max(e.From.UnixMilli(), 0)),
 		Until: unixms.Time(max(e.Until.UnixMilli(), 0)), DryRun: e.DryRun, SignedAt: unixms.Of(now)}
 	o.Signature = admin.Sign(o.Message(cluster))
 	return o.Encode()

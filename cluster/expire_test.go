@@ -130,17 +130,17 @@ func TestLeaderCannotForgeAnOrderToExpireFiles(t *testing.T) {
 		for i, lie := range []struct {
 			name, why string
 			order     []byte
-			change    func(*statemachine.FileOrder)
+			change    func(*directory.FileOrder)
 		}{
 			{"its own key", unsigned, old.Sign(c.nodes[0].cfg.Identity, id, now), nil},
 			{"another cluster's", unsigned, old.Sign(admin, ident.ClusterID{1}, now), nil},
-			{"widened", unsigned, old.Sign(admin, id, now), func(o *statemachine.FileOrder) { o.Until++ }},
+			{"widened", unsigned, old.Sign(admin, id, now), func(o *directory.FileOrder) { o.Until++ }},
 			{"a dry run", "malformed", count.Sign(admin, id, now), nil},
-			{"a changed dry run", unsigned, count.Sign(admin, id, now), func(o *statemachine.FileOrder) { o.DryRun = false }},
+			{"a changed dry run", unsigned, count.Sign(admin, id, now), func(o *directory.FileOrder) { o.DryRun = false }},
 			{"replayed", "off the swarm's time", old.Sign(admin, id, hourAgo), nil},
 			{"open-ended", "yet to be stored", FileExpiry{Until: now.Add(time.Hour)}.Sign(admin, id, now), nil},
 		} {
-			o, err := statemachine.DecodeFileOrder(lie.order)
+			o, err := directory.DecodeFileOrder(lie.order)
 			if err != nil {
 				t.Fatal(err)
 			}

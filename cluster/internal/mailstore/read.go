@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -110,7 +111,7 @@ func (s *Store) NextExpiry() (at unixms.Time, ok bool) {
 }
 
 // FindFiles returns the next batch of chunks that an order covers. Errors: WrongSwarm, Corrupt.
-func (s *Store) FindFiles(o *statemachine.FileOrder, from statemachine.FileCursor,
+func (s *Store) FindFiles(o *directory.FileOrder, from statemachine.FileCursor,
 	last ident.Slot) (found statemachine.FoundFiles, _ error) {
 	var refused *fault.Error
 	if err := s.view(func(v *statemachine.View) { found, refused = v.FindFiles(o, from, last) }); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/mailstore/storetest"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 )
@@ -26,7 +27,7 @@ func commands() []statemachine.Command {
 			Replicas: 7, Slots: slots},
 		&statemachine.Config{Stamp: stamp, MemoryDays: 44, Names: true, NameStampBits: 9,
 			Files: statemachine.FileLimits{Days: 1, Bytes: 2}},
-		&statemachine.ExpireFiles{Stamp: stamp, Order: statemachine.FileOrder{From: 1, Until: 2, SignedAt: 3}},
+		&statemachine.ExpireFiles{Stamp: stamp, Order: directory.FileOrder{From: 1, Until: 2, SignedAt: 3}},
 	}
 }
 

@@ -3,12 +3,17 @@ package statemachine
 import (
 	"golang.org/x/crypto/cryptobyte"
 
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/sealedfile"
 )
 
 // maxChunks bounds the blobs that one command deletes, and so the time for which it delays requests.
 const maxChunks = 256
+
+// SmallBlob is the largest size of a blob that may be a device link or a group's invitation.
+const SmallBlob = 16 << 10
 
 // Chunk identifies a blob.
 type Chunk struct {
@@ -20,7 +25,7 @@ type Chunk struct {
 // while it applies. Replicas check the order's signature before they append the command.
 type ExpireFiles struct {
 	Stamp
-	Order  FileOrder
+	Order  directory.FileOrder
 	Chunks []Chunk
 }
 
@@ -35,7 +40,7 @@ func (c *ExpireFiles) body(b *cryptobyte.Builder) {
 }
 
 func (c *ExpireFiles) read(s *cryptobyte.String) bool {
-	if !c.Order.read(s) || c.Order.DryRun {
+	if !c.Order.Read(s) || c.Order.DryRun {
 		return false
 	}
 	for !s.Empty() && len(c.Chunks) < maxChunks {
@@ -60,7 +65,7 @@ func (m *Machine) expireFiles(c *ExpireFiles) (res Result) {
 			continue
 		}
 		e, ok := m.header(box.owner, envelope.Blobs, chunk.Seq)
-		if !ok || !c.Order.covers(&e) {
+		if !ok || !covers(&c.Order, &e) {
 			continue
 		}
 		// The hash goes too, or a sender who resumes an upload would be told that the chunk is stored.
@@ -85,4 +90,11 @@ func (m *Machine) removeLoneMarker(box *mailbox) {
 	if marker, ok := m.header(box.owner, envelope.Days, seq); ok {
 		m.remove(box, envelope.Days, seq, &marker)
 	}
+}
+
+// covers reports whether an order applies to a blob. Large blobs count as files whatever their shape, or a modified
+// client could disguise its own.
+func covers(o *directory.FileOrder, e *header) bool {
+	isFile := e.length > SmallBlob || sealedfile.Shape{Key: e.key, Length: e.length}.IsChunk()
+	return isFile && e.expiry != 0 && o.From <= e.storedAt && e.storedAt < o.Until
 }

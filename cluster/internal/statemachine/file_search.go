@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -42,7 +43,7 @@ type FoundFiles struct {
 
 // FindFiles returns the next batch of chunks that o covers, up to slot last. Errors: WrongSwarm (the slot of from is
 // frozen or in another swarm).
-func (v *View) FindFiles(o *FileOrder, from FileCursor, last ident.Slot) (FoundFiles, *fault.Error) {
+func (v *View) FindFiles(o *directory.FileOrder, from FileCursor, last ident.Slot) (FoundFiles, *fault.Error) {
 	end := from.Slot()
 	for end <= last && end < ident.SlotCount && v.config.Slots.Has(end) {
 		end++
@@ -72,7 +73,7 @@ func (v *View) FindFiles(o *FileOrder, from FileCursor, last ident.Slot) (FoundF
 // fileSearch is the state of one call of FindFiles.
 type fileSearch struct {
 	*View
-	order       *FileOrder
+	order       *directory.FileOrder
 	found       FoundFiles
 	rows, blobs int // read so far
 }
@@ -108,7 +109,7 @@ func (s *fileSearch) searchMailbox(id ident.MailboxID) (done bool) {
 func (s *fileSearch) examine(box *mailbox, seq envelope.Seq) {
 	s.blobs++
 	e, ok := s.header(box.owner, envelope.Blobs, seq)
-	if !ok || !s.order.covers(&e) {
+	if !ok || !covers(s.order, &e) {
 		return
 	}
 	s.found.Chunks = append(s.found.Chunks, Chunk{box.id, seq})

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -77,7 +78,7 @@ func TestOrderDeletesOnlyTheFilesOfItsPeriod(t *testing.T) {
 		s.want(resp, 0)
 		return statemachine.Chunk{Mailbox: s.acc.Mailbox(), Seq: resp.Results[0].Seq}
 	}
-	var order statemachine.FileOrder
+	var order directory.FileOrder
 	apply := func(chunks []statemachine.Chunk) statemachine.Result {
 		now := unixms.Of(s.rep.Now())
 		return s.mem.Apply(statemachine.EncodeCommand(&statemachine.ExpireFiles{

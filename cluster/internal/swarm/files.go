@@ -127,7 +127,7 @@ func (svc *Service) HandleExpireFiles(ctx context.Context, q *wire.ExpireFiles) 
 	return &wire.ExpiredFiles{Files: found.Files, Bytes: found.Bytes, Cursor: found.Next[:]}, nil
 }
 
-func (r *Replica) deleteChunks(ctx context.Context, o *statemachine.FileOrder, found statemachine.FoundFiles) error {
+func (r *Replica) deleteChunks(ctx context.Context, o *directory.FileOrder, found statemachine.FoundFiles) error {
 	if len(found.Chunks) == 0 {
 		return nil
 	}
@@ -145,15 +145,15 @@ func (r *Replica) deleteChunks(ctx context.Context, o *statemachine.FileOrder, f
 }
 
 // readFileOrder decodes an order, and checks that it is valid now.
-func (svc *Service) readFileOrder(order []byte) (*statemachine.FileOrder, error) {
-	o, err := statemachine.DecodeFileOrder(order)
+func (svc *Service) readFileOrder(order []byte) (*directory.FileOrder, error) {
+	o, err := directory.DecodeFileOrder(order)
 	if err != nil {
 		return nil, err
 	}
 	return o, svc.checkFileOrder(o, unixms.Of(svc.now()))
 }
 
-func (svc *Service) checkFileOrder(o *statemachine.FileOrder, at unixms.Time) error {
+func (svc *Service) checkFileOrder(o *directory.FileOrder, at unixms.Time) error {
 	d, _ := svc.view.Current()
 	if d == nil {
 		return fault.New(fault.Unavailable, opExpireFiles, "this node has no directory yet")
