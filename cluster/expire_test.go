@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus/liar"
+	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -193,6 +194,44 @@ func TestReplicaIsRebuiltPastTheOrderOfARevokedKey(t *testing.T) {
 		})
 		if got := p.chunksIn(t, late.node); got != 0 {
 			t.Errorf("got %d chunks, want none", got)
+		}
+	})
+}
+
+func TestOnlyAnAdminsOrderExpiresAPeriod(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startForPhotos(t, 1, nil)
+		n, now := c.nodes[0], time.Now()
+		for name, order := range map[string][]byte{
+			"a node's":   FileExpiry{Until: now}.Sign(n.cfg.Identity, c.file.ID, now),
+			"a dry run":  FileExpiry{Until: now, DryRun: true}.Sign(signingKeyOf("admin"), c.file.ID, now),
+			"open-ended": FileExpiry{Until: now.Add(time.Hour)}.Sign(signingKeyOf("admin"), c.file.ID, now),
+		} {
+			o, err := directory.DecodeFileOrder(order)
+			if err == nil {
+				_, err = n.node.dir.Submit(t.Context(), dirstate.Encode(&dirstate.Expired{Order: *o}))
+			}
+			if !errors.Is(err, fault.Denied) {
+				t.Errorf("%s: got %v, want denied", name, err)
+			}
+		}
+		for _, dryRun := range []bool{true, false} {
+			c.expireAll(t, n.node, dryRun)
+			if d, _ := n.node.Directory(); d.Expired.Cover(0, unixms.Of(now)) == dryRun {
+				t.Errorf("dry run %t: got the periods %v", dryRun, d.Expired)
+			}
+		}
+		before, _ := n.node.Directory()
+		if err := n.node.dir.Replica().Raft().TakeSnapshot(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		n.crash()
+		n.start()
+		c.growTo(2)
+		if d, _ := n.node.Directory(); d.Expired != before.Expired {
+			t.Errorf("after a restart: got the periods %v, want %v", d.Expired, before.Expired)
 		}
 	})
 }

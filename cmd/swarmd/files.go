@@ -86,7 +86,8 @@ func (v *expireVerb) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if v.dryRun || found.Bytes == 0 {
+	// After a restore, an order that finds no files still keeps devices from uploading those of its period.
+	if v.dryRun || found.Bytes == 0 && !v.yes {
 		return v.report(cmd, e, found)
 	}
 	consequences := slices.Concat([]string{v.summary(e, found)}, skippedLines(found), expiryWarnings)

@@ -160,6 +160,7 @@ type Directory struct {
 	Moving    *SlotMove // nil: no slots move
 	// The charter in force. The signers attest it, so that no node can withhold a revocation.
 	Charter CharterID
+	Expired ExpiredPeriods // none before ExpiredProtocol
 
 	AnnexDigest [32]byte // zero: there is none, as always before PlacementProtocol
 	Annex       Annex    // set by Signed.Decode if it accompanies the directory

@@ -7,12 +7,15 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Clients of protocol 2 refuse any new field. A directory's AnnexDigest, Charter and Options therefore travel as the
+// Clients of protocol 2 refuse any new field. A directory's Expired, AnnexDigest, Charter and Options therefore travel as the
 // first node's Rebuilt entries for the numbers just below protocolGroup, which no Raft group has. Any further field
-// belongs in the Annex.
+// that clients do not need belongs in the Annex.
 
 // extension returns those fields as words of 16 bits.
 func (d *Directory) extension() (words []uint16) {
+	if d.Protocol() >= ExpiredProtocol {
+		words = d.Expired.words()
+	}
 	b := d.Charter[:]
 	if d.Protocol() >= PlacementProtocol { // earlier signers would pass on such entries of a node
 		b = slices.Concat(d.AnnexDigest[:], b)
@@ -41,6 +44,9 @@ func (d *Directory) takeExtension() bool {
 			}
 		}
 		n.Rebuilt = own
+	}
+	if d.Protocol() >= ExpiredProtocol {
+		words = d.Expired.takeWords(words)
 	}
 	options := len(words) - len(Options{})
 	d.Params.Options = Options(words[options:])

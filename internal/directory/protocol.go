@@ -17,7 +17,7 @@ const (
 	// BaseProtocol is the protocol of nodes that announce none: those of release 0.2.
 	BaseProtocol Protocol = 2
 	// CurrentProtocol is the protocol of this release.
-	CurrentProtocol Protocol = 6
+	CurrentProtocol Protocol = 7
 )
 
 // The features, each with the first protocol that has it. Code names the feature, never the number.
@@ -60,6 +60,9 @@ const (
 	PlacementProtocol Protocol = 6 // the annex, and placement by confirmed labels
 
 	OwnInvitationsProtocol Protocol = 6 // users withdraw their invitations
+
+	// Release 0.7.
+	ExpiredProtocol Protocol = 7 // the directory lists the periods whose files an admin has deleted
 )
 
 // protocolGroup is a number that no Raft group has. A node announces its protocol as the entry of

@@ -15,6 +15,13 @@ import (
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
+func save(t *testing.T, w *swarmtest.World) []byte {
+	t.Helper()
+	backup, err := w.SaveBackup(patient(t))
+	must(t, "save a backup", err)
+	return backup
+}
+
 func TestWaitingUploadCompletesAfterFilesAreExpired(t *testing.T) {
 	testenv.Extended(t)
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 3}, func(t *testing.T, w *swarmtest.World) {
@@ -134,5 +141,47 @@ func TestHistoryCanBeSentAgainAfterFilesAreExpired(t *testing.T) {
 		must(t, "send the history again", to.SendHistory(patient(t)))
 		time.Sleep(time.Minute)
 		phone.savesOf(t, m, "photo.bin", file)
+	})
+}
+
+func TestExpiredFilesStayDeletedAfterARestore(t *testing.T) {
+	testenv.Extended(t)
+	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *swarmtest.World) {
+		w.Honest = false // to the sender, the lost chunks look like a false acknowledgement
+		alice, bob := create(t, w, "alice"), create(t, w, "bob")
+		bobID, file := bob.id(), noise(1, 100_000)
+		bob.stop()
+		send := func(name string) client.Sent {
+			sent := alice.sends(t, bobID, name, file)
+			alice.stored(t, sent)
+			time.Sleep(time.Minute)
+			return sent
+		}
+		restore := func(backup []byte) {
+			w.Restore(t, backup, w.NodeHost(0))
+			time.Sleep(5 * time.Minute)
+		}
+		send("flood.bin")
+		forwarded := send("forwarded.bin")
+		until := time.Now()
+		restore(save(t, w)) // alice verifies both files after the period
+		if deleted, err := w.ExpireFiles(patient(t), cluster.FileExpiry{Until: until}); err != nil || deleted.Files != 2 {
+			t.Fatalf("got %+v, %v, want two files", deleted, err)
+		}
+		backup := save(t, w)
+		own, err := alice.Messages(patient(t), client.Filter{ID: &forwarded.ID})
+		must(t, "find the message", err)
+		again, err := alice.Send(patient(t), bobID, client.Outgoing{Text: "again", Forward: own[0].Attachments})
+		must(t, "forward", err)
+		alice.stored(t, again)
+		send("later.bin")
+		restore(backup)
+		restore(save(t, w))
+		bob.reopen(t)
+		if _, err := bob.OpenAttachment(patient(t), bob.gets(t, "flood.bin").Attachments[0]); !errors.Is(err, client.ErrNotFound) {
+			t.Errorf("the deleted file: got %v, want NotFound", err)
+		}
+		bob.saves(t, "forwarded.bin", file)
+		bob.saves(t, "later.bin", file)
 	})
 }

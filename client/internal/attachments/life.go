@@ -122,6 +122,28 @@ func (c *Attachments) expired(f store.SentFile) bool {
 	return f.StoredAt != 0 && c.core.NowMS() > f.StoredAt+1000*unixms.Time(f.TTL)
 }
 
+// expiredByOrder reports whether an admin has deleted an uploaded file, and no message has needed it since.
+func (c *Attachments) expiredByOrder(tx *store.Tx, f store.SentFile) bool {
+	d := c.core.Net.Directory()
+	if d == nil || f.StoredAt == 0 {
+		return false
+	}
+	// Each verification advances the file's own times, so those of its messages count where they are earlier.
+	var last unixms.Time
+	for _, id := range tx.SentFileUses(f.ID) {
+		m, ok := tx.MessageOf(c.core.Me, id)
+		switch {
+		case ok && m.StoredAt != 0:
+			last = max(last, min(m.StoredAt, f.StoredAt))
+		case ok && m.State == store.StateQueued:
+			return false
+		default:
+			last = f.StoredAt
+		}
+	}
+	return d.Expired.Cover(min(f.BegunAt, last), last)
+}
+
 // over reports whether a file has expired, and no message that may yet be sent needs it uploaded again.
 func (c *Attachments) over(tx *store.Tx, f store.SentFile) bool {
 	if !c.expired(f) {

@@ -77,7 +77,9 @@ func (c *Attachments) Run(ctx context.Context) error {
 // Reupload verifies the files that were uploaded for current messages, and uploads what the nodes have lost.
 func (c *Attachments) Reupload(tx *store.Tx, fx *core.Effects) {
 	for _, f := range tx.SentFiles() {
-		c.verifyAgain(tx, f)
+		if !c.expiredByOrder(tx, f) {
+			c.verifyAgain(tx, f)
+		}
 	}
 	fx.Then(func() { notify.Wake(c.woken) })
 }

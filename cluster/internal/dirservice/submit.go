@@ -114,6 +114,11 @@ func (svc *Service) HandleSubmission(ctx context.Context, q Submission) (uint64,
 			return 0, err
 		}
 		c.Now = unixms.Of(svc.now())
+	case *dirstate.Expired:
+		if err := svc.view.RequireProtocol("tell devices of expired files", directory.ExpiredProtocol); err != nil {
+			return 0, err
+		}
+		c.Now = unixms.Of(svc.now())
 	case *dirstate.Operate:
 		if err := svc.checkDecodable(c); err != nil {
 			return 0, err
@@ -146,7 +151,7 @@ func (svc *Service) checkSubmitter(from ident.NodeID, c dirstate.Command) error 
 		}
 		return nil
 	case *dirstate.Sign, *dirstate.Appoint, *dirstate.Operate, *dirstate.Report, *dirstate.Absent,
-		*dirstate.SlotReport, *dirstate.Enroll, *dirstate.Amend, *dirstate.Loss:
+		*dirstate.SlotReport, *dirstate.Enroll, *dirstate.Amend, *dirstate.Loss, *dirstate.Expired:
 		return nil
 	}
 	return fault.New(fault.Denied, "submit directory command", "only the leader may propose a %T", c)

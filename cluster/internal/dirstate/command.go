@@ -39,12 +39,13 @@ const (
 	kindAmend       commandKind = 12 // charters.go
 	kindLoss        commandKind = 13 // loss.go
 	kindOperateLong commandKind = 14 // an Operate whose order has more than 255 bytes
+	kindExpired     commandKind = 15 // expired.go
 	kindAppoint     commandKind = 64 // signers.go
 	kindRecover     commandKind = 65 // recover.go
 )
 
 // Command is one of Found, Register, Sign, Reissue, Operate, Report, Absent, SlotReport, Thaw, Enroll,
-// Amend, Loss, Appoint and Recover.
+// Amend, Loss, Expired, Appoint and Recover.
 type Command interface {
 	kind() commandKind
 	body(b *cryptobyte.Builder)
@@ -134,6 +135,8 @@ func MadeAt(c Command) unixms.Time {
 		return c.Now
 	case *Operate:
 		return c.Now
+	case *Expired:
+		return c.Now
 	case *Loss:
 		return c.Now
 	case *Enroll:
@@ -209,6 +212,10 @@ func Decode(p []byte) (Command, error) {
 		l := new(Loss)
 		ok = l.read(&s)
 		c = l
+	case kindExpired:
+		e := new(Expired)
+		ok = readTime(&s, &e.Now) && e.Order.Read(&s)
+		c = e
 	case kindSlots:
 		r := new(SlotReport)
 		ok = r.read(&s)

@@ -124,6 +124,7 @@ func (s *State) adoptDirectory(recovery []byte) error {
 	}
 	s.founded, s.expect, s.wantSwarms, s.params = true, uint16(len(d.Nodes)), uint16(len(d.Swarms)), d.Params
 	s.clock, s.swarms, s.slots, s.annex = d.IssuedAt, d.Swarms, d.Slots, d.Annex
+	s.expired = d.Expired
 	s.lastSwarm = d.Newest() // slot moves that were in progress are abandoned
 	for i := range d.Swarms {
 		s.replication = max(s.replication, uint8(len(d.Swarms[i].Replicas)))

@@ -22,6 +22,9 @@ const chartersVersion = 6
 // confirmedVersion adds confirmed labels. It is written only if there are any, which needs directory.PlacementProtocol.
 const confirmedVersion = 7
 
+// expiredVersion adds the expired periods. It is written only if there are any, which needs protocol 7.
+const expiredVersion = 8
+
 // MaxSnapshot is the size in bytes of the largest snapshot.
 const MaxSnapshot = (keepVersions + 4) * directory.MaxSize
 
@@ -31,6 +34,8 @@ func (s *State) Snapshot() []byte {
 	version := uint8(snapshotVersion)
 	hasOptions := s.params.Options != (directory.Options{})
 	switch {
+	case s.expired != directory.ExpiredPeriods{}:
+		version = expiredVersion
 	case s.hasConfirmations():
 		version = confirmedVersion
 	case len(s.signers.charters)+len(s.signers.ballots) > 0:
@@ -76,8 +81,11 @@ func (s *State) Snapshot() []byte {
 	}
 	s.appendOrders(&b)
 	s.appendSlotMoves(&b)
-	if version == confirmedVersion {
+	if version >= confirmedVersion {
 		s.appendConfirmations(&b)
+	}
+	if version >= expiredVersion {
+		s.appendExpired(&b)
 	}
 	b.AddUint8(uint8(len(s.recent)))
 	for i := range s.recent {
@@ -107,7 +115,7 @@ func (s *State) Restore(p []byte) error {
 	var version, founded uint8
 	var nodes, swarms, slots uint16
 	var recovery uint32
-	if !in.ReadUint8(&version) || version < 2 || version > confirmedVersion {
+	if !in.ReadUint8(&version) || version < 2 || version > expiredVersion {
 		return bad
 	}
 	hasOptions := flag(version == optionsVersion)
@@ -162,7 +170,8 @@ func (s *State) Restore(p []byte) error {
 		n.lastSwarm = n.swarms[len(n.swarms)-1].ID
 	}
 	if !n.readOrders(&in) || version > 3 && !n.readSlotMoves(&in) ||
-		version == confirmedVersion && !n.readConfirmations(&in) || !n.restoreVersions(&in) || !n.readRoster(in) {
+		version >= confirmedVersion && !n.readConfirmations(&in) ||
+		version >= expiredVersion && !n.readExpired(&in) || !n.restoreVersions(&in) || !n.readRoster(in) {
 		return bad
 	}
 	*s = *n

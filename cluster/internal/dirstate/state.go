@@ -31,6 +31,7 @@ type State struct {
 	clock       unixms.Time // Now of the command that made the current version
 	nodes       []member
 	annex       directory.Annex
+	expired     directory.ExpiredPeriods
 	swarms      []directory.Swarm
 	slots       []directory.SlotRange
 	lastSwarm   ident.SwarmID       // the highest swarm ID ever used
@@ -182,6 +183,8 @@ func (s *State) Apply(command []byte) Result {
 		return s.operate(c)
 	case *Report:
 		return s.report(c)
+	case *Expired:
+		return s.addExpired(c)
 	case *Loss:
 		return s.loss(c)
 	case *Absent:
@@ -247,8 +250,8 @@ func (s *State) commit(now unixms.Time) Result {
 	s.clock = now
 	d := directory.Directory{
 		Cluster: s.cluster, Version: s.nextVersion(), IssuedAt: s.clock,
-		ValidUntil: s.clock.Add(directory.Validity),
-		Params:     s.params, Swarms: s.swarms, Slots: s.slots, Moving: s.moving, Charter: s.Admins().Charter,
+		ValidUntil: s.clock.Add(directory.Validity), Expired: s.expired,
+		Params: s.params, Swarms: s.swarms, Slots: s.slots, Moving: s.moving, Charter: s.Admins().Charter,
 	}
 	if s.lastSwarm != d.Newest() {
 		d.LastSwarm = s.lastSwarm

@@ -1,11 +1,13 @@
 package swarm
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/dirstate"
 	"github.com/starling-swarm/starling/cluster/internal/disk"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -27,17 +29,48 @@ type FileBatch struct {
 	Swarm        ident.SwarmID
 	Files, Bytes uint64
 	Next         statemachine.FileCursor
-	Skipped      error // the reason why the slots before Next were not searched, or nil
+	Skipped      error // the reason why the slots before Next were not searched or the order was not recorded, or nil
 }
 
 // ExpireFiles has the swarm that owns a position carry out one batch of an order. If it cannot, the batch skips its
-// range of slots, so that the other swarms still get the order.
+// range of slots, so that the other swarms still get the order. The last batch records the order in the directory.
 //
 // Errors: Denied, Invalid (with fault.ErrVersion until all nodes are upgraded), Unavailable, ctx's.
 func (svc *Service) ExpireFiles(ctx context.Context, order []byte, at statemachine.FileCursor) (FileBatch, error) {
-	if _, err := svc.readFileOrder(order); err != nil {
+	o, err := svc.readFileOrder(order)
+	if err != nil {
 		return FileBatch{}, err
 	}
+	batch, err := svc.expireBatch(ctx, order, at)
+	// The directory comes last, because its log may need the space that the order frees.
+	if err == nil && !o.DryRun && batch.Next.Slot() == ident.SlotCount {
+		batch.Skipped = cmp.Or(batch.Skipped, svc.announceExpiry(ctx, o))
+	}
+	return batch, err
+}
+
+// announceExpiry returns once this node's directory, and so its next backup, has the period of an order.
+func (svc *Service) announceExpiry(ctx context.Context, o *directory.FileOrder) error {
+	if svc.view.RequireProtocol(opExpireFiles, directory.ExpiredProtocol) != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, filesPatience)
+	defer cancel()
+	for {
+		viewed := svc.view.Changes()
+		version, err := svc.cfg.Directory.Submit(ctx, dirstate.Encode(&dirstate.Expired{Order: *o}))
+		if err == nil && svc.view.Version() >= version {
+			return nil
+		}
+		retry.Wait(ctx, viewed, time.Second)
+		if ctx.Err() != nil {
+			return fault.New(fault.Unavailable, "", "its files are deleted, but would return after a restore, because the "+
+				"directory has not recorded the order: %v", cmp.Or(err, ctx.Err()))
+		}
+	}
+}
+
+func (svc *Service) expireBatch(ctx context.Context, order []byte, at statemachine.FileCursor) (FileBatch, error) {
 	deadline := time.Now().Add(filesPatience)
 	for delay := retryPause; ; delay = retry.Double(delay, retryPause, time.Second) {
 		d, _ := svc.view.Current()
