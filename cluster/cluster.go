@@ -130,8 +130,8 @@ func New(cfg Config) (*Node, error) {
 	}
 	n.dir = dirservice.New(dirservice.Config{Identity: cfg.Identity, ClusterFile: cfg.ClusterFile,
 		RosterFile:  filepath.Join(cfg.Dir, rosterFile),
-		Certificate: cfg.FounderCertificate,
-		Secret:      cfg.Secret, Ticket: cfg.Ticket, Entry: cfg.entry(), BootstrapExpect: cfg.BootstrapExpect,
+		Certificate: cfg.FounderCertificate, Status: n.briefStatus,
+		Secret: cfg.Secret, Ticket: cfg.Ticket, Entry: cfg.entry(), BootstrapExpect: cfg.BootstrapExpect,
 		Swarms: cfg.Swarms, Replication: cfg.Replication, Params: cfg.Params,
 		View: v, Peers: n.peers, Clock: n.clock, Disk: below, Supervisor: n.sup, Logger: cfg.Logger,
 		OnOrder: n.logCommand,

@@ -63,6 +63,7 @@ const (
 
 	// Release 0.7.
 	ExpiredProtocol Protocol = 7 // the directory lists the periods whose files an admin has deleted
+	NoRoomProtocol  Protocol = 7 // signers report nodes that have no room for a replica
 )
 
 // protocolGroup is a number that no Raft group has. A node announces its protocol as the entry of

@@ -29,6 +29,7 @@ const (
 type failureDetector struct {
 	mu   sync.Mutex
 	last map[ident.NodeID]time.Time
+	full fullNodes
 }
 
 // probe calls all nodes in the directory and returns those that have been unreachable for long.
@@ -38,6 +39,7 @@ func (c *failureDetector) probe(ctx context.Context, svc *Service,
 	limited, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	answers := svc.peers.Ask(limited, nodes, wire.Peer.BriefStatus)
+	answers[svc.id] = svc.cfg.Status()
 	now := time.Now()
 	// After a rollback, a node may have versions that the signers have lost.
 	svc.peers.FetchNewer(limited, answers)
@@ -59,6 +61,9 @@ func (c *failureDetector) probe(ctx context.Context, svc *Service,
 		}
 	}
 	c.last = last
+	if d.Protocol() >= directory.NoRoomProtocol {
+		gone.Full = c.full.update(d, answers, now)
+	}
 	return gone
 }
 
@@ -89,7 +94,8 @@ func (g *Replica) watchNodes(ctx context.Context) {
 		var serial uint64
 		var reported dirstate.Missed
 		g.fsm.with(func(s *dirstate.State) { serial, reported = s.LastReport(g.svc.cfg.Identity.Public()) })
-		if slices.Equal(reported.Dead, gone.Dead) && slices.Equal(reported.Down, gone.Down) {
+		if slices.Equal(reported.Dead, gone.Dead) && slices.Equal(reported.Down, gone.Down) &&
+			slices.Equal(reported.Full, gone.Full) {
 			continue
 		}
 		serial = max(serial+1, uint64(g.svc.now().UnixMilli()))

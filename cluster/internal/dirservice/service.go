@@ -49,6 +49,8 @@ type Config struct {
 	OnFatal    func(error) // called when a write fails; the node must then stop
 	// OnOrder is called, maybe repeatedly, with each Operate and Enroll that this node has submitted or applied.
 	OnOrder func(dirstate.Command)
+	// Status returns the brief status of this node.
+	Status func() *wire.NodeStatus
 	// CheckClone is called before each registration. Its error ends Register.
 	CheckClone func(context.Context) error
 	// CheckJoiner is called on the leader before a node with a valid token is registered. Its error refuses the node.

@@ -114,6 +114,10 @@ func (svc *Service) HandleSubmission(ctx context.Context, q Submission) (uint64,
 			return 0, err
 		}
 		c.Now = unixms.Of(svc.now())
+	case *dirstate.Absent:
+		if err := svc.view.RequireProtocol("report full nodes", directory.NoRoomProtocol); err != nil && len(c.Full) > 0 {
+			return 0, err
+		}
 	case *dirstate.Expired:
 		if err := svc.view.RequireProtocol("tell devices of expired files", directory.ExpiredProtocol); err != nil {
 			return 0, err

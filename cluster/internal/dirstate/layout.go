@@ -25,6 +25,7 @@ type candidate struct {
 	slots  int64 // in those replicas
 	coming int   // replicas that are joining it
 	down   bool  // the signers cannot reach it
+	full   bool  // a replica did not fit on its disk
 
 	confirmed spread.Node // zero if no admin has confirmed its labels
 	weight    int64       // at most the default in that case
@@ -60,6 +61,7 @@ func (s *State) layout() *layout {
 func (s *State) candidate(n *directory.Node, names, hosts spread.Domains) *candidate {
 	c := &candidate{node: n, weight: int64(min(weight(n), directory.DefaultWeight))}
 	_, c.down = s.missing(n.ID)
+	c.full = s.isFull(n.ID)
 	c.operator, c.zone = names.Of(directory.FoldLabel(n.Operator)), names.Of(directory.FoldLabel(n.Zone))
 	if _, ok := s.annex.Confirmed[n.ID]; ok {
 		c.confirmed, c.weight = spread.Node{Operator: c.operator, Zone: c.zone}, int64(weight(n))
@@ -96,6 +98,9 @@ func (s *State) plannedSizes() map[ident.SwarmID]int64 {
 func (c *candidate) acceptsReplicas() bool {
 	return c.node.Roles&directory.RoleStorage != 0 && c.node.State == directory.Alive
 }
+
+// stalls reports whether a copy to the node is unlikely to complete.
+func (c *candidate) stalls() bool { return c.down || c.full }
 
 // homes returns the nodes that may get replicas.
 func (l *layout) homes() []*candidate {

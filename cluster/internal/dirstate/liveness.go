@@ -16,10 +16,11 @@ import (
 
 const labelAbsent = "starling/v1/absent-nodes\x00"
 
-// Missed lists the nodes that a signer cannot reach.
+// Missed lists the nodes that a signer cannot reach, or that should get no replicas for now.
 type Missed struct {
 	Dead []ident.NodeID // unreachable for so long that their replicas must move
 	Down []ident.NodeID // for less time: they keep their replicas, but other nodes are preferred for new ones
+	Full []ident.NodeID // a replica did not fit on their disks; needs directory.NoRoomProtocol
 }
 
 // Absent is one signer's report of unreachable nodes. It replaces the signer's previous report.
@@ -37,8 +38,11 @@ type absence struct {
 	Missed
 }
 
-// withDown is set in the count of dead nodes if those that are down follow.
-const withDown = 1 << 15
+// Flags in the count of dead nodes, for the lists that follow.
+const (
+	withDown = 1 << 15
+	withFull = 1 << 14
+)
 
 func (a *absence) append(b *cryptobyte.Builder) {
 	list := func(nodes []ident.NodeID, flags uint16) {
@@ -49,12 +53,19 @@ func (a *absence) append(b *cryptobyte.Builder) {
 	}
 	b.AddBytes(a.key[:])
 	b.AddUint64(a.serial)
-	if len(a.Down) == 0 {
-		list(a.Dead, 0)
-		return
+	var flags uint16
+	if len(a.Down) > 0 {
+		flags |= withDown
 	}
-	list(a.Dead, withDown)
-	list(a.Down, 0)
+	if len(a.Full) > 0 {
+		flags |= withFull
+	}
+	list(a.Dead, flags)
+	for _, nodes := range [][]ident.NodeID{a.Down, a.Full} {
+		if len(nodes) > 0 {
+			list(nodes, 0)
+		}
+	}
 }
 
 func (a *absence) read(s *cryptobyte.String) bool {
@@ -71,10 +82,14 @@ func (a *absence) read(s *cryptobyte.String) bool {
 	}
 	var n uint16
 	if !s.CopyBytes(a.key[:]) || !s.ReadUint64(&a.serial) || !s.ReadUint16(&n) ||
-		!list(&a.Dead, n&^withDown) {
+		!list(&a.Dead, n&^(withDown|withFull)) {
 		return false
 	}
-	return n&withDown == 0 || s.ReadUint16(&n) && n > 0 && list(&a.Down, n)
+	optional := func(nodes *[]ident.NodeID, flag uint16) bool {
+		var count uint16
+		return n&flag == 0 || s.ReadUint16(&count) && count > 0 && list(nodes, count)
+	}
+	return optional(&a.Down, withDown) && optional(&a.Full, withFull)
 }
 
 func (*Absent) kind() commandKind { return kindAbsent }
@@ -115,6 +130,8 @@ func (s *State) absent(c *Absent) Result {
 		return s.refuse(fault.New(fault.Denied, op, "the reporter is not a signer of the directory"))
 	case !ed25519.Verify(c.Key[:], c.signed(s.cluster), c.Signature[:]):
 		return s.refuse(fault.New(fault.Unauthenticated, op, "is not signed by the reporter"))
+	case len(c.Full) > 0 && !s.allHave(directory.NoRoomProtocol):
+		return s.refuse(s.require(op, directory.NoRoomProtocol))
 	case ok && c.Serial <= s.absences[at].serial:
 		return s.refuse(fault.New(fault.Stale, op, "serial %d, have %d", c.Serial, s.absences[at].serial))
 	case !ok:
@@ -155,6 +172,21 @@ func (s *State) missing(id ident.NodeID) (dead, down bool) {
 	}
 	need := reportsNeeded(len(s.Signers().Signers))
 	return long >= need, long+short >= need
+}
+
+// isFull reports whether enough signers report that a node has no room for a replica.
+func (s *State) isFull(id ident.NodeID) bool {
+	reports := 0
+	for _, a := range s.absences {
+		if slices.Contains(a.Full, id) && s.signs(a.key) {
+			reports++
+		}
+	}
+	return reports > 0 && reports >= reportsNeeded(len(s.Signers().Signers))
+}
+
+func (s *State) hasFullReports() bool {
+	return slices.ContainsFunc(s.absences, func(a absence) bool { return len(a.Full) > 0 })
 }
 
 // stateOf derives a node's state from the operator's orders and the signers' reports.

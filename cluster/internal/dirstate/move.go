@@ -137,7 +137,7 @@ func (s *State) move() (changed bool) {
 	p := s.policy(l)
 	for i := range s.swarms {
 		w := &s.swarms[i]
-		if n := l.nodes[w.Joining]; n != nil && (!n.acceptsReplicas() || n.down && hasOtherDestination(p, w)) {
+		if shouldAbandon(l, p, w) {
 			abandonMove(w)
 			changed = true
 		}
@@ -165,8 +165,20 @@ func (s *State) move() (changed bool) {
 	return changed
 }
 
-// hasOtherDestination reports whether another reachable node could host the moving replica.
-func hasOtherDestination(p policy, w *directory.Swarm) bool {
+// shouldAbandon reports whether a swarm should give up the copy to its joining node, which blocks its other moves.
+func shouldAbandon(l *layout, p policy, w *directory.Swarm) bool {
+	to := l.nodes[w.Joining]
+	switch {
+	case to == nil:
+		return false
+	case !to.acceptsReplicas():
+		return true
+	case !to.stalls():
+		return false
+	}
+	if _, needs := l.replicaToReplace(w); to.full && !needs {
+		return true
+	}
 	other := p.destination(w, w.Leaving)
-	return other != nil && !other.down
+	return other != nil && !other.stalls()
 }

@@ -150,7 +150,7 @@ func (p *placer) destination(w *directory.Swarm, from ident.NodeID) (best *candi
 		if !p.canHost(c, w) {
 			continue
 		}
-		penalties := []int{int(flag(c.down)), p.risk(append(rest, c)), int(flag(p.distrusts(c)))}
+		penalties := []int{int(flag(c.stalls())), p.risk(append(rest, c)), int(flag(p.distrusts(c)))}
 		if c.fillWith(size).compare(p.fair) <= 0 {
 			penalties = append(penalties, 0, overlap(rest, c))
 		} else {
@@ -220,7 +220,7 @@ func (p *placer) safer(w *directory.Swarm) (from, to *candidate) {
 // newHosts returns the confirmed nodes that can take a replica of w now.
 func (p *placer) newHosts(w *directory.Swarm) []*candidate {
 	return slices.DeleteFunc(slices.Clone(p.homes), func(c *candidate) bool {
-		return !p.canHost(c, w) || c.down || p.distrusts(c)
+		return !p.canHost(c, w) || c.stalls() || p.distrusts(c)
 	})
 }
 

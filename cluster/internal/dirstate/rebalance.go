@@ -91,7 +91,7 @@ func (p *placer) better(w *directory.Swarm, from *candidate) (best *candidate) {
 		after := c.fillWith(size)
 		lighter := after.compare(worthwhile) < 0 && (overfull || overlap(rest, c) <= shared)
 		apart := shared > 0 && after.compare(p.fair) <= 0 && overlap(rest, c) < shared
-		if !lighter && !apart || c.down || p.distrusts(c) || !p.canHost(c, w) || p.risk(append(rest, c)) > risk {
+		if !lighter && !apart || c.stalls() || p.distrusts(c) || !p.canHost(c, w) || p.risk(append(rest, c)) > risk {
 			continue
 		}
 		if best == nil || cmp.Or(after.compare(best.fillWith(size)), c.coming-best.coming,

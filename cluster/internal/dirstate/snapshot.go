@@ -22,7 +22,7 @@ const chartersVersion = 6
 // confirmedVersion adds confirmed labels. It is written only if there are any, which needs directory.PlacementProtocol.
 const confirmedVersion = 7
 
-// expiredVersion adds the expired periods. It is written only if there are any, which needs protocol 7.
+// expiredVersion adds the expired periods and reports of full nodes. It is written only if there are any, which needs protocol 7.
 const expiredVersion = 8
 
 // MaxSnapshot is the size in bytes of the largest snapshot.
@@ -34,7 +34,7 @@ func (s *State) Snapshot() []byte {
 	version := uint8(snapshotVersion)
 	hasOptions := s.params.Options != (directory.Options{})
 	switch {
-	case s.expired != directory.ExpiredPeriods{}:
+	case s.expired != directory.ExpiredPeriods{} || s.hasFullReports():
 		version = expiredVersion
 	case s.hasConfirmations():
 		version = confirmedVersion

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
@@ -137,6 +138,7 @@ type fetches struct {
 	current  *fetch // nil once its outcome was reported
 	closed   bool
 	progress progress
+	noRoom   atomic.Bool // the last fetch did not fit on the disk
 
 	// wrong counts each leader's snapshots that failed verification. Only the running fetch uses it.
 	wrong map[ident.NodeID]int
@@ -224,6 +226,7 @@ func (r *Replica) fetchSnapshot(ctx context.Context, leader ident.NodeID, o cons
 			mailstore.Kept{Name: o.Name, Size: o.Size, Bytes: o.Bytes}, q.wrong[leader] < 2, q.progress.set)
 		return consensus.Kept(kept), err
 	})
+	q.noRoom.Store(errors.Is(err, fault.Limited))
 	if errors.Is(err, consensus.ErrWrongState) {
 		q.wrong[leader]++
 		r.store.DiscardFetched()

@@ -32,6 +32,9 @@ func (svc *Service) AddStatus(s *wire.NodeStatus) {
 			led = append(led, r)
 		}
 		g.Fetch = r.fetches.progress.status()
+		if r.fetches.noRoom.Load() && g.Fetch.Total == 0 && !r.CaughtUp() {
+			g.Full = true
+		}
 		g.Incomplete = r.store.Healing() != ""
 		g.MissingBytes = r.store.Missing()
 		s.Groups = append(s.Groups, g)
