@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/starling-swarm/starling/client/internal/attachments"
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/conv"
@@ -74,14 +72,19 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 	return sent, err
 }
 
-// resealFiles prepares the files of an expired message for a new upload, since they expired with it.
+// resealFiles prepares the files of a failed message for a new upload if they have expired with it, or may never have been
+// uploaded.
 func (c *Client) resealFiles(ctx context.Context, op string, ref Ref) (taken []attachments.SealedFile,
 	err error) {
 	var out Outgoing
 	err = c.core.View(func(tx *store.Tx) error {
 		m, _, err := c.unsent(tx, op, ref)
-		if err == nil && m.State == store.StateFailed && m.StoredAt != 0 {
-			out, err = outgoingOf(&m)
+		if err != nil || m.State != store.StateFailed {
+			return err
+		}
+		out, err = outgoingOf(&m)
+		if m.StoredAt == 0 && attachments.Uploads(tx, out.files) {
+			out.files = nil
 		}
 		return err
 	})
@@ -89,14 +92,7 @@ func (c *Client) resealFiles(ctx context.Context, op string, ref Ref) (taken []a
 		return nil, err
 	}
 	for _, f := range out.files {
-		r, err := c.files.Open(ctx, ref.ID, f)
-		if err != nil {
-			return taken, err
-		}
-		fresh := proto.CloneOf(f)
-		fresh.Mailboxes = nil
-		t, err := c.files.Seal(ctx, r, fresh)
-		r.Close()
+		t, err := c.files.Reseal(ctx, ref.ID, f)
 		if err != nil {
 			return taken, err
 		}

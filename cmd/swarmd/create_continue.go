@@ -42,18 +42,23 @@ func writeContinued(w io.Writer, made *node.Founded) {
 	fmt.Fprintf(w, `
 Cluster %q continues here. Devices bring back their accounts and groups.
 
-1. Move your own account. This invitation lets one account in, and lets it invite others:
+1. Before anybody moves, set the limits that the lost cluster had. This one has the defaults,
+   and refuses larger files. For example:
 
-  sessionctl net accept %s
+  %[3]s limit list
+  %[3]s limit set file-bytes=500MiB keep-days=180
 
-2. If anybody uses a phone:  %[3]s web enable
-3. Make one invitation for everybody, with a use for each account:
+2. Move your own account. This invitation lets one account in, and lets it invite others:
+
+  sessionctl net accept %[2]s
+
+3. If anybody uses a phone:  %[3]s web enable
+4. Make one invitation for everybody, with a use for each account:
 
   %[3]s invite create --label everybody --uses 20 --for 30d
 
-4. Send it in a way that shows it is from you. On each device, users paste it into the app
+5. Send it in a way that shows it is from you. On each device, users paste it into the app
    that they have (Settings > Network > Use a new server link), or run sessionctl net accept.
-5. Set the cluster's limits again, if you had changed them.
 
 `, made.Cluster.Name, made.Invitation.Text(), cli.Typed("swarmd"))
 }

@@ -3,6 +3,7 @@ package stories
 import (
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -116,6 +117,20 @@ func TestQueuedFileOutlastsLoweredLimitsByADay(t *testing.T) {
 		if err != nil || got[0].State != client.StateFailed || !strings.Contains(fmt.Sprint(got[0].Cause), "limit of this cluster") {
 			t.Errorf("got %+v, %v, want the message to fail for the limit", got, err)
 		}
+		resend := func() error {
+			_, err := late.Message(got[0].Ref()).Resend(patient(t))
+			must(t, "resend", err)
+			_, err = late.Wait(patient(t), sent.ID, client.StateStored)
+			return err
+		}
+		if err := resend(); !strings.Contains(fmt.Sprint(err), "limit of this cluster") {
+			t.Errorf("under the same limit: got %v, want the message to fail again", err)
+		}
+		must(t, "raise file-bytes", w.SetLimit(patient(t), "file-bytes", 4<<20))
+		time.Sleep(time.Second)
+		must(t, "store the message under the raised limit", resend())
+		bob.reopen(t)
+		bob.saves(t, "late.bin", file)
 	})
 }
 
@@ -183,5 +198,38 @@ func TestExpiredFilesStayDeletedAfterARestore(t *testing.T) {
 		}
 		bob.saves(t, "forwarded.bin", file)
 		bob.saves(t, "later.bin", file)
+	})
+}
+
+func TestLostFileReturnsOnceTheLimitAllowsIt(t *testing.T) {
+	testenv.Extended(t)
+	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1}, func(t *testing.T, w *swarmtest.World) {
+		w.Honest = false // to the sender, the lost chunks look like a false acknowledgement
+		must(t, "set file-bytes", w.SetLimit(patient(t), "file-bytes", 1<<20))
+		time.Sleep(time.Second)
+		w.Off(t, 25*time.Hour)
+		alice, bob := create(t, w, "alice"), create(t, w, "bob")
+		bobID, file := bob.id(), noise(1, 2<<20)
+		backup := save(t, w)
+		raise := func() {
+			must(t, "raise file-bytes", w.SetLimit(patient(t), "file-bytes", 4<<20))
+			time.Sleep(5 * time.Minute)
+		}
+		raise()
+		alice.sends(t, bobID, "large.bin", file)
+		m := bob.gets(t, "large.bin")
+		time.Sleep(time.Minute)
+		w.Restore(t, backup, w.NodeHost(0))
+		time.Sleep(5 * time.Minute)
+		r, err := bob.OpenAttachment(patient(t), m.Attachments[0])
+		if err == nil {
+			_, err = io.Copy(io.Discard, r)
+			r.Close()
+		}
+		if err == nil {
+			t.Fatal("the file is there under the lower limit: the test missed its case")
+		}
+		raise()
+		bob.savesOf(t, m, "large.bin", file)
 	})
 }

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -58,14 +60,40 @@ func TooLarge(name string, limit int64) error {
 // Seal encrypts a file into the profile and syncs it to disk. to describes the file; Seal fills in its
 // mailboxes, key, digest, size and life. Errors: Invalid (it is too large), Limited (the disk is full), those of r,
 // ctx's.
-func (c *Attachments) Seal(ctx context.Context, r io.Reader, to *bodyv1.Attachment) (t SealedFile,
-	err error) {
+func (c *Attachments) Seal(ctx context.Context, r io.Reader, to *bodyv1.Attachment) (SealedFile, error) {
+	return c.seal(ctx, r, to, c.Limit())
+}
+
+// Reseal is Seal for a new upload of a message's file. It leaves the limit to the nodes, because this device may not know yet
+// that it was raised. Errors: those of Open and Seal.
+func (c *Attachments) Reseal(ctx context.Context, message ident.MessageID, f *bodyv1.Attachment) (SealedFile, error) {
+	r, err := c.Open(ctx, message, f)
+	if err != nil {
+		return SealedFile{}, err
+	}
+	defer r.Close()
+	fresh := proto.CloneOf(f)
+	fresh.Mailboxes = nil
+	return c.seal(ctx, r, fresh, sealedfile.MaxSize)
+}
+
+// Uploads reports whether this device has uploaded each of the files, or will.
+func Uploads(tx *store.Tx, files []*bodyv1.Attachment) bool {
+	for _, f := range files {
+		if _, ok := tx.SentFile(idOf(keyOf(f))); !ok {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *Attachments) seal(ctx context.Context, r io.Reader, to *bodyv1.Attachment, limit int64) (t SealedFile, err error) {
 	const op = "send file"
 	key, err := private.Draw(rand.Reader)
 	if err != nil {
 		return t, err
 	}
-	id, limit := idOf(key), c.Limit()
+	id := idOf(key)
 	if err := os.MkdirAll(c.dir(), 0o700); err != nil {
 		return t, onDisk(op, err)
 	}

@@ -131,6 +131,9 @@ func (c *Attachments) processFile(ctx context.Context, id store.FileID) error {
 	defer c.stopped(id)
 	for delay := time.Duration(0); ctx.Err() == nil; {
 		before, err := c.attemptInTurn(ctx, id)
+		if refusal := new(tooLargeError); errors.As(err, refusal) {
+			err = c.awaitLimit(ctx, id, refusal.error)
+		}
 		var broken *core.StoreError
 		switch {
 		case errors.As(err, &broken):
@@ -203,7 +206,7 @@ func (c *Attachments) attempt(ctx context.Context, id store.FileID) (before int,
 	}
 	err = c.upload(ctx, f)
 	if errors.Is(err, fault.Invalid) && int64(f.Size) > c.Limit() { // the limit was lowered while the file waited
-		return f.Stored, c.giveUp(f, err)
+		return f.Stored, tooLargeError{err}
 	}
 	if errors.Is(err, fault.Limited) || errors.Is(err, fault.Invalid) || errors.Is(err, fault.NotFound) {
 		err = errors.Join(err, c.note(f, err))

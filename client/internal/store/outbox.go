@@ -199,6 +199,16 @@ func (tx *Tx) ReleaseDeliveries(message ident.MessageID, kind DeliveryKind, due 
 		int(kind), Held) > 0
 }
 
+// HeldAgain reports whether a held delivery of message was stored before, so that its recipients may have it.
+func (tx *Tx) HeldAgain(message ident.MessageID) (again bool) {
+	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE message = ? AND due = ?", []any{message[:], Held},
+		func(s *sqlite3.Stmt) bool {
+			again = !scanDelivery(s).AckedBy.IsZero()
+			return !again
+		})
+	return again
+}
+
 // DropHeld removes the held deliveries that belong to message, and reports whether there were any.
 func (tx *Tx) DropHeld(message ident.MessageID) bool {
 	return tx.Exec("DELETE FROM outbox WHERE message = ? AND due = ?", message[:], Held) > 0
