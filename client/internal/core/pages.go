@@ -135,7 +135,7 @@ func (s *Range) prove(page *envelope.Result) (*proof, error) {
 			digest = envelope.Fold(digest, s.Mailbox, e)
 		}
 	}
-	return &proof{ask: envelope.Request{Mailbox: s.Mailbox, Ops: []envelope.Op{want}},
+	return &proof{ask: envelope.Request{Mailbox: s.Mailbox, Ops: []envelope.Op{want}}, read: true,
 		agree: func(r []envelope.Result) bool {
 			more := r[0].More
 			switch {

@@ -18,20 +18,25 @@ type proof struct {
 	ask   envelope.Request
 	agree func([]envelope.Result) bool
 	early *SecondOpinion // sent before the response was known; may be nil
+	read  bool           // the response is that of a read, which a write may have outdated
 }
+
+// rereadEvery is the number of second opinions after which an unconfirmed read is repeated.
+const rereadEvery = 3
 
 // errDisagree is the cause of an Unavailable error: every replica is doubted.
 var errDisagree = errors.New("no two replicas agree")
 
 // requestVerified sends r and returns the response once a second replica confirms it, so that a single
 // storage node can do no lasting harm. proofOf returns the proof for a response, or nil if it needs none. If
-// a response is malformed or unconfirmed, r is sent to another replica.
+// a response is malformed or unconfirmed, r is sent to another replica. A read is first repeated, because the other
+// replicas never return to the state from before a write.
 //
 // Errors: those of Request, with the node that returned them; Unavailable (no response was confirmed).
 func (c *Core) requestVerified(ctx context.Context, purpose string, r *envelope.Request, key account.Signer,
 	doubted []ident.NodeID, proofOf func(*envelope.Response) (*proof, error)) (*envelope.Response,
 	ident.NodeID, error) {
-	for {
+	for tries := 0; ; {
 		resp, by, err := c.requestExcluding(ctx, purpose, r, key, doubted)
 		if err != nil && !errors.Is(err, fault.Corrupt) {
 			return resp, by, err
@@ -44,15 +49,24 @@ func (c *Core) requestVerified(ctx context.Context, purpose string, r *envelope.
 			if p == nil {
 				return resp, by, nil
 			}
+			until := lagTries
+			if p.read {
+				until = min(tries+rereadEvery, lagTries)
+			}
 			var borne bool
-			if borne, err = c.confirmedByReplica(ctx, p, key, by); err != nil || borne {
+			if borne, err = c.pollReplicas(ctx, p, key, by, tries, until); err != nil || borne {
 				return resp, by, err
+			}
+			if until < lagTries {
+				tries = until
+				continue
 			}
 			err = errDisagree
 		}
 		c.Log.Debug("answer not believed", "node", by.Short(), "cause", err)
 		c.Net.Elsewhere(r.Mailbox, by)
 		doubted = append(slices.Clone(doubted), by)
+		tries = 0
 	}
 }
 
@@ -86,6 +100,11 @@ func noOtherReplica(by ident.NodeID, err error) bool {
 // tried. If none responds it keeps retrying, as Request would. Errors: ctx's, Unavailable.
 func (c *Core) confirmedByReplica(ctx context.Context, p *proof, key account.Signer, by ident.NodeID) (bool,
 	error) {
+	return c.pollReplicas(ctx, p, key, by, 0, lagTries)
+}
+
+// pollReplicas makes the attempts of confirmedByReplica from tries up to until.
+func (c *Core) pollReplicas(ctx context.Context, p *proof, key account.Signer, by ident.NodeID, tries, until int) (bool, error) {
 	if p.early != nil {
 		if resp := p.early.Wait(by); resp != nil && len(resp.Results) == len(p.ask.Ops) && p.agree(resp.Results) {
 			return true, nil
@@ -93,7 +112,7 @@ func (c *Core) confirmedByReplica(ctx context.Context, p *proof, key account.Sig
 	}
 	p.ask.Mode = envelope.Each // so that a rejection is a result
 	asked := []ident.NodeID{by}
-	for tries := 0; tries < lagTries; {
+	for tries < until {
 		resp, other, err := c.Ask(ctx, &p.ask, key, asked...)
 		alone := len(asked) == 1
 		switch {
@@ -167,7 +186,7 @@ func haveAll(results []envelope.Result) bool {
 
 // sameAnswer returns a proof that repeats r and requires the same envelopes and error kinds as resp.
 func sameAnswer(r *envelope.Request, resp *envelope.Response) *proof {
-	return &proof{ask: *r, agree: func(results []envelope.Result) bool {
+	return &proof{ask: *r, read: true, agree: func(results []envelope.Result) bool {
 		return slices.EqualFunc(results, resp.Results, func(a, b envelope.Result) bool {
 			if a.Err != nil || b.Err != nil {
 				return a.Err != nil && b.Err != nil && a.Err.Kind == b.Err.Kind
