@@ -45,7 +45,10 @@ func startBusy(t *testing.T, nodes, swarms int) *busyCluster {
 		signers = 1
 	}
 	c.testCluster = prepareCluster(t, nodes, signers, func(_ int, cfg *Config) {
-		cfg.Swarms, cfg.retainBytes = swarms, 1
+		cfg.Swarms = swarms
+		if swarms == 1 { // during a move, any snapshot would make the slower follower fetch it
+			cfg.retainBytes = 1
+		}
 	})
 	for _, n := range c.nodes {
 		n.start()
