@@ -124,7 +124,7 @@ func (s *saving) save(path string, store func(h *backup.Header, write func(io.Wr
 	}
 	defer b.States.Close()
 	for _, id := range b.Behind {
-		s.warn("swarm %s has no working majority; its copy in this backup may be behind", id)
+		s.warn("swarm %s has no working majority or no intact replica; its copy in this backup may be behind", id)
 	}
 	err = store(b.Header, func(w io.Writer) error {
 		p := s.meter()
