@@ -74,7 +74,7 @@ func (n *Node) logNodes(ctx context.Context, last, d *directory.Directory) {
 	for i := range d.Nodes {
 		e := &d.Nodes[i]
 		if was, listed := last.Node(e.ID); !listed {
-			n.peers.Meet(ctx, e.ID)
+			n.peers.Meet(ctx, e.ID, firstContact) // it is admitted before it runs
 			n.cfg.Logger.Info("node has joined", "peer", n.nameOf(e.ID), "addr", e.PeerAddr)
 		} else if was.State != e.State {
 			n.cfg.Logger.Info(stateEvents[e.State], "peer", n.nameOf(e.ID))
@@ -183,7 +183,7 @@ func (n *Node) logReplica(ctx context.Context, id ident.SwarmID, s replicaState)
 	leader, open, repairing := n.observe(id)
 	if !leader.IsZero() && leader != s.leader {
 		s.leader = leader
-		n.peers.Meet(ctx, leader)
+		n.peers.Meet(ctx, leader, eventPoll)
 		n.cfg.Logger.Info("leader has changed", "swarm", title, "leader", n.nameOf(leader))
 	}
 	switch {

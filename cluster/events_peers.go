@@ -49,7 +49,7 @@ func (n *Node) logPeers(ctx context.Context) error {
 func (n *Node) logPeer(ctx context.Context, id ident.NodeID, c contact) contact {
 	now := time.Now()
 	if n.peers.Reconnect(id) {
-		n.peers.Meet(ctx, id)
+		n.peers.Meet(ctx, id, eventPoll)
 		if c.pause > 0 {
 			n.cfg.Logger.Info("node has returned", "peer", n.nameOf(id), "after", since(c.since), "failed_checks", c.failures)
 		}

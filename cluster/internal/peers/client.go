@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
@@ -16,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/wire"
 )
@@ -147,15 +149,18 @@ func (c *Client) Reconnect(id ident.NodeID) bool {
 	return c.Connected(id)
 }
 
-// Meet asks a node that has never answered for its status, so that the cache has its name. It takes at most Timeout.
-func (c *Client) Meet(ctx context.Context, id ident.NodeID) {
+// Meet asks a node that has never answered for its status, so that the cache has its name. It tries for up to patience.
+func (c *Client) Meet(ctx context.Context, id ident.NodeID, patience time.Duration) {
 	if id == c.cfg.Self || c.cfg.Cache.has(id) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	c.AwaitNew(ctx, []ident.NodeID{id})
-	c.Ask(ctx, []ident.NodeID{id}, wire.Peer.BriefStatus)
+	for len(c.Ask(ctx, []ident.NodeID{id}, wire.Peer.BriefStatus)) == 0 {
+		if retry.Sleep(ctx, 200*time.Millisecond) != nil {
+			return
+		}
+	}
 }
 
 // Peer returns a client of a node's peer service.
