@@ -1,15 +1,11 @@
 package cluster
 
 import (
-	"encoding/json"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/clock"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/internal/wire"
 )
@@ -32,12 +28,7 @@ type BackupSchedule struct {
 
 // BackupSchedule returns what SetBackupSchedule has stored. A missing or damaged file gives the zero value.
 func (n *Node) BackupSchedule() BackupSchedule {
-	var s BackupSchedule
-	b, err := os.ReadFile(filepath.Join(n.cfg.Dir, backupScheduleFile))
-	if err != nil || json.Unmarshal(b, &s) != nil {
-		return BackupSchedule{}
-	}
-	return s
+	return readRecord[BackupSchedule](filepath.Join(n.cfg.Dir, backupScheduleFile))
 }
 
 // SetBackupSchedule records a new schedule, or the result of a run, for Status. Errors: Internal.
@@ -46,14 +37,7 @@ func (n *Node) SetBackupSchedule(s BackupSchedule) error {
 		n.cfg.Logger.Warn("scheduled backup failed", "err", s.Failure)
 	}
 	s.At = unixms.Of(n.now())
-	b, err := json.Marshal(s)
-	if err == nil {
-		err = safefile.Replace(filepath.Join(n.cfg.Dir, backupScheduleFile), b)
-	}
-	if err != nil {
-		return fault.Wrap(fault.Internal, "record the schedule of backups", err)
-	}
-	return nil
+	return writeRecord("record the schedule of backups", filepath.Join(n.cfg.Dir, backupScheduleFile), s)
 }
 
 // SpareBytes returns the free space below which the node reports that its disk is filling.

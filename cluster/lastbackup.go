@@ -24,10 +24,14 @@ type BackupRecord struct {
 
 // BackupRecord returns what RecordBackup has stored. A missing or damaged file gives the zero value.
 func (n *Node) BackupRecord() BackupRecord {
-	var r BackupRecord
-	b, err := os.ReadFile(filepath.Join(n.cfg.Dir, backupRecordFile))
+	return readRecord[BackupRecord](filepath.Join(n.cfg.Dir, backupRecordFile))
+}
+
+func readRecord[T any](path string) T {
+	var r, zero T
+	b, err := os.ReadFile(path)
 	if err != nil || json.Unmarshal(b, &r) != nil {
-		return BackupRecord{}
+		return zero
 	}
 	return r
 }
@@ -36,12 +40,16 @@ func (n *Node) BackupRecord() BackupRecord {
 // OpenBackup records nothing. Errors: Internal.
 func (n *Node) RecordBackup(r BackupRecord) error {
 	r.HasKey = r.HasKey || n.BackupRecord().HasKey
+	return writeRecord("record backup", filepath.Join(n.cfg.Dir, backupRecordFile), r)
+}
+
+func writeRecord(op, path string, r any) error {
 	b, err := json.Marshal(r)
 	if err == nil {
-		err = safefile.Replace(filepath.Join(n.cfg.Dir, backupRecordFile), b)
+		err = safefile.Replace(path, b)
 	}
 	if err != nil {
-		return fault.Wrap(fault.Internal, "record backup", err)
+		return fault.Wrap(fault.Internal, op, err)
 	}
 	return nil
 }
