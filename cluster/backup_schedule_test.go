@@ -48,3 +48,23 @@ func TestOtherNodesShowAScheduleAndItsProblems(t *testing.T) {
 		}
 	})
 }
+
+func TestAcceptedCopyCountsAsALoss(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startForPhotos(t, 2, nil)
+		n := c.nodes[0].node
+		c.nodes[1].crash()
+		time.Sleep(time.Minute)
+		for _, dryRun := range []bool{true, false} {
+			if _, err := n.AcceptCopy(t.Context(), 1, dryRun); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(5 * time.Second)
+			if got := n.ownStatus().LastLoss; (got == 0) != dryRun {
+				t.Errorf("dry run %v: got a loss at %v", dryRun, got)
+			}
+		}
+	})
+}

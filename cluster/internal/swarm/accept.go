@@ -113,6 +113,7 @@ func (svc *Service) forceNewSwarm(ctx context.Context, id ident.SwarmID, accepte
 		Logger: svc.cfg.Logger}); err != nil {
 		return err
 	}
+	svc.sup.MarkAccepted()
 	svc.cfg.Logger.Warn("the swarm restarts from this node's copy", "swarm", id)
 	svc.cfg.Directory.Reregister()
 	return svc.sup.RecordWrite(id)
