@@ -197,7 +197,9 @@ func (n *Node) openAt(ctx context.Context, p Permit, node ident.NodeID, id ident
 		if err != nil {
 			return nil, err
 		}
-		return &swarmCopy{sum: sum, state: state, release: func() { _ = state.Close() }}, nil
+		// Reading may have found damage, and a copy leaves out the records that no peer supplies.
+		own, _ := peers.GroupIn(n.briefStatus(), id)
+		return &swarmCopy{sum: sum, state: state, release: func() { _ = state.Close() }, behind: own.Incomplete}, nil
 	}
 	peer, err := n.peers.BulkPeer(node) // so that the stream delays no other call
 	if err != nil {
