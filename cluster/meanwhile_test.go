@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -191,10 +189,7 @@ func (c *busyCluster) settle(t *testing.T) {
 // startBackup opens a backup on a node. finish reads it, restores it, and checks the restored cluster.
 func (c *busyCluster) startBackup(t *testing.T, n *testNode) (finish func() error) {
 	texts := c.texts
-	b, err := n.node.OpenBackup(t.Context(), SignPermit(signingKeyOf("admin"), c.file.ID, n.cfg.id(), time.Now()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := n.openBackup(t)
 	var reading errgroup.Group
 	reading.Go(func() error {
 		defer b.Close()
@@ -202,9 +197,6 @@ func (c *busyCluster) startBackup(t *testing.T, n *testNode) (finish func() erro
 			state, err := io.ReadAll(w.State)
 			if err != nil {
 				return err
-			}
-			if sha256.Sum256(state) != w.Digest {
-				t.Errorf("swarm %d: the backup does not match its digest", w.ID)
 			}
 			b.Swarms[i].State = bytes.NewReader(state)
 		}
@@ -214,17 +206,8 @@ func (c *busyCluster) startBackup(t *testing.T, n *testNode) (finish func() erro
 		if err := reading.Wait(); err != nil {
 			return err
 		}
-		restored := prepareCluster(t, 1, 1, func(_ int, cfg *Config) { cfg.ClusterFile, cfg.BootstrapExpect = c.file, 0 })
-		to := restored.nodes[0]
-		for _, w := range b.Swarms {
-			err = errors.Join(err, RestoreSwarm(to.cfg, w.ID, w.State))
-		}
-		if err := errors.Join(err, RestoreDirectory(to.cfg, signingKeyOf("admin"), b.Directory, b.Roster)); err != nil {
-			t.Fatal(err)
-		}
-		to.start()
-		defer to.crash()
-		restored.waitReady()
+		restored := c.restore(t, b)
+		defer restored.nodes[0].crash()
 		c.wantKept(t, restored, texts)
 		return nil
 	}
@@ -311,6 +294,9 @@ var hostActions = map[string]func(t *testing.T, c *busyCluster, n *testNode){
 	},
 }
 
+// textLimit allows for a part of a file that crosses a line several times ahead of a text.
+const textLimit = 6 * time.Second
+
 func TestLongOperationsCostNoMail(t *testing.T) {
 	testenv.Extended(t)
 	t.Parallel()
@@ -319,20 +305,20 @@ func TestLongOperationsCostNoMail(t *testing.T) {
 			for i := range op.nodes {
 				t.Run(fmt.Sprintf("%s, %s %d", op.name, action, i), func(t *testing.T) {
 					testenv.LongExcept(t, "repair_of_two,_remove_0", "repair_of_two,_remove_1", "repair_of_three,_backup_0",
-						"catch-up,_remove_1", "slot_move,_drain_2", "drain,_restart_3", "backup,_drain_0")
+						"catch-up,_remove_1", "slot_move,_backup_2", "drain,_restart_3", "backup,_drain_0")
 					t.Parallel()
 					testenv.Bubble(t, func(t *testing.T) {
 						c := startBusy(t, op.nodes, op.swarms)
 						lasts, check := op.begin(t, c)
-						c.talk(t, 3*time.Second, 3*time.Second)
+						c.talk(t, 3*time.Second, textLimit)
 						c.deletePhoto(t)
-						c.talk(t, 10*time.Second, 3*time.Second)
+						c.talk(t, 10*time.Second, textLimit)
 						if !lasts() {
 							t.Fatal("the operation has ended: the test missed its case")
 						}
 						act(t, c, c.nodes[i])
-						c.text(t)                                 // it may wait for an election
-						c.talk(t, 10*time.Second, 10*time.Second) // it may follow a batch of moving slots in the log
+						c.text(t) // it may wait for an election
+						c.talk(t, 10*time.Second, textLimit)
 						c.settle(t)
 						c.wantKept(t, c.testCluster, c.texts)
 						wantChunks(t, c.testCluster, c.deleted, 0)

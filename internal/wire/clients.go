@@ -99,7 +99,7 @@ func (p Peer) status(ctx context.Context, q *pb.StatusRequest) (*NodeStatus, err
 // Export returns a batch of the rows of slots that are moving to another swarm.
 func (p Peer) Export(ctx context.Context, q *Export) (*Exported, error) {
 	resp, err := pb.NewSwarmsClient(p.Conn).Export(ctx, &pb.ExportRequest{Swarm: uint32(q.Swarm), Move: q.Move,
-		Cursor: q.Cursor, MinIndex: q.MinIndex, AnyReplica: q.AnyReplica})
+		Cursor: q.Cursor, MinIndex: q.MinIndex, AnyReplica: q.AnyReplica, Limit: q.Limit})
 	if err != nil {
 		return nil, err
 	}

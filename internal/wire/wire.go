@@ -126,6 +126,7 @@ type Export struct {
 	Cursor     []byte // empty: from the beginning
 	MinIndex   uint64 // log index that the replica must have applied
 	AnyReplica bool   // a follower may also export changes
+	Limit      uint32 // bytes after which no row follows; 0: the default
 }
 
 // Exported is one batch of the rows.
@@ -147,7 +148,7 @@ func ReadExport(p *pb.ExportRequest) (*Export, error) {
 		return nil, bad("cursor of an export is too long")
 	}
 	return &Export{Swarm: ident.SwarmID(p.GetSwarm()), Move: p.GetMove(), Cursor: p.GetCursor(),
-		MinIndex: p.GetMinIndex(), AnyReplica: p.GetAnyReplica()}, nil
+		MinIndex: p.GetMinIndex(), AnyReplica: p.GetAnyReplica(), Limit: p.GetLimit()}, nil
 }
 
 // ExportedProto converts e to its protobuf message.

@@ -10,10 +10,10 @@ import (
 
 // Export returns a batch of the rows of outgoing slots, and the log index that they reflect. Errors:
 // Unavailable (this replica does not know of the move yet), Invalid (the cursor), Corrupt.
-func (s *Store) Export(move uint64, cursor []byte) (p statemachine.Portion, index uint64, err error) {
+func (s *Store) Export(move uint64, cursor []byte, maxBytes int) (p statemachine.Portion, index uint64, err error) {
 	var refused *fault.Error
 	if err := s.view(func(v *statemachine.View) {
-		p, refused = v.Export(move, cursor)
+		p, refused = v.Export(move, cursor, maxBytes)
 		index, _ = s.Applied()
 	}); err != nil {
 		return p, 0, err
@@ -45,7 +45,7 @@ func (s *Store) MoveDigest(number uint64) (sum [32]byte, bytes uint64, err error
 			if v.Config().Move.Number != number {
 				refused = fault.New(fault.Unavailable, "compute digest of slots", "they are no longer frozen")
 			} else {
-				rows, next, refused = v.Scan(cursor)
+				rows, next, refused = v.Scan(cursor, statemachine.MaxPortion)
 			}
 		})
 		if err != nil {

@@ -19,8 +19,9 @@ type Portion struct {
 }
 
 const (
-	portionBytes = 192 << 10 // size limit of a portion, excluding its last row
-	portionRows  = 1000
+	// MaxPortion is the size limit of a portion, excluding its last row.
+	MaxPortion  = 192 << 10
+	portionRows = 1000
 )
 
 // A cursor is scanning | key in TableOwn u8 | index in movedTables u8 | key, or changing | number u64.
@@ -29,16 +30,18 @@ const (
 	changing byte = 1
 )
 
-// Export returns rows of the outgoing slots, starting at a cursor or, if that is empty, at the beginning.
+// Export returns rows of the outgoing slots, starting at a cursor or, if that is empty, at the beginning. A maxBytes
+// other than 0 lowers MaxPortion.
 // Errors: Unavailable (this replica does not know of the move), Invalid.
-func (v *View) Export(move uint64, cursor []byte) (Portion, *fault.Error) {
+func (v *View) Export(move uint64, cursor []byte, maxBytes int) (Portion, *fault.Error) {
+	maxBytes = limit(maxBytes, MaxPortion)
 	m := &v.config.Move
 	if m.ID != move || !m.Out {
 		return Portion{}, fault.New(fault.Unavailable, "export slots", "this replica has not reached "+
 			"move %d", move)
 	}
 	if len(cursor) == 0 || cursor[0] == scanning {
-		rows, next, err := v.Scan(cursor)
+		rows, next, err := v.Scan(cursor, maxBytes)
 		if next == nil {
 			next = append([]byte{changing}, 0, 0, 0, 0, 0, 0, 0, 0)
 		}
@@ -47,7 +50,7 @@ func (v *View) Export(move uint64, cursor []byte) (Portion, *fault.Error) {
 	if len(cursor) != 9 {
 		return Portion{}, errCursor()
 	}
-	p := v.changes(binary.BigEndian.Uint64(cursor[1:]))
+	p := v.changes(binary.BigEndian.Uint64(cursor[1:]), maxBytes)
 	if v.config.frozen() {
 		p.Frozen = m.Number
 	}
@@ -60,7 +63,7 @@ func errCursor() *fault.Error {
 
 // Scan returns rows of the moving slots in order, starting at a cursor, and the next cursor, which is nil at
 // the end. Swarms with the same rows return the same sequence of bytes.
-func (v *View) Scan(cursor []byte) (rows, next []byte, _ *fault.Error) {
+func (v *View) Scan(cursor []byte, maxBytes int) (rows, next []byte, _ *fault.Error) {
 	own, table, key := slotKey(v.config.Move.First), 0, []byte(nil)
 	if len(cursor) > 0 {
 		s := cryptobyte.String(cursor[1:])
@@ -73,7 +76,7 @@ func (v *View) Scan(cursor []byte) (rows, next []byte, _ *fault.Error) {
 	}
 	var o owner // 0: not looked up yet
 	for count := 0; ; count++ {
-		if len(rows) >= portionBytes || count >= portionRows {
+		if len(rows) >= maxBytes || count >= portionRows {
 			next = append(append([]byte{scanning, byte(len(own))}, own...), byte(table))
 			return rows, append(next, key...), nil
 		}
@@ -113,7 +116,7 @@ func (v *View) Scan(cursor []byte) (rows, next []byte, _ *fault.Error) {
 
 // changes returns the current values of the rows changed after the given change number. Each mailbox's TableOwn row
 // precedes its other rows.
-func (v *View) changes(after uint64) (p Portion) {
+func (v *View) changes(after uint64, maxBytes int) (p Portion) {
 	seen := make(map[string]bool)
 	for count := 0; ; count++ {
 		k, change := v.r.Next(TableChange, binary.BigEndian.AppendUint64(nil, after+1))
@@ -121,7 +124,7 @@ func (v *View) changes(after uint64) (p Portion) {
 			p.Last = true
 			break
 		}
-		if len(p.Rows) >= portionBytes || count >= portionRows {
+		if len(p.Rows) >= maxBytes || count >= portionRows {
 			break
 		}
 		after = binary.BigEndian.Uint64(k)

@@ -33,7 +33,7 @@ func (h *history) configure(from, to statemachine.SlotSet) {
 // bring imports one portion and reports whether it was the last.
 func (h *history) bring(t *rapid.T) bool {
 	have := statemachine.NewView(h.trip.to).Imported()
-	p, err := statemachine.NewView(h.real).Export(h.trip.move.ID, have.Cursor)
+	p, err := statemachine.NewView(h.real).Export(h.trip.move.ID, have.Cursor, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func (h *history) renumber() {
 // scan returns the rows that move.
 func scan(t *rapid.T, m *storetest.Memory) (out []byte) {
 	for cursor := []byte(nil); ; {
-		rows, next, err := statemachine.NewView(m).Scan(cursor)
+		rows, next, err := statemachine.NewView(m).Scan(cursor, statemachine.MaxPortion)
 		if err != nil {
 			t.Fatal(err)
 		}

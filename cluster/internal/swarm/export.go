@@ -31,7 +31,7 @@ func (svc *Service) Export(from ident.NodeID, q *wire.Export) (*wire.Exported, e
 	if leadership == nil && !q.AnyReplica && statemachine.Scanned(q.Cursor) {
 		return nil, fault.New(fault.Unavailable, op, "this replica does not lead")
 	}
-	p, index, err := r.store.Export(q.Move, q.Cursor)
+	p, index, err := r.store.Export(q.Move, q.Cursor, int(q.Limit))
 	// The leader cannot lag behind: an index above its own was made up by the replica that answered last.
 	if err == nil && index < q.MinIndex && leadership == nil {
 		err = fault.New(fault.Unavailable, op, "this replica lags behind")

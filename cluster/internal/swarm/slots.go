@@ -40,6 +40,9 @@ const (
 	// replica could send them for ever, so only the first creditedBytes count. That doubles too.
 	slowestCopy   = 8 << 10
 	creditedBytes = 16 << 20
+	// The swarm's mail waits in the log behind each portion of rows, so their size is adapted to take about portionTime.
+	portionTime = time.Second
+	minPortion  = 32 << 10
 )
 
 // stall records why and since when slots have not arrived.
@@ -81,6 +84,7 @@ type importState struct {
 	wait     time.Duration // the delay after since until the slots may be frozen again
 	reported bool          // it has reported that the slots can be frozen
 	source   int           // index of the replica that answered last
+	portion  uint32        // bytes to ask for
 	setback  error         // why these slots were frozen in vain, if they were
 
 	// Any replica may export false rows, or a cursor that leads nowhere. Then the digests differ, and the
@@ -105,6 +109,15 @@ func (c *importState) credit(bytes int, took time.Duration) {
 	}
 }
 
+// resize adapts the next portion to the time that the last one took.
+func (c *importState) resize(bytes int, took time.Duration) {
+	if took > portionTime {
+		c.portion /= 2
+	} else {
+		c.portion = max(c.portion, uint32(min(2*bytes, statemachine.MaxPortion)))
+	}
+}
+
 // tryNextSource moves on to the next replica, unless the attempt is bound to one.
 func (c *importState) tryNextSource() {
 	if c.failures == 0 {
@@ -115,7 +128,7 @@ func (c *importState) tryNextSource() {
 // step begins a step of m. Each failed freeze doubles the delay before the next.
 func (c *importState) step(m *directory.SlotMove, now time.Time) {
 	next := importState{move: m.ID, number: m.Number, since: now, source: c.source, from: m.From,
-		first: m.First}
+		first: m.First, portion: c.portion}
 	switch {
 	case c.move == m.ID:
 		next.wait, next.failures, next.began = c.wait, c.failures, c.began
@@ -185,6 +198,7 @@ func (r *Replica) copySlots(ctx context.Context, c *importState) (pause time.Dur
 			return retryPause, err
 		}
 		c.credit(len(p.Rows), time.Since(asked))
+		c.resize(len(p.Rows), time.Since(asked))
 	}
 	if !p.Last || done != 0 {
 		return 0, nil
@@ -244,7 +258,7 @@ func (r *Replica) fetch(ctx context.Context, d *directory.Directory, have statem
 	for range w.Replicas {
 		id := w.Replicas[c.source%len(w.Replicas)]
 		q := &wire.Export{Swarm: w.ID, Move: d.Moving.ID, Cursor: have.Cursor, MinIndex: have.Source,
-			AnyReplica: c.failures > 0}
+			AnyReplica: c.failures > 0, Limit: max(c.portion, minPortion)}
 		if id == r.svc.id {
 			p, err = r.svc.Export(id, q)
 		} else if peer, e := r.svc.peers.BulkPeer(id); e != nil {

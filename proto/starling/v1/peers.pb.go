@@ -230,7 +230,9 @@ type ExportRequest struct {
 	// Position in the swarm's log that the replica must have come to.
 	MinIndex uint64 `protobuf:"varint,4,opt,name=min_index,json=minIndex,proto3" json:"min_index,omitempty"`
 	// A follower is to export changes too, and not leave them to its leader.
-	AnyReplica    bool `protobuf:"varint,5,opt,name=any_replica,json=anyReplica,proto3" json:"any_replica,omitempty"`
+	AnyReplica bool `protobuf:"varint,5,opt,name=any_replica,json=anyReplica,proto3" json:"any_replica,omitempty"`
+	// No row follows once the answer has this many bytes of rows. Zero, and on nodes of an earlier version: 192 KiB.
+	Limit         uint32 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -298,6 +300,13 @@ func (x *ExportRequest) GetAnyReplica() bool {
 		return x.AnyReplica
 	}
 	return false
+}
+
+func (x *ExportRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
 }
 
 type ExportResponse struct {
@@ -2574,14 +2583,15 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\n" +
 	"newer_than\x18\x01 \x01(\x04R\tnewerThan\":\n" +
 	"\rWatchResponse\x12)\n" +
-	"\x10signed_directory\x18\x01 \x01(\fR\x0fsignedDirectory\"\x8f\x01\n" +
+	"\x10signed_directory\x18\x01 \x01(\fR\x0fsignedDirectory\"\xa5\x01\n" +
 	"\rExportRequest\x12\x14\n" +
 	"\x05swarm\x18\x01 \x01(\rR\x05swarm\x12\x12\n" +
 	"\x04move\x18\x02 \x01(\x04R\x04move\x12\x16\n" +
 	"\x06cursor\x18\x03 \x01(\fR\x06cursor\x12\x1b\n" +
 	"\tmin_index\x18\x04 \x01(\x04R\bminIndex\x12\x1f\n" +
 	"\vany_replica\x18\x05 \x01(\bR\n" +
-	"anyReplica\"~\n" +
+	"anyReplica\x12\x14\n" +
+	"\x05limit\x18\x06 \x01(\rR\x05limit\"~\n" +
 	"\x0eExportResponse\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\fR\x04rows\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\fR\x06cursor\x12\x12\n" +
