@@ -158,7 +158,9 @@ func Join(ctx context.Context, j Joining) (config string, made bool, err error) 
 	if err == nil {
 		err = j.vacantData(c)
 	}
-	if err == nil && !j.Elsewhere {
+	if err == nil && j.Elsewhere {
+		err = j.checkMapping(c)
+	} else if err == nil {
 		err = j.check(ctx, c)
 	}
 	if err != nil {

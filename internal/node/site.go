@@ -134,6 +134,15 @@ var (
 	ErrPort = errors.New("choose other ports, or stop the program that uses it")
 )
 
+// checkMapping is the part of check that also holds for a container on this machine.
+func (s *Site) checkMapping(c Config) error {
+	dir := s.resolved(c).DataDir
+	if err := volume.CheckMapping(dir); err != nil {
+		return fault.Wrap(fault.Invalid, "use data directory "+dir, err)
+	}
+	return nil
+}
+
 // check returns an error if the node of c could not start. Errors: Invalid with ErrHost, ErrPort or volume.ErrNoMapping.
 func (s *Site) check(ctx context.Context, c Config) error {
 	if _, err := netip.ParseAddr(s.host()); err != nil {
@@ -150,9 +159,8 @@ func (s *Site) check(ctx context.Context, c Config) error {
 	if s.embedded {
 		return nil
 	}
-	dir := s.resolved(c).DataDir
-	if err := volume.CheckMapping(dir); err != nil {
-		return fault.Wrap(fault.Invalid, "use data directory "+dir, err)
+	if err := s.checkMapping(c); err != nil {
+		return err
 	}
 	inUse := func(err error) error {
 		if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EADDRNOTAVAIL) {
