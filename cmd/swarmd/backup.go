@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 
 	"filippo.io/age"
@@ -15,9 +14,11 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/node/backup"
 	"github.com/starling-swarm/starling/internal/text/plain"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 func (a *app) backupCommand() *cobra.Command {
@@ -42,8 +43,30 @@ func (a *app) giveToCaller(f *os.File) {
 // ageHeader begins every backup.
 const ageHeader = "age-encryption.org/"
 
-// describeBackup prints what a backup holds. state may be empty. more has further fields for JSON.
-func (a *app) describeBackup(w io.Writer, verb string, h *backup.Header, state string, more map[string]any) error {
+// backupReport is the JSON of a backup.
+type backupReport struct {
+	Cluster     string          `json:"cluster"`
+	ClusterID   ident.ClusterID `json:"cluster_id"`
+	SavedAt     unixms.Time     `json:"saved_at"`
+	Node        string          `json:"node"`
+	PeerAddr    string          `json:"peer_addr"`
+	Nodes       int             `json:"nodes"`
+	Users       int             `json:"users"`
+	Swarms      []backup.Swarm  `json:"swarms"`
+	Bytes       int64           `json:"bytes"`
+	Verified    bool            `json:"verified"`
+	HasAdminKey bool            `json:"has_admin_key"`
+	rotation
+}
+
+// rotation is the part of a backupReport that only save --dir has.
+type rotation struct {
+	File    string   `json:"file,omitzero"`
+	Deleted []string `json:"deleted,omitzero"`
+}
+
+// describeBackup prints what a backup holds. state may be empty.
+func (a *app) describeBackup(w io.Writer, verb string, h *backup.Header, state string, rotated rotation) error {
 	id, err := h.Open()
 	if err != nil {
 		return backupError(err)
@@ -55,12 +78,9 @@ func (a *app) describeBackup(w io.Writer, verb string, h *backup.Header, state s
 		}
 	}
 	if a.json {
-		fields := map[string]any{"cluster": h.Cluster.Name,
-			"cluster_id": h.Cluster.ID, "saved_at": h.SavedAt, "node": h.NodeName, "peer_addr": h.PeerAddr,
-			"nodes": nodes, "users": users, "swarms": h.Swarms, "bytes": h.Size(), "verified": state != "",
-			"has_admin_key": h.HasAdminKey()}
-		maps.Copy(fields, more)
-		return cli.WriteJSON(w, "backup."+verb, fields)
+		return cli.WriteJSON(w, "backup."+verb, backupReport{Cluster: h.Cluster.Name, ClusterID: h.Cluster.ID,
+			SavedAt: h.SavedAt, Node: h.NodeName, PeerAddr: h.PeerAddr, Nodes: nodes, Users: users, Swarms: h.Swarms,
+			Bytes: h.Size(), Verified: state != "", HasAdminKey: h.HasAdminKey(), rotation: rotated})
 	}
 	_, err = fmt.Fprintf(w, "cluster   %s (%s)\nsaved at  %s, on %s at %s\ncontents  %s in %s; %s, %s\n",
 		plain.Line(h.Cluster.Name), h.Cluster.ID.String()[:8], date(h.SavedAt), plain.Line(h.NodeName),
@@ -103,7 +123,7 @@ func (a *app) backupRead(verb, short string) *cobra.Command {
 			if err != nil {
 				return backupError(err)
 			}
-			return a.describeBackup(cmd.OutOrStdout(), verb, h, state, nil)
+			return a.describeBackup(cmd.OutOrStdout(), verb, h, state, rotation{})
 		},
 	}
 	keys.readFlags(c)

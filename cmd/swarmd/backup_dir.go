@@ -201,7 +201,7 @@ func (s *saving) saveDated(d *backupDir) error {
 		deleted = append(deleted, path)
 		report += "\ndeleted " + plain.Line(path)
 	}
-	return s.a.describeBackup(s.cmd.OutOrStdout(), "save", h, report, map[string]any{"file": file, "deleted": deleted})
+	return s.a.describeBackup(s.cmd.OutOrStdout(), "save", h, report, rotation{File: file, Deleted: deleted})
 }
 
 // date describes a backup for its name. Its snapshots are taken, so the status knows each loss that affects them.

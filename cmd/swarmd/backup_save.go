@@ -96,7 +96,7 @@ func (s *saving) toFile(path string) error {
 	if err != nil {
 		return err
 	}
-	return s.a.describeBackup(file.report, "save", h, "saved", nil)
+	return s.a.describeBackup(file.report, "save", h, "saved", rotation{})
 }
 
 // save passes a backup to store, and records it. path is as for signOfAKey.
