@@ -19,7 +19,7 @@ var linking = Scenario{
 		{Name: "link_joined", What: "the same, until it has joined", Floor: 52},
 	},
 	Play: func(ctx context.Context, w *World) error {
-		return eachPair(morePairs, func(first, second string) error {
+		return eachPair(linkPairs, func(first, second string) error {
 			a, b, err := w.Connected(ctx, first, second)
 			if err != nil {
 				return err
@@ -30,6 +30,9 @@ var linking = Scenario{
 		})
 	},
 }
+
+// linkPairs is large because a link takes several circuits, each to a leader or a follower: one sample in six is beyond the target.
+const linkPairs = 17
 
 // link runs "device link" on both devices. The time starts when the invitation is entered on the old one.
 func link(ctx context.Context, w *World, old, fresh *User) error {
