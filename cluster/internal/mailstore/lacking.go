@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// A store stays in use while it lacks records, and fetches none under its lock. Entries need only spares. A reader that
-// needs a record leaves the lock, fetches it ahead of the others, and starts again.
+// A store stays in use while it lacks records, and fetches none under its lock. Entries need only spares; for those that
+// are missing, see headers.go. A reader that needs a record leaves the lock, fetches it ahead of the others, and starts again.
 
 // errHealing is the error in place of a response that needs a record which the store lacks.
 func errHealing() *fault.Error {
@@ -33,7 +33,11 @@ func (r *rows) Header(key []byte) (header []byte, size int) {
 	const t = statemachine.TableMail
 	of := r.find(t, key)
 	if at, ok := pointerIn(t, key, of.stored); ok && of.inFile {
-		if spare := spareOf(r.tx, key); spare != nil {
+		spare := spareOf(r.tx, key)
+		if spare == nil {
+			spare = r.fetchedSpare(of)
+		}
+		if spare != nil {
 			return headerOf(r.value(t, row{key: key, stored: spare})), at.valueSize(key)
 		}
 	}
@@ -104,8 +108,7 @@ func (s *Store) resolver(tx *bbolt.Tx, wait time.Duration) resolver {
 func (s *Store) damagedFrom(tx *bbolt.Tx, from []byte, segment uint32) ([]*record, error) {
 	size := uint32(0)
 	records, err := collectInTree(tx, statemachine.OwnerPrefix(from), func(key []byte, at pointer) bool {
-		follows := bytes.Compare(key, from) >= 0 && statemachine.NamespaceOf(key) == statemachine.NamespaceOf(from)
-		if !follows || at.segment != segment || size > healAhead {
+		if !follows(key, from) || at.segment != segment || size > healAhead {
 			return false
 		}
 		size += at.length
@@ -115,6 +118,11 @@ func (s *Store) damagedFrom(tx *bbolt.Tx, from []byte, segment uint32) ([]*recor
 		return nil, err
 	}
 	return s.segments.damaged(records)
+}
+
+// follows reports whether a key of a mailbox is from, or a later one of the same namespace.
+func follows(key, from []byte) bool {
+	return bytes.Compare(key, from) >= 0 && statemachine.NamespaceOf(key) == statemachine.NamespaceOf(from)
 }
 
 // healFirst heals a record that a response needs. It returns nil if the store no longer lacks it, and fails the store if

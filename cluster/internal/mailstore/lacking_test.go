@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -25,6 +27,97 @@ type silentPeer struct{ mailstore.Peer }
 func (silentPeer) Records(ctx context.Context, _ [][]byte, _ bool, _ func([]byte) error) error {
 	<-ctx.Done()
 	return ctx.Err()
+}
+
+// slowPeer supplies headers after a second and vital records at once, but no other mail.
+type slowPeer struct {
+	*peer
+	forge bool // it changes the time of arrival in each header
+}
+
+func (p slowPeer) Records(ctx context.Context, references [][]byte, headers bool, row func([]byte) error) error {
+	isMail := func(reference []byte) bool {
+		return statemachine.NamespaceOf(reference[:len(reference)-20]) == envelope.Inbox
+	}
+	switch {
+	case headers:
+		time.Sleep(time.Second)
+	case slices.ContainsFunc(references, isMail):
+		return silentPeer{}.Records(ctx, references, headers, row)
+	}
+	return p.peer.Records(ctx, references, headers, func(b []byte) error {
+		if p.forge && headers && b != nil {
+			b[32] ^= 1
+		}
+		return row(b)
+	})
+}
+
+// withoutSpares returns the directory of a store that has lost its segments before it had spares.
+func withoutSpares(t *testing.T) string {
+	dir, _, _, _ := filled(t)
+	s := open(t, dir)
+	synctest.Wait()
+	must(t, errors.Join(s.DropSpares(), s.Close(), os.RemoveAll(filepath.Join(dir, "segments"))))
+	return dir
+}
+
+func TestEntriesWaitOnlyForHeadersThatWereLostToo(t *testing.T) {
+	later := storetest.Epoch.Add(24 * time.Hour)
+	expire := &statemachine.Expire{Stamp: statemachine.Stamp{Time: later, Clock: later}, UpTo: later, Max: 100}
+	entry := batches(100, [][]byte{statemachine.EncodeCommand(expire)}, 1)
+	for name, test := range map[string]struct {
+		down, pause, limit time.Duration
+	}{
+		"at once":                   {limit: time.Second},
+		"once they are fetched":     {pause: 2 * time.Second},
+		"from a peer that was down": {down: 10 * time.Second, pause: time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testenv.Bubble(t, func(t *testing.T) {
+				other := intactPeer(t)
+				other.down.Store(test.down > 0)
+				s := withPeers(t, withoutSpares(t), slowPeer{peer: other})
+				time.Sleep(test.down)
+				other.down.Store(false)
+				time.Sleep(test.pause)
+				began := time.Now()
+				res := s.ApplyBatch(entry)[0][0].(statemachine.Result)
+				if took := time.Since(began); res.Err != nil || took > test.limit {
+					t.Fatalf("got %v after %v, want success within %v", res.Err, took, test.limit)
+				}
+				other.ApplyBatch(entry)
+				if !bytes.Equal(snapshot(t, s), snapshot(t, other.Store)) {
+					t.Error("its state differs from that of an intact store")
+				}
+			})
+		})
+	}
+	t.Run("not if peers disagree", func(t *testing.T) {
+		testenv.Bubble(t, func(t *testing.T) {
+			other := intactPeer(t)
+			s := withPeers(t, withoutSpares(t), slowPeer{peer: other, forge: true}, slowPeer{peer: other})
+			time.Sleep(time.Minute)
+			if res := s.ApplyBatch(entry)[0][0].(statemachine.Result); res.Err == nil {
+				t.Error("it has applied the entry with a contradicted header")
+			}
+		})
+	})
+}
+
+func TestDamageThatPreventsASpareIsRepaired(t *testing.T) {
+	testenv.Bubble(t, func(t *testing.T) {
+		dir, _, _, _ := filled(t)
+		s := withPeers(t, dir, silentPeer{})
+		kept, _ := keep(t, s)
+		removeParity(t, dir)
+		flipIn(t, dir, bytes.Repeat([]byte{39}, 100))
+		must(t, s.RestoreKept(kept.Name))
+		synctest.Wait()
+		if got := s.Healing(); got != "0000000001.seg" {
+			t.Errorf("got %q under repair, want the damaged segment", got)
+		}
+	})
 }
 
 func TestEntriesNeedNoLostRecord(t *testing.T) {

@@ -34,7 +34,7 @@ const maxUnasked = 1 << 20
 
 // Repair reads all of the closed store in dir, and prepares it for an Open without Options.Applied. It tries these in
 // turn: healing its records, going back to the snapshot so that the log is applied again, and giving up envelopes.
-// It leaves the records of peers that do not answer to the open store.
+// It leaves the records of peers that do not answer to the open store, and all their records if it has replaced the tree.
 //
 // If it fails, the operator can still put missing files back: it has created none in their place, except with data from
 // a peer, and deleted none.
@@ -83,6 +83,10 @@ func (r *repair) run() error {
 		return fmt.Errorf("%w; %v", err, r.files.describe(r.files.incomplete(r.outlined)))
 	case !r.Log && !r.Accepted: // the tree may be the only copy of later entries
 		return fmt.Errorf("%w; the log cannot replace it", err)
+	case r.hasPeers() && !r.LastCopy && !r.Accepted:
+		// The open store reads all segments for their spares, and heals them while the replica votes. If no peer has a
+		// record, it fails, and the next Repair finds an intact tree.
+		return r.restartFromSnapshot()
 	default:
 		err = r.restartFromSnapshot()
 	}
@@ -99,10 +103,11 @@ func (r *repair) open() (err error) {
 	return err
 }
 
+func (r *repair) hasPeers() bool { return r.options.Peers != nil && len(r.options.Peers()) > 0 }
+
 // awaitsFiles reports whether the snapshot lacks files that only the operator can supply or give up.
 func (r *repair) awaitsFiles() bool {
-	alone := r.options.Peers == nil || len(r.options.Peers()) == 0
-	return alone && !r.Accepted && !(r.Log && r.LogAlone) && len(r.files.incomplete(r.outlined)) > 0
+	return !r.hasPeers() && !r.Accepted && !(r.Log && r.LogAlone) && len(r.files.incomplete(r.outlined)) > 0
 }
 
 func (r *repair) repairSegments() error {

@@ -72,6 +72,8 @@ type rows struct {
 	store *Store        // is told of damaged records; may be nil
 	wait  time.Duration // for each peer, if a damaged record is indispensable; 0: the read fails instead
 	lacks *record       // the first damaged record that was needed
+
+	fetched map[string][]byte // by key; see fetchedSpare
 }
 
 var _ statemachine.Reader = (*rows)(nil)

@@ -2,11 +2,15 @@ package mailstore
 
 import (
 	"bytes"
+	"errors"
+	"maps"
+	"slices"
 
 	"go.etcd.io/bbolt"
 
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
 )
 
 // Accounts and groups end with their vital records: certificates, device groups, vaults, group logs and key slots.
@@ -70,11 +74,14 @@ func (w *writer) setSpare(key, spare []byte) error {
 // records take a read of the whole store, so they follow in the background.
 func (s *Store) protect(db *database) error {
 	defer s.segments.pin()()
-	if err := s.addSpares(db, isVital); err != nil {
+	if _, err := s.addSpares(db, isVital); err != nil {
 		return err
 	}
 	s.inBackground(func() {
-		_ = s.addSpares(db, func([]byte, uint8) bool { return true }) // the next Check tries again
+		// After an error, the next Check tries again.
+		if damaged, err := s.addSpares(db, func([]byte, uint8) bool { return true }); err == nil {
+			s.fetchSpares(db, damaged)
+		}
 	})
 	for id, segment := range s.segments.treeTable() {
 		if segment.class == permanentClass {
@@ -84,29 +91,36 @@ func (s *Store) protect(db *database) error {
 	return nil
 }
 
-// addSpares adds the missing spares of the wanted records. It skips damaged ones, and on a full disk it leaves the rest to a
-// later call.
-func (s *Store) addSpares(db *database, wanted func(key []byte, class uint8) bool) error {
+// addSpares adds the missing spares of the wanted records. It returns the segments of those that are damaged, and has them
+// healed. On a full disk it leaves the rest to a later call.
+func (s *Store) addSpares(db *database, wanted func(key []byte, class uint8) bool) ([]uint32, error) {
+	found := make(map[uint32]bool)
 	for from := []byte{}; from != nil && s.ctx.Err() == nil && s.pending.disk.Spares(2*restoreChunk); {
+		var damaged []*record
 		err := guard("write mailbox store", func() error {
 			return db.update(func(w *writer) (err error) {
-				from, err = w.addSpares(from, wanted)
+				from, damaged, err = w.addSpares(from, wanted)
 				return err
 			})
 		})
 		if err != nil {
-			return classified("write mailbox store", err)
+			return nil, classified("write mailbox store", err)
+		}
+		for _, id := range segmentsOf(s.current(damaged)) {
+			found[id] = true
+			s.suspect(id)
 		}
 	}
-	return nil
+	return slices.Sorted(maps.Keys(found)), nil
 }
 
-// addSpares adds a chunk of missing spares, beginning at a key. It returns the key at which to continue, or nil.
-func (w *writer) addSpares(from []byte, wanted func(key []byte, class uint8) bool) (next []byte, err error) {
+// addSpares adds a chunk of missing spares, beginning at a key. It returns the key at which to continue, or nil, and the
+// records that it could not read.
+func (w *writer) addSpares(from []byte, wanted func(key []byte, class uint8) bool) (next []byte, damaged []*record, err error) {
 	const t = statemachine.TableMail
 	b, err := w.table(t)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	files := resolver{segments: w.segments}
 	defer files.close()
@@ -122,21 +136,29 @@ func (w *writer) addSpares(from []byte, wanted func(key []byte, class uint8) boo
 		}
 		read += int(p.length)
 		value, err := files.value(t, key, stored)
+		if errors.Is(err, fault.Corrupt) {
+			damaged = append(damaged, &record{key: bytes.Clone(key), stored: bytes.Clone(stored), at: p})
+		}
 		if err != nil {
 			continue
 		}
 		if err := w.setSpare(key, spareFor(key, appendChecksum(t, key, value), class)); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		added = true
 	}
 	next = bytes.Clone(key)
 	if !added {
-		return next, nil
+		return next, damaged, nil
 	}
+	return next, damaged, w.commitSpares()
+}
+
+// commitSpares commits a transaction that has changed no row.
+func (w *writer) commitSpares() error {
 	at, err := readApplied(w.tx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return next, w.commit(at)
+	return w.commit(at)
 }

@@ -56,6 +56,13 @@ func (o *Origins) Verify(key, value []byte) bool {
 		e.hash == short(envelope.HashOf(o.mailboxes[of], ns, e.key, e.body))
 }
 
+// VerifyHeader reports whether a header has the hash and the expiry that were stored. Its other fields cannot be verified
+// without the body.
+func (o *Origins) VerifyHeader(key, header []byte) bool {
+	e, ok := decodeHeader(header, len(header))
+	return ok && len(header) == MailHeader && o.envelopes[string(key)] == origin{e.hash, e.expiry}
+}
+
 // NamespaceOf returns the namespace in a key of TableMail.
 func NamespaceOf(key []byte) envelope.Namespace {
 	_, ns, _, _ := splitMailKey(key)
