@@ -236,13 +236,19 @@ func (v *removalView) checkSurvivors() error {
 		if err := all("swarm "+w.ID.String(), w.Members()); err != nil {
 			return err
 		}
-		hasCopy := slices.ContainsFunc(groupStatus(w.ID, w.Members(), v.answers).Replicas,
-			func(r ReplicaStatus) bool { return r.Last > 0 })
+		replicas := groupStatus(w.ID, w.Members(), v.answers).Replicas
+		hasCopy := slices.ContainsFunc(replicas, func(r ReplicaStatus) bool { return r.Last > 0 })
 		hasSlots := slices.ContainsFunc(v.d.Slots, func(r directory.SlotRange) bool { return r.Swarm == w.ID })
-		if hasSlots && !hasCopy && v.hasPending(w.Members()) {
-			return fault.New(fault.Invalid, opRemove, "no remaining node has a copy of swarm %s: start one of its "+
-				"nodes, or restore a backup", w.ID)
+		if !hasSlots || hasCopy || !v.hasPending(w.Members()) {
+			continue
 		}
+		if at := slices.IndexFunc(replicas, func(r ReplicaStatus) bool { return r.Stopped }); at >= 0 {
+			return fault.New(fault.Invalid, opRemove, "the remaining copy of swarm %s, on node %s, is damaged and has stopped: "+
+				"start another of its nodes, or run `swarmd swarm accept %s` there and repeat this command", w.ID,
+				replicas[at].Node.Short(), w.ID)
+		}
+		return fault.New(fault.Invalid, opRemove, "no remaining node has a copy of swarm %s: start one of its "+
+			"nodes, or restore a backup", w.ID)
 	}
 	return nil
 }

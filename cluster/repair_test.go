@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -38,6 +39,32 @@ func TestTextsKeepTheirSpeedDuringARepair(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The node loses its segments and its tree, so it has no spares either.
+func TestPairServesWhileAReplicaFetchesEverything(t *testing.T) {
+	testenv.Extended(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startBusy(t, 2, 1)
+		c.fill(t)
+		damaged := c.replicasOf(c.inbox)[1]
+		c.deletePhoto(t) // the replica applies this again as soon as it starts
+		damaged.crash()
+		damaged.loseSegments(t)
+		if err := os.WriteFile(damaged.mailFiles(t, "mailboxes.db")[0], make([]byte, 1<<16), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		damaged.start()
+		c.talk(t, 20*time.Second, textLimit)
+		if !damaged.repairs() {
+			t.Error("the repair has ended: the test missed its case")
+		}
+		c.settle(t)
+		c.wantKept(t, c.testCluster, c.texts)
+		wantChunks(t, c.testCluster, c.deleted, 0)
+		wantChunks(t, c.testCluster, c.expired, 0)
+	})
 }
 
 // The node does not know of its damage. An order that bypasses the plan is what an earlier release's command sends.
@@ -86,6 +113,32 @@ func TestLossOfTheOnlyIntactCopyIsAnnounced(t *testing.T) {
 		n.acceptLoss(t, "missing")
 		c.waitReady()
 		c.holds(t, c.inbox, 1)
+	})
+}
+
+func TestRemovalNamesTheRemedyForAStoppedSurvivor(t *testing.T) {
+	testenv.Extended(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startBusy(t, 2, 1)
+		for range 5 {
+			c.text(t)
+		}
+		n := c.nodes[0]
+		unplug(c.nodes[1])
+		time.Sleep(10 * time.Second)
+		n.flipInLog(t, body(2))
+		err := RemoveNodes(t.Context(), n.node, signingKeyOf("admin"), c.removal(true, 1), func(*RemovalPlan) {})
+		if err == nil || !strings.Contains(err.Error(), "swarmd swarm accept 1") {
+			t.Fatalf("got %v, want the advice to accept the copy", err)
+		}
+		if _, err := n.node.AcceptCopy(t.Context(), 1, false); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		c.remove(c.removal(true, 1), time.Minute)
+		c.waitReady()
+		c.holds(t, c.inbox, 5)
 	})
 }
 
