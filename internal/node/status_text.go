@@ -156,7 +156,7 @@ func (s *Status) move(w *SwarmStatus) string {
 		}
 		return text + "; it has caught up"
 	case w.Leaving != "":
-		return w.Title() + ": " + s.NameOf(w.Leaving) + " drops its replica, which other nodes have"
+		return w.Title() + ": " + s.NameOf(w.Leaving) + " drops its replica once most of the others are known to be intact"
 	}
 	return ""
 }

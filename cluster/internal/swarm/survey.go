@@ -45,9 +45,32 @@ func (s *survey) finish(begun time.Time) {
 	s.begun = begun
 }
 
+// Any node may ask for a survey, and must not keep the disk busy. After surveyBurst of them in a row, surveys take one part
+// in surveyShare of the time.
+const (
+	surveyBurst = 4
+	surveyShare = 20
+)
+
+// surveyBudget is a token bucket for the time that surveys take.
+type surveyBudget struct {
+	fullAt time.Time
+}
+
+// spend accounts for a survey, and returns the earliest time for the next.
+func (b *surveyBudget) spend(begun time.Time, took time.Duration) time.Time {
+	if b.fullAt.Before(begun) {
+		b.fullAt = begun
+	}
+	cost := surveyShare * took
+	b.fullAt = b.fullAt.Add(cost)
+	return b.fullAt.Add(-(surveyBurst - 1) * cost)
+}
+
 // runSurveys reads the replica's files whenever that is requested, until ctx ends. Damage starts the usual repair.
 func (r *Replica) runSurveys(ctx context.Context) {
 	read := func(int) error { return ctx.Err() }
+	var budget surveyBudget
 	for pause := time.Duration(0); ctx.Err() == nil; {
 		asked := r.survey.asked.Watch()
 		if !r.survey.due() {
@@ -69,7 +92,7 @@ func (r *Replica) runSurveys(ctx context.Context) {
 		}
 		pause = 0
 		r.survey.finish(begun)
-		retry.Wait(ctx, nil, time.Since(begun)) // any node may ask, and must not keep the disk busy
+		retry.Wait(ctx, nil, time.Until(budget.spend(begun, time.Since(begun))))
 	}
 }
 
