@@ -32,7 +32,7 @@ type Permit = wire.Permit
 const (
 	labelPermit = "starling/v1/backup-permit\x00"
 	permitLife  = time.Hour
-	// backupPatience is how long a backup waits for a leader.
+	// backupPatience is how long a backup waits for a leader, and tries again after a failure.
 	backupPatience = 30 * time.Second
 	backupPoll     = 100 * time.Millisecond
 )
@@ -117,7 +117,8 @@ func (n *Node) completeBackup(ctx context.Context, p Permit, copies swarmCopies)
 
 // collectCopies opens copies of swarms until they have all slots, and returns the directory of that time.
 func (n *Node) collectCopies(ctx context.Context, p Permit, copies swarmCopies) (*directory.Signed, error) {
-	for progressed := time.Now(); ; {
+	var failedAt time.Time // of the first failure since the last progress; an attempt itself may take hours
+	for {
 		d, signed := n.newestDirectory(ctx)
 		copies.dropMerged(d)
 		wanted := copies.wanted(d)
@@ -129,6 +130,7 @@ func (n *Node) collectCopies(ctx context.Context, p Permit, copies swarmCopies) 
 			return signed, nil
 		}
 		for _, w := range wanted {
+			old := copies[w.ID]
 			var c *swarmCopy
 			if c, err = n.openSwarm(ctx, p, w); err == nil {
 				err = copies.put(w.ID, c, d)
@@ -137,12 +139,20 @@ func (n *Node) collectCopies(ctx context.Context, p Permit, copies swarmCopies) 
 				err = fault.Wrap(fault.KindOf(err), "back up swarm "+w.ID.String(), err)
 				break
 			}
-			progressed = time.Now()
+			if old == nil || old.before.Version != d.Version {
+				failedAt = time.Time{}
+			} else if slices.Contains(copies.wanted(d), w) {
+				err = fault.New(fault.Unavailable, "back up swarm "+w.ID.String(), "its copy lacks slots that the directory gives it")
+				break
+			}
 		}
 		if err == nil {
 			continue
 		}
-		if fault.KindOf(err) != fault.Unavailable || time.Since(progressed) > backupPatience ||
+		if failedAt.IsZero() {
+			failedAt = time.Now()
+		}
+		if fault.KindOf(err) != fault.Unavailable || time.Since(failedAt) > backupPatience ||
 			retry.Sleep(ctx, time.Second) != nil {
 			return nil, err
 		}

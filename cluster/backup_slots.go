@@ -76,7 +76,8 @@ func (copies swarmCopies) haveRange(r directory.SlotRange) bool {
 	if owner == nil {
 		return false
 	}
-	if slices.Contains(owner.before.Slots, r) { // a move would have changed its bounds or its number
+	// A copy that is behind may never get the slots. A move would have changed the range's bounds or its number.
+	if owner.behind && slices.Contains(owner.before.Slots, r) {
 		return true
 	}
 	for slot := r.First; slot <= r.Last; slot++ {

@@ -240,3 +240,13 @@ func (n *testNode) addCopy(t *testing.T, copies swarmCopies, id ident.SwarmID) {
 		t.Fatal(err)
 	}
 }
+
+func TestCopyWithoutItsSlotsIsTakenAgain(t *testing.T) {
+	d := &directory.Directory{Swarms: []directory.Swarm{{ID: 1}}, Slots: []directory.SlotRange{{Last: ident.SlotCount - 1, Swarm: 1}}}
+	for _, behind := range []bool{false, true} {
+		copies := swarmCopies{1: {before: d, behind: behind}}
+		if accepted := len(copies.wanted(d)) == 0; accepted != behind {
+			t.Errorf("with a warning %v: got accepted %v, want only a copy with a warning accepted", behind, accepted)
+		}
+	}
+}

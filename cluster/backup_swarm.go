@@ -84,12 +84,12 @@ func (n *Node) openSnapshot(ctx context.Context, p Permit, w *directory.Swarm, l
 		return nil, err
 	}
 	local := n.swarms.Replica(w.ID)
-	intact := local != nil && own.Intact()
 	// The other replicas may be a few times as slow as the leader.
 	patience := backupPatience + 3*time.Since(began)
 	for taken := time.Now(); time.Since(taken) < patience && ctx.Err() == nil; retry.Wait(ctx, nil, backupPoll) {
+		intact := local != nil && own.Intact() && local.Store().Healing() == ""
 		if intact && local.Raft().Snapshot().Index >= remote.sum.Index {
-			if sum, r, err := local.Raft().OpenSnapshot(ctx); err == nil {
+			if sum, r, err := local.OpenSnapshot(ctx); err == nil {
 				remote.release()
 				return &swarmCopy{sum: wire.SnapshotStatus(sum), state: r, release: func() { _ = r.Close() }}, nil
 			}
@@ -128,7 +128,8 @@ func (n *Node) onlyIntact(ctx context.Context, w *directory.Swarm, leader ident.
 }
 
 // openBesideLeader opens a swarm whose leader is incomplete, and could not read a snapshot before its repair ends. Unless it
-// hands over, the result is the copy of an intact replica that has applied the entry committed, or else the leader's own.
+// hands over, the result is the copy of an intact replica that has applied the entry committed. Only the leader vouches for
+// that number, so next comes the intact replica that has applied the most, and the leader's own copy is the last choice.
 func (n *Node) openBesideLeader(ctx context.Context, p Permit, w *directory.Swarm, leader ident.NodeID,
 	committed uint64) (*swarmCopy, error) {
 	var replicas map[ident.NodeID]wire.GroupStatus
@@ -141,12 +142,17 @@ func (n *Node) openBesideLeader(ctx context.Context, p Permit, w *directory.Swar
 			return nil, fault.New(fault.Unavailable, "", "its leader is changing")
 		}
 	}
+	best := leader
 	for _, node := range slices.Concat([]ident.NodeID{n.id}, w.Replicas) {
-		if g := replicas[node]; g.Intact() && g.Applied >= committed {
+		switch g := replicas[node]; {
+		case !g.Intact():
+		case g.Applied >= committed:
 			return n.openAt(ctx, p, node, w.ID, true)
+		case best == leader || g.Applied > replicas[best].Applied:
+			best = node
 		}
 	}
-	return n.openBehind(ctx, p, leader, w.ID)
+	return n.openBehind(ctx, p, best, w.ID)
 }
 
 // openBestCopy opens a replica of a swarm that cannot take a snapshot. This node's own has all acknowledged writes if it is
@@ -197,7 +203,7 @@ func (n *Node) openAt(ctx context.Context, p Permit, node ident.NodeID, id ident
 		if err != nil {
 			return nil, err
 		}
-		// Reading may have found damage, and a copy leaves out the records that no peer supplies.
+		// The replica may have found damage since it was chosen, and a copy leaves out the records that no peer supplies.
 		own, _ := peers.GroupIn(n.briefStatus(), id)
 		return &swarmCopy{sum: sum, state: state, release: func() { _ = state.Close() }, behind: own.Incomplete}, nil
 	}
@@ -227,7 +233,7 @@ func (n *Node) openState(ctx context.Context, from ident.NodeID, id ident.SwarmI
 		return wire.SnapshotStatus{}, nil, err
 	}
 	if _, led := r.Raft().Leader(); !led || ownCopy {
-		sum, state, err := r.OpenCopy()
+		sum, state, err := r.OpenCopy(ctx)
 		return wire.SnapshotStatus(sum), state, err
 	}
 	if err := r.Raft().Barrier(ctx); err != nil {
@@ -244,6 +250,6 @@ func (n *Node) openState(ctx context.Context, from ident.NodeID, id ident.SwarmI
 		return wire.SnapshotStatus{}, nil, fault.New(fault.Unavailable, "take snapshot",
 			"it is not written yet")
 	}
-	sum, state, err := r.Raft().OpenSnapshot(ctx)
+	sum, state, err := r.OpenSnapshot(ctx)
 	return wire.SnapshotStatus(sum), state, err
 }

@@ -14,25 +14,32 @@ import (
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
 
-// termless makes a node's status that of a release without GroupStatus.last_term.
-type termless struct {
+// editedStatus changes what a node tells of its replicas.
+type editedStatus struct {
 	grpc.ServiceRegistrar
 	pb.NodesServer
+	edit func(*pb.GroupStatus)
 }
 
-func (s *termless) RegisterService(desc *grpc.ServiceDesc, impl any) {
+func (s *editedStatus) RegisterService(desc *grpc.ServiceDesc, impl any) {
 	if nodes, ok := impl.(pb.NodesServer); ok {
 		s.NodesServer, impl = nodes, s
 	}
 	s.ServiceRegistrar.RegisterService(desc, impl)
 }
 
-func (s *termless) Status(ctx context.Context, q *pb.StatusRequest) (*pb.StatusResponse, error) {
+func (s *editedStatus) Status(ctx context.Context, q *pb.StatusRequest) (*pb.StatusResponse, error) {
 	resp, err := s.NodesServer.Status(ctx, q)
 	for _, g := range resp.GetGroups() {
-		g.LastTerm = 0
+		s.edit(g)
 	}
 	return resp, err
+}
+
+func (n *testNode) editStatus(edit func(*pb.GroupStatus)) {
+	n.intercept = func(s grpc.ServiceRegistrar) grpc.ServiceRegistrar {
+		return &editedStatus{ServiceRegistrar: s, edit: edit}
+	}
 }
 
 // loseMajorityAfterADeposal leaves two of five replicas. The deposed leader has the longer log, and only the other
@@ -42,7 +49,7 @@ func loseMajorityAfterADeposal(t *testing.T, earlierRelease bool) (c *testCluste
 	c = prepareCluster(t, 5, 5, func(_ int, cfg *Config) { cfg.Swarms, cfg.Replication = 1, 5 })
 	for _, n := range c.nodes {
 		if earlierRelease {
-			n.intercept = func(s grpc.ServiceRegistrar) grpc.ServiceRegistrar { return &termless{ServiceRegistrar: s} }
+			n.editStatus(func(g *pb.GroupStatus) { g.LastTerm = 0 })
 		}
 		n.start()
 	}

@@ -24,14 +24,14 @@ type Fork struct {
 	lost    []*record // damaged, and not to be had from a peer
 }
 
-// Fork returns a copy of the state on disk. The log has the entries after it. An incomplete store first fetches what its
-// peers can supply, and Persist leaves out the rest. Errors: Unavailable (closed), Corrupt.
+// Fork returns a copy of the state on disk. The log has the entries after it. An incomplete store first reads all its
+// segments and fetches what its peers can supply, and Persist leaves out the rest. Errors: Unavailable (closed), Corrupt,
+// Internal.
 func (s *Store) Fork() (*Fork, error) {
-	_, lost, err := s.healSegments(s.suspects.list())
-	if err != nil && !errors.Is(err, errPostponed) {
-		return nil, s.fail(err)
+	lost, err := s.unobtainable()
+	if err != nil {
+		return nil, err
 	}
-	lost = slices.DeleteFunc(lost, func(r *record) bool { return r.matches(r.spare) })
 	f := &Fork{store: s, unpin: s.segments.pin(), lost: lost}
 	err = guard("read mailbox store", func() (err error) {
 		if f.tx, err = s.database().begin(false); err != nil {
@@ -46,6 +46,28 @@ func (s *Store) Fork() (*Fork, error) {
 		return nil, s.fail(err)
 	}
 	return f, nil
+}
+
+// unobtainable returns the records that an incomplete store lacks even after it has asked its peers.
+func (s *Store) unobtainable() ([]*record, error) {
+	if s.Healing() == "" {
+		return nil, nil
+	}
+	// The suspects are only the damage that has been met so far.
+	failing, err := s.segments.failing(s.segments.treeTable(), func(int) error {
+		if s.ctx.Err() != nil {
+			return errLeaving()
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	_, lost, err := s.healSegments(failing)
+	if err != nil && !errors.Is(err, errPostponed) {
+		return nil, s.fail(err)
+	}
+	return slices.DeleteFunc(lost, func(r *record) bool { return r.matches(r.spare) }), nil
 }
 
 // Release frees the copy.
@@ -65,15 +87,19 @@ func (f *Fork) Applied() (index, term uint64) {
 }
 
 func (f *Fork) withRows(fn func(*rows)) error {
-	return guard("read mailbox store", func() error {
+	err := guard("read mailbox store", func() error {
 		r := &rows{tx: f.tx, pending: &f.pending, files: resolver{segments: &f.store.segments}, store: f.store, wait: unhurried}
 		defer r.files.close()
 		fn(r)
 		return r.err
 	})
+	if errors.Is(err, errPostponed) { // the store is incomplete now, so the next Fork leaves the record out
+		return errHealing()
+	}
+	return err
 }
 
-// Apply applies the next entry to the copy. Errors: Corrupt, Internal.
+// Apply applies the next entry to the copy. Errors: Unavailable (it has found damage), Corrupt, Internal.
 func (f *Fork) Apply(e Batch) error {
 	return f.withRows(func(r *rows) {
 		m := statemachine.New(&edits{rows: r})
