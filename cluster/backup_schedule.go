@@ -20,9 +20,11 @@ const (
 // no key to read all swarms.
 type BackupSchedule struct {
 	Dir     string      `json:"dir,omitempty"`      // of the daily backups; empty: there are none
+	Keep    int         `json:"keep,omitempty"`     // the number of backups that stay in Dir
 	OwnDisk bool        `json:"own_disk,omitempty"` // Dir was not on the node's disk when it was chosen
 	Off     bool        `json:"off,omitempty"`      // the host wants no reminder of backups
 	Failure string      `json:"failure,omitempty"`  // why the last run failed
+	Warning string      `json:"warning,omitempty"`  // the first of the last run, which therefore deleted no backup
 	At      unixms.Time `json:"at"`                 // of the last run or change; set by the node
 }
 
@@ -51,26 +53,33 @@ func (n *Node) addBackupStatus(s *wire.NodeStatus) {
 	s.BackupsDaily = schedule.Dir != ""
 	s.BackupsOff = schedule.Off
 	day := schedule.At.Time().UTC().Format(time.DateOnly)
+	superseded := !s.BackupsDaily && s.LastBackup >= schedule.At
 	switch {
-	case schedule.Off:
-	case schedule.Failure != "" && (s.BackupsDaily || s.LastBackup < schedule.At):
+	case schedule.Off || superseded:
+	case schedule.Failure != "":
 		s.Problems = append(s.Problems, "its scheduled backup failed on "+day+": "+schedule.Failure)
 	case s.BackupsDaily && n.now().Sub(schedule.At.Time()) > scheduleSlack:
 		// A job that is killed, or finds the node down, cannot report.
 		s.Problems = append(s.Problems, "its daily backup has not run since "+day+
 			": see `journalctl -u swarmd-backup` or the crontab there")
+	case schedule.Warning != "":
+		s.Problems = append(s.Problems, "its scheduled backup of "+day+" has a warning, so older ones stay: "+schedule.Warning)
 	}
 }
 
 // addBackups combines what the nodes report of backups. One node's schedule outweighs another's wish for no reminder.
-func (s *Status) addBackups(answers map[ident.NodeID]*wire.NodeStatus, now time.Time) {
+func (s *Status) addBackups(self ident.NodeID, answers map[ident.NodeID]*wire.NodeStatus, now time.Time) {
 	s.LastBackup = lastBackup(answers, now)
 	s.LastLoss = s.Params.RestoredAt()
-	for _, a := range answers {
+	for node, a := range answers {
 		s.BackupsDaily = s.BackupsDaily || a.BackupsDaily
 		s.BackupsOff = s.BackupsOff || a.BackupsOff
-		if a.LastLoss <= unixms.Of(now.Add(clock.Tolerance)) {
+		switch {
+		case a.LastLoss > unixms.Of(now.Add(clock.Tolerance)):
+		case node == self:
 			s.LastLoss = max(s.LastLoss, a.LastLoss)
+		default:
+			s.LastPeerLoss = max(s.LastPeerLoss, a.LastLoss)
 		}
 	}
 	s.BackupsOff = s.BackupsOff && !s.BackupsDaily

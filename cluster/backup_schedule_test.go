@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -28,6 +30,10 @@ func TestOtherNodesShowAScheduleAndItsProblems(t *testing.T) {
 		s := set(1, BackupSchedule{Dir: "/backups", Failure: "disk full"})
 		if s.BackupsOff || !s.BackupsDaily || len(s.Problems) != 1 || !strings.Contains(s.Problems[0].What, "disk full") {
 			t.Errorf("got off %v, daily %v and %v; want a schedule that has failed", s.BackupsOff, s.BackupsDaily, s.Problems)
+		}
+		s = set(1, BackupSchedule{Dir: "/backups", Warning: "may be behind"})
+		if len(s.Problems) != 1 || !strings.Contains(s.Problems[0].What, "may be behind") {
+			t.Errorf("after a warning: got %v, want it as a problem", s.Problems)
 		}
 		if s = set(1, BackupSchedule{Dir: "/backups"}); len(s.Problems) > 0 {
 			t.Errorf("after a success: got %v", s.Problems)
@@ -65,6 +71,17 @@ func TestAcceptedCopyCountsAsALoss(t *testing.T) {
 			if got := n.ownStatus().LastLoss; (got == 0) != dryRun {
 				t.Errorf("dry run %v: got a loss at %v", dryRun, got)
 			}
+		}
+		// A file has the real time, which is in the nodes' future.
+		if err := os.Chtimes(filepath.Join(n.cfg.Dir, "copy-accepted"), time.Time{}, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		c.nodes[1].start()
+		time.Sleep(time.Minute)
+		own, other := n.Status(t.Context()), c.nodes[1].node.Status(t.Context())
+		if own.LastLoss == 0 || other.LastLoss != 0 || other.LastPeerLoss != own.LastLoss {
+			t.Errorf("got a loss at %v, and on the other node at %v and of a peer at %v; want it there as a peer's only",
+				own.LastLoss, other.LastLoss, other.LastPeerLoss)
 		}
 	})
 }

@@ -42,7 +42,8 @@ type Status struct {
 
 	BackupsDaily bool        // a node that answers has a schedule
 	BackupsOff   bool        // none has, and one's host wants no reminder
-	LastLoss     unixms.Time // of the last restore, or of the newest loss of data that a node reports; 0: none
+	LastLoss     unixms.Time // of the last restore, or of the newest loss of data that this node reports; 0: none
+	LastPeerLoss unixms.Time // of the newest that another node reports, which nothing confirms; 0: none
 }
 
 // NodeStatus is one node in a Status.
@@ -135,7 +136,7 @@ func (n *Node) status(ctx context.Context, ports portSource) Status {
 	answers[n.id] = own
 	s.Caveats, s.ShortestPath = d.Caveats(), d.ShortestPath()
 	s.Users = n.dir.Roster().Admitted()
-	s.addBackups(answers, n.now())
+	s.addBackups(n.id, answers, n.now())
 	for i := range d.Nodes {
 		e := &d.Nodes[i]
 		ns := NodeStatus{

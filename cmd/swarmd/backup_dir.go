@@ -50,6 +50,18 @@ func (d *backupDir) complete() (err error) {
 	return err
 }
 
+// adoptKeep takes the number of backups from the node's schedule, if that is for this directory and --keep is not given.
+func (d *backupDir) adoptKeep(cmd *cobra.Command, site node.BackupSite) {
+	if cmd.Flags().Changed("keep") || site.Schedule.Keep < 1 {
+		return
+	}
+	own, _ := os.Stat(d.path) // SameFile is false after an error
+	scheduled, _ := os.Stat(site.Schedule.Dir)
+	if d.path == site.Schedule.Dir || os.SameFile(own, scheduled) {
+		d.keep = site.Schedule.Keep
+	}
+}
+
 // open creates the directory, unless it is that of the node's schedule: then its disk is missing, and backups would
 // silently go to another.
 func (d *backupDir) open(site node.BackupSite, notes io.Writer) error {
@@ -142,6 +154,7 @@ func (s *saving) toDir(d *backupDir) error {
 	defer cancel()
 	site, err := s.admin.BackupSite(ctx)
 	if err == nil && (site.Schedule.Dir == "" || site.Schedule.Dir == d.path) {
+		site.Schedule.Warning = s.warning
 		site.Schedule.Failure = ""
 		if failure != nil {
 			site.Schedule.Failure = strings.TrimPrefix(failure.Error(), "save backup: ")
@@ -164,6 +177,7 @@ func (s *saving) saveDated(d *backupDir) error {
 	if err != nil {
 		return cli.Fail("save backup", err)
 	}
+	d.adoptKeep(s.cmd, site)
 	var others []backup.Dated
 	var newest backup.Dated
 	var file string
@@ -187,8 +201,8 @@ func (s *saving) saveDated(d *backupDir) error {
 		return err
 	}
 	report := "saved and checked " + plain.Line(file)
-	newest.Warned = s.warned
-	if s.warned {
+	newest.Warned = s.warning != ""
+	if newest.Warned {
 		report += "\nkept all older backups, because of the warning"
 	}
 	deleted := []string{}
@@ -215,11 +229,13 @@ func (s *saving) date(h *backup.Header, others []backup.Dated) (backup.Dated, er
 		s.warn("the node does not tell whether the cluster has lost data: %v", err)
 	} else {
 		after.Last = status.LastLoss / 1000
+		after.Peer = status.LastPeerLoss / 1000
 	}
 	for _, d := range others { // a report that is dismissed, or whose node is down, is no further loss
 		if d.SavedAt.Before(h.SavedAt.Time()) {
 			after.Last = max(after.Last, d.After.Last)
+			after.Peer = max(after.Peer, d.After.Peer)
 		}
 	}
-	return backup.Dated{Cluster: h.Cluster.ID, SavedAt: h.SavedAt.Time(), After: after, Warned: s.warned}, nil
+	return backup.Dated{Cluster: h.Cluster.ID, SavedAt: h.SavedAt.Time(), After: after, Warned: s.warning != ""}, nil
 }

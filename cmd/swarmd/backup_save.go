@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -33,7 +34,7 @@ the node's directory to admin.key.
 
 With --dir it writes a dated file, reads it back, and then deletes this cluster's older
 ones beyond --keep. The last one from before a loss of data stays. "swarmd backup schedule"
-runs this daily.`,
+runs this daily, and its --keep is the default for its directory.`,
 		Example: `  swarmd backup save club.backup
   swarmd backup save --dir /mnt/usb/backups --keep 14
   swarmd backup save - --recipient age1... > club.backup`,
@@ -68,15 +69,16 @@ runs this daily.`,
 // saving is one run of backup save.
 type saving struct {
 	*orderVerb
-	cmd    *cobra.Command
-	admin  *node.Admin
-	keys   backupKeys
-	warned bool
+	cmd     *cobra.Command
+	admin   *node.Admin
+	keys    backupKeys
+	warning string // the first
 }
 
 func (s *saving) warn(format string, args ...any) {
-	s.warned = true
-	fmt.Fprintln(s.cmd.ErrOrStderr(), "warning:", plain.Line(fmt.Sprintf(format, args...)))
+	text := plain.Line(fmt.Sprintf(format, args...))
+	s.warning = cmp.Or(s.warning, text)
+	fmt.Fprintln(s.cmd.ErrOrStderr(), "warning:", text)
 }
 
 // meter shows the progress, except in a scheduled job: cron would mail it every night.
@@ -103,7 +105,9 @@ func (s *saving) toFile(path string) error {
 func (s *saving) save(path string, store func(h *backup.Header, write func(io.Writer) error) error) (*backup.Header, error) {
 	ctx := s.cmd.Context()
 	key, err := s.key(ctx)
-	s.warned = s.warnOfEndedExportKey(s.cmd.ErrOrStderr())
+	if s.warnOfEndedExportKey(s.cmd.ErrOrStderr()) {
+		s.warning = "the key in " + exportKeyFile + " has ended"
+	}
 	if err != nil {
 		return nil, err
 	}

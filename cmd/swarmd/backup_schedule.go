@@ -40,8 +40,8 @@ systemd runs the node, it starts the package's timer. Otherwise it prints a line
 Restoring such a backup takes backup.key and an admin key, so the command asks you to
 confirm that both are on another machine.
 
-"swarmd status" reports a backup that has failed or not run, and a private cluster that has
-had none for a week. --off ends both the schedule and these reports.`,
+"swarmd status" reports a backup that has failed, had a warning or not run, and a private
+cluster that has had none for a week. --off ends both the schedule and these reports.`,
 		Example: `  sudo swarmd backup schedule /mnt/usb/backups
   sudo swarmd backup schedule --off`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -84,11 +84,18 @@ func (s *scheduling) turnOn(cmd *cobra.Command) error {
 	if err := s.dir.complete(); err != nil {
 		return err
 	}
+	asking, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	site, err := s.admin.BackupSite(asking)
+	if err != nil {
+		return cli.Fail(op, err)
+	}
+	s.dir.adoptKeep(cmd, site)
 	job, err := s.job()
 	if err != nil {
 		return err
 	}
-	if err := s.prepareDir(cmd); err != nil {
+	if err := s.prepareDir(cmd, site); err != nil {
 		return cli.Fail(op, err)
 	}
 	if !exists(s.exportKey()) { // fail before a backup key is made
@@ -102,7 +109,8 @@ func (s *scheduling) turnOn(cmd *cobra.Command) error {
 	if err := s.ensureExportKey(ctx); err != nil {
 		return err
 	}
-	if err := s.admin.SetBackupSchedule(ctx, cluster.BackupSchedule{Dir: s.dir.path, OwnDisk: !s.dir.shared}); err != nil {
+	schedule := cluster.BackupSchedule{Dir: s.dir.path, Keep: s.dir.keep, OwnDisk: !s.dir.shared}
+	if err := s.admin.SetBackupSchedule(ctx, schedule); err != nil {
 		return cli.Fail(op, err)
 	}
 	result := map[string]any{"scheduled": true, "dir": s.dir.path, "keep": s.dir.keep}
@@ -141,13 +149,7 @@ func (s *scheduling) job() (backupJob, error) {
 }
 
 // prepareDir creates the directory, and checks that it takes files.
-func (s *scheduling) prepareDir(cmd *cobra.Command) error {
-	ctx, cancel := context.WithTimeout(cmd.Context(), askTimeout)
-	defer cancel()
-	site, err := s.admin.BackupSite(ctx)
-	if err != nil {
-		return err
-	}
+func (s *scheduling) prepareDir(cmd *cobra.Command, site node.BackupSite) error {
 	site.Schedule = cluster.BackupSchedule{} // it is being replaced
 	if err := s.dir.open(site, cmd.ErrOrStderr()); err != nil {
 		return err

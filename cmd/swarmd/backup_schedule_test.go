@@ -83,6 +83,17 @@ func TestHostSchedulesBackups(t *testing.T) {
 		t.Errorf("got files %q, want %q", got, want)
 	}
 
+	t.Log("the schedule's --keep holds for a save by hand, and for a schedule that is renewed")
+	o.wants("deleted", "backup", "save", "--dir", dir)
+	o.wants("--keep 2", "backup", "schedule", dir, "--yes")
+
+	t.Log("a warning is a problem until a save has none")
+	record := filepath.Join(data, "backup.json")
+	check(os.Remove(record), os.Mkdir(record, 0o700))
+	o.wants("kept all older backups", job...)
+	o.wants("has a warning", "status")
+	check(os.Remove(record))
+
 	t.Log("the disk is not mounted, which a backup to another place does not hide")
 	check(os.Rename(dir, dir+".away"))
 	o.refuses(cli.ExitFailed, "mount it", job...)

@@ -52,6 +52,7 @@ type Status struct {
 	BackupsDaily bool  `json:"backups_daily,omitempty"`
 	BackupsOff   bool  `json:"backups_off,omitempty"`
 	LastLoss     int64 `json:"last_loss,omitempty"`
+	LastPeerLoss int64 `json:"last_peer_loss,omitempty"`
 
 	Web *webgate.State `json:"web,omitempty"` // this node's web endpoint
 }
@@ -213,6 +214,7 @@ func (s *Status) add(c cluster.Status) {
 	s.DirectoryVersion, s.DiskBytes = c.DirectoryVersion, c.DiskBytes
 	s.LastBackup = int64(c.LastBackup)
 	s.LastLoss = int64(c.LastLoss)
+	s.LastPeerLoss = int64(c.LastPeerLoss)
 	s.BackupsDaily, s.BackupsOff = c.BackupsDaily, c.BackupsOff
 	s.Users, s.Blocked, s.Caveats = c.Users, c.Blocked, append(s.Caveats, c.Caveats...)
 	for _, p := range c.Ports {

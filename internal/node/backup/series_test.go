@@ -10,7 +10,8 @@ import (
 )
 
 func TestDailyBackupsThatStay(t *testing.T) {
-	// A day has a good backup (g), one with a warning (w), a loss (L), or a loss that only a node reports (l).
+	// A day has a good backup (g), one with a warning (w), a loss (L), a loss that only the saving node reports (l), or
+	// one that only another reports (p).
 	for days, want := range map[string][]int{
 		"gg":         {0, 1},
 		"ggggg":      {3, 4},
@@ -20,6 +21,10 @@ func TestDailyBackupsThatStay(t *testing.T) {
 		"gggLgggg":   {2, 6, 7},
 		"ggLgglgggg": {1, 4, 8, 9},
 		"ggwwLwggg":  {1, 3, 7, 8},
+		"ggpgggg":    {1, 5, 6},
+		"ggwpggg":    {1, 2, 5, 6},
+		// A node that reports a loss every day fills no disk, and displaces no backup from before a trusted loss.
+		"gLglg" + strings.Repeat("pg", 12): {0, 2, 12, 14, 16, 18, 20, 22, 24, 26, 28},
 	} {
 		var files []Dated
 		var losses Losses
@@ -29,6 +34,8 @@ func TestDailyBackupsThatStay(t *testing.T) {
 				losses.Count++
 			case 'l':
 				losses.Last++
+			case 'p':
+				losses.Peer++
 			default:
 				d := Dated{SavedAt: time.Date(2030, 1, 1+day, 0, 0, 0, 0, time.UTC), After: losses, Warned: event == 'w'}
 				replaced := Replaced(files, d, 2)
@@ -53,7 +60,7 @@ func TestClockThatIsBehindDeletesNothing(t *testing.T) {
 }
 
 func TestOnlyOwnNamesParse(t *testing.T) {
-	d := Dated{Cluster: ident.ClusterID{1}, SavedAt: time.UnixMilli(2e12 + 7).UTC(), After: Losses{2, 1e9}, Warned: true}
+	d := Dated{Cluster: ident.ClusterID{1}, SavedAt: time.UnixMilli(2e12 + 7).UTC(), After: Losses{2, 1e9, 2e9}, Warned: true}
 	if got, ok := ParseName(d.Cluster, d.Name()); !ok || got != d {
 		t.Errorf("got %v, %v; want %v", got, ok, d)
 	}
