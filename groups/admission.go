@@ -1,19 +1,24 @@
 package groups
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // Admission describes how the account's current membership began. It derives from the log alone, so it is the
 // same on all devices of the account.
 type Admission struct {
 	// Since is the index of the commit after which messages are meant for the account: the one that admitted
-	// it or, for a guest, the one that invited it. It is 0 if every message that the state decrypts is, as
+	// it or, for a guest, Invited. It is 0 if every message that the state decrypts is, as
 	// with granted history or after a rejoin.
 	Since uint64
+	// Invited is the index of the commit since which a guest had been invited without a break, or 0. That precedes the
+	// invitation that it used if an admin has renewed an earlier one. Shared.Enter may miss such a renewal.
+	Invited uint64
 	// LostRole is the role that a rejoin took from the account, or 0.
 	LostRole Role
 	// Replaces is Member.Joined of the membership that a rejoin replaced, or 0.
@@ -27,9 +32,11 @@ func (s *State) Admission() Admission { return s.admission }
 func (s *State) noteAdmission(r *replayed, c *commit, all *secret) {
 	if was := r.before.member(s.self); was != nil {
 		r.role = was.Role
+		r.invited = 0
 		return
 	}
 	if r.last.core.member(s.self) == nil {
+		r.noteInvitation(s.self, c.Index)
 		return
 	}
 	r.admission = Admission{Since: c.Index}
@@ -46,6 +53,9 @@ func (s *State) noteAdmission(r *replayed, c *commit, all *secret) {
 		return
 	}
 	in, err := r.before.findInvite(ch.Adds[i].Serial)
+	if err == nil && in.bound() {
+		r.admission.Invited = cmp.Or(r.invited, in.Commit)
+	}
 	switch {
 	case err != nil: // a rejoin uses no invitation
 		r.admission.Since = 0
@@ -56,8 +66,32 @@ func (s *State) noteAdmission(r *replayed, c *commit, all *secret) {
 	case in.ShareDays > 0:
 		r.admission.Since = 0
 	case in.bound():
-		r.admission.Since = in.Commit
+		r.admission.Since = r.admission.Invited
 	}
+}
+
+// noteInvitation updates r.invited after a commit that leaves an account outside the group.
+func (r *replayed) noteInvitation(id ident.AccountID, index uint64) {
+	old, current := r.before.inviteOf(id), r.last.core.inviteOf(id)
+	switch {
+	case current == nil:
+		r.invited = 0
+	case current.Commit != index: // the commit concerns something else
+	case old == nil || old.NotAfter < r.last.at:
+		r.invited = index
+	default:
+		r.invited = cmp.Or(r.invited, old.Commit)
+	}
+}
+
+// inviteOf returns the invitation that has keys for an account, or nil.
+func (c *core) inviteOf(id ident.AccountID) *Invite {
+	for i := range c.invites {
+		if in := &c.invites[i]; !in.legacy() && in.guest(id) != nil {
+			return in
+		}
+	}
+	return nil
 }
 
 // OpensToday reports whether committing ch would give an account that was granted no history the current
@@ -75,16 +109,17 @@ func (s *State) OpensToday(ch *Change) bool {
 
 // TakeEarlierSlot adds the day keys from a slot that a self-join invitation received in a generation that ended
 // before the join. Call it after Enter and TakeHistory, with the DoorTicket, the commit that carried the slot,
-// and the time when its generation ended.
+// and the time when its generation ended. The ticket of an invitation that was renewed can also bring earlier days of the
+// current generation; ended is then ignored.
 //
-// Errors: Invalid (not a DoorTicket, or the generation has not ended), Denied (the slot is encrypted to other
+// Errors: Invalid (not a DoorTicket, or not an earlier slot), Denied (the slot is encrypted to other
 // keys), Unauthenticated (not by the commit's author), Corrupt.
 func (s *State) TakeEarlierSlot(t *Ticket, commit, slot []byte, ended time.Time) error {
 	c, err := decodeCommit(commit)
 	if err != nil {
 		return err
 	}
-	if !t.byDoor() || c.Generation >= s.core.gen {
+	if !t.byDoor() || c.Generation > s.core.gen || c.Generation == s.core.gen && c.Index >= s.grant.index {
 		return fault.New(fault.Invalid, "take earlier slot", "commit %d has no earlier slot of a self-join", c.Index)
 	}
 	o, err := s.openSlot(c, t.locator(c), slot, t.leaves[:1])
@@ -99,6 +134,12 @@ func (s *State) TakeEarlierSlot(t *Ticket, commit, slot []byte, ended time.Time)
 	if !ok || !o.of(&taken{at: p.at, signer: signer}) {
 		return fault.New(fault.Unauthenticated, "take earlier slot",
 			"the slot is not signed by the author of commit %d", c.Index)
+	}
+	if o.g == s.core.gen {
+		if current := &s.chains[len(s.chains)-1]; o.day < current.day {
+			current.begin(o.day, &o.ck)
+		}
+		return nil
 	}
 	past := chain{g: o.g, day: o.day, live: true, ck: o.ck}
 	past.retire(Day(ended))

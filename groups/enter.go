@@ -298,6 +298,7 @@ type replayed struct {
 
 	admission Admission // the account's newest
 	role      Role      // the account's role when it was last a member
+	invited   uint64    // the commit since which the account has been a guest; 0: it is none, or that is unknown
 }
 
 // checkSlot verifies that the commit's author signed the slot. A void commit has no known author.

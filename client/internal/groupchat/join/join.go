@@ -5,6 +5,7 @@
 //	offers.go                          receiving an invitation
 //	commands.go, attempt.go            the user's answer or link; recording the outcome of an attempt
 //	self.go, self_commit.go, early.go  SelfJoin
+//	renewed.go                         the keys of an invitation that another has replaced
 //	request.go, unanswered.go          AskAdmins
 //	look.go                            Withdraw and Look
 //	rejoin.go, comeback.go             SeekKeys: from siblings, from admins, or with spare keys

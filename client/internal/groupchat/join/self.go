@@ -102,10 +102,10 @@ type joinSlot struct {
 	generation ident.GroupGeneration
 }
 
-// slots returns the possible locations of the invitation's slots, newest first.
-func (k *joinAttempt) slots() (out []joinSlot) {
-	for _, e := range slices.Backward(k.log) {
-		at, ok := k.ticket.Locator(e.Body)
+// slotsOf returns the possible locations of an invitation's slots, newest first.
+func slotsOf(ticket *groups.Ticket, log []envelope.Envelope) (out []joinSlot) {
+	for _, e := range slices.Backward(log) {
+		at, ok := ticket.Locator(e.Body)
 		if !ok || slices.ContainsFunc(out, func(s joinSlot) bool { return s.at == at }) {
 			continue
 		}
@@ -145,7 +145,7 @@ func (w *Worker) TrySelfJoin(ctx context.Context, a membership.Attempt) error {
 	case err != nil:
 		return err
 	}
-	left := k.slots()
+	left := slotsOf(k.ticket, k.log)
 	slot, generation, err := w.nextJoinSlot(ctx, k, &left)
 	if err != nil {
 		return err
@@ -172,6 +172,9 @@ func (w *Worker) TrySelfJoin(ctx context.Context, a membership.Attempt) error {
 	if waits && !errors.Is(why, fault.Denied) { // admins would ignore the request for a join that is denied
 		why = fault.New(fault.Unavailable, "join group", "the cluster was restored: an admin has to admit the account")
 	}
+	if renewed, err := w.wasRenewed(ctx, k); renewed || err != nil {
+		return err
+	}
 	// An earlier try, a sibling or an admin may have admitted the account.
 	if err := w.c.HearFromDevices(ctx); err != nil {
 		return err
@@ -188,13 +191,13 @@ func (w *Worker) enterIfCommitted(ctx context.Context, a membership.Attempt, log
 	if err != nil || !in.Door {
 		return false, err
 	}
-	k := &joinAttempt{selfJoin: &selfJoin{log: log}, in: in, ticket: in.DoorTicket(w.c.Core.Me, keys)}
-	for left := k.slots(); ; {
+	k := &joinAttempt{selfJoin: &selfJoin{log: log}, attempt: a, in: in, ticket: in.DoorTicket(w.c.Core.Me, keys)}
+	for left := slotsOf(k.ticket, k.log); ; {
 		slot, _, err := w.nextJoinSlot(ctx, k, &left)
 		if err != nil || slot == nil {
 			return false, member.UnlessUnknownKey(err)
 		}
-		s, err := k.shared.Enter(w.c.Core.Net.Now(), w.c.Core.Cluster.ID, k.ticket, in, member.Bodies(log), slot)
+		s, err := w.enterJoined(k, log, slot)
 		if err == nil {
 			return true, w.finishSelfJoin(ctx, k, s, log)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 )
 
@@ -42,7 +43,7 @@ func (w *Worker) storeJoin(ctx context.Context, k *joinAttempt, p *groups.Propos
 	w.CommitHook(ctx, "stored")
 	log := append(slices.Clip(k.log), envelope.Envelope{Namespace: envelope.GroupLog,
 		Seq: resp.Results[0].Seq, StoredAt: resp.Clock, Body: p.Commit})
-	s, err := k.shared.Enter(w.c.Core.Net.Now(), w.c.Core.Cluster.ID, k.ticket, k.in, member.Bodies(log), slot)
+	s, err := w.enterJoined(k, log, slot)
 	if err != nil {
 		return err
 	}
@@ -55,6 +56,9 @@ func (w *Worker) finishSelfJoin(ctx context.Context, k *joinAttempt, s *groups.S
 		return err
 	}
 	if err := w.fetchEarlierKeys(ctx, k, s, log); err != nil {
+		return err
+	}
+	if err := w.fetchReplacedKeys(ctx, k, s, log); err != nil {
 		return err
 	}
 	if err := w.c.Core.ApplyIncoming(func(tx *store.Tx, _ *core.Effects) error {
@@ -149,8 +153,21 @@ func (w *Worker) fetchEarlierKeys(ctx context.Context, k *joinAttempt, s *groups
 	if !k.in.Bound && s.Given() == 0 {
 		return nil
 	}
-	for _, at := range k.slots() {
-		if at.generation >= s.Generation() || at.generation+maxEarlierSlots < s.Generation() {
+	if err := w.takeSlots(ctx, k, k.ticket, s.Generation()-1, s, log); err != nil {
+		return err
+	}
+	if !k.in.Bound {
+		index, _ := s.Head()
+		s.Erase(log[index-1].StoredAt.Day()-uint32(s.Given()), w.c.Core.Net.Now())
+	}
+	return nil
+}
+
+// takeSlots adds to s the keys from the slots that a ticket has in the generations up to last.
+func (w *Worker) takeSlots(ctx context.Context, k *joinAttempt, ticket *groups.Ticket, last ident.GroupGeneration,
+	s *groups.State, log []envelope.Envelope) error {
+	for _, at := range slotsOf(ticket, k.log) {
+		if at.generation > last || at.generation+maxEarlierSlots < s.Generation() {
 			continue
 		}
 		slot, err := w.FetchSlot(ctx, member.SeedKey{Seed: k.in.ReadKey()}, at.at)
@@ -162,13 +179,9 @@ func (w *Worker) fetchEarlierKeys(ctx context.Context, k *joinAttempt, s *groups
 			continue
 		}
 		ended := member.GenerationStart(log, at.generation+1).StoredAt.Time()
-		if err := s.TakeEarlierSlot(k.ticket, log[i].Body, slot, ended); err != nil {
+		if err := s.TakeEarlierSlot(ticket, log[i].Body, slot, ended); err != nil {
 			w.c.Core.Log.Warn("group history not applied", "error", err)
 		}
-	}
-	if !k.in.Bound {
-		index, _ := s.Head()
-		s.Erase(log[index-1].StoredAt.Day()-uint32(s.Given()), w.c.Core.Net.Now())
 	}
 	return nil
 }

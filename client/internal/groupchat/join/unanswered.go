@@ -77,7 +77,7 @@ func (w *Worker) deniesJoin(ctx context.Context, in *groups.Invitation, log []en
 	k := &joinAttempt{selfJoin: &selfJoin{log: log}, in: in, ticket: in.DoorTicket(w.c.Core.Me, keys)}
 	at := min(w.c.Core.NowMS(), in.NotAfter).Time() // a later commit may have admitted the account before the expiry
 	for range member.SlotWitnesses {
-		places := k.slots()
+		places := slotsOf(k.ticket, k.log)
 		slot, _, err := w.nextJoinSlot(ctx, k, &places)
 		if err != nil || slot == nil {
 			return false, err
