@@ -6,13 +6,16 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -96,7 +99,8 @@ func (h MessageHandle) Vote(ctx context.Context, options ...int) (Message, error
 
 // ClosePoll ends an own poll, and sends everyone the votes that this device has received as its result. Other votes do
 // not count, so call Client.SyncToHeads first if the device was offline. Errors: NotFound, Invalid (not an open poll, or
-// over 2,000 voters), Denied (another author's poll, or as for React).
+// over 2,000 voters), Denied (another author's poll, or as for React), Stale (the account was recovered, and waits for up
+// to a week for the votes that it may have missed).
 func (h MessageHandle) ClosePoll(ctx context.Context) (Message, error) {
 	return h.changeIn(ctx, "close", func(tx *store.Tx, _ *conv.Origin, m store.Message) (*bodyv1.Body, error) {
 		op := "close " + m.ID.Short()
@@ -106,6 +110,11 @@ func (h MessageHandle) ClosePoll(ctx context.Context) (Message, error) {
 		}
 		if !m.Mine {
 			return nil, fault.New(fault.Denied, op, "only its author can close a poll")
+		}
+		if until := h.c.votesAwaitedUntil(tx, &m, p); until > h.c.core.NowMS() {
+			return nil, fault.New(fault.Stale, op, "votes from before this account's recovery may be missing: try again when "+
+				"everyone's vote has arrived, or after %s UTC", until.Time().UTC().Format("2006-01-02 15:04")).
+				Because(reason.PollVotesMissing, "until", until.Time())
 		}
 		votes := receivedVotes(tx, &m, p)
 		if len(votes) > content.MaxPollVoters {
@@ -121,6 +130,37 @@ func (h MessageHandle) ClosePoll(ctx context.Context) (Message, error) {
 		edit := &bodyv1.Edit{MessageId: m.ID[:], Text: text}
 		return &bodyv1.Body{Kind: &bodyv1.Body_Edit{Edit: edit}, Expire: body.GetExpire()}, nil
 	})
+}
+
+// votePatience is the time that voters get to repeat their votes for an author who has missed them.
+const votePatience = 7 * 24 * time.Hour
+
+// votesAwaitedUntil returns until when the own poll m must stay open, or 0. A result replaces the votes for everyone, and a
+// recovered account lacks those between its backup and its return.
+func (c *Client) votesAwaitedUntil(tx *store.Tx, m *store.Message, p content.Poll) unixms.Time {
+	var back unixms.Time // since when the account gets all votes again
+	c.core.Keys.Read(func(s *account.State) { back = s.RecoveredAt() })
+	if back <= m.SentAt {
+		return 0
+	}
+	var voters []ident.AccountID
+	switch peer, _ := ident.ParsePeer(m.Conversation); peer := peer.(type) {
+	case ident.AccountID:
+		voters = []ident.AccountID{peer}
+	case ident.GroupID:
+		var hasKeys bool
+		voters, back, hasKeys = c.groups.MissedSince(tx, peer, m.SentAt)
+		if !hasKeys {
+			return c.core.NowMS().Add(votePatience)
+		}
+	}
+	votes := conv.NewestVotes(tx, m, p)
+	for _, id := range voters {
+		if _, voted := votes[id]; !voted && id != c.core.Me {
+			return back.Add(votePatience)
+		}
+	}
+	return 0
 }
 
 // encodePoll replaces m.Poll, if it is set, with its text and its field in the body.
@@ -163,21 +203,9 @@ func openPoll(op string, m *store.Message) (content.Poll, *bodyv1.Body, error) {
 
 // receivedVotes returns each account's newest valid vote, unless that is a withdrawal, ordered by voter.
 func receivedVotes(tx *store.Tx, m *store.Message, p content.Poll) (votes []*bodyv1.Vote) {
-	reactions := tx.AllReactions(m.ID, m.Sender)
-	slices.SortFunc(reactions, func(a, b store.Reaction) int {
-		return cmp.Or(cmp.Compare(a.At, b.At), bytes.Compare(a.Change[:], b.Change[:]), cmp.Compare(a.Emoji, b.Emoji))
-	})
-	field := p.Body()
-	newest := map[ident.AccountID]uint32{}
-	for _, r := range reactions {
-		choices, ok := content.ParseVote(field, r.Emoji)
-		if ok && r.Removed && r.Conversation == m.Conversation && p.Allows(choices) {
-			newest[r.Sender] = choices
-		}
-	}
-	for voter, choices := range newest {
-		if choices != 0 {
-			votes = append(votes, &bodyv1.Vote{Voter: voter[:], Choices: choices})
+	for voter, v := range conv.NewestVotes(tx, m, p) {
+		if v.Choices != 0 {
+			votes = append(votes, &bodyv1.Vote{Voter: voter[:], Choices: v.Choices})
 		}
 	}
 	slices.SortFunc(votes, func(a, b *bodyv1.Vote) int { return bytes.Compare(a.GetVoter(), b.GetVoter()) })

@@ -42,6 +42,7 @@ const (
 	MessageTooLong     ID = "message-too-long"
 	MessageGone        ID = "message-gone"
 	PollClosed         ID = "poll-closed"
+	PollVotesMissing   ID = "poll-votes-missing" // until
 	PollInvalid        ID = "poll-invalid"
 	OnlyTextsResent    ID = "only-texts-resent"
 	TimePassed         ID = "time-passed"

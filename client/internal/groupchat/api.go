@@ -104,6 +104,11 @@ func (c *Groups) Merged(tx *store.Tx, fx *core.Effects, id ident.GroupID) {
 	c.member.Merged(tx, fx, id)
 }
 
+// MissedSince calls [member.Engine.MissedSince].
+func (c *Groups) MissedSince(tx *store.Tx, id ident.GroupID, since unixms.Time) ([]ident.AccountID, unixms.Time, bool) {
+	return c.member.MissedSince(tx, id, since)
+}
+
 // Newest calls [member.Engine.Newest].
 func (c *Groups) Newest(tx *store.Tx, id ident.GroupID) ident.GroupID {
 	return c.member.Newest(tx, id)

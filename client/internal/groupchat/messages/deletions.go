@@ -4,6 +4,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // metaRepeated is the prefix of the store's keys for the head of a group at which its deletions were last repeated.
@@ -20,4 +21,18 @@ func (c *Messages) repeatDeletions(tx *store.Tx, fx *core.Effects, g *member.Gro
 	leg := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key()}
 	c.Convs.RepeatDeletions(tx, leg, c.ConversationOf(g.ID).String(), all)
 	fx.Kick(g.ID)
+}
+
+// repeatVotes is repeatDeletions for the votes in that member's open polls. Only voters answer, so it has no limit on the
+// size of the group.
+func (c *Messages) repeatVotes(tx *store.Tx, fx *core.Effects, g *member.Group, author ident.AccountID) {
+	key := metaRepeated + g.ID.String() + "/" + author.String()
+	if tx.Number(key) == uint64(g.HeadSeq) || g.Leaving {
+		return
+	}
+	leg := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key()}
+	if c.Convs.RepeatVotes(tx, leg, c.ConversationOf(g.ID).String(), author) {
+		tx.SetNumber(key, uint64(g.HeadSeq))
+		fx.Kick(g.ID)
+	}
 }

@@ -81,6 +81,7 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	case *bodyv1.Body_Receipt:
 		if body.GetReceipt().GetKind() == bodyv1.Receipt_KIND_QUERY && s.By != c.Core.Me && !replaced {
 			c.repeatDeletions(tx, fx, g)
+			c.repeatVotes(tx, fx, g, s.By)
 		}
 	case *bodyv1.Body_Typing, *bodyv1.Body_RequestResponse, *bodyv1.Body_Draft,
 		*bodyv1.Body_CallSignal, *bodyv1.Body_Contest, *bodyv1.Body_Invited,

@@ -43,8 +43,10 @@ var reasonMessages = map[reason.ID]string{
 	reason.TextTooLong: msg("The text is too long. Attach it as a file instead."),
 	reason.MessageTooLong: msg("The text and the names of its files are too long together; shorten the text or " +
 		"send fewer files"),
-	reason.MessageGone:        msg("That message was deleted"),
-	reason.PollClosed:         msg("This poll is closed"),
+	reason.MessageGone: msg("That message was deleted"),
+	reason.PollClosed:  msg("This poll is closed"),
+	reason.PollVotesMissing: msg("Votes from before you restored your account may be missing. You can close the poll when " +
+		"everyone’s vote has arrived, or after {until}."),
 	reason.PollInvalid:        msg("Enter a question and at least two different options. No option may be repeated."),
 	reason.OnlyTextsResent:    msg("Only texts can be sent again; attach the files to a new message"),
 	reason.TimePassed:         msg("Choose a time in the future."),
