@@ -92,6 +92,7 @@ type Group struct {
 	// Stranded is set while a group of a lost cluster waits for an admin to come to the cluster that continues it. Messages stay
 	// queued meanwhile.
 	Stranded *GroupStranding
+	Advice   GroupAdvice // zero unless this account is an admin
 }
 
 // GroupStranding describes a group that has yet to move from a lost cluster.
@@ -183,7 +184,8 @@ func (c *Client) groupOf(v groupchat.View) Group {
 		Banned:     v.Banned,
 		Invitation: (*GroupInvitation)(v.Invitation), Cause: v.Cause, Warning: v.Warning, Full: v.Full,
 		Exposed: v.Exposed, Admins: v.Admins, ReadmissionAt: v.ReadmissionAt,
-		AbandonedSince: v.AbandonedSince, TakeOver: (*GroupTakeOver)(v.TakeOver), Stranded: (*GroupStranding)(v.Stranded)}
+		AbandonedSince: v.AbandonedSince, TakeOver: (*GroupTakeOver)(v.TakeOver), Stranded: (*GroupStranding)(v.Stranded),
+		Advice: GroupAdvice(v.Advice)}
 	for _, m := range v.Members {
 		g.Members = append(g.Members, GroupMember{Account: m.Account, Name: m.Name, Role: GroupRole(m.Role),
 			Status: m.Status, NameUnconfirmed: m.NameUnconfirmed,
@@ -265,8 +267,8 @@ func (g GroupHandle) Ban(ctx context.Context, accounts ...ident.AccountID) error
 	return g.c.groups.Remove(ctx, g.id, groupchat.Ban, accounts...)
 }
 
-// SetRole promotes or demotes a member. An admin cannot demote themselves. It needs Run. Errors: Denied,
-// NotFound (not a member), Invalid.
+// SetRole promotes or demotes a member. An admin cannot demote themselves. See GroupAdvice before promoting a second
+// admin. It needs Run. Errors: Denied, NotFound (not a member), Invalid.
 func (g GroupHandle) SetRole(ctx context.Context, account ident.AccountID, role GroupRole) error {
 	return g.c.groups.SetRole(ctx, g.id, account, groupchat.Role(role))
 }

@@ -96,6 +96,9 @@ var (
 	GroupRoot         = Field{Groups, 18, Latest} // the cluster's root key when the account first accepted another
 	GroupOwedRoles    = Field{Groups, 19, Set}    // role and account ID of those who get a role back when they join
 	GroupDisowned     = Field{Groups, 20, Latest} // it is a successor whose keys a removed device may have
+	GroupAdminsChosen = Field{Groups, 21, Latest} // the account has decided whether it wants a second admin
+	// former admins who were readmitted up to this time, in Unix milliseconds, are not offered their role
+	GroupRolesDeclined = Field{Groups, 22, Highest}
 
 	// the account's state of its own username, encoded by package client
 	NameHolding = Field{Names, 1, Latest}

@@ -181,13 +181,14 @@ func (s *State) adopt(now time.Time, c *commit, t *taken, g *grant, o *opened) {
 
 // Described summarizes a commit.
 type Described struct {
-	Index  uint64
-	Kind   Kind
-	Hash   [32]byte
-	Void   bool            // it changed nothing, and its author is unknown
-	Author ident.AccountID // of a commit that is not void
-	At     unixms.Time     // as claimed by the author
-	Change *Change
+	Index      uint64
+	Generation ident.GroupGeneration // in force after it
+	Kind       Kind
+	Hash       [32]byte
+	Void       bool            // it changed nothing, and its author is unknown
+	Author     ident.AccountID // of a commit that is not void
+	At         unixms.Time     // as claimed by the author
+	Change     *Change
 }
 
 // Describe summarizes the commit that was applied last. Errors: Invalid (it is another commit).
@@ -199,11 +200,16 @@ func (s *State) Describe(b []byte) (*Described, error) {
 	if _, sum := s.Head(); sum != c.hash || s.grant == nil {
 		return nil, fault.New(fault.Invalid, "describe commit", "commit %d is not the head", c.Index)
 	}
-	d := &Described{Index: c.Index, Kind: c.Kind, Hash: c.hash, Void: s.core.void}
+	return s.describe(c, s.core.void, &s.grant.all)
+}
+
+// describe summarizes a commit. all is the member secret of its generation.
+func (s *State) describe(c *commit, void bool, all *secret) (*Described, error) {
+	d := &Described{Index: c.Index, Generation: c.Generation, Kind: c.Kind, Hash: c.hash, Void: void}
 	if d.Void {
 		return d, nil
 	}
-	p, err := s.open(c, &s.grant.all)
+	p, err := s.open(c, all)
 	if err != nil {
 		return nil, err
 	}

@@ -109,6 +109,9 @@ func (s *State) Member(id ident.AccountID) *Member { return s.core.member(id) }
 // WasMember reports whether an account is among the former members that the state remembers.
 func (s *State) WasMember(id ident.AccountID) bool { return s.core.lastStay(id) != nil }
 
+// HasFormerMembers reports whether any membership has ended, also for a rejoin.
+func (s *State) HasFormerMembers() bool { return len(s.core.gone) > 0 }
+
 // LastMembership returns the index of the commit that began an account's most recent ended membership, or 0 if
 // the state remembers none.
 func (s *State) LastMembership(id ident.AccountID) uint64 {

@@ -120,6 +120,8 @@ const (
 	GroupMessagesMissed ID = "group-messages-missed"
 	GroupChangeFailed   ID = "group-change-failed"
 	GroupRoleLost       ID = "group-role-lost"
+	GroupAdminReturned  ID = "group-admin-returned" // name
+	GroupAdminsInactive ID = "group-admins-inactive"
 	GroupPinUndone      ID = "group-pin-undone"
 	GroupFull           ID = "group-full"
 	GroupJoinFailed     ID = "group-join-failed"

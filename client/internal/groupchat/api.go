@@ -74,6 +74,11 @@ func (c *Groups) DeviceRevokedElsewhere(tx *store.Tx) {
 	c.member.DeviceRevokedElsewhere(tx)
 }
 
+// DismissAdvice calls [member.Engine.DismissAdvice].
+func (c *Groups) DismissAdvice(ctx context.Context, id ident.GroupID) error {
+	return c.member.DismissAdvice(ctx, id)
+}
+
 // FindCurrent calls [member.Engine.FindCurrent].
 func (c *Groups) FindCurrent(ctx context.Context) Current {
 	return c.member.FindCurrent(ctx)

@@ -142,9 +142,13 @@ func (w *Worker) waitLog(ctx context.Context, before envelope.Seq) error {
 // is garbage, or its sender joined in a commit that has not been applied yet.
 func (c *Admin) applyAdminNote(tx *store.Tx, fx *core.Effects, g *member.Group, e envelope.Envelope) error {
 	word, err := g.State.ReadToAdmins(e.Body)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	if word.Leaf != nil {
+		c.NoteLeafSent(tx, fx, g, word.Account, e.StoredAt)
+	}
+	switch {
 	case word.Urgent:
 		c.ApplyUrgentLeaf(tx, fx, g, word, e.StoredAt)
 	case word.Leaf != nil:

@@ -34,6 +34,7 @@
 //	siblings.go, handover.go, welcome.go  the record and the keys from other devices; the keys from an admin
 //	schedule.go, leaf.go, urgent.go       rotating generations and leaf keys, also after a revocation
 //	spare.go                              the spare keys of a sole admin
+//	coadmins.go, coadmins_log.go          the advice to an admin about the other admins; its facts from the log
 //
 // Facts that this package records and others act on:
 //

@@ -105,6 +105,7 @@ func (g *Group) Invitation() *groups.Invitation {
 // Before is a snapshot of a group before a commit.
 type Before struct {
 	Index      uint64
+	Head       [32]byte // the hash of that commit
 	Generation ident.GroupGeneration
 	Info       groups.Info
 	Members    []*groups.Member // sorted by account; read-only
@@ -113,8 +114,8 @@ type Before struct {
 
 // BeforeOf returns the snapshot of a state.
 func BeforeOf(s *groups.State) Before {
-	index, _ := s.Head()
-	return Before{Index: index, Generation: s.Generation(), Info: s.Info(), Members: s.Members(),
+	index, head := s.Head()
+	return Before{Index: index, Head: head, Generation: s.Generation(), Info: s.Info(), Members: s.Members(),
 		Invites: s.Invites()}
 }
 

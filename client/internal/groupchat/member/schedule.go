@@ -32,6 +32,7 @@ func (c *Engine) scheduleGroup(tx *store.Tx, g *Group) {
 	if !taskRekey.Has(tx, g.ID) {
 		c.ScheduleRekey(tx, g)
 	}
+	c.watchAdmins(tx, g)
 }
 
 // ScheduleRekey schedules the next generation after one has started.

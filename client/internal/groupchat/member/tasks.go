@@ -71,6 +71,16 @@ var TaskNames = &Task[envelope.Seq]{Kind: "read-names", Codec: FixedCodec[envelo
 // TaskRemind tells the accounts that may know no admin to ask this one for keys.
 var TaskRemind = &Task[None]{Kind: "remind", NeedsKeys: true}
 
+// taskAdmins brings markerAdmins up to date, and tells an admin that the others are inactive.
+var taskAdmins = &Task[None]{Kind: "check-admins", NeedsKeys: true}
+
+// markerAdmins notes, for an admin, the activity of each admin and the roles that rejoins have ended.
+var markerAdmins = &Task[adminHistory]{Kind: "admins", Codec: JSONCodec[adminHistory](), NeedsKeys: true}
+
+// markerLeafSent notes when another admin last sent a leaf key.
+var markerLeafSent = &AccountTask[unixms.Time]{Kind: "leaf-sent/", Codec: numberCodec[unixms.Time](),
+	Stale: NotMember[unixms.Time]}
+
 // markerReplaced means that a successor has taken the group's work.
 var markerReplaced = &Task[exclusions]{Kind: "replaced", Codec: JSONCodec[exclusions]()}
 
@@ -125,6 +135,9 @@ func (c *Engine) Tasks() Tasks {
 		taskExposed:    c.renewExposed,
 		taskRekey:      c.rekeyGroup,
 		taskGap:        c.noticeGap,
+		taskAdmins:     c.checkAdmins,
+		markerAdmins:   nil,
+		markerLeafSent: nil,
 		MarkerLost:     nil,
 		markerWatch:    nil,
 		markerReplaced: nil,

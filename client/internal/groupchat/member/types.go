@@ -79,6 +79,7 @@ type View struct {
 	AbandonedSince time.Time
 	TakeOver       *TakeOver  // nil: none is pending
 	Stranded       *Stranding // nil: it is not
+	Advice         Advice
 }
 
 // TakeOver is a member's announcement that it becomes the admin of an abandoned group.

@@ -85,6 +85,7 @@ func (c *Engine) viewState(tx *store.Tx, g *Group, asks []store.GroupAsk, out *V
 	out.Generation, out.Banned = s.Generation(), s.Banned()
 	out.Commits, _ = s.Head()
 	out.Full, out.Exposed = g.Opens() && MarkerFull.Has(tx, g.ID), c.exposed(tx, g)
+	out.Advice = c.advise(tx, g)
 	watch := WatchOf(tx, g.ID)
 	if c.abandoned(tx, g) {
 		out.AbandonedSince = watch.Active.Time()
