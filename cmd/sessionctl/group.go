@@ -25,6 +25,10 @@ admins, who can also change the group. After each removal the remaining members 
 keys. Nodes see neither members nor names. Anyone with a link to a public group joins at
 once (see "group create --help").
 
+Keep two admins who are online regularly. A sole admin returns with the recovery phrase
+alone; with a second admin, she depends on that one to let her back in. "group show" says
+when the other admins have been inactive for 30 days.
+
 G is a group's name, a unique prefix of it, or its ID (03...). The name can begin with #,
 which needs quotes in a shell. To write to a group, use "send G TEXT"; @name in the text
 mentions a member.`,
@@ -62,6 +66,8 @@ others then answers with "group join" or "group decline".`
 				a.drawSmall(w, g.Picture, avatarSize)
 				g.Write(w, st, a.now())
 			}),
+		bind(a, a.groupVerb("dismiss G", exactly("G"), "dismiss team"), (*service.Service).DismissGroupAdvice, groupArg,
+			writeSummary),
 		bind(a, decline, (*service.Service).DeclineInvitation, groupArg, writeSummary),
 		bind(a, a.groupVerb("leave G", exactly("G"), "leave team"), (*service.Service).LeaveGroup, groupArg,
 			writeSummary),

@@ -233,7 +233,7 @@ func (tr *tour) chats(p *page, alice *user) {
 	p.ask("panel")
 	tr.check(p, "group", ".pinned")
 	for _, name := range []string{"group-add", "group-edit", "share", "expel", "leave", "clear-mailbox",
-		"take-over", "group-continue", "group-contacts", "disband", "member", "pinned"} {
+		"take-over", "group-continue", "group-contacts", "disband", "member", "pinned", "admin-choose", "admins-demote"} {
 		tr.dialog(p, name, "member", bob.id, "link", "starling:group/x")
 	}
 	invitation := alice.json("invite", "create", "--group", group, "--no-admission", "--label", "view")

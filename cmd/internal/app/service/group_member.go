@@ -95,6 +95,14 @@ func (s *Service) Demote(ctx context.Context, r sessionapi.GroupDemoteRequest) (
 	return s.setRole(ctx, "demote", r.Group, r.Member, role)
 }
 
+// DismissGroupAdvice declines to name a second admin, and to give former admins their role back.
+func (s *Service) DismissGroupAdvice(ctx context.Context, r sessionapi.GroupRequest) (GroupChange, error) {
+	return s.changeGroup(ctx, "group dismiss", r.Group,
+		func(ctx context.Context, h client.GroupHandle, g client.Group) (string, error) {
+			return "the roles in " + refs.SayGroup(g) + " stay as they are", h.DismissAdvice(ctx)
+		})
+}
+
 var roleRank = map[client.GroupRole]int{client.RoleMember: 0, client.RoleModerator: 1, client.RoleAdmin: 2}
 
 // setRole changes a member's role. It refuses a change in the opposite direction of verb.

@@ -176,6 +176,7 @@ func groupMethods() []*Method {
 			"Remove members or withdraw invitations; the others get new keys"),
 		method("group.promote", (*Service).Promote, group, "Make a member an admin or a moderator"),
 		method("group.demote", (*Service).Demote, group, "Lower the role of another admin or a moderator"),
+		method("group.dismiss", (*Service).DismissGroupAdvice, group, "Decline the suggestion to make a member an admin"),
 		method("group.approve", (*Service).ApproveMember, group, "Admit a member who needs an admin's approval"),
 		method("group.rename", (*Service).RenameGroup, group, "Rename a group"),
 		method("group.describe", (*Service).DescribeGroup, group, "Set or remove a group's description"),

@@ -37,6 +37,12 @@ type Group struct {
 	AbandonedSince int64           `json:"abandoned_since,omitempty"`
 	TakeOver       *GroupTakeOver  `json:"take_over,omitempty"`
 	Stranded       *GroupStranding `json:"stranded,omitempty"`
+	// The following fields advise an admin, so that the group keeps two active ones.
+	WantsSecondAdmin bool `json:"wants_second_admin,omitempty"` // this account is the only admin of a larger group
+	// the other admins, if none has been active for 30 days, and since when
+	InactiveAdmins []string `json:"inactive_admins,omitempty"`
+	InactiveSince  *Millis  `json:"inactive_since,omitempty"`
+	FormerAdmins   []string `json:"former_admins,omitempty"` // they were readmitted as ordinary members
 }
 
 // GroupStranding describes a group that has yet to move from a lost cluster.
@@ -129,6 +135,16 @@ func GroupOf(g client.Group, name func(ident.AccountID) string) Group {
 	}
 	for _, id := range g.Admins {
 		d.Admins = append(d.Admins, id.String())
+	}
+	d.WantsSecondAdmin = g.Advice.SecondAdmin
+	for _, id := range g.Advice.Inactive {
+		d.InactiveAdmins = append(d.InactiveAdmins, id.String())
+	}
+	if !g.Advice.InactiveSince.IsZero() {
+		d.InactiveSince = new(Millis(g.Advice.InactiveSince))
+	}
+	for _, id := range g.Advice.Former {
+		d.FormerAdmins = append(d.FormerAdmins, id.String())
 	}
 	if !g.ReadmissionAt.IsZero() {
 		d.ReadmissionAt = new(Millis(g.ReadmissionAt))

@@ -44,6 +44,7 @@ func (v Group) Write(w io.Writer, st render.Style, now time.Time) {
 		fmt.Fprintln(w, st.Red("! no admin has been active since "+render.Day(v.AbandonedSince, now)+". A member can take over:"))
 		fmt.Fprintln(w, "  "+v.Command+" take-over "+render.Quote(refs.GroupArg(v.Group)))
 	}
+	v.writeAdvice(w, st, now)
 	if v.Exposed {
 		fmt.Fprintln(w, st.Red("! a removed device of yours can read this group until an admin is online"))
 	}
@@ -302,7 +303,7 @@ func WriteGroups(w io.Writer, all []client.Group, known int) {
 			pending = fmt.Sprint(n)
 		}
 		name := refs.Cell(refs.GroupLabel(g))
-		if g.Warning != "" || g.Stranded != nil {
+		if g.Warning != "" || g.Stranded != nil || len(g.Advice.Inactive) > 0 {
 			name += " (!)"
 		}
 		t.Row(name, you, string(g.Form), members, pending, g.ID.Short()+"…")

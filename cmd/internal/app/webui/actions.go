@@ -47,6 +47,8 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"group.decline": leaving(op((*svc).DeclineInvitation)), "group.info": (*call).setGroupInfo,
 		"group.add": withMembers(op((*svc).AddMembers)), "group.remove": op((*svc).RemoveMembers),
 		"group.promote": op((*svc).Promote), "group.demote": op((*svc).Demote),
+		"group.admin": (*call).chooseAdmin, "group.demote-inactive": (*call).demoteInactive,
+		"group.dismiss": op((*svc).DismissGroupAdvice),
 		"group.approve": op((*svc).ApproveMember),
 		"group.unlink":  op((*svc).RevokeLink), "group.leave": op((*svc).LeaveGroup),
 		"group.disband": op((*svc).DisbandGroup), "group.clear-mailbox": (*call).clearMailbox,

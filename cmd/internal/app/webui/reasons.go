@@ -134,6 +134,9 @@ var reasonMessages = map[reason.ID]string{
 		"them, and may be missing"),
 	reason.GroupChangeFailed: msg("A pending change was canceled: {cause}"),
 	reason.GroupRoleLost:     msg("You were readmitted as an ordinary member; ask an admin to restore your role"),
+	reason.GroupAdminReturned: msg("{name} was an admin, and is back as an ordinary member. Give the role back if you are " +
+		"sure that it is them."),
+	reason.GroupAdminsInactive: msg("No other admin has been active for a long time. Replace or demote them."),
 	reason.GroupPinUndone: msg("A change to the pinned messages was undone, because you are no longer a " +
 		"moderator"),
 	reason.GroupFull:       msg("The group’s mailbox is full, so new messages wait. An admin can clear it."),
