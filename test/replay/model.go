@@ -1,0 +1,85 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// The model is played by script, pair and history, and not by top-level test. "go doc ./test/model" describes its variables.
+const (
+	modelPackage  = "test/model"
+	pairsTest     = "TestPairs"
+	historiesTest = "TestRandomHistories"
+)
+
+// One random history in so many has backups and restores, as in ".ci/long model".
+const restoreOdds = 11
+
+func modelSuites(ctx context.Context, p program) ([]*suite, error) {
+	scripts, err := modelScripts(p)
+	if err != nil {
+		return nil, err
+	}
+	pairs, err := modelPairs(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	return []*suite{
+		{name: "scripts", tests: scripts},
+		{name: "pairs", tests: pairs},
+		{name: "histories", tests: []test{{p, historiesTest}}},
+	}, nil
+}
+
+func modelScripts(p program) ([]test, error) {
+	var tests []test
+	for _, source := range []struct{ test, pattern string }{
+		{"TestScripts", "testdata/*.txt"},
+		{"TestScriptVariants", "testdata/variants/*.txt"},
+	} {
+		paths, err := filepath.Glob(filepath.Join(p.pkg, source.pattern))
+		if err != nil || len(paths) == 0 {
+			return nil, fmt.Errorf("list scripts: nothing matches %s", source.pattern)
+		}
+		for _, path := range paths {
+			script := strings.TrimSuffix(filepath.Base(path), ".txt")
+			tests = append(tests, test{p, source.test + "/" + script})
+		}
+	}
+	return tests, nil
+}
+
+func modelPairs(ctx context.Context, p program) ([]test, error) {
+	lines, err := p.list(ctx, "-test.run=^"+pairsTest+"$", "MODEL_PAIRS=.", "MODEL_PRINT=1")
+	if err != nil {
+		return nil, err
+	}
+	var tests []test
+	for _, line := range lines {
+		if pair, ok := strings.CutPrefix(line, "# "); ok {
+			tests = append(tests, test{p, pairsTest + "/" + pair})
+		}
+	}
+	if len(tests) == 0 {
+		return nil, fmt.Errorf("list pairs: %s printed none", pairsTest)
+	}
+	return tests, nil
+}
+
+func modelEnvironment(seed uint64) []string {
+	env := []string{
+		"MODEL_PAIRS=.", // -test.run selects one
+		fmt.Sprint("MODEL_SEEDS=", seed),
+		"MODEL_SHRINK=0", // a shorter script has another schedule
+	}
+	if seed%restoreOdds == 0 {
+		env = append(env, "MODEL_CLASSES=+restores")
+	}
+	for _, logging := range []string{"MODEL_TRACE", "MODEL_LOG", "MODEL_OUT"} {
+		env = append(env, logging+"="+os.Getenv(logging))
+	}
+	return env
+}
