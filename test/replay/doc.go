@@ -8,8 +8,8 @@
 //
 // A run is one test with one seed in a process of its own. The seed fixes the order of goroutines, all keys, and the
 // inputs that STARLING_SEED and MODEL_SEEDS choose otherwise. It also chooses the upsets: places where a goroutine of the
-// product uses a lock or a channel, and is held back. Only the model's goroutines are stalled in fake time, because other
-// tests assert how long things take. Package overlay has the scheduler.
+// product uses a lock or a channel, and is held back. In the model it may also be stalled for up to a second of fake
+// time, except in scripts that sleep for milliseconds. Package overlay has the scheduler.
 //
 // Search plays tests with consecutive seeds, in as many processes as there are processors, and prints a command for each
 // failure. The default packages are the model, the stories and the client. Equal shares of the time go to each suite: the

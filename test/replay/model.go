@@ -3,8 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -14,6 +17,11 @@ const (
 	pairsTest     = "TestPairs"
 	historiesTest = "TestRandomHistories"
 )
+
+// scriptDirs holds the directory of each test that plays scripts.
+var scriptDirs = map[string]string{"TestScripts": "testdata", "TestScriptVariants": "testdata/variants"}
+
+var briefSleep = regexp.MustCompile(`sleep [0-9.]+(ms|us|ns)`)
 
 // One random history in so many has backups and restores, as in ".ci/long model".
 const restoreOdds = 11
@@ -36,20 +44,32 @@ func modelSuites(ctx context.Context, p program) ([]*suite, error) {
 
 func modelScripts(p program) ([]test, error) {
 	var tests []test
-	for _, source := range []struct{ test, pattern string }{
-		{"TestScripts", "testdata/*.txt"},
-		{"TestScriptVariants", "testdata/variants/*.txt"},
-	} {
-		paths, err := filepath.Glob(filepath.Join(p.pkg, source.pattern))
+	for _, name := range slices.Sorted(maps.Keys(scriptDirs)) {
+		paths, err := filepath.Glob(filepath.Join(modelPackage, scriptDirs[name], "*.txt"))
 		if err != nil || len(paths) == 0 {
-			return nil, fmt.Errorf("list scripts: nothing matches %s", source.pattern)
+			return nil, fmt.Errorf("list scripts: %s has none", scriptDirs[name])
 		}
 		for _, path := range paths {
 			script := strings.TrimSuffix(filepath.Base(path), ".txt")
-			tests = append(tests, test{p, source.test + "/" + script})
+			tests = append(tests, test{p, name + "/" + script})
 		}
 	}
 	return tests, nil
+}
+
+// toleratesStalls reports whether a test holds if goroutines lose fake time. Tests outside the model assert how long things
+// take, and a script that sleeps for milliseconds aims at a moment within an operation.
+func toleratesStalls(t test) bool {
+	if t.program.pkg != modelPackage {
+		return false
+	}
+	name, script, _ := strings.Cut(t.name, "/")
+	dir, isScript := scriptDirs[name]
+	if !isScript {
+		return true
+	}
+	text, err := os.ReadFile(filepath.Join(modelPackage, dir, script+".txt"))
+	return err == nil && !briefSleep.Match(text)
 }
 
 func modelPairs(ctx context.Context, p program) ([]test, error) {

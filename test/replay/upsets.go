@@ -25,10 +25,10 @@ func (r run) upsetEnvironment() []string {
 		"REPLAY_IGNORED=" + strings.Join(notProduct, ","),
 		fmt.Sprint("REPLAY_ODDS=", upsetOdds[choice.IntN(len(upsetOdds))]),
 	}
-	if r.test.program.pkg == modelPackage {
+	if toleratesStalls(r.test) {
 		return append(env, fmt.Sprint("REPLAY_STALL=", modelStall.Nanoseconds()))
 	}
-	// Other tests assert how long things take, so they cannot be stalled. Nested delays are long without taking time.
+	// Nested delays are long without taking time. Some seeds do without, to resume goroutines in other orders.
 	if choice.IntN(4) > 0 {
 		env = append(env, "REPLAY_NESTED=1")
 	}
