@@ -254,6 +254,7 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	c.in.OnCopy(account.CopySent, c.applySentCopy)
 	c.in.OnMail((*bodyv1.Body_Typing)(nil), c.handleTyping)
 	c.in.OnMail((*bodyv1.Body_Invited)(nil), c.handleInvited)
+	c.in.OnExpected(c.expectsInvited)
 	k.OnEvents(c.render)
 	k.OnOnline(c.upkeep.wake)
 	k.OnOnline(c.names.Wake)

@@ -246,22 +246,31 @@ func (c *Client) openToken(token []byte) (until unixms.Time, uses uint16, ok boo
 // greetingDelay is how long after an invitation's expiry its token is honored: the new user may be offline.
 const greetingDelay = 7 * 24 * time.Hour
 
+// honorsToken reports whether a token that was presented at a time is that of an invitation with a use left.
+func (c *Client) honorsToken(tx *store.Tx, token []byte, at unixms.Time) bool {
+	until, uses, ok := c.openToken(token)
+	if !ok || at > until.Add(greetingDelay) {
+		return false
+	}
+	if withdrawn := c.core.Millis(devicesync.InvitationWithdrawn, string(token)); withdrawn != 0 && at >= withdrawn {
+		return false
+	}
+	return tx.Number(usesKey(token)) < uint64(uses)
+}
+
+// expectsInvited is the inbox.Expectation of the invitations that the account has made.
+func (c *Client) expectsInvited(tx *store.Tx, m *inbox.Claim) bool {
+	invited := m.Body.GetInvited()
+	return invited != nil && c.honorsToken(tx, invited.GetToken(), m.StoredAt)
+}
+
 // handleInvited approves a sender who presents the token of this account's invitation.
 func (c *Client) handleInvited(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	token := m.Body.GetInvited().GetToken()
-	until, uses, ok := c.openToken(token)
-	if !ok || m.From.Approved || m.Envelope.StoredAt > until.Add(greetingDelay) {
+	if m.From.Approved || !c.honorsToken(tx, token, m.Envelope.StoredAt) {
 		return tx.Err()
 	}
-	if withdrawn := c.core.Millis(devicesync.InvitationWithdrawn, string(token)); withdrawn != 0 && m.Envelope.StoredAt >= withdrawn {
-		return tx.Err()
-	}
-	counter := usesKey(token)
-	used := tx.Number(counter)
-	if used >= uint64(uses) {
-		return tx.Err()
-	}
-	tx.SetNumber(counter, used+1)
+	tx.SetNumber(usesKey(token), tx.Number(usesKey(token))+1)
 	if _, err := c.people.Approve(tx, &m.From, unixms.Of(fx.Now)); err != nil {
 		return err
 	}

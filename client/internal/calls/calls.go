@@ -68,6 +68,7 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	}
 	in.OnMail((*bodyv1.Body_CallSignal)(nil), e.handleMail)
 	in.OnMail((*bodyv1.Body_Notice)(nil), e.handleMail)
+	in.OnSummary((*bodyv1.Body_CallSignal)(nil), e.summarize)
 	in.OnCopy(account.CopyCall, e.handleCopy)
 	g.OnSignal(e.handleGroupMail)
 	return e

@@ -67,6 +67,14 @@ func (e *Calls) hold(tx *store.Tx, fx *core.Effects, m *inbox.Mail, offer *bodyv
 	fx.Then(e.Recheck)
 }
 
+// summarize is the inbox.Summary of a signal.
+func (e *Calls) summarize(tx *store.Tx, m *inbox.Claim) string {
+	if signalOf(m.Body).GetKind() == bodyv1.CallSignal_KIND_OFFER && e.groups.Fellows(tx)[m.Sender] {
+		return "(a missed call)"
+	}
+	return ""
+}
+
 // GroupsCaughtUp records the calls of fellow members at once, because the lists of members are current.
 func (e *Calls) GroupsCaughtUp() { e.releaseHeld(0) }
 

@@ -3,6 +3,7 @@ package groupchat
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
@@ -105,4 +106,38 @@ func (c *Groups) fetchLink(ctx context.Context, text string) (*groups.Invitation
 	}
 	in, _, err := c.admin.FetchLink(ctx, link)
 	return in, err
+}
+
+// expects is the inbox.Expectation of the account's groups. A group's ID alone does not make mail expected, because
+// everybody with its link knows that.
+func (c *Groups) expects(tx *store.Tx, m *inbox.Claim) bool {
+	if c.takeover.NamesSuccessor(tx, m.Body) {
+		return true
+	}
+	id := m.Body.GetGroupReturn().GetGroupId()
+	if invitation := m.Body.GetGroupInvitation(); invitation != nil {
+		id = invitation.GetGroupId()
+	}
+	if len(id) != len(ident.GroupID{}) {
+		return false
+	}
+	g, err := c.member.Get(tx, ident.GroupID(id))
+	switch {
+	case err != nil:
+		return false
+	case slices.Contains(c.member.Admins(g.ID), m.Sender):
+		return true
+	case g.State == nil: // it waits for an answer, and cannot tell members from strangers
+		return g.Lives()
+	case g.State.Member(m.Sender) != nil || g.OpenInvite(m.Sender) != nil || member.EndedMembership(tx, g, m.Sender) != 0:
+		return true
+	}
+	return len(m.Body.GetGroupReturn().GetRequest()) > 0 && c.admin.MayNotKnowMembers(tx, g, m.StoredAt)
+}
+
+func summarizeInvitation(_ *store.Tx, m *inbox.Claim) string {
+	if m.Body.GetGroupInvitation().GetDeclined() {
+		return ""
+	}
+	return "(an invitation to a group)"
 }

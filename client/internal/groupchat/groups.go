@@ -60,7 +60,8 @@ func New(k *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	}
 	in.OnMail((*bodyv1.Body_GroupReturn)(nil), c.applyRejoin)
 	in.OnMail((*bodyv1.Body_GroupInvitation)(nil), c.handleInvitationMail)
-	in.OnExpected(c.takeover.InvitesToSuccessor)
+	in.OnExpected(c.expects)
+	in.OnSummary((*bodyv1.Body_GroupInvitation)(nil), summarizeInvitation)
 	return c
 }
 

@@ -36,6 +36,8 @@ type LinkHandler func(*store.Tx, *core.Effects, *account.LinkRequest)
 type handlers struct {
 	mail       map[reflect.Type]MailHandler
 	unverified map[reflect.Type]MailHandler
+	summaries  map[reflect.Type]Summary
+	expected   []Expectation
 	rest       MailHandler
 	profile    MailHandler
 	copies     map[account.CopyKind]CopyHandler

@@ -43,7 +43,6 @@ type Inbox struct {
 	hidden    func(*store.Tx, *core.Effects, ident.AccountID, [][]byte) [][]byte // see OnReceipt
 	accepted  func(*store.Tx, *core.Effects, ident.PeerKey)                      // see OnAccepted
 	missing   func(*store.Tx, *core.Effects, ident.AccountID, []ident.MessageID) // see OnMissing
-	expected  func(*store.Tx, *bodyv1.Body) bool                                 // see OnExpected
 	filling   func()                                                             // see OnFilling; may be nil
 
 	ahead   func(context.Context) error // see OnAhead; may be nil
@@ -56,7 +55,7 @@ func New(c *core.Core, p *people.People, r *conv.Conversations,
 	synced func(context.Context, envelope.Result) error) *Inbox {
 	in := &Inbox{core: c, people: p, convs: r, synced: synced,
 		lookups: lookups{over: map[ident.AccountID]bool{}},
-		handlers: handlers{mail: map[reflect.Type]MailHandler{},
+		handlers: handlers{mail: map[reflect.Type]MailHandler{}, summaries: map[reflect.Type]Summary{},
 			unverified: map[reflect.Type]MailHandler{}, copies: map[account.CopyKind]CopyHandler{}}}
 	in.confirmer = c.Confirmer(core.Followed{Mailbox: func() ident.MailboxID { return c.Mailbox },
 		Moved: &c.Moved,

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -17,7 +16,6 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
-	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // sendersAtOnce limits the concurrent reads of certificate logs while mail waits for them.
@@ -98,15 +96,6 @@ func (c *Inbox) checkSenders(ctx context.Context, batch []opened) error {
 		c.core.Log.Debug("sender's certificates not read", "error", err)
 	}
 	return context.Cause(ctx)
-}
-
-// OnExpected registers f, which selects the mail of strangers that waits for their log as that of contacts does. Such mail
-// would otherwise stay unverified if its sender has been recovered since. Call it before Run.
-func (c *Inbox) OnExpected(f func(*store.Tx, *bodyv1.Body) bool) { c.expected = f }
-
-func (c *Inbox) isExpected(tx *store.Tx, o *opened) bool {
-	body, ok := content.DecodeBody(o.in.Body)
-	return ok && c.expected != nil && c.expected(tx, body)
 }
 
 // awaitsLog reports whether mail should wait for its sender's log. Forged mail cannot cause that, nor can a sender whose

@@ -10,8 +10,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/internal/account"
-	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
@@ -70,16 +68,24 @@ func (l *lookups) open(id ident.AccountID) bool {
 	return !l.over[id]
 }
 
+// running reports whether an account is being looked up.
+func (l *lookups) running(id ident.AccountID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, under := l.over[id]
+	return under
+}
+
 // retrying reports whether the first lookup of an account has left mail unverified.
 func (l *lookups) retrying(id ident.AccountID) bool { return !l.open(id) }
 
 // Verify wakes the verifier, because the claimed sender of held mail may have become a contact.
 func (c *Inbox) Verify() { c.lookups.moved.Fire() }
 
-// unverifiedSenders returns the claimed senders of held mail that may still be verified.
+// unverifiedSenders is awaitedSenders in a transaction of its own.
 func (c *Inbox) unverifiedSenders() (out []ident.AccountID, err error) {
 	err = c.core.View(func(tx *store.Tx) error {
-		out = tx.UnverifiedSenders()
+		out = c.awaitedSenders(tx)
 		return tx.Err()
 	})
 	return out, err
@@ -186,15 +192,14 @@ func (c *Inbox) mayAwaitReplay(tx *store.Tx, storedAt unixms.Time) bool {
 func (c *Inbox) applyVerified(tx *store.Tx, fx *core.Effects, id ident.AccountID, replaced []replacedChain,
 	before unixms.Time) (proven bool, left int, err error) {
 	for _, claim := range tx.UnverifiedFrom(id) {
-		e, err := envelope.DecodeEnvelope(claim.Envelope)
+		o, err := c.openHeld(tx, claim)
 		if err != nil {
 			tx.DropUnverified(claim.Seq)
 			continue
 		}
-		o := opened{env: e, replaced: replaced}
-		c.core.Keys.Read(func(s *account.State) { o.trial = s.Trial(e) })
-		c.authenticate(tx, &o)
-		c.judge(tx, &o)
+		e := o.env
+		o.replaced = replaced
+		c.judge(tx, o)
 		switch {
 		case o.err == nil && o.in.Verified:
 			proven = true
@@ -202,11 +207,13 @@ func (c *Inbox) applyVerified(tx *store.Tx, fx *core.Effects, id ident.AccountID
 			if err := c.people.LearnSender(tx, fx, o.in, e.StoredAt); err != nil {
 				return proven, left, err
 			}
-			if err := c.applyMail(tx, fx, &o); err != nil {
+			if err := c.applyMail(tx, fx, o); err != nil {
 				return proven, left, err
 			}
 		case o.err == nil && (o.unchecked || e.StoredAt >= before || c.mayAwaitReplay(tx, e.StoredAt)):
 			left++
+		case o.err == nil && o.in.Late && !hasText(o.in.Body): // a summary must not outlast its mail
+			tx.DropUnverified(e.Seq)
 		case o.err == nil && o.in.Late, fault.KindOf(o.err) == fault.NotFound:
 			tx.DropUnverifiedEnvelope(e.Seq)
 		default:
@@ -220,11 +227,11 @@ func (c *Inbox) applyVerified(tx *store.Tx, fx *core.Effects, id ident.AccountID
 // maxKeyWait bounds the time for which held mail delays the erasure of day keys.
 const maxKeyWait = 7 * core.Day
 
-// NeedsKeys reports whether a contact's mail is held because its certificate log is unavailable. Erasing the day keys
+// NeedsKeys reports whether awaited mail is held because its sender's log is unavailable. Erasing the day keys
 // would leave it unverified for ever.
 func (c *Inbox) NeedsKeys(tx *store.Tx) bool {
 	now := c.core.NowMS()
-	return slices.ContainsFunc(tx.UnverifiedSenders(), func(id ident.AccountID) bool {
+	return slices.ContainsFunc(c.awaitedSenders(tx), func(id ident.AccountID) bool {
 		since := tx.UnverifiedSince(id)
 		return tx.Peer(id).CheckedAt < since && now.Sub(since) < maxKeyWait
 	})
@@ -267,6 +274,11 @@ func (c *Inbox) holdUnverified(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	if tx.WasSeen(m.Sender, m.ID) {
 		return tx.Err()
 	}
+	claim := &Claim{Sender: m.Sender, Body: m.Body, StoredAt: env.StoredAt}
+	awaited := m.From.Approved || m.From.Named || c.expects(tx, claim)
+	if text == "" && !awaited && !m.Late {
+		text = c.summarize(tx, claim)
+	}
 	tx.AddUnverified(store.UnverifiedMessage{Seq: env.Seq, Sender: m.Sender, ID: m.ID, Text: text,
 		SentAt: content.Capped(m.SentAt, env.StoredAt), ReceivedAt: unixms.Of(fx.Now),
 		Envelope: env.Encode()})
@@ -274,7 +286,7 @@ func (c *Inbox) holdUnverified(tx *store.Tx, fx *core.Effects, m *Mail) error {
 		id := m.Sender
 		fx.Emit(core.Event{Kind: core.EventContact, Contact: &id})
 	}
-	if m.From.Approved || m.From.Named {
+	if awaited {
 		fx.Then(c.Verify)
 	}
 	return tx.Err()
@@ -284,6 +296,7 @@ func (c *Inbox) holdUnverified(tx *store.Tx, fx *core.Effects, m *Mail) error {
 func (c *Inbox) awaitVerified(ctx context.Context) {
 	ctx, stop := stall.WithTimeout(ctx, people.VerifyTimeout)
 	defer stop()
+	c.Verify() // the mail that was just applied may have made held mail expected
 	for ctx.Err() == nil {
 		moved := c.lookups.moved.Watch()
 		claimed, err := c.unverifiedSenders()

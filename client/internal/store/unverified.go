@@ -67,6 +67,17 @@ func (tx *Tx) UnverifiedSenders() (out []ident.AccountID) {
 	return out
 }
 
+// UnverifiedWithoutText returns the newest messages that can still be verified and are not shown in a request.
+func (tx *Tx) UnverifiedWithoutText(limit int) (out []UnverifiedMessage) {
+	tx.Query("SELECT seq, sender, envelope FROM claims WHERE text = '' AND envelope IS NOT NULL ORDER BY seq DESC LIMIT ?",
+		[]any{limit}, func(s *sqlite3.Stmt) bool {
+			out = append(out, UnverifiedMessage{Seq: envelope.Seq(s.ColumnInt64(0)), Sender: ident.AccountID(s.ColumnRawBlob(1)),
+				Envelope: s.ColumnBlob(2, nil)})
+			return true
+		})
+	return out
+}
+
 // UnverifiedSince returns when a claimed sender's oldest message arrived that can still be verified, or 0.
 func (tx *Tx) UnverifiedSince(sender ident.AccountID) (at unixms.Time) {
 	tx.Query("SELECT coalesce(min(received_at), 0) FROM claims WHERE sender = ? AND envelope IS NOT NULL",

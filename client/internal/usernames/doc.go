@@ -43,6 +43,7 @@ func New(k *core.Core, p *people.People, in *inbox.Inbox, docs *docsync.Syncer,
 		woken: make(chan struct{}, 1),
 		keys:  map[username.Name]*username.Keys{}}
 	in.OnMail((*bodyv1.Body_NameOffer)(nil), n.handleOffer)
+	in.OnSummary((*bodyv1.Body_NameOffer)(nil), func(*store.Tx, *inbox.Claim) string { return "(an offer of a username)" })
 	in.OnProfile(n.handleProfile)
 	return n
 }

@@ -152,6 +152,12 @@ func welcomeOf(g *member.Group) *bodyv1.GroupReturn {
 	return &bodyv1.GroupReturn{GroupId: g.ID[:], Welcome: g.State.Welcome()}
 }
 
+// MayNotKnowMembers reports whether this account is an admin of g, and a rejoin request that was stored at a time may be that
+// of a member whom the group does not list.
+func (c *Admin) MayNotKnowMembers(tx *store.Tx, g *member.Group, at unixms.Time) bool {
+	return g.Admin() && (c.isSuccessor(g) || c.mayBeUndone(tx, at))
+}
+
 // ApplyReturnRequest stores or refuses the rejoin request in m, and reports whether it has done either.
 func (c *Admin) ApplyReturnRequest(tx *store.Tx, fx *core.Effects, g *member.Group, m *inbox.Mail) (bool, error) {
 	from, request := m.Sender, m.Body.GetGroupReturn().GetRequest()
@@ -164,7 +170,7 @@ func (c *Admin) ApplyReturnRequest(tx *store.Tx, fx *core.Effects, g *member.Gro
 		return true, tx.Err()
 	case g.Opens() && g.State.Member(from) == nil && member.EndedMembership(tx, g, from) != 0:
 		return true, c.answerUnseen(tx, from, refusalOf(tx, g, from))
-	case g.Admin() && (c.isSuccessor(g) || c.mayBeUndone(tx, m.Envelope.StoredAt)): // judged at the head of the log
+	case c.MayNotKnowMembers(tx, g, m.Envelope.StoredAt): // judged at the head of the log
 		keepReturn(tx, g.ID, from, request, m.Envelope.StoredAt)
 		c.JudgeReturns(tx, g.ID)
 		return true, tx.Err()

@@ -58,10 +58,15 @@ func (c *TakeOvers) predecessorOf(tx *store.Tx, held HeldInvitation) *member.Gro
 	return nil
 }
 
-// InvitesToSuccessor reports whether body claims to be an invitation that continues one of the account's groups.
-func (c *TakeOvers) InvitesToSuccessor(tx *store.Tx, body *bodyv1.Body) bool {
+// NamesSuccessor reports whether body claims to be an invitation to a group that continues one of the account's, or a reminder
+// of such a group.
+func (c *TakeOvers) NamesSuccessor(tx *store.Tx, body *bodyv1.Body) bool {
 	b := body.GetGroupInvitation()
-	return c.predecessorOf(tx, HeldInvitation{Predecessor: b.GetPredecessor(), Pointer: b.GetSuccession()}) != nil
+	held := HeldInvitation{Predecessor: b.GetPredecessor(), Pointer: b.GetSuccession()}
+	if r := body.GetGroupReturn(); r.GetReminder() {
+		held.Pointer = r.GetSuccession()
+	}
+	return c.predecessorOf(tx, held) != nil
 }
 
 // ReceiveInvitation applies an invitation that came as a message, or holds it until its take-over is checked.

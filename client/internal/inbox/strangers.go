@@ -1,0 +1,98 @@
+package inbox
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/starling-swarm/starling/client/internal/content"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// A message carries no certificates if its sender has more than account.MaxLinks, as any account has after four months. Only
+// the sender's log verifies it then, and reading that shows that this device is online. So mail from an account that is no
+// contact takes one of two ways: if the device expects it, the log is read at once; otherwise it is a request, which the user
+// can open.
+
+// maxExamined bounds the held envelopes that are decrypted to find expected mail. An inbox holds as many of strangers.
+const maxExamined = 200
+
+// A Claim is mail whose sender may not be the account that it names.
+type Claim struct {
+	Sender   ident.AccountID
+	Body     *bodyv1.Body
+	StoredAt unixms.Time
+}
+
+// An Expectation reports whether the device waits for such mail, and so may read its sender's log.
+type Expectation func(*store.Tx, *Claim) bool
+
+// OnExpected registers an Expectation. Call it before Run.
+func (c *Inbox) OnExpected(f Expectation) { c.handlers.expected = append(c.handlers.expected, f) }
+
+// A Summary returns the text that stands for unverified mail in a request, or "" if the user is not to see it.
+type Summary func(*store.Tx, *Claim) string
+
+// OnSummary registers the Summary for the body kind with the type of example. Call it before Run.
+func (c *Inbox) OnSummary(example any, f Summary) { c.handlers.summaries[reflect.TypeOf(example)] = f }
+
+func (c *Inbox) expects(tx *store.Tx, m *Claim) bool {
+	return !c.people.Blocked(m.Sender) && slices.ContainsFunc(c.handlers.expected, func(f Expectation) bool { return f(tx, m) })
+}
+
+func (c *Inbox) isExpected(tx *store.Tx, o *opened) bool {
+	body, ok := content.DecodeBody(o.in.Body)
+	return ok && c.expects(tx, &Claim{Sender: o.in.Sender, Body: body, StoredAt: o.env.StoredAt})
+}
+
+// summarize returns the text of the request for a stranger's mail that has no text of its own.
+func (c *Inbox) summarize(tx *store.Tx, m *Claim) string {
+	if len(m.Body.GetText().GetAttachments()) > 0 {
+		return "(a file)"
+	}
+	if f := c.handlers.summaries[kindOf(m.Body)]; f != nil {
+		return f(tx, m)
+	}
+	return ""
+}
+
+// openHeld decrypts a held envelope, and authenticates it with the certificates that are known now.
+func (c *Inbox) openHeld(tx *store.Tx, held store.UnverifiedMessage) (*opened, error) {
+	e, err := envelope.DecodeEnvelope(held.Envelope)
+	if err != nil {
+		return nil, err
+	}
+	o := &opened{env: e}
+	c.core.Keys.Read(func(s *account.State) { o.trial = s.Trial(e) })
+	c.authenticate(tx, o)
+	return o, nil
+}
+
+// awaitedSenders returns the claimed senders of held mail whose logs are read without an action of the user. It examines the
+// mail anew, because an expectation can arise after its arrival, as with a sibling's documents.
+func (c *Inbox) awaitedSenders(tx *store.Tx) []ident.AccountID {
+	senders := tx.UnverifiedSenders()
+	for _, held := range tx.UnverifiedWithoutText(maxExamined) {
+		if slices.Contains(senders, held.Sender) {
+			continue
+		}
+		if c.lookups.running(held.Sender) || c.isHeldExpected(tx, held) {
+			senders = append(senders, held.Sender)
+		}
+	}
+	return senders
+}
+
+func (c *Inbox) isHeldExpected(tx *store.Tx, held store.UnverifiedMessage) bool {
+	o, err := c.openHeld(tx, held)
+	return err == nil && o.err == nil && o.in != nil && c.isExpected(tx, o)
+}
+
+func hasText(encoded []byte) bool {
+	body, _ := content.DecodeBody(encoded) // nil if it is malformed
+	return body.GetText().GetText() != ""
+}
