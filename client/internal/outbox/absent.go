@@ -12,28 +12,49 @@ import (
 // errAbsent is the cause of a delay that only the recipient can end.
 var errAbsent = errors.New("the cluster has lost the recipient's mailbox; the message stays queued until they come online")
 
-// noteAbsence records whether the last attempt found that a peer has yet to come to a continued cluster.
+// errKeyless is the cause of the error for a recipient without a valid day key.
+var errKeyless = errors.New("its devices have been offline for longer than the cluster keeps mail; the message stays queued")
+
+// An absence is the reason why only a peer can end the delay of its deliveries.
+type absence int
+
+const (
+	notArrived  absence = iota // it has yet to come to a continued cluster
+	keylessOnce                // one replica has no day key of it, and may be withholding that
+	keyless                    // the next attempt has found none either
+)
+
+// noteAbsence records whether the last attempt found that a peer is absent.
 func (o *Outbox) noteAbsence(peer ident.PeerKey, outcome error) {
-	if !errors.Is(outcome, errAbsent) || !o.core.AwaitsLatecomers() {
+	_, before := o.absent.Load(peer)
+	switch {
+	case errors.Is(outcome, errAbsent) && o.core.AwaitsLatecomers():
+		o.absent.Store(peer, notArrived)
+	case errors.Is(outcome, errKeyless) && before:
+		o.absent.Store(peer, keyless)
+	case errors.Is(outcome, errKeyless):
+		o.absent.Store(peer, keylessOnce)
+	default:
 		o.absent.Delete(peer)
 		return
 	}
-	o.absent.Store(peer, nil)
 	o.Removed.Fire()
 }
 
-// CountAbsent returns how many of the deliveries that are due by a time are for such peers. They can take weeks.
+// CountAbsent returns how many of the deliveries that are due by a time are for absent peers. They can take weeks, or for ever.
 func (o *Outbox) CountAbsent(tx *store.Tx, due unixms.Time) (n int) {
-	for peer := range o.absent.Range {
-		n += tx.CountDeliveriesTo(peer.(ident.PeerKey), due)
+	for peer, why := range o.absent.Range {
+		if why != keylessOnce {
+			n += tx.CountDeliveriesTo(peer.(ident.PeerKey), due)
+		}
 	}
 	return n
 }
 
-// CheckPresent returns an Unavailable error for the conversation with such a peer, and nil for any other.
+// CheckPresent returns an Unavailable error for the conversation with a peer that has not arrived, and nil for any other.
 func (o *Outbox) CheckPresent(conversation string) error {
 	if peer, err := ident.ParseAccountID(conversation); err == nil {
-		if _, absent := o.absent.Load(peer.Key()); absent {
+		if why, _ := o.absent.Load(peer.Key()); why == notArrived {
 			return fault.Wrap(fault.Unavailable, "", errAbsent)
 		}
 	}

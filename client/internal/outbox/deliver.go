@@ -186,9 +186,8 @@ func (o *Outbox) trySeal(leg *store.Delivery, now time.Time) (done bool, err err
 }
 
 func errNoDayKey(peer ident.AccountID) error {
-	return fault.New(fault.Unavailable, "send to "+core.Short(peer),
-		"the account has no valid day key: its devices have been offline for longer than the cluster keeps mail; "+
-			"the message stays queued")
+	return &fault.Error{Kind: fault.Unavailable, Op: "send to " + core.Short(peer), Detail: "the account has no valid day key",
+		Cause: errKeyless}
 }
 
 // DeliverOwn stores a copy or an announcement in the account's own mailbox.

@@ -60,7 +60,7 @@ type Outbox struct {
 
 	lockstep atomic.Int64  // pipelining is off until this time, in Unix nanoseconds
 	retries  atomic.Uint64 // calls of RetryNow
-	absent   sync.Map      // a set of ident.PeerKey; see noteAbsence
+	absent   sync.Map      // of absence, by ident.PeerKey
 
 	Removed notify.Broadcast // fires when a delivery leaves the queue or finds its peer absent, or a message stops waiting for its files
 	failed  chan error       // a failure of the local store, which ends Run
