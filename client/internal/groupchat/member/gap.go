@@ -19,7 +19,7 @@ import (
 type Gap struct {
 	From, Until unixms.Time
 	After       envelope.Seq // a commit that precedes it
-	Cursor      envelope.Seq // the place of its notice
+	Cursor      envelope.Seq // the place of its notice if the mailbox has no message since From
 }
 
 // surelyKept is the age up to which even a full mailbox has a group's messages.
@@ -39,7 +39,7 @@ func (c *Engine) FindGap(tx *store.Tx, g *Group, at *Placed) error {
 	if err != nil || from == 0 || from >= at.Readable {
 		return err
 	}
-	at.gap = &Gap{From: from, Until: at.Readable, After: lastBefore(at.log, from.Day()), Cursor: at.Cursor}
+	at.gap = &Gap{From: from, Until: at.Readable, After: lastBefore(at.log, from.Day()), Cursor: at.HeadSeq}
 	return nil
 }
 
@@ -85,22 +85,29 @@ func (c *Engine) setMissedFrom(id ident.GroupID, from unixms.Time) error {
 	return c.Core.Docs.Set(c.Core.NowMS(), devicesync.GroupMissedFrom, string(id[:]), devicesync.Uint(uint64(from)))
 }
 
-// noticeGap runs taskGap. It adds a notice to the conversation, unless the mailbox shows that nobody wrote in the gap.
+// noticeGap runs taskGap. It adds a notice where the missing messages would stand, unless the mailbox shows that there are none.
 func (c *Engine) noticeGap(ctx context.Context, e store.GroupTask) error {
 	missed, _ := taskGap.Codec.Decode(e.Note) // a malformed note is an empty gap
-	written := missed.From < missed.Until
-	if c.Core.NowMS().Sub(missed.From) < surelyKept {
-		var err error
-		if written, err = c.WrittenIn(ctx, e.Group, missed); err != nil {
-			return err
-		}
+	first, err := c.firstAfter(ctx, e.Group, missed)
+	if err != nil {
+		return err
+	}
+	written := first.Seq != 0 && first.StoredAt < missed.Until
+	place := missed.Cursor
+	if written {
+		place = first.Seq
+	} else if first.Seq != 0 {
+		place = first.Seq - 1
+	}
+	if c.Core.NowMS().Sub(missed.From) >= surelyKept {
+		written = missed.From < missed.Until
 	}
 	return c.RunIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *Group) error {
 		taskGap.Drop(tx, g.ID)
 		if written {
 			n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_GAP, Members: [][]byte{c.Core.Me[:]}, From: int64(missed.From),
 				Until: int64(missed.Until)}
-			c.AddNotice(tx, fx, g, NoticeID("gap", g.ID, g.Joined()), n, missed.Until, missed.Cursor)
+			c.AddNotice(tx, fx, g, NoticeID("gap", g.ID, g.Joined()), n, missed.Until, place)
 		}
 		return tx.Err()
 	})
@@ -108,9 +115,15 @@ func (c *Engine) noticeGap(ctx context.Context, e store.GroupTask) error {
 
 // WrittenIn reports whether a group's mailbox has a message from a gap.
 func (c *Engine) WrittenIn(ctx context.Context, id ident.GroupID, missed Gap) (bool, error) {
+	first, err := c.firstAfter(ctx, id, missed)
+	return first.Seq != 0 && first.StoredAt < missed.Until, err
+}
+
+// firstAfter returns the first message in a group's mailbox since the beginning of a gap, or the zero Envelope.
+func (c *Engine) firstAfter(ctx context.Context, id ident.GroupID, missed Gap) (none envelope.Envelope, _ error) {
 	box, err := c.Mailbox(id)
 	if err != nil {
-		return false, err
+		return none, err
 	}
 	var key SeedKey
 	err = c.Core.View(func(tx *store.Tx) error {
@@ -121,20 +134,20 @@ func (c *Engine) WrittenIn(ctx context.Context, id ident.GroupID, missed Gap) (b
 		return err
 	})
 	if err != nil {
-		return false, err
+		return none, err
 	}
 	for after := missed.After; ; {
 		page, err := box.fetchPage(ctx, key, envelope.GroupMail, after, 0)
 		if err != nil {
-			return false, err
+			return none, err
 		}
 		for _, e := range page.Envelopes {
 			if e.StoredAt > missed.From {
-				return e.StoredAt < missed.Until, nil
+				return e, nil
 			}
 		}
 		if !page.More || page.Seq <= after {
-			return false, nil
+			return none, nil
 		}
 		after = page.Seq
 	}
