@@ -155,7 +155,7 @@ func (v *Conversation) lastAt() time.Time {
 // conversationOf returns the list row for peer, or false if it is not listed.
 func (c *Client) conversationOf(tx *store.Tx, peer ident.Peer) (Conversation, bool) {
 	id := peer.String()
-	row, ok := tx.Conversation(id, c.convs.ReadUpTo(tx, id))
+	row, ok := tx.Conversation(id, c.convs.ReadUpTo(tx, id), c.core.HidingTime())
 	ok = ok || c.core.Docs.Has(devicesync.Conversations, conv.SubjectOfPeer(peer))
 	if group, isGroup := peer.(ident.GroupID); isGroup {
 		ok = ok || c.groups.IsOpen(tx, group)

@@ -125,7 +125,7 @@ func (c *Client) Messages(ctx context.Context, f Filter) (out []Message, err err
 		return nil, err
 	}
 	q := store.Query{Conversation: f.Conversation, After: f.After, Limit: f.Limit, Newest: f.Newest,
-		NotHandedOut: f.NotHandedOut, IDPrefix: f.IDPrefix, Sender: f.From, Calls: f.Calls}
+		NotHandedOut: f.NotHandedOut, IDPrefix: f.IDPrefix, Sender: f.From, Calls: f.Calls, Now: c.core.HidingTime()}
 	if !f.Since.IsZero() {
 		q.Since = unixms.Of(f.Since)
 	}

@@ -171,7 +171,7 @@ func (c *Client) Requests(ctx context.Context) (out []Request, err error) {
 			if err != nil || c.people.Blocked(id) {
 				continue
 			}
-			rows, err := tx.Messages(store.Query{Conversation: conversation})
+			rows, err := tx.Messages(store.Query{Conversation: conversation, Now: c.core.HidingTime()})
 			if err != nil {
 				return err
 			}

@@ -52,7 +52,9 @@ func (h ConversationHandle) Pinned(ctx context.Context) (out []Message, err erro
 	}
 	err = c.core.View(func(tx *store.Tx) error {
 		for _, m := range tx.Pinned(peer.String()) {
-			out = append(out, c.message(tx, m))
+			if m.ExpiresAt == 0 || m.ExpiresAt > c.core.HidingTime() {
+				out = append(out, c.message(tx, m))
+			}
 		}
 		return tx.Err()
 	})

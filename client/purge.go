@@ -24,7 +24,7 @@ func (c *Client) purgeLoop(ctx context.Context) error {
 		}
 		select {
 		case <-c.core.Profile.Erased():
-			retry.Sleep(ctx, purgeAfter)
+			retry.Sleep(ctx, max(purgeAfter-c.convs.TakeOverdue(), 0))
 		case <-ctx.Done():
 		}
 	}

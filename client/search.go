@@ -52,7 +52,7 @@ func (c *Client) Search(ctx context.Context, s Search) (out []Message, err error
 		return nil, err
 	}
 	q := store.Search{Text: s.Text, Exact: s.Exact, Conversation: s.Conversation, Sender: s.From, Limit: s.Limit,
-		FileNames: c.fileNames}
+		FileNames: c.fileNames, Now: c.core.HidingTime()}
 	if !s.Since.IsZero() {
 		q.Since = unixms.Of(s.Since)
 	}

@@ -19,7 +19,7 @@ import (
 const (
 	skewIgnored = 2 * time.Second // within network delay and rounding; not corrected
 	skewWarning = 2 * time.Minute
-	skewRefused = 24 * time.Hour
+	SkewRefused = 24 * time.Hour
 )
 
 // ErrClock is wrapped by the error for a local clock that is too far off.
@@ -39,6 +39,7 @@ type clock struct {
 	jumped bool          // the machine slept or its clock was set since takeJump
 	offset time.Duration
 	set    bool
+	unsure time.Time // since when the time has rested on the local clock alone; zero: a node has told it
 	failed time.Time // since when circuits have been failing; zero: the last one was built
 	// how many more nodes may be asked to verify the offset; 0: it is not in doubt
 	doubts int
@@ -53,7 +54,7 @@ const verifyTimeAfter = 10 * time.Second
 const maxTimeSamples = 10
 
 func newClock(now func() time.Time) *clock {
-	c := &clock{wall: now, began: time.Now()}
+	c := &clock{wall: now, began: time.Now(), unsure: time.Now()}
 	if now == nil {
 		c.wall, c.slept = time.Now, suspended
 	}
@@ -94,6 +95,17 @@ func (c *clock) known() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.set
+}
+
+// unconfirmed returns for how long the time has rested on the local clock alone, or 0.
+func (c *clock) unconfirmed() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.noticeJumpLocked()
+	if c.unsure.IsZero() {
+		return 0
+	}
+	return max(time.Since(c.unsure), time.Nanosecond)
 }
 
 // fromNode applies the time of the node that returned directory d, if d is valid at that time. It is used
@@ -180,17 +192,19 @@ func (c *clock) apply(t time.Time) {
 	if d := want - c.offset; d.Abs() > skewIgnored {
 		c.offset = want
 	}
-	c.set, c.failed = true, time.Time{}
+	c.set = true
+	c.failed = time.Time{}
+	c.unsure = time.Time{}
 }
 
 // check fails if the local clock is more than a day off, since day keys are chosen by it. It also asks the
 // nodes again, whose clocks may have been corrected.
 func (c *clock) check() error {
-	if c.skew().Abs() <= skewRefused {
+	if c.skew().Abs() <= SkewRefused {
 		return nil
 	}
 	c.doubt()
-	if s := c.skew(); s.Abs() > skewRefused {
+	if s := c.skew(); s.Abs() > SkewRefused {
 		return &fault.Error{Kind: fault.Denied, Op: "check clock", Cause: ErrClock,
 			Detail: fmt.Sprintf(reason.TextClockOffset+" %s from the cluster's", s.Round(time.Minute))}
 	}

@@ -83,6 +83,7 @@ type Status struct {
 	Version       uint64        // of the directory; 0: none yet
 	Circuits      []Info        // live circuits, the oldest first
 	Skew          time.Duration // client time minus this machine's clock
+	TimeInDoubt   time.Duration // for how long no node has confirmed the client time; 0: one has
 	Loopback      bool          // every node is on a loopback address: path rules do not apply
 	Notes         []string      // relaxed path rules, clock and validity warnings, the last error
 	Caveats       []string      // what the cluster is too small to provide

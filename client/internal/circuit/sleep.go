@@ -24,6 +24,7 @@ func (c *clock) noticeJumpLocked() {
 		sleep, c.asleep = max(total-c.asleep, 0), total
 	} else if step > 0 && step <= longestSleep && (step-c.offset).Abs() > min(skewWarning, step/2) {
 		sleep = step // a guess, unless the step corrects the known offset; the next circuit checks it
+		c.unsure = now
 	}
 	c.start, c.began, c.jumped = wall, now, true
 	c.offset -= step - sleep

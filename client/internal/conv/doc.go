@@ -7,6 +7,8 @@
 package conv
 
 import (
+	"sync/atomic"
+
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -21,6 +23,7 @@ type Conversations struct {
 
 	Timed notify.Broadcast // a disappearing message may have been added or read
 
+	overdue   atomic.Int64 // a time.Duration; see TakeOverdue
 	onDeleted func()
 	moderates func(*store.Tx, ident.GroupID) (bool, error)
 }

@@ -1,7 +1,6 @@
 package conv
 
 import (
-	"context"
 	"math"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -79,6 +77,10 @@ func (c *Conversations) Timer(tx *store.Tx, fx *core.Effects, s Origin, t *bodyv
 		v.Mode = devicesync.TimerAfterRead
 	default:
 		v.Seconds = 0
+	}
+	last := devicesync.UnpackTimer(c.core.Docs.Number(devicesync.ContactTimer, string(peer[:])))
+	if v.SetAt < last.SetAt && unixms.Time(last.SetAt)*1000 > latest(unixms.Of(fx.Now)).Add(dateSlack) {
+		v.SetAt = last.SetAt + 1 // a timer that was set with a clock ahead must not outlast this one
 	}
 	if v.Seconds > devicesync.MaxTimer || c.core.Docs.Raise(devicesync.ContactTimer, string(peer[:]),
 		v.Pack()) != nil {
@@ -202,63 +204,6 @@ func (c *Conversations) startTimers(tx *store.Tx, fx *core.Effects, conversation
 	if started {
 		fx.Then(c.Timed.Fire)
 	}
-}
-
-// ExpireLoop removes messages as they expire.
-func (c *Conversations) ExpireLoop(ctx context.Context) error {
-	for {
-		changed := c.Timed.Watch()
-		next, err := c.removeExpired()
-		if core.IsDiskFull(err) {
-			next, err = c.core.NowMS().Add(time.Minute), nil
-		}
-		if err != nil {
-			return err
-		}
-		if next == 0 {
-			select {
-			case <-changed:
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-			continue
-		}
-		// Timers stop while the machine sleeps, so a long one would fire late.
-		retry.Wait(ctx, changed, min(max(next.Sub(c.core.NowMS()), time.Millisecond), time.Minute))
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-	}
-}
-
-// removeExpired removes the expired messages and returns the next expiry time, or 0 if there is none.
-func (c *Conversations) removeExpired() (next unixms.Time, err error) {
-	now := c.core.NowMS()
-	due := false
-	err = c.core.View(func(tx *store.Tx) error {
-		next = tx.NextExpiry()
-		due = next != 0 && next <= now
-		return nil
-	})
-	if err != nil || !due {
-		return next, err
-	}
-	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		for _, m := range tx.Expired(now) {
-			if m.ExpireAfter != 0 { // its timer may not have started on another device
-				tx.RemoveForGood(&m, now)
-			} else {
-				tx.RemoveMessage(&m)
-				tx.NoteGone(&m)
-			}
-			m.Deleted, m.Text, m.Body = true, "", nil
-			c.EmitUpdate(tx, fx, m)
-		}
-		tx.DropEarlyEdits(now)
-		next = tx.NextExpiry()
-		return nil
-	})
-	return next, err
 }
 
 // TimerOfSeconds returns a timer of n seconds that starts when a message is sent.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/circuit"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -22,15 +23,35 @@ const maxStep = 24 * time.Hour
 const askClocks = 2
 
 // EstimatedTime returns the earlier of the local time and the network's time, without contacting any node.
-func (c *Core) EstimatedTime() time.Time {
-	local := time.Now()
+func (c *Core) EstimatedTime() time.Time { return earlier(c.localTime(), c.Net.Now()) }
+
+func (c *Core) localTime() time.Time {
 	switch {
 	case c.cfg.Wall != nil:
-		local = c.cfg.Wall()
+		return c.cfg.Wall()
 	case c.cfg.Clock != nil:
-		local = c.cfg.Clock()
+		return c.cfg.Clock()
 	}
-	return earlier(local, c.Net.Now())
+	return time.Now()
+}
+
+// HidingTime returns the time up to which expired messages are not shown. It is the local time while the cluster rejects that
+// as too late, because either clock may be the wrong one.
+func (c *Core) HidingTime() unixms.Time {
+	now := c.Net.Now()
+	if local := c.localTime(); local.Sub(now) > circuit.SkewRefused {
+		return unixms.Of(local)
+	}
+	return unixms.Of(now)
+}
+
+// TimeInDoubt returns for how long the client time has depended on the local clock alone, or 0 if a node has confirmed it.
+func (c *Core) TimeInDoubt() time.Duration { return c.Net.Status().TimeInDoubt }
+
+// ClockHasJumped reports whether the client time is more than maxStep after the last that was confirmed.
+func (c *Core) ClockHasJumped() bool {
+	mark := unixms.Time(c.Number(clockKey))
+	return mark == 0 || c.NowMS().Sub(mark) > maxStep
 }
 
 // NoteTime raises the clock's high-water mark to t, unless that is a jump of more than maxStep.
@@ -106,5 +127,8 @@ func earlier(a, b time.Time) time.Time {
 // Period formats the time between two instants for a notice.
 func Period(from, to time.Time) string {
 	const layout = "2006-01-02 15:04"
+	if to.Sub(from) < time.Minute { // both could read the same
+		to = from.Add(time.Minute)
+	}
 	return "from " + from.UTC().Format(layout) + " to " + to.UTC().Format(layout) + " UTC"
 }

@@ -68,7 +68,7 @@ func (d *device) conversations() int {
 	listed := map[string]bool{}
 	d.core.View(func(tx *store.Tx) error {
 		for id := range tx.ConversationTimes() {
-			if _, has := tx.Conversation(id, 0); has {
+			if _, has := tx.Conversation(id, 0, 1); has {
 				listed[id] = true
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/client/internal/content"
+	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -31,10 +32,15 @@ const (
 	syncTries = 5
 )
 
-// checkSendable reports whether a delivery may be sent. If not, it has delayed, failed or withdrawn it.
+// checkSendable reports whether a delivery may be sent. If not, it has delayed, failed, withdrawn or changed it.
 func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, error) {
 	if err := o.core.EnsureExclusive(ctx); err != nil {
 		return false, o.markDelayed(leg, err)
+	}
+	if conv.IsAhead(leg.SentAt, o.core.NowMS()) {
+		if kept, err := o.keepsDate(ctx, leg); !kept {
+			return false, err
+		}
 	}
 	if leg.Peer != o.core.Me.Key() && o.core.Keys.CheckActive("") == nil {
 		if err := o.catchUp(ctx, leg); err != nil {
@@ -76,6 +82,28 @@ func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, e
 	}
 	held, err := o.holdForFiles(leg)
 	return !held && err == nil, err
+}
+
+// CorrectDates repairs what a clock that was ahead has left. Call it only while online.
+func (o *Outbox) CorrectDates(context.Context) error {
+	return o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		if o.convs.CorrectDates(tx, fx) {
+			fx.Then(o.KickAll)
+		}
+		return tx.Err()
+	})
+}
+
+// keepsDate calls CorrectDates, and reports whether a delivery still has the date with which it was read.
+func (o *Outbox) keepsDate(ctx context.Context, leg store.Delivery) (kept bool, err error) {
+	if err := o.CorrectDates(ctx); err != nil {
+		return false, err
+	}
+	err = o.core.View(func(tx *store.Tx) error {
+		kept = len(tx.DeliveriesDated(leg.Message, leg.SentAt)) > 0
+		return tx.Err()
+	})
+	return kept && err == nil, err
 }
 
 // refuse handles a delivery of a device that is no longer active. If it was revoked, a text fails, so that the user

@@ -60,7 +60,7 @@ func BenchmarkConversations(b *testing.B) {
 						b.Fatalf("%d conversations, want 20", len(all))
 					}
 					for id := range all {
-						tx.Conversation(id, upTo)
+						tx.Conversation(id, upTo, 1)
 					}
 					return tx.Err()
 				}))
@@ -104,7 +104,7 @@ func TestUnreadCountsFollowEveryChange(t *testing.T) {
 					}
 				}
 			}
-			if got, _ := tx.Conversation("05", read); got.Unread != unread || got.Mentions != mentions {
+			if got, _ := tx.Conversation("05", read, 1); got.Unread != unread || got.Mentions != mentions {
 				rt.Errorf("got %d unread with %d mentions, want %d with %d", got.Unread, got.Mentions, unread, mentions)
 			}
 			return err
@@ -130,7 +130,7 @@ func TestNoMessageIsPlacedAfterTheTimeOfItsConversation(t *testing.T) {
 			tx.AddMessage(m)
 			tx.CorrectPosition(m.Sender, m.ID, 0, at.Draw(rt, "stored after all"),
 				at.Draw(rt, "sent after all"))
-			row, _ := tx.Conversation(m.Conversation, 0)
+			row, _ := tx.Conversation(m.Conversation, 0, 1)
 			if got := tx.ConversationTimes()[m.Conversation]; got < row.Last.Placed {
 				rt.Errorf("got %d, want %d at least", got, row.Last.Placed)
 			}

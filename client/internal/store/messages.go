@@ -194,6 +194,7 @@ type Query struct {
 	Conversation string
 	After        int64       // seq
 	Since        unixms.Time // placed
+	Now          unixms.Time // leave out the messages that have expired by then
 	Limit        int
 	Newest       bool // the newest Limit instead of the oldest
 	NotHandedOut bool // only received messages that were not handed out
@@ -202,6 +203,9 @@ type Query struct {
 	Sender       *ident.AccountID
 	UpTo, Beyond int64 // seq of a message: only those up to it, or after it, in result order
 }
+
+// unexpired selects the messages that have not expired by the time of its argument.
+const unexpired = "expires_at NOT BETWEEN 1 AND ?"
 
 // groupPrefix is the prefix of a group conversation's ID.
 const groupPrefix = "03"
@@ -223,6 +227,9 @@ func (tx *Tx) Messages(q Query) (out []Message, err error) {
 	}
 	if q.Since > 0 {
 		add("placed >= ?", q.Since)
+	}
+	if q.Now > 0 {
+		add(unexpired, q.Now)
 	}
 	if q.NotHandedOut {
 		add("mine = 0 AND handed_out = 0")
@@ -355,8 +362,8 @@ type ConversationRow struct {
 }
 
 // Conversation returns the summary of a conversation, or false if it has no messages.
-func (tx *Tx) Conversation(id string, readUpTo envelope.Seq) (out ConversationRow, ok bool) {
-	last, err := tx.Messages(Query{Conversation: id, Newest: true, Limit: 1})
+func (tx *Tx) Conversation(id string, readUpTo envelope.Seq, now unixms.Time) (out ConversationRow, ok bool) {
+	last, err := tx.Messages(Query{Conversation: id, Now: now, Newest: true, Limit: 1})
 	if err != nil || len(last) == 0 {
 		return out, false
 	}

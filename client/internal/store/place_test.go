@@ -90,7 +90,7 @@ func TestDirectMessageOrderIsIndependentOfArrival(t *testing.T) {
 					t.Fatalf("%+v: got %v, %v, want %q first", q, all, err, want[0].Text)
 				}
 			}
-			last, ok := tx.Conversation(peer.String(), 0)
+			last, ok := tx.Conversation(peer.String(), 0, 1)
 			if !ok || last.Last.Text != want[len(want)-1].Text {
 				t.Fatalf("last: got %q, want %q", last.Last.Text, want[len(want)-1].Text)
 			}

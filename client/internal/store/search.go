@@ -22,6 +22,7 @@ type Search struct {
 	Conversation string
 	Sender       *ident.AccountID
 	Since        unixms.Time         // placed
+	Now          unixms.Time         // as in Query
 	Files        bool                // only messages that may have attachments
 	Keep         func(*Message) bool // nil: all
 	Limit        int                 // 0: none
@@ -136,6 +137,9 @@ func (tx *Tx) read(s *Search, words []string, f source) (out []Message) {
 	}
 	if s.Files {
 		where += " AND " + mayHaveFiles
+	}
+	if s.Now > 0 {
+		add(unexpired, s.Now)
 	}
 	if s.Since > 0 {
 		add("placed >= ?", s.Since)
