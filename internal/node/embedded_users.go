@@ -25,6 +25,10 @@ func foundEmbedded(ctx context.Context, cfg EmbeddedConfig, plan Plan) (*directo
 	if len(cfg.Hosts) > 0 {
 		site.Host = cfg.Hosts[0].IP()
 	}
+	existing := filepath.Join(site.Out, "cluster.json")
+	if _, err := os.Stat(existing); err == nil && cfg.Backup == nil && cfg.Continue == nil {
+		return ReadClusterFile(existing)
+	}
 	var made *Founded
 	var h *backup.Header
 	var err error
