@@ -52,6 +52,8 @@ const (
 	classNodes    = "nodes"
 	classDays     = "days"
 	classMonths   = "months"
+	classAbsence  = "absence"
+	classClocks   = "clocks"
 	classRestores = "restores" // not in the default set
 )
 
@@ -139,6 +141,11 @@ var actions = []*action{
 	control("off", classOffline, 10, turnOff, onlineDevice),
 	control("cut", classOffline, 3, cutOff, onlineDevice),
 	control("on", classOffline, 16, turnOn, offlineDevice),
+	control("abandon", classAbsence, 1, abandonDevice, spareDevice),
+	control("vanish", classAbsence, 1, abandonAccount, spareAccount),
+	control("clock", classClocks, 3, setClock, anyDevice, duration("3h", "-3h", "365d", "-365d")),
+	control("clock", classClocks, 9, setClock, skewedDevice, duration("0s")),
+	control("age", scriptsOnly, 0, age),
 	control("crash", classNodes, 3, crashNode, healthyNode),
 	control("isolate", classNodes, 1, isolateNode, healthyNode),
 	control("throttle", classNodes, 1, throttleNode, healthyNode),

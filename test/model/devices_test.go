@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -26,22 +27,33 @@ type device struct {
 	thief *hostile.Thief // has its keys from before its removal, or is nil
 	heal  func()         // reconnects it; nil unless it is cut off
 
-	born      time.Time
-	parent    *device // the device that linked it, or nil
-	formerly  *device // the removed device whose profile it has, or nil
-	noHistory bool
-	limitedBy *device           // the device without history whose limit it has: itself, an ancestor, or nil
-	tooOld    map[*message]bool // the history that it was linked without
-	excluded  bool              // a recovery removed it
-	removedAt time.Time         // never while it belongs to the account
-	mayBeGone bool              // an attempt to remove it failed, possibly after taking effect
-	connected spans             // it ran and was not cut off
-	online    spans             // it was connected, and the cluster had no fault
+	born        time.Time
+	parent      *device // the device that linked it, or nil
+	formerly    *device // the removed device whose profile it has, or nil
+	noHistory   bool
+	limitedBy   *device           // the device without history whose limit it has: itself, an ancestor, or nil
+	tooOld      map[*message]bool // the history that it was linked without
+	excluded    bool              // a recovery removed it
+	removedAt   time.Time         // never while it belongs to the account
+	mayBeGone   bool              // an attempt to remove it failed, possibly after taking effect
+	connected   spans             // it ran and was not cut off
+	abandonedAt time.Time         // never while its user may open it again
+	online      spans             // it was connected, and the cluster had no fault
+
+	unanswered    spans         // it ran while it was cut off, or the cluster had a fault
+	skew          atomic.Int64  // a time.Duration: the error of its clock
+	clockAhead    spans         // that error was positive
+	furthestAhead time.Duration // its maximum
 }
 
 func (d *device) String() string { return d.name }
 
 func (d *device) removed() bool { return !d.removedAt.Equal(never) }
+
+func (d *device) abandoned() bool { return !d.abandonedAt.Equal(never) }
+
+// gone reports whether d will send and fetch nothing more.
+func (d *device) gone() bool { return d.removed() || d.abandoned() }
 
 func (d *device) markRemoved() { d.removedAt = earlier(d.removedAt, time.Now()) }
 
@@ -60,10 +72,11 @@ func (d *device) wrote(key, value string) {
 
 // newDevice returns a device without a profile.
 func (m *model) newDevice(a *account, name string) *device {
-	d := &device{name: name, account: a, removedAt: never, config: client.Config{
+	d := &device{name: name, account: a, removedAt: never, abandonedAt: never, config: client.Config{
 		Dir: m.t.TempDir(), Cluster: m.world.ClusterFile(), Label: name, Logger: m.transcript.logger(name),
 		Dial: m.world.Dialer(name), DialUDP: m.world.UDPDialer(name),
 	}}
+	d.config.Clock = d.now
 	if strings.HasSuffix(name, "2") { // the others depend on the nodes' copies of files
 		d.config.DownloadSize = client.DefaultDownloadSize
 	}
@@ -72,8 +85,14 @@ func (m *model) newDevice(a *account, name string) *device {
 
 // adopt adds a device that has got its profile to the model, and starts it.
 func (m *model) adopt(d *device) {
-	d.born, d.model = time.Now(), m
+	d.born = time.Now()
 	d.account.devices = append(d.account.devices, d)
+	m.manage(d)
+}
+
+// manage starts a device, and closes it at the end of the test.
+func (m *model) manage(d *device) {
+	d.model = m
 	m.t.Cleanup(func() {
 		if err := d.shutDown(); err != nil {
 			m.t.Errorf("close %s: %v", d, err)
@@ -83,7 +102,7 @@ func (m *model) adopt(d *device) {
 }
 
 func (m *model) start(d *device) {
-	if d.stop != nil || d.Client == nil {
+	if d.stop != nil || d.Client == nil || d.abandoned() {
 		return
 	}
 	ctx, cancel := context.WithCancel(m.t.Context())
@@ -162,14 +181,18 @@ func (m *model) noteConnections() {
 		if d.Client != nil && !d.removed() && d.Out() != nil && standingLimit(d) != noLimit {
 			d.markRemoved() // for its absence; from now on it has no opportunity to send
 		}
-		d.connected.set(d.stop != nil && d.heal == nil)
+		d.connected.set(d.stop != nil && d.heal == nil && !d.clockIsRejected())
+		d.unanswered.set(d.stop != nil && (d.heal != nil || !m.faults.none()))
 		d.online.set(d.connected.isOpen() && m.faults.none() && !d.removed())
 	}
 }
 
+func newAccountNamed(name string) *account {
+	return &account{name: name, blocks: map[*account]*spans{}, trusts: map[*account]bool{}, timers: map[*account]time.Duration{}}
+}
+
 func createAccount(ctx context.Context, m *model, c *call) (err error) {
-	a := &account{name: c.name, blocks: map[*account]*spans{}, trusts: map[*account]bool{},
-		timers: map[*account]time.Duration{}}
+	a := newAccountNamed(c.name)
 	d := m.newDevice(a, a.name+"1")
 	d.Client, a.phrase, err = client.Create(ctx, d.config, a.name)
 	if err != nil {

@@ -32,7 +32,12 @@
 // hour. With "downtime" devices and nodes are off, which is free. "uptime" is the same, because devices do not
 // tell the two apart. Afterwards the devices that ran before run again.
 //
-// "check" ends all faults, turns all devices on, and gives them up to twelve minutes to satisfy the oracle.
+// "age" makes all accounts and groups over a year old. An opening that ends with it is played once in a process and then
+// copied, so half of the pairs and of the random histories begin with one; the seed decides which. "abandon A2" and "vanish A"
+// turn a device or a person off for good. "clock A1 365d" makes a clock wrong, and "clock A1 0s" sets it.
+//
+// "check" ends all faults, sets all clocks, turns on the devices that are not abandoned, and gives them up to twelve minutes to
+// satisfy the oracle. Their users open the requests of strangers.
 // Expectations do not wait. Their patterns are regular expressions:
 //
 //	expect A1 has x                     A1 shows the message x
@@ -94,6 +99,7 @@
 //	MODEL_STEPS     steps of a history (120)
 //	MODEL_NODES     nodes at its start (by the seed's last digit: 3 for 3 and 7, 5 for 9, otherwise 1)
 //	MODEL_KEEP      its keep-days (14 for every third seed, otherwise 90)
+//	MODEL_OLD       1 begins histories and pairs with old accounts, and 0 with new ones
 //	MODEL_CLASSES   classes of actions, such as messages,link; or changes to the default, such as
 //	                +restores,-months (all but restores)
 //	MODEL_SHRINK    runs to spend on shrinking a failing history (40); 0 turns shrinking off

@@ -16,6 +16,7 @@ type history struct {
 	steps int
 	setup
 	classes []string
+	old     bool // its accounts and its first group are over a year old
 }
 
 // maxDraws bounds the search for an action that is possible, in case the classes allow none.
@@ -58,11 +59,19 @@ func (h history) play(t *testing.T) outcome {
 			bag = append(bag, slices.Repeat([]*action{a}, a.weight)...)
 		}
 	}
-	return withModel(t, h.setup, func(m *model) {
-		m.playText(opening)
-		if slices.Contains(h.classes, classGroups) || slices.Contains(h.classes, classMembers) {
-			m.playText(fmt.Sprintf(groupOpening, choose(rand.New(rand.NewPCG(h.seed, 0)), sortedKeys(forms))))
-		}
+	text := opening
+	if slices.Contains(h.classes, classGroups) || slices.Contains(h.classes, classMembers) {
+		text += fmt.Sprintf(groupOpening, choose(rand.New(rand.NewPCG(h.seed, 0)), sortedKeys(forms)))
+	}
+	if h.old {
+		text += "\nage"
+	}
+	s, err := parseScript(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.setup = h.setup
+	return playScript(t, s, false, func(m *model) {
 		m.lenient = true
 		for step := range h.steps {
 			// With a generator for each step, one that goes differently in a second run does not shift the rest.
@@ -89,7 +98,7 @@ func (m *model) epilogue(classes []string) string {
 	write := func(from *device, to string) {
 		steps = append(steps, fmt.Sprintf("try send %s %s last%d", from, to, len(steps)))
 	}
-	current := filter(m.devices(), func(d *device) bool { return !d.removed() })
+	current := filter(m.devices(), func(d *device) bool { return !d.gone() })
 	if m.hasRemovedDevice() {
 		steps = append(steps, fmt.Sprint("sleep ", opportunity+rekeyTime))
 		for _, g := range m.groups {

@@ -82,7 +82,7 @@ func (m *model) noteMemberships() {
 
 func (m *model) noteDeparture(g *group, a *account) {
 	s := g.member(a)
-	for _, d := range filter(m.devices(), func(d *device) bool { return !d.removed() }) {
+	for _, d := range filter(m.devices(), func(d *device) bool { return !d.gone() }) {
 		v := m.groupOn(d, g)
 		if v.Status == client.GroupJoined && v.Commits > s.commits && !lists(v, a) {
 			s.possible.set(false)

@@ -94,21 +94,35 @@ type outcome struct {
 }
 
 // withModel runs story on a new cluster in fake time.
-func withModel(t *testing.T, s setup, story func(m *model)) (out outcome) {
+func withModel(t *testing.T, s setup, story func(m *model)) outcome {
 	t.Helper()
+	return withModelFrom(t, s, nil, story)
+}
+
+// withModelFrom is withModel in a copy of a template, unless that is nil.
+func withModelFrom(t *testing.T, s setup, from *template, story func(m *model)) (out outcome) {
+	t.Helper()
+	var snapshot *swarmtest.Snapshot
+	if from != nil {
+		snapshot = from.cluster
+	}
 	log := newTranscript(t)
 	// One swarm per cluster is the cheapest; on five nodes a second one separates the accounts.
 	cfg := node.EmbeddedConfig{Nodes: s.nodes, Swarms: 1 + s.nodes/5, KeepDays: s.keepDays, Logger: log.logger("nodes")}
 	ends := new(hostile.Ends)
 	cfg.Storage = ends.Storage
-	swarmtest.SerialBubble(t, cfg, func(t *testing.T, w *swarmtest.World) {
+	swarmtest.ResumeBubble(t, snapshot, cfg, func(t *testing.T, w *swarmtest.World) {
 		w.Honest = true
 		m := &model{t: t, world: w, transcript: log, journal: newJournal(), played: script{setup: s},
 			keep: time.Duration(s.keepDays) * day, ends: ends}
 		ends.Runs = m.nodeRuns
 		w.Net.Shape(memnet.Quality{Delay: linkDelay})
-		// The default proof of work for a username takes seconds of a processor.
-		m.must("set the cost of usernames", w.SetLimit(t.Context(), "name-stamp-bits", 1))
+		if from != nil {
+			from.resume(m)
+		} else {
+			// The default proof of work for a username takes seconds of a processor.
+			m.must("set the cost of usernames", w.SetLimit(t.Context(), "name-stamp-bits", 1))
+		}
 		defer func() {
 			if t.Failed() {
 				t.Logf("played so far:\n%s", m.played)

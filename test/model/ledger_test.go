@@ -35,9 +35,9 @@ type account struct {
 	isDeleted bool // the attempt has succeeded
 }
 
-// current returns the devices that have not been removed.
+// current returns the devices that have been neither removed nor abandoned.
 func (a *account) current() []*device {
-	return filter(a.devices, func(d *device) bool { return !d.removed() })
+	return filter(a.devices, func(d *device) bool { return !d.gone() })
 }
 
 // blockedSince reports whether a has blocked b at any time since t.

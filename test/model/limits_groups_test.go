@@ -41,7 +41,7 @@ func departureLimit(s *membership, views []client.Group) limit {
 		return noLimit
 	}
 	hasAdmin := slices.ContainsFunc(views, func(v client.Group) bool { return v.Role == client.RoleAdmin })
-	if !hasAdmin || s.left.by.removed() && time.Since(s.left.at) >= max(s.left.by.model.keep, 30*day) {
+	if !hasAdmin || s.left.by.gone() && time.Since(s.left.at) >= max(s.left.by.model.keep, 30*day) {
 		return limitFormerMember
 	}
 	return noLimit
@@ -57,11 +57,11 @@ func (m *model) joinLimit(a *account, g *group, status client.GroupStatus) limit
 	}
 	admitted := g.member(a).admitted
 	for _, d := range a.devices {
-		if d.Client == nil || !d.removed() || g.member(a).certain.isOpen() {
+		if d.Client == nil || !d.gone() || g.member(a).certain.isOpen() {
 			continue
 		}
 		shown := m.groupOn(d, g).Status
-		unshared := !d.removedAt.Before(admitted) && writeLimit(d, admitted) != noLimit
+		unshared := !earlier(d.removedAt, d.abandonedAt).Before(admitted) && writeLimit(d, admitted) != noLimit
 		if shown == client.GroupWaiting || shown == client.GroupJoined && unshared {
 			return limitRemovedSender
 		}
@@ -74,7 +74,7 @@ func (m *model) joinLimit(a *account, g *group, status client.GroupStatus) limit
 func (m *model) unsharedJoinLimit(a *account, g *group) limit {
 	joined := g.member(a).joined
 	knows := func(d *device) bool { return m.groupOn(d, g).Status != "" }
-	if joined.by == nil || !joined.by.removed() || slices.ContainsFunc(a.current(), knows) {
+	if joined.by == nil || !joined.by.gone() || slices.ContainsFunc(a.current(), knows) {
 		return noLimit
 	}
 	return writeLimit(joined.by, joined.at)
@@ -113,7 +113,7 @@ func (m *model) knowsAdmin(d *device, g *group, admin *membership) bool {
 // lostKeysLimit returns the limit by which a neither reads nor writes in g: only removed devices have its keys.
 func (m *model) lostKeysLimit(a *account, g *group) limit {
 	mayHaveKeys := func(d *device) bool { return m.groupOn(d, g).Status != client.GroupReturning }
-	if slices.ContainsFunc(a.devices, (*device).removed) && !slices.ContainsFunc(a.current(), mayHaveKeys) {
+	if slices.ContainsFunc(a.devices, (*device).gone) && !slices.ContainsFunc(a.current(), mayHaveKeys) {
 		return limitRejoin
 	}
 	return noLimit
@@ -167,7 +167,14 @@ func readmissionLateLimit(t transfer, d *device) limit {
 	return noLimit
 }
 
-// adminLimit returns the limit by which no admin of g has its keys: its creator had no opportunity to store spare keys.
-func adminLimit(g *group) limit {
+// adminLimit returns the limit by which no admin of g has its keys: one has stopped opening the app, or its creator had no
+// opportunity to store spare keys. v is g as a member shows it.
+func (m *model) adminLimit(g *group, v client.Group) limit {
+	for _, member := range v.Members {
+		a := find(m.accounts, func(a *account) bool { return a.id == member.Account })
+		if member.Role == client.RoleAdmin && a != nil && a.absentSince().Before(never) {
+			return limitAbsence
+		}
+	}
 	return writeLimit(g.created.by, g.created.at)
 }

@@ -27,11 +27,13 @@ const (
 	limitRejoin        limit = "Rejoin"
 	limitForwardedFile limit = "Forwarded file"
 	limitRestore       limit = "Restore"
+	limitAbsence       limit = "Absence"
+	limitWrongClock    limit = "Wrong clock"
 )
 
 var limits = []limit{limitExpiry, limitFullMailbox, limitRemovedSender, limitWithdrawn, limitLostDevices,
 	limitFormerMember, limitNoHistory, limitOldMessage, limitRejoin, limitForwardedFile,
-	limitRestore}
+	limitRestore, limitAbsence, limitWrongClock}
 
 const (
 	// opportunity is how long a device must have been online before it is blamed for not sending or fetching.
@@ -55,7 +57,7 @@ type transfer struct {
 // removed first.
 func sendingSpan(d *device, queued time.Time) span {
 	s := span{d.connected.heldFor(0, queued), d.online.heldFor(opportunity, queued)}
-	if !d.removed() {
+	if !d.gone() {
 		s.until = earlier(s.until, time.Now())
 	}
 	return storedAgain(d, s)
@@ -68,7 +70,7 @@ const replayTime = 7 * time.Minute
 func (m *model) unsettled(r rollback) span {
 	s := span{r.lost.until, r.lost.until}
 	for _, d := range m.devices() {
-		if !d.removed() && d.born.Before(s.from) {
+		if !d.gone() && d.born.Before(s.from) {
 			s.until = later(s.until, d.online.heldFor(replayTime, s.from))
 		}
 	}
@@ -84,7 +86,7 @@ func storedAgain(d *device, s span) span {
 			continue
 		}
 		again := d.online.heldFor(opportunity, after.until)
-		if !d.removed() {
+		if !d.gone() {
 			again = earlier(again, time.Now())
 		}
 		s.until = later(s.until, again)
@@ -125,7 +127,7 @@ func (m *model) resentLimit(t transfer) limit {
 // lostLimit returns the limit by which a restore may have taken x from an account: nobody who had it could store
 // it again.
 func (m *model) lostLimit(x *message, t transfer, a *account) limit {
-	removed := filter(a.devices, (*device).removed)
+	removed := filter(a.devices, (*device).gone)
 	if m.resentLimit(t) != noLimit && (mayBeGone(x, x.from.account) || m.journal.everShown(x, removed)) {
 		return limitRestore
 	}
@@ -213,7 +215,7 @@ func repetitionLimit(x *message, stored, acknowledged time.Time) limit {
 
 // transferLimit returns the limit by which all devices of a may lack t.
 func transferLimit(t transfer, a *account) limit {
-	if t.from.account == a && !t.from.removed() {
+	if t.from.account == a && !t.from.gone() {
 		return noLimit
 	}
 	if t.stored.until.Equal(never) {
@@ -314,7 +316,7 @@ func receiptLimit(x *message) limit {
 // unverifiedLimit returns the limit by which a shows x as an unverified request: only a removed device had the
 // certificates of its sender.
 func (o *oracle) unverifiedLimit(x *message, a *account) limit {
-	if x.to.account != a || a.trusts[x.from.account] || !slices.ContainsFunc(a.devices, (*device).removed) {
+	if x.to.account != a || a.trusts[x.from.account] || !slices.ContainsFunc(a.devices, (*device).gone) {
 		return noLimit
 	}
 	for _, d := range o.devicesOf(a) {
@@ -382,8 +384,30 @@ func fileLimit(x *message) limit {
 	}
 	for _, r := range x.from.model.rollbacks {
 		lost := (spans{sendingSpan(upload.from, upload.queued)}).overlaps(r.lost)
-		if lost && (upload.from.removed() || mayBeGone(upload, upload.from.account)) {
+		if lost && (upload.from.gone() || mayBeGone(upload, upload.from.account)) {
 			return limitRestore
+		}
+	}
+	return noLimit
+}
+
+// dayKeyLimit returns the limit by which mail to a, which may be nil, stays queued: it has no day key left.
+func (m *model) dayKeyLimit(a *account) limit {
+	if a != nil && time.Since(a.absentSince()) >= m.keep {
+		return limitAbsence
+	}
+	return noLimit
+}
+
+// clockLimit returns the limit by which a may have erased x early: one of its devices ran with a clock that was past the
+// timer of x, and had no answer from the cluster.
+func clockLimit(x *message, a *account) limit {
+	for _, d := range a.devices {
+		for _, ahead := range d.clockAhead {
+			ahead.until = earlier(ahead.until, time.Now())
+			if x.mayHaveExpired(ahead.until.Add(d.furthestAhead)) && d.unanswered.overlaps(ahead) {
+				return limitWrongClock
+			}
 		}
 	}
 	return noLimit

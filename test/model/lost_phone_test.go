@@ -199,7 +199,7 @@ func (o *oracle) judgeDeletion(a *account) {
 		return
 	}
 	for _, d := range a.devices {
-		if d.Client != nil && !d.removedAt.Before(a.deletion.from) && !d.Account().Deleted {
+		if d.Client != nil && !d.abandoned() && !d.removedAt.Before(a.deletion.from) && !d.Account().Deleted {
 			o.fail("deletion-unknown", "%s does not know that its account was deleted", d)
 		}
 	}

@@ -20,14 +20,17 @@ const (
 // fixedHistories are played by every long run of the tests, and the first three by the gate. Those must find
 // every sabotage, so run TestOracleFindsSabotages after a change of the actions or their weights.
 var fixedHistories = []history{
-	{seed: 4, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: defaultClasses()},
+	{seed: 4, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: kindClasses},
 	{seed: 27, steps: defaultSteps, setup: setup{nodes: 3, keepDays: 90}, classes: gateClasses},
-	{seed: 11, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: defaultClasses()},
+	{seed: 11, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: kindClasses},
 	{seed: 21, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: gateClasses},
-	{seed: 8, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: defaultClasses()},
-	{seed: 14, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 90}, classes: defaultClasses()},
+	{seed: 8, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: kindClasses},
+	{seed: 14, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 90}, classes: kindClasses},
+	{seed: 2, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 90}, classes: defaultClasses(), old: true},
 	{seed: 29, steps: defaultSteps, setup: setup{nodes: 5, keepDays: 90}, classes: gateClasses},
 }
+
+var kindClasses = filter(defaultClasses(), func(class string) bool { return class != classAbsence && class != classClocks })
 
 var gateClasses = []string{classMessages, classChanges, classSettings, classContacts, classTimers, classGroups,
 	classNames, classOffline, classNodes, classDays}
@@ -74,7 +77,7 @@ func playPath(t *testing.T, path string) outcome {
 	if !slices.ContainsFunc(slices.Concat(s.lines...), asserts) {
 		t.Fatal("the script has neither a check nor an expectation")
 	}
-	return withModel(t, s.setup, func(m *model) { m.play(s.lines...) })
+	return playScript(t, s, false, nil)
 }
 
 func playFile(t *testing.T, path string) {
@@ -118,7 +121,8 @@ func TestRandomHistories(t *testing.T) {
 		nodes := []int{1, 1, 1, 3, 1, 1, 1, 3, 1, 5}[seed%10]
 		keepDays := []int{90, 14, 90}[seed%3]
 		cluster := setup{number(t, "MODEL_NODES", nodes), number(t, "MODEL_KEEP", keepDays)}
-		runHistory(t, history{seed, number(t, "MODEL_STEPS", defaultSteps), cluster, selected})
+		old := number(t, "MODEL_OLD", int(seed/2%2)) == 1 // independent of the number of nodes
+		runHistory(t, history{seed, number(t, "MODEL_STEPS", defaultSteps), cluster, selected, old})
 	}
 }
 
@@ -140,8 +144,12 @@ func runHistory(t *testing.T, h history) {
 		for _, f := range out.findings {
 			t.Logf("seed %d: %v", h.seed, f)
 		}
-		t.Logf("repeat with: MODEL_SEEDS=%d MODEL_NODES=%d MODEL_KEEP=%d MODEL_STEPS=%d MODEL_CLASSES=%s", h.seed,
-			h.nodes, h.keepDays, h.steps, strings.Join(h.classes, ","))
+		old := 0
+		if h.old {
+			old = 1
+		}
+		t.Logf("repeat with: MODEL_SEEDS=%d MODEL_NODES=%d MODEL_KEEP=%d MODEL_STEPS=%d MODEL_OLD=%d MODEL_CLASSES=%s", h.seed,
+			h.nodes, h.keepDays, h.steps, old, strings.Join(h.classes, ","))
 		runs := number(t, "MODEL_SHRINK", defaultShrinkRuns)
 		text := annotate(shrinkOutcome(t, out, runs))
 		if runs > 0 {

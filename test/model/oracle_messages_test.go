@@ -126,7 +126,8 @@ func (o *oracle) judgeRemoval(x *message, t transfer, d *device) {
 
 // mayBeGone reports whether a user's action or a timer may have removed x from a.
 func mayBeGone(x *message, a *account) bool {
-	return x.cleared[a] || x.withdrawn || x.deletedForEveryone() || x.mayHaveExpired(time.Now())
+	return x.cleared[a] || x.withdrawn || x.deletedForEveryone() || x.mayHaveExpired(time.Now()) ||
+		clockLimit(x, a) != noLimit
 }
 
 // mayHaveExpired reports whether a timer of x may have run out by a time.
@@ -215,6 +216,7 @@ func (o *oracle) judgeState(x *message, t transfer) {
 		case s.state == client.StateRead && !x.readBy[x.to.account]:
 			o.fail("false-read", "%v is read on %s, but its recipient has not read it", x, d)
 		case s.state == client.StateQueued && ageLimit(author, x) != noLimit && o.missedOutcome(x, d):
+		case s.state == client.StateQueued && o.dayKeyLimit(x.to.account) != noLimit:
 		case s.state == client.StateQueued && !o.awaitsRejoin(d, x.to.group):
 			o.fail("stuck", "%v is still queued on %s: %v", x, d, s.cause)
 		case s.state == client.StateFailed && scheduleLimit(x, t, d) != noLimit:

@@ -54,5 +54,5 @@ func (o *oracle) rekeyedBy(g *group, removed *device) time.Time {
 
 // hasRemovedDevice reports whether a removed device still has its profile.
 func (m *model) hasRemovedDevice() bool {
-	return slices.ContainsFunc(m.devices(), func(d *device) bool { return d.removed() && d.Client != nil })
+	return slices.ContainsFunc(m.devices(), func(d *device) bool { return d.removed() && d.Client != nil && !d.abandoned() })
 }

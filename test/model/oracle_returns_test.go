@@ -76,7 +76,7 @@ func (o *oracle) judgeAdmin(g *group) {
 	if len(views) == 0 || slices.ContainsFunc(views, func(v client.Group) bool { return v.Role == client.RoleAdmin }) {
 		return
 	}
-	if adminLimit(g) == noLimit {
+	if o.adminLimit(g, views[0]) == noLimit {
 		o.fail("group-without-admin", "no device can change %v, which is %s", g, o.describeGroup(views[0]))
 	}
 }

@@ -20,6 +20,7 @@ var settling = []time.Duration{
 func check(m *model, _ *call) {
 	m.mend()
 	for _, d := range m.devices() {
+		setClock(m, &call{device: d})
 		m.reconnect(d) // removed ones too: they must find out, and do no harm
 	}
 	m.noteConnections()
@@ -35,6 +36,7 @@ func check(m *model, _ *call) {
 			break
 		}
 		o.approveUndone()
+		o.openRequests()
 	}
 	for _, f := range findings {
 		m.record(f)
@@ -64,7 +66,7 @@ type oracle struct {
 func (m *model) newOracle() *oracle {
 	o := &oracle{model: m, views: map[*device]*view{}}
 	for _, d := range m.devices() {
-		if d.Client == nil {
+		if d.Client == nil || d.abandoned() {
 			continue
 		}
 		out := d.Out()

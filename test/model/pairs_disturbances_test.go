@@ -31,6 +31,10 @@ var partyDisturbances = []disturbance{
 	{name: "away-long", apply: func(w *scriptWriter, party string) {
 		stayAway(w, party, time.Duration(w.keepDays-3)*day)
 	}},
+	{name: "never-returns", apply: func(w *scriptWriter, party string) { w.write("abandon %s; %s", party, settle) }},
+	wrongClock("hours-ahead", "3h"),
+	wrongClock("year-ahead", "365d"),
+	wrongClock("year-behind", "-365d"),
 	{name: "replaces-device", apply: func(w *scriptWriter, party string) {
 		w.write("%s; off %s", settle, party)
 		replaceDevice(w, party)
@@ -74,6 +78,19 @@ func closeEarly(w *scriptWriter, party string) {
 	w.write("on %s; sleep 5s; off %[1]s; %s", party, settle)
 	w.proceed(w.untilNeeded(party))
 	w.write("on %s; %s", party, settle)
+}
+
+// wrongClock starts a device with a wrong clock. Its user writes at once, and sets the clock two minutes later.
+func wrongClock(name, skew string) disturbance {
+	return disturbance{name: name, apply: func(w *scriptWriter, party string) {
+		wasOff := w.off[party]
+		w.write("%s; off %s; clock %[2]s %s", settle, party, skew)
+		w.write("try send %s G1 misdated-all; try send %[1]s %s misdated", party, contactOf(party))
+		w.write("on %s; sleep 2m; clock %[1]s 0s; %s", party, settle)
+		if wasOff {
+			w.write("off %s", party)
+		}
+	}}
 }
 
 // stayAway lets the others proceed in the middle of the absence, so that both they and the party meet old state.

@@ -2,6 +2,7 @@ package model
 
 import (
 	"fmt"
+	"hash/crc32"
 	"os"
 	"regexp"
 	"slices"
@@ -12,12 +13,26 @@ import (
 )
 
 // maxPairs bounds the time of a whole run.
-const maxPairs = 1500
+const maxPairs = 2000
 
 // A pair is a procedure with one disturbance. Its name is PROCEDURE.GAP.PARTY.DISTURBANCE.
 type pair struct {
 	name   string
 	script script
+	opened int // the number of lines that create its accounts and its group
+}
+
+// isOld reports whether the pair is played with old accounts. Half of the pairs are, and the seed decides which.
+func (p pair) isOld(t *testing.T) bool {
+	lot := uint64(crc32.ChecksumIEEE([]byte(p.name))) + testenv.Seed()
+	return number(t, "MODEL_OLD", int(lot%2)) == 1
+}
+
+// aged returns the script with accounts and a group that are over a year old.
+func (p pair) aged() script {
+	s := p.script
+	s.lines = slices.Insert(slices.Clone(s.lines), p.opened, mustParseLine("age"))
+	return s
 }
 
 // allPairs returns each procedure undisturbed, and with each disturbance of each party in each gap. Of those with the
@@ -27,7 +42,7 @@ func allPairs() (pairs []pair) {
 	add := func(name string, w *scriptWriter) {
 		if text := w.script.String(); !w.impossible && !seen[text] {
 			seen[text] = true
-			pairs = append(pairs, pair{name, w.script})
+			pairs = append(pairs, pair{name, w.script, w.opened})
 		}
 	}
 	nothing := disturbance{harmless: true, apply: func(w *scriptWriter, _ string) { w.write(settle) }}
@@ -140,7 +155,11 @@ func chosenPairs(t *testing.T) (chosen []pair) {
 func runPair(t *testing.T, p pair) {
 	t.Run(p.name, func(t *testing.T) {
 		t.Parallel()
-		out := withModel(t, p.script.setup, func(m *model) { m.play(p.script.lines...) })
+		if p.isOld(t) {
+			t.Log("with old accounts: repeat with MODEL_OLD=1")
+			p.script = p.aged()
+		}
+		out := playScript(t, p.script, false, nil)
 		for _, f := range filter(out.findings, isKnown) {
 			t.Logf("known failure %s: %v", f.known, f)
 		}

@@ -16,10 +16,12 @@ type scriptWriter struct {
 	script
 	remaining  []command // of the procedure
 	tolerant   bool      // the remaining commands may fail
+	opened     int       // see pair
 	impossible bool      // the disturbance does not apply to the party
 
 	devices   map[string][]string // the current ones, by account
 	off       map[string]bool
+	abandoned map[string]bool
 	unmoved   map[string]bool   // accounts that a continued cluster does not have yet
 	standIns  map[string]string // for lost devices
 	labels    map[string]bool
@@ -30,12 +32,13 @@ type scriptWriter struct {
 
 func newScriptWriter(keepDays int) *scriptWriter {
 	return &scriptWriter{
-		script:   script{setup: setup{nodes: 1, keepDays: keepDays}},
-		devices:  map[string][]string{},
-		off:      map[string]bool{},
-		unmoved:  map[string]bool{},
-		standIns: map[string]string{},
-		labels:   map[string]bool{},
+		script:    script{setup: setup{nodes: 1, keepDays: keepDays}},
+		devices:   map[string][]string{},
+		off:       map[string]bool{},
+		abandoned: map[string]bool{},
+		unmoved:   map[string]bool{},
+		standIns:  map[string]string{},
+		labels:    map[string]bool{},
 	}
 }
 
@@ -85,6 +88,9 @@ func (w *scriptWriter) hasEffect(c command) bool {
 	if devices, known := w.devices[accountOf(actor)]; known && len(devices) == 0 {
 		return false // its account is deleted
 	}
+	if w.abandoned[actor] {
+		return false
+	}
 	switch c.words[0] {
 	case "on":
 		return w.off[actor]
@@ -129,6 +135,9 @@ func (w *scriptWriter) follow(c command) {
 		if !w.off[args[0]] {
 			delete(w.unmoved, accountOf(args[0]))
 		}
+	case "abandon":
+		w.abandoned[args[0]] = true
+		w.off[args[0]] = true
 	case "block":
 		w.blocked = true
 	case "check":
@@ -202,10 +211,17 @@ func downtimeOf(commands []command) (total time.Duration) {
 func (w *scriptWriter) open(p procedure) {
 	w.write("account A; account B; contacts A1 B1; group A1 G1 %s; add A1 G1 B 0; sleep 10s", p.form)
 	if p.third != "" {
-		w.write("account C; contacts A1 C1; send C1 A c-direct")
+		w.write("account C; contacts A1 C1")
 	}
 	if p.third == asMember {
-		w.write("add A1 G1 C 0; sleep 10s; send C1 G1 c-group")
+		w.write("add A1 G1 C 0; sleep 10s")
+	}
+	w.opened = len(w.lines)
+	if p.third != "" {
+		w.write("send C1 A c-direct")
+	}
+	if p.third == asMember {
+		w.write("send C1 G1 c-group")
 	}
 	if p.devices != "" {
 		w.write("%s; sleep 10s", p.devices)
@@ -241,7 +257,7 @@ func (w *scriptWriter) probe(p procedure) {
 	}
 	w.write("%s; check", settle)
 
-	devices := w.devices[p.backup]
+	devices := filter(w.devices[p.backup], func(d string) bool { return !w.abandoned[d] })
 	if len(devices) == 0 {
 		return
 	}

@@ -89,7 +89,9 @@ func (m *model) messageNamed(label string) *message {
 var (
 	anyDevice     = deviceParam(func(*call, *device) bool { return true })
 	onlineDevice  = deviceParam(func(_ *call, d *device) bool { return d.connected.isOpen() })
-	offlineDevice = deviceParam(func(_ *call, d *device) bool { return !d.connected.isOpen() })
+	offlineDevice = deviceParam(func(_ *call, d *device) bool { return d.stop == nil || d.heal != nil })
+	skewedDevice  = deviceParam(func(_ *call, d *device) bool { return d.skew.Load() != 0 })
+	spareDevice   = deviceParam(func(_ *call, d *device) bool { return len(d.account.current()) > 1 })
 	sibling       = deviceParam(func(c *call, d *device) bool { return d != c.device && d.account == c.device.account })
 	foreignDevice = deviceParam(func(c *call, d *device) bool { return d.account != c.device.account })
 )
@@ -103,10 +105,13 @@ func deviceParam(fits func(*call, *device) bool) param {
 		} else {
 			c.other = d
 		}
-		return missingIf(d == nil || d.Client == nil)
+		return missingIf(d == nil || d.Client == nil || d == c.device && d.abandoned())
 	}
 	return param{"DEVICE", parse, func(m *model, c *call) []string {
-		return names(m.devices(), (*device).String, func(d *device) bool { return !d.removed() && fits(c, d) })
+		return names(m.devices(), (*device).String, func(d *device) bool {
+			acts := c.device == nil
+			return !d.removed() && !(acts && d.abandoned()) && fits(c, d)
+		})
 	}}
 }
 
@@ -114,6 +119,12 @@ var (
 	otherAccount     = accountParam(func(_ *model, c *call, a *account) bool { return a != c.device.account })
 	reachableAccount = accountParam(func(m *model, _ *call, a *account) bool {
 		return m.faults.none() && !m.mayRepairGroups(a)
+	})
+
+	// Two people stay, so that there is somebody to serve.
+	spareAccount = accountParam(func(m *model, _ *call, a *account) bool {
+		present := filter(m.accounts, func(b *account) bool { return len(b.current()) > 0 })
+		return len(present) > 2 && slices.Contains(present, a)
 	})
 
 	requester = accountParam(func(m *model, c *call, a *account) bool {

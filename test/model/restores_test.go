@@ -124,7 +124,7 @@ func (m *model) noteRollback(backup time.Time) {
 
 // gatherDevices brings the devices online that have not been removed, first those that were last online.
 func (m *model) gatherDevices() {
-	devices := filter(m.devices(), func(d *device) bool { return !d.removed() && len(d.connected) > 0 })
+	devices := filter(m.devices(), func(d *device) bool { return !d.gone() && len(d.connected) > 0 })
 	lastOnline := func(d *device) time.Time { return d.connected[len(d.connected)-1].until }
 	slices.SortStableFunc(devices, func(d, e *device) int { return lastOnline(e).Compare(lastOnline(d)) })
 	for _, d := range devices {

@@ -30,10 +30,7 @@ func shrink(s script, maxRuns int, fails func(script) (script, bool)) script {
 func shrinkOutcome(t *testing.T, out outcome, maxRuns int) outcome {
 	kind := out.findings[0].kind
 	shrink(out.script, maxRuns, func(candidate script) (script, bool) {
-		got := withModel(t, candidate.setup, func(m *model) {
-			m.lenient = true
-			m.play(candidate.lines...)
-		})
+		got := playScript(t, candidate, true, nil)
 		if !hasKind(got.findings, kind) {
 			return candidate, false
 		}

@@ -46,8 +46,40 @@ func Bubble(t *testing.T, cfg node.EmbeddedConfig, story func(t *testing.T, w *W
 // SerialBubble is Bubble without t.Parallel, so that a test can play several stories in turn.
 func SerialBubble(t *testing.T, cfg node.EmbeddedConfig, story func(t *testing.T, w *World)) {
 	t.Helper()
+	ResumeBubble(t, nil, cfg, story)
+}
+
+// A Snapshot is the state of a cluster at a time of its bubble.
+type Snapshot struct {
+	dir string
+	at  time.Time
+}
+
+// Snapshot copies the nodes' directories to dir, which must outlast the stories that resume them.
+func (w *World) Snapshot(t testing.TB, dir string) *Snapshot {
+	t.Helper()
+	s := &Snapshot{dir: dir}
+	w.whileOff(t, func() {
+		if err := CopyTree(dir, w.Dir()); err != nil {
+			t.Fatal(err)
+		}
+		s.at = time.Now()
+	})
+	return s
+}
+
+// ResumeBubble is SerialBubble with a copy of a snapshot's cluster, at its time, unless from is nil. cfg must be the same.
+func ResumeBubble(t *testing.T, from *Snapshot, cfg node.EmbeddedConfig, story func(t *testing.T, w *World)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(calm) })
+		if from != nil {
+			time.Sleep(time.Until(from.at) + time.Second)
+			cfg.Dir = t.TempDir()
+			if err := CopyTree(cfg.Dir, from.dir); err != nil {
+				t.Fatal(err)
+			}
+		}
 		w := &World{Net: memnet.New(1), Honest: cfg.Storage == nil, first: cfg}
 		if cfg.Nodes == 0 {
 			cfg.Nodes = 5
@@ -92,7 +124,7 @@ func (w *World) Backup(t testing.TB) (restore func()) {
 	t.Helper()
 	backup := t.TempDir()
 	replace := func(to, from string) {
-		if err := errors.Join(os.RemoveAll(to), copyTree(to, from)); err != nil {
+		if err := errors.Join(os.RemoveAll(to), CopyTree(to, from)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -163,8 +195,8 @@ func (w *World) UDPDialer(host string) func(ctx context.Context, addr string) (n
 	return func(ctx context.Context, addr string) (net.Conn, error) { return h.DialContext(ctx, "udp", addr) }
 }
 
-// copyTree is os.CopyFS that keeps permissions: nodes refuse keys that others can read.
-func copyTree(to, from string) error {
+// CopyTree is os.CopyFS that keeps permissions: nodes refuse keys that others can read.
+func CopyTree(to, from string) error {
 	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
 		return err
 	}
