@@ -41,11 +41,16 @@ func (o *Outbox) noteAbsence(peer ident.PeerKey, outcome error) {
 	o.Removed.Fire()
 }
 
-// CountAbsent returns how many of the deliveries that are due by a time are for absent peers. They can take weeks, or for ever.
+// CountAbsent returns how many of the deliveries that are due by a time wait for absent peers. They can take weeks, or for ever.
 func (o *Outbox) CountAbsent(tx *store.Tx, due unixms.Time) (n int) {
-	for peer, why := range o.absent.Range {
-		if why != keylessOnce {
-			n += tx.CountDeliveriesTo(peer.(ident.PeerKey), due)
+	for key, why := range o.absent.Range {
+		if why == keylessOnce {
+			continue
+		}
+		peer := key.(ident.PeerKey)
+		n += tx.CountDeliveriesTo(peer, due)
+		if due == store.Held {
+			n += tx.CountHeldCopies(peer)
 		}
 	}
 	return n

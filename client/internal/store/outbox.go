@@ -331,6 +331,16 @@ func (tx *Tx) CountDeliveriesTo(peer ident.PeerKey, due unixms.Time) (n int) {
 	return n
 }
 
+// CountHeldCopies returns how many copies for the account's devices wait for a message to a mailbox.
+func (tx *Tx) CountHeldCopies(peer ident.PeerKey) (n int) {
+	tx.Query("SELECT count(*) FROM outbox WHERE kind = ? AND due = ? AND message IN (SELECT message FROM outbox WHERE peer = ? AND "+
+		unacked+")", []any{int(DeliveryCopy), Held, peer[:]}, func(s *sqlite3.Stmt) bool {
+		n = s.ColumnInt(0)
+		return false
+	})
+	return n
+}
+
 // CountUnsent returns how many of an account's messages have a delivery to their conversation that no node has
 // acknowledged.
 func (tx *Tx) CountUnsent(me ident.AccountID) (n int) {
