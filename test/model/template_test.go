@@ -115,7 +115,9 @@ func (p *template) resume(m *model) {
 
 // copyLedger copies what openingCommands record.
 func (m *model) copyLedger(from *model) {
-	accountOf := func(a *account) *account { return find(m.accounts, func(b *account) bool { return a != nil && b.name == a.name }) }
+	accountOf := func(a *account) *account {
+		return find(m.accounts, func(b *account) bool { return a != nil && b.name == a.name })
+	}
 	deviceOf := func(d *device) *device {
 		return find(m.devices(), func(e *device) bool { return d != nil && e.name == d.name })
 	}
