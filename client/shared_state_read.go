@@ -79,7 +79,7 @@ func (c *Client) describeDocuments(s SharedState) {
 	for _, doc := range sharedDocuments {
 		part := doc.String()
 		s[part] = map[string]string{}
-		version := c.core.Docs.Version(doc)
+		version := c.core.Docs.LastingVersion(doc)
 		s.addIf(version != "", part, subject, "version %s", version)
 		// The version covers only stored changes, and no other device has the rest.
 		pending := c.core.Docs.Pending(doc)

@@ -281,12 +281,19 @@ func (r *Replica) Collect(now unixms.Time) {
 		if t == nil || t.clock.Wall > now-tombLifeMS {
 			continue
 		}
-		back := r.exists(k) || r.raisedAfter(k, t.clock.Wall)
-		s.settled = slices.DeleteFunc(s.settled, func(e entry) bool {
-			return e.key.field.Shape == tombstone || !back
-		})
+		s.settled = r.collected(k, s.settled)
 		r.changed[k] = struct{}{}
 	}
+}
+
+// collected deletes from the settled entries of a subject those that go with its tombstone, if it has one.
+func (r *Replica) collected(k subjectKey, settled []entry) []entry {
+	t := get(settled, tombKey(k))
+	if t == nil {
+		return settled
+	}
+	back := r.exists(k) || r.raisedAfter(k, t.clock.Wall)
+	return slices.DeleteFunc(settled, func(e entry) bool { return e.key.field.Shape == tombstone || !back })
 }
 
 // Row is the stored form of a subject. A nil Value deletes the row.

@@ -103,3 +103,26 @@ func TestRemovedMessagesAreForgottenWithTheirMarks(t *testing.T) {
 		}
 	}
 }
+
+func TestLastingVersionDoesNotDependOnCollection(t *testing.T) {
+	r := New(device(0))
+	for _, who := range []string{"gone", "back", "there"} {
+		must(t, r.Set(start, ConvStartedAt, who, Uint(1)))
+		must(t, r.Raise(ConvReadUpTo, who, 42))
+	}
+	must(t, r.Acked(r.Delta(), start))
+	whole := r.LastingVersion(Conversations)
+	must(t, r.Remove(start+1, Conversations, "gone"))
+	must(t, r.Remove(start+1, Conversations, "back"))
+	must(t, r.Set(start+2, ConvStartedAt, "back", Uint(2)))
+	must(t, r.Acked(r.Delta(), start))
+
+	version, lasting := r.Version(Conversations), r.LastingVersion(Conversations)
+	r.Collect(start + 46*86_400_000)
+	if r.Version(Conversations) == version {
+		t.Fatal("nothing was collected: the test missed its case")
+	}
+	if got := r.LastingVersion(Conversations); got != lasting || got == whole {
+		t.Errorf("got %s, want %s as before the collection, and not %s as before the removal", got, lasting, whole)
+	}
+}

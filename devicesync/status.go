@@ -13,18 +13,25 @@ import (
 // Version identifies the acknowledged state of a document: equal versions mean equal contents. It is "" for
 // an empty document.
 func (r *Replica) Version(doc Doc) string {
-	var keys []subjectKey
-	for _, k := range slices.Collect(maps.Keys(r.subjects)) {
-		if k.doc == doc && len(r.subjects[k].settled) > 0 {
-			keys = append(keys, k)
+	return r.hashOf(doc, func(k subjectKey) []entry { return r.subjects[k].settled })
+}
+
+// LastingVersion is Version without what Collect will drop, which each device does at a time of its own.
+func (r *Replica) LastingVersion(doc Doc) string {
+	return r.hashOf(doc, func(k subjectKey) []entry { return r.collected(k, slices.Clone(r.subjects[k].settled)) })
+}
+
+func (r *Replica) hashOf(doc Doc, entriesOf func(subjectKey) []entry) string {
+	keys := slices.DeleteFunc(slices.Collect(maps.Keys(r.subjects)), func(k subjectKey) bool { return k.doc != doc })
+	h, empty := sha256.New(), true
+	for _, k := range sortKeys(keys) {
+		if entries := entriesOf(k); len(entries) > 0 {
+			h.Write(encodeEntries(versionSnapshot, entries))
+			empty = false
 		}
 	}
-	if len(keys) == 0 {
+	if empty {
 		return ""
-	}
-	h := sha256.New()
-	for _, k := range sortKeys(keys) {
-		h.Write(encodeEntries(versionSnapshot, r.subjects[k].settled))
 	}
 	return hex.EncodeToString(h.Sum(nil)[:8])
 }

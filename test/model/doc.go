@@ -112,7 +112,7 @@
 //	MODEL_SEEDS=1-20 MODEL_SHRINK=0 go test -v -run TestRandomHistories ./test/model
 //
 // A seed fixes the choices of a history, but not keys or the order of goroutines, so a failure may need several
-// runs to recur. Seeds give other histories once the table changes: keep a failure as a script.
+// runs to recur; test/replay fixes those too. Seeds give other histories once the table changes: keep a failure as a script.
 //
 // # Adding an action
 //
