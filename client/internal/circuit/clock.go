@@ -109,14 +109,19 @@ func (c *clock) unconfirmed() time.Duration {
 }
 
 // fromNode applies the time of the node that returned directory d, if d is valid at that time. It is used
-// only until circuits provide a better one or, while the time is in doubt, if a second node agrees.
+// only until circuits provide a better one or, while the time is in doubt, if a second node agrees or there is none.
 func (c *clock) fromNode(id ident.NodeID, t time.Time, d *directory.Directory) {
 	if t.Before(d.IssuedAt.Time().Add(-directory.Grace)) || t.After(d.ValidUntil.Time().Add(directory.Grace)) {
 		return
 	}
-	if !c.known() || c.confirmed(id, t) {
+	if !c.known() || c.confirmed(id, t, isOnlyNode(d, id)) {
 		c.apply(t)
 	}
+}
+
+func isOnlyNode(d *directory.Directory, id ident.NodeID) bool {
+	_, listed := d.Node(id)
+	return listed && !slices.ContainsFunc(d.Nodes, func(n directory.Node) bool { return n.ID != id && n.State != directory.Removed })
 }
 
 // doubt starts verifying the time with the nodes. It is called when circuits fail, which is how nodes reject
@@ -149,22 +154,25 @@ func (c *clock) inDoubt() bool {
 	return c.doubts > 0
 }
 
-// confirmed reports whether the time is in doubt and a second node agrees with t.
-func (c *clock) confirmed(id ident.NodeID, t time.Time) bool {
+// confirmed reports whether the time is in doubt and a second node agrees with t, or the cluster has no other.
+func (c *clock) confirmed(id ident.NodeID, t time.Time, alone bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.doubts == 0 {
 		return false
 	}
-	two := false
+	agreed := alone
 	for other, h := range c.said {
-		two = two || other != id && h.now().Sub(t).Abs() < skewWarning
+		if other != id && h.now().Sub(t).Abs() < skewWarning {
+			agreed = true
+		}
 	}
 	c.said[id] = clockSample{time: t, at: time.Now()}
-	if c.doubts--; two || c.doubts == 0 {
+	c.doubts--
+	if agreed || c.doubts == 0 {
 		c.doubts, c.said = 0, nil
 	}
-	return two
+	return agreed
 }
 
 // fromHops applies the median of the authenticated times from a circuit's four hops. Two of them would have
