@@ -57,6 +57,28 @@ func TestEveryPromiseNamesTestsThatExist(t *testing.T) {
 	}
 }
 
+// TestEveryBoundNamesTestsThatExist reads the tables of docs/internals/bounds.md.
+func TestEveryBoundNamesTestsThatExist(t *testing.T) {
+	page, err := os.ReadFile(root + "/docs/internals/bounds.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	tests, strs := declared(t)
+	sections := strings.Split(string(page), "\n## ")[1:]
+	if len(sections) == 0 {
+		t.Fatal("the page has no sections")
+	}
+	for _, text := range sections {
+		for _, row := range table(text) {
+			if len(row) != 4 {
+				t.Errorf("row %q has %d cells, want 4: bound, reached, beyond it, test", row, len(row))
+			} else if row[3] != "none" {
+				checkTests(t, row[0], row[3], tests, strs)
+			}
+		}
+	}
+}
+
 // checkTests checks the last cell of a row: "no test", or directories in backquotes, each before the names of
 // its tests.
 func checkTests(t *testing.T, claim, cell string, tests map[string][]string, strs map[string]bool) {
