@@ -26,7 +26,7 @@ func TestScenariosOnSockets(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	c := swarmtest.Start(t, node.EmbeddedConfig{Nodes: nodes, NoOps: true})
-	report(t, play(t, deviceScenarios(), together, scenario.Config{Cluster: c.ClusterFile(), Devices: 2}))
+	report(t, play(t, deviceScenarios(), together, scenario.Config{Cluster: c.ClusterFile(), Devices: 2}, nil, nil))
 }
 
 // TestGroupScenarios plays what people do in groups: each play has six devices of its own.
@@ -73,7 +73,7 @@ const together = 6
 // would leave no processor to the stories in real time, whose nodes cost time for as long as they run.
 var computing sync.Mutex
 
-// playInFakeTime plays scenarios on one cluster. disturb may be nil.
+// playInFakeTime plays scenarios on one cluster, some of them with old accounts. disturb may be nil.
 func playInFakeTime(t *testing.T, all []scenario.Scenario, devices int,
 	disturb func(*node.Embedded) scenario.Disturb) {
 	testenv.Slow(t)
@@ -81,19 +81,22 @@ func playInFakeTime(t *testing.T, all []scenario.Scenario, devices int,
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: nodes}, func(t *testing.T, w *swarmtest.World) {
 		computing.Lock() // the clock stands still meanwhile
 		defer computing.Unlock()
+		old := pickOld(t, all)
+		accounts := newPool(t, w, old)
 		w.Net.Shape(memnet.Quality{Delay: 2 * time.Millisecond}, "devices") // so that what follows is later
 		cfg := scenario.Config{Cluster: w.ClusterFile(), Dial: w.Dialer("devices"), Devices: devices}
 		atOnce := together
 		if disturb != nil {
 			cfg.Disturb, atOnce = disturb(w.Embedded), 1
 		}
-		results = play(t, all, atOnce, cfg)
+		results = play(t, all, atOnce, cfg, old, accounts)
 	})
 	report(t, results)
 }
 
-// play plays so many scenarios at a time, the heavy ones first.
-func play(t *testing.T, all []scenario.Scenario, atOnce int, cfg scenario.Config) []scenario.Result {
+// play plays so many scenarios at a time, the heavy ones first. Those in old take their accounts from the pool.
+func play(t *testing.T, all []scenario.Scenario, atOnce int, cfg scenario.Config, old []scenario.Scenario,
+	accounts pool) []scenario.Result {
 	cfg.Dir, cfg.Seed, cfg.Contacts = t.TempDir(), testenv.Seed(), 500
 	if cfg.Disturb == nil {
 		cfg.File = 1 << 20
@@ -104,6 +107,12 @@ func play(t *testing.T, all []scenario.Scenario, atOnce int, cfg scenario.Config
 		for i, s := range all {
 			if s.Heavy != heavy {
 				continue
+			}
+			cfg := cfg
+			if slices.ContainsFunc(old, func(o scenario.Scenario) bool { return o.Name == s.Name }) {
+				t.Logf("%s starts with old accounts", s.Name)
+				cfg.Account = accounts.take
+				cfg.Rekeys = oldWeeks
 			}
 			places <- struct{}{}
 			playing.Go(func() {

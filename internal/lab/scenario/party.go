@@ -83,6 +83,11 @@ func (s *stage) gatherAs(form client.GroupForm, invite ...func(*party) household
 		return nil, fmt.Errorf("create group: %w", err)
 	}
 	p.group, s.target = g.ID, g.ID
+	for range s.cfg.Rekeys {
+		if err := p.alice[0].Group(p.group).Rekey(s.ctx); err != nil {
+			return nil, fmt.Errorf("age group: %w", err)
+		}
+	}
 	for _, h := range invite {
 		if err := p.letIn(p.alice[0], h(p)); err != nil {
 			return nil, err

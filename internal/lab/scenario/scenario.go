@@ -24,8 +24,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/lab/rig"
 )
 
 // Config configures a scenario run.
@@ -40,6 +42,12 @@ type Config struct {
 
 	Contacts int // in the largest address book; 0: 20,000
 	File     int // bytes of the largest file; 0: 25 MB
+
+	// Account, if set, replaces rig.Create as the source of accounts. It returns the only device of an account without
+	// contacts or messages, running with cfg, and the recovery phrase. The run stops the device.
+	Account func(ctx context.Context, cfg client.Config, name string) (*rig.Device, string, error)
+	// Rekeys is the number of generations that a group goes through before its first members are added.
+	Rekeys int
 
 	// Disturb, if set, injects a fault midway; the peer is the account or group under test. The repair function
 	// that it returns is called once the devices have encountered the fault.

@@ -89,7 +89,11 @@ func (d *device) id() ident.AccountID { return d.Account().ID }
 
 // person makes an account with one device.
 func (s *stage) person(name string) (*device, string, error) {
-	d, words, err := rig.Create(s.ctx, s.config(name), name)
+	create := s.cfg.Account
+	if create == nil {
+		create = rig.Create
+	}
+	d, words, err := create(s.ctx, s.config(name), name)
 	if err != nil {
 		return nil, "", err
 	}
