@@ -205,8 +205,8 @@ func TestDamageUnderARunningStoreTakesItOutOfUse(t *testing.T) {
 
 func TestCheckFindsDamageInUnreadData(t *testing.T) {
 	dir, _, _, _ := filled(t)
-	var told []error
-	s, err := mailstore.Open(dir, mailstore.Options{OnFatal: func(err error) { told = append(told, err) }})
+	told := make(chan error, 8) // the healer may report the damage from its own goroutine
+	s, err := mailstore.Open(dir, mailstore.Options{OnFatal: func(err error) { told <- err }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,16 +218,20 @@ func TestCheckFindsDamageInUnreadData(t *testing.T) {
 	}
 	stop := errors.New("enough")
 	if err := s.Check(func(int) error { return stop }); !errors.Is(err, stop) || len(told) > 0 {
-		t.Errorf("got %v and damage %v, want the check stopped", err, told)
+		t.Errorf("got %v and %d fatal errors, want the check stopped", err, len(told))
 	}
 	flipIn(t, dir, bytes.Repeat([]byte{30}, 100))
 	if err := s.Check(count); !errors.Is(err, fault.Corrupt) || len(told) > 0 || s.Check(count) != nil {
-		t.Errorf("a deleted record: got %v and damage %v, want corrupt once, and the store in use", err, told)
+		t.Errorf("a deleted record: got %v and %d fatal errors, want corrupt once, and the store in use", err, len(told))
 	}
 	removeParity(t, dir)
 	flipIn(t, dir, bytes.Repeat([]byte{39}, 100))
-	if err := s.Check(count); !errors.Is(err, fault.Corrupt) || len(told) != 1 {
-		t.Errorf("got %v and damage %v, want corrupt, and told once", err, told)
+	if err := s.Check(count); !errors.Is(err, fault.Corrupt) {
+		t.Errorf("got %v, want corrupt", err)
+	}
+	_ = s.Close() // which waits for the healer
+	if len(told) != 1 {
+		t.Errorf("got %d fatal errors, want 1", len(told))
 	}
 }
 
