@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -105,6 +106,71 @@ func TestInvitationOfAnOldStrangerIsARequest(t *testing.T) {
 		}
 		if got := carol.requests(t); len(got) != 0 {
 			t.Errorf("got the requests %+v after opening, want none", got)
+		}
+	})
+}
+
+func TestRequestOfAnOldStrangerOutlastsItsDayKey(t *testing.T) {
+	testenv.Extended(t)
+	onOneNode(t, func(t *testing.T, m *swarmtest.World) {
+		carol, _ := create(t, m, "Carol")
+		old := createOld(t, m, "Olga")
+		old.send(t, carol.id(), "hello")
+		time.Sleep(time.Minute)
+		used := carol.Retained()
+		carol.stop()
+		old.stop()
+		time.Sleep(4 * 24 * time.Hour)
+		carol = carol.reopen(t)
+		time.Sleep(time.Minute)
+		if now := carol.Retained(); slices.Contains(now, used[0]) {
+			t.Fatalf("got the day keys %v, want %v erased", now, used)
+		}
+
+		must(t, carol.Contact(old.id()).CheckRequest(patient(t)))
+		carol.wantFrom(t, old.id(), []string{"hello"}, nil)
+	})
+}
+
+func TestRequestOfAnOldStrangerDisappearsAndIsWithdrawn(t *testing.T) {
+	testenv.Extended(t)
+	onOneNode(t, func(t *testing.T, m *swarmtest.World) {
+		carol, lookups := createCounting(t, m, "Carol")
+		old := createOld(t, m, "Olga")
+		wantClaimed := func(want ...string) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			claimed, err := carol.Contact(old.id()).Claimed(t.Context())
+			must(t, err)
+			var got []string
+			for _, m := range claimed {
+				got = append(got, m.Text)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("got the request %q, want %q", got, want)
+			}
+		}
+		chat := old.Conversation(carol.id())
+		regretted := old.send(t, carol.id(), "regretted")
+		must(t, chat.SetTimer(patient(t), client.Timer{After: 150 * time.Second}))
+		old.send(t, carol.id(), "timed")
+		must(t, chat.SetTimer(patient(t), client.Timer{After: time.Hour, AfterRead: true}))
+		old.send(t, carol.id(), "once")
+		wantClaimed("regretted", "timed", "(a disappearing message)")
+
+		_, err := old.Message(client.Ref{Author: old.id(), ID: regretted.ID}).DeleteForEveryone(patient(t))
+		must(t, err)
+		wantClaimed("timed", "(a disappearing message)")
+		wantClaimed("(a disappearing message)")
+		if got := lookups.count.Load(); got != 0 {
+			t.Errorf("Carol's device made %d lookups before she opened the request", got)
+		}
+
+		must(t, carol.Contact(old.id()).CheckRequest(patient(t)))
+		for text, want := range map[string]bool{"regretted": false, "timed": false, "once": true} {
+			if got := carol.finds(t, text); got != want {
+				t.Errorf("after opening, %q is shown: got %v, want %v", text, got, want)
+			}
 		}
 	})
 }

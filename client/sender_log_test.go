@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 func TestMailWaitsForAnUnavailableLog(t *testing.T) {
@@ -67,7 +68,7 @@ func TestOneNodeCannotMakeMailLate(t *testing.T) {
 	}
 }
 
-// The mail is so old that its day key is due for erasure while the log is unavailable.
+// The mail is so old that its day key is erased while the log is unavailable.
 func TestBacklogOutlastsAnUnavailableLog(t *testing.T) {
 	testenv.Slow(t)
 	amongFriends(t, func(t *testing.T, m mailboxes, n *silentAbout, alice, bob *device) {
@@ -82,12 +83,11 @@ func TestBacklogOutlastsAnUnavailableLog(t *testing.T) {
 		n.set.Store(true)
 		alice = s.alice.reopen(t)
 		time.Sleep(2 * time.Minute)
-		held := len(alice.Retained())
+		if kept := alice.Retained(); kept[0].Day+2 < unixms.Of(time.Now()).Day() {
+			t.Errorf("got the day keys %v, want those of the backlog erased", kept)
+		}
 		n.set.Store(false)
 		time.Sleep(2 * time.Hour)
 		alice.wantFrom(t, from, []string{"hi", "one"}, nil)
-		if got := len(alice.Retained()); got >= held {
-			t.Errorf("got %d day keys afterwards, want fewer than %d", got, held)
-		}
 	})
 }

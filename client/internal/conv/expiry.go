@@ -101,6 +101,9 @@ func (e *expiry) sweep(erase bool) (next unixms.Time, err error) {
 		e.showAgain(tx, fx, hidden)
 		if erase {
 			tx.DropEarlyEdits(now)
+			for _, sender := range tx.ExpireUnverified(now) {
+				fx.Emit(core.Event{Kind: core.EventContact, Contact: &sender})
+			}
 		}
 		noteHiding(tx, now, len(hidden) > 0 && !erase)
 		next = tx.NextExpiry()

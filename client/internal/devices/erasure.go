@@ -84,11 +84,7 @@ func (c *Manager) EraseSeeds(ctx context.Context) error {
 	}
 	// Received messages are committed without a sync, but must be on disk before their keys are erased. An
 	// Update syncs the earlier transactions.
-	needed := false
-	if err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		needed = c.in.NeedsKeys(tx)
-		return tx.Err()
-	}); err != nil || needed {
+	if err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error { return c.in.KeepHeld(tx) }); err != nil {
 		return err
 	}
 	acked, err := c.ackedTime()

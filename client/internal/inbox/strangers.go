@@ -6,8 +6,6 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/internal/account"
-	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
@@ -49,9 +47,14 @@ func (c *Inbox) isExpected(tx *store.Tx, o *opened) bool {
 	return ok && c.expects(tx, &Claim{Sender: o.in.Sender, Body: body, StoredAt: o.env.StoredAt})
 }
 
-// summarize returns the text of the request for a stranger's mail that has no text of its own.
-func (c *Inbox) summarize(tx *store.Tx, m *Claim) string {
-	if len(m.Body.GetText().GetAttachments()) > 0 {
+// requestText returns the text that a request shows for a stranger's unverified mail, or "".
+func (c *Inbox) requestText(tx *store.Tx, m *Claim) string {
+	switch text := m.Body.GetText(); {
+	case text != nil && m.Body.GetExpire().GetMode() == bodyv1.Timer_MODE_AFTER_READ:
+		return "(a disappearing message)" // its timer starts in a conversation
+	case text.GetText() != "":
+		return text.GetText()
+	case len(text.GetAttachments()) > 0:
 		return "(a file)"
 	}
 	if f := c.handlers.summaries[kindOf(m.Body)]; f != nil {
@@ -60,23 +63,11 @@ func (c *Inbox) summarize(tx *store.Tx, m *Claim) string {
 	return ""
 }
 
-// openHeld decrypts a held envelope, and authenticates it with the certificates that are known now.
-func (c *Inbox) openHeld(tx *store.Tx, held store.UnverifiedMessage) (*opened, error) {
-	e, err := envelope.DecodeEnvelope(held.Envelope)
-	if err != nil {
-		return nil, err
-	}
-	o := &opened{env: e}
-	c.core.Keys.Read(func(s *account.State) { o.trial = s.Trial(e) })
-	c.authenticate(tx, o)
-	return o, nil
-}
-
 // awaitedSenders returns the claimed senders of held mail whose logs are read without an action of the user. It examines the
 // mail anew, because an expectation can arise after its arrival, as with a sibling's documents.
 func (c *Inbox) awaitedSenders(tx *store.Tx) []ident.AccountID {
 	senders := tx.UnverifiedSenders()
-	for _, held := range tx.UnverifiedWithoutText(maxExamined) {
+	for _, held := range tx.UnverifiedOfStrangers(maxExamined) {
 		if slices.Contains(senders, held.Sender) {
 			continue
 		}

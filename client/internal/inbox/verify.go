@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -224,19 +223,6 @@ func (c *Inbox) applyVerified(tx *store.Tx, fx *core.Effects, id ident.AccountID
 	return proven, left, tx.Err()
 }
 
-// maxKeyWait bounds the time for which held mail delays the erasure of day keys.
-const maxKeyWait = 7 * core.Day
-
-// NeedsKeys reports whether awaited mail is held because its sender's log is unavailable. Erasing the day keys
-// would leave it unverified for ever.
-func (c *Inbox) NeedsKeys(tx *store.Tx) bool {
-	now := c.core.NowMS()
-	return slices.ContainsFunc(c.awaitedSenders(tx), func(id ident.AccountID) bool {
-		since := tx.UnverifiedSince(id)
-		return tx.Peer(id).CheckedAt < since && now.Sub(since) < maxKeyWait
-	})
-}
-
 // CheckRequest reads the certificate log of a stranger whose mail the user has opened or is about to accept. If that
 // fails, upkeep reads it later. It returns only store errors.
 func (c *Inbox) CheckRequest(ctx context.Context, id ident.AccountID) error {
@@ -261,35 +247,6 @@ func (c *Inbox) CheckRequest(ctx context.Context, id ident.AccountID) error {
 		c.core.Log.Debug("request not checked", "error", err)
 	}
 	return nil
-}
-
-// holdUnverified stores mail from an unverified sender outside any conversation.
-func (c *Inbox) holdUnverified(tx *store.Tx, fx *core.Effects, m *Mail) error {
-	env := m.Envelope
-	text := m.Body.GetText().GetText()
-	if m.Sender == c.core.Me || c.convs.IsCleared(&store.Message{Conversation: m.Sender.String(),
-		MailboxSeq: env.Seq, StoredAt: env.StoredAt}) {
-		return tx.Err() // the account's own certificates precede its mail in this mailbox
-	}
-	if tx.WasSeen(m.Sender, m.ID) {
-		return tx.Err()
-	}
-	claim := &Claim{Sender: m.Sender, Body: m.Body, StoredAt: env.StoredAt}
-	awaited := m.From.Approved || m.From.Named || c.expects(tx, claim)
-	if text == "" && !awaited && !m.Late {
-		text = c.summarize(tx, claim)
-	}
-	tx.AddUnverified(store.UnverifiedMessage{Seq: env.Seq, Sender: m.Sender, ID: m.ID, Text: text,
-		SentAt: content.Capped(m.SentAt, env.StoredAt), ReceivedAt: unixms.Of(fx.Now),
-		Envelope: env.Encode()})
-	if text != "" {
-		id := m.Sender
-		fx.Emit(core.Event{Kind: core.EventContact, Contact: &id})
-	}
-	if awaited {
-		fx.Then(c.Verify)
-	}
-	return tx.Err()
 }
 
 // awaitVerified waits, up to a timeout, for the first lookup of every claimed sender of held mail.

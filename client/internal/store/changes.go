@@ -303,10 +303,11 @@ func (tx *Tx) Expired(now unixms.Time) (out []Message) {
 	return out
 }
 
-// NextExpiry returns when the next message or early edit disappears, 0 if none does.
+// NextExpiry returns when the next message, early edit or unverified message disappears, 0 if none does.
 func (tx *Tx) NextExpiry() (at unixms.Time) {
 	tx.Query("SELECT coalesce(min(at), 0) FROM (SELECT min(expires_at) AS at FROM messages WHERE expires_at > 0 "+
-		"UNION ALL SELECT min(expires_at) FROM early_edits)", nil,
+		"UNION ALL SELECT min(expires_at) FROM early_edits "+
+		"UNION ALL SELECT min(expires_at) FROM claims WHERE expires_at > 0)", nil,
 		func(s *sqlite3.Stmt) bool {
 			at = timeOf(s, 0)
 			return false

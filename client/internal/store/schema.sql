@@ -87,9 +87,12 @@ CREATE TABLE claims (
   sent_at     INTEGER NOT NULL,
   received_at INTEGER NOT NULL,
   envelope    BLOB,                 -- NULL: it can never be verified
-  id          BLOB                  -- of the message; NULL in rows of earlier releases
+  id          BLOB,                 -- of the message; NULL in rows of earlier releases
+  kept        BLOB,                 -- what verifies it once its day key is erased
+  expires_at  INTEGER NOT NULL DEFAULT 0  -- when it disappears; 0: it has no running timer
 );
 CREATE INDEX claims_by_sender ON claims (sender, seq);
+CREATE INDEX claims_expiring ON claims (expires_at) WHERE expires_at > 0;
 
 -- What has to reach a mailbox. A delivery goes some time after it is acknowledged.
 CREATE TABLE outbox (

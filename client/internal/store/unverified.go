@@ -18,8 +18,17 @@ type UnverifiedMessage struct {
 	Text       string // "": it has no text to show
 	SentAt     unixms.Time
 	ReceivedAt unixms.Time
-	Envelope   []byte // kept for verification; nil: it is late or its key is erased, so it can never be verified
+	ExpiresAt  unixms.Time // 0: it has no running timer
+	Envelope   []byte      // nil: it is late, so it can never be verified
+	Kept       []byte      // see account.Trial.Keep; nil while the day key verifies it
 }
+
+// schema33 lets unverified messages outlast their day keys, and disappear.
+const schema33 = `
+ALTER TABLE claims ADD COLUMN kept BLOB;
+ALTER TABLE claims ADD COLUMN expires_at INTEGER NOT NULL DEFAULT 0;
+CREATE INDEX claims_expiring ON claims (expires_at) WHERE expires_at > 0;
+`
 
 // Limits on unverified messages, per claimed sender and in total. The oldest are evicted, strangers' first. A
 // device that was offline may get more than a hundred from one contact at once.
@@ -30,8 +39,8 @@ const (
 
 // AddUnverified stores c, replacing any message with its sequence number, which a node may have fabricated.
 func (tx *Tx) AddUnverified(c UnverifiedMessage) {
-	tx.Exec("INSERT OR REPLACE INTO claims (seq, sender, text, sent_at, received_at, envelope, id) "+
-		"VALUES (?,?,?,?,?,?,?)", c.Seq, c.Sender[:], c.Text, c.SentAt, c.ReceivedAt, null(c.Envelope), c.ID[:])
+	tx.Exec("INSERT OR REPLACE INTO claims (seq, sender, text, sent_at, received_at, envelope, id, expires_at) "+
+		"VALUES (?,?,?,?,?,?,?,?)", c.Seq, c.Sender[:], c.Text, c.SentAt, c.ReceivedAt, null(c.Envelope), c.ID[:], c.ExpiresAt)
 	tx.Exec("DELETE FROM claims WHERE sender = ? AND seq <= (SELECT seq FROM claims WHERE sender = ? "+
 		"ORDER BY seq DESC LIMIT 1 OFFSET ?)", c.Sender[:], c.Sender[:], maxUnverifiedPerSender)
 	var n int
@@ -45,16 +54,50 @@ func (tx *Tx) AddUnverified(c UnverifiedMessage) {
 	}
 }
 
+// verifiable returns the messages that can still be verified and meet a condition, which may end in an order and a limit.
+func (tx *Tx) verifiable(condition string, args ...any) (out []UnverifiedMessage) {
+	tx.Query("SELECT seq, sender, text, sent_at, received_at, envelope, kept FROM claims WHERE envelope IS NOT NULL AND "+condition,
+		args, func(s *sqlite3.Stmt) bool {
+			out = append(out, UnverifiedMessage{Seq: envelope.Seq(s.ColumnInt64(0)), Sender: ident.AccountID(s.ColumnRawBlob(1)),
+				Text: s.ColumnText(2), SentAt: timeOf(s, 3), ReceivedAt: timeOf(s, 4), Envelope: s.ColumnBlob(5, nil),
+				Kept: s.ColumnBlob(6, nil)})
+			return true
+		})
+	return out
+}
+
 // UnverifiedFrom returns a claimed sender's messages that can still be verified, oldest first.
-func (tx *Tx) UnverifiedFrom(sender ident.AccountID) (out []UnverifiedMessage) {
-	tx.Query("SELECT seq, text, sent_at, received_at, envelope FROM claims WHERE sender = ? "+
-		"AND envelope IS NOT NULL ORDER BY seq", []any{sender[:]}, func(s *sqlite3.Stmt) bool {
-		out = append(out, UnverifiedMessage{Seq: envelope.Seq(s.ColumnInt64(0)), Sender: sender,
-			Text:   s.ColumnText(1),
-			SentAt: timeOf(s, 2), ReceivedAt: timeOf(s, 3), Envelope: s.ColumnBlob(4, nil)})
+func (tx *Tx) UnverifiedFrom(sender ident.AccountID) []UnverifiedMessage {
+	return tx.verifiable("sender = ? ORDER BY seq", sender[:])
+}
+
+// UnverifiedOfStrangers returns the newest messages that can still be verified, except those of UnverifiedSenders.
+func (tx *Tx) UnverifiedOfStrangers(limit int) []UnverifiedMessage {
+	return tx.verifiable("NOT EXISTS (SELECT 1 FROM peers WHERE account = sender AND (approved = 1 OR named = 1)) "+
+		"ORDER BY seq DESC LIMIT ?", limit)
+}
+
+// UnverifiedNotKept returns the first messages after a sequence number that only their day keys can verify.
+func (tx *Tx) UnverifiedNotKept(after envelope.Seq, limit int) []UnverifiedMessage {
+	return tx.verifiable("kept IS NULL AND seq > ? ORDER BY seq LIMIT ?", after, limit)
+}
+
+// KeepUnverified sets the field Kept of a message.
+func (tx *Tx) KeepUnverified(seq envelope.Seq, kept []byte) {
+	tx.Exec("UPDATE claims SET kept = ? WHERE seq = ?", null(kept), seq)
+}
+
+// ExpireUnverified deletes the unverified messages whose timers have ended, and returns their claimed senders.
+func (tx *Tx) ExpireUnverified(now unixms.Time) (senders []ident.AccountID) {
+	const expired = "FROM claims INDEXED BY claims_expiring WHERE expires_at > 0 AND expires_at <= ?"
+	tx.Query("SELECT DISTINCT sender "+expired, []any{now}, func(s *sqlite3.Stmt) bool {
+		senders = append(senders, ident.AccountID(s.ColumnRawBlob(0)))
 		return true
 	})
-	return out
+	if len(senders) > 0 {
+		tx.Exec("DELETE "+expired, now)
+	}
+	return senders
 }
 
 // UnverifiedSenders returns the approved or named accounts with messages that can still be verified.
@@ -65,27 +108,6 @@ func (tx *Tx) UnverifiedSenders() (out []ident.AccountID) {
 		return true
 	})
 	return out
-}
-
-// UnverifiedWithoutText returns the newest messages that can still be verified and are not shown in a request.
-func (tx *Tx) UnverifiedWithoutText(limit int) (out []UnverifiedMessage) {
-	tx.Query("SELECT seq, sender, envelope FROM claims WHERE text = '' AND envelope IS NOT NULL ORDER BY seq DESC LIMIT ?",
-		[]any{limit}, func(s *sqlite3.Stmt) bool {
-			out = append(out, UnverifiedMessage{Seq: envelope.Seq(s.ColumnInt64(0)), Sender: ident.AccountID(s.ColumnRawBlob(1)),
-				Envelope: s.ColumnBlob(2, nil)})
-			return true
-		})
-	return out
-}
-
-// UnverifiedSince returns when a claimed sender's oldest message arrived that can still be verified, or 0.
-func (tx *Tx) UnverifiedSince(sender ident.AccountID) (at unixms.Time) {
-	tx.Query("SELECT coalesce(min(received_at), 0) FROM claims WHERE sender = ? AND envelope IS NOT NULL",
-		[]any{sender[:]}, func(s *sqlite3.Stmt) bool {
-			at = timeOf(s, 0)
-			return false
-		})
-	return at
 }
 
 // HasUnverified reports whether a claimed sender has an unverified message with a text.
@@ -181,7 +203,7 @@ func (tx *Tx) ForgetUnverified(before unixms.Time) {
 // DropUnverifiedEnvelope keeps only the text of an unverified message that can never be verified.
 func (tx *Tx) DropUnverifiedEnvelope(seq envelope.Seq) {
 	tx.Exec("DELETE FROM claims WHERE seq = ? AND text = ''", seq)
-	tx.Exec("UPDATE claims SET envelope = NULL WHERE seq = ?", seq)
+	tx.Exec("UPDATE claims SET envelope = NULL, kept = NULL WHERE seq = ?", seq)
 }
 
 // HideUnverified hides a claimed sender's unverified messages and reports whether any had a text. Those that
