@@ -73,6 +73,7 @@ func (w *Worker) joined(s *groups.State, log []envelope.Envelope) error {
 			return w.c.Settle(tx, fx, g)
 		}
 		place := member.PlaceIn(log, s)
+		place.FindGuestGap(s)
 		if err := w.c.FindGap(tx, g, &place); err != nil {
 			return err
 		}

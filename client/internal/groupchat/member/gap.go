@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -41,6 +42,19 @@ func (c *Engine) FindGap(tx *store.Tx, g *Group, at *Placed) error {
 	}
 	at.gap = &Gap{From: from, Until: at.Readable, After: lastBefore(at.log, from.Day()), Cursor: at.HeadSeq}
 	return nil
+}
+
+// FindGuestGap notes in at the period between a guest's invitation and the first generation whose keys it has got. Call it
+// before Enter.
+func (at *Placed) FindGuestGap(s *groups.State) {
+	invited := s.Admission().Invited
+	if invited == 0 || invited > uint64(len(at.log)) {
+		return
+	}
+	invitation := at.log[invited-1]
+	if GenerationStart(at.log, s.FirstGeneration()).Seq > invitation.Seq {
+		at.gap = &Gap{From: invitation.StoredAt, Until: at.Readable, After: invitation.Seq, Cursor: at.HeadSeq}
+	}
 }
 
 // lenderPatience is the time that other members get to shorten a gap before the conversation shows it.
