@@ -3,7 +3,6 @@ package groupchat
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
@@ -111,7 +110,7 @@ func (c *Groups) fetchLink(ctx context.Context, text string) (*groups.Invitation
 // expects is the inbox.Expectation of the account's groups. A group's ID alone does not make mail expected, because
 // everybody with its link knows that.
 func (c *Groups) expects(tx *store.Tx, m *inbox.Claim) bool {
-	if c.takeover.NamesSuccessor(tx, m.Body) {
+	if c.takeover.Expects(tx, m.Sender, m.Body) {
 		return true
 	}
 	id := m.Body.GetGroupReturn().GetGroupId()
@@ -122,17 +121,13 @@ func (c *Groups) expects(tx *store.Tx, m *inbox.Claim) bool {
 		return false
 	}
 	g, err := c.member.Get(tx, ident.GroupID(id))
-	switch {
-	case err != nil:
+	if err != nil {
 		return false
-	case slices.Contains(c.member.Admins(g.ID), m.Sender):
-		return true
-	case g.State == nil: // it waits for an answer, and cannot tell members from strangers
-		return g.Lives()
-	case g.State.Member(m.Sender) != nil || g.OpenInvite(m.Sender) != nil || member.EndedMembership(tx, g, m.Sender) != 0:
+	}
+	if c.member.MayBelong(tx, g, m.Sender) {
 		return true
 	}
-	return len(m.Body.GetGroupReturn().GetRequest()) > 0 && c.admin.MayNotKnowMembers(tx, g, m.StoredAt)
+	return len(m.Body.GetGroupReturn().GetRequest()) > 0 && c.admin.ExpectsUnlisted(tx, g, m.Sender, m.StoredAt)
 }
 
 func summarizeInvitation(_ *store.Tx, m *inbox.Claim) string {

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -152,10 +153,21 @@ func welcomeOf(g *member.Group) *bodyv1.GroupReturn {
 	return &bodyv1.GroupReturn{GroupId: g.ID[:], Welcome: g.State.Welcome()}
 }
 
-// MayNotKnowMembers reports whether this account is an admin of g, and a rejoin request that was stored at a time may be that
-// of a member whom the group does not list.
-func (c *Admin) MayNotKnowMembers(tx *store.Tx, g *member.Group, at unixms.Time) bool {
-	return g.Admin() && (c.isSuccessor(g) || c.mayBeUndone(tx, at))
+// ExpectsUnlisted reports whether this account is an admin of g, and must judge a rejoin request, stored at a time, of an
+// account that g does not list: a restore may have undone its admission, or it belonged to the predecessor.
+func (c *Admin) ExpectsUnlisted(tx *store.Tx, g *member.Group, from ident.AccountID, at unixms.Time) bool {
+	if !g.Admin() {
+		return false
+	}
+	if c.mayBeUndone(tx, at) {
+		return true
+	}
+	if earlier, ok := c.Linked(devicesync.GroupPredecessor, g.ID); ok {
+		if old, err := c.Get(tx, earlier); err == nil && old.State != nil {
+			return c.MayBelong(tx, old, from)
+		}
+	}
+	return len(c.StandingGuests(g.State)) > 0 // this device lacks the predecessor's members, and some have yet to follow
 }
 
 // ApplyReturnRequest stores or refuses the rejoin request in m, and reports whether it has done either.
@@ -170,7 +182,7 @@ func (c *Admin) ApplyReturnRequest(tx *store.Tx, fx *core.Effects, g *member.Gro
 		return true, tx.Err()
 	case g.Opens() && g.State.Member(from) == nil && member.EndedMembership(tx, g, from) != 0:
 		return true, c.answerUnseen(tx, from, refusalOf(tx, g, from))
-	case c.MayNotKnowMembers(tx, g, m.Envelope.StoredAt): // judged at the head of the log
+	case g.Admin() && (c.isSuccessor(g) || c.mayBeUndone(tx, m.Envelope.StoredAt)): // judged at the head of the log
 		keepReturn(tx, g.ID, from, request, m.Envelope.StoredAt)
 		c.JudgeReturns(tx, g.ID)
 		return true, tx.Err()

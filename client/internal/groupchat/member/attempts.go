@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/membership"
@@ -119,6 +120,17 @@ func (c *Engine) NoteAdmin(id ident.GroupID, admin ident.AccountID) error {
 		return err
 	}
 	return nil
+}
+
+// MayBelong reports whether an account is or was a member or a guest of g, as far as this device can tell.
+func (c *Engine) MayBelong(tx *store.Tx, g *Group, id ident.AccountID) bool {
+	switch {
+	case slices.Contains(c.Admins(g.ID), id):
+		return true
+	case g.State == nil: // it waits for keys, and cannot tell members from strangers
+		return g.Lives()
+	}
+	return g.State.Member(id) != nil || g.OpenInvite(id) != nil || EndedMembership(tx, g, id) != 0
 }
 
 // Admins returns a group's other admins according to the groups document.

@@ -58,15 +58,16 @@ func (c *TakeOvers) predecessorOf(tx *store.Tx, held HeldInvitation) *member.Gro
 	return nil
 }
 
-// NamesSuccessor reports whether body claims to be an invitation to a group that continues one of the account's, or a reminder
-// of such a group.
-func (c *TakeOvers) NamesSuccessor(tx *store.Tx, body *bodyv1.Body) bool {
+// Expects reports whether body claims to be an invitation to a group that continues one of the account's, or a reminder of such a
+// group, and whether its sender can have taken that over.
+func (c *TakeOvers) Expects(tx *store.Tx, from ident.AccountID, body *bodyv1.Body) bool {
 	b := body.GetGroupInvitation()
 	held := HeldInvitation{Predecessor: b.GetPredecessor(), Pointer: b.GetSuccession()}
 	if r := body.GetGroupReturn(); r.GetReminder() {
 		held.Pointer = r.GetSuccession()
 	}
-	return c.predecessorOf(tx, held) != nil
+	old := c.predecessorOf(tx, held)
+	return old != nil && c.MayBelong(tx, old, from)
 }
 
 // ReceiveInvitation applies an invitation that came as a message, or holds it until its take-over is checked.
