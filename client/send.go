@@ -158,7 +158,8 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 			Link: m.Link.body(), ReplyToAuthor: m.ReplyToAuthor, Automatic: m.Automatic, Poll: m.poll})
 		return Sent(s), err
 	}
-	peer, ms := ident.AccountID(to.Key()), tx.After(to.String(), unixms.Of(fx.Now))
+	peer := ident.AccountID(to.Key())
+	ms := tx.After(to.String(), c.convs.EarliestDate(to.String(), unixms.Of(fx.Now)))
 	p, err := c.people.Get(tx, peer)
 	if err != nil {
 		return sent, err

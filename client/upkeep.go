@@ -34,6 +34,7 @@ func (u *upkeep) wake() {
 }
 
 func (c *Client) upkeepLoop(ctx context.Context) error {
+	defer func() { _ = c.core.SaveLastTime() }() // without it, the next start has an earlier time
 	delay := time.Duration(0)
 	for {
 		if err := c.core.WaitOnline(ctx); err != nil {

@@ -158,9 +158,12 @@ func (d *device) shutDown() error {
 
 // halt ends the device's process. The profile is opened anew, so that nothing survives in memory.
 func (m *model) halt(d *device) {
-	if d.stop == nil {
-		return
+	if d.stop != nil {
+		m.reopen(d)
 	}
+}
+
+func (m *model) reopen(d *device) {
 	m.must("close "+d.name, d.shutDown())
 	var err error
 	d.Client, err = client.Open(d.config)

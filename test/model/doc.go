@@ -34,7 +34,7 @@
 //
 // "age" makes all accounts and groups over a year old. An opening that ends with it is played once in a process and then
 // copied, so half of the pairs and of the random histories begin with one; the seed decides which. "abandon A2" and "vanish A"
-// turn a device or a person off for good. "clock A1 365d" makes a clock wrong, and "clock A1 0s" sets it.
+// turn a device or a person off for good. "clock A1 365d" makes a clock wrong, and "clock A1 0s" sets it; "node-clock 0 -3h" does so for a node.
 //
 // "check" ends all faults, sets all clocks, turns on the devices that are not abandoned, and gives them up to twelve minutes to
 // satisfy the oracle. Their users open the requests of strangers.
@@ -46,6 +46,7 @@
 //	expect A1 state x "stored|read"     the delivery state matches
 //	expect A1 field x "reaction B" 👍   a field of the message matches; "" if it is absent
 //	expect A1 fact "unread B" 2         a fact of the device matches; "" if it is absent
+//	expect A1 order B "x y"             the labels of the conversation's messages match
 //	expect A1 notice expired            some notice so far contains the pattern
 //	expect A1 no-notice expired         none does
 //	expect A1 out revoked               the device is out of its account, and the reason contains the pattern

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 )
 
 // expect reports a finding unless a script's expectation holds.
@@ -55,6 +56,14 @@ func expectField(m *model, c *call) {
 }
 
 func expectFact(m *model, c *call) { m.expectValue(c, c.text, m.observe(c.device).facts[c.text]) }
+
+func expectOrder(m *model, c *call) {
+	var labels []string
+	for _, x := range m.observe(c.device).order[c.peer.String()] {
+		labels = append(labels, x.label)
+	}
+	m.expectValue(c, "messages of "+c.peer.String(), strings.Join(labels, " "))
+}
 
 func expectNotice(m *model, c *call) {
 	got := m.journal.noticesOf(c.device)

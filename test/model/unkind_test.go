@@ -119,11 +119,18 @@ func (a *account) absentSince() time.Time {
 const rejectedSkew = day
 
 // setClock makes the clock of a device wrong by a duration, or right.
-func setClock(_ *model, c *call) {
-	c.device.skew.Store(int64(c.duration))
-	c.device.clockAhead.set(c.duration > 0)
-	c.device.furthestAhead = max(c.device.furthestAhead, c.duration)
+func setClock(m *model, c *call) {
+	d := c.device
+	changed := d.skew.Swap(int64(c.duration)) != int64(c.duration)
+	d.clockAhead.set(c.duration > 0)
+	d.furthestAhead = max(d.furthestAhead, c.duration)
+	if changed && d.stop == nil && d.Client != nil { // an open profile follows the monotonic clock
+		m.reopen(d)
+	}
 }
+
+// setNodeClock makes the clock of a node wrong by a duration, or right.
+func setNodeClock(m *model, c *call) { m.world.Embedded.SetClock(c.number, c.duration) }
 
 // now returns the time by the device's clock.
 func (d *device) now() time.Time { return time.Now().Add(time.Duration(d.skew.Load())) }

@@ -31,6 +31,8 @@ type clock struct {
 	wall func() time.Time // this machine's clock
 	// slept returns the total time that the machine has been suspended; nil: unknown.
 	slept func() time.Duration
+	// notBefore is Config.NotBefore.
+	notBefore time.Time
 
 	mu     sync.Mutex
 	start  time.Time     // the local clock's reading at began
@@ -80,7 +82,11 @@ func (c *clock) now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	local := c.localLocked()
-	return local.Add(c.offset)
+	now := local.Add(c.offset)
+	if earliest := c.notBefore.Add(time.Since(c.began)); !c.set && now.Before(earliest) {
+		return earliest
+	}
+	return now
 }
 
 func (c *clock) skew() time.Duration {

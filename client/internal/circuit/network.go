@@ -67,6 +67,9 @@ type Config struct {
 
 	Dial rpc.DialFunc // nil: the plain network
 
+	// NotBefore is a time that has passed. If Clock shows an earlier one, Now begins there until a node tells the time.
+	NotBefore time.Time
+
 	// ProxyTime returns the time that a proxy may add to a request on a new connection. Nil means none.
 	ProxyTime func() time.Duration
 
@@ -185,6 +188,7 @@ func New(cfg Config) (*Network, error) {
 		groups:       map[ident.MailboxID]*followedGroup{},
 		admission:    admissionState{refused: map[ident.NodeID]time.Time{}},
 	}
+	n.clock.notBefore = cfg.NotBefore
 	var err error
 	n.cluster = cfg.Cluster
 	if n.state, err = openState(cfg.Dir, cfg.Cluster.ID); err != nil {

@@ -1,10 +1,12 @@
 package conv
 
 import (
+	"encoding/hex"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -19,20 +21,61 @@ const dateSlack = 10 * time.Second
 // IsAhead reports whether a date is later than any that a message gets which is written at now.
 func IsAhead(date, now unixms.Time) bool { return date > now.Add(dateSlack) }
 
-// CorrectDates moves the account's messages, changes and drafts out of the future, and reports whether a delivery has changed.
-// Call it only once the cluster has answered.
-func (c *Conversations) CorrectDates(tx *store.Tx, fx *core.Effects) (changed bool) {
+// EarliestDate returns the date for a message that is written at now. An earlier one would count as cleared.
+func (c *Conversations) EarliestDate(conversation string, now unixms.Time) unixms.Time {
+	_, clearedAt := c.cleared(conversation)
+	return max(now, clearedAt+1)
+}
+
+// nowIn returns now, or the later time at which the cluster stored a message of a conversation before its clock was set back.
+func (c *Conversations) nowIn(tx *store.Tx, conversation string, now unixms.Time) unixms.Time {
+	if conversation == c.core.Me.String() && !c.core.Keys.ManyDevices() {
+		return now // no node stores these notes
+	}
+	return max(now, tx.LastStoredAfter(conversation, now))
+}
+
+// CorrectDocuments moves the unshared blocks, clearings, read marks and the like out of the future. Call it only once the
+// cluster has answered.
+func (c *Conversations) CorrectDocuments(tx *store.Tx, fx *core.Effects) error {
 	now := unixms.Of(fx.Now)
-	limit := latest(now) // other devices cap dates there, so they may have set any up to it
-	changed = tx.HurryDatedAfter(now.Add(dateSlack), c.core.CopyDue(now))
+	touched := c.core.Docs.Redate(func(_ devicesync.Doc, subject string, t unixms.Time) unixms.Time {
+		if !IsAhead(t, now) {
+			return t
+		}
+		if present := c.nowIn(tx, hex.EncodeToString([]byte(subject)), now); IsAhead(t, present) {
+			return present
+		}
+		return t
+	})
+	if len(touched) == 0 {
+		return tx.Err()
+	}
+	for _, t := range touched {
+		conversation := hex.EncodeToString([]byte(t.Subject))
+		if tx.CapTimerStarts(conversation, c.nowIn(tx, conversation, now)) {
+			fx.Then(c.Timed.Fire)
+		}
+		c.ConversationChanged(fx, conversation)
+	}
+	return c.core.SaveDocuments(tx)
+}
+
+// correctMessages moves the account's messages out of the future, and reports whether a delivery has changed.
+func (c *Conversations) correctMessages(tx *store.Tx, fx *core.Effects) (changed bool) {
+	now := unixms.Of(fx.Now)
 	var previous unixms.Time
 	for _, m := range tx.OwnMessagesAfter(now.Add(dateSlack)) {
-		date := now
+		present := c.nowIn(tx, m.Conversation, now)
+		earliest := c.EarliestDate(m.Conversation, present+1)
+		date := earliest
 		if m.StoredAt != 0 {
-			if m.SentAt <= limit {
+			if m.SentAt <= latest(earliest) { // other devices cap dates there, so they may have set any up to it
 				continue
 			}
-			date = min(m.StoredAt, now)
+			date = c.EarliestDate(m.Conversation, min(m.StoredAt, present))
+		} else if !IsAhead(m.SentAt, earliest) {
+			continue
 		}
 		date = max(date, previous+1)
 		previous = date
@@ -40,6 +83,16 @@ func (c *Conversations) CorrectDates(tx *store.Tx, fx *core.Effects) (changed bo
 		tx.RedateMessage(&m, date)
 		c.ConversationChanged(fx, m.Conversation)
 	}
+	return changed
+}
+
+// CorrectDates moves the account's messages, changes and drafts out of the future, and reports whether a delivery has changed.
+// Call it after CorrectDocuments.
+func (c *Conversations) CorrectDates(tx *store.Tx, fx *core.Effects) (changed bool) {
+	now := unixms.Of(fx.Now)
+	limit := latest(now)
+	changed = tx.HurryDatedAfter(now.Add(dateSlack), c.core.CopyDue(now))
+	changed = c.correctMessages(tx, fx) || changed
 	// A change is dated after the last one that it replaces, which may be at the limit.
 	for i, ch := range tx.ChangesQueuedAfter(limit.Add(dateSlack)) {
 		date := limit + unixms.Time(i)

@@ -25,7 +25,7 @@ func newCircuits(cfg NetworkConfig) (*circuit.Network, error) {
 	return circuit.New(circuit.Config{
 		Cluster: cfg.Cluster, Dir: cfg.Dir, Mailbox: cfg.Mailbox, Logger: cfg.Logger, Clock: cfg.Clock,
 		Dial: onTCP(cfg.Dial), ProxyTime: cfg.ProxyTime, DialUDP: cfg.DialUDP, Identity: cfg.Identity,
-		OnBusy: cfg.OnBusy, OnOutage: cfg.OnOutage,
+		NotBefore: cfg.NotBefore, OnBusy: cfg.OnBusy, OnOutage: cfg.OnOutage,
 	})
 }
 

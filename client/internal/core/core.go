@@ -109,14 +109,15 @@ type Core struct {
 	Logged   notify.Broadcast // the event log grew
 	Doubted  notify.Broadcast // see Doubt
 
-	cfg     Config
-	panics  map[position]int // see Contain; guarded like Docs
-	stale   bool             // the caches may differ from the store, because a transaction failed; guarded like Docs
-	lastDay atomic.Uint64    // generation<<32 | day of the last Advance
-	full    atomic.Bool      // the last transaction found the disk full
-	own     chan struct{}    // serializes catch-ups of the account's certificates
-	fence   fence
-	restore restoreCheck
+	cfg       Config
+	panics    map[position]int          // see Contain; guarded like Docs
+	stale     bool                      // the caches may differ from the store, because a transaction failed; guarded like Docs
+	lastDay   atomic.Uint64             // generation<<32 | day of the last Advance
+	timeSaved atomic.Pointer[time.Time] // see renewLastTime
+	full      atomic.Bool               // the last transaction found the disk full
+	own       chan struct{}             // serializes catch-ups of the account's certificates
+	fence     fence
+	restore   restoreCheck
 	// set during Begin of a genesis or recover: any goroutine may adopt the generation, and needs the key for
 	// the journal
 	mailboxKey atomic.Pointer[account.MailboxKey]
@@ -195,7 +196,7 @@ func (c *Core) Resume() (err error) {
 // Reconnect replaces the network with a new one that has not been started.
 func (c *Core) Reconnect() (err error) {
 	c.Net, err = c.cfg.Network(NetworkConfig{Cluster: c.Cluster, Dir: c.Profile.Dir, Mailbox: c.Mailbox,
-		ProxyTime: c.ProxyTime, OnBusy: c.onBusy, OnOutage: c.onOutage,
+		NotBefore: c.lastTime(), ProxyTime: c.ProxyTime, OnBusy: c.onBusy, OnOutage: c.onOutage,
 		Logger: c.Log, Clock: c.cfg.Clock, Dial: c.cfg.Dial, DialUDP: c.cfg.DialUDP, Identity: c.Identity})
 	return err
 }
@@ -259,6 +260,7 @@ func (c *Core) ApplyIncoming(f func(*store.Tx, *Effects) error) error {
 	if err := c.UpdateLazy(f); err != nil {
 		return WrapStoreError(err)
 	}
+	c.renewLastTime()
 	c.Moved.Fire()
 	return nil
 }

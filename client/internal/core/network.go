@@ -333,6 +333,7 @@ type NetworkConfig struct {
 	Clock     func() time.Time                                         // this machine's clock; nil: time.Now
 	Dial      func(ctx context.Context, addr string) (net.Conn, error) // nil: TCP
 	DialUDP   func(ctx context.Context, addr string) (net.Conn, error) // nil: no UDP
+	NotBefore time.Time                                                // as in circuit.Config
 	OnBusy    func()                                                   // as in circuit.Config
 	OnOutage  func(cause error)                                        // as in circuit.Config
 	ProxyTime func() time.Duration                                     // as in circuit.Config

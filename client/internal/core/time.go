@@ -16,6 +16,10 @@ import (
 // clockKey is the store key of the latest time that this device has accepted as past.
 const clockKey = "clock"
 
+// metaLastTime holds the client time at which the device was last online. Unlike clockKey, it follows a cluster whose clock is
+// set back.
+const metaLastTime = "last_time"
+
 // maxStep is the largest jump between two time checks that needs no confirmation by further nodes.
 const maxStep = 24 * time.Hour
 
@@ -52,6 +56,34 @@ func (c *Core) TimeInDoubt() time.Duration { return c.Net.Status().TimeInDoubt }
 func (c *Core) ClockHasJumped() bool {
 	mark := unixms.Time(c.Number(clockKey))
 	return mark == 0 || c.NowMS().Sub(mark) > maxStep
+}
+
+// lastTime returns the time before which the client time is not taken to be, or the zero time.
+func (c *Core) lastTime() time.Time {
+	if ms := unixms.Time(c.Number(metaLastTime)); ms != 0 {
+		return ms.Time()
+	}
+	return time.Time{}
+}
+
+// renewLastTime calls SaveLastTime once a minute, for a process that is killed.
+func (c *Core) renewLastTime() {
+	now := time.Now()
+	if last := c.timeSaved.Load(); last == nil || now.Sub(*last) >= time.Minute {
+		c.timeSaved.Store(&now)
+		_ = c.SaveLastTime() // the next start then has an earlier time
+	}
+}
+
+// SaveLastTime records the client time for the next start, if a node has confirmed it.
+func (c *Core) SaveLastTime() error {
+	if c.TimeInDoubt() > 0 {
+		return nil
+	}
+	return c.UpdateLazy(func(tx *store.Tx, fx *Effects) error {
+		tx.SetNumber(metaLastTime, uint64(unixms.Of(fx.Now)))
+		return tx.Err()
+	})
 }
 
 // NoteTime raises the clock's high-water mark to t, unless that is a jump of more than maxStep.

@@ -39,16 +39,16 @@ func (c *Syncer) NoteProfile(tx *store.Tx) {
 // Push stores one delta of local changes and reports whether there were any. Entries stay dirty until the
 // store is acknowledged; storing a delta twice is harmless.
 func (c *Syncer) Push(ctx context.Context) (pushed bool, err error) {
-	var delta []byte
-	err = c.core.View(func(*store.Tx) error {
-		delta = c.core.Docs.Delta()
-		return nil
-	})
-	if err != nil || delta == nil {
+	dirty, err := c.countDirty()
+	if err != nil || dirty == 0 {
 		return false, err
 	}
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
+	delta, err := c.nextDelta(ctx)
+	if err != nil || delta == nil {
+		return false, err
+	}
 	var body []byte
 	resp, err := c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
 		var err error
@@ -77,16 +77,35 @@ func (c *Syncer) Push(ctx context.Context) (pushed bool, err error) {
 	return true, err
 }
 
+// nextDelta returns the delta to store, or nil. It waits for the cluster, whose time corrects that of the changes.
+func (c *Syncer) nextDelta(ctx context.Context) (delta []byte, err error) {
+	if err := c.core.EnsureExclusive(ctx); err != nil {
+		return nil, err
+	}
+	err = c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		if err := c.convs.CorrectDocuments(tx, fx); err != nil {
+			return err
+		}
+		delta = c.core.Docs.Delta()
+		return nil
+	})
+	return delta, err
+}
+
+func (c *Syncer) countDirty() (dirty int, err error) {
+	err = c.core.View(func(*store.Tx) error {
+		dirty = c.core.Docs.Dirty()
+		return nil
+	})
+	return dirty, err
+}
+
 // Flush returns once every change of the documents is stored.
 func (c *Syncer) Flush(ctx context.Context) error {
 	c.core.Kick(c.core.Me)
 	for {
 		gone := c.out.Removed.Watch()
-		dirty := 0
-		err := c.core.View(func(*store.Tx) error {
-			dirty = c.core.Docs.Dirty()
-			return nil
-		})
+		dirty, err := c.countDirty()
 		if err != nil || dirty == 0 {
 			return err
 		}

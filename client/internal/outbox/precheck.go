@@ -87,6 +87,9 @@ func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, e
 // CorrectDates repairs what a clock that was ahead has left. Call it only while online.
 func (o *Outbox) CorrectDates(context.Context) error {
 	return o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		if err := o.convs.CorrectDocuments(tx, fx); err != nil {
+			return err
+		}
 		if o.convs.CorrectDates(tx, fx) {
 			fx.Then(o.KickAll)
 		}

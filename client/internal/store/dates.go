@@ -19,6 +19,24 @@ func (tx *Tx) OwnMessagesAfter(t unixms.Time) (out []Message) {
 	return out
 }
 
+// LastStoredAfter returns the latest time at which a node stored one of a conversation's messages that are placed after t, or 0.
+// A node cannot postdate it beyond the message's arrival.
+func (tx *Tx) LastStoredAfter(conversation string, t unixms.Time) (at unixms.Time) {
+	tx.Query("SELECT coalesce(max(min(stored_at, received_at)), 0) FROM messages INDEXED BY messages_placed_in "+
+		"WHERE conversation = ? AND placed > ? AND notice = 0", []any{conversation, t}, func(s *sqlite3.Stmt) bool {
+		at = timeOf(s, 0)
+		return false
+	})
+	return at
+}
+
+// CapTimerStarts makes the after-read timers of a conversation start by a time, and reports whether any started later.
+func (tx *Tx) CapTimerStarts(conversation string, by unixms.Time) bool {
+	return tx.Exec("UPDATE messages INDEXED BY messages_that_expire SET expires_at = ?2 + 1000 * expire_after "+
+		"WHERE expires_at > 0 AND conversation = ?1 AND mine = 0 AND expire_after > 0 AND expires_at > ?2 + 1000 * expire_after",
+		conversation, by) > 0
+}
+
 // RedateMessage gives an own message an earlier date.
 func (tx *Tx) RedateMessage(m *Message, to unixms.Time) {
 	tx.Exec("UPDATE messages SET sent_at = ?1, received_at = min(received_at, ?1), stored_at = min(stored_at, ?1) WHERE seq = ?2",

@@ -78,7 +78,7 @@ func (c *Messages) QueueText(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	if err != nil {
 		return sent, fault.Wrap(fault.Internal, "encode message", err)
 	}
-	ms := tx.AfterUnsent(conversation.String(), unixms.Of(fx.Now))
+	ms := tx.AfterUnsent(conversation.String(), c.Convs.EarliestDate(conversation.String(), unixms.Of(fx.Now)))
 	row := store.Message{ID: m.ID, Sender: c.Core.Me, Conversation: conversation.String(), Mine: true,
 		Text: m.Text, Body: raw,
 		SentAt: ms, ReceivedAt: ms, ReplyTo: m.ReplyTo, HandedOut: true, State: store.StateQueued}
