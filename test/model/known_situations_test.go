@@ -42,6 +42,18 @@ func deletedAdminInRestore(m *model, f finding) bool {
 	return false
 }
 
+// absentAdminInRestore applies if all admins of a group stopped opening the app before they could repair it after a restore.
+func absentAdminInRestore(m *model, f finding) bool {
+	g := f.concernedGroup()
+	if g == nil {
+		return false
+	}
+	return slices.ContainsFunc(m.rollbacks, func(r rollback) bool {
+		couldRepair := func(a *account) bool { return a.absentSince().After(r.lost.until.Add(opportunity)) }
+		return !r.continued && !slices.ContainsFunc(m.admins(g), couldRepair)
+	})
+}
+
 // recoveredAdminInRestore applies if a group's only admin was recovered between a backup and its restore.
 func recoveredAdminInRestore(m *model, f finding) bool {
 	g := f.concernedGroup()

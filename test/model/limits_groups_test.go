@@ -178,3 +178,15 @@ func (m *model) adminLimit(g *group, v client.Group) limit {
 	}
 	return writeLimit(g.created.by, g.created.at)
 }
+
+// admissionLimit returns the limit by which d waits to enter g, which may be nil, or to move it to a continued cluster: all its
+// admins have stopped opening the app.
+func (o *oracle) admissionLimit(d *device, g *group) limit {
+	if g == nil || slices.ContainsFunc(o.admins(g), func(a *account) bool { return a.absentSince().Equal(never) }) {
+		return noLimit
+	}
+	if v := o.views[d].groups[g]; v.Status == client.GroupWaiting || v.Status == client.GroupReturning || v.Stranded != nil {
+		return limitAbsence
+	}
+	return noLimit
+}

@@ -391,9 +391,41 @@ func fileLimit(x *message) limit {
 	return noLimit
 }
 
-// dayKeyLimit returns the limit by which mail to a, which may be nil, stays queued: it has no day key left.
-func (m *model) dayKeyLimit(a *account) limit {
-	if a != nil && time.Since(a.absentSince()) >= m.keep {
+// recipientLimit returns the limit by which mail to a, which may be nil, stays queued: it has no day key left, or has never come
+// to a continued cluster.
+func (m *model) recipientLimit(a *account) limit {
+	if a == nil {
+		return noLimit
+	}
+	if time.Since(a.absentSince()) >= m.keep || a.absentSince().Before(m.continuedAt()) {
+		return limitAbsence
+	}
+	return noLimit
+}
+
+// continuedAt returns when the cluster was last continued, or the zero time.
+func (m *model) continuedAt() (at time.Time) {
+	for _, r := range m.rollbacks {
+		if r.continued {
+			at = r.lost.until
+		}
+	}
+	return at
+}
+
+// abandonedSenderLimit returns the limit by which its siblings show x as queued: its device is never opened again.
+func abandonedSenderLimit(x *message) limit {
+	if x.from.abandoned() && !x.from.removed() && writeLimit(x.from, x.queued) != noLimit {
+		return limitAbsence
+	}
+	return noLimit
+}
+
+// backupWriterLimit returns the limit by which the backup of a is not updated: only abandoned devices have its key.
+func backupWriterLimit(a *account) limit {
+	hasKey := func(d *device) bool { return d.limitedBy == nil }
+	unused := func(d *device) bool { return hasKey(d) && d.abandoned() && !d.removed() }
+	if slices.ContainsFunc(a.devices, unused) && !slices.ContainsFunc(a.current(), hasKey) {
 		return limitAbsence
 	}
 	return noLimit
@@ -405,7 +437,8 @@ func clockLimit(x *message, a *account) limit {
 	for _, d := range a.devices {
 		for _, ahead := range d.clockAhead {
 			ahead.until = earlier(ahead.until, time.Now())
-			if x.mayHaveExpired(ahead.until.Add(d.furthestAhead)) && d.unanswered.overlaps(ahead) {
+			ahead.from = later(ahead.from, x.queued)
+			if ahead.from.Before(ahead.until) && x.mayHaveExpired(ahead.until.Add(d.furthestAhead)) && d.unanswered.overlaps(ahead) {
 				return limitWrongClock
 			}
 		}

@@ -65,7 +65,7 @@ func backUpHistory(ctx context.Context, m *model, c *call) error {
 func relyOnBackup(ctx context.Context, m *model, c *call) error {
 	d := c.device
 	state, err := d.Backup().Get(ctx)
-	if err != nil || !d.account.backupOn || state.Paused {
+	if err != nil || !d.account.backupOn || state.Paused || backupWriterLimit(d.account) != noLimit {
 		return err
 	}
 	d.account.backups = append(d.account.backups, m.backupOf(d, time.Now().Add(-backupInterval)))

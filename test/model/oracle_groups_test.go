@@ -57,7 +57,7 @@ func (o *oracle) judgeGroupWork(g *group, d *device) {
 	}
 	for _, member := range v.Members {
 		invitee := o.accountNamed(o.nameOf(member.Account.String()))
-		if member.Status == "invited" && member.Invitation == "queued" && o.dayKeyLimit(invitee) == noLimit {
+		if member.Status == "invited" && member.Invitation == "queued" && o.recipientLimit(invitee) == noLimit {
 			o.fail("invitation-stuck", "%s on %s: the invitation of %s is still queued", g, d,
 				o.nameOf(member.Account.String()))
 		}

@@ -168,6 +168,9 @@ func (o *oracle) judgeArrival(x *message, t transfer, a *account) {
 	if o.unverifiedLimit(x, a) != noLimit {
 		return
 	}
+	if !slices.ContainsFunc(devices, func(d *device) bool { return o.admissionLimit(d, x.to.group) == noLimit }) {
+		return
+	}
 	t.from = o.senderOf(x)
 	switch transferLimit(t, a) {
 	case noLimit:
@@ -216,7 +219,9 @@ func (o *oracle) judgeState(x *message, t transfer) {
 		case s.state == client.StateRead && !x.readBy[x.to.account]:
 			o.fail("false-read", "%v is read on %s, but its recipient has not read it", x, d)
 		case s.state == client.StateQueued && ageLimit(author, x) != noLimit && o.missedOutcome(x, d):
-		case s.state == client.StateQueued && o.dayKeyLimit(x.to.account) != noLimit:
+		case s.state == client.StateQueued && o.recipientLimit(x.to.account) != noLimit:
+		case s.state == client.StateQueued && abandonedSenderLimit(x) != noLimit:
+		case s.state == client.StateQueued && o.admissionLimit(d, x.to.group) != noLimit:
 		case s.state == client.StateQueued && !o.awaitsRejoin(d, x.to.group):
 			o.fail("stuck", "%v is still queued on %s: %v", x, d, s.cause)
 		case s.state == client.StateFailed && scheduleLimit(x, t, d) != noLimit:

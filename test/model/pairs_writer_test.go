@@ -73,6 +73,8 @@ func (w *scriptWriter) add(l line) {
 		if w.hasEffect(c) {
 			w.follow(c)
 			kept = append(kept, c)
+		} else if c.words[0] == "link" && w.abandoned[c.words[1]] {
+			w.impossible = true // the remaining steps need the new device
 		}
 	}
 	if len(kept) > 0 {

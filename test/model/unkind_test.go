@@ -101,12 +101,24 @@ func abandonAccount(m *model, c *call) {
 	}
 }
 
+// lastUse returns when an abandoned device was last connected, and never for other devices.
+func (d *device) lastUse() time.Time {
+	if !d.abandoned() {
+		return never
+	}
+	last := d.born
+	for _, s := range d.connected {
+		last = later(last, earlier(s.until, d.abandonedAt))
+	}
+	return last
+}
+
 // absentSince returns when the person of a opened the app for the last time, or never.
 func (a *account) absentSince() time.Time {
 	last := time.Time{}
 	for _, d := range a.devices {
 		if !d.removed() {
-			last = later(last, d.abandonedAt)
+			last = later(last, d.lastUse())
 		}
 	}
 	if last.IsZero() {
