@@ -201,6 +201,12 @@ func (c *Core) WaitOnline(ctx context.Context) error {
 	}
 }
 
+// Obstacle returns why queued work cannot be done now, or nil.
+func (c *Core) Obstacle() error {
+	_, cause := c.Link.Get()
+	return clockError(cause)
+}
+
 // Request sends r to its mailbox, signed by key (nil: unsigned), and returns the response. The error is that
 // of the whole request or, in mode All, that of the operation that failed.
 func (c *Core) Request(ctx context.Context, purpose string, r *envelope.Request,

@@ -228,7 +228,7 @@ func (c *Joiner) awaitSelfJoin(ctx context.Context, id ident.GroupID) (out membe
 		if err := c.Core.Keys.CheckActive("join group"); err != nil {
 			return out, err
 		}
-		if _, cause := c.Core.Link.Get(); cause != nil {
+		if cause := c.Core.Obstacle(); cause != nil {
 			return out, cause
 		}
 		select {

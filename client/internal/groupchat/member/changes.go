@@ -112,7 +112,7 @@ func (c *Engine) WaitChange(ctx context.Context, id ident.GroupID, n int64) erro
 		if lags {
 			return errLagging
 		}
-		if _, cause := c.Core.Link.Get(); cause != nil {
+		if cause := c.Core.Obstacle(); cause != nil {
 			return cause
 		}
 		select {

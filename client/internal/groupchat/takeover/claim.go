@@ -134,7 +134,7 @@ func (c *TakeOvers) awaitClaim(ctx context.Context, id ident.GroupID) error {
 		if err != nil || !waits {
 			return err
 		}
-		if _, cause := c.Core.Link.Get(); cause != nil {
+		if cause := c.Core.Obstacle(); cause != nil {
 			return cause
 		}
 		select {

@@ -89,7 +89,7 @@ func (c *TakeOvers) awaitSuccessor(ctx context.Context, id ident.GroupID) error 
 		if c.Resolve(id) != id {
 			return nil
 		}
-		if _, cause := c.Core.Link.Get(); cause != nil {
+		if cause := c.Core.Obstacle(); cause != nil {
 			return cause
 		}
 		select {
