@@ -37,6 +37,7 @@ var knownFailures = []knownFailure{
 	{"before-sole-admin-returns", []string{"lost-in-return"}, writtenBeforeComeback},
 	{"revoked-founder", []string{"group-fork"}, followedRevokedFounder},
 	{"latecomer-without-invitation", []string{"lost"}, invitationLostWithFounder},
+	{"cleared-while-clock-behind", []string{"lost", "vanished"}, writtenBehindClearing},
 }
 
 // explain returns the name of the known failure that causes f, or "".

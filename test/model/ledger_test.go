@@ -23,6 +23,7 @@ type account struct {
 	// reckless is set if its user changes devices although a restore is not settled.
 	reckless  bool
 	drafts    []write // with the text as the value
+	clearings []write // with the conversation's name as the key
 	blockings []write // with the blocked account's name as the key
 
 	misledBy []*account // whose stolen devices have sent it a certificate that is in no log

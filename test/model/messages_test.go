@@ -200,6 +200,7 @@ func (m *model) noteDeletion(x *message, d *device) {
 // clearing runs an operation that clears a conversation. The messages that d shows must be gone afterwards,
 // and those that are still on their way may be.
 func (m *model) clearing(ctx context.Context, d *device, p peer, operation func(context.Context) error) error {
+	d.account.clearings = append(d.account.clearings, write{by: d, at: time.Now(), key: p.String()})
 	shown, err := d.Messages(ctx, client.Filter{Conversation: p.id().String()})
 	if err != nil {
 		return err

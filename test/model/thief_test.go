@@ -30,7 +30,11 @@ var (
 
 // thiefParam proposes the devices whose removal has been in force for some time.
 func thiefParam(since time.Duration) param {
-	return param{"DEVICE", anyDevice.parse, func(m *model, _ *call) []string {
+	parse := func(m *model, c *call, word string) error { // a thief also uses a device that its owner had abandoned
+		c.device = m.deviceNamed(word)
+		return missingIf(c.device == nil || c.device.Client == nil)
+	}
+	return param{"DEVICE", parse, func(m *model, _ *call) []string {
 		return names(m.devices(), (*device).String, func(d *device) bool {
 			return d.thief != nil && d.Client != nil && time.Since(d.removedAt) >= since && !m.mayBeUndone(d.removedAt)
 		})
