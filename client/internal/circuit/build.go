@@ -41,7 +41,7 @@ type plan struct {
 func (n *Network) follow(ctx context.Context, k key, p *plan) (*openCircuit, error) {
 	var hops [onion.Hops]onion.HopKey
 	var err error
-	now := n.Now()
+	now := n.clock.now()
 	for i, id := range p.path.Hops() {
 		if hops[i], err = p.view.hopKey(id, directory.Period(now)); err != nil {
 			return nil, err
@@ -80,7 +80,7 @@ func (n *Network) plan(ctx context.Context, k key, guard ident.NodeID, skip ...n
 		n.refetch()
 		return nil, fault.New(fault.Unavailable, "choose path", "the cluster has no swarms yet")
 	}
-	period := directory.Period(n.Now())
+	period := directory.Period(n.clock.now())
 	middles := n.state.middles()
 	n.mu.Lock()
 	defer n.mu.Unlock()

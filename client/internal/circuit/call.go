@@ -23,7 +23,7 @@ func (n *Network) CallRelays() []ident.NodeID {
 	}
 	var order []ident.NodeID
 	_ = n.state.update(func(k *savedState) bool {
-		order = k.Sample.Guarded(d, n.ownSwarm(d), directory.Period(n.Now()))
+		order = k.Sample.Guarded(d, n.ownSwarm(d), directory.Period(n.clock.now()))
 		return false
 	})
 	order = dialable(d, order)

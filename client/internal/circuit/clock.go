@@ -82,8 +82,14 @@ func (c *clock) now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	local := c.localLocked()
-	now := local.Add(c.offset)
-	if earliest := c.notBefore.Add(time.Since(c.began)); !c.set && now.Before(earliest) {
+	return local.Add(c.offset)
+}
+
+// date is now for what the user does, which is never dated before notBefore. Circuits use now, so that nodes reject a wrong
+// clock before they serve it.
+func (c *clock) date() time.Time {
+	known, now := c.known(), c.now()
+	if earliest := c.notBefore.Add(time.Since(c.began)); !known && now.Before(earliest) {
 		return earliest
 	}
 	return now

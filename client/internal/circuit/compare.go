@@ -31,7 +31,7 @@ func (v *view) noteCompared(version uint64) {
 
 // compare is fetchRestored, unless the node has a version that was downloaded recently.
 func (n *Network) compare(ctx context.Context, conn *rpc.Conn, v *view) *directory.Signed {
-	if stale, _ := v.dir.CheckTime(n.Now()); !stale && n.unbuilt.Load() < suspectAfter {
+	if stale, _ := v.dir.CheckTime(n.clock.now()); !stale && n.unbuilt.Load() < suspectAfter {
 		return nil
 	}
 	version, _, err := rpc.DirectoryVersion(ctx, conn)

@@ -104,7 +104,7 @@ func (n *Network) attempt(ctx context.Context, k key, request []byte,
 	}
 	limited, cancel := stall.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	signed := sign(c.path.Storage, c.circ.Tag, unixms.Of(n.Now()), envelope.LabelRequest, request)
+	signed := sign(c.path.Storage, c.circ.Tag, unixms.Of(n.clock.now()), envelope.LabelRequest, request)
 	b, err := c.do(limited, signed.Encode())
 	n.line.end(t, len(b), err == nil)
 	if err != nil {

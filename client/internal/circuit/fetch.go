@@ -290,7 +290,7 @@ func (n *Network) fetchFrom(ctx context.Context, id ident.NodeID, conn *rpc.Conn
 		return err
 	}
 	n.clock.fromNode(id, nodeTime, v.dir)
-	if stale, err := v.dir.CheckTime(n.Now()); err != nil && !stale {
+	if stale, err := v.dir.CheckTime(n.clock.now()); err != nil && !stale {
 		return err
 	}
 	return n.accept(v)

@@ -114,7 +114,7 @@ func (n *Network) connectGuard(ctx context.Context, lastResort ident.NodeID, ski
 		if err != nil {
 			return nil, err
 		}
-		g, err := n.pickGuard(v, n.ownSwarm(v.dir), directory.Period(n.Now()), skip...)
+		g, err := n.pickGuard(v, n.ownSwarm(v.dir), directory.Period(n.clock.now()), skip...)
 		if err != nil {
 			n.clock.doubt() // a directory without current keys may mean a wrong clock
 			n.refetch()

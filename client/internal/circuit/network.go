@@ -240,7 +240,7 @@ func (n *Network) Directory() *directory.Directory {
 }
 
 // Now returns the client time: this machine's monotonic clock, synchronized with the nodes.
-func (n *Network) Now() time.Time { return n.clock.now() }
+func (n *Network) Now() time.Time { return n.clock.date() }
 
 // note records the result of the last attempt for Status.
 func (n *Network) note(err error) {

@@ -305,7 +305,7 @@ func (n *Network) surplus() (out []*openCircuit) {
 func (n *Network) primary(d *directory.Directory) (id ident.NodeID) {
 	own := n.ownSwarm(d)
 	_ = n.state.update(func(k *savedState) bool {
-		if order := k.Sample.Guarded(d, own, directory.Period(n.Now())); len(order) > 0 {
+		if order := k.Sample.Guarded(d, own, directory.Period(n.clock.now())); len(order) > 0 {
 			id = order[0]
 		}
 		return false

@@ -21,7 +21,7 @@ func (n *Network) restored(d *directory.Directory) bool {
 	have := n.Directory()
 	return have != nil && d.Version <= have.Version &&
 		d.Version/directory.VersionsPerSet == have.Version/directory.VersionsPerSet &&
-		d.IssuedAt > have.IssuedAt && d.IssuedAt.Time().Before(n.Now().Add(time.Minute))
+		d.IssuedAt > have.IssuedAt && d.IssuedAt.Time().Before(n.clock.now().Add(time.Minute))
 }
 
 // noteUnbuilt counts a circuit that could not be built.
@@ -34,7 +34,7 @@ func (n *Network) noteUnbuilt() {
 // fetchRestored asks a node that has no higher version for the directory that it has, if the current one does
 // not work. It returns nil unless that directory is of a restored cluster.
 func (n *Network) fetchRestored(ctx context.Context, conn grpc.ClientConnInterface) *directory.Signed {
-	if stale, _ := n.Directory().CheckTime(n.Now()); !stale && n.unbuilt.Load() < suspectAfter {
+	if stale, _ := n.Directory().CheckTime(n.clock.now()); !stale && n.unbuilt.Load() < suspectAfter {
 		return nil
 	}
 	signed, _, err := rpc.FetchDirectory(ctx, conn, 0)

@@ -30,7 +30,7 @@ func (n *Network) Subscribe(ctx context.Context, mailbox ident.MailboxID, build 
 	if err := c.acquireStream(ctx); err != nil {
 		return err
 	}
-	signed := sign(c.path.Storage, c.circ.Tag, unixms.Of(n.Now()), envelope.LabelSubscribe, build())
+	signed := sign(c.path.Storage, c.circ.Tag, unixms.Of(n.clock.now()), envelope.LabelSubscribe, build())
 	cl := &call{result: make(chan result, 1), pushes: make(chan *onion.Received, onion.MaxPushCells)}
 	stream, err := c.open(onion.Sub, signed.Encode(), cl)
 	if err != nil {

@@ -30,13 +30,13 @@ type witnessed struct {
 
 // usable returns an error if a directory cannot be used now.
 func (n *Network) usable(v *view) error {
-	stale, err := v.dir.CheckTime(n.Now())
+	stale, err := v.dir.CheckTime(n.clock.now())
 	if err == nil || !stale {
 		return err
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.witnessed.version == v.dir.Version && n.Now().Before(n.witnessed.until) {
+	if n.witnessed.version == v.dir.Version && n.clock.now().Before(n.witnessed.until) {
 		return nil
 	}
 	return err
@@ -48,9 +48,9 @@ func (n *Network) confirm(ctx context.Context) error {
 	n.mu.Lock()
 	v, held := n.view, n.witnessed
 	n.mu.Unlock()
-	stale, err := v.dir.CheckTime(n.Now())
+	stale, err := v.dir.CheckTime(n.clock.now())
 	if err == nil || !stale ||
-		held.version == v.dir.Version && held.until.Sub(n.Now()) > witnessedFor/2 {
+		held.version == v.dir.Version && held.until.Sub(n.clock.now()) > witnessedFor/2 {
 		return nil // not expired, or not yet valid, which is checked elsewhere
 	}
 	need := min(len(v.dir.Nodes)/2+1, maxWitnesses)
@@ -70,7 +70,7 @@ func (n *Network) confirm(ctx context.Context) error {
 		return fault.New(fault.Unavailable, "check directory",
 			"%v; %d nodes confirm that there is no newer one, want %d", err, agree, need)
 	}
-	n.witnessed = witnessed{v.dir.Version, n.Now().Add(witnessedFor)}
+	n.witnessed = witnessed{v.dir.Version, n.clock.now().Add(witnessedFor)}
 	n.announce(nil)
 	return nil
 }
