@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -151,23 +150,6 @@ func refusalOf(tx *store.Tx, g *member.Group, id ident.AccountID) *bodyv1.GroupR
 // welcomeOf returns the answer with which a readmitted account locates its slot.
 func welcomeOf(g *member.Group) *bodyv1.GroupReturn {
 	return &bodyv1.GroupReturn{GroupId: g.ID[:], Welcome: g.State.Welcome()}
-}
-
-// ExpectsUnlisted reports whether this account is an admin of g, and must judge a rejoin request, stored at a time, of an
-// account that g does not list: a restore may have undone its admission, or it belonged to the predecessor.
-func (c *Admin) ExpectsUnlisted(tx *store.Tx, g *member.Group, from ident.AccountID, at unixms.Time) bool {
-	if !g.Admin() {
-		return false
-	}
-	if c.mayBeUndone(tx, at) {
-		return true
-	}
-	if earlier, ok := c.Linked(devicesync.GroupPredecessor, g.ID); ok {
-		if old, err := c.Get(tx, earlier); err == nil && old.State != nil {
-			return c.MayBelong(tx, old, from)
-		}
-	}
-	return len(c.StandingGuests(g.State)) > 0 // this device lacks the predecessor's members, and some have yet to follow
 }
 
 // ApplyReturnRequest stores or refuses the rejoin request in m, and reports whether it has done either.

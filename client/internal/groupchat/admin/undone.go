@@ -6,6 +6,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
@@ -79,4 +80,21 @@ func (c *Admin) SettleUndone(tx *store.Tx, g *member.Group) error {
 		}
 	}
 	return tx.Err()
+}
+
+// ExpectsUnlisted reports whether this account is an admin of g, and must judge a rejoin request, stored at a time, of an
+// account that g does not list: a restore may have undone its admission, or it belonged to the predecessor.
+func (c *Admin) ExpectsUnlisted(tx *store.Tx, g *member.Group, from ident.AccountID, at unixms.Time) bool {
+	if !g.Admin() {
+		return false
+	}
+	if c.mayBeUndone(tx, at) {
+		return true
+	}
+	if earlier, ok := c.Linked(devicesync.GroupPredecessor, g.ID); ok {
+		if old, err := c.Get(tx, earlier); err == nil && old.State != nil {
+			return c.MayBelong(tx, old, from)
+		}
+	}
+	return len(c.StandingGuests(g.State)) > 0 // this device lacks the predecessor's members, and some have yet to follow
 }
