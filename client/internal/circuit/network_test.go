@@ -324,6 +324,7 @@ func TestWithdrawnRequestsFreeTheirStreams(t *testing.T) {
 			})
 		}
 		for served := 0; served < 8; { // all eight are at work
+			time.Sleep(time.Millisecond) // fake time stands still while this goroutine runs
 			c.boxes.mu.Lock()
 			served = 0
 			for _, k := range c.boxes.served {
