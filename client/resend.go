@@ -67,6 +67,10 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 			again.ReplyTo = nil
 			sent, err = c.queue(tx, fx, peer, again)
 		}
+		if row, queued := tx.MessageOf(m.Sender, m.ID); queued && m.Edited { // the other devices keep the mark
+			row.Edited = true
+			tx.SaveMessage(&row)
+		}
 		return err
 	})
 	return sent, err
