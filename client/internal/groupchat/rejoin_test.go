@@ -1,19 +1,25 @@
 package groupchat
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/inbox"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -172,6 +178,53 @@ func TestOutdatedRejoinRequestIsIgnored(t *testing.T) {
 			t.Errorf("got %s after %d commits, %v, want joined after %d", g.Status, g.Commits, err, want)
 		}
 	})
+}
+
+// Mail that waits for its sender's certificates is applied after later mail.
+func TestLateRejoinRequestDoesNotReplaceANewerOne(t *testing.T) {
+	for name, hasKeys := range map[string]bool{"admin with keys": true, "admin that awaits its own": false} {
+		t.Run(name, func(t *testing.T) {
+			play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+				all, id := band(t, m, 2)
+				alice, bob := all[0], all[1]
+				requestAt := func(at time.Time) *inbox.Mail {
+					keys, err := groups.NewKeys(rand.Reader)
+					ok(t, "make keys", err)
+					credential, err := bob.member.Credential(id, keys.SignPublic())
+					ok(t, "vouch", err)
+					request := &bodyv1.GroupReturn{GroupId: id[:], Request: groups.NewReturn(id, bob.id(), keys, credential)}
+					return &inbox.Mail{
+						Incoming: &account.Incoming{Sender: bob.id()},
+						Body:     &bodyv1.Body{Kind: &bodyv1.Body_GroupReturn{GroupReturn: request}},
+						Envelope: envelope.Envelope{StoredAt: unixms.Of(at)},
+					}
+				}
+				older, newer := requestAt(time.Now().Add(-time.Second)), requestAt(time.Now())
+				var stored []store.GroupAsk
+				ok(t, "apply the requests", alice.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+					g, err := alice.member.Get(tx, id)
+					if err != nil {
+						return err
+					}
+					if !hasKeys {
+						g.State = nil
+						g.View.Status = membership.Returning
+					}
+					for _, mail := range []*inbox.Mail{newer, older} {
+						if _, err := alice.admin.ApplyReturnRequest(tx, fx, g, mail); err != nil {
+							return err
+						}
+					}
+					stored = tx.GroupAsks(id)
+					return tx.Err()
+				}))
+				stored = slices.DeleteFunc(stored, func(ask store.GroupAsk) bool { return ask.Kind != member.AskReturn })
+				if len(stored) != 1 || !bytes.Equal(stored[0].Body, newer.Body.GetGroupReturn().GetRequest()) {
+					t.Errorf("got %d requests or the older one, want only the newer one", len(stored))
+				}
+			})
+		})
+	}
 }
 
 func TestRemovalFollowsARejoinThatOvertakesIt(t *testing.T) {

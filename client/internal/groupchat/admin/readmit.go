@@ -200,7 +200,8 @@ func (c *Admin) returnAsked(tx *store.Tx, fx *core.Effects, g *member.Group, fro
 		if ask.Kind != member.AskReturn || ask.Account != from {
 			continue
 		}
-		if bytes.Equal(ask.Body, request) {
+		// Mail that waits for its sender's certificates is applied after later mail.
+		if bytes.Equal(ask.Body, request) || ask.At > storedAt {
 			return tx.Err()
 		}
 		tx.DropGroupAsk(ask.N)
@@ -232,10 +233,13 @@ const (
 func keepReturn(tx *store.Tx, id ident.GroupID, from ident.AccountID, request []byte, storedAt unixms.Time) {
 	others := 0
 	for _, ask := range tx.GroupAsks(id) {
-		if ask.Kind == member.AskReturn && ask.Account == from {
-			tx.DropGroupAsk(ask.N)
-		} else {
+		switch {
+		case ask.Kind != member.AskReturn || ask.Account != from:
 			others++
+		case ask.At > storedAt:
+			return
+		default:
+			tx.DropGroupAsk(ask.N)
 		}
 	}
 	if others < maxKeptReturns && len(request) <= maxReturnSize {
