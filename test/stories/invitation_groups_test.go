@@ -20,6 +20,7 @@ func inviter(t *testing.T, w *swarmtest.World) (*device, []ident.GroupID) {
 	r, err := w.Roster(patient(t))
 	must(t, "get the roster", err)
 	must(t, "allow inviting", w.ChangeRoster(patient(t), admission.SetUser(r.Users[0], "Alice A.", true, unixms.Of(time.Now()))))
+	time.Sleep(time.Second) // her guard answers from its own copy of the roster, which may lag behind the leader's
 	var ids []ident.GroupID
 	for _, name := range []string{"family", "choir"} {
 		g, err := alice.CreateGroup(patient(t), client.GroupInfo{Name: &name}, client.GroupShared)
