@@ -259,17 +259,20 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	k.OnOnline(c.upkeep.wake)
 	k.OnOnline(c.names.Wake)
 	k.OnOnline(c.devices.Untold.Fire)
-	k.OnRestored(c.onRestored)
-	k.OnAdopted(c.onUndoneRemoval)
-	k.OnAdopted(func(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
-		c.devices.RecordChanges(tx, fx, a)
-		c.devices.NoteFirstRecords(tx, a)
-		c.docs.NoteRemoval(tx, a)
-		fx.Then(c.upkeep.wake)
-		fx.Then(c.names.Wake)
-		return tx.Err()
-	})
+	k.OnRestored(c.storeAgain)
+	k.OnAdopted(c.repeatDisownedWrites)
+	k.OnAdopted(c.recordAdoption)
 	return c, nil
+}
+
+// recordAdoption notes what a new generation of the account has changed, and wakes the jobs that depend on its keys.
+func (c *Client) recordAdoption(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
+	c.devices.RecordChanges(tx, fx, a)
+	c.devices.NoteFirstRecords(tx, a)
+	c.docs.NoteRemoval(tx, a)
+	fx.Then(c.upkeep.wake)
+	fx.Then(c.names.Wake)
+	return tx.Err()
 }
 
 // Close releases the profile. Run must have returned.

@@ -25,8 +25,8 @@ const (
 var errGroupsWait = fault.New(fault.Unavailable, "store group changes again",
 	"other members have to store earlier changes first")
 
-// onRestored discards this device's record of what the mailbox holds.
-func (c *Client) onRestored(tx *store.Tx, fx *core.Effects) error {
+// storeAgain discards this device's record of what the mailbox holds.
+func (c *Client) storeAgain(tx *store.Tx, fx *core.Effects) error {
 	tx.SetNumber(store.MetaRestore, restoreAll)
 	tx.SetNumber(store.MetaRecordsUntil, 0)
 	tx.SetMeta(store.MetaAccess, nil)
@@ -37,13 +37,13 @@ func (c *Client) onRestored(tx *store.Tx, fx *core.Effects) error {
 	return tx.Err()
 }
 
-// onUndoneRemoval repeats this device's writes if it learns of a removal only after a restore. The other devices disown them.
-func (c *Client) onUndoneRemoval(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
+// repeatDisownedWrites repeats this device's writes if it learns of a removal only after a restore. The other devices disown them.
+func (c *Client) repeatDisownedWrites(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
 	if c.core.UndoneRemovals(tx).Find(a.G) == nil {
 		return tx.Err()
 	}
 	c.core.Doubt(tx, fx)
-	return c.onRestored(tx, fx)
+	return c.storeAgain(tx, fx)
 }
 
 // storeLostData stores again what a restored cluster has lost. It does nothing otherwise. Errors:

@@ -69,10 +69,13 @@ func New(c *core.Core, r *conv.Conversations, out *outbox.Outbox, blocked func(i
 	if c.Tunables.DiskSpace != nil {
 		a.measure = c.Tunables.DiskSpace
 	}
-	out.OnAged(a.renew)
-	r.OnDeleted(func() { notify.Wake(a.woken) })
+	out.OnAged(a.Renew)
+	r.OnDeleted(a.Wake)
 	return a
 }
+
+// Wake makes Run look for files to upload or to delete.
+func (c *Attachments) Wake() { notify.Wake(c.woken) }
 
 func (c *Attachments) dir() string { return filepath.Join(c.core.Profile.Dir, core.FilesDir) }
 

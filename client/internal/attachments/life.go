@@ -9,7 +9,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -76,9 +75,9 @@ func (c *Attachments) firstTTL(f store.SentFile) (ttl uint32) {
 	return max(ttl, 60)
 }
 
-// renew schedules a new upload of the files that would expire too soon if their message were sent now, and reports
+// Renew schedules a new upload of the files that would expire too soon if their message were sent now, and reports
 // whether the message must wait for them.
-func (c *Attachments) renew(tx *store.Tx, fx *core.Effects, id ident.MessageID) (waits bool) {
+func (c *Attachments) Renew(tx *store.Tx, fx *core.Effects, id ident.MessageID) (waits bool) {
 	m, ok := tx.MessageOf(c.core.Me, id)
 	if !ok {
 		return false
@@ -101,7 +100,7 @@ func (c *Attachments) renew(tx *store.Tx, fx *core.Effects, id ident.MessageID) 
 		f.TTL = max(f.TTL, seconds(life+spare))
 		f.BegunAt, f.Stored, f.StoredAt = now, 0, 0
 		tx.SaveSentFile(f)
-		fx.Then(func() { notify.Wake(c.woken) })
+		fx.Then(c.Wake)
 		waits = true
 	}
 	return waits

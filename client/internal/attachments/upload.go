@@ -81,7 +81,7 @@ func (c *Attachments) Reupload(tx *store.Tx, fx *core.Effects) {
 			c.verifyAgain(tx, f)
 		}
 	}
-	fx.Then(func() { notify.Wake(c.woken) })
+	fx.Then(c.Wake)
 }
 
 // verifyAgain has Run verify an uploaded file, if this device could replace its lost chunks.

@@ -66,16 +66,22 @@ type Backups struct {
 func New(c *core.Core, h *histories.Histories, f *attachments.Attachments, sync func(context.Context) error) *Backups {
 	b := &Backups{core: c, histories: h, files: f, sync: sync, turn: make(chan struct{}, 1), full: map[volume]bool{},
 		woken: make(chan struct{}, 1), interrupt: func() {}}
-	f.OnExpired(b.openFile)
-	c.OnRestored(func(tx *store.Tx, fx *core.Effects) error {
-		fx.Then(b.Wake)
-		return doubt(tx, fx)
-	})
-	c.OnAdopted(func(_ *store.Tx, fx *core.Effects, _ *account.Adoption) error {
-		fx.Then(b.Wake)
-		return nil
-	})
+	f.OnExpired(b.OpenFile)
+	c.OnRestored(b.AuditSoon)
+	c.OnAdopted(b.CheckHolders)
 	return b
+}
+
+// AuditSoon makes a round with a thorough audit due, because the nodes may have lost parts of the backup.
+func (b *Backups) AuditSoon(tx *store.Tx, fx *core.Effects) error {
+	fx.Then(b.Wake)
+	return doubt(tx, fx)
+}
+
+// CheckHolders makes Run check whether the backup's key must be stored again for a new generation of the account.
+func (b *Backups) CheckHolders(_ *store.Tx, fx *core.Effects, _ *account.Adoption) error {
+	fx.Then(b.Wake)
+	return nil
 }
 
 // Wake makes Run check whether a round is due.

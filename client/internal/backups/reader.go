@@ -14,9 +14,9 @@ import (
 
 var errNoFile = fault.New(fault.NotFound, "read file from backup", "the backup does not have it")
 
-// openFile returns a reader of a sealed file in the backup, for a download whose file has expired. It changes nothing, so it
+// OpenFile returns a reader of a sealed file in the backup, for a download whose file has expired. It changes nothing, so it
 // need not wait for a round. Errors, also of reading: NotFound, Denied, Unavailable, ctx's.
-func (b *Backups) openFile(ctx context.Context, reference store.FileID) (io.ReaderAt, error) {
+func (b *Backups) OpenFile(ctx context.Context, reference store.FileID) (io.ReaderAt, error) {
 	r, err := b.newRound()
 	if err != nil {
 		return nil, err

@@ -66,11 +66,11 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	e.dialer.TLS = func(ctx context.Context, n *directory.Node) (net.Conn, error) {
 		return rpc.DialCall(ctx, n, dial)
 	}
-	in.OnMail((*bodyv1.Body_CallSignal)(nil), e.handleMail)
-	in.OnMail((*bodyv1.Body_Notice)(nil), e.handleMail)
-	in.OnSummary((*bodyv1.Body_CallSignal)(nil), e.summarize)
-	in.OnCopy(account.CopyCall, e.handleCopy)
-	g.OnSignal(e.handleGroupMail)
+	in.OnMail((*bodyv1.Body_CallSignal)(nil), e.HandleMail)
+	in.OnMail((*bodyv1.Body_Notice)(nil), e.HandleMail)
+	in.OnSummary((*bodyv1.Body_CallSignal)(nil), e.Summarize)
+	in.OnCopy(account.CopyCall, e.HandleCopy)
+	g.OnSignal(e.HandleGroupMail)
 	return e
 }
 

@@ -116,9 +116,9 @@ func (c *Call) dial(peer ident.AccountID) error {
 	return err
 }
 
-// handleMail applies a signal from a verified account that is not blocked. Only a contact gets a reply, so
+// HandleMail applies a signal from a verified account that is not blocked. Only a contact gets a reply, so
 // nothing tells others that a device is online.
-func (e *Calls) handleMail(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
+func (e *Calls) HandleMail(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	s := signalOf(m.Body)
 	if s == nil || m.Sender == e.core.Me || e.people.Contested(&m.From.Peer) {
 		return tx.Err()

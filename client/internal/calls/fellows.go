@@ -67,8 +67,8 @@ func (e *Calls) hold(tx *store.Tx, fx *core.Effects, m *inbox.Mail, offer *bodyv
 	fx.Then(e.Recheck)
 }
 
-// summarize is the inbox.Summary of a signal.
-func (e *Calls) summarize(tx *store.Tx, m *inbox.Claim) string {
+// Summarize is the inbox.Summary of a signal.
+func (e *Calls) Summarize(tx *store.Tx, m *inbox.Claim) string {
 	if signalOf(m.Body).GetKind() == bodyv1.CallSignal_KIND_OFFER && e.groups.Fellows(tx)[m.Sender] {
 		return "(a missed call)"
 	}

@@ -109,8 +109,8 @@ func (e *Calls) Rooms() (out []call.Room, err error) {
 	return out, err
 }
 
-// handleGroupMail applies a member's signal.
-func (e *Calls) handleGroupMail(tx *store.Tx, fx *core.Effects, m groupchat.Signal) {
+// HandleGroupMail applies a member's signal.
+func (e *Calls) HandleGroupMail(tx *store.Tx, fx *core.Effects, m groupchat.Signal) {
 	s := signalOf(m.Body)
 	if s == nil {
 		return

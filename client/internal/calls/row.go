@@ -128,8 +128,8 @@ func (e *Calls) queueCopy(tx *store.Tx, fx *core.Effects, r row) {
 	fx.Kick(e.core.Me)
 }
 
-// handleCopy applies a record from another device of the account.
-func (e *Calls) handleCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms.Time) error {
+// HandleCopy applies a record from another device of the account.
+func (e *Calls) HandleCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms.Time) error {
 	sent, err := account.DecodeSentCopy(b)
 	if err != nil {
 		return nil

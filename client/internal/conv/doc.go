@@ -31,7 +31,7 @@ type Conversations struct {
 // New returns a Conversations.
 func New(c *core.Core, p *people.People) *Conversations {
 	r := &Conversations{core: c, people: p}
-	p.OnApproved(r.confirmRequests)
+	p.OnApproved(r.ConfirmRequests)
 	return r
 }
 

@@ -65,8 +65,8 @@ func (c *Conversations) SendReceiptsAlong(tx *store.Tx, peer ident.PeerKey, now 
 	}
 }
 
-// confirmRequests sends the receipts that were withheld while an account's messages were requests.
-func (c *Conversations) confirmRequests(tx *store.Tx, from ident.AccountID, now unixms.Time) error {
+// ConfirmRequests sends the receipts that were withheld while an account's messages were requests.
+func (c *Conversations) ConfirmRequests(tx *store.Tx, from ident.AccountID, now unixms.Time) error {
 	ids := tx.RequestIDs(from)
 	if len(ids) > 0 {
 		c.core.Kick(from)

@@ -215,12 +215,12 @@ func (c *Core) readGroup(ctx context.Context, g ident.Generation) ([]byte, error
 	return resp.Results[0].Envelopes[0].Body, nil
 }
 
-type onBegun struct{}
+type acknowledgementsKey struct{}
 
-// OnBegun returns a context with which Begin calls f with each node that has acknowledged the change, before it is
+// WithAcknowledgements returns a context with which Begin calls f with each node that has acknowledged the change, before it is
 // confirmed.
-func OnBegun(ctx context.Context, f func(by ident.NodeID)) context.Context {
-	return context.WithValue(ctx, onBegun{}, f)
+func WithAcknowledgements(ctx context.Context, f func(by ident.NodeID)) context.Context {
+	return context.WithValue(ctx, acknowledgementsKey{}, f)
 }
 
 // Begin stores a change, signed by key, that starts a generation, and adopts that generation. One node's
@@ -250,7 +250,7 @@ func (c *Core) Begin(ctx context.Context, change *account.Change, key account.Si
 		at := HeadOf(err)
 		if err == nil {
 			at = resp.Results[0].Seq
-			if begun, ok := ctx.Value(onBegun{}).(func(ident.NodeID)); ok {
+			if begun, ok := ctx.Value(acknowledgementsKey{}).(func(ident.NodeID)); ok {
 				begun(by)
 			}
 		}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 
+	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // OwnRequest sends r to the account's own mailbox, signed by the authority of the device's current
@@ -168,3 +170,12 @@ func (c *Core) generation() (g ident.Generation) {
 // MaxDeleteRounds bounds the repetitions of a DeleteBefore that reports More, which a dishonest node could do forever.
 // Each deletes 16 MiB.
 const MaxDeleteRounds = 256
+
+// ApplyAnnouncement records the next key that another device of the account has announced.
+func (c *Core) ApplyAnnouncement(_ *store.Tx, _ *Effects, announcement []byte, _ unixms.Time) error {
+	err := c.Keys.Change(func(s *account.State) error { return s.ApplyAnnouncement(announcement) })
+	if errors.Is(err, fault.Internal) {
+		return err
+	}
+	return nil // a forged or stale announcement changes nothing
+}

@@ -118,9 +118,9 @@ func (c *Manager) sendContest(ctx context.Context, id ident.AccountID, entry []b
 	return fault.New(fault.Unavailable, "tell contact", "the recipient's keys keep changing")
 }
 
-// handleContest applies a contest or a deletion mark from its sender. Both have their own signature, so the message
+// HandleContest applies a contest or a deletion mark from its sender. Both have their own signature, so the message
 // may be unverified: it uses the old chain, which this device may already have replaced.
-func (c *Manager) handleContest(tx *store.Tx, fx *core.Effects, in *inbox.Mail) error {
+func (c *Manager) HandleContest(tx *store.Tx, fx *core.Effects, in *inbox.Mail) error {
 	storedAt, body := in.Envelope.StoredAt, in.Body.GetContest()
 	if mark, ok := account.DecodeMark(in.Sender, body.GetEntry()); ok {
 		return c.people.LearnMark(tx, fx, mark)

@@ -237,7 +237,7 @@ func (c *Manager) submitGenesis(ctx context.Context, delta []byte) (err error) {
 	}
 	var storing errgroup.Group
 	begun := false
-	err = c.submitPending(core.OnBegun(ctx, func(by ident.NodeID) {
+	err = c.submitPending(core.WithAcknowledgements(ctx, func(by ident.NodeID) {
 		begun = true
 		for i, request := range append([]*envelope.Request{first}, records...) {
 			storing.Go(func() error {

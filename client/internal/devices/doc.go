@@ -42,12 +42,12 @@ func New(c *core.Core, p *people.People, in *inbox.Inbox, g *groupchat.Groups, h
 	b *backups.Backups, docs *docsync.Syncer, wakeUpkeep func(), syncAll func(context.Context) error) *Manager {
 	m := &Manager{core: c, people: p, in: in, groups: g, histories: h, backups: b, docs: docs, wakeUpkeep: wakeUpkeep,
 		syncAll: syncAll, publishing: make(chan struct{}, 1), auditing: make(chan struct{}, 1)}
-	c.OnAdopted(m.noteSlotKey)
+	c.OnAdopted(m.NoteSlotKey)
 	in.OnFilling(wakeUpkeep)
 	h.OnMissed(g.ShareRecords)
 	g.OnGap(b.RestoredUntil)
-	in.OnLink(m.handleLinkRequest)
-	in.OnCopy(account.CopyFetched, m.applyFetched)
-	in.OnUnverifiedMail((*bodyv1.Body_Contest)(nil), m.handleContest)
+	in.OnLink(m.HandleLinkRequest)
+	in.OnCopy(account.CopyFetched, m.ApplyFetched)
+	in.OnUnverifiedMail((*bodyv1.Body_Contest)(nil), m.HandleContest)
 	return m
 }

@@ -158,8 +158,8 @@ func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
 	return nil
 }
 
-// applyFetched records how far another device has fetched.
-func (c *Manager) applyFetched(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
+// ApplyFetched records how far another device has fetched.
+func (c *Manager) ApplyFetched(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
 	var f account.Fetched
 	var refused error
 	if err := c.core.Keys.Change(func(s *account.State) error {

@@ -71,8 +71,8 @@ func (c *Manager) RecordChanges(tx *store.Tx, fx *core.Effects, by *account.Adop
 	}
 }
 
-// handleLinkRequest stores a link request, unless the device is or was part of the account.
-func (c *Manager) handleLinkRequest(tx *store.Tx, fx *core.Effects, l *account.LinkRequest) {
+// HandleLinkRequest stores a link request, unless the device is or was part of the account.
+func (c *Manager) HandleLinkRequest(tx *store.Tx, fx *core.Effects, l *account.LinkRequest) {
 	known := false
 	c.core.Keys.Read(func(s *account.State) {
 		for _, d := range s.Devices() {

@@ -20,8 +20,8 @@ const (
 	maxReuse = 2 * core.Day
 )
 
-// noteSlotKey maintains reusedKey when a generation is adopted.
-func (c *Manager) noteSlotKey(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
+// NoteSlotKey maintains reusedKey when a generation is adopted.
+func (c *Manager) NoteSlotKey(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
 	reused := false
 	since := unixms.Time(1) // if a recovery has replaced the certificate, its age is unknown
 	c.core.Keys.Read(func(s *account.State) {

@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// handleInvitationMail applies an invitation, or the answer to one.
-func (c *Groups) handleInvitationMail(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
+// HandleInvitation applies an invitation, or the answer to one.
+func (c *Groups) HandleInvitation(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	b := m.Body.GetGroupInvitation()
 	if b.GetDeclined() {
 		g, err := c.member.Get(tx, ident.GroupID(b.GetGroupId()))
@@ -52,8 +52,8 @@ func (c *Groups) statusIn(tx *store.Tx, id ident.GroupID) Status {
 	return g.View.Status
 }
 
-// applyRejoin applies a member's rejoin request, or an admin's answer or reminder.
-func (c *Groups) applyRejoin(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
+// ApplyRejoin applies a member's rejoin request, or an admin's answer or reminder.
+func (c *Groups) ApplyRejoin(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	from, r := m.Sender, m.Body.GetGroupReturn()
 	g, err := c.member.Get(tx, ident.GroupID(r.GetGroupId()))
 	if errors.Is(err, fault.NotFound) && r.GetReminder() {
@@ -107,9 +107,9 @@ func (c *Groups) fetchLink(ctx context.Context, text string) (*groups.Invitation
 	return in, err
 }
 
-// expects is the inbox.Expectation of the account's groups. A group's ID alone does not make mail expected, because
+// Expects is the inbox.Expectation of the account's groups. A group's ID alone does not make mail expected, because
 // everybody with its link knows that.
-func (c *Groups) expects(tx *store.Tx, m *inbox.Claim) bool {
+func (c *Groups) Expects(tx *store.Tx, m *inbox.Claim) bool {
 	if c.takeover.Expects(tx, m.Sender, m.Body) {
 		return true
 	}
@@ -130,7 +130,8 @@ func (c *Groups) expects(tx *store.Tx, m *inbox.Claim) bool {
 	return len(m.Body.GetGroupReturn().GetRequest()) > 0 && c.admin.ExpectsUnlisted(tx, g, m.Sender, m.StoredAt)
 }
 
-func summarizeInvitation(_ *store.Tx, m *inbox.Claim) string {
+// SummarizeInvitation is the inbox.Summary of an invitation.
+func SummarizeInvitation(_ *store.Tx, m *inbox.Claim) string {
 	if m.Body.GetGroupInvitation().GetDeclined() {
 		return ""
 	}

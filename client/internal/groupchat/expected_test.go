@@ -29,10 +29,10 @@ func TestGroupIDAloneMakesNoMailExpected(t *testing.T) {
 				"take-over": {Kind: &bodyv1.Body_GroupInvitation{
 					GroupInvitation: &bodyv1.GroupInvitation{Predecessor: g.State.Welcome()}}},
 			} {
-				if alice.expects(tx, &inbox.Claim{Sender: mallory.id(), Body: body}) {
+				if alice.Expects(tx, &inbox.Claim{Sender: mallory.id(), Body: body}) {
 					t.Errorf("a stranger's %s is expected", name)
 				}
-				if !alice.expects(tx, &inbox.Claim{Sender: bob.id(), Body: body}) {
+				if !alice.Expects(tx, &inbox.Claim{Sender: bob.id(), Body: body}) {
 					t.Errorf("a member's %s is not expected", name)
 				}
 			}

@@ -58,10 +58,10 @@ func New(k *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	for _, tasks := range c.tasks() {
 		c.member.Register(tasks)
 	}
-	in.OnMail((*bodyv1.Body_GroupReturn)(nil), c.applyRejoin)
-	in.OnMail((*bodyv1.Body_GroupInvitation)(nil), c.handleInvitationMail)
-	in.OnExpected(c.expects)
-	in.OnSummary((*bodyv1.Body_GroupInvitation)(nil), summarizeInvitation)
+	in.OnMail((*bodyv1.Body_GroupReturn)(nil), c.ApplyRejoin)
+	in.OnMail((*bodyv1.Body_GroupInvitation)(nil), c.HandleInvitation)
+	in.OnExpected(c.Expects)
+	in.OnSummary((*bodyv1.Body_GroupInvitation)(nil), SummarizeInvitation)
 	return c
 }
 

@@ -63,7 +63,7 @@ func (d *device) borrow(t testing.TB, id ident.GroupID, lender *device) []byte {
 			if r := m.Body.GetGroupReturn(); len(r.GetDayKeys()) > 0 {
 				answer.Store(r)
 			}
-			return d.applyRejoin(tx, fx, m)
+			return d.ApplyRejoin(tx, fx, m)
 		})
 		return d.member.SendGroupControl(tx, lender.id(), &bodyv1.GroupReturn{GroupId: id[:], WantsDayKeys: true})
 	}))

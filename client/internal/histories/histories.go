@@ -64,11 +64,11 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, f *attachments.A
 	in *inbox.Inbox) *Histories {
 	h := &Histories{core: c, people: p, convs: r, files: f, in: in, reconciling: make(chan struct{}, 1)}
 	h.LimitFiles(math.MaxInt64)
-	in.OnCopy(account.CopyHistory, h.applyOffer)
-	in.OnCopy(account.CopySummary, h.applySummary)
-	in.OnCopy(account.CopyQueued, h.applyQueued)
-	c.OnAdopted(h.onAdopted)
-	c.OnRestored(h.repairAgain)
+	in.OnCopy(account.CopyHistory, h.ApplyOffer)
+	in.OnCopy(account.CopySummary, h.ApplySummary)
+	in.OnCopy(account.CopyQueued, h.ApplyQueued)
+	c.OnAdopted(h.CompareWithNewDevices)
+	c.OnRestored(h.RepairAgain)
 	return h
 }
 

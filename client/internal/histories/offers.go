@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// applyOffer stores the manifest of a history, unless it is for another device.
-func (c *Histories) applyOffer(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
+// ApplyOffer stores the manifest of a history, unless it is for another device.
+func (c *Histories) ApplyOffer(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
 	m, err := history.DecodeManifest(body)
 	if err != nil || m.To != c.core.Keys.Device() {
 		return nil
@@ -48,7 +48,7 @@ func (c *Histories) FindOffer(ctx context.Context) (found bool) {
 		c.core.Keys.Read(func(s *account.State) { kind, body, err = s.OpenCopy(e.Body) })
 		if err == nil && kind == account.CopyHistory {
 			found = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-				return c.applyOffer(tx, fx, body, e.StoredAt)
+				return c.ApplyOffer(tx, fx, body, e.StoredAt)
 			}) == nil
 		}
 	}

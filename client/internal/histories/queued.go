@@ -30,8 +30,8 @@ func (c *Histories) QueuedRecords(id ident.MessageID) (records []byte, err error
 	return records, err
 }
 
-// applyQueued shows a message that another device is sending.
-func (c *Histories) applyQueued(tx *store.Tx, fx *core.Effects, records []byte, storedAt unixms.Time) error {
+// ApplyQueued shows a message that another device is sending.
+func (c *Histories) ApplyQueued(tx *store.Tx, fx *core.Effects, records []byte, storedAt unixms.Time) error {
 	im := importer{c: c, tx: tx, fx: fx, storedAt: max(storedAt, 1)}
 	return im.run(records)
 }

@@ -244,8 +244,8 @@ func (c *Histories) summarize(tx *store.Tx, fx *core.Effects, maySend bool) (don
 	return true
 }
 
-// applySummary stores another device's summary for the next comparison.
-func (c *Histories) applySummary(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
+// ApplySummary stores another device's summary for the next comparison.
+func (c *Histories) ApplySummary(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
 	summary, err := history.DecodeSummary(body)
 	if err != nil || summary.At > storedAt.Add(maxAhead) {
 		return nil

@@ -192,13 +192,13 @@ func (c *Histories) dropOldRepairs(tx *store.Tx) {
 	}
 }
 
-// onAdopted starts a comparison when the account's devices change.
-func (c *Histories) onAdopted(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
+// CompareWithNewDevices starts a comparison when the account's devices change.
+func (c *Histories) CompareWithNewDevices(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
 	for _, d := range a.Removed {
 		tx.DropMeta(siblingKey(d))
 	}
 	if len(a.Removed) > 0 {
-		return c.repairAgain(tx, fx)
+		return c.RepairAgain(tx, fx)
 	}
 	if len(a.Added) > 0 {
 		c.core.Doubt(tx, fx)
@@ -206,9 +206,9 @@ func (c *Histories) onAdopted(tx *store.Tx, fx *core.Effects, a *account.Adoptio
 	return tx.Err()
 }
 
-// repairAgain starts a comparison that does not rely on earlier repairs: the nodes may have lost them, or their
+// RepairAgain starts a comparison that does not rely on earlier repairs: the nodes may have lost them, or their
 // recipients may have abandoned them.
-func (c *Histories) repairAgain(tx *store.Tx, fx *core.Effects) error {
+func (c *Histories) RepairAgain(tx *store.Tx, fx *core.Effects) error {
 	for _, d := range c.siblings() {
 		s := loadSibling(tx, d.ID)
 		s.Sent = nil

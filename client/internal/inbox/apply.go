@@ -118,7 +118,7 @@ func (c *Inbox) applyBody(tx *store.Tx, fx *core.Effects, o *opened, body *bodyv
 	if c.people.Block(in.Sender).Covers(o.env.StoredAt) {
 		// Without its receipt, a message from before the block would be reported as failed.
 		if in.Verified && body.GetReceipt().GetKind() == bodyv1.Receipt_KIND_DELIVERED {
-			return c.handleReceipt(tx, fx, m)
+			return c.HandleReceipt(tx, fx, m)
 		}
 		if take := c.handlers.mail[kindOf(body)]; take != nil && in.Verified && content.PassesBlock(body) {
 			return take(tx, fx, m)

@@ -24,7 +24,6 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -73,21 +72,14 @@ func New(c *core.Core, p *people.People, r *conv.Conversations,
 		}})
 	in.handlers.rest = in.handleMessage
 	for _, kind := range ignored {
-		in.OnMail(kind, ignore)
+		in.OnMail(kind, Ignore)
 	}
-	in.OnMail((*bodyv1.Body_Receipt)(nil), in.handleReceipt)
+	in.OnMail((*bodyv1.Body_Receipt)(nil), in.HandleReceipt)
 	in.OnCopy(account.CopyDraft, r.ApplyDraft)
 	in.OnCopy(account.CopyFence, c.ApplyFenceNotice)
 	in.OnCopy(account.CopyJournal, c.ApplyJournalCopy)
-	c.OnRestored(in.rewind)
-	in.OnCopy(account.CopyAnnounce, func(_ *store.Tx, _ *core.Effects, b []byte, _ unixms.Time) error {
-		// A forged or stale announcement changes nothing, so its error is ignored.
-		if err := c.Keys.Change(func(s *account.State) error { return s.ApplyAnnouncement(b) }); errors.Is(
-			err, fault.Internal) {
-			return err
-		}
-		return nil
-	})
+	c.OnRestored(in.Rewind)
+	in.OnCopy(account.CopyAnnounce, c.ApplyAnnouncement)
 	return in
 }
 
@@ -295,9 +287,9 @@ func (c *Inbox) applySegment(ctx context.Context, envs []envelope.Envelope) erro
 	})
 }
 
-// rewind reads the mailbox again from its start, because a restored cluster may have reused sequence numbers.
+// Rewind reads the mailbox again from its start, because a restored cluster may have reused sequence numbers.
 // Messages that are already here are recognized by their IDs.
-func (c *Inbox) rewind(tx *store.Tx, fx *core.Effects) error {
+func (c *Inbox) Rewind(tx *store.Tx, fx *core.Effects) error {
 	var first envelope.Seq
 	c.core.Keys.Read(func(s *account.State) { first = s.FirstSeq() })
 	c.confirmer.Abort()

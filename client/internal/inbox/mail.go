@@ -16,8 +16,8 @@ import (
 var ignored = []any{(*bodyv1.Body_RequestResponse)(nil), (*bodyv1.Body_Draft)(nil),
 	(*bodyv1.Body_Notice)(nil)}
 
-// ignore is the handler of the ignored kinds.
-func ignore(tx *store.Tx, _ *core.Effects, _ *Mail) error { return tx.Err() }
+// Ignore is the handler of the ignored kinds.
+func Ignore(tx *store.Tx, _ *core.Effects, _ *Mail) error { return tx.Err() }
 
 // handleMessage applies a message to the conversation with its sender: a change to another message, text, voice,
 // or a kind that only a later version can show.
@@ -75,8 +75,8 @@ func idsOf(r *bodyv1.Receipt) (ids []ident.MessageID) {
 	return ids
 }
 
-// handleReceipt applies a delivery or read receipt, and stops tracking its messages for resending.
-func (c *Inbox) handleReceipt(tx *store.Tx, fx *core.Effects, m *Mail) error {
+// HandleReceipt applies a delivery or read receipt, and stops tracking its messages for resending.
+func (c *Inbox) HandleReceipt(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	r := m.Body.GetReceipt()
 	switch r.GetKind() {
 	case bodyv1.Receipt_KIND_QUERY:

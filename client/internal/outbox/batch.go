@@ -135,9 +135,9 @@ func (o *Outbox) senderOf(first store.Delivery,
 
 func isJournal(leg store.Delivery) bool { return leg.Kind == store.DeliveryJournal }
 
-// deliverJournal seals journal entries and stores them with one request. A new device gets one for each week of the
+// DeliverJournal seals journal entries and stores them with one request. A new device gets one for each week of the
 // account's life, and linking waits for what is queued behind them.
-func (o *Outbox) deliverJournal(ctx context.Context, legs []store.Delivery) (ident.Path, error) {
+func (o *Outbox) DeliverJournal(ctx context.Context, legs []store.Delivery) (ident.Path, error) {
 	var puts []envelope.Op
 	for _, leg := range legs {
 		if err := o.sealOwn(&leg); err != nil {

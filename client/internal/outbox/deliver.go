@@ -86,9 +86,9 @@ func (o *Outbox) retryAtOtherReplica(ctx context.Context, d Deliverer, leg store
 	return path, err
 }
 
-// deliverInbox stores a message in the recipient's inbox. If the mailbox has a newer certificate than the one
+// DeliverInbox stores a message in the recipient's inbox. If the mailbox has a newer certificate than the one
 // the message was sealed for, it is sealed again under the same message ID.
-func (o *Outbox) deliverInbox(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
+func (o *Outbox) DeliverInbox(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
 	minSeq := envelope.Seq(0)
 	if core.SealExpired(leg, o.core.Net.Now()) || o.senderSuperseded(leg) {
 		leg.Sealed = nil

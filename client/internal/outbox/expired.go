@@ -139,8 +139,8 @@ func (o *Outbox) ask(tx *store.Tx, fx *core.Effects, now unixms.Time, present ma
 	return tx.Err()
 }
 
-// applyMissing fails the stranded and the expired messages that their recipient reports as missing.
-func (o *Outbox) applyMissing(tx *store.Tx, fx *core.Effects, from ident.AccountID, ids []ident.MessageID) {
+// ApplyMissing fails the stranded and the expired messages that their recipient reports as missing.
+func (o *Outbox) ApplyMissing(tx *store.Tx, fx *core.Effects, from ident.AccountID, ids []ident.MessageID) {
 	o.failMissing(tx, fx, from, ids)
 	now := unixms.Of(fx.Now)
 	waiting := map[ident.MessageID]bool{}

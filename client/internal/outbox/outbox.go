@@ -73,21 +73,21 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 		failed: make(chan error, 1), synced: make(chan struct{}, 1),
 		deliverers: map[store.DeliveryKind]Deliverer{}}
 	for _, kind := range []store.DeliveryKind{store.DeliveryMessage, store.DeliveryReceipt} {
-		o.Register(kind, Deliverer{Try: o.deliverInbox, DeniedForGood: true, Namespace: envelope.Inbox})
+		o.Register(kind, Deliverer{Try: o.DeliverInbox, DeniedForGood: true, Namespace: envelope.Inbox})
 	}
 	for _, kind := range []store.DeliveryKind{store.DeliveryCopy, store.DeliveryAnnounce,
 		store.DeliveryFetched, store.DeliveryCall} {
 		o.Register(kind, Deliverer{Try: o.DeliverOwn, Namespace: envelope.Sync})
 	}
-	o.Register(store.DeliveryJournal, Deliverer{Try: o.DeliverOwn, TryAll: o.deliverJournal, Namespace: envelope.Sync})
+	o.Register(store.DeliveryJournal, Deliverer{Try: o.DeliverOwn, TryAll: o.DeliverJournal, Namespace: envelope.Sync})
 	o.Register(store.DeliveryDraft, Deliverer{Try: o.DeliverOwn})
-	o.Register(store.DeliveryRecheck, Deliverer{Try: o.recheck})
+	o.Register(store.DeliveryRecheck, Deliverer{Try: o.Recheck})
 	o.Register(store.DeliverySummary, Deliverer{Try: o.DeliverOwn})
-	in.OnMissing(o.applyMissing)
-	in.OnAccepted(o.recipientAccepted)
-	p.OnGeneration(o.recipientChanged)
-	p.OnReplaced(o.recipientReplaced)
-	c.OnAdopted(o.senderChanged)
+	in.OnMissing(o.ApplyMissing)
+	in.OnAccepted(o.RecipientAccepted)
+	p.OnGeneration(o.RecipientChanged)
+	p.OnReplaced(o.RecipientReplaced)
+	c.OnAdopted(o.SenderChanged)
 	c.OnKick(o.Kick)
 	c.OnOnline(o.KickAll)
 	return o

@@ -42,8 +42,8 @@ func (o *Outbox) resendIf(tx *store.Tx, fx *core.Effects, peer ident.PeerKey, lo
 	}
 }
 
-// recipientChanged resends the messages that were encrypted to the generation before cert although it existed.
-func (o *Outbox) recipientChanged(tx *store.Tx, fx *core.Effects, cert *account.Cert) {
+// RecipientChanged resends the messages that were encrypted to the generation before cert although it existed.
+func (o *Outbox) RecipientChanged(tx *store.Tx, fx *core.Effects, cert *account.Cert) {
 	peer := cert.Account.Key()
 	o.resendIf(tx, fx, peer, func(stored unixms.Time) bool { return o.core.Undone(tx, cert.Created, stored) })
 	if cert.Created < o.core.SuspectedAt(tx) { // the first query had the same fate
@@ -51,9 +51,9 @@ func (o *Outbox) recipientChanged(tx *store.Tx, fx *core.Effects, cert *account.
 	}
 }
 
-// senderChanged resends the direct messages that this device authenticated with the generation before a's
+// SenderChanged resends the direct messages that this device authenticated with the generation before a's
 // although that existed. Recipients who knew of it show them as unverified.
-func (o *Outbox) senderChanged(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
+func (o *Outbox) SenderChanged(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
 	var cert *account.Cert
 	o.core.Keys.Read(func(s *account.State) {
 		if chain, ok := s.Chain(); ok {

@@ -30,8 +30,8 @@ var causeStranded = conv.EncodeCause(fault.New(fault.Unavailable, "",
 // storeDelay is the time allowed between the signing of a recovery and its arrival at the nodes.
 const storeDelay = 30 * time.Second
 
-// recipientReplaced deals with the texts that were waiting for an account's former devices.
-func (o *Outbox) recipientReplaced(tx *store.Tx, fx *core.Effects, id ident.AccountID, e account.Event) {
+// RecipientReplaced deals with the texts that were waiting for an account's former devices.
+func (o *Outbox) RecipientReplaced(tx *store.Tx, fx *core.Effects, id ident.AccountID, e account.Event) {
 	defer fx.Kick(id) // also fails the messages that are queued for a deleted account
 	if e.Kind == account.EventDeleted {
 		waiting := tx.OwnInState(id.String(), store.StateStored, e.At.Add(-envelope.MaxLife))
@@ -54,8 +54,8 @@ func (o *Outbox) recipientReplaced(tx *store.Tx, fx *core.Effects, id ident.Acco
 	o.convs.RepeatDeletionsTo(tx, id)
 }
 
-// recipientAccepted deals with the messages to an account that has begun to send receipts.
-func (o *Outbox) recipientAccepted(tx *store.Tx, fx *core.Effects, peer ident.PeerKey) {
+// RecipientAccepted deals with the messages to an account that has begun to send receipts.
+func (o *Outbox) RecipientAccepted(tx *store.Tx, fx *core.Effects, peer ident.PeerKey) {
 	o.QueueRecheck(tx, fx, peer)
 	id := ident.AccountID(peer)
 	o.queryAll(tx, fx, id, o.unconfirmed(tx, id))
@@ -99,7 +99,7 @@ func (o *Outbox) unconfirmed(tx *store.Tx, id ident.AccountID) []store.Message {
 func (o *Outbox) unconfirmedBefore(tx *store.Tx, id ident.AccountID, recovery unixms.Time) []store.Message {
 	all := tx.OwnInState(id.String(), store.StateStored, o.core.NowMS().Add(-envelope.MaxLife))
 	return slices.DeleteFunc(all, func(m store.Message) bool {
-		// A sibling has sealed a later one for the new device, and recipientChanged sends one again that a restore lost.
+		// A sibling has sealed a later one for the new device, and RecipientChanged sends one again that a restore lost.
 		return m.StoredAt > recovery.Add(storeDelay) || o.core.Undone(tx, recovery, m.StoredAt)
 	})
 }

@@ -57,8 +57,8 @@ func (o *Outbox) QueueRecheck(tx *store.Tx, fx *core.Effects, peer ident.PeerKey
 	}
 }
 
-// recheck is the Deliverer of store.DeliveryRecheck.
-func (o *Outbox) recheck(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
+// Recheck is the Deliverer of store.DeliveryRecheck.
+func (o *Outbox) Recheck(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
 	mailbox, err := o.core.MailboxOf(leg.Peer)
 	if err != nil {
 		return path, err

@@ -36,7 +36,7 @@ type People struct {
 // New returns a People. heard is called, possibly inside a transaction, when RefreshCerts has work to do.
 func New(c *core.Core, heard func()) *People {
 	p := &People{core: c, wakeUpkeep: heard, known: map[ident.AccountID]Person{}}
-	c.OnRollback(p.forget)
+	c.OnRollback(p.ClearCache)
 	return p
 }
 

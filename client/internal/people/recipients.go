@@ -100,8 +100,8 @@ func (p *Person) same(q *Person) bool {
 		bytes.Equal(p.Before, q.Before)
 }
 
-// forget clears the cache after a transaction was rolled back.
-func (c *People) forget() {
+// ClearCache clears the cache after a transaction was rolled back.
+func (c *People) ClearCache() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	clear(c.known)

@@ -47,24 +47,28 @@ type Registrar struct {
 func New(c *core.Core, p *people.People, g *groupchat.Groups, syncOwn func(context.Context) error) *Registrar {
 	r := &Registrar{core: c, people: p, groups: g, syncOwn: syncOwn, turn: make(chan struct{}, 1)}
 	r.read.added, r.read.upTo = make(chan struct{}, 1), map[ident.PeerKey]envelope.Seq{}
-	g.OnDeparture(r.scheduleSweep)
-	c.OnAdopted(func(tx *store.Tx, _ *core.Effects, a *account.Adoption) error {
-		if len(a.Removed) > 0 || a.By == c.Keys.Device() && c.Keys.WasRecovered() {
-			r.scheduleSweep(tx, c.Me.Key())
-		}
-		return tx.Err()
-	})
-	c.OnRestored(r.onRestored)
+	g.OnDeparture(r.ScheduleSweep)
+	c.OnAdopted(r.SweepAfterRemoval)
+	c.OnRestored(r.RegisterAgain)
 	return r
 }
 
-// onRestored repeats everything: the backup may lack registrations, and have some that were ended.
-func (r *Registrar) onRestored(tx *store.Tx, _ *core.Effects) error {
+// SweepAfterRemoval schedules a sweep of the own mailbox if a generation has ended devices, whose registrations remain.
+func (r *Registrar) SweepAfterRemoval(tx *store.Tx, _ *core.Effects, a *account.Adoption) error {
+	recoveredHere := a.By == r.core.Keys.Device() && r.core.Keys.WasRecovered()
+	if len(a.Removed) > 0 || recoveredHere {
+		r.ScheduleSweep(tx, r.core.Me.Key())
+	}
+	return tx.Err()
+}
+
+// RegisterAgain repeats everything: the backup may lack registrations, and have some that were ended.
+func (r *Registrar) RegisterAgain(tx *store.Tx, _ *core.Effects) error {
 	outdate(tx, func(place) bool { return true })
-	r.scheduleSweep(tx, r.core.Me.Key())
+	r.ScheduleSweep(tx, r.core.Me.Key())
 	for _, id := range tx.GroupIDs() {
 		if m, ok := r.groups.Membership(tx, id); ok && !m.Admin.IsZero() {
-			r.scheduleSweep(tx, id.Key())
+			r.ScheduleSweep(tx, id.Key())
 		}
 	}
 	return tx.Err()

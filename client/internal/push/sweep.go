@@ -24,8 +24,8 @@ const sweepBatch = 2048
 
 func sweepKey(peer ident.PeerKey) string { return store.MetaPushSweep + hex.EncodeToString(peer[:]) }
 
-// scheduleSweep counts the reasons for a sweep, so that one which comes during a sweep is not lost.
-func (r *Registrar) scheduleSweep(tx *store.Tx, peer ident.PeerKey) {
+// ScheduleSweep counts the reasons for a sweep, so that one which comes during a sweep is not lost.
+func (r *Registrar) ScheduleSweep(tx *store.Tx, peer ident.PeerKey) {
 	if r.core.Pushes() {
 		tx.SetNumber(sweepKey(peer), tx.Number(sweepKey(peer))+1)
 	}

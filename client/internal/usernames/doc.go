@@ -42,9 +42,9 @@ func New(k *core.Core, p *people.People, in *inbox.Inbox, docs *docsync.Syncer,
 	n := &Names{core: k, people: p, in: in, docs: docs, announce: announce, busy: make(chan struct{}, 1),
 		woken: make(chan struct{}, 1),
 		keys:  map[username.Name]*username.Keys{}}
-	in.OnMail((*bodyv1.Body_NameOffer)(nil), n.handleOffer)
-	in.OnSummary((*bodyv1.Body_NameOffer)(nil), func(*store.Tx, *inbox.Claim) string { return "(an offer of a username)" })
-	in.OnProfile(n.handleProfile)
+	in.OnMail((*bodyv1.Body_NameOffer)(nil), n.HandleOffer)
+	in.OnSummary((*bodyv1.Body_NameOffer)(nil), SummarizeOffer)
+	in.OnProfile(n.HandleProfile)
 	return n
 }
 

@@ -120,8 +120,8 @@ func (n *Names) Pin(r *username.Record) error {
 	})
 }
 
-// handleProfile stores the username that a sender shows, for checkShown.
-func (n *Names) handleProfile(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
+// HandleProfile stores the username that a sender shows, for checkShown.
+func (n *Names) HandleProfile(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	profile, u := m.Body.GetProfile(), tx.Username(m.Sender)
 	name, _ := username.Parse(profile.GetUsername()) // an invalid name counts as none
 	at := unixms.Time(profile.GetChangedAt())

@@ -208,7 +208,11 @@ func (n *Names) Offer(ctx context.Context, name username.Name, peer ident.Accoun
 		NameOffer: &bodyv1.NameOffer{Name: string(name), Seed: h.newest().seed()}}}, nil
 }
 
-func (n *Names) handleOffer(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
+// SummarizeOffer is the inbox.Summary of an offer.
+func SummarizeOffer(*store.Tx, *inbox.Claim) string { return "(an offer of a username)" }
+
+// HandleOffer applies another account's offer of one of its usernames.
+func (n *Names) HandleOffer(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	offer := m.Body.GetNameOffer()
 	name, err := username.Parse(offer.GetName())
 	if err != nil || len(offer.GetSeed()) != private.Size || n.holding(name.Skeleton()).State == Held {

@@ -33,10 +33,10 @@ type Admin struct {
 // New returns an Admin and registers its handlers.
 func New(e *member.Engine, s *successor.Successors) *Admin {
 	c := &Admin{e, s}
-	e.Inbox.OnReceipt(c.invitationsDelivered)
-	e.Outbox.OnLost(c.invitationLost)
-	e.People.OnReplaced(c.removeDeleted)
-	e.People.OnReplaced(c.onRecovered)
+	e.Inbox.OnReceipt(c.InvitationsDelivered)
+	e.Outbox.OnLost(c.InvitationLost)
+	e.People.OnReplaced(c.RemoveDeleted)
+	e.People.OnReplaced(c.CheckRecovered)
 	return c
 }
 

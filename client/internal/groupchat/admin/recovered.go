@@ -110,9 +110,9 @@ func withMissedDays(tx *store.Tx, g *member.Group, ch groups.Change, now time.Ti
 	return ch
 }
 
-// removeDeleted removes a deleted account from the groups that this device administers. It could not leave those whose
+// RemoveDeleted removes a deleted account from the groups that this device administers. It could not leave those whose
 // keys it had lost.
-func (c *Admin) removeDeleted(tx *store.Tx, fx *core.Effects, id ident.AccountID, e account.Event) {
+func (c *Admin) RemoveDeleted(tx *store.Tx, fx *core.Effects, id ident.AccountID, e account.Event) {
 	if e.Kind != account.EventDeleted {
 		return
 	}

@@ -19,8 +19,8 @@ import (
 // leave a member's keys in use: the removal of a lost device by a sibling, and that of a group's only admin
 // with its spare keys. Telling them apart takes the account's certificate log and the group's log.
 
-// onRecovered checks a recovered account in the groups that this device administers.
-func (c *Admin) onRecovered(tx *store.Tx, _ *core.Effects, id ident.AccountID, e account.Event) {
+// CheckRecovered checks a recovered account in the groups that this device administers.
+func (c *Admin) CheckRecovered(tx *store.Tx, _ *core.Effects, id ident.AccountID, e account.Event) {
 	if e.Kind != account.EventRecovered {
 		return
 	}

@@ -11,8 +11,8 @@ import (
 // devices tracks it independently: all of them receive the receipts and answers, and the message ID is
 // derived from the invitation.
 
-// invitationsDelivered applies a delivery receipt to invitations and returns the other message IDs.
-func (c *Admin) invitationsDelivered(tx *store.Tx, fx *core.Effects, by ident.AccountID,
+// InvitationsDelivered applies a delivery receipt to invitations and returns the other message IDs.
+func (c *Admin) InvitationsDelivered(tx *store.Tx, fx *core.Effects, by ident.AccountID,
 	ids [][]byte) (rest [][]byte) {
 	open := c.invitationsTo(tx, by)
 	for _, b := range ids {
@@ -24,8 +24,8 @@ func (c *Admin) invitationsDelivered(tx *store.Tx, fx *core.Effects, by ident.Ac
 	return rest
 }
 
-// invitationLost marks an invitation as failed if the undeliverable message id carried one.
-func (c *Admin) invitationLost(tx *store.Tx, fx *core.Effects, to ident.AccountID,
+// InvitationLost marks an invitation as failed if the undeliverable message id carried one.
+func (c *Admin) InvitationLost(tx *store.Tx, fx *core.Effects, to ident.AccountID,
 	id ident.MessageID) error {
 	if g := c.invitationsTo(tx, to)[id]; g != nil {
 		return c.NoteReach(tx, fx, g, to, member.ReachFailed)

@@ -27,8 +27,8 @@ type Joiner struct {
 // New returns a Joiner and registers its handlers.
 func New(e *member.Engine, m *messages.Messages, s *successor.Successors) *Joiner {
 	c := &Joiner{e, m, s}
-	e.People.OnLate(c.dropLateOffers)
-	e.Core.OnAdopted(c.onAdopted)
+	e.People.OnLate(c.DropLateOffers)
+	e.Core.OnAdopted(c.SettleAll)
 	return c
 }
 

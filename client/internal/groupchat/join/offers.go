@@ -91,8 +91,8 @@ func (c *Joiner) DropBlocked(tx *store.Tx, fx *core.Effects, from ident.AccountI
 	return tx.Err()
 }
 
-// dropLateOffers drops the unanswered invitations that a removed device has sent in a stranger's name.
-func (c *Joiner) dropLateOffers(tx *store.Tx, fx *core.Effects, from ident.AccountID, deadline unixms.Time) error {
+// DropLateOffers drops the unanswered invitations that a removed device has sent in a stranger's name.
+func (c *Joiner) DropLateOffers(tx *store.Tx, fx *core.Effects, from ident.AccountID, deadline unixms.Time) error {
 	for g := range c.Stored(tx) {
 		if g.View.Status != membership.Invited {
 			continue

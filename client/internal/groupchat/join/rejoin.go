@@ -207,9 +207,9 @@ func (c *Joiner) applyRefusal(tx *store.Tx, fx *core.Effects, g *member.Group, j
 	return tx.Err()
 }
 
-// onAdopted updates all groups for a new generation of the account. A device may have been removed, and the
+// SettleAll updates all groups for a new generation of the account. A device may have been removed, and the
 // credentials of pending requests are outdated.
-func (c *Joiner) onAdopted(tx *store.Tx, fx *core.Effects, _ *account.Adoption) error {
+func (c *Joiner) SettleAll(tx *store.Tx, fx *core.Effects, _ *account.Adoption) error {
 	for g := range c.Stored(tx) {
 		if err := c.Settle(tx, fx, g); err != nil {
 			return err

@@ -15,9 +15,9 @@ func (c *Engine) Disowned(id ident.GroupID) bool {
 	return c.Core.IsTrue(devicesync.GroupDisowned, string(id[:]))
 }
 
-// disownSuccessors gives up the successors that the account founded while this device did not know of a removal on the lost
+// DisownSuccessors gives up the successors that the account founded while this device did not know of a removal on the lost
 // cluster. The removed device may have their keys, and nobody who knew of the removal follows them.
-func (c *Engine) disownSuccessors(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
+func (c *Engine) DisownSuccessors(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
 	removal := c.Core.UndoneRemovals(tx).Find(a.G)
 	if removal == nil {
 		return tx.Err()

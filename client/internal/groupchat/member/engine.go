@@ -74,12 +74,12 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 		failed:   make(chan error, 1),
 	}
 	e.scheduler.init()
-	in.OnCopy(account.CopyGroup, e.applyOwnCopy)
-	out.Register(store.DeliveryGroupCopy, outbox.Deliverer{Try: out.DeliverOwn, Done: e.copyStored,
+	in.OnCopy(account.CopyGroup, e.ApplyOwnCopy)
+	out.Register(store.DeliveryGroupCopy, outbox.Deliverer{Try: out.DeliverOwn, Done: e.CopyStored,
 		Namespace: envelope.Sync})
-	c.OnAdopted(e.disownSuccessors)
-	c.OnRollback(e.forgetKnown)
-	c.OnOnline(e.kickAll)
+	c.OnAdopted(e.DisownSuccessors)
+	c.OnRollback(e.ClearCache)
+	c.OnOnline(e.KickAll)
 	return e
 }
 
@@ -141,8 +141,8 @@ func (c *Engine) Stored(tx *store.Tx) iter.Seq[*Group] {
 	}
 }
 
-// forgetKnown clears the cache of groups after a failed transaction.
-func (c *Engine) forgetKnown() { clear(c.known) }
+// ClearCache clears the cache of groups after a failed transaction.
+func (c *Engine) ClearCache() { clear(c.known) }
 
 // Save writes a group without its secret state.
 func (c *Engine) Save(tx *store.Tx, g *Group) {

@@ -56,8 +56,8 @@ func (c *Engine) queueCopy(tx *store.Tx, cp account.GroupCopy, message ident.Mes
 	return leg.ID
 }
 
-// copyStored releases the work that waits until a copy is in the account's mailbox.
-func (c *Engine) copyStored(tx *store.Tx, leg store.Delivery) {
+// CopyStored releases the work that waits until a copy is in the account's mailbox.
+func (c *Engine) CopyStored(tx *store.Tx, leg store.Delivery) {
 	cp, err := account.DecodeGroupCopy(leg.Body)
 	if err == nil && cp.Kind == account.GroupRecord {
 		c.Kick(cp.Group)
@@ -255,8 +255,8 @@ func (c *Engine) EnterHandedOver(h store.GroupHandover, s *groups.State, place P
 	return nil
 }
 
-// applyOwnCopy applies an account.GroupCopy from another device of the account.
-func (c *Engine) applyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms.Time) error {
+// ApplyOwnCopy applies an account.GroupCopy from another device of the account.
+func (c *Engine) ApplyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms.Time) error {
 	cp, err := account.DecodeGroupCopy(b)
 	if err != nil || cp.From == c.Core.Keys.Device() {
 		return nil

@@ -128,8 +128,8 @@ func (c *Engine) wakeWorker(id ident.GroupID) *Mailbox {
 	return box
 }
 
-// kickAll makes every worker retry immediately when the network is back.
-func (c *Engine) kickAll() {
+// KickAll makes every worker retry immediately when the network is back.
+func (c *Engine) KickAll() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, box := range c.workers {

@@ -146,7 +146,7 @@ func (c *Engine) shareRecord(tx *store.Tx, g *Group) {
 }
 
 // SharingDelay returns the time for which an attempt waits until its copy is stored, so that the loss of this device
-// cannot leave the account a member without its knowledge. copyStored ends the wait. It is bounded because the account's
+// cannot leave the account a member without its knowledge. CopyStored ends the wait. It is bounded because the account's
 // mailbox may be out of reach while the group's is not.
 func (c *Engine) SharingDelay(tx *store.Tx, id ident.GroupID) time.Duration {
 	if tx.DeliveryPending(c.Core.Me.Key(), recordMessage(id)) {

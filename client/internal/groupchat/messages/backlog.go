@@ -11,9 +11,9 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// deliverAll stores sealed messages in a group's mailbox with one request: all of them in order, or none. It leaves
+// DeliverAll stores sealed messages in a group's mailbox with one request: all of them in order, or none. It leaves
 // everything but the plain case to deliver, for example a generation that has just ended.
-func (c *Messages) deliverAll(ctx context.Context, legs []store.Delivery) (path ident.Path, err error) {
+func (c *Messages) DeliverAll(ctx context.Context, legs []store.Delivery) (path ident.Path, err error) {
 	id := ident.GroupID(legs[0].Peer)
 	r := new(envelope.Request)
 	if r.Mailbox, err = c.Core.MailboxOf(legs[0].Peer); err != nil {

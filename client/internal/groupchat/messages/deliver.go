@@ -23,8 +23,8 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// deliver is storeMessage that also notes whether the mailbox is full.
-func (c *Messages) deliver(ctx context.Context, leg store.Delivery) (ident.Path, error) {
+// Deliver is storeMessage that also notes whether the mailbox is full.
+func (c *Messages) Deliver(ctx context.Context, leg store.Delivery) (ident.Path, error) {
 	path, err := c.storeMessage(ctx, leg)
 	if failed := c.noteRoom(ident.GroupID(leg.Peer), err); failed != nil {
 		c.Core.Log.Debug("state of a group's mailbox not recorded", "error", failed)
@@ -159,8 +159,8 @@ func (c *Messages) findStored(ctx context.Context, leg store.Delivery) (path ide
 	return path, resp.Results[0].Existed, nil
 }
 
-// deliverErase deletes a message from a group's mailbox, if this account is still a moderator.
-func (c *Messages) deliverErase(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
+// DeliverErase deletes a message from a group's mailbox, if this account is still a moderator.
+func (c *Messages) DeliverErase(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
 	if len(leg.Body) != len(envelope.Hash{}) {
 		return path, fault.New(fault.Invalid, "delete from group", "hash of %d bytes", len(leg.Body))
 	}

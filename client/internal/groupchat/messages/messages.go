@@ -24,8 +24,8 @@ type Messages struct {
 // New returns a Messages and registers its deliverers with the outbox.
 func New(e *member.Engine, s *successor.Successors) *Messages {
 	c := &Messages{Engine: e, successors: s}
-	e.Outbox.Register(store.DeliveryGroup, outbox.Deliverer{Try: c.deliver, TryAll: c.deliverAll, DeniedForGood: true,
+	e.Outbox.Register(store.DeliveryGroup, outbox.Deliverer{Try: c.Deliver, TryAll: c.DeliverAll, DeniedForGood: true,
 		Namespace: envelope.GroupMail})
-	e.Outbox.Register(store.DeliveryErase, outbox.Deliverer{Try: c.deliverErase})
+	e.Outbox.Register(store.DeliveryErase, outbox.Deliverer{Try: c.DeliverErase})
 	return c
 }

@@ -23,8 +23,8 @@ const (
 	rarestCompare = 2 * time.Minute
 )
 
-// onRestored schedules the comparison of all logs, and repeats the requests to join and for keys.
-func (c *Rebaser) onRestored(tx *store.Tx, fx *core.Effects) error {
+// CompareLogs schedules the comparison of all logs, and repeats the requests to join and for keys.
+func (c *Rebaser) CompareLogs(tx *store.Tx, fx *core.Effects) error {
 	for _, id := range tx.GroupIDs() {
 		g, err := c.Get(tx, id)
 		if err != nil {

@@ -20,7 +20,7 @@ type Rebaser struct {
 // New returns a Rebaser and registers its handler of restores.
 func New(e *member.Engine, a *admin.Admin) *Rebaser {
 	c := &Rebaser{e, a}
-	e.Core.OnRestored(c.onRestored)
+	e.Core.OnRestored(c.CompareLogs)
 	return c
 }
 

@@ -21,7 +21,9 @@ import (
 // A restore of the cluster can erase the record of a take-over. Its author then stores it again, so that the members who
 // are still away follow it.
 
-func (c *TakeOvers) onRestored(tx *store.Tx, fx *core.Effects) error {
+// RepeatTakeOvers marks the groups whose logs were on a lost cluster, and schedules a check that the nodes still have the
+// records of this account's take-overs.
+func (c *TakeOvers) RepeatTakeOvers(tx *store.Tx, fx *core.Effects) error {
 	for old := range c.Stored(tx) {
 		c.Strand(tx, fx, old)
 		if _, ok := c.ownSuccessor(tx, old.ID); ok && old.State != nil {

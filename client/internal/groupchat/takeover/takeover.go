@@ -27,6 +27,6 @@ type TakeOvers struct {
 // New returns a TakeOvers.
 func New(e *member.Engine, s *successor.Successors, m *messages.Messages, a *admin.Admin, j *join.Joiner) *TakeOvers {
 	c := &TakeOvers{e, s, m, a, j}
-	e.Core.OnRestored(c.onRestored)
+	e.Core.OnRestored(c.RepeatTakeOvers)
 	return c
 }
