@@ -52,11 +52,9 @@ import (
 	"github.com/starling-swarm/starling/client/internal/usernames"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/directory"
-	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
-	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // Config specifies a profile's directory and how to reach its cluster.
@@ -200,7 +198,7 @@ func assemble(cfg Config, p *core.Profile) (*Client, error) {
 	return makeClient(cfg, p, keys.Account(), keys)
 }
 
-// makeClient wires up the client's parts. keys is nil for a device that has none yet, which can still send
+// makeClient builds the client's parts. keys is nil for a device that has none yet, which can still send
 // unsigned requests. id is zero if the account is not known yet: see core.Core.SetAccount.
 func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyring) (*Client, error) {
 	cluster, err := p.Cluster(cfg.Cluster, keys)
@@ -226,53 +224,25 @@ func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyr
 	}
 	c := &Client{core: k, route: route}
 	c.upkeep.init()
-	c.people = people.New(k, c.upkeep.wake)
+	c.people = people.New(k)
 	c.convs = conv.New(k, c.people)
-	c.in = inbox.New(k, c.people, c.convs,
-		func(ctx context.Context, manifest envelope.Result) error {
-			return c.docs.FetchSnapshotIfNew(ctx, manifest)
-		})
-	c.out = outbox.New(k, c.people, c.convs, c.in, func(ctx context.Context) (bool, error) {
-		return c.docs.Push(ctx)
-	})
+	c.in = inbox.New(k, c.people, c.convs)
+	c.out = outbox.New(k, c.people, c.convs, c.in)
 	c.groups = groupchat.New(k, c.people, c.convs, c.in, c.out)
-	c.convs.SetModerates(c.groups.Moderates)
-	c.files = attachments.New(k, c.convs, c.out, c.people.Blocked)
+	c.files = attachments.New(k, c.out, c.people.Blocked)
+	c.histories = histories.New(k, c.people, c.convs, c.files, c.in)
+	c.docs = docsync.New(k, c.people, c.convs, c.in, c.out, c.groups)
+	c.backups = backups.New(k, c.histories, c.files)
+	c.devices = devices.New(k, c.people, c.in, c.groups, c.histories, c.backups, c.docs)
+	c.names = usernames.New(k, c.people, c.in, c.docs)
+	c.calls = calls.New(k, c.people, c.convs, c.groups, route.dial, route.dialUDP)
+	c.push = push.New(k, c.people, c.groups, c.in.Sync)
+	c.wire()
+	c.calls.ManualRinging = cfg.ManualRinging
 	if cfg.DownloadSize > 0 {
 		c.files.StartQueue(cfg.DownloadSize)
 	}
-	c.histories = histories.New(k, c.people, c.convs, c.files, c.in)
-	c.docs = docsync.New(k, c.people, c.convs, c.in, c.out, c.groups, c.upkeep.wake, c.scheduled.Fire)
-	c.backups = backups.New(k, c.histories, c.files, c.syncMailboxes)
-	c.devices = devices.New(k, c.people, c.in, c.groups, c.histories, c.backups, c.docs, c.upkeep.wake, c.syncMailboxes)
-	c.names = usernames.New(k, c.people, c.in, c.docs, c.announceProfile)
-	c.calls = calls.New(k, c.people, c.convs, c.in, c.groups, route.dial, route.dialUDP)
-	c.calls.ManualRinging = cfg.ManualRinging
-	c.push = push.New(k, c.people, c.groups, c.in.Sync)
-	c.out.OnAsked(c.upkeep.wake)
-	c.out.Register(store.DeliveryQueued, outbox.Deliverer{Try: c.deliverQueued})
-	c.in.OnCopy(account.CopySent, c.applySentCopy)
-	c.in.OnMail((*bodyv1.Body_Typing)(nil), c.handleTyping)
-	c.in.OnMail((*bodyv1.Body_Invited)(nil), c.handleInvited)
-	c.in.OnExpected(c.expectsInvited)
-	k.OnEvents(c.render)
-	k.OnOnline(c.upkeep.wake)
-	k.OnOnline(c.names.Wake)
-	k.OnOnline(c.devices.Untold.Fire)
-	k.OnRestored(c.storeAgain)
-	k.OnAdopted(c.repeatDisownedWrites)
-	k.OnAdopted(c.recordAdoption)
 	return c, nil
-}
-
-// recordAdoption notes what a new generation of the account has changed, and wakes the jobs that depend on its keys.
-func (c *Client) recordAdoption(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
-	c.devices.RecordChanges(tx, fx, a)
-	c.devices.NoteFirstRecords(tx, a)
-	c.docs.NoteRemoval(tx, a)
-	fx.Then(c.upkeep.wake)
-	fx.Then(c.names.Wake)
-	return tx.Err()
 }
 
 // Close releases the profile. Run must have returned.

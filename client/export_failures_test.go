@@ -19,12 +19,12 @@ func (c *Client) SendBody(to ident.AccountID, body *bodyv1.Body) error {
 // PanicAtMallory makes the client panic with the content of each direct message that has a profile with that name, after it has
 // stored the profile. Call it before Run.
 func (c *Client) PanicAtMallory() {
-	c.in.OnProfile(func(_ *store.Tx, _ *core.Effects, m *inbox.Mail) error {
+	c.in.Hooks.Profile = func(_ *store.Tx, _ *core.Effects, m *inbox.Mail) error {
 		if m.Body.GetProfile().GetName() == "Mallory" {
 			panic(m.Body.String())
 		}
 		return nil
-	})
+	}
 }
 
 // SendGroupBody sends a body to a group as it is.

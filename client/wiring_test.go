@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/internal/ident"
 )
@@ -44,6 +45,9 @@ func label(f reflect.Value) string {
 
 // describe returns a line for each function in v, with the path to it. Lists keep their order, and tables are sorted.
 func describe(path string, v reflect.Value) (lines []string) {
+	if kinds, ok := v.Interface().([]inbox.MailKind); ok {
+		return describeMail(path, kinds)
+	}
 	switch v.Kind() {
 	case reflect.Func:
 		return []string{path + ": " + label(v)}
@@ -85,59 +89,69 @@ func scalar(v reflect.Value) uint64 {
 	return 0
 }
 
-// field follows a path of field names.
-func field(c *Client, path string) reflect.Value {
-	v := reflect.ValueOf(c)
-	for name := range strings.SplitSeq(path, ".") {
-		v = reflect.Indirect(v).FieldByName(name)
-	}
-	return v
-}
-
-// describeMail describes the handlers of each kind of body.
-func describeMail(c *Client) (lines []string) {
-	for name, table := range map[string]string{"Apply": "mail", "ApplyUnverified": "unverified", "Summarize": "summaries"} {
-		handlers := field(c, "in.handlers."+table)
-		for kind, handler := range reflect.NewAt(handlers.Type(), handlers.Addr().UnsafePointer()).Elem().Seq2() {
-			body := kind.Interface().(reflect.Type).Elem().Name()
-			lines = append(lines, describe("inbox.Mail["+body+"]."+name, handler)...)
-		}
+func describeMail(path string, kinds []inbox.MailKind) (lines []string) {
+	for _, kind := range kinds {
+		body := reflect.TypeOf(kind.Body).Elem().Name()
+		kind.Body = nil
+		lines = append(lines, describeRow(path+"["+body+"]", reflect.ValueOf(kind))...)
 	}
 	slices.Sort(lines)
 	return lines
 }
 
+// A wiredPart is the Hooks of one package.
+type wiredPart struct {
+	name  string
+	hooks any
+}
+
+func wiredParts(c *Client) []wiredPart {
+	return []wiredPart{
+		{"core", c.core.Hooks}, {"people", c.people.Hooks}, {"conv", c.convs.Hooks}, {"inbox", c.in.Hooks},
+		{"outbox", c.out.Hooks}, {"groupchat", c.groups.Hooks}, {"attachments", c.files.Hooks}, {"histories", c.histories.Hooks},
+		{"docsync", c.docs.Hooks}, {"backups", c.backups.Hooks}, {"devices", c.devices.Hooks}, {"usernames", c.names.Hooks},
+	}
+}
+
 func describeWiring(c *Client) (lines []string) {
-	for _, hook := range [][2]string{
-		{"core.Rollback", "core.hooks.rollback"}, {"core.Online", "core.hooks.online"},
-		{"core.Adopted", "core.hooks.adopted"}, {"core.Restored", "core.hooks.restored"},
-		{"core.Kick", "core.hooks.kick"}, {"core.Render", "core.hooks.render"},
-		{"people.Approved", "people.approved"}, {"people.NewGeneration", "people.onGeneration"},
-		{"people.Replaced", "people.onReplaced"}, {"people.LateMail", "people.onLate"},
-		{"people.RefreshDue", "people.wakeUpkeep"},
-		{"conv.Deleted", "convs.onDeleted"}, {"conv.Moderates", "convs.moderates"},
-		{"inbox.Mail", ""}, {"inbox.Copies", "in.handlers.copies"},
-		{"inbox.Delta", "in.handlers.delta"}, {"inbox.LinkRequest", "in.handlers.link"},
-		{"inbox.Profile", "in.handlers.profile"}, {"inbox.Expected", "in.handlers.expected"},
-		{"inbox.HiddenReceipt", "in.hidden"}, {"inbox.Accepted", "in.accepted"}, {"inbox.Missing", "in.missing"},
-		{"inbox.Filling", "in.filling"}, {"inbox.ReadAhead", "in.ahead"},
-		{"outbox.Deliveries", "out.deliverers"}, {"outbox.HiddenFailure", "out.lost"},
-		{"outbox.RenewFiles", "out.renew"}, {"outbox.QueriesChanged", "out.asked"},
-		{"groupchat.Signal", "groups.messages.onSignal"}, {"groupchat.Departure", "groups.onDeparture"},
-		{"groupchat.RestoredUntil", "groups.member.RestoredUntil"},
-		{"attachments.OpenBackup", "files.backup"}, {"histories.Missed", "histories.missed"},
-		{"docsync.UpkeepDue", "docs.wakeUpkeep"}, {"docsync.ScheduleChanged", "docs.scheduleChanged"},
-		{"backups.SyncAll", "backups.sync"},
-		{"devices.UpkeepDue", "devices.wakeUpkeep"}, {"devices.SyncAll", "devices.syncAll"},
-		{"usernames.NameLost", "names.announce"},
-	} {
-		if hook[1] == "" {
-			lines = append(lines, describeMail(c)...)
-		} else {
-			lines = append(lines, describe(hook[0], field(c, hook[1]))...)
+	for _, part := range wiredParts(c) {
+		for field, hook := range reflect.ValueOf(part.hooks).Fields() {
+			lines = append(lines, describe(part.name+"."+field.Name, hook)...)
 		}
 	}
 	return lines
+}
+
+// TestEveryHookIsSet looks at all parts of the client, so that a new one with Hooks cannot be forgotten.
+func TestEveryHookIsSet(t *testing.T) {
+	c, found := wired(t), 0
+	for part, v := range reflect.ValueOf(c).Elem().Fields() {
+		if v.Kind() != reflect.Pointer || !v.Elem().FieldByName("Hooks").IsValid() {
+			continue
+		}
+		found++
+		for field, hook := range v.Elem().FieldByName("Hooks").Fields() {
+			if hook.IsNil() {
+				t.Errorf("%s.Hooks.%s is nil: set it in wiring.go", part.Name, field.Name)
+			}
+		}
+	}
+	if listed := len(wiredParts(c)); found != listed {
+		t.Errorf("%d parts have Hooks, but wiredParts lists %d", found, listed)
+	}
+}
+
+func TestKindsOfMailAreListedOnce(t *testing.T) {
+	seen := map[any]bool{}
+	for _, kind := range wired(t).kindsOfMail() {
+		if seen[kind.Body] {
+			t.Errorf("%T is listed twice, and only its first handler would run", kind.Body)
+		}
+		seen[kind.Body] = true
+		if (kind.Apply == nil) == (kind.ApplyUnverified == nil) {
+			t.Errorf("%T needs either Apply or ApplyUnverified", kind.Body)
+		}
+	}
 }
 
 // TestHandlersKeepTheirOrder makes a change of the wiring deliberate. Handlers of one event share a transaction, so each

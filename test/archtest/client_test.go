@@ -19,16 +19,16 @@ var clientRooms = []part{
 	{"circuit", nil, "the way to a mailbox does not depend on whose it is"},
 	{"grind", nil, "a computation does not know its purpose"},
 	{"core", []string{"store", "secrets", "circuit", "grind"},
-		"everybody stands on it, so it knows none of them; they register what it calls"},
+		"everybody stands on it, so it knows none of them; it calls them through its Hooks"},
 	{"people", []string{"core", "store", "content"},
 		"what is known of accounts does not depend on what was said to them"},
 	{"conv", []string{"core", "store", "people", "content"},
 		"rows change in the same way wherever a change comes from"},
 	{"onetime", []string{"core", "store"}, "a mailbox for one use does not know the use"},
 	{"inbox", []string{"core", "store", "people", "conv", "content"},
-		"it hands on what comes to those who registered, and names none of them"},
+		"it passes mail on through its Hooks, and names none of their packages"},
 	{"outbox", []string{"core", "store", "people", "conv", "content", "inbox"},
-		"it delivers what the deliverers take that registered, and names none of them"},
+		"it delivers through its Hooks, and names none of their packages"},
 	{"membership", nil, "the status of an account in a group follows from its facts alone"},
 	{"succession", nil, "a take-over is decided by times alone"},
 	{"groupchat/member", belowGroups(), "the base of groups knows none of their features"},
@@ -96,7 +96,7 @@ func TestStoreHasOneEntryPoint(t *testing.T) {
 	}
 }
 
-// TestHandlerTablesImportNoHandler wants the files that read the tables of handlers to know none of those who register.
+// TestHandlerTablesImportNoHandler wants the files that read the tables of handlers to know none of their packages.
 func TestHandlerTablesImportNoHandler(t *testing.T) {
 	for _, p := range load(t) {
 		if !p.is(rooms+"/inbox") && !p.is(rooms+"/outbox") {
@@ -106,7 +106,7 @@ func TestHandlerTablesImportNoHandler(t *testing.T) {
 			if strings.HasPrefix(imp, module+"/"+rooms+"/groupchat") ||
 				strings.HasPrefix(imp, module+"/"+rooms+"/attachments") ||
 				strings.HasPrefix(imp, module+"/"+rooms+"/histories") {
-				t.Errorf("%s imports %s: whoever handles a kind registers for it", p.rel(), imp)
+				t.Errorf("%s imports %s: list the handler in client/wiring.go", p.rel(), imp)
 			}
 		}
 	}

@@ -15,14 +15,12 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 
-	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -33,12 +31,13 @@ import (
 
 // Attachments sends and fetches files.
 type Attachments struct {
+	Hooks Hooks
+
 	core    *core.Core
 	out     *outbox.Outbox
 	blocked func(ident.AccountID) bool // call it in a transaction
 	measure func(dir string) (free, total int64, err error)
 	queue   queue
-	backup  func(context.Context, store.FileID) (io.ReaderAt, error) // see OnExpired
 
 	uploads, downloads *lane
 	woken              chan struct{}
@@ -56,7 +55,7 @@ type Attachments struct {
 }
 
 // New returns an Attachments. blocked reports, in a transaction, whether the user has blocked an account.
-func New(c *core.Core, r *conv.Conversations, out *outbox.Outbox, blocked func(ident.AccountID) bool) *Attachments {
+func New(c *core.Core, out *outbox.Outbox, blocked func(ident.AccountID) bool) *Attachments {
 	a := &Attachments{core: c, out: out, woken: make(chan struct{}, 1), blocked: blocked, measure: diskSpace,
 		queue:        queue{woken: make(chan struct{}, 1), freed: make(chan struct{}, 1)},
 		uploads:      &lane{window: func() int { return c.Net.Status().SendWindow }},
@@ -69,8 +68,6 @@ func New(c *core.Core, r *conv.Conversations, out *outbox.Outbox, blocked func(i
 	if c.Tunables.DiskSpace != nil {
 		a.measure = c.Tunables.DiskSpace
 	}
-	out.OnAged(a.Renew)
-	r.OnDeleted(a.Wake)
 	return a
 }
 

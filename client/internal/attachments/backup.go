@@ -93,18 +93,9 @@ func (c *Attachments) RestoreSealed(ctx context.Context, f store.MessageFile, st
 	return fault.New(fault.Corrupt, "restore file", "it is not the file that its message names")
 }
 
-// OnExpired registers f, which opens a sealed file in the backup by its reference name, for the downloads whose files the
-// nodes have dropped. Call it before Run.
-func (c *Attachments) OnExpired(f func(context.Context, store.FileID) (io.ReaderAt, error)) {
-	c.backup = f
-}
-
 // fromBackup fetches the missing chunks from the backup. It returns expired if the backup cannot supply them.
 func (d *fetching) fromBackup(ctx context.Context, expired error) error {
-	if d.c.backup == nil {
-		return expired
-	}
-	in, err := d.c.backup(ctx, d.id)
+	in, err := d.c.Hooks.OpenBackup(ctx, d.id)
 	for i := 0; err == nil && i < len(d.here); i++ {
 		if !d.has(i) {
 			err = d.copyChunk(in, i)

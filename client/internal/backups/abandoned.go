@@ -71,7 +71,7 @@ func (b *Backups) unlocked(read reading, root *account.Root) state {
 
 // Continue is Unlock for a device that is in the account already. Errors: NotFound (the backup is off), those of Unlock.
 func (b *Backups) Continue(ctx context.Context, root *account.Root) error {
-	if err := b.sync(ctx); err != nil {
+	if err := b.Hooks.SyncAll(ctx); err != nil {
 		return err
 	}
 	found, err := b.Unlock(ctx, root)

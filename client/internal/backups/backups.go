@@ -44,10 +44,11 @@ const EventText = "backup"
 
 // Backups maintains and restores the account's backup.
 type Backups struct {
+	Hooks Hooks
+
 	core      *core.Core
 	histories *histories.Histories
 	files     *attachments.Attachments
-	sync      func(context.Context) error
 
 	turn  chan struct{}   // held during a round
 	full  map[volume]bool // volumes that have refused an object; guarded by turn
@@ -62,14 +63,10 @@ type Backups struct {
 	lent    *account.Root // see Lend
 }
 
-// New returns a Backups. sync applies the mailboxes of the account and its groups.
-func New(c *core.Core, h *histories.Histories, f *attachments.Attachments, sync func(context.Context) error) *Backups {
-	b := &Backups{core: c, histories: h, files: f, sync: sync, turn: make(chan struct{}, 1), full: map[volume]bool{},
+// New returns a Backups.
+func New(c *core.Core, h *histories.Histories, f *attachments.Attachments) *Backups {
+	return &Backups{core: c, histories: h, files: f, turn: make(chan struct{}, 1), full: map[volume]bool{},
 		woken: make(chan struct{}, 1), interrupt: func() {}}
-	f.OnExpired(b.OpenFile)
-	c.OnRestored(b.AuditSoon)
-	c.OnAdopted(b.CheckHolders)
-	return b
 }
 
 // AuditSoon makes a round with a thorough audit due, because the nodes may have lost parts of the backup.

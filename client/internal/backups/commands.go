@@ -30,7 +30,7 @@ func errNoKey(op string) error {
 // Turn turns the backup on or off. Run then writes it, and finishes an erasure that fails here. Errors: Denied,
 // Unavailable; Invalid with fault.ErrVersion.
 func (b *Backups) Turn(ctx context.Context, on bool) error {
-	if err := b.sync(ctx); err != nil {
+	if err := b.Hooks.SyncAll(ctx); err != nil {
 		return err
 	}
 	if err := b.core.Net.Directory().Require("history backup", directory.KeepProtocol); err != nil && on {

@@ -128,7 +128,7 @@ func (r *round) syncFirst(ctx context.Context) error {
 	if r.restoring() && !r.core.Keys.ManyDevices() && r.Restore.Messages == 0 {
 		return nil
 	}
-	return r.sync(ctx)
+	return r.Hooks.SyncAll(ctx)
 }
 
 // update is the work of a holder, most urgent first.

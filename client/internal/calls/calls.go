@@ -16,16 +16,13 @@ import (
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat"
-	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/people"
-	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/calling/callrelay"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/rpc"
-	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // A DialFunc opens a connection to host:port.
@@ -56,9 +53,8 @@ type Calls struct {
 	links   int   // the last ID of a link
 }
 
-// New registers the handlers of signals. If udp fails, calls use TLS over tcp.
-func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox, g *groupchat.Groups,
-	tcp, udp DialFunc) *Calls {
+// New returns a Calls. If udp fails, calls use TLS over tcp.
+func New(c *core.Core, p *people.People, r *conv.Conversations, g *groupchat.Groups, tcp, udp DialFunc) *Calls {
 	e := &Calls{core: c, people: p, convs: r, groups: g, recheck: make(chan struct{}, 1)}
 	e.ctx, e.stop = context.WithCancel(context.Background())
 	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return tcp(ctx, addr) }
@@ -66,11 +62,6 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	e.dialer.TLS = func(ctx context.Context, n *directory.Node) (net.Conn, error) {
 		return rpc.DialCall(ctx, n, dial)
 	}
-	in.OnMail((*bodyv1.Body_CallSignal)(nil), e.HandleMail)
-	in.OnMail((*bodyv1.Body_Notice)(nil), e.HandleMail)
-	in.OnSummary((*bodyv1.Body_CallSignal)(nil), e.Summarize)
-	in.OnCopy(account.CopyCall, e.HandleCopy)
-	g.OnSignal(e.HandleGroupMail)
 	return e
 }
 

@@ -24,9 +24,6 @@ type sharedDeletion struct {
 	subject string
 }
 
-// SetModerates sets the function that reports whether this account moderates a group. Call it before the client runs.
-func (c *Conversations) SetModerates(f func(*store.Tx, ident.GroupID) (bool, error)) { c.moderates = f }
-
 // sharedDeletions returns the well-formed entries, oldest first.
 func (c *Conversations) sharedDeletions() (all []sharedDeletion) {
 	for _, subject := range c.core.Docs.Subjects(devicesync.Deletions) {
@@ -61,7 +58,7 @@ func (c *Conversations) shouldShare(tx *store.Tx, s Origin, ref Ref) bool {
 	if err != nil {
 		return false
 	}
-	moderates, _ := c.moderates(tx, id) // false after an error
+	moderates, _ := c.Hooks.Moderates(tx, id) // false after an error
 	return moderates
 }
 

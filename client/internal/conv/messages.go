@@ -30,9 +30,7 @@ func (c *Conversations) EmitUpdate(tx *store.Tx, fx *core.Effects, m store.Messa
 	f := core.Event{Kind: core.EventUpdate, Row: &m}
 	if m.Deleted {
 		f.Text = core.UpdateDeletion
-		if c.onDeleted != nil {
-			fx.Then(c.onDeleted)
-		}
+		fx.Then(c.Hooks.Deleted)
 	}
 	fx.Emit(f)
 }

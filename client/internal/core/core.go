@@ -92,6 +92,8 @@ type Config struct {
 
 // Core holds the state and services that all parts of the client share.
 type Core struct {
+	Hooks Hooks
+
 	Me       ident.AccountID
 	Mailbox  ident.MailboxID
 	Cluster  *directory.ClusterFile
@@ -121,8 +123,7 @@ type Core struct {
 	// set during Begin of a genesis or recover: any goroutine may adopt the generation, and needs the key for
 	// the journal
 	mailboxKey atomic.Pointer[account.MailboxKey]
-	making     atomic.Pointer[account.Change] // set during Begin and AdoptKnown; saves a device group read
-	hooks      hooks
+	making     atomic.Pointer[account.Change]        // set during Begin and AdoptKnown; saves a device group read
 	identity   atomic.Pointer[Identity]              // see Identity
 	succeeded  atomic.Pointer[directory.ClusterFile] // see ClusterFile
 	moving     atomic.Bool                           // see expectsLoss
@@ -130,16 +131,6 @@ type Core struct {
 	// cache of mailbox IDs by ident.PeerKey; computing one takes 0.2 ms
 	mailboxes sync.Map
 	quorums   sync.Map // ident.MailboxID to the quorum of its last store, if that was reduced
-}
-
-// hooks are callbacks that other packages register before Run.
-type hooks struct {
-	rollback []func()
-	online   []func()
-	adopted  []func(*store.Tx, *Effects, *account.Adoption) error
-	restored []func(*store.Tx, *Effects) error
-	kick     func(peer ident.PeerKey)
-	render   func(*store.Tx, []Event) (publish func())
 }
 
 // New returns a Core and its network. It starts no goroutines.
@@ -162,8 +153,6 @@ func New(cfg Config) (*Core, error) {
 	if c.cfg.Network == nil {
 		c.cfg.Network = NewCircuits
 	}
-	c.hooks.kick = func(ident.PeerKey) {}
-	c.hooks.render = func(*store.Tx, []Event) func() { return func() {} }
 	if cfg.Account == (ident.AccountID{}) {
 		return c, nil
 	}
@@ -210,28 +199,8 @@ func (c *Core) SetKeys(state *account.State) error {
 	return c.loadDocuments()
 }
 
-// OnRollback registers a function that discards in-memory caches after a failed transaction. It runs at the start
-// of the next one.
-func (c *Core) OnRollback(f func()) { c.hooks.rollback = append(c.hooks.rollback, f) }
-
-// OnOnline registers a function that retries pending work when the network is back.
-func (c *Core) OnOnline(f func()) { c.hooks.online = append(c.hooks.online, f) }
-
-// OnAdopted registers a function to run in the transaction that records a new account generation.
-func (c *Core) OnAdopted(f func(*store.Tx, *Effects, *account.Adoption) error) {
-	c.hooks.adopted = append(c.hooks.adopted, f)
-}
-
-// OnKick registers the function that checks for deliveries to an account or a group.
-func (c *Core) OnKick(f func(peer ident.PeerKey)) { c.hooks.kick = f }
-
-// OnEvents registers the function that converts a transaction's events to client events. render runs inside
-// the transaction. publish runs after the commit and before the next transaction, which keeps the events in the order
-// of the changes; it must not block or use the store.
-func (c *Core) OnEvents(render func(*store.Tx, []Event) (publish func())) { c.hooks.render = render }
-
 // Kick makes the outbox look for deliveries to an account or a group.
-func (c *Core) Kick(peer ident.Peer) { c.hooks.kick(peer.Key()) }
+func (c *Core) Kick(peer ident.Peer) { c.Hooks.Kick(peer.Key()) }
 
 // Number returns a number from the store's meta table, or 0 if it is unset or the store is closed.
 func (c *Core) Number(key string) (n uint64) {

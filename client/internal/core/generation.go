@@ -269,8 +269,7 @@ func (c *Core) Begin(ctx context.Context, change *account.Change, key account.Si
 	}
 }
 
-// afterAdoption sends the other devices this one's next key and the permit of its recovery, and runs the OnAdopted
-// callbacks.
+// afterAdoption sends the other devices this one's next key and the permit of its recovery, and runs Hooks.Adopted.
 func (c *Core) afterAdoption(a *account.Adoption) error {
 	return c.Update(func(tx *store.Tx, fx *Effects) error {
 		if a.Announce {
@@ -278,7 +277,7 @@ func (c *Core) afterAdoption(a *account.Adoption) error {
 			c.sharePermit(tx, fx, a.G)
 		}
 		fx.Kick(c.Me)
-		for _, f := range c.hooks.adopted {
+		for _, f := range c.Hooks.Adopted {
 			if err := f(tx, fx, a); err != nil {
 				return err
 			}

@@ -296,13 +296,13 @@ func Observing(sign SignFunc, f func(ident.NodeID)) SignFunc {
 	}
 }
 
-// WentOnline records that the cluster responded. If the client was offline, it runs the OnOnline callbacks.
+// WentOnline records that the cluster responded. If the client was offline, it runs Hooks.Online.
 func (c *Core) WentOnline() {
 	if c.Keys != nil && c.Keys.Copied() {
 		return // a displaced copy can send nothing
 	}
 	if c.announceChange(c.Link.up, Event{Kind: EventOnline}) {
-		for _, again := range c.hooks.online {
+		for _, again := range c.Hooks.Online {
 			again()
 		}
 	}

@@ -169,14 +169,8 @@ func (c *Core) noteLosses() {
 	}
 }
 
-// OnRestored registers a function for the transaction that follows a restore, once the mailbox accepts this
-// device's keys.
-func (c *Core) OnRestored(f func(*store.Tx, *Effects) error) {
-	c.hooks.restored = append(c.hooks.restored, f)
-}
-
 // CheckRestore runs the check if one is due. If the mailbox has lost data, it replays the account's
-// generations and calls the functions of OnRestored. Errors: Unavailable, also while the generations cannot
+// generations and runs Hooks.Restored. Errors: Unavailable, also while the generations cannot
 // be replayed.
 func (c *Core) CheckRestore(ctx context.Context) error {
 	select {
@@ -263,7 +257,7 @@ func (c *Core) checkRestore(ctx context.Context) error {
 		for _, key := range []string{store.MetaWitnessRead, store.MetaWitnessToken, store.MetaUnchecked} {
 			tx.SetMeta(key, nil)
 		}
-		for _, f := range c.hooks.restored {
+		for _, f := range c.Hooks.Restored {
 			if err := f(tx, fx); err != nil {
 				return err
 			}

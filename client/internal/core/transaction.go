@@ -45,7 +45,7 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 			fx.Kick(c.Me)
 		}
 		logged = logEvents(tx, fx)
-		tx.OnCommit(c.hooks.render(tx, fx.events))
+		tx.OnCommit(c.Hooks.Render(tx, fx.events))
 		return tx.Err()
 	})
 	if err == errRepeat {
@@ -56,7 +56,7 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 		return err
 	}
 	for _, peer := range fx.kicks {
-		c.hooks.kick(peer)
+		c.Hooks.Kick(peer)
 	}
 	for _, then := range fx.after {
 		then()
@@ -73,7 +73,7 @@ func (c *Core) resetStaleCaches(tx *store.Tx) error {
 	if !c.stale {
 		return nil
 	}
-	for _, forget := range c.hooks.rollback {
+	for _, forget := range c.Hooks.Rollback {
 		forget()
 	}
 	if c.Keys != nil { // documents exist only with keys
@@ -102,7 +102,7 @@ func (c *Core) Announce(facts ...Event) {
 	fx := Effects{Now: c.Net.Now()}
 	fx.Emit(facts...)
 	c.View(func(tx *store.Tx) error {
-		publish := c.hooks.render(tx, fx.events)
+		publish := c.Hooks.Render(tx, fx.events)
 		if tx.Err() == nil {
 			publish()
 		}

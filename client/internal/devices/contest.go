@@ -137,7 +137,7 @@ func (c *Manager) HandleContest(tx *store.Tx, fx *core.Effects, in *inbox.Mail) 
 		// The recovery itself is not known yet. Reading the account's certificates brings contest and
 		// recovery at once.
 		tx.AddCertRefresh(store.CertRefresh{Account: in.Sender, Contest: k.Bytes(), StoredAt: storedAt})
-		c.wakeUpkeep()
+		c.Hooks.UpkeepDue()
 		return tx.Err()
 	}
 	c.people.Contest(tx, fx, &p, people.ContestFound{Contest: k, StoredAt: storedAt})

@@ -40,7 +40,7 @@ func (c *Manager) RotateIfDue(ctx context.Context) error {
 		return err
 	}
 	// Apply the other devices' announcements first; one of them may also have rotated already.
-	if err := c.syncAll(ctx); err != nil || !due(t) {
+	if err := c.Hooks.SyncAll(ctx); err != nil || !due(t) {
 		return err
 	}
 	if c.awaitsReplay() {
@@ -136,7 +136,7 @@ func (c *Manager) ackedTime() (t time.Time, err error) {
 
 // fetchUpTo fetches and durably stores all mail up to t, and notifies the other devices.
 func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
-	if err := c.syncAll(ctx); err != nil {
+	if err := c.Hooks.SyncAll(ctx); err != nil {
 		return err
 	}
 	// A second replica must confirm that there is no more mail. Otherwise keys are erased only at their hard
@@ -174,6 +174,6 @@ func (c *Manager) ApplyFetched(tx *store.Tx, fx *core.Effects, body []byte, stor
 		return nil
 	}
 	tx.Advance(FetchedKey(f.Device), uint64(max(f.UpTo, 0)))
-	c.wakeUpkeep()
+	c.Hooks.UpkeepDue()
 	return tx.Err()
 }

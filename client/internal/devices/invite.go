@@ -126,7 +126,7 @@ func (c *Manager) Link(ctx context.Context, invite string) (id ident.DeviceID, e
 	}
 	var offer *account.Offer
 	g, first := errgroup.WithContext(ctx)
-	g.Go(func() error { return c.syncAll(first) })
+	g.Go(func() error { return c.Hooks.SyncAll(first) })
 	g.Go(func() error {
 		if err := c.core.WaitOnline(first); err != nil {
 			return err

@@ -111,7 +111,7 @@ func (c *Manager) Approve(ctx context.Context, code string) (id ident.DeviceID, 
 	if err != nil {
 		return id, err
 	}
-	if err := c.syncAll(ctx); err != nil {
+	if err := c.Hooks.SyncAll(ctx); err != nil {
 		return id, err
 	}
 	req, err := c.findLink(code)

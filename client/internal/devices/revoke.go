@@ -109,7 +109,7 @@ func (c *Manager) Revoke(ctx context.Context, id ident.DeviceID) error {
 }
 
 func (c *Manager) revoke(ctx context.Context, id ident.DeviceID) error {
-	if err := c.syncAll(ctx); err != nil {
+	if err := c.Hooks.SyncAll(ctx); err != nil {
 		return err
 	}
 	err := c.Rotate(ctx, account.Rotation{Remove: []ident.DeviceID{id}}, func(s *account.State) bool {
@@ -144,7 +144,7 @@ func (c *Manager) Expel(ctx context.Context, id ident.DeviceID, words string) er
 }
 
 func (c *Manager) expel(ctx context.Context, root *account.Root, id ident.DeviceID) error {
-	err := c.syncAll(ctx)
+	err := c.Hooks.SyncAll(ctx)
 	interrupted := c.core.Number(store.MetaUnshared) > 0 && !c.core.Keys.ManyDevices()
 	if _, _, revoked := c.core.Keys.Summary(); revoked || interrupted {
 		return c.recoverThis(ctx, root)

@@ -117,7 +117,7 @@ func (c *Manager) Rename(ctx context.Context, id ident.DeviceID, label string) e
 	if err != nil {
 		return err
 	}
-	if err := c.syncAll(ctx); err != nil {
+	if err := c.Hooks.SyncAll(ctx); err != nil {
 		return err
 	}
 	return c.Rotate(ctx, account.Rotation{Rename: map[ident.DeviceID]string{id: label}},

@@ -38,7 +38,7 @@ func (c *Manager) NoteSlotKey(tx *store.Tx, fx *core.Effects, a *account.Adoptio
 		tx.SetNumber(reusedKey, uint64(since))
 	}
 	if reused {
-		fx.Then(c.wakeUpkeep)
+		fx.Then(c.Hooks.UpkeepDue)
 	}
 	return tx.Err()
 }

@@ -20,7 +20,7 @@ func (c *Syncer) RenewAccess(tx *store.Tx, fx *core.Effects) error {
 	if err := c.core.Docs.Set(unixms.Of(fx.Now), devicesync.ProfileAccess, "", seed[:]); err != nil {
 		return err
 	}
-	fx.Then(c.wakeUpkeep)
+	fx.Then(c.Hooks.UpkeepDue)
 	return c.core.SaveDocuments(tx)
 }
 

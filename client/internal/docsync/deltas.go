@@ -66,7 +66,7 @@ func (c *Syncer) Push(ctx context.Context) (pushed bool, err error) {
 		tx.AddDelta(c.deltaOf(resp.Results[0].Seq, body, resp.Clock))
 		if n, size := tx.CountDeltas(); n >= c.core.Tunables.SnapshotDeltas ||
 			size >= c.core.Tunables.SnapshotBytes {
-			c.wakeUpkeep()
+			c.Hooks.UpkeepDue()
 		}
 		return c.core.SaveDocuments(tx)
 	})
@@ -142,7 +142,7 @@ func (c *Syncer) ApplyMerged(tx *store.Tx, fx *core.Effects, touched []devicesyn
 			c.NoteProfile(tx)
 			fx.Emit(core.Event{Kind: core.EventAccount, Text: t.Doc.String()})
 		case t.Doc == devicesync.Scheduled:
-			fx.Then(c.scheduleChanged)
+			fx.Then(c.Hooks.ScheduleChanged)
 		case t.Doc == devicesync.Settings, t.Doc == devicesync.Names:
 			fx.Emit(core.Event{Kind: core.EventAccount, Text: t.Doc.String()})
 		case t.Doc == devicesync.Conversations && len(t.Subject) == len(ident.AccountID{}):

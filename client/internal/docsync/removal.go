@@ -31,7 +31,7 @@ func (c *Syncer) afterRemoval(tx *store.Tx, p *people.Person, now unixms.Time) e
 	}
 	if len(c.revived(id)) > 0 {
 		c.removals = append(c.removals, id)
-		c.wakeUpkeep()
+		c.Hooks.UpkeepDue()
 	}
 	return nil
 }

@@ -177,11 +177,6 @@ func (c *Groups) Moderates(tx *store.Tx, id ident.GroupID) (bool, error) {
 	return c.messages.Moderates(tx, id)
 }
 
-// OnSignal calls [messages.Messages.OnSignal].
-func (c *Groups) OnSignal(f func(*store.Tx, *core.Effects, Signal)) {
-	c.messages.OnSignal(f)
-}
-
 // Queue calls [messages.Messages.Queue].
 func (c *Groups) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID, m conv.Outgoing) (conv.Sent, error) {
 	return c.messages.Queue(tx, fx, id, m)

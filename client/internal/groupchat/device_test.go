@@ -81,14 +81,20 @@ func configure(t testing.TB, m *clustertest.Mailboxes) *config {
 	return &config{dir: t.TempDir(), mailboxes: m, pace: core.DefaultTunables}
 }
 
+// core returns a Core whose hooks do nothing until a device is wired.
 func (cfg *config) core(p *core.Profile, id ident.AccountID, keys *core.Keyring) (*core.Core, error) {
-	return core.New(core.Config{Profile: p, Cluster: cfg.mailboxes.ClusterFile(), Account: id, Keys: keys,
+	k, err := core.New(core.Config{Profile: p, Cluster: cfg.mailboxes.ClusterFile(), Account: id, Keys: keys,
 		Label: "device", Tunables: &cfg.pace, Network: func(core.NetworkConfig) (core.Network, error) {
 			if cfg.wrap == nil {
 				return reached{cfg.mailboxes}, nil
 			}
 			return cfg.wrap(reached{cfg.mailboxes}), nil
 		}})
+	if err != nil {
+		return nil, err
+	}
+	k.Hooks = core.Hooks{Kick: func(ident.PeerKey) {}, Render: func(*store.Tx, []core.Event) func() { return func() {} }}
+	return k, nil
 }
 
 // create makes an account and runs its device.
@@ -140,12 +146,12 @@ func (cfg *config) open(t testing.TB) *device {
 	k, err := cfg.core(p, keys.Account(), keys)
 	ok(t, "make core", err)
 	d := &device{cfg: cfg}
-	known := people.New(k, func() {})
+	known := people.New(k)
 	rows := conv.New(k, known)
-	d.inbox = inbox.New(k, known, rows, func(context.Context, envelope.Result) error { return nil })
-	d.outbox = outbox.New(k, known, rows, d.inbox, func(context.Context) (bool, error) { return false, nil })
+	d.inbox = inbox.New(k, known, rows)
+	d.outbox = outbox.New(k, known, rows, d.inbox)
 	d.Groups = New(k, known, rows, d.inbox, d.outbox)
-	k.OnEvents(func(_ *store.Tx, all []core.Event) func() { return func() { d.facts.add(all) } })
+	d.wire(rows)
 	ctx, cancel := context.WithCancel(t.Context())
 	g, ctx := errgroup.WithContext(ctx)
 	k.Advance()

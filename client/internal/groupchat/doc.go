@@ -14,7 +14,8 @@
 //
 // This package joins them:
 //
-//	groups.go, api.go, types.go, push.go     wiring, and the interface to the rest of the client
+//	groups.go, api.go, types.go, push.go     the interface to the rest of the client
+//	handlers.go                              the handlers that client/wiring.go lists
 //	dispatch.go, tasks.go                    direct messages, commands and tasks that need several packages
 //	worker.go, steps.go                      a group's loops; the one that commits
 //	follow.go, apply.go, mail.go             the loop that applies commits and messages in order

@@ -16,15 +16,15 @@ import (
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/people"
-	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
-	"github.com/starling-swarm/starling/internal/unixms"
-	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
+
+// Hooks are the calls from closed groups to the packages above them.
+type Hooks = member.Hooks
 
 // Groups synchronizes an account's closed groups with their mailboxes.
 type Groups struct {
+	Hooks Hooks
 	Moved *notify.Broadcast // a group's cursor, status or pending changes changed
 
 	core   *core.Core
@@ -39,14 +39,12 @@ type Groups struct {
 	backfill   *backfill.Backfiller
 	rebase     *rebase.Rebaser
 	takeover   *takeover.TakeOvers
-
-	onDeparture func(*store.Tx, ident.PeerKey) // may be nil
 }
 
-// New returns a Groups and registers its handlers with k, p, in and out.
+// New returns a Groups.
 func New(k *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox, out *outbox.Outbox) *Groups {
 	c := &Groups{core: k, people: p, in: in}
-	c.member = member.New(k, p, r, in, out, c.loops)
+	c.member = member.New(k, p, r, in, out, &c.Hooks, c.loops)
 	c.successors = successor.New(c.member)
 	c.messages = messages.New(c.member, c.successors)
 	c.admin = admin.New(c.member, c.successors)
@@ -58,16 +56,8 @@ func New(k *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	for _, tasks := range c.tasks() {
 		c.member.Register(tasks)
 	}
-	in.OnMail((*bodyv1.Body_GroupReturn)(nil), c.ApplyRejoin)
-	in.OnMail((*bodyv1.Body_GroupInvitation)(nil), c.HandleInvitation)
-	in.OnExpected(c.Expects)
-	in.OnSummary((*bodyv1.Body_GroupInvitation)(nil), SummarizeInvitation)
 	return c
 }
-
-// OnGap registers the function that says where the period begins that a recovered account cannot read. See
-// member.Engine.RestoredUntil. Call it before Run.
-func (c *Groups) OnGap(f func(*store.Tx) unixms.Time) { c.member.RestoredUntil = f }
 
 // Run owns every goroutine of the groups until ctx ends or the local store fails.
 func (c *Groups) Run(ctx context.Context) error { return c.member.Run(ctx) }

@@ -2,6 +2,7 @@ package groupchat
 
 import (
 	"crypto/rand"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -59,12 +60,13 @@ func (d *device) borrow(t testing.TB, id ident.GroupID, lender *device) []byte {
 	time.Sleep(time.Minute)
 	synctest.Wait()
 	ok(t, "ask for day keys", d.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		d.inbox.OnMail((*bodyv1.Body_GroupReturn)(nil), func(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
+		spy := func(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 			if r := m.Body.GetGroupReturn(); len(r.GetDayKeys()) > 0 {
 				answer.Store(r)
 			}
 			return d.ApplyRejoin(tx, fx, m)
-		})
+		}
+		d.inbox.Hooks.Mail = slices.Insert(d.inbox.Hooks.Mail, 0, inbox.MailKind{Body: (*bodyv1.Body_GroupReturn)(nil), Apply: spy})
 		return d.member.SendGroupControl(tx, lender.id(), &bodyv1.GroupReturn{GroupId: id[:], WantsDayKeys: true})
 	}))
 	time.Sleep(time.Minute)

@@ -54,13 +54,9 @@ func (c *Groups) Members(tx *store.Tx, id ident.GroupID) (out []ident.AccountID)
 	return out
 }
 
-// OnDeparture registers f for the commits that end a membership in a group of which the account is an admin. Call it
-// before Run.
-func (c *Groups) OnDeparture(f func(*store.Tx, ident.PeerKey)) { c.onDeparture = f }
-
 func (c *Groups) noteDepartures(tx *store.Tx, g *member.Group, b member.Before) {
 	gone := func(m *groups.Member) bool { return g.State.Member(m.Account) == nil }
-	if c.onDeparture != nil && g.Admin() && b.Generation != g.State.Generation() && slices.ContainsFunc(b.Members, gone) {
-		c.onDeparture(tx, g.ID.Key())
+	if g.Admin() && b.Generation != g.State.Generation() && slices.ContainsFunc(b.Members, gone) {
+		c.Hooks.Departure(tx, g.ID.Key())
 	}
 }

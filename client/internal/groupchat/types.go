@@ -3,7 +3,6 @@ package groupchat
 import (
 	"github.com/starling-swarm/starling/client/internal/groupchat/admin"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
-	"github.com/starling-swarm/starling/client/internal/groupchat/messages"
 	"github.com/starling-swarm/starling/client/internal/membership"
 )
 
@@ -20,7 +19,7 @@ type (
 	Role    = member.Role
 	Current = member.Current
 	Removal = admin.Removal
-	Signal  = messages.Signal
+	Signal  = member.Signal
 )
 
 // The membership statuses. A group whose status is Outside is hidden.

@@ -41,6 +41,8 @@ const PurposeHistory = "history"
 
 // Histories sends and applies the histories of devices.
 type Histories struct {
+	Hooks Hooks
+
 	core   *core.Core
 	people *people.People
 	convs  *conv.Conversations
@@ -52,8 +54,6 @@ type Histories struct {
 	filesLimit atomic.Int64     // bytes of files sent with a history
 	moved      notify.Broadcast // a transfer made progress
 
-	missed func(*store.Tx) error // see OnMissed; may be nil
-
 	summarized  notify.Broadcast // another device's summary arrived
 	reconciling chan struct{}    // held during Reconcile
 	receivedAt  atomic.Int64     // when an incoming transfer last began or made progress, in Unix milliseconds
@@ -64,17 +64,8 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, f *attachments.A
 	in *inbox.Inbox) *Histories {
 	h := &Histories{core: c, people: p, convs: r, files: f, in: in, reconciling: make(chan struct{}, 1)}
 	h.LimitFiles(math.MaxInt64)
-	in.OnCopy(account.CopyHistory, h.ApplyOffer)
-	in.OnCopy(account.CopySummary, h.ApplySummary)
-	in.OnCopy(account.CopyQueued, h.ApplyQueued)
-	c.OnAdopted(h.CompareWithNewDevices)
-	c.OnRestored(h.RepairAgain)
 	return h
 }
-
-// OnMissed registers f to be called when another device returns that may have missed mail or copies. It sends what
-// repairs do not carry. Call it before Run.
-func (c *Histories) OnMissed(f func(*store.Tx) error) { c.missed = f }
 
 // boxOf returns the one-time mailbox of a history.
 func (c *Histories) boxOf(m *history.Manifest) onetime.Box {

@@ -259,12 +259,10 @@ func (c *Histories) ApplySummary(tx *store.Tx, fx *core.Effects, body []byte, st
 	}
 	if dropped := unixms.Time(tx.Number(store.MetaDroppedAt)); s.SummaryAt < dropped {
 		s.Sent = nil // the offers of earlier repairs may have given way
-		if c.missed != nil {
-			if err := c.missed(tx); err != nil {
-				return err
-			}
-			fx.Kick(c.core.Me)
+		if err := c.Hooks.Missed(tx); err != nil {
+			return err
 		}
+		fx.Kick(c.core.Me)
 	}
 	s.Summary, s.SummaryAt, s.ComparedAt = body, summary.At, 0
 	saveJSON(tx, siblingKey(summary.Device), s)

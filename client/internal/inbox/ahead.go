@@ -16,22 +16,17 @@ const (
 	aheadTimeout = 10 * time.Second // mail is delayed meanwhile
 )
 
-// OnAhead registers f, which applies the current documents ahead of mail that is older than their changes. Call
-// it before Run.
-func (c *Inbox) OnAhead(f func(context.Context) error) { c.ahead = f }
-
 // lookAhead applies the current documents if a message in batch may have been read and have disappeared on
 // another device. In mailbox order it would show as new until the change that marks it read arrives.
 func (c *Inbox) lookAhead(ctx context.Context, batch []opened) {
 	now := c.core.Net.Now()
 	late := func(o opened) bool { return isLate(&o, unixms.Of(now)) }
-	if c.ahead == nil || now.Sub(c.aheadAt) < aheadEvery || !c.core.Keys.ManyDevices() ||
-		!slices.ContainsFunc(batch, late) {
+	if now.Sub(c.aheadAt) < aheadEvery || !c.core.Keys.ManyDevices() || !slices.ContainsFunc(batch, late) {
 		return
 	}
 	ctx, stop := stall.WithTimeout(ctx, aheadTimeout)
 	defer stop()
-	if err := c.ahead(ctx); err != nil {
+	if err := c.Hooks.ReadAhead(ctx); err != nil {
 		c.core.Log.Debug("documents not read ahead", "error", err)
 		return
 	}

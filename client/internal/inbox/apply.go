@@ -22,7 +22,7 @@ func (c *Inbox) apply(tx *store.Tx, fx *core.Effects, o *opened) error {
 		c.unopened(tx, fx, o)
 		return tx.Err()
 	case o.in != nil && o.in.Link != nil:
-		c.handlers.link(tx, fx, o.in.Link)
+		c.Hooks.LinkRequest(tx, fx, o.in.Link)
 		return tx.Err()
 	case c.disowns(tx, o):
 		c.core.Doubt(tx, fx) // its author may be honest
@@ -33,9 +33,9 @@ func (c *Inbox) apply(tx *store.Tx, fx *core.Effects, o *opened) error {
 		}
 		return c.applyMail(tx, fx, o)
 	case o.doc != nil:
-		return c.handlers.delta(tx, fx, o.doc, o.env)
+		return c.Hooks.Delta(tx, fx, o.doc, o.env)
 	}
-	if take := c.handlers.copies[o.kind]; take != nil {
+	if take := c.Hooks.Copies[o.kind]; take != nil {
 		return c.core.Contain(c.core.Me, o.env, func() error { return take(tx, fx, o.copy, o.env.StoredAt) })
 	}
 	return nil // a kind from another version
@@ -115,36 +115,37 @@ func (c *Inbox) applyBody(tx *store.Tx, fx *core.Effects, o *opened, body *bodyv
 		return tx.Err()
 	}
 	m := &Mail{Incoming: in, From: p, Body: body, Envelope: o.env}
+	kind := c.kindOf(body)
 	if c.people.Block(in.Sender).Covers(o.env.StoredAt) {
 		// Without its receipt, a message from before the block would be reported as failed.
 		if in.Verified && body.GetReceipt().GetKind() == bodyv1.Receipt_KIND_DELIVERED {
 			return c.HandleReceipt(tx, fx, m)
 		}
-		if take := c.handlers.mail[kindOf(body)]; take != nil && in.Verified && content.PassesBlock(body) {
-			return take(tx, fx, m)
+		if kind.Apply != nil && in.Verified && content.PassesBlock(body) {
+			return kind.Apply(tx, fx, m)
 		}
 		return tx.Err()
 	}
-	if take := c.handlers.unverified[kindOf(body)]; take != nil {
-		return take(tx, fx, m)
+	if kind.ApplyUnverified != nil {
+		return kind.ApplyUnverified(tx, fx, m)
 	}
 	if !in.Verified {
 		return c.holdUnverified(tx, fx, m)
 	}
 	capDates(body, o.env.StoredAt)
 	c.people.LearnProfile(tx, fx, &m.From, body.GetProfile())
-	if body.GetProfile() != nil && c.handlers.profile != nil {
-		if err := c.handlers.profile(tx, fx, m); err != nil {
+	if body.GetProfile() != nil {
+		if err := c.Hooks.Profile(tx, fx, m); err != nil {
 			return err
 		}
 	}
-	if c.people.LearnAccess(tx, &m.From, body.GetAccess()) && c.accepted != nil {
-		defer c.accepted(tx, fx, in.Sender.Key()) // after the receipt that m may be
+	if c.people.LearnAccess(tx, &m.From, body.GetAccess()) {
+		defer c.Hooks.Accepted(tx, fx, in.Sender.Key()) // after the receipt that m may be
 	}
-	if take := c.handlers.mail[kindOf(body)]; take != nil {
-		return take(tx, fx, m)
+	if kind.Apply != nil {
+		return kind.Apply(tx, fx, m)
 	}
-	return c.handlers.rest(tx, fx, m)
+	return c.handleMessage(tx, fx, m)
 }
 
 // applyRepetition applies a verified message that has arrived before.

@@ -26,44 +26,24 @@ type MailHandler func(*store.Tx, *core.Effects, *Mail) error
 // A CopyHandler applies a copy from another device of the account. It returns only store errors.
 type CopyHandler func(tx *store.Tx, fx *core.Effects, copy []byte, storedAt unixms.Time) error
 
-// A DeltaHandler applies another device's change to the documents. It returns only store errors.
-type DeltaHandler func(tx *store.Tx, fx *core.Effects, delta []byte, e envelope.Envelope) error
-
-// A LinkHandler applies a join request from a device that has proved knowledge of the recovery phrase.
-type LinkHandler func(*store.Tx, *core.Effects, *account.LinkRequest)
-
-// handlers holds the handlers that other packages register. Mail of an unregistered kind goes to rest.
-type handlers struct {
-	mail       map[reflect.Type]MailHandler
-	unverified map[reflect.Type]MailHandler
-	summaries  map[reflect.Type]Summary
-	expected   []Expectation
-	rest       MailHandler
-	profile    MailHandler
-	copies     map[account.CopyKind]CopyHandler
-	delta      DeltaHandler
-	link       LinkHandler
+// A MailKind has the handlers of one kind of body. Those that it does not need are nil.
+type MailKind struct {
+	// Body has the type of the kind, such as (*bodyv1.Body_Receipt)(nil).
+	Body any
+	// Apply applies a verified message.
+	Apply MailHandler
+	// ApplyUnverified takes the place of Apply for a body that authenticates its author itself.
+	ApplyUnverified MailHandler
+	// Summarize describes a stranger's unverified message. Without it, the user does not see one.
+	Summarize Summary
 }
 
-func kindOf(body *bodyv1.Body) reflect.Type { return reflect.TypeOf(body.GetKind()) }
-
-// OnMail registers the handler for verified messages whose body kind has the type of example, such as
-// (*bodyv1.Body_Receipt)(nil). Call it before Run.
-func (c *Inbox) OnMail(example any, f MailHandler) { c.handlers.mail[reflect.TypeOf(example)] = f }
-
-// OnUnverifiedMail is like OnMail, for bodies that authenticate their author themselves.
-func (c *Inbox) OnUnverifiedMail(example any, f MailHandler) {
-	c.handlers.unverified[reflect.TypeOf(example)] = f
+// kindOf returns the handlers of a body, which are all nil if its kind is not listed.
+func (c *Inbox) kindOf(body *bodyv1.Body) MailKind {
+	for _, kind := range c.Hooks.Mail {
+		if reflect.TypeOf(kind.Body) == reflect.TypeOf(body.GetKind()) {
+			return kind
+		}
+	}
+	return MailKind{}
 }
-
-// OnProfile registers a handler that also sees every verified message with a profile.
-func (c *Inbox) OnProfile(f MailHandler) { c.handlers.profile = f }
-
-// OnCopy registers the handler for one kind of copy from the account's other devices.
-func (c *Inbox) OnCopy(kind account.CopyKind, f CopyHandler) { c.handlers.copies[kind] = f }
-
-// OnDelta registers the handler for changes to the documents.
-func (c *Inbox) OnDelta(f DeltaHandler) { c.handlers.delta = f }
-
-// OnLink registers the handler for requests to join the account.
-func (c *Inbox) OnLink(f LinkHandler) { c.handlers.link = f }

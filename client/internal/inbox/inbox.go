@@ -1,5 +1,5 @@
 // Package inbox receives mail. It subscribes to the account's mailbox, decrypts envelopes, and passes them in
-// order to the handler registered for their kind (handlers.go). The cursor advances in the same transaction.
+// order to the handler of their kind (hooks.go). The cursor advances in the same transaction.
 //
 // A message counts only if its sender's generation did when it was stored (sender.go). Any other is held outside
 // conversations (verify.go), and delays no other mail. The package owns the rows of those unverified messages.
@@ -8,7 +8,6 @@ package inbox
 import (
 	"context"
 	"errors"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -24,38 +23,26 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/retry"
-	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 var ownNamespaces = []envelope.Namespace{envelope.Inbox, envelope.Sync, envelope.Certs}
 
 // Inbox applies the envelopes in the account's own mailbox.
 type Inbox struct {
+	Hooks Hooks
+
 	core      *core.Core
 	people    *people.People
 	convs     *conv.Conversations
-	synced    func(context.Context, envelope.Result) error
-	handlers  handlers
 	confirmer *core.Confirmer // confirms received envelopes
 	lookups   lookups
-	rewinds   atomic.Int32                                                       // calls of rewind
-	hidden    func(*store.Tx, *core.Effects, ident.AccountID, [][]byte) [][]byte // see OnReceipt
-	accepted  func(*store.Tx, *core.Effects, ident.PeerKey)                      // see OnAccepted
-	missing   func(*store.Tx, *core.Effects, ident.AccountID, []ident.MessageID) // see OnMissing
-	filling   func()                                                             // see OnFilling; may be nil
-
-	ahead   func(context.Context) error // see OnAhead; may be nil
-	aheadAt time.Time                   // time of the last successful call
+	rewinds   atomic.Int32 // calls of Rewind
+	aheadAt   time.Time    // when Hooks.ReadAhead last succeeded
 }
 
-// New returns an Inbox. When Sync reaches the head of the mailbox, it calls synced with the result of reading
-// the snapshot manifest.
-func New(c *core.Core, p *people.People, r *conv.Conversations,
-	synced func(context.Context, envelope.Result) error) *Inbox {
-	in := &Inbox{core: c, people: p, convs: r, synced: synced,
-		lookups: lookups{over: map[ident.AccountID]bool{}},
-		handlers: handlers{mail: map[reflect.Type]MailHandler{}, summaries: map[reflect.Type]Summary{},
-			unverified: map[reflect.Type]MailHandler{}, copies: map[account.CopyKind]CopyHandler{}}}
+// New returns an Inbox.
+func New(c *core.Core, p *people.People, r *conv.Conversations) *Inbox {
+	in := &Inbox{core: c, people: p, convs: r, lookups: lookups{over: map[ident.AccountID]bool{}}}
 	in.confirmer = c.Confirmer(core.Followed{Mailbox: func() ident.MailboxID { return c.Mailbox },
 		Moved: &c.Moved,
 		Reader: func() (core.Reader, error) {
@@ -70,16 +57,6 @@ func New(c *core.Core, p *people.People, r *conv.Conversations,
 			core.SetUnconfirmed(tx, t, cursor)
 			return tx.Err()
 		}})
-	in.handlers.rest = in.handleMessage
-	for _, kind := range ignored {
-		in.OnMail(kind, Ignore)
-	}
-	in.OnMail((*bodyv1.Body_Receipt)(nil), in.HandleReceipt)
-	in.OnCopy(account.CopyDraft, r.ApplyDraft)
-	in.OnCopy(account.CopyFence, c.ApplyFenceNotice)
-	in.OnCopy(account.CopyJournal, c.ApplyJournalCopy)
-	c.OnRestored(in.Rewind)
-	in.OnCopy(account.CopyAnnounce, c.ApplyAnnouncement)
 	return in
 }
 

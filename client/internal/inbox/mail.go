@@ -11,12 +11,7 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// ignored lists the body kinds that have no effect in a direct conversation. A request response carries only the
-// profile, drafts come only from the account's own devices, and notices only from group logs.
-var ignored = []any{(*bodyv1.Body_RequestResponse)(nil), (*bodyv1.Body_Draft)(nil),
-	(*bodyv1.Body_Notice)(nil)}
-
-// Ignore is the handler of the ignored kinds.
+// Ignore is the handler of the kinds that have no effect in a direct conversation.
 func Ignore(tx *store.Tx, _ *core.Effects, _ *Mail) error { return tx.Err() }
 
 // handleMessage applies a message to the conversation with its sender: a change to another message, text, voice,
@@ -53,21 +48,6 @@ func (c *Inbox) handleMessage(tx *store.Tx, fx *core.Effects, in *Mail) error {
 	return tx.Err()
 }
 
-// OnReceipt registers f for the IDs in a receipt that no conversation shows. f returns those that it does not
-// know either. Call it before Run.
-func (c *Inbox) OnReceipt(f func(*store.Tx, *core.Effects, ident.AccountID, [][]byte) [][]byte) {
-	c.hidden = f
-}
-
-// OnAccepted registers f for the first access key of an account, which shows that it has accepted this one.
-// Call it before Run.
-func (c *Inbox) OnAccepted(f func(*store.Tx, *core.Effects, ident.PeerKey)) { c.accepted = f }
-
-// OnMissing registers f for the messages that their recipient reports as missing. Call it before Run.
-func (c *Inbox) OnMissing(f func(*store.Tx, *core.Effects, ident.AccountID, []ident.MessageID)) {
-	c.missing = f
-}
-
 func idsOf(r *bodyv1.Receipt) (ids []ident.MessageID) {
 	for _, b := range r.GetMessageIds() {
 		ids = append(ids, ident.MessageID(b))
@@ -82,7 +62,7 @@ func (c *Inbox) HandleReceipt(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	case bodyv1.Receipt_KIND_QUERY:
 		return c.answerQuery(tx, fx, m)
 	case bodyv1.Receipt_KIND_MISSING:
-		c.missing(tx, fx, m.Sender, idsOf(r))
+		c.Hooks.Missing(tx, fx, m.Sender, idsOf(r))
 		return tx.Err()
 	}
 	var shown, rest [][]byte
@@ -94,8 +74,8 @@ func (c *Inbox) HandleReceipt(tx *store.Tx, fx *core.Effects, m *Mail) error {
 			rest = append(rest, b)
 		}
 	}
-	if len(rest) > 0 && c.hidden != nil {
-		rest = c.hidden(tx, fx, m.Sender, rest)
+	if len(rest) > 0 {
+		rest = c.Hooks.HiddenReceipt(tx, fx, m.Sender, rest)
 	}
 	r.MessageIds = append(shown, rest...)
 	for _, id := range c.convs.ApplyReceipt(tx, fx, m.Sender, r, m.Envelope.StoredAt) {

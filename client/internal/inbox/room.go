@@ -8,9 +8,6 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 )
 
-// OnFilling registers f to be called when Filling becomes true. Call it before Run.
-func (c *Inbox) OnFilling(f func()) { c.filling = f }
-
 // Filling reports whether the mail that was fetched since the last check of the quota takes an eighth of the inbox.
 func (c *Inbox) Filling(tx *store.Tx) bool {
 	var quota uint64
@@ -41,7 +38,7 @@ func (c *Inbox) countMail(tx *store.Tx, fx *core.Effects, all []opened) {
 		return
 	}
 	tx.SetNumber(store.MetaRoomBytes, tx.Number(store.MetaRoomBytes)+bytes)
-	if c.filling != nil && c.Filling(tx) {
-		fx.Then(c.filling)
+	if c.Filling(tx) {
+		fx.Then(c.Hooks.Filling)
 	}
 }

@@ -1,7 +1,6 @@
 package inbox
 
 import (
-	"reflect"
 	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/content"
@@ -29,17 +28,11 @@ type Claim struct {
 // An Expectation reports whether the device waits for such mail, and so may read its sender's log.
 type Expectation func(*store.Tx, *Claim) bool
 
-// OnExpected registers an Expectation. Call it before Run.
-func (c *Inbox) OnExpected(f Expectation) { c.handlers.expected = append(c.handlers.expected, f) }
-
 // A Summary returns the text that stands for unverified mail in a request, or "" if the user is not to see it.
 type Summary func(*store.Tx, *Claim) string
 
-// OnSummary registers the Summary for the body kind with the type of example. Call it before Run.
-func (c *Inbox) OnSummary(example any, f Summary) { c.handlers.summaries[reflect.TypeOf(example)] = f }
-
 func (c *Inbox) expects(tx *store.Tx, m *Claim) bool {
-	return !c.people.Blocked(m.Sender) && slices.ContainsFunc(c.handlers.expected, func(f Expectation) bool { return f(tx, m) })
+	return !c.people.Blocked(m.Sender) && slices.ContainsFunc(c.Hooks.Expected, func(f Expectation) bool { return f(tx, m) })
 }
 
 func (c *Inbox) isExpected(tx *store.Tx, o *opened) bool {
@@ -57,7 +50,7 @@ func (c *Inbox) requestText(tx *store.Tx, m *Claim) string {
 	case len(text.GetAttachments()) > 0:
 		return "(a file)"
 	}
-	if f := c.handlers.summaries[kindOf(m.Body)]; f != nil {
+	if f := c.kindOf(m.Body).Summarize; f != nil {
 		return f(tx, m)
 	}
 	return ""

@@ -98,7 +98,7 @@ func (o *Outbox) launch(ctx context.Context, requests *sync.WaitGroup, legs []st
 		stop()
 		return nil, alone, err
 	}
-	if n := len(f.legs); n > 1 && n == len(legs) && o.deliverers[legs[0].Kind].TryAll == nil {
+	if n := len(f.legs); n > 1 && n == len(legs) && o.Hooks.Deliveries[legs[0].Kind].TryAll == nil {
 		f.last = new(envelope.HashOf(mailbox, envelope.Inbox, [envelope.KeySize]byte{}, f.legs[n-1].Sealed))
 	}
 	requests.Go(func() {
@@ -114,7 +114,7 @@ var errNeedsWork = errors.New("without an access key, each message needs a proof
 // senderOf returns the function that sends a batch which begins with first. after is as for launch.
 func (o *Outbox) senderOf(first store.Delivery,
 	after *envelope.Hash) (func(context.Context, []store.Delivery) (ident.Path, error), error) {
-	if all := o.deliverers[first.Kind].TryAll; all != nil {
+	if all := o.Hooks.Deliveries[first.Kind].TryAll; all != nil {
 		return all, nil
 	}
 	p, err := o.people.Lookup(ident.AccountID(first.Peer))

@@ -98,7 +98,7 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Delivery) error {
 	for len(missing) > 0 {
 		r := &envelope.Request{Mailbox: mailbox, Mode: envelope.Each}
 		for _, l := range missing {
-			ns := o.deliverers[l.Kind].Namespace
+			ns := o.Hooks.Deliveries[l.Kind].Namespace
 			r.Ops = append(r.Ops, envelope.Has{Namespace: ns,
 				Hash: envelope.HashOf(mailbox, ns, [envelope.KeySize]byte{}, l.Sealed)})
 		}

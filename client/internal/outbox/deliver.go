@@ -22,7 +22,7 @@ import (
 func (o *Outbox) deliver(ctx context.Context, leg store.Delivery) error {
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
-	d, ok := o.deliverers[leg.Kind]
+	d, ok := o.Hooks.Deliveries[leg.Kind]
 	if !ok {
 		return o.markFailed(leg, fault.New(fault.Invalid, "deliver leg", "unknown delivery kind %d",
 			leg.Kind))
@@ -121,7 +121,7 @@ func (o *Outbox) DeliverInbox(ctx context.Context, leg store.Delivery) (path ide
 // recipient could not tell it from a removed device's. The renewal of the fencing token has adopted any new generation.
 func (o *Outbox) senderSuperseded(leg store.Delivery) bool {
 	_, g, _ := o.core.Keys.Summary()
-	return o.deliverers[leg.Kind].Namespace == envelope.Inbox && leg.SenderG != g
+	return o.Hooks.Deliveries[leg.Kind].Namespace == envelope.Inbox && leg.SenderG != g
 }
 
 // mailOf returns the operation that stores a sealed delivery in the recipient's inbox, and records its TTL in the

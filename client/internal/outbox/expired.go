@@ -64,9 +64,6 @@ func (o *Outbox) FailExpired(ctx context.Context, sync func(context.Context) err
 	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error { return o.ask(tx, fx, now, present) })
 }
 
-// OnAsked registers f to be called when queries were rescheduled, which changes UntilQueryDue. Call it before Run.
-func (o *Outbox) OnAsked(f func()) { o.asked = f }
-
 // UntilQueryDue returns how long until FailExpired must run for a query, at most limit.
 func (o *Outbox) UntilQueryDue(limit time.Duration) time.Duration {
 	now := o.core.NowMS()
@@ -129,7 +126,7 @@ func (o *Outbox) ask(tx *store.Tx, fx *core.Effects, now unixms.Time, present ma
 		}
 	}
 	o.failUndelivered(tx, fx, failed, causeUnconfirmed)
-	fx.Then(o.asked)
+	fx.Then(o.Hooks.QueriesChanged)
 	for peer, ids := range ask {
 		if err := o.convs.QueueReceipts(tx, peer, bodyv1.Receipt_KIND_QUERY, ids, now); err != nil {
 			return err

@@ -47,10 +47,6 @@ func (o *Outbox) Fail(tx *store.Tx, fx *core.Effects, id ident.MessageID, cause 
 	o.noteAttempt(tx, fx, store.Delivery{Message: id}, store.StateFailed, cause)
 }
 
-// OnAged registers the function that schedules a new upload of those files of a message that would expire too soon
-// after it is sent now, and reports whether there are any. Call it before Run.
-func (o *Outbox) OnAged(renew func(*store.Tx, *core.Effects, ident.MessageID) bool) { o.renew = renew }
-
 // holdForFiles holds a delivery that has waited for so long that its files must be uploaded again.
 func (o *Outbox) holdForFiles(leg store.Delivery) (held bool, err error) {
 	body := leg.Body
@@ -69,7 +65,7 @@ func (o *Outbox) holdForFiles(leg store.Delivery) (held bool, err error) {
 		return false, nil
 	}
 	err = o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		if held = o.renew(tx, fx, leg.Message); held {
+		if held = o.Hooks.RenewFiles(tx, fx, leg.Message); held {
 			tx.ResendDelivery(leg.ID, store.Held)
 		}
 		return tx.Err()

@@ -3,7 +3,7 @@
 //
 // Deliveries to one mailbox are stored in order. A request may carry several messages (batch.go), and a
 // backlog has several requests in flight (pipeline.go).
-// Other packages register a Deliverer for their kinds. The package owns the rows of deliveries and of
+// Each kind has a Deliverer (hooks.go). The package owns the rows of deliveries and of
 // undelivered messages, and the delivery state of sent messages.
 package outbox
 
@@ -37,14 +37,12 @@ const (
 
 // Outbox runs one worker per destination mailbox. A worker exits when its queue is empty.
 type Outbox struct {
+	Hooks Hooks
+
 	core   *core.Core
 	people *people.People
 	convs  *conv.Conversations
 	in     *inbox.Inbox
-	// push stores a delta of the documents, and returns false if there was nothing to share.
-	push       func(context.Context) (bool, error)
-	deliverers map[store.DeliveryKind]Deliverer
-	renew      func(*store.Tx, *core.Effects, ident.MessageID) bool // see OnAged
 
 	mu      sync.Mutex
 	ctx     context.Context                 // nil: not running
@@ -54,10 +52,6 @@ type Outbox struct {
 	synced   chan struct{} // semaphore for catchUp; guards syncedAt
 	syncedAt time.Time     // last sync with the other devices
 
-	lost func(*store.Tx, *core.Effects, ident.AccountID, ident.MessageID) error
-
-	asked func() // see OnAsked
-
 	lockstep atomic.Int64  // pipelining is off until this time, in Unix nanoseconds
 	retries  atomic.Uint64 // calls of RetryNow
 	absent   sync.Map      // of absence, by ident.PeerKey
@@ -66,55 +60,10 @@ type Outbox struct {
 	failed  chan error       // a failure of the local store, which ends Run
 }
 
-// New returns an Outbox. The worker of the account's own mailbox calls push to store pending document changes.
-func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
-	push func(context.Context) (bool, error)) *Outbox {
-	o := &Outbox{core: c, people: p, convs: r, in: in, push: push, workers: map[ident.PeerKey]chan struct{}{},
-		failed: make(chan error, 1), synced: make(chan struct{}, 1),
-		deliverers: map[store.DeliveryKind]Deliverer{}}
-	for _, kind := range []store.DeliveryKind{store.DeliveryMessage, store.DeliveryReceipt} {
-		o.Register(kind, Deliverer{Try: o.DeliverInbox, DeniedForGood: true, Namespace: envelope.Inbox})
-	}
-	for _, kind := range []store.DeliveryKind{store.DeliveryCopy, store.DeliveryAnnounce,
-		store.DeliveryFetched, store.DeliveryCall} {
-		o.Register(kind, Deliverer{Try: o.DeliverOwn, Namespace: envelope.Sync})
-	}
-	o.Register(store.DeliveryJournal, Deliverer{Try: o.DeliverOwn, TryAll: o.DeliverJournal, Namespace: envelope.Sync})
-	o.Register(store.DeliveryDraft, Deliverer{Try: o.DeliverOwn})
-	o.Register(store.DeliveryRecheck, Deliverer{Try: o.Recheck})
-	o.Register(store.DeliverySummary, Deliverer{Try: o.DeliverOwn})
-	in.OnMissing(o.ApplyMissing)
-	in.OnAccepted(o.RecipientAccepted)
-	p.OnGeneration(o.RecipientChanged)
-	p.OnReplaced(o.RecipientReplaced)
-	c.OnAdopted(o.SenderChanged)
-	c.OnKick(o.Kick)
-	c.OnOnline(o.KickAll)
-	return o
-}
-
-// A Deliverer sends the deliveries of one kind.
-type Deliverer struct {
-	// Try makes one attempt and returns the path of the acknowledged store.
-	Try func(context.Context, store.Delivery) (ident.Path, error)
-	// TryAll, if not nil, stores several deliveries with one request, in order, or none. After an error each
-	// is tried by itself.
-	TryAll func(context.Context, []store.Delivery) (ident.Path, error)
-	// Done, if not nil, runs in the transaction that records the acknowledgement.
-	Done func(*store.Tx, store.Delivery)
-	// DeniedForGood makes Denied a permanent failure.
-	DeniedForGood bool
-	// Namespace is where the sealed bytes are stored, for confirmation by a second replica. If it is 0, one
-	// node's acknowledgement is enough.
-	Namespace envelope.Namespace
-}
-
-// Register sets the Deliverer of a kind. Call it before Run.
-func (o *Outbox) Register(kind store.DeliveryKind, d Deliverer) { o.deliverers[kind] = d }
-
-// OnLost registers f for permanent failures of messages that no conversation shows. Call it before Run.
-func (o *Outbox) OnLost(f func(*store.Tx, *core.Effects, ident.AccountID, ident.MessageID) error) {
-	o.lost = f
+// New returns an Outbox.
+func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox) *Outbox {
+	return &Outbox{core: c, people: p, convs: r, in: in, workers: map[ident.PeerKey]chan struct{}{},
+		failed: make(chan error, 1), synced: make(chan struct{}, 1)}
 }
 
 // Run starts workers for the queued deliveries. It returns once ctx has ended and they have exited.
@@ -239,7 +188,7 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 		case ok:
 			err, alone = o.deliver(ctx, legs[0]), max(alone-1, 0)
 		case peer == o.core.Me.Key():
-			ok, err = o.push(ctx)
+			ok, err = o.Hooks.PushDocuments(ctx)
 		}
 		o.noteAbsence(peer, err)
 		var refused *mailboxFull

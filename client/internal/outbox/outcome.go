@@ -53,12 +53,12 @@ func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, leg store.Delivery, 
 	if !delivered {
 		o.track(tx, leg, a, fx.Now)
 	}
-	if delivered || o.deliverers[leg.Kind].Namespace == 0 || a.by == (ident.NodeID{}) {
+	if delivered || o.Hooks.Deliveries[leg.Kind].Namespace == 0 || a.by == (ident.NodeID{}) {
 		tx.DropDelivery(leg.ID)
 	} else {
 		tx.AckDelivery(leg.ID, a.by, unixms.Of(fx.Now))
 	}
-	if done := o.deliverers[leg.Kind].Done; done != nil {
+	if done := o.Hooks.Deliveries[leg.Kind].Done; done != nil {
 		done(tx, leg)
 	}
 	if withdrawn {
@@ -99,8 +99,8 @@ func (o *Outbox) markFailed(leg store.Delivery, cause error) error {
 		tx.DropDelivery(leg.ID)
 		fx.Then(o.Removed.Fire)
 		fx.Kick(o.core.Me)
-		if leg.Kind == store.DeliveryReceipt && o.lost != nil {
-			return o.lost(tx, fx, ident.AccountID(leg.Peer), leg.Message)
+		if leg.Kind == store.DeliveryReceipt {
+			return o.Hooks.HiddenFailure(tx, fx, ident.AccountID(leg.Peer), leg.Message)
 		}
 		if leg.Kind == store.DeliveryMessage || leg.Kind == store.DeliveryGroup || leg.Kind == store.DeliveryCopy {
 			o.noteAttempt(tx, fx, leg, store.StateFailed, cause)

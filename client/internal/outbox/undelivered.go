@@ -23,7 +23,7 @@ import (
 // track records a message that the cluster has acknowledged. Texts are not copied: a deleted or disappeared
 // message must leave nothing behind, so they are read from the conversation when needed.
 func (o *Outbox) track(tx *store.Tx, leg store.Delivery, a attempt, now time.Time) {
-	ns := o.deliverers[leg.Kind].Namespace
+	ns := o.Hooks.Deliveries[leg.Kind].Namespace
 	if ns != envelope.Inbox && ns != envelope.GroupMail {
 		return
 	}
@@ -76,7 +76,7 @@ func (o *Outbox) Recheck(ctx context.Context, leg store.Delivery) (path ident.Pa
 		for i := range batch {
 			hashes[i] = batch[i].Hash
 		}
-		have, err := o.core.Have(ctx, core.PurposeSend, mailbox, o.deliverers[batch[0].Kind].Namespace,
+		have, err := o.core.Have(ctx, core.PurposeSend, mailbox, o.Hooks.Deliveries[batch[0].Kind].Namespace,
 			hashes...)
 		if err == nil {
 			err = o.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {

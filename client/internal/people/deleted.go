@@ -28,11 +28,6 @@ func (c *People) LearnMark(tx *store.Tx, fx *core.Effects, mark *account.Chain) 
 	return tx.Err()
 }
 
-// OnReplaced registers f for an account whose devices a recovery or a deletion has ended. Call it before Run.
-func (c *People) OnReplaced(f func(*store.Tx, *core.Effects, ident.AccountID, account.Event)) {
-	c.onReplaced = append(c.onReplaced, f)
-}
-
 // Contacts returns the approved accounts that are not blocked. Call it only inside a transaction.
 func (c *People) Contacts() (ids []ident.AccountID) {
 	for _, subject := range c.core.Docs.Subjects(devicesync.Contacts) {

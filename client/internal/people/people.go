@@ -1,6 +1,8 @@
 package people
 
 import (
+	"sync"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -15,6 +17,23 @@ import (
 	"github.com/starling-swarm/starling/internal/username"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
+
+// People caches the state of other accounts: verifying a chain again for every message would cost more than
+// opening the message.
+type People struct {
+	Hooks Hooks
+
+	core *core.Core
+
+	mu       sync.Mutex
+	known    map[ident.AccountID]Person
+	arrivals []Arrival
+}
+
+// New returns a People.
+func New(c *core.Core) *People {
+	return &People{core: c, known: map[ident.AccountID]Person{}}
+}
 
 // LearnSender stores the sender's certificates and day key from a verified message.
 func (c *People) LearnSender(tx *store.Tx, fx *core.Effects, in *account.Incoming, storedAt unixms.Time) error {
@@ -125,7 +144,7 @@ func (c *People) Approve(tx *store.Tx, p *Person, now unixms.Time) (dirty bool, 
 		return false, nil
 	}
 	p.Approved = true
-	if err := c.approved(tx, p.Account, now); err != nil {
+	if err := c.Hooks.Approved(tx, p.Account, now); err != nil {
 		return false, err
 	}
 	subject := string(p.Account[:])

@@ -6,7 +6,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -36,7 +35,7 @@ func (c *People) Recheck(tx *store.Tx, p *Person) bool {
 		return false
 	}
 	tx.AddCertRefresh(store.CertRefresh{Account: p.Account})
-	c.wakeUpkeep()
+	c.Hooks.RefreshDue()
 	return true
 }
 
@@ -47,17 +46,8 @@ func (c *People) RecheckContacts(tx *store.Tx) {
 			tx.AddCertRefresh(store.CertRefresh{Account: p.Account})
 		}
 	}
-	c.wakeUpkeep()
+	c.Hooks.RefreshDue()
 }
-
-// OnLate registers f for an account whose mail was applied although it was stored after a deadline. Call it before Run.
-func (c *People) OnLate(f func(tx *store.Tx, fx *core.Effects, from ident.AccountID, deadline unixms.Time) error) {
-	c.onLate = f
-}
-
-// OnGeneration registers f for the oldest certificate of each update of a known account's chain. Call it before
-// Run.
-func (c *People) OnGeneration(f func(*store.Tx, *core.Effects, *account.Cert)) { c.onGeneration = f }
 
 // pin replaces p's chain, and applies the changes that lead to it. The caller saves p.
 func (c *People) pin(tx *store.Tx, fx *core.Effects, p *Person, chain *account.Chain, changes []account.Event) error {
@@ -82,7 +72,7 @@ func (c *People) pin(tx *store.Tx, fx *core.Effects, p *Person, chain *account.C
 	p.ToldAt = 0 // a new device may lack this account's picture
 	c.noteChanges(tx, fx, p, changes)
 	first, _ := chain.Cert(max(common+1, chain.First().G))
-	c.onGeneration(tx, fx, first)
+	c.Hooks.NewGeneration(tx, fx, first)
 	return c.markLate(tx, fx, p, max(account.Deadline(changes), p.CheckedAt))
 }
 
@@ -95,7 +85,7 @@ func (c *People) markLate(tx *store.Tx, fx *core.Effects, p *Person, deadline un
 		fx.Emit(core.Event{Kind: core.EventUpdate, Row: &m})
 	}
 	p.NameAt, p.AccessSince = 0, 0 // the owner's values may be older
-	return c.onLate(tx, fx, p.Account, deadline)
+	return c.Hooks.LateMail(tx, fx, p.Account, deadline)
 }
 
 // replacements names the events that end an account's devices.
@@ -112,9 +102,9 @@ func (c *People) noteChanges(tx *store.Tx, fx *core.Effects, p *Person, changes 
 		if e.Kind == account.EventRecovered {
 			c.unverify(tx, id)
 			tx.AddCertRefresh(store.CertRefresh{Account: id})
-			c.wakeUpkeep()
+			c.Hooks.RefreshDue()
 		}
-		for _, f := range c.onReplaced {
+		for _, f := range c.Hooks.Replaced {
 			f(tx, fx, id, e)
 		}
 		fx.Emit(core.Event{Kind: core.EventContact, Contact: &id, Text: kind})

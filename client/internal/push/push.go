@@ -47,9 +47,6 @@ type Registrar struct {
 func New(c *core.Core, p *people.People, g *groupchat.Groups, syncOwn func(context.Context) error) *Registrar {
 	r := &Registrar{core: c, people: p, groups: g, syncOwn: syncOwn, turn: make(chan struct{}, 1)}
 	r.read.added, r.read.upTo = make(chan struct{}, 1), map[ident.PeerKey]envelope.Seq{}
-	g.OnDeparture(r.ScheduleSweep)
-	c.OnAdopted(r.SweepAfterRemoval)
-	c.OnRestored(r.RegisterAgain)
 	return r
 }
 

@@ -30,14 +30,9 @@ type Admin struct {
 	successors *successor.Successors
 }
 
-// New returns an Admin and registers its handlers.
+// New returns an Admin.
 func New(e *member.Engine, s *successor.Successors) *Admin {
-	c := &Admin{e, s}
-	e.Inbox.OnReceipt(c.InvitationsDelivered)
-	e.Outbox.OnLost(c.InvitationLost)
-	e.People.OnReplaced(c.RemoveDeleted)
-	e.People.OnReplaced(c.CheckRecovered)
-	return c
+	return &Admin{e, s}
 }
 
 // A Worker is this package's part of one group's worker.

@@ -24,12 +24,9 @@ type Joiner struct {
 	successors *successor.Successors
 }
 
-// New returns a Joiner and registers its handlers.
+// New returns a Joiner.
 func New(e *member.Engine, m *messages.Messages, s *successor.Successors) *Joiner {
-	c := &Joiner{e, m, s}
-	e.People.OnLate(c.DropLateOffers)
-	e.Core.OnAdopted(c.SettleAll)
-	return c
+	return &Joiner{e, m, s}
 }
 
 // A Worker is this package's part of one group's worker. Tasks make one of their own.

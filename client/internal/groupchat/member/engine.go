@@ -16,27 +16,21 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
-	"github.com/starling-swarm/starling/internal/account"
-	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/notify"
-	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // An Engine holds an account's closed groups on one device, and runs their workers and tasks.
 type Engine struct {
+	Hooks  *Hooks
 	Core   *core.Core
 	People *people.People
 	Convs  *conv.Conversations
 	Inbox  *inbox.Inbox
 	Outbox *outbox.Outbox
 	Moved  notify.Broadcast // a group's cursor, status or pending changes changed
-
-	// RestoredUntil returns the time up to which a history backup that this device restores has all messages, or 0. It
-	// may be nil.
-	RestoredUntil func(*store.Tx) unixms.Time
 
 	loops     func(*Mailbox) []Loop
 	rules     map[string]taskRule // by kind
@@ -58,11 +52,12 @@ type Engine struct {
 	failed    chan error // a failure of the local store, which ends Run
 }
 
-// New returns an Engine and registers its handlers with c, in and out. loops returns the loops of a new worker.
+// New returns an Engine. loops returns the loops of a new worker.
 func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox, out *outbox.Outbox,
-	loops func(*Mailbox) []Loop) *Engine {
+	hooks *Hooks, loops func(*Mailbox) []Loop) *Engine {
 	e := &Engine{
-		Core: c, People: p, Convs: r, Inbox: in, Outbox: out,
+		Hooks: hooks,
+		Core:  c, People: p, Convs: r, Inbox: in, Outbox: out,
 		loops:    loops,
 		rules:    map[string]taskRule{},
 		pool:     circuitPool{most: c.GroupCapacity, least: c.Tunables.Quiet, held: map[ident.GroupID]*lease{}},
@@ -74,12 +69,6 @@ func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 		failed:   make(chan error, 1),
 	}
 	e.scheduler.init()
-	in.OnCopy(account.CopyGroup, e.ApplyOwnCopy)
-	out.Register(store.DeliveryGroupCopy, outbox.Deliverer{Try: out.DeliverOwn, Done: e.CopyStored,
-		Namespace: envelope.Sync})
-	c.OnAdopted(e.DisownSuccessors)
-	c.OnRollback(e.ClearCache)
-	c.OnOnline(e.KickAll)
 	return e
 }
 

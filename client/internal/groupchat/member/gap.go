@@ -174,9 +174,7 @@ func (c *Engine) completeUntil(tx *store.Tx, g *Group) (unixms.Time, error) {
 	}
 	conversation := c.ConversationOf(g.ID)
 	until := c.Core.Millis(devicesync.GroupJoinedAt, string(conversation[:]))
-	if c.RestoredUntil != nil {
-		until = max(until, c.RestoredUntil(tx))
-	}
+	until = max(until, c.Hooks.RestoredUntil(tx))
 	rows, err := tx.Messages(store.Query{Conversation: conversation.String(), Newest: true, Limit: 100})
 	for _, m := range rows {
 		if !m.Notice {

@@ -6,26 +6,17 @@
 package messages
 
 import (
-	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/groupchat/successor"
-	"github.com/starling-swarm/starling/client/internal/outbox"
-	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/internal/envelope"
 )
 
 // Messages handles the messages of all groups.
 type Messages struct {
 	*member.Engine
 	successors *successor.Successors
-	onSignal   func(*store.Tx, *core.Effects, Signal) // nil: signals are ignored
 }
 
-// New returns a Messages and registers its deliverers with the outbox.
+// New returns a Messages.
 func New(e *member.Engine, s *successor.Successors) *Messages {
-	c := &Messages{Engine: e, successors: s}
-	e.Outbox.Register(store.DeliveryGroup, outbox.Deliverer{Try: c.Deliver, TryAll: c.DeliverAll, DeniedForGood: true,
-		Namespace: envelope.GroupMail})
-	e.Outbox.Register(store.DeliveryErase, outbox.Deliverer{Try: c.DeliverErase})
-	return c
+	return &Messages{Engine: e, successors: s}
 }

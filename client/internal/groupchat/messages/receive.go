@@ -74,9 +74,10 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	}
 	switch body.GetKind().(type) {
 	case *bodyv1.Body_Notice:
-		if c.onSignal != nil && !replaced {
+		if !replaced {
 			env.Seq = position
-			c.onSignal(tx, fx, Signal{conversation, m.Sender, m.SentAt, body, env, c.effectiveTimer(g, nil)})
+			c.Hooks.Signal(tx, fx, member.Signal{Group: conversation, Sender: m.Sender, SentAt: m.SentAt, Body: body,
+				Envelope: env, Timer: c.effectiveTimer(g, nil)})
 		}
 	case *bodyv1.Body_Receipt:
 		if body.GetReceipt().GetKind() == bodyv1.Receipt_KIND_QUERY && s.By != c.Core.Me && !replaced {

@@ -6,24 +6,10 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
-	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
-
-// A Signal is a member's message about a call.
-type Signal struct {
-	Group    ident.GroupID
-	Sender   ident.AccountID
-	SentAt   unixms.Time
-	Body     *bodyv1.Body
-	Envelope envelope.Envelope
-	Timer    *bodyv1.Timer // the group's
-}
-
-// OnSignal registers the handler of signals. Call it before Run.
-func (c *Messages) OnSignal(f func(*store.Tx, *core.Effects, Signal)) { c.onSignal = f }
 
 // QueueSignal sends a body that leaves no row, and has the group followed for the answers.
 func (c *Messages) QueueSignal(tx *store.Tx, fx *core.Effects, id ident.GroupID, body *bodyv1.Body) error {

@@ -17,11 +17,9 @@ type Rebaser struct {
 	admin *admin.Admin
 }
 
-// New returns a Rebaser and registers its handler of restores.
+// New returns a Rebaser.
 func New(e *member.Engine, a *admin.Admin) *Rebaser {
-	c := &Rebaser{e, a}
-	e.Core.OnRestored(c.CompareLogs)
-	return c
+	return &Rebaser{e, a}
 }
 
 // A comparison is one attempt to bring this device's log of a group in line with the nodes'.

@@ -26,7 +26,5 @@ type TakeOvers struct {
 
 // New returns a TakeOvers.
 func New(e *member.Engine, s *successor.Successors, m *messages.Messages, a *admin.Admin, j *join.Joiner) *TakeOvers {
-	c := &TakeOvers{e, s, m, a, j}
-	e.Core.OnRestored(c.RepeatTakeOvers)
-	return c
+	return &TakeOvers{e, s, m, a, j}
 }

@@ -1,0 +1,10 @@
+package backups
+
+import "context"
+
+// Hooks are the calls from this package to those above it. client/wiring.go sets all of them before the first transaction.
+type Hooks struct {
+	// SyncAll applies everything that waits in the mailboxes of the account and its groups. It runs outside a transaction, before
+	// a command that changes the backup.
+	SyncAll func(context.Context) error
+}

@@ -1,0 +1,36 @@
+package devices
+
+import (
+	"github.com/starling-swarm/starling/client/internal/backups"
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/docsync"
+	"github.com/starling-swarm/starling/client/internal/groupchat"
+	"github.com/starling-swarm/starling/client/internal/histories"
+	"github.com/starling-swarm/starling/client/internal/inbox"
+	"github.com/starling-swarm/starling/client/internal/people"
+	"github.com/starling-swarm/starling/internal/notify"
+)
+
+// Manager acts for one device.
+type Manager struct {
+	Hooks  Hooks
+	Untold notify.Broadcast // fires when AnnounceRecovery should be called
+
+	core      *core.Core
+	people    *people.People
+	in        *inbox.Inbox
+	groups    *groupchat.Groups
+	histories *histories.Histories
+	backups   *backups.Backups
+	docs      *docsync.Syncer
+
+	publishing chan struct{} // held by PublishDayKeys
+	auditing   chan struct{} // held during a removal and its audit
+}
+
+// New returns a Manager.
+func New(c *core.Core, p *people.People, in *inbox.Inbox, g *groupchat.Groups, h *histories.Histories,
+	b *backups.Backups, docs *docsync.Syncer) *Manager {
+	return &Manager{core: c, people: p, in: in, groups: g, histories: h, backups: b, docs: docs,
+		publishing: make(chan struct{}, 1), auditing: make(chan struct{}, 1)}
+}

@@ -1,0 +1,42 @@
+package inbox
+
+import (
+	"context"
+
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
+)
+
+// Hooks are the calls from this package to those above it. client/wiring.go sets all of them before the first transaction.
+type Hooks struct {
+	// Mail lists the kinds of body that do not become part of a conversation. Their handlers run inside the transaction that
+	// advances the cursor, as do Copies, Delta, LinkRequest and Profile.
+	Mail []MailKind
+	// Copies has the handler of each kind of copy from the account's other devices. Other kinds are skipped.
+	Copies map[account.CopyKind]CopyHandler
+	// Delta applies another device's change to the documents. It returns only store errors.
+	Delta func(tx *store.Tx, fx *core.Effects, delta []byte, e envelope.Envelope) error
+	// LinkRequest applies a request to join from a device that has proved knowledge of the recovery phrase.
+	LinkRequest func(*store.Tx, *core.Effects, *account.LinkRequest)
+	// Profile sees every verified message with a profile, before the handler of its kind.
+	Profile MailHandler
+	// Expected is asked about a stranger's unverified mail, inside a transaction, until one answers true.
+	Expected []Expectation
+	// HiddenReceipt runs inside the transaction of a receipt, with the IDs that no conversation shows. It returns those that it
+	// does not know either.
+	HiddenReceipt func(tx *store.Tx, fx *core.Effects, from ident.AccountID, ids [][]byte) [][]byte
+	// Accepted runs inside the transaction that learns an account's first access key, which shows that it has accepted this one.
+	Accepted func(*store.Tx, *core.Effects, ident.PeerKey)
+	// Missing runs inside the transaction of a receipt that reports messages as missing.
+	Missing func(*store.Tx, *core.Effects, ident.AccountID, []ident.MessageID)
+	// Filling runs after each transaction that leaves Inbox.Filling true.
+	Filling func()
+	// ReadAhead applies the current documents before mail that is older than their changes. It runs outside a transaction.
+	ReadAhead func(context.Context) error
+	// Synced runs outside a transaction when Sync has reached the head of the mailbox, with the result of reading the manifest
+	// of the documents' snapshot.
+	Synced func(ctx context.Context, manifest envelope.Result) error
+}
