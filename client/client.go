@@ -35,6 +35,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"github.com/starling-swarm/starling/client/internal/attachments"
 	"github.com/starling-swarm/starling/client/internal/backups"
 	"github.com/starling-swarm/starling/client/internal/calls"
@@ -159,7 +161,7 @@ type Client struct {
 // Open opens a profile. Errors: NotFound if there is none, an error for which IsBusy is true if another
 // process holds it, *Locked, Denied if cfg.Cluster names another cluster than the profile's, *Damage.
 func Open(cfg Config) (*Client, error) {
-	p, err := core.OpenProfile(cfg.Dir, cfg.Password)
+	p, err := profile.Open(cfg.Dir, cfg.Password)
 	if err != nil {
 		return nil, err
 	}
@@ -178,19 +180,19 @@ func Open(cfg Config) (*Client, error) {
 }
 
 // assemble builds the client of a profile that holds an account.
-func assemble(cfg Config, p *core.Profile) (*Client, error) {
+func assemble(cfg Config, p *profile.Profile) (*Client, error) {
 	const op = "open profile"
 	stage, err := p.Stage()
 	if err != nil {
 		return nil, err
 	}
-	if again := map[string]string{core.StageNew: "init", core.StageRestore: "restore", core.StageLink: "device link",
+	if again := map[string]string{profile.StageNew: "init", profile.StageRestore: "restore", profile.StageLink: "device link",
 		"": "what you began"}[stage]; again != "" {
 		return nil, fault.New(fault.NotFound, op, "the account was never finished: run %s again", again)
 	}
-	keys, err := p.Keyring()
+	keys, err := core.KeyringOf(p)
 	if errors.Is(err, fault.NotFound) {
-		err = core.MissingFile("secrets")
+		err = profile.MissingFile("secrets")
 	}
 	if err != nil {
 		return nil, err
@@ -200,8 +202,8 @@ func assemble(cfg Config, p *core.Profile) (*Client, error) {
 
 // makeClient builds the client's parts. keys is nil for a device that has none yet, which can still send
 // unsigned requests. id is zero if the account is not known yet: see core.Core.SetAccount.
-func makeClient(cfg Config, p *core.Profile, id ident.AccountID, keys *core.Keyring) (*Client, error) {
-	cluster, err := p.Cluster(cfg.Cluster, keys)
+func makeClient(cfg Config, p *profile.Profile, id ident.AccountID, keys *core.Keyring) (*Client, error) {
+	cluster, err := core.PinCluster(p, cfg.Cluster, keys)
 	if err != nil {
 		return nil, err
 	}

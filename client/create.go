@@ -5,7 +5,8 @@ import (
 	"crypto/rand"
 	"errors"
 
-	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/devicesync/phrase"
 	"github.com/starling-swarm/starling/internal/account"
@@ -68,7 +69,7 @@ func CreateWith(ctx context.Context, cfg Config, o CreateOptions) (c *Client, wo
 type creation struct {
 	cfg        Config
 	options    CreateOptions
-	profile    *core.Profile
+	profile    *profile.Profile
 	invitation *admission.Link // can be nil
 
 	resumed bool    // it continues an interrupted attempt
@@ -78,7 +79,7 @@ type creation struct {
 // run creates the account and returns its phrase. The cluster ties a used invitation to a key of the phrase, so the
 // phrase is on disk from before the invitation is used until the account is complete.
 func (a *creation) run(ctx context.Context) (words string, err error) {
-	file := a.profile.File(core.PhraseFile)
+	file := a.profile.File(profile.PhraseFile)
 	entropy, err := loadPhrase(file)
 	a.resumed = err == nil
 	if !a.resumed {
@@ -89,7 +90,7 @@ func (a *creation) run(ctx context.Context) (words string, err error) {
 	defer entropy.Wipe()
 	root := account.NewRoot(entropy)
 	defer root.Wipe()
-	if err := a.profile.SetStage(core.StageNew); err != nil {
+	if err := a.profile.SetStage(profile.StageNew); err != nil {
 		return "", err
 	}
 	c, err := makeNewDevice(a.cfg, a.profile, root.ID())

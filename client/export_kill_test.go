@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -69,7 +71,7 @@ func Scan(t testing.TB, dir string) [][]byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	keys, err := core.KeysOf(copied, "")
+	keys, err := profile.KeysOf(copied, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,9 +9,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"google.golang.org/grpc"
 
-	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
@@ -32,7 +33,7 @@ func (cfg Config) CheckAdmission(ctx context.Context) error {
 	if cfg.Cluster == nil {
 		return fault.New(fault.Invalid, op, "the configuration has no cluster")
 	}
-	if _, err := os.Stat(filepath.Join(cfg.Dir, core.PhraseFile)); err == nil {
+	if _, err := os.Stat(filepath.Join(cfg.Dir, profile.PhraseFile)); err == nil {
 		return fault.New(fault.Exists, op, "the profile has an unfinished account, which may have used it")
 	}
 	through, err := cfg.ChooseProxy()

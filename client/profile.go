@@ -4,18 +4,22 @@ import (
 	"errors"
 	"io"
 
+	"github.com/starling-swarm/starling/client/internal/export"
+	"github.com/starling-swarm/starling/client/internal/masterkey"
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
 // IsBusy reports whether err means that another process has the profile open.
-func IsBusy(err error) bool { return errors.Is(err, core.ErrBusy) }
+func IsBusy(err error) bool { return errors.Is(err, profile.ErrInUse) }
 
 // InUse reports whether a process has the profile in a directory open.
-func InUse(dir string) bool { return core.InUse(dir) }
+func InUse(dir string) bool { return profile.InUse(dir) }
 
 // Locked is the error for a missing or wrong password. It matches ErrDenied.
-type Locked = core.Locked
+type Locked = masterkey.Locked
 
 // SetPassword sets or replaces the password of the profile in a directory; "" removes it. A forgotten
 // password cannot be recovered. entry names the entry of the system keyring that stores it, in at most 255
@@ -25,7 +29,7 @@ func SetPassword(dir, old, password, entry string) error {
 	if err := checkEntry(entry); err != nil {
 		return err
 	}
-	return core.SetPassword(dir, old, password, entry)
+	return profile.SetPassword(dir, old, password, entry)
 }
 
 // SetPassword is the function SetPassword for the open profile.
@@ -47,7 +51,7 @@ func checkEntry(entry string) error {
 func (c *Client) CheckPassword(password string) error { return c.core.Profile.CheckPassword(password) }
 
 // Damage is the error for a profile file that is corrupt, truncated or missing; see Repair.
-type Damage = core.Damage
+type Damage = profile.Damage
 
 // Damage returns the damage found since the profile was opened, or nil. After damage the client is unusable,
 // and its last results may be incomplete.
@@ -59,14 +63,14 @@ func IsDiskFull(err error) bool { return core.IsDiskFull(err) }
 // Export writes the keys, messages and settings of the profile in a directory to w, unencrypted. Anyone with
 // the export can act as this device. Errors: NotFound (no account), an error for which IsBusy is true,
 // *Locked, *Damage, w's.
-func Export(dir, password string, w io.Writer) error { return core.ExportProfile(dir, password, w) }
+func Export(dir, password string, w io.Writer) error { return export.Write(dir, password, w) }
 
 // Export is the function Export for the open profile, which can be running.
 func (c *Client) Export(password string, w io.Writer) error {
-	return c.core.Profile.Export(password, w)
+	return export.WriteOpen(c.core.Profile, password, w)
 }
 
 // Import creates a profile without a password from the output of Export. It is the same device as the
 // original, so only one of them may run afterwards. Errors: Exists (the directory holds an account), Corrupt,
 // r's.
-func Import(dir string, r io.Reader) error { return core.ImportProfile(dir, r) }
+func Import(dir string, r io.Reader) error { return export.Import(dir, r) }

@@ -8,7 +8,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/proxy"
@@ -24,7 +25,7 @@ func (cfg Config) ChooseProxy() (*proxy.Proxy, error) {
 	url := cfg.Proxy
 	if url == "" && cfg.Dir != "" {
 		var err error
-		if url, err = core.ProxyOf(cfg.Dir, cfg.Password); err != nil {
+		if url, err = profile.ProxyOf(cfg.Dir, cfg.Password); err != nil {
 			return nil, err
 		}
 	}
@@ -43,7 +44,7 @@ func proxyOf(url string, getenv func(string) string) (*proxy.Proxy, error) {
 }
 
 // makeNewDevice is makeClient for a device without keys. It stores cfg.Proxy in the profile.
-func makeNewDevice(cfg Config, p *core.Profile, id ident.AccountID) (*Client, error) {
+func makeNewDevice(cfg Config, p *profile.Profile, id ident.AccountID) (*Client, error) {
 	chosen, err := proxyOf(cfg.Proxy, nil)
 	if chosen != nil {
 		err = p.SetProxy(cfg.Proxy)
@@ -120,7 +121,7 @@ func newRoute(cfg Config, through *proxy.Proxy) *route {
 }
 
 // routeOf returns the route of an open profile. If its proxy is unreadable, the profile works offline.
-func routeOf(cfg Config, p *core.Profile) (*route, error) {
+func routeOf(cfg Config, p *profile.Profile) (*route, error) {
 	url := cfg.Proxy
 	if url == "" {
 		var err error

@@ -14,8 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store/storetest"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
@@ -32,13 +33,13 @@ var markers = []string{"鿠鿡鿢", "ZEDITED", "ZDRAFT", "ZFILENAME", "ZPREVIEW"
 func remains(t *testing.T, dir string) (found []string) {
 	t.Helper()
 	synctest.Wait()
-	keys, err := core.KeysOf(dir, "")
+	keys, err := profile.KeysOf(dir, "")
 	must(t, err)
 	must(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
-		if filepath.Base(filepath.Dir(path)) == core.FilesDir {
+		if filepath.Base(filepath.Dir(path)) == profile.FilesDir {
 			found = append(found, "file")
 		}
 		b, err := os.ReadFile(path)

@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"github.com/starling-swarm/starling/client/internal/secrets"
 	"github.com/starling-swarm/starling/devicesync/phrase"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -35,12 +36,12 @@ func (c *Client) KeepPhrase(words string) error {
 	}
 	defer entropy.Wipe()
 	b := entropy.Reveal()
-	return c.core.Profile.File(core.PhraseFile).Replace(b[:])
+	return c.core.Profile.File(profile.PhraseFile).Replace(b[:])
 }
 
 // KeptPhrase returns the phrase that KeepPhrase stored. Errors: NotFound.
 func (c *Client) KeptPhrase() (string, error) {
-	entropy, err := loadPhrase(c.core.Profile.File(core.PhraseFile))
+	entropy, err := loadPhrase(c.core.Profile.File(profile.PhraseFile))
 	if err != nil {
 		return "", err
 	}
@@ -55,7 +56,7 @@ func loadPhrase(f *secrets.File) (entropy private.Key, err error) {
 			Because(reason.PhraseNotKept)
 	}
 	if err != nil {
-		return entropy, core.DamageOf(core.PhraseFile, err)
+		return entropy, profile.DamageOf(profile.PhraseFile, err)
 	}
 	defer clear(b)
 	if len(b) != 32 {
@@ -66,7 +67,7 @@ func loadPhrase(f *secrets.File) (entropy private.Key, err error) {
 
 // ForgetPhrase erases the stored phrase and reports whether there was one.
 func (c *Client) ForgetPhrase() (had bool, err error) {
-	f := c.core.Profile.File(core.PhraseFile)
+	f := c.core.Profile.File(profile.PhraseFile)
 	if _, err := f.Load(); errors.Is(err, fault.NotFound) {
 		return false, f.Remove()
 	}

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -18,7 +19,7 @@ import (
 // wired returns a client that has no account, and does not run.
 func wired(t *testing.T) *Client {
 	t.Helper()
-	p, err := core.MakeProfile(t.TempDir(), "")
+	p, err := profile.Make(t.TempDir(), "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package archtest
 import (
 	"go/ast"
 	"go/token"
+	"go/types"
 	"strings"
 	"testing"
 )
@@ -18,7 +19,10 @@ var clientRooms = []part{
 	{"secrets", nil, "a file of keys knows nothing of what they open"},
 	{"circuit", nil, "the way to a mailbox does not depend on whose it is"},
 	{"grind", nil, "a computation does not know its purpose"},
-	{"core", []string{"store", "secrets", "circuit", "grind"},
+	{"masterkey", []string{"secrets", "grind"}, "a key does not know the files that it encrypts"},
+	{"profile", []string{"store", "secrets", "masterkey"}, "a profile opens without a network"},
+	{"export", []string{"store", "profile", "masterkey"}, "an export copies files, and does not read them"},
+	{"core", []string{"store", "secrets", "circuit", "grind", "profile"},
 		"everybody stands on it, so it knows none of them; it calls them through its Hooks"},
 	{"people", []string{"core", "store", "content"},
 		"what is known of accounts does not depend on what was said to them"},
@@ -53,7 +57,7 @@ var clientRooms = []part{
 	{"calls", []string{"core", "store", "people", "conv", "content", "inbox", "groupchat", "callstate",
 		"callsdp",
 		"rtc"}, "nothing else depends on calls"},
-	{"attachments", []string{"core", "store", "conv", "content", "onetime", "outbox"},
+	{"attachments", []string{"core", "store", "conv", "content", "onetime", "outbox", "profile"},
 		"a file is the same whoever it is for"},
 	{"histories", []string{"core", "store", "people", "conv", "content", "onetime", "inbox", "attachments"},
 		"a history is handed over whatever the account is used for"},
@@ -61,8 +65,10 @@ var clientRooms = []part{
 	{"backups", []string{"core", "store", "catalog", "onetime", "attachments", "histories"},
 		"a backup has the records of a history, whatever the account is used for"},
 	{"devices", []string{"backups", "core", "store", "people", "content", "onetime", "inbox", "groupchat", "histories",
-		"docsync"},
+		"docsync", "profile"},
 		"a new device needs everything else, and nothing else needs to know how it joined"},
+	{"repair", []string{"store", "secrets", "masterkey", "profile", "core", "docsync", "backups"},
+		"a repair works on the files of a closed profile"},
 }
 
 func TestClientPackagesAreLayered(t *testing.T) {
@@ -77,15 +83,16 @@ func TestClientPackagesAreLayered(t *testing.T) {
 // TestStoreHasOneEntryPoint wants every transaction that writes to go through core, which makes memory forget
 // what it knew better than the disk when one fails.
 func TestStoreHasOneEntryPoint(t *testing.T) {
+	// Apart from core, these only read, or write what no cache holds.
+	owners := []string{rooms + "/core", rooms + "/store", rooms + "/profile", rooms + "/export", rooms + "/repair"}
 	for _, p := range load(t) {
-		if !under(p.rel(), "client") || p.is(rooms+"/core") || p.is(rooms+"/store") {
+		if !under(p.rel(), "client") || under(p.rel(), owners...) {
 			continue
 		}
 		eachFile(t, p, p.GoFiles, func(_ string, f *ast.File, fset *token.FileSet) {
 			ast.Inspect(f, func(n ast.Node) bool {
 				if s, ok := n.(*ast.SelectorExpr); ok {
-					if id, ok := s.X.(*ast.Ident); ok && id.Name == "store" && (s.Sel.Name == "Open" ||
-						s.Sel.Name == "DB") {
+					if types.ExprString(s) == "store.Open" || s.Sel.Name == "DB" {
 						t.Errorf("%s opens the store: transactions go through core.Core",
 							fset.Position(n.Pos()))
 					}

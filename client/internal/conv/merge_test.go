@@ -4,7 +4,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/ident"
 )
@@ -12,7 +13,7 @@ import (
 // An unacknowledged message is retracted when it is deleted, so a sibling's receipt must count like this device's.
 func TestReceiptFromASiblingAcknowledgesTheDelivery(t *testing.T) {
 	dir := t.TempDir()
-	keys, err := core.KeysOf(dir, "")
+	keys, err := profile.KeysOf(dir, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
@@ -68,7 +69,7 @@ var DefaultTunables = Tunables{
 
 // Config configures a Core.
 type Config struct {
-	Profile *Profile
+	Profile *profile.Profile
 	Cluster *directory.ClusterFile
 	Account ident.AccountID // zero: not known yet, see SetAccount
 	Keys    *Keyring        // nil: the device has none yet
@@ -97,7 +98,7 @@ type Core struct {
 	Me       ident.AccountID
 	Mailbox  ident.MailboxID
 	Cluster  *directory.ClusterFile
-	Profile  *Profile
+	Profile  *profile.Profile
 	Keys     *Keyring            // the device's secrets
 	Docs     *devicesync.Replica // accessed only inside transactions, which serialize access
 	toShare  bool                // SaveDocuments wrote changes that other devices lack; guarded like Docs

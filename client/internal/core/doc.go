@@ -5,6 +5,6 @@
 // the transaction is on disk. If it fails, in-memory caches are discarded; see Hooks.Rollback.
 //
 // The store serializes transactions, which also guard Docs. A Keyring may be locked inside a transaction,
-// never the other way around. The package owns the profile's metadata, the rows of the documents, the journal
+// never the other way around. The package owns the rows of the documents, the journal
 // and the cursor of the own mailbox.
 package core

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/client/internal/secrets"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -27,11 +28,11 @@ type Keyring struct {
 func LoadKeyring(f *secrets.File) (*Keyring, error) {
 	b, err := f.Load()
 	if err != nil {
-		return nil, DamageOf("secrets", err)
+		return nil, profile.DamageOf("secrets", err)
 	}
 	s, err := account.UnmarshalState(b)
 	if err != nil {
-		return nil, DamageOf("secrets", err)
+		return nil, profile.DamageOf("secrets", err)
 	}
 	return &Keyring{state: s, file: f}, nil
 }

@@ -226,7 +226,7 @@ func (c *Core) checkRestore(ctx context.Context) error {
 			fx.Emit(notice)
 		}
 		return tx.Err()
-	}); err != nil || !c.Profile.Restoring() {
+	}); err != nil || !Restoring(c.Profile) {
 		return err
 	}
 	if found == lostKeys {
@@ -334,15 +334,6 @@ func (c *Core) noteDirectory(tx *store.Tx) loss {
 		return lostMail
 	}
 	return lostToken
-}
-
-// Restoring reports whether a restore was detected and the mailbox does not accept this device yet.
-func (p *Profile) Restoring() (is bool) {
-	p.db.View(func(tx *store.Tx) error {
-		is = tx.Number(store.MetaRestoring) != 0
-		return nil
-	})
-	return is
 }
 
 // RecentlyRestored reports whether a restore was detected within RestoreWindow.

@@ -7,6 +7,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -35,7 +37,7 @@ func (c *Manager) markReady() error {
 		var first envelope.Seq
 		c.core.Keys.Read(func(s *account.State) { first = s.FirstSeq() })
 		tx.Advance(core.CursorKey, uint64(first))
-		tx.SetMeta(store.MetaStage, []byte(core.StageReady))
+		tx.SetMeta(store.MetaStage, []byte(profile.StageReady))
 		tx.SetMeta(store.MetaAccount, c.core.Me[:])
 		c.RecordChanges(tx, fx, nil)
 		if tx.Number(store.MetaOnlineAt) == 0 {

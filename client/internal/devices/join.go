@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/internal/account"
@@ -65,7 +67,7 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 		if err := c.core.SetKeys(state); err != nil {
 			return err
 		}
-		if err := c.core.Profile.SetStage(core.StageLink); err != nil {
+		if err := c.core.Profile.SetStage(profile.StageLink); err != nil {
 			return err
 		}
 		return c.finishJoin(ctx, admitting)
@@ -79,7 +81,7 @@ func (c *Manager) newJoiner() (*account.Joiner, error) {
 		return account.UnmarshalJoiner(b)
 	}
 	if !errors.Is(err, fault.NotFound) {
-		return nil, core.DamageOf("joiner", err)
+		return nil, profile.DamageOf("joiner", err)
 	}
 	j, err := account.NewJoiner(rand.Reader, c.core.Cluster.ID, c.core.Label, time.Now())
 	if err != nil {
@@ -223,7 +225,7 @@ func (c *Manager) Join(ctx context.Context, old *core.Keyring, o JoinOptions) (s
 	if err != nil {
 		return false, err
 	}
-	if old == nil || stage == core.StageReady && old.CheckActive("") != nil {
+	if old == nil || stage == profile.StageReady && old.CheckActive("") != nil {
 		show := o.OnInvite
 		o.OnInvite = func(invite string, device ident.DeviceID) {
 			shown = true

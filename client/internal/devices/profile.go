@@ -3,6 +3,8 @@ package devices
 import (
 	"errors"
 
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -14,19 +16,19 @@ import (
 
 // ProfileForCreate locks a directory that has no account, and removes the remains of an interrupted init unless
 // they include its phrase.
-func ProfileForCreate(dir, password string) (*core.Profile, error) {
-	p, err := core.MakeProfile(dir, password)
+func ProfileForCreate(dir, password string) (*profile.Profile, error) {
+	p, err := profile.Make(dir, password)
 	if err != nil {
 		return nil, err
 	}
 	stage, err := p.Stage()
-	if err == nil && stage == core.StageNew {
-		if entropy, err := p.File(core.PhraseFile).Load(); err == nil {
+	if err == nil && stage == profile.StageNew {
+		if entropy, err := p.File(profile.PhraseFile).Load(); err == nil {
 			clear(entropy)
 			return p, nil
 		}
 	}
-	if err == nil && (stage == "" || stage == core.StageNew) {
+	if err == nil && (stage == "" || stage == profile.StageNew) {
 		if p, err = reset(p, "create account"); err == nil {
 			return p, nil
 		}
@@ -40,11 +42,11 @@ func ProfileForCreate(dir, password string) (*core.Profile, error) {
 
 // reset removes the remains of an unfinished account from a profile. If they include a user's data, it closes
 // the profile instead. Errors: Exists, Damage.
-func reset(p *core.Profile, op string) (*core.Profile, error) {
+func reset(p *profile.Profile, op string) (*profile.Profile, error) {
 	stage, err := p.Stage()
 	vacant := false
 	if err == nil {
-		vacant, err = p.Vacant()
+		vacant, err = core.Vacant(p)
 	}
 	switch {
 	case err != nil:
@@ -57,15 +59,15 @@ func reset(p *core.Profile, op string) (*core.Profile, error) {
 	if err := p.Wipe(); err != nil {
 		return nil, err
 	}
-	return core.MakeProfile(p.Dir, "")
+	return profile.Make(p.Dir, "")
 }
 
 // errOccupied returns the error for a profile that is already in use.
-func errOccupied(op string, p *core.Profile, stage string) error {
+func errOccupied(op string, p *profile.Profile, stage string) error {
 	switch stage {
-	case core.StageReady:
+	case profile.StageReady:
 		return fault.New(fault.Exists, op, "%q holds an account already", p.Dir)
-	case core.StageRestore:
+	case profile.StageRestore:
 		return fault.New(fault.Exists, op, "an account is being restored in %q: finish it with its phrase",
 			p.Dir)
 	}
@@ -73,8 +75,8 @@ func errOccupied(op string, p *core.Profile, stage string) error {
 }
 
 // Abandon closes a profile, and removes it if it is still empty.
-func Abandon(p *core.Profile) error {
-	if vacant, err := p.Vacant(); err != nil || !vacant {
+func Abandon(p *profile.Profile) error {
+	if vacant, err := core.Vacant(p); err != nil || !vacant {
 		return errors.Join(err, p.Close())
 	}
 	return p.Wipe()
@@ -82,8 +84,8 @@ func Abandon(p *core.Profile) error {
 
 // ProfileForRestore locks a directory that is empty, holds an unfinished restore of the same account, or
 // holds its messages without usable keys.
-func ProfileForRestore(dir, password string, id ident.AccountID) (*core.Profile, error) {
-	p, err := core.MakeProfile(dir, password)
+func ProfileForRestore(dir, password string, id ident.AccountID) (*profile.Profile, error) {
+	p, err := profile.Make(dir, password)
 	if err != nil {
 		return nil, err
 	}
@@ -91,12 +93,12 @@ func ProfileForRestore(dir, password string, id ident.AccountID) (*core.Profile,
 	if err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
-	keys, err := p.Keyring()
+	keys, err := core.KeyringOf(p)
 	switch {
 	case err == nil && keys.Account() == id &&
-		(stage == core.StageRestore || stage == core.StageReady && (inactive(keys) || p.Restoring())):
+		(stage == profile.StageRestore || stage == profile.StageReady && (inactive(keys) || core.Restoring(p))):
 		return p, nil
-	case errors.Is(err, fault.NotFound) && stage == core.StageReady:
+	case errors.Is(err, fault.NotFound) && stage == profile.StageReady:
 		if of := p.Account(); of != id && of != (ident.AccountID{}) {
 			return nil, errors.Join(fault.New(fault.Denied, "restore account",
 				"%q has the messages of another account, %s", dir, core.Short(of)).
@@ -115,25 +117,25 @@ func inactive(k *core.Keyring) bool {
 
 // ProfileForJoin locks a directory that is empty, or holds an unfinished Join, a revoked device, a copy of a
 // profile that is in use elsewhere, or messages without keys. old is its keyring, if it has one.
-func ProfileForJoin(dir, password string) (p *core.Profile, old *core.Keyring, err error) {
-	if p, err = core.MakeProfile(dir, password); err != nil {
+func ProfileForJoin(dir, password string) (p *profile.Profile, old *core.Keyring, err error) {
+	if p, err = profile.Make(dir, password); err != nil {
 		return nil, nil, err
 	}
 	stage, err := p.Stage()
 	if err != nil {
 		return nil, nil, errors.Join(err, p.Close())
 	}
-	if stage == core.StageNew || stage == core.StageRestore {
+	if stage == profile.StageNew || stage == profile.StageRestore {
 		p, err = reset(p, "join account")
 		return p, nil, err
 	}
-	old, err = p.Keyring()
+	old, err = core.KeyringOf(p)
 	switch {
 	case errors.Is(err, fault.NotFound):
 		return p, nil, nil
 	case err != nil:
 		return nil, nil, errors.Join(err, p.Close())
-	case stage == core.StageReady:
+	case stage == profile.StageReady:
 		if !inactive(old) {
 			return nil, nil, errors.Join(errOccupied("join account", p, stage), p.Close())
 		}

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -22,7 +24,7 @@ import (
 
 func (c *Manager) restore(ctx context.Context, root *account.Root,
 	o RestoreOptions) (recovered bool, err error) {
-	if c.core.Profile.Restoring() && c.core.Resume() == nil && !inactive(c.core.Keys) {
+	if core.Restoring(c.core.Profile) && c.core.Resume() == nil && !inactive(c.core.Keys) {
 		// Another device may have recovered the account meanwhile. A recovery from older keys would exclude it.
 		c.core.TryCatchUpOwn(ctx)
 		if !inactive(c.core.Keys) {
@@ -46,7 +48,7 @@ func (c *Manager) restore(ctx context.Context, root *account.Root,
 	if err != nil {
 		return false, err
 	}
-	resumed := stage == core.StageRestore
+	resumed := stage == profile.StageRestore
 	if err := c.beginRestore(resumed); err != nil {
 		return false, err
 	}
@@ -127,7 +129,7 @@ func (c *Manager) beginRestore(resumed bool) error {
 	if err := c.core.SetKeys(state); err != nil {
 		return err
 	}
-	return c.core.Profile.SetStage(core.StageRestore)
+	return c.core.Profile.SetStage(profile.StageRestore)
 }
 
 // recover makes the next generation with this device alone, signed by the phrase.

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/circuit"
@@ -82,7 +84,7 @@ func configure(t testing.TB, m *clustertest.Mailboxes) *config {
 }
 
 // core returns a Core whose hooks do nothing until a device is wired.
-func (cfg *config) core(p *core.Profile, id ident.AccountID, keys *core.Keyring) (*core.Core, error) {
+func (cfg *config) core(p *profile.Profile, id ident.AccountID, keys *core.Keyring) (*core.Core, error) {
 	k, err := core.New(core.Config{Profile: p, Cluster: cfg.mailboxes.ClusterFile(), Account: id, Keys: keys,
 		Label: "device", Tunables: &cfg.pace, Network: func(core.NetworkConfig) (core.Network, error) {
 			if cfg.wrap == nil {
@@ -105,7 +107,7 @@ func create(t testing.TB, m *clustertest.Mailboxes) *device {
 
 func createWith(t testing.TB, cfg *config) *device {
 	t.Helper()
-	p, err := core.MakeProfile(cfg.dir, "")
+	p, err := profile.Make(cfg.dir, "")
 	ok(t, "make profile", err)
 	entropy, err := private.Draw(rand.Reader)
 	ok(t, "draw", err)
@@ -139,7 +141,7 @@ func publish(ctx context.Context, k *core.Core) error {
 // open runs the device of a profile, and ends it with the test.
 func (cfg *config) open(t testing.TB) *device {
 	t.Helper()
-	p, err := core.OpenProfile(cfg.dir, "")
+	p, err := profile.Open(cfg.dir, "")
 	ok(t, "open profile", err)
 	keys, err := core.LoadKeyring(p.Secrets)
 	ok(t, "load keys", err)

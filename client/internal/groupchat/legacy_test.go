@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -24,7 +26,7 @@ func (d *device) asSchema27(t *testing.T, id ident.GroupID, status string, invit
 	markers string) *device {
 	t.Helper()
 	d.stop()
-	p, err := core.OpenProfile(d.cfg.dir, "")
+	p, err := profile.Open(d.cfg.dir, "")
 	ok(t, "open profile", err)
 	ring, err := core.LoadKeyring(p.Secrets)
 	ok(t, "load keys", err)

@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/profile"
+
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -25,7 +27,7 @@ func (d *device) recoverAccount(t testing.TB, id ident.GroupID) *device {
 	time.Sleep(time.Minute)
 	d.loseGroup(id)
 	d.stop()
-	p, err := core.OpenProfile(d.cfg.dir, "")
+	p, err := profile.Open(d.cfg.dir, "")
 	ok(t, "open profile", err)
 	k, err := d.cfg.core(p, d.id(), nil)
 	ok(t, "make core", err)

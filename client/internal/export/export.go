@@ -1,4 +1,5 @@
-package core
+// Package export writes a whole profile to an archive, and makes a profile from one.
+package export
 
 import (
 	"archive/tar"
@@ -11,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/starling-swarm/starling/client/internal/masterkey"
+	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
@@ -24,27 +27,27 @@ const (
 	exportRecord = "STARLING.format"
 )
 
-// ExportProfile writes a profile to w as a tar archive of its files. The archive holds the master key in
+// Write writes a profile to w as a tar archive of its files. The archive holds the master key in
 // plaintext, so the caller must encrypt it. The profile is locked during the export. Errors: those of
-// OpenProfile and of w.
-func ExportProfile(dir, password string, w io.Writer) error {
-	p, err := OpenProfile(dir, password)
+// profile.Open and of w.
+func Write(dir, password string, w io.Writer) error {
+	p, err := profile.Open(dir, password)
 	if err != nil {
 		return err
 	}
-	defer p.lock.Unlock()
-	key, err := masterKey(dir, password)
+	defer p.Unlock()
+	key, err := profile.MasterKey(dir, password)
 	// Closing the store checkpoints its write-ahead log, so that the files are complete.
-	if err := errors.Join(err, p.db.Close(), p.KeepUpgrade()); err != nil {
+	if err := errors.Join(err, p.DB.Close(), p.KeepUpgrade()); err != nil {
 		return err
 	}
 	return writeExport(w, key, dir, dir)
 }
 
-// Export is like ExportProfile for an open profile. It writes a crash-consistent copy.
-func (p *Profile) Export(password string, w io.Writer) error {
+// WriteOpen is like Write for an open profile. It writes a crash-consistent copy.
+func WriteOpen(p *profile.Profile, password string, w io.Writer) error {
 	const op = "export profile"
-	key, err := masterKey(p.Dir, password)
+	key, err := profile.MasterKey(p.Dir, password)
 	if err != nil {
 		return err
 	}
@@ -54,9 +57,9 @@ func (p *Profile) Export(password string, w io.Writer) error {
 		return fault.Wrap(fault.Internal, op, err)
 	}
 	defer os.RemoveAll(still)
-	err = p.db.View(func(*store.Tx) error {
-		for _, name := range accountFiles {
-			if name == "key" || name == lockedKey || name == FilesDir {
+	err = p.DB.View(func(*store.Tx) error {
+		for _, name := range profile.AccountFiles {
+			if name == masterkey.PlainFile || name == masterkey.LockedFile || name == profile.FilesDir {
 				continue
 			}
 			if err := copyFile(filepath.Join(still, name), filepath.Join(p.Dir, name)); err != nil {
@@ -88,22 +91,22 @@ func copyFile(to, from string) error {
 	return errors.Join(err, out.Close())
 }
 
-// writeExport archives the files of dir, and the FilesDir of attachmentsIn.
+// writeExport archives the files of dir, and the profile.FilesDir of attachmentsIn.
 func writeExport(w io.Writer, key private.Key, dir, attachmentsIn string) error {
-	archive, b := tar.NewWriter(w), encodeKey(key)
-	if err := archive.WriteHeader(&tar.Header{Name: "key", Mode: 0o600, Size: int64(len(b)),
+	archive, b := tar.NewWriter(w), masterkey.Encode(key)
+	if err := archive.WriteHeader(&tar.Header{Name: masterkey.PlainFile, Mode: 0o600, Size: int64(len(b)),
 		PAXRecords: map[string]string{exportRecord: strconv.Itoa(exportFormat)}}); err != nil {
 		return err
 	}
 	if _, err := archive.Write(b); err != nil {
 		return err
 	}
-	for _, name := range accountFiles {
-		if name == "key" || name == lockedKey {
+	for _, name := range profile.AccountFiles {
+		if name == masterkey.PlainFile || name == masterkey.LockedFile {
 			continue
 		}
 		from := dir
-		if name == FilesDir {
+		if name == profile.FilesDir {
 			from = attachmentsIn
 		}
 		if err := addFile(archive, from, name); err != nil {
@@ -140,12 +143,12 @@ func addFile(archive *tar.Writer, dir, name string) error {
 	return err
 }
 
-// ImportProfile creates a profile at dir, which must not hold one, from the output of ExportProfile. The
+// Import creates a profile at dir, which must not hold one, from the output of Write. The
 // profile appears only after it was fully read and verified. Errors: Exists, Corrupt, Invalid
 // (fault.ErrNewer), those of r and of the disk.
-func ImportProfile(dir string, r io.Reader) error {
+func Import(dir string, r io.Reader) error {
 	const op = "import profile"
-	if held, err := holds(dir, accountFiles...); err != nil || held {
+	if held, err := profile.Holds(dir, profile.AccountFiles...); err != nil || held {
 		return errors.Join(err, fault.New(fault.Exists, op, "%q holds an account already", dir))
 	}
 	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
@@ -159,11 +162,11 @@ func ImportProfile(dir string, r io.Reader) error {
 	if err := extract(fresh, r); err != nil {
 		return err
 	}
-	p, err := OpenProfile(fresh, "")
+	p, err := profile.Open(fresh, "")
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(DamageOf("store.db", p.db.Check()), p.Close()); err != nil {
+	if err := errors.Join(profile.DamageOf("store.db", p.DB.Check()), p.Close()); err != nil {
 		return err
 	}
 	if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) { // dir may exist and be empty
@@ -177,7 +180,7 @@ func extract(dir string, r io.Reader) error {
 	for archive := tar.NewReader(r); ; {
 		h, err := archive.Next()
 		if err == io.EOF { // not a wrapped one, which a truncated stream can cause
-			if held, err := holds(dir, "key"); err != nil || !held {
+			if held, err := profile.Holds(dir, masterkey.PlainFile); err != nil || !held {
 				return errors.Join(err, fault.New(fault.Corrupt, op, "it holds no profile"))
 			}
 			return safefile.SyncDir(dir)
@@ -188,13 +191,13 @@ func extract(dir string, r io.Reader) error {
 		if format, _ := strconv.Atoi(h.PAXRecords[exportRecord]); format > exportFormat {
 			return fault.Newer(op, format, exportFormat)
 		}
-		inside, isSealed := strings.CutPrefix(h.Name, FilesDir+"/")
+		inside, isSealed := strings.CutPrefix(h.Name, profile.FilesDir+"/")
 		if isSealed && (!filepath.IsLocal(inside) || filepath.Base(inside) != inside) ||
-			!isSealed && !slices.Contains(accountFiles, h.Name) || h.Typeflag != tar.TypeReg {
+			!isSealed && !slices.Contains(profile.AccountFiles, h.Name) || h.Typeflag != tar.TypeReg {
 			return fault.New(fault.Corrupt, op, "%q is not a profile file", h.Name)
 		}
 		if isSealed {
-			if err := os.MkdirAll(filepath.Join(dir, FilesDir), 0o700); err != nil {
+			if err := os.MkdirAll(filepath.Join(dir, profile.FilesDir), 0o700); err != nil {
 				return fault.Wrap(fault.Internal, op, err)
 			}
 		}

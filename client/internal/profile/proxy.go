@@ -1,4 +1,4 @@
-package core
+package profile
 
 import (
 	"errors"
@@ -25,7 +25,7 @@ func (p *Profile) SetProxy(url string) error {
 
 // ProxyOf is Profile.Proxy for a profile that is not open or does not exist. Errors: also Locked and Damage.
 func ProxyOf(dir, password string) (string, error) {
-	if held, err := holds(dir, proxyFile, proxyFile+".new"); err != nil || !held {
+	if held, err := Holds(dir, proxyFile, proxyFile+".new"); err != nil || !held {
 		return "", err
 	}
 	keys, err := KeysOf(dir, password)

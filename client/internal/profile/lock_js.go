@@ -1,4 +1,4 @@
-package core
+package profile
 
 // grantedLock stands in for a file lock in a browser, where the worker holds a Web Lock for its whole life.
 type grantedLock struct{}

@@ -1,4 +1,5 @@
-package core
+// Package repair makes a profile with damaged or missing files usable again.
+package repair
 
 import (
 	"errors"
@@ -8,14 +9,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/masterkey"
+	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/client/internal/secrets"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/internal/account"
-	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// Repaired is the result of RepairProfile.
+// Repaired is the result of Profile.
 type Repaired struct {
 	Damaged  []string // names of the damaged or missing files; empty: nothing was changed
 	Aside    string   // the directory that they were moved to; "": there was nothing to move
@@ -27,29 +29,30 @@ type Repaired struct {
 // asidePrefix is the name prefix of the directories that hold damaged files.
 const asidePrefix = "damaged-"
 
-// repair is one call of RepairProfile.
+// repair is one call of Profile.
 type repair struct {
-	Profile
+	*profile.Profile
 	Repaired
 }
 
-// RepairProfile makes a profile with damaged or missing files usable again. It moves damaged files to a
+// Profile makes a profile with damaged or missing files usable again. It moves damaged files to a
 // separate directory and rebuilds the store from all readable rows. Data that the cluster still has is
-// refetched on the next connection. Errors: NotFound (there is no profile), ErrBusy, Locked, those of the
+// refetched on the next connection. Errors: NotFound (there is no profile), profile.ErrInUse, Locked, those of the
 // disk.
-func RepairProfile(dir, password string) (Repaired, error) {
-	r := &repair{Profile: Profile{Dir: dir}}
-	if held, err := holds(dir, accountFiles...); err != nil || !held {
-		return r.Repaired, errors.Join(err, fault.New(fault.NotFound, "repair profile", "no account in %q", dir))
+func Profile(dir, password string) (Repaired, error) {
+	if held, err := profile.Holds(dir, profile.AccountFiles...); err != nil || !held {
+		return Repaired{}, errors.Join(err, fault.New(fault.NotFound, "repair profile", "no account in %q", dir))
 	}
-	if err := r.hold(); err != nil {
-		return r.Repaired, err
+	p, err := profile.Lock(dir)
+	if err != nil {
+		return Repaired{}, err
 	}
-	defer r.lock.Unlock()
-	k, err := KeysOf(dir, password)
+	defer p.Unlock()
+	r := &repair{Profile: p}
+	k, err := profile.KeysOf(dir, password)
 	if isDamage(err) {
 		// Without the master key no file can ever be decrypted.
-		return r.Repaired, r.setAside("key", accountFiles...)
+		return r.Repaired, r.setAside(masterkey.PlainFile, profile.AccountFiles...)
 	}
 	if err == nil { // the files of a newer release would look damaged
 		err = store.CheckFormat(filepath.Join(dir, "store.db"), k.Store)
@@ -59,13 +62,13 @@ func RepairProfile(dir, password string) (Repaired, error) {
 	}
 	r.Secrets = secrets.New(filepath.Join(dir, "secrets"), k.Secrets)
 	for _, name := range []string{"joiner", "phrase"} {
-		if _, err := r.File(name).Load(); isDamage(DamageOf(name, err)) {
+		if _, err := r.File(name).Load(); isDamage(profile.DamageOf(name, err)) {
 			if err := r.setAside(name, name, name+".new"); err != nil {
 				return r.Repaired, err
 			}
 		}
 	}
-	keys, err := LoadKeyring(r.Secrets)
+	keys, err := core.LoadKeyring(r.Secrets)
 	if isDamage(err) {
 		err = r.setAside("secrets", "secrets", "secrets.new")
 	}
@@ -77,7 +80,7 @@ func RepairProfile(dir, password string) (Repaired, error) {
 }
 
 func isDamage(err error) bool {
-	var d *Damage
+	var d *profile.Damage
 	return errors.As(err, &d)
 }
 
@@ -106,7 +109,7 @@ func (r *repair) setAside(name string, files ...string) error {
 
 var storeFiles = []string{"store.db", "store.db-wal", "store.db-mark", "store.db-schema"}
 
-func (r *repair) repairStore(k ProfileKeys, keys *Keyring) error {
+func (r *repair) repairStore(k masterkey.FileKeys, keys *core.Keyring) error {
 	path := filepath.Join(r.Dir, "store.db")
 	messages, err := checkStore(path, k)
 	r.Messages = messages
@@ -140,13 +143,13 @@ func (r *repair) repairStore(k ProfileKeys, keys *Keyring) error {
 }
 
 // checkStore verifies a whole store and returns its number of messages.
-func checkStore(path string, k ProfileKeys) (messages int, err error) {
+func checkStore(path string, k masterkey.FileKeys) (messages int, err error) {
 	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
-		return 0, MissingFile("store.db")
+		return 0, profile.MissingFile("store.db")
 	}
 	db, err := store.Open(path, k.Store)
 	if err != nil {
-		return 0, DamageOf("store.db", err)
+		return 0, profile.DamageOf("store.db", err)
 	}
 	if err = db.Check(); err == nil {
 		err = db.View(func(tx *store.Tx) error {
@@ -154,7 +157,7 @@ func checkStore(path string, k ProfileKeys) (messages int, err error) {
 			return nil
 		})
 	}
-	return messages, DamageOf("store.db", errors.Join(err, db.Close()))
+	return messages, profile.DamageOf("store.db", errors.Join(err, db.Close()))
 }
 
 // newestStore returns the path of the store to salvage, which this or an interrupted repair set aside, or "".
@@ -167,24 +170,9 @@ func (r *repair) newestStore() string {
 }
 
 // scheduleRefetch makes a store that lost rows reapply everything that the cluster still has.
-func scheduleRefetch(tx *store.Tx, keys *Keyring) error {
+func scheduleRefetch(tx *store.Tx, keys *core.Keyring) error {
 	tx.DropOrphans()
-	var first envelope.Seq
-	if keys != nil {
-		keys.Read(func(s *account.State) { first = s.FirstSeq() })
-		// The salvaged fencing token may be outdated.
-		if p := fenceRecordOf(tx, keys.Device()); p.state != fenceLost {
-			p.state = fenceTakeOver
-			p.save(tx)
-		}
-		id := keys.Account()
-		tx.SetMeta(store.MetaAccount, id[:])
-	}
-	if tx.Meta(store.MetaStage) == nil && (keys != nil && keys.inUse() || tx.CountMessages() > 0) {
-		tx.SetMeta(store.MetaStage, []byte(StageReady))
-	}
-	tx.SetMeta(UnconfirmedKey, nil)
-	tx.SetNumber(CursorKey, uint64(first))
+	core.Refetch(tx, keys)
 	tx.SetMeta(store.MetaSnapshot, nil)
 	tx.SetNumber(store.MetaMend, 1)
 	tx.DropMeta(store.MetaBackupSeen) // lost messages must not count as deleted

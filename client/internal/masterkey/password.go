@@ -1,4 +1,4 @@
-package core
+package masterkey
 
 import (
 	"crypto/cipher"
@@ -12,9 +12,6 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/text/input"
 )
-
-// lockedKey is the file name of a password-protected master key. Layout: docs/internals/formats/profile.md, section 10.
-const lockedKey = "key.locked"
 
 // Locked is the error for a profile that needs a password. Its kind is Denied.
 type Locked struct {
@@ -100,11 +97,4 @@ func wrapper(password string, salt []byte, c cost) cipher.AEAD {
 		panic(err) // the key has 32 bytes
 	}
 	return aead
-}
-
-// CheckPassword implements client.Client.CheckPassword.
-func (p *Profile) CheckPassword(password string) error {
-	key, err := masterKey(p.Dir, password)
-	key.Wipe()
-	return err
 }
