@@ -116,7 +116,7 @@ func (c *Client) useLink(ctx context.Context, link directory.Link) error {
 	newRoot := file.RootKey() != c.ClusterFile().RootKey()
 	if newRoot {
 		err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-			tx.SetMeta(store.MetaNewHost, link.Bootstrap[0].NodeID[:])
+			metaNewHost.Set(tx, link.Bootstrap[0].NodeID[:])
 			return c.groups.NoteRoot(tx, fx)
 		})
 		if err != nil {
@@ -141,13 +141,13 @@ func (c *Client) TrustsAppOf(node ident.NodeID) bool {
 	return founder || node == c.newHost()
 }
 
-// newHost returns the node of store.MetaNewHost, or zero.
+// newHost returns the node of metaNewHost, or zero.
 func (c *Client) newHost() (id ident.NodeID) {
 	if c.ClusterFile().Successor == nil {
 		return id
 	}
 	_ = c.core.View(func(tx *store.Tx) error { // after a failure no node is trusted
-		copy(id[:], tx.Meta(store.MetaNewHost))
+		copy(id[:], metaNewHost.Get(tx))
 		return nil
 	})
 	return id
@@ -192,7 +192,7 @@ func (c *Client) LinkNews(ctx context.Context, text string) (news LinkNews, err 
 		return news, nil
 	}
 	err = c.core.View(func(tx *store.Tx) error {
-		if c.people.Blocked(invitation.Inviter) || tx.Meta(acceptedKey(invitation)) != nil {
+		if c.people.Blocked(invitation.Inviter) || metaAccepted.For(invitation.Key().ID()).Get(tx) != nil {
 			return tx.Err()
 		}
 		inviter, err := c.people.Get(tx, invitation.Inviter)

@@ -168,7 +168,7 @@ func (c *Client) AskForEverything() error {
 // BackupMailboxes returns the volumes of the backup that this device knows.
 func (c *Client) BackupMailboxes() (all []ident.MailboxID, err error) {
 	var s struct{ Index catalog.Index }
-	err = c.core.View(func(tx *store.Tx) error { return json.Unmarshal(tx.Meta(store.MetaBackup), &s) })
+	err = c.core.View(func(tx *store.Tx) error { return json.Unmarshal(store.BytesKey("backup").Get(tx), &s) })
 	for _, e := range s.Index.Eras {
 		for n := range e.Volumes {
 			key, _ := e.Keys(n)

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/circuit"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/docsync"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
@@ -166,7 +167,7 @@ func (c *Client) CountDeltas() (n int) {
 // HasSnapshot reports whether the device wrote or applied a snapshot.
 func (c *Client) HasSnapshot() (has bool) {
 	c.core.View(func(tx *store.Tx) error {
-		has = len(tx.Meta("snapshot")) > 0
+		has = len(docsync.MetaSnapshot.Get(tx)) > 0
 		return nil
 	})
 	return has
@@ -201,7 +202,7 @@ func (c *Client) ForgetCertificates(id ident.AccountID) error {
 // Unopened returns how many envelopes of the inbox did not open.
 func (c *Client) Unopened() (n uint64) {
 	c.core.View(func(tx *store.Tx) error {
-		n = tx.Number("unopened")
+		n = store.NumberKey("unopened").Get(tx)
 		return nil
 	})
 	return n
@@ -263,7 +264,7 @@ func (c *Client) CountChanges(ref Ref) (n int) {
 func (c *Client) DocumentKeys() (lies, newest ident.Generation) {
 	c.core.Keys.Read(func(s *account.State) { newest = s.VaultGen() })
 	c.core.View(func(tx *store.Tx) error {
-		lies = ident.Generation(tx.Number("snapshot_gen"))
+		lies = ident.Generation(docsync.MetaSnapshotGen.Get(tx))
 		return nil
 	})
 	return lies, newest

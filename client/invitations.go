@@ -194,11 +194,6 @@ func (c *Client) hasInviter(l *admission.Link) bool {
 	return l.Token != nil && l.Inviter != c.core.Me && account.CheckID(l.Inviter) == nil
 }
 
-// acceptedKey returns the meta key that marks a user's invitation as accepted on this device.
-func acceptedKey(l *admission.Link) string {
-	return "accepted_" + l.Key().ID()
-}
-
 // greetInviter adds the inviting user as a contact, queues the token that makes them add this account, and keeps
 // the invitation's group links. It does nothing if that user is blocked.
 func (c *Client) greetInviter(l *admission.Link) error {
@@ -209,7 +204,7 @@ func (c *Client) greetInviter(l *admission.Link) error {
 		if c.people.Blocked(l.Inviter) {
 			return nil
 		}
-		tx.SetMeta(acceptedKey(l), []byte{1})
+		metaAccepted.For(l.Key().ID()).Set(tx, []byte{1})
 		keepGroupLinks(tx, l)
 		fx.Then(c.upkeep.wake)
 		p, err := c.people.Get(tx, l.Inviter)
@@ -230,9 +225,6 @@ func (c *Client) greetInviter(l *admission.Link) error {
 		return c.queueQuiet(tx, p.Account, body, fx.Now)
 	})
 }
-
-// usesKey returns the meta key that counts the contacts made with a token.
-func usesKey(token []byte) string { return "invited_" + hex.EncodeToString(token) }
 
 // openToken is admission.OpenToken with the keys that the account accepts.
 func (c *Client) openToken(token []byte) (until unixms.Time, uses uint16, ok bool) {
@@ -255,7 +247,7 @@ func (c *Client) honorsToken(tx *store.Tx, token []byte, at unixms.Time) bool {
 	if withdrawn := c.core.Millis(devicesync.InvitationWithdrawn, string(token)); withdrawn != 0 && at >= withdrawn {
 		return false
 	}
-	return tx.Number(usesKey(token)) < uint64(uses)
+	return metaInvited.For(hex.EncodeToString(token)).Get(tx) < uint64(uses)
 }
 
 // expectsInvited is the inbox.Expectation of the invitations that the account has made.
@@ -270,7 +262,7 @@ func (c *Client) handleInvited(tx *store.Tx, fx *core.Effects, m *inbox.Mail) er
 	if m.From.Approved || !c.honorsToken(tx, token, m.Envelope.StoredAt) {
 		return tx.Err()
 	}
-	tx.SetNumber(usesKey(token), tx.Number(usesKey(token))+1)
+	metaInvited.For(hex.EncodeToString(token)).Add(tx, 1)
 	if _, err := c.people.Approve(tx, &m.From, unixms.Of(fx.Now)); err != nil {
 		return err
 	}

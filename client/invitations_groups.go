@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -16,9 +15,6 @@ import (
 
 // An invitation to the cluster carries an ordinary link of each group that it leads to. The newcomer's profile keeps
 // these links until it has used them, so that closing the app after the first screen loses none.
-
-// metaGroupLink is the prefix of a meta key that ends with an unused group link.
-const metaGroupLink = "invited_to_"
 
 // checkInvitationGroups returns the distinct groups of an invitation, if this account can make links to them.
 func (c *Client) checkInvitationGroups(ctx context.Context, ids []ident.GroupID,
@@ -88,7 +84,7 @@ func (c *Client) CheckInvitation(ctx context.Context, link string) error {
 // keepGroupLinks stores the group links of an accepted invitation for joinInvitedGroups.
 func keepGroupLinks(tx *store.Tx, l *admission.Link) {
 	for _, link := range l.Groups {
-		tx.SetMeta(metaGroupLink+link, []byte{1})
+		metaGroupLink.For(link).Set(tx, []byte{1})
 	}
 }
 
@@ -96,7 +92,7 @@ func keepGroupLinks(tx *store.Tx, l *admission.Link) {
 func (c *Client) joinInvitedGroups(ctx context.Context) error {
 	var links []string
 	if err := c.core.View(func(tx *store.Tx) error {
-		links = slices.Sorted(maps.Keys(tx.MetaUnder(metaGroupLink)))
+		links = metaGroupLink.Suffixes(tx)
 		return tx.Err()
 	}); err != nil {
 		return err
@@ -117,12 +113,12 @@ func (c *Client) useGroupLink(ctx context.Context, link string) error {
 		return refusal
 	}
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		if refusal != nil && tx.Meta(metaGroupLink+link) != nil {
+		if refusal != nil && metaGroupLink.For(link).Get(tx) != nil {
 			fx.Emit(core.Event{Kind: core.EventNotice,
 				Text:   "a group of your invitation could not be joined: " + refusal.Error(),
 				Reason: reason.Of(reason.InvitedGroupFailed, "cause", refusal)})
 		}
-		tx.DropMeta(metaGroupLink + link)
+		metaGroupLink.For(link).Drop(tx)
 		return tx.Err()
 	})
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -135,7 +136,7 @@ func (c *Client) describeInvitation(ctx context.Context, r invitationRecord) (i 
 	_, _, valid := c.openToken(r.parsed.Token)
 	i.Outdated = !valid
 	err = c.core.View(func(tx *store.Tx) error {
-		i.Used = int(tx.Number(usesKey(r.parsed.Token)))
+		i.Used = int(metaInvited.For(hex.EncodeToString(r.parsed.Token)).Get(tx))
 		return tx.Err()
 	})
 	if err != nil || len(r.Groups) == 0 {

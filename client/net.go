@@ -3,10 +3,10 @@ package client
 import (
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // ErrBusy is in the chain of an ErrUnavailable, also in an EventOffline, if the cluster answers but is slow from load.
@@ -32,7 +32,7 @@ func (c *Client) Net() NetStatus {
 
 // LastOnline returns when this device last had a connection to its cluster, to about an hour. It is zero if that is not known.
 func (c *Client) LastOnline() time.Time {
-	return unixms.Time(c.core.Number(store.MetaOnlineAt)).Time()
+	return core.Load(c.core, inbox.MetaOnlineAt.Get).Time()
 }
 
 // NetStatus is the state of the connection to the cluster.

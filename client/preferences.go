@@ -17,7 +17,7 @@ func (c *Client) Preference(ctx context.Context, name string) (value string, err
 		return "", err
 	}
 	err = c.core.View(func(tx *store.Tx) error {
-		value = string(tx.Meta(store.MetaPreference + name))
+		value = string(metaPreference.For(name).Get(tx))
 		return tx.Err()
 	})
 	return value, err
@@ -33,7 +33,7 @@ func (c *Client) SetPreference(ctx context.Context, name, value string) error {
 	}
 	defer c.preferred.Fire()
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetMeta(store.MetaPreference+name, []byte(value))
+		metaPreference.For(name).Set(tx, []byte(value))
 		return tx.Err()
 	})
 }

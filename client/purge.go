@@ -34,7 +34,7 @@ func (c *Client) purgeLoop(ctx context.Context) error {
 // purge removes the deliveries and cached files of deleted messages, if there were deletions since it last did. It
 // then has their neighbours indexed again.
 func (c *Client) purge(running bool) error {
-	deletions := c.core.Number(store.MetaUnpurged)
+	deletions := core.Load(c.core, store.MetaUnpurged.Get)
 	if deletions == 0 {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (c *Client) purge(running bool) error {
 		return err
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		tx.SetNumber(store.MetaUnpurged, tx.Number(store.MetaUnpurged)-deletions)
+		store.MetaUnpurged.Set(tx, store.MetaUnpurged.Get(tx)-deletions)
 		fx.Then(c.unindexed.Fire)
 		return tx.Err()
 	})

@@ -7,14 +7,16 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/devices"
+	"github.com/starling-swarm/starling/client/internal/docsync"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/client/internal/usernames"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// The values of store.MetaRestore: what remains to be stored again after a restore of the cluster. The
+// The values of core.MetaRestore: what remains to be stored again after a restore of the cluster. The
 // account's generations come first; see core.Core.CheckRestore.
 const (
 	restoreDone = iota
@@ -27,10 +29,10 @@ var errGroupsWait = fault.New(fault.Unavailable, "store group changes again",
 
 // storeAgain discards this device's record of what the mailbox holds.
 func (c *Client) storeAgain(tx *store.Tx, fx *core.Effects) error {
-	tx.SetNumber(store.MetaRestore, restoreAll)
-	tx.SetNumber(store.MetaRecordsUntil, 0)
-	tx.SetMeta(store.MetaAccess, nil)
-	tx.SetMeta(store.MetaNames, nil)
+	core.MetaRestore.Set(tx, restoreAll)
+	devices.MetaRecordsUntil.Set(tx, 0)
+	docsync.MetaAccess.Set(tx, nil)
+	usernames.MetaNames.Set(tx, nil)
 	devices.ForgetPublishedDevices(tx)
 	fx.Then(c.names.Wake)
 	fx.Then(c.upkeep.wake)
@@ -49,7 +51,7 @@ func (c *Client) repeatDisownedWrites(tx *store.Tx, fx *core.Effects, a *account
 // storeLostData stores again what a restored cluster has lost. It does nothing otherwise. Errors:
 // errGroupsWait, Unavailable.
 func (c *Client) storeLostData(ctx context.Context) error {
-	if c.core.Number(store.MetaRestore) == restoreDone {
+	if core.Load(c.core, core.MetaRestore.Get) == restoreDone {
 		return nil
 	}
 	select {
@@ -58,11 +60,11 @@ func (c *Client) storeLostData(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	stage := c.core.Number(store.MetaRestore)
+	stage := core.Load(c.core, core.MetaRestore.Get)
 	if stage == restoreDone {
 		return nil
 	}
-	detected := c.core.Number(store.MetaRestoredAt)
+	detected := core.Load(c.core, core.MetaRestoredAt.Get)
 	next, err := c.replayGroups(ctx)
 	if err != nil {
 		return err
@@ -81,8 +83,8 @@ func (c *Client) storeLostData(ctx context.Context) error {
 			c.files.Reupload(tx, fx)
 			c.out.RecheckAll(tx, fx)
 		}
-		if tx.Number(store.MetaRestoredAt) == detected { // otherwise another loss needs all steps again
-			tx.SetNumber(store.MetaRestore, next)
+		if core.MetaRestoredAt.Get(tx) == detected { // otherwise another loss needs all steps again
+			core.MetaRestore.Set(tx, next)
 		}
 		return tx.Err()
 	})
@@ -100,7 +102,7 @@ func (c *Client) storeLostDataNow(ctx context.Context) error {
 	return nil
 }
 
-// replayGroups replays this device's group commits and returns the next value of store.MetaRestore.
+// replayGroups replays this device's group commits and returns the next value of core.MetaRestore.
 func (c *Client) replayGroups(ctx context.Context) (next uint64, err error) {
 	var mailboxes []ident.MailboxID
 	if err := c.core.View(func(tx *store.Tx) error {

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 )
@@ -22,8 +23,8 @@ func (c *Client) Run(ctx context.Context) error {
 			return err
 		}
 		return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-			if tx.Meta(store.MetaAccount) == nil { // the profile was created by an earlier version
-				tx.SetMeta(store.MetaAccount, c.core.Me[:])
+			if profile.MetaAccount.Get(tx) == nil { // the profile was created by an earlier version
+				profile.MetaAccount.Set(tx, c.core.Me[:])
 			}
 			c.devices.RecordChanges(tx, fx, nil)
 			return nil

@@ -10,7 +10,6 @@ import (
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // SyncStatus is the synchronization state of the account's shared documents.
@@ -53,13 +52,13 @@ func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 		for _, d := range devicesync.Docs {
 			out.Documents = append(out.Documents, DocumentStatus{Name: d.String(),
 				Version: c.core.Docs.Version(d), Pending: c.core.Docs.Pending(d),
-				MergedAt: unixms.Time(tx.Number(docsync.MergedKey(d))).Time()})
+				MergedAt: docsync.MetaMerged.For(d.String()).Get(tx).Time()})
 		}
 		for _, d := range all {
 			s := DeviceStatus{ID: d.ID, This: d.ID == me}
 			if s.This {
 				s.Known = true // it cannot know of changes that it has not applied
-			} else if at := unixms.Time(tx.Number(devices.FetchedKey(d.ID))); at > 0 {
+			} else if at := devices.MetaFetchedBy.For(d.ID.String()).Get(tx); at > 0 {
 				s.Known, s.Behind = true, tx.CountDeltasSince(at)
 			}
 			out.Devices = append(out.Devices, s)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync/history"
 	"github.com/starling-swarm/starling/internal/notify"
@@ -122,10 +123,10 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 
 // tellOfEarlierMail tells a new device's user once that there is mail which it cannot read, unless a history brings it.
 func (c *Client) tellOfEarlierMail(tx *store.Tx, fx *core.Effects) {
-	if tx.Number(store.MetaUnreadable) == 0 {
+	if devices.MetaUnreadable.Get(tx) == 0 {
 		return
 	}
-	tx.SetNumber(store.MetaUnreadable, 0)
+	devices.MetaUnreadable.Set(tx, 0)
 	if c.core.FloorLowered(tx) && !c.core.Keys.WasRecovered() {
 		return
 	}

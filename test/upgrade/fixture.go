@@ -45,6 +45,9 @@ func fixtureDir() string {
 // Fixtures returns the names of the fixtures with five nodes. It panics outside a checkout, where there are none.
 func Fixtures() []string { return fixturesIn(".") }
 
+// PrivateFixtures is like Fixtures, for the clusters that require invitations.
+func PrivateFixtures() []string { return fixturesIn("private") }
+
 func fixturesIn(subdir string) (names []string) {
 	files, _ := filepath.Glob(filepath.Join(fixtureDir(), subdir, "*"+archiveSuffix)) // the pattern is valid
 	for _, f := range files {

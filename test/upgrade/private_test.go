@@ -26,14 +26,14 @@ const pushHost = "push.example.net"
 
 func TestPrivateClustersOpenWhole(t *testing.T) {
 	testenv.Extended(t)
-	for _, name := range fixturesIn("private") {
+	for _, name := range PrivateFixtures() {
 		t.Run(filepath.Base(name), func(t *testing.T) { inFixture(t, name, checkPrivateNode) })
 	}
 }
 
 func TestBackupsRestoreWhole(t *testing.T) {
 	testenv.Extended(t)
-	for _, name := range fixturesIn("private") {
+	for _, name := range PrivateFixtures() {
 		t.Run(filepath.Base(name), func(t *testing.T) { inFixture(t, name, checkPrivateBackup) })
 	}
 }

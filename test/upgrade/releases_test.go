@@ -62,7 +62,7 @@ func TestEveryReleaseIsRecorded(t *testing.T) {
 
 // A fixture takes 5 MB, which stay in the repository's history for good.
 func TestOnlyReleasesHaveFixtures(t *testing.T) {
-	for _, name := range slices.Concat(Fixtures(), fixturesIn("private")) {
+	for _, name := range slices.Concat(Fixtures(), PrivateFixtures()) {
 		if !slices.ContainsFunc(recorded, func(r formats) bool { return r.commit == filepath.Base(name) }) {
 			t.Errorf("testdata/%s%s is not of a release: delete it; .ci/long upgrade records the current formats",
 				name, archiveSuffix)

@@ -65,7 +65,7 @@ func (c *Attachments) WakeQueue() { notify.Wake(c.queue.woken) }
 
 // DownloadSize returns the size limit that the user has set, in bytes.
 func DownloadSize(tx *store.Tx) (bytes int64, set bool) {
-	bytes, err := strconv.ParseInt(string(tx.Meta(store.MetaDownloadSize)), 10, 64)
+	bytes, err := strconv.ParseInt(string(metaDownloadSize.Get(tx)), 10, 64)
 	return bytes, err == nil
 }
 
@@ -73,9 +73,9 @@ func DownloadSize(tx *store.Tx) (bytes int64, set bool) {
 func (c *Attachments) SetDownloadSize(bytes int64) error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		if bytes < 0 {
-			tx.DropMeta(store.MetaDownloadSize)
+			metaDownloadSize.Drop(tx)
 		} else {
-			tx.SetMeta(store.MetaDownloadSize, strconv.AppendInt(nil, bytes, 10))
+			metaDownloadSize.Set(tx, strconv.AppendInt(nil, bytes, 10))
 		}
 		fx.Then(c.WakeQueue)
 		return tx.Err()

@@ -273,7 +273,7 @@ func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 		return onDisk("send file", err)
 	}
 	defer in.Close()
-	lastLoss := c.core.Number(store.MetaRestoredAt)
+	lastLoss := core.Load(c.core, core.MetaRestoredAt.Get)
 	if f.BegunAt == 0 {
 		f.TTL = c.firstTTL(f)
 	}
@@ -326,7 +326,7 @@ func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 	if err == nil {
 		err = up.confirmRest(ctx)
 	}
-	if err == nil && c.core.Number(store.MetaRestoredAt) != lastLoss { // the next attempt verifies all chunks
+	if err == nil && core.Load(c.core, core.MetaRestoredAt.Get) != lastLoss { // the next attempt verifies all chunks
 		err = fault.New(fault.Unavailable, "send file", "the cluster has lost data during the upload")
 	}
 	if err != nil {

@@ -9,8 +9,6 @@
 //
 // record.go reads the record and keeps its copy, early.go brings rounds forward, consent.go pauses the backup, abandoned.go
 // deals with one that has lost its holders, and reader.go reads single files.
-//
-// The package owns the rows of the table meta that begin with store.MetaBackup.
 package backups
 
 import (
@@ -144,7 +142,7 @@ func (b *Backups) untilDue() (wait time.Duration) {
 			s.Abandoned != b.abandoned(&s):
 			wait = 0
 		case s.Summary.Switched == 0:
-		case s.Doubts != tx.Number(store.MetaBackupDoubts):
+		case s.Doubts != metaBackupDoubts.Get(tx):
 			wait = 0
 		case !s.Summary.On && len(s.Index.Eras) == 0:
 		case b.needsSlots(tx, &s), s.Next.Sub(now) > roundEvery:

@@ -161,7 +161,7 @@ func (r *round) saveLoose() error {
 	return r.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		s := r.load(tx)
 		s.Loose = r.Loose
-		saveJSON(tx, store.MetaBackup, s)
+		metaBackup.Set(tx, s)
 		return tx.Err()
 	})
 }

@@ -80,7 +80,7 @@ func (b *Backups) Joined(tx *store.Tx) error {
 	}
 	if tx.CountMessages() == 0 {
 		s.Followed = switched
-		saveJSON(tx, store.MetaBackup, s)
+		metaBackup.Set(tx, s)
 		return tx.Err()
 	}
 	var recovered unixms.Time

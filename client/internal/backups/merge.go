@@ -14,18 +14,18 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-func pageKey(o catalog.Object) string { return strconv.FormatUint(o.ID(), 16) }
+func pageName(o catalog.Object) string { return strconv.FormatUint(o.ID(), 16) }
 
 // readPages reads the pages of the index, from the store if this device has seen them.
 func (r *round) readPages(ctx context.Context) error {
 	var cached map[string][]byte
 	if err := r.core.View(func(tx *store.Tx) error {
-		cached = tx.MetaUnder(store.MetaBackupPage)
+		cached = store.ValuesUnder(tx, metaBackupPage)
 		return tx.Err()
 	}); err != nil {
 		return err
 	}
-	missing := slices.DeleteFunc(slices.Clone(r.Index.Pages), func(o catalog.Object) bool { return cached[pageKey(o)] != nil })
+	missing := slices.DeleteFunc(slices.Clone(r.Index.Pages), func(o catalog.Object) bool { return cached[pageName(o)] != nil })
 	fetched, err := r.getAll(ctx, missing)
 	if err != nil {
 		return err
@@ -33,7 +33,7 @@ func (r *round) readPages(ctx context.Context) error {
 	for _, o := range r.Index.Pages {
 		data := fetched[o]
 		if data == nil {
-			data = cached[pageKey(o)]
+			data = cached[pageName(o)]
 		}
 		if entries, err := catalog.DecodePage(data); err == nil && len(entries) > 0 {
 			r.pages[o] = entries
@@ -49,16 +49,16 @@ func (r *round) keepPages(tx *store.Tx, _ *core.Effects) error {
 	r.mu.Lock()
 	r.fileBytes = nil
 	r.mu.Unlock()
-	obsolete := tx.MetaUnder(store.MetaBackupPage)
+	obsolete := store.ValuesUnder(tx, metaBackupPage)
 	for _, o := range r.Index.Pages {
-		key := pageKey(o)
+		key := pageName(o)
 		if obsolete[key] == nil && r.pages[o] != nil {
-			tx.SetMeta(store.MetaBackupPage+key, catalog.EncodePage(r.pages[o]))
+			metaBackupPage.For(key).Set(tx, catalog.EncodePage(r.pages[o]))
 		}
 		delete(obsolete, key)
 	}
 	for key := range obsolete {
-		tx.DropMeta(store.MetaBackupPage + key)
+		metaBackupPage.For(key).Drop(tx)
 	}
 	return tx.Err()
 }

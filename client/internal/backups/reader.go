@@ -47,7 +47,7 @@ func (b *Backups) HasFile(tx *store.Tx, f *bodyv1.Attachment) bool {
 	defer b.mu.Unlock()
 	if b.fileBytes == nil {
 		b.fileBytes = map[store.FileID]int64{}
-		for _, page := range tx.MetaUnder(store.MetaBackupPage) {
+		for _, page := range store.ValuesUnder(tx, metaBackupPage) {
 			entries, _ := catalog.DecodePage(page) // a round replaces a damaged one
 			for _, e := range entries {
 				if e.Kind == catalog.Extent {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"slices"
 
@@ -46,7 +45,10 @@ func (b *Backups) newRound() (*round, error) {
 	r := &round{Backups: b, pages: map[catalog.Object][]catalog.Entry{}, budget: leastBatch}
 	err := b.core.View(func(tx *store.Tx) error {
 		r.state = b.load(tx)
-		if !r.Holder || json.Unmarshal(tx.Meta(store.MetaBackupSeen), &r.seen) != nil || r.seen == nil {
+		if r.Holder {
+			r.seen = MetaBackupSeen.Get(tx)
+		}
+		if r.seen == nil {
 			r.seen, r.seenChanged = map[uint64]uint64{}, true
 		}
 		return tx.Err()
@@ -65,7 +67,7 @@ func (r *round) run(ctx context.Context, polite bool) error {
 		s := r.load(tx)
 		s.Cause = err.Error()
 		s.warnIfStale(fx, s.Cause)
-		saveJSON(tx, store.MetaBackup, s)
+		metaBackup.Set(tx, s)
 		return tx.Err()
 	}))
 }
@@ -182,7 +184,7 @@ func (r *round) update(ctx context.Context, began unixms.Time) error {
 func (r *round) open(ctx context.Context, root *account.Root) error {
 	if err := r.core.View(func(tx *store.Tx) error {
 		r.Hint = r.core.Docs.Number(devicesync.SettingBackup, "")
-		if doubts := tx.Number(store.MetaBackupDoubts); doubts != r.Doubts {
+		if doubts := metaBackupDoubts.Get(tx); doubts != r.Doubts {
 			r.Doubts = doubts
 			r.doubt()
 		}

@@ -2,7 +2,6 @@ package backups
 
 import (
 	"context"
-	"encoding/json"
 
 	"github.com/starling-swarm/starling/client/internal/catalog"
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -11,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// state is this device's knowledge of the backup, stored as JSON under store.MetaBackup. Only a round changes it.
+// state is this device's knowledge of the backup, stored as JSON under metaBackup. Only a round changes it.
 type state struct {
 	Device ident.DeviceID `json:"device"` // a profile that is linked again starts anew
 
@@ -29,7 +28,7 @@ type state struct {
 	Abandoned bool `json:"abandoned"` // the record was when it was last read
 
 	Hint   uint64      `json:"hint"`   // devicesync.SettingBackup at that time
-	Doubts uint64      `json:"doubts"` // store.MetaBackupDoubts at that time
+	Doubts uint64      `json:"doubts"` // metaBackupDoubts at that time
 	Next   unixms.Time `json:"next"`   // when the next round is due
 
 	// The last round, for early ones.
@@ -53,10 +52,8 @@ type state struct {
 }
 
 // load returns the state. A missing or damaged one is zero, which only makes a round read the backup again.
-func (b *Backups) load(tx *store.Tx) (s state) {
-	if json.Unmarshal(tx.Meta(store.MetaBackup), &s) != nil {
-		s = state{}
-	}
+func (b *Backups) load(tx *store.Tx) state {
+	s := metaBackup.Get(tx)
 	if s.Followed == 0 && !s.Paused { // earlier releases follow every choice
 		s.Followed = s.choice()
 	}
@@ -74,11 +71,6 @@ func (b *Backups) current() (s state, err error) {
 	return s, err
 }
 
-func saveJSON(tx *store.Tx, key string, v any) {
-	b, _ := json.Marshal(v) // the types hold only numbers, texts and times of this era
-	tx.SetMeta(key, b)
-}
-
 // save stores the round's state, together with the changes of more if that is not nil.
 func (r *round) save(more func(*store.Tx, *core.Effects) error) error {
 	return r.core.Update(func(tx *store.Tx, fx *core.Effects) error {
@@ -87,9 +79,9 @@ func (r *round) save(more func(*store.Tx, *core.Effects) error) error {
 				return err
 			}
 		}
-		saveJSON(tx, store.MetaBackup, r.state)
+		metaBackup.Set(tx, r.state)
 		if r.seenChanged {
-			saveJSON(tx, store.MetaBackupSeen, r.seen)
+			MetaBackupSeen.Set(tx, r.seen)
 			fx.Then(func() { r.seenChanged = false })
 		}
 		fx.Then(r.moved.Fire)

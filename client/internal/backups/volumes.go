@@ -157,7 +157,7 @@ func (r *round) suspectLoss(cause error) error {
 
 // doubt makes the next round due, and its audit thorough.
 func doubt(tx *store.Tx, _ *core.Effects) error {
-	tx.SetNumber(store.MetaBackupDoubts, tx.Number(store.MetaBackupDoubts)+1)
+	metaBackupDoubts.Add(tx, 1)
 	return tx.Err()
 }
 

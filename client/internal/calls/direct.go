@@ -2,7 +2,6 @@ package calls
 
 import (
 	"crypto/rand"
-	"encoding/json"
 	"math/big"
 	"time"
 
@@ -21,10 +20,6 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
-
-// metaRinging holds the invitation that rings. Commands are short-lived processes, and the one that answers
-// is not the one that received it.
-const metaRinging = "call/ringing"
 
 // An invitation is a received offer of a direct call.
 type invitation struct {
@@ -45,7 +40,7 @@ func (in invitation) row(outcome bodyv1.CallRecord_Outcome) row {
 func (e *Calls) savedInvitation() (in invitation, ok bool) {
 	_ = e.core.View(func(tx *store.Tx) error { // a store that fails ends Run
 		body := new(bodyv1.Body)
-		if json.Unmarshal(tx.Meta(metaRinging), &in) == nil && proto.Unmarshal(in.Body, body) == nil {
+		if in, ok = metaRinging.Lookup(tx); ok && proto.Unmarshal(in.Body, body) == nil {
 			in.signal = signalOf(body)
 		}
 		return nil
@@ -54,9 +49,7 @@ func (e *Calls) savedInvitation() (in invitation, ok bool) {
 }
 
 func forgetInvitation(tx *store.Tx) error {
-	if len(tx.Meta(metaRinging)) > 0 {
-		tx.SetMeta(metaRinging, nil)
-	}
+	metaRinging.Clear(tx)
 	return tx.Err()
 }
 
@@ -201,11 +194,7 @@ func (c *Call) adopt(in invitation) {
 
 func (c *Call) ring(in invitation) {
 	c.e.update(func(tx *store.Tx, fx *core.Effects) error {
-		saved, err := json.Marshal(in)
-		if err != nil {
-			return err
-		}
-		tx.SetMeta(metaRinging, saved)
+		metaRinging.Set(tx, in)
 		if c.e.ManualRinging {
 			return tx.Err()
 		}

@@ -1,7 +1,6 @@
 package calls
 
 import (
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -19,9 +18,7 @@ import (
 // traffic: fetching the groups for it would let any stranger show the nodes which groups an account is in.
 
 const (
-	// metaHeld holds the calls of accounts that are no contacts, oldest first.
-	metaHeld = "call/held"
-	maxHeld  = 64
+	maxHeld = 64
 	// A call is held for at least groupsCatchUp, and for holdFor if its caller is in no group of this account.
 	groupsCatchUp = 5 * time.Second
 	holdFor       = core.Day
@@ -38,21 +35,9 @@ type heldCall struct {
 	ReceivedAt unixms.Time     `json:"received_at"`
 }
 
-func loadHeld(tx *store.Tx) (all []heldCall) {
-	if json.Unmarshal(tx.Meta(metaHeld), &all) != nil {
-		return nil
-	}
-	return all
-}
-
-func saveHeld(tx *store.Tx, all []heldCall) {
-	b, _ := json.Marshal(all) // it has only IDs and numbers
-	tx.SetMeta(metaHeld, b)
-}
-
 // hold stores the offer of an account that is no contact.
 func (e *Calls) hold(tx *store.Tx, fx *core.Effects, m *inbox.Mail, offer *bodyv1.CallSignal) {
-	all, recent := loadHeld(tx), 0
+	all, recent := metaHeld.Get(tx), 0
 	for _, h := range all {
 		if h.From == m.Sender && m.Envelope.StoredAt.Sub(h.StoredAt) <= core.Day {
 			recent++
@@ -63,7 +48,7 @@ func (e *Calls) hold(tx *store.Tx, fx *core.Effects, m *inbox.Mail, offer *bodyv
 	}
 	all = append(all, heldCall{ID: idOf(offer), From: m.Sender, Video: offer.GetRecord().GetVideo(),
 		Seq: m.Envelope.Seq, StoredAt: m.Envelope.StoredAt, ReceivedAt: unixms.Of(fx.Now)})
-	saveHeld(tx, all[max(0, len(all)-maxHeld):])
+	metaHeld.Set(tx, all[max(0, len(all)-maxHeld):])
 	fx.Then(e.Recheck)
 }
 
@@ -84,7 +69,7 @@ func (e *Calls) releaseHeld(wait time.Duration) (pending bool) {
 	var due []heldCall
 	var fellows map[ident.AccountID]bool
 	_ = e.core.View(func(tx *store.Tx) error { // a store that fails ends Run
-		all := loadHeld(tx)
+		all := metaHeld.Get(tx)
 		if len(all) == 0 {
 			return nil
 		}
@@ -111,7 +96,7 @@ func (e *Calls) releaseHeld(wait time.Duration) (pending bool) {
 				return err
 			}
 		}
-		saveHeld(tx, slices.DeleteFunc(loadHeld(tx), func(h heldCall) bool { return slices.Contains(due, h) }))
+		metaHeld.Set(tx, slices.DeleteFunc(metaHeld.Get(tx), func(h heldCall) bool { return slices.Contains(due, h) }))
 		return tx.Err()
 	})
 	return pending

@@ -1,7 +1,6 @@
 package calls
 
 import (
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -17,8 +16,6 @@ import (
 )
 
 const (
-	// metaRooms holds the group calls in progress.
-	metaRooms  = "call/rooms"
 	joinEvery  = 30 * time.Second
 	presentFor = 2*joinEvery + 10*time.Second // after its last join
 )
@@ -51,16 +48,9 @@ func (r *room) find(id ident.AccountID) int {
 	return slices.IndexFunc(r.Present, func(p presence) bool { return p.Account == id })
 }
 
-func loadRooms(tx *store.Tx) (all []room) {
-	if json.Unmarshal(tx.Meta(metaRooms), &all) != nil {
-		return nil // the next joins restore them
-	}
-	return all
-}
-
 // roomOf returns a group's room at a time; it is empty if there is no call.
 func (e *Calls) roomOf(tx *store.Tx, group ident.GroupID, at unixms.Time) room {
-	for _, r := range loadRooms(tx) {
+	for _, r := range metaRooms.Get(tx) {
 		if r.Group == group {
 			r.expire(at)
 			r.Present = slices.DeleteFunc(r.Present, func(p presence) bool {
@@ -73,8 +63,7 @@ func (e *Calls) roomOf(tx *store.Tx, group ident.GroupID, at unixms.Time) room {
 }
 
 func saveRoom(tx *store.Tx, r room, at unixms.Time) {
-	b, _ := json.Marshal(withRoom(loadRooms(tx), r, at)) // it has only IDs and numbers
-	tx.SetMeta(metaRooms, b)
+	metaRooms.Set(tx, withRoom(metaRooms.Get(tx), r, at))
 }
 
 // withRoom returns the rooms that are in use at a time, with r as the room of its group.
@@ -94,7 +83,7 @@ func withRoom(rooms []room, r room, at unixms.Time) (out []room) {
 // Rooms returns the group calls that are in progress.
 func (e *Calls) Rooms() (out []call.Room, err error) {
 	err = e.core.View(func(tx *store.Tx) error {
-		for _, r := range loadRooms(tx) {
+		for _, r := range metaRooms.Get(tx) {
 			r = e.roomOf(tx, r.Group, e.core.NowMS())
 			public := call.Room{Group: r.Group, ID: r.ID, Video: r.Video, Rings: e.rings(tx, r)}
 			for _, p := range r.Present {

@@ -1,7 +1,6 @@
 package calls
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/starling-swarm/starling/client/call"
@@ -21,31 +20,20 @@ import (
 const RoomRings = "room_rings"
 
 const (
-	// metaSilenced holds the IDs of the last group calls that the user has declined or tried to join. They are not part
-	// of the rooms, because another device's copy can arrive before the call does.
-	metaSilenced = "call/silenced"
-	maxSilenced  = 16
+	maxSilenced = 16
 )
-
-func loadSilenced(tx *store.Tx) (ids []ident.MessageID) {
-	if json.Unmarshal(tx.Meta(metaSilenced), &ids) != nil {
-		return nil
-	}
-	return ids
-}
 
 // silence keeps a group's call from ringing on this device.
 func (e *Calls) silence(tx *store.Tx, fx *core.Effects, id ident.MessageID) {
-	ids := append(loadSilenced(tx), id)
-	b, _ := json.Marshal(ids[max(0, len(ids)-maxSilenced):]) // it has only IDs
-	tx.SetMeta(metaSilenced, b)
+	ids := append(metaSilenced.Get(tx), id)
+	metaSilenced.Set(tx, ids[max(0, len(ids)-maxSilenced):])
 	fx.Then(e.Recheck)
 }
 
 // rings reports whether a room, as roomOf returns it, should alert the user now.
 func (e *Calls) rings(tx *store.Tx, r room) bool {
 	now := e.core.NowMS()
-	if now >= r.RingsUntil || r.find(r.Caller) < 0 || slices.Contains(loadSilenced(tx), r.ID) {
+	if now >= r.RingsUntil || r.find(r.Caller) < 0 || slices.Contains(metaSilenced.Get(tx), r.ID) {
 		return false
 	}
 	muted := e.core.Millis(devicesync.ConvMuted, conv.SubjectOfPeer(r.Group)) > now
@@ -63,7 +51,7 @@ func (e *Calls) announceRinging() (pending bool) {
 	var began []ident.GroupID
 	_ = e.core.View(func(tx *store.Tx) error { // a store that fails ends Run
 		now := e.core.NowMS()
-		for _, r := range loadRooms(tx) {
+		for _, r := range metaRooms.Get(tx) {
 			if now >= r.RingsUntil {
 				continue
 			}

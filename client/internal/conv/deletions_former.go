@@ -18,9 +18,6 @@ import (
 // A former member cannot repeat its deletions in the group, and no moderator may have seen them. It therefore sends a
 // recovered contact a Removal. That names no group, and its recipient does not repeat it to the members.
 
-// metaRetracted is the prefix of the store's keys for the message IDs in a contact's last Removal.
-const metaRetracted = "retracted/"
-
 // deletedInFormerGroups returns the newest own messages that were deleted in groups of which the account is no longer a member.
 func (c *Conversations) deletedInFormerGroups(tx *store.Tx) (refs []*bodyv1.MessageRef) {
 	var all []store.Change
@@ -59,17 +56,17 @@ func (c *Conversations) retraction(tx *store.Tx, fx *core.Effects, s Origin, r *
 	for _, m := range r.GetMessages() {
 		ids = append(ids, m.GetMessageId()...)
 	}
-	tx.SetMeta(metaRetracted+s.By.String(), ids)
+	metaRetracted.For(s.By.String()).Set(tx, ids)
 	c.removeRetracted(tx, fx, s.By, ids)
 }
 
 // ApplyRetractions applies the contacts' Removals that arrived before the backup was restored.
 func (c *Conversations) ApplyRetractions(tx *store.Tx, fx *core.Effects) {
-	for text, ids := range tx.MetaUnder(metaRetracted) {
+	for text, ids := range store.ValuesUnder(tx, metaRetracted) {
 		if author, err := ident.ParseAccountID(text); err == nil {
 			c.removeRetracted(tx, fx, author, ids)
 		}
-		tx.DropMeta(metaRetracted + text)
+		metaRetracted.For(text).Drop(tx)
 	}
 }
 

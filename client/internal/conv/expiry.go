@@ -15,8 +15,6 @@ import (
 
 const (
 	timePatience = 30 * time.Second
-	// metaHiddenSince holds the time at which a run that had no answer first hid messages. Commands end before timePatience.
-	metaHiddenSince = "hidden_since"
 
 	// The delays between two checks of hidden messages, before and after the cluster has answered.
 	awaitingPoll = 250 * time.Millisecond
@@ -71,7 +69,7 @@ func (e *expiry) mayEraseAtExit() bool {
 	if e.core.TimeInDoubt() == 0 || !e.core.ClockHasJumped() {
 		return true
 	}
-	since := unixms.Time(e.core.Number(metaHiddenSince))
+	since := core.Load(e.core, metaHiddenSince.Get)
 	return since != 0 && e.core.NowMS().Sub(since) >= timePatience
 }
 
@@ -146,12 +144,12 @@ func (e *expiry) showAgain(tx *store.Tx, fx *core.Effects, stillHidden map[int64
 
 // noteHiding maintains metaHiddenSince.
 func noteHiding(tx *store.Tx, now unixms.Time, waiting bool) {
-	since := unixms.Time(tx.Number(metaHiddenSince))
+	since := metaHiddenSince.Get(tx)
 	switch {
 	case waiting && (since == 0 || since > now):
-		tx.SetNumber(metaHiddenSince, uint64(now))
+		metaHiddenSince.Set(tx, now)
 	case !waiting && since != 0:
-		tx.SetNumber(metaHiddenSince, 0)
+		metaHiddenSince.Set(tx, 0)
 	}
 }
 

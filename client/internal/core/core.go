@@ -203,15 +203,6 @@ func (c *Core) SetKeys(state *account.State) error {
 // Kick makes the outbox look for deliveries to an account or a group.
 func (c *Core) Kick(peer ident.Peer) { c.Hooks.Kick(peer.Key()) }
 
-// Number returns a number from the store's meta table, or 0 if it is unset or the store is closed.
-func (c *Core) Number(key string) (n uint64) {
-	c.View(func(tx *store.Tx) error {
-		n = tx.Number(key)
-		return nil
-	})
-	return n
-}
-
 // NowMS returns the client time in milliseconds.
 func (c *Core) NowMS() unixms.Time { return unixms.Of(c.Net.Now()) }
 

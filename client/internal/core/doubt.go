@@ -14,8 +14,8 @@ const DoubtLasts = 30 * time.Second
 // compare them. Without a doubt they do so once a day.
 func (c *Core) Doubt(tx *store.Tx, fx *Effects) {
 	now := unixms.Of(fx.Now)
-	if last := unixms.Time(tx.Number(store.MetaDoubtAt)); now < last || now.Sub(last) >= DoubtLasts {
-		tx.SetNumber(store.MetaDoubtAt, uint64(now))
+	if last := MetaDoubtAt.Get(tx); now < last || now.Sub(last) >= DoubtLasts {
+		MetaDoubtAt.Set(tx, now)
 	}
 	fx.Then(c.Doubted.Fire)
 }
@@ -26,8 +26,8 @@ const droppedEvery = time.Hour
 // NoteDropped records that mail or copies gave way in the own mailbox, which another device may not have fetched.
 func (c *Core) NoteDropped(tx *store.Tx, fx *Effects) {
 	now := unixms.Of(fx.Now)
-	tx.SetNumber(store.MetaDroppedAt, uint64(now))
-	if now.Sub(unixms.Time(tx.Number(store.MetaDoubtAt))).Abs() >= droppedEvery {
+	MetaDroppedAt.Set(tx, now)
+	if now.Sub(MetaDoubtAt.Get(tx)).Abs() >= droppedEvery {
 		c.Doubt(tx, fx)
 	}
 }

@@ -205,7 +205,7 @@ func (c *Core) renew(ctx context.Context) error {
 			}
 			if err := c.UpdateLazy(func(tx *store.Tx, _ *Effects) error {
 				p.save(tx)
-				c.NoteWitness(tx, store.MetaWitnessToken, &witness)
+				c.NoteWitness(tx, metaWitnessToken, &witness)
 				return tx.Err()
 			}); err != nil {
 				return err

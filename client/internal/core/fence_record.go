@@ -22,7 +22,7 @@ func (t token) follows(seq envelope.Seq) bool {
 	return binary.BigEndian.Uint64(t[16:]) == 0 && uint64(seq) <= binary.BigEndian.Uint64(t[24:])
 }
 
-// fenceRecord is the persistent state of a device's fencing token, stored under store.MetaFence.
+// fenceRecord is the persistent state of a device's fencing token, stored under metaFence.
 type fenceRecord struct {
 	device ident.DeviceID
 	state  uint8
@@ -64,7 +64,7 @@ func fenceRecordOf(tx *store.Tx, me ident.DeviceID) fenceRecord {
 
 // lastFenceRecord returns the stored record, even if it belongs to the profile's device before a relink.
 func lastFenceRecord(tx *store.Tx) (p fenceRecord) {
-	s := cryptobyte.String(tx.Meta(store.MetaFence))
+	s := cryptobyte.String(metaFence.Get(tx))
 	if !s.CopyBytes(p.device[:]) || !s.ReadUint8(&p.state) || !s.ReadUint64((*uint64)(&p.head)) ||
 		!s.CopyBytes(p.next[:]) {
 		return fenceRecord{}
@@ -94,5 +94,5 @@ func (p fenceRecord) save(tx *store.Tx) {
 	for _, t := range p.acked {
 		b = append(b, t[:]...)
 	}
-	tx.SetMeta(store.MetaFence, b)
+	metaFence.Set(tx, b)
 }

@@ -35,13 +35,13 @@ func (c *Core) Withheld(tx *store.Tx, at unixms.Time) bool {
 // or another device began to send it a history.
 func (c *Core) LowerFloor(tx *store.Tx) {
 	me := c.Keys.Device()
-	tx.SetMeta(store.MetaNoFloor, me[:])
+	metaNoFloor.Set(tx, me[:])
 }
 
 // FloorLowered reports whether LowerFloor was called.
 func (c *Core) FloorLowered(tx *store.Tx) bool {
 	me := c.Keys.Device()
-	return string(tx.Meta(store.MetaNoFloor)) == string(me[:])
+	return string(metaNoFloor.Get(tx)) == string(me[:])
 }
 
 // HistoryLimit returns the time from which a device may have the account's messages, and whether the shared documents

@@ -12,29 +12,22 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// CursorKey is the store key of the sequence number up to which the own mailbox has been applied. The cursor
-// is written in the same transaction as the envelopes, and is the only record of what was received.
-const CursorKey = "cursor"
-
-// UnconfirmedKey is the store key of the own mailbox's Unconfirmed, which is written with the cursor.
-const UnconfirmedKey = "tail"
-
 // UnconfirmedOf returns the unconfirmed part of the own mailbox and its cursor.
 func UnconfirmedOf(tx *store.Tx) (Unconfirmed, envelope.Seq) {
-	cursor := envelope.Seq(tx.Number(CursorKey))
-	return DecodeUnconfirmed(tx.Meta(UnconfirmedKey), cursor), cursor
+	cursor := envelope.Seq(MetaCursor.Get(tx))
+	return DecodeUnconfirmed(metaUnconfirmed.Get(tx), cursor), cursor
 }
 
 // SetUnconfirmed stores the unconfirmed part of the own mailbox and its cursor.
 func SetUnconfirmed(tx *store.Tx, t Unconfirmed, cursor envelope.Seq) {
-	tx.SetMeta(UnconfirmedKey, t.Encode())
-	tx.SetNumber(CursorKey, uint64(cursor))
+	metaUnconfirmed.Set(tx, t.Encode())
+	MetaCursor.Set(tx, uint64(cursor))
 }
 
 // Cursor returns the sequence number up to which the own mailbox has been applied.
 func (c *Core) Cursor() (n envelope.Seq) {
 	c.View(func(tx *store.Tx) error {
-		n = envelope.Seq(tx.Number(CursorKey))
+		n = envelope.Seq(MetaCursor.Get(tx))
 		return nil
 	})
 	return n

@@ -52,7 +52,7 @@ func Vacant(p *profile.Profile) (bool, error) {
 // Restoring reports whether a restore was detected and the mailbox does not accept this device yet.
 func Restoring(p *profile.Profile) (is bool) {
 	p.DB.View(func(tx *store.Tx) error {
-		is = tx.Number(store.MetaRestoring) != 0
+		is = metaRestoring.Get(tx) != 0
 		return nil
 	})
 	return is
@@ -69,13 +69,13 @@ func Refetch(tx *store.Tx, keys *Keyring) {
 			p.save(tx)
 		}
 		id := keys.Account()
-		tx.SetMeta(store.MetaAccount, id[:])
+		profile.MetaAccount.Set(tx, id[:])
 	}
-	if tx.Meta(store.MetaStage) == nil && (keys != nil && keys.inUse() || tx.CountMessages() > 0) {
-		tx.SetMeta(store.MetaStage, []byte(profile.StageReady))
+	if profile.MetaStage.Get(tx) == nil && (keys != nil && keys.inUse() || tx.CountMessages() > 0) {
+		profile.MetaStage.Set(tx, []byte(profile.StageReady))
 	}
-	tx.SetMeta(UnconfirmedKey, nil)
-	tx.SetNumber(CursorKey, uint64(first))
+	metaUnconfirmed.Set(tx, nil)
+	MetaCursor.Set(tx, uint64(first))
 }
 
 // PinCluster returns the pinned cluster file after updating it from given, or pins given. keys, which are nil if

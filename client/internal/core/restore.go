@@ -52,7 +52,7 @@ var errForked = fault.New(fault.Unavailable, "open mailbox",
 		`this device's: run "sessionctl restore --no-wait" here with the recovery phrase, which keeps the history`).
 	Because(reason.KeysForked)
 
-// The values of store.MetaRestoring.
+// The values of metaRestoring.
 const (
 	restoringKeys   = 1 // the mailbox may not know this device's keys
 	restoringForked = 2 // it has a conflicting generation instead
@@ -73,9 +73,9 @@ type restoreCheck struct {
 // remember the hash.
 const witnessSize = 2 + 32 + 8
 
-// NoteWitness records that the own mailbox holds e. key is store.MetaWitnessRead or store.MetaWitnessToken.
+// NoteWitness records that the own mailbox holds e. key is MetaWitnessRead or metaWitnessToken.
 // It returns false if e is too short-lived to serve.
-func (c *Core) NoteWitness(tx *store.Tx, key string, e *envelope.Envelope) bool {
+func (c *Core) NoteWitness(tx *store.Tx, key store.BytesKey, e *envelope.Envelope) bool {
 	until := e.StoredAt.Add(JournalLife)
 	if e.Expiry != 0 {
 		until = e.Expiry.Add(-minComparedLife)
@@ -85,7 +85,7 @@ func (c *Core) NoteWitness(tx *store.Tx, key string, e *envelope.Envelope) bool 
 	}
 	hash := envelope.HashOf(c.Mailbox, e.Namespace, e.Key, e.Body)
 	w := append(binary.BigEndian.AppendUint16(nil, uint16(e.Namespace)), hash[:]...)
-	tx.SetMeta(key, binary.BigEndian.AppendUint64(w, uint64(until)))
+	key.Set(tx, binary.BigEndian.AppendUint64(w, uint64(until)))
 	return true
 }
 
@@ -111,13 +111,13 @@ const maxUnchecked = 10
 // saveWitnesses adds the current witnesses to those that await a check. If there are too many, it keeps the oldest,
 // which show an earlier restore, and the current ones, which show the next.
 func saveWitnesses(tx *store.Tx) {
-	current := slices.Concat(tx.Meta(store.MetaWitnessRead), tx.Meta(store.MetaWitnessToken))
-	saved := tx.Meta(store.MetaUnchecked)
+	current := slices.Concat(MetaWitnessRead.Get(tx), metaWitnessToken.Get(tx))
+	saved := metaUnchecked.Get(tx)
 	if bytes.HasSuffix(saved, current) {
 		return
 	}
 	keep := min(len(saved), maxUnchecked*witnessSize-len(current))
-	tx.SetMeta(store.MetaUnchecked, slices.Concat(saved[:keep], current))
+	metaUnchecked.Set(tx, slices.Concat(saved[:keep], current))
 }
 
 // RunRestoreChecks runs the checks that are due until ctx ends.
@@ -211,16 +211,16 @@ func (c *Core) checkRestore(ctx context.Context) error {
 		}
 		found = max(found, stated)
 		// If a connection has ended meanwhile, the answer covers neither its witnesses nor what became of the cluster.
-		if c.restore.scheduled.Load() == scheduled && len(tx.Meta(store.MetaUnchecked)) > 0 {
-			tx.SetMeta(store.MetaUnchecked, nil)
+		if c.restore.scheduled.Load() == scheduled && len(metaUnchecked.Get(tx)) > 0 {
+			metaUnchecked.Set(tx, nil)
 		}
-		if found == lostNothing || tx.Number(store.MetaRestoring) != 0 {
+		if found == lostNothing || metaRestoring.Get(tx) != 0 {
 			return tx.Err()
 		}
-		tx.SetNumber(store.MetaRestoring, restoringKeys)
-		tx.SetNumber(store.MetaRestoredAt, uint64(unixms.Of(fx.Now)))
+		metaRestoring.Set(tx, restoringKeys)
+		MetaRestoredAt.Set(tx, unixms.Of(fx.Now))
 		if found > lostToken && stated != lostMail {
-			tx.SetNumber(store.MetaRestoreTime, uint64(unixms.Of(fx.Now)))
+			metaRestoreTime.Set(tx, unixms.Of(fx.Now))
 		}
 		if found > lostToken && !c.expectsLoss() {
 			fx.Emit(notice)
@@ -253,9 +253,9 @@ func (c *Core) checkRestore(ctx context.Context) error {
 		if KeysLost(tx) {
 			fx.Emit(Event{Kind: EventAccount, Text: "devices"})
 		}
-		tx.SetNumber(store.MetaRestoring, 0)
-		for _, key := range []string{store.MetaWitnessRead, store.MetaWitnessToken, store.MetaUnchecked} {
-			tx.SetMeta(key, nil)
+		metaRestoring.Set(tx, 0)
+		for _, key := range []store.BytesKey{MetaWitnessRead, metaWitnessToken, metaUnchecked} {
+			key.Set(tx, nil)
 		}
 		for _, f := range c.Hooks.Restored {
 			if err := f(tx, fx); err != nil {
@@ -268,7 +268,7 @@ func (c *Core) checkRestore(ctx context.Context) error {
 
 // explainLostKeys returns why the account's generations cannot be replayed. It tells the user each reason once.
 func (c *Core) explainLostKeys(ctx context.Context) error {
-	if c.Number(store.MetaRestoring) == restoringForked {
+	if Load(c, metaRestoring.Get) == restoringForked {
 		return errForked
 	}
 	certs, err := c.ReadCerts(ctx, 0, 0)
@@ -283,30 +283,30 @@ func (c *Core) explainLostKeys(ctx context.Context) error {
 			}
 		})
 	}
-	if c.Number(store.MetaRestoring) == state {
+	if Load(c, metaRestoring.Get) == state {
 		return why
 	}
 	return errors.Join(why, c.Update(func(tx *store.Tx, fx *Effects) error {
-		tx.SetNumber(store.MetaRestoring, state)
+		metaRestoring.Set(tx, state)
 		fx.Emit(Event{Kind: EventNotice, Text: why.Detail, Reason: why.Reason})
 		return tx.Err()
 	}))
 }
 
 // KeysLost reports whether the mailbox does not accept this device, and its journal has not changed that.
-func KeysLost(tx *store.Tx) bool { return tx.Number(store.MetaRestoring) > restoringKeys }
+func KeysLost(tx *store.Tx) bool { return metaRestoring.Get(tx) > restoringKeys }
 
 // noteDamage records the directory's count of losses, and reports whether it has risen since an earlier connection.
 // A restore can lower it. Call it before noteDirectory.
 func (c *Core) noteDamage(tx *store.Tx) bool {
 	d := c.Net.Directory()
-	if d == nil || uint64(d.Params.Losses()) == tx.Number(store.MetaLosses) {
+	if d == nil || uint64(d.Params.Losses()) == metaLosses.Get(tx) {
 		return false
 	}
-	was, now := tx.Number(store.MetaLosses), uint64(d.Params.Losses())
-	tx.SetNumber(store.MetaLosses, now)
+	was, now := metaLosses.Get(tx), uint64(d.Params.Losses())
+	metaLosses.Set(tx, now)
 	risen := (now-was)%directory.LossesModulus < directory.LossesModulus/2
-	return risen && tx.Number(store.MetaAdminSets) != 0
+	return risen && metaAdminSets.Get(tx) != 0
 }
 
 // noteDirectory records the restore that the directory states, and returns the loss that it implies if this
@@ -317,16 +317,16 @@ func (c *Core) noteDirectory(tx *store.Tx) loss {
 	if d == nil {
 		return lostNothing
 	}
-	restored := uint64(d.Params.RestoredAt())
-	fresh := restored > tx.Number(store.MetaRestoreTime)
+	restored := d.Params.RestoredAt()
+	fresh := restored > metaRestoreTime.Get(tx)
 	if fresh {
-		tx.SetNumber(store.MetaRestoreTime, restored)
+		metaRestoreTime.Set(tx, restored)
 	}
-	was, now := tx.Number(store.MetaAdminSets), 1+d.AdminSet()
+	was, now := metaAdminSets.Get(tx), 1+d.AdminSet()
 	if now <= was {
 		return lostNothing
 	}
-	tx.SetNumber(store.MetaAdminSets, now)
+	metaAdminSets.Set(tx, now)
 	switch {
 	case was == 0: // this device's first connection
 		return lostNothing
@@ -338,5 +338,5 @@ func (c *Core) noteDirectory(tx *store.Tx) loss {
 
 // RecentlyRestored reports whether a restore was detected within RestoreWindow.
 func (c *Core) RecentlyRestored() bool {
-	return c.NowMS().Sub(unixms.Time(c.Number(store.MetaRestoredAt))) < RestoreWindow
+	return c.NowMS().Sub(Load(c, MetaRestoredAt.Get)) < RestoreWindow
 }

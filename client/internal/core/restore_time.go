@@ -11,7 +11,7 @@ import (
 // it is the time at which this device noticed it. No single replica of several can cause a result, so it may delay
 // changes of keys.
 func (c *Core) RestoreTime(tx *store.Tx) unixms.Time {
-	t := unixms.Time(tx.Number(store.MetaRestoreTime))
+	t := metaRestoreTime.Get(tx)
 	if d := c.Net.Directory(); d != nil {
 		return max(t, d.Params.RestoredAt())
 	}
@@ -20,7 +20,7 @@ func (c *Core) RestoreTime(tx *store.Tx) unixms.Time {
 
 // SuspectedAt returns when this device last had any sign of a restore, or 0. A single node can cause one.
 func (c *Core) SuspectedAt(tx *store.Tx) unixms.Time {
-	return max(c.RestoreTime(tx), unixms.Time(tx.Number(store.MetaRestoredAt)))
+	return max(c.RestoreTime(tx), MetaRestoredAt.Get(tx))
 }
 
 // SuspectsRestore reports whether other devices may still store changes that a restore has undone.

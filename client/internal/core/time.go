@@ -13,13 +13,6 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// clockKey is the store key of the latest time that this device has accepted as past.
-const clockKey = "clock"
-
-// metaLastTime holds the client time at which the device was last online. Unlike clockKey, it follows a cluster whose clock is
-// set back.
-const metaLastTime = "last_time"
-
 // maxStep is the largest jump between two time checks that needs no confirmation by further nodes.
 const maxStep = 24 * time.Hour
 
@@ -54,13 +47,13 @@ func (c *Core) TimeInDoubt() time.Duration { return c.Net.Status().TimeInDoubt }
 
 // ClockHasJumped reports whether the client time is more than maxStep after the last that was confirmed.
 func (c *Core) ClockHasJumped() bool {
-	mark := unixms.Time(c.Number(clockKey))
+	mark := Load(c, metaClock.Get)
 	return mark == 0 || c.NowMS().Sub(mark) > maxStep
 }
 
 // lastTime returns the time before which the client time is not taken to be, or the zero time.
 func (c *Core) lastTime() time.Time {
-	if ms := unixms.Time(c.Number(metaLastTime)); ms != 0 {
+	if ms := Load(c, metaLastTime.Get); ms != 0 {
 		return ms.Time()
 	}
 	return time.Time{}
@@ -81,15 +74,15 @@ func (c *Core) SaveLastTime() error {
 		return nil
 	}
 	return c.UpdateLazy(func(tx *store.Tx, fx *Effects) error {
-		tx.SetNumber(metaLastTime, uint64(unixms.Of(fx.Now)))
+		metaLastTime.Set(tx, unixms.Of(fx.Now))
 		return tx.Err()
 	})
 }
 
 // NoteTime raises the clock's high-water mark to t, unless that is a jump of more than maxStep.
 func (c *Core) NoteTime(tx *store.Tx, t time.Time) {
-	if mark := unixms.Time(tx.Number(clockKey)); mark == 0 || t.Sub(mark.Time()) <= maxStep {
-		tx.Advance(clockKey, uint64(t.UnixMilli()))
+	if mark := metaClock.Get(tx); mark == 0 || t.Sub(mark.Time()) <= maxStep {
+		metaClock.Advance(tx, unixms.Of(t))
 	}
 }
 
@@ -103,21 +96,21 @@ func (c *Core) VerifiedTime(ctx context.Context) (time.Time, error) {
 		return t, err
 	}
 	t = earlier(t, at)
-	var mark uint64
+	var mark unixms.Time
 	if err := c.View(func(tx *store.Tx) error {
-		mark = tx.Number(clockKey)
+		mark = metaClock.Get(tx)
 		return nil
 	}); err != nil {
 		return t, err
 	}
-	if mark != 0 && t.Sub(unixms.Time(mark).Time()) > maxStep {
+	if mark != 0 && t.Sub(mark.Time()) > maxStep {
 		if _, at, err = c.askTime(ctx, asked); err != nil {
 			return t, err
 		}
 		t = earlier(t, at)
 	}
 	return t, c.UpdateLazy(func(tx *store.Tx, _ *Effects) error {
-		tx.Advance(clockKey, uint64(t.UnixMilli()))
+		metaClock.Advance(tx, unixms.Of(t))
 		return nil
 	})
 }

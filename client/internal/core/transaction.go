@@ -109,3 +109,12 @@ func (c *Core) Announce(facts ...Event) {
 		return nil
 	})
 }
+
+// Load returns the result of get in a transaction of its own, or the zero value if the store is closed or damaged.
+func Load[T any](c *Core, get func(*store.Tx) T) (value T) {
+	_ = c.View(func(tx *store.Tx) error { // a store that fails ends Run
+		value = get(tx)
+		return nil
+	})
+	return value
+}

@@ -18,11 +18,6 @@ import (
 // A removed device keeps the account's admission key. So the devices tell a cluster that requires invitations
 // which of them remain: see package admission. They keep what the recovery phrase has signed for it, because the
 // cluster may be unreachable or open when the phrase is typed, or be restored from a backup later.
-const (
-	metaKeeper  = "keeper"  // the public key of the keeper
-	metaReclaim = "reclaim" // the last signed admission.Reclaim
-	metaListed  = "listed"  // what the cluster was last told
-)
 
 // UseKeeper makes the client present the phrase's key to guards until it is closed, so that a cluster admits it even
 // if the device was removed.
@@ -37,7 +32,7 @@ func (c *Manager) UseKeeper(root *account.Root) {
 func (c *Manager) noteKeeper(root *account.Root) error {
 	keeper := root.KeeperKey(c.core.Cluster.ID).Public()
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetMeta(metaKeeper, keeper[:])
+		metaKeeper.Set(tx, keeper[:])
 		return tx.Err()
 	})
 }
@@ -77,7 +72,7 @@ func (c *Manager) reclaim(ctx context.Context, root *account.Root) error {
 	}
 	signed := c.listing(admission.Reclaim, true).Sign(root.KeeperKey(c.core.Cluster.ID))
 	if err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetMeta(metaReclaim, signed)
+		metaReclaim.Set(tx, signed)
 		return tx.Err()
 	}); err != nil {
 		return err
@@ -106,7 +101,7 @@ func (c *Manager) publishRemoval(ctx context.Context) error {
 }
 
 // ForgetPublishedDevices makes PublishDevices tell the cluster again.
-func ForgetPublishedDevices(tx *store.Tx) { tx.SetMeta(metaListed, nil) }
+func ForgetPublishedDevices(tx *store.Tx) { metaListed.Set(tx, nil) }
 
 // PublishDevices tells the cluster of changes to the account's devices. It does nothing if the cluster is open or
 // has nodes that are too old. Errors: Unavailable.
@@ -125,7 +120,7 @@ func (c *Manager) publishDevices(ctx context.Context) error {
 	}
 	var keeper, reclaim, told []byte
 	if err := c.core.View(func(tx *store.Tx) error {
-		keeper, reclaim, told = tx.Meta(metaKeeper), tx.Meta(metaReclaim), tx.Meta(metaListed)
+		keeper, reclaim, told = metaKeeper.Get(tx), metaReclaim.Get(tx), metaListed.Get(tx)
 		return tx.Err()
 	}); err != nil {
 		return err
@@ -147,7 +142,7 @@ func (c *Manager) publishDevices(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(err, c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetMeta(metaListed, want)
+		metaListed.Set(tx, want)
 		return tx.Err()
 	}))
 }

@@ -23,7 +23,7 @@ import (
 func (c *Manager) scheduleAnnouncements() error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		for _, id := range c.people.Contacts() {
-			tx.SetNumber(store.MetaUntold+id.String(), 1)
+			metaUntold.For(id.String()).Set(tx, true)
 		}
 		fx.Then(c.Untold.Fire)
 		return tx.Err()
@@ -33,16 +33,16 @@ func (c *Manager) scheduleAnnouncements() error {
 // AnnounceRecovery calls greet to queue a message for each contact that has yet to be told of a recovery. It skips those
 // who have no day key, whose message would wait in the outbox for as long as they are away. Errors: Unavailable.
 func (c *Manager) AnnounceRecovery(ctx context.Context, greet func(*store.Tx, *people.Person, unixms.Time) error) error {
-	var untold map[string][]byte
+	var untold []string
 	if err := c.core.View(func(tx *store.Tx) error {
-		untold = tx.MetaUnder(store.MetaUntold)
+		untold = metaUntold.Suffixes(tx)
 		return tx.Err()
 	}); err != nil {
 		return err
 	}
 	var g errgroup.Group
 	g.SetLimit(contactsAtOnce)
-	for text := range untold {
+	for _, text := range untold {
 		g.Go(func() error { return c.announceTo(ctx, text, greet) })
 	}
 	return g.Wait()
@@ -60,8 +60,8 @@ func (c *Manager) announceTo(ctx context.Context, text string,
 		return cmp.Or(err, ctx.Err())
 	}
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		due := tx.Number(store.MetaUntold+text) != 0
-		tx.DropMeta(store.MetaUntold + text)
+		due := metaUntold.For(text).Get(tx)
+		metaUntold.For(text).Drop(tx)
 		p, err := c.people.Get(tx, id)
 		if err != nil || !due || !p.Sealable(fx.Now) || !p.Approved || c.people.Blocked(id) || c.people.Contested(&p.Peer) {
 			return tx.Err()

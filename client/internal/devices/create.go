@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/profile"
 
 	"golang.org/x/sync/errgroup"
@@ -36,11 +37,11 @@ func (c *Manager) markReady() error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		var first envelope.Seq
 		c.core.Keys.Read(func(s *account.State) { first = s.FirstSeq() })
-		tx.Advance(core.CursorKey, uint64(first))
-		tx.SetMeta(store.MetaStage, []byte(profile.StageReady))
-		tx.SetMeta(store.MetaAccount, c.core.Me[:])
+		core.MetaCursor.Advance(tx, uint64(first))
+		profile.MetaStage.Set(tx, []byte(profile.StageReady))
+		profile.MetaAccount.Set(tx, c.core.Me[:])
 		c.RecordChanges(tx, fx, nil)
-		if tx.Number(store.MetaOnlineAt) == 0 {
+		if inbox.MetaOnlineAt.Get(tx) == 0 {
 			c.in.MarkOnline(tx, unixms.Of(fx.Now))
 		}
 		return nil

@@ -26,7 +26,7 @@ const publishPatience = 5 * time.Second
 // publishedUntil returns the last day of which this device knows that its generation has a record, or 0.
 func (c *Manager) publishedUntil() uint32 {
 	_, g, _ := c.core.Keys.Summary()
-	if until := c.core.Number(store.MetaRecordsUntil); until>>32 == uint64(g) {
+	if until := core.Load(c.core, MetaRecordsUntil.Get); until>>32 == uint64(g) {
 		return uint32(until)
 	}
 	return 0
@@ -43,7 +43,7 @@ func (c *Manager) NoteFirstRecords(tx *store.Tx, a *account.Adoption) {
 // notePublished records that the first days of the current generation have records.
 func (c *Manager) notePublished(tx *store.Tx, days int) {
 	_, g, _ := c.core.Keys.Summary()
-	tx.SetNumber(store.MetaRecordsUntil, uint64(g)<<32|uint64(c.core.LastCertAt().Day()+uint32(days)-1))
+	MetaRecordsUntil.Set(tx, uint64(g)<<32|uint64(c.core.LastCertAt().Day()+uint32(days)-1))
 }
 
 // TryPublishDayKeys is PublishDayKeys for a caller that may stop before the periodic call. That call repairs a failure.
@@ -90,7 +90,7 @@ func (c *Manager) PublishDayKeys(ctx context.Context) error {
 func (c *Manager) publishDays(ctx context.Context, days int) error {
 	now := c.core.Net.Now()
 	_, g, _ := c.core.Keys.Summary()
-	noted, lastLoss := c.core.Number(store.MetaRecordsUntil), c.core.Number(store.MetaRestoredAt)
+	noted, lastLoss := core.Load(c.core, MetaRecordsUntil.Get), core.Load(c.core, core.MetaRestoredAt.Get)
 	until := c.publishedUntil()
 	var have map[uint32]bool
 	if until == 0 {
@@ -126,8 +126,8 @@ func (c *Manager) publishDays(ctx context.Context, days int) error {
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		// A loss that was noticed meanwhile may include the records that this round has skipped.
-		if tx.Number(store.MetaRecordsUntil) >= noted && tx.Number(store.MetaRestoredAt) == lastLoss {
-			tx.SetNumber(store.MetaRecordsUntil, uint64(g)<<32|uint64(last))
+		if MetaRecordsUntil.Get(tx) >= noted && core.MetaRestoredAt.Get(tx) == lastLoss {
+			MetaRecordsUntil.Set(tx, uint64(g)<<32|uint64(last))
 		}
 		return nil
 	})

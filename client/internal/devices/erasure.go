@@ -12,14 +12,6 @@ import (
 )
 
 // Keys in the store's table meta; the values are Unix milliseconds.
-const (
-
-	// fetchedKey is the instant up to which this device has fetched and opened everything.
-	fetchedKey = "fetched"
-)
-
-// FetchedKey is the key of the instant up to which another device has fetched.
-func FetchedKey(d ident.DeviceID) string { return fetchedKey + "/" + d.String() }
 
 // RotateIfDue starts the next generation when it is this device's turn or its slot key is old, and removes silent devices.
 func (c *Manager) RotateIfDue(ctx context.Context) error {
@@ -109,7 +101,7 @@ func (c *Manager) overDays(t time.Time) (over, due bool, err error) {
 		ackedMS = unixms.Of(acked)
 	}
 	err = c.core.View(func(tx *store.Tx) error {
-		own = unixms.Time(tx.Number(fetchedKey))
+		own = metaFetched.Get(tx)
 		over = own < c.core.RestoreTime(tx) // the other devices wait for this one's report
 		return nil
 	})
@@ -126,8 +118,8 @@ func (c *Manager) overDays(t time.Time) (over, due bool, err error) {
 func (c *Manager) ackedTime() (t time.Time, err error) {
 	err = c.core.View(func(tx *store.Tx) error {
 		c.core.Keys.Read(func(s *account.State) {
-			t = s.Acked(unixms.Time(tx.Number(fetchedKey)),
-				func(d ident.DeviceID) unixms.Time { return unixms.Time(tx.Number(FetchedKey(d))) })
+			t = s.Acked(metaFetched.Get(tx),
+				func(d ident.DeviceID) unixms.Time { return MetaFetchedBy.For(d.String()).Get(tx) })
 		})
 		return nil
 	})
@@ -145,7 +137,7 @@ func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
 		return err
 	}
 	if err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.Advance(fetchedKey, uint64(t.UnixMilli()))
+		metaFetched.Advance(tx, unixms.Of(t))
 		if c.core.Keys.ManyDevices() {
 			tx.AddDelivery(&store.Delivery{Kind: store.DeliveryFetched, Peer: c.core.Me.Key(),
 				SentAt: unixms.Of(t)})
@@ -173,7 +165,7 @@ func (c *Manager) ApplyFetched(tx *store.Tx, fx *core.Effects, body []byte, stor
 		c.core.Log.Debug("acknowledgement dropped", "error", refused)
 		return nil
 	}
-	tx.Advance(FetchedKey(f.Device), uint64(max(f.UpTo, 0)))
+	MetaFetchedBy.For(f.Device.String()).Advance(tx, max(f.UpTo, 0))
 	c.Hooks.UpkeepDue()
 	return tx.Err()
 }

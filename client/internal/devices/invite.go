@@ -79,14 +79,11 @@ func (c *Manager) answer(ctx context.Context, i account.Invite, o *account.Offer
 	return err
 }
 
-// answerKey is the meta key of the last answer to an invitation: mailbox, device ID and encrypted bytes.
-const answerKey = "link_answer"
-
 // sealAnswer seals the answer to an invitation, once.
 func (c *Manager) sealAnswer(i account.Invite, o *account.Offer) (blob []byte, err error) {
 	mailbox := i.Rendezvous().Mailbox
 	err = c.core.Update(func(tx *store.Tx, _ *core.Effects) (err error) {
-		if kept, ok := bytes.CutPrefix(tx.Meta(answerKey), append(mailbox[:], o.Device[:]...)); ok {
+		if kept, ok := bytes.CutPrefix(metaLinkAnswer.Get(tx), append(mailbox[:], o.Device[:]...)); ok {
 			blob = kept
 			return nil
 		}
@@ -94,7 +91,7 @@ func (c *Manager) sealAnswer(i account.Invite, o *account.Offer) (blob []byte, e
 		if err != nil {
 			return err
 		}
-		tx.SetMeta(answerKey, slices.Concat(mailbox[:], o.Device[:], blob))
+		metaLinkAnswer.Set(tx, slices.Concat(mailbox[:], o.Device[:], blob))
 		return tx.Err()
 	})
 	return blob, err
@@ -105,7 +102,7 @@ func (c *Manager) answered(i account.Invite) (d ident.DeviceID, ok bool) {
 	mailbox := i.Rendezvous().Mailbox
 	c.core.View(func(tx *store.Tx) error {
 		var rest []byte
-		if rest, ok = bytes.CutPrefix(tx.Meta(answerKey), mailbox[:]); ok && len(rest) >= len(d) {
+		if rest, ok = bytes.CutPrefix(metaLinkAnswer.Get(tx), mailbox[:]); ok && len(rest) >= len(d) {
 			copy(d[:], rest)
 		}
 		return nil

@@ -52,7 +52,7 @@ func (c *Manager) RecordChanges(tx *store.Tx, fx *core.Effects, by *account.Adop
 	}
 	for _, t := range tombs {
 		tx.DropLink(t.ID)
-		tx.DropMeta(warnedKey(t.ID))
+		metaWarned.For(t.ID.String()).Drop(tx)
 		who := t.By
 		e := store.DeviceEvent{Kind: "revoked", Device: t.ID, At: t.At}
 		if who != (ident.DeviceID{}) {

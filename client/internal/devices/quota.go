@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -47,11 +48,11 @@ func (c *Manager) fetchMail(ctx context.Context) (own, all unixms.Time, err erro
 	}
 	// Unseen mail is newer than seen mail, whatever the clocks say. fetchUpTo confirms what was seen before it, or
 	// reads it again, and puts it on disk.
-	own = unixms.Time(c.core.Number(store.MetaNewestMail))
+	own = core.Load(c.core, inbox.MetaNewestMail.Get)
 	if err := c.fetchUpTo(ctx, t); err != nil {
 		return 0, 0, err
 	}
-	own = min(own, unixms.Time(c.core.Number(store.MetaNewestMail)), unixms.Of(t.Add(clockSkew)))
+	own = min(own, core.Load(c.core, inbox.MetaNewestMail.Get), unixms.Of(t.Add(clockSkew)))
 	if !c.core.Keys.ManyDevices() {
 		return own, own, nil
 	}
@@ -66,7 +67,7 @@ func (c *Manager) fetchMail(ctx context.Context) (own, all unixms.Time, err erro
 // mailbox's info, which may be nil.
 func (c *Manager) emptyInbox(ctx context.Context, before unixms.Time) (*envelope.MailboxInfo, error) {
 	ops := []envelope.Op{envelope.Info{}}
-	if before > unixms.Time(c.core.Number(store.MetaSpent)) {
+	if before > core.Load(c.core, metaSpent.Get) {
 		ops = []envelope.Op{envelope.DeleteBefore{Namespace: envelope.Inbox, Before: before}, envelope.Info{}}
 	}
 	for range core.MaxDeleteRounds {
@@ -76,7 +77,7 @@ func (c *Manager) emptyInbox(ctx context.Context, before unixms.Time) (*envelope
 		}
 		if !resp.Results[0].More {
 			return resp.Results[len(ops)-1].Info, c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-				tx.Advance(store.MetaSpent, uint64(max(before, 0)))
+				metaSpent.Advance(tx, max(before, 0))
 				return tx.Err()
 			})
 		}
@@ -119,8 +120,8 @@ func (c *Manager) CheckQuota(ctx context.Context) error {
 	now, due := c.core.NowMS(), false
 	var fetched uint64
 	err := c.core.View(func(tx *store.Tx) error {
-		due = now.Sub(unixms.Time(tx.Number(store.MetaRoomAt))) >= quotaCheckEvery || c.in.Filling(tx)
-		fetched = tx.Number(store.MetaRoomBytes)
+		due = now.Sub(metaRoomAt.Get(tx)) >= quotaCheckEvery || c.in.Filling(tx)
+		fetched = inbox.MetaRoomBytes.Get(tx)
 		return tx.Err()
 	})
 	if err != nil || !due {
@@ -131,17 +132,17 @@ func (c *Manager) CheckQuota(ctx context.Context) error {
 		return err
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		tx.SetNumber(store.MetaRoomAt, uint64(now))
-		counted := tx.Number(store.MetaRoomBytes)
-		tx.SetNumber(store.MetaRoomBytes, counted-min(fetched, counted))
+		metaRoomAt.Set(tx, now)
+		counted := inbox.MetaRoomBytes.Get(tx)
+		inbox.MetaRoomBytes.Set(tx, counted-min(fetched, counted))
 		if info == nil {
 			return tx.Err() // the node gave no info; another may next time
 		}
-		switch told := tx.Number(store.MetaRoomTold) == 1; {
+		switch told := metaRoomTold.Get(tx); {
 		case told && info.Filled < core.RoomAgain:
-			tx.SetNumber(store.MetaRoomTold, 0)
+			metaRoomTold.Set(tx, false)
 		case !told && info.Filled >= core.NearlyFull:
-			tx.SetNumber(store.MetaRoomTold, 1)
+			metaRoomTold.Set(tx, true)
 			fx.Emit(core.Event{Kind: core.EventNotice,
 				Text: fmt.Sprintf("this account's mailbox is %d %% full. When it is full, messages to you "+
 					"stay queued with their senders. The cluster's operator can raise the quota",

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/histories"
 	"github.com/starling-swarm/starling/client/internal/profile"
 
 	"golang.org/x/sync/errgroup"
@@ -111,8 +112,8 @@ func (c *Manager) recoverHistory(ctx context.Context, root *account.Root) error 
 		return err
 	}
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetNumber(store.MetaTellRecovered, 0)
-		tx.SetNumber(store.MetaUnreadable, 0)
+		histories.MetaTellRecovered.Set(tx, false)
+		MetaUnreadable.Set(tx, 0)
 		return tx.Err()
 	})
 }
@@ -304,7 +305,7 @@ func (c *Manager) loadAccountState(ctx context.Context, root *account.Root, name
 	}
 	recovered := c.core.Keys.WasRecovered()
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		tx.SetNumber(store.MetaUnreadable, early)
+		MetaUnreadable.Set(tx, early)
 		if name != "" && c.core.ProfileName() == "" {
 			if err := c.docs.SetName(tx, name, c.core.NowMS()); err != nil {
 				return err

@@ -5,7 +5,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // A restore of the cluster can undo generations that this device has never seen. If it started one before their
@@ -38,7 +37,7 @@ func (c *Manager) Awaited(tx *store.Tx) (out []ident.DeviceID) {
 	restored, me := c.core.RestoreTime(tx), c.core.Keys.Device()
 	c.core.Keys.Read(func(s *account.State) {
 		for _, d := range s.Devices() {
-			if d.ID != me && max(d.AddedAt, unixms.Time(tx.Number(FetchedKey(d.ID)))) < restored {
+			if d.ID != me && max(d.AddedAt, MetaFetchedBy.For(d.ID.String()).Get(tx)) < restored {
 				out = append(out, d.ID)
 			}
 		}

@@ -2,7 +2,6 @@ package devices
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -17,12 +16,6 @@ import (
 // The device that removes others puts their changes before the user. It stores an audit before the removal, so that the
 // next start completes it after a crash.
 
-// Keys in the store's table meta; the values are JSON.
-const (
-	metaAudit  = "review/audit"
-	metaReview = "review"
-)
-
 // A Review has the leftovers that the user has not dismissed.
 type Review struct {
 	At        unixms.Time `json:"at"` // of the last removal; 0: there is nothing to review
@@ -33,24 +26,13 @@ type Review struct {
 }
 
 // LoadReview returns the open review. A damaged one is empty.
-func LoadReview(tx *store.Tx) (r Review) {
-	if json.Unmarshal(tx.Meta(metaReview), &r) != nil {
-		return Review{}
-	}
-	return r
-}
+func LoadReview(tx *store.Tx) Review { return metaReview.Get(tx) }
 
 // DismissReview ends the open review.
 func DismissReview(tx *store.Tx, fx *core.Effects) error {
-	tx.DropMeta(metaReview)
+	metaReview.Drop(tx)
 	fx.Emit(core.Event{Kind: core.EventAccount, Text: "devices"})
 	return tx.Err()
-}
-
-func saveJSON(tx *store.Tx, key string, v any) error {
-	b, err := json.Marshal(v)
-	tx.SetMeta(key, b)
-	return errors.Join(err, tx.Err())
 }
 
 // Auditing reports whether a removal is under way, so that the documents may have changes that are about to be undone.
@@ -66,7 +48,8 @@ func (c *Manager) audited(ctx context.Context, id ident.DeviceID, phrase bool, r
 	}
 	_, g, _ := c.core.Keys.Summary()
 	if err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		return saveJSON(tx, metaAudit, audit{After: g, Device: id, Phrase: phrase})
+		metaAudit.Set(tx, audit{After: g, Device: id, Phrase: phrase})
+		return tx.Err()
 	}); err != nil {
 		return err
 	}
@@ -83,12 +66,13 @@ func (c *Manager) audited(ctx context.Context, id ident.DeviceID, phrase bool, r
 // auditRecovery records the documents before a recovery loads what was written without this profile.
 func (c *Manager) auditRecovery() error {
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		var a audit
-		if json.Unmarshal(tx.Meta(metaAudit), &a) == nil && a.Before != nil {
+		a := metaAudit.Get(tx)
+		if a.Before != nil {
 			return nil // an interrupted attempt may have loaded some already
 		}
 		a = audit{Device: a.Device, Self: core.LastWriter(tx), Phrase: true, Before: c.watchedValues()}
-		return saveJSON(tx, metaAudit, a)
+		metaAudit.Set(tx, a)
+		return tx.Err()
 	})
 }
 
@@ -99,11 +83,11 @@ func (c *Manager) finishAudit() error {
 		return err
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		var a audit
-		if json.Unmarshal(tx.Meta(metaAudit), &a) != nil {
+		a, ok := metaAudit.Lookup(tx)
+		if !ok {
 			return tx.Err()
 		}
-		tx.DropMeta(metaAudit)
+		metaAudit.Drop(tx)
 		if _, g, revoked := c.core.Keys.Summary(); revoked || g <= a.After {
 			return tx.Err()
 		}
@@ -117,8 +101,9 @@ func (c *Manager) finishAudit() error {
 			found = append(found, Leftover{Kind: LeftBackup})
 		}
 		fx.Emit(core.Event{Kind: core.EventAccount, Text: "devices"})
-		return saveJSON(tx, metaReview, Review{At: now, Leftovers: append(LoadReview(tx).Leftovers, found...),
+		metaReview.Set(tx, Review{At: now, Leftovers: append(LoadReview(tx).Leftovers, found...),
 			Untold: true, Recovery: a.Phrase})
+		return tx.Err()
 	})
 }
 
@@ -126,7 +111,8 @@ func (c *Manager) finishAudit() error {
 func scheduleBackupNotice(tx *store.Tx, _ *core.Effects) error {
 	r := LoadReview(tx)
 	r.Untold, r.Recovery = true, true
-	return saveJSON(tx, metaReview, r)
+	metaReview.Set(tx, r)
+	return tx.Err()
 }
 
 // tellOfReview emits the notices of a new review.
@@ -154,7 +140,8 @@ func (c *Manager) tellOfReview() error {
 				Text: "a former device has changed the account (" + strings.Join(kinds, ", ") + "): review that in the list of devices"})
 		}
 		r.Untold = false
-		return saveJSON(tx, metaReview, r)
+		metaReview.Set(tx, r)
+		return tx.Err()
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/docsync"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync/phrase"
 	"github.com/starling-swarm/starling/internal/account"
@@ -70,13 +71,11 @@ func (c *Manager) storeChange(ctx context.Context, change *account.Change, key a
 
 // recoverThis recovers the account for this device after others have revoked it.
 func (c *Manager) recoverThis(ctx context.Context, root *account.Root) error {
-	unshared := func(n uint64) error {
-		return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-			tx.SetNumber(store.MetaUnshared, n)
-			return nil
-		})
-	}
-	if err := errors.Join(unshared(1), c.auditRecovery()); err != nil {
+	err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		docsync.MetaUnshared.Set(tx, true)
+		return nil
+	})
+	if err := errors.Join(err, c.auditRecovery()); err != nil {
 		return err
 	}
 	if _, _, revoked := c.core.Keys.Summary(); revoked { // otherwise an interrupted call has done it
@@ -97,7 +96,7 @@ func (c *Manager) recoverThis(ctx context.Context, root *account.Root) error {
 		return err
 	}
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		tx.SetNumber(store.MetaUnshared, 0)
+		docsync.MetaUnshared.Set(tx, false)
 		c.RecordChanges(tx, fx, nil)
 		return nil
 	})
@@ -145,7 +144,7 @@ func (c *Manager) Expel(ctx context.Context, id ident.DeviceID, words string) er
 
 func (c *Manager) expel(ctx context.Context, root *account.Root, id ident.DeviceID) error {
 	err := c.Hooks.SyncAll(ctx)
-	interrupted := c.core.Number(store.MetaUnshared) > 0 && !c.core.Keys.ManyDevices()
+	interrupted := core.Load(c.core, docsync.MetaUnshared.Get) && !c.core.Keys.ManyDevices()
 	if _, _, revoked := c.core.Keys.Summary(); revoked || interrupted {
 		return c.recoverThis(ctx, root)
 	}

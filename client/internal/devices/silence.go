@@ -19,9 +19,6 @@ import (
 // devices of an account that were all away, or could not reach the cluster.
 const warningTime = 7 * core.Day
 
-// warnedKey is the key in the store's table meta of when the user was warned about a device, in Unix milliseconds.
-func warnedKey(d ident.DeviceID) string { return "silent/" + d.String() }
-
 // silentFrom returns when a device has been away for too long.
 func (c *Manager) silentFrom(d account.Device) unixms.Time {
 	days := account.SilentDays(c.core.Net.Directory().AwayDays(d.LastSeen))
@@ -30,7 +27,7 @@ func (c *Manager) silentFrom(d account.Device) unixms.Time {
 
 // removalOf returns from when a device may be removed, or 0 if the user has not been warned of that.
 func (c *Manager) removalOf(tx *store.Tx, d account.Device) unixms.Time {
-	silent, warned := c.silentFrom(d), unixms.Time(tx.Number(warnedKey(d.ID)))
+	silent, warned := c.silentFrom(d), metaWarned.For(d.ID.String()).Get(tx)
 	if warned < silent.Add(-warningTime) {
 		return 0
 	}
@@ -102,7 +99,7 @@ func (c *Manager) WarnOfSilence(ctx context.Context) error {
 	now := unixms.Of(t)
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		for _, d := range c.unwarned(tx, now) {
-			tx.SetNumber(warnedKey(d.ID), uint64(now))
+			metaWarned.For(d.ID.String()).Set(tx, now)
 			fx.Emit(core.Event{Kind: core.EventAccount, Text: "devices"}, core.Event{Kind: core.EventNotice,
 				Text: fmt.Sprintf("your device %q has been offline for %d days: open Starling on it before %s, "+
 					"or it will be removed from the account", naming.Clean(d.Label), now.Day()-d.LastSeen,

@@ -13,14 +13,12 @@ import (
 // all their mail. When it has caught up, it starts a generation to replace that key.
 
 const (
-	// reusedKey is the key in the table meta of the time of the first generation that the kept slot key opens.
-	reusedKey = "slot_key_reused"
 	// maxReuse is about the life of a day key. It must not be zero: a rotation makes the siblings that miss it reuse
 	// their keys, so devices would take turns without end.
 	maxReuse = 2 * core.Day
 )
 
-// NoteSlotKey maintains reusedKey when a generation is adopted.
+// NoteSlotKey maintains metaSlotKeyReused when a generation is adopted.
 func (c *Manager) NoteSlotKey(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
 	reused := false
 	since := unixms.Time(1) // if a recovery has replaced the certificate, its age is unknown
@@ -33,9 +31,9 @@ func (c *Manager) NoteSlotKey(tx *store.Tx, fx *core.Effects, a *account.Adoptio
 	})
 	switch {
 	case !reused:
-		tx.DropMeta(reusedKey)
-	case tx.Number(reusedKey) == 0:
-		tx.SetNumber(reusedKey, uint64(since))
+		metaSlotKeyReused.Drop(tx)
+	case metaSlotKeyReused.Get(tx) == 0:
+		metaSlotKeyReused.Set(tx, since)
 	}
 	if reused {
 		fx.Then(c.Hooks.UpkeepDue)
@@ -46,7 +44,7 @@ func (c *Manager) NoteSlotKey(tx *store.Tx, fx *core.Effects, a *account.Adoptio
 // slotKeyIsOld reports whether this device's slot key opens a generation that began more than maxReuse before t.
 func (c *Manager) slotKeyIsOld(t time.Time) (old bool) {
 	c.core.View(func(tx *store.Tx) error { // the other tasks of upkeep report any error
-		since := unixms.Time(tx.Number(reusedKey))
+		since := metaSlotKeyReused.Get(tx)
 		old = since != 0 && t.Sub(since.Time()) > maxReuse
 		return nil
 	})

@@ -8,12 +8,6 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Keys in the store's table meta; the values are Unix milliseconds.
-const (
-	metaCollectUpTo  = "collect/up_to" // how far all devices had fetched at metaCollectAfter
-	metaCollectAfter = "collect/after"
-)
-
 // tombLife is the age at which devicesync.Replica.Collect drops a tombstone.
 const tombLife = 45 * core.Day
 
@@ -26,13 +20,13 @@ func (c *Manager) CollectTombstones(context.Context) error {
 		return err
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		upTo, after := unixms.Time(tx.Number(metaCollectUpTo)), unixms.Time(tx.Number(metaCollectAfter))
+		upTo, after := metaCollectUpTo.Get(tx), metaCollectAfter.Get(tx)
 		now := unixms.Of(fx.Now)
 		if unixms.Of(acked) <= after && after <= now {
 			return tx.Err()
 		}
-		tx.SetNumber(metaCollectUpTo, uint64(unixms.Of(acked)))
-		tx.SetNumber(metaCollectAfter, uint64(now))
+		metaCollectUpTo.Set(tx, unixms.Of(acked))
+		metaCollectAfter.Set(tx, now)
 		c.core.Docs.Collect(min(upTo, unixms.Of(acked)).Add(-max(c.core.Memory()-tombLife, 0)))
 		return c.core.SaveDocuments(tx)
 	})

@@ -38,7 +38,7 @@ func (c *Syncer) PublishAccess(ctx context.Context) error {
 			seed, _, _ = c.people.OwnAccess()
 		}
 		want = seed.Signing().Public()
-		known = string(tx.Meta(store.MetaAccess)) == string(want[:])
+		known = string(MetaAccess.Get(tx)) == string(want[:])
 		return nil
 	})
 	if err != nil || known {
@@ -67,7 +67,7 @@ func (c *Syncer) PublishAccess(ctx context.Context) error {
 		return err
 	}
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetMeta(store.MetaAccess, want[:])
+		MetaAccess.Set(tx, want[:])
 		return nil
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
@@ -31,9 +32,9 @@ func (c *Syncer) SetName(tx *store.Tx, name string, now unixms.Time) error {
 // NoteProfile records when the account's name or picture last changed. All devices get the same time, so that
 // contacts keep the newest profile whichever device sends it.
 func (c *Syncer) NoteProfile(tx *store.Tx) {
-	tx.SetNumber(store.MetaProfileChanged, uint64(max(c.core.Docs.ChangedAt(devicesync.ProfileName, ""),
+	people.MetaProfileChanged.Set(tx, max(c.core.Docs.ChangedAt(devicesync.ProfileName, ""),
 		c.core.Docs.ChangedAt(devicesync.ProfilePicture, ""),
-		c.core.Docs.ChangedAt(devicesync.ProfileUsername, ""))))
+		c.core.Docs.ChangedAt(devicesync.ProfileUsername, "")))
 }
 
 // Push stores one delta of local changes and reports whether there were any. Entries stay dirty until the
@@ -136,7 +137,7 @@ func (c *Syncer) ApplyDelta(tx *store.Tx, fx *core.Effects, delta []byte, e enve
 // ApplyMerged saves the result of a merge and updates the rows that depend on it.
 func (c *Syncer) ApplyMerged(tx *store.Tx, fx *core.Effects, touched []devicesync.Touched) error {
 	for _, t := range touched {
-		tx.SetNumber(MergedKey(t.Doc), uint64(fx.Now.UnixMilli()))
+		MetaMerged.For(t.Doc.String()).Set(tx, unixms.Of(fx.Now))
 		switch {
 		case t.Doc == devicesync.Profile:
 			c.NoteProfile(tx)
@@ -179,6 +180,3 @@ func (c *Syncer) ApplyMerged(tx *store.Tx, fx *core.Effects, touched []devicesyn
 	}
 	return c.core.SaveDocuments(tx)
 }
-
-// MergedKey is the key in the table meta of the time at which a document was last merged.
-func MergedKey(d devicesync.Doc) string { return "merged_" + d.String() }

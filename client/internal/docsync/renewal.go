@@ -33,11 +33,11 @@ func (c *Syncer) OfferRenewals(context.Context) error {
 func (c *Syncer) AllowRenewal() (ok bool, err error) {
 	err = c.core.View(func(tx *store.Tx) error {
 		renewing := c.core.RenewingDevices()
-		stored := ident.Generation(max(tx.Number(store.MetaSnapshotGen), 1))
+		stored := ident.Generation(max(MetaSnapshotGen.Get(tx), 1))
 		c.core.Keys.Read(func(s *account.State) { ok = stored >= s.VaultGen() && len(renewing) == len(s.Devices()) })
 		return tx.Err()
 	})
-	return ok && !c.lacksShared() && c.core.Number(store.MetaRestore) == 0, err
+	return ok && !c.lacksShared() && core.Load(c.core, core.MetaRestore.Get) == 0, err
 }
 
 // DropSpentKeys erases the data keys that renewals have superseded, once a snapshot under the newest one is confirmed. It

@@ -12,7 +12,7 @@ import (
 func (c *Syncer) Mend(ctx context.Context) error {
 	lost := false
 	err := c.core.View(func(tx *store.Tx) error {
-		lost = tx.Number(store.MetaMend) > 0
+		lost = MetaMend.Get(tx)
 		return nil
 	})
 	if err != nil || !lost {
@@ -29,7 +29,7 @@ func (c *Syncer) Mend(ctx context.Context) error {
 				all = append(all, devicesync.Touched{Doc: doc, Subject: subject})
 			}
 		}
-		tx.SetNumber(store.MetaMend, 0)
+		MetaMend.Set(tx, false)
 		c.core.Doubt(tx, fx) // the other devices have the messages that were lost
 		return c.ApplyMerged(tx, fx, all)
 	})

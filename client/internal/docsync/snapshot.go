@@ -36,7 +36,7 @@ func (c *Syncer) SnapshotIfDue(ctx context.Context) error {
 	c.core.Keys.Read(func(s *account.State) { vaultGen = s.VaultGen() })
 	err := c.core.View(func(tx *store.Tx) error {
 		n, size = tx.CountDeltas()
-		gen = ident.Generation(tx.Number(store.MetaSnapshotGen))
+		gen = ident.Generation(MetaSnapshotGen.Get(tx))
 		return nil
 	})
 	if err != nil || n < c.core.Tunables.SnapshotDeltas && size < c.core.Tunables.SnapshotBytes &&
@@ -45,7 +45,7 @@ func (c *Syncer) SnapshotIfDue(ctx context.Context) error {
 	}
 	if max(gen, 1) < vaultGen {
 		// The snapshot must replace every delta under the old key, unless another device's has done so.
-		if err := c.in.Sync(ctx); err != nil || c.core.Number(store.MetaSnapshotGen) >= uint64(vaultGen) {
+		if err := c.in.Sync(ctx); err != nil || core.Load(c.core, MetaSnapshotGen.Get) >= uint64(vaultGen) {
 			return err
 		}
 	}
@@ -152,8 +152,8 @@ func (c *Syncer) writeSnapshot(ctx context.Context) error {
 		for _, d := range deltas {
 			tx.DropDelta(d.Seq)
 		}
-		tx.SetMeta(store.MetaSnapshot, m.ID[:])
-		tx.SetNumber(store.MetaSnapshotGen, uint64(vaultGen))
+		MetaSnapshot.Set(tx, m.ID[:])
+		MetaSnapshotGen.Set(tx, uint64(vaultGen))
 		return nil
 	})
 	if err != nil {
@@ -288,7 +288,7 @@ func (c *Syncer) mergeSnapshot(ctx context.Context, root *account.Root,
 // hasSnapshot reports whether the snapshot that m names was applied.
 func (c *Syncer) hasSnapshot(m *devicesync.Manifest) (has bool) {
 	c.core.View(func(tx *store.Tx) error {
-		has = string(tx.Meta(store.MetaSnapshot)) == string(m.ID[:])
+		has = string(MetaSnapshot.Get(tx)) == string(m.ID[:])
 		return nil
 	})
 	return has
@@ -328,11 +328,10 @@ func (c *Syncer) mergeParts(ctx context.Context, root *account.Root, m *devicesy
 				return err
 			}
 		}
-		tx.SetMeta(store.MetaSnapshot, m.ID[:])
+		MetaSnapshot.Set(tx, m.ID[:])
 		tx.DropDeltas(min(m.UpTo, e.Seq))
 		if oldest != math.MaxUint32 {
-			tx.Advance(store.MetaSnapshotGen,
-				uint64(oldest)) // another device wrote it under the newer data key
+			MetaSnapshotGen.Advance(tx, uint64(oldest)) // another device wrote it under the newer data key
 		}
 		return nil
 	})

@@ -31,15 +31,15 @@ func (c *Syncer) groupsKept() ident.Generation {
 // transaction.
 func (c *Syncer) NoteRemoval(tx *store.Tx, a *account.Adoption) {
 	if a.By == c.core.Keys.Device() && (len(a.Removed) > 0 || c.core.Keys.WasRecovered()) {
-		tx.SetNumber(store.MetaSweep, 1)
+		metaSweep.Set(tx, true)
 	}
 }
 
-func (c *Syncer) sweepDue() bool { return c.core.Number(store.MetaSweep) > 0 }
+func (c *Syncer) sweepDue() bool { return core.Load(c.core, metaSweep.Get) }
 
 // lacksShared reports whether this device has yet to load the shared documents.
 func (c *Syncer) lacksShared() bool {
-	return c.core.Number(store.MetaUnshared)+c.core.Number(store.MetaMend) > 0
+	return core.Load(c.core, MetaUnshared.Get) || core.Load(c.core, MetaMend.Get)
 }
 
 // sweepVault makes room for a snapshot. It keeps the previous snapshot, the wrapped data keys and the backup record.
@@ -92,7 +92,7 @@ func (c *Syncer) sweepRest(ctx context.Context, upTo envelope.Seq) error {
 		}
 	}
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetNumber(store.MetaSweep, 0)
+		metaSweep.Set(tx, false)
 		return nil
 	})
 }
@@ -176,7 +176,7 @@ func unreadable(err error) bool {
 func (c *Syncer) skipSnapshot(m *devicesync.Manifest, why error) error {
 	c.core.Log.Debug("snapshot passed over", "error", why)
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetMeta(store.MetaSnapshot, m.ID[:])
+		MetaSnapshot.Set(tx, m.ID[:])
 		return nil
 	})
 }

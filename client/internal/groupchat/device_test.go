@@ -120,7 +120,7 @@ func createWith(t testing.TB, cfg *config) *device {
 	ok(t, "equip", k.SetKeys(state))
 	ok(t, "publish account", publish(patient(t), k))
 	ok(t, "finish profile", k.Update(func(tx *store.Tx, _ *core.Effects) error {
-		k.Keys.Read(func(s *account.State) { tx.Advance(core.CursorKey, uint64(s.FirstSeq())) })
+		k.Keys.Read(func(s *account.State) { core.MetaCursor.Advance(tx, uint64(s.FirstSeq())) })
 		return tx.Err()
 	}))
 	ok(t, "close profile", p.Close())

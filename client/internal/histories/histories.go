@@ -199,7 +199,7 @@ func (c *Histories) otherDevice(op string, id ident.DeviceID) (d account.Device,
 // NoteLost records that the device was recovered from the phrase alone, for EmitRecovered.
 func (c *Histories) NoteLost() error {
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetNumber(store.MetaTellRecovered, 1)
+		MetaTellRecovered.Set(tx, true)
 		c.core.LowerFloor(tx)
 		return nil
 	})
@@ -209,8 +209,8 @@ func (c *Histories) NoteLost() error {
 func (c *Histories) EmitRecovered() error {
 	var tell bool
 	err := c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-		if tell = tx.Number(store.MetaTellRecovered) == 1; tell {
-			tx.SetNumber(store.MetaTellRecovered, 0)
+		if tell = MetaTellRecovered.Get(tx); tell {
+			MetaTellRecovered.Set(tx, false)
 		}
 		return nil
 	})

@@ -2,7 +2,6 @@ package histories
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"time"
 
@@ -31,7 +30,7 @@ const (
 	syncTimeout = time.Minute
 )
 
-// schedule is the state of this device's summaries, stored as JSON under store.MetaSummary.
+// schedule is the state of this device's summaries, stored as JSON under metaSummary.
 type schedule struct {
 	SentAt   unixms.Time   `json:"sent_at"`
 	Root     uint64        `json:"root"` // of the records at SentAt
@@ -42,23 +41,10 @@ type schedule struct {
 	Force    bool          `json:"force"` // send at Next even if nothing has changed
 }
 
-// loadJSON reads a value that saveJSON stored. A missing or damaged one is zero, which only causes a comparison.
-func loadJSON[T any](tx *store.Tx, key string) (v T) {
-	if json.Unmarshal(tx.Meta(key), &v) != nil {
-		return *new(T)
-	}
-	return v
-}
-
-func saveJSON(tx *store.Tx, key string, v any) {
-	b, _ := json.Marshal(v) // the types hold only numbers and bytes
-	tx.SetMeta(key, b)
-}
-
 // loadSchedule returns the schedule, restarted if there is a new doubt.
 func loadSchedule(tx *store.Tx, now unixms.Time) schedule {
-	s := loadJSON[schedule](tx, store.MetaSummary)
-	if doubt := unixms.Time(tx.Number(store.MetaDoubtAt)); doubt != s.Doubt {
+	s := metaSummary.Get(tx)
+	if doubt := core.MetaDoubtAt.Get(tx); doubt != s.Doubt {
 		s.Doubt, s.Interval, s.Next, s.Force = doubt, firstInterval, doubt.Add(firstInterval), true
 	}
 	if s.Interval == 0 { // the first summary
@@ -240,7 +226,7 @@ func (c *Histories) summarize(tx *store.Tx, fx *core.Effects, maySend bool) (don
 		s.Next = now.Add(s.Interval)
 	}
 	s.Asked = 0
-	saveJSON(tx, store.MetaSummary, s)
+	metaSummary.Set(tx, s)
 	return true
 }
 
@@ -257,7 +243,7 @@ func (c *Histories) ApplySummary(tx *store.Tx, fx *core.Effects, body []byte, st
 	if summary.At <= s.SummaryAt && s.SummaryAt <= storedAt {
 		return nil // the mailbox is being read again
 	}
-	if dropped := unixms.Time(tx.Number(store.MetaDroppedAt)); s.SummaryAt < dropped {
+	if dropped := core.MetaDroppedAt.Get(tx); s.SummaryAt < dropped {
 		s.Sent = nil // the offers of earlier repairs may have given way
 		if err := c.Hooks.Missed(tx); err != nil {
 			return err
@@ -265,11 +251,11 @@ func (c *Histories) ApplySummary(tx *store.Tx, fx *core.Effects, body []byte, st
 		fx.Kick(c.core.Me)
 	}
 	s.Summary, s.SummaryAt, s.ComparedAt = body, summary.At, 0
-	saveJSON(tx, siblingKey(summary.Device), s)
+	metaSibling.For(summary.Device.String()).Set(tx, s)
 	if !summary.Answer {
 		own := loadSchedule(tx, unixms.Of(fx.Now))
 		own.Asked = max(own.Asked, summary.At)
-		saveJSON(tx, store.MetaSummary, own)
+		metaSummary.Set(tx, own)
 	}
 	fx.Then(c.summarized.Fire)
 	return tx.Err()

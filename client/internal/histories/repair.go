@@ -36,9 +36,7 @@ type sibling struct {
 	Sent       map[uint64]unixms.Time `json:"sent"`        // when each difference was sent
 }
 
-func siblingKey(d ident.DeviceID) string { return store.MetaSibling + d.String() }
-
-func loadSibling(tx *store.Tx, d ident.DeviceID) sibling { return loadJSON[sibling](tx, siblingKey(d)) }
+func loadSibling(tx *store.Tx, d ident.DeviceID) sibling { return metaSibling.For(d.String()).Get(tx) }
 
 // markSent records that a difference is sent now, and reports false if it was sent recently.
 func (s *sibling) markSent(from unixms.Time, own, theirs uint64, now unixms.Time) bool {
@@ -65,7 +63,7 @@ func (c *Histories) comparisonDue(tx *store.Tx, d ident.DeviceID) unixms.Time {
 	if s.ComparedAt == 0 {
 		return 0
 	}
-	doubt := unixms.Time(tx.Number(store.MetaDoubtAt))
+	doubt := core.MetaDoubtAt.Get(tx)
 	if overdue := doubt.Add(core.DoubtLasts); s.SummaryAt < doubt && s.ComparedAt < overdue {
 		return overdue
 	}
@@ -110,7 +108,7 @@ func (c *Histories) compare(d ident.DeviceID, maySend bool) (done bool, err erro
 		if current.SummaryAt == s.SummaryAt {
 			current.ComparedAt = unixms.Of(fx.Now)
 		}
-		saveJSON(tx, siblingKey(d), current)
+		metaSibling.For(d.String()).Set(tx, current)
 		return c.planRepairs(tx, fx, d, refs, files)
 	})
 }
@@ -141,7 +139,7 @@ func (s *sibling) differences(tx *store.Tx, limit, now unixms.Time, keep time.Du
 	for i, span := range history.Spans(summary.Floor, summary.At) {
 		compare(span, summary.Sums[i])
 	}
-	doubt := unixms.Time(tx.Number(store.MetaDoubtAt))
+	doubt := core.MetaDoubtAt.Get(tx)
 	if overdue := doubt.Add(core.DoubtLasts); summary.At < doubt && overdue <= now {
 		for _, span := range history.Spans(max(summary.Floor, summary.At, oldest), overdue) {
 			compare(span, 0)
@@ -195,7 +193,7 @@ func (c *Histories) dropOldRepairs(tx *store.Tx) {
 // CompareWithNewDevices starts a comparison when the account's devices change.
 func (c *Histories) CompareWithNewDevices(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
 	for _, d := range a.Removed {
-		tx.DropMeta(siblingKey(d))
+		metaSibling.For(d.String()).Drop(tx)
 	}
 	if len(a.Removed) > 0 {
 		return c.RepairAgain(tx, fx)
@@ -212,7 +210,7 @@ func (c *Histories) RepairAgain(tx *store.Tx, fx *core.Effects) error {
 	for _, d := range c.siblings() {
 		s := loadSibling(tx, d.ID)
 		s.Sent = nil
-		saveJSON(tx, siblingKey(d.ID), s)
+		metaSibling.For(d.ID.String()).Set(tx, s)
 	}
 	c.core.Doubt(tx, fx)
 	return tx.Err()

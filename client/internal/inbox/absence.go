@@ -21,14 +21,14 @@ func (c *Inbox) NoteOnline(askDevices func(*store.Tx)) error {
 		return nil
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		now, last := unixms.Of(fx.Now), unixms.Time(tx.Number(store.MetaOnlineAt))
+		now, last := unixms.Of(fx.Now), MetaOnlineAt.Get(tx)
 		// Mail lives as long as keep-days said when it was stored.
-		days := min(max(int(tx.Number(store.MetaOnlineKeep)), directory.MinKeepDays), c.core.KeepDays())
+		days := min(max(int(metaOnlineKeep.Get(tx)), directory.MinKeepDays), c.core.KeepDays())
 		c.MarkOnline(tx, now)
 		if last == 0 || now.Sub(last) < content.ShortestTTL*time.Second {
 			return tx.Err()
 		}
-		tx.SetNumber(store.MetaReturnedAt, uint64(now))
+		MetaReturnedAt.Set(tx, now)
 		c.core.Doubt(tx, fx)
 		remedy := "their senders see that they were not delivered, and can resend them"
 		if c.core.Keys.ManyDevices() {
@@ -48,13 +48,13 @@ func (c *Inbox) NoteOnline(askDevices func(*store.Tx)) error {
 
 // MarkOnline records that an absence starts no earlier than now.
 func (c *Inbox) MarkOnline(tx *store.Tx, now unixms.Time) {
-	tx.SetNumber(store.MetaOnlineAt, uint64(now))
-	tx.SetNumber(store.MetaOnlineKeep, uint64(c.core.KeepDays()))
+	MetaOnlineAt.Set(tx, now)
+	metaOnlineKeep.Set(tx, uint64(c.core.KeepDays()))
 }
 
 // markedOnline reports whether the device was marked as online within the last hour.
 func (c *Inbox) markedOnline() bool {
-	return c.core.NowMS().Sub(unixms.Time(c.core.Number(store.MetaOnlineAt))).Abs() < time.Hour
+	return c.core.NowMS().Sub(core.Load(c.core, MetaOnlineAt.Get)).Abs() < time.Hour
 }
 
 // followKeepDays corrects a recent mark when keep-days is raised, until ctx ends. The mark may have been made with the
@@ -62,9 +62,9 @@ func (c *Inbox) markedOnline() bool {
 func (c *Inbox) followKeepDays(ctx context.Context) {
 	for {
 		fetched := c.core.DirectoryFetched()
-		if days := uint64(c.core.KeepDays()); c.markedOnline() && days > c.core.Number(store.MetaOnlineKeep) {
+		if days := uint64(c.core.KeepDays()); c.markedOnline() && days > core.Load(c.core, metaOnlineKeep.Get) {
 			err := c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-				tx.SetNumber(store.MetaOnlineKeep, days)
+				metaOnlineKeep.Set(tx, days)
 				return tx.Err()
 			})
 			if err != nil {

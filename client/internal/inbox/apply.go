@@ -65,8 +65,8 @@ func (c *Inbox) applyOlder(tx *store.Tx, fx *core.Effects, o *opened) error {
 // reported once; anything else is noise or forgery.
 func (c *Inbox) unopened(tx *store.Tx, fx *core.Effects, o *opened) {
 	if errors.Is(o.err, fault.NotFound) && o.env.Namespace == envelope.Inbox {
-		n := tx.Number(store.MetaUnopened) + 1
-		tx.SetNumber(store.MetaUnopened, n)
+		n := metaUnopened.Get(tx) + 1
+		metaUnopened.Set(tx, n)
 		if n == 1 {
 			c.core.Doubt(tx, fx)
 			fx.Emit(core.Event{Kind: core.EventNotice,

@@ -26,19 +26,12 @@ const (
 	maxOwed = 4 * content.MaxReceiptIDs
 )
 
-// Prefixes in the store's table meta, each followed by an account.
-const (
-	metaTurn     = "answers/turn/"     // when its last turn began
-	metaRefilled = "answers/refilled/" // when it has turnsAtOnce again
-	metaOwed     = "answers/owed/"     // the message IDs that wait for its next turn
-)
-
 // MayAnswer reports whether an account may now get an answer to mail that the user does not see, and counts that
 // answer. In quiet mode the caller must delay it until the next round.
 func (c *Inbox) MayAnswer(tx *store.Tx, to ident.AccountID) bool {
 	now := c.core.NowMS()
-	turn := unixms.Time(tx.Number(metaTurn + to.String()))
-	refilled := max(unixms.Time(tx.Number(metaRefilled+to.String())), now)
+	turn := metaTurn.For(to.String()).Get(tx)
+	refilled := max(metaRefilled.For(to.String()).Get(tx), now)
 	switch {
 	case turn > now.Add(turnLength), turn < c.core.RestoreTime(tx): // the clock was wrong, or the answers were lost
 		refilled = now
@@ -47,8 +40,8 @@ func (c *Inbox) MayAnswer(tx *store.Tx, to ident.AccountID) bool {
 	case refilled.Sub(now) > (turnsAtOnce-1)*turnEvery, c.people.Blocked(to) && now.Sub(turn) < blockedEvery:
 		return false
 	}
-	tx.SetNumber(metaTurn+to.String(), uint64(now))
-	tx.SetNumber(metaRefilled+to.String(), uint64(refilled.Add(turnEvery)))
+	metaTurn.For(to.String()).Set(tx, now)
+	metaRefilled.For(to.String()).Set(tx, refilled.Add(turnEvery))
 	return true
 }
 
@@ -70,7 +63,7 @@ func (c *Inbox) AcknowledgeUnseen(tx *store.Tx, fx *core.Effects, m *Mail, ids .
 	for _, id := range all[max(len(all)-maxOwed, 0):] {
 		owed = append(owed, id[:]...)
 	}
-	tx.SetMeta(metaOwed+m.Sender.String(), owed)
+	metaOwed.For(m.Sender.String()).Set(tx, owed)
 	if c.MayAnswer(tx, m.Sender) {
 		c.queueOwed(tx, fx, m.Sender)
 	}
@@ -78,7 +71,7 @@ func (c *Inbox) AcknowledgeUnseen(tx *store.Tx, fx *core.Effects, m *Mail, ids .
 
 func owedTo(tx *store.Tx, to ident.AccountID) (ids []ident.MessageID) {
 	const size = len(ident.MessageID{})
-	for b := tx.Meta(metaOwed + to.String()); len(b) >= size; b = b[size:] {
+	for b := metaOwed.For(to.String()).Get(tx); len(b) >= size; b = b[size:] {
 		ids = append(ids, ident.MessageID(b))
 	}
 	return ids
@@ -97,7 +90,7 @@ func (c *Inbox) queueOwed(tx *store.Tx, fx *core.Effects, to ident.AccountID) {
 	if len(byKind) == 0 {
 		return
 	}
-	tx.DropMeta(metaOwed + to.String())
+	metaOwed.For(to.String()).Drop(tx)
 	for kind, ids := range byKind {
 		if err := c.convs.QueueReceipts(tx, to, kind, ids, c.core.AnswerTime(unixms.Of(fx.Now))); err != nil {
 			c.core.Log.Debug("receipts not queued", "error", err)
@@ -109,12 +102,12 @@ func (c *Inbox) queueOwed(tx *store.Tx, fx *core.Effects, to ident.AccountID) {
 // SendOwed queues the receipts of the accounts whose turn has come. It returns only store errors.
 func (c *Inbox) SendOwed(context.Context) error {
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		for text := range tx.MetaUnder(metaOwed) {
+		for _, text := range metaOwed.Suffixes(tx) {
 			id, _ := ident.ParseAccountID(text) // Get rejects the zero ID
 			p, err := c.people.Get(tx, id)
 			switch {
 			case err != nil || !p.Approved || c.people.Blocked(id):
-				tx.DropMeta(metaOwed + text)
+				metaOwed.For(text).Drop(tx)
 			case c.MayAnswer(tx, id):
 				c.queueOwed(tx, fx, id)
 			}

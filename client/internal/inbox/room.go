@@ -14,7 +14,7 @@ func (c *Inbox) Filling(tx *store.Tx) bool {
 	if d := c.core.Net.Directory(); d != nil {
 		quota = d.MailboxBytes()
 	}
-	return tx.Number(store.MetaRoomBytes) >= cmp.Or(quota, formerQuota)/2/8
+	return MetaRoomBytes.Get(tx) >= cmp.Or(quota, formerQuota)/2/8
 }
 
 // countMail records the size and the time of fetched mail. All of it takes room, whether it is shown or not.
@@ -32,12 +32,12 @@ func (c *Inbox) countMail(tx *store.Tx, fx *core.Effects, all []opened) {
 		}
 	}
 	if newest != nil {
-		tx.SetNumber(store.MetaNewestMail, uint64(newest.StoredAt))
+		MetaNewestMail.Set(tx, newest.StoredAt)
 	}
 	if bytes == 0 {
 		return
 	}
-	tx.SetNumber(store.MetaRoomBytes, tx.Number(store.MetaRoomBytes)+bytes)
+	MetaRoomBytes.Add(tx, bytes)
 	if c.Filling(tx) {
 		fx.Then(c.Hooks.Filling)
 	}

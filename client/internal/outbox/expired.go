@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -84,7 +85,7 @@ func (o *Outbox) failOrQuery(tx *store.Tx, fx *core.Effects, now unixms.Time) {
 		if u.Kind != store.DeliveryMessage {
 			continue
 		}
-		if u.SentAt < unixms.Time(tx.Number(store.MetaReturnedAt)) {
+		if u.SentAt < inbox.MetaReturnedAt.Get(tx) {
 			tx.PutReceiptQuery(store.ReceiptQuery{Message: u.Message, Peer: ident.AccountID(u.Peer), Due: now})
 		} else {
 			failed = append(failed, u.Message)
@@ -120,7 +121,7 @@ func (o *Outbox) ask(tx *store.Tx, fx *core.Effects, now unixms.Time, present ma
 			tx.PutReceiptQuery(q)
 		default:
 			failed = append(failed, q.Message)
-			returned := unixms.Time(tx.Number(store.MetaReturnedAt))
+			returned := inbox.MetaReturnedAt.Get(tx)
 			q.Due = now.Add(min(max(now.Sub(returned), firstCheck), rarestCheck))
 			tx.PutReceiptQuery(q)
 		}

@@ -8,9 +8,6 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// metaPinsKept is the key in the table meta of the root key for which KeepPins has run.
-const metaPinsKept = "pins_kept"
-
 // KeepPins makes the certificates that contacts sent on a lost cluster count as logged, once. The log of the cluster that
 // continues it must not outrank them, because a removed device may have written it. Call it before a chain is used or changed.
 func (c *People) KeepPins(tx *store.Tx) {
@@ -18,10 +15,10 @@ func (c *People) KeepPins(tx *store.Tx) {
 		return
 	}
 	root := c.core.ClusterFile().RootKey()
-	if bytes.Equal(tx.Meta(metaPinsKept), root[:]) {
+	if bytes.Equal(metaPinsKept.Get(tx), root[:]) {
 		return
 	}
-	tx.SetMeta(metaPinsKept, root[:])
+	metaPinsKept.Set(tx, root[:])
 	for _, row := range tx.Peers() {
 		if p, err := c.Get(tx, row.Account); err == nil && p.Certs != nil && c.Follows(&p) {
 			p.LoggedG = p.Certs.G()

@@ -117,7 +117,7 @@ const maxBeside = 80_000
 // AddProfile adds this account's profile to a body if it changed after told, the version that the recipient has,
 // and reports whether it did. Call it only inside a transaction.
 func (c *People) AddProfile(tx *store.Tx, b *bodyv1.Body, told unixms.Time) bool {
-	name, at := c.core.ProfileName(), unixms.Time(tx.Number(store.MetaProfileChanged))
+	name, at := c.core.ProfileName(), MetaProfileChanged.Get(tx)
 	c.core.Keys.Read(func(s *account.State) {
 		// A device that a recovery has excluded may have sent another profile.
 		if chain, ok := s.Chain(); ok && chain.First().Kind == account.CertRecover {

@@ -56,8 +56,8 @@ func (c *People) withTagKey(p *Person, body []byte) ([]byte, error) {
 
 // LearnTagKey stores the key in a verified message.
 func (c *People) LearnTagKey(tx *store.Tx, sender ident.AccountID, key []byte) {
-	if name := store.MetaTagKey + sender.String(); len(key) == len(pushwire.Key{}) && !bytes.Equal(tx.Meta(name), key) {
-		tx.SetMeta(name, key)
+	if name := metaTagKey.For(sender.String()); len(key) == len(pushwire.Key{}) && !bytes.Equal(name.Get(tx), key) {
+		name.Set(tx, key)
 	}
 }
 
@@ -65,7 +65,7 @@ func (c *People) LearnTagKey(tx *store.Tx, sender ident.AccountID, key []byte) {
 func (c *People) TagKeyOf(tx *store.Tx, id ident.AccountID) (key pushwire.Key, shared, ok bool) {
 	b, shared := c.core.Docs.Get(devicesync.PushTagKey, string(id[:]))
 	if !shared {
-		b = tx.Meta(store.MetaTagKey + id.String())
+		b = metaTagKey.For(id.String()).Get(tx)
 	}
 	if len(b) != len(key) {
 		return key, false, false

@@ -186,7 +186,7 @@ func (p *Profile) Wipe() error {
 // Stage returns the profile's stage, "" for an empty one. Errors: Damage, Internal.
 func (p *Profile) Stage() (s string, err error) {
 	err = p.DB.View(func(tx *store.Tx) error {
-		s = string(tx.Meta(store.MetaStage))
+		s = string(MetaStage.Get(tx))
 		return nil
 	})
 	return s, DamageOf("store.db", err)
@@ -195,7 +195,7 @@ func (p *Profile) Stage() (s string, err error) {
 // Account returns the profile's account ID even if its keys are gone, or zero if it is not recorded.
 func (p *Profile) Account() (id ident.AccountID) {
 	p.DB.View(func(tx *store.Tx) error {
-		if b := tx.Meta(store.MetaAccount); len(b) == len(id) {
+		if b := MetaAccount.Get(tx); len(b) == len(id) {
 			id = ident.AccountID(b)
 		}
 		return nil
@@ -212,7 +212,7 @@ func (p *Profile) Damage() error { return DamageOf("store.db", p.DB.Damage()) }
 // SetStage records the progress of creating an account or a device. Errors: Internal.
 func (p *Profile) SetStage(s string) error {
 	return p.DB.Update(func(tx *store.Tx) error {
-		tx.SetMeta(store.MetaStage, []byte(s))
+		MetaStage.Set(tx, []byte(s))
 		return nil
 	})
 }
@@ -238,7 +238,7 @@ func (p *Profile) Erased() <-chan struct{} { return p.DB.Erased() }
 func (p *Profile) Cluster() (*directory.ClusterFile, error) {
 	var pinned []byte
 	err := p.DB.View(func(tx *store.Tx) error {
-		pinned = tx.Meta(store.MetaCluster)
+		pinned = metaCluster.Get(tx)
 		return nil
 	})
 	if err != nil || pinned == nil {
@@ -258,7 +258,7 @@ func (p *Profile) SetCluster(file *directory.ClusterFile) error {
 		return fault.Wrap(fault.Invalid, "store cluster file", err)
 	}
 	return p.DB.Update(func(tx *store.Tx) error {
-		tx.SetMeta(store.MetaCluster, b)
+		metaCluster.Set(tx, b)
 		return nil
 	})
 }

@@ -19,8 +19,8 @@ type place struct {
 	device ident.DeviceID
 }
 
-func (p place) key() string {
-	return store.MetaPushRecord + hex.EncodeToString(slices.Concat(p.peer[:], p.device[:]))
+func (p place) key() store.BytesKey {
+	return metaStored.For(hex.EncodeToString(slices.Concat(p.peer[:], p.device[:])))
 }
 
 // A record is what this device last stored in a place.
@@ -41,13 +41,13 @@ func (r record) save(tx *store.Tx, p place) {
 	b.AddUint64(uint64(r.at))
 	b.AddBytes(r.hash[:])
 	b.AddBytes(read[:])
-	tx.SetMeta(p.key(), b.BytesOrPanic())
+	p.key().Set(tx, b.BytesOrPanic())
 }
 
 // records returns all records. A malformed one is left out, and so is stored again.
 func records(tx *store.Tx) map[place]record {
 	out := map[place]record{}
-	for name, value := range tx.MetaUnder(store.MetaPushRecord) {
+	for name, value := range store.ValuesUnder(tx, metaStored) {
 		id, _ := hex.DecodeString(name)
 		k, v := cryptobyte.String(id), cryptobyte.String(value)
 		var p place

@@ -26,7 +26,7 @@ func (r *Registrar) cursors() (all map[ident.PeerKey]envelope.Seq, registered ma
 		if b, _ := r.core.Docs.Get(devicesync.PushSubscription, string(device[:])); len(b) == 0 || !r.core.Pushes() {
 			return nil
 		}
-		all[r.core.Me.Key()] = envelope.Seq(tx.Number(core.CursorKey))
+		all[r.core.Me.Key()] = envelope.Seq(core.MetaCursor.Get(tx))
 		for _, id := range tx.GroupIDs() {
 			if m, ok := r.groups.Membership(tx, id); ok {
 				all[id.Key()] = m.Cursor

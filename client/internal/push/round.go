@@ -125,7 +125,7 @@ func (r *Registrar) forget(ctx context.Context, at place, rec record) error {
 		}
 	}
 	return r.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-		tx.DropMeta(at.key())
+		at.key().Drop(tx)
 		return tx.Err()
 	})
 }

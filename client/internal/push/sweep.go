@@ -22,17 +22,19 @@ import (
 // sweepBatch is the number of hashes that fit a request.
 const sweepBatch = 2048
 
-func sweepKey(peer ident.PeerKey) string { return store.MetaPushSweep + hex.EncodeToString(peer[:]) }
+func sweepReasons(peer ident.PeerKey) store.NumberKey {
+	return metaSweep.For(hex.EncodeToString(peer[:]))
+}
 
 // ScheduleSweep counts the reasons for a sweep, so that one which comes during a sweep is not lost.
 func (r *Registrar) ScheduleSweep(tx *store.Tx, peer ident.PeerKey) {
 	if r.core.Pushes() {
-		tx.SetNumber(sweepKey(peer), tx.Number(sweepKey(peer))+1)
+		sweepReasons(peer).Add(tx, 1)
 	}
 }
 
 func dueSweeps(tx *store.Tx) (peers []ident.PeerKey) {
-	for name := range tx.MetaUnder(store.MetaPushSweep) {
+	for _, name := range metaSweep.Suffixes(tx) {
 		if b, _ := hex.DecodeString(name); len(b) == len(ident.PeerKey{}) {
 			peers = append(peers, ident.PeerKey(b))
 		}
@@ -41,7 +43,7 @@ func dueSweeps(tx *store.Tx) (peers []ident.PeerKey) {
 }
 
 func (r *Registrar) sweep(ctx context.Context, peer ident.PeerKey) (err error) {
-	reasons, own := r.core.Number(sweepKey(peer)), peer == r.core.Me.Key()
+	reasons, own := core.Load(r.core, sweepReasons(peer).Get), peer == r.core.Me.Key()
 	if own {
 		// A removed device could write under any key, so all go, and those of the others are stored again.
 		_, _, err = r.request(ctx, peer, envelope.DeleteBefore{Namespace: envelope.Push, Before: math.MaxInt64})
@@ -55,8 +57,8 @@ func (r *Registrar) sweep(ctx context.Context, peer ident.PeerKey) (err error) {
 		if own {
 			outdate(tx, func(p place) bool { return p.peer == peer })
 		}
-		if tx.Number(sweepKey(peer)) == reasons {
-			tx.DropMeta(sweepKey(peer))
+		if sweepReasons(peer).Get(tx) == reasons {
+			sweepReasons(peer).Drop(tx)
 		}
 		return tx.Err()
 	})

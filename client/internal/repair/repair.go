@@ -9,7 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/backups"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/docsync"
 	"github.com/starling-swarm/starling/client/internal/masterkey"
 	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/client/internal/secrets"
@@ -173,8 +175,8 @@ func (r *repair) newestStore() string {
 func scheduleRefetch(tx *store.Tx, keys *core.Keyring) error {
 	tx.DropOrphans()
 	core.Refetch(tx, keys)
-	tx.SetMeta(store.MetaSnapshot, nil)
-	tx.SetNumber(store.MetaMend, 1)
-	tx.DropMeta(store.MetaBackupSeen) // lost messages must not count as deleted
+	docsync.MetaSnapshot.Set(tx, nil)
+	docsync.MetaMend.Set(tx, true)
+	backups.MetaBackupSeen.Drop(tx) // lost messages must not count as deleted
 	return tx.Err()
 }

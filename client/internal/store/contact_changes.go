@@ -1,7 +1,6 @@
 package store
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/ncruces/go-sqlite3"
@@ -10,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// schema27 adds the rows of meta under MetaContactChanges. No table changes.
+// schema27 adds the rows of meta under metaContactChanges. No table changes.
 const schema27 = "SELECT 1;"
 
 // maxContactChanges limits the stored renames of one account, and separately its timer changes.
@@ -29,11 +28,8 @@ type ContactChange struct {
 }
 
 // ContactChanges returns an account's changes, oldest first.
-func (tx *Tx) ContactChanges(id ident.AccountID) (all []ContactChange) {
-	if json.Unmarshal(tx.Meta(MetaContactChanges+id.String()), &all) != nil {
-		return nil // there are none
-	}
-	return all
+func (tx *Tx) ContactChanges(id ident.AccountID) []ContactChange {
+	return metaContactChanges.For(id.String()).Get(tx)
 }
 
 // AddContactChange records a change after the newest message. It ignores a timer that it already has.
@@ -59,11 +55,10 @@ func (tx *Tx) AddContactChange(id ident.AccountID, change ContactChange) {
 
 func (tx *Tx) setContactChanges(id ident.AccountID, all []ContactChange) {
 	if len(all) == 0 {
-		tx.DropMeta(MetaContactChanges + id.String())
+		metaContactChanges.For(id.String()).Drop(tx)
 		return
 	}
-	b, _ := json.Marshal(all) // it has only numbers and strings
-	tx.SetMeta(MetaContactChanges+id.String(), b)
+	metaContactChanges.For(id.String()).Set(tx, all)
 }
 
 // DropContactChanges deletes an account's changes up to a time.

@@ -41,7 +41,7 @@ func filled(t testing.TB, open bool) (files map[string][]byte, want string) {
 			must(t, db.conn.Exec("PRAGMA wal_checkpoint(truncate)"))
 		}
 	}
-	must(t, db.UpdateLazy(func(tx *Tx) error { tx.SetNumber("cursor", 7); return nil }))
+	must(t, db.UpdateLazy(func(tx *Tx) error { NumberKey("cursor").Set(tx, 7); return nil }))
 	if want, err = everything(db); err != nil {
 		t.Fatal(err)
 	}
@@ -241,8 +241,8 @@ func TestOldDatabaseGetsChecksums(t *testing.T) {
 			t.Errorf("got %v bytes for checksums, %v", n, err)
 		}
 		must(t, db.View(func(tx *Tx) error {
-			if tx.Number("cursor") != 7 {
-				t.Errorf("got cursor %d, want 7", tx.Number("cursor"))
+			if NumberKey("cursor").Get(tx) != 7 {
+				t.Errorf("got cursor %d, want 7", NumberKey("cursor").Get(tx))
 			}
 			return nil
 		}))
@@ -257,7 +257,7 @@ func TestUpdateMakesEarlierTransactionsDurable(t *testing.T) {
 	defer db.Close()
 	nothing := func(*Tx) error { return nil }
 	durable := func() uint64 { return db.least.durable }
-	must(t, db.UpdateLazy(func(tx *Tx) error { tx.SetNumber("n", 1); return nil }))
+	must(t, db.UpdateLazy(func(tx *Tx) error { NumberKey("n").Set(tx, 1); return nil }))
 	if db.least.commits == durable() {
 		t.Fatal("a lazy transaction is taken for durable")
 	}

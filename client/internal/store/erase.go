@@ -46,9 +46,6 @@ func registerErasure(c *sqlite3.Conn) error {
 		})
 }
 
-// MetaUnpurged counts the transactions that have deleted messages since the client last purged their remains.
-const MetaUnpurged = "unpurged"
-
 // Erased returns a channel that receives a value after a transaction has deleted messages. It has one reader.
 func (db *DB) Erased() <-chan struct{} { return db.erased }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 	"github.com/ncruces/go-sqlite3/vfs"
+
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
@@ -34,7 +35,7 @@ func TestEveryTransactionOutlivesTheProcess(t *testing.T) {
 		if err := update(func(tx *Tx) error {
 			for range 1 + random.IntN(3)*random.IntN(12) {
 				tx.AddMessage(newMessage(1, strings.Repeat("text ", random.IntN(2_000))))
-				tx.SetNumber("cursor", random.Uint64())
+				NumberKey("cursor").Set(tx, random.Uint64())
 				tx.MarkHandedOut(newMessage(1, "").ID)
 			}
 			if giveUp {

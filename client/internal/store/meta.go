@@ -2,130 +2,156 @@ package store
 
 import (
 	"encoding/binary"
+	"encoding/json"
 
 	"github.com/ncruces/go-sqlite3"
+
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Fixed keys of the meta table, grouped by owner. Keys on disk never change.
-const (
-	metaCommits = "commits" // transactions that wrote; see mark.go
+// The table meta holds single values by name. Each name is declared once, as a constant of one of the types below, in the keys.go
+// of the package that owns it. Names and encodings are stored, so they never change.
 
-	// package core
-	MetaStage   = "stage"    // progress of creating the profile
-	MetaCluster = "cluster"  // the pinned cluster file
-	MetaNewHost = "new_host" // the first node of the last link with another root key that the user has accepted
-	MetaMend    = "mend"     // 1: rows were lost; the shared documents must be refetched
-	MetaFence   = "fence"    // the fencing record, which detects copies of the profile
-	MetaAccount = "account"  // the account ID, in case the keys are lost
+// A BytesKey names bytes.
+type BytesKey string
 
-	MetaWitnessRead  = "witness/read"      // the last envelope read from the own mailbox
-	MetaWitnessToken = "witness/token"     // the last fencing token stored there
-	MetaUnchecked    = "witness/unchecked" // the witnesses from before the current connection
-	MetaRestoring    = "restoring"         // not 0: the cluster was restored and may not know this device's keys
-	MetaAdminSets    = "witness/signers"   // 1 + the directory's AdminSet at the last check
-	MetaLosses       = "witness/losses"    // the directory's count of losses at the last check
-	MetaNoFloor      = "no_floor"          // the ID of this device, if it is to have messages from before it joined
-	MetaDoubtAt      = "doubt_at"          // when the devices last had a reason to differ; read by package histories
-	MetaRestoredAt   = "restored_at"       // when the last restore was detected
-	MetaRestoreTime  = "restore_time"      // when it happened or, if the directory does not say, was detected
-
-	// package client
-	MetaRestore        = "restore"         // what remains to be stored again after a restore
-	MetaNames          = "names"           // fingerprint of the own usernames when they were last reconciled
-	MetaNamesDue       = "names_due"       // when to check them next
-	MetaProfileChanged = "profile_changed" // when the name or picture changed; read by package people
-	MetaSnapshot       = "snapshot"        // the newest known snapshot of the documents
-	MetaSnapshotGen    = "snapshot_gen"    // the oldest generation whose data key decrypts it
-	MetaSweep          = "sweep"           // 1: a removed device may have left junk in the mailbox
-	MetaUnshared       = "unshared"        // 1: recovered, and the shared documents are not read yet
-	MetaUnreadable     = "unreadable"      // mail that predates this device, until the user is notified
-	MetaAccess         = "access"          // the public access key that the own mailbox is known to have
-	MetaRecordsUntil   = "records_until"   // generation and day up to which day records are published
-	MetaRoomAt         = "room_at"         // when the own mailbox's usage was last checked
-	MetaRoomBytes      = "room_bytes"      // of the mail that was fetched since
-	MetaNewestMail     = "newest_mail"     // when the own inbox stored the mail that was fetched last
-	MetaDroppedAt      = "dropped_at"      // when mail or copies last gave way that another device may lack
-	MetaSpent          = "spent"           // the time up to which the own inbox was emptied
-	MetaRoomTold       = "room_told"       // 1: the user was warned that the mailbox is nearly full
-
-	MetaUntold         = "untold/"     // prefix of the contacts who have yet to be told of a recovery
-	MetaContactChanges = "changes/"    // prefix of an account's renames and timers
-	MetaPreference     = "preference." // prefix of the preferences that programs store
-
-	// package inbox
-	MetaUnopened   = "unopened"    // mail that could not be decrypted
-	MetaOnlineAt   = "online_at"   // when the device was last known to be online, to the hour
-	MetaOnlineKeep = "online_keep" // keep-days at that time
-	MetaReturnedAt = "returned_at" // when it last returned from an absence in which mail could expire
-
-	// package attachments
-	MetaDownloadSize = "download_size" // the user's limit for the download queue, in decimal
-
-	// package histories
-	MetaTellRecovered = "tell_recovered" // 1: the user must be notified of the account's recovery
-	MetaSummary       = "summary"        // when this device last sent a summary, and when it sends the next
-	MetaSibling       = "sibling/"       // prefix of what is known of another device's records
-
-	// package backups
-	MetaBackup       = "backup"        // what is known of the history backup
-	MetaBackupPage   = "backup/page/"  // prefix of the pages of its catalog
-	MetaBackupSeen   = "backup/seen"   // the parts whose records this device has, or has deleted
-	MetaBackupDoubts = "backup/doubts" // counts the signs that the nodes have lost some of it
-
-	// packages people and push
-	MetaTagKey     = "push/tag/"    // prefix of the keys of other accounts' push tags
-	MetaPushRecord = "push/stored/" // prefix of the registrations that this device has stored
-	MetaPushSweep  = "push/sweep/"  // prefix of the mailboxes that may hold registrations of removed devices or members
-)
-
-// Meta returns the value under key, or nil.
-func (tx *Tx) Meta(key string) (value []byte) {
-	tx.Query("SELECT value FROM meta WHERE key = ?", []any{key}, func(s *sqlite3.Stmt) bool {
+// Get returns the value, or nil if it is missing or empty.
+func (k BytesKey) Get(tx *Tx) (value []byte) {
+	tx.Query("SELECT value FROM meta WHERE key = ?", []any{string(k)}, func(s *sqlite3.Stmt) bool {
 		value = s.ColumnBlob(0, nil)
 		return false
 	})
 	return value
 }
 
-// MetaUnder returns the values whose keys begin with prefix, by the rest of their keys. Keys are ASCII.
-func (tx *Tx) MetaUnder(prefix string) map[string][]byte {
-	values := map[string][]byte{}
-	tx.Query("SELECT key, value FROM meta WHERE key >= ? AND key < ?", []any{prefix, prefix + "\x7f"},
-		func(s *sqlite3.Stmt) bool {
-			values[s.ColumnText(0)[len(prefix):]] = s.ColumnBlob(1, nil)
-			return true
-		})
-	return values
-}
-
-// SetMeta stores value under key.
-func (tx *Tx) SetMeta(key string, value []byte) {
+// Set stores the value. nil stores an empty one.
+func (k BytesKey) Set(tx *Tx, value []byte) {
 	if value == nil {
 		value = []byte{}
 	}
-	tx.Exec("INSERT INTO meta (key, value) VALUES (?, ?) ON CONFLICT (key) DO UPDATE "+
-		"SET value = excluded.value", key, value)
+	tx.Exec("INSERT INTO meta (key, value) VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value", string(k), value)
 }
 
-// DropMeta deletes the value under key.
-func (tx *Tx) DropMeta(key string) { tx.Exec("DELETE FROM meta WHERE key = ?", key) }
+// Drop deletes the row.
+func (k BytesKey) Drop(tx *Tx) { tx.Exec("DELETE FROM meta WHERE key = ?", string(k)) }
 
-// Number returns the number under key, 0 if there is none.
-func (tx *Tx) Number(key string) uint64 {
-	if v := tx.Meta(key); len(v) == 8 {
+// A NumberKey names a number, stored as 8 bytes in big-endian order.
+type NumberKey string
+
+// Get returns the number, or 0 if there is none.
+func (k NumberKey) Get(tx *Tx) uint64 {
+	if v := BytesKey(k).Get(tx); len(v) == 8 {
 		return binary.BigEndian.Uint64(v)
 	}
 	return 0
 }
 
-// SetNumber stores a number under key.
-func (tx *Tx) SetNumber(key string, n uint64) {
-	tx.SetMeta(key, binary.BigEndian.AppendUint64(nil, n))
-}
+// Set stores the number.
+func (k NumberKey) Set(tx *Tx, n uint64) { BytesKey(k).Set(tx, binary.BigEndian.AppendUint64(nil, n)) }
 
-// Advance raises the number under key to n; a lower n changes nothing.
-func (tx *Tx) Advance(key string, n uint64) {
-	if n > tx.Number(key) {
-		tx.SetNumber(key, n)
+// Add adds n to the number.
+func (k NumberKey) Add(tx *Tx, n uint64) { k.Set(tx, k.Get(tx)+n) }
+
+// Advance raises the number to n. A lower n changes nothing.
+func (k NumberKey) Advance(tx *Tx, n uint64) {
+	if n > k.Get(tx) {
+		k.Set(tx, n)
 	}
 }
+
+// Drop deletes the row.
+func (k NumberKey) Drop(tx *Tx) { BytesKey(k).Drop(tx) }
+
+// A TimeKey names a time, stored as a number of Unix milliseconds.
+type TimeKey string
+
+// Get returns the time, or 0 if there is none.
+func (k TimeKey) Get(tx *Tx) unixms.Time { return unixms.Time(NumberKey(k).Get(tx)) }
+
+// Set stores the time.
+func (k TimeKey) Set(tx *Tx, t unixms.Time) { NumberKey(k).Set(tx, uint64(t)) }
+
+// Advance moves the time forward to t, which must not be negative. An earlier t changes nothing.
+func (k TimeKey) Advance(tx *Tx, t unixms.Time) { NumberKey(k).Advance(tx, uint64(t)) }
+
+// Drop deletes the row.
+func (k TimeKey) Drop(tx *Tx) { BytesKey(k).Drop(tx) }
+
+// A FlagKey names a flag, stored as the number 0 or 1.
+type FlagKey string
+
+// Get reports whether the flag is set.
+func (k FlagKey) Get(tx *Tx) bool { return NumberKey(k).Get(tx) != 0 }
+
+// Set stores the flag.
+func (k FlagKey) Set(tx *Tx, on bool) {
+	var n uint64
+	if on {
+		n = 1
+	}
+	NumberKey(k).Set(tx, n)
+}
+
+// Drop deletes the row.
+func (k FlagKey) Drop(tx *Tx) { BytesKey(k).Drop(tx) }
+
+// A JSONKey names a value of type T, stored as JSON.
+type JSONKey[T any] string
+
+// Lookup returns the value, or the zero value and false if it is missing or malformed.
+func (k JSONKey[T]) Lookup(tx *Tx) (T, bool) {
+	var value, zero T
+	if json.Unmarshal(BytesKey(k).Get(tx), &value) != nil {
+		return zero, false
+	}
+	return value, true
+}
+
+// Get is Lookup for a key whose zero value means none.
+func (k JSONKey[T]) Get(tx *Tx) T {
+	value, _ := k.Lookup(tx)
+	return value
+}
+
+// Set stores the value. One that JSON cannot express, such as a time after the year 9999, reads as missing afterwards.
+func (k JSONKey[T]) Set(tx *Tx, value T) {
+	b, _ := json.Marshal(value)
+	BytesKey(k).Set(tx, b)
+}
+
+// Clear empties the row if it has a value, and otherwise writes nothing.
+func (k JSONKey[T]) Clear(tx *Tx) {
+	if len(BytesKey(k).Get(tx)) > 0 {
+		BytesKey(k).Set(tx, nil)
+	}
+}
+
+// Drop deletes the row.
+func (k JSONKey[T]) Drop(tx *Tx) { BytesKey(k).Drop(tx) }
+
+// A Prefix names a family of keys of type K, such as one for each account.
+type Prefix[K ~string] string
+
+// For returns the key with a suffix.
+func (p Prefix[K]) For(suffix string) K { return K(string(p) + suffix) }
+
+// Suffixes returns the suffixes of the family's rows, in order. It finds those that begin with an ASCII character.
+func (p Prefix[K]) Suffixes(tx *Tx) (all []string) {
+	tx.Query("SELECT key FROM meta WHERE key >= ? AND key < ? ORDER BY key", p.bounds(), func(s *sqlite3.Stmt) bool {
+		all = append(all, s.ColumnText(0)[len(p):])
+		return true
+	})
+	return all
+}
+
+// ValuesUnder is like Prefix.Suffixes, and returns the values too.
+func ValuesUnder(tx *Tx, p Prefix[BytesKey]) map[string][]byte {
+	values := map[string][]byte{}
+	tx.Query("SELECT key, value FROM meta WHERE key >= ? AND key < ?", p.bounds(), func(s *sqlite3.Stmt) bool {
+		values[s.ColumnText(0)[len(p):]] = s.ColumnBlob(1, nil)
+		return true
+	})
+	return values
+}
+
+func (p Prefix[K]) bounds() []any { return []any{string(p), string(p) + "\x7f"} }

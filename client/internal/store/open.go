@@ -198,7 +198,7 @@ func (db *DB) setup(want int) error {
 func (db *DB) complete(was mark) error {
 	var has uint64
 	if err := db.View(func(tx *Tx) error {
-		has = tx.Number(metaCommits)
+		has = metaCommits.Get(tx)
 		return nil
 	}); err != nil {
 		return err

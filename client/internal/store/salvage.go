@@ -71,7 +71,7 @@ func Salvage(from, to string, key private.Key) (s Salvaged, err error) {
 				s.Gaps = append(s.Gaps, name)
 			}
 		}
-		if tx.Number(metaCommits) < last.least(thisBoot()) {
+		if metaCommits.Get(tx) < last.least(thisBoot()) {
 			s.Gaps = append(s.Gaps, "log")
 		}
 		return tx.Err()

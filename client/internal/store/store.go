@@ -151,12 +151,12 @@ func (db *DB) update(survives durability, f func(*Tx) error) (err error) {
 		return tx.err
 	}
 	if tx.erased {
-		tx.SetNumber(MetaUnpurged, tx.Number(MetaUnpurged)+1)
+		MetaUnpurged.Add(tx, 1)
 	}
 	// SQLite syncs nothing for a transaction that writes nothing.
 	wrote := db.conn.TotalChanges() != before || db.behind && survives == powerCut
 	if wrote {
-		tx.SetNumber(metaCommits, db.least.commits+1)
+		metaCommits.Set(tx, db.least.commits+1)
 	}
 	if err := db.point("commit"); err != nil {
 		return err

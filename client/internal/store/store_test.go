@@ -54,7 +54,7 @@ func TestClosedStoreRefuses(t *testing.T) {
 	db := open(t, filepath.Join(t.TempDir(), "store.db"))
 	must(t, db.Close())
 	touch := func(tx *Tx) error {
-		tx.Number("cursor")
+		NumberKey("cursor").Get(tx)
 		return nil
 	}
 	for what, run := range map[string]func(func(*Tx) error) error{"view": db.View, "update": db.Update} {
@@ -70,7 +70,7 @@ func TestFilesAreTheOwnersOnly(t *testing.T) {
 	must(t, os.WriteFile(path, nil, 0o644)) // as earlier versions made it
 	db := open(t, path)
 	must(t, db.Update(func(tx *Tx) error {
-		tx.SetNumber("cursor", 1)
+		NumberKey("cursor").Set(tx, 1)
 		return nil
 	}))
 	files, err := os.ReadDir(filepath.Dir(path))
@@ -291,7 +291,7 @@ func TestFilesHoldNothingInClear(t *testing.T) {
 func TestWrongKeyAndNewerFormatAreRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "store.db")
 	db := open(t, path)
-	must(t, db.Update(func(tx *Tx) error { tx.SetNumber("n", 5); return nil }))
+	must(t, db.Update(func(tx *Tx) error { NumberKey("n").Set(tx, 5); return nil }))
 	must(t, db.Close())
 	if _, err := Open(path, private.KeyOf([private.Size]byte{9})); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("wrong key: got %v, want corrupt", err)
@@ -312,9 +312,8 @@ func TestCrashKeepsCommittedData(t *testing.T) {
 	m := newMessage(1, "kept")
 	must(t, db.Update(func(tx *Tx) error { tx.AddMessage(m); return nil }))
 	must(t, db.UpdateLazy(func(tx *Tx) error {
-		tx.Advance("cursor", 7)
-		tx.Advance("cursor",
-			3)
+		NumberKey("cursor").Advance(tx, 7)
+		NumberKey("cursor").Advance(tx, 3)
 		return nil
 	}))
 	files, err := os.ReadDir(dir)
@@ -327,8 +326,8 @@ func TestCrashKeepsCommittedData(t *testing.T) {
 	after := open(t, filepath.Join(copied, "store.db"))
 	defer after.Close()
 	must(t, after.View(func(tx *Tx) error {
-		if _, ok := tx.MessageOf(m.Sender, m.ID); !ok || tx.Number("cursor") != 7 {
-			t.Errorf("after death: message %v, cursor %d, want it and 7", ok, tx.Number("cursor"))
+		if _, ok := tx.MessageOf(m.Sender, m.ID); !ok || NumberKey("cursor").Get(tx) != 7 {
+			t.Errorf("after death: message %v, cursor %d, want it and 7", ok, NumberKey("cursor").Get(tx))
 		}
 		return nil
 	}))
@@ -345,7 +344,7 @@ func BenchmarkReceive(b *testing.B) {
 					m := newMessage(1, text)
 					tx.Seen(m.Sender, m.ID, 1)
 					tx.AddMessage(m)
-					tx.Advance("cursor", uint64(m.Seq))
+					NumberKey("cursor").Advance(tx, uint64(m.Seq))
 					return nil
 				})
 				if err != nil {

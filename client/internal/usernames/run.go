@@ -90,8 +90,8 @@ func (n *Names) Maintain(ctx context.Context, slack time.Duration) error {
 	due := func() (due bool) {
 		_ = n.core.View(func(tx *store.Tx) error { // a failed store has nothing due
 			all = n.holdings()
-			due = len(all) > 0 && (n.core.NowMS().Sub(unixms.Time(tx.Number(store.MetaNamesDue))) > slack ||
-				!bytes.Equal(tx.Meta(store.MetaNames), n.fingerprint(all)))
+			due = len(all) > 0 && (n.core.NowMS().Sub(metaNamesDue.Get(tx)) > slack ||
+				!bytes.Equal(MetaNames.Get(tx), n.fingerprint(all)))
 			return nil
 		})
 		return due && n.core.Keys.CheckActive("") == nil
@@ -117,9 +117,8 @@ func (n *Names) Maintain(ctx context.Context, slack time.Duration) error {
 		return err
 	}
 	return n.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SetMeta(store.MetaNames, before) // a change during the round causes another
-		tx.SetNumber(store.MetaNamesDue, uint64(unixms.Of(n.core.Net.Now().Add(retry.Jitter(checkMin,
-			checkMax)))))
+		MetaNames.Set(tx, before) // a change during the round causes another
+		metaNamesDue.Set(tx, unixms.Of(n.core.Net.Now().Add(retry.Jitter(checkMin, checkMax))))
 		return tx.Err()
 	})
 }

@@ -7,17 +7,14 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// metaRepeated is the prefix of the store's keys for the head of a group at which its deletions were last repeated.
-const metaRepeated = "repeated/"
-
 // repeatDeletions answers a member that has returned after a recovery. Each return is a commit, so one answer between two
 // commits is enough, and no member can cause more. In a large group only the moderators answer.
 func (c *Messages) repeatDeletions(tx *store.Tx, fx *core.Effects, g *member.Group) {
-	key, all := metaRepeated+g.ID.String(), moderates(g, c.Core.Me)
-	if tx.Number(key) == uint64(g.HeadSeq) || g.Leaving || !all && len(g.State.Members()) > introduced {
+	key, all := metaRepeated.For(g.ID.String()), moderates(g, c.Core.Me)
+	if key.Get(tx) == uint64(g.HeadSeq) || g.Leaving || !all && len(g.State.Members()) > introduced {
 		return
 	}
-	tx.SetNumber(key, uint64(g.HeadSeq))
+	key.Set(tx, uint64(g.HeadSeq))
 	leg := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key()}
 	c.Convs.RepeatDeletions(tx, leg, c.ConversationOf(g.ID).String(), all)
 	fx.Kick(g.ID)
@@ -26,13 +23,13 @@ func (c *Messages) repeatDeletions(tx *store.Tx, fx *core.Effects, g *member.Gro
 // repeatVotes is repeatDeletions for the votes in that member's open polls. Only voters answer, so it has no limit on the
 // size of the group.
 func (c *Messages) repeatVotes(tx *store.Tx, fx *core.Effects, g *member.Group, author ident.AccountID) {
-	key := metaRepeated + g.ID.String() + "/" + author.String()
-	if tx.Number(key) == uint64(g.HeadSeq) || g.Leaving {
+	key := metaRepeated.For(g.ID.String() + "/" + author.String())
+	if key.Get(tx) == uint64(g.HeadSeq) || g.Leaving {
 		return
 	}
 	leg := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key()}
 	if c.Convs.RepeatVotes(tx, leg, c.ConversationOf(g.ID).String(), author) {
-		tx.SetNumber(key, uint64(g.HeadSeq))
+		key.Set(tx, uint64(g.HeadSeq))
 		fx.Kick(g.ID)
 	}
 }

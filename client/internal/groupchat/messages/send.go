@@ -147,13 +147,10 @@ func (c *Messages) QueueChange(tx *store.Tx, id ident.GroupID, stamp store.Stamp
 		SentAt:  stamp.At, Body: raw})
 }
 
-// toldKey returns the store key for the profile version last sent to a group.
-func toldKey(id ident.GroupID) string { return "told/" + id.String() }
-
 // attachProfile adds this account's profile to b if the group has not received its latest version.
 func (c *Messages) attachProfile(tx *store.Tx, id ident.GroupID, b *bodyv1.Body) {
-	if c.People.AddProfile(tx, b, unixms.Time(tx.Number(toldKey(id)))) {
-		tx.SetNumber(toldKey(id), uint64(b.Profile.ChangedAt))
+	if c.People.AddProfile(tx, b, metaTold.For(id.String()).Get(tx)) {
+		metaTold.For(id.String()).Set(tx, unixms.Time(b.Profile.ChangedAt))
 	}
 }
 
@@ -181,7 +178,7 @@ func (c *Messages) ApplySentCopy(tx *store.Tx, fx *core.Effects, cp *account.Sen
 func (c *Messages) resetProfileSent(tx *store.Tx, g *member.Group, b member.Before) {
 	for _, m := range g.State.Members() {
 		if m.Joined > b.Index && m.Account != c.Core.Me {
-			tx.SetNumber(toldKey(g.ID), 0)
+			metaTold.For(g.ID.String()).Set(tx, 0)
 			return
 		}
 	}

@@ -1,0 +1,43 @@
+package core
+
+import "github.com/starling-swarm/starling/client/internal/store"
+
+// The package's keys in the store's table meta.
+const (
+	// MetaCursor is the sequence number up to which the own mailbox has been applied. It is written in the same transaction as
+	// the envelopes, and is the only record of what was received.
+	MetaCursor = store.NumberKey("cursor")
+	// metaUnconfirmed is the own mailbox's Unconfirmed, which is written with the cursor.
+	metaUnconfirmed = store.BytesKey("tail")
+	// metaFence is the fenceRecord, which detects copies of the profile.
+	metaFence = store.BytesKey("fence")
+	// metaClock is the latest time that this device has accepted as past.
+	metaClock = store.TimeKey("clock")
+	// metaLastTime is the client time at which the device was last online. Unlike metaClock, it follows a cluster whose clock is
+	// set back.
+	metaLastTime = store.TimeKey("last_time")
+	// metaNoFloor is the ID of this device, if it is to have messages from before it joined.
+	metaNoFloor = store.BytesKey("no_floor")
+	// MetaDoubtAt is when the devices last had a reason to differ.
+	MetaDoubtAt = store.TimeKey("doubt_at")
+	// MetaDroppedAt is when mail or copies that another device may lack were last deleted for room.
+	MetaDroppedAt = store.TimeKey("dropped_at")
+	// MetaWitnessRead is the witness of the last envelope that was read from the own mailbox.
+	MetaWitnessRead = store.BytesKey("witness/read")
+	// metaWitnessToken is the witness of the last fencing token that was stored there.
+	metaWitnessToken = store.BytesKey("witness/token")
+	// metaUnchecked holds the witnesses from before the current connection.
+	metaUnchecked = store.BytesKey("witness/unchecked")
+	// metaAdminSets is 1 + the directory's AdminSet at the last check for a restore.
+	metaAdminSets = store.NumberKey("witness/signers")
+	// metaLosses is the directory's count of losses at that check.
+	metaLosses = store.NumberKey("witness/losses")
+	// metaRestoring is not 0 while a restored cluster may not know this device's keys: see restoringKeys.
+	metaRestoring = store.NumberKey("restoring")
+	// MetaRestoredAt is when the last restore was detected.
+	MetaRestoredAt = store.TimeKey("restored_at")
+	// metaRestoreTime is when it happened or, if the directory does not say, was detected.
+	metaRestoreTime = store.TimeKey("restore_time")
+	// MetaRestore is not 0 until the data that a restore has lost is stored again. Package client counts it down.
+	MetaRestore = store.NumberKey("restore")
+)

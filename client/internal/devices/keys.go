@@ -1,0 +1,43 @@
+package devices
+
+import "github.com/starling-swarm/starling/client/internal/store"
+
+// The package's keys in the store's table meta.
+const (
+	// MetaUnreadable counts the mail that predates this device, until the user is notified.
+	MetaUnreadable = store.NumberKey("unreadable")
+	// MetaRecordsUntil is generation<<32 | day up to which day records are published.
+	MetaRecordsUntil = store.NumberKey("records_until")
+	// metaFetched is the time up to which this device has fetched and opened everything.
+	metaFetched = store.TimeKey("fetched")
+	// MetaFetchedBy holds the same for each other device.
+	MetaFetchedBy = store.Prefix[store.TimeKey]("fetched/")
+	// metaWarned holds when the user was warned about each silent device.
+	metaWarned = store.Prefix[store.TimeKey]("silent/")
+	// metaCollectUpTo is how far all devices had fetched at metaCollectAfter.
+	metaCollectUpTo = store.TimeKey("collect/up_to")
+	// metaCollectAfter is when metaCollectUpTo was noted.
+	metaCollectAfter = store.TimeKey("collect/after")
+	// metaSlotKeyReused is the time of the first generation that the kept slot key opens.
+	metaSlotKeyReused = store.TimeKey("slot_key_reused")
+	// metaRoomAt is when the own mailbox's usage was last checked.
+	metaRoomAt = store.TimeKey("room_at")
+	// metaRoomTold is set once the user was warned that the mailbox is nearly full.
+	metaRoomTold = store.FlagKey("room_told")
+	// metaSpent is the time up to which the own inbox was emptied.
+	metaSpent = store.TimeKey("spent")
+	// metaUntold is set for each contact who has yet to be told of a recovery.
+	metaUntold = store.Prefix[store.FlagKey]("untold/")
+	// metaAudit describes a removal that is under way.
+	metaAudit = store.JSONKey[audit]("review/audit")
+	// metaReview is the open review.
+	metaReview = store.JSONKey[Review]("review")
+	// metaLinkAnswer is the last answer to a device invitation: mailbox, device ID and encrypted bytes.
+	metaLinkAnswer = store.BytesKey("link_answer")
+	// metaKeeper is the public key of the keeper: see admission.go.
+	metaKeeper = store.BytesKey("keeper")
+	// metaReclaim is the last signed admission.Reclaim.
+	metaReclaim = store.BytesKey("reclaim")
+	// metaListed is what the cluster was last told of the account's devices.
+	metaListed = store.BytesKey("listed")
+)

@@ -1,0 +1,13 @@
+package people
+
+import "github.com/starling-swarm/starling/client/internal/store"
+
+// The package's keys in the store's table meta.
+const (
+	// MetaProfileChanged is when the account's name or picture changed.
+	MetaProfileChanged = store.TimeKey("profile_changed")
+	// metaPinsKept is the root key for which KeepPins has run.
+	metaPinsKept = store.BytesKey("pins_kept")
+	// metaTagKey holds the key of each other account's push tags.
+	metaTagKey = store.Prefix[store.BytesKey]("push/tag/")
+)

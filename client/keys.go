@@ -1,0 +1,17 @@
+package client
+
+import "github.com/starling-swarm/starling/client/internal/store"
+
+// The package's keys in the store's table meta.
+const (
+	// metaNewHost is the first node of the last link with another root key that the user has accepted.
+	metaNewHost = store.BytesKey("new_host")
+	// metaPreference holds the preferences that programs store, by name.
+	metaPreference = store.Prefix[store.BytesKey]("preference.")
+	// metaAccepted marks each user's invitation that was accepted on this device, by the ID of its key.
+	metaAccepted = store.Prefix[store.BytesKey]("accepted_")
+	// metaInvited counts the contacts that were made with each token, in hex.
+	metaInvited = store.Prefix[store.NumberKey]("invited_")
+	// metaGroupLink marks each group link of an accepted invitation that is not used yet.
+	metaGroupLink = store.Prefix[store.BytesKey]("invited_to_")
+)
