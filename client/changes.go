@@ -239,10 +239,10 @@ func (c *Client) queueChange(tx *store.Tx, op string, to ident.Peer, stamp store
 	}
 	told := p.ToldAt
 	own := peer == c.core.Me || content.StaysHome(body)
-	if !own && c.people.Blocked(peer) {
+	if !own && c.people.Blocked(tx, peer) {
 		return nil, people.ErrBlocked(op, peer)
 	}
-	if !own && c.people.Contested(&p.Peer) {
+	if !own && c.people.Contested(tx, &p.Peer) {
 		return nil, people.ErrContested(peer)
 	}
 	if !own {

@@ -276,7 +276,7 @@ func (c *Client) Account() Account {
 	a.Copied, a.Deleted = c.core.Keys.Copied(), c.core.Keys.Deleted()
 	c.core.Keys.Read(func(s *account.State) { _, a.Replaced = s.Contestable() })
 	c.core.View(func(tx *store.Tx) error {
-		a.Name, a.Username = c.core.ProfileName(), c.mainUsername()
+		a.Name, a.Username = c.core.ProfileName(tx), c.mainUsername(tx)
 		a.KeysLost = !a.Revoked && core.KeysLost(tx)
 		return nil
 	})

@@ -192,7 +192,7 @@ func (c *Client) LinkNews(ctx context.Context, text string) (news LinkNews, err 
 		return news, nil
 	}
 	err = c.core.View(func(tx *store.Tx) error {
-		if c.people.Blocked(invitation.Inviter) || metaAccepted.For(invitation.Key().ID()).Get(tx) != nil {
+		if c.people.Blocked(tx, invitation.Inviter) || metaAccepted.For(invitation.Key().ID()).Get(tx) != nil {
 			return tx.Err()
 		}
 		inviter, err := c.people.Get(tx, invitation.Inviter)

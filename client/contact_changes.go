@@ -35,7 +35,7 @@ func (h ConversationHandle) ContactChanges(ctx context.Context, members ...ident
 		members = []ident.AccountID{peer}
 	}
 	err = h.c.core.View(func(tx *store.Tx) error {
-		since := unixms.Time(h.c.core.Docs.Number(devicesync.ConvClearedAt, conv.SubjectOfPeer(h.peer)))
+		since := unixms.Time(h.c.core.Docs(tx).Number(devicesync.ConvClearedAt, conv.SubjectOfPeer(h.peer)))
 		if id, ok := h.peer.(ident.GroupID); ok {
 			g, _ := tx.Group(id)
 			since = max(since, g.Since)

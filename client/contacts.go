@@ -57,7 +57,7 @@ func (c *Client) Contacts(ctx context.Context) (out []Contact, err error) {
 	}
 	labels := map[ident.AccountID]string{}
 	err = c.core.View(func(tx *store.Tx) error {
-		for _, subject := range c.core.Docs.Subjects(devicesync.Contacts) {
+		for _, subject := range c.core.Docs(tx).Subjects(devicesync.Contacts) {
 			if len(subject) != len(ident.AccountID{}) {
 				continue
 			}
@@ -87,12 +87,12 @@ func (c Contact) label() string {
 func (c *Client) contact(tx *store.Tx, id ident.AccountID) Contact {
 	subject := string(id[:])
 	text := func(f devicesync.Field) string {
-		b, _ := c.core.Docs.Get(f, subject)
+		b, _ := c.core.Docs(tx).Get(f, subject)
 		return naming.Clean(string(b))
 	}
 	out := Contact{ID: id, Name: text(devicesync.ContactName), Nick: text(devicesync.ContactNick),
-		Approved: c.core.IsTrue(devicesync.ContactApproved, subject), Blocked: c.people.Blocked(id)}
-	if b, ok := c.core.Docs.Get(devicesync.ContactVerified, subject); ok {
+		Approved: c.core.IsTrue(tx, devicesync.ContactApproved, subject), Blocked: c.people.Blocked(tx, id)}
+	if b, ok := c.core.Docs(tx).Get(devicesync.ContactVerified, subject); ok {
 		out.Verified = devicesync.AsUint(b) != 0
 	}
 	out.Known = out.Name
@@ -104,7 +104,7 @@ func (c *Client) contact(tx *store.Tx, id ident.AccountID) Contact {
 		out.Name = p.Name
 	}
 	out.NameUnconfirmed = people.HasPassedName(p)
-	out.Contested = c.people.Contested(&p)
+	out.Contested = c.people.Contested(tx, &p)
 	for _, e := range tx.PeerEvents(id) {
 		out.Events = append(out.Events, PeerEvent{Kind: e.Kind, At: e.At.Time()})
 		out.Deleted = out.Deleted || e.Kind == "deleted"
@@ -142,7 +142,7 @@ func (c *Client) AddContact(ctx context.Context, id ident.AccountID, nick string
 		}
 		c.people.Save(tx, p)
 		if nick != "" {
-			if err := c.core.Docs.Set(ms, devicesync.ContactNick, string(id[:]),
+			if err := c.core.Docs(tx).Set(ms, devicesync.ContactNick, string(id[:]),
 				devicesync.Text(nick)); err != nil {
 				return err
 			}

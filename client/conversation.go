@@ -105,7 +105,7 @@ func (h ConversationHandle) Show(ctx context.Context) error {
 func (h ConversationHandle) set(ctx context.Context, f devicesync.Field, value []byte) error {
 	return h.c.changeDocuments(ctx, "change conversation", h.peer, func(tx *store.Tx, _ *core.Effects,
 		now unixms.Time) error {
-		return h.c.core.Docs.Set(now, f, conv.SubjectOfPeer(h.peer), value)
+		return h.c.core.Docs(tx).Set(now, f, conv.SubjectOfPeer(h.peer), value)
 	})
 }
 
@@ -154,16 +154,16 @@ func (h ConversationHandle) markRead(ctx context.Context, last *Ref) (n int, err
 		}
 		ids := tx.UnreadIDs(conversation, c.convs.ReadUpTo(tx, conversation), upTo)
 		n = len(ids)
-		if err := c.core.Docs.Raise(devicesync.ConvReadUpTo, subject, uint64(upTo)); err != nil {
+		if err := c.core.Docs(tx).Raise(devicesync.ConvReadUpTo, subject, uint64(upTo)); err != nil {
 			return err
 		}
-		if n > 0 || upTo > 0 && c.core.Docs.Number(devicesync.ConvReadAt, subject) == 0 {
-			if err := c.core.Docs.Raise(devicesync.ConvReadAt, subject, uint64(now)); err != nil {
+		if n > 0 || upTo > 0 && c.core.Docs(tx).Number(devicesync.ConvReadAt, subject) == 0 {
+			if err := c.core.Docs(tx).Raise(devicesync.ConvReadAt, subject, uint64(now)); err != nil {
 				return err
 			}
 		}
-		if c.core.IsTrue(devicesync.ConvUnread, subject) {
-			if err := c.core.Docs.Set(now, devicesync.ConvUnread, subject,
+		if c.core.IsTrue(tx, devicesync.ConvUnread, subject) {
+			if err := c.core.Docs(tx).Set(now, devicesync.ConvUnread, subject,
 				devicesync.Bool(false)); err != nil {
 				return err
 			}
@@ -179,8 +179,8 @@ func (h ConversationHandle) markRead(ctx context.Context, last *Ref) (n int, err
 			return nil // groups have no read receipts
 		}
 		p, err := c.people.Get(tx, id)
-		if err != nil || !p.Approved || c.people.Blocked(id) || c.people.Contested(&p.Peer) ||
-			!c.core.Setting(devicesync.SettingReceipts) || c.core.Quiet() {
+		if err != nil || !p.Approved || c.people.Blocked(tx, id) || c.people.Contested(tx, &p.Peer) ||
+			!c.core.Setting(tx, devicesync.SettingReceipts) || c.core.Quiet(tx) {
 			return err
 		}
 		if n > 0 {
@@ -216,6 +216,6 @@ func (h ConversationHandle) Delete(ctx context.Context) error {
 		if err := c.clear(tx, peer, now); err != nil {
 			return err
 		}
-		return c.core.Docs.Remove(now, devicesync.Conversations, conv.SubjectOfPeer(peer))
+		return c.core.Docs(tx).Remove(now, devicesync.Conversations, conv.SubjectOfPeer(peer))
 	})
 }

@@ -123,9 +123,9 @@ func inListOrder(a, b place) int {
 func (c *Client) atBest(tx *store.Tx) (all []place) {
 	times := tx.ConversationTimes()
 	// A device that was linked or restored knows conversations whose messages it does not have.
-	for _, subject := range c.core.Docs.Subjects(devicesync.Conversations) {
+	for _, subject := range c.core.Docs(tx).Subjects(devicesync.Conversations) {
 		id := hex.EncodeToString([]byte(subject))
-		times[id] = max(times[id], c.core.Millis(devicesync.ConvStartedAt, subject))
+		times[id] = max(times[id], c.core.Millis(tx, devicesync.ConvStartedAt, subject))
 	}
 	for _, id := range tx.DraftConversations() {
 		times[id] = max(times[id], 0)
@@ -136,7 +136,7 @@ func (c *Client) atBest(tx *store.Tx) (all []place) {
 	}
 	for id, at := range times {
 		if peer, err := ident.ParsePeer(id); err == nil {
-			pinned := c.core.IsTrue(devicesync.ConvPinned, conv.SubjectOfPeer(peer))
+			pinned := c.core.IsTrue(tx, devicesync.ConvPinned, conv.SubjectOfPeer(peer))
 			all = append(all, place{id, pinned, at, peer})
 		}
 	}
@@ -156,7 +156,7 @@ func (v *Conversation) lastAt() time.Time {
 func (c *Client) conversationOf(tx *store.Tx, peer ident.Peer) (Conversation, bool) {
 	id := peer.String()
 	row, ok := tx.Conversation(id, c.convs.ReadUpTo(tx, id), c.core.HidingTime())
-	ok = ok || c.core.Docs.Has(devicesync.Conversations, conv.SubjectOfPeer(peer))
+	ok = ok || c.core.Docs(tx).Has(devicesync.Conversations, conv.SubjectOfPeer(peer))
 	if group, isGroup := peer.(ident.GroupID); isGroup {
 		ok = ok || c.groups.IsOpen(tx, group)
 	}
@@ -169,14 +169,14 @@ func (c *Client) conversation(tx *store.Tx, r store.ConversationRow) Conversatio
 	subject := conv.SubjectOf(r.ID)
 	out := Conversation{ID: r.ID, Type: "direct", Unread: r.Unread, Mentions: r.Mentions,
 		LastAt: r.Last.Placed.Time(), LastText: c.convs.TextOf(tx, &r.Last), Request: r.Last.Request,
-		Pinned: c.core.IsTrue(devicesync.ConvPinned,
-			subject), Archived: c.core.IsTrue(devicesync.ConvArchived, subject),
-		Marked: c.core.IsTrue(devicesync.ConvUnread,
-			subject), MutedUntil: c.core.Millis(devicesync.ConvMuted, subject).Time(),
-		StartedAt: c.core.Millis(devicesync.ConvStartedAt, subject).Time()}
-	if b, ok := c.core.Docs.Get(devicesync.ConvHidden, subject); ok {
+		Pinned: c.core.IsTrue(tx, devicesync.ConvPinned,
+			subject), Archived: c.core.IsTrue(tx, devicesync.ConvArchived, subject),
+		Marked: c.core.IsTrue(tx, devicesync.ConvUnread,
+			subject), MutedUntil: c.core.Millis(tx, devicesync.ConvMuted, subject).Time(),
+		StartedAt: c.core.Millis(tx, devicesync.ConvStartedAt, subject).Time()}
+	if b, ok := c.core.Docs(tx).Get(devicesync.ConvHidden, subject); ok {
 		if h, ok := devicesync.UnpackHidden(b); ok {
-			at := content.Capped(h.At, c.core.Docs.ChangedAt(devicesync.ConvHidden, subject))
+			at := content.Capped(h.At, c.core.Docs(tx).ChangedAt(devicesync.ConvHidden, subject))
 			later := r.Last.MailboxSeq > h.Seq || r.Last.StoredAt > content.Capped(math.MaxInt64, at)
 			out.Hidden = !(r.Last.Mine && r.Last.SentAt > at || !r.Last.Mine && later)
 		}
@@ -190,7 +190,7 @@ func (c *Client) conversation(tx *store.Tx, r store.ConversationRow) Conversatio
 	if id == c.core.Me {
 		out.Type = "self"
 	}
-	out.Name, out.Timer = c.people.Name(tx, id), Timer(c.convs.TimerOf(id))
+	out.Name, out.Timer = c.people.Name(tx, id), Timer(c.convs.TimerOf(tx, id))
 	return out
 }
 
@@ -227,8 +227,8 @@ func (c *Client) changeDocuments(ctx context.Context, op string, peer ident.Peer
 		return err
 	}
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		before := c.core.Docs.Revision()
-		if err := f(tx, fx, unixms.Of(fx.Now)); err != nil || c.core.Docs.Revision() == before {
+		before := c.core.Docs(tx).Revision()
+		if err := f(tx, fx, unixms.Of(fx.Now)); err != nil || c.core.Docs(tx).Revision() == before {
 			return err
 		}
 		c.convs.ConversationChanged(fx, peer.String())
@@ -256,12 +256,12 @@ func (c *Client) checkWrite(op string, peer ident.Peer) error {
 	if err := c.checkPeer(peer); err != nil {
 		return err
 	}
-	return c.core.View(func(*store.Tx) error { return c.mayWrite(op, peer) })
+	return c.core.View(func(tx *store.Tx) error { return c.mayWrite(tx, op, peer) })
 }
 
-// mayWrite returns an error if peer is blocked. It must be called in a transaction.
-func (c *Client) mayWrite(op string, peer ident.Peer) error {
-	if id, ok := peer.(ident.AccountID); ok && c.people.Blocked(id) {
+// mayWrite returns an error if peer is blocked.
+func (c *Client) mayWrite(tx *store.Tx, op string, peer ident.Peer) error {
+	if id, ok := peer.(ident.AccountID); ok && c.people.Blocked(tx, id) {
 		return people.ErrBlocked(op, id)
 	}
 	return nil
@@ -291,7 +291,7 @@ func (c *Client) cursorOf(tx *store.Tx, peer ident.Peer) envelope.Seq {
 		g, _ := tx.Group(c.groups.Newest(tx, id))
 		// At least 1, for an invitation that precedes all envelopes.
 		t, cursor = core.DecodeUnconfirmed(g.Tail, g.Cursor), max(g.Cursor, 1)
-		base = c.groups.Position(g.ID, 0)
+		base = c.groups.Position(tx, g.ID, 0)
 	}
 	most := max(t.From, envelope.Seq(c.core.NowMS())) // numbers jump to the time, as after an election
 	newest, _ := tx.NewestOf(peer.String())           // the cursor may have been rewound for a reread
@@ -309,7 +309,7 @@ func (c *Client) keepGroupListed(tx *store.Tx, peer ident.Peer, now unixms.Time)
 		return nil
 	}
 	started := devicesync.Uint(uint64(unixms.Of(v.StartedAt)))
-	return c.core.Docs.Set(now, devicesync.ConvStartedAt, conv.SubjectOfPeer(peer), started)
+	return c.core.Docs(tx).Set(now, devicesync.ConvStartedAt, conv.SubjectOfPeer(peer), started)
 }
 
 // clear removes a conversation's messages. The cutoff is a mailbox position rather than a time, so that a
@@ -317,11 +317,11 @@ func (c *Client) keepGroupListed(tx *store.Tx, peer ident.Peer, now unixms.Time)
 func (c *Client) clear(tx *store.Tx, peer ident.Peer, now unixms.Time) error {
 	subject := conv.SubjectOfPeer(peer)
 	_, sentAt := tx.NewestOf(peer.String())
-	if err := c.core.Docs.Raise(devicesync.ConvClearedSeq, subject,
+	if err := c.core.Docs(tx).Raise(devicesync.ConvClearedSeq, subject,
 		uint64(c.cursorOf(tx, peer))); err != nil {
 		return err
 	}
-	if err := c.core.Docs.Raise(devicesync.ConvClearedAt, subject, uint64(max(now, sentAt))); err != nil {
+	if err := c.core.Docs(tx).Raise(devicesync.ConvClearedAt, subject, uint64(max(now, sentAt))); err != nil {
 		return err
 	}
 	_, draftAt := tx.Draft(peer.String())
@@ -340,12 +340,12 @@ func (c *Client) sendAccepted(tx *store.Tx, p *people.Person, now unixms.Time) e
 
 // announceProfile queues this account's profile for all its contacts, which otherwise get it with the next message.
 func (c *Client) announceProfile(tx *store.Tx, fx *core.Effects) error {
-	for _, subject := range c.core.Docs.Subjects(devicesync.Contacts) {
+	for _, subject := range c.core.Docs(tx).Subjects(devicesync.Contacts) {
 		if len(subject) != len(ident.AccountID{}) {
 			continue
 		}
 		p, err := c.people.Get(tx, ident.AccountID([]byte(subject)))
-		if err != nil || !p.Approved || p.Certs == nil || c.people.Blocked(p.Account) {
+		if err != nil || !p.Approved || p.Certs == nil || c.people.Blocked(tx, p.Account) {
 			continue
 		}
 		if err := c.sendAccepted(tx, &p, unixms.Of(fx.Now)); err != nil {

@@ -51,7 +51,7 @@ func (h ConversationHandle) SetDraft(ctx context.Context, text string) error {
 		leg := store.Delivery{Kind: store.DeliveryDraft, Peer: c.core.Me.Key(),
 			Message: ident.MessageID(key[1:17]),
 			SentAt:  at, Body: raw}
-		if c.core.Quiet() {
+		if c.core.Quiet(tx) {
 			leg.Due = core.NextRound(c.core.NowMS())
 		}
 		tx.DropDraftDeliveries(leg.Message)

@@ -104,8 +104,8 @@ func (c *Client) EmptyGroup(id ident.GroupID) error {
 
 // Spare returns the spare keys of a group that the documents have, and the generation that the first are of.
 func (c *Client) Spare(id ident.GroupID) (b []byte, generation ident.GroupGeneration) {
-	c.core.View(func(*store.Tx) error {
-		b, _ = c.core.Docs.Get(devicesync.GroupSpare, string(id[:]))
+	c.core.View(func(tx *store.Tx) error {
+		b, _ = c.core.Docs(tx).Get(devicesync.GroupSpare, string(id[:]))
 		return nil
 	})
 	if len(b) >= groups.SpareSize {
@@ -119,13 +119,13 @@ func (c *Client) Spare(id ident.GroupID) (b []byte, generation ident.GroupGenera
 // SetSpare writes spare keys into the documents.
 func (c *Client) SetSpare(id ident.GroupID, b []byte) error {
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		if err := c.core.Docs.Set(c.core.NowMS(), devicesync.GroupSpare, string(id[:]), b); err != nil {
+		if err := c.core.Docs(tx).Set(c.core.NowMS(), devicesync.GroupSpare, string(id[:]), b); err != nil {
 			return err
 		}
 		// docs/internals/formats/devices.md, section 7.4: the same epoch and generation, and the next revision.
-		ordered, _ := c.core.Docs.Get(devicesync.GroupOrderedSpare, string(id[:]))
+		ordered, _ := c.core.Docs(tx).Get(devicesync.GroupOrderedSpare, string(id[:]))
 		ordered = binary.BigEndian.AppendUint32(ordered[:8:8], binary.BigEndian.Uint32(ordered[8:])+1)
-		if err := c.core.Docs.Exceed(devicesync.GroupOrderedSpare, string(id[:]), append(ordered, b...)); err != nil {
+		if err := c.core.Docs(tx).Exceed(devicesync.GroupOrderedSpare, string(id[:]), append(ordered, b...)); err != nil {
 			return err
 		}
 		return c.core.SaveDocuments(tx)

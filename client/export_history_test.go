@@ -95,9 +95,9 @@ func (c *Client) Grow(n int) error {
 
 // HistoryRecipients returns the devices for which the documents name the sender of a history.
 func (c *Client) HistoryRecipients() (devices []ident.DeviceID, err error) {
-	err = c.core.View(func(*store.Tx) error {
-		for _, subject := range c.core.Docs.Subjects(devicesync.Histories) {
-			if _, ok := c.core.Docs.Get(devicesync.HistorySender, subject); ok {
+	err = c.core.View(func(tx *store.Tx) error {
+		for _, subject := range c.core.Docs(tx).Subjects(devicesync.Histories) {
+			if _, ok := c.core.Docs(tx).Get(devicesync.HistorySender, subject); ok {
 				devices = append(devices, ident.DeviceID([]byte(subject)))
 			}
 		}

@@ -25,7 +25,7 @@ func (c *Client) SetSecretsHook(f func(step string) error) { c.core.Keys.SetHook
 // Nick gives a contact a petname without asking anybody.
 func (c *Client) Nick(id ident.AccountID, nick string) error {
 	err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		if err := c.core.Docs.Set(c.core.NowMS(), devicesync.ContactNick, string(id[:]),
+		if err := c.core.Docs(tx).Set(c.core.NowMS(), devicesync.ContactNick, string(id[:]),
 			devicesync.Text(nick)); err != nil {
 			return err
 		}

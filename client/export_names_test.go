@@ -13,8 +13,8 @@ import (
 
 // NameKeys returns the keys of a username that this device knows.
 func (c *Client) NameKeys(name username.Name) (keys []private.SigningKey) {
-	c.core.View(func(*store.Tx) error {
-		for _, b := range c.core.Docs.Elements(devicesync.NameKeys, name.Skeleton()) {
+	c.core.View(func(tx *store.Tx) error {
+		for _, b := range c.core.Docs(tx).Elements(devicesync.NameKeys, name.Skeleton()) {
 			keys = append(keys, private.KeyOf([private.Size]byte(b[len(b)-private.Size:])).Signing())
 		}
 		return nil

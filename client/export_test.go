@@ -94,10 +94,10 @@ func (c *Client) NameStrangers(n int, each func()) error {
 		for i := range n {
 			each()
 			group, contact := ident.GroupID{byte(i)}, ident.AccountID{ident.AccountType, byte(i)}
-			if err := c.core.Docs.Set(unixms.Of(fx.Now), devicesync.GroupName, string(group[:]), []byte("name")); err != nil {
+			if err := c.core.Docs(tx).Set(unixms.Of(fx.Now), devicesync.GroupName, string(group[:]), []byte("name")); err != nil {
 				return err
 			}
-			if err := c.core.Docs.Set(unixms.Of(fx.Now), devicesync.ContactNick, string(contact[:]), []byte("name")); err != nil {
+			if err := c.core.Docs(tx).Set(unixms.Of(fx.Now), devicesync.ContactNick, string(contact[:]), []byte("name")); err != nil {
 				return err
 			}
 		}
@@ -286,8 +286,8 @@ func (c *Client) SweepWhile(ctx context.Context, change func()) error {
 
 // HasTombstone reports whether the shared documents record the removal of a contact.
 func (c *Client) HasTombstone(id ident.AccountID) (has bool) {
-	c.core.View(func(*store.Tx) error {
-		has = c.core.Docs.RemovedBy(devicesync.Contacts, string(id[:])) != ident.DeviceID{}
+	c.core.View(func(tx *store.Tx) error {
+		has = c.core.Docs(tx).RemovedBy(devicesync.Contacts, string(id[:])) != ident.DeviceID{}
 		return nil
 	})
 	return has
@@ -310,9 +310,19 @@ func (c *Client) SendRemoval(to ident.AccountID, refs ...Ref) error {
 
 // SharedDeletions returns the number of deletions in the documents.
 func (c *Client) SharedDeletions() (n int, err error) {
-	err = c.core.View(func(*store.Tx) error {
-		n = len(c.core.Docs.Subjects(devicesync.Deletions))
+	err = c.core.View(func(tx *store.Tx) error {
+		n = len(c.core.Docs(tx).Subjects(devicesync.Deletions))
 		return nil
 	})
 	return n, err
+}
+
+// KeepTransaction returns a function that reads the documents through a transaction that has ended.
+func (c *Client) KeepTransaction() (read func(), err error) {
+	err = c.core.View(func(tx *store.Tx) error {
+		read = func() { c.core.Docs(tx).Dirty() }
+		read()
+		return nil
+	})
+	return read, err
 }

@@ -58,7 +58,7 @@ func (c *Client) ImportContacts(ctx context.Context, book []ImportedContact) err
 			}
 			c.people.Save(tx, p)
 			if nicks[i] != "" {
-				if err := c.core.Docs.Set(ms, devicesync.ContactNick, string(b.ID[:]),
+				if err := c.core.Docs(tx).Set(ms, devicesync.ContactNick, string(b.ID[:]),
 					devicesync.Text(nicks[i])); err != nil {
 					return err
 				}

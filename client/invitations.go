@@ -201,7 +201,7 @@ func (c *Client) greetInviter(l *admission.Link) error {
 		return nil
 	}
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		if c.people.Blocked(l.Inviter) {
+		if c.people.Blocked(tx, l.Inviter) {
 			return nil
 		}
 		metaAccepted.For(l.Key().ID()).Set(tx, []byte{1})
@@ -244,7 +244,7 @@ func (c *Client) honorsToken(tx *store.Tx, token []byte, at unixms.Time) bool {
 	if !ok || at > until.Add(greetingDelay) {
 		return false
 	}
-	if withdrawn := c.core.Millis(devicesync.InvitationWithdrawn, string(token)); withdrawn != 0 && at >= withdrawn {
+	if withdrawn := c.core.Millis(tx, devicesync.InvitationWithdrawn, string(token)); withdrawn != 0 && at >= withdrawn {
 		return false
 	}
 	return metaInvited.For(hex.EncodeToString(token)).Get(tx) < uint64(uses)

@@ -63,10 +63,10 @@ type linkedGroup struct {
 
 // invitationRecords returns the well-formed records.
 func (c *Client) invitationRecords() (all []invitationRecord, err error) {
-	err = c.core.View(func(*store.Tx) error {
-		for _, token := range c.core.Docs.Subjects(devicesync.Invitations) {
+	err = c.core.View(func(tx *store.Tx) error {
+		for _, token := range c.core.Docs(tx).Subjects(devicesync.Invitations) {
 			var r invitationRecord
-			raw, _ := c.core.Docs.Get(devicesync.InvitationMade, token)
+			raw, _ := c.core.Docs(tx).Get(devicesync.InvitationMade, token)
 			if json.Unmarshal(raw, &r) != nil {
 				continue
 			}
@@ -75,8 +75,8 @@ func (c *Client) invitationRecords() (all []invitationRecord, err error) {
 				continue
 			}
 			r.parsed = link
-			r.withdrawn = c.core.Millis(devicesync.InvitationWithdrawn, token) != 0
-			r.closed = c.core.IsTrue(devicesync.InvitationClosed, token)
+			r.withdrawn = c.core.Millis(tx, devicesync.InvitationWithdrawn, token) != 0
+			r.closed = c.core.IsTrue(tx, devicesync.InvitationClosed, token)
 			all = append(all, r)
 		}
 		return nil
@@ -86,7 +86,7 @@ func (c *Client) invitationRecords() (all []invitationRecord, err error) {
 
 func (c *Client) setInvitationField(l *admission.Link, f devicesync.Field, value []byte) error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		if err := c.core.Docs.Set(unixms.Of(fx.Now), f, string(l.Token), value); err != nil {
+		if err := c.core.Docs(tx).Set(unixms.Of(fx.Now), f, string(l.Token), value); err != nil {
 			return err
 		}
 		return c.core.SaveDocuments(tx)
@@ -274,7 +274,7 @@ func (c *Client) tidyInvitation(ctx context.Context, r invitationRecord) error {
 	now := c.core.NowMS()
 	if r.parsed.Expired(now.Add(-greetingDelay - c.core.Keep())) {
 		return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-			err := c.core.Docs.Remove(now, devicesync.Invitations, string(r.parsed.Token))
+			err := c.core.Docs(tx).Remove(now, devicesync.Invitations, string(r.parsed.Token))
 			return errors.Join(err, c.core.SaveDocuments(tx))
 		})
 	}

@@ -74,7 +74,7 @@ func (c *Client) leftover(tx *store.Tx, l devices.Leftover, all []Device) Leftov
 	out := Leftover{Kind: l.Kind, Undone: l.Undone}
 	switch l.Kind {
 	case devices.LeftProfile:
-		out.Name = c.core.ProfileName()
+		out.Name = c.core.ProfileName(tx)
 	case devices.LeftSetting:
 		for _, s := range settings {
 			if s.field == l.Field {
@@ -87,7 +87,7 @@ func (c *Client) leftover(tx *store.Tx, l devices.Leftover, all []Device) Leftov
 		p := c.contact(tx, id)
 		out.ID, out.Name = id.String(), cmp.Or(p.Nick, p.Name, core.Short(id))
 	case devices.LeftUsername:
-		out.Name = naming.Clean(c.names.Spelling(string(l.Subject)))
+		out.Name = naming.Clean(c.names.Spelling(tx, string(l.Subject)))
 	case devices.LeftScheduled:
 		var id ident.MessageID
 		copy(id[:], l.Subject)

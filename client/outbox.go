@@ -33,7 +33,7 @@ func (c *Client) Idle(ctx context.Context) error {
 		gone, moved := c.out.Removed.Watch(), c.groups.Moved.Watch()
 		busy := 0
 		err := c.core.View(func(tx *store.Tx) error {
-			busy = tx.CountDeliveries(store.Held) + c.core.Docs.Dirty() + c.groups.CountBusy(tx) + c.countDue(tx)
+			busy = tx.CountDeliveries(store.Held) + c.core.Docs(tx).Dirty() + c.groups.CountBusy(tx) + c.countDue(tx)
 			busy += tx.CountUploadingNotes(c.core.Me) // without siblings, they have no delivery
 			busy -= c.groups.CountAwaitingAdmission(tx) + c.out.CountAbsent(tx, store.Held)
 			// What was queued in quiet mode waits for its round even if the mode has been turned off since.

@@ -39,7 +39,7 @@ func (h ContactHandle) Get(ctx context.Context) (out Contact, err error) {
 		known := len(tx.Peer(id).Chain) > 0 || tx.Peer(id).Name != ""
 		for _, f := range []devicesync.Field{devicesync.ContactApproved, devicesync.ContactBlocked,
 			devicesync.ContactNick} {
-			_, ok := c.core.Docs.Get(f, string(id[:]))
+			_, ok := c.core.Docs(tx).Get(f, string(id[:]))
 			known = known || ok
 		}
 		if rows, err := tx.Messages(store.Query{Conversation: id.String(), Limit: 1}); err != nil ||
@@ -75,8 +75,8 @@ func (h ContactHandle) SetNick(ctx context.Context, nick string) error {
 	if err != nil {
 		return err
 	}
-	return h.change(ctx, "name contact", func(_ *store.Tx, _ *core.Effects, now unixms.Time) error {
-		return h.c.core.Docs.Set(now, devicesync.ContactNick, string(h.id[:]), devicesync.Text(nick))
+	return h.change(ctx, "name contact", func(tx *store.Tx, _ *core.Effects, now unixms.Time) error {
+		return h.c.core.Docs(tx).Set(now, devicesync.ContactNick, string(h.id[:]), devicesync.Text(nick))
 	})
 }
 
@@ -116,20 +116,20 @@ func (h ContactHandle) Remove(ctx context.Context) error {
 	c.tryConfirm(ctx, id)
 	return h.change(ctx, "remove contact", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
 		fx.Kick(id) // cancel the queued messages
-		block := c.people.Block(id)
+		block := c.people.Block(tx, id)
 		if err := c.clear(tx, id, now); err != nil {
 			return err
 		}
-		if err := c.convs.EndTimer(id, now); err != nil {
+		if err := c.convs.EndTimer(tx, id, now); err != nil {
 			return err
 		}
 		for _, doc := range []devicesync.Doc{devicesync.Contacts, devicesync.Conversations} {
-			if err := c.core.Docs.Remove(now, doc, string(id[:])); err != nil {
+			if err := c.core.Docs(tx).Remove(now, doc, string(id[:])); err != nil {
 				return err
 			}
 		}
 		if block.Holds() {
-			if err := c.core.Docs.Set(now, devicesync.ContactBlocked, string(id[:]), block.Pack()); err != nil {
+			if err := c.core.Docs(tx).Set(now, devicesync.ContactBlocked, string(id[:]), block.Pack()); err != nil {
 				return err
 			}
 		}
@@ -151,8 +151,8 @@ func (h ContactHandle) Remove(ctx context.Context) error {
 func (h ContactHandle) change(ctx context.Context, op string, f func(tx *store.Tx, fx *core.Effects,
 	now unixms.Time) error) error {
 	return h.c.changeDocuments(ctx, op, h.id, func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
-		before := h.c.core.Docs.Revision()
-		if err := f(tx, fx, now); err != nil || h.c.core.Docs.Revision() == before {
+		before := h.c.core.Docs(tx).Revision()
+		if err := f(tx, fx, now); err != nil || h.c.core.Docs(tx).Revision() == before {
 			return err
 		}
 		fx.Emit(core.Event{Kind: core.EventContact, Contact: &h.id})
@@ -168,7 +168,7 @@ func (c *Client) Requests(ctx context.Context) (out []Request, err error) {
 	err = c.core.View(func(tx *store.Tx) error {
 		for _, conversation := range tx.WithRequests() {
 			id, err := ident.ParseAccountID(conversation)
-			if err != nil || c.people.Blocked(id) {
+			if err != nil || c.people.Blocked(tx, id) {
 				continue
 			}
 			rows, err := tx.Messages(store.Query{Conversation: conversation, Now: c.core.HidingTime()})
@@ -181,7 +181,7 @@ func (c *Client) Requests(ctx context.Context) (out []Request, err error) {
 			}
 		}
 		for _, r := range tx.UnverifiedRows() {
-			if id := r.Last.Sender; !c.people.Blocked(id) {
+			if id := r.Last.Sender; !c.people.Blocked(tx, id) {
 				claimed := c.contact(tx, id)
 				claimed.Username = "" // the sender is not verified
 				out = append(out, Request{Contact: claimed, Messages: r.Count, Claimed: true,
@@ -231,7 +231,7 @@ func (h ContactHandle) Accept(ctx context.Context) (out Contact, err error) {
 		return out, err
 	}
 	err = h.change(ctx, "accept request", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
-		if c.people.Blocked(h.id) {
+		if c.people.Blocked(tx, h.id) {
 			return people.ErrBlocked("accept request", h.id)
 		}
 		p, err := c.requester(tx, h.id)

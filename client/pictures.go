@@ -20,7 +20,7 @@ func (c *Client) SetPicture(ctx context.Context, picture []byte) error {
 			MaxPreview)
 	}
 	return c.changeDocuments(ctx, op, c.core.Me, func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
-		if err := c.core.Docs.Set(now, devicesync.ProfilePicture, "", picture); err != nil {
+		if err := c.core.Docs(tx).Set(now, devicesync.ProfilePicture, "", picture); err != nil {
 			return err
 		}
 		c.docs.NoteProfile(tx)
@@ -37,7 +37,7 @@ func (h ContactHandle) Picture(ctx context.Context) (picture []byte, err error) 
 	err = h.c.core.View(func(tx *store.Tx) error {
 		picture = tx.Picture(h.id)
 		if h.id == h.c.core.Me {
-			picture, _ = h.c.core.Docs.Get(devicesync.ProfilePicture, "")
+			picture, _ = h.c.core.Docs(tx).Get(devicesync.ProfilePicture, "")
 		}
 		return tx.Err()
 	})

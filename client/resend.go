@@ -130,7 +130,7 @@ func (c *Client) unsent(tx *store.Tx, op string, ref Ref) (m store.Message, peer
 	if peer, err = ident.ParsePeer(m.Conversation); err != nil {
 		return m, nil, err
 	}
-	return m, peer, c.mayWrite(op, peer)
+	return m, peer, c.mayWrite(tx, op, peer)
 }
 
 func checkUnsent(op string, m *store.Message) error {

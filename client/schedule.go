@@ -110,12 +110,12 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 		}
 		fx.Then(c.scheduled.Fire)
 		if l := s.out.Link; l != nil && len(l.Picture) > 0 {
-			err := c.core.Docs.Set(now, devicesync.ScheduledPicture, string(m.ID[:]), l.Picture)
+			err := c.core.Docs(tx).Set(now, devicesync.ScheduledPicture, string(m.ID[:]), l.Picture)
 			if err != nil {
 				return err
 			}
 		}
-		return c.core.Docs.Set(now, devicesync.ScheduledMessage, string(m.ID[:]), b)
+		return c.core.Docs(tx).Set(now, devicesync.ScheduledMessage, string(m.ID[:]), b)
 	})
 }
 
@@ -135,14 +135,14 @@ func (c *Client) Scheduled(ctx context.Context) (out []Scheduled, err error) {
 func (c *Client) Unschedule(ctx context.Context, id ident.MessageID) error {
 	const op = "cancel scheduled message"
 	var s Scheduled
-	err := c.changeDocuments(ctx, op, c.core.Me, func(_ *store.Tx, _ *core.Effects, now unixms.Time) error {
-		b, ok := c.core.Docs.Get(devicesync.ScheduledMessage, string(id[:]))
+	err := c.changeDocuments(ctx, op, c.core.Me, func(tx *store.Tx, _ *core.Effects, now unixms.Time) error {
+		b, ok := c.core.Docs(tx).Get(devicesync.ScheduledMessage, string(id[:]))
 		if !ok {
 			return fault.New(fault.NotFound, op, "no scheduled message has the ID %s; it may have been sent",
 				id.Short()).Because(reason.AlreadySent)
 		}
 		s, _ = decodeScheduled(id, b)
-		return c.core.Docs.Remove(now, devicesync.Scheduled, string(id[:]))
+		return c.core.Docs(tx).Remove(now, devicesync.Scheduled, string(id[:]))
 	})
 	if err == nil && s.note != (ident.MessageID{}) {
 		note := c.Message(Ref{c.core.Me, s.note})
@@ -234,15 +234,15 @@ func decodeScheduled(id ident.MessageID, b []byte) (s Scheduled, ok bool) {
 
 // allScheduled is Scheduled inside a transaction.
 func (c *Client) allScheduled(tx *store.Tx) (out []Scheduled) {
-	for _, subject := range c.core.Docs.Subjects(devicesync.Scheduled) {
-		b, _ := c.core.Docs.Get(devicesync.ScheduledMessage, subject)
+	for _, subject := range c.core.Docs(tx).Subjects(devicesync.Scheduled) {
+		b, _ := c.core.Docs(tx).Get(devicesync.ScheduledMessage, subject)
 		if len(subject) != len(ident.MessageID{}) {
 			continue
 		}
 		if s, ok := decodeScheduled(ident.MessageID([]byte(subject)), b); ok {
 			c.findFiles(tx, &s)
 			if s.out.Link != nil {
-				s.out.Link.Picture, _ = c.core.Docs.Get(devicesync.ScheduledPicture, subject)
+				s.out.Link.Picture, _ = c.core.Docs(tx).Get(devicesync.ScheduledPicture, subject)
 			}
 			out = append(out, s)
 		}
@@ -267,7 +267,7 @@ func (c *Client) dueAt(s *Scheduled) time.Time {
 	return s.At.Add(othersAfter)
 }
 
-// countDue returns the number of scheduled messages that are due. It must be called in a transaction.
+// countDue returns the number of scheduled messages that are due.
 func (c *Client) countDue(tx *store.Tx) (n int) {
 	for _, s := range c.allScheduled(tx) {
 		if !c.dueAt(&s).After(c.core.Net.Now()) {
@@ -335,7 +335,7 @@ func (c *Client) sendScheduled(ctx context.Context, s *Scheduled) error {
 	for {
 		err := c.changeDocuments(ctx, "send scheduled message", s.Peer, func(tx *store.Tx, fx *core.Effects,
 			now unixms.Time) error {
-			if err := c.core.Docs.Remove(now, devicesync.Scheduled, string(s.ID[:])); err != nil {
+			if err := c.core.Docs(tx).Remove(now, devicesync.Scheduled, string(s.ID[:])); err != nil {
 				return err
 			}
 			fx.Kick(s.Peer, c.core.Me)

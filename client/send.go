@@ -159,7 +159,7 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 		return Sent(s), err
 	}
 	peer := ident.AccountID(to.Key())
-	ms := tx.After(to.String(), c.convs.EarliestDate(to.String(), unixms.Of(fx.Now)))
+	ms := tx.After(to.String(), c.convs.EarliestDate(tx, to.String(), unixms.Of(fx.Now)))
 	p, err := c.people.Get(tx, peer)
 	if err != nil {
 		return sent, err
@@ -167,7 +167,7 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 	if p.Certs.Deleted() {
 		return sent, people.ErrDeleted("send message", peer)
 	}
-	if c.people.Contested(&p.Peer) {
+	if c.people.Contested(tx, &p.Peer) {
 		return sent, people.ErrContested(peer)
 	}
 	body, err := c.composeText(tx, &p, m)
@@ -182,7 +182,7 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 		row.State, row.StoredAt = store.StateStored, ms // no other devices, so storing it locally is enough
 	}
 	sent = Sent{ID: m.ID, Conversation: row.Conversation, QueuedAt: fx.Now}
-	c.convs.SetExpiry(&row, c.convs.ExpireOf(peer, (*conv.Timer)(m.Expire)), ms)
+	c.convs.SetExpiry(tx, &row, c.convs.ExpireOf(tx, peer, (*conv.Timer)(m.Expire)), ms)
 	if !tx.AddMessage(&row) {
 		s, err := c.convs.SentBefore(tx, m.ID)
 		return Sent(s), err
@@ -219,7 +219,7 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 // that sending needs no second transaction.
 func (c *Client) queueMail(tx *store.Tx, p *people.Person, leg store.Delivery, now time.Time) error {
 	if p.Sealable(now) && leg.Due != store.Held {
-		if err := c.people.SealFor(p, &leg, now); errors.Is(err, fault.Invalid) || errors.Is(err, fault.Denied) {
+		if err := c.people.SealFor(tx, p, &leg, now); errors.Is(err, fault.Invalid) || errors.Is(err, fault.Denied) {
 			return err
 		}
 	}
@@ -245,7 +245,7 @@ func (c *Client) composeText(tx *store.Tx, p *people.Person, m Outgoing) ([]byte
 	if err != nil {
 		return nil, err
 	}
-	b := &bodyv1.Body{Kind: &bodyv1.Body_Text{Text: text}, Expire: c.convs.ExpireOf(p.Account,
+	b := &bodyv1.Body{Kind: &bodyv1.Body_Text{Text: text}, Expire: c.convs.ExpireOf(tx, p.Account,
 		(*conv.Timer)(m.Expire))}
 	c.people.AttachProfile(tx, p, b)
 	out, err := proto.Marshal(b)

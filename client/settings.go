@@ -43,9 +43,9 @@ func (c *Client) Settings(ctx context.Context) (out []Setting, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	err = c.core.View(func(*store.Tx) error {
+	err = c.core.View(func(tx *store.Tx) error {
 		for _, s := range settings {
-			out = append(out, Setting{Name: s.name, About: s.about, On: c.core.Setting(s.field)})
+			out = append(out, Setting{Name: s.name, About: s.about, On: c.core.Setting(tx, s.field)})
 		}
 		return nil
 	})
@@ -56,10 +56,10 @@ func (c *Client) Settings(ctx context.Context) (out []Setting, err error) {
 func (c *Client) Set(ctx context.Context, name string, on bool) error {
 	for _, s := range settings {
 		if s.name == name {
-			return c.changeDocuments(ctx, "change setting", c.core.Me, func(_ *store.Tx, fx *core.Effects,
+			return c.changeDocuments(ctx, "change setting", c.core.Me, func(tx *store.Tx, fx *core.Effects,
 				now unixms.Time) error {
 				fx.Emit(core.Event{Kind: core.EventAccount, Text: devicesync.Settings.String()})
-				return c.core.Docs.Set(now, s.field, "", devicesync.Bool(on))
+				return c.core.Docs(tx).Set(now, s.field, "", devicesync.Bool(on))
 			})
 		}
 	}
@@ -129,8 +129,8 @@ func (h ConversationHandle) typing(ctx context.Context, t *bodyv1.Typing) error 
 	}
 	err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		p, err := c.people.Get(tx, peer)
-		if err != nil || !p.Approved || c.people.Contested(&p.Peer) ||
-			!c.core.Setting(devicesync.SettingTyping) || c.core.Quiet() {
+		if err != nil || !p.Approved || c.people.Contested(tx, &p.Peer) ||
+			!c.core.Setting(tx, devicesync.SettingTyping) || c.core.Quiet(tx) {
 			return err
 		}
 		return c.queueQuiet(tx, peer, &bodyv1.Body{Kind: &bodyv1.Body_Typing{Typing: t}}, c.core.Net.Now())

@@ -37,12 +37,12 @@ func (c *Client) SharedState(ctx context.Context) (SharedState, error) {
 	err := c.core.View(func(tx *store.Tx) error {
 		for _, d := range devices {
 			s.add(partDevices, d.ID.String(), "label %q", d.Label)
-			own, _ := c.core.HistoryLimit(d.ID)
+			own, _ := c.core.HistoryLimit(tx, d.ID)
 			s.addIf(own > 0, partDevices, d.ID.String(), "history from %s", own.Time().UTC().Format(time.RFC3339))
 			limit = max(limit, own)
 		}
-		c.describeDocuments(s)
-		c.describeConversations(s)
+		c.describeDocuments(tx, s)
+		c.describeConversations(tx, s)
 		for _, conversation := range tx.DraftConversations() {
 			text, at := tx.Draft(conversation)
 			s.addIf(at >= limit, partDrafts, conversation, "%q", text)
@@ -73,16 +73,16 @@ var sharedDocuments = []devicesync.Doc{devicesync.Profile, devicesync.Contacts, 
 	devicesync.Groups, devicesync.Settings, devicesync.Names, devicesync.Scheduled, devicesync.Push, devicesync.Deletions,
 	devicesync.Invitations}
 
-// describeDocuments adds a part for each document. Call it inside a transaction.
-func (c *Client) describeDocuments(s SharedState) {
+// describeDocuments adds a part for each document.
+func (c *Client) describeDocuments(tx *store.Tx, s SharedState) {
 	const subject = "document"
 	for _, doc := range sharedDocuments {
 		part := doc.String()
 		s[part] = map[string]string{}
-		version := c.core.Docs.LastingVersion(doc)
+		version := c.core.Docs(tx).LastingVersion(doc)
 		s.addIf(version != "", part, subject, "version %s", version)
 		// The version covers only stored changes, and no other device has the rest.
-		pending := c.core.Docs.Pending(doc)
+		pending := c.core.Docs(tx).Pending(doc)
 		s.addIf(pending > 0, part, subject, "%d unsent changes on device %s", pending, c.core.Keys.Device())
 	}
 }
@@ -144,17 +144,17 @@ func (c *Client) describeGroups(ctx context.Context, s SharedState) error {
 	return err
 }
 
-// describeConversations adds the marks of conversations. Call it inside a transaction. The list of conversations would
-// not do: its unread counts and requests also follow from old messages, which devices need not share.
-func (c *Client) describeConversations(s SharedState) {
+// describeConversations adds the marks of conversations. The list of conversations would not do: its unread counts and
+// requests also follow from old messages, which devices need not share.
+func (c *Client) describeConversations(tx *store.Tx, s SharedState) {
 	part := devicesync.Conversations.String()
-	for _, subject := range c.core.Docs.Subjects(devicesync.Conversations) {
+	for _, subject := range c.core.Docs(tx).Subjects(devicesync.Conversations) {
 		id := hex.EncodeToString([]byte(subject))
-		read := c.core.Docs.Number(devicesync.ConvReadUpTo, subject)
+		read := c.core.Docs(tx).Number(devicesync.ConvReadUpTo, subject)
 		s.addIf(read > 0, part, id, "read up to position %d", read)
-		s.addIf(c.core.IsTrue(devicesync.ConvUnread, subject), part, id, "marked unread")
-		s.addIf(c.core.IsTrue(devicesync.ConvPinned, subject), part, id, "pinned")
-		s.addIf(c.core.IsTrue(devicesync.ConvArchived, subject), part, id, "archived")
+		s.addIf(c.core.IsTrue(tx, devicesync.ConvUnread, subject), part, id, "marked unread")
+		s.addIf(c.core.IsTrue(tx, devicesync.ConvPinned, subject), part, id, "pinned")
+		s.addIf(c.core.IsTrue(tx, devicesync.ConvArchived, subject), part, id, "archived")
 	}
 }
 

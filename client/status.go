@@ -51,7 +51,7 @@ func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 	err = c.core.View(func(tx *store.Tx) error {
 		for _, d := range devicesync.Docs {
 			out.Documents = append(out.Documents, DocumentStatus{Name: d.String(),
-				Version: c.core.Docs.Version(d), Pending: c.core.Docs.Pending(d),
+				Version: c.core.Docs(tx).Version(d), Pending: c.core.Docs(tx).Pending(d),
 				MergedAt: docsync.MetaMerged.For(d.String()).Get(tx).Time()})
 		}
 		for _, d := range all {
@@ -91,7 +91,7 @@ func (c *Client) Flush(ctx context.Context) error {
 		gone, moved, changed := c.out.Removed.Watch(), c.groups.Moved.Watch(), c.core.Link.Changed.Watch()
 		busy := 0
 		err := c.core.View(func(tx *store.Tx) error {
-			busy = c.countDeliverable(tx) + c.core.Docs.Dirty() + c.groups.CountBusy(tx)
+			busy = c.countDeliverable(tx) + c.core.Docs(tx).Dirty() + c.groups.CountBusy(tx)
 			return nil
 		})
 		if err != nil {

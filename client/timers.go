@@ -39,7 +39,7 @@ func (h ConversationHandle) SetTimer(ctx context.Context, timer Timer) error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		body := &bodyv1.Body{Kind: &bodyv1.Body_Timer{Timer: t.Body()}}
 		s := conv.Origin{By: c.core.Me, Conversation: peer.String(), Stamp: store.Stamp{At: c.core.NowMS()}}
-		if last := devicesync.UnpackTimer(c.core.Docs.Number(devicesync.ContactTimer,
+		if last := devicesync.UnpackTimer(c.core.Docs(tx).Number(devicesync.ContactTimer,
 			string(peer[:]))); unixms.Time(last.SetAt)*1000 >= s.Stamp.At-999 {
 			s.Stamp.At = (unixms.Time(last.SetAt) + 1) * 1000 // later than the current timer
 		}
@@ -49,9 +49,9 @@ func (h ConversationHandle) SetTimer(ctx context.Context, timer Timer) error {
 			return err
 		}
 		// Devices that have none of the conversation's messages list it too, so that they show its timer.
-		if subject := conv.SubjectOfPeer(peer); !c.core.Docs.Has(devicesync.Conversations, subject) {
+		if subject := conv.SubjectOfPeer(peer); !c.core.Docs(tx).Has(devicesync.Conversations, subject) {
 			now := c.core.NowMS()
-			if err := c.core.Docs.Set(now, devicesync.ConvStartedAt, subject, devicesync.Uint(uint64(now))); err != nil {
+			if err := c.core.Docs(tx).Set(now, devicesync.ConvStartedAt, subject, devicesync.Uint(uint64(now))); err != nil {
 				return err
 			}
 		}

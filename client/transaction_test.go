@@ -47,6 +47,19 @@ func TestFailedChangeIsNeverVisible(t *testing.T) {
 	})
 }
 
+func TestDocumentsAreOutOfReachAfterTheirTransaction(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		read, err := idleClient(t, cluster).KeepTransaction()
+		must(t, err)
+		defer func() {
+			if recover() == nil {
+				t.Error("the documents were read without the store's lock")
+			}
+		}()
+		read()
+	})
+}
+
 // Servers such as the daemon recover from a panic in a request, and go on with the same client.
 func TestChangeThatPanicsIsNotStoredByTheNext(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, cluster mailboxes) {

@@ -55,7 +55,7 @@ func (c *Client) Usernames(ctx context.Context) (out []OwnUsername, err error) {
 	states := map[usernames.State]UsernameState{usernames.Held: UsernameHeld,
 		usernames.Offered: UsernameTransferring, usernames.Lost: UsernameLost}
 	err = c.core.View(func(tx *store.Tx) error {
-		own, shown := c.names.Own()
+		own, shown := c.names.Own(tx)
 		for _, h := range own {
 			out = append(out, OwnUsername{Name: string(h.Name), State: states[h.State],
 				Shown: h.Name == shown,
@@ -71,10 +71,9 @@ func (c *Client) Usernames(ctx context.Context) (out []OwnUsername, err error) {
 	return out, err
 }
 
-// mainUsername returns the username that the account shows, or else any that it holds. Call it inside a
-// transaction.
-func (c *Client) mainUsername() (name string) {
-	own, shown := c.names.Own()
+// mainUsername returns the username that the account shows, or else any that it holds.
+func (c *Client) mainUsername(tx *store.Tx) (name string) {
+	own, shown := c.names.Own(tx)
 	for _, h := range own {
 		if h.State != usernames.Lost && (name == "" || h.Name == shown) {
 			name = string(h.Name)

@@ -117,7 +117,7 @@ func (h ContactHandle) setVerified(ctx context.Context, at unixms.Time) (out Con
 			c.people.Save(tx, p)
 			at = max(at, p.ContestedAt+1) // order it after the contest, regardless of clock skew
 		}
-		if err := c.core.Docs.Set(unixms.Of(fx.Now), devicesync.ContactVerified, string(id[:]),
+		if err := c.core.Docs(tx).Set(unixms.Of(fx.Now), devicesync.ContactVerified, string(id[:]),
 			devicesync.Uint(uint64(at))); err != nil {
 			return err
 		}

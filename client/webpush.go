@@ -52,11 +52,11 @@ func (h WebPushHandle) Get(ctx context.Context) (state WebPush, err error) {
 	if state.Key, err = signer.PublicKey.Bytes(); err != nil {
 		return state, err
 	}
-	err = h.c.core.View(func(*store.Tx) error {
-		if sub, exposed := h.c.push.Own(); sub != nil {
+	err = h.c.core.View(func(tx *store.Tx) error {
+		if sub, exposed := h.c.push.Own(tx); sub != nil {
 			state.Endpoint, state.Renew = sub.Endpoint, exposed
 		}
-		state.Unavailable = h.c.push.Unavailable()
+		state.Unavailable = h.c.push.Unavailable(tx)
 		return nil
 	})
 	return state, err

@@ -37,7 +37,7 @@ type Attachments struct {
 
 	core    *core.Core
 	out     *outbox.Outbox
-	blocked func(ident.AccountID) bool // call it in a transaction
+	blocked func(*store.Tx, ident.AccountID) bool
 	measure func(dir string) (free, total int64, err error)
 	queue   queue
 
@@ -56,8 +56,8 @@ type Attachments struct {
 	unattached map[store.FileID]bool
 }
 
-// New returns an Attachments. blocked reports, in a transaction, whether the user has blocked an account.
-func New(c *core.Core, out *outbox.Outbox, blocked func(ident.AccountID) bool) *Attachments {
+// New returns an Attachments. blocked reports whether the user has blocked an account.
+func New(c *core.Core, out *outbox.Outbox, blocked func(*store.Tx, ident.AccountID) bool) *Attachments {
 	a := &Attachments{core: c, out: out, woken: make(chan struct{}, 1), blocked: blocked, measure: diskSpace,
 		queue:        queue{woken: make(chan struct{}, 1), freed: make(chan struct{}, 1)},
 		uploads:      &lane{window: func() int { return c.Net.Status().SendWindow }},

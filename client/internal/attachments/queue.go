@@ -110,7 +110,7 @@ func (c *Attachments) queued() (files []store.MessageFile, err error) {
 			size = slices.Max(fallbacks)
 		}
 		if size > 0 {
-			files = slices.DeleteFunc(tx.QueuedFiles(size), func(f store.MessageFile) bool { return c.blocked(f.Sender) })
+			files = slices.DeleteFunc(tx.QueuedFiles(size), func(f store.MessageFile) bool { return c.blocked(tx, f.Sender) })
 		}
 		return tx.Err()
 	})

@@ -138,7 +138,7 @@ func (b *Backups) untilDue() (wait time.Duration) {
 	_ = b.core.View(func(tx *store.Tx) error { // a store that fails ends the client
 		s, now := b.load(tx), b.core.NowMS()
 		switch {
-		case s.Hint != b.core.Docs.Number(devicesync.SettingBackup, ""), s.Paused != b.questioned(&s),
+		case s.Hint != b.core.Docs(tx).Number(devicesync.SettingBackup, ""), s.Paused != b.questioned(tx, &s),
 			s.Abandoned != b.abandoned(&s):
 			wait = 0
 		case s.Summary.Switched == 0:

@@ -151,7 +151,7 @@ func (b *Backups) Refresh(ctx context.Context) error {
 	for len(b.turn) > 0 {
 		moved, known := b.moved.Watch(), false
 		err := b.core.View(func(tx *store.Tx) error {
-			known = b.load(tx).Hint == b.core.Docs.Number(devicesync.SettingBackup, "")
+			known = b.load(tx).Hint == b.core.Docs(tx).Number(devicesync.SettingBackup, "")
 			return cmp.Or(tx.Err(), ctx.Err())
 		})
 		if err != nil || known {
@@ -190,7 +190,7 @@ func (b *Backups) Unlock(ctx context.Context, root *account.Root) (found bool, e
 			if limit, _ := r.histories.Limit(tx, r.Device); limit <= r.Summary.From {
 				return nil
 			}
-			if err := r.core.GrantHistory(r.Device, r.Summary.From); err != nil {
+			if err := r.core.GrantHistory(tx, r.Device, r.Summary.From); err != nil {
 				return err
 			}
 			return r.core.SaveDocuments(tx)

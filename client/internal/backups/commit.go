@@ -176,7 +176,7 @@ func (r *round) storeRecord(ctx context.Context) error {
 		err := r.core.View(func(tx *store.Tx) error {
 			holders = r.holders(tx, &r.state)
 			if r.Summary.On { // otherwise the record leads to nothing, and must open for ever
-				renewing = r.core.RenewingDevices()
+				renewing = r.core.RenewingDevices(tx)
 			}
 			return tx.Err()
 		})
@@ -210,7 +210,7 @@ func (r *round) storeRecord(ctx context.Context) error {
 		// The other devices read the record only while they know of a backup.
 		if switched := uint64(r.Summary.Switched); switched > r.Hint {
 			r.Hint = switched
-			if err := r.core.Docs.Raise(devicesync.SettingBackup, "", switched); err != nil {
+			if err := r.core.Docs(tx).Raise(devicesync.SettingBackup, "", switched); err != nil {
 				return err
 			}
 		}

@@ -29,17 +29,17 @@ func (s *state) choice() unixms.Time {
 	return max(s.Summary.Switched, 1)
 }
 
-// questioned reports whether a device has paused the backup of s. Call it inside a transaction.
-func (b *Backups) questioned(s *state) bool {
-	return s.Summary.On && s.choice() <= b.core.Millis(devicesync.SettingBackupPaused, "")
+// questioned reports whether a device has paused the backup of s.
+func (b *Backups) questioned(tx *store.Tx, s *state) bool {
+	return s.Summary.On && s.choice() <= b.core.Millis(tx, devicesync.SettingBackupPaused, "")
 }
 
 // question pauses a backup that was turned on up to a time, or ends the pause if that is 0.
 func (b *Backups) question(tx *store.Tx, upTo unixms.Time) error {
-	if upTo == b.core.Millis(devicesync.SettingBackupPaused, "") {
+	if upTo == b.core.Millis(tx, devicesync.SettingBackupPaused, "") {
 		return nil
 	}
-	if err := b.core.Docs.Set(b.core.NowMS(), devicesync.SettingBackupPaused, "", devicesync.Uint(uint64(upTo))); err != nil {
+	if err := b.core.Docs(tx).Set(b.core.NowMS(), devicesync.SettingBackupPaused, "", devicesync.Uint(uint64(upTo))); err != nil {
 		return err
 	}
 	return b.core.SaveDocuments(tx)
@@ -52,7 +52,7 @@ func (r *round) checkConsent(tx *store.Tx, fx *core.Effects) error {
 			return err
 		}
 	}
-	paused := r.questioned(&r.state)
+	paused := r.questioned(tx, &r.state)
 	if paused && !r.Paused {
 		fx.Emit(Status{Paused: true}.Notice())
 	}
@@ -74,7 +74,7 @@ func (r *round) inherited(tx *store.Tx) bool {
 // Joined is for a device that has joined the account and loaded its documents. A new profile follows the account's choice.
 // One with messages does not, if that was made without it and a recovery has replaced the devices since.
 func (b *Backups) Joined(tx *store.Tx) error {
-	s, switched := b.load(tx), unixms.Time(b.core.Docs.Number(devicesync.SettingBackup, ""))
+	s, switched := b.load(tx), unixms.Time(b.core.Docs(tx).Number(devicesync.SettingBackup, ""))
 	if switched == 0 || switched == s.Followed {
 		return tx.Err()
 	}

@@ -45,7 +45,7 @@ func (r *round) noteRecords() error {
 
 // untilEarly returns 0 if an early round is due, and otherwise the time until it must be asked again.
 func (b *Backups) untilEarly(tx *store.Tx, s *state) time.Duration {
-	if !s.Holder || !s.Summary.On || s.Paused || b.core.Quiet() { // in quiet mode no write follows a message
+	if !s.Holder || !s.Summary.On || s.Paused || b.core.Quiet(tx) { // in quiet mode no write follows a message
 		return roundEvery
 	}
 	since := b.core.NowMS().Sub(s.Began).Abs()

@@ -183,7 +183,7 @@ func (r *round) update(ctx context.Context, began unixms.Time) error {
 // open reads the record, with the phrase if root is not nil, and repairs it if this device knows better.
 func (r *round) open(ctx context.Context, root *account.Root) error {
 	if err := r.core.View(func(tx *store.Tx) error {
-		r.Hint = r.core.Docs.Number(devicesync.SettingBackup, "")
+		r.Hint = r.core.Docs(tx).Number(devicesync.SettingBackup, "")
 		if doubts := metaBackupDoubts.Get(tx); doubts != r.Doubts {
 			r.Doubts = doubts
 			r.doubt()

@@ -63,7 +63,7 @@ func (e *Calls) mayTalkTo(id ident.AccountID) (ok bool) {
 
 func (e *Calls) isContact(tx *store.Tx, id ident.AccountID) bool {
 	p, err := e.people.Get(tx, id)
-	return err == nil && p.Approved && !e.people.Blocked(id) && !e.people.Contested(&p.Peer)
+	return err == nil && p.Approved && !e.people.Blocked(tx, id) && !e.people.Contested(tx, &p.Peer)
 }
 
 // winningID derives from a random ID one that wins a collision with other. It returns the random one if other is so
@@ -85,7 +85,7 @@ func (c *Call) dial(peer ident.AccountID) error {
 		if err != nil {
 			return err
 		}
-		if c.e.people.Contested(&p.Peer) {
+		if c.e.people.Contested(tx, &p.Peer) {
 			return people.ErrContested(peer)
 		}
 		if _, err := c.e.people.Approve(tx, &p, unixms.Of(fx.Now)); err != nil {
@@ -113,7 +113,7 @@ func (c *Call) dial(peer ident.AccountID) error {
 // nothing tells others that a device is online.
 func (e *Calls) HandleMail(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	s := signalOf(m.Body)
-	if s == nil || m.Sender == e.core.Me || e.people.Contested(&m.From.Peer) {
+	if s == nil || m.Sender == e.core.Me || e.people.Contested(tx, &m.From.Peer) {
 		return tx.Err()
 	}
 	if !m.From.Approved {
@@ -151,7 +151,7 @@ func (e *Calls) invited(in invitation) {
 	_ = e.core.View(func(tx *store.Tx) error {
 		_, known = tx.MessageOf(in.From, id)
 		known = known || len(tx.Changes(id, in.From)) > 0 // its row was removed
-		enabled = e.core.Setting(devicesync.SettingCalls)
+		enabled = e.core.Setting(tx, devicesync.SettingCalls)
 		return nil
 	})
 	switch {
@@ -292,7 +292,7 @@ func (c *Call) recordEnd() {
 
 func (c *Call) queueEnd(tx *store.Tx, fx *core.Effects, m *member, r *bodyv1.CallRecord, tell bool) error {
 	c.e.saveRow(tx, fx, c.row(r), tell)
-	if !tell || c.e.people.Blocked(m.account) {
+	if !tell || c.e.people.Blocked(tx, m.account) {
 		return tx.Err()
 	}
 	return c.queueSignal(tx, fx, m, &bodyv1.CallSignal{Kind: bodyv1.CallSignal_KIND_HANG_UP, Record: r})

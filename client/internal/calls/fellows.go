@@ -89,7 +89,7 @@ func (e *Calls) releaseHeld(wait time.Duration) (pending bool) {
 	}
 	e.update(func(tx *store.Tx, fx *core.Effects) error {
 		for _, h := range due {
-			if !fellows[h.From] || e.people.Blocked(h.From) {
+			if !fellows[h.From] || e.people.Blocked(tx, h.From) {
 				continue
 			}
 			if err := e.recordHeld(tx, fx, h); err != nil {

@@ -164,7 +164,7 @@ func (c *Call) reconcile() {
 	_ = c.e.core.View(func(tx *store.Tx) error { // a store that fails ends Run
 		r = c.e.roomOf(tx, a.group, c.e.core.NowMS())
 		check := func(id ident.AccountID) {
-			member[id] = c.e.groups.HasMember(tx, a.group, id) && !c.e.people.Blocked(id)
+			member[id] = c.e.groups.HasMember(tx, a.group, id) && !c.e.people.Blocked(tx, id)
 			verified[id] = member[id] && c.e.groups.IsVerified(tx, a.group, id)
 		}
 		check(me)

@@ -19,9 +19,8 @@ import (
 // RoomRings is the text of the event with which a group's call begins to ring.
 const RoomRings = "room_rings"
 
-const (
-	maxSilenced = 16
-)
+// maxSilenced bounds the calls in metaSilenced.
+const maxSilenced = 16
 
 // silence keeps a group's call from ringing on this device.
 func (e *Calls) silence(tx *store.Tx, fx *core.Effects, id ident.MessageID) {
@@ -36,8 +35,8 @@ func (e *Calls) rings(tx *store.Tx, r room) bool {
 	if now >= r.RingsUntil || r.find(r.Caller) < 0 || slices.Contains(metaSilenced.Get(tx), r.ID) {
 		return false
 	}
-	muted := e.core.Millis(devicesync.ConvMuted, conv.SubjectOfPeer(r.Group)) > now
-	if muted || !e.core.Setting(devicesync.SettingCalls) {
+	muted := e.core.Millis(tx, devicesync.ConvMuted, conv.SubjectOfPeer(r.Group)) > now
+	if muted || !e.core.Setting(tx, devicesync.SettingCalls) {
 		return false
 	}
 	return e.isContact(tx, r.Caller) && e.groups.IsSmallAndClosed(tx, r.Group, call.MaxParticipants) &&
@@ -82,7 +81,7 @@ func (e *Calls) announceRinging() (pending bool) {
 // Decline stops the ringing of a group's call on all devices of the account. Errors: NotFound (it does not ring).
 func (e *Calls) Decline(id ident.GroupID) error {
 	return e.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		group := e.groups.ConversationOf(id)
+		group := e.groups.ConversationOf(tx, id)
 		r := e.roomOf(tx, group, e.core.NowMS())
 		if !e.rings(tx, r) {
 			return fault.New(fault.NotFound, "decline call", "no call of the group rings on this device")

@@ -99,7 +99,7 @@ func (e *Calls) addRow(tx *store.Tx, fx *core.Effects, r row) {
 		HandedOut: true, Notice: true, Request: r.request, MailboxSeq: max(r.seq, 1)}
 	if peer, direct := r.peer.(ident.AccountID); direct {
 		// Nobody reads a notice, so its timer begins with the call.
-		if r.timer = e.convs.ExpireOf(peer, nil); r.timer != nil {
+		if r.timer = e.convs.ExpireOf(tx, peer, nil); r.timer != nil {
 			r.timer.Mode = bodyv1.Timer_MODE_AFTER_SEND
 		}
 		if r.caller == e.core.Me {
@@ -111,7 +111,7 @@ func (e *Calls) addRow(tx *store.Tx, fx *core.Effects, r row) {
 	if !e.convs.AddMessage(tx, fx, &m, r.timer) {
 		return
 	}
-	if m.Request && !e.core.Setting(devicesync.SettingRequests) {
+	if m.Request && !e.core.Setting(tx, devicesync.SettingRequests) {
 		e.convs.EmitUpdate(tx, fx, m)
 	} else {
 		fx.Emit(core.Event{Kind: core.EventNotice, Row: &m, Conversation: m.Conversation})
@@ -124,7 +124,7 @@ func (e *Calls) queueCopy(tx *store.Tx, fx *core.Effects, r row) {
 	at := unixms.Of(fx.Now)
 	sent := account.SentCopy{To: r.peer.Key(), ID: r.id, SentAt: at, Body: body}
 	tx.AddDelivery(&store.Delivery{Kind: store.DeliveryCall, Peer: e.core.Me.Key(), SentAt: at,
-		Body: sent.Encode(), Due: e.core.CopyDue(at)})
+		Body: sent.Encode(), Due: e.core.CopyDue(tx, at)})
 	fx.Kick(e.core.Me)
 }
 

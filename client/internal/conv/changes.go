@@ -54,7 +54,7 @@ func (c *Conversations) edit(tx *store.Tx, fx *core.Effects, s Origin, body *bod
 	if _, ok := tx.MessageOf(ref.Author, ref.ID); !ok {
 		position := store.Message{Conversation: s.Conversation, Mine: s.By == c.core.Me, SentAt: s.Stamp.At,
 			MailboxSeq: s.MailboxSeq, StoredAt: s.StoredAt}
-		if c.IsCleared(&position) {
+		if c.IsCleared(tx, &position) {
 			return
 		}
 		if t := TimerOfBody(body.GetExpire()); t.After > 0 && !t.AfterRead {
@@ -180,7 +180,7 @@ func (c *Conversations) ApplyStoredChanges(tx *store.Tx, m *store.Message) bool 
 // reports whether a row was added.
 func (c *Conversations) AddMessage(tx *store.Tx, fx *core.Effects, m *store.Message,
 	expire *bodyv1.Timer) bool {
-	if c.IsCleared(m) || c.KeepCleared(tx, fx, m) || !c.SetExpiry(m, expire, unixms.Of(fx.Now)) {
+	if c.IsCleared(tx, m) || c.KeepCleared(tx, fx, m) || !c.SetExpiry(tx, m, expire, unixms.Of(fx.Now)) {
 		if _, ok := tx.MessageOf(m.Sender, m.ID); !ok {
 			tx.NoteGone(m)
 		}

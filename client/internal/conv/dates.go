@@ -22,8 +22,8 @@ const dateSlack = 10 * time.Second
 func IsAhead(date, now unixms.Time) bool { return date > now.Add(dateSlack) }
 
 // EarliestDate returns the date for a message that is written at now. An earlier one would count as cleared.
-func (c *Conversations) EarliestDate(conversation string, now unixms.Time) unixms.Time {
-	_, clearedAt := c.cleared(conversation)
+func (c *Conversations) EarliestDate(tx *store.Tx, conversation string, now unixms.Time) unixms.Time {
+	_, clearedAt := c.cleared(tx, conversation)
 	return max(now, clearedAt+1)
 }
 
@@ -39,7 +39,7 @@ func (c *Conversations) nowIn(tx *store.Tx, conversation string, now unixms.Time
 // cluster has answered.
 func (c *Conversations) CorrectDocuments(tx *store.Tx, fx *core.Effects) error {
 	now := unixms.Of(fx.Now)
-	touched := c.core.Docs.Redate(func(_ devicesync.Doc, subject string, t unixms.Time) unixms.Time {
+	touched := c.core.Docs(tx).Redate(func(_ devicesync.Doc, subject string, t unixms.Time) unixms.Time {
 		if !IsAhead(t, now) {
 			return t
 		}
@@ -67,13 +67,13 @@ func (c *Conversations) correctMessages(tx *store.Tx, fx *core.Effects) (changed
 	var previous unixms.Time
 	for _, m := range tx.OwnMessagesAfter(now.Add(dateSlack)) {
 		present := c.nowIn(tx, m.Conversation, now)
-		earliest := c.EarliestDate(m.Conversation, present+1)
+		earliest := c.EarliestDate(tx, m.Conversation, present+1)
 		date := earliest
 		if m.StoredAt != 0 {
 			if m.SentAt <= latest(earliest) { // other devices cap dates there, so they may have set any up to it
 				continue
 			}
-			date = c.EarliestDate(m.Conversation, min(m.StoredAt, present))
+			date = c.EarliestDate(tx, m.Conversation, min(m.StoredAt, present))
 		} else if !IsAhead(m.SentAt, earliest) {
 			continue
 		}
@@ -91,7 +91,7 @@ func (c *Conversations) correctMessages(tx *store.Tx, fx *core.Effects) (changed
 func (c *Conversations) CorrectDates(tx *store.Tx, fx *core.Effects) (changed bool) {
 	now := unixms.Of(fx.Now)
 	limit := latest(now)
-	changed = tx.HurryDatedAfter(now.Add(dateSlack), c.core.CopyDue(now))
+	changed = tx.HurryDatedAfter(now.Add(dateSlack), c.core.CopyDue(tx, now))
 	changed = c.correctMessages(tx, fx) || changed
 	// A change is dated after the last one that it replaces, which may be at the limit.
 	for i, ch := range tx.ChangesQueuedAfter(limit.Add(dateSlack)) {

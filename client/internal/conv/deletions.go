@@ -47,7 +47,7 @@ func (c *Conversations) RepeatDeletions(tx *store.Tx, leg store.Delivery, conver
 func (c *Conversations) queueRepetition(tx *store.Tx, leg store.Delivery, body *bodyv1.Body) {
 	leg.Body, _ = proto.Marshal(body) // it has only bytes
 	leg.SentAt = c.core.NowMS()
-	if c.core.Quiet() { // the user has done nothing, so the time must not show that the device is online
+	if c.core.Quiet(tx) { // the user has done nothing, so the time must not show that the device is online
 		leg.Due = core.NextRound(leg.SentAt)
 	}
 	rand.Read(leg.Message[:])

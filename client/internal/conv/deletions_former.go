@@ -21,8 +21,8 @@ import (
 // deletedInFormerGroups returns the newest own messages that were deleted in groups of which the account is no longer a member.
 func (c *Conversations) deletedInFormerGroups(tx *store.Tx) (refs []*bodyv1.MessageRef) {
 	var all []store.Change
-	for _, group := range c.core.Docs.Subjects(devicesync.Groups) {
-		if !c.isMember(group) {
+	for _, group := range c.core.Docs(tx).Subjects(devicesync.Groups) {
+		if !c.isMember(tx, group) {
 			all = append(all, tx.DeletionsForEveryone(hex.EncodeToString([]byte(group)), &c.core.Me, content.MaxReceiptIDs)...)
 		}
 	}
@@ -34,22 +34,22 @@ func (c *Conversations) deletedInFormerGroups(tx *store.Tx) (refs []*bodyv1.Mess
 }
 
 // isMember reports whether the documents show the account as a member of a group or, after a take-over, of its last successor.
-func (c *Conversations) isMember(group string) bool {
+func (c *Conversations) isMember(tx *store.Tx, group string) bool {
 	seen := map[string]bool{}
 	for !seen[group] {
 		seen[group] = true
-		if next, _ := c.core.Docs.Get(devicesync.GroupSuccessor, group); len(next) > 0 {
+		if next, _ := c.core.Docs(tx).Get(devicesync.GroupSuccessor, group); len(next) > 0 {
 			group = string(next)
 		}
 	}
-	value, _ := c.core.Docs.Get(devicesync.GroupStanding, group)
+	value, _ := c.core.Docs(tx).Get(devicesync.GroupStanding, group)
 	standing, _ := devicesync.UnpackStanding(value)
 	return standing.Status == devicesync.GroupJoined
 }
 
 // retraction applies another account's Removal, and keeps it for the messages that the backup has yet to restore.
 func (c *Conversations) retraction(tx *store.Tx, fx *core.Effects, s Origin, r *bodyv1.Removal) {
-	if s.InGroup || c.recoveredAt() == 0 || !c.core.IsTrue(devicesync.ContactApproved, SubjectOfPeer(s.By)) {
+	if s.InGroup || c.recoveredAt() == 0 || !c.core.IsTrue(tx, devicesync.ContactApproved, SubjectOfPeer(s.By)) {
 		return
 	}
 	var ids []byte

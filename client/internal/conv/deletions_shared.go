@@ -25,9 +25,9 @@ type sharedDeletion struct {
 }
 
 // sharedDeletions returns the well-formed entries, oldest first.
-func (c *Conversations) sharedDeletions() (all []sharedDeletion) {
-	for _, subject := range c.core.Docs.Subjects(devicesync.Deletions) {
-		value, _ := c.core.Docs.Get(devicesync.DeletedMessage, subject)
+func (c *Conversations) sharedDeletions(tx *store.Tx) (all []sharedDeletion) {
+	for _, subject := range c.core.Docs(tx).Subjects(devicesync.Deletions) {
+		value, _ := c.core.Docs(tx).Get(devicesync.DeletedMessage, subject)
 		if d, ok := devicesync.UnpackDeletion(value); ok {
 			all = append(all, sharedDeletion{d, subject})
 		}
@@ -51,7 +51,7 @@ func (c *Conversations) shouldShare(tx *store.Tx, s Origin, ref Ref) bool {
 		return false
 	case s.By == c.core.Me:
 		return true
-	case c.core.Quiet(): // no write may follow a received message
+	case c.core.Quiet(tx): // no write may follow a received message
 		return false
 	}
 	id, err := ident.ParseGroupID(s.Conversation)
@@ -74,11 +74,11 @@ func (c *Conversations) shareDeletion(tx *store.Tx, fx *core.Effects, s Origin, 
 		return err
 	}
 	d := devicesync.Deletion{Conversation: peer.Key(), Author: ref.Author, Message: ref.ID, At: s.Stamp.At, ID: s.Stamp.Change}
-	subject, ok := subjectFor(c.sharedDeletions(), ref, c.core.Me)
+	subject, ok := subjectFor(c.sharedDeletions(tx), ref, c.core.Me)
 	if !ok {
 		return nil
 	}
-	if err := c.core.Docs.Set(unixms.Of(fx.Now), devicesync.DeletedMessage, subject, d.Pack()); err != nil {
+	if err := c.core.Docs(tx).Set(unixms.Of(fx.Now), devicesync.DeletedMessage, subject, d.Pack()); err != nil {
 		return err
 	}
 	return c.core.SaveDocuments(tx)
@@ -105,7 +105,7 @@ func subjectFor(all []sharedDeletion, ref Ref, me ident.AccountID) (string, bool
 
 // RestoreDeletions applies the deletions in the documents, on a device that has recovered the account.
 func (c *Conversations) RestoreDeletions(tx *store.Tx, fx *core.Effects) error {
-	for _, d := range c.sharedDeletions() {
+	for _, d := range c.sharedDeletions(tx) {
 		s := Origin{Conversation: hex.EncodeToString(d.Conversation[:]),
 			Stamp: store.Stamp{At: min(d.At, unixms.Of(fx.Now)), Change: d.ID}}
 		c.change(tx, fx, s, store.ChangeDelete, Ref{d.Author, d.Message}, nil)
@@ -115,11 +115,11 @@ func (c *Conversations) RestoreDeletions(tx *store.Tx, fx *core.Effects) error {
 
 // ForgetSharedDeletions removes the deletions from before a time from the documents.
 func (c *Conversations) ForgetSharedDeletions(tx *store.Tx, fx *core.Effects, before unixms.Time) error {
-	for _, d := range c.sharedDeletions() {
+	for _, d := range c.sharedDeletions(tx) {
 		if d.At >= before {
 			break
 		}
-		if err := c.core.Docs.Remove(unixms.Of(fx.Now), devicesync.Deletions, d.subject); err != nil {
+		if err := c.core.Docs(tx).Remove(unixms.Of(fx.Now), devicesync.Deletions, d.subject); err != nil {
 			return err
 		}
 	}

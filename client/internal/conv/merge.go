@@ -108,11 +108,11 @@ func mergePosition(m, other *store.Message) {
 func (c *Conversations) Admit(tx *store.Tx, fx *core.Effects, m *store.Message) bool {
 	now := unixms.Of(fx.Now)
 	if !m.Mine && m.ExpireAfter != 0 && m.ExpiresAt == 0 {
-		c.startIfRead(m, now)
+		c.startIfRead(tx, m, now)
 	}
-	block := c.people.Block(m.Sender)
+	block := c.people.Block(tx, m.Sender)
 	if m.ExpiresAt != 0 && m.ExpiresAt <= now || !m.Mine && block.Cuts() && block.Covers(m.StoredAt) ||
-		c.IsCleared(m) || c.KeepCleared(tx, fx, m) || !c.ApplyStoredChanges(tx, m) {
+		c.IsCleared(tx, m) || c.KeepCleared(tx, fx, m) || !c.ApplyStoredChanges(tx, m) {
 		tx.NoteGone(m)
 		return false
 	}

@@ -47,15 +47,15 @@ func (c *Conversations) SaveState(tx *store.Tx, fx *core.Effects, m *store.Messa
 
 // ReadUpTo returns the sequence number in the account's mailbox up to which a conversation is read.
 func (c *Conversations) ReadUpTo(tx *store.Tx, conversation string) envelope.Seq {
-	upTo, at := c.read(conversation)
+	upTo, at := c.read(tx, conversation)
 	return tx.Reached(conversation, upTo, at)
 }
 
 // read returns the sequence number up to which a conversation was read, and an upper bound of the time.
-func (c *Conversations) read(conversation string) (upTo envelope.Seq, at unixms.Time) {
+func (c *Conversations) read(tx *store.Tx, conversation string) (upTo envelope.Seq, at unixms.Time) {
 	subject := SubjectOf(conversation)
-	upTo, at = envelope.Seq(c.core.Docs.Number(devicesync.ConvReadUpTo, subject)), math.MaxInt64
-	if last := c.core.Docs.Number(devicesync.ConvReadAt, subject); last > 0 { // not set by earlier versions
+	upTo, at = envelope.Seq(c.core.Docs(tx).Number(devicesync.ConvReadUpTo, subject)), math.MaxInt64
+	if last := c.core.Docs(tx).Number(devicesync.ConvReadAt, subject); last > 0 { // not set by earlier versions
 		at = latest(unixms.Time(last))
 	}
 	return upTo, at
@@ -81,7 +81,7 @@ func SubjectOf(conversation string) string {
 
 // ApplyClearing removes the messages that the conversation's document marks as cleared, and the renames among them.
 func (c *Conversations) ApplyClearing(tx *store.Tx, conversation string) {
-	seq, at := c.cleared(conversation)
+	seq, at := c.cleared(tx, conversation)
 	if seq == 0 && at == 0 {
 		return
 	}
@@ -96,15 +96,15 @@ func (c *Conversations) ApplyClearing(tx *store.Tx, conversation string) {
 }
 
 // cleared returns how far a conversation was cleared: seq for incoming messages, sentAt for outgoing ones.
-func (c *Conversations) cleared(conversation string) (seq envelope.Seq, sentAt unixms.Time) {
+func (c *Conversations) cleared(tx *store.Tx, conversation string) (seq envelope.Seq, sentAt unixms.Time) {
 	subject := SubjectOf(conversation)
-	return envelope.Seq(c.core.Docs.Number(devicesync.ConvClearedSeq, subject)),
-		unixms.Time(c.core.Docs.Number(devicesync.ConvClearedAt, subject))
+	return envelope.Seq(c.core.Docs(tx).Number(devicesync.ConvClearedSeq, subject)),
+		unixms.Time(c.core.Docs(tx).Number(devicesync.ConvClearedAt, subject))
 }
 
 // IsCleared reports whether a message is in the cleared part of its conversation.
-func (c *Conversations) IsCleared(m *store.Message) bool {
-	seq, sentAt := c.cleared(m.Conversation)
+func (c *Conversations) IsCleared(tx *store.Tx, m *store.Message) bool {
+	seq, sentAt := c.cleared(tx, m.Conversation)
 	if m.Mine {
 		return m.SentAt <= sentAt
 	}
@@ -114,7 +114,7 @@ func (c *Conversations) IsCleared(m *store.Message) bool {
 // ConversationMerged updates a conversation's messages after another device changed its document.
 func (c *Conversations) ConversationMerged(tx *store.Tx, fx *core.Effects, conversation string) {
 	c.ApplyClearing(tx, conversation)
-	_, clearedAt := c.cleared(conversation)
+	_, clearedAt := c.cleared(tx, conversation)
 	c.EndDraft(tx, conversation, clearedAt)
 	c.startTimers(tx, fx, conversation)
 	c.ConversationChanged(fx, conversation)
@@ -184,7 +184,7 @@ func (c *Conversations) QueueCopy(tx *store.Tx, cp Copy) {
 	switch {
 	case cp.Held:
 		due = store.Held
-	case due != store.Held && c.core.Quiet() && mayWait(cp, c.core.Me):
+	case due != store.Held && c.core.Quiet(tx) && mayWait(cp, c.core.Me):
 		due = core.NextRound(c.core.NowMS())
 	}
 	tx.AddDelivery(&store.Delivery{Kind: store.DeliveryCopy, Peer: c.core.Me.Key(), Message: cp.ID,
@@ -205,7 +205,7 @@ const maxShownQueued = 8 << 10
 // ShowQueued sends a text to the other devices at the same time as to its recipient, ahead of its held copy. Only
 // latency depends on this, so it skips long texts, texts whose files are uploading, a backlog, and quiet mode.
 func (c *Conversations) ShowQueued(tx *store.Tx, m *store.Message) {
-	if c.core.Quiet() || len(m.Body) > maxShownQueued || tx.FilesWait(m.ID) {
+	if c.core.Quiet(tx) || len(m.Body) > maxShownQueued || tx.FilesWait(m.ID) {
 		return
 	}
 	// The deliveries belong to no message, so that pending ones are found by index. There are two, because the last
@@ -239,8 +239,8 @@ func (c *Conversations) Duplicate(tx *store.Tx, fx *core.Effects, m *store.Messa
 // KeepCleared records the removal of m if this device has cleared it at another position, and reports whether it
 // has.
 func (c *Conversations) KeepCleared(tx *store.Tx, fx *core.Effects, m *store.Message) bool {
-	_, clearedAt := c.cleared(m.Conversation)
-	if m.Sender == c.core.Me || clearedAt == 0 || c.IsCleared(m) || !tx.IsGone(m.ID, m.Sender, m.Conversation) {
+	_, clearedAt := c.cleared(tx, m.Conversation)
+	if m.Sender == c.core.Me || clearedAt == 0 || c.IsCleared(tx, m) || !tx.IsGone(m.ID, m.Sender, m.Conversation) {
 		return false
 	}
 	// A message that its sender has resent has a new time.

@@ -49,7 +49,7 @@ const (
 func (c *Conversations) RepeatVotes(tx *store.Tx, leg store.Delivery, conversation string, author ident.AccountID) bool {
 	// The transaction reports a failure.
 	rows, _ := tx.Messages(store.Query{Conversation: conversation, Sender: &author, Newest: true, Limit: maxSearchedMessages})
-	if c.core.Quiet() { // the user has done nothing, so the time must not show that the device is online
+	if c.core.Quiet(tx) { // the user has done nothing, so the time must not show that the device is online
 		leg.Due = core.NextRound(c.core.NowMS())
 	}
 	repeated := 0

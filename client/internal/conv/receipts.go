@@ -27,7 +27,7 @@ func (c *Conversations) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bod
 		r := &bodyv1.Receipt{Kind: kind, At: int64(now)}
 		leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: now, Due: now}
 		if kind == bodyv1.Receipt_KIND_DELIVERED || kind == bodyv1.Receipt_KIND_MISSING {
-			leg.Due = c.core.CopyDue(now)
+			leg.Due = c.core.CopyDue(tx, now)
 		}
 		rand.Read(leg.Message[:])
 		for _, l := range tx.OpenDeliveries(to.Key(), store.DeliveryReceipt) {
@@ -57,7 +57,7 @@ func (c *Conversations) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bod
 // SendReceiptsAlong makes the receipts that wait for the next round of quiet mode go with a message to their peer,
 // which writes to that mailbox anyway.
 func (c *Conversations) SendReceiptsAlong(tx *store.Tx, peer ident.PeerKey, now unixms.Time) {
-	if !c.core.Quiet() {
+	if !c.core.Quiet(tx) {
 		return
 	}
 	for _, leg := range tx.OpenDeliveries(peer, store.DeliveryReceipt) {

@@ -48,8 +48,8 @@ func (t Timer) Check() error {
 }
 
 // TimerOf returns the timer of the conversation with an account.
-func (c *Conversations) TimerOf(peer ident.AccountID) Timer {
-	t := devicesync.UnpackTimer(c.core.Docs.Number(devicesync.ContactTimer, string(peer[:])))
+func (c *Conversations) TimerOf(tx *store.Tx, peer ident.AccountID) Timer {
+	t := devicesync.UnpackTimer(c.core.Docs(tx).Number(devicesync.ContactTimer, string(peer[:])))
 	return Timer{After: time.Duration(t.Seconds) * time.Second,
 		AfterRead: t.Mode == devicesync.TimerAfterRead}
 }
@@ -78,15 +78,15 @@ func (c *Conversations) Timer(tx *store.Tx, fx *core.Effects, s Origin, t *bodyv
 	default:
 		v.Seconds = 0
 	}
-	last := devicesync.UnpackTimer(c.core.Docs.Number(devicesync.ContactTimer, string(peer[:])))
+	last := devicesync.UnpackTimer(c.core.Docs(tx).Number(devicesync.ContactTimer, string(peer[:])))
 	if v.SetAt < last.SetAt && unixms.Time(last.SetAt)*1000 > latest(unixms.Of(fx.Now)).Add(dateSlack) {
 		v.SetAt = last.SetAt + 1 // a timer that was set with a clock ahead must not outlast this one
 	}
-	if v.Seconds > devicesync.MaxTimer || c.core.Docs.Raise(devicesync.ContactTimer, string(peer[:]),
+	if v.Seconds > devicesync.MaxTimer || c.core.Docs(tx).Raise(devicesync.ContactTimer, string(peer[:]),
 		v.Pack()) != nil {
 		return
 	}
-	if c.core.Docs.Number(devicesync.ContactTimer, string(peer[:])) == v.Pack() { // otherwise a later one holds
+	if c.core.Docs(tx).Number(devicesync.ContactTimer, string(peer[:])) == v.Pack() { // otherwise a later one holds
 		tx.AddContactChange(peer, store.ContactChange{At: unixms.Of(fx.Now), Timer: v.Pack(), Mine: s.By == c.core.Me})
 	}
 	if c.core.SaveDocuments(tx) == nil {
@@ -95,18 +95,18 @@ func (c *Conversations) Timer(tx *store.Tx, fx *core.Effects, s Origin, t *bodyv
 }
 
 // EndTimer turns the timer off for this account only, when the contact is removed.
-func (c *Conversations) EndTimer(peer ident.AccountID, now unixms.Time) error {
-	last := devicesync.UnpackTimer(c.core.Docs.Number(devicesync.ContactTimer, string(peer[:])))
+func (c *Conversations) EndTimer(tx *store.Tx, peer ident.AccountID, now unixms.Time) error {
+	last := devicesync.UnpackTimer(c.core.Docs(tx).Number(devicesync.ContactTimer, string(peer[:])))
 	if last.Mode == devicesync.TimerOff {
 		return nil
 	}
 	off := devicesync.Timer{SetAt: max(uint32(now/1000), last.SetAt+1)}
-	return c.core.Docs.Raise(devicesync.ContactTimer, string(peer[:]), off.Pack())
+	return c.core.Docs(tx).Raise(devicesync.ContactTimer, string(peer[:]), off.Pack())
 }
 
 // ExpireOf returns the timer for a new message to peer: own if it is not nil, else the conversation's.
-func (c *Conversations) ExpireOf(peer ident.AccountID, own *Timer) *bodyv1.Timer {
-	t := c.TimerOf(peer)
+func (c *Conversations) ExpireOf(tx *store.Tx, peer ident.AccountID, own *Timer) *bodyv1.Timer {
+	t := c.TimerOf(tx, peer)
 	if own != nil {
 		t = *own
 	}
@@ -118,7 +118,7 @@ func (c *Conversations) ExpireOf(peer ident.AccountID, own *Timer) *bodyv1.Timer
 
 // SetExpiry sets when m disappears. The timer starts when the cluster stored m, or when m was read, and never
 // while m is queued. SetExpiry returns false if m has already expired.
-func (c *Conversations) SetExpiry(m *store.Message, t *bodyv1.Timer, now unixms.Time) bool {
+func (c *Conversations) SetExpiry(tx *store.Tx, m *store.Message, t *bodyv1.Timer, now unixms.Time) bool {
 	if t == nil || t.GetSeconds() == 0 || t.GetSeconds() > devicesync.MaxTimer {
 		return true
 	}
@@ -131,7 +131,7 @@ func (c *Conversations) SetExpiry(m *store.Message, t *bodyv1.Timer, now unixms.
 		m.ExpiresAt = min(m.StoredAt, now) + after
 	default:
 		m.ExpireAfter = t.GetSeconds()
-		c.startIfRead(m, now)
+		c.startIfRead(tx, m, now)
 	}
 	return m.ExpiresAt == 0 || m.ExpiresAt > now
 }
@@ -160,9 +160,9 @@ func startIfStored(m *store.Message) bool {
 }
 
 // startIfRead starts the after-read timer of a received message if the account has read it.
-func (c *Conversations) startIfRead(m *store.Message, now unixms.Time) {
-	if upTo, at := c.read(m.Conversation); m.MailboxSeq <= upTo && m.StoredAt <= at {
-		m.ExpiresAt = c.readAt(m, now) + 1000*unixms.Time(m.ExpireAfter)
+func (c *Conversations) startIfRead(tx *store.Tx, m *store.Message, now unixms.Time) {
+	if upTo, at := c.read(tx, m.Conversation); m.MailboxSeq <= upTo && m.StoredAt <= at {
+		m.ExpiresAt = c.readAt(tx, m, now) + 1000*unixms.Time(m.ExpireAfter)
 	}
 }
 
@@ -173,19 +173,19 @@ func (c *Conversations) Read(tx *store.Tx, fx *core.Effects, conversation string
 		return nil
 	}
 	fx.Then(c.Timed.Fire)
-	marks := append(c.readMarks(conversation), devicesync.ReadMark{UpTo: upTo, At: now})
-	return c.core.Docs.Set(now, devicesync.ConvReadMarks, SubjectOf(conversation),
+	marks := append(c.readMarks(tx, conversation), devicesync.ReadMark{UpTo: upTo, At: now})
+	return c.core.Docs(tx).Set(now, devicesync.ConvReadMarks, SubjectOf(conversation),
 		devicesync.PackReadMarks(marks))
 }
 
-func (c *Conversations) readMarks(conversation string) []devicesync.ReadMark {
-	b, _ := c.core.Docs.Get(devicesync.ConvReadMarks, SubjectOf(conversation))
+func (c *Conversations) readMarks(tx *store.Tx, conversation string) []devicesync.ReadMark {
+	b, _ := c.core.Docs(tx).Get(devicesync.ConvReadMarks, SubjectOf(conversation))
 	return devicesync.UnpackReadMarks(b)
 }
 
 // readAt returns when m, which is marked read, was read; or now if no device recorded the time.
-func (c *Conversations) readAt(m *store.Message, now unixms.Time) unixms.Time {
-	for _, mark := range c.readMarks(m.Conversation) {
+func (c *Conversations) readAt(tx *store.Tx, m *store.Message, now unixms.Time) unixms.Time {
+	for _, mark := range c.readMarks(tx, m.Conversation) {
 		if mark.UpTo >= m.MailboxSeq && m.StoredAt <= latest(mark.At) {
 			return min(mark.At, now)
 		}
@@ -196,7 +196,7 @@ func (c *Conversations) readAt(m *store.Message, now unixms.Time) unixms.Time {
 // startTimers starts the timers of messages that another device has read.
 func (c *Conversations) startTimers(tx *store.Tx, fx *core.Effects, conversation string) {
 	now, started := unixms.Of(fx.Now), false
-	for _, mark := range c.readMarks(conversation) {
+	for _, mark := range c.readMarks(tx, conversation) {
 		upTo := tx.Reached(conversation, mark.UpTo, latest(mark.At))
 		started = tx.StartTimers(conversation, upTo, min(mark.At, now)) || started
 	}

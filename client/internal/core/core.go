@@ -99,9 +99,7 @@ type Core struct {
 	Mailbox  ident.MailboxID
 	Cluster  *directory.ClusterFile
 	Profile  *profile.Profile
-	Keys     *Keyring            // the device's secrets
-	Docs     *devicesync.Replica // accessed only inside transactions, which serialize access
-	toShare  bool                // SaveDocuments wrote changes that other devices lack; guarded like Docs
+	Keys     *Keyring // the device's secrets
 	Net      Network
 	Link     LinkState
 	Log      *slog.Logger
@@ -113,8 +111,10 @@ type Core struct {
 	Doubted  notify.Broadcast // see Doubt
 
 	cfg       Config
-	panics    map[position]int          // see Contain; guarded like Docs
-	stale     bool                      // the caches may differ from the store, because a transaction failed; guarded like Docs
+	docs      *devicesync.Replica       // see Docs
+	toShare   bool                      // SaveDocuments wrote changes that other devices lack; guarded like docs
+	panics    map[position]int          // see Contain; guarded like docs
+	stale     bool                      // the caches may differ from the store, because a transaction failed; guarded like docs
 	lastDay   atomic.Uint64             // generation<<32 | day of the last Advance
 	timeSaved atomic.Pointer[time.Time] // see renewLastTime
 	full      atomic.Bool               // the last transaction found the disk full

@@ -14,14 +14,14 @@ import (
 // LinkMargin keeps the messages from just before a link below the floor, although clocks differ.
 const LinkMargin = time.Second
 
-// Floor returns the time from which this device asks for the account's messages: that of its link, and after
-// LowerFloor its history limit, or 0 if it has none. Call it only inside a transaction.
+// Floor returns the time from which this device asks for the account's messages: that of its link, and after LowerFloor its
+// history limit, or 0 if it has none.
 func (c *Core) Floor(tx *store.Tx) unixms.Time {
 	link := c.AddedAt().Add(LinkMargin)
 	if !c.FloorLowered(tx) {
 		return link
 	}
-	limit, _ := c.HistoryLimit(c.Keys.Device())
+	limit, _ := c.HistoryLimit(tx, c.Keys.Device())
 	return min(limit, link)
 }
 
@@ -44,10 +44,10 @@ func (c *Core) FloorLowered(tx *store.Tx) bool {
 	return string(metaNoFloor.Get(tx)) == string(me[:])
 }
 
-// HistoryLimit returns the time from which a device may have the account's messages, and whether the shared documents
-// record one. Call it only inside a transaction.
-func (c *Core) HistoryLimit(d ident.DeviceID) (limit unixms.Time, recorded bool) {
-	n := c.Docs.Number(devicesync.HistoryLimit, string(d[:]))
+// HistoryLimit returns the time from which a device may have the account's messages, and whether the shared documents record
+// one.
+func (c *Core) HistoryLimit(tx *store.Tx, d ident.DeviceID) (limit unixms.Time, recorded bool) {
+	n := c.Docs(tx).Number(devicesync.HistoryLimit, string(d[:]))
 	if n == 0 {
 		return 0, false
 	}
@@ -56,8 +56,8 @@ func (c *Core) HistoryLimit(d ident.DeviceID) (limit unixms.Time, recorded bool)
 
 // GrantHistory records that a device may have the messages from a time on. The field counts down from the largest
 // time, so that the earliest grant wins a merge. The caller saves the documents.
-func (c *Core) GrantHistory(d ident.DeviceID, from unixms.Time) error {
-	return c.Docs.Raise(devicesync.HistoryLimit, string(d[:]), uint64(math.MaxInt64-from))
+func (c *Core) GrantHistory(tx *store.Tx, d ident.DeviceID, from unixms.Time) error {
+	return c.Docs(tx).Raise(devicesync.HistoryLimit, string(d[:]), uint64(math.MaxInt64-from))
 }
 
 // AddedAt returns when this device joined the account.

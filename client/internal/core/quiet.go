@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -13,27 +14,26 @@ import (
 // QuietPeriod is the time between two such rounds.
 const QuietPeriod = 10 * time.Minute
 
-// Quiet reports whether the account is in quiet mode. Call it inside a transaction.
-func (c *Core) Quiet() bool { return c.Setting(devicesync.SettingQuiet) }
+// Quiet reports whether the account is in quiet mode.
+func (c *Core) Quiet(tx *store.Tx) bool { return c.Setting(tx, devicesync.SettingQuiet) }
 
 // NextRound returns the first multiple of QuietPeriod after now.
 func NextRound(now unixms.Time) unixms.Time {
 	return unixms.Of(now.Time().Truncate(QuietPeriod).Add(QuietPeriod))
 }
 
-// CopyDue returns when a copy for the account's other devices, or an automatic answer, is due. Call it inside a
-// transaction.
-func (c *Core) CopyDue(now unixms.Time) unixms.Time {
-	if c.Quiet() {
+// CopyDue returns when a copy for the account's other devices, or an automatic answer, is due.
+func (c *Core) CopyDue(tx *store.Tx, now unixms.Time) unixms.Time {
+	if c.Quiet(tx) {
 		return NextRound(now)
 	}
 	return now
 }
 
-// AnswerTime returns the time that an automatic answer states. In quiet mode that is the last round, so that it does not
-// show when the question was fetched. Call it inside a transaction.
-func (c *Core) AnswerTime(now unixms.Time) unixms.Time {
-	if c.Quiet() {
+// AnswerTime returns the time that an automatic answer states. In quiet mode that is the last round, so that it does not show
+// when the question was fetched.
+func (c *Core) AnswerTime(tx *store.Tx, now unixms.Time) unixms.Time {
+	if c.Quiet(tx) {
 		return NextRound(now).Add(-QuietPeriod)
 	}
 	return now

@@ -22,7 +22,7 @@ import (
 // scheduleAnnouncements notes that all contacts are to be told of a recovery.
 func (c *Manager) scheduleAnnouncements() error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		for _, id := range c.people.Contacts() {
+		for _, id := range c.people.Contacts(tx) {
 			metaUntold.For(id.String()).Set(tx, true)
 		}
 		fx.Then(c.Untold.Fire)
@@ -63,7 +63,7 @@ func (c *Manager) announceTo(ctx context.Context, text string,
 		due := metaUntold.For(text).Get(tx)
 		metaUntold.For(text).Drop(tx)
 		p, err := c.people.Get(tx, id)
-		if err != nil || !due || !p.Sealable(fx.Now) || !p.Approved || c.people.Blocked(id) || c.people.Contested(&p.Peer) {
+		if err != nil || !due || !p.Sealable(fx.Now) || !p.Approved || c.people.Blocked(tx, id) || c.people.Contested(tx, &p.Peer) {
 			return tx.Err()
 		}
 		if err := greet(tx, &p, unixms.Of(fx.Now)); err != nil {

@@ -71,7 +71,7 @@ func (c *Manager) recentPeers() (out []ident.AccountID, err error) {
 	since := unixms.Of(c.core.Net.Now().Add(-recentFor))
 	err = c.core.View(func(tx *store.Tx) error {
 		for _, p := range tx.Peers() {
-			if p.Approved && p.Account != c.core.Me && !c.people.Blocked(p.Account) &&
+			if p.Approved && p.Account != c.core.Me && !c.people.Blocked(tx, p.Account) &&
 				tx.LastMessageAt(p.Account.String()) >= since {
 				out = append(out, p.Account)
 			}

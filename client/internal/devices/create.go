@@ -197,7 +197,7 @@ func (c *Manager) create(ctx context.Context, root *account.Root, name string) e
 		}
 		c.core.LowerFloor(tx)
 		err := c.docs.RenewAccess(tx, fx)
-		delta = c.core.Docs.Delta()
+		delta = c.core.Docs(tx).Delta()
 		return err
 	}); err != nil {
 		return err

@@ -96,7 +96,7 @@ func (c *Manager) tellOfDeletion(ctx context.Context, others []ident.AccountID) 
 	})
 	var contacts []ident.AccountID
 	if err := c.core.View(func(tx *store.Tx) error {
-		contacts = c.people.Contacts()
+		contacts = c.people.Contacts(tx)
 		return tx.Err()
 	}); err != nil {
 		return err

@@ -103,12 +103,12 @@ type audit struct {
 	Before map[string][]byte `json:"before"`
 }
 
-// watchedValues returns the value for audit.Before. Call it inside a transaction.
-func (c *Manager) watchedValues() map[string][]byte {
+// watchedValues returns the value for audit.Before.
+func (c *Manager) watchedValues(tx *store.Tx) map[string][]byte {
 	values := map[string][]byte{}
 	for _, f := range watchedFields {
-		for _, subject := range c.core.Docs.AllSubjects(f.Doc) {
-			values[f.key(subject)] = f.value(c.core.Docs, subject)
+		for _, subject := range c.core.Docs(tx).AllSubjects(f.Doc) {
+			values[f.key(subject)] = f.value(c.core.Docs(tx), subject)
 		}
 	}
 	return values
@@ -138,8 +138,8 @@ func (c *Manager) findLeftovers(tx *store.Tx, fx *core.Effects, a *audit) (found
 	now := unixms.Of(fx.Now)
 	var touched []devicesync.Touched
 	for _, f := range watchedFields {
-		for _, subject := range c.core.Docs.AllSubjects(f.Doc) {
-			l, value := c.examine(a, f, subject, now)
+		for _, subject := range c.core.Docs(tx).AllSubjects(f.Doc) {
+			l, value := c.examine(tx, a, f, subject, now)
 			if l == nil {
 				continue
 			}
@@ -149,9 +149,9 @@ func (c *Manager) findLeftovers(tx *store.Tx, fx *core.Effects, a *audit) (found
 			}
 			touched = append(touched, devicesync.Touched{Doc: f.Doc, Subject: subject})
 			if f.kind == LeftScheduled {
-				err = c.core.Docs.Remove(now, f.Doc, subject)
+				err = c.core.Docs(tx).Remove(now, f.Doc, subject)
 			} else {
-				err = c.core.Docs.Set(now, f.Field, subject, value)
+				err = c.core.Docs(tx).Set(now, f.Field, subject, value)
 			}
 			if err != nil {
 				return nil, err
@@ -168,14 +168,14 @@ func (c *Manager) findLeftovers(tx *store.Tx, fx *core.Effects, a *audit) (found
 }
 
 // examine returns the leftover in one field, or nil, and the value that undoes it.
-func (c *Manager) examine(a *audit, f watchedField, subject string, now unixms.Time) (l *Leftover, undo []byte) {
+func (c *Manager) examine(tx *store.Tx, a *audit, f watchedField, subject string, now unixms.Time) (l *Leftover, undo []byte) {
 	me := c.core.Keys.Device()
-	value, written := f.value(c.core.Docs, subject), c.core.Docs.Written(f.Field, subject)
+	value, written := f.value(c.core.Docs(tx), subject), c.core.Docs(tx).Written(f.Field, subject)
 	before, known := a.Before[f.key(subject)]
 	if !known {
 		before = f.absent
 	}
-	_, set := c.core.Docs.Get(f.Field, subject)
+	_, set := c.core.Docs(tx).Get(f.Field, subject)
 	changed := len(a.Before) > 0 && !bytes.Equal(before, value)
 	recent := now.Sub(written.Wall) < suspectFor || f.kind == LeftScheduled
 	// The removal of a contact covers all its fields, but is reported once.

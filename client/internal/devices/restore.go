@@ -306,7 +306,7 @@ func (c *Manager) loadAccountState(ctx context.Context, root *account.Root, name
 	recovered := c.core.Keys.WasRecovered()
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		MetaUnreadable.Set(tx, early)
-		if name != "" && c.core.ProfileName() == "" {
+		if name != "" && c.core.ProfileName(tx) == "" {
 			if err := c.docs.SetName(tx, name, c.core.NowMS()); err != nil {
 				return err
 			}

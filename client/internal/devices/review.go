@@ -70,7 +70,7 @@ func (c *Manager) auditRecovery() error {
 		if a.Before != nil {
 			return nil // an interrupted attempt may have loaded some already
 		}
-		a = audit{Device: a.Device, Self: core.LastWriter(tx), Phrase: true, Before: c.watchedValues()}
+		a = audit{Device: a.Device, Self: core.LastWriter(tx), Phrase: true, Before: c.watchedValues(tx)}
 		metaAudit.Set(tx, a)
 		return tx.Err()
 	})

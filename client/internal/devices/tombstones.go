@@ -27,7 +27,7 @@ func (c *Manager) CollectTombstones(context.Context) error {
 		}
 		metaCollectUpTo.Set(tx, unixms.Of(acked))
 		metaCollectAfter.Set(tx, now)
-		c.core.Docs.Collect(min(upTo, unixms.Of(acked)).Add(-max(c.core.Memory()-tombLife, 0)))
+		c.core.Docs(tx).Collect(min(upTo, unixms.Of(acked)).Add(-max(c.core.Memory()-tombLife, 0)))
 		return c.core.SaveDocuments(tx)
 	})
 }

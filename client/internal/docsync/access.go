@@ -12,12 +12,12 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// RenewAccess replaces the access key, so that a holder of the old one is a stranger to the nodes after
-// PublishAccess. Contacts receive the new key with the next message. Call it inside a transaction.
+// RenewAccess replaces the access key, so that a holder of the old one is a stranger to the nodes after PublishAccess.
+// Contacts receive the new key with the next message.
 func (c *Syncer) RenewAccess(tx *store.Tx, fx *core.Effects) error {
 	var seed [private.Size]byte
 	rand.Read(seed[:])
-	if err := c.core.Docs.Set(unixms.Of(fx.Now), devicesync.ProfileAccess, "", seed[:]); err != nil {
+	if err := c.core.Docs(tx).Set(unixms.Of(fx.Now), devicesync.ProfileAccess, "", seed[:]); err != nil {
 		return err
 	}
 	fx.Then(c.Hooks.UpkeepDue)
@@ -30,12 +30,12 @@ func (c *Syncer) PublishAccess(ctx context.Context) error {
 	var want [32]byte
 	known := false
 	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		seed, _, ok := c.people.OwnAccess()
+		seed, _, ok := c.people.OwnAccess(tx)
 		if !ok {
 			if err := c.RenewAccess(tx, fx); err != nil {
 				return err
 			}
-			seed, _, _ = c.people.OwnAccess()
+			seed, _, _ = c.people.OwnAccess(tx)
 		}
 		want = seed.Signing().Public()
 		known = string(MetaAccess.Get(tx)) == string(want[:])

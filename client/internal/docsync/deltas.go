@@ -17,12 +17,9 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// The documents are in core.Core.Docs. Access them only inside a transaction, whose lock guards them, and
-// call SaveDocuments in the same transaction.
-
-// SetName sets the account's name. Call it inside a transaction.
+// SetName sets the account's name.
 func (c *Syncer) SetName(tx *store.Tx, name string, now unixms.Time) error {
-	if err := c.core.Docs.Set(now, devicesync.ProfileName, "", devicesync.Text(name)); err != nil {
+	if err := c.core.Docs(tx).Set(now, devicesync.ProfileName, "", devicesync.Text(name)); err != nil {
 		return err
 	}
 	c.NoteProfile(tx)
@@ -32,9 +29,9 @@ func (c *Syncer) SetName(tx *store.Tx, name string, now unixms.Time) error {
 // NoteProfile records when the account's name or picture last changed. All devices get the same time, so that
 // contacts keep the newest profile whichever device sends it.
 func (c *Syncer) NoteProfile(tx *store.Tx) {
-	people.MetaProfileChanged.Set(tx, max(c.core.Docs.ChangedAt(devicesync.ProfileName, ""),
-		c.core.Docs.ChangedAt(devicesync.ProfilePicture, ""),
-		c.core.Docs.ChangedAt(devicesync.ProfileUsername, "")))
+	people.MetaProfileChanged.Set(tx, max(c.core.Docs(tx).ChangedAt(devicesync.ProfileName, ""),
+		c.core.Docs(tx).ChangedAt(devicesync.ProfilePicture, ""),
+		c.core.Docs(tx).ChangedAt(devicesync.ProfileUsername, "")))
 }
 
 // Push stores one delta of local changes and reports whether there were any. Entries stay dirty until the
@@ -61,7 +58,7 @@ func (c *Syncer) Push(ctx context.Context) (pushed bool, err error) {
 		return false, err
 	}
 	err = c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		if err := c.core.Docs.Acked(delta, resp.Clock); err != nil {
+		if err := c.core.Docs(tx).Acked(delta, resp.Clock); err != nil {
 			return err
 		}
 		tx.AddDelta(c.deltaOf(resp.Results[0].Seq, body, resp.Clock))
@@ -87,15 +84,15 @@ func (c *Syncer) nextDelta(ctx context.Context) (delta []byte, err error) {
 		if err := c.convs.CorrectDocuments(tx, fx); err != nil {
 			return err
 		}
-		delta = c.core.Docs.Delta()
+		delta = c.core.Docs(tx).Delta()
 		return nil
 	})
 	return delta, err
 }
 
 func (c *Syncer) countDirty() (dirty int, err error) {
-	err = c.core.View(func(*store.Tx) error {
-		dirty = c.core.Docs.Dirty()
+	err = c.core.View(func(tx *store.Tx) error {
+		dirty = c.core.Docs(tx).Dirty()
 		return nil
 	})
 	return dirty, err
@@ -125,7 +122,7 @@ func (c *Syncer) deltaOf(seq envelope.Seq, body []byte, storedAt unixms.Time) st
 
 // ApplyDelta applies another device's changes.
 func (c *Syncer) ApplyDelta(tx *store.Tx, fx *core.Effects, delta []byte, e envelope.Envelope) error {
-	touched, err := c.core.Docs.MergeDelta(delta, e.StoredAt)
+	touched, err := c.core.Docs(tx).MergeDelta(delta, e.StoredAt)
 	if err != nil {
 		c.core.Log.Debug("delta dropped", "error", err)
 		return nil // malformed for every device, so there is nothing to retry
@@ -161,15 +158,15 @@ func (c *Syncer) ApplyMerged(tx *store.Tx, fx *core.Effects, touched []devicesyn
 					return err
 				}
 			}
-			if approved := c.core.IsTrue(devicesync.ContactApproved, t.Subject); approved != p.Approved {
+			if approved := c.core.IsTrue(tx, devicesync.ContactApproved, t.Subject); approved != p.Approved {
 				p.Approved = approved
 				c.people.Save(tx, p)
 				fx.Then(c.in.Verify)
 			}
-			if c.people.Blocked(id) {
+			if c.people.Blocked(tx, id) {
 				fx.Kick(id) // fails the deliveries that are queued for them
 			}
-			if b := c.people.Block(id); b.Cuts() && tx.ForgetSince(id, b.From, b.Until) > 0 {
+			if b := c.people.Block(tx, id); b.Cuts() && tx.ForgetSince(id, b.From, b.Until) > 0 {
 				c.convs.ConversationChanged(fx, id.String())
 			}
 			if err := c.groups.DropBlocked(tx, fx, id); err != nil {

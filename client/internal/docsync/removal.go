@@ -19,37 +19,37 @@ import (
 // the contact since, it is approved again. Other changes are left to RepeatRemovals.
 func (c *Syncer) afterRemoval(tx *store.Tx, p *people.Person, now unixms.Time) error {
 	id := p.Account
-	if c.addedOrBlocked(id) {
+	if c.addedOrBlocked(tx, id) {
 		return nil
 	}
-	if _, sentAt := tx.NewestOf(id.String()); uint64(sentAt) > c.core.Docs.Number(devicesync.ConvClearedAt,
+	if _, sentAt := tx.NewestOf(id.String()); uint64(sentAt) > c.core.Docs(tx).Number(devicesync.ConvClearedAt,
 		string(id[:])) {
 		p.Approved = false
 		_, err := c.people.Approve(tx, p, now)
 		c.people.Save(tx, *p)
 		return err
 	}
-	if len(c.revived(id)) > 0 {
+	if len(c.revived(tx, id)) > 0 {
 		c.removals = append(c.removals, id)
 		c.Hooks.UpkeepDue()
 	}
 	return nil
 }
 
-func (c *Syncer) addedOrBlocked(id ident.AccountID) bool {
-	_, added := c.core.Docs.Get(devicesync.ContactApproved, string(id[:]))
-	return added || c.people.Blocked(id)
+func (c *Syncer) addedOrBlocked(tx *store.Tx, id ident.AccountID) bool {
+	_, added := c.core.Docs(tx).Get(devicesync.ContactApproved, string(id[:]))
+	return added || c.people.Blocked(tx, id)
 }
 
 // revived returns the documents in which this device has changed a removed contact, unless the device that removed it
 // has done so too.
-func (c *Syncer) revived(id ident.AccountID) (docs []devicesync.Doc) {
-	if c.addedOrBlocked(id) {
+func (c *Syncer) revived(tx *store.Tx, id ident.AccountID) (docs []devicesync.Doc) {
+	if c.addedOrBlocked(tx, id) {
 		return nil
 	}
-	remover := c.core.Docs.RemovedBy(devicesync.Contacts, string(id[:]))
+	remover := c.core.Docs(tx).RemovedBy(devicesync.Contacts, string(id[:]))
 	for _, doc := range []devicesync.Doc{devicesync.Contacts, devicesync.Conversations} {
-		writers := c.core.Docs.Writers(doc, string(id[:]))
+		writers := c.core.Docs(tx).Writers(doc, string(id[:]))
 		if slices.Contains(writers, c.core.Keys.Device()) && !slices.Contains(writers, remover) {
 			docs = append(docs, doc)
 		}
@@ -73,8 +73,8 @@ func (c *Syncer) RepeatRemovals(ctx context.Context) error {
 	}
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		for _, id := range c.removals {
-			for _, doc := range c.revived(id) {
-				if err := c.core.Docs.Remove(unixms.Of(fx.Now), doc, string(id[:])); err != nil {
+			for _, doc := range c.revived(tx, id) {
+				if err := c.core.Docs(tx).Remove(unixms.Of(fx.Now), doc, string(id[:])); err != nil {
 					return err
 				}
 			}

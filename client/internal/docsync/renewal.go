@@ -21,7 +21,7 @@ func (c *Syncer) OfferRenewals(context.Context) error {
 	c.core.Keys.Read(func(s *account.State) { proof = s.RenewalProof() })
 	me := c.core.Keys.Device()
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		if err := c.core.Docs.Set(unixms.Of(fx.Now), devicesync.DeviceRenews, string(me[:]), proof); err != nil {
+		if err := c.core.Docs(tx).Set(unixms.Of(fx.Now), devicesync.DeviceRenews, string(me[:]), proof); err != nil {
 			return err
 		}
 		return c.core.SaveDocuments(tx)
@@ -32,7 +32,7 @@ func (c *Syncer) OfferRenewals(context.Context) error {
 // would take a renewal for a removal.
 func (c *Syncer) AllowRenewal() (ok bool, err error) {
 	err = c.core.View(func(tx *store.Tx) error {
-		renewing := c.core.RenewingDevices()
+		renewing := c.core.RenewingDevices(tx)
 		stored := ident.Generation(max(MetaSnapshotGen.Get(tx), 1))
 		c.core.Keys.Read(func(s *account.State) { ok = stored >= s.VaultGen() && len(renewing) == len(s.Devices()) })
 		return tx.Err()

@@ -25,7 +25,7 @@ func (c *Syncer) Mend(ctx context.Context) error {
 		var all []devicesync.Touched
 		for _, doc := range []devicesync.Doc{devicesync.Contacts, devicesync.Conversations,
 			devicesync.Groups} {
-			for _, subject := range c.core.Docs.Subjects(doc) {
+			for _, subject := range c.core.Docs(tx).Subjects(doc) {
 				all = append(all, devicesync.Touched{Doc: doc, Subject: subject})
 			}
 		}

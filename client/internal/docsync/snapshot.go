@@ -108,7 +108,7 @@ func (c *Syncer) writeSnapshot(ctx context.Context) error {
 	m := &devicesync.Manifest{}
 	rand.Read(m.ID[:])
 	err = c.core.View(func(tx *store.Tx) error {
-		parts = c.core.Docs.Snapshot()
+		parts = c.core.Docs(tx).Snapshot()
 		t, _ := core.UnconfirmedOf(tx)
 		m.UpTo = t.From
 		deltas = tx.Deltas(m.UpTo)
@@ -320,7 +320,7 @@ func (c *Syncer) mergeParts(ctx context.Context, root *account.Root, m *devicesy
 	}
 	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		for _, part := range parts {
-			touched, err := c.core.Docs.MergeSnapshot(part, e.StoredAt)
+			touched, err := c.core.Docs(tx).MergeSnapshot(part, e.StoredAt)
 			if err != nil {
 				return err
 			}

@@ -27,8 +27,7 @@ func (c *Syncer) groupsKept() ident.Generation {
 	return ident.Generation(9 + c.core.Memory()/(6*core.Day))
 }
 
-// NoteRemoval schedules a sweep if this device removed others or recovered the account. Call it inside a
-// transaction.
+// NoteRemoval schedules a sweep if this device removed others or recovered the account.
 func (c *Syncer) NoteRemoval(tx *store.Tx, a *account.Adoption) {
 	if a.By == c.core.Keys.Device() && (len(a.Removed) > 0 || c.core.Keys.WasRecovered()) {
 		metaSweep.Set(tx, true)

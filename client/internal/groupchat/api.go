@@ -45,8 +45,8 @@ func (c *Groups) FollowTakeOvers(ctx context.Context) error {
 }
 
 // ConversationOf calls [member.Engine.ConversationOf].
-func (c *Groups) ConversationOf(id ident.GroupID) ident.GroupID {
-	return c.member.ConversationOf(id)
+func (c *Groups) ConversationOf(tx *store.Tx, id ident.GroupID) ident.GroupID {
+	return c.member.ConversationOf(tx, id)
 }
 
 // CountAwaitingAdmission calls [member.Engine.CountAwaitingAdmission].
@@ -120,8 +120,8 @@ func (c *Groups) Newest(tx *store.Tx, id ident.GroupID) ident.GroupID {
 }
 
 // Position calls [member.Engine.Position].
-func (c *Groups) Position(id ident.GroupID, seq envelope.Seq) envelope.Seq {
-	return c.member.Position(id, seq)
+func (c *Groups) Position(tx *store.Tx, id ident.GroupID, seq envelope.Seq) envelope.Seq {
+	return c.member.Position(tx, id, seq)
 }
 
 // ShareRecords calls [member.Engine.ShareRecords].

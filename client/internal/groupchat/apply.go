@@ -135,7 +135,7 @@ func (w *worker) commitTo(tx *store.Tx, fx *core.Effects, g *member.Group, e env
 			return nil, err
 		}
 	}
-	c.member.Changed(fx, g.ID)
+	c.member.Changed(tx, fx, g.ID)
 	return nil, tx.Err()
 }
 
@@ -192,7 +192,7 @@ func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *member.Group, b me
 	if err := errors.Join(c.admin.WelcomeBack(tx, g, b), c.admin.SettleUndone(tx, g)); err != nil {
 		return err
 	}
-	if err := c.member.WriteGroup(g); err != nil {
+	if err := c.member.WriteGroup(tx, g); err != nil {
 		return err
 	}
 	if b.Generation == g.State.Generation() {

@@ -57,9 +57,9 @@ func TestStoredChangeIsNotDeniedWhenASiblingLeaves(t *testing.T) {
 func (d *device) mergeDeparture(t *testing.T, id ident.GroupID) {
 	t.Helper()
 	ok(t, "merge", d.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		s, _ := d.standing(id)
+		s, _ := d.standing(tx, id)
 		s.Status = devicesync.GroupLeft
-		if err := d.core.Docs.Set(d.core.NowMS(), devicesync.GroupStanding, string(id[:]), s.Pack()); err != nil {
+		if err := d.core.Docs(tx).Set(d.core.NowMS(), devicesync.GroupStanding, string(id[:]), s.Pack()); err != nil {
 			return err
 		}
 		d.Merged(tx, fx, id)

@@ -51,7 +51,7 @@ func (w *worker) checkDropped(ctx context.Context, key member.SeedKey, batch []e
 	return w.Update(func(tx *store.Tx, fx *core.Effects, g *member.Group) {
 		if g.Opens() {
 			member.MarkerRead.SetNote(tx, g.ID, store.Held, dropped)
-			w.c.member.EmitNotice(fx, g, "its mailbox was full: messages sent "+core.Period(last.At.Time(), dropped.At.Time())+
+			w.c.member.EmitNotice(tx, fx, g, "its mailbox was full: messages sent "+core.Period(last.At.Time(), dropped.At.Time())+
 				" were dropped before this device fetched them, and may be missing",
 				reason.Of(reason.GroupMessagesMissed, "from", last.At.Time(), "to", dropped.At.Time()))
 		}

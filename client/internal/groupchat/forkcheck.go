@@ -118,7 +118,7 @@ func (w *worker) checkFork(ctx context.Context, e envelope.Envelope,
 			return
 		}
 		markerDoubted.For(m.Sender).Set(tx, g.ID, store.Held)
-		w.c.member.EmitNotice(fx, g, w.c.people.Name(tx, m.Sender)+
+		w.c.member.EmitNotice(tx, fx, g, w.c.people.Name(tx, m.Sender)+
 			" writes with a different group log, but the nodes agree with this device: either the cluster was "+
 			"restored from a copy, or one of that member's devices has a fault. Its further claims about the "+
 			"log are ignored", reason.Of(reason.GroupMemberFaulty, "name", w.c.people.Name(tx, m.Sender)))
@@ -169,7 +169,7 @@ func (w *worker) recheckWarning(ctx context.Context) error {
 func (c *Groups) unwarn(tx *store.Tx, fx *core.Effects, g *member.Group) {
 	g.Warning = ""
 	c.member.Save(tx, g)
-	c.member.Changed(fx, g.ID)
+	c.member.Changed(tx, fx, g.ID)
 }
 
 // warned reports whether a group has a warning that may resolve itself.

@@ -129,10 +129,10 @@ func (w *worker) resume(ctx context.Context, key account.Signer) error {
 		g.State, g.HeadSeq = s, start.Seq
 		w.c.member.SaveState(tx, g)
 		w.c.member.NoteActive(tx, fx, g, start.StoredAt)
-		w.c.member.Changed(fx, g.ID)
+		w.c.member.Changed(tx, fx, g.ID)
 		skipped := member.GenerationStart(log, was.Generation+1)
 		if skipped.Seq < start.Seq && fx.Now.Sub(start.StoredAt.Time()) < w.c.core.LongKeep() {
-			w.c.member.NoticeMissed(fx, g, skipped.StoredAt.Time(), start.StoredAt.Time())
+			w.c.member.NoticeMissed(tx, fx, g, skipped.StoredAt.Time(), start.StoredAt.Time())
 		}
 		if g.Leaving {
 			return tx.Err()

@@ -114,8 +114,8 @@ func TestMembershipsOfEarlierProfilesContinue(t *testing.T) {
 		"a join that only the log knows": func(t *testing.T, _, bob *device, id ident.GroupID) {
 			bob = bob.asSchema27(t, id, "returning", nil, nil, nil, 0, marker("found", devicesync.Uint(258)))
 			bob.in(t, id, "it asks the admins", func(g View) bool { return g.Status == Returning && g.Warning != "" })
-			bob.core.View(func(*store.Tx) error {
-				if s, _ := bob.standing(id); s.Joined != 258 {
+			bob.core.View(func(tx *store.Tx) error {
+				if s, _ := bob.standing(tx, id); s.Joined != 258 {
 					t.Errorf("got the standing %+v, want commit 258", s)
 				}
 				return nil

@@ -33,8 +33,8 @@ func (d *device) state(t testing.TB, id ident.GroupID) (s *groups.State) {
 }
 
 // standing reads the groups document. It must run inside a transaction.
-func (d *device) standing(id ident.GroupID) (devicesync.Standing, bool) {
-	b, _ := d.core.Docs.Get(devicesync.GroupStanding, string(id[:]))
+func (d *device) standing(tx *store.Tx, id ident.GroupID) (devicesync.Standing, bool) {
+	b, _ := d.core.Docs(tx).Get(devicesync.GroupStanding, string(id[:]))
 	return devicesync.UnpackStanding(b)
 }
 

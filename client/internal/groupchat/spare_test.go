@@ -23,8 +23,8 @@ func TestDeviceThatIsBehindKeepsTheSpareKeysOfOthers(t *testing.T) {
 		old, behind := alice.spareKeys(id), alice.state(t, id)
 		ok(t, "rekey", alice.Rekey(patient(t), id))
 		newest := alice.spareKeys(id)
-		ok(t, "write the old ones again", alice.core.Update(func(*store.Tx, *core.Effects) error {
-			return alice.member.WriteGroup(&member.Group{Group: store.Group{ID: id}, State: behind})
+		ok(t, "write the old ones again", alice.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+			return alice.member.WriteGroup(tx, &member.Group{Group: store.Group{ID: id}, State: behind})
 		}))
 		alice.wantSpareKeys(t, id, old, newest)
 	})
@@ -37,8 +37,8 @@ func TestSpareKeysAreOrderedByGeneration(t *testing.T) {
 		id := alice.group(t, "walkers").ID
 		old := alice.spareKeys(id)
 		var value []byte // epoch u32, generation u32, revision u32, keys
-		alice.core.View(func(*store.Tx) error {
-			value, _ = alice.core.Docs.Get(devicesync.GroupOrderedSpare, string(id[:]))
+		alice.core.View(func(tx *store.Tx) error {
+			value, _ = alice.core.Docs(tx).Get(devicesync.GroupOrderedSpare, string(id[:]))
 			value = bytes.Clone(value)
 			return nil
 		})
@@ -50,8 +50,8 @@ func TestSpareKeysAreOrderedByGeneration(t *testing.T) {
 		sibling := devicesync.New(ident.DeviceID{7})
 		ok(t, "write", sibling.Exceed(devicesync.GroupOrderedSpare, string(id[:]), value))
 		ok(t, "write as release 0.4", sibling.Set(alice.core.NowMS(), devicesync.GroupSpare, string(id[:]), value[12:]))
-		ok(t, "merge", alice.core.Update(func(*store.Tx, *core.Effects) error {
-			_, err := alice.core.Docs.MergeDelta(sibling.Delta(), alice.core.NowMS())
+		ok(t, "merge", alice.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+			_, err := alice.core.Docs(tx).MergeDelta(sibling.Delta(), alice.core.NowMS())
 			return err
 		}))
 		alice.wantSpareKeys(t, id, old, newest)
@@ -62,8 +62,8 @@ func TestSpareKeysAreOrderedByGeneration(t *testing.T) {
 }
 
 func (d *device) spareKeys(id ident.GroupID) (all []*groups.Spare) {
-	d.core.View(func(*store.Tx) error {
-		all = d.member.Spares(id)
+	d.core.View(func(tx *store.Tx) error {
+		all = d.member.Spares(tx, id)
 		return nil
 	})
 	return all

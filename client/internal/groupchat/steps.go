@@ -81,7 +81,7 @@ func (w *worker) nextStep() (t step, err error) {
 			t.over = true
 			return nil
 		}
-		if err != nil || w.c.member.Stranded(g.ID) {
+		if err != nil || w.c.member.Stranded(tx, g.ID) {
 			return err
 		}
 		next, again := w.admin.NextChange(tx.GroupChanges(w.Group))

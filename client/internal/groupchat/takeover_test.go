@@ -55,8 +55,8 @@ func (d *device) seize(t *testing.T, id ident.GroupID) ident.GroupID {
 	ok(t, "make key", err)
 	successor, now := genesis.Group(), d.core.NowMS()
 	ok(t, "link", d.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		return errors.Join(d.core.Docs.Set(now, devicesync.GroupSuccessor, string(id[:]), successor[:]),
-			d.core.Docs.Set(now, devicesync.GroupPredecessor, string(successor[:]), id[:]), d.core.SaveDocuments(tx))
+		return errors.Join(d.core.Docs(tx).Set(now, devicesync.GroupSuccessor, string(id[:]), successor[:]),
+			d.core.Docs(tx).Set(now, devicesync.GroupPredecessor, string(successor[:]), id[:]), d.core.SaveDocuments(tx))
 	}))
 	var others []ident.AccountID
 	for _, m := range old.Members() {

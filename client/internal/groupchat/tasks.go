@@ -48,7 +48,7 @@ func (c *Groups) eraseGroup(ctx context.Context, e store.GroupTask) error {
 		c.member.SaveState(tx, g)
 		member.TaskErase.Set(tx, e.Group, c.member.After(next))
 		c.member.CheckRecoveriesSoon(tx, g) // the first certificates that are seen of an account cause no event
-		err := errors.Join(c.member.ShareTimer(g.ID, c.member.TimerOf(g)), c.member.ShareLookout(tx, g))
+		err := errors.Join(c.member.ShareTimer(tx, g.ID, c.member.TimerOf(tx, g)), c.member.ShareLookout(tx, g))
 		return errors.Join(err, c.member.TidyGroup(tx, g), c.takeover.Retire(tx, g), c.member.Settle(tx, fx, g))
 	})
 }

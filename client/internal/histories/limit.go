@@ -25,7 +25,7 @@ func (c *Histories) RecordLimit(d ident.DeviceID) error {
 		if limit == 0 { // nothing is withheld, so the link need not wait for a store
 			return nil
 		}
-		if err := c.core.GrantHistory(d, limit); err != nil {
+		if err := c.core.GrantHistory(tx, d, limit); err != nil {
 			return err
 		}
 		return c.core.SaveDocuments(tx)
@@ -41,10 +41,10 @@ func (c *Histories) shareLimit(tx *store.Tx, to ident.DeviceID) error {
 		theirs = c.linkTime(to)
 	}
 	// Without a record of its own, this device would seem to inherit from whichever sends it a history later.
-	if err := c.core.GrantHistory(me, own); err != nil {
+	if err := c.core.GrantHistory(tx, me, own); err != nil {
 		return err
 	}
-	return c.core.GrantHistory(to, min(own, theirs))
+	return c.core.GrantHistory(tx, to, min(own, theirs))
 }
 
 // limitOf returns the limit of a device, or 0 and false if nothing is known of it. Earlier releases record none. A
@@ -53,11 +53,11 @@ func (c *Histories) limitOf(tx *store.Tx, d ident.DeviceID) (limit unixms.Time, 
 	heir := d
 	for seen := map[ident.DeviceID]bool{}; !seen[d]; {
 		seen[d] = true
-		limit, known = c.core.HistoryLimit(d)
+		limit, known = c.core.HistoryLimit(tx, d)
 		if known {
 			break
 		}
-		sender, _ := c.core.Docs.Get(devicesync.HistorySender, string(d[:]))
+		sender, _ := c.core.Docs(tx).Get(devicesync.HistorySender, string(d[:]))
 		if len(sender) != len(d) {
 			limit, known = c.statedFloor(tx, d)
 			break

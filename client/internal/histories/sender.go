@@ -13,11 +13,11 @@ import (
 // recordSender names this device as the sender of another one's history, passes on its limit, and deletes the entries
 // of removed devices.
 func (c *Histories) recordSender(tx *store.Tx, to ident.DeviceID, now unixms.Time) error {
-	for _, subject := range c.core.Docs.Subjects(devicesync.Histories) {
+	for _, subject := range c.core.Docs(tx).Subjects(devicesync.Histories) {
 		if c.inAccount(subject) {
 			continue
 		}
-		if err := c.core.Docs.Remove(now, devicesync.Histories, subject); err != nil {
+		if err := c.core.Docs(tx).Remove(now, devicesync.Histories, subject); err != nil {
 			return err
 		}
 	}
@@ -25,7 +25,7 @@ func (c *Histories) recordSender(tx *store.Tx, to ident.DeviceID, now unixms.Tim
 		return err
 	}
 	me := c.core.Keys.Device()
-	if err := c.core.Docs.Set(now, devicesync.HistorySender, string(to[:]), me[:]); err != nil {
+	if err := c.core.Docs(tx).Set(now, devicesync.HistorySender, string(to[:]), me[:]); err != nil {
 		return err
 	}
 	return c.core.SaveDocuments(tx)
@@ -34,7 +34,7 @@ func (c *Histories) recordSender(tx *store.Tx, to ident.DeviceID, now unixms.Tim
 // awaitsRemovedSender reports whether this device has seen no offer of its history, and the sender was removed.
 func (c *Histories) awaitsRemovedSender(tx *store.Tx) bool {
 	me := c.core.Keys.Device()
-	sender, ok := c.core.Docs.Get(devicesync.HistorySender, string(me[:]))
+	sender, ok := c.core.Docs(tx).Get(devicesync.HistorySender, string(me[:]))
 	return ok && !c.core.FloorLowered(tx) && !c.inAccount(string(sender))
 }
 

@@ -116,7 +116,7 @@ func (c *Inbox) applyBody(tx *store.Tx, fx *core.Effects, o *opened, body *bodyv
 	}
 	m := &Mail{Incoming: in, From: p, Body: body, Envelope: o.env}
 	kind := c.kindOf(body)
-	if c.people.Block(in.Sender).Covers(o.env.StoredAt) {
+	if c.people.Block(tx, in.Sender).Covers(o.env.StoredAt) {
 		// Without its receipt, a message from before the block would be reported as failed.
 		if in.Verified && body.GetReceipt().GetKind() == bodyv1.Receipt_KIND_DELIVERED {
 			return c.HandleReceipt(tx, fx, m)
@@ -153,7 +153,7 @@ func (c *Inbox) applyRepetition(tx *store.Tx, fx *core.Effects, m *Mail) {
 	sentAt := content.Capped(m.SentAt, m.Envelope.StoredAt)
 	old, shown := tx.MessageOf(m.Sender, m.ID)
 	// Only the sender can make a copy with a later time, so a node gets no receipt by replaying one.
-	if shown && old.SentAt < sentAt && m.From.Approved && !c.people.Blocked(m.Sender) {
+	if shown && old.SentAt < sentAt && m.From.Approved && !c.people.Blocked(tx, m.Sender) {
 		c.AcknowledgeUnseen(tx, fx, m, m.ID)
 	}
 	c.unmark(tx, fx, m)

@@ -18,7 +18,7 @@ const keptAtOnce = 64
 // holdUnverified stores mail from an unverified sender outside any conversation.
 func (c *Inbox) holdUnverified(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	env := m.Envelope
-	if m.Sender == c.core.Me || c.convs.IsCleared(&store.Message{Conversation: m.Sender.String(),
+	if m.Sender == c.core.Me || c.convs.IsCleared(tx, &store.Message{Conversation: m.Sender.String(),
 		MailboxSeq: env.Seq, StoredAt: env.StoredAt}) {
 		return tx.Err() // the account's own certificates precede its mail in this mailbox
 	}

@@ -29,7 +29,7 @@ func (c *Inbox) handleMessage(tx *store.Tx, fx *core.Effects, in *Mail) error {
 		ReceivedAt: unixms.Of(fx.Now), StoredAt: env.StoredAt, ReplyTo: content.ReplyTo(body),
 		MailboxSeq: env.Seq,
 		Mentioned:  content.Mentions(body.GetText(), c.core.Me)}
-	quiet := m.Request && !c.core.Setting(devicesync.SettingRequests)
+	quiet := m.Request && !c.core.Setting(tx, devicesync.SettingRequests)
 	m.HandedOut = quiet
 	if !c.convs.AddMessage(tx, fx, &m, body.GetExpire()) {
 		c.applyRepetition(tx, fx, in) // it may have come with a history or a backup

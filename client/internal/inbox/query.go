@@ -37,7 +37,7 @@ func (c *Inbox) MayAnswer(tx *store.Tx, to ident.AccountID) bool {
 		refilled = now
 	case now.Sub(turn) < turnLength:
 		return true
-	case refilled.Sub(now) > (turnsAtOnce-1)*turnEvery, c.people.Blocked(to) && now.Sub(turn) < blockedEvery:
+	case refilled.Sub(now) > (turnsAtOnce-1)*turnEvery, c.people.Blocked(tx, to) && now.Sub(turn) < blockedEvery:
 		return false
 	}
 	metaTurn.For(to.String()).Set(tx, now)
@@ -54,7 +54,7 @@ func (c *Inbox) answerQuery(tx *store.Tx, fx *core.Effects, m *Mail) error {
 // AcknowledgeUnseen answers m, which the user does not see, with the receipts of ids in its sender's next turn. Only
 // approved contacts get receipts.
 func (c *Inbox) AcknowledgeUnseen(tx *store.Tx, fx *core.Effects, m *Mail, ids ...ident.MessageID) {
-	if !m.From.Approved || m.Sender == c.core.Me || c.people.Blocked(m.Sender) || len(ids) == 0 {
+	if !m.From.Approved || m.Sender == c.core.Me || c.people.Blocked(tx, m.Sender) || len(ids) == 0 {
 		return
 	}
 	all := slices.DeleteFunc(owedTo(tx, m.Sender), func(id ident.MessageID) bool { return slices.Contains(ids, id) })
@@ -92,7 +92,7 @@ func (c *Inbox) queueOwed(tx *store.Tx, fx *core.Effects, to ident.AccountID) {
 	}
 	metaOwed.For(to.String()).Drop(tx)
 	for kind, ids := range byKind {
-		if err := c.convs.QueueReceipts(tx, to, kind, ids, c.core.AnswerTime(unixms.Of(fx.Now))); err != nil {
+		if err := c.convs.QueueReceipts(tx, to, kind, ids, c.core.AnswerTime(tx, unixms.Of(fx.Now))); err != nil {
 			c.core.Log.Debug("receipts not queued", "error", err)
 		}
 	}
@@ -106,7 +106,7 @@ func (c *Inbox) SendOwed(context.Context) error {
 			id, _ := ident.ParseAccountID(text) // Get rejects the zero ID
 			p, err := c.people.Get(tx, id)
 			switch {
-			case err != nil || !p.Approved || c.people.Blocked(id):
+			case err != nil || !p.Approved || c.people.Blocked(tx, id):
 				metaOwed.For(text).Drop(tx)
 			case c.MayAnswer(tx, id):
 				c.queueOwed(tx, fx, id)

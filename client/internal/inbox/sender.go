@@ -59,7 +59,7 @@ func (c *Inbox) judge(tx *store.Tx, o *opened) {
 	case o.err != nil:
 	case !o.in.Verified:
 		c.verifyWithOtherChains(o, &p)
-	case c.people.Follows(&p) && !p.Covers(o.env.StoredAt, c.core.NowMS()):
+	case c.people.Follows(tx, &p) && !p.Covers(o.env.StoredAt, c.core.NowMS()):
 		o.in.Verified, o.unchecked = false, true
 	}
 	if o.err == nil && o.in.Verified && c.people.EndedOnLostCluster(&p, o.in.SenderG, o.env.StoredAt) {
@@ -107,7 +107,7 @@ func (c *Inbox) awaitsLog(tx *store.Tx, id ident.AccountID, mail []*opened) bool
 	}
 	now := c.core.NowMS()
 	return slices.ContainsFunc(mail, func(o *opened) bool {
-		if !c.people.Follows(&p) && !c.isExpected(tx, o) {
+		if !c.people.Follows(tx, &p) && !c.isExpected(tx, o) {
 			return false
 		}
 		if o.in.Verified {

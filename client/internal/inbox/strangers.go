@@ -32,7 +32,7 @@ type Expectation func(*store.Tx, *Claim) bool
 type Summary func(*store.Tx, *Claim) string
 
 func (c *Inbox) expects(tx *store.Tx, m *Claim) bool {
-	return !c.people.Blocked(m.Sender) && slices.ContainsFunc(c.Hooks.Expected, func(f Expectation) bool { return f(tx, m) })
+	return !c.people.Blocked(tx, m.Sender) && slices.ContainsFunc(c.Hooks.Expected, func(f Expectation) bool { return f(tx, m) })
 }
 
 func (c *Inbox) isExpected(tx *store.Tx, o *opened) bool {

@@ -233,7 +233,7 @@ func (c *Inbox) CheckRequest(ctx context.Context, id ident.AccountID) error {
 	due := false
 	err = c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		p, err := c.people.Get(tx, id)
-		if err != nil || c.people.Blocked(id) {
+		if err != nil || c.people.Blocked(tx, id) {
 			return err
 		}
 		due = c.people.Recheck(tx, &p) || len(tx.UnverifiedFrom(id)) > 0

@@ -163,7 +163,7 @@ func (o *Outbox) trySeal(leg *store.Delivery, now time.Time) (done bool, err err
 		if err != nil {
 			return err
 		}
-		if o.people.Contested(&p.Peer) {
+		if o.people.Contested(tx, &p.Peer) {
 			return people.ErrContested(ident.AccountID(leg.Peer))
 		}
 		if p.Certs == nil || p.DayKey == nil {
@@ -172,7 +172,7 @@ func (o *Outbox) trySeal(leg *store.Delivery, now time.Time) (done bool, err err
 		if body := tx.DeliveryBody(leg.ID); body != nil {
 			leg.Body = body // the body can change until it is sealed
 		}
-		if err := o.people.SealFor(&p, leg, now); err != nil {
+		if err := o.people.SealFor(tx, &p, leg, now); err != nil {
 			if errors.Is(err, fault.Stale) {
 				return errNoDayKey(ident.AccountID(leg.Peer))
 			}

@@ -46,7 +46,7 @@ func (o *Outbox) FailExpired(ctx context.Context, sync func(context.Context) err
 		o.failOrQuery(tx, fx, now)
 		queries = tx.DueReceiptQueries(now)
 		for _, q := range queries {
-			if o.people.Blocked(q.Peer) {
+			if o.people.Blocked(tx, q.Peer) {
 				present[q.Peer] = false
 			}
 		}

@@ -82,7 +82,7 @@ func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, leg store.Delivery, 
 		}
 		o.convs.SaveState(tx, fx, &m)
 	}
-	due := o.core.CopyDue(unixms.Of(fx.Now))
+	due := o.core.CopyDue(tx, unixms.Of(fx.Now))
 	switch {
 	case leg.Kind != store.DeliveryMessage:
 	case tx.ReleaseDeliveries(leg.Message, store.DeliveryCopy, due):

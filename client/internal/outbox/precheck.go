@@ -58,7 +58,7 @@ func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, e
 	err := o.core.View(func(tx *store.Tx) error {
 		if leg.Peer[0] == ident.AccountType {
 			p, _ := o.people.Get(tx, ident.AccountID(leg.Peer)) // the attempt reports any error
-			blocked, contested = o.people.Blocked(p.Account), o.people.Contested(&p.Peer)
+			blocked, contested = o.people.Blocked(tx, p.Account), o.people.Contested(tx, &p.Peer)
 			deleted = p.Certs.Deleted()
 		}
 		if isUnsent(leg) {

@@ -25,7 +25,7 @@ func (o *Outbox) prepare(ctx context.Context, leg store.Delivery) (finish func(w
 	id, missing := ident.AccountID(leg.Peer), false
 	o.core.View(func(tx *store.Tx) error {
 		p, err := o.people.Get(tx, id)
-		missing = err == nil && !o.people.Blocked(id) && !p.Sealable(o.core.Net.Now())
+		missing = err == nil && !o.people.Blocked(tx, id) && !p.Sealable(o.core.Net.Now())
 		return nil
 	})
 	if !missing {

@@ -46,7 +46,7 @@ func (o *Outbox) RecipientReplaced(tx *store.Tx, fx *core.Effects, id ident.Acco
 			tx.PutReceiptQuery(store.ReceiptQuery{Message: u.Message, Peer: id, Due: u.Expires, Asked: true})
 		}
 	}
-	if o.people.Blocked(id) {
+	if o.people.Blocked(tx, id) {
 		return
 	}
 	o.queryAll(tx, fx, id, stranded)

@@ -12,21 +12,20 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// OwnAccess returns the access key that this account gives its contacts and when it was set; ok is false if
-// there is none yet. Call it only inside a transaction.
-func (c *People) OwnAccess() (seed private.Key, since unixms.Time, ok bool) {
-	b, ok := c.core.Docs.Get(devicesync.ProfileAccess, "")
+// OwnAccess returns the access key that this account gives its contacts and when it was set; ok is false if there is none yet.
+func (c *People) OwnAccess(tx *store.Tx) (seed private.Key, since unixms.Time, ok bool) {
+	b, ok := c.core.Docs(tx).Get(devicesync.ProfileAccess, "")
 	if !ok || len(b) != private.Size {
 		return seed, 0, false
 	}
-	return private.KeyOf([private.Size]byte(b)), c.core.Docs.ChangedAt(devicesync.ProfileAccess, ""), true
+	return private.KeyOf([private.Size]byte(b)), c.core.Docs(tx).ChangedAt(devicesync.ProfileAccess, ""), true
 }
 
 // withAccess appends this account's access key to an encoded body if p is approved. Every message carries it, so
 // each of p's devices gets it and a new key needs no extra messages. Concatenated protobuf messages merge.
-func (c *People) withAccess(p *Person, body []byte) ([]byte, error) {
-	seed, since, ok := c.OwnAccess()
-	if !ok || !p.Approved || c.Blocked(p.Account) {
+func (c *People) withAccess(tx *store.Tx, p *Person, body []byte) ([]byte, error) {
+	seed, since, ok := c.OwnAccess(tx)
+	if !ok || !p.Approved || c.Blocked(tx, p.Account) {
 		return body, nil
 	}
 	raw := seed.Reveal()

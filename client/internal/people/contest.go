@@ -50,7 +50,7 @@ func (c *People) Contest(tx *store.Tx, fx *core.Effects, p *Person, k ContestFou
 		return
 	}
 	p.ContestedAt = max(p.ContestedAt, k.StoredAt)
-	if b, ok := c.core.Docs.Get(devicesync.ContactVerified, string(p.Account[:])); ok &&
+	if b, ok := c.core.Docs(tx).Get(devicesync.ContactVerified, string(p.Account[:])); ok &&
 		devicesync.AsUint(b) <= uint64(p.ContestedAt) {
 		c.unverify(tx, p.Account)
 	}

@@ -20,7 +20,7 @@ func (c *People) KeepPins(tx *store.Tx) {
 	}
 	metaPinsKept.Set(tx, root[:])
 	for _, row := range tx.Peers() {
-		if p, err := c.Get(tx, row.Account); err == nil && p.Certs != nil && c.Follows(&p) {
+		if p, err := c.Get(tx, row.Account); err == nil && p.Certs != nil && c.Follows(tx, &p) {
 			p.LoggedG = p.Certs.G()
 			c.Save(tx, p)
 		}

@@ -28,13 +28,13 @@ func (c *People) LearnMark(tx *store.Tx, fx *core.Effects, mark *account.Chain) 
 	return tx.Err()
 }
 
-// Contacts returns the approved accounts that are not blocked. Call it only inside a transaction.
-func (c *People) Contacts() (ids []ident.AccountID) {
-	for _, subject := range c.core.Docs.Subjects(devicesync.Contacts) {
-		if len(subject) != len(ident.AccountID{}) || !c.core.IsTrue(devicesync.ContactApproved, subject) {
+// Contacts returns the approved accounts that are not blocked.
+func (c *People) Contacts(tx *store.Tx) (ids []ident.AccountID) {
+	for _, subject := range c.core.Docs(tx).Subjects(devicesync.Contacts) {
+		if len(subject) != len(ident.AccountID{}) || !c.core.IsTrue(tx, devicesync.ContactApproved, subject) {
 			continue
 		}
-		if id := ident.AccountID([]byte(subject)); !c.Blocked(id) {
+		if id := ident.AccountID([]byte(subject)); !c.Blocked(tx, id) {
 			ids = append(ids, id)
 		}
 	}

@@ -118,7 +118,7 @@ func (c *People) readLog(ctx context.Context, p *Person, r core.Range) (read log
 func (c *People) learnPerson(tx *store.Tx, fx *core.Effects, id ident.AccountID, read logRead) (forked, err error) {
 	c.KeepPins(tx)
 	p, err := c.Get(tx, id)
-	if err != nil || p.Certs == nil && len(read.log) == 0 && !c.Follows(&p) {
+	if err != nil || p.Certs == nil && len(read.log) == 0 && !c.Follows(tx, &p) {
 		return nil, err
 	}
 	if len(read.log) > 0 {

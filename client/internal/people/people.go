@@ -46,7 +46,7 @@ func (c *People) LearnSender(tx *store.Tx, fx *core.Effects, in *account.Incomin
 			return err
 		}
 	}
-	if p.Account != c.core.Me && !c.Follows(&p) {
+	if p.Account != c.core.Me && !c.Follows(tx, &p) {
 		p.UncheckedAt = max(p.UncheckedAt, storedAt)
 	}
 	if in.Record != nil && (p.DayKey == nil || p.DayKey.Version().Less(in.Record.Version())) {
@@ -94,10 +94,10 @@ func (c *People) SetName(tx *store.Tx, fx *core.Effects, p *Person, name string,
 // been typing never resolves to another account that takes it later.
 func (c *People) rememberName(tx *store.Tx, p *Person) {
 	subject := string(p.Account[:])
-	if _, ok := c.core.Docs.Get(devicesync.ContactName, subject); ok {
+	if _, ok := c.core.Docs(tx).Get(devicesync.ContactName, subject); ok {
 		return
 	}
-	if c.core.Docs.Set(c.core.NowMS(), devicesync.ContactName, subject, devicesync.Text(p.Name)) == nil {
+	if c.core.Docs(tx).Set(c.core.NowMS(), devicesync.ContactName, subject, devicesync.Text(p.Name)) == nil {
 		// A write error also fails the transaction.
 		_ = c.core.SaveDocuments(tx)
 	}
@@ -114,18 +114,18 @@ func (c *People) AttachProfile(tx *store.Tx, p *Person, b *bodyv1.Body) {
 // about 98,000. After a larger body, the next message carries the profile.
 const maxBeside = 80_000
 
-// AddProfile adds this account's profile to a body if it changed after told, the version that the recipient has,
-// and reports whether it did. Call it only inside a transaction.
+// AddProfile adds this account's profile to a body if it changed after told, the version that the recipient has, and reports
+// whether it did.
 func (c *People) AddProfile(tx *store.Tx, b *bodyv1.Body, told unixms.Time) bool {
-	name, at := c.core.ProfileName(), MetaProfileChanged.Get(tx)
+	name, at := c.core.ProfileName(tx), MetaProfileChanged.Get(tx)
 	c.core.Keys.Read(func(s *account.State) {
 		// A device that a recovery has excluded may have sent another profile.
 		if chain, ok := s.Chain(); ok && chain.First().Kind == account.CertRecover {
 			at = max(at, chain.First().Created)
 		}
 	})
-	picture, _ := c.core.Docs.Get(devicesync.ProfilePicture, "")
-	stored, hadUsername := c.core.Docs.Get(devicesync.ProfileUsername, "")
+	picture, _ := c.core.Docs(tx).Get(devicesync.ProfilePicture, "")
+	stored, hadUsername := c.core.Docs(tx).Get(devicesync.ProfileUsername, "")
 	shown, _ := username.Parse(string(stored)) // another device wrote it; an invalid name counts as none
 	if told >= at || name == "" && len(picture) == 0 && !hadUsername ||
 		len(picture) > 0 && proto.Size(b) > maxBeside {
@@ -148,22 +148,22 @@ func (c *People) Approve(tx *store.Tx, p *Person, now unixms.Time) (dirty bool, 
 		return false, err
 	}
 	subject := string(p.Account[:])
-	if b, ok := c.core.Docs.Get(devicesync.ContactApproved, subject); ok && devicesync.IsTrue(b) {
+	if b, ok := c.core.Docs(tx).Get(devicesync.ContactApproved, subject); ok && devicesync.IsTrue(b) {
 		return false, nil
 	}
-	if err := c.core.Docs.Set(now, devicesync.ContactApproved, subject, devicesync.Bool(true)); err != nil {
+	if err := c.core.Docs(tx).Set(now, devicesync.ContactApproved, subject, devicesync.Bool(true)); err != nil {
 		return false, err
 	}
-	if err := c.core.Docs.Set(now, devicesync.ContactAddedAt, subject,
+	if err := c.core.Docs(tx).Set(now, devicesync.ContactAddedAt, subject,
 		devicesync.Uint(uint64(now))); err != nil {
 		return false, err
 	}
-	if err := c.core.Docs.Set(now, devicesync.ConvStartedAt, subject,
+	if err := c.core.Docs(tx).Set(now, devicesync.ConvStartedAt, subject,
 		devicesync.Uint(uint64(now))); err != nil {
 		return false, err
 	}
 	if p.Name != "" && !HasPassedName(p.Peer) {
-		if err := c.core.Docs.Set(now, devicesync.ContactName, subject, devicesync.Text(p.Name)); err != nil {
+		if err := c.core.Docs(tx).Set(now, devicesync.ContactName, subject, devicesync.Text(p.Name)); err != nil {
 			return false, err
 		}
 	}
@@ -173,28 +173,28 @@ func (c *People) Approve(tx *store.Tx, p *Person, now unixms.Time) (dirty bool, 
 // unverify clears a contact's verified mark.
 func (c *People) unverify(tx *store.Tx, id ident.AccountID) {
 	subject := string(id[:])
-	if b, ok := c.core.Docs.Get(devicesync.ContactVerified, subject); !ok || devicesync.AsUint(b) == 0 {
+	if b, ok := c.core.Docs(tx).Get(devicesync.ContactVerified, subject); !ok || devicesync.AsUint(b) == 0 {
 		return
 	}
-	if c.core.Docs.Set(c.core.NowMS(), devicesync.ContactVerified, subject, devicesync.Uint(0)) == nil {
+	if c.core.Docs(tx).Set(c.core.NowMS(), devicesync.ContactVerified, subject, devicesync.Uint(0)) == nil {
 		// A write error also fails the transaction.
 		_ = c.core.SaveDocuments(tx)
 	}
 }
 
-// Blocked reports whether the user has blocked an account. Call it only inside a transaction.
-func (c *People) Blocked(id ident.AccountID) bool { return c.Block(id).Holds() }
+// Blocked reports whether the user has blocked an account.
+func (c *People) Blocked(tx *store.Tx, id ident.AccountID) bool { return c.Block(tx, id).Holds() }
 
-// Block returns an account's most recent block interval. Call it only inside a transaction.
-func (c *People) Block(id ident.AccountID) devicesync.Block {
-	b, _ := c.core.Docs.Get(devicesync.ContactBlocked, string(id[:]))
+// Block returns an account's most recent block interval.
+func (c *People) Block(tx *store.Tx, id ident.AccountID) devicesync.Block {
+	b, _ := c.core.Docs(tx).Get(devicesync.ContactBlocked, string(id[:]))
 	return devicesync.UnpackBlock(b)
 }
 
 // SetBlocked blocks or unblocks an account. A block starts after all messages already received from it. Mail
 // that nodes store in the same millisecond counts as later than the change.
 func (c *People) SetBlocked(tx *store.Tx, id ident.AccountID, on bool, now unixms.Time) error {
-	b := c.Block(id)
+	b := c.Block(tx, id)
 	switch {
 	case b.Holds() == on:
 		return nil
@@ -203,7 +203,7 @@ func (c *People) SetBlocked(tx *store.Tx, id ident.AccountID, on bool, now unixm
 	default:
 		b.Until = max(now-1, b.From)
 	}
-	return c.core.Docs.Set(now, devicesync.ContactBlocked, string(id[:]), b.Pack())
+	return c.core.Docs(tx).Set(now, devicesync.ContactBlocked, string(id[:]), b.Pack())
 }
 
 // ErrBlocked returns the Denied error for op on an account that the user has blocked.
@@ -213,11 +213,11 @@ func ErrBlocked(op string, id ident.AccountID) error {
 
 // Contested reports whether an account must not be written to: its recovery was contested, and it has not
 // been verified since.
-func (c *People) Contested(p *store.Peer) bool {
+func (c *People) Contested(tx *store.Tx, p *store.Peer) bool {
 	if p.ContestedAt == 0 {
 		return false
 	}
-	b, ok := c.core.Docs.Get(devicesync.ContactVerified, string(p.Account[:]))
+	b, ok := c.core.Docs(tx).Get(devicesync.ContactVerified, string(p.Account[:]))
 	return !ok || devicesync.AsUint(b) <= uint64(p.ContestedAt)
 }
 
@@ -231,14 +231,14 @@ func ErrContested(id ident.AccountID) error {
 // Name returns an account's display name: the user's nickname for it, or else its own name.
 func (c *People) Name(tx *store.Tx, id ident.AccountID) string {
 	if id == c.core.Me {
-		return c.core.ProfileName()
+		return c.core.ProfileName(tx)
 	}
-	if nick, ok := c.core.Docs.Get(devicesync.ContactNick, string(id[:])); ok && len(nick) > 0 {
+	if nick, ok := c.core.Docs(tx).Get(devicesync.ContactNick, string(id[:])); ok && len(nick) > 0 {
 		return naming.Clean(string(nick))
 	}
 	if p := tx.Peer(id); p.Name != "" { // Get would derive the mailbox and check the certificates
 		return p.Name
 	}
-	name, _ := c.core.Docs.Get(devicesync.ContactName, string(id[:]))
+	name, _ := c.core.Docs(tx).Get(devicesync.ContactName, string(id[:]))
 	return naming.Clean(string(name))
 }

@@ -16,9 +16,9 @@ import (
 // clockSlack is the largest backward step of the network's time that leaves earlier reads of logs valid.
 const clockSlack = time.Hour
 
-// Follows reports whether p's log is read without an action of the user. Call it only inside a transaction.
-func (c *People) Follows(p *Person) bool {
-	return (p.Approved || p.Named) && p.Account != c.core.Me && !c.Blocked(p.Account)
+// Follows reports whether p's log is read without an action of the user.
+func (c *People) Follows(tx *store.Tx, p *Person) bool {
+	return (p.Approved || p.Named) && p.Account != c.core.Me && !c.Blocked(tx, p.Account)
 }
 
 // Covers reports whether p's log was read recently enough to judge mail that was stored at a time.
@@ -42,7 +42,7 @@ func (c *People) Recheck(tx *store.Tx, p *Person) bool {
 // RecheckContacts schedules a read of every approved contact's log.
 func (c *People) RecheckContacts(tx *store.Tx) {
 	for _, p := range tx.Peers() {
-		if p.Approved && p.Account != c.core.Me && !c.Blocked(p.Account) {
+		if p.Approved && p.Account != c.core.Me && !c.Blocked(tx, p.Account) {
 			tx.AddCertRefresh(store.CertRefresh{Account: p.Account})
 		}
 	}

@@ -129,13 +129,13 @@ func (p *Person) Sealable(now time.Time) bool {
 		p.DayKey.G == p.Certs.G()
 }
 
-// SealFor seals a delivery for p and raises p's floor. The caller saves both. Call it only inside a transaction.
-func (c *People) SealFor(p *Person, leg *store.Delivery, now time.Time) (err error) {
+// SealFor seals a delivery for p and raises p's floor. The caller saves both.
+func (c *People) SealFor(tx *store.Tx, p *Person, leg *store.Delivery, now time.Time) (err error) {
 	m := account.Outgoing{ID: leg.Message, SentAt: leg.SentAt, PeerSeen: p.KnowsG}
 	if m.Body, err = c.withTagKey(p, leg.Body); err != nil {
 		return err
 	}
-	if m.Body, err = c.withAccess(p, m.Body); err != nil {
+	if m.Body, err = c.withAccess(tx, p, m.Body); err != nil {
 		return err
 	}
 	c.core.Keys.Read(func(s *account.State) {

@@ -63,7 +63,7 @@ func (c *People) LearnTagKey(tx *store.Tx, sender ident.AccountID, key []byte) {
 
 // TagKeyOf returns the key of an account's tags, and whether the account's other devices have it.
 func (c *People) TagKeyOf(tx *store.Tx, id ident.AccountID) (key pushwire.Key, shared, ok bool) {
-	b, shared := c.core.Docs.Get(devicesync.PushTagKey, string(id[:]))
+	b, shared := c.core.Docs(tx).Get(devicesync.PushTagKey, string(id[:]))
 	if !shared {
 		b = metaTagKey.For(id.String()).Get(tx)
 	}

@@ -39,19 +39,19 @@ func (r *Registrar) Legend() (l Legend, err error) {
 	}
 	l.Senders, l.Groups = map[ident.AccountID]pushwire.Key{}, map[ident.GroupID]ident.GroupID{}
 	err = r.core.View(func(tx *store.Tx) error {
-		for _, id := range r.contacts() {
+		for _, id := range r.contacts(tx) {
 			if key, _, ok := r.people.TagKeyOf(tx, id); ok {
 				l.Senders[id] = key
 			}
 		}
 		for _, id := range tx.GroupIDs() {
 			if !r.groups.Ended(tx, id) && r.groups.Newest(tx, id) == id {
-				l.Groups[r.groups.ConversationOf(id)] = id
+				l.Groups[r.groups.ConversationOf(tx, id)] = id
 			}
 		}
 		for i, m := range l.Mailboxes {
 			if m.Peer != r.core.Me.Key() {
-				l.Mailboxes[i].Group = r.groups.ConversationOf(ident.GroupID(m.Peer)).String()
+				l.Mailboxes[i].Group = r.groups.ConversationOf(tx, ident.GroupID(m.Peer)).String()
 			}
 		}
 		return tx.Err()

@@ -43,10 +43,10 @@ type write struct {
 
 // subscriptions returns the devices in the documents. Those that have turned notifications off or are no longer part
 // of the account have a nil subscription.
-func (r *Registrar) subscriptions() map[ident.DeviceID]*pushwire.Subscription {
+func (r *Registrar) subscriptions(tx *store.Tx) map[ident.DeviceID]*pushwire.Subscription {
 	out := map[ident.DeviceID]*pushwire.Subscription{}
-	for _, subject := range r.core.Docs.Subjects(devicesync.Push) {
-		b, ok := r.core.Docs.Get(devicesync.PushSubscription, subject)
+	for _, subject := range r.core.Docs(tx).Subjects(devicesync.Push) {
+		b, ok := r.core.Docs(tx).Get(devicesync.PushSubscription, subject)
 		if !ok || len(subject) != len(ident.DeviceID{}) {
 			continue
 		}
@@ -68,8 +68,8 @@ func (r *Registrar) linked(id ident.DeviceID) (ok bool) {
 
 // inUse reports whether any device of the account has, or recently had, notifications on.
 func (r *Registrar) inUse() (used bool) {
-	_ = r.core.View(func(*store.Tx) error { // a store that fails ends Run
-		used = len(r.subscriptions()) > 0
+	_ = r.core.View(func(tx *store.Tx) error { // a store that fails ends Run
+		used = len(r.subscriptions(tx)) > 0
 		return nil
 	})
 	return used
@@ -107,7 +107,7 @@ func (r *Registrar) plan(tx *store.Tx, match func(ident.PeerKey) bool) *plan {
 
 // wanted returns what every place should hold.
 func (r *Registrar) wanted(tx *store.Tx, nodes []*directory.Node) map[place]write {
-	subs := r.subscriptions()
+	subs := r.subscriptions(tx)
 	if len(subs) == 0 {
 		return nil
 	}
@@ -115,7 +115,7 @@ func (r *Registrar) wanted(tx *store.Tx, nodes []*directory.Node) map[place]writ
 	add := func(peer ident.PeerKey, rules *pushwire.Registration, joined uint64) {
 		for device, sub := range subs {
 			var w write
-			if sub != nil && rules != nil && !r.core.Quiet() {
+			if sub != nil && rules != nil && !r.core.Quiet(tx) {
 				w.registration = new(*rules)
 				w.registration.Subscription = *sub
 				w.digest = digest(w.registration, nodes, joined)
@@ -126,7 +126,7 @@ func (r *Registrar) wanted(tx *store.Tx, nodes []*directory.Node) map[place]writ
 	add(r.core.Me.Key(), r.inboxRules(tx), 0)
 	for _, id := range tx.GroupIDs() {
 		if m, ok := r.groups.Membership(tx, id); ok {
-			add(id.Key(), r.groupRules(m), m.Joined)
+			add(id.Key(), r.groupRules(tx, m), m.Joined)
 		}
 	}
 	return out
@@ -142,15 +142,15 @@ func digest(reg *pushwire.Registration, nodes []*directory.Node, joined uint64) 
 }
 
 // groupRules returns a group's registration without its subscription, or nil if there should be none.
-func (r *Registrar) groupRules(m groupchat.Membership) *pushwire.Registration {
-	conversation := r.groups.ConversationOf(m.Group)
-	muted := r.core.Millis(devicesync.ConvMuted, string(conversation[:]))
+func (r *Registrar) groupRules(tx *store.Tx, m groupchat.Membership) *pushwire.Registration {
+	conversation := r.groups.ConversationOf(tx, m.Group)
+	muted := r.core.Millis(tx, devicesync.ConvMuted, string(conversation[:]))
 	if m.Leaving || muted > r.core.NowMS().Add(r.life()) {
 		return nil
 	}
 	rules := &pushwire.Registration{NotBefore: muted, Ignored: []pushwire.Ignored{{Key: r.core.TagKey(m.Group.Key())}}}
 	rules.Strangers = !m.Admin.IsZero()
-	if r.core.Setting(devicesync.SettingCalls) {
+	if r.core.Setting(tx, devicesync.SettingCalls) {
 		rules.CallKey = pushwire.GroupCallKey(m.Group)
 	}
 	return rules
@@ -158,11 +158,11 @@ func (r *Registrar) groupRules(m groupchat.Membership) *pushwire.Registration {
 
 // inboxRules returns the registration for the account's mailbox without its subscription.
 func (r *Registrar) inboxRules(tx *store.Tx) *pushwire.Registration {
-	rules := &pushwire.Registration{Strangers: r.core.Setting(devicesync.SettingRequests)}
-	if access, _, ok := r.people.OwnAccess(); ok && r.core.Setting(devicesync.SettingCalls) {
+	rules := &pushwire.Registration{Strangers: r.core.Setting(tx, devicesync.SettingRequests)}
+	if access, _, ok := r.people.OwnAccess(tx); ok && r.core.Setting(tx, devicesync.SettingCalls) {
 		rules.CallKey = pushwire.InboxCallKey(access)
 	}
-	for _, s := range r.silenced() {
+	for _, s := range r.silenced(tx) {
 		if key, _, ok := r.people.TagKeyOf(tx, s.account); ok && len(rules.Ignored) < pushwire.MaxIgnored {
 			rules.Ignored = append(rules.Ignored, pushwire.Ignored{Key: key, Until: s.until})
 		}
@@ -176,14 +176,14 @@ type silence struct {
 }
 
 // silenced returns the accounts that are muted, and then those that are blocked.
-func (r *Registrar) silenced() (out []silence) {
-	for _, subject := range r.core.Docs.Subjects(devicesync.Conversations) {
-		if until := r.core.Millis(devicesync.ConvMuted, subject); isAccount(subject) && until > r.core.NowMS() {
+func (r *Registrar) silenced(tx *store.Tx) (out []silence) {
+	for _, subject := range r.core.Docs(tx).Subjects(devicesync.Conversations) {
+		if until := r.core.Millis(tx, devicesync.ConvMuted, subject); isAccount(subject) && until > r.core.NowMS() {
 			out = append(out, silence{ident.AccountID([]byte(subject)), until})
 		}
 	}
-	for _, subject := range r.core.Docs.Subjects(devicesync.Contacts) {
-		if isAccount(subject) && r.people.Blocked(ident.AccountID([]byte(subject))) {
+	for _, subject := range r.core.Docs(tx).Subjects(devicesync.Contacts) {
+		if isAccount(subject) && r.people.Blocked(tx, ident.AccountID([]byte(subject))) {
 			out = append(out, silence{account: ident.AccountID([]byte(subject))})
 		}
 	}
@@ -195,12 +195,12 @@ func isAccount(subject string) bool {
 }
 
 // contacts returns the accounts that are approved and not blocked.
-func (r *Registrar) contacts() (out []ident.AccountID) {
-	for _, subject := range r.core.Docs.Subjects(devicesync.Contacts) {
-		if !isAccount(subject) || !r.core.IsTrue(devicesync.ContactApproved, subject) {
+func (r *Registrar) contacts(tx *store.Tx) (out []ident.AccountID) {
+	for _, subject := range r.core.Docs(tx).Subjects(devicesync.Contacts) {
+		if !isAccount(subject) || !r.core.IsTrue(tx, devicesync.ContactApproved, subject) {
 			continue
 		}
-		if id := ident.AccountID([]byte(subject)); !r.people.Blocked(id) {
+		if id := ident.AccountID([]byte(subject)); !r.people.Blocked(tx, id) {
 			out = append(out, id)
 		}
 	}
@@ -209,12 +209,12 @@ func (r *Registrar) contacts() (out []ident.AccountID) {
 
 // keysToShare returns the accounts whose tag keys devices need that never got a message from them: to silence them, or
 // to name them in a notification.
-func (r *Registrar) keysToShare() (out []ident.AccountID) {
-	for _, s := range r.silenced() {
+func (r *Registrar) keysToShare(tx *store.Tx) (out []ident.AccountID) {
+	for _, s := range r.silenced(tx) {
 		out = append(out, s.account)
 	}
-	if len(r.siblings()) > 0 {
-		out = append(out, r.contacts()...)
+	if len(r.siblings(tx)) > 0 {
+		out = append(out, r.contacts(tx)...)
 	}
 	return out
 }
@@ -222,11 +222,11 @@ func (r *Registrar) keysToShare() (out []ident.AccountID) {
 // documentEdits returns the changes that the documents need: tag keys, and the end of subscriptions. An ended one
 // stays, empty, until every registration made from it has expired, so that each device withdraws them.
 func (r *Registrar) documentEdits(tx *store.Tx) (edits []func() error) {
-	docs, now, subs := r.core.Docs, r.core.NowMS(), r.subscriptions()
+	docs, now, subs := r.core.Docs(tx), r.core.NowMS(), r.subscriptions(tx)
 	if len(subs) == 0 && !r.core.Pushes() {
 		return nil
 	}
-	for _, id := range r.keysToShare() {
+	for _, id := range r.keysToShare(tx) {
 		if key, shared, ok := r.people.TagKeyOf(tx, id); ok && !shared {
 			edits = append(edits, func() error { return docs.Set(now, devicesync.PushTagKey, string(id[:]), key[:]) })
 		}

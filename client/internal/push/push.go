@@ -125,8 +125,8 @@ func (r *Registrar) backOff(ctx context.Context, delay time.Duration, revision u
 }
 
 func (r *Registrar) revision() (n uint64) {
-	_ = r.core.View(func(*store.Tx) error { // a store that fails ends Run
-		n = r.core.Docs.Revision()
+	_ = r.core.View(func(tx *store.Tx) error { // a store that fails ends Run
+		n = r.core.Docs(tx).Revision()
 		return nil
 	})
 	return n

@@ -31,7 +31,7 @@ type readings struct {
 // NoteRead records that the user has just read a conversation up to a place in its mailbox. Call it in the transaction
 // that has raised the read mark.
 func (r *Registrar) NoteRead(tx *store.Tx, peer ident.Peer, upTo envelope.Seq) {
-	if !r.core.Pushes() || len(r.siblings()) == 0 {
+	if !r.core.Pushes() || len(r.siblings(tx)) == 0 {
 		return
 	}
 	newest, _ := tx.Messages(store.Query{Conversation: peer.String(), Newest: true, Limit: 1}) // tx keeps the error
@@ -40,7 +40,7 @@ func (r *Registrar) NoteRead(tx *store.Tx, peer ident.Peer, upTo envelope.Seq) {
 	}
 	mailbox := peer.Key()
 	if _, direct := peer.(ident.AccountID); direct {
-		mailbox, upTo = r.core.Me.Key(), r.inboxReadUpTo()
+		mailbox, upTo = r.core.Me.Key(), r.inboxReadUpTo(tx)
 	}
 	if upTo == 0 {
 		return
@@ -53,11 +53,11 @@ func (r *Registrar) NoteRead(tx *store.Tx, peer ident.Peer, upTo envelope.Seq) {
 
 // inboxReadUpTo returns the place in the account's mailbox before the first recent message, call or invitation that
 // the user has not seen. One report covers all senders.
-func (r *Registrar) inboxReadUpTo() (upTo envelope.Seq) {
+func (r *Registrar) inboxReadUpTo(tx *store.Tx) (upTo envelope.Seq) {
 	for _, a := range r.people.RecentArrivals() {
 		subject := string(a.Sender[:])
-		silenced := r.people.Blocked(a.Sender) || r.core.Millis(devicesync.ConvMuted, subject) > r.core.NowMS()
-		if !silenced && envelope.Seq(r.core.Docs.Number(devicesync.ConvReadUpTo, subject)) < a.Seq {
+		silenced := r.people.Blocked(tx, a.Sender) || r.core.Millis(tx, devicesync.ConvMuted, subject) > r.core.NowMS()
+		if !silenced && envelope.Seq(r.core.Docs(tx).Number(devicesync.ConvReadUpTo, subject)) < a.Seq {
 			break
 		}
 		upTo = a.Seq
@@ -65,9 +65,9 @@ func (r *Registrar) inboxReadUpTo() (upTo envelope.Seq) {
 	return upTo
 }
 
-// siblings returns the account's other devices that have notifications on. Call it inside a transaction.
-func (r *Registrar) siblings() (ids []ident.DeviceID) {
-	for id, sub := range r.subscriptions() {
+// siblings returns the account's other devices that have notifications on.
+func (r *Registrar) siblings(tx *store.Tx) (ids []ident.DeviceID) {
+	for id, sub := range r.subscriptions(tx) {
 		if sub != nil && id != r.core.Keys.Device() {
 			ids = append(ids, id)
 		}

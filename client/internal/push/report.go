@@ -23,7 +23,7 @@ func (r *Registrar) cursors() (all map[ident.PeerKey]envelope.Seq, registered ma
 	all, registered = map[ident.PeerKey]envelope.Seq{}, map[ident.PeerKey]bool{}
 	device := r.core.Keys.Device()
 	_ = r.core.View(func(tx *store.Tx) error { // a store that fails ends Run
-		if b, _ := r.core.Docs.Get(devicesync.PushSubscription, string(device[:])); len(b) == 0 || !r.core.Pushes() {
+		if b, _ := r.core.Docs(tx).Get(devicesync.PushSubscription, string(device[:])); len(b) == 0 || !r.core.Pushes() {
 			return nil
 		}
 		all[r.core.Me.Key()] = envelope.Seq(core.MetaCursor.Get(tx))

@@ -25,27 +25,27 @@ func (r *Registrar) Signer() (key private.Key) {
 	return key
 }
 
-// Own returns this device's subscription, or nil. exposed is set if a device that knew it has since been removed from
-// the account. Call it inside a transaction.
-func (r *Registrar) Own() (sub *pushwire.Subscription, exposed bool) {
+// Own returns this device's subscription, or nil. exposed is set if a device that knew it has since been removed from the
+// account.
+func (r *Registrar) Own(tx *store.Tx) (sub *pushwire.Subscription, exposed bool) {
 	device := r.core.Keys.Device()
-	since := r.core.Docs.ChangedAt(devicesync.PushSubscription, string(device[:]))
+	since := r.core.Docs(tx).ChangedAt(devicesync.PushSubscription, string(device[:]))
 	r.core.Keys.Read(func(s *account.State) {
 		// A recovery leaves no tombstones of the devices that it did not know.
 		exposed = s.RecoveredAt() > since ||
 			slices.ContainsFunc(s.Tombstones(), func(t account.Tombstone) bool { return t.At > since })
 	})
-	sub = r.subscriptions()[device]
+	sub = r.subscriptions(tx)[device]
 	return sub, exposed && sub != nil
 }
 
-// Unavailable returns why this device cannot be notified, or nil. Call it inside a transaction.
-func (r *Registrar) Unavailable() error {
+// Unavailable returns why this device cannot be notified, or nil.
+func (r *Registrar) Unavailable(tx *store.Tx) error {
 	const op = "use notifications"
 	if err := r.core.Keys.CheckActive(op); err != nil {
 		return err
 	}
-	if r.core.Quiet() {
+	if r.core.Quiet(tx) {
 		return fault.New(fault.Denied, op, "quiet mode is on, and excludes them").Because(reason.PushQuiet)
 	}
 	switch d := r.core.Net.Directory(); {
@@ -66,14 +66,14 @@ func (r *Registrar) Set(sub *pushwire.Subscription) error {
 	return r.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		var value []byte
 		if sub != nil {
-			if err := r.Unavailable(); err != nil {
+			if err := r.Unavailable(tx); err != nil {
 				return err
 			}
 			value = sub.Encode()
-		} else if !r.core.Docs.Has(devicesync.Push, string(device[:])) {
+		} else if !r.core.Docs(tx).Has(devicesync.Push, string(device[:])) {
 			return nil
 		}
-		if err := r.core.Docs.Set(unixms.Of(fx.Now), devicesync.PushSubscription, string(device[:]), value); err != nil {
+		if err := r.core.Docs(tx).Set(unixms.Of(fx.Now), devicesync.PushSubscription, string(device[:]), value); err != nil {
 			return err
 		}
 		fx.Emit(core.Event{Kind: core.EventAccount, Text: devicesync.Push.String()})

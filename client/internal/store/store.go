@@ -96,9 +96,13 @@ func (db *DB) SetHook(f func(point string) error) {
 type Tx struct {
 	db       *DB
 	err      error
-	erased   bool     // it has deleted messages
+	erased   bool // it has deleted messages
+	ended    bool
 	onCommit []func() // see OnCommit
 }
+
+// Ended reports whether the call of Update or View has returned, and with it the store's lock.
+func (tx *Tx) Ended() bool { return tx.ended }
 
 // OnCommit registers f to run once an update has committed, before any other transaction begins. f must not block
 // or use the store.
@@ -133,6 +137,7 @@ func (db *DB) update(survives durability, f func(*Tx) error) (err error) {
 		db.survives = survives
 	}
 	tx := &Tx{db: db}
+	defer func() { tx.ended = true }()
 	tx.Exec("BEGIN IMMEDIATE")
 	if tx.err != nil {
 		return tx.err
@@ -207,6 +212,7 @@ func (db *DB) View(f func(*Tx) error) error {
 		return err
 	}
 	tx := &Tx{db: db}
+	defer func() { tx.ended = true }()
 	tx.Exec("BEGIN")
 	if tx.err != nil { // otherwise each statement would run in its own transaction
 		return tx.err

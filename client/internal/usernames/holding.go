@@ -113,9 +113,9 @@ func (n *Names) addKey(h *Holding, seed []byte) {
 	h.keys = append(h.keys[max(0, len(h.keys)+1-maxKeys):], a)
 }
 
-// holding reads a name's state from the documents. Call it inside a transaction.
-func (n *Names) holding(skeleton string) (h Holding) {
-	b, _ := n.core.Docs.Get(devicesync.NameHolding, skeleton)
+// holding reads a name's state from the documents.
+func (n *Names) holding(tx *store.Tx, skeleton string) (h Holding) {
+	b, _ := n.core.Docs(tx).Get(devicesync.NameHolding, skeleton)
 	s := cryptobyte.String(b)
 	var name []byte
 	var since, until uint64
@@ -125,7 +125,7 @@ func (n *Names) holding(skeleton string) (h Holding) {
 	}
 	h.Name, _ = username.Parse(string(name))
 	h.Since, h.Until = unixms.Time(since), unixms.Time(until)
-	for _, key := range n.core.Docs.Elements(devicesync.NameKeys, skeleton) {
+	for _, key := range n.core.Docs(tx).Elements(devicesync.NameKeys, skeleton) {
 		if len(key) == len(authority{}) {
 			h.keys = append(h.keys, authority(key))
 		}
@@ -137,10 +137,10 @@ func (n *Names) holding(skeleton string) (h Holding) {
 	return h
 }
 
-// holdings returns every name that has a state. Call it inside a transaction.
-func (n *Names) holdings() (all []Holding) {
-	for _, skeleton := range n.core.Docs.Subjects(devicesync.Names) {
-		if h := n.holding(skeleton); h.State != none {
+// holdings returns every name that has a state.
+func (n *Names) holdings(tx *store.Tx) (all []Holding) {
+	for _, skeleton := range n.core.Docs(tx).Subjects(devicesync.Names) {
+		if h := n.holding(tx, skeleton); h.State != none {
 			all = append(all, h)
 		}
 	}
@@ -161,7 +161,7 @@ func (h *Holding) encode() []byte {
 func (n *Names) change(name username.Name, f func(*Holding)) (h Holding, err error) {
 	subject := name.Skeleton()
 	err = n.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		was := n.holding(subject)
+		was := n.holding(tx, subject)
 		h, h.keys = was, slices.Clone(was.keys)
 		f(&h)
 		if h.State != was.State {
@@ -169,25 +169,25 @@ func (n *Names) change(name username.Name, f func(*Holding)) (h Holding, err err
 		}
 		for _, key := range was.keys {
 			if h.State == none || !slices.Contains(h.keys, key) {
-				if err := n.core.Docs.Discard(devicesync.NameKeys, subject, key[:]); err != nil {
+				if err := n.core.Docs(tx).Discard(devicesync.NameKeys, subject, key[:]); err != nil {
 					return err
 				}
 			}
 		}
 		for _, key := range h.keys {
 			if h.State != none && !slices.Contains(was.keys, key) {
-				if err := n.core.Docs.Add(devicesync.NameKeys, subject, key[:]); err != nil {
+				if err := n.core.Docs(tx).Add(devicesync.NameKeys, subject, key[:]); err != nil {
 					return err
 				}
 			}
 		}
 		if value := h.encode(); !bytes.Equal(value, was.encode()) {
 			fx.Emit(core.Event{Kind: core.EventAccount, Text: devicesync.Names.String()})
-			if err := n.core.Docs.Set(n.core.NowMS(), devicesync.NameHolding, subject, value); err != nil {
+			if err := n.core.Docs(tx).Set(n.core.NowMS(), devicesync.NameHolding, subject, value); err != nil {
 				return err
 			}
 		}
-		if h.State != Lost && !h.owned() && n.shown() == was.Name && was.Name != "" {
+		if h.State != Lost && !h.owned() && n.shown(tx) == was.Name && was.Name != "" {
 			if err := n.show(tx, ""); err != nil {
 				return err
 			}
@@ -198,14 +198,14 @@ func (n *Names) change(name username.Name, f func(*Holding)) (h Holding, err err
 	return h, err
 }
 
-// shown returns the name that the account shows to others. Call it inside a transaction.
-func (n *Names) shown() username.Name {
-	b, _ := n.core.Docs.Get(devicesync.ProfileUsername, "")
+// shown returns the name that the account shows to others.
+func (n *Names) shown(tx *store.Tx) username.Name {
+	b, _ := n.core.Docs(tx).Get(devicesync.ProfileUsername, "")
 	return username.Name(b)
 }
 
 func (n *Names) show(tx *store.Tx, name username.Name) error {
-	if err := n.core.Docs.Set(n.core.NowMS(), devicesync.ProfileUsername, "", []byte(name)); err != nil {
+	if err := n.core.Docs(tx).Set(n.core.NowMS(), devicesync.ProfileUsername, "", []byte(name)); err != nil {
 		return err
 	}
 	n.docs.NoteProfile(tx)

@@ -32,35 +32,35 @@ const recheckTimeout = 10 * time.Second
 
 // Pinned returns the account to which a name is pinned, or the zero ID.
 func (n *Names) Pinned(name username.Name) (id ident.AccountID) {
-	_ = n.core.View(func(*store.Tx) error { // a failed store has no pins
-		id = n.pinned(name)
+	_ = n.core.View(func(tx *store.Tx) error { // a failed store has no pins
+		id = n.pinned(tx, name)
 		return nil
 	})
 	return id
 }
 
 // A pin is the account ID followed by the spelling, so that a confusable spelling does not match it.
-func (n *Names) pinned(name username.Name) (id ident.AccountID) {
-	if b, _ := n.core.Docs.Get(devicesync.NamePin, name.Skeleton()); len(b) > len(id) &&
+func (n *Names) pinned(tx *store.Tx, name username.Name) (id ident.AccountID) {
+	if b, _ := n.core.Docs(tx).Get(devicesync.NamePin, name.Skeleton()); len(b) > len(id) &&
 		string(b[len(id):]) == string(name) {
 		copy(id[:], b)
 	}
 	return id
 }
 
-// Spelling returns the own or pinned name that has a skeleton, or else the skeleton. Call it inside a transaction.
-func (n *Names) Spelling(skeleton string) string {
-	if h := n.holding(skeleton); h.Name != "" {
+// Spelling returns the own or pinned name that has a skeleton, or else the skeleton.
+func (n *Names) Spelling(tx *store.Tx, skeleton string) string {
+	if h := n.holding(tx, skeleton); h.Name != "" {
 		return string(h.Name)
 	}
-	if pin, _ := n.core.Docs.Get(devicesync.NamePin, skeleton); len(pin) > len(ident.AccountID{}) {
+	if pin, _ := n.core.Docs(tx).Get(devicesync.NamePin, skeleton); len(pin) > len(ident.AccountID{}) {
 		return string(pin[len(ident.AccountID{}):])
 	}
 	return skeleton
 }
 
-func (n *Names) setPin(r *username.Record) error {
-	return n.core.Docs.Set(n.core.NowMS(), devicesync.NamePin, r.Name.Skeleton(),
+func (n *Names) setPin(tx *store.Tx, r *username.Record) error {
+	return n.core.Docs(tx).Set(n.core.NowMS(), devicesync.NamePin, r.Name.Skeleton(),
 		append(r.Account[:], r.Name...))
 }
 
@@ -113,7 +113,7 @@ func (n *Names) Pin(r *username.Record) error {
 			u.Name, u.CheckedAt, u.Valid = string(r.Name), n.core.NowMS(), true
 			tx.PutUsername(u)
 		}
-		if err := n.setPin(r); err != nil {
+		if err := n.setPin(tx, r); err != nil {
 			return err
 		}
 		return n.core.SaveDocuments(tx)
@@ -180,9 +180,9 @@ func (n *Names) noteCheck(tx *store.Tx, fx *core.Effects, was store.Username, r 
 	}
 	tx.InvalidateUsername(u.Name, u.Account)
 	// The user now sees the name beside the contact, and will type it to mean that contact.
-	if n.core.IsTrue(devicesync.ContactApproved, string(u.Account[:])) &&
-		n.pinned(r.Name) == (ident.AccountID{}) {
-		if err := n.setPin(r); err != nil {
+	if n.core.IsTrue(tx, devicesync.ContactApproved, string(u.Account[:])) &&
+		n.pinned(tx, r.Name) == (ident.AccountID{}) {
+		if err := n.setPin(tx, r); err != nil {
 			return err
 		}
 	}

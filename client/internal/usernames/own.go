@@ -20,16 +20,15 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Own returns the names that the account holds or has lost, and the one that it shows. Call it inside a
-// transaction.
-func (n *Names) Own() (all []Holding, shown username.Name) {
-	return slices.DeleteFunc(n.holdings(), func(h Holding) bool { return !h.owned() && h.State != Lost }),
-		n.shown()
+// Own returns the names that the account holds or has lost, and the one that it shows.
+func (n *Names) Own(tx *store.Tx) (all []Holding, shown username.Name) {
+	return slices.DeleteFunc(n.holdings(tx), func(h Holding) bool { return !h.owned() && h.State != Lost }),
+		n.shown(tx)
 }
 
 func (n *Names) get(name username.Name) (h Holding, offers []store.NameOffer, err error) {
 	err = n.core.View(func(tx *store.Tx) error {
-		h, offers = n.holding(name.Skeleton()), n.Offers(tx)
+		h, offers = n.holding(tx, name.Skeleton()), n.Offers(tx)
 		return tx.Err()
 	})
 	return h, offers, err
@@ -111,7 +110,7 @@ func (n *Names) Claim(ctx context.Context, name username.Name, progress func(don
 func (n *Names) Offers(tx *store.Tx) []store.NameOffer {
 	return slices.DeleteFunc(tx.NameOffers(), func(o store.NameOffer) bool {
 		sum := sha256.Sum256(o.Seed)
-		answered := n.core.Docs.Elements(devicesync.NameAnswered, username.Name(o.Name).Skeleton())
+		answered := n.core.Docs(tx).Elements(devicesync.NameAnswered, username.Name(o.Name).Skeleton())
 		return slices.ContainsFunc(answered, func(e []byte) bool { return bytes.Equal(e, sum[:]) })
 	})
 }
@@ -126,7 +125,7 @@ func (n *Names) closeOffers(name username.Name) (found bool, err error) {
 			}
 			found = true
 			sum := sha256.Sum256(o.Seed)
-			if err := n.core.Docs.Add(devicesync.NameAnswered, name.Skeleton(), sum[:]); err != nil {
+			if err := n.core.Docs(tx).Add(devicesync.NameAnswered, name.Skeleton(), sum[:]); err != nil {
 				return err
 			}
 		}
@@ -148,7 +147,7 @@ func offerFor(r *username.Record, offers []store.NameOffer) []byte {
 // Show makes name the one that other accounts see; "" shows none. Errors: NotFound.
 func (n *Names) Show(name username.Name) error {
 	return n.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		if h := n.holding(name.Skeleton()); name != "" && (!h.owned() || h.Name != name) {
+		if h := n.holding(tx, name.Skeleton()); name != "" && (!h.owned() || h.Name != name) {
 			return errNotHeld(name)
 		}
 		fx.Emit(core.Event{Kind: core.EventAccount, Text: "profile"})
@@ -215,7 +214,7 @@ func SummarizeOffer(*store.Tx, *inbox.Claim) string { return "(an offer of a use
 func (n *Names) HandleOffer(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	offer := m.Body.GetNameOffer()
 	name, err := username.Parse(offer.GetName())
-	if err != nil || len(offer.GetSeed()) != private.Size || n.holding(name.Skeleton()).State == Held {
+	if err != nil || len(offer.GetSeed()) != private.Size || n.holding(tx, name.Skeleton()).State == Held {
 		return nil
 	}
 	tx.AddNameOffer(store.NameOffer{Sender: m.Sender, Name: string(name), Seed: offer.GetSeed()})

@@ -89,7 +89,7 @@ func (n *Names) Maintain(ctx context.Context, slack time.Duration) error {
 	var all []Holding
 	due := func() (due bool) {
 		_ = n.core.View(func(tx *store.Tx) error { // a failed store has nothing due
-			all = n.holdings()
+			all = n.holdings(tx)
 			due = len(all) > 0 && (n.core.NowMS().Sub(metaNamesDue.Get(tx)) > slack ||
 				!bytes.Equal(MetaNames.Get(tx), n.fingerprint(all)))
 			return nil

@@ -174,7 +174,7 @@ func (a *answers) returns(tx *store.Tx, g *member.Group) error {
 			}
 		}
 		tx.DropGroupAsk(ask.N)
-		a.w.c.Changed(a.Effects, g.ID)
+		a.w.c.Changed(tx, a.Effects, g.ID)
 		if err != nil {
 			a.w.c.Core.Log.Debug("return not granted", "error", err)
 			continue

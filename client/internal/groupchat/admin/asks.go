@@ -84,7 +84,7 @@ func (w *Worker) applyAsks(ctx context.Context, batch []envelope.Envelope) error
 				g.AdminCursor = e.Seq
 			}
 			w.c.Save(tx, g)
-			w.c.Changed(fx, w.Group)
+			w.c.Changed(tx, fx, w.Group)
 			return tx.Err()
 		})
 		if err != nil {

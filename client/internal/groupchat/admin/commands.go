@@ -134,7 +134,7 @@ func (c *Admin) SetInfo(ctx context.Context, id ident.GroupID, info member.Info)
 	}
 	return c.changeGroup(ctx, id, byAdmin, func(tx *store.Tx, g *member.Group) ([]member.PendingChange, error) {
 		if info.Name != nil {
-			if err := c.RecordName(g.ID, *info.Name); err != nil {
+			if err := c.RecordName(tx, g.ID, *info.Name); err != nil {
 				return nil, err
 			}
 		}
@@ -231,7 +231,7 @@ func (c *Admin) changeGroup(ctx context.Context, id ident.GroupID, by changer, p
 		case by != byMember && !g.State.Admin():
 			return fault.New(fault.Denied, "change group",
 				"this account is not an admin of the group: ask an admin").Because(reason.NotAdmin)
-		case by != byMember && c.Stranded(id):
+		case by != byMember && c.Stranded(tx, id):
 			return fault.New(fault.Denied, "change group", reason.TextGroupStranded+": take it over first").
 				Because(reason.GroupStranded)
 		}

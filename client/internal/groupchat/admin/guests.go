@@ -19,8 +19,8 @@ import (
 // A standing guest that lacks its invitation asks like a member that has lost its keys. An admin's device then adds it.
 
 // isSuccessor reports whether g continues another group.
-func (c *Admin) isSuccessor(g *member.Group) bool {
-	_, ok := c.Linked(devicesync.GroupPredecessor, g.ID)
+func (c *Admin) isSuccessor(tx *store.Tx, g *member.Group) bool {
+	_, ok := c.Linked(tx, devicesync.GroupPredecessor, g.ID)
 	return ok || len(c.StandingGuests(g.State)) > 0
 }
 
@@ -35,8 +35,8 @@ func (c *Admin) AwaitsMembers(id ident.GroupID) (awaits bool) {
 }
 
 // pointerTo returns the pointer to the record of the take-over that led to a group, or nil.
-func (c *Admin) pointerTo(id ident.GroupID) []byte {
-	pointer, _ := c.Core.Docs.Get(devicesync.GroupPointer, string(id[:]))
+func (c *Admin) pointerTo(tx *store.Tx, id ident.GroupID) []byte {
+	pointer, _ := c.Core.Docs(tx).Get(devicesync.GroupPointer, string(id[:]))
 	return pointer
 }
 
@@ -46,7 +46,7 @@ func (c *Admin) ReleaseInvitations(tx *store.Tx, fx *core.Effects, g *member.Gro
 	for _, in := range g.State.Invites() {
 		for _, id := range in.Accounts() {
 			released := tx.ReleaseDeliveries(member.InvitationID(g.ID, in.Serial, id), store.DeliveryReceipt, c.Core.NowMS())
-			if released && !c.People.Blocked(id) { // only a reminder passes a block
+			if released && !c.People.Blocked(tx, id) { // only a reminder passes a block
 				fx.Kick(id)
 			} else if err := c.sendReminder(tx, g, id); err != nil {
 				return err

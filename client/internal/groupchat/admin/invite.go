@@ -124,7 +124,7 @@ func (c *Admin) sendInvitation(tx *store.Tx, fx *core.Effects, to ident.AccountI
 		GroupId: in.Group[:], Name: in.Name, Invitation: in.Encode(),
 		Predecessor: c.predecessorFor(tx, in.Group, to)}}}
 	if c.Standing(in.NotAfter) {
-		b.GetGroupInvitation().Succession = c.pointerTo(in.Group)
+		b.GetGroupInvitation().Succession = c.pointerTo(tx, in.Group)
 	}
 	c.People.AttachProfile(tx, &p, b)
 	body, err := proto.Marshal(b)
@@ -133,7 +133,7 @@ func (c *Admin) sendInvitation(tx *store.Tx, fx *core.Effects, to ident.AccountI
 	}
 	leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: unixms.Of(fx.Now), Body: body,
 		Due: unixms.Of(fx.Now), Message: member.InvitationID(in.Group, in.Serial, to)}
-	if c.Proposed(in.Group) { // see ReleaseInvitations
+	if c.Proposed(tx, in.Group) { // see ReleaseInvitations
 		leg.Due = store.Held
 		successor.TaskDeposit.For(to).SetNote(tx, in.Group, store.Held, successor.Deposit{For: to, Invitation: in.Encode()})
 	}
@@ -145,7 +145,7 @@ func (c *Admin) sendInvitation(tx *store.Tx, fx *core.Effects, to ident.AccountI
 
 // predecessorFor returns the welcome with which an invitee of release 0.5 checks the take-over that led to a group, or nil.
 func (c *Admin) predecessorFor(tx *store.Tx, id ident.GroupID, invitee ident.AccountID) []byte {
-	earlier, ok := c.Linked(devicesync.GroupPredecessor, id)
+	earlier, ok := c.Linked(tx, devicesync.GroupPredecessor, id)
 	if !ok {
 		return nil
 	}

@@ -105,7 +105,7 @@ func (c *Admin) publishLink(ctx context.Context, id ident.GroupID, serial uint64
 	kept := false
 	err = c.Core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		kept = tx.PinGroupLink(id, serial, link.Pin())
-		c.Changed(fx, id)
+		c.Changed(tx, fx, id)
 		return tx.Err()
 	})
 	if err != nil {

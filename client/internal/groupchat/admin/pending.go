@@ -148,7 +148,7 @@ func (c *Admin) CompleteChanges(tx *store.Tx, fx *core.Effects, g *member.Group,
 // changeDone completes a committed change. For an invitation, it starts the delivery.
 func (c *Admin) changeDone(tx *store.Tx, fx *core.Effects, g *member.Group, ch store.GroupChange) error {
 	tx.DropGroupChange(ch.N)
-	c.Changed(fx, g.ID)
+	c.Changed(tx, fx, g.ID)
 	w, err := member.DecodePending(ch.Want)
 	if err != nil || w.Change == nil {
 		return err

@@ -164,7 +164,7 @@ func (c *Admin) ApplyReturnRequest(tx *store.Tx, fx *core.Effects, g *member.Gro
 		return true, tx.Err()
 	case g.Opens() && g.State.Member(from) == nil && member.EndedMembership(tx, g, from) != 0:
 		return true, c.answerUnseen(tx, from, refusalOf(tx, g, from))
-	case g.Admin() && (c.isSuccessor(g) || c.mayBeUndone(tx, m.Envelope.StoredAt)): // judged at the head of the log
+	case g.Admin() && (c.isSuccessor(tx, g) || c.mayBeUndone(tx, m.Envelope.StoredAt)): // judged at the head of the log
 		keepReturn(tx, g.ID, from, request, m.Envelope.StoredAt)
 		c.JudgeReturns(tx, g.ID)
 		return true, tx.Err()
@@ -219,7 +219,7 @@ func (c *Admin) returnAsked(tx *store.Tx, fx *core.Effects, g *member.Group, fro
 	tx.AddGroupAsk(&store.GroupAsk{Group: g.ID, Kind: member.AskReturn, Account: from, Body: request,
 		At: storedAt, Held: true})
 	c.JudgeReturns(tx, g.ID)
-	c.Changed(fx, g.ID)
+	c.Changed(tx, fx, g.ID)
 	return tx.Err()
 }
 
@@ -333,13 +333,13 @@ func (c *Admin) dropOutdatedReturns(ctx context.Context, id ident.GroupID) error
 			}
 			m := g.State.Member(ask.Account)
 			stranger := m == nil && !g.State.WasMember(ask.Account) && c.StandingInvite(g, ask.Account) == nil // see keepReturn
-			if stranger || m != nil && m.Joined <= uint64(len(log)) && ask.At < log[m.Joined-1].StoredAt.Add(c.crossing(g, m)) {
+			if stranger || m != nil && m.Joined <= uint64(len(log)) && ask.At < log[m.Joined-1].StoredAt.Add(c.crossing(tx, g, m)) {
 				tx.DropGroupAsk(ask.N)
-				c.Changed(fx, id)
+				c.Changed(tx, fx, id)
 			}
 			if stranger && c.mayBeUndone(tx, ask.At) && !isListed(g, ask.Account) && !c.leftPredecessor(tx, g, ask.Account) {
 				c.noteUndone(tx, g, ask, 0)
-			} else if stranger && c.isSuccessor(g) { // a member of the predecessor whose invitation was withdrawn
+			} else if stranger && c.isSuccessor(tx, g) { // a member of the predecessor whose invitation was withdrawn
 				refusal := &bodyv1.GroupReturn{GroupId: id[:], Ended: uint64(len(log))}
 				if err := c.answerUnseen(tx, ask.Account, refusal); err != nil {
 					return err
@@ -352,8 +352,8 @@ func (c *Admin) dropOutdatedReturns(ctx context.Context, id ident.GroupID) error
 
 // crossing returns the time after a member's join in which a request is taken to be older. In a stranded group's successor,
 // members ask until their invitation comes, so the two can cross.
-func (c *Admin) crossing(g *member.Group, m *groups.Member) time.Duration {
-	if _, ok := c.StrandedPredecessor(g.ID); ok && m.Door {
+func (c *Admin) crossing(tx *store.Tx, g *member.Group, m *groups.Member) time.Duration {
+	if _, ok := c.StrandedPredecessor(tx, g.ID); ok && m.Door {
 		return invitationPatience
 	}
 	return 0
@@ -387,5 +387,5 @@ func (c *Admin) answerUnseen(tx *store.Tx, to ident.AccountID, r *bodyv1.GroupRe
 	}
 	now := c.Core.NowMS()
 	body := &bodyv1.Body{Kind: &bodyv1.Body_GroupReturn{GroupReturn: r}}
-	return c.QueueControl(tx, to, body, c.Core.AnswerTime(now), c.Core.CopyDue(now))
+	return c.QueueControl(tx, to, body, c.Core.AnswerTime(tx, now), c.Core.CopyDue(tx, now))
 }

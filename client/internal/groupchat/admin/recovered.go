@@ -126,7 +126,7 @@ func (c *Admin) RemoveDeleted(tx *store.Tx, fx *core.Effects, id ident.AccountID
 		leave := groups.Change{Kind: groups.KindRemove, Left: true,
 			Targets: []groups.Target{{Account: id, Joined: g.State.Member(id).Joined}}}
 		tx.AddGroupAsk(&store.GroupAsk{Group: g.ID, Kind: member.AskLeave, Account: id, Body: leave.Encode(), At: e.At})
-		c.Changed(fx, g.ID)
+		c.Changed(tx, fx, g.ID)
 	}
 }
 

@@ -179,7 +179,7 @@ func (c *Admin) remindAccount(tx *store.Tx, g *member.Group, id ident.AccountID,
 func (c *Admin) sendReminder(tx *store.Tx, g *member.Group, to ident.AccountID) error {
 	reminder := &bodyv1.GroupReturn{GroupId: g.ID[:], Reminder: true}
 	if c.StandingInvite(g, to) != nil {
-		reminder.Succession = c.pointerTo(g.ID)
+		reminder.Succession = c.pointerTo(tx, g.ID)
 	}
 	for _, leg := range tx.DeliveriesTo(to.Key(), store.DeliveryReceipt) {
 		if body, ok := content.DecodeBody(leg.Body); ok && proto.Equal(body.GetGroupReturn(), reminder) {

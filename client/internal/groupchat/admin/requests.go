@@ -52,7 +52,7 @@ func (c *Admin) answered(tx *store.Tx, fx *core.Effects, ask *store.GroupAsk) {
 	hash := envelope.HashOf(c.MailboxID(ask.Group), envelope.GroupAsk, [envelope.KeySize]byte{},
 		ask.Body)
 	tx.AddGroupAsk(&store.GroupAsk{Group: ask.Group, Kind: member.AskDone, Body: hash[:], At: unixms.Of(fx.Now)})
-	c.Changed(fx, ask.Group)
+	c.Changed(tx, fx, ask.Group)
 }
 
 // hopeless reports whether a request can be discarded because it has expired or its account does not exist.

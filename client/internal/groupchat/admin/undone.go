@@ -26,7 +26,7 @@ func (c *Admin) mayBeUndone(tx *store.Tx, at unixms.Time) bool {
 // noteUndone holds such a request, unless this device knows the lost changes and repeats them by itself.
 func (c *Admin) noteUndone(tx *store.Tx, g *member.Group, request store.GroupAsk, history uint16) {
 	from := request.Account
-	if !g.Admin() || c.People.Blocked(from) || member.LostOf(tx, g.ID) != nil || member.HasPendingChange(tx, g.ID, from) {
+	if !g.Admin() || c.People.Blocked(tx, from) || member.LostOf(tx, g.ID) != nil || member.HasPendingChange(tx, g.ID, from) {
 		return
 	}
 	held := slices.DeleteFunc(tx.GroupAsks(g.ID), func(ask store.GroupAsk) bool { return ask.Kind != member.AskUndone })
@@ -55,7 +55,7 @@ func isListed(g *member.Group, id ident.AccountID) bool {
 
 // leftPredecessor reports whether the stranded group that g continues had already lost a member.
 func (c *Admin) leftPredecessor(tx *store.Tx, g *member.Group, id ident.AccountID) bool {
-	earlier, ok := c.StrandedPredecessor(g.ID)
+	earlier, ok := c.StrandedPredecessor(tx, g.ID)
 	if !ok {
 		return false
 	}
@@ -91,7 +91,7 @@ func (c *Admin) ExpectsUnlisted(tx *store.Tx, g *member.Group, from ident.Accoun
 	if c.mayBeUndone(tx, at) {
 		return true
 	}
-	if earlier, ok := c.Linked(devicesync.GroupPredecessor, g.ID); ok {
+	if earlier, ok := c.Linked(tx, devicesync.GroupPredecessor, g.ID); ok {
 		if old, err := c.Get(tx, earlier); err == nil && old.State != nil {
 			return c.MayBelong(tx, old, from)
 		}

@@ -17,7 +17,7 @@ func (c *Backfiller) applyRequest(tx *store.Tx, g *member.Group, from ident.Acco
 	// This device may be between the two commits of the readmission.
 	known := g.Opens() && (g.State.Member(from) != nil || g.State.WasMember(from))
 	if known && c.Inbox.MayAnswer(tx, from) {
-		taskLend.For(from).SetNote(tx, g.ID, c.Core.CopyDue(c.Core.NowMS()), from)
+		taskLend.For(from).SetNote(tx, g.ID, c.Core.CopyDue(tx, c.Core.NowMS()), from)
 	}
 }
 

@@ -22,7 +22,7 @@ func (c *Joiner) comeBack(ctx context.Context, e store.GroupTask) error {
 	var all []*groups.Spare
 	err := c.Core.View(func(tx *store.Tx) error {
 		if !c.Replaced(tx, e.Group) {
-			all = c.Spares(e.Group)
+			all = c.Spares(tx, e.Group)
 		}
 		return tx.Err()
 	})

@@ -57,7 +57,7 @@ func (c *Joiner) Decline(ctx context.Context, id ident.GroupID) error {
 		if in == nil || !in.Bound {
 			return nil
 		}
-		err := c.SetStanding(g.ID, devicesync.Standing{Status: devicesync.GroupDeclined, Joined: in.Serial})
+		err := c.SetStanding(tx, g.ID, devicesync.Standing{Status: devicesync.GroupDeclined, Joined: in.Serial})
 		return errors.Join(err, c.SendControl(tx, in.Inviter, &bodyv1.Body{Kind: &bodyv1.Body_GroupInvitation{
 			GroupInvitation: &bodyv1.GroupInvitation{GroupId: g.ID[:], Declined: true}}}))
 	})
@@ -114,7 +114,7 @@ func (c *Joiner) JoinBy(ctx context.Context, in *groups.Invitation) (out member.
 func (c *Joiner) useLink(tx *store.Tx, fx *core.Effects, g *member.Group, link membership.Invitation) error {
 	switch g.View.Status {
 	case membership.Returning: // the account may know no admin who is left
-		if err := c.NoteAdmin(g.ID, link.From); err != nil {
+		if err := c.NoteAdmin(tx, g.ID, link.From); err != nil {
 			return err
 		}
 		if g.AwaitsWelcome() { // otherwise the first request is still to come

@@ -79,11 +79,11 @@ func (c *Joiner) mayAutoJoin(tx *store.Tx, from ident.AccountID, id ident.GroupI
 
 // DropBlocked drops the unanswered invitations that an account sent while another device had blocked it.
 func (c *Joiner) DropBlocked(tx *store.Tx, fx *core.Effects, from ident.AccountID) error {
-	if !c.People.Block(from).Cuts() {
+	if !c.People.Block(tx, from).Cuts() {
 		return nil
 	}
 	for g := range c.Stored(tx) {
-		g.Record.Drop(c.Blocked)
+		g.Record.Drop(func(o membership.Offer) bool { return c.Blocked(tx, o) })
 		if err := c.Settle(tx, fx, g); err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func (c *Joiner) suspectUndoneTerm(tx *store.Tx, g *member.Group, o membership.O
 	}
 	c.CompareSoon(tx, g)
 	// The margin allows for clocks: the invitation with which the account joined may be sent again too.
-	later := o.Expires.Add(-c.Core.Keep()).Sub(c.Core.Millis(devicesync.GroupJoinedAt, string(g.ID[:]))) >= time.Minute
+	later := o.Expires.Add(-c.Core.Keep()).Sub(c.Core.Millis(tx, devicesync.GroupJoinedAt, string(g.ID[:]))) >= time.Minute
 	if g.View.Status == membership.Returning && o.ByAdmin && later && g.Record.Outdated(o.Invitation) {
 		g.Record.Undo(g.Record.Term.Joined)
 	}

@@ -40,7 +40,7 @@ func (c *Joiner) askDevices(_ context.Context, e store.GroupTask) error {
 		if _, seeks := g.Due(membership.SeekKeys); !seeks {
 			return tx.Err()
 		}
-		spare := len(c.Spares(e.Group)) > 0
+		spare := len(c.Spares(tx, e.Group)) > 0
 		wait := c.Core.Tunables.GroupAlone
 		switch {
 		case c.Core.Keys.ManyDevices():
@@ -68,7 +68,7 @@ func (c *Joiner) addKeyRequest(tx *store.Tx, id ident.GroupID) {
 
 // addressees returns the admins that the groups document lists, and the senders of reminders.
 func (c *Joiner) addressees(tx *store.Tx, id ident.GroupID) []ident.AccountID {
-	all := c.Admins(id)
+	all := c.Admins(tx, id)
 	noted, _ := markerReminders.Note(tx, id)
 	for _, from := range noted.From {
 		if !slices.Contains(all, from) {
@@ -144,7 +144,7 @@ func (c *Joiner) askAdmins(ctx context.Context, e store.GroupTask) error {
 
 // scheduleRejoin schedules member.TaskSpare if the account has spare keys, and otherwise member.TaskReturn.
 func (c *Joiner) scheduleRejoin(tx *store.Tx, g *member.Group, after time.Duration) {
-	if len(c.Spares(g.ID)) == 0 {
+	if len(c.Spares(tx, g.ID)) == 0 {
 		c.scheduleReturn(tx, g, after)
 		return
 	}
@@ -172,7 +172,7 @@ func (c *Joiner) ApplyAnswer(tx *store.Tx, fx *core.Effects, g *member.Group, fr
 	case r.GetReminder():
 		c.ApplyReminder(tx, g, from)
 	case !g.AwaitsWelcome() || !slices.Contains(c.addressees(tx, g.ID), from):
-	case r.GetEnded() != 0 && slices.Contains(c.Admins(g.ID), from):
+	case r.GetEnded() != 0 && slices.Contains(c.Admins(tx, g.ID), from):
 		return c.applyRefusal(tx, fx, g, r.GetEnded())
 	case len(r.GetWelcome()) > 0:
 		waiting := 0

@@ -120,7 +120,7 @@ func (w *Worker) joinRefused(k *joinAttempt, why error) error {
 
 // foundTerm ends an attempt because the log has admitted the account with other keys, in commit joined.
 func (w *Worker) foundTerm(a membership.Attempt, joined uint64) error {
-	return w.updateJoin(a.ID, func(_ *store.Tx, g *member.Group) error {
+	return w.updateJoin(a.ID, func(tx *store.Tx, g *member.Group) error {
 		g.Record.Admit(joined)
 		g.Unshared = true
 		if g.Record.Term.Ended() { // the log lists the account until an admin confirms its departure
@@ -129,7 +129,7 @@ func (w *Worker) foundTerm(a membership.Attempt, joined uint64) error {
 		}
 		g.Record.Close(a.ID)
 		g.Record.Drop(func(o membership.Offer) bool { return o.ID == a.Invitation.ID })
-		return w.c.NoteAdmin(g.ID, a.Invitation.From)
+		return w.c.NoteAdmin(tx, g.ID, a.Invitation.From)
 	})
 }
 

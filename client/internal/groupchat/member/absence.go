@@ -74,7 +74,7 @@ func (box *Mailbox) caughtUp() error {
 			return
 		}
 		if oldest := fx.Now.Add(-box.c.Core.LongKeep()); last.Before(oldest) {
-			box.c.NoticeMissed(fx, g, last, oldest)
+			box.c.NoticeMissed(tx, fx, g, last, oldest)
 		}
 		markerCurrent.SetNote(tx, g.ID, store.Held, unixms.Of(fx.Now))
 		box.c.TellAbandoned(tx, fx, g)
@@ -83,8 +83,8 @@ func (box *Mailbox) caughtUp() error {
 
 // NoticeMissed notifies the user that the messages of a period cannot be fetched. Nodes keep no trace of them,
 // so there may have been none.
-func (c *Engine) NoticeMissed(fx *core.Effects, g *Group, from, to time.Time) {
-	c.EmitNotice(fx, g, "this device was offline for too long: messages sent "+core.Period(from, to)+
+func (c *Engine) NoticeMissed(tx *store.Tx, fx *core.Effects, g *Group, from, to time.Time) {
+	c.EmitNotice(tx, fx, g, "this device was offline for too long: messages sent "+core.Period(from, to)+
 		" have expired and may be missing", reason.Of(reason.GroupMessagesMissed, "from", from, "to", to))
 }
 

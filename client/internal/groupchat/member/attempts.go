@@ -112,11 +112,11 @@ func (c *Engine) RecoveredAlone() (alone bool) {
 }
 
 // NoteAdmin adds an account to the admins whom this one can ask to rejoin.
-func (c *Engine) NoteAdmin(id ident.GroupID, admin ident.AccountID) error {
+func (c *Engine) NoteAdmin(tx *store.Tx, id ident.GroupID, admin ident.AccountID) error {
 	if admin == c.Core.Me {
 		return nil
 	}
-	if err := c.Core.Docs.Add(devicesync.GroupAdmins, string(id[:]), admin[:]); !errors.Is(err, fault.Limited) {
+	if err := c.Core.Docs(tx).Add(devicesync.GroupAdmins, string(id[:]), admin[:]); !errors.Is(err, fault.Limited) {
 		return err
 	}
 	return nil
@@ -125,7 +125,7 @@ func (c *Engine) NoteAdmin(id ident.GroupID, admin ident.AccountID) error {
 // MayBelong reports whether an account is or was a member or a guest of g, as far as this device can tell.
 func (c *Engine) MayBelong(tx *store.Tx, g *Group, id ident.AccountID) bool {
 	switch {
-	case slices.Contains(c.Admins(g.ID), id):
+	case slices.Contains(c.Admins(tx, g.ID), id):
 		return true
 	case g.State == nil: // it waits for keys, and cannot tell members from strangers
 		return g.Lives()
@@ -134,8 +134,8 @@ func (c *Engine) MayBelong(tx *store.Tx, g *Group, id ident.AccountID) bool {
 }
 
 // Admins returns a group's other admins according to the groups document.
-func (c *Engine) Admins(id ident.GroupID) (out []ident.AccountID) {
-	for _, b := range c.Core.Docs.Elements(devicesync.GroupAdmins, string(id[:])) {
+func (c *Engine) Admins(tx *store.Tx, id ident.GroupID) (out []ident.AccountID) {
+	for _, b := range c.Core.Docs(tx).Elements(devicesync.GroupAdmins, string(id[:])) {
 		if len(b) == len(c.Core.Me) && !bytes.Equal(b, c.Core.Me[:]) && len(out) < devicesync.MaxGroupAdmins {
 			out = append(out, ident.AccountID(b))
 		}

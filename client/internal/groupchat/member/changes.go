@@ -162,10 +162,10 @@ func (c *Engine) forgetSentChanges(tx *store.Tx, g *Group) {
 // GiveUp drops a change that can never succeed. If it has no waiter, the user gets a notice.
 func (c *Engine) GiveUp(tx *store.Tx, fx *core.Effects, g *Group, ch store.GroupChange, cause error) {
 	if !c.forgetChange(tx, ch, cause) {
-		c.EmitNotice(fx, g, "a pending change was canceled: "+FailureText(cause),
+		c.EmitNotice(tx, fx, g, "a pending change was canceled: "+FailureText(cause),
 			reason.Of(reason.GroupChangeFailed, "cause", cause))
 	}
-	c.Changed(fx, g.ID)
+	c.Changed(tx, fx, g.ID)
 }
 
 // countWaiter adjusts the number of waiters for change n.

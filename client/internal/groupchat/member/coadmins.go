@@ -57,7 +57,7 @@ func (c *Engine) NoteLeafSent(tx *store.Tx, fx *core.Effects, g *Group, id ident
 	}
 	last, _ := markerLeafSent.For(id).Note(tx, g.ID)
 	markerLeafSent.For(id).SetNote(tx, g.ID, store.Held, max(last, at))
-	c.Changed(fx, g.ID)
+	c.Changed(tx, fx, g.ID)
 }
 
 // lastActive returns the time of the newest sign of the other admins.
@@ -75,7 +75,7 @@ func lastActive(tx *store.Tx, g *Group, h adminHistory, others []ident.AccountID
 }
 
 func (c *Engine) advise(tx *store.Tx, g *Group) (a Advice) {
-	if !g.Admin() || c.Stranded(g.ID) || c.Replaced(tx, g.ID) {
+	if !g.Admin() || c.Stranded(tx, g.ID) || c.Replaced(tx, g.ID) {
 		return a
 	}
 	h, ok := adminHistoryOf(tx, g)
@@ -83,7 +83,7 @@ func (c *Engine) advise(tx *store.Tx, g *Group) (a Advice) {
 		return a
 	}
 	subject, members := string(g.ID[:]), g.State.Members()
-	declined := unixms.Time(c.Core.Docs.Number(devicesync.GroupRolesDeclined, subject))
+	declined := unixms.Time(c.Core.Docs(tx).Number(devicesync.GroupRolesDeclined, subject))
 	for _, m := range members {
 		if at := h.Former[m.Account]; at > declined && c.Core.NowMS().Sub(at) < roleOfferLife {
 			a.Former = append(a.Former, m.Account)
@@ -91,7 +91,7 @@ func (c *Engine) advise(tx *store.Tx, g *Group) (a Advice) {
 	}
 	others := otherAdmins(g.State)
 	if len(others) == 0 {
-		a.SecondAdmin = len(members) >= largerGroup && len(a.Former) == 0 && !c.adminsChosen(g.ID)
+		a.SecondAdmin = len(members) >= largerGroup && len(a.Former) == 0 && !c.adminsChosen(tx, g.ID)
 		return a
 	}
 	// A device that was offline knows nothing about the time since it last had all commits.
@@ -102,16 +102,16 @@ func (c *Engine) advise(tx *store.Tx, g *Group) (a Advice) {
 	return a
 }
 
-func (c *Engine) adminsChosen(id ident.GroupID) bool {
-	b, _ := c.Core.Docs.Get(devicesync.GroupAdminsChosen, string(id[:]))
+func (c *Engine) adminsChosen(tx *store.Tx, id ident.GroupID) bool {
+	b, _ := c.Core.Docs(tx).Get(devicesync.GroupAdminsChosen, string(id[:]))
 	return devicesync.IsTrue(b)
 }
 
-func (c *Engine) setAdminsChosen(id ident.GroupID) error {
-	if c.adminsChosen(id) {
+func (c *Engine) setAdminsChosen(tx *store.Tx, id ident.GroupID) error {
+	if c.adminsChosen(tx, id) {
 		return nil
 	}
-	return c.Core.Docs.Set(c.Core.NowMS(), devicesync.GroupAdminsChosen, string(id[:]), devicesync.Bool(true))
+	return c.Core.Docs(tx).Set(c.Core.NowMS(), devicesync.GroupAdminsChosen, string(id[:]), devicesync.Bool(true))
 }
 
 // DismissAdvice ends the question for a second admin and the present offers of roles, on all devices of the account. Errors:
@@ -131,14 +131,14 @@ func (c *Engine) DismissAdvice(ctx context.Context, id ident.GroupID) error {
 		}
 		h, _ := adminHistoryOf(tx, g)
 		for _, who := range c.advise(tx, g).Former {
-			if err := c.Core.Docs.Raise(devicesync.GroupRolesDeclined, string(g.ID[:]), uint64(h.Former[who])); err != nil {
+			if err := c.Core.Docs(tx).Raise(devicesync.GroupRolesDeclined, string(g.ID[:]), uint64(h.Former[who])); err != nil {
 				return err
 			}
 		}
-		if err := c.setAdminsChosen(g.ID); err != nil {
+		if err := c.setAdminsChosen(tx, g.ID); err != nil {
 			return err
 		}
-		c.Changed(fx, g.ID)
+		c.Changed(tx, fx, g.ID)
 		return c.Core.SaveDocuments(tx)
 	})
 }
@@ -153,7 +153,7 @@ func (c *Engine) NoteAdmins(tx *store.Tx, fx *core.Effects, g *Group, b Before, 
 	d, err := g.State.Describe(e.Body)
 	ownRoleChange := err == nil && d.Kind == groups.KindRole && d.Author == c.Core.Me
 	if ownRoleChange && len(adminsOf(b.Members)) != len(adminsOf(g.State.Members())) {
-		if err := c.setAdminsChosen(g.ID); err != nil {
+		if err := c.setAdminsChosen(tx, g.ID); err != nil {
 			return err
 		}
 	}
@@ -171,7 +171,7 @@ func (c *Engine) NoteAdmins(tx *store.Tx, fx *core.Effects, g *Group, b Before, 
 	for _, id := range c.advise(tx, g).Former {
 		if g.State.Member(id).Joined == d.Index {
 			name := c.NameOf(tx, id)
-			c.EmitNotice(fx, g, name+" was an admin, and was readmitted as an ordinary member: promote them if you are sure "+
+			c.EmitNotice(tx, fx, g, name+" was an admin, and was readmitted as an ordinary member: promote them if you are sure "+
 				"that it is them", reason.Of(reason.GroupAdminReturned, "name", name))
 		}
 	}
@@ -279,7 +279,7 @@ func (c *Engine) learnAdmins(ctx context.Context, id ident.GroupID) error {
 			old, _ := markerAdmins.Note(tx, id)
 			h.Told = old.Told
 			markerAdmins.SetNote(tx, id, store.Held, h)
-			c.Changed(fx, id)
+			c.Changed(tx, fx, id)
 		}
 	})
 }
@@ -293,7 +293,7 @@ func (c *Engine) tellInactive(tx *store.Tx, fx *core.Effects, g *Group) {
 	}
 	h.Told = unixms.Of(a.InactiveSince)
 	markerAdmins.SetNote(tx, g.ID, store.Held, h)
-	c.EmitNotice(fx, g, fmt.Sprintf("no other admin has been active for %d days, so nobody would readmit this account if it "+
+	c.EmitNotice(tx, fx, g, fmt.Sprintf("no other admin has been active for %d days, so nobody would readmit this account if it "+
 		"lost its devices: promote an active member, or demote the other admins", c.Core.NowMS().Sub(h.Told)/Day),
 		reason.Of(reason.GroupAdminsInactive))
 }

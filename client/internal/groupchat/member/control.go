@@ -48,7 +48,7 @@ func dropControls(tx *store.Tx, to []ident.AccountID, obsolete func(*bodyv1.Body
 
 // dropRequests drops the queued requests for a group's keys. An admin who got one later would replace the keys in use.
 func (c *Engine) dropRequests(tx *store.Tx, id ident.GroupID) {
-	dropControls(tx, c.Admins(id), func(b *bodyv1.Body) bool {
+	dropControls(tx, c.Admins(tx, id), func(b *bodyv1.Body) bool {
 		return len(b.GetGroupReturn().GetRequest()) > 0 && bytes.Equal(b.GetGroupReturn().GetGroupId(), id[:])
 	})
 }

@@ -20,8 +20,8 @@ import (
 func (c *Engine) askForDeletions(tx *store.Tx, fx *core.Effects, g *Group) {
 	var recovered unixms.Time
 	c.Core.Keys.Read(func(s *account.State) { recovered = s.RecoveredAt() })
-	conversation := c.ConversationOf(g.ID)
-	if joined := c.Core.Millis(devicesync.GroupJoinedAt, string(conversation[:])); joined == 0 || joined > recovered {
+	conversation := c.ConversationOf(tx, g.ID)
+	if joined := c.Core.Millis(tx, devicesync.GroupJoinedAt, string(conversation[:])); joined == 0 || joined > recovered {
 		return
 	}
 	leg := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key(), SentAt: c.Core.NowMS()}

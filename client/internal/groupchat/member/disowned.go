@@ -11,8 +11,8 @@ import (
 )
 
 // Disowned reports whether the account has given up a successor that it founded. It must run inside a transaction.
-func (c *Engine) Disowned(id ident.GroupID) bool {
-	return c.Core.IsTrue(devicesync.GroupDisowned, string(id[:]))
+func (c *Engine) Disowned(tx *store.Tx, id ident.GroupID) bool {
+	return c.Core.IsTrue(tx, devicesync.GroupDisowned, string(id[:]))
 }
 
 // DisownSuccessors gives up the successors that the account founded while this device did not know of a removal on the lost
@@ -23,8 +23,8 @@ func (c *Engine) DisownSuccessors(tx *store.Tx, fx *core.Effects, a *account.Ado
 		return tx.Err()
 	}
 	for g := range c.Stored(tx) {
-		old, continues := c.StrandedPredecessor(g.ID)
-		if !continues || g.State == nil || g.Joined() != 1 || c.Disowned(g.ID) {
+		old, continues := c.StrandedPredecessor(tx, g.ID)
+		if !continues || g.State == nil || g.Joined() != 1 || c.Disowned(tx, g.ID) {
 			continue
 		}
 		if note, _ := TaskContinue.Note(tx, old); removal.Created < note.Since {
@@ -42,7 +42,7 @@ func (c *Engine) disown(tx *store.Tx, fx *core.Effects, g *Group, stranded ident
 	if err != nil {
 		return OrNoGroup(err)
 	}
-	if err := c.Core.Docs.Set(c.Core.NowMS(), devicesync.GroupDisowned, string(g.ID[:]), devicesync.Bool(true)); err != nil {
+	if err := c.Core.Docs(tx).Set(c.Core.NowMS(), devicesync.GroupDisowned, string(g.ID[:]), devicesync.Bool(true)); err != nil {
 		return err
 	}
 	dropInvitations(tx, g)
@@ -52,6 +52,6 @@ func (c *Engine) disown(tx *store.Tx, fx *core.Effects, g *Group, stranded ident
 	note, _ := TaskContinue.Note(tx, stranded)
 	note.Compared = 0
 	TaskContinue.SetNote(tx, stranded, c.Core.NowMS(), note)
-	c.Changed(fx, stranded)
+	c.Changed(tx, fx, stranded)
 	return errors.Join(c.Settle(tx, fx, old), c.Core.SaveDocuments(tx))
 }

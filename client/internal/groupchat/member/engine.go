@@ -114,7 +114,7 @@ func (c *Engine) GetOrNew(tx *store.Tx, id ident.GroupID) (*Group, error) {
 	if !errors.Is(err, fault.NotFound) {
 		return g, err
 	}
-	name, _ := c.Core.Docs.Get(devicesync.GroupName, string(id[:]))
+	name, _ := c.Core.Docs(tx).Get(devicesync.GroupName, string(id[:]))
 	return &Group{Group: store.Group{ID: id, Since: c.Core.NowMS(), Name: naming.Clean(string(name))},
 		View: membership.View{Status: membership.Outside}}, nil
 }
@@ -156,9 +156,9 @@ func (c *Engine) SaveState(tx *store.Tx, g *Group) {
 const RequestTimeout = 20 * time.Second
 
 // Changed announces, after the transaction, that the group's View has changed.
-func (c *Engine) Changed(fx *core.Effects, id ident.GroupID) {
-	conversation := c.ConversationOf(id)
-	_, continued := c.Linked(devicesync.GroupSuccessor, conversation)
+func (c *Engine) Changed(tx *store.Tx, fx *core.Effects, id ident.GroupID) {
+	conversation := c.ConversationOf(tx, id)
+	_, continued := c.Linked(tx, devicesync.GroupSuccessor, conversation)
 	if fx.Emitted(conversation) && !continued {
 		return
 	}

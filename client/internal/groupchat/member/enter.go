@@ -69,25 +69,25 @@ func (c *Engine) Enter(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State
 		c.replaceLeaf(tx, g.ID, firstLeaf, 0, new(uint32(firstLeaf)))
 	}
 	g.Record.Grant(me.Joined, me.Sign, now)
-	if have, _ := c.standing(g.ID); have != (devicesync.Standing{Status: devicesync.GroupJoined, Joined: me.Joined}) {
-		err := c.Core.Docs.Set(now, devicesync.GroupJoinedAt, string(g.ID[:]), devicesync.Uint(uint64(now)))
-		if err := errors.Join(err, c.RecordName(g.ID, s.Info().Name)); err != nil {
+	if have, _ := c.standing(tx, g.ID); have != (devicesync.Standing{Status: devicesync.GroupJoined, Joined: me.Joined}) {
+		err := c.Core.Docs(tx).Set(now, devicesync.GroupJoinedAt, string(g.ID[:]), devicesync.Uint(uint64(now)))
+		if err := errors.Join(err, c.RecordName(tx, g.ID, s.Info().Name)); err != nil {
 			return err
 		}
 	}
-	if err := c.WriteGroup(g); err != nil {
+	if err := c.WriteGroup(tx, g); err != nil {
 		return err
 	}
 	if err := c.Settle(tx, fx, g); err != nil {
 		return err
 	}
-	if err := errors.Join(c.ShareLookout(tx, g), c.setMissedFrom(g.ID, 0), c.Core.SaveDocuments(tx)); err != nil {
+	if err := errors.Join(c.ShareLookout(tx, g), c.setMissedFrom(tx, g.ID, 0), c.Core.SaveDocuments(tx)); err != nil {
 		return err
 	}
 	c.scheduleGroup(tx, g)
 	c.JudgeReturns(tx, g.ID)
 	c.CheckRecoveriesSoon(tx, g)
-	c.Changed(fx, g.ID)
+	c.Changed(tx, fx, g.ID)
 	return tx.Err()
 }
 
@@ -116,7 +116,7 @@ func (c *Engine) EraseKeys(tx *store.Tx, g *Group) error {
 	if !g.Record.Term.Ended() {
 		return tx.Err()
 	}
-	return c.writeSpare(g.ID, past, nil)
+	return c.writeSpare(tx, g.ID, past, nil)
 }
 
 // stopWork drops the tasks and links of a member, and fails its pending changes.

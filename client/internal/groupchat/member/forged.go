@@ -87,7 +87,7 @@ func (c *Engine) removeForged(tx *store.Tx, g *Group) error {
 // member before: then they may be genuine, and stay marked as unverified.
 func (c *Engine) forged(tx *store.Tx, fx *core.Effects, g *Group, id ident.AccountID) error {
 	if !g.State.WasMember(id) {
-		rows, err := tx.Messages(store.Query{Conversation: c.ConversationOf(g.ID).String()})
+		rows, err := tx.Messages(store.Query{Conversation: c.ConversationOf(tx, g.ID).String()})
 		if err != nil {
 			return err
 		}
@@ -103,6 +103,6 @@ func (c *Engine) forged(tx *store.Tx, fx *core.Effects, g *Group, id ident.Accou
 	if g.Admin() {
 		text += ", and is removed"
 	}
-	c.EmitNotice(fx, g, text, reason.Of(reason.GroupMemberForged, "name", core.Short(id)))
+	c.EmitNotice(tx, fx, g, text, reason.Of(reason.GroupMemberForged, "name", core.Short(id)))
 	return c.removeForged(tx, g)
 }

@@ -34,7 +34,7 @@ func (c *Engine) FindGap(tx *store.Tx, g *Group, at *Placed) error {
 		return nil
 	}
 	from, err := c.completeUntil(tx, g)
-	if earlier, ok := c.Linked(devicesync.GroupPredecessor, g.ID); ok && LastCurrent(tx, earlier) != 0 {
+	if earlier, ok := c.Linked(tx, devicesync.GroupPredecessor, g.ID); ok && LastCurrent(tx, earlier) != 0 {
 		from = at.Created
 	}
 	if err != nil || from == 0 || from >= at.Readable {
@@ -89,14 +89,14 @@ func (c *Engine) ShareGap(tx *store.Tx, g *Group) error {
 	if err != nil || LastCurrent(tx, g.ID) != 0 {
 		return err
 	}
-	return c.setMissedFrom(g.ID, from)
+	return c.setMissedFrom(tx, g.ID, from)
 }
 
-func (c *Engine) setMissedFrom(id ident.GroupID, from unixms.Time) error {
-	if c.Core.Millis(devicesync.GroupMissedFrom, string(id[:])) == from {
+func (c *Engine) setMissedFrom(tx *store.Tx, id ident.GroupID, from unixms.Time) error {
+	if c.Core.Millis(tx, devicesync.GroupMissedFrom, string(id[:])) == from {
 		return nil
 	}
-	return c.Core.Docs.Set(c.Core.NowMS(), devicesync.GroupMissedFrom, string(id[:]), devicesync.Uint(uint64(from)))
+	return c.Core.Docs(tx).Set(c.Core.NowMS(), devicesync.GroupMissedFrom, string(id[:]), devicesync.Uint(uint64(from)))
 }
 
 // noticeGap runs taskGap. It adds a notice where the missing messages would stand, unless the mailbox shows that there are none.
@@ -169,11 +169,11 @@ func (c *Engine) firstAfter(ctx context.Context, id ident.GroupID, missed Gap) (
 
 // completeUntil returns the time up to which this device has a group's messages, or gets them from the history backup.
 func (c *Engine) completeUntil(tx *store.Tx, g *Group) (unixms.Time, error) {
-	if noted := c.Core.Millis(devicesync.GroupMissedFrom, string(g.ID[:])); noted != 0 {
+	if noted := c.Core.Millis(tx, devicesync.GroupMissedFrom, string(g.ID[:])); noted != 0 {
 		return noted, nil
 	}
-	conversation := c.ConversationOf(g.ID)
-	until := c.Core.Millis(devicesync.GroupJoinedAt, string(conversation[:]))
+	conversation := c.ConversationOf(tx, g.ID)
+	until := c.Core.Millis(tx, devicesync.GroupJoinedAt, string(conversation[:]))
 	until = max(until, c.Hooks.RestoredUntil(tx))
 	rows, err := tx.Messages(store.Query{Conversation: conversation.String(), Newest: true, Limit: 100})
 	for _, m := range rows {

@@ -131,25 +131,25 @@ func (b *Before) Member(id ident.AccountID) *groups.Member {
 
 // TimerOf returns the lifetime of a group's messages in seconds, or 0 if they do not expire. Without the keys of a
 // membership, it is the last one that the account knew.
-func (c *Engine) TimerOf(g *Group) uint32 {
+func (c *Engine) TimerOf(tx *store.Tx, g *Group) uint32 {
 	switch {
 	case g.State != nil:
 		return min(g.State.Info().Timer, devicesync.MaxTimer)
 	case g.Lives():
-		return c.sharedTimer(g.ID)
+		return c.sharedTimer(tx, g.ID)
 	}
 	return 0
 }
 
-func (c *Engine) sharedTimer(id ident.GroupID) uint32 {
-	b, _ := c.Core.Docs.Get(devicesync.GroupTimer, string(id[:]))
+func (c *Engine) sharedTimer(tx *store.Tx, id ident.GroupID) uint32 {
+	b, _ := c.Core.Docs(tx).Get(devicesync.GroupTimer, string(id[:]))
 	return uint32(min(devicesync.AsUint(b), devicesync.MaxTimer))
 }
 
 // ShareTimer writes a group's timer to the groups document.
-func (c *Engine) ShareTimer(id ident.GroupID, seconds uint32) error {
-	if c.sharedTimer(id) == seconds {
+func (c *Engine) ShareTimer(tx *store.Tx, id ident.GroupID, seconds uint32) error {
+	if c.sharedTimer(tx, id) == seconds {
 		return nil
 	}
-	return c.Core.Docs.Set(c.Core.NowMS(), devicesync.GroupTimer, string(id[:]), devicesync.Uint(uint64(seconds)))
+	return c.Core.Docs(tx).Set(c.Core.NowMS(), devicesync.GroupTimer, string(id[:]), devicesync.Uint(uint64(seconds)))
 }

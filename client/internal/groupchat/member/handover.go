@@ -239,7 +239,7 @@ func (c *Engine) EnterHandedOver(h store.GroupHandover, s *groups.State, place P
 			return err
 		}
 		if role := s.Admission().LostRole; role != 0 && s.Member(c.Core.Me).Role < role && h.Welcome {
-			c.EmitNotice(fx, g, "this account had lost its keys and was readmitted as an ordinary member: "+
+			c.EmitNotice(tx, fx, g, "this account had lost its keys and was readmitted as an ordinary member: "+
 				"ask an admin to restore its role of "+string(RoleOf(role)), reason.Of(reason.GroupRoleLost))
 		}
 		if fresh {
@@ -280,7 +280,7 @@ func (c *Engine) ApplyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms
 		c.takeSharedReturn(tx, cp)
 		if here {
 			c.JudgeReturns(tx, cp.Group)
-			c.Changed(fx, cp.Group)
+			c.Changed(tx, fx, cp.Group)
 		}
 	case cp.Kind == account.GroupAsk && here:
 		taskAnswer.Set(tx, cp.Group, c.After(retry.Jitter(0, c.Core.Tunables.GroupAnswer)))

@@ -168,11 +168,11 @@ func (c *Engine) unpackOffer(tx *store.Tx, id ident.GroupID, packed []byte) (r m
 }
 
 // setPlainSpare writes spare keys to the field that siblings of release 0.4 and earlier read.
-func (c *Engine) setPlainSpare(id ident.GroupID, keys []byte) error {
-	if old, _ := c.Core.Docs.Get(devicesync.GroupSpare, string(id[:])); bytes.Equal(old, keys) {
+func (c *Engine) setPlainSpare(tx *store.Tx, id ident.GroupID, keys []byte) error {
+	if old, _ := c.Core.Docs(tx).Get(devicesync.GroupSpare, string(id[:])); bytes.Equal(old, keys) {
 		return nil
 	}
-	return c.Core.Docs.Set(c.Core.NowMS(), devicesync.GroupSpare, string(id[:]), keys)
+	return c.Core.Docs(tx).Set(c.Core.NowMS(), devicesync.GroupSpare, string(id[:]), keys)
 }
 
 // shareOffer queues an unanswered invitation for siblings of release 0.4 and earlier, which read no records.

@@ -25,8 +25,8 @@ const (
 )
 
 // askingSiblings returns the other devices whose marks show a pending request to join a group.
-func (c *Engine) askingSiblings(id ident.GroupID) (asking []ident.DeviceID) {
-	marks := c.Core.Docs.Elements(devicesync.GroupAsking, string(id[:]))
+func (c *Engine) askingSiblings(tx *store.Tx, id ident.GroupID) (asking []ident.DeviceID) {
+	marks := c.Core.Docs(tx).Elements(devicesync.GroupAsking, string(id[:]))
 	if len(marks) == 0 {
 		return nil
 	}
@@ -45,21 +45,21 @@ func (c *Engine) askingSiblings(id ident.GroupID) (asking []ident.DeviceID) {
 
 // ViewMarkedJoin returns the View of a group that the account asks to join only by a sibling's mark.
 func (c *Engine) ViewMarkedJoin(tx *store.Tx, id ident.GroupID) (View, bool) {
-	if len(c.askingSiblings(id)) == 0 {
+	if len(c.askingSiblings(tx, id)) == 0 {
 		return View{}, false
 	}
 	g, err := c.GetNewest(tx, id)
 	if !errors.Is(err, fault.NotFound) && (err != nil || g.Lives() || g.View.Status == membership.Invited) {
 		return View{}, false
 	}
-	raw, _ := c.Core.Docs.Get(devicesync.GroupName, string(id[:]))
+	raw, _ := c.Core.Docs(tx).Get(devicesync.GroupName, string(id[:]))
 	name := naming.Clean(string(raw))
 	return View{ID: id, Status: membership.Waiting, Name: name, Known: name}, true
 }
 
 // markedJoins returns the results of ViewMarkedJoin for all groups.
 func (c *Engine) markedJoins(tx *store.Tx) (views []View) {
-	for _, subject := range c.Core.Docs.Subjects(devicesync.Groups) {
+	for _, subject := range c.Core.Docs(tx).Subjects(devicesync.Groups) {
 		if len(subject) != len(ident.GroupID{}) {
 			continue
 		}
@@ -74,11 +74,11 @@ func (c *Engine) markedJoins(tx *store.Tx) (views []View) {
 func (c *Engine) CancelMarkedJoin(id ident.GroupID) (shown bool, err error) {
 	err = c.Core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		_, shown = c.ViewMarkedJoin(tx, id)
-		for _, device := range c.askingSiblings(id) {
-			if err := c.Core.Docs.Add(devicesync.GroupAsking, string(id[:]), append(device[:], markCanceled)); err != nil {
+		for _, device := range c.askingSiblings(tx, id) {
+			if err := c.Core.Docs(tx).Add(devicesync.GroupAsking, string(id[:]), append(device[:], markCanceled)); err != nil {
 				return err
 			}
-			c.Changed(fx, id)
+			c.Changed(tx, fx, id)
 		}
 		return c.Core.SaveDocuments(tx)
 	})
@@ -86,10 +86,10 @@ func (c *Engine) CancelMarkedJoin(id ident.GroupID) (shown bool, err error) {
 }
 
 // dropJoinMarks deletes the marks that begin with prefix: those of one device, or all.
-func (c *Engine) dropJoinMarks(id ident.GroupID, prefix []byte) (err error) {
-	for _, mark := range c.Core.Docs.Elements(devicesync.GroupAsking, string(id[:])) {
+func (c *Engine) dropJoinMarks(tx *store.Tx, id ident.GroupID, prefix []byte) (err error) {
+	for _, mark := range c.Core.Docs(tx).Elements(devicesync.GroupAsking, string(id[:])) {
 		if bytes.HasPrefix(mark, prefix) {
-			err = errors.Join(err, c.Core.Docs.Discard(devicesync.GroupAsking, string(id[:]), mark))
+			err = errors.Join(err, c.Core.Docs(tx).Discard(devicesync.GroupAsking, string(id[:]), mark))
 		}
 	}
 	return err

@@ -21,14 +21,14 @@ type Lookout struct {
 // LookoutOf returns a group's Lookout, or false if the device has nothing to look for. Without keys it is that of the
 // groups document.
 func (c *Engine) LookoutOf(tx *store.Tx, g *Group) (Lookout, bool) {
-	if !c.Followable(tx, g) || c.Stranded(g.ID) {
+	if !c.Followable(tx, g) || c.Stranded(tx, g.ID) {
 		return Lookout{}, false
 	}
 	if l, ok := TaskLookout.Note(tx, g.ID); ok {
 		return l, true
 	}
 	if g.State == nil {
-		return c.sharedLookout(g)
+		return c.sharedLookout(tx, g)
 	}
 	active := WatchOf(tx, g.ID).Active
 	return Lookout{Key: g.State.SuccessionKey().Encode(), Clear: succession.ClearAfter(active)}, active != 0
@@ -70,8 +70,8 @@ func (c *Engine) moveLookout(tx *store.Tx, g *Group, commit unixms.Time) {
 	}
 }
 
-func (c *Engine) sharedLookout(g *Group) (Lookout, bool) {
-	b, _ := c.Core.Docs.Get(devicesync.GroupLookout, string(g.ID[:]))
+func (c *Engine) sharedLookout(tx *store.Tx, g *Group) (Lookout, bool) {
+	b, _ := c.Core.Docs(tx).Get(devicesync.GroupLookout, string(g.ID[:]))
 	if len(b) != groups.SuccessionKeySize+8 {
 		return Lookout{}, false
 	}
@@ -82,9 +82,9 @@ func (c *Engine) sharedLookout(g *Group) (Lookout, bool) {
 // for each generation, because the nodes would see all members write to their mailboxes right after a commit.
 func (c *Engine) ShareLookout(tx *store.Tx, g *Group) error {
 	l, ok := c.LookoutOf(tx, g)
-	if shared, _ := c.sharedLookout(g); !ok || slices.Equal(shared.Key, l.Key) {
+	if shared, _ := c.sharedLookout(tx, g); !ok || slices.Equal(shared.Key, l.Key) {
 		return nil
 	}
-	return c.Core.Docs.Set(c.Core.NowMS(), devicesync.GroupLookout, string(g.ID[:]),
+	return c.Core.Docs(tx).Set(c.Core.NowMS(), devicesync.GroupLookout, string(g.ID[:]),
 		slices.Concat(l.Key, devicesync.Uint(uint64(l.Clear))))
 }

@@ -63,7 +63,7 @@ func (c *Engine) AddNotice(tx *store.Tx, fx *core.Effects, g *Group, id ident.Me
 	if !c.Shown(tx, g.ID) || c.recreates(tx, g, n) {
 		return
 	}
-	conversation := c.ConversationOf(g.ID)
+	conversation := c.ConversationOf(tx, g.ID)
 	body, err := proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Notice{Notice: n}})
 	if err != nil {
 		c.Core.Log.Debug("notice dropped", "error", err) // the log ensures that names are UTF-8
@@ -71,7 +71,7 @@ func (c *Engine) AddNotice(tx *store.Tx, fx *core.Effects, g *Group, id ident.Me
 	}
 	m := store.Message{ID: id, Conversation: conversation.String(), Text: c.Convs.NoticeText(tx, conv.NoticeOf(n)),
 		Body: body, SentAt: at, ReceivedAt: unixms.Of(fx.Now),
-		HandedOut: true, Notice: true, MailboxSeq: c.Position(g.ID, max(seq, 1))} // 0 would mean unsent
+		HandedOut: true, Notice: true, MailboxSeq: c.Position(tx, g.ID, max(seq, 1))} // 0 would mean unsent
 	switch {
 	case len(n.GetBy()) > 0:
 		m.Sender = ident.AccountID(n.GetBy())
@@ -86,7 +86,7 @@ func (c *Engine) AddNotice(tx *store.Tx, fx *core.Effects, g *Group, id ident.Me
 
 // recreates reports whether a notice says only that a stranded group's successor has got its members back.
 func (c *Engine) recreates(tx *store.Tx, g *Group, n *bodyv1.Notice) bool {
-	earlier, ok := c.StrandedPredecessor(g.ID)
+	earlier, ok := c.StrandedPredecessor(tx, g.ID)
 	if !ok {
 		return false
 	}

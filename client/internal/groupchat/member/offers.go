@@ -18,7 +18,7 @@ const maxWaiting = 64
 func (c *Engine) OfferOf(tx *store.Tx, in *groups.Invitation, at unixms.Time) membership.Offer {
 	p, err := c.People.Get(tx, in.Inviter)
 	return membership.Offer{Invitation: membership.InvitationOf(in), At: at, ByContact: err == nil && p.Approved,
-		ByAdmin: slices.Contains(c.Admins(in.Group), in.Inviter)}
+		ByAdmin: slices.Contains(c.Admins(tx, in.Group), in.Inviter)}
 }
 
 // boundOffers drops the oldest invitations beyond maxWaiting in the class (contact or stranger) of the invitation to
@@ -42,7 +42,7 @@ func (c *Engine) boundOffers(tx *store.Tx, fx *core.Effects, came *Group) error 
 }
 
 // Blocked reports whether an offer was sent while its sender was blocked.
-func (c *Engine) Blocked(o membership.Offer) bool {
-	block := c.People.Block(o.From)
+func (c *Engine) Blocked(tx *store.Tx, o membership.Offer) bool {
+	block := c.People.Block(tx, o.From)
 	return block.Cuts() && block.Covers(o.At)
 }

@@ -52,7 +52,7 @@ func (c *Engine) NoteReach(tx *store.Tx, fx *core.Effects, g *Group, id ident.Ac
 		return tx.Err()
 	}
 	markerSent.For(id).SetNote(tx, g.ID, store.Held, sentNote{in.Serial, reach})
-	c.Changed(fx, g.ID)
+	c.Changed(tx, fx, g.ID)
 	return tx.Err()
 }
 

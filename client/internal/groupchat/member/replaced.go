@@ -42,7 +42,7 @@ func (c *Engine) Followable(tx *store.Tx, g *Group) bool {
 
 // settlePredecessor lets the predecessor of a group that is first stored hand on its work.
 func (c *Engine) settlePredecessor(tx *store.Tx, fx *core.Effects, g *Group) error {
-	id, ok := c.Linked(devicesync.GroupPredecessor, g.ID)
+	id, ok := c.Linked(tx, devicesync.GroupPredecessor, g.ID)
 	if !ok {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (c *Engine) handOn(tx *store.Tx, fx *core.Effects, g *Group) {
 		return
 	}
 	excluded := exclusions{Until: c.Core.NowMS(), Accounts: removedByAdmin(tx, g)}
-	for _, id := range c.Core.Docs.Subjects(devicesync.Scheduled) {
+	for _, id := range c.Core.Docs(tx).Subjects(devicesync.Scheduled) {
 		excluded.Scheduled = append(excluded.Scheduled, []byte(id))
 	}
 	markerReplaced.SetNote(tx, g.ID, store.Held, excluded)
@@ -67,7 +67,7 @@ func (c *Engine) handOn(tx *store.Tx, fx *core.Effects, g *Group) {
 	successor := c.Newest(tx, g.ID)
 	tx.RedirectGroupDeliveries(g.ID, successor)
 	c.ContinueSoon(tx, g.ID)
-	c.Changed(fx, successor)
+	c.Changed(tx, fx, successor)
 }
 
 // removedByAdmin returns the accounts that an admin has put out of g or is about to, or nil for any other member.
@@ -118,7 +118,7 @@ func (c *Engine) CancelChanges(tx *store.Tx, fx *core.Effects, g *Group) {
 func (c *Engine) CheckAudience(tx *store.Tx, g *Group, leg store.Delivery) error {
 	id := g.ID
 	for range maxSuccessors {
-		earlier, ok := c.Linked(devicesync.GroupPredecessor, id)
+		earlier, ok := c.Linked(tx, devicesync.GroupPredecessor, id)
 		if !ok {
 			break
 		}

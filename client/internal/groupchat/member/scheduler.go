@@ -45,7 +45,7 @@ func (k *scheduler) sleep(ctx context.Context, scheduled <-chan struct{}, d time
 func (c *Engine) resumeGroups() error {
 	return c.Core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		ids := tx.GroupIDs()
-		for _, subject := range c.Core.Docs.Subjects(devicesync.Groups) {
+		for _, subject := range c.Core.Docs(tx).Subjects(devicesync.Groups) {
 			if len(subject) == len(ident.GroupID{}) && !slices.Contains(ids, ident.GroupID([]byte(subject))) {
 				ids = append(ids, ident.GroupID([]byte(subject)))
 			}
@@ -61,7 +61,7 @@ func (c *Engine) resumeGroups() error {
 
 func (c *Engine) resumeGroup(tx *store.Tx, fx *core.Effects, id ident.GroupID) error {
 	me := c.Core.Keys.Device() // its marks are from before the upgrade
-	if err := errors.Join(c.dropJoinMarks(id, me[:]), c.mergeDocument(tx, fx, id)); err != nil {
+	if err := errors.Join(c.dropJoinMarks(tx, id, me[:]), c.mergeDocument(tx, fx, id)); err != nil {
 		return err
 	}
 	g, err := c.Get(tx, id)
@@ -110,7 +110,7 @@ func (c *Engine) RunIfUnchanged(e store.GroupTask, f func(*store.Tx, *core.Effec
 		if err != nil {
 			return err
 		}
-		c.Changed(fx, e.Group)
+		c.Changed(tx, fx, e.Group)
 		if err := f(tx, fx, g); err != nil {
 			return err
 		}
@@ -261,7 +261,7 @@ func (c *Engine) CountBusy(tx *store.Tx) int {
 		}
 	}
 	for g := range c.Stored(tx) {
-		if c.Stranded(g.ID) {
+		if c.Stranded(tx, g.ID) {
 			continue
 		}
 		_, joins := g.Due(membership.SelfJoin)

@@ -63,7 +63,7 @@ func (c *Engine) Settle(tx *store.Tx, fx *core.Effects, g *Group) error {
 		return c.forgetGroup(tx, fx, g)
 	}
 	if g.View.Status == membership.Joined && was.Status != membership.Joined { // the sibling that asked may stay offline
-		if err := c.dropJoinMarks(g.ID, nil); err != nil {
+		if err := c.dropJoinMarks(tx, g.ID, nil); err != nil {
 			return err
 		}
 	}
@@ -173,7 +173,7 @@ func (c *Engine) announce(tx *store.Tx, fx *core.Effects, g *Group, was membersh
 		g.Since = offer.At
 	}
 	c.Save(tx, g)
-	c.Changed(fx, g.ID)
+	c.Changed(tx, fx, g.ID)
 	if stored == nil {
 		if err := c.settlePredecessor(tx, fx, g); err != nil {
 			return err
@@ -182,7 +182,7 @@ func (c *Engine) announce(tx *store.Tx, fx *core.Effects, g *Group, was membersh
 	before, _ := membership.Decode(stored) // a new group has had no attempts
 	for id, a := range g.Record.Attempts {
 		if old, known := before.Attempts[id]; known && old.Failure == "" && a.Failure != "" {
-			c.EmitNotice(fx, g, "cannot join: "+a.Failure,
+			c.EmitNotice(tx, fx, g, "cannot join: "+a.Failure,
 				reason.Of(reason.GroupJoinFailed, "cause", errors.New(a.Failure)))
 			break
 		}
@@ -212,7 +212,7 @@ func (c *Engine) forgetGroup(tx *store.Tx, fx *core.Effects, g *Group) error {
 		c.Convs.ConversationChanged(fx, g.ID.String())
 	}
 	tx.DropGroup(g.ID)
-	c.Changed(fx, g.ID)
+	c.Changed(tx, fx, g.ID)
 	return tx.Err()
 }
 
@@ -220,7 +220,7 @@ func (c *Engine) forgetGroup(tx *store.Tx, fx *core.Effects, g *Group) error {
 // or to rejoin, or to continue them.
 func (c *Engine) CountAwaitingAdmission(tx *store.Tx) (n int) {
 	for g := range c.Stored(tx) {
-		if c.Stranded(g.ID) || g.Asked() || g.View.Status == membership.Returning && g.AwaitsWelcome() {
+		if c.Stranded(tx, g.ID) || g.Asked() || g.View.Status == membership.Returning && g.AwaitsWelcome() {
 			n += tx.CountGroupDeliveries(g.ID)
 		}
 	}

@@ -25,7 +25,7 @@ func (c *Engine) Merged(tx *store.Tx, fx *core.Effects, id ident.GroupID) {
 	if err := c.mergeDocument(tx, fx, id); err != nil {
 		c.Core.Log.Error("group not synchronized", "error", err)
 	}
-	c.Changed(fx, id)
+	c.Changed(tx, fx, id)
 	c.WakeScheduler()
 }
 
@@ -40,27 +40,27 @@ func (c *Engine) mergeDocument(tx *store.Tx, fx *core.Effects, id ident.GroupID)
 
 // ReadTerm adds the facts of the groups document to g's record.
 func (c *Engine) ReadTerm(tx *store.Tx, g *Group) {
-	encoded, _ := c.Core.Docs.Get(devicesync.GroupTerm, string(g.ID[:]))
+	encoded, _ := c.Core.Docs(tx).Get(devicesync.GroupTerm, string(g.ID[:]))
 	epoch := g.Record.Term.Epoch
 	g.Record = membership.Merge(g.Record, membership.Record{Term: membership.DecodeTerm(encoded)})
 	// A standing has no epoch, so one that comes with a new epoch may be about a lost log.
-	if s, ok := c.standing(g.ID); ok && g.Record.Term.Epoch == epoch {
-		g.Record.ReadStanding(s, c.recordedPast(g.ID), c.Local(tx, g), c.Core.NowMS())
+	if s, ok := c.standing(tx, g.ID); ok && g.Record.Term.Epoch == epoch {
+		g.Record.ReadStanding(s, c.recordedPast(tx, g.ID), c.Local(tx, g), c.Core.NowMS())
 	}
 }
 
-func (c *Engine) standing(id ident.GroupID) (devicesync.Standing, bool) {
-	b, _ := c.Core.Docs.Get(devicesync.GroupStanding, string(id[:]))
+func (c *Engine) standing(tx *store.Tx, id ident.GroupID) (devicesync.Standing, bool) {
+	b, _ := c.Core.Docs(tx).Get(devicesync.GroupStanding, string(id[:]))
 	return devicesync.UnpackStanding(b)
 }
 
 // SetStanding writes the account's standing in a group to the groups document.
-func (c *Engine) SetStanding(id ident.GroupID, s devicesync.Standing) error {
-	return c.Core.Docs.Set(c.Core.NowMS(), devicesync.GroupStanding, string(id[:]), s.Pack())
+func (c *Engine) SetStanding(tx *store.Tx, id ident.GroupID, s devicesync.Standing) error {
+	return c.Core.Docs(tx).Set(c.Core.NowMS(), devicesync.GroupStanding, string(id[:]), s.Pack())
 }
 
-func (c *Engine) recordedPast(id ident.GroupID) ident.GroupGeneration {
-	b, _ := c.Core.Docs.Get(devicesync.GroupPast, string(id[:]))
+func (c *Engine) recordedPast(tx *store.Tx, id ident.GroupID) ident.GroupGeneration {
+	b, _ := c.Core.Docs(tx).Get(devicesync.GroupPast, string(id[:]))
 	return ident.GroupGeneration(devicesync.AsUint(b))
 }
 
@@ -71,40 +71,40 @@ func (c *Engine) writeTerm(tx *store.Tx, g *Group) error {
 	if !ok {
 		return c.Core.SaveDocuments(tx)
 	}
-	err := c.Core.Docs.Exceed(devicesync.GroupTerm, subject, term.Encode())
-	if _, named := c.Core.Docs.Get(devicesync.GroupName, subject); !named && g.Name != "" {
-		err = errors.Join(err, c.Core.Docs.Set(now, devicesync.GroupName, subject, devicesync.Text(g.Name)))
+	err := c.Core.Docs(tx).Exceed(devicesync.GroupTerm, subject, term.Encode())
+	if _, named := c.Core.Docs(tx).Get(devicesync.GroupName, subject); !named && g.Name != "" {
+		err = errors.Join(err, c.Core.Docs(tx).Set(now, devicesync.GroupName, subject, devicesync.Text(g.Name)))
 	}
-	if term.Past > c.recordedPast(g.ID) {
-		err = errors.Join(err, c.Core.Docs.Set(now, devicesync.GroupPast, subject, devicesync.Uint(uint64(term.Past))))
+	if term.Past > c.recordedPast(tx, g.ID) {
+		err = errors.Join(err, c.Core.Docs(tx).Set(now, devicesync.GroupPast, subject, devicesync.Uint(uint64(term.Past))))
 	}
-	switch have, _ := c.standing(g.ID); {
+	switch have, _ := c.standing(tx, g.ID); {
 	case have.Status == devicesync.GroupDeclined && term.Ended():
 	case term.Phase == membership.TermOpen && term.Epoch == 0 && g.State == nil && !g.AwaitsWelcome():
 		// A sibling of an earlier release that awaits the outcome of its join would discard its keys on reading this.
 	default:
-		err = errors.Join(err, c.SetStanding(g.ID, want))
+		err = errors.Join(err, c.SetStanding(tx, g.ID, want))
 	}
 	return errors.Join(err, c.Core.SaveDocuments(tx))
 }
 
 // RecordName records the group's name at the time of joining, or the name that the user gave it.
-func (c *Engine) RecordName(id ident.GroupID, name string) error {
-	return c.Core.Docs.Set(c.Core.NowMS(), devicesync.GroupKnown, string(id[:]), devicesync.Text(name))
+func (c *Engine) RecordName(tx *store.Tx, id ident.GroupID, name string) error {
+	return c.Core.Docs(tx).Set(c.Core.NowMS(), devicesync.GroupKnown, string(id[:]), devicesync.Text(name))
 }
 
 // WriteGroup updates the group's name, timer, admins and spare keys in the groups document. A device without keys
 // uses them to show the group, to ask for keys, and to recover if there is no admin to ask.
-func (c *Engine) WriteGroup(g *Group) error {
-	if err := c.writeSpare(g.ID, g.State.Generation(), g.State.Spare()); err != nil {
+func (c *Engine) WriteGroup(tx *store.Tx, g *Group) error {
+	if err := c.writeSpare(tx, g.ID, g.State.Generation(), g.State.Spare()); err != nil {
 		return err
 	}
-	if err := c.ShareTimer(g.ID, c.TimerOf(g)); err != nil {
+	if err := c.ShareTimer(tx, g.ID, c.TimerOf(tx, g)); err != nil {
 		return err
 	}
 	subject := string(g.ID[:])
-	if b, _ := c.Core.Docs.Get(devicesync.GroupName, subject); string(b) != g.State.Info().Name {
-		if err := c.Core.Docs.Set(c.Core.NowMS(), devicesync.GroupName, subject,
+	if b, _ := c.Core.Docs(tx).Get(devicesync.GroupName, subject); string(b) != g.State.Info().Name {
+		if err := c.Core.Docs(tx).Set(c.Core.NowMS(), devicesync.GroupName, subject,
 			devicesync.Text(g.State.Info().Name)); err != nil {
 			return err
 		}
@@ -116,17 +116,17 @@ func (c *Engine) WriteGroup(g *Group) error {
 		}
 	}
 	var known []string
-	for _, b := range c.Core.Docs.Elements(devicesync.GroupAdmins, subject) {
+	for _, b := range c.Core.Docs(tx).Elements(devicesync.GroupAdmins, subject) {
 		known = append(known, string(b))
 		if !slices.Contains(admins, string(b)) {
-			if err := c.Core.Docs.Discard(devicesync.GroupAdmins, subject, b); err != nil {
+			if err := c.Core.Docs(tx).Discard(devicesync.GroupAdmins, subject, b); err != nil {
 				return err
 			}
 		}
 	}
 	for _, id := range admins {
 		if !slices.Contains(known, id) {
-			err := c.Core.Docs.Add(devicesync.GroupAdmins, subject, []byte(id))
+			err := c.Core.Docs(tx).Add(devicesync.GroupAdmins, subject, []byte(id))
 			// Limited: the entry is full of forged devices. Other admins remain.
 			if err != nil && !errors.Is(err, fault.Limited) {
 				return err
@@ -179,7 +179,7 @@ func (c *Engine) mergeRecord(tx *store.Tx, fx *core.Effects, id ident.GroupID, r
 		return err
 	}
 	g.Record = membership.Merge(g.Record, r)
-	g.Record.Drop(c.Blocked) // the sibling may not have seen the block yet
+	g.Record.Drop(func(o membership.Offer) bool { return c.Blocked(tx, o) }) // the sibling may not have seen the block yet
 	return c.Settle(tx, fx, g)
 }
 

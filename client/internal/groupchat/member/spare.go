@@ -39,13 +39,13 @@ func (v spareValue) encode() []byte {
 }
 
 // spareValue returns a group's spare keys. Earlier releases write only devicesync.GroupSpare.
-func (c *Engine) spareValue(id ident.GroupID) (v spareValue) {
-	b, _ := c.Core.Docs.Get(devicesync.GroupOrderedSpare, string(id[:]))
+func (c *Engine) spareValue(tx *store.Tx, id ident.GroupID) (v spareValue) {
+	b, _ := c.Core.Docs(tx).Get(devicesync.GroupOrderedSpare, string(id[:]))
 	s := cryptobyte.String(b)
 	if s.ReadUint32(&v.epoch) && s.ReadUint32((*uint32)(&v.generation)) && s.ReadUint32(&v.revision) {
 		v.keys = s
 	}
-	plain, _ := c.Core.Docs.Get(devicesync.GroupSpare, string(id[:]))
+	plain, _ := c.Core.Docs(tx).Get(devicesync.GroupSpare, string(id[:]))
 	first, err := groups.DecodeSpare(plain[:min(len(plain), groups.SpareSize)])
 	if err != nil || bytes.Equal(plain, v.keys) {
 		return v
@@ -58,27 +58,27 @@ func (c *Engine) spareValue(id ident.GroupID) (v spareValue) {
 
 // writeSpare stores a generation's spare keys in the groups document, or removes them if want is empty. Keys
 // of a later generation are kept: another device is ahead, or a commit is in flight.
-func (c *Engine) writeSpare(id ident.GroupID, generation ident.GroupGeneration, want []byte) error {
-	v := c.spareValue(id)
+func (c *Engine) writeSpare(tx *store.Tx, id ident.GroupID, generation ident.GroupGeneration, want []byte) error {
+	v := c.spareValue(tx, id)
 	if v.generation > generation {
 		return nil
 	}
 	if len(want) > 0 && bytes.HasPrefix(v.keys, want) || len(want)+len(v.keys) == 0 {
-		return c.setPlainSpare(id, v.keys)
+		return c.setPlainSpare(tx, id, v.keys)
 	}
-	return c.setSpare(id, generation, want)
+	return c.setSpare(tx, id, generation, want)
 }
 
-func (c *Engine) setSpare(id ident.GroupID, generation ident.GroupGeneration, keys []byte) error {
-	v := c.spareValue(id)
+func (c *Engine) setSpare(tx *store.Tx, id ident.GroupID, generation ident.GroupGeneration, keys []byte) error {
+	v := c.spareValue(tx, id)
 	if generation < v.generation {
 		v.epoch++
 	}
 	v.generation, v.revision, v.keys = generation, v.revision+1, keys
-	if err := c.Core.Docs.Exceed(devicesync.GroupOrderedSpare, string(id[:]), v.encode()); err != nil {
+	if err := c.Core.Docs(tx).Exceed(devicesync.GroupOrderedSpare, string(id[:]), v.encode()); err != nil {
 		return err
 	}
-	return c.setPlainSpare(id, keys)
+	return c.setPlainSpare(tx, id, keys)
 }
 
 // SpareAhead stores the spare keys of the generation that p starts next to the current ones, before p is
@@ -88,7 +88,7 @@ func (c *Engine) SpareAhead(tx *store.Tx, g *Group, p *groups.Proposal) error {
 		commit.Generation == g.State.Generation() {
 		return err
 	}
-	if c.spareValue(g.ID).generation > g.State.Generation() && !c.Core.SuspectsRestore(tx) {
+	if c.spareValue(tx, g.ID).generation > g.State.Generation() && !c.Core.SuspectsRestore(tx) {
 		return nil // this device lags behind the log, so the commit will fail
 	}
 	after := g.State.Clone()
@@ -100,7 +100,7 @@ func (c *Engine) SpareAhead(tx *store.Tx, g *Group, p *groups.Proposal) error {
 		return err
 	}
 	if ahead := after.Spare(); ahead != nil {
-		if err := c.setSpare(g.ID, g.State.Generation(), append(g.State.Spare(), ahead...)); err != nil {
+		if err := c.setSpare(tx, g.ID, g.State.Generation(), append(g.State.Spare(), ahead...)); err != nil {
 			return err
 		}
 	}
@@ -108,8 +108,8 @@ func (c *Engine) SpareAhead(tx *store.Tx, g *Group, p *groups.Proposal) error {
 }
 
 // Spares returns a group's spare keys from the document, oldest first. It must run inside a transaction.
-func (c *Engine) Spares(id ident.GroupID) (out []*groups.Spare) {
-	for b := c.spareValue(id).keys; len(b) >= groups.SpareSize; b = b[groups.SpareSize:] {
+func (c *Engine) Spares(tx *store.Tx, id ident.GroupID) (out []*groups.Spare) {
+	for b := c.spareValue(tx, id).keys; len(b) >= groups.SpareSize; b = b[groups.SpareSize:] {
 		if p, err := groups.DecodeSpare(b[:groups.SpareSize]); err == nil && p.Group() == id &&
 			p.Self() == c.Core.Me {
 			out = append(out, p)

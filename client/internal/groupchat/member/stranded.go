@@ -58,10 +58,10 @@ type Stranding struct {
 func (c *Engine) NoteRoot(tx *store.Tx, _ *core.Effects) error {
 	root := c.Core.ClusterFile().RootKey()
 	for g := range c.Stored(tx) {
-		if _, noted := c.Core.Docs.Get(devicesync.GroupRoot, string(g.ID[:])); noted {
+		if _, noted := c.Core.Docs(tx).Get(devicesync.GroupRoot, string(g.ID[:])); noted {
 			continue
 		}
-		if err := c.Core.Docs.Set(c.Core.NowMS(), devicesync.GroupRoot, string(g.ID[:]), root[:]); err != nil {
+		if err := c.Core.Docs(tx).Set(c.Core.NowMS(), devicesync.GroupRoot, string(g.ID[:]), root[:]); err != nil {
 			return err
 		}
 	}
@@ -69,8 +69,8 @@ func (c *Engine) NoteRoot(tx *store.Tx, _ *core.Effects) error {
 }
 
 // Stranded reports whether a group is stranded. It must run inside a transaction.
-func (c *Engine) Stranded(id ident.GroupID) bool {
-	noted, ok := c.Core.Docs.Get(devicesync.GroupRoot, string(id[:]))
+func (c *Engine) Stranded(tx *store.Tx, id ident.GroupID) bool {
+	noted, ok := c.Core.Docs(tx).Get(devicesync.GroupRoot, string(id[:]))
 	root := c.Core.ClusterFile().RootKey()
 	return ok && !bytes.Equal(noted, root[:]) && c.Core.ContinuedAt() != 0
 }
@@ -80,8 +80,8 @@ func (c *Engine) IsStranded(id ident.GroupID) (stranded bool) {
 	if c.Core.ContinuedAt() == 0 {
 		return false
 	}
-	_ = c.Core.View(func(*store.Tx) error {
-		stranded = c.Stranded(id)
+	_ = c.Core.View(func(tx *store.Tx) error {
+		stranded = c.Stranded(tx, id)
 		return nil
 	})
 	return stranded
@@ -90,7 +90,7 @@ func (c *Engine) IsStranded(id ident.GroupID) (stranded bool) {
 // StrandedMailboxes returns the mailboxes of the stranded groups.
 func (c *Engine) StrandedMailboxes(tx *store.Tx) (all []ident.MailboxID) {
 	for _, id := range tx.GroupIDs() {
-		if c.Stranded(id) {
+		if c.Stranded(tx, id) {
 			all = append(all, c.MailboxID(id))
 		}
 	}
@@ -98,19 +98,19 @@ func (c *Engine) StrandedMailboxes(tx *store.Tx) (all []ident.MailboxID) {
 }
 
 // StrandedPredecessor returns the stranded group that a group continues, or false.
-func (c *Engine) StrandedPredecessor(id ident.GroupID) (ident.GroupID, bool) {
-	earlier, ok := c.Linked(devicesync.GroupPredecessor, id)
-	return earlier, ok && c.Stranded(earlier) && !c.Stranded(id)
+func (c *Engine) StrandedPredecessor(tx *store.Tx, id ident.GroupID) (ident.GroupID, bool) {
+	earlier, ok := c.Linked(tx, devicesync.GroupPredecessor, id)
+	return earlier, ok && c.Stranded(tx, earlier) && !c.Stranded(tx, id)
 }
 
 // Strand starts TaskContinue for a stranded group, once. Its pending removals carry over, and other changes fail.
 func (c *Engine) Strand(tx *store.Tx, fx *core.Effects, g *Group) {
-	if !g.Lives() || !c.Stranded(g.ID) || TaskContinue.Has(tx, g.ID) {
+	if !g.Lives() || !c.Stranded(tx, g.ID) || TaskContinue.Has(tx, g.ID) {
 		return
 	}
 	now := c.Core.NowMS()
 	note := Continuation{Since: now, Excluded: beingRemoved(tx, g), Pinned: map[ident.AccountID][]byte{}}
-	for _, admin := range c.Admins(g.ID) {
+	for _, admin := range c.Admins(tx, g.ID) {
 		if chain, _, _ := c.Chain(tx, admin); chain != nil {
 			hash := chain.Head().Hash()
 			note.Pinned[admin] = hash[:]
@@ -135,7 +135,7 @@ func (c *Engine) Strand(tx *store.Tx, fx *core.Effects, g *Group) {
 	}
 	g.Warning = ""
 	c.Save(tx, g)
-	c.Changed(fx, g.ID)
+	c.Changed(tx, fx, g.ID)
 }
 
 // ContinueSoon makes the TaskContinue of a stranded group due.
@@ -158,7 +158,7 @@ func (c *Engine) MembersContinueFrom() unixms.Time {
 }
 
 func (c *Engine) strandingOf(tx *store.Tx, g *Group) *Stranding {
-	if !g.Lives() || !c.Stranded(g.ID) {
+	if !g.Lives() || !c.Stranded(tx, g.ID) {
 		return nil
 	}
 	s := &Stranding{MembersFrom: c.MembersContinueFrom().Time()}
@@ -175,7 +175,7 @@ func (g *Group) Includes(id ident.AccountID) bool {
 
 // checkContinued fails while the successor of a stranded group may have a member who was removed from that.
 func (c *Engine) checkContinued(tx *store.Tx, g *Group) error {
-	earlier, ok := c.StrandedPredecessor(g.ID)
+	earlier, ok := c.StrandedPredecessor(tx, g.ID)
 	if !ok {
 		return nil
 	}
@@ -198,7 +198,7 @@ func (c *Engine) AdmittedAfter(recovery *account.Cert) (admitted bool) {
 			return nil
 		}
 		for g := range c.Stored(tx) {
-			if g.State == nil || !c.Stranded(g.ID) {
+			if g.State == nil || !c.Stranded(tx, g.ID) {
 				continue
 			}
 			m := g.State.Member(recovery.Account)

@@ -37,7 +37,7 @@ func (box *Mailbox) MemberSubscription(tx *store.Tx) (p Subscription, err error)
 		return p, err
 	}
 	switch {
-	case box.c.Stranded(g.ID):
+	case box.c.Stranded(tx, g.ID):
 	case g.State != nil:
 		p = Subscription{Namespaces: Namespaces, Key: g.State.ReadKey(), Cursor: g.Cursor}
 		if key, ok := box.aheadOf(g.State.Generation()); ok {
@@ -213,7 +213,7 @@ var adminNamespaces = []envelope.Namespace{envelope.GroupLeaves, envelope.GroupA
 // AdminSubscription returns the subscription to the requests for the admins, which is empty unless the account is one.
 func (box *Mailbox) AdminSubscription(tx *store.Tx) (p Subscription, err error) {
 	g, err := box.c.Get(tx, box.Group)
-	if err != nil || !g.Admin() || box.c.Stranded(g.ID) {
+	if err != nil || !g.Admin() || box.c.Stranded(tx, g.ID) {
 		return p, err
 	}
 	key, _ := g.State.AdminKey()

@@ -19,9 +19,9 @@ const (
 )
 
 // Linked returns the successor or predecessor that field f of the groups document names for a group, or false.
-func (c *Engine) Linked(f devicesync.Field, id ident.GroupID) (ident.GroupID, bool) {
-	b, _ := c.Core.Docs.Get(f, string(id[:]))
-	if len(b) != len(id) || f == devicesync.GroupSuccessor && c.Disowned(ident.GroupID(b)) {
+func (c *Engine) Linked(tx *store.Tx, f devicesync.Field, id ident.GroupID) (ident.GroupID, bool) {
+	b, _ := c.Core.Docs(tx).Get(f, string(id[:]))
+	if len(b) != len(id) || f == devicesync.GroupSuccessor && c.Disowned(tx, ident.GroupID(b)) {
 		return id, false
 	}
 	return ident.GroupID(b), true
@@ -29,9 +29,9 @@ func (c *Engine) Linked(f devicesync.Field, id ident.GroupID) (ident.GroupID, bo
 
 // origin returns the ID of a group's conversation, and the number of take-overs since it began. It must run inside a
 // transaction.
-func (c *Engine) origin(id ident.GroupID) (first ident.GroupID, depth int) {
+func (c *Engine) origin(tx *store.Tx, id ident.GroupID) (first ident.GroupID, depth int) {
 	for ; depth < maxSuccessors; depth++ {
-		earlier, ok := c.Linked(devicesync.GroupPredecessor, id)
+		earlier, ok := c.Linked(tx, devicesync.GroupPredecessor, id)
 		if !ok {
 			break
 		}
@@ -41,21 +41,21 @@ func (c *Engine) origin(id ident.GroupID) (first ident.GroupID, depth int) {
 }
 
 // ConversationOf returns the ID under which a group is shown. It must run inside a transaction.
-func (c *Engine) ConversationOf(id ident.GroupID) ident.GroupID {
-	first, _ := c.origin(id)
+func (c *Engine) ConversationOf(tx *store.Tx, id ident.GroupID) ident.GroupID {
+	first, _ := c.origin(tx, id)
 	return first
 }
 
 // Position returns the place in its conversation of an envelope of a group's mailbox. It must run inside a transaction.
-func (c *Engine) Position(id ident.GroupID, seq envelope.Seq) envelope.Seq {
-	_, depth := c.origin(id)
+func (c *Engine) Position(tx *store.Tx, id ident.GroupID, seq envelope.Seq) envelope.Seq {
+	_, depth := c.origin(tx, id)
 	return seq + envelope.Seq(depth)*successorStride
 }
 
 // Newest returns the group that continues a conversation. A successor counts once the account has begun to join it.
 func (c *Engine) Newest(tx *store.Tx, id ident.GroupID) ident.GroupID {
 	for range maxSuccessors {
-		next, ok := c.Linked(devicesync.GroupSuccessor, id)
+		next, ok := c.Linked(tx, devicesync.GroupSuccessor, id)
 		if !ok {
 			break
 		}
@@ -85,16 +85,16 @@ func (c *Engine) GetNewest(tx *store.Tx, id ident.GroupID) (*Group, error) {
 func (c *Engine) Replaced(tx *store.Tx, id ident.GroupID) bool { return c.Newest(tx, id) != id }
 
 // Proposed reports whether a group was created as a successor, and no valid record is known to name it.
-func (c *Engine) Proposed(id ident.GroupID) bool {
-	earlier, ok := c.Linked(devicesync.GroupPredecessor, id)
+func (c *Engine) Proposed(tx *store.Tx, id ident.GroupID) bool {
+	earlier, ok := c.Linked(tx, devicesync.GroupPredecessor, id)
 	if !ok {
 		return false
 	}
-	next, ok := c.Linked(devicesync.GroupSuccessor, earlier)
+	next, ok := c.Linked(tx, devicesync.GroupSuccessor, earlier)
 	return !ok || next != id
 }
 
 // Shown reports whether a group is the one that its conversation shows.
 func (c *Engine) Shown(tx *store.Tx, id ident.GroupID) bool {
-	return !c.Replaced(tx, id) && !c.Proposed(id)
+	return !c.Replaced(tx, id) && !c.Proposed(tx, id)
 }

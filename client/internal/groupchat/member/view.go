@@ -28,9 +28,9 @@ func RoleOf(r groups.Role) Role {
 
 // ViewOf returns the View of g.
 func (c *Engine) ViewOf(tx *store.Tx, g *Group) View {
-	out := View{ID: c.ConversationOf(g.ID), Status: g.View.Status, Name: g.Name, Known: g.Name,
+	out := View{ID: c.ConversationOf(tx, g.ID), Status: g.View.Status, Name: g.Name, Known: g.Name,
 		Warning: g.Warning, Cause: g.View.Cause, Stranded: c.strandingOf(tx, g)}
-	if known, ok := c.Core.Docs.Get(devicesync.GroupKnown, string(g.ID[:])); ok {
+	if known, ok := c.Core.Docs(tx).Get(devicesync.GroupKnown, string(g.ID[:])); ok {
 		out.Known = naming.Clean(string(known))
 	}
 	if in := g.Invitation(); in != nil {
@@ -44,7 +44,7 @@ func (c *Engine) ViewOf(tx *store.Tx, g *Group) View {
 			Cause: a.Delay, Held: a.NeedsAdmin})
 	}
 	if out.Status == membership.Returning {
-		out.Admins = c.Admins(g.ID)
+		out.Admins = c.Admins(tx, g.ID)
 		if at := readmissionAt(tx); at.After(c.Core.Net.Now()) && len(out.Admins) > 0 {
 			out.ReadmissionAt = at
 		}
@@ -183,11 +183,11 @@ func (c *Engine) All(ctx context.Context) (out []View, err error) {
 // pending invitation, and the user has not cleared it.
 func (c *Engine) IsOpen(tx *store.Tx, id ident.GroupID) bool {
 	g, err := c.GetNewest(tx, id)
-	if err != nil || c.ConversationOf(id) != id {
+	if err != nil || c.ConversationOf(tx, id) != id {
 		return false
 	}
 	live := g.Lives() || g.View.Status == membership.Invited
-	return live && c.Core.Docs.Number(devicesync.ConvClearedAt, string(id[:])) == 0
+	return live && c.Core.Docs(tx).Number(devicesync.ConvClearedAt, string(id[:])) == 0
 }
 
 // Heading summarizes a group for the list of conversations.
@@ -206,7 +206,7 @@ func (c *Engine) Heading(tx *store.Tx, id ident.GroupID) (h Heading, err error) 
 	if err != nil {
 		return h, err
 	}
-	return Heading{Name: g.Name, Status: g.View.Status, Timer: conv.TimerOfSeconds(c.TimerOf(g)),
+	return Heading{Name: g.Name, Status: g.View.Status, Timer: conv.TimerOfSeconds(c.TimerOf(tx, g)),
 		Since: g.Since.Time(), Requests: heldRequests(tx, g), Stranded: c.strandingOf(tx, g) != nil}, nil
 }
 

@@ -182,7 +182,7 @@ func (c *Engine) recheckMember(k vouchKey, confirmed bool) error {
 			return nil // its messages stay unverified
 		}
 		tx.SaveGroupVouch(store.GroupVouch{Group: k.group, Account: k.account, Joined: k.joined, Good: good})
-		c.Changed(fx, k.group)
+		c.Changed(tx, fx, k.group)
 		if !good {
 			return c.forged(tx, fx, g, k.account)
 		}
@@ -197,7 +197,7 @@ func (c *Engine) recheckMember(k vouchKey, confirmed bool) error {
 
 // refetchUnverified requests, after a restart, the certificates of members with unverified messages.
 func (c *Engine) refetchUnverified(tx *store.Tx, g *Group) {
-	for _, id := range tx.UnverifiedGroupSenders(c.ConversationOf(g.ID).String()) {
+	for _, id := range tx.UnverifiedGroupSenders(c.ConversationOf(tx, g.ID).String()) {
 		if m := g.State.Member(id); m != nil {
 			if _, known := tx.GroupVouched(g.ID, id, m.Joined); !known {
 				c.scheduler.want(vouchKey{g.ID, id, m.Joined})
@@ -208,7 +208,7 @@ func (c *Engine) refetchUnverified(tx *store.Tx, g *Group) {
 
 // groupVerified marks a member's messages as verified after its certificates confirmed its credential.
 func (c *Engine) groupVerified(tx *store.Tx, fx *core.Effects, g *Group, id ident.AccountID) error {
-	if conversation := c.ConversationOf(g.ID).String(); tx.VerifySender(conversation, id) {
+	if conversation := c.ConversationOf(tx, g.ID).String(); tx.VerifySender(conversation, id) {
 		c.Convs.ConversationChanged(fx, conversation)
 	}
 	return tx.Err()

@@ -16,17 +16,17 @@ func (c *Engine) Warn(tx *store.Tx, fx *core.Effects, g *Group, text string) {
 	}
 	g.Warning = text
 	c.Save(tx, g)
-	c.EmitNotice(fx, g, text, reason.In(text))
+	c.EmitNotice(tx, fx, g, text, reason.In(text))
 }
 
 // EmitNotice emits a one-time notice about a group. why can be nil.
-func (c *Engine) EmitNotice(fx *core.Effects, g *Group, text string, why *reason.Reason) {
-	e := core.Event{Kind: core.EventNotice, Group: new(c.ConversationOf(g.ID)), Text: "group " + g.Name + ": " + text}
+func (c *Engine) EmitNotice(tx *store.Tx, fx *core.Effects, g *Group, text string, why *reason.Reason) {
+	e := core.Event{Kind: core.EventNotice, Group: new(c.ConversationOf(tx, g.ID)), Text: "group " + g.Name + ": " + text}
 	if why != nil {
 		e.Reason = reason.Of(reason.InGroup, "group", g.Name, "cause", why)
 	}
 	fx.Emit(e)
-	c.Changed(fx, g.ID)
+	c.Changed(tx, fx, g.ID)
 }
 
 // Warn sets the group's warning and notifies the user once. It returns an error, so that the subscription

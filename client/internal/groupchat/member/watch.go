@@ -53,7 +53,7 @@ func (c *Engine) NoteActive(tx *store.Tx, fx *core.Effects, g *Group, at unixms.
 	markerWatch.SetNote(tx, g.ID, store.Held, w)
 	c.moveLookout(tx, g, at)
 	if _, is := w.Pending(at); was && !is && at <= claim.Due() {
-		c.EmitNotice(fx, g, "an admin has returned, so "+c.NameOf(tx, claim.By)+" does not take over",
+		c.EmitNotice(tx, fx, g, "an admin has returned, so "+c.NameOf(tx, claim.By)+" does not take over",
 			reason.Of(reason.TakeOverEnded))
 	}
 }
@@ -63,13 +63,13 @@ func (c *Engine) NoteClaim(tx *store.Tx, fx *core.Effects, g *Group, claim succe
 	w := WatchOf(tx, g.ID)
 	if g.State.Form() != groups.FormPublic && w.Add(claim, keep) {
 		markerWatch.SetNote(tx, g.ID, store.Held, w)
-		c.Changed(fx, g.ID)
+		c.Changed(tx, fx, g.ID)
 	}
 }
 
 // abandoned reports whether no admin had been active for long when this device last had all of g's messages.
 func (c *Engine) abandoned(tx *store.Tx, g *Group) bool {
-	return g.Opens() && !g.Admin() && !c.Stranded(g.ID) && WatchOf(tx, g.ID).Abandoned(LastCurrent(tx, g.ID), c.Core.Keep())
+	return g.Opens() && !g.Admin() && !c.Stranded(tx, g.ID) && WatchOf(tx, g.ID).Abandoned(LastCurrent(tx, g.ID), c.Core.Keep())
 }
 
 // TellAbandoned notifies the user once that a group's admins are gone.
@@ -80,6 +80,6 @@ func (c *Engine) TellAbandoned(tx *store.Tx, fx *core.Effects, g *Group) {
 	}
 	w.Told = w.Active
 	markerWatch.SetNote(tx, g.ID, store.Held, w)
-	c.EmitNotice(fx, g, fmt.Sprintf("no admin has been active for %d days: a member can take over",
+	c.EmitNotice(tx, fx, g, fmt.Sprintf("no admin has been active for %d days: a member can take over",
 		c.Core.NowMS().Sub(w.Active)/Day), reason.Of(reason.GroupAbandoned))
 }

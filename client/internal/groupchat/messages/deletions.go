@@ -16,7 +16,7 @@ func (c *Messages) repeatDeletions(tx *store.Tx, fx *core.Effects, g *member.Gro
 	}
 	key.Set(tx, uint64(g.HeadSeq))
 	leg := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key()}
-	c.Convs.RepeatDeletions(tx, leg, c.ConversationOf(g.ID).String(), all)
+	c.Convs.RepeatDeletions(tx, leg, c.ConversationOf(tx, g.ID).String(), all)
 	fx.Kick(g.ID)
 }
 
@@ -28,7 +28,7 @@ func (c *Messages) repeatVotes(tx *store.Tx, fx *core.Effects, g *member.Group, 
 		return
 	}
 	leg := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key()}
-	if c.Convs.RepeatVotes(tx, leg, c.ConversationOf(g.ID).String(), author) {
+	if c.Convs.RepeatVotes(tx, leg, c.ConversationOf(tx, g.ID).String(), author) {
 		key.Set(tx, uint64(g.HeadSeq))
 		fx.Kick(g.ID)
 	}

@@ -89,7 +89,7 @@ func (c *Messages) reseal(tx *store.Tx, g *member.Group, leg *store.Delivery, ch
 	if !checked && c.mayBeStored(tx, g, *leg) {
 		return errMayBeStored
 	}
-	s, err := c.sealGroup(tx, g.ID, outgoing{ID: leg.Message, SentAt: leg.SentAt, Body: c.withTimer(g, leg.Body)})
+	s, err := c.sealGroup(tx, g.ID, outgoing{ID: leg.Message, SentAt: leg.SentAt, Body: c.withTimer(tx, g, leg.Body)})
 	if err != nil {
 		return err
 	}
@@ -100,12 +100,12 @@ func (c *Messages) reseal(tx *store.Tx, g *member.Group, leg *store.Delivery, ch
 
 // withTimer caps the timer of an encoded text by the group's, which may have been set while the text was queued. A member
 // that reads it as history cannot tell which timer the group had.
-func (c *Messages) withTimer(g *member.Group, raw []byte) []byte {
+func (c *Messages) withTimer(tx *store.Tx, g *member.Group, raw []byte) []byte {
 	body := new(bodyv1.Body)
-	if c.TimerOf(g) == 0 || proto.Unmarshal(raw, body) != nil || body.GetText() == nil {
+	if c.TimerOf(tx, g) == 0 || proto.Unmarshal(raw, body) != nil || body.GetText() == nil {
 		return raw
 	}
-	body.Expire = c.effectiveTimer(g, body.GetExpire())
+	body.Expire = c.effectiveTimer(tx, g, body.GetExpire())
 	capped, err := proto.Marshal(body)
 	if err != nil {
 		return raw
@@ -293,7 +293,7 @@ func (c *Messages) buildForGroup(tx *store.Tx, id ident.GroupID, build func(*sto
 		return nil, nil, err
 	}
 	switch {
-	case c.Stranded(id):
+	case c.Stranded(tx, id):
 		return nil, nil, member.ErrStranded
 	case g.View.Attempt != nil && !g.View.Attempt.NeedsAdmin:
 		return nil, nil, fault.New(fault.Unavailable, "send to group",

@@ -91,6 +91,6 @@ func (c *Messages) applyPassedNames(tx *store.Tx, fx *core.Effects, g *member.Gr
 		}
 	}
 	if changed {
-		c.Changed(fx, g.ID)
+		c.Changed(tx, fx, g.ID)
 	}
 }

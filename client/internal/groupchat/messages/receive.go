@@ -37,7 +37,7 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 		c.NoteClaim(tx, fx, g, succession.Claim{By: m.Sender, At: env.StoredAt}, c.Core.Keep())
 		c.LookSoon(tx, g)
 	}
-	conversation, position := c.ConversationOf(g.ID), c.Position(g.ID, env.Seq)
+	conversation, position := c.ConversationOf(tx, g.ID), c.Position(tx, g.ID, env.Seq)
 	if c.Core.Withheld(tx, env.StoredAt) {
 		return tx.Err() // it comes with the history, unless that was withheld
 	}
@@ -55,7 +55,7 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 		return tx.Err()
 	}
 	moderation := body.GetDeletion() != nil || body.GetPin() != nil
-	if c.People.Block(m.Sender).Covers(env.StoredAt) && !moderation {
+	if c.People.Block(tx, m.Sender).Covers(env.StoredAt) && !moderation {
 		return tx.Err()
 	}
 	c.ApplyProfile(tx, fx, g, m.Sender, body.GetProfile(), verified)
@@ -65,7 +65,7 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 			env.StoredAt), Change: m.ID}, InGroup: true, Moderates: moderates(g, m.Sender) && !replaced}
 	if pin := body.GetPin(); pin != nil && s.By == c.Core.Me && !s.Moderates && env.Seq > g.HeadSeq {
 		if c.Convs.RevertPin(tx, fx, s, pin) {
-			c.EmitNotice(fx, g, "a change to the pinned messages was undone: this account is no longer a moderator",
+			c.EmitNotice(tx, fx, g, "a change to the pinned messages was undone: this account is no longer a moderator",
 				reason.Of(reason.GroupPinUndone))
 		}
 	}
@@ -77,7 +77,7 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 		if !replaced {
 			env.Seq = position
 			c.Hooks.Signal(tx, fx, member.Signal{Group: conversation, Sender: m.Sender, SentAt: m.SentAt, Body: body,
-				Envelope: env, Timer: c.effectiveTimer(g, nil)})
+				Envelope: env, Timer: c.effectiveTimer(tx, g, nil)})
 		}
 	case *bodyv1.Body_Receipt:
 		if body.GetReceipt().GetKind() == bodyv1.Receipt_KIND_QUERY && s.By != c.Core.Me && !replaced {
@@ -111,7 +111,7 @@ func (c *Messages) groupRow(tx *store.Tx, fx *core.Effects, g *member.Group, s c
 		Mentioned: content.Mentions(body.GetText(), c.Core.Me)}
 	expire := body.GetExpire()
 	if env.Seq > g.HeadSeq { // otherwise the group's timer may have been set after the message
-		expire = c.effectiveTimer(g, expire)
+		expire = c.effectiveTimer(tx, g, expire)
 	}
 	if own {
 		m.State = store.StateStored
@@ -134,7 +134,7 @@ func (c *Messages) ownPlaced(tx *store.Tx, fx *core.Effects, old store.Message, 
 		return
 	}
 	old.MailboxSeq, old.Envelope, old.StoredAt = m.MailboxSeq, m.Envelope, m.StoredAt
-	c.Convs.SetExpiry(&old, expire, unixms.Of(fx.Now))
+	c.Convs.SetExpiry(tx, &old, expire, unixms.Of(fx.Now))
 	tx.SetMailboxPosition(&old)
 	if old.ExpiresAt != 0 {
 		fx.Then(c.Convs.Timed.Fire)

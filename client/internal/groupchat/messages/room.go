@@ -36,11 +36,11 @@ func (c *Messages) noteRoom(id ident.GroupID, outcome error) error {
 			return member.OrNoGroup(err)
 		case full && !member.MarkerFull.Has(tx, id):
 			member.MarkerFull.Set(tx, id, store.Held)
-			c.EmitNotice(fx, g, fullNotice, reason.Of(reason.GroupFull))
+			c.EmitNotice(tx, fx, g, fullNotice, reason.Of(reason.GroupFull))
 		case !full && member.MarkerFull.Has(tx, id) && !tx.HasPostponed(id.Key(), unixms.Of(fx.Now)):
 			// While others wait, only a short message may have fit.
 			member.MarkerFull.Drop(tx, id)
-			c.Changed(fx, id)
+			c.Changed(tx, fx, id)
 		}
 		return tx.Err()
 	})
@@ -81,6 +81,6 @@ func (c *Messages) MailboxCleared(tx *store.Tx, fx *core.Effects, id ident.Group
 	if member.MarkerFull.Has(tx, id) {
 		member.MarkerFull.Drop(tx, id)
 		c.Outbox.RetryAll(tx, id.Key(), unixms.Of(fx.Now))
-		c.Changed(fx, id)
+		c.Changed(tx, fx, id)
 	}
 }

@@ -53,7 +53,7 @@ func (c *Messages) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 // QueueText is Queue for exactly g. claim marks a text about a take-over, which is never redirected to a successor.
 func (c *Messages) QueueText(tx *store.Tx, fx *core.Effects, g *member.Group, m conv.Outgoing, claim bool) (sent conv.Sent,
 	err error) {
-	id, conversation := g.ID, c.ConversationOf(g.ID)
+	id, conversation := g.ID, c.ConversationOf(tx, g.ID)
 	if err := mayWrite(g, "send message"); err != nil {
 		return sent, err
 	}
@@ -72,17 +72,17 @@ func (c *Messages) QueueText(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	if m.Expire != nil && m.Expire.After > 0 {
 		expire = m.Expire.Body()
 	}
-	body := &bodyv1.Body{Kind: &bodyv1.Body_Text{Text: text}, Expire: c.effectiveTimer(g, expire), TakeOver: claim}
+	body := &bodyv1.Body{Kind: &bodyv1.Body_Text{Text: text}, Expire: c.effectiveTimer(tx, g, expire), TakeOver: claim}
 	c.attachProfile(tx, id, body)
 	raw, err := proto.Marshal(body)
 	if err != nil {
 		return sent, fault.Wrap(fault.Internal, "encode message", err)
 	}
-	ms := tx.AfterUnsent(conversation.String(), c.Convs.EarliestDate(conversation.String(), unixms.Of(fx.Now)))
+	ms := tx.AfterUnsent(conversation.String(), c.Convs.EarliestDate(tx, conversation.String(), unixms.Of(fx.Now)))
 	row := store.Message{ID: m.ID, Sender: c.Core.Me, Conversation: conversation.String(), Mine: true,
 		Text: m.Text, Body: raw,
 		SentAt: ms, ReceivedAt: ms, ReplyTo: m.ReplyTo, HandedOut: true, State: store.StateQueued}
-	c.Convs.SetExpiry(&row, body.GetExpire(), ms)
+	c.Convs.SetExpiry(tx, &row, body.GetExpire(), ms)
 	if !tx.AddMessage(&row) {
 		return c.Convs.SentBefore(tx, m.ID)
 	}
@@ -220,8 +220,8 @@ func mayWrite(g *member.Group, op string) error {
 }
 
 // effectiveTimer returns the effective timer of a message: its own, capped by the group's.
-func (c *Messages) effectiveTimer(g *member.Group, own *bodyv1.Timer) *bodyv1.Timer {
-	limit := c.TimerOf(g)
+func (c *Messages) effectiveTimer(tx *store.Tx, g *member.Group, own *bodyv1.Timer) *bodyv1.Timer {
+	limit := c.TimerOf(tx, g)
 	if s := own.GetSeconds(); limit == 0 || own.GetMode() == bodyv1.Timer_MODE_AFTER_SEND &&
 		s > 0 && s <= limit {
 		return own

@@ -129,10 +129,10 @@ func (w *comparison) abandonBranch(tx *store.Tx, fx *core.Effects, g *member.Gro
 	for _, leg := range tx.DeliveriesTo(g.ID.Key(), store.DeliveryGroup) {
 		tx.SealDelivery(leg.ID, nil, 0)
 	}
-	w.c.EmitNotice(fx, g, "the cluster has lost recent changes of the group in a restore: this device continues "+
+	w.c.EmitNotice(tx, fx, g, "the cluster has lost recent changes of the group in a restore: this device continues "+
 		"with the group as the cluster has it, and admins who saw those changes repeat them",
 		reason.Of(reason.ClusterRestored))
-	w.c.Changed(fx, g.ID)
+	w.c.Changed(tx, fx, g.ID)
 	w.c.Core.Doubt(tx, fx)
 }
 
@@ -156,7 +156,7 @@ func (c *Rebaser) enterBranch(tx *store.Tx, fx *core.Effects, g *member.Group, f
 		g.Record.Admit(g.Joined())
 	}
 	c.AnnounceKeys(tx, g) // a device that was linked since the backup cannot use the earlier handovers
-	if err := c.WriteGroup(g); err != nil {
+	if err := c.WriteGroup(tx, g); err != nil {
 		return err
 	}
 	return c.Settle(tx, fx, g)

@@ -35,7 +35,7 @@ func (c *Rebaser) CompareLogs(tx *store.Tx, fx *core.Effects) error {
 			member.TaskCompare.Set(tx, id, c.After(member.CompareAfter))
 		case g.Asked():
 			g.AskedAt = time.Time{}
-			c.Changed(fx, id)
+			c.Changed(tx, fx, id)
 		case g.View.Status == membership.Returning: // the request for the keys, or its answer, may be lost
 			c.AskAgain(tx, id)
 		}
@@ -106,8 +106,8 @@ func (w *comparison) settleLog(ctx context.Context, l *member.Lag) (settled bool
 		if err := w.repeatNotes(ctx); err != nil {
 			return false, err
 		}
-		return true, w.Update(func(_ *store.Tx, fx *core.Effects, g *member.Group) {
-			w.c.EmitNotice(fx, g, member.ErrLostCommits.Detail, reason.Of(reason.GroupLogLost))
+		return true, w.Update(func(tx *store.Tx, fx *core.Effects, g *member.Group) {
+			w.c.EmitNotice(tx, fx, g, member.ErrLostCommits.Detail, reason.Of(reason.GroupLogLost))
 		})
 	}
 	if err != nil {

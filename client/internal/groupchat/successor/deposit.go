@@ -30,8 +30,8 @@ func (c *Successors) deposit(ctx context.Context, e store.GroupTask) error {
 	err := c.Core.View(func(tx *store.Tx) error {
 		g, err := c.Get(tx, e.Group)
 		// The last known keys of an account that has yet to come to a continued cluster may be those of a revoked device.
-		if _, stranded := c.StrandedPredecessor(e.Group); err == nil && !stranded && c.StandingInvite(g, d.For) != nil {
-			pointer, _ := c.Core.Docs.Get(devicesync.GroupPointer, string(g.ID[:]))
+		if _, stranded := c.StrandedPredecessor(tx, e.Group); err == nil && !stranded && c.StandingInvite(g, d.For) != nil {
+			pointer, _ := c.Core.Docs(tx).Get(devicesync.GroupPointer, string(g.ID[:]))
 			p, wanted = DecodePointer(pointer)
 		}
 		return member.OrNoGroup(err)

@@ -33,17 +33,17 @@ func DecodePointer(b []byte) (p Pointer, ok bool) {
 }
 
 // Propose notes in the groups document that successor is to continue the group of key. It stays hidden until Link.
-func (c *Successors) Propose(key *groups.SuccessionKey, successor ident.GroupID) error {
-	now, origin := c.Core.NowMS(), c.ConversationOf(key.Group)
-	return errors.Join(c.Core.Docs.Set(now, devicesync.GroupPredecessor, string(successor[:]), key.Group[:]),
-		c.Core.Docs.Set(now, devicesync.GroupPointer, string(successor[:]), slices.Concat(key.Encode(), origin[:])))
+func (c *Successors) Propose(tx *store.Tx, key *groups.SuccessionKey, successor ident.GroupID) error {
+	now, origin := c.Core.NowMS(), c.ConversationOf(tx, key.Group)
+	return errors.Join(c.Core.Docs(tx).Set(now, devicesync.GroupPredecessor, string(successor[:]), key.Group[:]),
+		c.Core.Docs(tx).Set(now, devicesync.GroupPointer, string(successor[:]), slices.Concat(key.Encode(), origin[:])))
 }
 
 // Link notes in the groups document that successor continues old.
-func (c *Successors) Link(old, successor ident.GroupID) error {
+func (c *Successors) Link(tx *store.Tx, old, successor ident.GroupID) error {
 	now := c.Core.NowMS()
-	return errors.Join(c.Core.Docs.Set(now, devicesync.GroupSuccessor, string(old[:]), successor[:]),
-		c.Core.Docs.Set(now, devicesync.GroupPredecessor, string(successor[:]), old[:]))
+	return errors.Join(c.Core.Docs(tx).Set(now, devicesync.GroupSuccessor, string(old[:]), successor[:]),
+		c.Core.Docs(tx).Set(now, devicesync.GroupPredecessor, string(successor[:]), old[:]))
 }
 
 // follow applies a valid record.
@@ -67,17 +67,17 @@ func (c *Successors) Adopt(key *groups.SuccessionKey, founder ident.AccountID, i
 		if err != nil {
 			return err
 		}
-		if !c.mayContinue(old, g) {
+		if !c.mayContinue(tx, old, g) {
 			c.Core.Log.Debug("the record of a take-over names an unrelated group")
 			return nil
 		}
-		if err := errors.Join(c.Propose(key, g.ID), c.Link(old.ID, g.ID), c.NoteAdmin(g.ID, founder)); err != nil {
+		if err := errors.Join(c.Propose(tx, key, g.ID), c.Link(tx, old.ID, g.ID), c.NoteAdmin(tx, g.ID, founder)); err != nil {
 			return err
 		}
 		if g.Record.Term.Phase == membership.TermNone {
 			g.Name = old.Name
 			g.Record.Undo(0) // a member that the log has not admitted
-			if err := c.ShareTimer(g.ID, c.TimerOf(old)); err != nil {
+			if err := c.ShareTimer(tx, g.ID, c.TimerOf(tx, old)); err != nil {
 				return err
 			}
 		}
@@ -87,8 +87,8 @@ func (c *Successors) Adopt(key *groups.SuccessionKey, founder ident.AccountID, i
 			g.Record.Receive(offer)
 			g.Unshared = true
 		}
-		if founder != c.Core.Me && !c.Stranded(old.ID) {
-			c.EmitNotice(fx, old, c.NameOf(tx, founder)+" has taken over, because no admin was active",
+		if founder != c.Core.Me && !c.Stranded(tx, old.ID) {
+			c.EmitNotice(tx, fx, old, c.NameOf(tx, founder)+" has taken over, because no admin was active",
 				reason.Of(reason.GroupTakenOver))
 		}
 		fx.Kick(c.Core.Me)
@@ -98,8 +98,8 @@ func (c *Successors) Adopt(key *groups.SuccessionKey, founder ident.AccountID, i
 
 // mayContinue reports whether g can become the successor of old. A record can name any group, and must not splice one of
 // the account's other conversations into this one.
-func (c *Successors) mayContinue(old, g *member.Group) bool {
-	if earlier, linked := c.Linked(devicesync.GroupPredecessor, g.ID); linked {
+func (c *Successors) mayContinue(tx *store.Tx, old, g *member.Group) bool {
+	if earlier, linked := c.Linked(tx, devicesync.GroupPredecessor, g.ID); linked {
 		return earlier == old.ID
 	}
 	return g.Record.Term.Phase == membership.TermNone
@@ -116,8 +116,8 @@ func (c *Successors) AwaitDocuments(ctx context.Context) error {
 	c.Core.Kick(c.Core.Me)
 	for {
 		stored, dirty := c.Outbox.Removed.Watch(), 0
-		err := c.Core.View(func(*store.Tx) error {
-			dirty = c.Core.Docs.Dirty()
+		err := c.Core.View(func(tx *store.Tx) error {
+			dirty = c.Core.Docs(tx).Dirty()
 			return nil
 		})
 		if err != nil || dirty == 0 {

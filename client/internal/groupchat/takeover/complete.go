@@ -101,8 +101,8 @@ func (c *TakeOvers) postpone(e store.GroupTask, until unixms.Time) error {
 // founded returns the group that this account has created as a successor of old and is an admin of, or nil.
 func (c *TakeOvers) founded(tx *store.Tx, old ident.GroupID) *member.Group {
 	for g := range c.Stored(tx) {
-		earlier, ok := c.Linked(devicesync.GroupPredecessor, g.ID)
-		if ok && earlier == old && g.Admin() && g.Joined() == 1 && !c.Disowned(g.ID) {
+		earlier, ok := c.Linked(tx, devicesync.GroupPredecessor, g.ID)
+		if ok && earlier == old && g.Admin() && g.Joined() == 1 && !c.Disowned(tx, g.ID) {
 			return g
 		}
 	}
@@ -166,7 +166,7 @@ func (c *TakeOvers) found(ctx context.Context, f founding) (id ident.GroupID, er
 	defer genesis.Wipe()
 	id = genesis.Group()
 	err = c.Core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		return errors.Join(c.successors.Propose(f.key, id), c.Core.SaveDocuments(tx))
+		return errors.Join(c.successors.Propose(tx, f.key, id), c.Core.SaveDocuments(tx))
 	})
 	if err != nil {
 		return id, err
@@ -184,8 +184,8 @@ func (c *TakeOvers) carryOver(tx *store.Tx, g *member.Group, f founding) error {
 	if len(tx.GroupChanges(g.ID)) > 0 {
 		return tx.Err()
 	}
-	if c.Stranded(f.old.Group()) {
-		if err := errors.Join(c.oweRoles(g, f.old, groups.Moderator), c.Core.SaveDocuments(tx)); err != nil {
+	if c.Stranded(tx, f.old.Group()) {
+		if err := errors.Join(c.oweRoles(tx, g, f.old, groups.Moderator), c.Core.SaveDocuments(tx)); err != nil {
 			return err
 		}
 	}
@@ -229,13 +229,13 @@ func (c *TakeOvers) finish(e store.GroupTask, id reason.ID, why string) error {
 	return c.RunIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, old *member.Group) error {
 		taskTakeOver.Drop(tx, old.ID)
 		if why != "" {
-			c.EmitNotice(fx, old, why, reason.Of(id))
+			c.EmitNotice(tx, fx, old, why, reason.Of(id))
 		}
 		g := c.founded(tx, old.ID)
 		if g == nil {
 			return tx.Err()
 		}
-		if c.Proposed(g.ID) { // a record may be in flight, so Retire ends it later; its guests would then ask
+		if c.Proposed(tx, g.ID) { // a record may be in flight, so Retire ends it later; its guests would then ask
 			admin.DropInvitations(tx, g)
 			return tx.Err()
 		}
@@ -251,9 +251,9 @@ func (c *TakeOvers) finish(e store.GroupTask, id reason.ID, why string) error {
 func (c *TakeOvers) CheckProposed(ctx context.Context, id ident.GroupID) error {
 	var p successor.Pointer
 	proposed := false
-	if err := c.Core.View(func(*store.Tx) error {
-		pointer, _ := c.Core.Docs.Get(devicesync.GroupPointer, string(id[:]))
-		if c.Proposed(id) {
+	if err := c.Core.View(func(tx *store.Tx) error {
+		pointer, _ := c.Core.Docs(tx).Get(devicesync.GroupPointer, string(id[:]))
+		if c.Proposed(tx, id) {
 			p, proposed = successor.DecodePointer(pointer)
 		}
 		return nil
@@ -275,7 +275,7 @@ func (c *TakeOvers) Retire(tx *store.Tx, g *member.Group) error {
 	}
 	switch age := c.Core.NowMS().Sub(newest.Since); {
 	case newest.ID != g.ID && age >= c.Core.LongKeep():
-	case c.Proposed(g.ID) && age >= succession.Lapse:
+	case c.Proposed(tx, g.ID) && age >= succession.Lapse:
 		admin.DropInvitations(tx, g)
 	default:
 		return nil

@@ -91,7 +91,7 @@ func (c *TakeOvers) ReceiveInvitation(tx *store.Tx, fx *core.Effects, from peopl
 
 // awaitsAdmission reports whether the account has followed a take-over to a group, and has not yet been a member of it.
 func (c *TakeOvers) awaitsAdmission(tx *store.Tx, id ident.GroupID) bool {
-	if _, linked := c.Linked(devicesync.GroupPredecessor, id); !linked || c.Proposed(id) {
+	if _, linked := c.Linked(tx, devicesync.GroupPredecessor, id); !linked || c.Proposed(tx, id) {
 		return false
 	}
 	g, err := c.Get(tx, id)

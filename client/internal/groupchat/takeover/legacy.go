@@ -84,6 +84,6 @@ func (c *TakeOvers) followUnrecorded(ctx context.Context, id ident.GroupID, in *
 		return err
 	}
 	return c.Core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		return errors.Join(c.successors.Link(id, in.Group), c.Core.SaveDocuments(tx))
+		return errors.Join(c.successors.Link(tx, id, in.Group), c.Core.SaveDocuments(tx))
 	})
 }

@@ -35,7 +35,7 @@ func (c *TakeOvers) RepeatTakeOvers(tx *store.Tx, fx *core.Effects) error {
 
 // ownSuccessor returns the successor of a group, and whether this account has created it.
 func (c *TakeOvers) ownSuccessor(tx *store.Tx, old ident.GroupID) (ident.GroupID, bool) {
-	id, linked := c.Linked(devicesync.GroupSuccessor, old)
+	id, linked := c.Linked(tx, devicesync.GroupSuccessor, old)
 	g, err := c.Get(tx, id)
 	return id, linked && err == nil && g.State != nil && g.Joined() == 1
 }

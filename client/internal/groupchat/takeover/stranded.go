@@ -58,7 +58,7 @@ func (s *stranding) knowsNewerKeys(r successor.Record) bool {
 }
 
 func (c *TakeOvers) strandingOf(tx *store.Tx, g *member.Group) *stranding {
-	s := &stranding{id: g.ID, admins: c.Admins(g.ID), removal: c.Local(tx, g).Removal}
+	s := &stranding{id: g.ID, admins: c.Admins(tx, g.ID), removal: c.Local(tx, g).Removal}
 	s.Continuation, _ = member.TaskContinue.Note(tx, g.ID)
 	if g.Opens() {
 		s.state = g.State.Clone()
@@ -77,9 +77,9 @@ func (c *TakeOvers) continueStranded(ctx context.Context, e store.GroupTask) err
 	var s *stranding
 	err := c.RunIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *member.Group) error {
 		newest := c.Newest(tx, g.ID)
-		earlier, continued := c.StrandedPredecessor(newest)
+		earlier, continued := c.StrandedPredecessor(tx, newest)
 		switch {
-		case !c.Stranded(g.ID): // the user has returned to the old link
+		case !c.Stranded(tx, g.ID): // the user has returned to the old link
 			member.TaskContinue.Drop(tx, g.ID)
 		case continued && earlier == g.ID, c.Followable(tx, g):
 			s = c.strandingOf(tx, g)

@@ -78,7 +78,7 @@ func (c *TakeOvers) decide(id ident.GroupID, change func(*member.Group, *member.
 			return err
 		}
 		member.TaskContinue.SetNote(tx, id, c.Core.NowMS(), note)
-		c.Changed(fx, id)
+		c.Changed(tx, fx, id)
 		return tx.Err()
 	})
 }

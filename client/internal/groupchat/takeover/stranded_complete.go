@@ -60,7 +60,7 @@ func (c *TakeOvers) completeSuccessor(ctx context.Context, e store.GroupTask, s 
 		}
 		member.TaskContinue.SetNote(tx, s.id, next, s.Continuation)
 		c.Outbox.RetryAll(tx, id.Key(), c.Core.NowMS())
-		c.Changed(fx, id)
+		c.Changed(tx, fx, id)
 		return tx.Err()
 	})
 }
@@ -158,7 +158,7 @@ func (c *TakeOvers) repeatMissed(tx *store.Tx, s *stranding, g *member.Group) er
 			return g.Includes(who) || g.State.WasMember(who) || slices.Contains(g.State.Banned(), who)
 		})
 		invitations, err := c.admin.WantStanding(member.MaxHistory, missing)
-		if err := errors.Join(err, c.oweRoles(g, s.state, groups.Plain)); err != nil {
+		if err := errors.Join(err, c.oweRoles(tx, g, s.state, groups.Plain)); err != nil {
 			return err
 		}
 		all = append(all, invitations...)
@@ -173,15 +173,15 @@ func (c *TakeOvers) repeatMissed(tx *store.Tx, s *stranding, g *member.Group) er
 }
 
 // oweRoles notes the roles in old from least upward, for restoreRoles on any device of the account.
-func (c *TakeOvers) oweRoles(g *member.Group, old *groups.State, least groups.Role) (failed error) {
+func (c *TakeOvers) oweRoles(tx *store.Tx, g *member.Group, old *groups.State, least groups.Role) (failed error) {
 	subject := string(g.ID[:])
-	for _, owed := range c.Core.Docs.Elements(devicesync.GroupOwedRoles, subject) {
-		failed = errors.Join(failed, c.Core.Docs.Discard(devicesync.GroupOwedRoles, subject, owed))
+	for _, owed := range c.Core.Docs(tx).Elements(devicesync.GroupOwedRoles, subject) {
+		failed = errors.Join(failed, c.Core.Docs(tx).Discard(devicesync.GroupOwedRoles, subject, owed))
 	}
 	for _, m := range old.Members() {
 		if m.Account != c.Core.Me && m.Role >= least {
 			owed := append([]byte{byte(m.Role)}, m.Account[:]...)
-			failed = errors.Join(failed, c.Core.Docs.Add(devicesync.GroupOwedRoles, subject, owed))
+			failed = errors.Join(failed, c.Core.Docs(tx).Add(devicesync.GroupOwedRoles, subject, owed))
 		}
 	}
 	return failed
@@ -189,7 +189,7 @@ func (c *TakeOvers) oweRoles(g *member.Group, old *groups.State, least groups.Ro
 
 // restoreRoles queues each owed role once its holder has joined, and forgets it.
 func (c *TakeOvers) restoreRoles(tx *store.Tx, g *member.Group) error {
-	for _, owed := range c.Core.Docs.Elements(devicesync.GroupOwedRoles, string(g.ID[:])) {
+	for _, owed := range c.Core.Docs(tx).Elements(devicesync.GroupOwedRoles, string(g.ID[:])) {
 		if len(owed) != 1+len(ident.AccountID{}) {
 			continue
 		}
@@ -198,7 +198,7 @@ func (c *TakeOvers) restoreRoles(tx *store.Tx, g *member.Group) error {
 		if m == nil && (g.Includes(who) || member.HasPendingChange(tx, g.ID, who)) {
 			continue
 		}
-		if err := c.Core.Docs.Discard(devicesync.GroupOwedRoles, string(g.ID[:]), owed); err != nil {
+		if err := c.Core.Docs(tx).Discard(devicesync.GroupOwedRoles, string(g.ID[:]), owed); err != nil {
 			return err
 		}
 		if m == nil || m.Role == role {
@@ -214,12 +214,12 @@ func (c *TakeOvers) restoreRoles(tx *store.Tx, g *member.Group) error {
 
 // Committed resumes member.TaskContinue after a commit of a successor that it has yet to complete.
 func (c *TakeOvers) Committed(tx *store.Tx, g *member.Group) {
-	earlier, ok := c.StrandedPredecessor(g.ID)
+	earlier, ok := c.StrandedPredecessor(tx, g.ID)
 	if !ok {
 		return
 	}
 	due, _ := member.TaskContinue.Due(tx, earlier)
-	if due != store.Held || len(c.Core.Docs.Elements(devicesync.GroupOwedRoles, string(g.ID[:]))) > 0 {
+	if due != store.Held || len(c.Core.Docs(tx).Elements(devicesync.GroupOwedRoles, string(g.ID[:]))) > 0 {
 		c.ContinueSoon(tx, earlier)
 	}
 }

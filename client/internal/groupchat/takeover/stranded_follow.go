@@ -63,10 +63,10 @@ func (c *TakeOvers) followStranded(ctx context.Context, id ident.GroupID, in *gr
 // strandedOf returns the stranded group that an invitation with a pointer would continue, or false. id is the group for which
 // it was held, which may have got a successor since.
 func (c *TakeOvers) strandedOf(id ident.GroupID, p successor.Pointer) (stranded ident.GroupID, ok bool) {
-	_ = c.Core.View(func(*store.Tx) error { // the caller's next transaction reports a failure
-		stranded, ok = id, c.Stranded(id)
+	_ = c.Core.View(func(tx *store.Tx) error { // the caller's next transaction reports a failure
+		stranded, ok = id, c.Stranded(tx, id)
 		if !ok && p.Key.Generation == 0 { // no take-over has such a key
-			stranded, ok = c.StrandedPredecessor(id)
+			stranded, ok = c.StrandedPredecessor(tx, id)
 		}
 		return nil
 	})
