@@ -65,13 +65,13 @@ func (c *Client) applySentCopy(tx *store.Tx, fx *core.Effects, b []byte, storedA
 
 // deliverQueued is the Deliverer of store.DeliveryQueued. It reads the message at each attempt, so that one that was
 // stored or deleted meanwhile is not sent.
-func (c *Client) deliverQueued(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
+func (c *Client) deliverQueued(ctx context.Context, delivery store.Delivery) (path ident.Path, err error) {
 	var id ident.MessageID
-	copy(id[:], leg.Body)
-	leg.Body, err = c.histories.QueuedRecords(id)
-	if err != nil || leg.Body == nil {
+	copy(id[:], delivery.Body)
+	delivery.Body, err = c.histories.QueuedRecords(id)
+	if err != nil || delivery.Body == nil {
 		return path, err
 	}
-	leg.Sealed = nil
-	return c.out.DeliverOwn(ctx, leg)
+	delivery.Sealed = nil
+	return c.out.DeliverOwn(ctx, delivery)
 }

@@ -253,9 +253,9 @@ func (c *Client) queueChange(tx *store.Tx, op string, to ident.Peer, stamp store
 		return nil, fault.Wrap(fault.Internal, "encode message", err)
 	}
 	if !own {
-		leg := store.Delivery{Kind: store.DeliveryMessage, Peer: peer.Key(), Message: stamp.Change,
+		delivery := store.Delivery{Kind: store.DeliveryMessage, Peer: peer.Key(), Message: stamp.Change,
 			SentAt: stamp.At, Body: raw}
-		if err := c.queueMail(tx, &p, leg, c.core.Net.Now()); err != nil {
+		if err := c.queueMail(tx, &p, delivery, c.core.Net.Now()); err != nil {
 			return nil, err
 		}
 	}
@@ -276,9 +276,9 @@ func (c *Client) queueQuiet(tx *store.Tx, peer ident.AccountID, body *bodyv1.Bod
 	if err != nil {
 		return fault.Wrap(fault.Internal, "encode message", err)
 	}
-	leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: peer.Key(), SentAt: c.core.NowMS(), Body: raw,
+	delivery := store.Delivery{Kind: store.DeliveryReceipt, Peer: peer.Key(), SentAt: c.core.NowMS(), Body: raw,
 		Due: unixms.Of(due)}
-	rand.Read(leg.Message[:])
-	tx.AddDelivery(&leg)
+	rand.Read(delivery.Message[:])
+	tx.AddDelivery(&delivery)
 	return tx.Err()
 }

@@ -48,14 +48,14 @@ func (h ConversationHandle) SetDraft(ctx context.Context, text string) error {
 		if err != nil {
 			return fault.Wrap(fault.Internal, "encode draft", err)
 		}
-		leg := store.Delivery{Kind: store.DeliveryDraft, Peer: c.core.Me.Key(),
+		delivery := store.Delivery{Kind: store.DeliveryDraft, Peer: c.core.Me.Key(),
 			Message: ident.MessageID(key[1:17]),
 			SentAt:  at, Body: raw}
 		if c.core.Quiet(tx) {
-			leg.Due = core.NextRound(c.core.NowMS())
+			delivery.Due = core.NextRound(c.core.NowMS())
 		}
-		tx.DropDraftDeliveries(leg.Message)
-		tx.AddDelivery(&leg)
+		tx.DropDraftDeliveries(delivery.Message)
+		tx.AddDelivery(&delivery)
 		return nil
 	})
 	if err == nil && many {

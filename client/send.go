@@ -217,16 +217,16 @@ func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing
 
 // queueMail queues the delivery to the recipient. If the keys are available it is encrypted right away, so
 // that sending needs no second transaction.
-func (c *Client) queueMail(tx *store.Tx, p *people.Person, leg store.Delivery, now time.Time) error {
-	if p.Sealable(now) && leg.Due != store.Held {
-		if err := c.people.SealFor(tx, p, &leg, now); errors.Is(err, fault.Invalid) || errors.Is(err, fault.Denied) {
+func (c *Client) queueMail(tx *store.Tx, p *people.Person, delivery store.Delivery, now time.Time) error {
+	if p.Sealable(now) && delivery.Due != store.Held {
+		if err := c.people.SealFor(tx, p, &delivery, now); errors.Is(err, fault.Invalid) || errors.Is(err, fault.Denied) {
 			return err
 		}
 	}
-	if leg.Due != store.Held {
-		c.convs.SendReceiptsAlong(tx, leg.Peer, unixms.Of(now))
+	if delivery.Due != store.Held {
+		c.convs.SendReceiptsAlong(tx, delivery.Peer, unixms.Of(now))
 	}
-	tx.AddDelivery(&leg)
+	tx.AddDelivery(&delivery)
 	return nil
 }
 

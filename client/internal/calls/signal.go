@@ -118,9 +118,9 @@ func (e *Calls) queueMail(tx *store.Tx, fx *core.Effects, to ident.AccountID, s 
 	if err != nil {
 		return err
 	}
-	leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: unixms.Of(fx.Now), Body: raw}
-	rand.Read(leg.Message[:])
-	tx.AddDelivery(&leg)
+	delivery := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: unixms.Of(fx.Now), Body: raw}
+	rand.Read(delivery.Message[:])
+	tx.AddDelivery(&delivery)
 	fx.Kick(to)
 	return tx.Err()
 }

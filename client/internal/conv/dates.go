@@ -105,15 +105,15 @@ func (c *Conversations) CorrectDates(tx *store.Tx, fx *core.Effects) (changed bo
 
 // redateDeliveries gives the deliveries of a message or a change another date, and reports whether there are any.
 func redateDeliveries(tx *store.Tx, id ident.MessageID, from, to unixms.Time) bool {
-	legs := tx.DeliveriesDated(id, from)
-	for _, leg := range legs {
-		if leg.Kind == store.DeliveryCopy {
-			if sent, err := account.DecodeSentCopy(leg.Body); err == nil {
+	deliveries := tx.DeliveriesDated(id, from)
+	for _, delivery := range deliveries {
+		if delivery.Kind == store.DeliveryCopy {
+			if sent, err := account.DecodeSentCopy(delivery.Body); err == nil {
 				sent.SentAt = to
-				tx.SetDeliveryBody(leg.ID, sent.Encode())
+				tx.SetDeliveryBody(delivery.ID, sent.Encode())
 			}
 		}
-		tx.RedateDelivery(leg.ID, to)
+		tx.RedateDelivery(delivery.ID, to)
 	}
-	return len(legs) > 0
+	return len(deliveries) > 0
 }

@@ -14,17 +14,17 @@ import (
 
 // RepeatDeletionsTo queues this account's deletions for an account that was recovered.
 func (c *Conversations) RepeatDeletionsTo(tx *store.Tx, id ident.AccountID) {
-	leg := store.Delivery{Kind: store.DeliveryMessage, Peer: id.Key()}
-	c.RepeatDeletions(tx, leg, id.String(), false)
+	delivery := store.Delivery{Kind: store.DeliveryMessage, Peer: id.Key()}
+	c.RepeatDeletions(tx, delivery, id.String(), false)
 	if refs := c.deletedInFormerGroups(tx); len(refs) > 0 {
-		c.queueRepetition(tx, leg, &bodyv1.Body{Kind: &bodyv1.Body_Removal{Removal: &bodyv1.Removal{Messages: refs}}})
+		c.queueRepetition(tx, delivery, &bodyv1.Body{Kind: &bodyv1.Body_Removal{Removal: &bodyv1.Removal{Messages: refs}}})
 	}
 }
 
-// RepeatDeletions queues a delivery like leg with a conversation's newest deletions for everyone, if there are any. It is for
+// RepeatDeletions queues a copy of delivery with a conversation's newest deletions for everyone, if there are any. It is for
 // an account that was recovered, whose backup may have their messages. Unless moderates is set, it has only those of own
 // messages.
-func (c *Conversations) RepeatDeletions(tx *store.Tx, leg store.Delivery, conversation string, moderates bool) {
+func (c *Conversations) RepeatDeletions(tx *store.Tx, delivery store.Delivery, conversation string, moderates bool) {
 	author := &c.core.Me
 	if moderates {
 		author = nil
@@ -41,15 +41,15 @@ func (c *Conversations) RepeatDeletions(tx *store.Tx, leg store.Delivery, conver
 			d.Messages = append(d.Messages, Refs(Ref{ch.Author, ch.Message})...)
 		}
 	}
-	c.queueRepetition(tx, leg, &bodyv1.Body{Kind: &bodyv1.Body_Deletion{Deletion: d}})
+	c.queueRepetition(tx, delivery, &bodyv1.Body{Kind: &bodyv1.Body_Deletion{Deletion: d}})
 }
 
-func (c *Conversations) queueRepetition(tx *store.Tx, leg store.Delivery, body *bodyv1.Body) {
-	leg.Body, _ = proto.Marshal(body) // it has only bytes
-	leg.SentAt = c.core.NowMS()
+func (c *Conversations) queueRepetition(tx *store.Tx, delivery store.Delivery, body *bodyv1.Body) {
+	delivery.Body, _ = proto.Marshal(body) // it has only bytes
+	delivery.SentAt = c.core.NowMS()
 	if c.core.Quiet(tx) { // the user has done nothing, so the time must not show that the device is online
-		leg.Due = core.NextRound(leg.SentAt)
+		delivery.Due = core.NextRound(delivery.SentAt)
 	}
-	rand.Read(leg.Message[:])
-	tx.AddDelivery(&leg)
+	rand.Read(delivery.Message[:])
+	tx.AddDelivery(&delivery)
 }

@@ -211,10 +211,10 @@ func (c *Conversations) ShowQueued(tx *store.Tx, m *store.Message) {
 	// The deliveries belong to no message, so that pending ones are found by index. There are two, because the last
 	// text may have been acknowledged just before its queued copy.
 	for _, slot := range []ident.MessageID{{1}, {2}} {
-		leg := store.Delivery{Kind: store.DeliveryQueued, Peer: c.core.Me.Key(), Message: slot, SentAt: m.SentAt,
+		delivery := store.Delivery{Kind: store.DeliveryQueued, Peer: c.core.Me.Key(), Message: slot, SentAt: m.SentAt,
 			Body: m.ID[:]}
-		if !tx.DeliveryPending(leg.Peer, slot) {
-			tx.AddDelivery(&leg)
+		if !tx.DeliveryPending(delivery.Peer, slot) {
+			tx.AddDelivery(&delivery)
 			return
 		}
 	}

@@ -25,16 +25,16 @@ func (c *Conversations) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bod
 	now unixms.Time) error {
 	for part := range slices.Chunk(ids, content.MaxReceiptIDs) {
 		r := &bodyv1.Receipt{Kind: kind, At: int64(now)}
-		leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: now, Due: now}
+		delivery := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: now, Due: now}
 		if kind == bodyv1.Receipt_KIND_DELIVERED || kind == bodyv1.Receipt_KIND_MISSING {
-			leg.Due = c.core.CopyDue(tx, now)
+			delivery.Due = c.core.CopyDue(tx, now)
 		}
-		rand.Read(leg.Message[:])
+		rand.Read(delivery.Message[:])
 		for _, l := range tx.OpenDeliveries(to.Key(), store.DeliveryReceipt) {
 			b, _ := content.DecodeBody(l.Body)
 			if open := b.GetReceipt(); open.GetKind() == kind &&
 				len(open.GetMessageIds())+len(part) <= maxReceiptBatch {
-				leg, r.MessageIds = l, open.GetMessageIds()
+				delivery, r.MessageIds = l, open.GetMessageIds()
 				break
 			}
 		}
@@ -42,13 +42,13 @@ func (c *Conversations) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bod
 			r.MessageIds = append(r.MessageIds, part[i][:])
 		}
 		var err error
-		if leg.Body, err = proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Receipt{Receipt: r}}); err != nil {
+		if delivery.Body, err = proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Receipt{Receipt: r}}); err != nil {
 			return fault.Wrap(fault.Internal, "encode receipt", err)
 		}
-		if leg.ID != 0 {
-			tx.SetDeliveryBody(leg.ID, leg.Body)
+		if delivery.ID != 0 {
+			tx.SetDeliveryBody(delivery.ID, delivery.Body)
 		} else {
-			tx.AddDelivery(&leg)
+			tx.AddDelivery(&delivery)
 		}
 	}
 	return tx.Err()
@@ -60,8 +60,8 @@ func (c *Conversations) SendReceiptsAlong(tx *store.Tx, peer ident.PeerKey, now 
 	if !c.core.Quiet(tx) {
 		return
 	}
-	for _, leg := range tx.OpenDeliveries(peer, store.DeliveryReceipt) {
-		tx.HurryDeliveries(leg.Message, now)
+	for _, delivery := range tx.OpenDeliveries(peer, store.DeliveryReceipt) {
+		tx.HurryDeliveries(delivery.Message, now)
 	}
 }
 

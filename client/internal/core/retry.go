@@ -86,6 +86,6 @@ func IsGone(err error) bool { return fault.KindOf(err) == fault.NotFound }
 
 // SealExpired reports whether a delivery may be encrypted to an expired day key, which the recipient could no
 // longer use. It must then be encrypted again under the same message ID.
-func SealExpired(leg store.Delivery, now time.Time) bool {
-	return leg.Sealed != nil && account.Day(now) > leg.SentAt.Day()
+func SealExpired(delivery store.Delivery, now time.Time) bool {
+	return delivery.Sealed != nil && account.Day(now) > delivery.SentAt.Day()
 }

@@ -20,91 +20,91 @@ import (
 
 // batchable reports whether a delivery can be sent in a batch: it is sealed mail with no failed attempt, or a journal
 // entry that was never tried.
-func batchable(leg store.Delivery, now time.Time) bool {
-	if isJournal(leg) {
-		return leg.Sealed == nil
+func batchable(delivery store.Delivery, now time.Time) bool {
+	if isJournal(delivery) {
+		return delivery.Sealed == nil
 	}
-	mail := leg.Kind == store.DeliveryMessage || leg.Kind == store.DeliveryReceipt || leg.Kind == store.DeliveryGroup
-	return mail && leg.Sealed != nil && leg.Attempts <= 0 && !core.SealExpired(leg, now)
+	mail := delivery.Kind == store.DeliveryMessage || delivery.Kind == store.DeliveryReceipt || delivery.Kind == store.DeliveryGroup
+	return mail && delivery.Sealed != nil && delivery.Attempts <= 0 && !core.SealExpired(delivery, now)
 }
 
-// fitBatch returns the longest prefix of legs that can be sent together. A batch is no larger than the largest
+// fitBatch returns the longest prefix of deliveries that can be sent together. A batch is no larger than the largest
 // message, which any link must be able to carry before the timeout.
-func fitBatch(legs []store.Delivery, now time.Time) []store.Delivery {
+func fitBatch(deliveries []store.Delivery, now time.Time) []store.Delivery {
 	size := 0
-	for i, leg := range legs {
-		size += len(leg.Sealed)
-		if isJournal(leg) {
-			size += len(leg.Body)*5/4 + 1024 // the most that sealing pads it to
+	for i, delivery := range deliveries {
+		size += len(delivery.Sealed)
+		if isJournal(delivery) {
+			size += len(delivery.Body)*5/4 + 1024 // the most that sealing pads it to
 		}
-		if i > 0 && (size > account.MaxBlob || !batchable(leg, now) || isJournal(leg) != isJournal(legs[0])) {
-			return legs[:i]
+		if i > 0 && (size > account.MaxBlob || !batchable(delivery, now) || isJournal(delivery) != isJournal(deliveries[0])) {
+			return deliveries[:i]
 		}
 	}
-	return legs
+	return deliveries
 }
 
 // batchAfter returns the next batch after the deliveries in flight, which range from first to last, and whether
 // that batch is full.
-func (o *Outbox) batchAfter(first, last store.Delivery) (legs []store.Delivery, full bool, err error) {
+func (o *Outbox) batchAfter(first, last store.Delivery) (deliveries []store.Delivery, full bool, err error) {
 	const most = envelope.MaxOps - 1 // one operation refers to the previous batch
 	now := o.core.Net.Now()
 	err = o.core.View(func(tx *store.Tx) error {
 		// An older delivery that has become due, such as a message whose upload has finished, goes first.
 		if oldest, _, _ := tx.NextDelivery(last.Peer, unixms.Of(now)); oldest.ID == first.ID {
-			legs = tx.DeliveriesAfter(last, unixms.Of(now), most)
+			deliveries = tx.DeliveriesAfter(last, unixms.Of(now), most)
 		}
 		return tx.Err()
 	})
-	if err != nil || len(legs) == 0 || !batchable(legs[0], now) {
+	if err != nil || len(deliveries) == 0 || !batchable(deliveries[0], now) {
 		return nil, false, err
 	}
-	fit := fitBatch(legs, now)
-	return fit, len(fit) == most || len(fit) < len(legs), nil
+	fit := fitBatch(deliveries, now)
+	return fit, len(fit) == most || len(fit) < len(deliveries), nil
 }
 
 // launch sends the sendable deliveries in one request. If after is not nil, they are stored only if that
 // envelope is. If launch sends nothing, alone is the number of deliveries to try individually.
-func (o *Outbox) launch(ctx context.Context, requests *sync.WaitGroup, legs []store.Delivery,
+func (o *Outbox) launch(ctx context.Context, requests *sync.WaitGroup, deliveries []store.Delivery,
 	after *envelope.Hash) (f *flight, alone int, err error) {
-	send, err := o.senderOf(legs[0], after)
+	send, err := o.senderOf(deliveries[0], after)
 	if err != nil {
-		return nil, len(legs), nil //nolint:nilerr // the attempt at the first reports the error
+		return nil, len(deliveries), nil //nolint:nilerr // the attempt at the first reports the error
 	}
-	mailbox, _ := o.core.MailboxOf(legs[0].Peer) // the request fails without one
+	mailbox, _ := o.core.MailboxOf(deliveries[0].Peer) // the request fails without one
 	o.core.Warm(core.PurposeSend, mailbox)
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	f = &flight{done: make(chan struct{})}
-	for _, leg := range legs {
+	for _, delivery := range deliveries {
 		var ok bool
-		if ok, err = o.checkSendable(ctx, leg); !ok { // withdrawing it may have dropped later ones too
+		if ok, err = o.checkSendable(ctx, delivery); !ok { // withdrawing it may have dropped later ones too
 			break
 		}
-		if o.senderSuperseded(leg) && o.sealMail(ctx, &leg, 0) != nil {
+		if o.senderSuperseded(delivery) && o.sealMail(ctx, &delivery, 0) != nil {
 			alone = 1 // its own attempt reports the error
 			break
 		}
-		f.legs, f.size = append(f.legs, leg), f.size+len(leg.Sealed)
+		f.deliveries, f.size = append(f.deliveries, delivery), f.size+len(delivery.Sealed)
 	}
-	if err == nil && len(f.legs) > 0 { // withdraw must know which messages may have been stored
+	if err == nil && len(f.deliveries) > 0 { // withdraw must know which messages may have been stored
 		err = o.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-			for _, leg := range f.legs {
-				tx.NoteBatched(leg.ID)
+			for _, delivery := range f.deliveries {
+				tx.NoteBatched(delivery.ID)
 			}
 			return tx.Err()
 		})
 	}
-	if err != nil || len(f.legs) == 0 {
+	if err != nil || len(f.deliveries) == 0 {
 		stop()
 		return nil, alone, err
 	}
-	if n := len(f.legs); n > 1 && n == len(legs) && o.Hooks.Deliveries[legs[0].Kind].TryAll == nil {
-		f.last = new(envelope.HashOf(mailbox, envelope.Inbox, [envelope.KeySize]byte{}, f.legs[n-1].Sealed))
+	if n := len(f.deliveries); n > 1 && n == len(deliveries) && o.Hooks.Deliveries[deliveries[0].Kind].TryAll == nil {
+		f.last = new(envelope.HashOf(mailbox, envelope.Inbox, [envelope.KeySize]byte{}, f.deliveries[n-1].Sealed))
 	}
 	requests.Go(func() {
 		defer close(f.done)
 		defer stop()
-		f.path, f.err = send(f.record(ctx), f.legs)
+		f.path, f.err = send(f.record(ctx), f.deliveries)
 	})
 	return f, 0, nil
 }
@@ -124,26 +124,26 @@ func (o *Outbox) senderOf(first store.Delivery,
 	if p.AccessKey() == nil {
 		return nil, errNeedsWork
 	}
-	return func(ctx context.Context, legs []store.Delivery) (ident.Path, error) {
+	return func(ctx context.Context, deliveries []store.Delivery) (ident.Path, error) {
 		var mail []envelope.Store
-		for _, leg := range legs {
-			mail = append(mail, o.mailOf(ctx, &p, leg))
+		for _, delivery := range deliveries {
+			mail = append(mail, o.mailOf(ctx, &p, delivery))
 		}
 		return o.core.MailAfter(ctx, core.PurposeSend, p.Mailbox(), p.AccessKey(), after, mail...)
 	}, nil
 }
 
-func isJournal(leg store.Delivery) bool { return leg.Kind == store.DeliveryJournal }
+func isJournal(delivery store.Delivery) bool { return delivery.Kind == store.DeliveryJournal }
 
 // DeliverJournal seals journal entries and stores them with one request. A new device gets one for each week of the
 // account's life, and linking waits for what is queued behind them.
-func (o *Outbox) DeliverJournal(ctx context.Context, legs []store.Delivery) (ident.Path, error) {
+func (o *Outbox) DeliverJournal(ctx context.Context, deliveries []store.Delivery) (ident.Path, error) {
 	var puts []envelope.Op
-	for _, leg := range legs {
-		if err := o.sealOwn(&leg); err != nil {
+	for _, delivery := range deliveries {
+		if err := o.sealOwn(&delivery); err != nil {
 			return ident.Path{}, err
 		}
-		puts = append(puts, envelope.Store{Namespace: envelope.Sync, TTL: o.life(leg), Body: leg.Sealed})
+		puts = append(puts, envelope.Store{Namespace: envelope.Sync, TTL: o.life(delivery), Body: delivery.Sealed})
 	}
 	return o.storeCopies(ctx, puts...)
 }

@@ -23,14 +23,14 @@ const confirmBatch = 256
 func (o *Outbox) runConfirmer(ctx context.Context) {
 	for ctx.Err() == nil {
 		gone := o.Removed.Watch()
-		var legs []store.Delivery
+		var deliveries []store.Delivery
 		var at unixms.Time
 		now := o.core.NowMS()
 		if err := o.core.View(func(tx *store.Tx) error {
 			// The oldest delivery sets the deadline, and newer ones are checked with it.
-			legs, at = tx.AckedDeliveries(now.Add(-o.core.Tunables.Confirm/2), confirmBatch)
-			if len(legs) > 0 && legs[0].Due > now.Add(-o.core.Tunables.Confirm) {
-				legs, at = nil, legs[0].Due
+			deliveries, at = tx.AckedDeliveries(now.Add(-o.core.Tunables.Confirm/2), confirmBatch)
+			if len(deliveries) > 0 && deliveries[0].Due > now.Add(-o.core.Tunables.Confirm) {
+				deliveries, at = nil, deliveries[0].Due
 			}
 			return tx.Err()
 		}); err != nil {
@@ -38,12 +38,12 @@ func (o *Outbox) runConfirmer(ctx context.Context) {
 			return
 		}
 		var err error
-		if len(legs) > 0 {
+		if len(deliveries) > 0 {
 			err = o.core.WaitOnline(ctx)
 		}
-		for len(legs) > 0 && ctx.Err() == nil {
+		for len(deliveries) > 0 && ctx.Err() == nil {
 			var batch []store.Delivery
-			batch, legs = sameRoute(legs)
+			batch, deliveries = sameRoute(deliveries)
 			err = errors.Join(err, o.confirm(ctx, batch)) // an unresponsive swarm must not block others
 		}
 		var broken *core.StoreError
@@ -67,9 +67,9 @@ func (o *Outbox) runConfirmer(ctx context.Context) {
 
 // sameRoute splits off the deliveries that share the mailbox and the acknowledging node of the first, up to the
 // limit of one request.
-func sameRoute(legs []store.Delivery) (batch, rest []store.Delivery) {
-	first := legs[0]
-	for _, l := range legs {
+func sameRoute(deliveries []store.Delivery) (batch, rest []store.Delivery) {
+	first := deliveries[0]
+	for _, l := range deliveries {
 		if l.Peer == first.Peer && l.AckedBy == first.AckedBy && len(batch) < envelope.MaxOps {
 			batch = append(batch, l)
 		} else {
@@ -80,13 +80,13 @@ func sameRoute(legs []store.Delivery) (batch, rest []store.Delivery) {
 }
 
 // confirm drops the deliveries that a second replica has, and resends the rest through another node.
-func (o *Outbox) confirm(ctx context.Context, legs []store.Delivery) error {
-	mailbox, err := o.core.MailboxOf(legs[0].Peer)
+func (o *Outbox) confirm(ctx context.Context, deliveries []store.Delivery) error {
+	mailbox, err := o.core.MailboxOf(deliveries[0].Peer)
 	if err != nil {
 		return err
 	}
 	var there, missing []store.Delivery
-	for _, l := range legs {
+	for _, l := range deliveries {
 		// Skip the check after half of the TTL: the envelope may be about to expire.
 		if half := time.Duration(o.life(l)) * time.Second / 2; o.core.Net.Now().Sub(l.Due.Time()) < half {
 			missing = append(missing, l)
@@ -94,7 +94,7 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Delivery) error {
 			there = append(there, l)
 		}
 	}
-	asked, silent := []ident.NodeID{legs[0].AckedBy}, false
+	asked, silent := []ident.NodeID{deliveries[0].AckedBy}, false
 	for len(missing) > 0 {
 		r := &envelope.Request{Mailbox: mailbox, Mode: envelope.Each}
 		for _, l := range missing {
@@ -130,9 +130,9 @@ func (o *Outbox) confirm(ctx context.Context, legs []store.Delivery) error {
 	if len(missing) > 0 {
 		if !silent { // the silent replica may have it while the others lag
 			o.core.Log.Warn("a storage node acknowledged what no other has; sending it again elsewhere",
-				"node", legs[0].AckedBy.Short(), "count", len(missing))
+				"node", deliveries[0].AckedBy.Short(), "count", len(missing))
 		}
-		o.core.Net.Elsewhere(mailbox, legs[0].AckedBy)
+		o.core.Net.Elsewhere(mailbox, deliveries[0].AckedBy)
 	}
 	return o.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		for _, l := range there {

@@ -19,38 +19,38 @@ import (
 )
 
 // deliver makes one attempt at a delivery and records the outcome.
-func (o *Outbox) deliver(ctx context.Context, leg store.Delivery) error {
+func (o *Outbox) deliver(ctx context.Context, delivery store.Delivery) error {
 	ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
 	defer stop()
-	d, ok := o.Hooks.Deliveries[leg.Kind]
+	d, ok := o.Hooks.Deliveries[delivery.Kind]
 	if !ok {
-		return o.markFailed(leg, fault.New(fault.Invalid, "deliver leg", "unknown delivery kind %d",
-			leg.Kind))
+		return o.markFailed(delivery, fault.New(fault.Invalid, "deliver", "unknown delivery kind %d",
+			delivery.Kind))
 	}
-	finish := o.prepare(ctx, leg)
-	ok, err := o.checkSendable(ctx, leg)
+	finish := o.prepare(ctx, delivery)
+	ok, err := o.checkSendable(ctx, delivery)
 	finish(ok)
 	if !ok {
 		return err
 	}
 	var a attempt
-	a.path, err = d.Try(a.record(ctx), leg)
+	a.path, err = d.Try(a.record(ctx), delivery)
 	if a.by != (ident.NodeID{}) && err != nil && !errors.Is(err, fault.Unavailable) {
-		a.path, err = o.retryAtOtherReplica(ctx, d, leg, &a, err)
+		a.path, err = o.retryAtOtherReplica(ctx, d, delivery, &a, err)
 	}
 	switch {
 	case err == nil:
-		return o.markAllStored(a, leg)
-	case errors.Is(err, fault.NotFound) && o.awaitsRestore(ctx, leg.Peer):
-		return o.markDelayed(leg, fault.Wrap(fault.Unavailable, "send message "+leg.Message.Short(), errAbsent))
+		return o.markAllStored(a, delivery)
+	case errors.Is(err, fault.NotFound) && o.awaitsRestore(ctx, delivery.Peer):
+		return o.markDelayed(delivery, fault.Wrap(fault.Unavailable, "send message "+delivery.Message.Short(), errAbsent))
 	case d.refused(err):
 		// The attempt may have found that the peer is contested, which is not a permanent failure.
-		if ok, perr := o.checkSendable(ctx, leg); perr != nil || !ok {
+		if ok, perr := o.checkSendable(ctx, delivery); perr != nil || !ok {
 			return perr
 		}
-		return o.markFailed(leg, err)
+		return o.markFailed(delivery, err)
 	}
-	return o.markDelayed(leg, err)
+	return o.markDelayed(delivery, err)
 }
 
 // awaitsRestore reports whether peer is a known account whose missing mailbox a restore explains.
@@ -68,18 +68,18 @@ func (d Deliverer) refused(err error) bool {
 
 // retryAtOtherReplica repeats at another replica a delivery that the storage node a.by refused: one node's refusal
 // is not final.
-func (o *Outbox) retryAtOtherReplica(ctx context.Context, d Deliverer, leg store.Delivery, a *attempt,
+func (o *Outbox) retryAtOtherReplica(ctx context.Context, d Deliverer, delivery store.Delivery, a *attempt,
 	refusal error) (path ident.Path, err error) {
-	mailbox, err := o.core.MailboxOf(leg.Peer)
+	mailbox, err := o.core.MailboxOf(delivery.Peer)
 	if err != nil {
 		return path, refusal
 	}
 	first := a.by
 	o.core.Net.Elsewhere(mailbox, first)
-	path, err = d.Try(a.record(ctx), leg)
+	path, err = d.Try(a.record(ctx), delivery)
 	if dir := o.core.Net.Directory(); d.refused(err) && a.by == first && dir != nil {
 		if swarm, _ := dir.SwarmOf(mailbox); len(swarm.Replicas) > 1 {
-			return path, fault.New(fault.Unavailable, "send message "+leg.Message.Short(),
+			return path, fault.New(fault.Unavailable, "send message "+delivery.Message.Short(),
 				"one node refuses the message (%v), and no other answers", err)
 		}
 	}
@@ -88,97 +88,97 @@ func (o *Outbox) retryAtOtherReplica(ctx context.Context, d Deliverer, leg store
 
 // DeliverInbox stores a message in the recipient's inbox. If the mailbox has a newer certificate than the one
 // the message was sealed for, it is sealed again under the same message ID.
-func (o *Outbox) DeliverInbox(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
+func (o *Outbox) DeliverInbox(ctx context.Context, delivery store.Delivery) (path ident.Path, err error) {
 	minSeq := envelope.Seq(0)
-	if core.SealExpired(leg, o.core.Net.Now()) || o.senderSuperseded(leg) {
-		leg.Sealed = nil
+	if core.SealExpired(delivery, o.core.Net.Now()) || o.senderSuperseded(delivery) {
+		delivery.Sealed = nil
 	}
 	for range 4 {
-		if leg.Sealed == nil {
-			if err := o.sealMail(ctx, &leg, minSeq); err != nil {
+		if delivery.Sealed == nil {
+			if err := o.sealMail(ctx, &delivery, minSeq); err != nil {
 				return path, err
 			}
 		}
-		p, err := o.people.Lookup(ident.AccountID(leg.Peer))
+		p, err := o.people.Lookup(ident.AccountID(delivery.Peer))
 		if err != nil {
 			return path, err
 		}
-		path, err = o.core.Mail(ctx, core.PurposeSend, p.Mailbox(), p.AccessKey(), o.mailOf(ctx, &p, leg))
+		path, err = o.core.Mail(ctx, core.PurposeSend, p.Mailbox(), p.AccessKey(), o.mailOf(ctx, &p, delivery))
 		var f *fault.Error
 		if !errors.As(err, &f) || f.Kind != fault.Stale {
 			return path, err
 		}
-		leg.Sealed, minSeq = nil, envelope.Seq(f.Head)
-		if err := o.people.Fetch(ctx, ident.AccountID(leg.Peer), minSeq); err != nil {
+		delivery.Sealed, minSeq = nil, envelope.Seq(f.Head)
+		if err := o.people.Fetch(ctx, ident.AccountID(delivery.Peer), minSeq); err != nil {
 			return path, err
 		}
 	}
-	return path, fault.New(fault.Unavailable, "send message "+leg.Message.Short(),
+	return path, fault.New(fault.Unavailable, "send message "+delivery.Message.Short(),
 		"the recipient's keys keep changing")
 }
 
 // senderSuperseded reports whether a delivery is mail that an earlier generation of this account authenticates. Its
 // recipient could not tell it from a removed device's. The renewal of the fencing token has adopted any new generation.
-func (o *Outbox) senderSuperseded(leg store.Delivery) bool {
+func (o *Outbox) senderSuperseded(delivery store.Delivery) bool {
 	_, g, _ := o.core.Keys.Summary()
-	return o.Hooks.Deliveries[leg.Kind].Namespace == envelope.Inbox && leg.SenderG != g
+	return o.Hooks.Deliveries[delivery.Kind].Namespace == envelope.Inbox && delivery.SenderG != g
 }
 
 // mailOf returns the operation that stores a sealed delivery in the recipient's inbox, and records its TTL in the
 // attempt of ctx.
-func (o *Outbox) mailOf(ctx context.Context, p *people.Person, leg store.Delivery) envelope.Store {
-	life := o.life(leg)
+func (o *Outbox) mailOf(ctx context.Context, p *people.Person, delivery store.Delivery) envelope.Store {
+	life := o.life(delivery)
 	if a, ok := ctx.Value(attemptKey{}).(*attempt); ok {
-		a.lives[leg.ID] = life
+		a.lives[delivery.ID] = life
 	}
-	return envelope.Store{Namespace: envelope.Inbox, TTL: life, IfCerts: (*envelope.Seq)(&leg.Certs),
-		Body: leg.Sealed, Wake: o.people.Tag(p, leg.Body)}
+	return envelope.Store{Namespace: envelope.Inbox, TTL: life, IfCerts: (*envelope.Seq)(&delivery.Certs),
+		Body: delivery.Sealed, Wake: o.people.Tag(p, delivery.Body)}
 }
 
 // sealMail seals a delivery with the recipient's newest day key, fetching it if necessary, and saves the bytes
 // for retries. Without a valid day key the delivery is unchanged.
-func (o *Outbox) sealMail(ctx context.Context, leg *store.Delivery, minSeq envelope.Seq) error {
+func (o *Outbox) sealMail(ctx context.Context, delivery *store.Delivery, minSeq envelope.Seq) error {
 	for fetched := false; ; fetched = true {
 		now := o.core.Net.Now()
-		p, err := o.people.Lookup(ident.AccountID(leg.Peer))
+		p, err := o.people.Lookup(ident.AccountID(delivery.Peer))
 		if err != nil {
 			return err
 		}
 		if fetched || p.Sealable(now) {
-			done, err := o.trySeal(leg, now)
+			done, err := o.trySeal(delivery, now)
 			if done || err != nil || fetched {
 				return err
 			}
 		}
-		if err := o.people.Fetch(ctx, ident.AccountID(leg.Peer), minSeq); err != nil {
+		if err := o.people.Fetch(ctx, ident.AccountID(delivery.Peer), minSeq); err != nil {
 			return err
 		}
 	}
 }
 
 // trySeal seals a delivery with the cached keys and saves the bytes. done reports whether it succeeded.
-func (o *Outbox) trySeal(leg *store.Delivery, now time.Time) (done bool, err error) {
+func (o *Outbox) trySeal(delivery *store.Delivery, now time.Time) (done bool, err error) {
 	err = o.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-		p, err := o.people.Get(tx, ident.AccountID(leg.Peer))
+		p, err := o.people.Get(tx, ident.AccountID(delivery.Peer))
 		if err != nil {
 			return err
 		}
 		if o.people.Contested(tx, &p.Peer) {
-			return people.ErrContested(ident.AccountID(leg.Peer))
+			return people.ErrContested(ident.AccountID(delivery.Peer))
 		}
 		if p.Certs == nil || p.DayKey == nil {
-			return errNoDayKey(ident.AccountID(leg.Peer))
+			return errNoDayKey(ident.AccountID(delivery.Peer))
 		}
-		if body := tx.DeliveryBody(leg.ID); body != nil {
-			leg.Body = body // the body can change until it is sealed
+		if body := tx.DeliveryBody(delivery.ID); body != nil {
+			delivery.Body = body // the body can change until it is sealed
 		}
-		if err := o.people.SealFor(tx, &p, leg, now); err != nil {
+		if err := o.people.SealFor(tx, &p, delivery, now); err != nil {
 			if errors.Is(err, fault.Stale) {
-				return errNoDayKey(ident.AccountID(leg.Peer))
+				return errNoDayKey(ident.AccountID(delivery.Peer))
 			}
 			return err
 		}
-		tx.SealMail(leg)
+		tx.SealMail(delivery)
 		o.people.Save(tx, p)
 		return nil
 	})
@@ -191,17 +191,17 @@ func errNoDayKey(peer ident.AccountID) error {
 }
 
 // DeliverOwn stores a copy or an announcement in the account's own mailbox.
-func (o *Outbox) DeliverOwn(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
-	if core.SealExpired(leg, o.core.Net.Now()) {
-		leg.Sealed = nil
+func (o *Outbox) DeliverOwn(ctx context.Context, delivery store.Delivery) (path ident.Path, err error) {
+	if core.SealExpired(delivery, o.core.Net.Now()) {
+		delivery.Sealed = nil
 	}
 	for range 4 {
-		if leg.Sealed == nil {
-			if err := o.sealOwn(&leg); err != nil {
+		if delivery.Sealed == nil {
+			if err := o.sealOwn(&delivery); err != nil {
 				return path, err
 			}
 		}
-		put := envelope.Store{Namespace: envelope.Sync, TTL: o.life(leg), Body: leg.Sealed}
+		put := envelope.Store{Namespace: envelope.Sync, TTL: o.life(delivery), Body: delivery.Sealed}
 		path, err = o.storeCopies(ctx, put)
 		if !errors.Is(err, fault.Stale) && !errors.Is(err, fault.Denied) {
 			return path, err
@@ -211,7 +211,7 @@ func (o *Outbox) DeliverOwn(ctx context.Context, leg store.Delivery) (path ident
 		if err := o.core.CatchUpOwn(ctx, core.HeadOf(err)); err != nil {
 			return path, err
 		}
-		leg.Sealed = nil
+		delivery.Sealed = nil
 	}
 	return path, err
 }
@@ -229,16 +229,16 @@ func (o *Outbox) storeCopies(ctx context.Context, puts ...envelope.Op) (ident.Pa
 }
 
 // life returns the TTL of a delivery's envelope, in seconds.
-func (o *Outbox) life(leg store.Delivery) uint32 {
-	switch leg.Kind {
+func (o *Outbox) life(delivery store.Delivery) uint32 {
+	switch delivery.Kind {
 	case store.DeliveryMessage, store.DeliveryReceipt:
-		return content.Life(leg.Body, o.core.KeepTTL())
+		return content.Life(delivery.Body, o.core.KeepTTL())
 	case store.DeliveryQueued:
 		return queuedTTL
 	case store.DeliverySummary:
 		return o.core.KeepTTL()
 	case store.DeliveryCopy:
-		if sent, err := account.DecodeSentCopy(leg.Body); err == nil {
+		if sent, err := account.DecodeSentCopy(delivery.Body); err == nil {
 			return content.Life(sent.Body, o.core.LongTTL())
 		}
 	}
@@ -251,30 +251,30 @@ var copyKinds = map[store.DeliveryKind]account.CopyKind{store.DeliveryCopy: acco
 	store.DeliverySummary: account.CopySummary, store.DeliveryQueued: account.CopyQueued}
 
 // sealOwn seals a delivery for the account's own devices and saves the bytes for retries.
-func (o *Outbox) sealOwn(leg *store.Delivery) error {
+func (o *Outbox) sealOwn(delivery *store.Delivery) error {
 	now := o.core.Net.Now()
 	var err error
-	switch leg.Kind {
+	switch delivery.Kind {
 	case store.DeliveryFetched:
 		o.core.Keys.Read(func(s *account.State) {
-			leg.Sealed, err = s.SealFetched(rand.Reader,
-				leg.SentAt, now)
+			delivery.Sealed, err = s.SealFetched(rand.Reader,
+				delivery.SentAt, now)
 		})
 	case store.DeliveryAnnounce:
 		err = o.core.Keys.Change(func(s *account.State) (err error) {
-			leg.Sealed, err = s.Announcement(rand.Reader, now)
+			delivery.Sealed, err = s.Announcement(rand.Reader, now)
 			return err
 		})
 	default:
 		o.core.Keys.Read(func(s *account.State) {
-			leg.Sealed, err = s.SealCopy(rand.Reader, copyKinds[leg.Kind], leg.Body, now)
+			delivery.Sealed, err = s.SealCopy(rand.Reader, copyKinds[delivery.Kind], delivery.Body, now)
 		})
 	}
 	if err != nil {
 		return err
 	}
 	return o.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-		tx.SealDelivery(leg.ID, leg.Sealed, 0)
+		tx.SealDelivery(delivery.ID, delivery.Sealed, 0)
 		return nil
 	})
 }

@@ -48,12 +48,12 @@ func (o *Outbox) Fail(tx *store.Tx, fx *core.Effects, id ident.MessageID, cause 
 }
 
 // holdForFiles holds a delivery that has waited for so long that its files must be uploaded again.
-func (o *Outbox) holdForFiles(leg store.Delivery) (held bool, err error) {
-	body := leg.Body
-	switch leg.Kind {
+func (o *Outbox) holdForFiles(delivery store.Delivery) (held bool, err error) {
+	body := delivery.Body
+	switch delivery.Kind {
 	case store.DeliveryMessage, store.DeliveryGroup:
 	case store.DeliveryCopy:
-		note, err := account.DecodeSentCopy(leg.Body)
+		note, err := account.DecodeSentCopy(delivery.Body)
 		if err != nil || note.To != o.core.Me.Key() {
 			return false, nil
 		}
@@ -65,8 +65,8 @@ func (o *Outbox) holdForFiles(leg store.Delivery) (held bool, err error) {
 		return false, nil
 	}
 	err = o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		if held = o.Hooks.RenewFiles(tx, fx, leg.Message); held {
-			tx.ResendDelivery(leg.ID, store.Held)
+		if held = o.Hooks.RenewFiles(tx, fx, delivery.Message); held {
+			tx.ResendDelivery(delivery.ID, store.Held)
 		}
 		return tx.Err()
 	})

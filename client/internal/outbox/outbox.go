@@ -168,7 +168,7 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 	alone := 0            // deliveries to try individually because their batch failed
 	retries := o.retries.Load()
 	for ctx.Err() == nil {
-		legs, at, err := o.next(peer, full == nil && alone == 0)
+		deliveries, at, err := o.next(peer, full == nil && alone == 0)
 		if err != nil {
 			o.fail(err)
 			return
@@ -177,16 +177,16 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 			retries = n
 			full = nil
 		}
-		ok := len(legs) > 0
+		ok := len(deliveries) > 0
 		switch {
-		case ok && full != nil && len(legs[0].Body) >= full.size:
-			err = o.markDelayed(legs[0], full.cause)
-		case len(legs) > 1:
-			alone, err = o.deliverBatches(ctx, legs, wake)
-		case ok && full == nil && (isReceipt(legs[0]) || legs[0].Kind == store.DeliveryCopy):
-			err, alone = o.deliverOvertakable(ctx, legs[0], wake), max(alone-1, 0)
+		case ok && full != nil && len(deliveries[0].Body) >= full.size:
+			err = o.markDelayed(deliveries[0], full.cause)
+		case len(deliveries) > 1:
+			alone, err = o.deliverBatches(ctx, deliveries, wake)
+		case ok && full == nil && (isReceipt(deliveries[0]) || deliveries[0].Kind == store.DeliveryCopy):
+			err, alone = o.deliverOvertakable(ctx, deliveries[0], wake), max(alone-1, 0)
 		case ok:
-			err, alone = o.deliver(ctx, legs[0]), max(alone-1, 0)
+			err, alone = o.deliver(ctx, deliveries[0]), max(alone-1, 0)
 		case peer == o.core.Me.Key():
 			ok, err = o.Hooks.PushDocuments(ctx)
 		}
@@ -199,7 +199,7 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 			}
 		case err != nil && ctx.Err() == nil:
 			if errors.Is(err, fault.Internal) || errors.Is(err, fault.Corrupt) {
-				o.core.Log.Error("outbox leg failed", "error", err)
+				o.core.Log.Error("outbox delivery failed", "error", err)
 			}
 			delay = retry.NextDelay(delay, err)
 			o.pause(ctx, wake, delay)
@@ -219,21 +219,21 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 
 // next returns the oldest due delivery and, if more is set, those that can be batched with it. If none is due,
 // at is the next due time.
-func (o *Outbox) next(peer ident.PeerKey, more bool) (legs []store.Delivery, at unixms.Time, err error) {
+func (o *Outbox) next(peer ident.PeerKey, more bool) (deliveries []store.Delivery, at unixms.Time, err error) {
 	now := o.core.Net.Now()
 	err = o.core.View(func(tx *store.Tx) error {
-		leg, ok, next := tx.NextDelivery(peer, unixms.Of(now))
+		delivery, ok, next := tx.NextDelivery(peer, unixms.Of(now))
 		at = next
 		if !ok {
 			return tx.Err()
 		}
-		legs = append(legs, leg)
-		if more && batchable(leg, now) {
-			legs = fitBatch(append(legs, tx.DeliveriesAfter(leg, unixms.Of(now), envelope.MaxOps-1)...), now)
+		deliveries = append(deliveries, delivery)
+		if more && batchable(delivery, now) {
+			deliveries = fitBatch(append(deliveries, tx.DeliveriesAfter(delivery, unixms.Of(now), envelope.MaxOps-1)...), now)
 		}
 		return tx.Err()
 	})
-	return legs, at, err
+	return deliveries, at, err
 }
 
 // pause waits until d has passed, the worker is kicked or ctx ends.

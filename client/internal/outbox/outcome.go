@@ -33,12 +33,12 @@ func (a *attempt) record(ctx context.Context) context.Context {
 
 // markAllStored records that a storage node acknowledged deliveries to one mailbox. The write is lazy:
 // after a power loss the same bytes are sent again, which is idempotent.
-func (o *Outbox) markAllStored(a attempt, legs ...store.Delivery) error {
-	replicas := o.core.Majority(legs[0].Peer)
+func (o *Outbox) markAllStored(a attempt, deliveries ...store.Delivery) error {
+	replicas := o.core.Majority(deliveries[0].Peer)
 	return o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		fx.Then(o.Removed.Fire)
-		for _, leg := range legs {
-			if err := o.markStored(tx, fx, leg, a, replicas); err != nil {
+		for _, delivery := range deliveries {
+			if err := o.markStored(tx, fx, delivery, a, replicas); err != nil {
 				return err
 			}
 		}
@@ -46,32 +46,32 @@ func (o *Outbox) markAllStored(a attempt, legs ...store.Delivery) error {
 	})
 }
 
-func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, leg store.Delivery, a attempt, replicas int) error {
-	m, ok := tx.MessageOf(o.core.Me, leg.Message)
-	delivered := ok && m.DeliveredAt != 0 && leg.Kind == store.DeliveryMessage // the receipt arrived first
-	withdrawn := !ok && isUnsent(leg) && tx.NeverAcked(leg.ID)                 // it was deleted during the attempt
+func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, delivery store.Delivery, a attempt, replicas int) error {
+	m, ok := tx.MessageOf(o.core.Me, delivery.Message)
+	delivered := ok && m.DeliveredAt != 0 && delivery.Kind == store.DeliveryMessage // the receipt arrived first
+	withdrawn := !ok && isUnsent(delivery) && tx.NeverAcked(delivery.ID)            // it was deleted during the attempt
 	if !delivered {
-		o.track(tx, leg, a, fx.Now)
+		o.track(tx, delivery, a, fx.Now)
 	}
-	if delivered || o.Hooks.Deliveries[leg.Kind].Namespace == 0 || a.by == (ident.NodeID{}) {
-		tx.DropDelivery(leg.ID)
+	if delivered || o.Hooks.Deliveries[delivery.Kind].Namespace == 0 || a.by == (ident.NodeID{}) {
+		tx.DropDelivery(delivery.ID)
 	} else {
-		tx.AckDelivery(leg.ID, a.by, unixms.Of(fx.Now))
+		tx.AckDelivery(delivery.ID, a.by, unixms.Of(fx.Now))
 	}
-	if done := o.Hooks.Deliveries[leg.Kind].Done; done != nil {
-		done(tx, leg)
+	if done := o.Hooks.Deliveries[delivery.Kind].Done; done != nil {
+		done(tx, delivery)
 	}
 	if withdrawn {
-		if err := o.retract(tx, fx, leg); err != nil {
+		if err := o.retract(tx, fx, delivery); err != nil {
 			return err
 		}
 	}
-	if leg.Kind != store.DeliveryMessage && leg.Kind != store.DeliveryCopy &&
-		leg.Kind != store.DeliveryGroup {
+	if delivery.Kind != store.DeliveryMessage && delivery.Kind != store.DeliveryCopy &&
+		delivery.Kind != store.DeliveryGroup {
 		return nil
 	}
-	note := leg.Kind == store.DeliveryCopy && ok && m.Conversation == o.core.Me.String()
-	if ok && (leg.Kind != store.DeliveryCopy || note) && m.Replicas == 0 {
+	note := delivery.Kind == store.DeliveryCopy && ok && m.Conversation == o.core.Me.String()
+	if ok && (delivery.Kind != store.DeliveryCopy || note) && m.Replicas == 0 {
 		// The recipient's receipt may have arrived before the acknowledgement.
 		m.Replicas = replicas
 		if m.State < store.StateStored {
@@ -84,32 +84,32 @@ func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, leg store.Delivery, 
 	}
 	due := o.core.CopyDue(tx, unixms.Of(fx.Now))
 	switch {
-	case leg.Kind != store.DeliveryMessage:
-	case tx.ReleaseDeliveries(leg.Message, store.DeliveryCopy, due):
+	case delivery.Kind != store.DeliveryMessage:
+	case tx.ReleaseDeliveries(delivery.Message, store.DeliveryCopy, due):
 		fx.Kick(o.core.Me)
-	case ok && leg.Attempts > 0 && o.core.Keys.ManyDevices(): // a device that was linked meanwhile shows it as queued
+	case ok && delivery.Attempts > 0 && o.core.Keys.ManyDevices(): // a device that was linked meanwhile shows it as queued
 		o.core.Doubt(tx, fx)
 	}
 	return nil
 }
 
 // markFailed drops a delivery that has failed permanently.
-func (o *Outbox) markFailed(leg store.Delivery, cause error) error {
+func (o *Outbox) markFailed(delivery store.Delivery, cause error) error {
 	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		tx.DropDelivery(leg.ID)
+		tx.DropDelivery(delivery.ID)
 		fx.Then(o.Removed.Fire)
 		fx.Kick(o.core.Me)
-		if leg.Kind == store.DeliveryReceipt {
-			return o.Hooks.HiddenFailure(tx, fx, ident.AccountID(leg.Peer), leg.Message)
+		if delivery.Kind == store.DeliveryReceipt {
+			return o.Hooks.HiddenFailure(tx, fx, ident.AccountID(delivery.Peer), delivery.Message)
 		}
-		if leg.Kind == store.DeliveryMessage || leg.Kind == store.DeliveryGroup || leg.Kind == store.DeliveryCopy {
-			o.noteAttempt(tx, fx, leg, store.StateFailed, cause)
+		if delivery.Kind == store.DeliveryMessage || delivery.Kind == store.DeliveryGroup || delivery.Kind == store.DeliveryCopy {
+			o.noteAttempt(tx, fx, delivery, store.StateFailed, cause)
 			o.core.Doubt(tx, fx)
-			if _, isText := tx.MessageOf(o.core.Me, leg.Message); isText {
-				tx.DropHeld(leg.Message)
+			if _, isText := tx.MessageOf(o.core.Me, delivery.Message); isText {
+				tx.DropHeld(delivery.Message)
 			} else {
 				// The change is already applied locally, so the other devices must apply it too.
-				tx.ReleaseDeliveries(leg.Message, store.DeliveryCopy, unixms.Of(fx.Now))
+				tx.ReleaseDeliveries(delivery.Message, store.DeliveryCopy, unixms.Of(fx.Now))
 			}
 		}
 		return nil
@@ -127,19 +127,19 @@ func (e *mailboxFull) Error() string { return e.cause.Error() }
 func (e *mailboxFull) Unwrap() error { return e.cause }
 
 // asMailboxFull converts err to a mailboxFull. A busy node also returns Limited, but without a retry-after.
-func asMailboxFull(err error, leg store.Delivery) (*mailboxFull, bool) {
+func asMailboxFull(err error, delivery store.Delivery) (*mailboxFull, bool) {
 	f, ok := errors.AsType[*fault.Error](err)
 	if !ok || f.Kind != fault.Limited || f.RetryAfter == 0 {
 		return nil, false
 	}
-	return &mailboxFull{f, len(leg.Body)}, true
+	return &mailboxFull{f, len(delivery.Body)}, true
 }
 
 // markDelayed records why an attempt failed and returns the cause, for the worker's backoff. If the mailbox is
 // full, only this delivery is postponed and the cause is a mailboxFull.
-func (o *Outbox) markDelayed(leg store.Delivery, cause error) error {
-	due := leg.Due
-	full, isFull := asMailboxFull(cause, leg)
+func (o *Outbox) markDelayed(delivery store.Delivery, cause error) error {
+	due := delivery.Due
+	full, isFull := asMailboxFull(cause, delivery)
 	switch {
 	case isFull:
 		due, cause = unixms.Of(o.core.Net.Now().Add(retry.NextDelay(0, cause))), full
@@ -147,12 +147,12 @@ func (o *Outbox) markDelayed(leg store.Delivery, cause error) error {
 		cause = fault.Wrap(fault.Unavailable, "", cause)
 	}
 	err := o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		tx.DelayDelivery(leg.ID, due)
-		if leg.Kind != store.DeliveryMessage && leg.Kind != store.DeliveryGroup {
+		tx.DelayDelivery(delivery.ID, due)
+		if delivery.Kind != store.DeliveryMessage && delivery.Kind != store.DeliveryGroup {
 			return nil
 		}
-		o.noteAttempt(tx, fx, leg, store.StateQueued, cause)
-		if leg.Attempts == stuckAttempts {
+		o.noteAttempt(tx, fx, delivery, store.StateQueued, cause)
+		if delivery.Attempts == stuckAttempts {
 			o.core.Doubt(tx, fx)
 		}
 		return nil
@@ -163,16 +163,16 @@ func (o *Outbox) markDelayed(leg store.Delivery, cause error) error {
 	return cause
 }
 
-func (o *Outbox) noteAttempt(tx *store.Tx, fx *core.Effects, leg store.Delivery, state store.State,
+func (o *Outbox) noteAttempt(tx *store.Tx, fx *core.Effects, delivery store.Delivery, state store.State,
 	cause error) {
-	m, ok := tx.MessageOf(o.core.Me, leg.Message)
+	m, ok := tx.MessageOf(o.core.Me, delivery.Message)
 	if !ok || m.State >= store.StateStored {
 		return
 	}
 	m.State, m.Cause = state, conv.EncodeCause(cause)
 	switch readBack := m.MailboxSeq != 0; {
 	case state != store.StateFailed || !readBack:
-	case leg.AckedBy == (ident.NodeID{}): // only the acknowledgement was lost
+	case delivery.AckedBy == (ident.NodeID{}): // only the acknowledgement was lost
 		m.State, m.StoredAt, m.Cause = store.StateStored, unixms.Of(fx.Now), ""
 	default:
 		m.StoredAt = unixms.Of(fx.Now) // see conv.Merge

@@ -10,11 +10,11 @@ import (
 )
 
 // isReceipt reports whether a delivery only acknowledges messages. Its kind also covers invitations and signals.
-func isReceipt(leg store.Delivery) bool {
-	if leg.Kind != store.DeliveryReceipt {
+func isReceipt(delivery store.Delivery) bool {
+	if delivery.Kind != store.DeliveryReceipt {
 		return false
 	}
-	body, _ := content.DecodeBody(leg.Body)
+	body, _ := content.DecodeBody(delivery.Body)
 	return body.GetReceipt() != nil
 }
 

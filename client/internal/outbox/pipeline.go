@@ -27,9 +27,9 @@ const (
 
 // A flight is one request with a batch of deliveries.
 type flight struct {
-	legs []store.Delivery
-	size int            // total sealed bytes
-	last *envelope.Hash // hash of the last envelope; nil if no batch may follow
+	deliveries []store.Delivery
+	size       int            // total sealed bytes
+	last       *envelope.Hash // hash of the last envelope; nil if no batch may follow
 
 	done chan struct{} // closed when the fields below are set
 	attempt
@@ -38,13 +38,13 @@ type flight struct {
 
 // deliverBatches makes one attempt at a batch and at those that follow it, until one fails or none is left. If
 // one delivery may be blocking the others, it returns how many to try individually.
-func (o *Outbox) deliverBatches(ctx context.Context, legs []store.Delivery,
+func (o *Outbox) deliverBatches(ctx context.Context, deliveries []store.Delivery,
 	wake <-chan struct{}) (alone int, err error) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	first, alone, err := o.launch(ctx, &requests, legs, nil)
+	first, alone, err := o.launch(ctx, &requests, deliveries, nil)
 	if first == nil {
 		return alone, err
 	}
@@ -52,19 +52,19 @@ func (o *Outbox) deliverBatches(ctx context.Context, legs []store.Delivery,
 	for len(flights) > 0 {
 		var fill <-chan time.Time
 		if newest := flights[len(flights)-1]; o.mayFollow(newest, len(flights), size) {
-			legs, full, err := o.batchAfter(flights[0].legs[0], newest.legs[len(newest.legs)-1])
+			deliveries, full, err := o.batchAfter(flights[0].deliveries[0], newest.deliveries[len(newest.deliveries)-1])
 			if err != nil {
 				return 0, err
 			}
-			if len(legs) > 0 && (full || filled) {
+			if len(deliveries) > 0 && (full || filled) {
 				// Ignore the error: it recurs when that delivery reaches the head of the queue.
-				if next, _, _ := o.launch(ctx, &requests, legs, newest.last); next != nil {
+				if next, _, _ := o.launch(ctx, &requests, deliveries, newest.last); next != nil {
 					flights, size = append(flights, next), size+next.size
 				} else {
 					newest.last = nil
 				}
 				continue
-			} else if len(legs) > 0 {
+			} else if len(deliveries) > 0 {
 				fill = time.After(fillWait)
 			}
 		}
@@ -79,7 +79,7 @@ func (o *Outbox) deliverBatches(ctx context.Context, legs []store.Delivery,
 			if f.err != nil {
 				return o.flightFailed(f, f == first)
 			}
-			if err := o.markAllStored(f.attempt, f.legs...); err != nil {
+			if err := o.markAllStored(f.attempt, f.deliveries...); err != nil {
 				return 0, err
 			}
 		}
@@ -97,9 +97,9 @@ func (o *Outbox) mayFollow(newest *flight, count, size int) bool {
 func (o *Outbox) flightFailed(f *flight, first bool) (alone int, err error) {
 	switch {
 	case errors.Is(f.err, fault.Unavailable):
-		return 0, o.markDelayed(f.legs[0], f.err)
+		return 0, o.markDelayed(f.deliveries[0], f.err)
 	case first:
-		return len(f.legs), nil
+		return len(f.deliveries), nil
 	case core.IsGone(f.err):
 		o.lockstep.Store(time.Now().Add(lockstepFor).UnixNano())
 	}

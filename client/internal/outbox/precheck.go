@@ -33,36 +33,36 @@ const (
 )
 
 // checkSendable reports whether a delivery may be sent. If not, it has delayed, failed, withdrawn or changed it.
-func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, error) {
+func (o *Outbox) checkSendable(ctx context.Context, delivery store.Delivery) (bool, error) {
 	if err := o.core.EnsureExclusive(ctx); err != nil {
-		return false, o.markDelayed(leg, err)
+		return false, o.markDelayed(delivery, err)
 	}
-	if conv.IsAhead(leg.SentAt, o.core.NowMS()) {
-		if kept, err := o.keepsDate(ctx, leg); !kept {
+	if conv.IsAhead(delivery.SentAt, o.core.NowMS()) {
+		if kept, err := o.keepsDate(ctx, delivery); !kept {
 			return false, err
 		}
 	}
-	if leg.Peer != o.core.Me.Key() && o.core.Keys.CheckActive("") == nil {
-		if err := o.catchUp(ctx, leg); err != nil {
-			return false, o.markDelayed(leg, err)
+	if delivery.Peer != o.core.Me.Key() && o.core.Keys.CheckActive("") == nil {
+		if err := o.catchUp(ctx, delivery); err != nil {
+			return false, o.markDelayed(delivery, err)
 		}
 	}
-	if err := o.core.Keys.CheckActive("send message " + leg.Message.Short()); err != nil {
-		return false, o.refuse(leg, err)
+	if err := o.core.Keys.CheckActive("send message " + delivery.Message.Short()); err != nil {
+		return false, o.refuse(delivery, err)
 	}
-	if leg.Peer == o.core.Me.Key() {
-		held, err := o.holdForFiles(leg)
+	if delivery.Peer == o.core.Me.Key() {
+		held, err := o.holdForFiles(delivery)
 		return !held && err == nil, err
 	}
 	var blocked, contested, deleted, gone bool
 	err := o.core.View(func(tx *store.Tx) error {
-		if leg.Peer[0] == ident.AccountType {
-			p, _ := o.people.Get(tx, ident.AccountID(leg.Peer)) // the attempt reports any error
+		if delivery.Peer[0] == ident.AccountType {
+			p, _ := o.people.Get(tx, ident.AccountID(delivery.Peer)) // the attempt reports any error
 			blocked, contested = o.people.Blocked(tx, p.Account), o.people.Contested(tx, &p.Peer)
 			deleted = p.Certs.Deleted()
 		}
-		if isUnsent(leg) {
-			m, ok := tx.MessageOf(o.core.Me, leg.Message)
+		if isUnsent(delivery) {
+			m, ok := tx.MessageOf(o.core.Me, delivery.Message)
 			gone = !ok || m.Deleted
 		}
 		return tx.Err()
@@ -71,16 +71,17 @@ func (o *Outbox) checkSendable(ctx context.Context, leg store.Delivery) (bool, e
 	case err != nil:
 		return false, err
 	case gone:
-		return false, o.withdraw(leg)
-	case blocked && !passesBlock(leg.Body):
-		return false, o.markFailed(leg, people.ErrBlocked("send message "+leg.Message.Short(),
-			ident.AccountID(leg.Peer)))
+		return false, o.withdraw(delivery)
+	case blocked && !passesBlock(delivery.Body):
+		return false, o.markFailed(delivery, people.ErrBlocked("send message "+delivery.Message.Short(),
+			ident.AccountID(delivery.Peer)))
 	case deleted:
-		return false, o.markFailed(leg, people.ErrDeleted("send message "+leg.Message.Short(), ident.AccountID(leg.Peer)))
+		return false, o.markFailed(delivery,
+			people.ErrDeleted("send message "+delivery.Message.Short(), ident.AccountID(delivery.Peer)))
 	case contested:
-		return false, o.markDelayed(leg, people.ErrContested(ident.AccountID(leg.Peer)))
+		return false, o.markDelayed(delivery, people.ErrContested(ident.AccountID(delivery.Peer)))
 	}
-	held, err := o.holdForFiles(leg)
+	held, err := o.holdForFiles(delivery)
 	return !held && err == nil, err
 }
 
@@ -98,12 +99,12 @@ func (o *Outbox) CorrectDates(context.Context) error {
 }
 
 // keepsDate calls CorrectDates, and reports whether a delivery still has the date with which it was read.
-func (o *Outbox) keepsDate(ctx context.Context, leg store.Delivery) (kept bool, err error) {
+func (o *Outbox) keepsDate(ctx context.Context, delivery store.Delivery) (kept bool, err error) {
 	if err := o.CorrectDates(ctx); err != nil {
 		return false, err
 	}
 	err = o.core.View(func(tx *store.Tx) error {
-		kept = len(tx.DeliveriesDated(leg.Message, leg.SentAt)) > 0
+		kept = len(tx.DeliveriesDated(delivery.Message, delivery.SentAt)) > 0
 		return tx.Err()
 	})
 	return kept && err == nil, err
@@ -111,16 +112,16 @@ func (o *Outbox) keepsDate(ctx context.Context, leg store.Delivery) (kept bool, 
 
 // refuse handles a delivery of a device that is no longer active. If it was revoked, a text fails, so that the user
 // sees that it was not sent. Other deliveries wait until the device is linked again.
-func (o *Outbox) refuse(leg store.Delivery, cause error) error {
-	text := isUnsent(leg)
-	if leg.Kind == store.DeliveryCopy {
-		sent, err := account.DecodeSentCopy(leg.Body)
+func (o *Outbox) refuse(delivery store.Delivery, cause error) error {
+	text := isUnsent(delivery)
+	if delivery.Kind == store.DeliveryCopy {
+		sent, err := account.DecodeSentCopy(delivery.Body)
 		text = err == nil && sent.To == o.core.Me.Key() && isText(sent.Body)
 	}
 	if text && !o.core.Keys.Copied() {
-		return o.markFailed(leg, cause)
+		return o.markFailed(delivery, cause)
 	}
-	return o.markDelayed(leg, cause)
+	return o.markDelayed(delivery, cause)
 }
 
 func passesBlock(raw []byte) bool {
@@ -135,9 +136,9 @@ func isText(raw []byte) bool {
 
 // catchUp applies the changes of the account's other devices if a delivery has been queued for long, for example
 // while offline.
-func (o *Outbox) catchUp(ctx context.Context, leg store.Delivery) error {
+func (o *Outbox) catchUp(ctx context.Context, delivery store.Delivery) error {
 	now := o.core.Net.Now()
-	if now.Sub(leg.SentAt.Time()) < longWait || !o.core.Keys.ManyDevices() {
+	if now.Sub(delivery.SentAt.Time()) < longWait || !o.core.Keys.ManyDevices() {
 		return nil
 	}
 	select {
@@ -150,7 +151,7 @@ func (o *Outbox) catchUp(ctx context.Context, leg store.Delivery) error {
 		return nil
 	}
 	if err := o.in.Sync(ctx); err != nil {
-		if leg.Attempts < syncTries || ctx.Err() != nil {
+		if delivery.Attempts < syncTries || ctx.Err() != nil {
 			return err
 		}
 		o.core.Log.Debug("sending without syncing other devices' changes", "error", err)
@@ -162,39 +163,39 @@ func (o *Outbox) catchUp(ctx context.Context, leg store.Delivery) error {
 
 // isUnsent reports whether a delivery carries a text that nobody has acknowledged yet. After an
 // acknowledgement, the text's row may be missing just because it has expired.
-func isUnsent(leg store.Delivery) bool {
-	if leg.Kind != store.DeliveryMessage && leg.Kind != store.DeliveryGroup ||
-		leg.AckedBy != (ident.NodeID{}) {
+func isUnsent(delivery store.Delivery) bool {
+	if delivery.Kind != store.DeliveryMessage && delivery.Kind != store.DeliveryGroup ||
+		delivery.AckedBy != (ident.NodeID{}) {
 		return false
 	}
-	return isText(leg.Body)
+	return isText(delivery.Body)
 }
 
 // withdraw drops the delivery of a message that was deleted before it was stored, and the queued changes to it.
 // If an earlier attempt may have stored it, the recipients are sent a deletion.
-func (o *Outbox) withdraw(leg store.Delivery) error {
+func (o *Outbox) withdraw(delivery store.Delivery) error {
 	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		if !tx.NeverAcked(leg.ID) { // a receipt has arrived since leg was read
+		if !tx.NeverAcked(delivery.ID) { // a receipt has arrived since delivery was read
 			return tx.Err()
 		}
-		tried := leg.Attempts != 0
-		tx.DropDelivery(leg.ID)
+		tried := delivery.Attempts != 0
+		tx.DropDelivery(delivery.ID)
 		fx.Then(o.Removed.Fire)
-		for _, l := range tx.DeliveriesTo(leg.Peer, leg.Kind) {
+		for _, l := range tx.DeliveriesTo(delivery.Peer, delivery.Kind) {
 			body, _ := content.DecodeBody(l.Body)
-			if about(body, leg.Message) && (body.GetEdit() != nil || !tried) {
+			if about(body, delivery.Message) && (body.GetEdit() != nil || !tried) {
 				tx.DropDelivery(l.ID)
 				tx.DropHeld(l.Message)
 			}
 		}
-		tx.DropHeld(leg.Message)
-		m, marked := tx.MessageOf(o.core.Me, leg.Message)
+		tx.DropHeld(delivery.Message)
+		m, marked := tx.MessageOf(o.core.Me, delivery.Message)
 		switch {
 		case marked:
 			tx.RemoveForGood(&m, unixms.Of(fx.Now))
 			o.core.Doubt(tx, fx) // the other devices may show it as queued
 		case tried:
-			return o.retract(tx, fx, leg)
+			return o.retract(tx, fx, delivery)
 		}
 		return tx.Err()
 	})
@@ -208,13 +209,13 @@ func about(body *bodyv1.Body, id ident.MessageID) bool {
 }
 
 // retract queues a deletion for a message that was deleted locally but may already have been sent.
-func (o *Outbox) retract(tx *store.Tx, fx *core.Effects, leg store.Delivery) error {
+func (o *Outbox) retract(tx *store.Tx, fx *core.Effects, delivery store.Delivery) error {
 	body, err := proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Deletion{
-		Deletion: &bodyv1.Deletion{MessageIds: [][]byte{leg.Message[:]}}}})
+		Deletion: &bodyv1.Deletion{MessageIds: [][]byte{delivery.Message[:]}}}})
 	if err != nil {
 		return fault.Wrap(fault.Internal, "encode deletion", err)
 	}
-	l := store.Delivery{Kind: leg.Kind, Peer: leg.Peer, SentAt: unixms.Of(fx.Now), Body: body}
+	l := store.Delivery{Kind: delivery.Kind, Peer: delivery.Peer, SentAt: unixms.Of(fx.Now), Body: body}
 	rand.Read(l.Message[:])
 	tx.AddDelivery(&l)
 	return tx.Err()

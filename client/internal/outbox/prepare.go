@@ -12,17 +12,17 @@ import (
 // prepare starts the steps of a delivery that store nothing, so that they overlap with the renewal of the
 // fencing token: it builds the circuit, and fetches the recipient's keys if they are missing. finish waits for
 // the fetch or cancels it. The attempt itself repeats any step that failed here.
-func (o *Outbox) prepare(ctx context.Context, leg store.Delivery) (finish func(wait bool)) {
+func (o *Outbox) prepare(ctx context.Context, delivery store.Delivery) (finish func(wait bool)) {
 	finish = func(bool) {}
-	mailbox, err := o.core.MailboxOf(leg.Peer)
-	if err != nil || leg.Peer == o.core.Me.Key() || leg.Attempts > 0 {
+	mailbox, err := o.core.MailboxOf(delivery.Peer)
+	if err != nil || delivery.Peer == o.core.Me.Key() || delivery.Attempts > 0 {
 		return finish
 	}
 	o.core.Warm(core.PurposeSend, mailbox)
-	if leg.Sealed != nil || leg.Peer[0] != ident.AccountType || o.core.Exclusive() {
+	if delivery.Sealed != nil || delivery.Peer[0] != ident.AccountType || o.core.Exclusive() {
 		return finish
 	}
-	id, missing := ident.AccountID(leg.Peer), false
+	id, missing := ident.AccountID(delivery.Peer), false
 	o.core.View(func(tx *store.Tx) error {
 		p, err := o.people.Get(tx, id)
 		missing = err == nil && !o.people.Blocked(tx, id) && !p.Sealable(o.core.Net.Now())

@@ -16,9 +16,9 @@ import (
 func (o *Outbox) Purge(running bool) error {
 	var stale, tracked []store.Delivery
 	if err := o.core.View(func(tx *store.Tx) error {
-		tx.EachDelivery(func(leg store.Delivery) {
-			if o.isStale(tx, leg) {
-				stale = append(stale, leg)
+		tx.EachDelivery(func(delivery store.Delivery) {
+			if o.isStale(tx, delivery) {
+				stale = append(stale, delivery)
 			}
 		})
 		for _, u := range tx.ExpiredUndelivered(math.MaxInt64) {
@@ -31,32 +31,32 @@ func (o *Outbox) Purge(running bool) error {
 	}); err != nil || len(stale)+len(tracked) == 0 {
 		return err
 	}
-	for _, leg := range stale {
-		if !isUnsent(leg) {
+	for _, delivery := range stale {
+		if !isUnsent(delivery) {
 			continue
 		}
-		if running && leg.Due != store.Held {
-			leg.Attempts = 1
+		if running && delivery.Due != store.Held {
+			delivery.Attempts = 1
 		}
-		if err := o.withdraw(leg); err != nil {
+		if err := o.withdraw(delivery); err != nil {
 			return err
 		}
 	}
 	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		for _, leg := range tracked {
-			tx.DropUndelivered(leg.Peer, leg.Message)
+		for _, delivery := range tracked {
+			tx.DropUndelivered(delivery.Peer, delivery.Message)
 		}
-		for _, leg := range stale {
-			tx.DropDelivery(leg.ID)
-			fx.Then(func() { o.Kick(leg.Peer) }) // a retraction may be queued
-			m, ok := tx.MessageOf(o.core.Me, leg.Message)
+		for _, delivery := range stale {
+			tx.DropDelivery(delivery.ID)
+			fx.Then(func() { o.Kick(delivery.Peer) }) // a retraction may be queued
+			m, ok := tx.MessageOf(o.core.Me, delivery.Message)
 			if !ok || !m.Deleted {
 				continue
 			}
 			if m.State == store.StateQueued && m.Conversation == o.core.Me.String() {
 				tx.RemoveForGood(&m, o.core.NowMS()) // a note that will never be stored
 				o.core.Doubt(tx, fx)
-			} else if leg.Kind == store.DeliveryCopy {
+			} else if delivery.Kind == store.DeliveryCopy {
 				o.core.Doubt(tx, fx) // without the copy, the other devices have no message to mark as deleted
 			}
 		}
@@ -66,13 +66,13 @@ func (o *Outbox) Purge(running bool) error {
 }
 
 // isStale reports whether a delivery holds a text, an edit, a reaction or a draft that its conversation no longer has.
-func (o *Outbox) isStale(tx *store.Tx, leg store.Delivery) bool {
+func (o *Outbox) isStale(tx *store.Tx, delivery store.Delivery) bool {
 	gone := func(author ident.AccountID, id []byte) bool {
 		m, ok := tx.MessageOf(author, ident.MessageID(id))
 		return !ok || m.Deleted
 	}
-	raw := leg.Body
-	switch leg.Kind {
+	raw := delivery.Body
+	switch delivery.Kind {
 	case store.DeliveryMessage, store.DeliveryGroup, store.DeliveryDraft:
 	case store.DeliveryQueued:
 		return len(raw) == len(ident.MessageID{}) && gone(o.core.Me, raw)
@@ -90,7 +90,7 @@ func (o *Outbox) isStale(tx *store.Tx, leg store.Delivery) bool {
 	case !ok:
 		return false
 	case body.GetText() != nil:
-		return gone(o.core.Me, leg.Message[:])
+		return gone(o.core.Me, delivery.Message[:])
 	case body.GetEdit() != nil:
 		return gone(o.core.Me, body.GetEdit().GetMessageId())
 	case body.GetReaction() != nil:

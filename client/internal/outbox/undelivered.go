@@ -22,13 +22,13 @@ import (
 
 // track records a message that the cluster has acknowledged. Texts are not copied: a deleted or disappeared
 // message must leave nothing behind, so they are read from the conversation when needed.
-func (o *Outbox) track(tx *store.Tx, leg store.Delivery, a attempt, now time.Time) {
-	ns := o.Hooks.Deliveries[leg.Kind].Namespace
+func (o *Outbox) track(tx *store.Tx, delivery store.Delivery, a attempt, now time.Time) {
+	ns := o.Hooks.Deliveries[delivery.Kind].Namespace
 	if ns != envelope.Inbox && ns != envelope.GroupMail {
 		return
 	}
-	body, _ := content.DecodeBody(leg.Body)
-	mailbox, err := o.core.MailboxOf(leg.Peer)
+	body, _ := content.DecodeBody(delivery.Body)
+	mailbox, err := o.core.MailboxOf(delivery.Peer)
 	if err != nil || body.GetKind() == nil || body.GetReceipt() != nil || body.GetTyping() != nil ||
 		body.GetCallSignal() != nil || body.GetNotice() != nil {
 		return
@@ -38,13 +38,13 @@ func (o *Outbox) track(tx *store.Tx, leg store.Delivery, a attempt, now time.Tim
 	} else if edit := body.GetEdit(); edit != nil {
 		edit.Text = &bodyv1.Text{}
 	}
-	life, ok := a.lives[leg.ID]
+	life, ok := a.lives[delivery.ID]
 	if !ok {
-		life = o.life(leg)
+		life = o.life(delivery)
 	}
-	u := store.Undelivered{Delivery: leg, Expires: unixms.Of(now).Add(time.Duration(life) * time.Second)}
+	u := store.Undelivered{Delivery: delivery, Expires: unixms.Of(now).Add(time.Duration(life) * time.Second)}
 	if u.Body, err = proto.Marshal(body); err == nil {
-		u.Hash = envelope.HashOf(mailbox, ns, [envelope.KeySize]byte{}, tx.DeliverySealed(leg.ID))
+		u.Hash = envelope.HashOf(mailbox, ns, [envelope.KeySize]byte{}, tx.DeliverySealed(delivery.ID))
 		tx.PutUndelivered(u)
 	}
 }
@@ -58,14 +58,14 @@ func (o *Outbox) QueueRecheck(tx *store.Tx, fx *core.Effects, peer ident.PeerKey
 }
 
 // Recheck is the Deliverer of store.DeliveryRecheck.
-func (o *Outbox) Recheck(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
-	mailbox, err := o.core.MailboxOf(leg.Peer)
+func (o *Outbox) Recheck(ctx context.Context, delivery store.Delivery) (path ident.Path, err error) {
+	mailbox, err := o.core.MailboxOf(delivery.Peer)
 	if err != nil {
 		return path, err
 	}
 	var all []store.Undelivered
 	if err := o.core.View(func(tx *store.Tx) error {
-		all = tx.UndeliveredTo(leg.Peer, o.core.NowMS())
+		all = tx.UndeliveredTo(delivery.Peer, o.core.NowMS())
 		return tx.Err()
 	}); err != nil {
 		return path, err
@@ -100,9 +100,9 @@ var earlierNode = ident.NodeID{1}
 
 // requeue queues a tracked message again under its ID, by which recipients drop duplicates. It skips a text
 // or an edit whose message is gone from the conversation.
-func (o *Outbox) requeue(tx *store.Tx, fx *core.Effects, leg store.Delivery) {
-	body, _ := content.DecodeBody(leg.Body)
-	id := leg.Message
+func (o *Outbox) requeue(tx *store.Tx, fx *core.Effects, delivery store.Delivery) {
+	body, _ := content.DecodeBody(delivery.Body)
+	id := delivery.Message
 	if edit := body.GetEdit(); edit != nil {
 		id = ident.MessageID(edit.GetMessageId())
 	}
@@ -111,18 +111,18 @@ func (o *Outbox) requeue(tx *store.Tx, fx *core.Effects, leg store.Delivery) {
 		if !ok || m.Deleted {
 			return
 		}
-		leg.Body = m.Body
+		delivery.Body = m.Body
 		if current, _ := content.DecodeBody(m.Body); body.GetText() != nil && current.GetEdit() != nil {
 			body.Kind = &bodyv1.Body_Text{Text: current.GetEdit().GetText()}
-			leg.Body, _ = proto.Marshal(body) // it was decoded, so it encodes
+			delivery.Body, _ = proto.Marshal(body) // it was decoded, so it encodes
 		}
 	}
-	leg.SentAt++ // asks a recipient that has the message for another receipt
-	leg.Due = conv.Due(tx, leg.Message)
-	tx.DropDelivered(leg.Message)
-	tx.AddDelivery(&leg)
+	delivery.SentAt++ // asks a recipient that has the message for another receipt
+	delivery.Due = conv.Due(tx, delivery.Message)
+	tx.DropDelivered(delivery.Message)
+	tx.AddDelivery(&delivery)
 	// Recipients may have the message, so removing it from this device must not withdraw it from them.
-	tx.AckDelivery(leg.ID, earlierNode, 0)
-	tx.ResendDelivery(leg.ID, leg.Due)
-	o.markUnstored(tx, fx, leg, "the cluster no longer has the message: sending it again")
+	tx.AckDelivery(delivery.ID, earlierNode, 0)
+	tx.ResendDelivery(delivery.ID, delivery.Due)
+	o.markUnstored(tx, fx, delivery, "the cluster no longer has the message: sending it again")
 }

@@ -130,22 +130,22 @@ func (p *Person) Sealable(now time.Time) bool {
 }
 
 // SealFor seals a delivery for p and raises p's floor. The caller saves both.
-func (c *People) SealFor(tx *store.Tx, p *Person, leg *store.Delivery, now time.Time) (err error) {
-	m := account.Outgoing{ID: leg.Message, SentAt: leg.SentAt, PeerSeen: p.KnowsG}
-	if m.Body, err = c.withTagKey(p, leg.Body); err != nil {
+func (c *People) SealFor(tx *store.Tx, p *Person, delivery *store.Delivery, now time.Time) (err error) {
+	m := account.Outgoing{ID: delivery.Message, SentAt: delivery.SentAt, PeerSeen: p.KnowsG}
+	if m.Body, err = c.withTagKey(p, delivery.Body); err != nil {
 		return err
 	}
 	if m.Body, err = c.withAccess(tx, p, m.Body); err != nil {
 		return err
 	}
 	c.core.Keys.Read(func(s *account.State) {
-		leg.Sealed, err = s.Seal(p.Recipient(), m, now)
-		leg.SenderG = s.G()
+		delivery.Sealed, err = s.Seal(p.Recipient(), m, now)
+		delivery.SenderG = s.G()
 	})
 	if err != nil {
 		return err
 	}
-	leg.Certs = uint64(p.CertsHead)
+	delivery.Certs = uint64(p.CertsHead)
 	p.FloorG, p.FloorDay = p.DayKey.G, p.DayKey.Day
 	return nil
 }

@@ -75,6 +75,7 @@ func (tx *Tx) AddDelivery(l *Delivery) {
 	l.ID = tx.db.conn.LastInsertRowID()
 }
 
+// deliveryColumns are those of a Delivery. The column leg is its ID.
 const deliveryColumns = "leg, kind, peer, message, sent_at, body, sealed, certs, due, attempts, acked_by, sender_g"
 
 func scanDelivery(s *sqlite3.Stmt) (l Delivery) {
@@ -266,19 +267,19 @@ func (tx *Tx) AckDelivery(id int64, by ident.NodeID, at unixms.Time) {
 
 // AckedDeliveries returns up to n of the oldest deliveries acknowledged by time upTo. at is the
 // acknowledgement time of the first remaining one, or 0 if there is none.
-func (tx *Tx) AckedDeliveries(upTo unixms.Time, n int) (legs []Delivery, at unixms.Time) {
+func (tx *Tx) AckedDeliveries(upTo unixms.Time, n int) (deliveries []Delivery, at unixms.Time) {
 	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE due >= ? ORDER BY due LIMIT ?",
 		[]any{acked, n + 1},
 		func(s *sqlite3.Stmt) bool {
 			l := scanDelivery(s)
-			if l.Due -= acked; l.Due > upTo || len(legs) == n {
+			if l.Due -= acked; l.Due > upTo || len(deliveries) == n {
 				at = l.Due
 				return false
 			}
-			legs = append(legs, l)
+			deliveries = append(deliveries, l)
 			return true
 		})
-	return legs, at
+	return deliveries, at
 }
 
 // ResendDelivery makes an acknowledged delivery due again. It keeps AckedBy.

@@ -38,7 +38,7 @@ func TestDeliveriesAreFoundWithoutAFullScan(t *testing.T) {
 		}
 	}
 	if len(asked) < 12 {
-		t.Errorf("got %d statements about legs, want all of the above", len(asked))
+		t.Errorf("got %d statements about deliveries, want all of the above", len(asked))
 	}
 	must(t, db.View(func(tx *Tx) error {
 		for _, sql := range asked {

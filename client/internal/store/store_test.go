@@ -198,9 +198,9 @@ func TestFailedTransactionChangesNothing(t *testing.T) {
 func TestOutboxKeepsOrderAndDueTimes(t *testing.T) {
 	db := fresh(t)
 	a, b := ident.AccountID{5, 1}, ident.AccountID{5, 2}
-	next := func(peer ident.AccountID, now unixms.Time) (leg Delivery, ok bool, at unixms.Time) {
-		must(t, db.View(func(tx *Tx) error { leg, ok, at = tx.NextDelivery(peer.Key(), now); return nil }))
-		return leg, ok, at
+	next := func(peer ident.AccountID, now unixms.Time) (delivery Delivery, ok bool, at unixms.Time) {
+		must(t, db.View(func(tx *Tx) error { delivery, ok, at = tx.NextDelivery(peer.Key(), now); return nil }))
+		return delivery, ok, at
 	}
 	first, late, copied := Delivery{Kind: DeliveryMessage, Peer: a.Key(),
 		Message: ident.MessageID{1}}, Delivery{Kind: DeliveryReceipt, Peer: a.Key(), Due: 100},
@@ -215,7 +215,7 @@ func TestOutboxKeepsOrderAndDueTimes(t *testing.T) {
 		return nil
 	}))
 	if l, ok, _ := next(a, 0); !ok || l.ID != first.ID || l.Sealed != nil {
-		t.Errorf("next: got %+v, want the first leg, unsealed", l)
+		t.Errorf("next: got %+v, want the first delivery, unsealed", l)
 	}
 	must(t, db.Update(func(tx *Tx) error { tx.DropDelivery(first.ID); return nil }))
 	if l, ok, _ := next(a, 0); !ok || l.ID != second.ID || string(l.Sealed) != "sealed" || l.Certs != 4 {
@@ -226,7 +226,7 @@ func TestOutboxKeepsOrderAndDueTimes(t *testing.T) {
 		t.Errorf("before the receipt is due: got %v, %d, want to wait until 100", ok, at)
 	}
 	if _, ok, at := next(b, 1<<50); ok || at != 0 {
-		t.Errorf("held leg: got %v, %d, want never", ok, at)
+		t.Errorf("held delivery: got %v, %d, want never", ok, at)
 	}
 	must(t, db.Update(func(tx *Tx) error {
 		if !tx.ReleaseDeliveries(ident.MessageID{1}, DeliveryCopy, 50) ||
@@ -236,7 +236,7 @@ func TestOutboxKeepsOrderAndDueTimes(t *testing.T) {
 		return nil
 	}))
 	if l, ok, _ := next(b, 50); !ok || l.ID != copied.ID {
-		t.Errorf("released leg: got %+v, %v", l, ok)
+		t.Errorf("released delivery: got %+v, %v", l, ok)
 	}
 }
 

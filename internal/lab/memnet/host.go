@@ -171,7 +171,7 @@ func (h *Host) DialContext(ctx context.Context, network, addr string) (net.Conn,
 	return near, nil
 }
 
-// cross waits for the time that one leg of the TCP handshake takes on the link.
+// cross waits for the time that one packet of the TCP handshake takes on the link.
 func (l *link) cross(ctx context.Context) error {
 	for began := time.Now(); ; {
 		waited := false

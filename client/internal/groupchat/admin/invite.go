@@ -131,13 +131,13 @@ func (c *Admin) sendInvitation(tx *store.Tx, fx *core.Effects, to ident.AccountI
 	if err != nil {
 		return fault.Wrap(fault.Internal, "encode invitation", err)
 	}
-	leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: unixms.Of(fx.Now), Body: body,
+	delivery := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: unixms.Of(fx.Now), Body: body,
 		Due: unixms.Of(fx.Now), Message: member.InvitationID(in.Group, in.Serial, to)}
 	if c.Proposed(tx, in.Group) { // see ReleaseInvitations
-		leg.Due = store.Held
+		delivery.Due = store.Held
 		successor.TaskDeposit.For(to).SetNote(tx, in.Group, store.Held, successor.Deposit{For: to, Invitation: in.Encode()})
 	}
-	tx.AddDelivery(&leg)
+	tx.AddDelivery(&delivery)
 	c.People.Save(tx, p)
 	fx.Kick(to)
 	return tx.Err()

@@ -181,8 +181,8 @@ func (c *Admin) sendReminder(tx *store.Tx, g *member.Group, to ident.AccountID) 
 	if c.StandingInvite(g, to) != nil {
 		reminder.Succession = c.pointerTo(tx, g.ID)
 	}
-	for _, leg := range tx.DeliveriesTo(to.Key(), store.DeliveryReceipt) {
-		if body, ok := content.DecodeBody(leg.Body); ok && proto.Equal(body.GetGroupReturn(), reminder) {
+	for _, delivery := range tx.DeliveriesTo(to.Key(), store.DeliveryReceipt) {
+		if body, ok := content.DecodeBody(delivery.Body); ok && proto.Equal(body.GetGroupReturn(), reminder) {
 			return tx.Err()
 		}
 	}

@@ -28,9 +28,9 @@ func (c *Engine) QueueControl(tx *store.Tx, to ident.AccountID, b *bodyv1.Body, 
 	if err != nil {
 		return err
 	}
-	leg := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: sentAt, Body: body, Due: due}
-	rand.Read(leg.Message[:])
-	tx.AddDelivery(&leg)
+	delivery := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: sentAt, Body: body, Due: due}
+	rand.Read(delivery.Message[:])
+	tx.AddDelivery(&delivery)
 	c.Core.Kick(to)
 	return tx.Err()
 }
@@ -38,9 +38,9 @@ func (c *Engine) QueueControl(tx *store.Tx, to ident.AccountID, b *bodyv1.Body, 
 // dropControls drops the queued direct messages to accounts that obsolete accepts.
 func dropControls(tx *store.Tx, to []ident.AccountID, obsolete func(*bodyv1.Body) bool) {
 	for _, id := range to {
-		for _, leg := range tx.DeliveriesTo(id.Key(), store.DeliveryReceipt) {
-			if body := new(bodyv1.Body); proto.Unmarshal(leg.Body, body) == nil && obsolete(body) {
-				tx.DropDelivery(leg.ID)
+		for _, delivery := range tx.DeliveriesTo(id.Key(), store.DeliveryReceipt) {
+			if body := new(bodyv1.Body); proto.Unmarshal(delivery.Body, body) == nil && obsolete(body) {
+				tx.DropDelivery(delivery.ID)
 			}
 		}
 	}

@@ -24,12 +24,12 @@ func (c *Engine) askForDeletions(tx *store.Tx, fx *core.Effects, g *Group) {
 	if joined := c.Core.Millis(tx, devicesync.GroupJoinedAt, string(conversation[:])); joined == 0 || joined > recovered {
 		return
 	}
-	leg := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key(), SentAt: c.Core.NowMS()}
+	delivery := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key(), SentAt: c.Core.NowMS()}
 	moderates := g.State.Member(c.Core.Me).Role >= groups.Moderator
-	c.Convs.RepeatDeletions(tx, leg, conversation.String(), moderates)
-	rand.Read(leg.Message[:])
-	query := &bodyv1.Receipt{Kind: bodyv1.Receipt_KIND_QUERY, MessageIds: [][]byte{leg.Message[:]}}
-	leg.Body, _ = proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Receipt{Receipt: query}}) // it has no text
-	tx.AddDelivery(&leg)
+	c.Convs.RepeatDeletions(tx, delivery, conversation.String(), moderates)
+	rand.Read(delivery.Message[:])
+	query := &bodyv1.Receipt{Kind: bodyv1.Receipt_KIND_QUERY, MessageIds: [][]byte{delivery.Message[:]}}
+	delivery.Body, _ = proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Receipt{Receipt: query}}) // it has no text
+	tx.AddDelivery(&delivery)
 	fx.Kick(g.ID)
 }

@@ -49,20 +49,20 @@ func (c *Engine) AddGroupCopy(tx *store.Tx, cp account.GroupCopy) int64 {
 func (c *Engine) queueCopy(tx *store.Tx, cp account.GroupCopy, message ident.MessageID) int64 {
 	cp.From = c.Core.Keys.Device()
 	now := c.Core.NowMS()
-	leg := store.Delivery{Kind: store.DeliveryGroupCopy, Peer: c.Core.Me.Key(), Message: message, SentAt: now,
+	delivery := store.Delivery{Kind: store.DeliveryGroupCopy, Peer: c.Core.Me.Key(), Message: message, SentAt: now,
 		Body: cp.Encode(), Due: now}
-	tx.AddDelivery(&leg)
+	tx.AddDelivery(&delivery)
 	c.Core.Kick(c.Core.Me)
-	return leg.ID
+	return delivery.ID
 }
 
 // CopyStored releases the work that waits until a copy is in the account's mailbox.
-func (c *Engine) CopyStored(tx *store.Tx, leg store.Delivery) {
-	cp, err := account.DecodeGroupCopy(leg.Body)
+func (c *Engine) CopyStored(tx *store.Tx, delivery store.Delivery) {
+	cp, err := account.DecodeGroupCopy(delivery.Body)
 	if err == nil && cp.Kind == account.GroupRecord {
 		c.Kick(cp.Group)
 	}
-	c.handoverStored(tx, leg)
+	c.handoverStored(tx, delivery)
 }
 
 // takeHandovers adds the leaf keys of the stored handovers to g's state, and drops all but those of other

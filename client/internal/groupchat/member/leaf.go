@@ -141,13 +141,13 @@ func (c *Engine) changeLeaf(ctx context.Context, e store.GroupTask) error {
 }
 
 // handoverStored releases a leaf update to the admins once its handover is stored in the account's mailbox.
-func (c *Engine) handoverStored(tx *store.Tx, leg store.Delivery) {
+func (c *Engine) handoverStored(tx *store.Tx, delivery store.Delivery) {
 	for _, e := range tx.GroupTasks() {
 		task := leafTask(e)
 		if task == nil {
 			continue
 		}
-		if change, _ := leafCodec.Decode(e.Note); change.update != nil && change.delivery == leg.ID {
+		if change, _ := leafCodec.Decode(e.Note); change.update != nil && change.delivery == delivery.ID {
 			task.reschedule(tx, e.Group, c.Core.NowMS())
 		}
 	}
@@ -176,11 +176,11 @@ func (c *Engine) makeLeaf(e store.GroupTask, known *uint32) error {
 			return err
 		}
 		c.SaveState(tx, g)
-		leg := int64(0)
+		delivery := int64(0)
 		if c.Core.Keys.ManyDevices() {
-			leg = c.addHandover(tx, g)
+			delivery = c.addHandover(tx, g)
 		}
-		task.SetNote(tx, e.Group, c.Core.NowMS(), leafChange{update: u, delivery: leg})
+		task.SetNote(tx, e.Group, c.Core.NowMS(), leafChange{update: u, delivery: delivery})
 		return tx.Err()
 	})
 }

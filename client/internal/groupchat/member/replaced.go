@@ -25,8 +25,9 @@ type exclusions struct {
 }
 
 // covers reports whether a message was written before the device learned of the successor.
-func (x exclusions) covers(leg store.Delivery) bool {
-	return leg.SentAt <= x.Until || slices.ContainsFunc(x.Scheduled, func(id []byte) bool { return slices.Equal(id, leg.Message[:]) })
+func (x exclusions) covers(delivery store.Delivery) bool {
+	isThis := func(id []byte) bool { return slices.Equal(id, delivery.Message[:]) }
+	return delivery.SentAt <= x.Until || slices.ContainsFunc(x.Scheduled, isThis)
 }
 
 var errReplaced = fault.New(fault.Denied, "change group", reason.TextGroupTakenOver+": ask the new admin").
@@ -115,7 +116,7 @@ func (c *Engine) CancelChanges(tx *store.Tx, fx *core.Effects, g *Group) {
 
 // CheckAudience fails if a message that was written for a predecessor of g would reach an account that its sender had
 // removed from that. Errors: Denied.
-func (c *Engine) CheckAudience(tx *store.Tx, g *Group, leg store.Delivery) error {
+func (c *Engine) CheckAudience(tx *store.Tx, g *Group, delivery store.Delivery) error {
 	id := g.ID
 	for range maxSuccessors {
 		earlier, ok := c.Linked(tx, devicesync.GroupPredecessor, id)
@@ -124,7 +125,7 @@ func (c *Engine) CheckAudience(tx *store.Tx, g *Group, leg store.Delivery) error
 		}
 		id = earlier
 		excluded, _ := markerReplaced.Note(tx, id)
-		if !excluded.covers(leg) {
+		if !excluded.covers(delivery) {
 			break
 		}
 		for _, who := range excluded.Accounts {

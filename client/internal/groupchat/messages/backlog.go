@@ -13,10 +13,10 @@ import (
 
 // DeliverAll stores sealed messages in a group's mailbox with one request: all of them in order, or none. It leaves
 // everything but the plain case to deliver, for example a generation that has just ended.
-func (c *Messages) DeliverAll(ctx context.Context, legs []store.Delivery) (path ident.Path, err error) {
-	id := ident.GroupID(legs[0].Peer)
+func (c *Messages) DeliverAll(ctx context.Context, deliveries []store.Delivery) (path ident.Path, err error) {
+	id := ident.GroupID(deliveries[0].Peer)
 	r := new(envelope.Request)
-	if r.Mailbox, err = c.Core.MailboxOf(legs[0].Peer); err != nil {
+	if r.Mailbox, err = c.Core.MailboxOf(deliveries[0].Peer); err != nil {
 		return path, err
 	}
 	if err := c.successors.Check(ctx, id); err != nil {
@@ -29,14 +29,14 @@ func (c *Messages) DeliverAll(ctx context.Context, legs []store.Delivery) (path 
 		if c.Replaced(tx, id) {
 			return nil, nil, errRedirected
 		}
-		for _, leg := range legs {
-			if err := c.CheckAudience(tx, g, leg); err != nil {
+		for _, delivery := range deliveries {
+			if err := c.CheckAudience(tx, g, delivery); err != nil {
 				return nil, nil, err
 			}
-			if err := c.reseal(tx, g, &leg, false); err != nil {
+			if err := c.reseal(tx, g, &delivery, false); err != nil {
 				return nil, nil, err
 			}
-			r.Ops = append(r.Ops, c.storeOf(tx, g, leg))
+			r.Ops = append(r.Ops, c.storeOf(tx, g, delivery))
 		}
 		return nil, member.SeedKey{Seed: g.State.WriteKey()}, nil
 	}

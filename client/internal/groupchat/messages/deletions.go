@@ -15,8 +15,8 @@ func (c *Messages) repeatDeletions(tx *store.Tx, fx *core.Effects, g *member.Gro
 		return
 	}
 	key.Set(tx, uint64(g.HeadSeq))
-	leg := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key()}
-	c.Convs.RepeatDeletions(tx, leg, c.ConversationOf(tx, g.ID).String(), all)
+	delivery := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key()}
+	c.Convs.RepeatDeletions(tx, delivery, c.ConversationOf(tx, g.ID).String(), all)
 	fx.Kick(g.ID)
 }
 
@@ -27,8 +27,8 @@ func (c *Messages) repeatVotes(tx *store.Tx, fx *core.Effects, g *member.Group, 
 	if key.Get(tx) == uint64(g.HeadSeq) || g.Leaving {
 		return
 	}
-	leg := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key()}
-	if c.Convs.RepeatVotes(tx, leg, c.ConversationOf(tx, g.ID).String(), author) {
+	delivery := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key()}
+	if c.Convs.RepeatVotes(tx, delivery, c.ConversationOf(tx, g.ID).String(), author) {
 		key.Set(tx, uint64(g.HeadSeq))
 		fx.Kick(g.ID)
 	}

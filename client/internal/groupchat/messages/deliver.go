@@ -24,9 +24,9 @@ import (
 )
 
 // Deliver is storeMessage that also notes whether the mailbox is full.
-func (c *Messages) Deliver(ctx context.Context, leg store.Delivery) (ident.Path, error) {
-	path, err := c.storeMessage(ctx, leg)
-	if failed := c.noteRoom(ident.GroupID(leg.Peer), err); failed != nil {
+func (c *Messages) Deliver(ctx context.Context, delivery store.Delivery) (ident.Path, error) {
+	path, err := c.storeMessage(ctx, delivery)
+	if failed := c.noteRoom(ident.GroupID(delivery.Peer), err); failed != nil {
 		c.Core.Log.Debug("state of a group's mailbox not recorded", "error", failed)
 	}
 	return path, err
@@ -34,8 +34,8 @@ func (c *Messages) Deliver(ctx context.Context, leg store.Delivery) (ident.Path,
 
 // storeMessage stores a message in a group's mailbox. If a newer generation has started, it catches up with
 // the log and encrypts the message again under the same ID.
-func (c *Messages) storeMessage(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
-	if err := c.successors.Check(ctx, ident.GroupID(leg.Peer)); err != nil {
+func (c *Messages) storeMessage(ctx context.Context, delivery store.Delivery) (path ident.Path, err error) {
+	if err := c.successors.Check(ctx, ident.GroupID(delivery.Peer)); err != nil {
 		return path, err
 	}
 	checked, restored := false, false
@@ -43,34 +43,34 @@ func (c *Messages) storeMessage(ctx context.Context, leg store.Delivery) (path i
 		if err := c.CheckRepaired(tx, g); err != nil {
 			return nil, nil, err
 		}
-		if err := c.CheckAudience(tx, g, leg); err != nil {
+		if err := c.CheckAudience(tx, g, delivery); err != nil {
 			return nil, nil, err
 		}
-		if err := c.reseal(tx, g, &leg, checked); err != nil {
+		if err := c.reseal(tx, g, &delivery, checked); err != nil {
 			restored = c.Core.SuspectsRestore(tx)
 			return nil, nil, err
 		}
-		return c.storeOf(tx, g, leg), member.SeedKey{Seed: g.State.WriteKey()}, nil
+		return c.storeOf(tx, g, delivery), member.SeedKey{Seed: g.State.WriteKey()}, nil
 	}
-	path, err = c.toGroup(ctx, &leg, build)
+	path, err = c.toGroup(ctx, &delivery, build)
 	if errors.Is(err, errMayBeStored) {
 		if restored {
 			// Other members may have left the generation of a stored message behind, so it is encrypted again.
 			// A removal has to be known first, because only the old ciphertext can then be looked up.
-			if err := c.CatchUp(ctx, ident.GroupID(leg.Peer)); err != nil {
+			if err := c.CatchUp(ctx, ident.GroupID(delivery.Peer)); err != nil {
 				return path, err
 			}
-		} else if path, stored, err := c.findStored(ctx, leg); stored || err != nil {
+		} else if path, stored, err := c.findStored(ctx, delivery); stored || err != nil {
 			return path, err
 		}
 		checked = true
-		path, err = c.toGroup(ctx, &leg, build)
+		path, err = c.toGroup(ctx, &delivery, build)
 	}
-	if errors.Is(err, fault.Denied) && unacknowledged(leg) {
+	if errors.Is(err, fault.Denied) && unacknowledged(delivery) {
 		// An earlier attempt may have stored the message, which a former member cannot read back. The outbox
 		// must not attribute the refusal to the node that is asked, or it would wait for a second one.
 		var asked ident.NodeID
-		path, stored, err := c.findStored(core.NoteStorage(ctx, &asked), leg)
+		path, stored, err := c.findStored(core.NoteStorage(ctx, &asked), delivery)
 		if stored || err != nil && !core.IsGone(err) {
 			core.SetStorage(ctx, asked)
 			return path, err
@@ -81,20 +81,21 @@ func (c *Messages) storeMessage(ctx context.Context, leg store.Delivery) (path i
 
 // reseal encrypts a message again unless its ciphertext is current. Errors: errMayBeStored, unless checked is set,
 // and those of sealGroup.
-func (c *Messages) reseal(tx *store.Tx, g *member.Group, leg *store.Delivery, checked bool) error {
-	leg.Sealed = tx.DeliverySealed(leg.ID) // a rebase discards it
-	if leg.Sealed != nil && leg.Certs == uint64(g.State.Generation()) && !core.SealExpired(*leg, c.Core.Net.Now()) {
+func (c *Messages) reseal(tx *store.Tx, g *member.Group, delivery *store.Delivery, checked bool) error {
+	delivery.Sealed = tx.DeliverySealed(delivery.ID) // a rebase discards it
+	if delivery.Sealed != nil && delivery.Certs == uint64(g.State.Generation()) && !core.SealExpired(*delivery, c.Core.Net.Now()) {
 		return nil
 	}
-	if !checked && c.mayBeStored(tx, g, *leg) {
+	if !checked && c.mayBeStored(tx, g, *delivery) {
 		return errMayBeStored
 	}
-	s, err := c.sealGroup(tx, g.ID, outgoing{ID: leg.Message, SentAt: leg.SentAt, Body: c.withTimer(tx, g, leg.Body)})
+	s, err := c.sealGroup(tx, g.ID, outgoing{ID: delivery.Message, SentAt: delivery.SentAt,
+		Body: c.withTimer(tx, g, delivery.Body)})
 	if err != nil {
 		return err
 	}
-	leg.Sealed, leg.Certs = s.Blob, uint64(s.Generation)
-	tx.SealDelivery(leg.ID, leg.Sealed, leg.Certs)
+	delivery.Sealed, delivery.Certs = s.Blob, uint64(s.Generation)
+	tx.SealDelivery(delivery.ID, delivery.Sealed, delivery.Certs)
 	return nil
 }
 
@@ -114,42 +115,42 @@ func (c *Messages) withTimer(tx *store.Tx, g *member.Group, raw []byte) []byte {
 }
 
 // storeOf returns the operation that stores a sealed message.
-func (c *Messages) storeOf(tx *store.Tx, g *member.Group, leg store.Delivery) envelope.Store {
-	if !IsIntroduction(leg.Body) {
+func (c *Messages) storeOf(tx *store.Tx, g *member.Group, delivery store.Delivery) envelope.Store {
+	if !IsIntroduction(delivery.Body) {
 		member.MarkerQuiet.Drop(tx, g.ID) // the message may be stored long before it is read back
 	}
 	generation := g.State.Generation()
 	put := envelope.Store{Namespace: envelope.GroupMail, TTL: c.Core.LongTTL(), IfGeneration: &generation,
-		Body: leg.Sealed}
-	c.markForPush(&put, g.ID, leg.Body)
+		Body: delivery.Sealed}
+	c.markForPush(&put, g.ID, delivery.Body)
 	return put
 }
 
 var errMayBeStored = errors.New("an earlier attempt may have stored the message")
 
 // unacknowledged reports whether a delivery was encrypted for an attempt and no node has acknowledged it.
-func unacknowledged(leg store.Delivery) bool {
-	return leg.Sealed != nil && leg.AckedBy == (ident.NodeID{})
+func unacknowledged(delivery store.Delivery) bool {
+	return delivery.Sealed != nil && delivery.AckedBy == (ident.NodeID{})
 }
 
 // mayBeStored reports whether only the acknowledgement of an earlier attempt may be missing. A stored message must
 // not be encrypted again, or members that were added since could read it.
-func (c *Messages) mayBeStored(tx *store.Tx, g *member.Group, leg store.Delivery) bool {
-	if !unacknowledged(leg) {
+func (c *Messages) mayBeStored(tx *store.Tx, g *member.Group, delivery store.Delivery) bool {
+	if !unacknowledged(delivery) {
 		return false
 	}
 	// This device has read all messages of past generations.
-	return leg.Certs == uint64(g.State.Generation()) || tx.WasSeen(c.Core.Me, leg.Message)
+	return delivery.Certs == uint64(g.State.Generation()) || tx.WasSeen(c.Core.Me, delivery.Message)
 }
 
 // findStored asks a node whether it has the ciphertext of a delivery. The outbox confirms a positive answer with a
 // second replica, like any acknowledgement.
-func (c *Messages) findStored(ctx context.Context, leg store.Delivery) (path ident.Path, stored bool, err error) {
-	mailbox, err := c.Core.MailboxOf(leg.Peer)
+func (c *Messages) findStored(ctx context.Context, delivery store.Delivery) (path ident.Path, stored bool, err error) {
+	mailbox, err := c.Core.MailboxOf(delivery.Peer)
 	if err != nil {
 		return path, false, err
 	}
-	hash := envelope.HashOf(mailbox, envelope.GroupMail, [envelope.KeySize]byte{}, leg.Sealed)
+	hash := envelope.HashOf(mailbox, envelope.GroupMail, [envelope.KeySize]byte{}, delivery.Sealed)
 	r := &envelope.Request{Mailbox: mailbox, Mode: envelope.Each,
 		Ops: []envelope.Op{envelope.Has{Namespace: envelope.GroupMail, Hash: hash}}}
 	resp, path, err := c.Core.Request(ctx, core.PurposeSend, r, nil)
@@ -160,18 +161,18 @@ func (c *Messages) findStored(ctx context.Context, leg store.Delivery) (path ide
 }
 
 // DeliverErase deletes a message from a group's mailbox, if this account is still a moderator.
-func (c *Messages) DeliverErase(ctx context.Context, leg store.Delivery) (path ident.Path, err error) {
-	if len(leg.Body) != len(envelope.Hash{}) {
-		return path, fault.New(fault.Invalid, "delete from group", "hash of %d bytes", len(leg.Body))
+func (c *Messages) DeliverErase(ctx context.Context, delivery store.Delivery) (path ident.Path, err error) {
+	if len(delivery.Body) != len(envelope.Hash{}) {
+		return path, fault.New(fault.Invalid, "delete from group", "hash of %d bytes", len(delivery.Body))
 	}
-	path, err = c.toGroup(ctx, &leg, func(tx *store.Tx, g *member.Group) (envelope.Op, account.Signer, error) {
+	path, err = c.toGroup(ctx, &delivery, func(tx *store.Tx, g *member.Group) (envelope.Op, account.Signer, error) {
 		seed, ok := g.State.ModerateKey()
 		if !ok {
 			return nil, nil, fault.New(fault.Denied, "delete from group", "this account is no longer a "+
 				"moderator")
 		}
 		return envelope.Delete{Namespace: envelope.GroupMail,
-			Hashes: []envelope.Hash{envelope.Hash(leg.Body)}}, member.SeedKey{Seed: seed}, nil
+			Hashes: []envelope.Hash{envelope.Hash(delivery.Body)}}, member.SeedKey{Seed: seed}, nil
 	})
 	if errors.Is(err, fault.Denied) || errors.Is(err, fault.NotFound) || errors.Is(err, member.ErrStranded) {
 		return path, nil // left to other moderators, or already deleted
@@ -181,9 +182,9 @@ func (c *Messages) DeliverErase(ctx context.Context, leg store.Delivery) (path i
 
 // toGroup sends a request with the group's newest keys. Errors: Denied (this account is not a member),
 // Unavailable (it has no keys yet).
-func (c *Messages) toGroup(ctx context.Context, leg *store.Delivery, build func(*store.Tx, *member.Group) (envelope.Op,
+func (c *Messages) toGroup(ctx context.Context, delivery *store.Delivery, build func(*store.Tx, *member.Group) (envelope.Op,
 	account.Signer, error)) (path ident.Path, err error) {
-	id := ident.GroupID(leg.Peer)
+	id := ident.GroupID(delivery.Peer)
 	mailbox, err := account.GroupMailboxOf(id, c.Core.Cluster.ID)
 	if err != nil {
 		return path, err
@@ -194,7 +195,7 @@ func (c *Messages) toGroup(ctx context.Context, leg *store.Delivery, build func(
 		var key account.Signer
 		var refused error
 		err := c.Core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-			if c.redirect(tx, fx, *leg) {
+			if c.redirect(tx, fx, *delivery) {
 				refused = errRedirected
 				return tx.Err()
 			}
@@ -229,15 +230,15 @@ func (c *Messages) toGroup(ctx context.Context, leg *store.Delivery, build func(
 var errRedirected = fault.New(fault.Unavailable, "send to group", reason.TextGroupTakenOver+"; the message stays queued")
 
 // redirect addresses a message to the successor of its group, and reports whether there is one.
-func (c *Messages) redirect(tx *store.Tx, fx *core.Effects, leg store.Delivery) bool {
-	successor := c.Newest(tx, ident.GroupID(leg.Peer))
-	if leg.Kind != store.DeliveryGroup || successor.Key() == leg.Peer {
+func (c *Messages) redirect(tx *store.Tx, fx *core.Effects, delivery store.Delivery) bool {
+	successor := c.Newest(tx, ident.GroupID(delivery.Peer))
+	if delivery.Kind != store.DeliveryGroup || successor.Key() == delivery.Peer {
 		return false
 	}
-	if body, ok := content.DecodeBody(leg.Body); ok && body.GetTakeOver() {
+	if body, ok := content.DecodeBody(delivery.Body); ok && body.GetTakeOver() {
 		return false
 	}
-	tx.RedirectGroupDelivery(leg.ID, successor)
+	tx.RedirectGroupDelivery(delivery.ID, successor)
 	fx.Kick(successor)
 	return true
 }

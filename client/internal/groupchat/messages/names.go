@@ -69,9 +69,9 @@ func (c *Messages) queueIntroduction(tx *store.Tx, g *member.Group, body *bodyv1
 	if err != nil {
 		return fault.Wrap(fault.Internal, "encode profile", err)
 	}
-	leg := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key(), SentAt: c.Core.NowMS(), Body: raw}
-	rand.Read(leg.Message[:])
-	return c.queueGroupDelivery(tx, g, leg)
+	delivery := store.Delivery{Kind: store.DeliveryGroup, Peer: g.ID.Key(), SentAt: c.Core.NowMS(), Body: raw}
+	rand.Read(delivery.Message[:])
+	return c.queueGroupDelivery(tx, g, delivery)
 }
 
 // applyPassedNames applies an admin's list of names to the members who have none.

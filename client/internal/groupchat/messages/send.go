@@ -100,17 +100,17 @@ func (c *Messages) QueueText(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 
 // queueGroupDelivery queues a delivery to a group. If the keys are available it is encrypted right away, so
 // that sending needs no second transaction.
-func (c *Messages) queueGroupDelivery(tx *store.Tx, g *member.Group, leg store.Delivery) error {
-	if g.Opens() && leg.Due != store.Held {
-		s, err := c.sealGroup(tx, g.ID, outgoing{ID: leg.Message, SentAt: leg.SentAt, Body: leg.Body})
+func (c *Messages) queueGroupDelivery(tx *store.Tx, g *member.Group, delivery store.Delivery) error {
+	if g.Opens() && delivery.Due != store.Held {
+		s, err := c.sealGroup(tx, g.ID, outgoing{ID: delivery.Message, SentAt: delivery.SentAt, Body: delivery.Body})
 		switch {
 		case err == nil:
-			leg.Sealed, leg.Certs = s.Blob, uint64(s.Generation)
+			delivery.Sealed, delivery.Certs = s.Blob, uint64(s.Generation)
 		case errors.Is(err, fault.Invalid):
 			return err
 		}
 	}
-	tx.AddDelivery(&leg)
+	tx.AddDelivery(&delivery)
 	return tx.Err()
 }
 

@@ -126,8 +126,8 @@ func (w *comparison) abandonBranch(tx *store.Tx, fx *core.Effects, g *member.Gro
 		w.c.Outbox.ResendSince(tx, fx, g.ID.Key(), f.log[f.common].StoredAt)
 	}
 	// The nodes' log may have other keys under the same generation number.
-	for _, leg := range tx.DeliveriesTo(g.ID.Key(), store.DeliveryGroup) {
-		tx.SealDelivery(leg.ID, nil, 0)
+	for _, delivery := range tx.DeliveriesTo(g.ID.Key(), store.DeliveryGroup) {
+		tx.SealDelivery(delivery.ID, nil, 0)
 	}
 	w.c.EmitNotice(tx, fx, g, "the cluster has lost recent changes of the group in a restore: this device continues "+
 		"with the group as the cluster has it, and admins who saw those changes repeat them",

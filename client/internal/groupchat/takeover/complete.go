@@ -82,8 +82,8 @@ func (c *TakeOvers) completeTakeOver(ctx context.Context, e store.GroupTask) err
 // announcing reports whether the text that announces a claim has yet to be stored.
 func (c *TakeOvers) announcing(id ident.GroupID) (queued bool) {
 	_ = c.Core.View(func(tx *store.Tx) error { // the caller's next transaction reports a failure
-		queued = slices.ContainsFunc(tx.DeliveriesTo(id.Key(), store.DeliveryGroup), func(leg store.Delivery) bool {
-			body, ok := content.DecodeBody(leg.Body)
+		queued = slices.ContainsFunc(tx.DeliveriesTo(id.Key(), store.DeliveryGroup), func(delivery store.Delivery) bool {
+			body, ok := content.DecodeBody(delivery.Body)
 			return ok && body.GetTakeOver()
 		})
 		return nil
