@@ -15,7 +15,7 @@ import (
 type (
 	Verb   = dirstate.Verb
 	Order  = dirstate.Order
-	Ticket = dirstate.Ticket
+	Ticket = dirstate.JoinTicket
 	Move   = dirstate.Move
 
 	Transfer = dirstate.Transfer

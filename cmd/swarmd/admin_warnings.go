@@ -50,15 +50,15 @@ func (v *orderVerb) takeBackWarning(s *node.Status, keys *node.AdminKeys) string
 	}
 	only := keys.Signers[0]
 	others := slices.DeleteFunc(slices.Clone(s.Nodes), func(n node.NodeStatus) bool { return n.ID == only.String() || !n.Reachable })
-	remedy, heir := "Then make another node the signer now: ", "NEW"
+	remedy, replacement := "Then make another node the signer now: ", "NEW"
 	switch len(others) {
 	case 0:
 		remedy = "Then let another node join, and run: "
 	case 1:
-		heir = others[0].Short()
+		replacement = others[0].Short()
 	}
 	return fmt.Sprintf("warning: node %s is the only signer. If the key's holder runs it or can read a backup that it saved, %s",
-		signers, canRecover+remedy+v.signedLine("signer replace "+only.Short()+" "+heir))
+		signers, canRecover+remedy+v.signedLine("signer replace "+only.Short()+" "+replacement))
 }
 
 // signedLine is commandLine with the admin key that the operator has named.

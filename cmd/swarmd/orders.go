@@ -183,8 +183,8 @@ func (v *orderVerb) printPlan(cmd *cobra.Command, s *node.Status, verb cluster.V
 
 func nameOf(s *node.Status, id string) string { return s.NodeByID(id).Title() }
 
-// heirsWithin is how long a signer that leaves may wait for another node to sign in its place.
-const heirsWithin = 30 * time.Second
+// replacedWithin is how long a signer that leaves may wait for another node to sign in its place.
+const replacedWithin = 30 * time.Second
 
 // follow shows how replicas leave a node, until none is there or they cannot go on by themselves.
 func (v *orderVerb) follow(cmd *cobra.Command, o nodeOrder, id ident.NodeID) error {
@@ -202,7 +202,7 @@ func (v *orderVerb) follow(cmd *cobra.Command, o nodeOrder, id ident.NodeID) err
 			switch text := strings.Join(moves, "\n"); {
 			case left == 0 && (o.verb != cluster.Remove || n.State == "removed"):
 				return v.printDone(cmd, s, n, o.done)
-			case left == 0 && slices.Contains(n.Roles, "directory") && time.Since(began) > heirsWithin:
+			case left == 0 && slices.Contains(n.Roles, "directory") && time.Since(began) > replacedWithin:
 				return &cli.Error{What: nameOf(s, n.ID) + " has no replicas left, but stays because it " +
 					"signs the directory",
 					Exit: cli.ExitFailed, Code: "NET-105", Try: []string{v.commandLine("signer list") +

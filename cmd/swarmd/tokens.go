@@ -91,7 +91,7 @@ func (a *app) tokenCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) tickets(ctx context.Context, t target) (*node.Admin, []node.Ticket, error) {
+func (a *app) tickets(ctx context.Context, t target) (*node.Admin, []node.JoinTokenStatus, error) {
 	admin, err := a.admin(t)
 	if err != nil {
 		return nil, nil, err

@@ -19,7 +19,7 @@ func (c *cluster) add(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	sponsor := witness(nodes)
+	sponsor := bestInformed(nodes)
 	if sponsor == nil {
 		return fmt.Errorf("add a node: no node answers\ntry: %s heal", c.self())
 	}

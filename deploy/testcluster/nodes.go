@@ -253,8 +253,8 @@ func namesOf(nodes []*node) []string {
 	return names
 }
 
-// witness returns the node that best knows the cluster: one without faults, or else any that answers, or else nil.
-func witness(nodes []*node) *node {
+// bestInformed returns the node that best knows the cluster: one without faults, or else any that answers, or else nil.
+func bestInformed(nodes []*node) *node {
 	var found *node
 	for _, n := range nodes {
 		if n.state != running || n.silent {

@@ -132,7 +132,7 @@ func (c *cluster) leaderOf(ctx context.Context, slotText string) (*node, error) 
 	if err != nil {
 		return nil, err
 	}
-	asked := witness(nodes)
+	asked := bestInformed(nodes)
 	if asked == nil {
 		return nil, fmt.Errorf("find the leader of slot %d: no node runs", slot)
 	}

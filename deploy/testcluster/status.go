@@ -25,7 +25,7 @@ func (c *cluster) status(ctx context.Context) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	n := witness(nodes)
+	n := bestInformed(nodes)
 	if n == nil {
 		c.say("\nNo node answers. To start them: %s heal", c.self())
 		return nil

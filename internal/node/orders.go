@@ -25,8 +25,8 @@ type Foresight struct {
 	Waiting []Move `json:"waiting"` // no node can take them
 }
 
-// Ticket is the directory's part of a join token.
-type Ticket struct {
+// JoinTokenStatus describes a join token that is still valid, from the ticket that the directory has of it.
+type JoinTokenStatus struct {
 	ID    string `json:"id"` // the first digits of its key; "secret" if the cluster secret suffices
 	Nodes int    `json:"nodes"`
 	Until int64  `json:"until"` // Unix milliseconds
@@ -51,7 +51,7 @@ type introduction struct {
 	Link    string          `json:"link"`
 }
 
-// ticketBody is a Ticket with its whole key.
+// ticketBody is a JoinTokenStatus with its whole key.
 type ticketBody struct {
 	Key    ident.NodeID `json:"key"`
 	Nodes  int          `json:"nodes"`
@@ -144,22 +144,22 @@ func (a *Admin) Foresee(ctx context.Context, verb cluster.Verb, id ident.NodeID)
 }
 
 // Tickets returns the valid tickets. Errors: Invalid (the node is not a signer).
-func (a *Admin) Tickets(ctx context.Context) ([]Ticket, error) {
+func (a *Admin) Tickets(ctx context.Context) ([]JoinTokenStatus, error) {
 	var body []ticketBody
 	err := a.ask(ctx, http.MethodGet, "tickets", nil, &body)
-	out := []Ticket{}
+	out := []JoinTokenStatus{}
 	for _, t := range body {
 		id := "secret"
 		if !t.Key.IsZero() {
 			id = t.Key.Short()
 		}
-		out = append(out, Ticket{ID: id, Nodes: t.Nodes, Until: t.Until, Labels: t.Labels, key: t.Key})
+		out = append(out, JoinTokenStatus{ID: id, Nodes: t.Nodes, Until: t.Until, Labels: t.Labels, key: t.Key})
 	}
 	return out, err
 }
 
 // Revoke revokes a ticket.
-func (a *Admin) Revoke(ctx context.Context, admin private.SigningKey, t Ticket) error {
+func (a *Admin) Revoke(ctx context.Context, admin private.SigningKey, t JoinTokenStatus) error {
 	return a.Order(ctx, admin, cluster.Order{Verb: cluster.Revoke, Ticket: cluster.Ticket{Key: t.key}})
 }
 

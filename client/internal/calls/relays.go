@@ -25,7 +25,7 @@ const (
 // relayNetwork is the part of the onion network that only calls use.
 type relayNetwork interface {
 	CallRelays() []ident.NodeID
-	CallTicket(ctx context.Context, relay ident.NodeID) (callwire.Ticket, error)
+	CallTicket(ctx context.Context, relay ident.NodeID) (callwire.CallTicket, error)
 }
 
 func (e *Calls) relays() []ident.NodeID {
@@ -78,7 +78,7 @@ func (r *route) candidates() []ident.NodeID {
 // A pendingTicket is a request for a ticket. Its result can be read once done is closed.
 type pendingTicket struct {
 	done   chan struct{}
-	ticket callwire.Ticket
+	ticket callwire.CallTicket
 	err    error
 	renew  time.Time
 }
@@ -114,7 +114,7 @@ func (r *route) prefetch(ctx context.Context, relay ident.NodeID) *pendingTicket
 	return p
 }
 
-func (r *route) takeTicket(ctx context.Context, relay ident.NodeID) (callwire.Ticket, error) {
+func (r *route) takeTicket(ctx context.Context, relay ident.NodeID) (callwire.CallTicket, error) {
 	p := r.prefetch(ctx, relay)
 	select {
 	case <-p.done:
@@ -125,6 +125,6 @@ func (r *route) takeTicket(ctx context.Context, relay ident.NodeID) (callwire.Ti
 	case <-time.After(ticketWait):
 	case <-ctx.Done():
 	}
-	return callwire.Ticket{}, fault.New(fault.Unavailable, "request call ticket", "node %s does not answer",
+	return callwire.CallTicket{}, fault.New(fault.Unavailable, "request call ticket", "node %s does not answer",
 		relay.Short())
 }

@@ -35,7 +35,7 @@ func (n *Network) CallRelays() []ident.NodeID {
 
 // CallTicket requests a ticket on a circuit that ends at the relay, and tries until ctx ends. Errors:
 // Unavailable, and those of callwire.DecodeTicket.
-func (n *Network) CallTicket(ctx context.Context, relay ident.NodeID) (callwire.Ticket, error) {
+func (n *Network) CallTicket(ctx context.Context, relay ident.NodeID) (callwire.CallTicket, error) {
 	for wait := retryMin; ; wait = retry.Double(wait, retryMin, retryMax) {
 		c, err := n.circuit(ctx, key{purpose: PurposeCall, storage: relay})
 		if err == nil {
@@ -45,7 +45,7 @@ func (n *Network) CallTicket(ctx context.Context, relay ident.NodeID) (callwire.
 			}
 		}
 		if !retryable(err) || !sleep(ctx, wait) {
-			return callwire.Ticket{}, err
+			return callwire.CallTicket{}, err
 		}
 	}
 }

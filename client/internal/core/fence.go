@@ -192,7 +192,7 @@ func (c *Core) renew(ctx context.Context) error {
 		}
 		switch {
 		case err == nil:
-			witness := envelope.Envelope{Namespace: envelope.Vault, Key: account.FenceKey(p.device),
+			landmark := envelope.Envelope{Namespace: envelope.Vault, Key: account.FenceKey(p.device),
 				Body: slices.Clone(p.next[:]), StoredAt: resp.Clock}
 			if len(p.acked) >= maxAcked { // see storeToken
 				p.confirm(p.next)
@@ -205,7 +205,7 @@ func (c *Core) renew(ctx context.Context) error {
 			}
 			if err := c.UpdateLazy(func(tx *store.Tx, _ *Effects) error {
 				p.save(tx)
-				c.NoteWitness(tx, metaWitnessToken, &witness)
+				c.NoteLandmark(tx, metaLandmarkToken, &landmark)
 				return tx.Err()
 			}); err != nil {
 				return err

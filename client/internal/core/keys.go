@@ -22,11 +22,11 @@ const (
 	MetaDoubtAt = store.TimeKey("doubt_at")
 	// MetaDroppedAt is when mail or copies that another device may lack were last deleted for room.
 	MetaDroppedAt = store.TimeKey("dropped_at")
-	// MetaWitnessRead is the witness of the last envelope that was read from the own mailbox.
-	MetaWitnessRead = store.BytesKey("witness/read")
-	// metaWitnessToken is the witness of the last fencing token that was stored there.
-	metaWitnessToken = store.BytesKey("witness/token")
-	// metaUnchecked holds the witnesses from before the current connection.
+	// MetaLandmarkRead is the landmark of the last envelope that was read from the own mailbox.
+	MetaLandmarkRead = store.BytesKey("witness/read")
+	// metaLandmarkToken is the landmark of the last fencing token that was stored there.
+	metaLandmarkToken = store.BytesKey("witness/token")
+	// metaUnchecked holds the landmarks from before the current connection.
 	metaUnchecked = store.BytesKey("witness/unchecked")
 	// metaAdminSets is 1 + the directory's AdminSet at the last check for a restore.
 	metaAdminSets = store.NumberKey("witness/signers")

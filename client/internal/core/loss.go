@@ -64,8 +64,8 @@ func (c *Core) lossQuery() (r *envelope.Request, confirmed envelope.Seq) {
 	c.View(func(tx *store.Tx) error {
 		tail, _ := UnconfirmedOf(tx)
 		confirmed = tail.From
-		for w := range slices.Chunk(metaUnchecked.Get(tx), witnessSize) {
-			if len(w) == witnessSize && c.NowMS() < unixms.Time(binary.BigEndian.Uint64(w[34:])) {
+		for w := range slices.Chunk(metaUnchecked.Get(tx), landmarkSize) {
+			if len(w) == landmarkSize && c.NowMS() < unixms.Time(binary.BigEndian.Uint64(w[34:])) {
 				r.Ops = append(r.Ops, envelope.Has{Namespace: envelope.Namespace(binary.BigEndian.Uint16(w)),
 					Hash: envelope.Hash(w[2:34])})
 			}

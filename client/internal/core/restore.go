@@ -21,11 +21,11 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// A device notices a restore of the cluster by witnesses: the hashes of the last envelope that it read from
+// A device notices a restore of the cluster by landmarks: the hashes of the last envelope that it read from
 // its mailbox and of its last fencing token, which precedes a connection's writes. After each connection it
 // asks whether the mailbox still knows them. Nodes remember a hash even after the envelope is deleted.
 //
-// A backup of a running cluster can hold both witnesses and lack later writes to other mailboxes. The signed
+// A backup of a running cluster can hold both landmarks and lack later writes to other mailboxes. The signed
 // directory therefore states when such a backup was restored. It also counts the losses to damaged disks, which
 // can hit any envelope. Those undo no change of keys, so they postpone none.
 
@@ -63,19 +63,19 @@ const (
 type restoreCheck struct {
 	due       atomic.Bool
 	scheduled atomic.Uint64 // counts the calls of ScheduleRestoreCheck
-	saving    sync.Mutex    // held until the witnesses of a counted call are readable
+	saving    sync.Mutex    // held until the landmarks of a counted call are readable
 	losses    atomic.Uint32 // the directory's count when noteLosses last ran
 	turn      chan struct{} // held during a check
 	woken     chan struct{}
 }
 
-// witnessSize is the size of an encoded witness: namespace u16 | hash 32 | u64 time until which nodes
+// landmarkSize is the size of an encoded landmark: namespace u16 | hash 32 | u64 time until which nodes
 // remember the hash.
-const witnessSize = 2 + 32 + 8
+const landmarkSize = 2 + 32 + 8
 
-// NoteWitness records that the own mailbox holds e. key is MetaWitnessRead or metaWitnessToken.
+// NoteLandmark records that the own mailbox holds e. key is MetaLandmarkRead or metaLandmarkToken.
 // It returns false if e is too short-lived to serve.
-func (c *Core) NoteWitness(tx *store.Tx, key store.BytesKey, e *envelope.Envelope) bool {
+func (c *Core) NoteLandmark(tx *store.Tx, key store.BytesKey, e *envelope.Envelope) bool {
 	until := e.StoredAt.Add(JournalLife)
 	if e.Expiry != 0 {
 		until = e.Expiry.Add(-minComparedLife)
@@ -90,33 +90,33 @@ func (c *Core) NoteWitness(tx *store.Tx, key store.BytesKey, e *envelope.Envelop
 }
 
 // ScheduleRestoreCheck makes a check due. Call it before every new connection: it saves a copy of the
-// witnesses, so that mail which arrives before the check does not replace them.
+// landmarks, so that mail which arrives before the check does not replace them.
 func (c *Core) ScheduleRestoreCheck() {
 	c.restore.saving.Lock()
 	defer c.restore.saving.Unlock()
 	if err := c.UpdateLazy(func(tx *store.Tx, _ *Effects) error {
 		c.restore.scheduled.Add(1)
-		saveWitnesses(tx)
+		saveLandmarks(tx)
 		return tx.Err()
 	}); err != nil {
-		c.Log.Debug("witnesses not saved", "error", err)
+		c.Log.Debug("landmarks not saved", "error", err)
 	}
 	c.restore.due.Store(true)
 	notify.Wake(c.restore.woken)
 }
 
-// maxUnchecked bounds the witnesses that await a check.
+// maxUnchecked bounds the landmarks that await a check.
 const maxUnchecked = 10
 
-// saveWitnesses adds the current witnesses to those that await a check. If there are too many, it keeps the oldest,
+// saveLandmarks adds the current landmarks to those that await a check. If there are too many, it keeps the oldest,
 // which show an earlier restore, and the current ones, which show the next.
-func saveWitnesses(tx *store.Tx) {
-	current := slices.Concat(MetaWitnessRead.Get(tx), metaWitnessToken.Get(tx))
+func saveLandmarks(tx *store.Tx) {
+	current := slices.Concat(MetaLandmarkRead.Get(tx), metaLandmarkToken.Get(tx))
 	saved := metaUnchecked.Get(tx)
 	if bytes.HasSuffix(saved, current) {
 		return
 	}
-	keep := min(len(saved), maxUnchecked*witnessSize-len(current))
+	keep := min(len(saved), maxUnchecked*landmarkSize-len(current))
 	metaUnchecked.Set(tx, slices.Concat(saved[:keep], current))
 }
 
@@ -210,7 +210,7 @@ func (c *Core) checkRestore(ctx context.Context) error {
 			}
 		}
 		found = max(found, stated)
-		// If a connection has ended meanwhile, the answer covers neither its witnesses nor what became of the cluster.
+		// If a connection has ended meanwhile, the answer covers neither its landmarks nor what became of the cluster.
 		if c.restore.scheduled.Load() == scheduled && len(metaUnchecked.Get(tx)) > 0 {
 			metaUnchecked.Set(tx, nil)
 		}
@@ -254,7 +254,7 @@ func (c *Core) checkRestore(ctx context.Context) error {
 			fx.Emit(Event{Kind: EventAccount, Text: "devices"})
 		}
 		metaRestoring.Set(tx, 0)
-		for _, key := range []store.BytesKey{MetaWitnessRead, metaWitnessToken, metaUnchecked} {
+		for _, key := range []store.BytesKey{MetaLandmarkRead, metaLandmarkToken, metaUnchecked} {
 			key.Set(tx, nil)
 		}
 		for _, f := range c.Hooks.Restored {

@@ -50,7 +50,7 @@ func (c *Histories) shareLimit(tx *store.Tx, to ident.DeviceID) error {
 // limitOf returns the limit of a device, or 0 and false if nothing is known of it. Earlier releases record none. A
 // device that they linked has the limit of its history's sender, or else the floor that it states.
 func (c *Histories) limitOf(tx *store.Tx, d ident.DeviceID) (limit unixms.Time, known bool) {
-	heir := d
+	asked := d
 	for seen := map[ident.DeviceID]bool{}; !seen[d]; {
 		seen[d] = true
 		limit, known = c.core.HistoryLimit(tx, d)
@@ -64,8 +64,8 @@ func (c *Histories) limitOf(tx *store.Tx, d ident.DeviceID) (limit unixms.Time, 
 		}
 		d = ident.DeviceID(sender)
 	}
-	if d != heir {
-		return min(limit, c.linkTime(heir)), true
+	if d != asked {
+		return min(limit, c.linkTime(asked)), true
 	}
 	return limit, known
 }

@@ -254,7 +254,7 @@ func (c *Inbox) applySegment(ctx context.Context, envs []envelope.Envelope) erro
 		}
 		for _, o := range slices.Backward(all) {
 			// An envelope that does not open may have been forged by a node.
-			if o.err == nil && c.core.NoteWitness(tx, core.MetaWitnessRead, &o.env) {
+			if o.err == nil && c.core.NoteLandmark(tx, core.MetaLandmarkRead, &o.env) {
 				break
 			}
 		}

@@ -19,13 +19,13 @@ const labelLoss = "starling/v1/swarm-loss\x00"
 type Loss struct {
 	Now       unixms.Time // the leader's
 	Swarm     ident.SwarmID
-	Version   uint64    // of the directory that it changes, so that it applies once
-	Rollback  bool      // the newest writes are lost, which may include changes of keys
-	Witnesses []Witness // a majority of the swarm's replicas
+	Version   uint64             // of the directory that it changes, so that it applies once
+	Rollback  bool               // the newest writes are lost, which may include changes of keys
+	Witnesses []WitnessSignature // a majority of the swarm's replicas
 }
 
-// Witness is a replica's signature over label, cluster, swarm, version and rollback.
-type Witness struct {
+// A WitnessSignature is a replica's signature over label, cluster, swarm, version and rollback.
+type WitnessSignature struct {
 	Key       [32]byte // of its node
 	Signature [64]byte
 }
@@ -56,7 +56,7 @@ func (c *Loss) read(s *cryptobyte.String) bool {
 	ok := readTime(s, &c.Now) && s.ReadUint32((*uint32)(&c.Swarm)) && s.ReadUint64(&c.Version) &&
 		s.ReadUint8(&rollback) && rollback <= 1
 	for ok && !s.Empty() && len(c.Witnesses) < directory.MaxReplicas {
-		var w Witness
+		var w WitnessSignature
 		ok = s.CopyBytes(w.Key[:]) && s.CopyBytes(w.Signature[:])
 		c.Witnesses = append(c.Witnesses, w)
 	}
@@ -75,17 +75,17 @@ func (c *Loss) signed(cluster ident.ClusterID) []byte {
 // NewLoss returns a node's signed statement of a loss, which applies only while d is the current directory.
 func NewLoss(key private.SigningKey, d *directory.Directory, swarm ident.SwarmID, rollback bool) *Loss {
 	c := &Loss{Swarm: swarm, Version: d.Version, Rollback: rollback}
-	c.Witnesses = []Witness{c.Sign(key, d.Cluster)}
+	c.Witnesses = []WitnessSignature{c.Sign(key, d.Cluster)}
 	return c
 }
 
 // Sign returns a node's signature for c.
-func (c *Loss) Sign(key private.SigningKey, cluster ident.ClusterID) Witness {
-	return Witness{Key: key.Public(), Signature: key.Sign(c.signed(cluster))}
+func (c *Loss) Sign(key private.SigningKey, cluster ident.ClusterID) WitnessSignature {
+	return WitnessSignature{Key: key.Public(), Signature: key.Sign(c.signed(cluster))}
 }
 
 // SignedBy reports whether a signature for c is valid.
-func (c *Loss) SignedBy(w Witness, cluster ident.ClusterID) bool {
+func (c *Loss) SignedBy(w WitnessSignature, cluster ident.ClusterID) bool {
 	return ed25519.Verify(w.Key[:], c.signed(cluster), w.Signature[:])
 }
 
@@ -110,7 +110,7 @@ func (s *State) loss(c *Loss) Result {
 		return s.refuse(fault.New(fault.NotFound, op, "the directory does not list it"))
 	case lacksMajority(s.swarms[i]):
 		return s.refuse(fault.New(fault.Denied, op, "the reporters are no majority of its replicas"))
-	case slices.ContainsFunc(c.Witnesses, func(w Witness) bool { return !c.SignedBy(w, s.cluster) }):
+	case slices.ContainsFunc(c.Witnesses, func(w WitnessSignature) bool { return !c.SignedBy(w, s.cluster) }):
 		return s.refuse(fault.New(fault.Unauthenticated, op, "is not signed by the reporters"))
 	case c.Version != s.Version():
 		return s.refuse(fault.New(fault.Stale, op, "is for version %d, have %d", c.Version, s.Version()))

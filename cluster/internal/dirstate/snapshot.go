@@ -197,7 +197,7 @@ func (s *State) readOrders(in *cryptobyte.String) bool {
 		return false
 	}
 	for range tickets {
-		var t Ticket
+		var t JoinTicket
 		if !t.read(in) {
 			return false
 		}

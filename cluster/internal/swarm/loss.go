@@ -68,16 +68,16 @@ func (r *Replica) submitLoss(ctx context.Context, rollback bool) error {
 }
 
 func (svc *Service) askWitness(ctx context.Context, d *directory.Directory, id ident.NodeID,
-	loss *dirstate.Loss) (dirstate.Witness, error) {
+	loss *dirstate.Loss) (dirstate.WitnessSignature, error) {
 	peer, err := svc.peers.Peer(id)
 	if err != nil {
-		return dirstate.Witness{}, err
+		return dirstate.WitnessSignature{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	signature, err := peer.ConfirmLoss(ctx, dirstate.Encode(loss))
 	e, _ := d.Node(id) // the directory lists every replica
-	return dirstate.Witness{Key: e.Key, Signature: signature}, err
+	return dirstate.WitnessSignature{Key: e.Key, Signature: signature}, err
 }
 
 // ConfirmLoss signs another member's statement of a loss, if this node has lost its own copy of the swarm.

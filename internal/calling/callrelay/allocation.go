@@ -22,7 +22,7 @@ const (
 
 // An allocation is a client's slot. Relay.mu guards it.
 type allocation struct {
-	ticket        callwire.Ticket
+	ticket        callwire.CallTicket
 	nonce         [8]byte // tells the client from a second user of its ticket
 	leg           *callwire.Leg
 	client        netip.Prefix

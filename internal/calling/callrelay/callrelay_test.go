@@ -76,7 +76,7 @@ func dialerOf(h *memnet.Host) Dialer {
 	}
 }
 
-func (w *world) ticket(relay int) callwire.Ticket {
+func (w *world) ticket(relay int) callwire.CallTicket {
 	w.t.Helper()
 	ticket, err := callwire.DecodeTicket(w.relays[relay].Ticket())
 	if err != nil {
@@ -90,7 +90,7 @@ type user struct {
 	got chan []byte
 }
 
-func (w *world) dial(host string, relay int, ticket callwire.Ticket) (user, error) {
+func (w *world) dial(host string, relay int, ticket callwire.CallTicket) (user, error) {
 	ctx, stop := context.WithTimeout(w.t.Context(), 5*time.Second)
 	defer stop()
 	got := make(chan []byte, 10_000)
@@ -175,7 +175,7 @@ func TestAllocationFollowsItsClientToAnotherPath(t *testing.T) {
 
 func TestTicketWorksOnceAndNotLate(t *testing.T) {
 	inWorld(t, Limits{}, func(t *testing.T, w *world) {
-		refused := func(when string, relay int, ticket callwire.Ticket, want fault.Kind) {
+		refused := func(when string, relay int, ticket callwire.CallTicket, want fault.Kind) {
 			t.Helper()
 			if _, err := w.dial("mallory", relay, ticket); !errors.Is(err, want) {
 				t.Errorf("%s: got %v, want %v", when, err, want)

@@ -16,7 +16,7 @@ import (
 // A Conn is a client's allocation at a relay. It is safe for concurrent use.
 type Conn struct {
 	node    ident.NodeID
-	ticket  callwire.Ticket
+	ticket  callwire.CallTicket
 	deliver func([]byte)
 	line    *line
 	stop    context.CancelFunc
@@ -33,7 +33,7 @@ type Conn struct {
 // Dial opens an allocation with a ticket of the node. deliver receives each payload that is sent to the
 // allocation, and must not block. ctx limits only the opening. Errors: Unavailable (no answer), and those of
 // callwire.Refusal.Err.
-func Dial(ctx context.Context, d Dialer, node *directory.Node, t callwire.Ticket,
+func Dial(ctx context.Context, d Dialer, node *directory.Node, t callwire.CallTicket,
 	deliver func(payload []byte)) (*Conn, error) {
 	c := &Conn{node: node.ID, ticket: t, deliver: deliver, leg: callwire.NewLeg(t, true),
 		hello: callwire.Frame{Op: callwire.OpHello}, stopped: make(chan struct{}), opened: make(chan error, 1)}

@@ -1,6 +1,6 @@
 // Package callwire implements the datagrams of calls. There are three layers:
 //
-//   - A [Leg] encrypts the datagrams between a client and its call relay, with the key of a [Ticket].
+//   - A [Leg] encrypts the datagrams between a client and its call relay, with the key of a [CallTicket].
 //   - A [Trunk] encrypts the datagrams between two relays, with a key derived from their identities.
 //   - A [Tunnel] encrypts and pads the packets between two devices, with a post-quantum key that they agree
 //     on by mail. Its datagrams are the payload of the other two layers.

@@ -110,7 +110,7 @@ type Leg struct {
 }
 
 // NewLeg returns the client's or the relay's end. Each end must be made only once for sending.
-func NewLeg(t Ticket, client bool) *Leg {
+func NewLeg(t CallTicket, client bool) *Leg {
 	return &Leg{append([]byte{byte(TypeLeg)}, t.ID[:]...), newDuplex(derive(t.key[:], labelLeg, 64), client)}
 }
 

@@ -46,29 +46,29 @@ type TicketID [12]byte
 // Expiry returns the time from which the ticket opens no allocation.
 func (id TicketID) Expiry() time.Time { return time.Unix(int64(binary.BigEndian.Uint32(id[:])), 0) }
 
-// A Ticket is the credential for one allocation at one relay. It names no account.
-type Ticket struct {
+// A CallTicket is the credential for one allocation at one relay. It names no account.
+type CallTicket struct {
 	ID   TicketID
 	Slot Slot
 	key  [32]byte
 }
 
 // String keeps the key out of logs.
-func (Ticket) String() string { return "call ticket" }
+func (CallTicket) String() string { return "call ticket" }
 
 // An Issuer is a relay's secret. It derives each ticket from its ID, so unused tickets cost no memory.
 type Issuer [32]byte
 
 // Issue returns a new ticket.
-func (i *Issuer) Issue(now time.Time, random [8]byte) Ticket {
+func (i *Issuer) Issue(now time.Time, random [8]byte) CallTicket {
 	expiry := binary.BigEndian.AppendUint32(nil, uint32(now.Add(TicketLife).Unix()))
 	return i.Ticket(TicketID(append(expiry, random[:]...)))
 }
 
 // Ticket returns the ticket with the given ID, whether or not it was issued.
-func (i *Issuer) Ticket(id TicketID) Ticket {
+func (i *Issuer) Ticket(id TicketID) CallTicket {
 	b := derive(i[:], labelTicket+string(id[:]), 8+32)
-	return Ticket{ID: id, Slot: Slot(b[:8]), key: [32]byte(b[8:])}
+	return CallTicket{ID: id, Slot: Slot(b[:8]), key: [32]byte(b[8:])}
 }
 
 // Cookie returns the value with which a ticket's holder proves that it receives at a network address.
@@ -111,18 +111,18 @@ func (r Refusal) Err() error {
 }
 
 // Encode returns the answer to TicketRequest that grants t.
-func (t Ticket) Encode() []byte { return slices.Concat([]byte{0}, t.ID[:], t.Slot[:], t.key[:]) }
+func (t CallTicket) Encode() []byte { return slices.Concat([]byte{0}, t.ID[:], t.Slot[:], t.key[:]) }
 
 // Encode returns the answer to TicketRequest that refuses it.
 func (r Refusal) Encode() []byte { return []byte{byte(r)} }
 
 // DecodeTicket reads the answer to TicketRequest. Errors: Invalid, and those of Refusal.Err.
-func DecodeTicket(b []byte) (Ticket, error) {
+func DecodeTicket(b []byte) (CallTicket, error) {
 	switch {
 	case len(b) == 1 && b[0] != 0:
-		return Ticket{}, Refusal(b[0]).Err()
+		return CallTicket{}, Refusal(b[0]).Err()
 	case len(b) != 1+12+8+32 || b[0] != 0:
-		return Ticket{}, fault.New(fault.Invalid, "read call ticket", "malformed answer of %d bytes", len(b))
+		return CallTicket{}, fault.New(fault.Invalid, "read call ticket", "malformed answer of %d bytes", len(b))
 	}
-	return Ticket{ID: TicketID(b[1:13]), Slot: Slot(b[13:21]), key: [32]byte(b[21:])}, nil
+	return CallTicket{ID: TicketID(b[1:13]), Slot: Slot(b[13:21]), key: [32]byte(b[21:])}, nil
 }
