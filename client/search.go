@@ -92,8 +92,13 @@ func has(m *store.Message, kind Content) bool {
 		return false
 	}
 	return slices.ContainsFunc(content.Attachments(body), func(f *bodyv1.Attachment) bool {
-		return kind == HasFile || kind == HasImage && strings.HasPrefix(f.GetMediaType(), "image/") ||
-			kind == HasVoice && len(f.GetWaveform()) > 0
+		switch kind {
+		case HasImage:
+			return strings.HasPrefix(f.GetMediaType(), "image/")
+		case HasVoice:
+			return len(f.GetWaveform()) > 0
+		}
+		return kind == HasFile
 	})
 }
 

@@ -228,9 +228,9 @@ func (e *entry) readSet(s *cryptobyte.String) bool {
 	e.key.element, e.dots = string(element), make([]dot, n)
 	for i := range e.dots {
 		d := &e.dots[i]
-		if !s.CopyBytes(d.device[:]) || !s.ReadUint32(&d.added) || !s.ReadUint32(&d.removed) ||
-			d.removed > d.added ||
-			i > 0 && bytes.Compare(e.dots[i-1].device[:], d.device[:]) >= 0 {
+		valid := s.CopyBytes(d.device[:]) && s.ReadUint32(&d.added) && s.ReadUint32(&d.removed) && d.removed <= d.added
+		inOrder := i == 0 || bytes.Compare(e.dots[i-1].device[:], d.device[:]) < 0
+		if !valid || !inOrder {
 			return false
 		}
 	}

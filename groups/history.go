@@ -109,8 +109,9 @@ func readDays(s *cryptobyte.String, most uint8) (out []pastDay, ok bool) {
 	}
 	for i := range int(n) {
 		var d pastDay
-		if !s.ReadUint32((*uint32)(&d.g)) || !s.ReadUint32(&d.day) || !s.CopyBytes(d.key.b[:]) || d.g == 0 ||
-			d.day > maxDay || i > 0 && !out[i-1].before(&d) {
+		valid := s.ReadUint32((*uint32)(&d.g)) && s.ReadUint32(&d.day) && s.CopyBytes(d.key.b[:]) && d.g != 0 && d.day <= maxDay
+		inOrder := i == 0 || out[i-1].before(&d)
+		if !valid || !inOrder {
 			return nil, false
 		}
 		out = append(out, d)

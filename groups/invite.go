@@ -46,8 +46,11 @@ func (i *Invite) intake() secret {
 }
 
 func (i *Invite) whole() bool {
-	return i.Serial > 0 && i.Uses > 0 && i.NotAfter > 0 && i.NotAfter < maxTimeMS &&
-		len(i.keyedGuests()) <= MaxGuests && (!i.bound() || guestsRise(i.For) && int(i.Uses) == len(i.For))
+	inRange := i.Serial > 0 && i.Uses > 0 && i.NotAfter > 0 && i.NotAfter < maxTimeMS && len(i.keyedGuests()) <= MaxGuests
+	if inRange && i.bound() { // it has one use for each guest
+		return guestsRise(i.For) && int(i.Uses) == len(i.For)
+	}
+	return inRange
 }
 
 func (i *Invite) add(b *cryptobyte.Builder) {

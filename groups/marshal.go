@@ -217,10 +217,13 @@ func (s *State) readChains(in *cryptobyte.String) bool {
 	for i := range n {
 		var c chain
 		var days uint16
-		if !in.ReadUint32((*uint32)(&c.g)) || !in.ReadUint32(&c.day) || !readFlag(in, &c.live) || c.live &&
-			i != n-1 ||
-			!in.CopyBytes(c.ck.b[:]) ||
-			!in.ReadUint16(&days) || days > maxAhead+1 {
+		if !in.ReadUint32((*uint32)(&c.g)) || !in.ReadUint32(&c.day) || !readFlag(in, &c.live) {
+			return false
+		}
+		if c.live && i != n-1 { // only the newest chain can be live
+			return false
+		}
+		if !in.CopyBytes(c.ck.b[:]) || !in.ReadUint16(&days) || days > maxAhead+1 {
 			return false
 		}
 		for range days {

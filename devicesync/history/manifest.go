@@ -95,18 +95,27 @@ func DecodeManifest(p []byte) (*Manifest, error) {
 	var at uint64
 	var seed [private.Size]byte
 	m := new(Manifest)
-	if !s.ReadUint8(&v) || v < version || v > repair ||
-		!s.CopyBytes(m.To[:]) || !s.CopyBytes(m.From[:]) ||
-		!s.CopyBytes(m.Transfer[:]) || !s.CopyBytes(seed[:]) ||
-		!s.ReadUint64(&at) || at > maxTime || !s.ReadUint32(&m.Messages) || !s.ReadUint32(&m.Conversations) ||
-		!s.ReadUint32(&m.People) ||
-		!s.ReadUint64(&m.Top) || m.Top > maxOrder ||
-		v >= withFiles && (!s.ReadUint64(&m.FileBytes) || m.FileBytes > maxOrder || !s.ReadUint32(&m.FilesLeft)) ||
-		v == withFiles && m.FileBytes == 0 && m.FilesLeft == 0 || !s.Empty() {
+	header := s.ReadUint8(&v) && v >= version && v <= repair &&
+		s.CopyBytes(m.To[:]) && s.CopyBytes(m.From[:]) && s.CopyBytes(m.Transfer[:]) && s.CopyBytes(seed[:]) &&
+		s.ReadUint64(&at) && at <= maxTime && s.ReadUint32(&m.Messages) && s.ReadUint32(&m.Conversations) &&
+		s.ReadUint32(&m.People) && s.ReadUint64(&m.Top) && m.Top <= maxOrder
+	if !header || !m.readFiles(&s, v) || !s.Empty() {
 		return nil, fault.New(fault.Corrupt, "read history manifest", "malformed")
 	}
 	m.Seed, m.MadeAt, m.Repair = private.KeyOf(seed), unixms.Time(at), v == repair
 	return m, nil
+}
+
+// readFiles reads the totals of the files, if version v has them.
+func (m *Manifest) readFiles(s *cryptobyte.String, v uint8) bool {
+	if v < withFiles {
+		return true
+	}
+	if !s.ReadUint64(&m.FileBytes) || m.FileBytes > maxOrder || !s.ReadUint32(&m.FilesLeft) {
+		return false
+	}
+	none := m.FileBytes == 0 && m.FilesLeft == 0
+	return !none || v != withFiles // a manifest without files has the first version
 }
 
 // MailboxKey returns the key that signs the one-time mailbox's genesis. Its public key is the mailbox ID.

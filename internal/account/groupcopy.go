@@ -52,14 +52,24 @@ func DecodeGroupCopy(p []byte) (*GroupCopy, error) {
 	s, c := cryptobyte.String(p), new(GroupCopy)
 	var version uint8
 	var body cryptobyte.String
-	if !s.ReadUint8(&version) || version != formatVersion || !s.ReadUint8((*uint8)(&c.Kind)) ||
-		!s.CopyBytes(c.From[:]) || !s.CopyBytes(c.Group[:]) ||
-		!s.ReadUint16LengthPrefixed(&body) || !s.Empty() || len(body) > MaxGroupCopy && c.Kind != GroupRecord ||
-		c.Group[0] != ident.GroupType ||
-		c.Kind < GroupHandover || c.Kind > GroupRecord ||
-		(c.Kind == GroupAsk || c.Kind == GroupMissed) != (len(body) == 0) {
+	whole := s.ReadUint8(&version) && version == formatVersion && s.ReadUint8((*uint8)(&c.Kind)) &&
+		s.CopyBytes(c.From[:]) && s.CopyBytes(c.Group[:]) && s.ReadUint16LengthPrefixed(&body) && s.Empty()
+	if !whole || c.Group[0] != ident.GroupType || !c.allowsBody(len(body)) {
 		return nil, fault.New(fault.Corrupt, "read group copy", "malformed")
 	}
 	c.Body = slices.Clone(body)
 	return c, nil
+}
+
+// allowsBody reports whether the copy's kind is known, and may have a body of size bytes.
+func (c *GroupCopy) allowsBody(size int) bool {
+	switch {
+	case c.Kind < GroupHandover || c.Kind > GroupRecord:
+		return false
+	case c.Kind == GroupAsk || c.Kind == GroupMissed:
+		return size == 0
+	case c.Kind == GroupRecord:
+		return size > 0
+	}
+	return size > 0 && size <= MaxGroupCopy
 }

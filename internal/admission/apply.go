@@ -332,10 +332,11 @@ func (r *Roster) leave(c *Change, protocol directory.Protocol, now unixms.Time) 
 	u := r.Users[at]
 	i := r.invitation(u.Via)
 	// Leaving must neither undo a revocation or a removal, nor renew the allowance of invitations or devices.
-	if u.RevokedAt != 0 || u.ListedAt != 0 || now.Sub(u.JoinedAt) > leaveWithin ||
-		slices.ContainsFunc(r.Invitations, func(i Invitation) bool { return i.By == u.Key }) ||
-		slices.ContainsFunc(r.guests, func(g guest) bool { return g.of == u.Key }) ||
-		traced && i >= 0 && r.returns(u.Via) >= returnsPerUse*int(r.Invitations[i].Uses) {
+	settled := u.RevokedAt != 0 || u.ListedAt != 0 || now.Sub(u.JoinedAt) > leaveWithin
+	hasInvited := slices.ContainsFunc(r.Invitations, func(i Invitation) bool { return i.By == u.Key })
+	hasGuests := slices.ContainsFunc(r.guests, func(g guest) bool { return g.of == u.Key })
+	returnedTooOften := traced && i >= 0 && r.returns(u.Via) >= returnsPerUse*int(r.Invitations[i].Uses)
+	if settled || hasInvited || hasGuests || returnedTooOften {
 		return false, fault.New(fault.Denied, "", "the invitation can no longer be returned")
 	}
 	if i >= 0 {

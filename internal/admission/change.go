@@ -120,10 +120,13 @@ func OpenChange(p []byte) (*Change, error) {
 	const op = "read change of the roster"
 	in, c := cryptobyte.String(p), new(Change)
 	var version uint8
-	if !in.ReadUint8(&version) || version != formatVersion || !in.ReadUint8((*uint8)(&c.Verb)) ||
-		!in.CopyBytes(c.Cluster[:]) || !in.CopyBytes(c.Actor[:]) || !in.CopyBytes(c.Subject[:]) ||
-		!readTime(&in, &c.Time) || !in.ReadUint16(&c.Uses) || !readText(&in, &c.Text) ||
-		c.listsDevices() && !c.readDevices(&in) {
+	ok := in.ReadUint8(&version) && version == formatVersion && in.ReadUint8((*uint8)(&c.Verb)) &&
+		in.CopyBytes(c.Cluster[:]) && in.CopyBytes(c.Actor[:]) && in.CopyBytes(c.Subject[:]) &&
+		readTime(&in, &c.Time) && in.ReadUint16(&c.Uses) && readText(&in, &c.Text)
+	if ok && c.listsDevices() {
+		ok = c.readDevices(&in)
+	}
+	if !ok {
 		return nil, fault.New(fault.Invalid, op, "is malformed")
 	}
 	signers := []Key{c.Actor}

@@ -169,9 +169,14 @@ func ParseLink(s string) (*Link, error) {
 	if in.ReadUint8(&version) && version > namedVersion {
 		return nil, fault.Newer(op, int(version), namedVersion)
 	}
-	if version == 0 || !in.CopyBytes(secret[:]) || !l.Cluster.Read(&in) ||
-		!in.Empty() && (!in.CopyBytes(l.Inviter[:]) || !in.ReadBytes(&l.Token, tokenSize)) ||
-		version >= groupsVersion && !l.readGroups(&in, version) || !in.Empty() {
+	ok := version != 0 && in.CopyBytes(secret[:]) && l.Cluster.Read(&in)
+	if hasInviter := !in.Empty(); hasInviter {
+		ok = ok && in.CopyBytes(l.Inviter[:]) && in.ReadBytes(&l.Token, tokenSize)
+	}
+	if version >= groupsVersion {
+		ok = ok && l.readGroups(&in, version)
+	}
+	if !ok || !in.Empty() {
 		return nil, fault.New(fault.Invalid, op, "is malformed").Because(reason.BrokenLink)
 	}
 	l.Secret = private.KeyOf(secret)

@@ -24,10 +24,15 @@ func (u *User) append(b *cryptobyte.Builder, version uint8) {
 }
 
 func (u *User) read(in *cryptobyte.String, version uint8) bool {
-	return in.CopyBytes(u.Key[:]) && in.CopyBytes(u.Via[:]) && in.CopyBytes(u.InvitedBy[:]) &&
-		readTime(in, &u.JoinedAt) && readTime(in, &u.RevokedAt) && readText(in, &u.Label) && readText(in, &u.Reason) &&
-		(version < devicesVersion || in.CopyBytes(u.Keeper[:]) && readTime(in, &u.ListedAt) && readTime(in, &u.RetiredAt)) &&
-		(version < invitersVersion || readFlag(in, &u.CanInvite) && readTime(in, &u.SetAt))
+	ok := in.CopyBytes(u.Key[:]) && in.CopyBytes(u.Via[:]) && in.CopyBytes(u.InvitedBy[:]) &&
+		readTime(in, &u.JoinedAt) && readTime(in, &u.RevokedAt) && readText(in, &u.Label) && readText(in, &u.Reason)
+	if version >= devicesVersion {
+		ok = ok && in.CopyBytes(u.Keeper[:]) && readTime(in, &u.ListedAt) && readTime(in, &u.RetiredAt)
+	}
+	if version >= invitersVersion {
+		ok = ok && readFlag(in, &u.CanInvite) && readTime(in, &u.SetAt)
+	}
+	return ok
 }
 
 func (i *Invitation) append(b *cryptobyte.Builder, version uint8) {

@@ -253,10 +253,12 @@ func DecodeRoster(p []byte) (*Roster, error) {
 		r.guests = append(r.guests, g)
 		return ok
 	}
-	if !in.ReadUint8(&version) || version > invitersVersion || !in.ReadUint64(&r.Serial) ||
-		!readTime(&in, &r.GraceUntil) || !each(MaxUsers, user) || !each(MaxInvitations, invitation) ||
-		!each(maxGuests, device) || version >= devicesVersion && !r.readDevices(&in) || !in.Empty() ||
-		version != r.version() {
+	ok := in.ReadUint8(&version) && version <= invitersVersion && in.ReadUint64(&r.Serial) && readTime(&in, &r.GraceUntil) &&
+		each(MaxUsers, user) && each(MaxInvitations, invitation) && each(maxGuests, device)
+	if version >= devicesVersion {
+		ok = ok && r.readDevices(&in)
+	}
+	if !ok || !in.Empty() || version != r.version() {
 		return nil, fault.New(fault.Invalid, "decode roster", "is malformed")
 	}
 	return r, nil

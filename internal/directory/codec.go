@@ -241,11 +241,12 @@ func decode(body []byte, legacy bool) (*Directory, error) {
 	if version < FormatVersion && !legacy {
 		return bad("has an unknown version")
 	}
-	if !s.CopyBytes(d.Cluster[:]) || !s.ReadUint64(&d.Version) || !s.CopyBytes(d.Previous[:]) ||
-		!s.ReadUint64(&issued) ||
-		!s.ReadUint64(&until) || issued > 1<<62 || until > 1<<62 || !d.Params.Read(&s) ||
-		version == boundsVersion && (!d.Params.Bounds.read(&s) || d.Params.Bounds == Bounds{}) ||
-		!s.ReadUint16(&nodes) || nodes > MaxNodes {
+	ok := s.CopyBytes(d.Cluster[:]) && s.ReadUint64(&d.Version) && s.CopyBytes(d.Previous[:]) &&
+		s.ReadUint64(&issued) && s.ReadUint64(&until) && issued <= 1<<62 && until <= 1<<62 && d.Params.Read(&s)
+	if version == boundsVersion {
+		ok = ok && d.Params.Bounds.read(&s) && d.Params.Bounds != Bounds{}
+	}
+	if !ok || !s.ReadUint16(&nodes) || nodes > MaxNodes {
 		return bad("ends in its header, or has a time out of range")
 	}
 	d.IssuedAt, d.ValidUntil = unixms.Time(issued), unixms.Time(until)

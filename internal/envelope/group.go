@@ -139,8 +139,11 @@ func DecodeCommit(p []byte) (*Commit, error) {
 	if c.Kind == CommitJoin && (c.SlotsRoot != [32]byte{} || len(p) > MaxJoin) {
 		return bad("a join brings no slots and has at most %d bytes", MaxJoin)
 	}
-	if (c.Kind == CommitCreate) != (c.Index == 1) || c.Index == 0 ||
-		c.Index == 1 && (c.PrevHash != [32]byte{} || c.Generation != 1) {
+	wellPlaced := c.Index > 1
+	if c.Kind == CommitCreate {
+		wellPlaced = c.Index == 1 && c.Generation == 1 && c.PrevHash == [32]byte{}
+	}
+	if !wellPlaced {
 		return bad("create, and only create, has index 1, generation 1 and no predecessor")
 	}
 	if !s.ReadUint24LengthPrefixed(&body) || len(body) > MaxCommitBody || !s.CopyBytes(c.Signature[:]) ||

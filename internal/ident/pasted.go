@@ -51,5 +51,8 @@ func PastedLink(s, prefix string) (rest string, ok bool) {
 
 // isPlain reports whether r is a letter or a digit as IDs and links have them.
 func isPlain(r rune) bool {
-	return '0' <= r && r <= '9' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z'
+	digit := '0' <= r && r <= '9'
+	lower := 'a' <= r && r <= 'z'
+	upper := 'A' <= r && r <= 'Z'
+	return digit || lower || upper
 }

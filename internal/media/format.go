@@ -40,8 +40,12 @@ func kindOf(b []byte) string {
 // isISO recognizes the ISO base media format. Old QuickTime files have no ftyp box; the first byte of the size
 // tells them from a text.
 func isISO(b []byte) bool {
-	return len(b) >= 12 && (b[0] < ' ' && b[0] != '\n' && b[0] != '\r' && b[0] != '\t' || has(b, 4, "mdat")) &&
-		strings.Contains("|ftyp|moov|mdat|wide|free|skip|styp|", "|"+string(b[4:8])+"|")
+	if len(b) < 12 {
+		return false
+	}
+	notText := b[0] < ' ' && b[0] != '\n' && b[0] != '\r' && b[0] != '\t'
+	knownBox := strings.Contains("|ftyp|moov|mdat|wide|free|skip|styp|", "|"+string(b[4:8])+"|")
+	return knownBox && (notText || has(b, 4, "mdat"))
 }
 
 // unsupported lists the media formats that can hold a location and cannot be cleaned.

@@ -28,14 +28,22 @@ func (s *stripper) gif() bool {
 			if label == nil || blocks == nil {
 				return false
 			}
-			if label[0] == 0xf9 || label[0] == 0xff && (has(blocks, 0, "\x0bNETSCAPE2.0") ||
-				has(blocks, 0, "\x0bANIMEXTS1.0") || has(blocks, 0, "\x0bICCRGBG1012")) {
+			if affectsDisplay(label[0], blocks) {
 				s.keep(kind, label, blocks)
 			} else {
 				s.note(foundComments)
 			}
 		}
 	}
+}
+
+// affectsDisplay reports whether a GIF extension controls the frames, the looping or the colours.
+func affectsDisplay(label byte, blocks []byte) bool {
+	const graphicControl, application = 0xf9, 0xff
+	if label == application {
+		return has(blocks, 0, "\x0bNETSCAPE2.0") || has(blocks, 0, "\x0bANIMEXTS1.0") || has(blocks, 0, "\x0bICCRGBG1012")
+	}
+	return label == graphicControl
 }
 
 // keepColours keeps a header and the colour table that its flags announce.

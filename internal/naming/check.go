@@ -168,10 +168,11 @@ func unjoined(name string) string {
 	symbol := func(i int) bool { return i >= 0 && i < len(in) && unicode.IsSymbol(in[i]) }
 	out := in[:0:0]
 	for i, r := range in {
-		switch {
-		case r == emoji && (symbol(i-1) || i+1 < len(in) && in[i+1] == keycap):
-		case r == joiner && (symbol(i-1) || i > 1 && in[i-1] == emoji && symbol(i-2)) && symbol(i+1):
-		default:
+		beforeKeycap := i+1 < len(in) && in[i+1] == keycap
+		afterSelector := i > 1 && in[i-1] == emoji && symbol(i-2)
+		selectsEmoji := r == emoji && (symbol(i-1) || beforeKeycap)
+		joinsEmoji := r == joiner && (symbol(i-1) || afterSelector) && symbol(i+1)
+		if !selectsEmoji && !joinsEmoji {
 			out = append(out, r)
 		}
 	}

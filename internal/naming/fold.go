@@ -54,6 +54,8 @@ func isASCII(s string) bool {
 // isAccent reports whether r is a mark that people often omit: the accents of Latin, Greek and Cyrillic, and
 // the vowels of Hebrew and Arabic. Vowel signs of Indic scripts distinguish words, and are not included.
 func isAccent(r rune) bool {
-	return r >= 0x300 && r <= 0x36f || r >= 0x591 && r <= 0x5c7 && unicode.Is(unicode.Mn, r) ||
-		r >= 0x64b && r <= 0x65f || r == 0x670
+	combining := r >= 0x300 && r <= 0x36f
+	hebrewVowel := r >= 0x591 && r <= 0x5c7 && unicode.Is(unicode.Mn, r)
+	arabicVowel := (r >= 0x64b && r <= 0x65f) || r == 0x670
+	return combining || hebrewVowel || arabicVowel
 }

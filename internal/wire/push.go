@@ -34,7 +34,11 @@ func (p Peer) Notify(ctx context.Context, b *pushwire.Batch) ([]pushwire.Outcome
 // ReadNotify validates and converts a NotifyRequest. Errors: Invalid.
 func ReadNotify(q *pb.NotifyRequest) (*pushwire.Batch, error) {
 	signals, targets := len(q.GetSignals()), len(q.GetTargets())
-	if signals > pushwire.MaxSignals || targets > pushwire.MaxTargets || q.GetTest() && (signals > 0 || targets > 1) {
+	maxSignals, maxTargets := pushwire.MaxSignals, pushwire.MaxTargets
+	if q.GetTest() {
+		maxSignals, maxTargets = 0, 1
+	}
+	if signals > maxSignals || targets > maxTargets {
 		return nil, bad("too many signals or targets")
 	}
 	b := &pushwire.Batch{Test: q.GetTest()}

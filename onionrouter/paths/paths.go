@@ -195,9 +195,7 @@ func (c *chooser) find(allowed Rules) (Path, bool) {
 			middles = middles[:0]
 			preferred := 0
 			for _, m := range c.relays {
-				if m.node.ID == e.node.ID || m.inSwarm && allowed&MiddleInSwarm == 0 ||
-					!c.apart(allowed, c.guard, m) || !c.apart(allowed, m, e) ||
-					!c.hopAndStorage(allowed, m, s) || c.avoids(c.guard, m) || c.avoids(m, e) {
+				if !c.fitsMiddle(allowed, m, e, s) {
 					continue
 				}
 				middles = append(middles, m)
@@ -217,6 +215,18 @@ func (c *chooser) find(allowed Rules) (Path, bool) {
 		}
 	}
 	return Path{}, false
+}
+
+// fitsMiddle reports whether a relay may lie between the guard and an exit that leads to a storage node.
+func (c *chooser) fitsMiddle(allowed Rules, middle, exit, storage candidate) bool {
+	if middle.node.ID == exit.node.ID {
+		return false
+	}
+	if middle.inSwarm && allowed&MiddleInSwarm == 0 {
+		return false
+	}
+	apart := c.apart(allowed, c.guard, middle) && c.apart(allowed, middle, exit) && c.hopAndStorage(allowed, middle, storage)
+	return apart && !c.avoids(c.guard, middle) && !c.avoids(middle, exit)
 }
 
 func (c *chooser) avoids(from, to candidate) bool {

@@ -150,7 +150,9 @@ func (c *Attachments) over(tx *store.Tx, f store.SentFile) bool {
 	}
 	for _, id := range tx.SentFileUses(f.ID) {
 		m, ok := tx.MessageOf(c.core.Me, id)
-		if ok && !m.Deleted && (m.State == store.StateQueued || m.State == store.StateFailed && m.StoredAt == 0) {
+		failedUnstored := m.State == store.StateFailed && m.StoredAt == 0
+		unsent := m.State == store.StateQueued || failedUnstored
+		if ok && !m.Deleted && unsent {
 			return false
 		}
 	}

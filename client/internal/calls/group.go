@@ -79,7 +79,9 @@ func (c *Call) avoidRelaysOf(r room) {
 func (c *Call) tickGroup(address callwire.Address, relayed bool) {
 	a, now := c.room, time.Now()
 	since := now.Sub(a.announced)
-	if relayed && (since >= joinEvery || since >= rejoinAfter && (a.again || address != c.address)) {
+	changed := a.again || address != c.address
+	due := since >= joinEvery || (changed && since >= rejoinAfter)
+	if relayed && due {
 		s := &bodyv1.CallSignal{Kind: bodyv1.CallSignal_KIND_JOIN, Address: address.Bytes(), Lent: c.route.lends.Load()}
 		if !c.announced {
 			s.Record = &bodyv1.CallRecord{Group: true, Video: c.video}
@@ -195,7 +197,9 @@ func (c *Call) reconcile() {
 	for _, m := range c.members {
 		// A connection that works outlasts its presence: mail can be slow while media is not.
 		i := r.find(m.account)
-		if !member[m.account] || i >= 0 && r.Present[i].Endpoint != m.Peer || i < 0 && m.invitation != nil {
+		movedDevice := i >= 0 && r.Present[i].Endpoint != m.Peer
+		leftWhileInvited := i < 0 && m.invitation != nil
+		if !member[m.account] || movedDevice || leftWhileInvited {
 			m.Fail(time.Now(), call.Removed)
 		} else if m.invitation != nil && verified[m.account] && m.State == call.Ringing {
 			c.accept(m)

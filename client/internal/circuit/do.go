@@ -67,9 +67,16 @@ func (n *Network) Elsewhere(mailbox ident.MailboxID, doubted ...ident.NodeID) {
 	}
 	var asked []*openCircuit
 	for k, s := range n.pool {
-		requests := k.mailbox == mailbox || s.mailboxes[mailbox] && !k.shared.subscriptions
-		if requests && s.current() != nil && (slices.Contains(doubted, s.c.path.Storage) ||
-			len(doubted) == 0 && k.purpose != PurposeCheck) {
+		sharedRequests := s.mailboxes[mailbox] && !k.shared.subscriptions
+		carriesRequests := k.mailbox == mailbox || sharedRequests
+		if !carriesRequests || s.current() == nil {
+			continue
+		}
+		avoided := k.purpose != PurposeCheck
+		if len(doubted) > 0 {
+			avoided = slices.Contains(doubted, s.c.path.Storage)
+		}
+		if avoided {
 			asked = append(asked, s.c)
 		}
 	}

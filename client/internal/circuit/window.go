@@ -172,7 +172,11 @@ func (l *line) slow() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	below := func(d *direction) bool { return d.known() && d.full && d.peak < slowRate }
-	return l.rtt >= localTrip && (l.burst > 0 && l.burstRate() < slowRate || below(&l.up) || below(&l.down))
+	if l.rtt < localTrip {
+		return false
+	}
+	slowBurst := l.burst > 0 && l.burstRate() < slowRate
+	return slowBurst || below(&l.up) || below(&l.down)
 }
 
 // chunkTime returns how long a chunk takes at burstRate, or 0.

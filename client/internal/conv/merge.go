@@ -111,8 +111,9 @@ func (c *Conversations) Admit(tx *store.Tx, fx *core.Effects, m *store.Message) 
 		c.startIfRead(tx, m, now)
 	}
 	block := c.people.Block(tx, m.Sender)
-	if m.ExpiresAt != 0 && m.ExpiresAt <= now || !m.Mine && block.Cuts() && block.Covers(m.StoredAt) ||
-		c.IsCleared(tx, m) || c.KeepCleared(tx, fx, m) || !c.ApplyStoredChanges(tx, m) {
+	expired := m.ExpiresAt != 0 && m.ExpiresAt <= now
+	blocked := !m.Mine && block.Cuts() && block.Covers(m.StoredAt)
+	if expired || blocked || c.IsCleared(tx, m) || c.KeepCleared(tx, fx, m) || !c.ApplyStoredChanges(tx, m) {
 		tx.NoteGone(m)
 		return false
 	}

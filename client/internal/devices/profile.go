@@ -95,8 +95,7 @@ func ProfileForRestore(dir, password string, id ident.AccountID) (*profile.Profi
 	}
 	keys, err := core.KeyringOf(p)
 	switch {
-	case err == nil && keys.Account() == id &&
-		(stage == profile.StageRestore || stage == profile.StageReady && (inactive(keys) || core.Restoring(p))):
+	case err == nil && keys.Account() == id && needsPhrase(p, stage, keys):
 		return p, nil
 	case errors.Is(err, fault.NotFound) && stage == profile.StageReady:
 		if of := p.Account(); of != id && of != (ident.AccountID{}) {
@@ -107,6 +106,14 @@ func ProfileForRestore(dir, password string, id ident.AccountID) (*profile.Profi
 		return p, nil
 	}
 	return reset(p, "restore account")
+}
+
+// needsPhrase reports whether a profile's restore is unfinished, or its mailbox no longer accepts its keys.
+func needsPhrase(p *profile.Profile, stage string, keys *core.Keyring) bool {
+	if stage == profile.StageReady {
+		return inactive(keys) || core.Restoring(p)
+	}
+	return stage == profile.StageRestore
 }
 
 // inactive reports whether the keys are revoked, copied, or not part of the account yet.

@@ -54,8 +54,14 @@ func (c *Syncer) sweepVault(ctx context.Context, old *devicesync.Manifest) error
 	}
 	g, last := c.newest()
 	return c.Sweep(ctx, func(e *envelope.Envelope) bool {
-		return e.Key == devicesync.ManifestKey() || e.Key == account.BackupKey() || parts[c.hashOf(e)] ||
-			len(e.Body) < wrapSize && (e.Seq > last || generationOf(e.Key, account.WrapKey, 1, g))
+		if e.Key == devicesync.ManifestKey() || e.Key == account.BackupKey() || parts[c.hashOf(e)] {
+			return true
+		}
+		if len(e.Body) >= wrapSize {
+			return false
+		}
+		afterLastCert := e.Seq > last
+		return afterLastCert || generationOf(e.Key, account.WrapKey, 1, g)
 	}, envelope.Vault)
 }
 

@@ -192,8 +192,11 @@ func extract(dir string, r io.Reader) error {
 			return fault.Newer(op, format, exportFormat)
 		}
 		inside, isSealed := strings.CutPrefix(h.Name, profile.FilesDir+"/")
-		if isSealed && (!filepath.IsLocal(inside) || filepath.Base(inside) != inside) ||
-			!isSealed && !slices.Contains(profile.AccountFiles, h.Name) || h.Typeflag != tar.TypeReg {
+		known := slices.Contains(profile.AccountFiles, h.Name)
+		if isSealed {
+			known = filepath.IsLocal(inside) && filepath.Base(inside) == inside
+		}
+		if !known || h.Typeflag != tar.TypeReg {
 			return fault.New(fault.Corrupt, op, "%q is not a profile file", h.Name)
 		}
 		if isSealed {

@@ -169,7 +169,9 @@ func (r Record) replaced(o Offer) bool {
 		if p.Head <= o.Head || p.Serial == o.Serial || p.Expires <= o.At {
 			continue
 		}
-		if p.From == o.From && (!p.Closed || p.At >= o.At) || !p.Closed && p.trusted() && o.trusted() {
+		bySameSender := p.From == o.From && (!p.Closed || p.At >= o.At)
+		byTrustedSender := !p.Closed && p.trusted() && o.trusted()
+		if bySameSender || byTrustedSender {
 			return true
 		}
 	}

@@ -127,8 +127,9 @@ func (c *People) AddProfile(tx *store.Tx, b *bodyv1.Body, told unixms.Time) bool
 	picture, _ := c.core.Docs(tx).Get(devicesync.ProfilePicture, "")
 	stored, hadUsername := c.core.Docs(tx).Get(devicesync.ProfileUsername, "")
 	shown, _ := username.Parse(string(stored)) // another device wrote it; an invalid name counts as none
-	if told >= at || name == "" && len(picture) == 0 && !hadUsername ||
-		len(picture) > 0 && proto.Size(b) > maxBeside {
+	neverSet := name == "" && len(picture) == 0 && !hadUsername
+	tooLarge := len(picture) > 0 && proto.Size(b) > maxBeside
+	if told >= at || neverSet || tooLarge {
 		return false
 	}
 	b.Profile = &bodyv1.Profile{Name: name, ChangedAt: int64(at), Username: string(shown)}

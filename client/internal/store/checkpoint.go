@@ -27,7 +27,9 @@ func (db *DB) checkpointLater() {
 	db.rest = time.AfterFunc(math.MaxInt64, db.checkpoint)
 	db.rest.Stop()
 	db.conn.WALHook(func(_ *sqlite3.Conn, _ string, pages int) error {
-		if (pages >= logEnough || inBrowser && pages >= browserLog) && (pages < maxLog || !db.resting) {
+		due := pages >= logEnough || (inBrowser && pages >= browserLog)
+		overdue := pages >= maxLog && db.resting // the timer is not postponed again
+		if due && !overdue {
 			db.rest.Reset(pause)
 			db.resting = true
 		}

@@ -80,8 +80,9 @@ func choose(swarm ident.SwarmID, replication int, all []*candidate) []ident.Node
 				continue
 			}
 			clash := slices.ContainsFunc(chosen, func(o *candidate) bool {
-				return rule < 2 && c.node.Zone != "" && c.node.Zone == o.node.Zone ||
-					rule < 1 && sameHost(c.node, o.node)
+				zoneClash := rule < 2 && c.node.Zone != "" && c.node.Zone == o.node.Zone
+				hostClash := rule < 1 && sameHost(c.node, o.node)
+				return zoneClash || hostClash
 			})
 			if !clash {
 				chosen = append(chosen, c)

@@ -121,14 +121,30 @@ func decodeOrder(p []byte) (*Order, bool) {
 	s := cryptobyte.String(p)
 	o := new(Order)
 	var version uint8
-	return o, s.ReadUint8(&version) && version == commandVersion && s.CopyBytes(o.Cluster[:]) &&
+	header := s.ReadUint8(&version) && version == commandVersion && s.CopyBytes(o.Cluster[:]) &&
 		s.ReadUint64(&o.Serial) && o.Serial <= maxTime && s.ReadUint8((*uint8)(&o.Verb)) &&
-		s.CopyBytes(o.Node[:]) && o.Ticket.read(&s) &&
-		(o.Verb != Limit || o.Params.Read(&s) && o.Params.ReadBounds(&s) &&
-			(s.Empty() || o.Params.Options.Read(&s))) &&
-		(!o.Verb.movesSlots() || o.Slots.read(&s)) && (!o.Verb.removesNodes() || o.readOthers(&s)) &&
-		(o.Verb != Admit || s.Empty() || o.Ticket.Labels.Read(&s) && o.Ticket.Labels.Weight > 0) &&
-		(o.Verb != Confirm || o.readConfirmations(&s)) && s.Empty()
+		s.CopyBytes(o.Node[:]) && o.Ticket.read(&s)
+	return o, header && o.readArguments(&s) && s.Empty()
+}
+
+// readArguments reads the part of an order that depends on its verb.
+func (o *Order) readArguments(s *cryptobyte.String) bool {
+	switch {
+	case o.Verb == Limit:
+		if !o.Params.Read(s) || !o.Params.ReadBounds(s) {
+			return false
+		}
+		return s.Empty() || o.Params.Options.Read(s)
+	case o.Verb.movesSlots():
+		return o.Slots.read(s)
+	case o.Verb.removesNodes():
+		return o.readOthers(s)
+	case o.Verb == Admit && !s.Empty():
+		return o.Ticket.Labels.Read(s) && o.Ticket.Labels.Weight > 0
+	case o.Verb == Confirm:
+		return o.readConfirmations(s)
+	}
+	return true
 }
 
 func (o *Order) readOthers(s *cryptobyte.String) bool {

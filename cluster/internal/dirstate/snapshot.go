@@ -123,13 +123,13 @@ func (s *State) Restore(p []byte) error {
 		!directory.ReadCharters(&in, &n.signers.charters) || !directory.ReadCharters(&in, &n.signers.ballots)) {
 		return bad
 	}
-	if !in.CopyBytes(n.cluster[:]) ||
-		!n.signers.read(&in) || !in.ReadUint32(&recovery) || recovery > maxRecovery ||
-		!in.ReadBytes(&n.recovery, int(recovery)) || !in.ReadUint8(&founded) || founded > 1 ||
-		!in.ReadUint16(&n.expect) || !in.ReadUint16(&n.wantSwarms) || !in.ReadUint8(&n.replication) ||
-		!n.params.Read(&in) || version > 2 && !n.params.ReadBounds(&in) ||
-		hasOptions == 1 && !n.params.Options.Read(&in) ||
-		!readTime(&in, &n.clock) || !in.ReadUint16(&nodes) || nodes > directory.MaxNodes {
+	header := in.CopyBytes(n.cluster[:]) && n.signers.read(&in) && in.ReadUint32(&recovery) && recovery <= maxRecovery &&
+		in.ReadBytes(&n.recovery, int(recovery)) && in.ReadUint8(&founded) && founded <= 1 &&
+		in.ReadUint16(&n.expect) && in.ReadUint16(&n.wantSwarms) && in.ReadUint8(&n.replication)
+	if !header || !n.readParams(&in, version, hasOptions == 1) {
+		return bad
+	}
+	if !readTime(&in, &n.clock) || !in.ReadUint16(&nodes) || nodes > directory.MaxNodes {
 		return bad
 	}
 	if n.cluster != s.cluster {
@@ -169,13 +169,39 @@ func (s *State) Restore(p []byte) error {
 	if len(n.swarms) > 0 {
 		n.lastSwarm = n.swarms[len(n.swarms)-1].ID
 	}
-	if !n.readOrders(&in) || version > 3 && !n.readSlotMoves(&in) ||
-		version >= confirmedVersion && !n.readConfirmations(&in) ||
-		version >= expiredVersion && !n.readExpired(&in) || !n.restoreVersions(&in) || !n.readRoster(in) {
+	if !n.readTail(in, version) {
 		return bad
 	}
 	*s = *n
 	return nil
+}
+
+// readParams reads the cluster's parameters from a snapshot of a version.
+func (s *State) readParams(in *cryptobyte.String, version uint8, hasOptions bool) bool {
+	if !s.params.Read(in) {
+		return false
+	}
+	if version > 2 && !s.params.ReadBounds(in) {
+		return false
+	}
+	return !hasOptions || s.params.Options.Read(in)
+}
+
+// readTail reads all that follows the slots in a snapshot of a version.
+func (s *State) readTail(in cryptobyte.String, version uint8) bool {
+	if !s.readOrders(&in) {
+		return false
+	}
+	if version > 3 && !s.readSlotMoves(&in) {
+		return false
+	}
+	if version >= confirmedVersion && !s.readConfirmations(&in) {
+		return false
+	}
+	if version >= expiredVersion && !s.readExpired(&in) {
+		return false
+	}
+	return s.restoreVersions(&in) && s.readRoster(in)
 }
 
 // appendOrders writes the last order's serial, the tickets and the signers' absence reports.

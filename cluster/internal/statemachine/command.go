@@ -218,11 +218,7 @@ func DecodeCommand(p []byte) (Command, error) {
 		c = e
 	case kindConfig, kindConfigWithNames, kindConfigWithDays, kindConfigWithFiles:
 		f := &Config{Stamp: stamp, Names: commandKind(kind) == kindConfigWithNames}
-		ok = s.ReadUint64(&f.Number) && s.ReadUint64(&f.DirectoryVersion) && s.ReadUint64(&f.QuotaBytes) &&
-			s.ReadUint8(&f.StampDifficulty) && s.ReadUint8(&f.Replicas) && s.CopyBytes(f.Slots[:]) &&
-			(commandKind(kind) != kindConfigWithDays || f.readDays(&s)) &&
-			(commandKind(kind) != kindConfigWithFiles || f.readDays(&s) && f.Files.read(&s)) &&
-			(!f.Names || s.ReadUint8(&f.NameStampBits)) && (s.Empty() || f.Move.read(&s))
+		ok = f.read(&s, commandKind(kind))
 		c = f
 	case kindExpireFiles:
 		e := &ExpireFiles{Stamp: stamp}
@@ -246,6 +242,22 @@ func DecodeCommand(p []byte) (Command, error) {
 		return bad("kind %d is malformed", kind)
 	}
 	return c, nil
+}
+
+// read reads a Config whose kind says which optional parts it has.
+func (f *Config) read(s *cryptobyte.String, kind commandKind) bool {
+	ok := s.ReadUint64(&f.Number) && s.ReadUint64(&f.DirectoryVersion) && s.ReadUint64(&f.QuotaBytes) &&
+		s.ReadUint8(&f.StampDifficulty) && s.ReadUint8(&f.Replicas) && s.CopyBytes(f.Slots[:])
+	switch kind {
+	case kindConfigWithDays:
+		ok = ok && f.readDays(s)
+	case kindConfigWithFiles:
+		ok = ok && f.readDays(s) && f.Files.read(s)
+	}
+	if f.Names {
+		ok = ok && s.ReadUint8(&f.NameStampBits)
+	}
+	return ok && (s.Empty() || f.Move.read(s))
 }
 
 // readDays reads the fields that kindConfigWithDays adds.

@@ -16,9 +16,13 @@ func undeletable(ns envelope.Namespace) bool {
 // delete group messages, and a delegate where its capability allows. Present and former members may delete a push
 // registration whose hash they know, which only its writer and the admins do.
 func (x *run) mayDelete(ns envelope.Namespace) *fault.Error {
-	if x.who == moderator && ns == envelope.GroupMail ||
-		(x.who == reader || x.who == oldReader) && ns == envelope.GroupPush ||
-		x.who == delegate && x.cap.grants(envelope.MayDelete, ns) {
+	isOrWasMember := x.who == reader || x.who == oldReader
+	switch {
+	case x.who == moderator && ns == envelope.GroupMail:
+		return nil
+	case isOrWasMember && ns == envelope.GroupPush:
+		return nil
+	case x.who == delegate && x.cap.grants(envelope.MayDelete, ns):
 		return nil
 	}
 	return may(x.party, envelope.Authority, x.box)

@@ -139,10 +139,13 @@ func (r *movedRow) append(b []byte) []byte {
 func (r *movedRow) read(s *cryptobyte.String) bool {
 	var key, value cryptobyte.String
 	var there uint8
-	if !s.CopyBytes(r.box[:]) || !s.ReadUint8((*uint8)(&r.table)) ||
-		!slices.Contains(movedTables[:], r.table) ||
-		!s.ReadUint8LengthPrefixed(&key) || !s.ReadUint8(&there) || there > 1 ||
-		there == 1 && !s.ReadUint24LengthPrefixed(&value) {
+	if !s.CopyBytes(r.box[:]) || !s.ReadUint8((*uint8)(&r.table)) || !slices.Contains(movedTables[:], r.table) {
+		return false
+	}
+	if !s.ReadUint8LengthPrefixed(&key) || !s.ReadUint8(&there) || there > 1 {
+		return false
+	}
+	if there == 1 && !s.ReadUint24LengthPrefixed(&value) {
 		return false
 	}
 	r.key, r.value = key, nil

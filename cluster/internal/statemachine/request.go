@@ -374,7 +374,9 @@ func (x *run) end() {
 	if !x.dirty {
 		return
 	}
-	if x.who == authority || x.who == mailboxKey || x.protocol5() && (x.who == writer || x.who == delegate) {
+	byOwner := x.who == authority || x.who == mailboxKey
+	byWriter := x.who == writer || x.who == delegate
+	if byOwner || (byWriter && x.protocol5()) {
 		x.box.signedAt = x.begin()
 	}
 	x.m.save(x.box)

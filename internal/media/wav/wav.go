@@ -56,8 +56,9 @@ func NewReader(r io.Reader) (*Reader, error) {
 				format.Codec = extension[4]
 			}
 		case "data":
-			known := format.Codec == integer && format.Bits%8 == 0 && format.Bits >= 8 && format.Bits <= 32 ||
-				format.Codec == float && (format.Bits == 32 || format.Bits == 64)
+			knownInteger := format.Codec == integer && format.Bits%8 == 0 && format.Bits >= 8 && format.Bits <= 32
+			knownFloat := format.Codec == float && (format.Bits == 32 || format.Bits == 64)
+			known := knownInteger || knownFloat
 			if !known || format.Channels < 1 || format.Channels > 8 || format.Rate < 8_000 || format.Rate > 192_000 {
 				return nil, bad
 			}

@@ -94,7 +94,11 @@ func cutClock(s string, zone *time.Location) (c clock, rest string, err error) {
 	}
 	c = clock{hour: atoi(m[1]), minute: atoi(m[2] + m[5]), second: atoi(m[3]), zone: zone, given: true}
 	half := m[4] + m[6]
-	if c.hour > 23 || c.minute > 59 || c.second > 59 || half != "" && (c.hour == 0 || c.hour > 12) {
+	validHour := c.hour <= 23
+	if half != "" {
+		validHour = c.hour >= 1 && c.hour <= 12
+	}
+	if !validHour || c.minute > 59 || c.second > 59 {
 		return c, "", fmt.Errorf("%s is not a time of day", strings.TrimSpace(m[0]))
 	}
 	if half != "" {

@@ -76,9 +76,10 @@ func joins(in []rune, i int) bool {
 	case asText, asEmoji:
 		return emoji || after == keycap || before == '‼' || before == '⁉'
 	case joiner:
-		emoji = emoji || before == asEmoji && unicode.IsSymbol(at(i-2))
-		return emoji && unicode.IsSymbol(after) ||
-			shaped(before) && (shaped(after) || after == ' ')
+		afterSelector := before == asEmoji && unicode.IsSymbol(at(i-2))
+		joinsEmoji := (emoji || afterSelector) && unicode.IsSymbol(after)
+		joinsLetters := shaped(before) && (shaped(after) || after == ' ')
+		return joinsEmoji || joinsLetters
 	case nonJoiner:
 		return shaped(before) && shaped(after)
 	}

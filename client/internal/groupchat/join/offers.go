@@ -58,7 +58,8 @@ func (c *Joiner) ApplyInvitation(tx *store.Tx, fx *core.Effects, from people.Per
 	// that this device has fetched may be unable to verify it. Other invitations are not passed on, so that strangers
 	// cannot multiply their traffic.
 	fetched := !from.Approved && from.CertsHead != 0
-	g.Unshared = !repeated && (fetched || o.ByAdmin || from.Approved && g.Record.Term.Phase == membership.TermOpen)
+	byContactInTerm := from.Approved && g.Record.Term.Phase == membership.TermOpen
+	g.Unshared = !repeated && (fetched || o.ByAdmin || byContactInTerm)
 	return c.Settle(tx, fx, g)
 }
 

@@ -135,7 +135,7 @@ func (c *TakeOvers) findSuccessor(ctx context.Context, s *stranding) error {
 		if err != nil || c.Resolve(s.id) != s.id || s.state == nil {
 			return err
 		}
-		if !s.Insists && (!s.state.Admin() || awaited || s.Offer != nil || !s.Linked && !c.hasCompany(ctx, s.state)) {
+		if !c.shouldFound(ctx, s, awaited) {
 			return nil
 		}
 		if err := c.foundForStranded(ctx, s, l); err != nil {
@@ -143,6 +143,25 @@ func (c *TakeOvers) findSuccessor(ctx context.Context, s *stranding) error {
 		}
 	}
 	return nil
+}
+
+// shouldFound reports whether this device founds the successor of a group whose keys it has. awaited is the result of
+// followRecords.
+func (c *TakeOvers) shouldFound(ctx context.Context, s *stranding, awaited bool) bool {
+	if s.Insists { // the user has decided
+		return true
+	}
+	if !s.state.Admin() { // a member waits for an admin, or for the user's command
+		return false
+	}
+	if awaited { // another admin may yet confirm an existing successor
+		return false
+	}
+	if s.Offer != nil { // the user has yet to answer whether to follow another member's
+		return false
+	}
+	// A device that this one has linked cannot get the old group's keys, so it needs the successor even without other members.
+	return s.Linked || c.hasCompany(ctx, s.state)
 }
 
 // followRecords reports whether another admin's account may yet confirm an outdated record.
