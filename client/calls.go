@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"time"
 
 	"github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/client/internal/calls"
@@ -10,7 +11,7 @@ import (
 )
 
 // EchoDelay is the delay with which a test call returns audio.
-const EchoDelay = calls.EchoDelay
+const EchoDelay = time.Second
 
 // CallRoomRings is the Event.Text of an EventCall when the call of Event.Group begins to ring. See [call.Room.Rings].
 const CallRoomRings = calls.RoomRings

@@ -1,30 +1,3 @@
-// Package client is Starling's embedded messenger. It holds one device of an account and synchronizes its
-// conversations with the cluster and the account's other devices.
-//
-// [Create] makes an account, [Restore] and [Join] add this device to an existing one, and [Open] opens the
-// resulting profile. All state is stored in the profile's directory. [Client.Run] connects to the cluster and
-// owns every goroutine until its context ends. Local calls such as Messages, Contacts and Send, which only
-// writes to the durable outbox, also work without Run.
-//
-//	c, err := client.Open(client.Config{Dir: dir})
-//	go c.Run(ctx)
-//	sent, err := c.Send(ctx, peer, client.Outgoing{Text: "hello"})
-//	receipt, err := c.Wait(ctx, sent.ID, client.StateStored)
-//
-// Operations on one object are methods of its handle. Creating a handle does no I/O:
-//
-//	c.Conversation(peer).MarkRead(ctx)
-//	c.Message(m.Ref()).React(ctx, "👍")
-//	c.Contact(id).SetNick(ctx, "bob")
-//	c.Group(id).Add(ctx, 0, id)
-//	c.Device(id).Revoke(ctx)
-//	c.Username("@bob").Resolve(ctx)
-//
-// Changes are published as events once they are on disk; see [Client.Events] and [Consumer].
-//
-// Test errors with errors.Is against [ErrNotFound] and its siblings, which the docs abbreviate as NotFound
-// and so on. Any call may also return its context's error or one of the local store: Limited (the disk is
-// full), Corrupt or Internal. Changes that it committed before the error remain.
 package client
 
 import (
@@ -283,7 +256,9 @@ func (c *Client) Account() Account {
 	return a
 }
 
-// Out returns nil while this device is part of its account, and otherwise a Denied error with the reason.
+// Out reports whether this device is out of its account. It returns nil if the device can still send and receive. Otherwise it
+// returns a Denied error that says why: the device was revoked or excluded by a recovery, the account was deleted, or another
+// copy of this profile is in use. It does no network I/O; [Account] has the same facts as fields.
 func (c *Client) Out() error { return c.core.Keys.CheckActive("") }
 
 // WaitOnline returns once the cluster answers. It needs Run. Errors: Unavailable as soon as the cluster

@@ -174,8 +174,9 @@ type LinkNews struct {
 	Groups    int  // to join; 0 if this device has accepted the invitation before
 }
 
-// LinkNews inspects a link that [IsClusterLink] accepts, and sends nothing. Errors: Invalid, Denied (another
-// cluster's link).
+// LinkNews reports what would change for this account if the user followed a link: new addresses of nodes, another admin key,
+// or an invitation's admission, contact and groups. Call it to ask the user first. The link can be any that [IsClusterLink]
+// accepts. LinkNews changes nothing and does no network I/O. Errors: Invalid, Denied (another cluster's link).
 func (c *Client) LinkNews(ctx context.Context, text string) (news LinkNews, err error) {
 	link, err := c.ownClusterLink(text)
 	if err := errors.Join(err, ctx.Err()); err != nil {

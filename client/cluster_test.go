@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"sync"
@@ -38,6 +39,10 @@ var one struct {
 
 func TestMain(m *testing.M) {
 	testenv.SideBySide(4)
+	flag.Parse()
+	if skip := flag.Lookup("test.skip").Value; testing.Short() && skip.String() == "" {
+		_ = skip.Set("^Example") // each starts a cluster, and cannot skip itself
+	}
 	code := m.Run()
 	if one.Cluster != nil {
 		if err := one.Close(); err != nil {

@@ -148,8 +148,10 @@ func (c *Client) Approve(ctx context.Context, code string) (Device, error) {
 // copied. It may be called while the client runs.
 func (c *Client) Resume() error { return c.core.TakeOverDevice() }
 
-// WaitAlone returns once it is certain that no other copy of this profile is in use. It needs Run. Errors:
-// Denied (one is), those of WaitOnline.
+// WaitAlone checks with the cluster that no copy of this profile, such as a restored backup of its directory, has taken over as
+// this device. Only one copy can be the device, and the client makes this check itself before it first writes to the cluster.
+// Call WaitAlone to learn the result early; see [Account.Copied] and [Client.Resume]. It needs Run. Errors: Denied (a copy has
+// taken over), those of WaitOnline.
 func (c *Client) WaitAlone(ctx context.Context) error {
 	if err := c.WaitOnline(ctx); err != nil {
 		return err

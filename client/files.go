@@ -22,8 +22,8 @@ import (
 
 // Limits of the files of a message.
 const (
-	MaxFiles   = content.MaxAttachments
-	MaxPreview = content.MaxPreview // bytes
+	MaxFiles   = 32
+	MaxPreview = 8_192 // bytes
 )
 
 // File is a file to send.

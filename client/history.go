@@ -34,7 +34,7 @@ const (
 	// AllHistoryFiles is the default for LimitHistoryFiles.
 	AllHistoryFiles int64 = math.MaxInt64
 	// HistoryFiles is the most bytes of files that follow the messages which another device has missed.
-	HistoryFiles = histories.RepairFiles
+	HistoryFiles = 200e6
 )
 
 // LimitHistoryFiles sets how many bytes of files this client sends with a history, preferring the smallest; 0 means

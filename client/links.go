@@ -7,8 +7,8 @@ import (
 
 // Limits of a Link, in bytes.
 const (
-	MaxTitle = content.MaxTitle
-	MaxAbout = content.MaxAbout
+	MaxTitle = 512
+	MaxAbout = 1_024
 )
 
 // Link is a preview of a web page, made by the sender of a message. Recipients fetch nothing, so its contents

@@ -24,9 +24,9 @@ import (
 
 // Limits of a poll.
 const (
-	MaxPollOptions  = content.MaxPollOptions
-	MaxPollQuestion = content.MaxPollQuestion // characters
-	MaxPollOption   = content.MaxPollOption   // characters
+	MaxPollOptions  = 12
+	MaxPollQuestion = 300 // characters
+	MaxPollOption   = 100 // characters
 )
 
 // OutgoingPoll is a poll to send. The question and each option are one line; surrounding space is removed.

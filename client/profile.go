@@ -12,13 +12,15 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// IsBusy reports whether err means that another process has the profile open.
+// IsBusy reports whether err means that another process has the profile open. For a cluster under load, see
+// [ErrOverloaded].
 func IsBusy(err error) bool { return errors.Is(err, profile.ErrInUse) }
 
 // InUse reports whether a process has the profile in a directory open.
 func InUse(dir string) bool { return profile.InUse(dir) }
 
-// Locked is the error for a missing or wrong password. It matches ErrDenied.
+// Locked is the error for a missing or wrong password. It matches ErrDenied. Its field Wrong is set if a
+// password was given, and Entry names the password's entry in the system keyring, or is "" if the user types it.
 type Locked = masterkey.Locked
 
 // SetPassword sets or replaces the password of the profile in a directory; "" removes it. A forgotten
@@ -50,7 +52,8 @@ func checkEntry(entry string) error {
 // CheckPassword returns nil if password opens the profile, or if the profile has none. Errors: *Locked.
 func (c *Client) CheckPassword(password string) error { return c.core.Profile.CheckPassword(password) }
 
-// Damage is the error for a profile file that is corrupt, truncated or missing; see Repair.
+// Damage is the error for a profile file that is corrupt, truncated or missing; see [Repair]. Its field File has
+// the name in the profile's directory, and Why a short description.
 type Damage = profile.Damage
 
 // Damage returns the damage found since the profile was opened, or nil. After damage the client is unusable,

@@ -6,7 +6,13 @@ import (
 	"github.com/starling-swarm/starling/client/internal/repair"
 )
 
-// Repaired is the result of Repair.
+// Repaired is the result of [Repair]. Its fields are:
+//
+//	Damaged   names of the damaged or missing files; empty: nothing was changed
+//	Aside     the directory that they were moved to, or ""
+//	Keys      the device's keys survived
+//	Messages  the number of messages in the store
+//	Lost      part of the store was unreadable
 type Repaired = repair.Repaired
 
 // Repair makes a profile with damaged or missing files usable, and keeps the damaged files. The next Run
@@ -16,7 +22,7 @@ type Repaired = repair.Repaired
 // Errors: NotFound (no profile), an error for which IsBusy or IsDiskFull is true, *Locked, Internal.
 func Repair(dir, password string) (Repaired, error) { return repair.Profile(dir, password) }
 
-// Mend fetches the contacts, settings, conversations and groups of a repaired profile from the account's
-// shared documents. It does nothing in other profiles. Run calls it automatically. Errors: Unavailable,
-// ctx's.
+// Mend completes a [Repair]: it downloads the contacts, settings, conversation list and group list again, in place of those that
+// the damaged store has lost. It returns at once if no repair is unfinished. Run does the same in the background, so call Mend
+// only to wait for the result. It needs Run. Errors: Unavailable, ctx's.
 func (c *Client) Mend(ctx context.Context) error { return c.docs.Mend(ctx) }

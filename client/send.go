@@ -331,6 +331,6 @@ func (c *Client) Wait(ctx context.Context, id ident.MessageID, state State) (Rec
 
 // Limits of a message. Larger things are attachments.
 const (
-	MaxText     = content.MaxText     // bytes of a text
-	MaxMentions = content.MaxMentions // mentioned accounts
+	MaxText     = 65_536 // bytes of a text
+	MaxMentions = 100    // mentioned accounts
 )

@@ -130,7 +130,7 @@ func (s *Session) NoteOffline(ctx context.Context, c *client.Client) {
 
 // Outage returns the word for the state of a client that cannot receive because of err.
 func Outage(err error) string {
-	if errors.Is(err, client.ErrBusy) {
+	if errors.Is(err, client.ErrOverloaded) {
 		return "busy"
 	}
 	return "offline"

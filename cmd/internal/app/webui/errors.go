@@ -91,7 +91,7 @@ func (w wording) identify(err error) string {
 		return w.T("Enter your password")
 	case errors.Is(err, client.ErrMailboxUnavailable):
 		return w.T("Your mailbox is unavailable")
-	case errors.Is(err, client.ErrBusy):
+	case errors.Is(err, client.ErrOverloaded):
 		return w.T("The server is busy. Messages may take longer than usual.")
 	case isUnanswered(err):
 		return w.T("The servers did not answer; check your connection and try again")

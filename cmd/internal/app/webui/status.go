@@ -39,7 +39,7 @@ func (p *page) Status() status {
 		p.notices = slices.DeleteFunc(p.notices, func(n notice) bool { return n.is(reason.HistoryMissing) })
 	}
 	s.Online, s.DiskFull, s.Offline = p.online, p.diskFull, p.tab.describe(p.offline)
-	s.Busy = errors.Is(p.offline, client.ErrBusy)
+	s.Busy = errors.Is(p.offline, client.ErrOverloaded)
 	for _, n := range p.notices {
 		text := p.Explain(n.text)
 		if n.why != nil {

@@ -33,7 +33,7 @@ func (m *Model) event(e client.Event) tea.Cmd {
 		return nil
 	case client.EventOffline:
 		m.online, m.offline = false, "the connection was lost"
-		m.crowded = errors.Is(e.Cause, client.ErrBusy)
+		m.crowded = errors.Is(e.Cause, client.ErrOverloaded)
 		if e.Cause != nil {
 			m.offline = e.Cause.Error()
 		}
