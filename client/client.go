@@ -106,6 +106,7 @@ type Account struct {
 
 // Client is one open profile. Its methods may be called concurrently.
 type Client struct {
+	profile   *profile.Profile    // the directory, its lock and its files
 	core      *core.Core          // the store, keys, documents and network
 	people    *people.People      // state of other accounts
 	convs     *conv.Conversations // conversations and their messages
@@ -163,9 +164,9 @@ func assemble(cfg Config, p *profile.Profile) (*Client, error) {
 		"": "what you began"}[stage]; again != "" {
 		return nil, fault.New(fault.NotFound, op, "the account was never finished: run %s again", again)
 	}
-	keys, err := core.KeyringOf(p)
+	keys, err := p.Keyring()
 	if errors.Is(err, fault.NotFound) {
-		err = profile.MissingFile("secrets")
+		err = core.MissingFile("secrets")
 	}
 	if err != nil {
 		return nil, err
@@ -176,7 +177,7 @@ func assemble(cfg Config, p *profile.Profile) (*Client, error) {
 // makeClient builds the client's parts. keys is nil for a device that has none yet, which can still send
 // unsigned requests. id is zero if the account is not known yet: see core.Core.SetAccount.
 func makeClient(cfg Config, p *profile.Profile, id ident.AccountID, keys *core.Keyring) (*Client, error) {
-	cluster, err := core.PinCluster(p, cfg.Cluster, keys)
+	cluster, err := p.PinCluster(cfg.Cluster, keys)
 	if err != nil {
 		return nil, err
 	}
@@ -188,8 +189,8 @@ func makeClient(cfg Config, p *profile.Profile, id ident.AccountID, keys *core.K
 	if err != nil {
 		return nil, err
 	}
-	k, err := core.New(core.Config{Profile: p, Cluster: cluster, Account: id, Keys: keys,
-		Label: label, Logger: cfg.Logger, OnFailure: cfg.OnFailure,
+	k, err := p.NewCore(core.Config{Cluster: cluster, Account: id,
+		Keys: keys, Label: label, Logger: cfg.Logger, OnFailure: cfg.OnFailure,
 		Tunables: cfg.tunables, Patience: cfg.Patience, Clock: cfg.Clock, Wall: cfg.wall, Dial: route.dial,
 		DialUDP: route.dialUDP, ProxyError: route.proxyError,
 		Proxied: func() bool { return route.current().CoversCluster(cluster) },
@@ -197,7 +198,7 @@ func makeClient(cfg Config, p *profile.Profile, id ident.AccountID, keys *core.K
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{core: k, route: route}
+	c := &Client{profile: p, core: k, route: route}
 	c.upkeep.init()
 	c.people = people.New(k)
 	c.convs = conv.New(k, c.people)
@@ -208,7 +209,7 @@ func makeClient(cfg Config, p *profile.Profile, id ident.AccountID, keys *core.K
 	c.histories = histories.New(k, c.people, c.convs, c.files, c.in)
 	c.docs = docsync.New(k, c.people, c.convs, c.in, c.out, c.groups)
 	c.backups = backups.New(k, c.histories, c.files)
-	c.devices = devices.New(k, c.people, c.in, c.groups, c.histories, c.backups, c.docs)
+	c.devices = devices.New(k, p, c.people, c.in, c.groups, c.histories, c.backups, c.docs)
 	c.names = usernames.New(k, c.people, c.in, c.docs)
 	c.calls = calls.New(k, c.people, c.convs, c.groups, route.dial, route.dialUDP)
 	c.push = push.New(k, c.people, c.groups, c.in.Sync)
@@ -226,7 +227,7 @@ func (c *Client) Close() error {
 		c.core.Log.Debug("deleted messages are left to the next run", "error", err)
 	}
 	c.bus.close()
-	return c.core.Profile.Close()
+	return c.profile.Close()
 }
 
 // Discard closes the client and removes its account from this machine. Use it for a new account whose
@@ -237,7 +238,7 @@ func (c *Client) Discard() error {
 		c.devices.ReturnInvitation()
 	}
 	c.bus.close()
-	return c.core.Profile.Wipe()
+	return c.profile.Wipe()
 }
 
 // Account returns the account and device of the profile.

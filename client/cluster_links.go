@@ -123,7 +123,7 @@ func (c *Client) useLink(ctx context.Context, link directory.Link) error {
 			return err
 		}
 	}
-	if err := c.core.Profile.SetCluster(file); err != nil {
+	if err := c.profile.SetCluster(file); err != nil {
 		return err
 	}
 	if newRoot {

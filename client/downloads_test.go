@@ -10,8 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/profile"
-
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -61,7 +59,7 @@ func (k *keeper) config(t *testing.T, m mailboxes, label string) client.Config {
 }
 
 func bytesOfFiles(dir string) (n int64) {
-	entries, _ := os.ReadDir(filepath.Join(dir, profile.FilesDir))
+	entries, _ := os.ReadDir(filepath.Join(dir, core.FilesDir))
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil {
 			n += info.Size()

@@ -71,7 +71,7 @@ func (cfg *Config) SetDisk(measure func(dir string) (free, total int64, err erro
 func (cfg *Config) SendAhead(bytes uint64) { cfg.tunables.HistoryAhead = bytes }
 
 // SetStoreHook is store.DB.SetHook.
-func (c *Client) SetStoreHook(f func(point string) error) { c.core.Profile.SetHook(f) }
+func (c *Client) SetStoreHook(f func(point string) error) { c.profile.SetHook(f) }
 
 // ReadPersonAfterFailure looks up an account in a transaction in which a statement has failed.
 func (c *Client) ReadPersonAfterFailure(id ident.AccountID) error {

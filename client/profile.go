@@ -5,7 +5,6 @@ import (
 	"io"
 
 	"github.com/starling-swarm/starling/client/internal/export"
-	"github.com/starling-swarm/starling/client/internal/masterkey"
 	"github.com/starling-swarm/starling/client/internal/profile"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -21,7 +20,7 @@ func InUse(dir string) bool { return profile.InUse(dir) }
 
 // Locked is the error for a missing or wrong password. It matches ErrDenied. Its field Wrong is set if a
 // password was given, and Entry names the password's entry in the system keyring, or is "" if the user types it.
-type Locked = masterkey.Locked
+type Locked = core.Locked
 
 // SetPassword sets or replaces the password of the profile in a directory; "" removes it. A forgotten
 // password cannot be recovered. entry names the entry of the system keyring that stores it, in at most 255
@@ -39,7 +38,7 @@ func (c *Client) SetPassword(old, password, entry string) error {
 	if err := checkEntry(entry); err != nil {
 		return err
 	}
-	return c.core.Profile.SetPassword(old, password, entry)
+	return c.profile.SetPassword(old, password, entry)
 }
 
 func checkEntry(entry string) error {
@@ -50,15 +49,15 @@ func checkEntry(entry string) error {
 }
 
 // CheckPassword returns nil if password opens the profile, or if the profile has none. Errors: *Locked.
-func (c *Client) CheckPassword(password string) error { return c.core.Profile.CheckPassword(password) }
+func (c *Client) CheckPassword(password string) error { return c.profile.CheckPassword(password) }
 
 // Damage is the error for a profile file that is corrupt, truncated or missing; see [Repair]. Its field File has
 // the name in the profile's directory, and Why a short description.
-type Damage = profile.Damage
+type Damage = core.Damage
 
 // Damage returns the damage found since the profile was opened, or nil. After damage the client is unusable,
 // and its last results may be incomplete.
-func (c *Client) Damage() error { return c.core.Profile.Damage() }
+func (c *Client) Damage() error { return c.profile.Damage() }
 
 // IsDiskFull reports whether err means that the local disk is full.
 func IsDiskFull(err error) bool { return core.IsDiskFull(err) }
@@ -70,7 +69,7 @@ func Export(dir, password string, w io.Writer) error { return export.Write(dir, 
 
 // Export is the function Export for the open profile, which can be running.
 func (c *Client) Export(password string, w io.Writer) error {
-	return export.WriteOpen(c.core.Profile, password, w)
+	return export.WriteOpen(c.profile, password, w)
 }
 
 // Import creates a profile without a password from the output of Export. It is the same device as the

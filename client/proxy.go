@@ -75,7 +75,7 @@ func (c *Client) SetProxy(ctx context.Context, url string) error {
 		url = ""
 		chosen, _ = proxyOf(url, c.route.getenv) // only a URL can fail
 	}
-	if err := c.core.Profile.SetProxy(url); err != nil {
+	if err := c.profile.SetProxy(url); err != nil {
 		return err
 	}
 	c.route.change(chosen)
@@ -84,7 +84,7 @@ func (c *Client) SetProxy(ctx context.Context, url string) error {
 
 // KeptProxy returns the URL of the proxy that the profile stores, with its password masked, or "". Errors: Corrupt.
 func (c *Client) KeptProxy() (string, error) {
-	url, err := c.core.Profile.Proxy()
+	url, err := c.profile.Proxy()
 	if err != nil {
 		return "", err
 	}

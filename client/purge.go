@@ -23,7 +23,7 @@ func (c *Client) purgeLoop(ctx context.Context) error {
 			return err
 		}
 		select {
-		case <-c.core.Profile.Erased():
+		case <-c.profile.Erased():
 			retry.Sleep(ctx, max(purgeAfter-c.convs.TakeOverdue(), 0))
 		case <-ctx.Done():
 		}

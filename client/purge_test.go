@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/profile"
 
 	"github.com/starling-swarm/starling/client"
@@ -39,7 +40,7 @@ func remains(t *testing.T, dir string) (found []string) {
 		if err != nil || entry.IsDir() {
 			return err
 		}
-		if filepath.Base(filepath.Dir(path)) == profile.FilesDir {
+		if filepath.Base(filepath.Dir(path)) == core.FilesDir {
 			found = append(found, "file")
 		}
 		b, err := os.ReadFile(path)

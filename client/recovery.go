@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/profile"
 
 	"github.com/starling-swarm/starling/client/internal/secrets"
@@ -36,12 +37,12 @@ func (c *Client) KeepPhrase(words string) error {
 	}
 	defer entropy.Wipe()
 	b := entropy.Reveal()
-	return c.core.Profile.File(profile.PhraseFile).Replace(b[:])
+	return c.profile.File(profile.PhraseFile).Replace(b[:])
 }
 
 // KeptPhrase returns the phrase that KeepPhrase stored. Errors: NotFound.
 func (c *Client) KeptPhrase() (string, error) {
-	entropy, err := loadPhrase(c.core.Profile.File(profile.PhraseFile))
+	entropy, err := loadPhrase(c.profile.File(profile.PhraseFile))
 	if err != nil {
 		return "", err
 	}
@@ -56,7 +57,7 @@ func loadPhrase(f *secrets.File) (entropy private.Key, err error) {
 			Because(reason.PhraseNotKept)
 	}
 	if err != nil {
-		return entropy, profile.DamageOf(profile.PhraseFile, err)
+		return entropy, core.DamageOf(profile.PhraseFile, err)
 	}
 	defer clear(b)
 	if len(b) != 32 {
@@ -67,7 +68,7 @@ func loadPhrase(f *secrets.File) (entropy private.Key, err error) {
 
 // ForgetPhrase erases the stored phrase and reports whether there was one.
 func (c *Client) ForgetPhrase() (had bool, err error) {
-	f := c.core.Profile.File(profile.PhraseFile)
+	f := c.profile.File(profile.PhraseFile)
 	if _, err := f.Load(); errors.Is(err, fault.NotFound) {
 		return false, f.Remove()
 	}

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/repair"
 )
 
@@ -13,7 +14,7 @@ import (
 //	Keys      the device's keys survived
 //	Messages  the number of messages in the store
 //	Lost      part of the store was unreadable
-type Repaired = repair.Repaired
+type Repaired = core.Repaired
 
 // Repair makes a profile with damaged or missing files usable, and keeps the damaged files. The next Run
 // fetches the lost data that the cluster still has; see Client.Mend. If the device's keys are lost, Restore

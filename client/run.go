@@ -40,8 +40,8 @@ func (c *Client) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		select {
-		case <-c.core.Profile.Damaged():
-			return c.core.Profile.Damage()
+		case <-c.profile.Damaged():
+			return c.profile.Damage()
 		case <-ctx.Done():
 			return nil
 		}

@@ -15,7 +15,7 @@ import (
 type (
 	Verb   = dirstate.Verb
 	Order  = dirstate.Order
-	Ticket = dirstate.JoinTicket
+	Ticket = dirstate.Ticket
 	Move   = dirstate.Move
 
 	Transfer = dirstate.Transfer

@@ -21,8 +21,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/starling-swarm/starling/client/internal/profile"
-
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -76,7 +74,7 @@ func New(c *core.Core, out *outbox.Outbox, blocked func(*store.Tx, ident.Account
 // Wake makes Run look for files to upload or to delete.
 func (c *Attachments) Wake() { notify.Wake(c.woken) }
 
-func (c *Attachments) dir() string { return filepath.Join(c.core.Profile.Dir, profile.FilesDir) }
+func (c *Attachments) dir() string { return filepath.Join(c.core.Dir, core.FilesDir) }
 
 // path returns the path of a complete sealed file.
 func (c *Attachments) path(id store.FileID) string {

@@ -16,7 +16,7 @@ var ErrNoRoom = fault.New(fault.Limited, "fetch file", "the disk is full, or nea
 // Space returns how many bytes may still be written to the profile's disk, and its size. ok is false if the system
 // does not tell.
 func (c *Attachments) Space() (free, total int64, ok bool) {
-	free, total, err := c.measure(c.core.Profile.Dir)
+	free, total, err := c.measure(c.core.Dir)
 	return free, total, err == nil
 }
 

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/profile"
+	"github.com/starling-swarm/starling/client/internal/secrets"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
@@ -69,7 +69,9 @@ var DefaultTunables = Tunables{
 
 // Config configures a Core.
 type Config struct {
-	Profile *profile.Profile
+	Dir     string // the profile's directory
+	Store   *store.DB
+	Secrets *secrets.File
 	Cluster *directory.ClusterFile
 	Account ident.AccountID // zero: not known yet, see SetAccount
 	Keys    *Keyring        // nil: the device has none yet
@@ -98,7 +100,7 @@ type Core struct {
 	Me       ident.AccountID
 	Mailbox  ident.MailboxID
 	Cluster  *directory.ClusterFile
-	Profile  *profile.Profile
+	Dir      string   // the profile's directory
 	Keys     *Keyring // the device's secrets
 	Net      Network
 	Link     LinkState
@@ -136,7 +138,7 @@ type Core struct {
 
 // New returns a Core and its network. It starts no goroutines.
 func New(cfg Config) (*Core, error) {
-	c := &Core{Label: cfg.Label, Cluster: cfg.Cluster, Profile: cfg.Profile, Keys: cfg.Keys, Log: cfg.Logger,
+	c := &Core{Label: cfg.Label, Cluster: cfg.Cluster, Dir: cfg.Dir, Keys: cfg.Keys, Log: cfg.Logger,
 		Tunables: cfg.Tunables, cfg: cfg, own: make(chan struct{}, 1), fence: newFence(), panics: map[position]int{}}
 	c.restore.turn, c.restore.woken = make(chan struct{}, 1), make(chan struct{}, 1)
 	if c.Log == nil {
@@ -177,7 +179,7 @@ func (c *Core) SetAccount(id ident.AccountID) (err error) {
 
 // Resume loads the keys that an earlier, unfinished call left on disk.
 func (c *Core) Resume() (err error) {
-	if c.Keys, err = LoadKeyring(c.Profile.Secrets); err != nil {
+	if c.Keys, err = LoadKeyring(c.cfg.Secrets); err != nil {
 		return err
 	}
 	return c.loadDocuments()
@@ -185,7 +187,7 @@ func (c *Core) Resume() (err error) {
 
 // Reconnect replaces the network with a new one that has not been started.
 func (c *Core) Reconnect() (err error) {
-	c.Net, err = c.cfg.Network(NetworkConfig{Cluster: c.Cluster, Dir: c.Profile.Dir, Mailbox: c.Mailbox,
+	c.Net, err = c.cfg.Network(NetworkConfig{Cluster: c.Cluster, Dir: c.Dir, Mailbox: c.Mailbox,
 		NotBefore: c.lastTime(), ProxyTime: c.ProxyTime, OnBusy: c.onBusy, OnOutage: c.onOutage,
 		Logger: c.Log, Clock: c.cfg.Clock, Dial: c.cfg.Dial, DialUDP: c.cfg.DialUDP, Identity: c.Identity})
 	return err
@@ -193,7 +195,7 @@ func (c *Core) Reconnect() (err error) {
 
 // SetKeys writes the state of a new device to disk and gives the client its keys.
 func (c *Core) SetKeys(state *account.State) error {
-	c.Keys = &Keyring{state: state, file: c.Profile.Secrets}
+	c.Keys = &Keyring{state: state, file: c.cfg.Secrets}
 	if err := c.Keys.Change(func(*account.State) error { return nil }); err != nil {
 		return err
 	}

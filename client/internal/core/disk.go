@@ -37,3 +37,6 @@ func (c *Core) noteDisk(err error) {
 		c.announceChange(func() bool { return c.full.Swap(full) != full }, Event{Kind: EventDisk, Cause: err})
 	}
 }
+
+// FilesDir is the profile's subdirectory for encrypted files.
+const FilesDir = "files"

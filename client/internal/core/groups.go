@@ -36,3 +36,6 @@ func (c *Core) GroupCapacity() int {
 	}
 	return c.Tunables.MaxSubscriptions
 }
+
+// GroupTaskScheduled calls [store.DB.GroupTaskScheduled].
+func (c *Core) GroupTaskScheduled() <-chan struct{} { return c.cfg.Store.GroupTaskScheduled() }

@@ -4,8 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/client/internal/secrets"
+	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -28,17 +28,22 @@ type Keyring struct {
 func LoadKeyring(f *secrets.File) (*Keyring, error) {
 	b, err := f.Load()
 	if err != nil {
-		return nil, profile.DamageOf("secrets", err)
+		return nil, DamageOf("secrets", err)
 	}
 	s, err := account.UnmarshalState(b)
 	if err != nil {
-		return nil, profile.DamageOf("secrets", err)
+		return nil, DamageOf("secrets", err)
 	}
 	return &Keyring{state: s, file: f}, nil
 }
 
-// inUse reports whether the keys belong to an account, or are about to.
-func (k *Keyring) inUse() (is bool) {
+// LoadCopied reads from the store whether another copy of the profile has taken over: see Copied.
+func (k *Keyring) LoadCopied(tx *store.Tx) {
+	k.copied.Store(fenceRecordOf(tx, k.Device()).state == fenceLost)
+}
+
+// InUse reports whether the keys belong to an account, or are about to.
+func (k *Keyring) InUse() (is bool) {
 	k.Read(func(s *account.State) {
 		_, pending := s.Pending()
 		is = s.G() > 0 || pending

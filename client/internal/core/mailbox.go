@@ -126,3 +126,18 @@ const (
 	NearlyFull = 80
 	RoomAgain  = 70
 )
+
+// Refetch makes a store that has lost rows apply its mailbox again. keys is nil if they are lost too.
+func Refetch(tx *store.Tx, keys *Keyring) {
+	var first envelope.Seq
+	if keys != nil {
+		keys.Read(func(s *account.State) { first = s.FirstSeq() })
+		// The salvaged fencing token may be outdated.
+		if p := fenceRecordOf(tx, keys.Device()); p.state != fenceLost {
+			p.state = fenceTakeOver
+			p.save(tx)
+		}
+	}
+	metaUnconfirmed.Set(tx, nil)
+	MetaCursor.Set(tx, uint64(first))
+}

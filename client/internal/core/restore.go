@@ -226,7 +226,7 @@ func (c *Core) checkRestore(ctx context.Context) error {
 			fx.Emit(notice)
 		}
 		return tx.Err()
-	}); err != nil || !Restoring(c.Profile) {
+	}); err != nil || !c.Restoring() {
 		return err
 	}
 	if found == lostKeys {
@@ -334,6 +334,18 @@ func (c *Core) noteDirectory(tx *store.Tx) loss {
 		return lostMail
 	}
 	return lostToken
+}
+
+// Restoring reports whether a restore was detected and the mailbox does not accept this device yet.
+func (c *Core) Restoring() bool { return Restoring(c.cfg.Store) }
+
+// Restoring is Core.Restoring for a store that has no Core yet.
+func Restoring(db *store.DB) (is bool) {
+	db.View(func(tx *store.Tx) error {
+		is = metaRestoring.Get(tx) != 0
+		return nil
+	})
+	return is
 }
 
 // RecentlyRestored reports whether a restore was detected within RestoreWindow.

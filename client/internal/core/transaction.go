@@ -5,7 +5,7 @@ import "github.com/starling-swarm/starling/client/internal/store"
 // View runs f in a read-only transaction, serialized with Update. Errors: those of f; Corrupt and Internal of
 // the store.
 func (c *Core) View(f func(*store.Tx) error) error {
-	return c.Profile.DB.View(func(tx *store.Tx) error {
+	return c.cfg.Store.View(func(tx *store.Tx) error {
 		if err := c.resetStaleCaches(tx); err != nil {
 			return err
 		}
@@ -20,12 +20,12 @@ func (c *Core) View(f func(*store.Tx) error) error {
 //
 // Errors: those of f; Limited (the disk is full), Corrupt, Internal of the store.
 func (c *Core) Update(f func(*store.Tx, *Effects) error) error {
-	return c.transact(c.Profile.DB.Update, f)
+	return c.transact(c.cfg.Store.Update, f)
 }
 
 // UpdateLazy is Update for data that can be refetched from the cluster: see store.DB.UpdateLazy.
 func (c *Core) UpdateLazy(f func(*store.Tx, *Effects) error) error {
-	return c.transact(c.Profile.DB.UpdateLazy, f)
+	return c.transact(c.cfg.Store.UpdateLazy, f)
 }
 
 func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx, *Effects) error) error {

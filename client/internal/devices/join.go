@@ -44,7 +44,7 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 			return err
 		}
 		if of != (ident.AccountID{}) && of != a.Account {
-			if err := c.core.Profile.Joiner().Remove(); err != nil { // the invitation is used up
+			if err := c.profile.Joiner().Remove(); err != nil { // the invitation is used up
 				return err
 			}
 			return fault.New(fault.Denied, "join account",
@@ -52,7 +52,7 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 				core.Short(a.Account), core.Short(of)).Because(reason.OtherAccount)
 		}
 		if o.Pairing != nil {
-			if err := c.core.Profile.Joiner().Replace(j.Marshal()); err != nil {
+			if err := c.profile.Joiner().Replace(j.Marshal()); err != nil {
 				return err
 			}
 		}
@@ -67,7 +67,7 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 		if err := c.core.SetKeys(state); err != nil {
 			return err
 		}
-		if err := c.core.Profile.SetStage(profile.StageLink); err != nil {
+		if err := c.profile.SetStage(profile.StageLink); err != nil {
 			return err
 		}
 		return c.finishJoin(ctx, admitting)
@@ -76,18 +76,18 @@ func (c *Manager) exchangeInvite(ctx context.Context, of ident.AccountID, o Join
 
 // newJoiner generates the new device's keys, or loads those of an earlier call.
 func (c *Manager) newJoiner() (*account.Joiner, error) {
-	b, err := c.core.Profile.Joiner().Load()
+	b, err := c.profile.Joiner().Load()
 	if err == nil {
 		return account.UnmarshalJoiner(b)
 	}
 	if !errors.Is(err, fault.NotFound) {
-		return nil, profile.DamageOf("joiner", err)
+		return nil, core.DamageOf("joiner", err)
 	}
 	j, err := account.NewJoiner(rand.Reader, c.core.Cluster.ID, c.core.Label, time.Now())
 	if err != nil {
 		return nil, err
 	}
-	return j, c.core.Profile.Joiner().Replace(j.Marshal())
+	return j, c.profile.Joiner().Replace(j.Marshal())
 }
 
 // errAnswered ends the subscription once the answer has arrived.
@@ -185,7 +185,7 @@ func (c *Manager) joinLog(ctx context.Context, j *account.Joiner,
 func (c *Manager) finishJoin(ctx context.Context, admitting *account.Change) error {
 	var beside sync.WaitGroup
 	defer beside.Wait()
-	if b, err := c.core.Profile.Joiner().Load(); err == nil {
+	if b, err := c.profile.Joiner().Load(); err == nil {
 		if j, err := account.UnmarshalJoiner(b); err == nil {
 			// The answer is on disk. The mailbox expires by itself within the hour: not worth failing for.
 			beside.Go(func() { c.core.Log.Debug("rendezvous closed", "error", boxOf(j.Invite()).Empty(ctx, c.core)) })
@@ -220,7 +220,7 @@ type JoinOptions struct {
 // Join implements client.Join. old is the profile's keyring, if it has one. Join reports whether the
 // invitation was shown, after which it may be answered at any time.
 func (c *Manager) Join(ctx context.Context, old *core.Keyring, o JoinOptions) (shown bool, err error) {
-	p := c.core.Profile
+	p := c.profile
 	stage, err := p.Stage()
 	if err != nil {
 		return false, err
@@ -258,5 +258,5 @@ func (c *Manager) Join(ctx context.Context, old *core.Keyring, o JoinOptions) (s
 	if c.core.WasCopied() {
 		c.histories.Share(ctx)
 	}
-	return shown, c.core.Profile.Joiner().Remove()
+	return shown, c.profile.Joiner().Remove()
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/histories"
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/people"
+	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/internal/notify"
 )
 
@@ -17,6 +18,7 @@ type Manager struct {
 	Untold notify.Broadcast // fires when AnnounceRecovery should be called
 
 	core      *core.Core
+	profile   *profile.Profile
 	people    *people.People
 	in        *inbox.Inbox
 	groups    *groupchat.Groups
@@ -29,8 +31,8 @@ type Manager struct {
 }
 
 // New returns a Manager.
-func New(c *core.Core, p *people.People, in *inbox.Inbox, g *groupchat.Groups, h *histories.Histories,
-	b *backups.Backups, docs *docsync.Syncer) *Manager {
-	return &Manager{core: c, people: p, in: in, groups: g, histories: h, backups: b, docs: docs,
+func New(c *core.Core, dir *profile.Profile, p *people.People, in *inbox.Inbox, g *groupchat.Groups,
+	h *histories.Histories, b *backups.Backups, docs *docsync.Syncer) *Manager {
+	return &Manager{core: c, profile: dir, people: p, in: in, groups: g, histories: h, backups: b, docs: docs,
 		publishing: make(chan struct{}, 1), auditing: make(chan struct{}, 1)}
 }

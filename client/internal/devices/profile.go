@@ -46,7 +46,7 @@ func reset(p *profile.Profile, op string) (*profile.Profile, error) {
 	stage, err := p.Stage()
 	vacant := false
 	if err == nil {
-		vacant, err = core.Vacant(p)
+		vacant, err = p.Vacant()
 	}
 	switch {
 	case err != nil:
@@ -76,7 +76,7 @@ func errOccupied(op string, p *profile.Profile, stage string) error {
 
 // Abandon closes a profile, and removes it if it is still empty.
 func Abandon(p *profile.Profile) error {
-	if vacant, err := core.Vacant(p); err != nil || !vacant {
+	if vacant, err := p.Vacant(); err != nil || !vacant {
 		return errors.Join(err, p.Close())
 	}
 	return p.Wipe()
@@ -93,7 +93,7 @@ func ProfileForRestore(dir, password string, id ident.AccountID) (*profile.Profi
 	if err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
-	keys, err := core.KeyringOf(p)
+	keys, err := p.Keyring()
 	switch {
 	case err == nil && keys.Account() == id && needsPhrase(p, stage, keys):
 		return p, nil
@@ -111,7 +111,7 @@ func ProfileForRestore(dir, password string, id ident.AccountID) (*profile.Profi
 // needsPhrase reports whether a profile's restore is unfinished, or its mailbox no longer accepts its keys.
 func needsPhrase(p *profile.Profile, stage string, keys *core.Keyring) bool {
 	if stage == profile.StageReady {
-		return inactive(keys) || core.Restoring(p)
+		return inactive(keys) || p.Restoring()
 	}
 	return stage == profile.StageRestore
 }
@@ -136,7 +136,7 @@ func ProfileForJoin(dir, password string) (p *profile.Profile, old *core.Keyring
 		p, err = reset(p, "join account")
 		return p, nil, err
 	}
-	old, err = core.KeyringOf(p)
+	old, err = p.Keyring()
 	switch {
 	case errors.Is(err, fault.NotFound):
 		return p, nil, nil

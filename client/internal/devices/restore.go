@@ -25,7 +25,7 @@ import (
 
 func (c *Manager) restore(ctx context.Context, root *account.Root,
 	o RestoreOptions) (recovered bool, err error) {
-	if core.Restoring(c.core.Profile) && c.core.Resume() == nil && !inactive(c.core.Keys) {
+	if c.core.Restoring() && c.core.Resume() == nil && !inactive(c.core.Keys) {
 		// Another device may have recovered the account meanwhile. A recovery from older keys would exclude it.
 		c.core.TryCatchUpOwn(ctx)
 		if !inactive(c.core.Keys) {
@@ -45,7 +45,7 @@ func (c *Manager) restore(ctx context.Context, root *account.Root,
 	if chain, _ := account.ChainOfLog(c.core.Me, account.OpenCerts(c.core.Me, certs)); chain.Deleted() {
 		return false, people.ErrDeleted("restore account", c.core.Me)
 	}
-	stage, err := c.core.Profile.Stage()
+	stage, err := c.profile.Stage()
 	if err != nil {
 		return false, err
 	}
@@ -130,7 +130,7 @@ func (c *Manager) beginRestore(resumed bool) error {
 	if err := c.core.SetKeys(state); err != nil {
 		return err
 	}
-	return c.core.Profile.SetStage(profile.StageRestore)
+	return c.profile.SetStage(profile.StageRestore)
 }
 
 // recover makes the next generation with this device alone, signed by the phrase.

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/masterkey"
 	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -59,7 +60,7 @@ func WriteOpen(p *profile.Profile, password string, w io.Writer) error {
 	defer os.RemoveAll(still)
 	err = p.DB.View(func(*store.Tx) error {
 		for _, name := range profile.AccountFiles {
-			if name == masterkey.PlainFile || name == masterkey.LockedFile || name == profile.FilesDir {
+			if name == masterkey.PlainFile || name == masterkey.LockedFile || name == core.FilesDir {
 				continue
 			}
 			if err := copyFile(filepath.Join(still, name), filepath.Join(p.Dir, name)); err != nil {
@@ -91,7 +92,7 @@ func copyFile(to, from string) error {
 	return errors.Join(err, out.Close())
 }
 
-// writeExport archives the files of dir, and the profile.FilesDir of attachmentsIn.
+// writeExport archives the files of dir, and the core.FilesDir of attachmentsIn.
 func writeExport(w io.Writer, key private.Key, dir, attachmentsIn string) error {
 	archive, b := tar.NewWriter(w), masterkey.Encode(key)
 	if err := archive.WriteHeader(&tar.Header{Name: masterkey.PlainFile, Mode: 0o600, Size: int64(len(b)),
@@ -106,7 +107,7 @@ func writeExport(w io.Writer, key private.Key, dir, attachmentsIn string) error 
 			continue
 		}
 		from := dir
-		if name == profile.FilesDir {
+		if name == core.FilesDir {
 			from = attachmentsIn
 		}
 		if err := addFile(archive, from, name); err != nil {
@@ -166,7 +167,7 @@ func Import(dir string, r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(profile.DamageOf("store.db", p.DB.Check()), p.Close()); err != nil {
+	if err := errors.Join(core.DamageOf("store.db", p.DB.Check()), p.Close()); err != nil {
 		return err
 	}
 	if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) { // dir may exist and be empty
@@ -191,7 +192,7 @@ func extract(dir string, r io.Reader) error {
 		if format, _ := strconv.Atoi(h.PAXRecords[exportRecord]); format > exportFormat {
 			return fault.Newer(op, format, exportFormat)
 		}
-		inside, isSealed := strings.CutPrefix(h.Name, profile.FilesDir+"/")
+		inside, isSealed := strings.CutPrefix(h.Name, core.FilesDir+"/")
 		known := slices.Contains(profile.AccountFiles, h.Name)
 		if isSealed {
 			known = filepath.IsLocal(inside) && filepath.Base(inside) == inside
@@ -200,7 +201,7 @@ func extract(dir string, r io.Reader) error {
 			return fault.New(fault.Corrupt, op, "%q is not a profile file", h.Name)
 		}
 		if isSealed {
-			if err := os.MkdirAll(filepath.Join(dir, profile.FilesDir), 0o700); err != nil {
+			if err := os.MkdirAll(filepath.Join(dir, core.FilesDir), 0o700); err != nil {
 				return fault.Wrap(fault.Internal, op, err)
 			}
 		}

@@ -55,12 +55,13 @@ func ok(t testing.TB, what string, err error) {
 // package client joins them.
 type device struct {
 	*Groups
-	cfg    *config
-	inbox  *inbox.Inbox
-	outbox *outbox.Outbox
-	facts  facts
-	stop   func()
-	killed bool
+	cfg     *config
+	profile *profile.Profile
+	inbox   *inbox.Inbox
+	outbox  *outbox.Outbox
+	facts   facts
+	stop    func()
+	killed  bool
 }
 
 // config is what a device is made of. What a test changes counts when the device is opened.
@@ -85,7 +86,7 @@ func configure(t testing.TB, m *clustertest.Mailboxes) *config {
 
 // core returns a Core whose hooks do nothing until a device is wired.
 func (cfg *config) core(p *profile.Profile, id ident.AccountID, keys *core.Keyring) (*core.Core, error) {
-	k, err := core.New(core.Config{Profile: p, Cluster: cfg.mailboxes.ClusterFile(), Account: id, Keys: keys,
+	k, err := p.NewCore(core.Config{Cluster: cfg.mailboxes.ClusterFile(), Account: id, Keys: keys,
 		Label: "device", Tunables: &cfg.pace, Network: func(core.NetworkConfig) (core.Network, error) {
 			if cfg.wrap == nil {
 				return reached{cfg.mailboxes}, nil
@@ -147,7 +148,7 @@ func (cfg *config) open(t testing.TB) *device {
 	ok(t, "load keys", err)
 	k, err := cfg.core(p, keys.Account(), keys)
 	ok(t, "make core", err)
-	d := &device{cfg: cfg}
+	d := &device{cfg: cfg, profile: p}
 	known := people.New(k)
 	rows := conv.New(k, known)
 	d.inbox = inbox.New(k, known, rows)
@@ -179,7 +180,7 @@ func (cfg *config) open(t testing.TB) *device {
 
 // kill ends a device as kill -9 would: whatever it still does is not written.
 func (d *device) kill() {
-	d.core.Profile.SetHook(func(string) error { return errors.New("killed") })
+	d.profile.SetHook(func(string) error { return errors.New("killed") })
 	d.killed = true
 	d.stop()
 }

@@ -133,7 +133,7 @@ func TestInterruptedLinkCanBeClosed(t *testing.T) {
 				if purpose != core.PurposeFetch || !ok || put.Namespace == envelope.Days && stored {
 					return false
 				}
-				alice.core.Profile.SetHook(func(string) error { return errors.New("killed") })
+				alice.profile.SetHook(func(string) error { return errors.New("killed") })
 				die()
 				return true
 			})

@@ -118,7 +118,7 @@ func (c *Inbox) Run(ctx context.Context) error {
 				break
 			}
 		}
-		if core.Restoring(c.core.Profile) {
+		if c.core.Restoring() {
 			delay = 2 * time.Second // another device may have to come online first
 		}
 		delay = min(retry.NextDelay(delay, err), 10*time.Second)

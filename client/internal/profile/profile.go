@@ -3,7 +3,6 @@
 package profile
 
 import (
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"os"
@@ -11,10 +10,10 @@ import (
 
 	"github.com/gofrs/flock"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/masterkey"
 	"github.com/starling-swarm/starling/client/internal/secrets"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
@@ -130,14 +129,20 @@ func (p *Profile) open(password string) error {
 		errors.Is(err, fs.ErrNotExist) {
 		had, err := Holds(p.Dir, "secrets", "secrets.new", "joiner", PhraseFile)
 		if had {
-			err = MissingFile("store.db")
+			err = core.MissingFile("store.db")
 		}
 		if err != nil {
 			return err
 		}
 	}
 	p.DB, err = store.Open(filepath.Join(p.Dir, "store.db"), k.Store)
-	return DamageOf("store.db", err)
+	return core.DamageOf("store.db", err)
+}
+
+// NewCore is core.New with the profile's directory, store and secrets in cfg.
+func (p *Profile) NewCore(cfg core.Config) (*core.Core, error) {
+	cfg.Dir, cfg.Store, cfg.Secrets = p.Dir, p.DB, p.Secrets
+	return core.New(cfg)
 }
 
 // Close releases the profile. Errors: Internal.
@@ -160,16 +165,13 @@ func (p *Profile) release(err error) error {
 // AccountFiles lists an account's files in its profile. They are removed in this order, so that the rest
 // opens after a crash: the mark precedes its store, and the key is last.
 var AccountFiles = []string{"secrets", "secrets.new", "joiner", "joiner.new", PhraseFile, PhraseFile + ".new",
-	"store.db-mark", "store.db", "store.db-wal", "store.db-schema", "network", proxyFile, proxyFile + ".new", FilesDir,
+	"store.db-mark", "store.db", "store.db-wal", "store.db-schema", "network", proxyFile, proxyFile + ".new", core.FilesDir,
 	masterkey.PlainFile, masterkey.LockedFile}
 
 // PhraseFile is the profile's file for the recovery phrase, if it is kept.
 const PhraseFile = "phrase"
 
-// FilesDir is the profile's subdirectory for encrypted files.
-const FilesDir = "files"
-
-// Wipe removes the files of an unfinished account and closes the profile: see core.Vacant.
+// Wipe removes the files of an unfinished account and closes the profile: see Vacant.
 func (p *Profile) Wipe() error {
 	first := errors.Join(p.DB.Close(), p.KeepUpgrade())
 	for _, name := range AccountFiles {
@@ -189,7 +191,7 @@ func (p *Profile) Stage() (s string, err error) {
 		s = string(MetaStage.Get(tx))
 		return nil
 	})
-	return s, DamageOf("store.db", err)
+	return s, core.DamageOf("store.db", err)
 }
 
 // Account returns the profile's account ID even if its keys are gone, or zero if it is not recorded.
@@ -207,7 +209,7 @@ func (p *Profile) Account() (id ident.AccountID) {
 func (p *Profile) Damaged() <-chan struct{} { return p.DB.Damaged() }
 
 // Damage returns the damage found since the profile was opened, or nil.
-func (p *Profile) Damage() error { return DamageOf("store.db", p.DB.Damage()) }
+func (p *Profile) Damage() error { return core.DamageOf("store.db", p.DB.Damage()) }
 
 // SetStage records the progress of creating an account or a device. Errors: Internal.
 func (p *Profile) SetStage(s string) error {
@@ -228,37 +230,43 @@ func (p *Profile) File(name string) *secrets.File {
 // SetHook calls f around each step of a commit of the store, for crash tests: see store.DB.SetHook.
 func (p *Profile) SetHook(f func(point string) error) { p.DB.SetHook(f) }
 
-// GroupTaskScheduled calls [store.DB.GroupTaskScheduled].
-func (p *Profile) GroupTaskScheduled() <-chan struct{} { return p.DB.GroupTaskScheduled() }
-
 // Erased returns a channel that receives a value after messages were deleted: see store.DB.Erased.
 func (p *Profile) Erased() <-chan struct{} { return p.DB.Erased() }
 
-// Cluster returns the pinned cluster file, or nil. Errors: Corrupt, Internal.
-func (p *Profile) Cluster() (*directory.ClusterFile, error) {
-	var pinned []byte
-	err := p.DB.View(func(tx *store.Tx) error {
-		pinned = metaCluster.Get(tx)
-		return nil
-	})
-	if err != nil || pinned == nil {
+// Keyring reads the device's secrets. Errors: NotFound (there are none), Damage.
+func (p *Profile) Keyring() (*core.Keyring, error) {
+	k, err := core.LoadKeyring(p.Secrets)
+	if err != nil {
 		return nil, err
 	}
-	file := new(directory.ClusterFile)
-	if err := json.Unmarshal(pinned, file); err != nil {
-		return nil, fault.Wrap(fault.Corrupt, "open profile", err)
-	}
-	return file, nil
+	return k, core.DamageOf("store.db", p.DB.View(func(tx *store.Tx) error {
+		k.LoadCopied(tx)
+		return tx.Err()
+	}))
 }
 
-// SetCluster pins a file of the profile's cluster, whatever its root key.
-func (p *Profile) SetCluster(file *directory.ClusterFile) error {
-	b, err := json.Marshal(file)
-	if err != nil {
-		return fault.Wrap(fault.Invalid, "store cluster file", err)
+// Vacant reports whether the profile can be wiped without loss: it has no messages and no keys that belong,
+// or may soon belong, to an account. A new account whose phrase was never shown counts as vacant. Errors:
+// Damage, Internal.
+func (p *Profile) Vacant() (bool, error) {
+	stage, err := p.Stage()
+	if err != nil || stage == StageNew {
+		return err == nil, err
 	}
-	return p.DB.Update(func(tx *store.Tx) error {
-		metaCluster.Set(tx, b)
+	keys, err := core.LoadKeyring(p.Secrets)
+	if err != nil && !errors.Is(err, fault.NotFound) {
+		return false, err
+	}
+	if err == nil && keys.InUse() {
+		return false, nil
+	}
+	messages := 0
+	err = p.DB.View(func(tx *store.Tx) error {
+		messages = tx.CountMessages()
 		return nil
 	})
+	return messages == 0, core.DamageOf("store.db", err)
 }
+
+// Restoring is core.Core.Restoring for a profile that has no Core yet.
+func (p *Profile) Restoring() bool { return core.Restoring(p.DB) }

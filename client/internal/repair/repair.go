@@ -19,35 +19,26 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
-// Repaired is the result of Profile.
-type Repaired struct {
-	Damaged  []string // names of the damaged or missing files; empty: nothing was changed
-	Aside    string   // the directory that they were moved to; "": there was nothing to move
-	Keys     bool     // the device's keys survived; otherwise another device or the phrase is needed
-	Messages int      // number of messages in the store
-	Lost     bool     // part of the store was unreadable
-}
-
 // asidePrefix is the name prefix of the directories that hold damaged files.
 const asidePrefix = "damaged-"
 
 // repair is one call of Profile.
 type repair struct {
 	*profile.Profile
-	Repaired
+	core.Repaired
 }
 
 // Profile makes a profile with damaged or missing files usable again. It moves damaged files to a
 // separate directory and rebuilds the store from all readable rows. Data that the cluster still has is
 // refetched on the next connection. Errors: NotFound (there is no profile), profile.ErrInUse, Locked, those of the
 // disk.
-func Profile(dir, password string) (Repaired, error) {
+func Profile(dir, password string) (core.Repaired, error) {
 	if held, err := profile.Holds(dir, profile.AccountFiles...); err != nil || !held {
-		return Repaired{}, errors.Join(err, fault.New(fault.NotFound, "repair profile", "no account in %q", dir))
+		return core.Repaired{}, errors.Join(err, fault.New(fault.NotFound, "repair profile", "no account in %q", dir))
 	}
 	p, err := profile.Lock(dir)
 	if err != nil {
-		return Repaired{}, err
+		return core.Repaired{}, err
 	}
 	defer p.Unlock()
 	r := &repair{Profile: p}
@@ -64,7 +55,7 @@ func Profile(dir, password string) (Repaired, error) {
 	}
 	r.Secrets = secrets.New(filepath.Join(dir, "secrets"), k.Secrets)
 	for _, name := range []string{"joiner", "phrase"} {
-		if _, err := r.File(name).Load(); isDamage(profile.DamageOf(name, err)) {
+		if _, err := r.File(name).Load(); isDamage(core.DamageOf(name, err)) {
 			if err := r.setAside(name, name, name+".new"); err != nil {
 				return r.Repaired, err
 			}
@@ -82,7 +73,7 @@ func Profile(dir, password string) (Repaired, error) {
 }
 
 func isDamage(err error) bool {
-	var d *profile.Damage
+	var d *core.Damage
 	return errors.As(err, &d)
 }
 
@@ -147,11 +138,11 @@ func (r *repair) repairStore(k masterkey.FileKeys, keys *core.Keyring) error {
 // checkStore verifies a whole store and returns its number of messages.
 func checkStore(path string, k masterkey.FileKeys) (messages int, err error) {
 	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
-		return 0, profile.MissingFile("store.db")
+		return 0, core.MissingFile("store.db")
 	}
 	db, err := store.Open(path, k.Store)
 	if err != nil {
-		return 0, profile.DamageOf("store.db", err)
+		return 0, core.DamageOf("store.db", err)
 	}
 	if err = db.Check(); err == nil {
 		err = db.View(func(tx *store.Tx) error {
@@ -159,7 +150,7 @@ func checkStore(path string, k masterkey.FileKeys) (messages int, err error) {
 			return nil
 		})
 	}
-	return messages, profile.DamageOf("store.db", errors.Join(err, db.Close()))
+	return messages, core.DamageOf("store.db", errors.Join(err, db.Close()))
 }
 
 // newestStore returns the path of the store to salvage, which this or an interrupted repair set aside, or "".
@@ -174,6 +165,14 @@ func (r *repair) newestStore() string {
 // scheduleRefetch makes a store that lost rows reapply everything that the cluster still has.
 func scheduleRefetch(tx *store.Tx, keys *core.Keyring) error {
 	tx.DropOrphans()
+	if keys != nil {
+		id := keys.Account()
+		profile.MetaAccount.Set(tx, id[:])
+	}
+	hasAccount := keys != nil && keys.InUse()
+	if profile.MetaStage.Get(tx) == nil && (hasAccount || tx.CountMessages() > 0) {
+		profile.MetaStage.Set(tx, []byte(profile.StageReady))
+	}
 	core.Refetch(tx, keys)
 	docsync.MetaSnapshot.Set(tx, nil)
 	docsync.MetaMend.Set(tx, true)

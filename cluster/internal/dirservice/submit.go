@@ -320,7 +320,7 @@ func (svc *Service) Operate(ctx context.Context, order []byte) error {
 }
 
 // Tickets returns the join tokens that are still valid. Errors: Unavailable (this node is not a signer).
-func (svc *Service) Tickets() (out []dirstate.JoinTicket, err error) {
+func (svc *Service) Tickets() (out []dirstate.Ticket, err error) {
 	g := svc.replica.Load()
 	if g == nil {
 		return nil, fault.New(fault.Unavailable, "list join tokens", "this node does not sign the directory")

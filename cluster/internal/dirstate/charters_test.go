@@ -43,7 +43,7 @@ func (w *town) amends(signer uint8, key private.SigningKey, names ...string) Res
 func (w *town) obeys(name string) bool {
 	w.serial++
 	c := NewOperate(keyOf(name), &Order{Cluster: w.f.ID, Serial: w.serial, Verb: Admit,
-		Ticket: JoinTicket{Key: keyOf(fmt.Sprint(w.serial)).Public(), Until: unixms.Time(begin).Add(time.Hour), Nodes: 1}})
+		Ticket: Ticket{Key: keyOf(fmt.Sprint(w.serial)).Public(), Until: unixms.Time(begin).Add(time.Hour), Nodes: 1}})
 	c.Now = begin
 	return w.Apply(Encode(c)).Err == nil
 }

@@ -18,7 +18,7 @@ var annsLabels = directory.Labels{Operator: "ann", Zone: "oslo", Weight: 300}
 func confirmingOrders() []Order {
 	long := strings.Repeat("x", directory.MaxLabel)
 	return []Order{
-		{Verb: Admit, Ticket: JoinTicket{Until: unixms.Time(begin).Add(time.Hour), Nodes: 1, Labels: annsLabels}},
+		{Verb: Admit, Ticket: Ticket{Until: unixms.Time(begin).Add(time.Hour), Nodes: 1, Labels: annsLabels}},
 		{Verb: Confirm, Confirmations: slices.Repeat([]Confirmation{{idOf(1),
 			directory.Labels{Operator: long, Zone: long, Weight: 1}}}, MaxConfirmations)},
 		{Verb: Confirm, Node: idOf(0), Confirmations: []Confirmation{{idOf(0), annsLabels}}},

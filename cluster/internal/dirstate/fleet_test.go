@@ -107,7 +107,7 @@ func (w *fleet) declare(i int, l directory.Labels) *fleet {
 func (w *fleet) add(declared, confirmed directory.Labels) *fleet {
 	i := len(w.nodes)
 	w.index[idOf(i)] = i
-	w.must(w.order(Order{Verb: Admit, Ticket: JoinTicket{Until: unixms.Time(begin).Add(time.Hour), Nodes: 1, Labels: confirmed}}))
+	w.must(w.order(Order{Verb: Admit, Ticket: Ticket{Until: unixms.Time(begin).Add(time.Hour), Nodes: 1, Labels: confirmed}}))
 	return w.declare(i, declared)
 }
 

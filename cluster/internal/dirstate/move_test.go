@@ -39,7 +39,7 @@ func (w *town) order(o Order) Result {
 // joins registers node i under a token of its own.
 func (w *town) joins(i int, change func(*directory.Node)) Result {
 	secret := keyOf(fmt.Sprint("token ", i))
-	w.order(Order{Verb: Admit, Ticket: JoinTicket{Key: secret.Public(), Until: unixms.Time(begin).Add(time.Hour),
+	w.order(Order{Verb: Admit, Ticket: Ticket{Key: secret.Public(), Until: unixms.Time(begin).Add(time.Hour),
 		Nodes: 1}})
 	r := NewRegister(nodeKey(i), [32]byte{}, &Descriptor{Cluster: w.f.ID, Serial: 1, Node: entry(i, change)})
 	r.Now = begin
@@ -112,7 +112,7 @@ func (w *town) state(i int) directory.State {
 func TestNodesJoinByTokenOnce(t *testing.T) {
 	w := newTown(t, 3, 5)
 	secret := keyOf("token")
-	ticket := JoinTicket{Key: secret.Public(), Until: unixms.Time(begin).Add(time.Hour), Nodes: 1}
+	ticket := Ticket{Key: secret.Public(), Until: unixms.Time(begin).Add(time.Hour), Nodes: 1}
 	if r := w.order(Order{Verb: Admit, Ticket: ticket}); r.Err != nil {
 		t.Fatal(r.Err)
 	}
@@ -149,7 +149,7 @@ func TestNodesJoinByTokenOnce(t *testing.T) {
 
 func TestTheClusterSecretIsEnoughWhileTheOperatorSaysSo(t *testing.T) {
 	w := newTown(t, 3, 5)
-	w.order(Order{Verb: Admit, Ticket: JoinTicket{Until: unixms.Time(begin).Add(time.Minute), Nodes: 2}})
+	w.order(Order{Verb: Admit, Ticket: Ticket{Until: unixms.Time(begin).Add(time.Minute), Nodes: 2}})
 	for i := 5; i < 7; i++ {
 		apply(t, w.State, register(w.f, i, 1, nil))
 	}

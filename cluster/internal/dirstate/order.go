@@ -56,8 +56,8 @@ const (
 func (v Verb) movesSlots() bool   { return v >= Split && v <= Halt }
 func (v Verb) removesNodes() bool { return v == Shrink || v == Lost }
 
-// JoinTicket lets nodes join an existing cluster. It is the directory's part of a join token.
-type JoinTicket struct {
+// Ticket lets nodes join an existing cluster. It is the directory's part of a join token.
+type Ticket struct {
 	// public key of the secret in a join token; zero: the cluster secret is enough
 	Key   [32]byte
 	Until unixms.Time
@@ -78,7 +78,7 @@ type Order struct {
 	Serial  uint64 // Unix milliseconds when it was issued
 	Verb    Verb
 	Node    ident.NodeID
-	Ticket  JoinTicket
+	Ticket  Ticket
 	Params  directory.Params // for Limit: the complete parameters
 	Slots   Transfer         // for the verbs that move slots
 	Others  []ident.NodeID   // for Shrink and Lost: further nodes, fewer than MaxOrderNodes
@@ -159,13 +159,13 @@ func (o *Order) readOthers(s *cryptobyte.String) bool {
 }
 
 // append writes key 32 | until u64 | nodes u16.
-func (t *JoinTicket) append(b *cryptobyte.Builder) {
+func (t *Ticket) append(b *cryptobyte.Builder) {
 	b.AddBytes(t.Key[:])
 	b.AddUint64(uint64(t.Until))
 	b.AddUint16(t.Nodes)
 }
 
-func (t *JoinTicket) read(s *cryptobyte.String) bool {
+func (t *Ticket) read(s *cryptobyte.String) bool {
 	return s.CopyBytes(t.Key[:]) && readTime(s, &t.Until) && s.ReadUint16(&t.Nodes)
 }
 
@@ -334,7 +334,7 @@ func (s *State) signs(key [32]byte) bool { return slices.Contains(s.Signers().Si
 // ticket adds or revokes a ticket.
 func (s *State) ticket(o *Order, now unixms.Time) error {
 	s.dropTickets(now)
-	at := slices.IndexFunc(s.tickets, func(t JoinTicket) bool { return t.Key == o.Ticket.Key })
+	at := slices.IndexFunc(s.tickets, func(t Ticket) bool { return t.Key == o.Ticket.Key })
 	switch {
 	case o.Verb == Revoke && at < 0:
 		return fault.New(fault.NotFound, "revoke join token", "no such token: it was used or revoked, or "+
@@ -356,21 +356,21 @@ func (s *State) ticket(o *Order, now unixms.Time) error {
 }
 
 func (s *State) dropTickets(now unixms.Time) {
-	s.tickets = slices.DeleteFunc(s.tickets, func(t JoinTicket) bool { return t.Nodes == 0 || t.Until <= now })
+	s.tickets = slices.DeleteFunc(s.tickets, func(t Ticket) bool { return t.Nodes == 0 || t.Until <= now })
 }
 
 // Tickets returns the tickets that are valid at the given time.
-func (s *State) Tickets(now unixms.Time) []JoinTicket {
-	return slices.DeleteFunc(slices.Clone(s.tickets), func(t JoinTicket) bool { return t.Until <= now })
+func (s *State) Tickets(now unixms.Time) []Ticket {
+	return slices.DeleteFunc(slices.Clone(s.tickets), func(t Ticket) bool { return t.Until <= now })
 }
 
 // admit consumes one use of the ticket that a new node presents, or of one without a key. Errors:
 // Unauthenticated.
-func (s *State) admit(op string, c *Register, now unixms.Time) (JoinTicket, error) {
+func (s *State) admit(op string, c *Register, now unixms.Time) (Ticket, error) {
 	s.dropTickets(now)
 	i, err := s.findTicket(op, c, now)
 	if err != nil {
-		return JoinTicket{}, err
+		return Ticket{}, err
 	}
 	s.tickets[i].Nodes--
 	used := s.tickets[i]
@@ -399,7 +399,7 @@ func (s *State) findTicket(op string, c *Register, now unixms.Time) (int, error)
 	}
 	for _, k := range [][32]byte{key, {}} {
 		if i := slices.IndexFunc(s.tickets,
-			func(t JoinTicket) bool { return t.Key == k && t.Until > now }); i >= 0 {
+			func(t Ticket) bool { return t.Key == k && t.Until > now }); i >= 0 {
 			return i, nil
 		}
 	}

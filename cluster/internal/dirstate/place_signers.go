@@ -176,7 +176,7 @@ func (s *State) awaitsSuccessor(n *directory.Node) bool {
 	same := func(operator string) bool {
 		return operator != "" && directory.FoldLabel(operator) == directory.FoldLabel(n.Operator)
 	}
-	return slices.ContainsFunc(s.Tickets(s.clock), func(t JoinTicket) bool { return same(t.Labels.Operator) }) ||
+	return slices.ContainsFunc(s.Tickets(s.clock), func(t Ticket) bool { return same(t.Labels.Operator) }) ||
 		slices.ContainsFunc(s.nodes, func(m member) bool {
 			_, confirmed := s.annex.Confirmed[m.node.ID]
 			return confirmed && same(m.node.Operator) && m.node.State == directory.Alive && !s.isReplica(m.node.ID) &&

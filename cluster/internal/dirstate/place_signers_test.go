@@ -45,7 +45,7 @@ func TestReplacedSignerWaitsForItsSuccessor(t *testing.T) {
 	nodes := spell("aaabc", "")
 	w := grownFleet(t, nodes, 3)
 	w.watch = func() { w.wantNoSignerMajority(OperatorDomain) }
-	w.must(w.order(Order{Verb: Admit, Ticket: JoinTicket{Until: unixms.Time(begin).Add(time.Hour), Nodes: 1, Labels: nodes[4]}}))
+	w.must(w.order(Order{Verb: Admit, Ticket: Ticket{Until: unixms.Time(begin).Add(time.Hour), Nodes: 1, Labels: nodes[4]}}))
 	w.must(w.order(Order{Verb: Remove, Node: idOf(4)})).settle()
 	w.add(nodes[4], nodes[4]).electSigners()
 	if got := w.settle().Removed(); len(got) != 1 {

@@ -223,7 +223,7 @@ func (s *State) readOrders(in *cryptobyte.String) bool {
 		return false
 	}
 	for range tickets {
-		var t JoinTicket
+		var t Ticket
 		if !t.read(in) {
 			return false
 		}

@@ -39,7 +39,7 @@ type State struct {
 	moving      *directory.SlotMove // the current step; replaced, never modified in place
 	perStep     uint16              // slots of the next step; 0: none moved yet
 	votes       []slotVote          // about that step
-	tickets     []JoinTicket        // that still let nodes join
+	tickets     []Ticket            // that still let nodes join
 	ordered     uint64              // serial of the last order
 	// The last order, if this replica applied it. It is not in snapshots and affects only results.
 	followed []byte

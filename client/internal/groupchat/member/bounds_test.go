@@ -23,7 +23,7 @@ func inTransaction(t *testing.T, f func(*Engine, *store.Tx)) {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	k, err := core.New(core.Config{Profile: p})
+	k, err := p.NewCore(core.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}

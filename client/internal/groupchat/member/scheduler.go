@@ -234,7 +234,7 @@ func (c *Engine) runScheduler(ctx context.Context) error {
 			return cause
 		}
 		// Watching only from here on keeps a task that stores itself and then fails from ending its own backoff.
-		scheduled := c.Core.Profile.GroupTaskScheduled()
+		scheduled := c.Core.GroupTaskScheduled()
 		next, ok := c.nextTask(failed)
 		if err == nil || ctx.Err() != nil {
 			delay = 0
