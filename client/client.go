@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/profile"
-
 	"github.com/starling-swarm/starling/client/internal/attachments"
 	"github.com/starling-swarm/starling/client/internal/backups"
 	"github.com/starling-swarm/starling/client/internal/calls"
@@ -22,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/people"
+	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/client/internal/push"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/client/internal/usernames"
@@ -257,9 +256,9 @@ func (c *Client) Account() Account {
 	return a
 }
 
-// Out reports whether this device is out of its account. It returns nil if the device can still send and receive. Otherwise it
-// returns a Denied error that says why: the device was revoked or excluded by a recovery, the account was deleted, or another
-// copy of this profile is in use. It does no network I/O; [Account] has the same facts as fields.
+// Out reports whether this device is out of its account, as far as it knows. It returns nil while the device belongs to the
+// account. Otherwise it returns a Denied error that says why: the device was revoked or excluded by a recovery, the account was
+// deleted, or another copy of this profile is in use. It does no network I/O; [Account] has the same facts as fields.
 func (c *Client) Out() error { return c.core.Keys.CheckActive("") }
 
 // WaitOnline returns once the cluster answers. It needs Run. Errors: Unavailable as soon as the cluster

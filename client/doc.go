@@ -15,8 +15,8 @@
 // [Config.WithLink] finds the cluster from a link or an invitation, and [ParseClusterFile] from its file.
 //
 // [Client.Run] connects to the cluster, and owns every goroutine until its context ends. Call [Client.Close] after it has
-// returned. Calls that only read or write the profile also work without Run; the others say "It needs Run". A program that
-// exits soon calls [Client.SyncToHeads] to fetch what is waiting, and [Client.Flush] before it ends.
+// returned. Calls that only read or write the profile, such as Messages and Send, also work without Run. Those that wait for the
+// cluster need it. A program that exits soon calls [Client.SyncToHeads] to fetch what is waiting, and [Client.Flush] before it ends.
 //
 // # Sending
 //
@@ -57,8 +57,9 @@
 // A new device calls [Join], and one of the account passes its invitation to [Client.LinkDevice] (ExampleJoin).
 // [Client.Devices] lists them, and [DeviceHandle.Revoke] removes one.
 //
-// [Restore] adds a device with the recovery phrase, also if all others are lost (ExampleRestore). The messages return only
-// if [Client.Backup] was on. [SetPassword], [Export], [Import] and [Repair] work on a profile's files.
+// [Restore] adds a device with the recovery phrase, once another device has approved it. If all others are lost, it recovers the
+// account instead, and the messages return only if [Client.Backup] was on (ExampleRestore). [SetPassword], [Export], [Import]
+// and [Repair] work on a profile's files.
 //
 // # Calls
 //
@@ -76,5 +77,5 @@
 // # Terms
 //
 // The documents are the contacts, settings and marks of conversations that an account's devices share. A mailbox holds the mail
-// of an account or a group on the nodes. A generation is a version of their keys. ARCHITECTURE.md has the whole vocabulary.
+// of an account or a group on the nodes. A generation is a version of their keys. docs/internals/vocabulary.md has all terms.
 package client

@@ -264,7 +264,7 @@ func (c *Client) CountChanges(ref Ref) (n int) {
 func (c *Client) DocumentKeys() (lies, newest ident.Generation) {
 	c.core.Keys.Read(func(s *account.State) { newest = s.VaultGen() })
 	c.core.View(func(tx *store.Tx) error {
-		lies = ident.Generation(docsync.MetaSnapshotGen.Get(tx))
+		lies = ident.Generation(store.NumberKey("snapshot_gen").Get(tx))
 		return nil
 	})
 	return lies, newest

@@ -9,10 +9,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/profile"
-
 	"google.golang.org/grpc"
 
+	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"

@@ -4,10 +4,9 @@ import (
 	"errors"
 	"io"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/export"
 	"github.com/starling-swarm/starling/client/internal/profile"
-
-	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/internal/fault"
 )
 

@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/starling-swarm/starling/client/internal/profile"
-
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/proxy"

@@ -14,10 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/profile"
-
-	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/client/internal/store/storetest"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"

@@ -108,7 +108,7 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 				return people.ErrDeleted(op, id)
 			}
 		}
-		fx.Then(c.scheduled.Fire)
+		fx.Then(c.wakeSchedule)
 		if l := s.out.Link; l != nil && len(l.Picture) > 0 {
 			err := c.core.Docs(tx).Set(now, devicesync.ScheduledPicture, string(m.ID[:]), l.Picture)
 			if err != nil {
@@ -370,3 +370,6 @@ func (c *Client) sendScheduled(ctx context.Context, s *Scheduled) error {
 func isRefusal(err error) bool {
 	return errors.Is(err, fault.Denied) || errors.Is(err, fault.NotFound) || errors.Is(err, fault.Invalid)
 }
+
+// wakeSchedule makes scheduleLoop read the scheduled messages again.
+func (c *Client) wakeSchedule() { c.scheduled.Fire() }

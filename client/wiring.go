@@ -31,7 +31,7 @@ func (c *Client) wire() {
 		Approved:      c.convs.ConfirmRequests, // send the receipts that its requests did not get
 		NewGeneration: c.out.RecipientChanged,  // resend what was encrypted to outdated keys
 		Replaced: []func(*store.Tx, *core.Effects, ident.AccountID, account.Event){
-			c.out.RecipientReplaced, // resend or fail the messages that its former devices did not fetch
+			c.out.RecipientReplaced, // fail the messages without a receipt, or ask which it has; only the user resends them
 			c.groups.RemoveDeleted,  // as an admin, remove a deleted account
 			c.groups.CheckRecovered, // as an admin, check the keys of a recovered one
 		},
@@ -70,10 +70,10 @@ func (c *Client) wire() {
 	}
 	c.files.Hooks = attachments.Hooks{OpenBackup: c.backups.OpenFile}
 	c.histories.Hooks = histories.Hooks{Missed: c.groups.ShareRecords}
-	c.docs.Hooks = docsync.Hooks{UpkeepDue: c.upkeep.wake, ScheduleChanged: c.scheduled.Fire}
+	c.docs.Hooks = docsync.Hooks{UpkeepDue: c.upkeep.wake, ScheduleChanged: c.wakeSchedule}
 	c.backups.Hooks = backups.Hooks{SyncAll: c.syncMailboxes}
 	c.devices.Hooks = devices.Hooks{UpkeepDue: c.upkeep.wake, SyncAll: c.syncMailboxes}
-	c.names.Hooks = usernames.Hooks{NameLost: c.announceProfile}
+	c.names.Hooks = usernames.Hooks{NameGivenUp: c.announceProfile}
 }
 
 // coreHooks lists the handlers of the events that concern the whole device.
@@ -84,11 +84,11 @@ func (c *Client) coreHooks() core.Hooks {
 
 		// The cluster answers again.
 		Online: []func(){
-			c.out.KickAll,         // retry the deliveries
-			c.groups.KickAll,      // retry the work of each group
-			c.upkeep.wake,         // run the periodic jobs
-			c.names.Wake,          // renew the usernames
-			c.devices.Untold.Fire, // tell contacts of a recovery
+			c.out.KickAll,               // retry the deliveries
+			c.groups.KickAll,            // retry the work of each group
+			c.upkeep.wake,               // run the periodic jobs
+			c.names.Wake,                // renew the usernames
+			c.devices.WakeAnnouncements, // tell contacts of a recovery
 		},
 
 		// The account has a new generation: a device was added or removed, the account was recovered, or a week has passed.

@@ -9,9 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/starling-swarm/starling/client/internal/profile"
-
 	"github.com/starling-swarm/starling/client/internal/inbox"
+	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/internal/ident"
 )

@@ -21,10 +21,10 @@ func (c *Conversations) RepeatDeletionsTo(tx *store.Tx, id ident.AccountID) {
 	}
 }
 
-// RepeatDeletions queues a copy of delivery with a conversation's newest deletions for everyone, if there are any. It is for
+// RepeatDeletions queues a delivery like template with a conversation's newest deletions for everyone, if there are any. It is for
 // an account that was recovered, whose backup may have their messages. Unless moderates is set, it has only those of own
 // messages.
-func (c *Conversations) RepeatDeletions(tx *store.Tx, delivery store.Delivery, conversation string, moderates bool) {
+func (c *Conversations) RepeatDeletions(tx *store.Tx, template store.Delivery, conversation string, moderates bool) {
 	author := &c.core.Me
 	if moderates {
 		author = nil
@@ -41,7 +41,7 @@ func (c *Conversations) RepeatDeletions(tx *store.Tx, delivery store.Delivery, c
 			d.Messages = append(d.Messages, Refs(Ref{ch.Author, ch.Message})...)
 		}
 	}
-	c.queueRepetition(tx, delivery, &bodyv1.Body{Kind: &bodyv1.Body_Deletion{Deletion: d}})
+	c.queueRepetition(tx, template, &bodyv1.Body{Kind: &bodyv1.Body_Deletion{Deletion: d}})
 }
 
 func (c *Conversations) queueRepetition(tx *store.Tx, delivery store.Delivery, body *bodyv1.Body) {

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/client/internal/profile"
-
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/ident"
 )

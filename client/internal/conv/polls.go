@@ -43,14 +43,14 @@ const (
 	maxRepeatedVotes    = 16
 )
 
-// RepeatVotes queues copies of delivery with this account's votes in an author's newest open polls, and reports whether there
+// RepeatVotes queues deliveries like template with this account's votes in an author's newest open polls, and reports whether there
 // are any. It is for an author that was recovered, whose result would omit the votes that it has missed. Each keeps its time
 // and ID, so that it cannot replace a later vote from another device.
-func (c *Conversations) RepeatVotes(tx *store.Tx, delivery store.Delivery, conversation string, author ident.AccountID) bool {
+func (c *Conversations) RepeatVotes(tx *store.Tx, template store.Delivery, conversation string, author ident.AccountID) bool {
 	// The transaction reports a failure.
 	rows, _ := tx.Messages(store.Query{Conversation: conversation, Sender: &author, Newest: true, Limit: maxSearchedMessages})
 	if c.core.Quiet(tx) { // the user has done nothing, so the time must not show that the device is online
-		delivery.Due = core.NextRound(c.core.NowMS())
+		template.Due = core.NextRound(c.core.NowMS())
 	}
 	repeated := 0
 	for _, m := range slices.Backward(rows) {
@@ -65,10 +65,10 @@ func (c *Conversations) RepeatVotes(tx *store.Tx, delivery store.Delivery, conve
 			continue
 		}
 		r := &bodyv1.Reaction{MessageId: m.ID[:], Author: author[:], Emoji: vote.Emoji, Remove: true}
-		repeat := delivery
-		repeat.Message, repeat.SentAt = vote.Change, vote.At
-		repeat.Body, _ = proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Reaction{Reaction: r}}) // the emoji is ASCII
-		tx.AddDelivery(&repeat)
+		delivery := template
+		delivery.Message, delivery.SentAt = vote.Change, vote.At
+		delivery.Body, _ = proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Reaction{Reaction: r}}) // the emoji is ASCII
+		tx.AddDelivery(&delivery)
 		repeated++
 		if repeated == maxRepeatedVotes {
 			break

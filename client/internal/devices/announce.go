@@ -25,10 +25,13 @@ func (c *Manager) scheduleAnnouncements() error {
 		for _, id := range c.people.Contacts(tx) {
 			metaUntold.For(id.String()).Set(tx, true)
 		}
-		fx.Then(c.Untold.Fire)
+		fx.Then(c.WakeAnnouncements)
 		return tx.Err()
 	})
 }
+
+// WakeAnnouncements fires Untold.
+func (c *Manager) WakeAnnouncements() { c.Untold.Fire() }
 
 // AnnounceRecovery calls greet to queue a message for each contact that has yet to be told of a recovery. It skips those
 // who have no day key, whose message would wait in the outbox for as long as they are away. Errors: Unavailable.

@@ -7,12 +7,11 @@ import (
 	"os"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/inbox"
-	"github.com/starling-swarm/starling/client/internal/profile"
-
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/inbox"
+	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/admission"

@@ -11,8 +11,6 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Keys in the store's table meta; the values are Unix milliseconds.
-
 // RotateIfDue starts the next generation when it is this device's turn or its slot key is old, and removes silent devices.
 func (c *Manager) RotateIfDue(ctx context.Context) error {
 	var was ident.Generation

@@ -7,13 +7,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/histories"
-	"github.com/starling-swarm/starling/client/internal/profile"
-
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/histories"
 	"github.com/starling-swarm/starling/client/internal/people"
+	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/admission"

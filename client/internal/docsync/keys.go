@@ -6,8 +6,8 @@ import "github.com/starling-swarm/starling/client/internal/store"
 const (
 	// MetaSnapshot is the ID of the newest known snapshot of the documents.
 	MetaSnapshot = store.BytesKey("snapshot")
-	// MetaSnapshotGen is the oldest generation whose data key decrypts that snapshot.
-	MetaSnapshotGen = store.NumberKey("snapshot_gen")
+	// metaSnapshotGen is the oldest generation whose data key decrypts that snapshot.
+	metaSnapshotGen = store.NumberKey("snapshot_gen")
 	// MetaMerged holds when each document was last merged, by its name.
 	MetaMerged = store.Prefix[store.TimeKey]("merged_")
 	// MetaMend is set while the documents must be fetched again, because the store has lost rows.

@@ -79,7 +79,7 @@ func (c *Syncer) LoadUpTo(ctx context.Context, root *account.Root, last envelope
 		c.core.Keys.Read(func(s *account.State) { oldest = s.VaultGen() })
 	}
 	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		MetaSnapshotGen.Set(tx, uint64(oldest))
+		metaSnapshotGen.Set(tx, uint64(oldest))
 		return nil
 	})
 }

@@ -33,7 +33,7 @@ func (c *Syncer) OfferRenewals(context.Context) error {
 func (c *Syncer) AllowRenewal() (ok bool, err error) {
 	err = c.core.View(func(tx *store.Tx) error {
 		renewing := c.core.RenewingDevices(tx)
-		stored := ident.Generation(max(MetaSnapshotGen.Get(tx), 1))
+		stored := ident.Generation(max(metaSnapshotGen.Get(tx), 1))
 		c.core.Keys.Read(func(s *account.State) { ok = stored >= s.VaultGen() && len(renewing) == len(s.Devices()) })
 		return tx.Err()
 	})

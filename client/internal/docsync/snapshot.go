@@ -36,7 +36,7 @@ func (c *Syncer) SnapshotIfDue(ctx context.Context) error {
 	c.core.Keys.Read(func(s *account.State) { vaultGen = s.VaultGen() })
 	err := c.core.View(func(tx *store.Tx) error {
 		n, size = tx.CountDeltas()
-		gen = ident.Generation(MetaSnapshotGen.Get(tx))
+		gen = ident.Generation(metaSnapshotGen.Get(tx))
 		return nil
 	})
 	if err != nil || n < c.core.Tunables.SnapshotDeltas && size < c.core.Tunables.SnapshotBytes &&
@@ -45,7 +45,7 @@ func (c *Syncer) SnapshotIfDue(ctx context.Context) error {
 	}
 	if max(gen, 1) < vaultGen {
 		// The snapshot must replace every delta under the old key, unless another device's has done so.
-		if err := c.in.Sync(ctx); err != nil || core.Load(c.core, MetaSnapshotGen.Get) >= uint64(vaultGen) {
+		if err := c.in.Sync(ctx); err != nil || core.Load(c.core, metaSnapshotGen.Get) >= uint64(vaultGen) {
 			return err
 		}
 	}
@@ -153,7 +153,7 @@ func (c *Syncer) writeSnapshot(ctx context.Context) error {
 			tx.DropDelta(d.Seq)
 		}
 		MetaSnapshot.Set(tx, m.ID[:])
-		MetaSnapshotGen.Set(tx, uint64(vaultGen))
+		metaSnapshotGen.Set(tx, uint64(vaultGen))
 		return nil
 	})
 	if err != nil {
@@ -331,7 +331,7 @@ func (c *Syncer) mergeParts(ctx context.Context, root *account.Root, m *devicesy
 		MetaSnapshot.Set(tx, m.ID[:])
 		tx.DropDeltas(min(m.UpTo, e.Seq))
 		if oldest != math.MaxUint32 {
-			MetaSnapshotGen.Advance(tx, uint64(oldest)) // another device wrote it under the newer data key
+			metaSnapshotGen.Advance(tx, uint64(oldest)) // another device wrote it under the newer data key
 		}
 		return nil
 	})

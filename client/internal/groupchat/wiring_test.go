@@ -17,7 +17,7 @@ import (
 )
 
 // wire does for a device what client/wiring.go does for the client, which these tests cannot import. The hooks that lead to
-// other packages do nothing.
+// other packages do nothing, and those for files and further devices are nil.
 func (d *device) wire(convs *conv.Conversations) {
 	k, in, out := d.core, d.inbox, d.outbox
 	k.Hooks = core.Hooks{
@@ -44,9 +44,12 @@ func (d *device) wire(convs *conv.Conversations) {
 			{Body: (*bodyv1.Body_GroupInvitation)(nil), Apply: d.HandleInvitation, Summarize: SummarizeInvitation},
 			{Body: (*bodyv1.Body_GroupReturn)(nil), Apply: d.ApplyRejoin},
 			{Body: (*bodyv1.Body_RequestResponse)(nil), Apply: inbox.Ignore},
+			{Body: (*bodyv1.Body_Draft)(nil), Apply: inbox.Ignore},
+			{Body: (*bodyv1.Body_Notice)(nil), Apply: inbox.Ignore},
 		},
 		Copies: map[account.CopyKind]inbox.CopyHandler{
 			account.CopyGroup:    d.ApplyOwnCopy,
+			account.CopyDraft:    convs.ApplyDraft,
 			account.CopyAnnounce: k.ApplyAnnouncement,
 			account.CopyFence:    k.ApplyFenceNotice,
 			account.CopyJournal:  k.ApplyJournalCopy,
@@ -73,6 +76,9 @@ func (d *device) wire(convs *conv.Conversations) {
 			store.DeliveryAnnounce:  own,
 			store.DeliveryJournal:   {Try: out.DeliverOwn, TryAll: out.DeliverJournal, Namespace: envelope.Sync},
 			store.DeliveryGroupCopy: {Try: out.DeliverOwn, Done: d.CopyStored, Namespace: envelope.Sync},
+			store.DeliveryFetched:   own,
+			store.DeliveryCall:      own,
+			store.DeliverySummary:   {Try: out.DeliverOwn},
 			store.DeliveryDraft:     {Try: out.DeliverOwn},
 		},
 		HiddenFailure:  d.InvitationLost,

@@ -48,7 +48,7 @@ func PackNames(tx *store.Tx) (records []byte) {
 // ImportLasting merges the output of PackLasting or PackNames. Later calls must bring older messages.
 func (c *Histories) ImportLasting(tx *store.Tx, fx *core.Effects, records []byte) error {
 	im := importer{c: c, tx: tx, fx: fx, backup: true}
-	if err := im.run(tx, records); err != nil {
+	if err := im.run(records); err != nil {
 		return err
 	}
 	if im.changed && im.unsent.Message != (ident.MessageID{}) { // release 0.5 backs up queued messages: see failOrphans
@@ -101,9 +101,9 @@ func (c *Histories) ConfirmRestored(tx *store.Tx, fx *core.Effects) error {
 }
 
 // addFromBackup adds a message of a backup. One that is newer than this device counts as missed.
-func (im *importer) addFromBackup(tx *store.Tx, m *store.Message) bool {
+func (im *importer) addFromBackup(m *store.Message) bool {
 	if at := max(m.SentAt, m.StoredAt); at >= im.c.core.AddedAt() && at >= history.WindowStart(unixms.Of(im.fx.Now)) {
-		return im.addMissed(tx, m)
+		return im.addMissed(m)
 	}
 	im.markRequest(m)
 	m.Seq = im.tx.HistoryFloor()

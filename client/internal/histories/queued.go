@@ -33,7 +33,7 @@ func (c *Histories) QueuedRecords(id ident.MessageID) (records []byte, err error
 // ApplyQueued shows a message that another device is sending.
 func (c *Histories) ApplyQueued(tx *store.Tx, fx *core.Effects, records []byte, storedAt unixms.Time) error {
 	im := importer{c: c, tx: tx, fx: fx, storedAt: max(storedAt, 1)}
-	return im.run(tx, records)
+	return im.run(records)
 }
 
 // orphans returns the messages that were queued on a device that has left the account.

@@ -231,7 +231,7 @@ func (r *receiving) applyChunk(ctx context.Context, e envelope.Envelope) error {
 		if r.m.Repair {
 			im.storedAt = h.ToldAt
 		}
-		if err := im.run(tx, records); err != nil {
+		if err := im.run(records); err != nil {
 			return err
 		}
 		if r.m.Repair && im.changed { // a third device may lack the same records

@@ -37,7 +37,7 @@ type importer struct {
 }
 
 // run applies the records. Errors: those of the store.
-func (im *importer) run(tx *store.Tx, records []byte) error {
+func (im *importer) run(records []byte) error {
 	var failed error
 	err := history.Read(records, func(rec history.Record) {
 		switch rec := rec.(type) {
@@ -45,7 +45,7 @@ func (im *importer) run(tx *store.Tx, records []byte) error {
 			im.unsent = *rec
 		case *history.Message:
 			im.messages++
-			im.message(tx, rec)
+			im.message(rec)
 		case *history.Person:
 			failed = errors.Join(failed, im.person(rec))
 		case *history.Change:
@@ -76,7 +76,7 @@ func (im *importer) capped(at unixms.Time) unixms.Time {
 	return content.Capped(at, im.storedAt)
 }
 
-func (im *importer) message(tx *store.Tx, rec *history.Message) {
+func (im *importer) message(rec *history.Message) {
 	if rec.State > uint8(store.StateFailed) {
 		return
 	}
@@ -96,11 +96,11 @@ func (im *importer) message(tx *store.Tx, rec *history.Message) {
 	var added bool
 	switch {
 	case im.backup:
-		added = im.addFromBackup(tx, &m)
+		added = im.addFromBackup(&m)
 	case im.isHistory():
 		added = im.addEarlier(&m, rec.Order)
 	default:
-		added = im.addMissed(tx, &m)
+		added = im.addMissed(&m)
 	}
 	if added {
 		im.changed = true
@@ -155,7 +155,7 @@ func (im *importer) addEarlier(m *store.Message, order uint64) bool {
 }
 
 // addMissed adds a message that this device has missed, and announces it unless it is older than the device.
-func (im *importer) addMissed(tx *store.Tx, m *store.Message) bool {
+func (im *importer) addMissed(m *store.Message) bool {
 	c, now := im.c, unixms.Of(im.fx.Now)
 	at := max(m.SentAt, m.StoredAt)
 	if at < history.WindowStart(now) { // its deletion may be forgotten
@@ -173,7 +173,7 @@ func (im *importer) addMissed(tx *store.Tx, m *store.Message) bool {
 		c.convs.ConversationChanged(im.fx, m.Conversation)
 		return im.tx.InsertHistory(m)
 	}
-	quiet := m.Notice || m.Request && !c.core.Setting(tx, devicesync.SettingRequests)
+	quiet := m.Notice || m.Request && !c.core.Setting(im.tx, devicesync.SettingRequests)
 	m.ReceivedAt, m.HandedOut = now, quiet || m.Mine || m.Deleted
 	if !im.tx.AddMessage(m) {
 		return false

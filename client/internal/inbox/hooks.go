@@ -21,7 +21,7 @@ type Hooks struct {
 	Delta func(tx *store.Tx, fx *core.Effects, delta []byte, e envelope.Envelope) error
 	// LinkRequest applies a request to join from a device that has proved knowledge of the recovery phrase.
 	LinkRequest func(*store.Tx, *core.Effects, *account.LinkRequest)
-	// Profile sees every verified message with a profile, before the handler of its kind.
+	// Profile sees a verified message with a profile before the Apply of its kind, unless it is a replay or its sender is blocked.
 	Profile MailHandler
 	// Expected is asked about a stranger's unverified mail, inside a transaction, until one answers true.
 	Expected []Expectation
@@ -32,7 +32,7 @@ type Hooks struct {
 	Accepted func(*store.Tx, *core.Effects, ident.PeerKey)
 	// Missing runs inside the transaction of a receipt that reports messages as missing.
 	Missing func(*store.Tx, *core.Effects, ident.AccountID, []ident.MessageID)
-	// Filling runs after each transaction that leaves Inbox.Filling true.
+	// Filling runs after a transaction that has applied mail, if Inbox.Filling is true.
 	Filling func()
 	// ReadAhead applies the current documents before mail that is older than their changes. It runs outside a transaction.
 	ReadAhead func(context.Context) error

@@ -191,7 +191,7 @@ func (n *Names) change(name username.Name, f func(*Holding)) (h Holding, err err
 			if err := n.show(tx, ""); err != nil {
 				return err
 			}
-			return n.Hooks.NameLost(tx, fx)
+			return n.Hooks.NameGivenUp(tx, fx)
 		}
 		return n.core.SaveDocuments(tx)
 	})
