@@ -27,7 +27,7 @@ var sabotages = []sabotage{
 	{"delivered is read", "client/internal/conv/receipts.go", "unixms.Of(fx.Now), store.ChangeDelivered",
 		"unixms.Of(fx.Now), store.ChangeRead", "unread", "false-read"},
 	{"everything is read", "client/internal/conv/messages.go",
-		"envelope.Seq(c.core.Docs.Number(devicesync.ConvReadUpTo, subject))", "envelope.Seq(math.MaxInt64)",
+		"envelope.Seq(c.core.Docs(tx).Number(devicesync.ConvReadUpTo, subject))", "envelope.Seq(math.MaxInt64)",
 		"unread", "false-unread-count"},
 }
 
