@@ -69,7 +69,7 @@ func declaredKeys(t *testing.T) (keys []metaKey) {
 }
 
 func TestMetaKeysAreDeclaredOnce(t *testing.T) {
-	// These lie under another key's prefix. Nothing lists that family, and none of its suffixes begins like them.
+	// These keys begin with another key's prefix. That is safe, because the prefix is never scanned and its suffixes are hex.
 	nested := map[string]string{"invited_to_": "invited_"}
 	declared := declaredKeys(t)
 	keys := slices.Concat(declared, retiredKeys)

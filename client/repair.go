@@ -23,7 +23,7 @@ type Repaired = core.Repaired
 // Errors: NotFound (no profile), an error for which IsBusy or IsDiskFull is true, *Locked, Internal.
 func Repair(dir, password string) (Repaired, error) { return repair.Profile(dir, password) }
 
-// Mend completes a [Repair]: it downloads the contacts, settings, conversation list and group list again, in place of those that
-// the damaged store has lost. It returns at once if no repair is unfinished. Run does the same in the background, so call Mend
-// only to wait for the result. It needs Run. Errors: Unavailable, ctx's.
+// Mend completes a [Repair] by downloading the contacts, settings, conversation list and group list again. It returns at once
+// if no repair is pending. Run does the same in the background, so call Mend only to wait for the result. It needs Run.
+// Errors: Unavailable, ctx's.
 func (c *Client) Mend(ctx context.Context) error { return c.docs.Mend(ctx) }

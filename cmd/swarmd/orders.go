@@ -183,7 +183,7 @@ func (v *orderVerb) printPlan(cmd *cobra.Command, s *node.Status, verb cluster.V
 
 func nameOf(s *node.Status, id string) string { return s.NodeByID(id).Title() }
 
-// replacedWithin is how long a signer that leaves may wait for another node to sign in its place.
+// replacedWithin is how long to wait for a departing signer to be replaced.
 const replacedWithin = 30 * time.Second
 
 // follow shows how replicas leave a node, until none is there or they cannot go on by themselves.

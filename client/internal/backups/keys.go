@@ -4,7 +4,7 @@ import "github.com/starling-swarm/starling/client/internal/store"
 
 // The package's keys in the store's table meta.
 const (
-	// metaBackup is what is known of the history backup.
+	// metaBackup is this device's state of the history backup.
 	metaBackup = store.JSONKey[state]("backup")
 	// metaBackupPage holds the pages of its catalog, by pageName.
 	metaBackupPage = store.Prefix[store.BytesKey]("backup/page/")

@@ -14,9 +14,9 @@ const (
 	MetaFetchedBy = store.Prefix[store.TimeKey]("fetched/")
 	// metaWarned holds when the user was warned about each silent device.
 	metaWarned = store.Prefix[store.TimeKey]("silent/")
-	// metaCollectUpTo is how far all devices had fetched at metaCollectAfter.
+	// metaCollectUpTo is the oldest fetch time among the devices, as recorded at metaCollectAfter.
 	metaCollectUpTo = store.TimeKey("collect/up_to")
-	// metaCollectAfter is when metaCollectUpTo was noted.
+	// metaCollectAfter is when metaCollectUpTo was recorded.
 	metaCollectAfter = store.TimeKey("collect/after")
 	// metaSlotKeyReused is the time of the first generation that the kept slot key opens.
 	metaSlotKeyReused = store.TimeKey("slot_key_reused")
@@ -26,7 +26,7 @@ const (
 	metaRoomTold = store.FlagKey("room_told")
 	// metaSpent is the time up to which the own inbox was emptied.
 	metaSpent = store.TimeKey("spent")
-	// metaUntold is set for each contact who has yet to be told of a recovery.
+	// metaUntold is set for each contact with a pending notification of a recovery.
 	metaUntold = store.Prefix[store.FlagKey]("untold/")
 	// metaAudit describes a removal that is under way.
 	metaAudit = store.JSONKey[audit]("review/audit")
@@ -38,6 +38,6 @@ const (
 	metaKeeper = store.BytesKey("keeper")
 	// metaReclaim is the last signed admission.Reclaim.
 	metaReclaim = store.BytesKey("reclaim")
-	// metaListed is what the cluster was last told of the account's devices.
+	// metaListed identifies the device list that was last published to the cluster.
 	metaListed = store.BytesKey("listed")
 )

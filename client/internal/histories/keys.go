@@ -8,6 +8,6 @@ const (
 	MetaTellRecovered = store.FlagKey("tell_recovered")
 	// metaSummary says when this device last sent a summary, and when it sends the next.
 	metaSummary = store.JSONKey[schedule]("summary")
-	// metaSibling holds what is known of each other device's records. Losing either only causes a comparison.
+	// metaSibling holds the reconciliation state of each other device. Losing either only causes a comparison.
 	metaSibling = store.Prefix[store.JSONKey[sibling]]("sibling/")
 )
