@@ -3,6 +3,7 @@ package client_test
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -165,6 +166,65 @@ func TestContestIsFoundBesideTheCertificates(t *testing.T) {
 			t.Errorf("message to a contested account: got %+v, %v, want queued", r, err)
 		}
 	})
+}
+
+func TestFurtherRecoveriesHideNoContest(t *testing.T) {
+	testenv.Extended(t)
+	// The thief recovers (r), Bob reads the account's certificates (b), and Alice contests (c).
+	for _, steps := range []string{"rrc", "rcr", "rbrbc", "rbrbrcr"} {
+		for _, nodes := range []string{"old", "current"} {
+			t.Run(steps+" on "+nodes+" nodes", func(t *testing.T) {
+				inFakeTime(t, func(t *testing.T, m mailboxes) {
+					if nodes == "current" {
+						must(t, m.SetLimit("keep-days", 14))
+					}
+					alice, words := create(t, m, "Alice")
+					bob, _ := create(t, m, "Bob")
+					carol, _ := create(t, m, "Carol")
+					_, err := carol.AddContact(patient(t), alice.id(), "ally") // Alice does not know her
+					must(t, err)
+					bob.send(t, alice.id(), "hello")
+					alice.message(t, "hello")
+					alice.send(t, bob.id(), "hi")
+					bob.message(t, "hi")
+					bob.stop()
+					var thief *device
+					for _, step := range steps {
+						switch step {
+						case 'r':
+							thief = recovered(t, m, words, "thief")
+						case 'b':
+							bob = bob.reopen(t)
+							_, err := bob.Contact(alice.id()).Safety(patient(t))
+							must(t, err)
+							bob.stop()
+						case 'c':
+							r, err := alice.Contest(patient(t))
+							if err != nil || r.Told != 1 || (nodes == "current" && !r.Recorded) {
+								t.Fatalf("contest: got %+v, %v, want it recorded and Bob told", r, err)
+							}
+						}
+						time.Sleep(time.Minute)
+					}
+					writers := []*device{bob.reopen(t)}
+					must(t, writers[0].SyncToHeads(patient(t)))
+					if nodes == "current" {
+						writers = append(writers, carol)
+					}
+					for _, d := range writers {
+						if _, err := d.Send(patient(t), alice.id(), client.Outgoing{Text: "4711"}); !errors.Is(err, fault.Denied) {
+							must(t, err)
+						}
+						time.Sleep(time.Minute)
+						if !contactOf(t, d, alice.id()).Contested {
+							t.Errorf("%s is not warned", d.Account().Name)
+						}
+					}
+					wantTexts(t, thief)
+				})
+			})
+		}
+	}
 }
 
 // TestExpelledThiefIsOut: a device was stolen, and the phrase outranks whoever holds it.

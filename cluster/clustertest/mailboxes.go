@@ -291,6 +291,7 @@ func (m *Mailboxes) SetLimit(name string, value uint64) error {
 	config.Stamp, config.Number, config.QuotaBytes = stamp(), config.Number+1, dir.MailboxBytes()
 	config.MemoryDays, config.IdleYears = uint16(dir.MemoryDays()), uint8(dir.Params.IdleYears())
 	config.Files = statemachine.FileLimitsOf(&dir)
+	config.Contests = true
 	config.Names, config.NameStampBits = dir.Params.Names(), dir.Params.NameStampBits()
 	m.state.Apply(statemachine.EncodeCommand(&config))
 	return nil

@@ -75,6 +75,21 @@ func (k *Contest) Against(chain, before *Chain) bool {
 	return c.Prev == k.By.Hash() || before != nil && before.Holds(k.By)
 }
 
+// AgainstLog reports whether the contest applies to any recovery in an account's log: further recoveries do not end it. It
+// must be signed by the generation that the recovery ended, or as Against requires.
+func (k *Contest) AgainstLog(log Log, before *Chain) bool {
+	for i, chain := range log {
+		if k.Against(chain, before) {
+			return true
+		}
+		// The recovery may name a false predecessor.
+		if i > 0 && log[i-1].Head().Hash() == k.By.Hash() && k.Against(chain, log[i-1]) {
+			return true
+		}
+	}
+	return false
+}
+
 // Contestable returns the recovery that excluded this device, or false if there is none.
 func (s *State) Contestable() (*Cert, bool) {
 	if s.gen == nil || !s.revoked || s.Deleted() {
@@ -116,14 +131,23 @@ func (s *State) Contest(rng io.Reader, now time.Time) (*Contest, *envelope.Reque
 	if err != nil {
 		return nil, nil, err
 	}
-	key := GroupKey(c.G)
+	request, err := s.contestRequest(rng, k, GroupKey(c.G))
+	return k, request, err
+}
+
+// ContestAgain returns another request that stores the result of Contest, for when a further recovery has preceded the
+// first. It needs protocol 7, and earlier releases do not read it. Errors: those of rng.
+func (s *State) ContestAgain(rng io.Reader, k *Contest) (*envelope.Request, error) {
+	return s.contestRequest(rng, k, envelope.ContestKey(s.gen.auth.Public()))
+}
+
+func (s *State) contestRequest(rng io.Reader, k *Contest, key [envelope.KeySize]byte) (*envelope.Request, error) {
 	body, err := wrapRecord(rng, s.account, envelope.Contest, key, k.raw)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	put := envelope.Store{Namespace: envelope.Contest, Key: key, TTL: ContestTTL, Body: body}
-	return k, &envelope.Request{Mailbox: s.mailbox, Authority: s.gen.auth.Public(),
-		Ops: []envelope.Op{put}}, nil
+	return &envelope.Request{Mailbox: s.mailbox, Authority: s.gen.auth.Public(), Ops: []envelope.Op{put}}, nil
 }
 
 // OpenContest unwraps an envelope of the contest namespace. Errors: Corrupt.
@@ -136,8 +160,8 @@ func OpenContest(id ident.AccountID, e envelope.Envelope) (*Contest, error) {
 	if err != nil {
 		return nil, err
 	}
-	if k.Account != id || GroupKey(k.G) != e.Key {
-		return nil, fault.New(fault.Corrupt, "read contest", "belongs to another account or generation")
+	if k.Account != id {
+		return nil, fault.New(fault.Corrupt, "read contest", "belongs to another account")
 	}
 	return k, nil
 }

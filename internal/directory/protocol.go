@@ -64,6 +64,7 @@ const (
 	// Release 0.7.
 	ExpiredProtocol Protocol = 7 // the directory lists the periods whose files an admin has deleted
 	NoRoomProtocol  Protocol = 7 // signers report nodes that have no room for a replica
+	ContestProtocol Protocol = 7 // further recoveries neither prevent nor displace a contest
 )
 
 // protocolGroup is a number that no Raft group has. A node announces its protocol as the entry of

@@ -148,3 +148,6 @@ func RulesOf(ns Namespace) (Rules, bool) {
 	r, ok := rules[ns]
 	return r, ok
 }
+
+// ContestKey returns the key under which only a former authority can store its contest, from protocol 7 on.
+func ContestKey(authority [32]byte) [KeySize]byte { return [KeySize]byte(authority[:]) }

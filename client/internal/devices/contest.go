@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -23,33 +24,57 @@ import (
 // recentFor is the maximum age of a conversation whose peer is notified of a contest.
 const recentFor = 90 * 24 * time.Hour
 
-// isRecorded reports whether the own mailbox holds a contest of the recovery.
-func (c *Manager) isRecorded(ctx context.Context, g ident.Generation) bool {
-	found, err := c.people.ReadContest(ctx, core.PurposeInbox, c.core.Me, c.core.Mailbox, g)
-	return err == nil && found != nil
+// ownContests returns the contests in the own mailbox that apply to a recovery of the account.
+func (c *Manager) ownContests(ctx context.Context) ([]people.ContestFound, error) {
+	var chain *account.Chain
+	c.core.Keys.Read(func(s *account.State) { chain, _ = s.Chain() })
+	if chain == nil || chain.First().Kind != account.CertRecover {
+		return nil, nil
+	}
+	found, err := c.people.ReadContests(ctx, core.PurposeInbox, c.core.Me, c.core.Mailbox)
+	if err != nil {
+		return nil, err
+	}
+	return c.people.Upheld(ctx, core.PurposeInbox, c.core.Mailbox, chain, nil, found)
 }
 
-// CheckOwnContest alerts the user if a device that the recovery excluded has contested it, because contacts
+// CheckOwnContest alerts the user if a device that a recovery excluded has contested it, because contacts
 // then stop writing.
 func (c *Manager) CheckOwnContest(ctx context.Context) error {
-	var first *account.Cert
-	c.core.Keys.Read(func(s *account.State) {
-		if chain, ok := s.Chain(); ok {
-			first = chain.Certs()[0]
-		}
-	})
-	if first == nil || first.Kind != account.CertRecover {
-		return nil
-	}
-	k, err := c.people.ReadContest(ctx, core.PurposeInbox, c.core.Me, c.core.Mailbox, first.G)
-	if err != nil || k == nil {
+	found, err := c.ownContests(ctx)
+	if err != nil || len(found) == 0 {
 		return err
 	}
-	e := store.DeviceEvent{Kind: "contested", At: k.At}
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		core.NoteDevice(tx, fx, e)
+		for _, k := range found {
+			core.NoteDevice(tx, fx, store.DeviceEvent{Kind: "contested", At: k.At})
+		}
 		return nil
 	})
+}
+
+// recordContest stores k in the own mailbox, and reports whether that has a contest of the recovery now.
+func (c *Manager) recordContest(ctx context.Context, k *account.Contest, request *envelope.Request,
+	key core.Authority) (recorded bool, err error) {
+	if _, _, err = c.core.Request(ctx, core.PurposeInbox, request, key); !core.Superseded(err) {
+		return err == nil, err
+	}
+	// This or another excluded device has contested already, or the account was recovered again.
+	found, err := c.ownContests(ctx)
+	if err != nil {
+		return false, err
+	}
+	if slices.ContainsFunc(found, func(stored people.ContestFound) bool { return stored.Cert == k.Cert }) {
+		return true, nil
+	}
+	c.core.Keys.Read(func(s *account.State) { request, err = s.ContestAgain(rand.Reader, k) })
+	if err != nil {
+		return false, err
+	}
+	if _, _, err = c.core.Request(ctx, core.PurposeInbox, request, key); core.Superseded(err) {
+		return false, nil // nodes before protocol 7
+	}
+	return err == nil, err
 }
 
 // noteContested records on this device that the own account's recovery was contested.
@@ -133,14 +158,7 @@ func (c *Manager) HandleContest(tx *store.Tx, fx *core.Effects, in *inbox.Mail) 
 	if err != nil || p.Certs == nil {
 		return err
 	}
-	if cert, ok := p.Certs.Cert(k.G); !ok || cert.Hash() != k.Cert {
-		// The recovery itself is not known yet. Reading the account's certificates brings contest and
-		// recovery at once.
-		tx.AddCertRefresh(store.CertRefresh{Account: in.Sender, Contest: k.Bytes(), StoredAt: storedAt})
-		c.Hooks.UpkeepDue()
-		return tx.Err()
-	}
-	c.people.Contest(tx, fx, &p, people.ContestFound{Contest: k, StoredAt: storedAt})
+	c.people.LearnContest(tx, fx, &p, people.ContestFound{Contest: k, StoredAt: storedAt})
 	return tx.Err()
 }
 
@@ -170,15 +188,7 @@ func (c *Manager) Contest(ctx context.Context) (out ContestResult, err error) {
 	if err != nil {
 		return out, err
 	}
-	_, _, err = c.core.Request(ctx, core.PurposeInbox, req, key)
-	switch {
-	case err == nil:
-		out.Recorded = true
-	case core.Superseded(err):
-		// The single entry is used up, by this or another excluded device, or the account was recovered
-		// twice.
-		out.Recorded = c.isRecorded(ctx, k.G)
-	default:
+	if out.Recorded, err = c.recordContest(ctx, k, req, key); err != nil {
 		return out, err
 	}
 	if err := c.noteContested(c.core.NowMS()); err != nil {

@@ -54,6 +54,11 @@ func (o *Outbox) checkSendable(ctx context.Context, delivery store.Delivery) (bo
 		held, err := o.holdForFiles(delivery)
 		return !held && err == nil, err
 	}
+	if delivery.Peer[0] == ident.AccountType {
+		if err := o.people.DecideContest(ctx, ident.AccountID(delivery.Peer)); err != nil {
+			return false, o.markDelayed(delivery, err)
+		}
+	}
 	var blocked, contested, deleted, gone bool
 	err := o.core.View(func(tx *store.Tx) error {
 		if delivery.Peer[0] == ident.AccountType {

@@ -1,8 +1,10 @@
 package people
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -14,39 +16,64 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// ReadContest returns the contest of generation g from an account's mailbox, or nil if there is none.
-func (c *People) ReadContest(ctx context.Context, purpose string, id ident.AccountID, mailbox ident.MailboxID,
-	g ident.Generation) (*ContestFound, error) {
-	r := &envelope.Request{Mailbox: mailbox,
-		Ops: []envelope.Op{envelope.RetrieveKey{Namespace: envelope.Contest, Key: account.GroupKey(g)}}}
-	resp, _, err := c.core.Request(ctx, purpose, r, nil)
-	if errors.Is(err, fault.NotFound) || err == nil && len(resp.Results[0].Envelopes) == 0 {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	e := resp.Results[0].Envelopes[0]
-	k, err := account.OpenContest(id, e)
-	if err != nil {
-		return nil, nil //nolint:nilerr // an invalid contest is ignored
-	}
-	return &ContestFound{k, e.StoredAt}, nil
-}
-
+// A ContestFound is a contest with the time at which the nodes stored it.
 type ContestFound struct {
 	*account.Contest
 	StoredAt unixms.Time
 }
 
-// Contest marks an account as contested if k is valid against its certificates.
-func (c *People) Contest(tx *store.Tx, fx *core.Effects, p *Person, k ContestFound) {
-	var before *account.Chain
-	if len(p.Before) > 0 {
-		before, _ = account.UnmarshalChain(p.Before)
+// ReadContests returns the contests in an account's mailbox. They need not apply to it.
+func (c *People) ReadContests(ctx context.Context, purpose string, id ident.AccountID,
+	mailbox ident.MailboxID) (found []ContestFound, err error) {
+	stored, _, err := c.core.ReadAll(ctx, core.Range{Purpose: purpose, Mailbox: mailbox,
+		Namespaces: []envelope.Namespace{envelope.Contest}})
+	if errors.Is(err, fault.NotFound) {
+		return nil, nil
 	}
-	if !k.Against(p.Certs, before) ||
-		!tx.AddPeerEvent(p.Account, store.PeerEvent{Kind: "contested", G: k.G, At: k.At}) {
+	for _, e := range stored {
+		if k, err := account.OpenContest(id, e); err == nil {
+			found = append(found, ContestFound{k, e.StoredAt})
+		}
+	}
+	return found, err
+}
+
+// Upheld returns the contests that apply to an account whose chain is certs. before is the chain that was pinned before that,
+// or nil. If these two do not prove a contest, it reads the account's whole log.
+func (c *People) Upheld(ctx context.Context, purpose string, mailbox ident.MailboxID, certs, before *account.Chain,
+	contests []ContestFound) ([]ContestFound, error) {
+	log := account.Log{certs}
+	refuted := func(k ContestFound) bool { return !k.Against(certs, before) && !k.AgainstLog(log, before) }
+	if slices.ContainsFunc(contests, refuted) {
+		logged, _, err := c.core.ReadAll(ctx, core.Range{Purpose: purpose, Mailbox: mailbox,
+			Namespaces: []envelope.Namespace{envelope.Certs}})
+		if err != nil && !core.IsGone(err) {
+			return nil, err
+		}
+		log, _ = account.Log{}.Follow(certs.Account(), account.OpenCerts(certs.Account(), logged))
+	}
+	return slices.DeleteFunc(contests, refuted), nil
+}
+
+// chainBefore returns the chain that was pinned before p's last recovery, or nil.
+func (p *Person) chainBefore() *account.Chain {
+	before, _ := account.UnmarshalChain(p.Before)
+	return before
+}
+
+// LearnContest applies a contest that came as mail. If p's known certificates do not prove it, RefreshCerts decides.
+func (c *People) LearnContest(tx *store.Tx, fx *core.Effects, p *Person, k ContestFound) {
+	if k.Against(p.Certs, p.chainBefore()) {
+		c.markContested(tx, fx, p, k)
+		return
+	}
+	tx.AddCertRefresh(store.CertRefresh{Account: p.Account, Contest: k.Bytes(), StoredAt: k.StoredAt})
+	fx.Then(c.Hooks.RefreshDue)
+}
+
+// markContested records a contest that applies to p.
+func (c *People) markContested(tx *store.Tx, fx *core.Effects, p *Person, k ContestFound) {
+	if !tx.AddPeerEvent(p.Account, store.PeerEvent{Kind: "contested", G: k.G, At: k.At}) {
 		return
 	}
 	p.ContestedAt = max(p.ContestedAt, k.StoredAt)
@@ -70,42 +97,81 @@ func (c *People) RefreshCerts(ctx context.Context) error {
 		return err
 	}
 	for _, l := range looks {
-		if err := c.FetchCurrent(ctx, l.Account); err != nil && !core.IsGone(err) {
-			return err
-		}
-		err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-			tx.DropCertRefresh(l.Account)
-			p, err := c.Get(tx, l.Account)
-			if err != nil || l.Contest == nil {
-				return err
-			}
-			if k, err := account.DecodeContest(l.Contest); err == nil {
-				c.Contest(tx, fx, &p, ContestFound{k, l.StoredAt})
-			}
-			return nil
-		})
-		if err != nil {
+		if err := c.refresh(ctx, l); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// lookForContest checks whether an account's recovery is contested. Call it after fetching the certificates.
-func (c *People) lookForContest(ctx context.Context, id ident.AccountID) error {
-	p, err := c.Lookup(id)
-	if err != nil || p.Certs == nil || p.Certs.Certs()[0].Kind != account.CertRecover {
+// DecideContest is RefreshCerts for one account, if a contest of it is pending. Call it before writing to the account.
+func (c *People) DecideContest(ctx context.Context, id ident.AccountID) error {
+	var pending store.CertRefresh
+	err := c.core.View(func(tx *store.Tx) error {
+		pending = tx.CertRefresh(id)
+		return tx.Err()
+	})
+	if err != nil || pending.Contest == nil {
 		return err
 	}
-	k, err := c.ReadContest(ctx, core.PurposeFetch, id, p.Mailbox(), p.Certs.Certs()[0].G)
-	if err != nil || k == nil {
+	return c.refresh(ctx, pending)
+}
+
+func (c *People) refresh(ctx context.Context, l store.CertRefresh) error {
+	if err := c.FetchCurrent(ctx, l.Account); err != nil && !core.IsGone(err) {
+		return err
+	}
+	if k, err := account.DecodeContest(l.Contest); err == nil {
+		if err := c.applyContests(ctx, l.Account, []ContestFound{{k, l.StoredAt}}); err != nil {
+			return err
+		}
+	}
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		if bytes.Equal(tx.CertRefresh(l.Account).Contest, l.Contest) { // otherwise one has arrived meanwhile
+			tx.DropCertRefresh(l.Account)
+		}
+		return tx.Err()
+	})
+}
+
+// lookForContest checks whether a recovery of an account is contested. Call it after fetching the certificates.
+func (c *People) lookForContest(ctx context.Context, id ident.AccountID) error {
+	p, err := c.Lookup(id)
+	if err != nil || p.Certs == nil || p.Certs.First().Kind != account.CertRecover {
+		return err
+	}
+	found, err := c.ReadContests(ctx, core.PurposeFetch, id, p.Mailbox())
+	if err != nil || len(found) == 0 {
+		return err
+	}
+	return c.applyContests(ctx, id, found)
+}
+
+// applyContests marks an account as contested if one of the contests is new, and applies to it.
+func (c *People) applyContests(ctx context.Context, id ident.AccountID, contests []ContestFound) error {
+	var p Person
+	err := c.core.View(func(tx *store.Tx) (err error) {
+		for _, e := range tx.PeerEvents(id) {
+			contests = slices.DeleteFunc(contests, func(k ContestFound) bool { return e.Kind == "contested" && e.G == k.G })
+		}
+		p, err = c.Get(tx, id)
+		return err
+	})
+	if err != nil || p.Certs == nil {
+		return err
+	}
+	contests, err = c.Upheld(ctx, core.PurposeFetch, p.Mailbox(), p.Certs, p.chainBefore(), contests)
+	if err != nil || len(contests) == 0 {
 		return err
 	}
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		p, err := c.Get(tx, id)
-		if err == nil && p.Certs != nil {
-			c.Contest(tx, fx, &p, *k)
+		if err != nil {
+			return err
 		}
-		return err
+		for _, k := range contests {
+			c.markContested(tx, fx, &p, k)
+		}
+		return tx.Err()
 	})
 }

@@ -175,8 +175,18 @@ func (tx *Tx) AddCertRefresh(l CertRefresh) {
 }
 
 // CertRefreshes returns all pending certificate refreshes.
-func (tx *Tx) CertRefreshes() (out []CertRefresh) {
-	tx.Query("SELECT account, contest, stored_at FROM looks ORDER BY account", nil,
+func (tx *Tx) CertRefreshes() []CertRefresh { return tx.certRefreshes("ORDER BY account") }
+
+// CertRefresh returns an account's pending certificate refresh, or zero.
+func (tx *Tx) CertRefresh(a ident.AccountID) CertRefresh {
+	if found := tx.certRefreshes("WHERE account = ?", a[:]); len(found) > 0 {
+		return found[0]
+	}
+	return CertRefresh{}
+}
+
+func (tx *Tx) certRefreshes(clause string, args ...any) (out []CertRefresh) {
+	tx.Query("SELECT account, contest, stored_at FROM looks "+clause, args,
 		func(s *sqlite3.Stmt) bool {
 			l := CertRefresh{StoredAt: timeOf(s, 2)}
 			copy(l.Account[:], s.ColumnRawBlob(0))

@@ -26,6 +26,8 @@ const (
 	kindConfigWithDays  commandKind = 9
 	kindConfigWithFiles commandKind = 10
 	kindExpireFiles     commandKind = 11
+
+	kindConfigWithContests commandKind = 12
 )
 
 // Stamp is the timestamp that a swarm's leader puts on a command.
@@ -88,6 +90,8 @@ type Config struct {
 	IdleYears  uint8 // for how long unused accounts are kept; 0 unless MemoryDays is set
 	// Files needs protocol 6 on all nodes, and MemoryDays.
 	Files FileLimits
+	// Contests turns on the rules of contest.go. It needs protocol 7 on all nodes, and Files.
+	Contests bool
 }
 
 // protocol5 reports whether the rules of protocol 5 apply: long TTLs, the quotas of pools.go, and dormant accounts.
@@ -121,6 +125,9 @@ func (c *Request) command() (commandKind, Stamp) {
 }
 
 func (c *Config) command() (commandKind, Stamp) {
+	if c.Contests {
+		return kindConfigWithContests, c.Stamp
+	}
 	if c.Files != (FileLimits{}) {
 		return kindConfigWithFiles, c.Stamp
 	}
@@ -216,8 +223,9 @@ func DecodeCommand(p []byte) (Command, error) {
 		e := &Expire{Stamp: stamp}
 		ok = readTime(&s, &e.UpTo) && s.ReadUint32(&e.Max)
 		c = e
-	case kindConfig, kindConfigWithNames, kindConfigWithDays, kindConfigWithFiles:
-		f := &Config{Stamp: stamp, Names: commandKind(kind) == kindConfigWithNames}
+	case kindConfig, kindConfigWithNames, kindConfigWithDays, kindConfigWithFiles, kindConfigWithContests:
+		f := &Config{Stamp: stamp, Names: commandKind(kind) == kindConfigWithNames,
+			Contests: commandKind(kind) == kindConfigWithContests}
 		ok = f.read(&s, commandKind(kind))
 		c = f
 	case kindExpireFiles:
@@ -251,7 +259,7 @@ func (f *Config) read(s *cryptobyte.String, kind commandKind) bool {
 	switch kind {
 	case kindConfigWithDays:
 		ok = ok && f.readDays(s)
-	case kindConfigWithFiles:
+	case kindConfigWithFiles, kindConfigWithContests:
 		ok = ok && f.readDays(s) && f.Files.read(s)
 	}
 	if f.Names {

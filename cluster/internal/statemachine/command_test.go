@@ -27,6 +27,7 @@ func commands() []statemachine.Command {
 			Replicas: 7, Slots: slots},
 		&statemachine.Config{Stamp: stamp, MemoryDays: 44, Names: true, NameStampBits: 9,
 			Files: statemachine.FileLimits{Days: 1, Bytes: 2}},
+		&statemachine.Config{Stamp: stamp, MemoryDays: 44, Files: statemachine.FileLimits{Days: 1, Bytes: 2}, Contests: true},
 		&statemachine.ExpireFiles{Stamp: stamp, Order: directory.FileOrder{From: 1, Until: 2, SignedAt: 3}},
 	}
 }

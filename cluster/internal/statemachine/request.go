@@ -29,7 +29,7 @@ const (
 	stranger                 // a key that an account's mailbox does not know
 )
 
-// party is the signer of a request. key and cap are set for a delegate.
+// party is the signer of a request. key is set for a delegate and a former authority, and cap for a delegate.
 type party struct {
 	who signer
 	key [32]byte
@@ -87,9 +87,9 @@ func (v *View) identify(id ident.MailboxID, box *mailbox, key [32]byte, use purp
 	case key == box.authority:
 		return party{who: authority}, nil
 	case key == box.replaced:
-		return party{who: replaced}, nil
+		return party{who: replaced, key: key}, nil
 	case v.r.Get(TablePast, pastKey(box.owner, key)) != nil:
-		return party{who: superseded}, nil
+		return party{who: superseded, key: key}, nil
 	case box.group == nil && v.legacy:
 		return refuse("the key is not an authority of this mailbox")
 	case box.group == nil && v.isAccessKey(box, key):

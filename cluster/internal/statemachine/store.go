@@ -137,6 +137,9 @@ func (x *run) mayStore(op envelope.Store, rules envelope.Rules) *fault.Error {
 	if x.who == mailboxKey && x.box.group != nil && !x.born {
 		return stale(x.box.certsHead(), "the group has begun")
 	}
+	if op.Namespace == envelope.Contest && x.config.Contests && x.box.group == nil {
+		return x.mayContest(op)
+	}
 	if err := mayIn(x.party, op.Namespace, x.allowedWriters(op, rules), envelope.MayWrite,
 		x.box); err != nil {
 		return err

@@ -207,6 +207,7 @@ func configOf(d *directory.Directory, id ident.SwarmID) (c statemachine.Config, 
 		c.MemoryDays, c.IdleYears = uint16(d.MemoryDays()), uint8(d.Params.IdleYears())
 	}
 	c.Files = statemachine.FileLimitsOf(d)
+	c.Contests = d.Protocol() >= directory.ContestProtocol
 	if m := d.Moving; m != nil && (m.From == id || m.To == id) {
 		c.Move = statemachine.Move{ID: m.ID, Number: m.Number, First: m.First, Last: m.Last,
 			Out: m.From == id}
