@@ -94,13 +94,18 @@ type Account struct {
 	Cluster     ident.ClusterID
 	ClusterName string
 	Generation  ident.Generation
-	Revoked     bool   // this device is no longer part of the account
-	Copied      bool   // another copy of this profile is in use: Join makes this one a device of its own
-	Replaced    bool   // a recovery excluded this device: see Contest and Join
-	Deleted     bool   // the account was deleted, which revokes all devices
-	KeysLost    bool   // the cluster lacks this device's keys until another device stores them, or Restore with NoWait
-	Link        string // the share link, with which others add this account
-	WebLink     string // the same as [Client.WebLink] gives it
+	Revoked     bool // this device is no longer part of the account
+	Copied      bool // another copy of this profile is in use: Join makes this one a device of its own
+	Replaced    bool // a recovery excluded this device: see Contest and Join
+	Deleted     bool // the account was deleted, which revokes all devices
+	KeysLost    bool // the cluster lacks this device's keys until another device stores them, or Restore with NoWait
+	// Behind is set if this device has come to a continued cluster without the account's newest keys. Contacts would reject its
+	// mail, which stays queued until the device with those keys comes too, or Restore with NoWait is run in this profile.
+	Behind bool
+	// Branched is set with Behind if devices were linked or removed since, so that only Restore helps.
+	Branched bool
+	Link     string // the share link, with which others add this account
+	WebLink  string // the same as [Client.WebLink] gives it
 }
 
 // Client is one open profile. Its methods may be called concurrently.
@@ -251,6 +256,8 @@ func (c *Client) Account() Account {
 	c.core.View(func(tx *store.Tx) error {
 		a.Name, a.Username = c.core.ProfileName(tx), c.mainUsername(tx)
 		a.KeysLost = !a.Revoked && core.KeysLost(tx)
+		behind := c.core.Behind(tx)
+		a.Behind, a.Branched = behind != nil, errors.Is(behind, core.ErrBranched)
 		return nil
 	})
 	return a

@@ -21,7 +21,7 @@ import (
 //
 // Errors: Exists (the directory holds a profile), Unavailable (the cluster is unreachable; nothing is left behind,
 // unless the invitation could not be returned), Denied with [ErrNotAdmitted] (cfg.Invitation is missing or not valid),
-// Invalid.
+// NotFound (all its group links have ended; it is returned), Invalid.
 func Create(ctx context.Context, cfg Config, name string) (c *Client, words string, err error) {
 	return CreateWith(ctx, cfg, CreateOptions{Name: name})
 }
@@ -104,7 +104,8 @@ func (a *creation) run(ctx context.Context) (words string, err error) {
 		}
 	}
 	a.client, c.invited = c, a.invitation.Admits()
-	err = c.devices.Create(ctx, root, a.options.Name, a.invitation, func() error { return a.complete(ctx) })
+	check := func(ctx context.Context) error { return c.refuseEnded(ctx, a.invitation) }
+	err = c.devices.Create(ctx, root, a.options.Name, a.invitation, check, func() error { return a.complete(ctx) })
 	if err == nil && stored && !a.options.KeepPhrase {
 		err = file.Remove()
 	}

@@ -19,7 +19,7 @@ type Deleted struct {
 }
 
 // DeleteAccount deletes the account for good, with the authority of its recovery phrase. It hands over the groups that
-// it is the only admin of, leaves all groups, releases its usernames, and stores a permanent mark that ends all of its
+// it is the only admin of, ends its invitations and links, leaves all groups, releases its usernames, and stores a permanent mark that ends all of its
 // devices. It then erases the mailbox, the history backup and the push registrations, and tells the contacts. They keep
 // the messages that they have, as do the account's devices.
 //
@@ -53,6 +53,9 @@ func (c *Client) withdraw(ctx context.Context) error {
 		return err
 	}
 	if err := c.syncMailboxes(ctx); err != nil {
+		return err
+	}
+	if err := c.endAdmissions(ctx); err != nil {
 		return err
 	}
 	groups, err := c.Groups(ctx)
@@ -109,7 +112,7 @@ func (c *Client) withdrawFrom(ctx context.Context, g Group) error {
 			}
 			// The members that a take-over has invited need no admin to join, and can take over in their turn.
 			if !found && c.groups.AwaitsMembers(g.ID) {
-				return nil
+				return h.revokeOwnLinks(ctx)
 			}
 			if !found {
 				return h.Disband(ctx)

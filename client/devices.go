@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -21,10 +22,27 @@ type Devices struct {
 
 	// Leftovers has the changes of the devices that this one has removed, until [Client.DismissLeftovers].
 	Leftovers []Leftover
+	// AsksAboutIntruder is set if this former device has restored the account, and found changes that it did not make. Ask the
+	// user whether somebody else had the account, and call [Client.AnswerLeftovers]. Until then each changed setting has the
+	// more private of its two values, new scheduled messages are held, and new verifications do not count.
+	AsksAboutIntruder bool
+	// PhraseUnsaved is set if the recovery phrase has no copy but that on the device with KeepsPhrase, which may have been
+	// removed. See [Client.NotePhraseUnsaved].
+	PhraseUnsaved bool
 	// BackupPaused is [Backup.Paused], which also needs the user's answer.
 	BackupPaused bool
 	// BackupAbandoned is [Backup.Abandoned], which does too.
 	BackupAbandoned bool
+}
+
+// PhraseKeeper returns the active device with KeepsPhrase, or nil.
+func (ds Devices) PhraseKeeper() *Device {
+	for _, d := range ds.Devices {
+		if d.KeepsPhrase && d.Status == "active" {
+			return &d
+		}
+	}
+	return nil
 }
 
 // Device is one device of the account.
@@ -35,6 +53,10 @@ type Device struct {
 	AddedAt  time.Time
 	LastSeen time.Time // coarse: the day
 	Status   string    // "active" or "revoked" ("suspended" is for later versions)
+
+	// KeepsPhrase is set if the recovery phrase has been stored on the device since the account's creation. Whoever has the
+	// device may have the phrase.
+	KeepsPhrase bool
 
 	// Awaited is set if the device has not been online since a recent restore of the cluster. It may know of a
 	// change of the device list that the cluster has lost. Linking, revoking or renaming a device now would
@@ -96,7 +118,10 @@ func (c *Client) Devices(ctx context.Context) (Devices, error) {
 	})
 	err := c.core.View(func(tx *store.Tx) error {
 		awaited, removals := c.devices.Awaited(tx), c.devices.Removals(tx)
+		phrase := c.devices.KeptPhrase(tx)
+		out.PhraseUnsaved, out.AsksAboutIntruder = phrase.Unsaved(), devices.LoadReview(tx).Asks()
 		for i := range out.Devices {
+			out.Devices[i].KeepsPhrase = out.Devices[i].ID == phrase.Device
 			out.Devices[i].Awaited = slices.Contains(awaited, out.Devices[i].ID)
 			if at, ok := removals[out.Devices[i].ID]; ok {
 				out.Devices[i].RemovalAt = at.Time()
@@ -235,9 +260,9 @@ func (h DeviceHandle) Revoke(ctx context.Context) error {
 }
 
 // Expel uses the recovery phrase, which outranks the account's keys, to revoke a lost or stolen device. If
-// the thief has already revoked this device, Expel recovers the account for this device alone, and the client
-// must then be opened again. Contacts see a recovery. The device's scheduled messages and recent verifications are
-// undone: see [Leftover]. It needs Run.
+// the thief has already revoked this device, Expel recovers the account for this device alone.
+// Contacts see a recovery. The device's scheduled messages and recent verifications are
+// undone: see [Leftover]. When it returns, as after Revoke, the nodes refuse the device's keys. It needs Run.
 //
 // Errors: Invalid (a mistyped phrase, or this device), Denied (another account's phrase), NotFound (no such
 // device), Unavailable.

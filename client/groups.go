@@ -123,6 +123,8 @@ type GroupMember struct {
 	Invitation string
 	// NameUnconfirmed reports that Name is only an admin's word. The member's next message replaces it.
 	NameUnconfirmed bool
+	// Moving is set for a member whose Status is "invited" only because they have yet to come to a continued cluster.
+	Moving bool
 }
 
 // GroupLink is an open invitation by link.
@@ -132,10 +134,12 @@ type GroupLink struct {
 	Uses    int    // remaining uses
 	Link    string // the link, on the device that finished creating it; otherwise ""
 	WebLink string // the same as [Client.WebLink] gives it
+	// Maker is the admin who made it. It is zero if this device learned of the link with release 0.6 or earlier.
+	Maker ident.AccountID
 }
 
 func (c *Client) groupLinkOf(l groupchat.Link) GroupLink {
-	out := GroupLink{Serial: l.Serial, Expires: l.Expires, Uses: l.Uses, Link: l.Link}
+	out := GroupLink{Serial: l.Serial, Expires: l.Expires, Uses: l.Uses, Link: l.Link, Maker: l.Maker}
 	if l.Link != "" {
 		out.WebLink = c.WebLink(l.Link)
 	}
@@ -188,7 +192,7 @@ func (c *Client) groupOf(v groupchat.View) Group {
 		Advice: GroupAdvice(v.Advice)}
 	for _, m := range v.Members {
 		g.Members = append(g.Members, GroupMember{Account: m.Account, Name: m.Name, Role: GroupRole(m.Role),
-			Status: m.Status, NameUnconfirmed: m.NameUnconfirmed,
+			Status: m.Status, NameUnconfirmed: m.NameUnconfirmed, Moving: m.Moving,
 			Unverified: m.Unverified, Joined: m.Joined, Invitation: string(m.Invitation)})
 	}
 	for _, l := range v.Links {
@@ -256,8 +260,8 @@ func (g GroupHandle) Add(ctx context.Context, history int, accounts ...ident.Acc
 }
 
 // Remove removes members or withdraws invitations, and starts a new generation. Anyone with a link to a
-// public group can return under another account; see RevokeLink. It needs Run. Errors: Denied (not an admin,
-// or removing oneself), NotFound (none of them is in the group).
+// public group can return under another account, and the links that they made stay open; see LinksOf. It needs Run.
+// Errors: Denied (not an admin, or removing oneself), NotFound (none of them is in the group).
 func (g GroupHandle) Remove(ctx context.Context, accounts ...ident.AccountID) error {
 	return g.c.groups.Remove(ctx, g.id, groupchat.Remove, accounts...)
 }
@@ -329,10 +333,6 @@ func (g GroupHandle) ApproveWithHistory(ctx context.Context, account ident.Accou
 	return g.c.groups.Approve(ctx, g.id, account, days)
 }
 
-// Leave leaves the group. An admin then starts a new generation. It needs Run. Errors: Denied for the last
-// admin.
-func (g GroupHandle) Leave(ctx context.Context) error { return g.c.groups.Leave(ctx, g.id) }
-
 // Disband ends the group for all members. It needs Run. Errors: Denied (not an admin).
 func (g GroupHandle) Disband(ctx context.Context) error { return g.c.groups.Disband(ctx, g.id) }
 
@@ -345,12 +345,6 @@ func (g GroupHandle) CreateLink(ctx context.Context, expires time.Time, uses,
 	history int) (GroupLink, error) {
 	l, err := g.c.groups.MakeLink(ctx, g.id, expires, uses, history)
 	return g.c.groupLinkOf(l), err
-}
-
-// RevokeLink closes a link. In a public group it also starts a new generation, so that holders of the link
-// can read no further. It needs Run. Errors: Denied (not an admin), NotFound.
-func (g GroupHandle) RevokeLink(ctx context.Context, serial uint64) error {
-	return g.c.groups.RevokeLink(ctx, g.id, serial)
 }
 
 // Wait returns the group once f returns true for it. It needs Run. Errors: Unavailable as soon as the cluster

@@ -4,15 +4,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/devices"
-	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -91,8 +88,8 @@ func (c *Client) invitationOf(l *admission.Link) ClusterInvitation {
 // unless it removes a device first.
 // The operator learns which user made it, but not this account's ID. It needs Run.
 //
-// Errors: Denied (the operator does not let this user invite), Limited (too many are unused), Invalid,
-// Unavailable.
+// Errors: Denied (the operator of a private cluster does not let this user invite), Limited (too many are unused there),
+// Invalid, Unavailable.
 func (c *Client) Invite(ctx context.Context, o InviteOptions) (ClusterInvitation, error) {
 	return c.InviteToGroups(ctx, o)
 }
@@ -122,10 +119,11 @@ func (c *Client) InviteToGroups(ctx context.Context, o InviteOptions, groups ...
 	if o.NoAdmission {
 		change.Subject = link.NoAdmission()
 	} else if err := c.core.EnrollAsDevice(ctx, op, change); err != nil {
-		if e, ok := errors.AsType[*fault.Error](err); ok && e.Kind == fault.Denied {
-			err = fault.New(fault.Denied, op, "%s", e.Detail) // the user is still admitted
+		refused := errors.Is(err, fault.Denied) || errors.Is(err, fault.Limited)
+		if !refused || c.core.InviteOnly() {
+			return ClusterInvitation{}, stillAdmitted(op, err)
 		}
-		return ClusterInvitation{}, err
+		change.Subject = link.NoAdmission() // an open cluster admits everybody anyway
 	}
 	link.Inviter, link.InviterName, link.Token = c.core.Me, c.Account().Name, admission.Token(c.tokenKey(), change)
 	record := invitationRecord{Label: o.Label, History: o.History, parsed: link}
@@ -138,9 +136,20 @@ func (c *Client) InviteToGroups(ctx context.Context, o InviteOptions, groups ...
 	return c.invitationOf(link), nil
 }
 
+// stillAdmitted returns a refusal of an invitation without ErrNotAdmitted, which would be about its maker.
+func stillAdmitted(op string, err error) error {
+	if e, ok := errors.AsType[*fault.Error](err); ok && e.Kind == fault.Denied {
+		return fault.New(fault.Denied, op, "%s", e.Detail)
+	}
+	return err
+}
+
+// InviteOnly reports whether the cluster is known to admit only those who have an invitation.
+func (c *Client) InviteOnly() bool { return c.core.InviteOnly() }
+
 // AcceptInvitation admits an existing account that the cluster does not admit. An account that it admits does
 // not use up the invitation, but also gets its contact and groups. It needs Run. Errors: Invalid (a malformed link), Denied with [ErrNotAdmitted],
-// Unavailable.
+// NotFound (all its group links have ended), Unavailable.
 func (c *Client) AcceptInvitation(ctx context.Context, link string) error {
 	const op = "accept invitation"
 	l, err := admission.ParseLink(link)
@@ -164,6 +173,9 @@ func (c *Client) AcceptInvitation(ctx context.Context, link string) error {
 		return err
 	}
 	c.core.Link.Retry()
+	if err := c.refuseEnded(ctx, l); err != nil {
+		return err
+	}
 	if err := c.greetInviter(l); err != nil {
 		return err
 	}
@@ -224,53 +236,4 @@ func (c *Client) greetInviter(l *admission.Link) error {
 		c.people.Save(tx, p)
 		return c.queueQuiet(tx, p.Account, body, fx.Now)
 	})
-}
-
-// openToken is admission.OpenToken with the keys that the account accepts.
-func (c *Client) openToken(token []byte) (until unixms.Time, uses uint16, ok bool) {
-	until, uses, ok = admission.OpenToken(c.tokenKey(), token)
-	if !ok {
-		c.core.Keys.Read(func(s *account.State) { until, uses, ok = admission.OpenToken(s.EarlierTokenKey(), token) })
-	}
-	return until, uses, ok
-}
-
-// greetingDelay is how long after an invitation's expiry its token is honored: the new user may be offline.
-const greetingDelay = 7 * 24 * time.Hour
-
-// honorsToken reports whether a token that was presented at a time is that of an invitation with a use left.
-func (c *Client) honorsToken(tx *store.Tx, token []byte, at unixms.Time) bool {
-	until, uses, ok := c.openToken(token)
-	if !ok || at > until.Add(greetingDelay) {
-		return false
-	}
-	if withdrawn := c.core.Millis(tx, devicesync.InvitationWithdrawn, string(token)); withdrawn != 0 && at >= withdrawn {
-		return false
-	}
-	return metaInvited.For(hex.EncodeToString(token)).Get(tx) < uint64(uses)
-}
-
-// expectsInvited is the inbox.Expectation of the invitations that the account has made.
-func (c *Client) expectsInvited(tx *store.Tx, m *inbox.Claim) bool {
-	invited := m.Body.GetInvited()
-	return invited != nil && c.honorsToken(tx, invited.GetToken(), m.StoredAt)
-}
-
-// handleInvited approves a sender who presents the token of this account's invitation.
-func (c *Client) handleInvited(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
-	token := m.Body.GetInvited().GetToken()
-	if m.From.Approved || !c.honorsToken(tx, token, m.Envelope.StoredAt) {
-		return tx.Err()
-	}
-	metaInvited.For(hex.EncodeToString(token)).Add(tx, 1)
-	if _, err := c.people.Approve(tx, &m.From, unixms.Of(fx.Now)); err != nil {
-		return err
-	}
-	if err := c.sendAccepted(tx, &m.From, unixms.Of(fx.Now)); err != nil {
-		return err
-	}
-	c.people.Save(tx, m.From)
-	fx.Emit(core.Event{Kind: core.EventContact, Contact: &m.Sender})
-	fx.Kick(m.Sender)
-	return tx.Err()
 }

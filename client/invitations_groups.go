@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -11,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // An invitation to the cluster carries an ordinary link of each group that it leads to. The newcomer's profile keeps
@@ -73,12 +75,44 @@ func (c *Client) CheckInvitation(ctx context.Context, link string) error {
 	if l.Expired(c.core.NowMS()) {
 		return fault.New(fault.NotFound, "check invitation", "it has expired: ask for a new one").Because(reason.InvitationExpired)
 	}
+	if len(l.Groups) == 0 {
+		return nil
+	}
+	if err := c.core.Keys.CheckActive("check invitation"); err != nil {
+		return err
+	}
+	if err := c.core.WaitOnline(ctx); err != nil {
+		return err
+	}
+	return c.checkGroupLinks(ctx, l)
+}
+
+// checkGroupLinks returns nil if an invitation has no group, or a link that has not ended. The errors are those of CheckInvitation.
+func (c *Client) checkGroupLinks(ctx context.Context, l *admission.Link) (err error) {
 	for _, text := range l.Groups {
 		if err = c.groups.CheckLink(ctx, text); !errors.Is(err, fault.NotFound) {
 			break
 		}
 	}
 	return err
+}
+
+// linkCheckTimeout bounds the wait for the nodes of an invitation's groups.
+const linkCheckTimeout = 10 * time.Second
+
+// refuseEnded returns an error if all group links of an invitation, which may be nil, are known to have ended. The roster admits
+// its holders until its maker's device runs. A group whose nodes do not answer keeps nobody out.
+func (c *Client) refuseEnded(ctx context.Context, l *admission.Link) error {
+	if l == nil {
+		return nil
+	}
+	ctx, stop := stall.WithTimeout(ctx, linkCheckTimeout)
+	defer stop()
+	if err := c.checkGroupLinks(ctx, l); errors.Is(err, fault.NotFound) {
+		return fault.New(fault.NotFound, "accept invitation", "it was revoked, is used up or has expired: ask for a new one").
+			Because(reason.GroupLinkClosed)
+	}
+	return nil
 }
 
 // keepGroupLinks stores the group links of an accepted invitation for joinInvitedGroups.

@@ -61,27 +61,38 @@ type linkedGroup struct {
 	Commits uint64 `json:"commits"`
 }
 
+// has reports whether a group link is part of the invitation.
+func (r invitationRecord) has(serial uint64) bool {
+	return slices.ContainsFunc(r.Groups, func(l linkedGroup) bool { return l.Serial == serial })
+}
+
 // invitationRecords returns the well-formed records.
 func (c *Client) invitationRecords() (all []invitationRecord, err error) {
 	err = c.core.View(func(tx *store.Tx) error {
 		for _, token := range c.core.Docs(tx).Subjects(devicesync.Invitations) {
-			var r invitationRecord
-			raw, _ := c.core.Docs(tx).Get(devicesync.InvitationMade, token)
-			if json.Unmarshal(raw, &r) != nil {
-				continue
+			if r, ok := c.invitationRecord(tx, token); ok {
+				all = append(all, r)
 			}
-			link, err := admission.ParseLink(r.Link)
-			if err != nil || link.Token == nil || string(link.Token) != token {
-				continue
-			}
-			r.parsed = link
-			r.withdrawn = c.core.Millis(tx, devicesync.InvitationWithdrawn, token) != 0
-			r.closed = c.core.IsTrue(tx, devicesync.InvitationClosed, token)
-			all = append(all, r)
 		}
 		return nil
 	})
 	return all, err
+}
+
+// invitationRecord returns the record of a token, if that is well-formed.
+func (c *Client) invitationRecord(tx *store.Tx, token string) (r invitationRecord, ok bool) {
+	raw, _ := c.core.Docs(tx).Get(devicesync.InvitationMade, token)
+	if json.Unmarshal(raw, &r) != nil {
+		return invitationRecord{}, false
+	}
+	link, err := admission.ParseLink(r.Link)
+	if err != nil || link.Token == nil || string(link.Token) != token {
+		return invitationRecord{}, false
+	}
+	r.parsed = link
+	r.withdrawn = c.core.Millis(tx, devicesync.InvitationWithdrawn, token) != 0
+	r.closed = c.core.IsTrue(tx, devicesync.InvitationClosed, token)
+	return r, true
 }
 
 func (c *Client) setInvitationField(l *admission.Link, f devicesync.Field, value []byte) error {
@@ -147,16 +158,25 @@ func (c *Client) describeInvitation(ctx context.Context, r invitationRecord) (i 
 		if err != nil && !errors.Is(err, fault.NotFound) {
 			return i, false, err
 		}
-		at := slices.IndexFunc(g.Links, func(l GroupLink) bool { return l.Serial == linked.Serial })
-		if at < 0 && linked.isKnownTo(g) {
+		link, open := linked.in(g)
+		if !open && linked.isKnownTo(g) {
 			continue
 		}
-		if at >= 0 {
-			i.Used = max(i.Used, i.Uses-g.Links[at].Uses)
+		if open {
+			i.Used = max(i.Used, i.Uses-link.Uses)
 		}
 		i.Groups = append(i.Groups, InvitationGroup{ID: linked.ID, Name: g.Name, Serial: linked.Serial})
 	}
 	return i, len(i.Groups) == 0, nil
+}
+
+// in returns the link if it is open. The admins revoke those of an account that has left.
+func (l linkedGroup) in(g Group) (link GroupLink, open bool) {
+	at := slices.IndexFunc(g.Links, func(other GroupLink) bool { return other.Serial == l.Serial })
+	if at < 0 || g.Status == GroupLeft {
+		return link, false
+	}
+	return g.Links[at], true
 }
 
 // isKnownTo reports whether this device has learned all that it will about the link's creation.
@@ -218,12 +238,12 @@ func (c *Client) closeGroupLink(ctx context.Context, l linkedGroup) error {
 		return errLinkUnknown
 	}
 	if g.Role != RoleAdmin {
-		if slices.ContainsFunc(g.Links, func(open GroupLink) bool { return open.Serial == l.Serial }) {
+		if _, open := l.in(g); open {
 			return errLinkNeedsAdmin
 		}
 		return nil
 	}
-	if err := c.Group(l.ID).RevokeLink(ctx, l.Serial); !errors.Is(err, fault.NotFound) {
+	if err := c.groups.RevokeLink(ctx, l.ID, l.Serial); !errors.Is(err, fault.NotFound) {
 		return err
 	}
 	return nil
@@ -250,6 +270,38 @@ func (c *Client) endAdmission(ctx context.Context, l *admission.Link) error {
 func (c *Client) nodesHave(p directory.Protocol) bool {
 	d := c.core.Net.Directory()
 	return d != nil && d.Protocol() >= p
+}
+
+// closeInvitationsWith closes the invitations that the end of some group links has spent. The upkeep would be too late for a
+// command, and for a user who then closes the app.
+func (c *Client) closeInvitationsWith(ctx context.Context, serials ...uint64) {
+	records, err := c.invitationRecords()
+	for _, r := range records {
+		if slices.ContainsFunc(serials, r.has) {
+			err = errors.Join(err, c.tidyInvitation(ctx, r))
+		}
+	}
+	if err != nil {
+		c.core.Log.Debug("invitation not closed", "error", err)
+		c.upkeep.wake()
+	}
+}
+
+// endAdmissions makes the cluster refuse all of the account's invitations, as far as its nodes can.
+func (c *Client) endAdmissions(ctx context.Context) error {
+	records, err := c.invitationRecords()
+	if err != nil {
+		return err
+	}
+	for _, r := range records {
+		if r.closed || r.parsed.Expired(c.core.NowMS()) {
+			continue
+		}
+		if err := c.endAdmission(ctx, r.parsed); err != nil && !errors.Is(err, fault.ErrVersion) && !errors.Is(err, fault.Denied) {
+			return err
+		}
+	}
+	return nil
 }
 
 // tidyInvitationsTimeout keeps a group that cannot be changed from delaying the rest of the upkeep.

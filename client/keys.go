@@ -12,6 +12,8 @@ const (
 	metaAccepted = store.Prefix[store.BytesKey]("accepted_")
 	// metaInvited counts the contacts that were made with each token, in hex.
 	metaInvited = store.Prefix[store.NumberKey]("invited_")
+	// metaGreeting holds the token with which each account has accepted an invitation to groups, until it is judged.
+	metaGreeting = store.Prefix[store.JSONKey[greeting]]("greeting/")
 	// metaGroupLink marks each group link of an accepted invitation that is not used yet.
 	metaGroupLink = store.Prefix[store.BytesKey]("invited_to_")
 )

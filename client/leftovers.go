@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
 )
@@ -26,11 +27,13 @@ import (
 //	"push"          the address to which notifications for the device ID go
 //	"backup"        the backup was turned on
 //	"link"          the group ID has an open link, which the removed device may know
+//	"phrase"        the device showed the recovery phrase, which it had kept, and erased it
 type Leftover struct {
 	Kind   string
 	ID     string // or ""
 	Name   string // for display; it may be the intruder's choice
 	Undone bool
+	Open   bool // [Client.AnswerLeftovers] decides whether it is undone
 }
 
 // DismissLeftovers empties Devices.Leftovers. It undoes nothing.
@@ -39,6 +42,23 @@ func (c *Client) DismissLeftovers(ctx context.Context) error {
 		return err
 	}
 	return c.core.Update(devices.DismissReview)
+}
+
+// AnswerLeftovers answers the question of [Devices.AsksAboutIntruder]. If somebody else had the account, the settings get the
+// values that this device knew, and the held messages are canceled. Otherwise the changes stand, the held messages are sent
+// when they are due, and the list of these leftovers is cleared. Errors: NotFound (there is no question), Denied (this device
+// was revoked).
+func (c *Client) AnswerLeftovers(ctx context.Context, intruder bool) error {
+	const op = "answer review"
+	if err := cmp.Or(ctx.Err(), c.core.Keys.CheckActive(op)); err != nil {
+		return err
+	}
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		if !devices.LoadReview(tx).Asks() {
+			return fault.New(fault.NotFound, op, "no change waits for an answer on this device")
+		}
+		return c.devices.AnswerReview(tx, fx, intruder)
+	})
 }
 
 // linksListedFor covers the three days for which a recovered account waits for its groups, and only then sees their links.
@@ -50,7 +70,9 @@ func (c *Client) leftovers(ctx context.Context, all []Device) (out []Leftover, e
 		review = devices.LoadReview(tx)
 		listed := map[Leftover]bool{}
 		for _, stored := range review.Leftovers {
-			if l := c.leftover(tx, stored, all); !listed[l] {
+			l := c.leftover(tx, stored, all)
+			l.Open = stored.Asked && review.Doubted(stored)
+			if !listed[l] {
 				listed[l] = true
 				out = append(out, l)
 			}

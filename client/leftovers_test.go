@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -57,7 +59,12 @@ func TestOwnerWhoTakesTheAccountBackIsAsked(t *testing.T) {
 			owner.stop()
 			c, _, err := client.Restore(patient(t), owner.cfg, words, client.RestoreOptions{NoWait: true})
 			must(t, err)
-			return run(t, c, owner.cfg)
+			owner = run(t, c, owner.cfg)
+			time.Sleep(time.Hour)
+			if err := owner.AnswerLeftovers(t.Context(), true); !errors.Is(err, client.ErrNotFound) {
+				must(t, err)
+			}
+			return owner
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -105,6 +112,116 @@ func TestOwnerWhoTakesTheAccountBackIsAsked(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRestoreOnAFormerDeviceWaitsForTheAnswer(t *testing.T) {
+	testenv.Extended(t)
+	for _, intruder := range []bool{false, true} {
+		t.Run(fmt.Sprint("intruder: ", intruder), func(t *testing.T) {
+			onCurrent(t, func(t *testing.T, m mailboxes) {
+				laptop, words := create(t, m, "Alice")
+				bob, _ := create(t, m, "Bob")
+				must(t, laptop.Set(t.Context(), "typing", false))
+				time.Sleep(time.Minute)
+				phone := recovered(t, m, words, "phone")
+				for name, on := range map[string]bool{"quiet": true, "receipts": false, "typing": true, "calls": false} {
+					must(t, phone.Set(t.Context(), name, on))
+				}
+				_, err := phone.Contact(bob.id()).Verify(patient(t), "")
+				must(t, err)
+				var ids []ident.MessageID
+				for _, text := range []string{"happy birthday", "canceled"} {
+					s, err := phone.Schedule(t.Context(), bob.id(), client.Outgoing{Text: text}, time.Now().Add(2*time.Hour))
+					must(t, err)
+					ids = append(ids, s.ID)
+				}
+				time.Sleep(time.Hour)
+				phone.stop()
+				laptop.stop()
+
+				c, _, err := client.Restore(patient(t), laptop.cfg, words, client.RestoreOptions{NoWait: true})
+				must(t, err)
+				laptop = run(t, c, laptop.cfg)
+				tablet := link(t, m, laptop, words, "tablet")
+				want := func(when, state string) {
+					t.Helper()
+					time.Sleep(3 * time.Hour)
+					for _, d := range []*device{laptop, tablet} {
+						settings, err := d.Settings(t.Context())
+						must(t, err)
+						var got []string
+						for _, s := range settings {
+							if s.On {
+								got = append(got, s.Name)
+							}
+						}
+						if contactOf(t, d, bob.id()).Verified {
+							got = append(got, "verified")
+						}
+						scheduled, err := d.Scheduled(t.Context())
+						must(t, err)
+						for _, s := range scheduled {
+							got = append(got, fmt.Sprint("held:", s.Held))
+						}
+						all, err := laptop.Devices(t.Context())
+						must(t, err)
+						if all.AsksAboutIntruder {
+							got = append(got, "asks")
+						}
+						if strings.Join(got, " ") != state {
+							t.Errorf("%s, on %s: got %q, want %q", when, d.cfg.Label, got, state)
+						}
+					}
+				}
+				want("before the answer", "quiet requests held:true held:true asks")
+				wantTexts(t, bob)
+
+				// The answer leaves alone what the user has decided since, and outlasts a dismissal and a restart.
+				must(t, tablet.Unschedule(t.Context(), ids[1]))
+				must(t, tablet.Set(t.Context(), "calls", true))
+				must(t, laptop.DismissLeftovers(t.Context()))
+				laptop.stop()
+				laptop = laptop.reopen(t)
+				time.Sleep(time.Hour)
+				must(t, laptop.AnswerLeftovers(t.Context(), intruder))
+				if intruder {
+					want("afterwards", "calls receipts requests")
+					wantTexts(t, bob)
+				} else {
+					want("afterwards", "calls quiet requests typing verified")
+					wantTexts(t, bob, "happy birthday")
+				}
+				if err := laptop.AnswerLeftovers(t.Context(), !intruder); !errors.Is(err, client.ErrNotFound) {
+					t.Errorf("a second answer: got %v, want not found", err)
+				}
+			})
+		})
+	}
+}
+
+func TestNodesHaveTheNewAccessKeyWhenARemovalReturns(t *testing.T) {
+	testenv.Slow(t)
+	onCurrent(t, func(t *testing.T, m mailboxes) {
+		alice, words := create(t, m, "Alice")
+		mailbox, err := account.MailboxOf(alice.id(), m.ClusterFile().ID)
+		must(t, err)
+		wantNewKey := func(name string, remove func(ident.DeviceID) error) {
+			other := link(t, m, alice, words, name)
+			time.Sleep(time.Minute)
+			before := m.Held(mailbox, envelope.Access)
+			must(t, remove(other.Account().Device))
+			if after := m.Held(mailbox, envelope.Access); len(after) != 1 || after[0].Key == before[0].Key {
+				t.Errorf("%s: got %d access keys, want one that is new", name, len(after))
+			}
+		}
+		wantNewKey("revoke", func(id ident.DeviceID) error { return alice.Device(id).Revoke(patient(t)) })
+		wantNewKey("expel", func(id ident.DeviceID) error { return alice.Device(id).Expel(patient(t), words) })
+		wantNewKey("restore", func(ident.DeviceID) error {
+			c, _, err := client.Restore(patient(t), config(t, m, "new"), words, client.RestoreOptions{NoWait: true})
+			must(t, err)
+			return c.Close()
+		})
+	})
 }
 
 func TestChangesOfAStolenDeviceAreListed(t *testing.T) {

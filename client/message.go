@@ -83,6 +83,8 @@ type Message struct {
 	Mentions    []ident.AccountID
 	MentionsMe  bool
 	Automatic   bool // the sender marked it as a reply written by a program
+	// QueuedElsewhere is set if it is queued on another device of the account. If that stays off, Resend sends it from this one.
+	QueuedElsewhere bool
 	// set for a group event or a call; Text describes it
 	Notice *Notice
 }
@@ -200,7 +202,7 @@ func (c *Client) message(tx *store.Tx, r store.Message) Message {
 		ReceivedAt: r.ReceivedAt.Time(), Edited: r.Edited,
 		Deleted: r.Deleted, ReplyTo: r.ReplyTo, State: State(r.State), Cause: causeOf(&r),
 		ExpiresAt: r.ExpiresAt.Time(), Disappears: r.ExpiresAt != 0 || r.ExpireAfter != 0,
-		HandedOut: r.HandedOut, MentionsMe: r.Mentioned, IDReused: tx.IDReused(&r)}
+		HandedOut: r.HandedOut, MentionsMe: r.Mentioned, IDReused: tx.IDReused(&r), QueuedElsewhere: queuedElsewhere(tx, &r)}
 	if !r.Mine {
 		m.StoredAt = r.StoredAt.Time()
 	}

@@ -32,6 +32,8 @@ const (
 	NoticeReturned NoticeKind = NoticeKind(conv.NoticeReturned)
 	// This account cannot read the messages from Notice.From to Notice.Until, for example after a recovery.
 	NoticeGap NoticeKind = NoticeKind(conv.NoticeGap)
+	// The group has moved to a continued cluster.
+	NoticeMoved NoticeKind = NoticeKind(conv.NoticeMoved)
 	// The row of a call, in any conversation. By is the caller.
 	NoticeCall NoticeKind = NoticeKind(conv.NoticeCall)
 )

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/client/internal/secrets"
 	"github.com/starling-swarm/starling/devicesync/phrase"
@@ -65,8 +66,35 @@ func loadPhrase(f *secrets.File) (entropy private.Key, err error) {
 	return private.KeyOf([32]byte(b)), nil
 }
 
-// ForgetPhrase erases the stored phrase and reports whether there was one.
+// NotePhraseUnsaved tells the account's devices that the user has put off saving the recovery phrase, which this one keeps, so
+// that they can warn before it is lost: see [Devices.PhraseUnsaved]. It does not undo NotePhraseSaved. Errors: those of
+// KeptPhrase.
+func (c *Client) NotePhraseUnsaved() error {
+	if _, err := c.KeptPhrase(); err != nil {
+		return err
+	}
+	me := c.core.Keys.Device()
+	return c.devices.ChangeKeptPhrase(func(k *devices.KeptPhrase) { k.Device = me })
+}
+
+// NotePhraseSaved is CheckPhrase for words that the user has read from a copy. It ends [Devices.PhraseUnsaved] on all devices.
+func (c *Client) NotePhraseSaved(words string) error {
+	if err := c.CheckPhrase(words); err != nil {
+		return err
+	}
+	return c.devices.NotePhraseSaved()
+}
+
+// ForgetPhrase erases the stored phrase and reports whether there was one. The account's devices take it that the user has a copy.
 func (c *Client) ForgetPhrase() (had bool, err error) {
+	me := c.core.Keys.Device()
+	if err := c.devices.ChangeKeptPhrase(func(k *devices.KeptPhrase) {
+		if k.Device == me {
+			*k = devices.KeptPhrase{}
+		}
+	}); err != nil {
+		return false, err
+	}
 	f := c.profile.File(profile.PhraseFile)
 	if _, err := f.Load(); errors.Is(err, fault.NotFound) {
 		return false, f.Remove()

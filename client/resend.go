@@ -16,7 +16,8 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// Resend sends a failed or expired message again under the same ID, or retries a queued one at once. Errors:
+// Resend sends a failed or expired message again under the same ID, or retries a queued one at once. One that is queued
+// on another device is taken over; if that sends it too, it is still shown once. Errors:
 // NotFound (no such message, or one of its files is gone), Invalid (already stored, or not a text), Denied
 // (another author's message, the peer is blocked or contested, or as for Send).
 func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
@@ -42,7 +43,7 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 			return err
 		}
 		fx.Kick(peer)
-		if m.State == store.StateQueued {
+		if m.State == store.StateQueued && !queuedElsewhere(tx, &m) {
 			c.out.RetryNow(tx, m.ID, unixms.Of(fx.Now))
 			if id, ok := peer.(ident.GroupID); ok {
 				fx.Kick(c.groups.Newest(tx, id))
@@ -76,14 +77,19 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 	return sent, err
 }
 
-// resealFiles prepares the files of a failed message for a new upload if they have expired with it, or may never have been
+// queuedElsewhere reports whether m is an own message that only another device's outbox has.
+func queuedElsewhere(tx *store.Tx, m *store.Message) bool {
+	return m.Mine && m.State == store.StateQueued && !m.Deleted && !tx.Sending(m) && !tx.FilesWait(m.ID)
+}
+
+// resealFiles prepares the files of a failed or taken-over message for a new upload if they have expired with it, or may never have been
 // uploaded.
 func (c *Client) resealFiles(ctx context.Context, op string, ref Ref) (taken []attachments.SealedFile,
 	err error) {
 	var out Outgoing
 	err = c.core.View(func(tx *store.Tx) error {
 		m, _, err := c.unsent(tx, op, ref)
-		if err != nil || m.State != store.StateFailed {
+		if err != nil || (m.State != store.StateFailed && !queuedElsewhere(tx, &m)) {
 			return err
 		}
 		out, err = outgoingOf(&m)

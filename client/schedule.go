@@ -46,6 +46,8 @@ type Scheduled struct {
 	Text string
 	// Files are sent with the message. Until then they are stored in a note to self.
 	Files []Attachment
+	// Held is set if it is not sent before the answer to [Devices.AsksAboutIntruder], on the device that asks.
+	Held bool
 
 	device ident.DeviceID  // the device that created it
 	note   ident.MessageID // the note to self with the files; zero: none
@@ -136,8 +138,8 @@ func (c *Client) Unschedule(ctx context.Context, id ident.MessageID) error {
 	const op = "cancel scheduled message"
 	var s Scheduled
 	err := c.changeDocuments(ctx, op, c.core.Me, func(tx *store.Tx, _ *core.Effects, now unixms.Time) error {
-		b, ok := c.core.Docs(tx).Get(devicesync.ScheduledMessage, string(id[:]))
-		if !ok {
+		b, _ := c.scheduledValue(tx, string(id[:]))
+		if len(b) == 0 {
 			return fault.New(fault.NotFound, op, "no scheduled message has the ID %s; it may have been sent",
 				id.Short()).Because(reason.AlreadySent)
 		}
@@ -232,14 +234,23 @@ func decodeScheduled(id ident.MessageID, b []byte) (s Scheduled, ok bool) {
 	return s, err == nil
 }
 
+// scheduledValue returns an encoded scheduled message, or nil.
+func (c *Client) scheduledValue(tx *store.Tx, subject string) (b []byte, held bool) {
+	if b, _ = c.core.Docs(tx).Get(devicesync.ScheduledMessage, subject); len(b) > 0 {
+		return b, false
+	}
+	return c.core.Docs(tx).Get(devicesync.ScheduledHeld, subject)
+}
+
 // allScheduled is Scheduled inside a transaction.
 func (c *Client) allScheduled(tx *store.Tx) (out []Scheduled) {
 	for _, subject := range c.core.Docs(tx).Subjects(devicesync.Scheduled) {
-		b, _ := c.core.Docs(tx).Get(devicesync.ScheduledMessage, subject)
+		b, held := c.scheduledValue(tx, subject)
 		if len(subject) != len(ident.MessageID{}) {
 			continue
 		}
 		if s, ok := decodeScheduled(ident.MessageID([]byte(subject)), b); ok {
+			s.Held = held
 			c.findFiles(tx, &s)
 			if s.out.Link != nil {
 				s.out.Link.Picture, _ = c.core.Docs(tx).Get(devicesync.ScheduledPicture, subject)
@@ -258,10 +269,10 @@ func (c *Client) allScheduled(tx *store.Tx) (out []Scheduled) {
 
 // dueAt returns when this device should send s.
 func (c *Client) dueAt(s *Scheduled) time.Time {
-	if s.device == c.core.Keys.Device() {
+	if s.device == c.core.Keys.Device() && !s.Held {
 		return s.At
 	}
-	if s.lost { // the note may still arrive
+	if s.lost || s.Held { // the note or the answer may still arrive
 		return c.core.Net.Now().Add(time.Hour)
 	}
 	return s.At.Add(othersAfter)

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -21,7 +22,11 @@ func (c *Client) SyncToHeads(ctx context.Context) error {
 		return err
 	}
 	c.calls.GroupsCaughtUp()
-	c.devices.CheckQuotaIfFilling(ctx) // a command may end before upkeep gets to it
+	// A command may end before upkeep gets to these.
+	c.devices.CheckQuotaIfFilling(ctx)
+	if err := errors.Join(c.people.DecideContests(ctx), c.settleGreetings(ctx), c.people.TellLagging(ctx)); err != nil {
+		c.core.Log.Debug("mail left to the upkeep", "error", err)
+	}
 	if err := c.histories.WaitRepairs(ctx, histories.Incoming); err != nil {
 		return err
 	}

@@ -94,6 +94,7 @@ func (c *Client) coreHooks() core.Hooks {
 		// The account has a new generation: a device was added or removed, the account was recovered, or a week has passed.
 		Adopted: []func(*store.Tx, *core.Effects, *account.Adoption) error{
 			c.out.SenderChanged,               // resend what was authenticated with outdated keys
+			c.checkStillBehind,                // release the mail that waited for newer keys
 			c.groups.DisownSuccessors,         // give up groups that were continued with a removed device's knowledge
 			c.groups.SettleAll,                // replace the keys that a removed device knows, and renew requests to rejoin
 			c.histories.CompareWithNewDevices, // compare the conversations if the devices have changed
@@ -112,6 +113,7 @@ func (c *Client) coreHooks() core.Hooks {
 			c.histories.RepairAgain,  // compare the conversations with the other devices
 			c.backups.AuditSoon,      // check that the nodes have the whole history backup
 			c.push.RegisterAgain,     // store the push registrations again
+			c.askWhetherBehind,       // on a continued cluster, find out whether contacts know newer keys
 			c.storeAgain,             // store the documents, keys, usernames and undelivered messages again
 		},
 
@@ -142,7 +144,7 @@ func (c *Client) kindsOfMail() []inbox.MailKind {
 		{Body: (*bodyv1.Body_NameOffer)(nil), Apply: c.names.HandleOffer, Summarize: usernames.SummarizeOffer},
 		{Body: (*bodyv1.Body_CallSignal)(nil), Apply: c.calls.HandleMail, Summarize: c.calls.Summarize},
 		{Body: (*bodyv1.Body_Notice)(nil), Apply: c.calls.HandleMail}, // may carry a call's signal
-		{Body: (*bodyv1.Body_Contest)(nil), ApplyUnverified: c.devices.HandleContest},
+		{Body: (*bodyv1.Body_Contest)(nil), ApplyUnverified: c.handleContest},
 		{Body: (*bodyv1.Body_RequestResponse)(nil), Apply: inbox.Ignore}, // carries only the profile
 		{Body: (*bodyv1.Body_Draft)(nil), Apply: inbox.Ignore},           // counts only as a copy
 	}

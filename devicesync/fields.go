@@ -109,6 +109,7 @@ var (
 
 	ScheduledMessage = Field{Scheduled, 1, Latest} // time, recipient and contents, encoded by package client
 	ScheduledPicture = Field{Scheduled, 2, Latest} // picture of the link preview
+	ScheduledHeld    = Field{Scheduled, 3, Latest} // a ScheduledMessage that waits for the user's answer; empty: none
 
 	PushSubscription = Field{Push, 1, Latest} // of a device's browser; empty: ended
 	PushTagKey       = Field{Push, 2, Latest} // of a contact or a blocked account
@@ -134,6 +135,8 @@ var (
 	SettingBackup = Field{Settings, 6, Highest}
 	// a backup that was turned on up to this time, in Unix milliseconds, waits for the user's answer
 	SettingBackupPaused = Field{Settings, 7, Latest}
+	// the ID of the device that has kept the recovery phrase since the account's creation, and whether the user has a copy
+	SettingPhrase = Field{Settings, 8, Latest}
 )
 
 // Limits of the encodings.

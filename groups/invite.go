@@ -35,6 +35,9 @@ type Invite struct {
 	Commit uint64                // the commit that opened it
 	Gen    ident.GroupGeneration // the generation that it was opened in
 	By     ident.AccountID       // the admin who opened it, if it is bound
+	// Maker is the admin who opened it, if it is not bound. It is no part of the shared state, and zero in a state that release
+	// 0.6 has stored.
+	Maker ident.AccountID
 }
 
 func (i *Invite) bound() bool { return len(i.For) > 0 }

@@ -1,6 +1,8 @@
 package groups
 
 import (
+	"slices"
+
 	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/starling-swarm/starling/internal/fault"
@@ -44,6 +46,7 @@ func (s *State) Marshal() []byte {
 	}
 	s.addChains(b)
 	s.core.add(b)
+	s.core.addMakers(b)
 	return b.BytesOrPanic()
 }
 
@@ -146,10 +149,37 @@ func (s *State) readCore(in *cryptobyte.String, sh *Shared) error {
 		}
 	}
 	s.core = new(core)
-	if !s.core.read(in) || !in.Empty() || s.core.group != s.group {
+	if !s.core.read(in) || !s.core.readMakers(in) || s.core.group != s.group {
 		return fault.New(fault.Corrupt, "read group state", "malformed members")
 	}
 	return nil
+}
+
+// addMakers appends the serial and maker of each link whose maker is known.
+func (c *core) addMakers(b *cryptobyte.Builder) {
+	for _, in := range c.invites {
+		if in.Maker != (ident.AccountID{}) {
+			b.AddUint64(in.Serial)
+			b.AddBytes(in.Maker[:])
+		}
+	}
+}
+
+// readMakers reads the output of addMakers, up to the end of s.
+func (c *core) readMakers(s *cryptobyte.String) bool {
+	var last uint64
+	for !s.Empty() {
+		var serial uint64
+		if !s.ReadUint64(&serial) || serial <= last {
+			return false
+		}
+		at := slices.IndexFunc(c.invites, func(in Invite) bool { return in.Serial == serial })
+		if at < 0 || !s.CopyBytes(c.invites[at].Maker[:]) || c.invites[at].Maker[0] != ident.AccountType {
+			return false
+		}
+		last = serial
+	}
+	return true
 }
 
 func (s *State) readHeads(in *cryptobyte.String) bool {

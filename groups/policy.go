@@ -279,6 +279,9 @@ func (c *core) invite(in Invite, by ident.AccountID, at unixms.Time) error {
 	if len(in.keyedGuests()) > 0 {
 		in.By = by
 	}
+	if !in.bound() {
+		in.Maker = by
+	}
 	c.invites = slices.Insert(c.invites, i, in)
 	c.banned = slices.DeleteFunc(c.banned, func(id ident.AccountID) bool { return in.guest(id) != nil })
 	return nil

@@ -18,9 +18,10 @@ func (a *app) accountDeleteCommand() *cobra.Command {
 		Long: `delete ends the account on all its devices. It needs the recovery phrase, which restores
 nothing afterwards.
 
-It hands your groups over and leaves them, releases your usernames, erases your mailbox and
-your backup, tells your contacts, and removes this profile. Your contacts and your other
-devices keep the messages that they have. If it is interrupted, run it again.`,
+It ends your invitations and group links, hands your groups over and leaves them, releases
+your usernames, erases your mailbox and your backup, tells your contacts, and removes this
+profile. Your contacts and your other devices keep the messages that they have. If it is
+interrupted, run it again.`,
 		Example: "  sessionctl account delete --words-file phrase.txt",
 		Args:    exactly(),
 	}

@@ -46,7 +46,7 @@ all members new keys. A public group can have at most 8 open links.`
 				fmt.Fprintln(w, "no open links")
 				return
 			}
-			view.WriteGroupLinks(w, g.Links, a.now())
+			view.WriteGroupLinks(w, g.Group, a.now())
 		})
 	list.Aliases = []string{"ls"}
 	c.AddCommand(list, a.groupLinkRevokeCommand())

@@ -35,6 +35,11 @@ copy is then the only one.`,
 			if err != nil {
 				return err
 			}
+			if all, err := c.Devices(cmd.Context()); err == nil && all.PhraseUnsaved && isKept(c) {
+				if err := a.Agree("You have never confirmed a copy of the recovery phrase. Erase it here anyway?"); err != nil {
+					return err
+				}
+			}
 			had, err := c.ForgetPhrase()
 			if err != nil {
 				return err
@@ -58,8 +63,8 @@ func (a *app) recoveryVerifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify [--words-file FILE|-] [--keep]",
 		Short: "Check that the words you wrote down are this account's phrase",
-		Long: `verify reads the 24 words and reports whether they restore this account. It sends nothing
-and stores nothing, unless you pass --keep. A stored phrase can be shown by "recovery qr",
+		Long: `verify reads the 24 words and reports whether they restore this account. It never sends
+them, and stores them only if you pass --keep. A stored phrase can be shown by "recovery qr",
 and read by anyone who has the unlocked device.`,
 		Example: `  sessionctl recovery verify
   sessionctl recovery verify --words-file phrase.txt`,
@@ -76,12 +81,13 @@ and read by anyone who has the unlocked device.`,
 			if err := service.CheckPhrase(words); err != nil {
 				return err
 			}
-			check := c.CheckPhrase
-			if keep {
-				check = c.KeepPhrase
-			}
-			if err := check(words); err != nil {
+			if err := c.NotePhraseSaved(words); err != nil {
 				return a.phraseError(err)
+			}
+			if keep {
+				if err := c.KeepPhrase(words); err != nil {
+					return err
+				}
 			}
 			valid := true
 			return a.Answer("recovery",

@@ -39,6 +39,9 @@ func (a *app) writeSchedule(w io.Writer, _ render.Style, all []client.Scheduled)
 		if len(m.Files) > 0 {
 			text += " (" + render.Count(len(m.Files), "file") + ")"
 		}
+		if m.Held {
+			text += " (held: see device list)"
+		}
 		t.Row(m.ID.Short(), render.Minute(m.At, a.zone), a.peerLabel(m.Peer), text)
 	}
 	t.Write(w)

@@ -105,3 +105,29 @@ func (c *Chain) UpTo(g ident.Generation) *Chain {
 	}
 	return &Chain{certs: c.certs[:g-c.First().G+1]}
 }
+
+// FirstMissing returns the oldest certificate of c that a log lacks, or nil. Either can be nil.
+func (c *Chain) FirstMissing(logged *Chain) *Cert {
+	if c == nil || logged == nil {
+		return nil
+	}
+	for _, cert := range c.certs {
+		if logged.Lacks(cert) {
+			return cert
+		}
+	}
+	return nil
+}
+
+// Lacks reports whether cert is a generation of the account that c does not have: a later recovery, or a successor of one of
+// c's certificates. It verifies cert.
+func (c *Chain) Lacks(cert *Cert) bool {
+	if cert.Account != c.Account() || cert.G <= c.First().G || c.Holds(cert) {
+		return false
+	}
+	if cert.Kind == CertRecover {
+		return cert.begins() && !cert.isMark()
+	}
+	before, ok := c.Cert(cert.G - 1)
+	return ok && extends(before, cert) == nil
+}

@@ -32,6 +32,9 @@ const (
 	OwnAccountDeleted ID = "own-account-deleted"
 	ProfileCopied     ID = "profile-copied"
 	KeysForked        ID = "keys-forked"
+	KeysBehind        ID = "keys-behind"
+	KeysBranched      ID = "keys-branched"
+	DevicesNotMoved   ID = "devices-not-moved"
 	KeysLost          ID = "keys-lost"
 	BackupNotHeld     ID = "backup-not-held"
 )
@@ -106,6 +109,7 @@ const (
 	ClusterDamaged      ID = "cluster-damaged"
 	ClusterRestored     ID = "cluster-restored"
 	RemovalUnreported   ID = "removal-unreported"
+	RevokedLinkAdmits   ID = "revoked-link-admits"
 	RemovalRefused      ID = "removal-refused"
 	DeviceSilent        ID = "device-silent"
 	MailboxFilling      ID = "mailbox-filling"

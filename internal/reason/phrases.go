@@ -35,6 +35,7 @@ const (
 	TextNotMember             = "this account is not a member of the group"
 	TextNoLongerMember        = "this account is no longer a member"
 	TextGroupTakenOver        = "a member has taken over the group"
+	TextKeysBehind            = "this device has missed a change of the account's keys, so contacts reject its mail"
 	TextGroupStranded         = "the group has yet to move to the new server"
 	TextRemovedIsBack         = "the group was taken over, and now includes an account that you had removed"
 	TextLogDiffers            = "the nodes return a group log that differs"
@@ -95,6 +96,7 @@ var phrases = []struct {
 	{TextNotMember, NotMember},
 	{TextNoLongerMember, NotMember},
 	{TextGroupTakenOver, GroupTakenOver},
+	{TextKeysBehind, KeysBehind},
 	{TextGroupStranded, GroupStranded},
 	{TextRemovedIsBack, RemovedIsBack},
 	{TextLogDiffers, GroupForked},

@@ -9,6 +9,7 @@ func TestPhrasesAreFrozen(t *testing.T) {
 		id        ID
 	}{
 		{TextInvitationUnknown, "the cluster does not know this invitation", InvitationUnknown},
+		{TextKeysBehind, "this device has missed a change of the account's keys, so contacts reject its mail", KeysBehind},
 		{TextGroupStranded, "the group has yet to move to the new server", GroupStranded},
 		{TextInvitationUsed, "the invitation was already used", InvitationUsed},
 		{TextInvitationReturned, "the invitation was returned", InvitationUsed},

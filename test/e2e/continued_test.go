@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
-// hostAlone creates a cluster of one node and runs it. It also returns an invitation for three accounts.
-func hostAlone(t *testing.T, flags ...string) (*procs, string) {
+// hostAlone creates a cluster of one node and runs it. It also returns an invitation for some accounts.
+func hostAlone(t *testing.T, uses string, flags ...string) (*procs, string) {
 	dir, err := os.MkdirTemp("", "e2e-") // short, for Unix sockets
 	if err != nil {
 		t.Fatal(err)
@@ -27,7 +27,7 @@ func hostAlone(t *testing.T, flags ...string) (*procs, string) {
 	p.run(t, 0)
 	t.Cleanup(func() { p.stop(t, 0) })
 	p.ready(t, 0)
-	out := mustRun(t, dir, nil, p.swarmd, "invite", "create", "--config", p.config(0), "--label", "everybody", "--uses", "3", "--for", "30d")
+	out := mustRun(t, dir, nil, p.swarmd, "invite", "create", "--config", p.config(0), "--label", "everybody", "--uses", uses, "--for", "30d")
 	return p, regexp.MustCompile(`starling:invite/\S+`).FindString(out)
 }
 
@@ -35,7 +35,7 @@ func hostAlone(t *testing.T, flags ...string) (*procs, string) {
 func TestFamilyContinuesItsLostCluster(t *testing.T) {
 	testenv.Extended(t)
 	t.Parallel()
-	old, invitation := hostAlone(t, "--cluster", "Müllers")
+	old, invitation := hostAlone(t, "3", "--cluster", "Müllers")
 	person := func(name string) (*device, string) {
 		d := &device{t: t, bin: binary(t, "sessionctl"), home: t.TempDir(), name: name, cluster: filepath.Join(old.dir, "node-1", "cluster.json")}
 		return d, d.do("init", "--name", name, "--invite", invitation).text("account_id")
@@ -68,7 +68,9 @@ func TestFamilyContinuesItsLostCluster(t *testing.T) {
 	if err := os.WriteFile(file, []byte(redirected), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, invitation = hostAlone(t, "--continue", file)
+	host, invitation := hostAlone(t, "2", "--continue", file)
+	out := mustRun(t, host.dir, nil, host.swarmd, "invite", "create", "--config", host.config(0), "--label", "me", "--can-invite")
+	hostsOwn := regexp.MustCompile(`starling:invite/\S+`).FindString(out)
 
 	for _, noun := range []string{"net", "invite"} {
 		if code, _, said := bob.try(noun, "accept", invitation); code != 2 || !strings.Contains(said, "does not answer (last reached") {
@@ -86,8 +88,9 @@ func TestFamilyContinuesItsLostCluster(t *testing.T) {
 	if _, _, said := bob.try("group", "take-over", "family"); !strings.Contains(said, "only an admin can until") {
 		t.Errorf("a member's early take-over: got %s", said)
 	}
-	alice.do("invite", "accept", invitation, "--yes")
+	alice.do("invite", "accept", hostsOwn, "--yes")
 	alice.do("sync", "push")
+	alice.do("invite", "create")
 	old.Restart(t, 0) // it must not hold back those who leave
 	old.ready(t, 0)
 	if _, _, said := carol.try("net", "accept", invitation); !strings.Contains(said, "STILL ANSWERS") {

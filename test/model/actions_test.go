@@ -69,7 +69,7 @@ var actions = []*action{
 	operation("forward", classMessages, 2, forward, anyDevice, fileMessage, anyPeer, newLabel),
 	operation("schedule", classMessages, 3, schedule, anyDevice, anyPeer, newLabel, duration("20s", "2m", "20h")),
 	operation("unschedule", classMessages, 1, unschedule, anyDevice, scheduledMessage),
-	operation("resend", classMessages, 1, resend, anyDevice, failedMessage),
+	operation("resend", classMessages, 1, resend, anyDevice, unsentMessage),
 
 	operation("edit", classChanges, 7, edit, anyDevice, ownMessage, anyText),
 	operation("react", classChanges, 6, react, anyDevice, shownMessage),
@@ -110,6 +110,7 @@ var actions = []*action{
 	operation("remove", classMembers, 5, removeMember, onlineDevice, ownedGroup, groupMember),
 	operation("leave", classMembers, 2, leaveGroup, onlineDevice, joinedGroup),
 	operation("publish", classMembers, 3, publishLink, onlineDevice, ownedGroup, historyDays),
+	operation("unpublish", classMembers, 1, revokeLinks, onlineDevice, ownedGroup),
 	operation("join", classMembers, 8, joinByLink, onlineDevice, linkedGroup),
 	operation("enter", classMembers, 12, acceptInvitation, anyDevice, invitingGroup),
 	operation("refuse", classMembers, 1, declineInvitation, anyDevice, openGroup),
@@ -123,6 +124,8 @@ var actions = []*action{
 	operation("relink", scriptsOnly, 0, relinkDevice, onlineDevice, sibling, newDevice),
 	operation("revoke", classRevoke, 3, revokeDevice, onlineDevice, sibling),
 	operation("expel", scriptsOnly, 0, revokeLostDevice, onlineDevice, sibling),
+	operation("return", scriptsOnly, 0, restoreOnFormerDevice, anyDevice, newDevice),
+	operation("answer", scriptsOnly, 0, answerReview, anyDevice, oneOf("only-me", "intruder")),
 	operation("thief-rotate", classRevoke, 4, rotateAsThief, stolenDevice, otherAccount),
 	operation("thief-write", classRevoke, 12, writeAsThief, powerlessDevice, trustingAccount),
 	operation("recover", classRecover, 1, recoverAccount, reachableAccount, newDevice),
@@ -172,6 +175,7 @@ var actions = []*action{
 	control("continue", scriptsOnly, 0, continueCluster, singleNode),
 	control("reckless", scriptsOnly, 0, ignoreWarnings, anyDevice),
 	operation("reinstate", scriptsOnly, 0, reinstateAccount, anyDevice),
+	operation("heed", scriptsOnly, 0, reinstateIfBehind, anyDevice),
 
 	control("check", scriptsOnly, 0, check),
 	control("show", scriptsOnly, 0, show, anyDevice),

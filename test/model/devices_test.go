@@ -317,7 +317,31 @@ func noteRemoval(c *call, err error) error {
 	return err
 }
 
-func recoverAccount(ctx context.Context, m *model, c *call) (err error) {
+func recoverAccount(ctx context.Context, m *model, c *call) error {
+	return m.recover(ctx, c, m.newDevice(c.account, c.name))
+}
+
+// restoreOnFormerDevice recovers the account in the profile of a device that knows of its removal.
+func restoreOnFormerDevice(ctx context.Context, m *model, c *call) error {
+	former := c.device
+	if !former.Account().Revoked {
+		return fmt.Errorf("%s is not out of its account: %w", former, client.ErrDenied)
+	}
+	m.observe(former)
+	if err := former.shutDown(); err != nil {
+		return err
+	}
+	c.account = former.account
+	d := m.newDevice(c.account, c.name)
+	d.config.Dir, d.formerly = former.config.Dir, former
+	return m.recover(ctx, c, d)
+}
+
+func answerReview(ctx context.Context, _ *model, c *call) error {
+	return c.device.AnswerLeftovers(ctx, c.choice == "intruder")
+}
+
+func (m *model) recover(ctx context.Context, c *call, d *device) (err error) {
 	for _, g := range m.groups {
 		g.member(c.account).certain.set(false) // the new device has to rejoin
 	}
@@ -327,7 +351,6 @@ func recoverAccount(ctx context.Context, m *model, c *call) (err error) {
 	for _, old := range c.account.current() {
 		m.steal(old)
 	}
-	d := m.newDevice(c.account, c.name)
 	d.Client, _, err = client.Restore(ctx, d.config, c.account.phrase, client.RestoreOptions{NoWait: true})
 	c.account.recoveredAt = time.Now()
 	for _, old := range c.account.devices {

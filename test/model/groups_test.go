@@ -145,8 +145,13 @@ func removeMember(ctx context.Context, m *model, c *call) error {
 
 func leaveGroup(ctx context.Context, m *model, c *call) error {
 	s := c.group.member(c.device.account)
-	commits := m.groupOn(c.device, c.group).Commits
+	before := m.groupOn(c.device, c.group)
+	commits := before.Commits
 	done, err := s.depart(func() error { return c.groupHandle().Leave(ctx) })
+	showsLink := slices.ContainsFunc(before.Links, func(l client.GroupLink) bool { return l.Serial == c.group.linkSerial })
+	if err == nil && showsLink && before.Role == client.RoleAdmin && c.group.linkMaker == c.device.account {
+		c.group.linkEnded = true
+	}
 	if !rejected(err) { // a departure that timed out stays queued
 		s.left = write{by: c.device, at: time.Now()}
 	}
@@ -163,13 +168,28 @@ func publishLink(ctx context.Context, _ *model, c *call) error {
 	if err != nil {
 		return err
 	}
-	c.group.link = link.Link
+	c.group.link, c.group.linkSerial, c.group.linkEnded = link.Link, link.Serial, false
+	c.group.linkMaker = c.device.account
 	c.group.linkFrom = from
 	return nil
 }
 
-func joinByLink(ctx context.Context, _ *model, c *call) error {
+// revokeLinks revokes all links that the device shows.
+func revokeLinks(ctx context.Context, m *model, c *call) error {
+	for _, l := range m.groupOn(c.device, c.group).Links {
+		if err := c.groupHandle().RevokeLink(ctx, l.Serial); err != nil {
+			return err
+		}
+		c.group.linkEnded = c.group.linkEnded || l.Serial == c.group.linkSerial
+	}
+	return nil
+}
+
+func joinByLink(ctx context.Context, m *model, c *call) error {
 	v, err := c.device.JoinGroup(ctx, c.group.link)
+	if c.group.linkEnded && len(m.rollbacks) == 0 { // a restore can undo that until an admin is online
+		return err
+	}
 	c.group.member(c.device.account).admit(c.group.linkFrom, err)
 	if err == nil && v.Status == client.GroupJoined {
 		c.group.member(c.device.account).joined = write{by: c.device, at: time.Now()}

@@ -146,15 +146,18 @@ type timerSetting struct {
 }
 
 type group struct {
-	claimant *device // of a take-over that has yet to take effect
-	name     string
-	id       client.GroupID
-	created  write // only by and at are set
-	link     string
-	linkFrom time.Time // the start of the history that the link grants
-	members  map[*account]*membership
-	timer    time.Duration // the last one that was set
-	cleared  spans         // an admin may have cleared its mailbox
+	claimant   *device // of a take-over that has yet to take effect
+	name       string
+	id         client.GroupID
+	created    write // only by and at are set
+	link       string
+	linkFrom   time.Time // the start of the history that the link grants
+	linkSerial uint64
+	linkMaker  *account
+	linkEnded  bool // it was revoked, or its maker has left
+	members    map[*account]*membership
+	timer      time.Duration // the last one that was set
+	cleared    spans         // an admin may have cleared its mailbox
 }
 
 func (g *group) String() string { return g.name }

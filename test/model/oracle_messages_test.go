@@ -105,6 +105,9 @@ func (o *oracle) mayBeMember(s *membership, t transfer) bool {
 // judgeRemoval requires that x, which d shows, was not deleted and has not expired.
 func (o *oracle) judgeRemoval(x *message, t transfer, d *device) {
 	for _, w := range x.deletions {
+		if x.cleared[d.account] && x.resent.After(w.at) { // a clearing covers nothing that the user sends afterwards
+			continue
+		}
 		copied := transfer{w.by, peer{account: w.by.account}, sendingSpan(w.by, w.at)}
 		if w.by.account == d.account && transferLimit(copied, d.account) == noLimit &&
 			(w.by == d || ageLimit(d.account, x) == noLimit) && o.resendLimit(x, t) == noLimit {

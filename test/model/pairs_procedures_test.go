@@ -87,6 +87,36 @@ var procedures = []procedure{
 		{"deleted", "delete-account A1", "B1 C1"},
 		{"continued", "send C1 G1 farewell; try title B1 G1 ours", "B1 C1"},
 	}},
+	// C opens a link after its maker has left, and another after it was revoked.
+	{name: "link-ends", keepDays: pairsKeepDays, form: "shared", third: asOutsider, steps: []step{
+		{"published", "role A1 G1 B admin; publish A1 G1 7", "A1"},
+		{"left", "off B1; leave A1 G1", "B1"},
+		{"revoked", "try join C1 G1; on B1; sleep 70s; publish B1 G1 7; unpublish B1 G1", "B1"},
+		{"opened", "try join C1 G1", ""},
+	}},
+	// B has used another device for a while, and takes up the first again.
+	{name: "return", keepDays: pairsKeepDays, form: "shared", steps: []step{
+		{"changed", "recover B B2; sleep 70s; set B2 receipts off; schedule B2 A birthday 20h", "A1"},
+		{"returned", "off B2; return B1 B3", "B3"},
+		{"answered", "answer B3 only-me; sleep 70s; downtime 1d", ""},
+	}},
+	// A2 has missed a weekly change of keys, and moves first. A enters the phrase if it still asks for that in the end.
+	{name: "behind", keepDays: pairsKeepDays, form: "shared", devices: "link A1 A2 history", steps: []step{
+		{"missed", "off A2; downtime 8d; sleep 2m; send A1 B newer; sleep 70s; off A1; continue cluster", ""},
+		{"moved", "on A2; reckless A2; sleep 70s; send A2 B held; send A2 G1 held-all; send B1 A answer", "A1 A2 B1"},
+		{"helped", "on A1; sleep 70s; heed A2", ""},
+	}},
+	{name: "behind-phrase", keepDays: pairsKeepDays, form: "shared", devices: "link A1 A2 history", steps: []step{
+		{"missed", "off A2; downtime 8d; sleep 2m; send A1 B newer; sleep 70s; abandon A1; continue cluster", ""},
+		{"moved", "on A2; reckless A2; sleep 70s; send A2 B held; send A2 G1 held-all; send B1 A answer", "A2"},
+		{"helped", "heed A2", "B1"},
+	}},
+	// Messages wait on B1 for latecomers, and B sends them from its new phone.
+	{name: "elsewhere", keepDays: pairsKeepDays, form: "shared", steps: []step{
+		{"queued", "off A1; continue cluster; sleep 70s; send B1 A waiting; send B1 G1 waiting-all", ""},
+		{"linked", "link B1 B3 history; sleep 70s; off B1; on A1", "A1 B3"},
+		{"resent", "try resend B3 waiting; try resend B3 waiting-all", ""},
+	}},
 	{name: "restore", keepDays: pairsKeepDays, form: "shared", third: asOutsider, backup: "B", steps: []step{
 		{"saved", "back-up B1; backup live", "A1 B1 C1"},
 		{"changed", "add A1 G1 C 0; sleep 10s; send B1 G1 undone; send A1 B undone-too", "A1 B1 C1"},

@@ -130,6 +130,8 @@ func (w *scriptWriter) follow(c command) {
 		}
 		w.devices[args[0]] = []string{args[1]}
 		w.recovered, w.removed = true, true
+	case "return":
+		w.devices[accountOf(args[1])] = []string{args[1]}
 	case "delete-account":
 		w.devices[accountOf(args[0])] = nil
 	case "on", "off":

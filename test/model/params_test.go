@@ -197,7 +197,7 @@ var (
 	shownMessage  = messageParam(func(client.Message) bool { return true })
 	ownMessage    = messageParam(func(msg client.Message) bool { return msg.Mine })
 	fileMessage   = messageParam(func(msg client.Message) bool { return len(msg.Attachments) > 0 })
-	failedMessage = messageParam(func(msg client.Message) bool { return msg.State == client.StateFailed })
+	unsentMessage = messageParam(func(msg client.Message) bool { return msg.State == client.StateFailed || msg.QueuedElsewhere })
 
 	scheduledMessage = param{"MESSAGE", parseMessage, func(m *model, c *call) []string {
 		return names(m.messages, func(x *message) string { return x.label },

@@ -193,6 +193,14 @@ func reinstateAccount(ctx context.Context, m *model, c *call) (err error) {
 	return err
 }
 
+// reinstateIfBehind enters the phrase if the device asks for it.
+func reinstateIfBehind(ctx context.Context, m *model, c *call) error {
+	if !c.device.Account().Behind {
+		return nil
+	}
+	return reinstateAccount(ctx, m, c)
+}
+
 // rebased reports whether any device has abandoned commits of a group.
 func (m *model) rebased() bool {
 	return slices.ContainsFunc(m.devices(), func(d *device) bool {

@@ -66,7 +66,7 @@ func TestOneLinkServesAClubUntilItIsWithdrawn(t *testing.T) {
 		if err := dave.CheckInvitation(patient(t), i.Link); !errors.Is(err, client.ErrNotFound) {
 			t.Errorf("an account checks the link: got %v, want NotFound", err)
 		}
-		must(t, "accept anyway", dave.AcceptInvitation(patient(t), i.Link))
+		must(t, "accept anyway", dave.AcceptInvitation(patient(t), withoutGroups(t, i.Link)))
 		time.Sleep(time.Minute)
 		if contact, _ := alice.Contact(dave.id()).Get(t.Context()); contact.Approved {
 			t.Error("a withdrawn link made a contact")

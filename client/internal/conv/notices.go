@@ -35,8 +35,12 @@ const (
 	NoticeInvited   NoticeKind = "invited"
 	// Members lost their keys and rejoined with new ones, as plain members
 	NoticeReturned NoticeKind = "returned"
-	NoticeGap      NoticeKind = "gap" // this account cannot read the messages from Notice.From to Notice.Until
+	NoticeGap      NoticeKind = "gap"   // this account cannot read the messages from Notice.From to Notice.Until
+	NoticeMoved    NoticeKind = "moved" // the group has moved to a continued cluster
 )
+
+// TextMoved makes a notice of KIND_JOINED one of NoticeMoved. Earlier releases show that the account has joined.
+const TextMoved = "moved"
 
 var noticeKinds = map[bodyv1.Notice_Kind]NoticeKind{
 	bodyv1.Notice_KIND_CREATED: NoticeCreated, bodyv1.Notice_KIND_ADDED: NoticeAdded,
@@ -66,6 +70,9 @@ type Notice struct {
 func NoticeOf(n *bodyv1.Notice) *Notice {
 	out := &Notice{Kind: noticeKinds[n.GetKind()], Text: n.GetText(), Call: recordOf(n.GetCall())}
 	copy(out.By[:], n.GetBy())
+	if out.Kind == NoticeJoined && out.Text == TextMoved {
+		return &Notice{Kind: NoticeMoved}
+	}
 	if out.Kind == NoticeGap {
 		out.From, out.Until = time.UnixMilli(n.GetFrom()), time.UnixMilli(n.GetUntil())
 	}
@@ -145,6 +152,8 @@ func NoticeSentence(n *Notice, me ident.AccountID, name func(ident.AccountID) st
 		if known { // otherwise this account itself joined
 			s += " by a link"
 		}
+	case NoticeMoved:
+		s = "the group has moved to the new server"
 	case NoticeReturned:
 		s = whom + " " + were + " let back into the group"
 	case NoticeRemoved:

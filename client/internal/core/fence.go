@@ -117,6 +117,23 @@ func (c *Core) WaitCopied(ctx context.Context, copied bool) bool {
 	}
 }
 
+// WaitActive waits until ctx ends, or this device is active again: the user has made this copy the device, or NoteActive was called.
+func (c *Core) WaitActive(ctx context.Context) {
+	for ctx.Err() == nil {
+		moved := c.fence.moved.Watch()
+		if c.Keys.CheckActive("") == nil {
+			return
+		}
+		select {
+		case <-moved:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// NoteActive ends WaitActive after this removed device has recovered the account.
+func (c *Core) NoteActive() { c.fence.moved.Fire() }
+
 // InvalidateFence makes the next store renew the token, because this process may have missed a fence notice.
 func (c *Core) InvalidateFence() { c.fence.state.Store(fenceOpen) }
 

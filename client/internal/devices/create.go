@@ -140,9 +140,10 @@ func checkLabel(op, label string) (string, error) {
 }
 
 // Create makes the account of root with this device as its first, and publishes it. It continues an interrupted call
-// with the same root. invitation may be nil. complete is the last step before the profile can be opened.
+// with the same root. invitation may be nil. check runs once the cluster has admitted the user, and its error prevents the
+// account. complete is the last step before the profile can be opened.
 func (c *Manager) Create(ctx context.Context, root *account.Root, name string, invitation *admission.Link,
-	complete func() error) error {
+	check func(context.Context) error, complete func() error) error {
 	key := root.AdmissionKey(c.core.Cluster.ID)
 	c.core.SetIdentity(core.Identity{Key: key, Lasting: true})
 	if invitation.Admits() {
@@ -150,7 +151,7 @@ func (c *Manager) Create(ctx context.Context, root *account.Root, name string, i
 			return err
 		}
 	}
-	if err := c.connected(ctx, func(ctx context.Context) error { return c.create(ctx, root, name) }); err != nil {
+	if err := c.connected(ctx, func(ctx context.Context) error { return c.create(ctx, root, name, check) }); err != nil {
 		return err
 	}
 	if err := complete(); err != nil {
@@ -183,7 +184,7 @@ func (c *Manager) ReturnInvitation() bool {
 	return err == nil
 }
 
-func (c *Manager) create(ctx context.Context, root *account.Root, name string) error {
+func (c *Manager) create(ctx context.Context, root *account.Root, name string, check func(context.Context) error) error {
 	if err := c.beginCreate(root); err != nil {
 		return err
 	}
@@ -202,6 +203,9 @@ func (c *Manager) create(ctx context.Context, root *account.Root, name string) e
 		return err
 	}
 	if _, g, _ := c.core.Keys.Summary(); g == 0 { // otherwise an interrupted call has published the account
+		if err := check(ctx); err != nil {
+			return err
+		}
 		if err := c.submitGenesis(ctx, delta); err != nil {
 			return err
 		}

@@ -26,6 +26,7 @@ const (
 	LeftPush         = "push"
 	LeftBackup       = "backup"
 	LeftLink         = "link"
+	LeftPhrase       = "phrase"
 )
 
 // A Leftover is a change that a removed device made.
@@ -35,6 +36,8 @@ type Leftover struct {
 	Subject []byte           `json:"subject"`
 	Message []byte           `json:"message,omitempty"` // the value of a scheduled message
 	Undone  bool             `json:"undone"`
+	// Asked is set until the user says whether somebody else had the account.
+	Asked bool `json:"asked,omitempty"`
 }
 
 // A remedy is the treatment of a change by a recovery.
@@ -62,6 +65,7 @@ var watchedFields = []watchedField{
 	{devicesync.SettingRequests, LeftSetting, rollBack, devicesync.Bool(true)},
 	{devicesync.SettingCalls, LeftSetting, rollBack, devicesync.Bool(true)},
 	{devicesync.SettingQuiet, LeftSetting, rollBack, devicesync.Bool(false)},
+	{devicesync.SettingPhrase, LeftPhrase, report, nil},
 	{devicesync.ContactApproved, LeftContact, report, nil},
 	{devicesync.ContactName, LeftContact, report, nil},
 	{devicesync.ContactNick, LeftContact, report, nil},
@@ -98,6 +102,8 @@ type audit struct {
 	Device ident.DeviceID   `json:"device"` // that the user named; zero: none
 	Self   ident.DeviceID   `json:"self"`   // this profile's earlier device, if it has become a new one
 	Phrase bool             `json:"phrase"` // it is a recovery
+	// Ask is set if the user has not said that somebody else had the account.
+	Ask bool `json:"ask"`
 	// Before has the watched fields as an excluded device knew them, and is otherwise empty. Unlike the writers that the
 	// documents name, an intruder cannot forge it.
 	Before map[string][]byte `json:"before"`
@@ -133,38 +139,45 @@ func (c *Manager) suspects(a *audit, d ident.DeviceID) bool {
 	return d == a.Device || a.Phrase
 }
 
-// findLeftovers returns what the audit's devices left behind, and undoes some of it if the user gave the phrase.
-func (c *Manager) findLeftovers(tx *store.Tx, fx *core.Effects, a *audit) (found []Leftover, err error) {
+// findLeftovers adds to r what the audit's devices left behind, and undoes some of it if the user gave the phrase.
+func (c *Manager) findLeftovers(tx *store.Tx, fx *core.Effects, a *audit, r *Review) error {
 	now := unixms.Of(fx.Now)
 	var touched []devicesync.Touched
 	for _, f := range watchedFields {
 		for _, subject := range c.core.Docs(tx).AllSubjects(f.Doc) {
-			l, value := c.examine(tx, a, f, subject, now)
+			l, undo := c.examine(tx, a, f, subject, now)
 			if l == nil {
 				continue
 			}
-			found = append(found, *l)
-			if !l.Undone {
-				continue
+			if l.Undone {
+				touched = append(touched, devicesync.Touched{Doc: f.Doc, Subject: subject})
 			}
-			touched = append(touched, devicesync.Touched{Doc: f.Doc, Subject: subject})
-			if f.kind == LeftScheduled {
+			l.Asked = a.Ask && len(a.Before) > 0 && f.kind != LeftPush
+			var err error
+			switch {
+			case l.Undone && l.Asked:
+				d := newDoubt(f, subject, f.value(c.core.Docs(tx), subject), undo)
+				l.Undone = f.kind != LeftScheduled && bytes.Equal(d.Meanwhile, undo)
+				r.Doubts = append(r.Doubts, d)
+				err = d.suspend(c.core.Docs(tx), now)
+			case l.Undone && f.kind == LeftScheduled:
 				err = c.core.Docs(tx).Remove(now, f.Doc, subject)
-			} else {
-				err = c.core.Docs(tx).Set(now, f.Field, subject, value)
+			case l.Undone:
+				err = c.core.Docs(tx).Set(now, f.Field, subject, undo)
 			}
 			if err != nil {
-				return nil, err
+				return err
 			}
+			r.Leftovers = append(r.Leftovers, *l)
 		}
 	}
 	for _, e := range tx.DeviceEvents() {
 		recent := e.Kind == "linked" && now.Sub(e.At) < suspectFor
 		if recent && e.By != nil && c.suspects(a, *e.By) && c.isSibling(string(e.Device[:])) {
-			found = append(found, Leftover{Kind: LeftDevice, Subject: slices.Clone(e.Device[:])})
+			r.Leftovers = append(r.Leftovers, Leftover{Kind: LeftDevice, Subject: slices.Clone(e.Device[:])})
 		}
 	}
-	return found, c.docs.ApplyMerged(tx, fx, touched)
+	return c.docs.ApplyMerged(tx, fx, touched)
 }
 
 // examine returns the leftover in one field, or nil, and the value that undoes it.
@@ -184,6 +197,7 @@ func (c *Manager) examine(tx *store.Tx, a *audit, f watchedField, subject string
 	case !changed && !suspect,
 		f.remedy == withdraw && bytes.Equal(value, f.absent),
 		f.kind == LeftDevice && !c.isSibling(subject),
+		f.kind == LeftPhrase && (!set || len(value) > 0), // only its erasure hides that the device had it
 		f.kind == LeftPush && !c.isSibling(subject) && subject != string(me[:]):
 		return nil, nil
 	}

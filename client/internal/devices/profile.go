@@ -110,7 +110,7 @@ func ProfileForRestore(dir, password string, id ident.AccountID) (*profile.Profi
 // needsPhrase reports whether a profile's restore is unfinished, or its mailbox no longer accepts its keys.
 func needsPhrase(p *profile.Profile, stage string, keys *core.Keyring) bool {
 	if stage == profile.StageReady {
-		return inactive(keys) || p.Restoring()
+		return inactive(keys) || p.OutOfStep()
 	}
 	return stage == profile.StageRestore
 }

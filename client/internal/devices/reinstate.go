@@ -6,9 +6,11 @@ import (
 	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
 )
 
@@ -25,10 +27,14 @@ func (c *Manager) reinstate(ctx context.Context, root *account.Root, noWait bool
 	if err != nil {
 		return err
 	}
+	doubtful, err := c.mayBeRevoked()
+	if err != nil {
+		return err
+	}
 	var change *account.Change
 	var key *account.MailboxKey
 	c.core.Keys.Read(func(s *account.State) {
-		change, key, err = s.ExpelAbove(rand.Reader, root, nil, c.generationOfNow(), c.core.Net.Now())
+		change, key, err = s.ExpelAbove(rand.Reader, root, doubtful, c.generationOfNow(), c.core.Net.Now())
 	})
 	if err != nil {
 		return err
@@ -39,6 +45,32 @@ func (c *Manager) reinstate(ctx context.Context, root *account.Root, noWait bool
 		return err
 	}
 	return errors.Join(c.noteRecovery(), c.core.Update(scheduleBackupNotice))
+}
+
+// mayBeRevoked returns the devices that a generation may have removed, if this device knows that it has missed one. The phrase
+// must not bring those back. It excepts only those that this device has linked on the present cluster, or was linked by.
+func (c *Manager) mayBeRevoked() (doubtful []ident.DeviceID, err error) {
+	err = c.core.View(func(tx *store.Tx) error {
+		if c.core.Behind(tx) == nil {
+			return tx.Err()
+		}
+		me := c.core.Keys.Device()
+		trusted := map[ident.DeviceID]bool{}
+		for _, e := range tx.DeviceEvents() {
+			if e.Kind != "linked" || e.By == nil || e.At < c.core.ContinuedAt() {
+				continue
+			}
+			trusted[e.Device] = trusted[e.Device] || *e.By == me
+			trusted[*e.By] = trusted[*e.By] || e.Device == me
+		}
+		for _, d := range c.others() {
+			if !trusted[d.ID] {
+				doubtful = append(doubtful, d.ID)
+			}
+		}
+		return tx.Err()
+	})
+	return doubtful, err
 }
 
 // headOfLostCerts returns the head of a certificate log that was found empty. Errors: NotFound (there is no such

@@ -24,7 +24,7 @@ import (
 
 func (c *Manager) restore(ctx context.Context, root *account.Root,
 	o RestoreOptions) (recovered bool, err error) {
-	if c.core.Restoring() && c.core.Resume() == nil && !inactive(c.core.Keys) {
+	if c.profile.OutOfStep() && c.core.Resume() == nil && !inactive(c.core.Keys) {
 		// Another device may have recovered the account meanwhile. A recovery from older keys would exclude it.
 		c.core.TryCatchUpOwn(ctx)
 		if !inactive(c.core.Keys) {
@@ -355,14 +355,20 @@ func (c *Manager) Restore(ctx context.Context, root *account.Root, o RestoreOpti
 	}
 	err = c.connected(ctx, func(ctx context.Context) (err error) {
 		recovered, err = c.restore(ctx, root, o)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case recovered:
-			c.TryPublishDayKeys(ctx)
-			return c.reclaim(ctx, root)
 		}
-		return c.publishKeeper(ctx, root)
+		if err := c.notePhraseEntered(); err != nil {
+			return err
+		}
+		if !recovered {
+			return c.publishKeeper(ctx, root)
+		}
+		c.TryPublishDayKeys(ctx)
+		if err := c.docs.PublishAccess(ctx); err != nil { // the first Run repeats it
+			c.core.Log.Debug("access key not published", "error", err)
+		}
+		return c.reclaim(ctx, root)
 	})
 	if err != nil {
 		if invitation.Admits() && errors.Is(err, fault.NotFound) {

@@ -5,6 +5,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // A restore of the cluster can undo generations that this device has never seen. If it started one before their
@@ -35,9 +36,17 @@ func (c *Manager) Awaited(tx *store.Tx) (out []ident.DeviceID) {
 		return nil
 	}
 	restored, me := c.core.RestoreTime(tx), c.core.Keys.Device()
+	// A device that was linked since has none of the earlier reports.
+	acted := map[ident.DeviceID]unixms.Time{}
+	for _, e := range tx.DeviceEvents() {
+		if e.By != nil {
+			acted[*e.By] = max(acted[*e.By], e.At)
+		}
+	}
 	c.core.Keys.Read(func(s *account.State) {
 		for _, d := range s.Devices() {
-			if d.ID != me && max(d.AddedAt, MetaFetchedBy.For(d.ID.String()).Get(tx)) < restored {
+			seen := max(d.AddedAt, acted[d.ID], MetaFetchedBy.For(d.ID.String()).Get(tx))
+			if d.ID != me && seen < restored && d.LastSeen <= restored.Day() {
 				out = append(out, d.ID)
 			}
 		}

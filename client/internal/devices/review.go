@@ -20,6 +20,7 @@ import (
 type Review struct {
 	At        unixms.Time `json:"at"` // of the last removal; 0: there is nothing to review
 	Leftovers []Leftover  `json:"leftovers"`
+	Doubts    []doubt     `json:"doubts,omitempty"`
 
 	Untold   bool `json:"untold"`   // its notices are due
 	Recovery bool `json:"recovery"` // they include the state of the backup
@@ -28,9 +29,9 @@ type Review struct {
 // LoadReview returns the open review. A damaged one is empty.
 func LoadReview(tx *store.Tx) Review { return metaReview.Get(tx) }
 
-// DismissReview ends the open review.
+// DismissReview ends the open review, except for the changes that wait for an answer.
 func DismissReview(tx *store.Tx, fx *core.Effects) error {
-	metaReview.Drop(tx)
+	metaReview.Set(tx, Review{Doubts: LoadReview(tx).Doubts})
 	fx.Emit(core.Event{Kind: core.EventAccount, Text: "devices"})
 	return tx.Err()
 }
@@ -70,7 +71,7 @@ func (c *Manager) auditRecovery() error {
 		if a.Before != nil {
 			return nil // an interrupted attempt may have loaded some already
 		}
-		a = audit{Device: a.Device, Self: core.LastWriter(tx), Phrase: true, Before: c.watchedValues(tx)}
+		a = audit{Device: a.Device, Self: core.LastWriter(tx), Phrase: true, Ask: !a.Phrase, Before: c.watchedValues(tx)}
 		metaAudit.Set(tx, a)
 		return tx.Err()
 	})
@@ -91,18 +92,18 @@ func (c *Manager) finishAudit() error {
 		if _, g, revoked := c.core.Keys.Summary(); revoked || g <= a.After {
 			return tx.Err()
 		}
-		found, err := c.findLeftovers(tx, fx, &a)
-		if err != nil {
+		now := unixms.Of(fx.Now)
+		r := LoadReview(tx)
+		r.At, r.Untold, r.Recovery = now, true, a.Phrase
+		if err := c.findLeftovers(tx, fx, &a, &r); err != nil {
 			return err
 		}
-		now := unixms.Of(fx.Now)
 		// A recovery has a notice of its own for this.
 		if !a.Phrase && backup.On && !backup.Paused && !backup.Own && now.Sub(backup.Switched) < suspectFor {
-			found = append(found, Leftover{Kind: LeftBackup})
+			r.Leftovers = append(r.Leftovers, Leftover{Kind: LeftBackup})
 		}
 		fx.Emit(core.Event{Kind: core.EventAccount, Text: "devices"})
-		metaReview.Set(tx, Review{At: now, Leftovers: append(LoadReview(tx).Leftovers, found...),
-			Untold: true, Recovery: a.Phrase})
+		metaReview.Set(tx, r)
 		return tx.Err()
 	})
 }

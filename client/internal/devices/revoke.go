@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/docsync"
@@ -121,7 +122,15 @@ func (c *Manager) revoke(ctx context.Context, id ident.DeviceID) error {
 	if err := c.core.Update(c.docs.RenewAccess); err != nil { // the device had the old one
 		return err
 	}
-	return c.publishRemoval(ctx)
+	return errors.Join(c.publishRemoval(ctx), c.endAccess(ctx))
+}
+
+// endAccess gives the nodes the new access key. With the old one, a removed device could fill the inbox like a contact.
+func (c *Manager) endAccess(ctx context.Context) error {
+	if err := c.docs.PublishAccess(ctx); err != nil {
+		return fmt.Errorf("the device is removed, but its access key works until this one is online again: %w", err)
+	}
+	return nil
 }
 
 // Expel implements client.DeviceHandle.Expel.
@@ -132,13 +141,14 @@ func (c *Manager) Expel(ctx context.Context, id ident.DeviceID, words string) er
 	}
 	defer root.Wipe()
 	c.UseKeeper(root)
+	defer c.core.NoteActive()
 	defer c.core.LoadIdentity()
 	defer c.backups.Lend(root)() // the device may be the last that has the key of the backup
 	return c.audited(ctx, id, true, func() error {
 		if err := c.expel(ctx, root, id); err != nil {
 			return err
 		}
-		return c.reclaim(ctx, root)
+		return errors.Join(c.reclaim(ctx, root), c.notePhraseEntered(), c.endAccess(ctx))
 	})
 }
 

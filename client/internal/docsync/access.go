@@ -27,6 +27,12 @@ func (c *Syncer) RenewAccess(tx *store.Tx, fx *core.Effects) error {
 // PublishAccess makes the current access key the only one in the mailbox. It remembers the last published key
 // and sends nothing if that is unchanged.
 func (c *Syncer) PublishAccess(ctx context.Context) error {
+	select {
+	case c.publishing <- struct{}{}: // an earlier call would otherwise bring its older key back
+		defer func() { <-c.publishing }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	var want [32]byte
 	known := false
 	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {

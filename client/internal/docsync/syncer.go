@@ -22,9 +22,11 @@ type Syncer struct {
 	groups *groupchat.Groups
 
 	removals []ident.AccountID // for RepeatRemovals; used only inside transactions
+
+	publishing chan struct{} // held by PublishAccess
 }
 
 // New returns a Syncer.
 func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox, out *outbox.Outbox, g *groupchat.Groups) *Syncer {
-	return &Syncer{core: c, people: p, convs: r, in: in, out: out, groups: g}
+	return &Syncer{core: c, people: p, convs: r, in: in, out: out, groups: g, publishing: make(chan struct{}, 1)}
 }

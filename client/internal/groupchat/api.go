@@ -64,6 +64,11 @@ func (c *Groups) Defer() {
 	c.member.Defer()
 }
 
+// ContinueAllSoon calls [member.Engine.ContinueAllSoon].
+func (c *Groups) ContinueAllSoon(tx *store.Tx) {
+	c.member.ContinueAllSoon(tx)
+}
+
 // DeviceRevoked calls [member.Engine.DeviceRevoked].
 func (c *Groups) DeviceRevoked(tx *store.Tx) {
 	c.member.DeviceRevoked(tx)
@@ -231,8 +236,8 @@ func (c *Groups) Disband(ctx context.Context, id ident.GroupID) error {
 }
 
 // Leave calls [admin.Admin.Leave].
-func (c *Groups) Leave(ctx context.Context, id ident.GroupID) error {
-	return c.admin.Leave(ctx, id)
+func (c *Groups) Leave(ctx context.Context, id ident.GroupID, links ...uint64) error {
+	return c.admin.Leave(ctx, id, links...)
 }
 
 // MakeLink calls [admin.Admin.MakeLink].

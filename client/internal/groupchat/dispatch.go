@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/admin"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/groupchat/takeover"
 	"github.com/starling-swarm/starling/client/internal/inbox"
@@ -86,9 +87,17 @@ func (c *Groups) JoinLink(ctx context.Context, text string) (out View, err error
 	return c.join.JoinBy(ctx, in)
 }
 
-// CheckLink returns the error with which JoinLink would fail to find a link's invitation.
+// CheckLink returns an error if a link has ended. Only its maker's device can empty its mailbox, so it also asks the group's nodes.
+// The network must run, but the account need not exist. Errors: NotFound, Invalid (the text), Corrupt, Unavailable.
 func (c *Groups) CheckLink(ctx context.Context, text string) error {
-	_, err := c.fetchLink(ctx, text)
+	link, err := groups.ParseLink(text)
+	if err != nil {
+		return err
+	}
+	in, _, err := c.admin.FetchLink(ctx, link)
+	if err == nil && c.join.IsRevoked(ctx, in) {
+		return admin.ErrLinkEnded
+	}
 	return err
 }
 

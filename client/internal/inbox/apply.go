@@ -130,6 +130,7 @@ func (c *Inbox) applyBody(tx *store.Tx, fx *core.Effects, o *opened, body *bodyv
 		return kind.ApplyUnverified(tx, fx, m)
 	}
 	if !in.Verified {
+		c.people.SuspectLag(tx, fx, &m.From)
 		return c.holdUnverified(tx, fx, m)
 	}
 	capDates(body, o.env.StoredAt)

@@ -111,11 +111,8 @@ func (c *Inbox) Run(ctx context.Context) error {
 			}
 			if out := c.core.Keys.CheckActive("receive"); out != nil {
 				c.core.Link.Fail(out)
-				if c.core.Keys.Copied() && c.core.WaitCopied(ctx, false) {
-					continue // the user has made this copy the device
-				}
-				<-ctx.Done()
-				break
+				c.core.WaitActive(ctx)
+				continue
 			}
 		}
 		if c.core.Restoring() {

@@ -3,6 +3,7 @@ package outbox
 import (
 	"errors"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -22,6 +23,7 @@ const (
 	notArrived  absence = iota // it has yet to come to a continued cluster
 	keylessOnce                // one replica has no day key of it, and may be withholding that
 	keyless                    // the next attempt has found none either
+	unwilling                  // it would reject the mail of this device, which is behind
 )
 
 // noteAbsence records whether the last attempt found that a peer is absent.
@@ -30,6 +32,8 @@ func (o *Outbox) noteAbsence(peer ident.PeerKey, outcome error) {
 	switch {
 	case errors.Is(outcome, errAbsent) && o.core.AwaitsLatecomers():
 		o.absent.Store(peer, notArrived)
+	case errors.Is(outcome, core.ErrBehind), errors.Is(outcome, core.ErrBranched):
+		o.absent.Store(peer, unwilling)
 	case errors.Is(outcome, errKeyless) && before:
 		o.absent.Store(peer, keyless)
 	case errors.Is(outcome, errKeyless):

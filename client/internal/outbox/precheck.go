@@ -22,7 +22,7 @@ import (
 
 // Every attempt at a delivery to another mailbox is checked first. Since it was queued, the user may have
 // blocked the peer, deleted the message or cleared the conversation, on this device or another. Nothing is sent
-// to a contested account until it is verified, or by a device that was revoked.
+// to a contested account until it is verified, or by a device that was revoked or is behind.
 
 const (
 	// longWait is the age from which a delivery requires a sync with the account's other devices.
@@ -60,7 +60,9 @@ func (o *Outbox) checkSendable(ctx context.Context, delivery store.Delivery) (bo
 		}
 	}
 	var blocked, contested, deleted, gone bool
+	var behind error
 	err := o.core.View(func(tx *store.Tx) error {
+		behind = o.core.Behind(tx)
 		if delivery.Peer[0] == ident.AccountType {
 			p, _ := o.people.Get(tx, ident.AccountID(delivery.Peer)) // the attempt reports any error
 			blocked, contested = o.people.Blocked(tx, p.Account), o.people.Contested(tx, &p.Peer)
@@ -85,6 +87,8 @@ func (o *Outbox) checkSendable(ctx context.Context, delivery store.Delivery) (bo
 			people.ErrDeleted("send message "+delivery.Message.Short(), ident.AccountID(delivery.Peer)))
 	case contested:
 		return false, o.markDelayed(delivery, people.ErrContested(ident.AccountID(delivery.Peer)))
+	case behind != nil && !isGreeting(delivery.Body):
+		return false, o.markDelayed(delivery, behind)
 	}
 	held, err := o.holdForFiles(delivery)
 	return !held && err == nil, err
@@ -132,6 +136,12 @@ func (o *Outbox) refuse(delivery store.Delivery, cause error) error {
 func passesBlock(raw []byte) bool {
 	body, _ := content.DecodeBody(raw)
 	return content.PassesBlock(body)
+}
+
+// isGreeting reports whether a body is the empty message with which a device asks whether it is behind.
+func isGreeting(raw []byte) bool {
+	body, _ := content.DecodeBody(raw)
+	return body.GetRequestResponse() != nil
 }
 
 func isText(raw []byte) bool {

@@ -33,6 +33,13 @@ func (o *Outbox) ResendSince(tx *store.Tx, fx *core.Effects, peer ident.PeerKey,
 	o.resendIf(tx, fx, peer, func(stored unixms.Time) bool { return stored > since })
 }
 
+// ResendAllSince is ResendSince for all accounts.
+func (o *Outbox) ResendAllSince(tx *store.Tx, fx *core.Effects, since unixms.Time) {
+	for _, peer := range undeliveredAccounts(tx) {
+		o.ResendSince(tx, fx, peer, since)
+	}
+}
+
 func (o *Outbox) resendIf(tx *store.Tx, fx *core.Effects, peer ident.PeerKey, lost func(stored unixms.Time) bool) {
 	for _, u := range tx.UndeliveredTo(peer, unixms.Of(fx.Now)) {
 		if lost(o.storedAt(u)) && tx.DropUndelivered(peer, u.Message) {

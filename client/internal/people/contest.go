@@ -88,6 +88,10 @@ func (c *People) markContested(tx *store.Tx, fx *core.Effects, p *Person, k Cont
 
 // RefreshCerts fetches the certificates of the accounts with a pending refresh, and applies pending contests.
 func (c *People) RefreshCerts(ctx context.Context) error {
+	return c.refreshAll(ctx, func(store.CertRefresh) bool { return true })
+}
+
+func (c *People) refreshAll(ctx context.Context, wanted func(store.CertRefresh) bool) error {
 	var looks []store.CertRefresh
 	err := c.core.View(func(tx *store.Tx) error {
 		looks = tx.CertRefreshes()
@@ -97,11 +101,19 @@ func (c *People) RefreshCerts(ctx context.Context) error {
 		return err
 	}
 	for _, l := range looks {
+		if !wanted(l) {
+			continue
+		}
 		if err := c.refresh(ctx, l); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// DecideContests is RefreshCerts for the accounts with a pending contest.
+func (c *People) DecideContests(ctx context.Context) error {
+	return c.refreshAll(ctx, func(l store.CertRefresh) bool { return l.Contest != nil })
 }
 
 // DecideContest is RefreshCerts for one account, if a contest of it is pending. Call it before writing to the account.

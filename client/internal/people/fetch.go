@@ -141,6 +141,12 @@ func (c *People) learnPerson(tx *store.Tx, fx *core.Effects, id ident.AccountID,
 			p.UncheckedAt = 0
 		}
 	}
+	if c.core.ContinuedAt() != 0 && p.Certs.UpTo(p.LoggedG).FirstMissing(read.log.Last()) != nil {
+		p.DayKey = nil // no device that has come can open mail for it
+	}
+	if len(read.log) > 0 && !p.Sealable(read.Now) {
+		c.suspectLagDaily(tx, fx, &p)
+	}
 	c.Save(tx, p)
 	return forked, tx.Err()
 }

@@ -4,6 +4,8 @@ import "github.com/starling-swarm/starling/client/internal/store"
 
 // The package's keys in the store's table meta.
 const (
+	// metaLag holds a lag for each contact whose log on a continued cluster may lack pinned generations.
+	metaLag = store.Prefix[store.JSONKey[lag]]("lag/")
 	// MetaProfileChanged is when the account's name or picture changed.
 	MetaProfileChanged = store.TimeKey("profile_changed")
 	// metaPinsKept is the root key for which KeepPins has run.

@@ -268,5 +268,5 @@ func (p *Profile) Vacant() (bool, error) {
 	return messages == 0, core.DamageOf("store.db", err)
 }
 
-// Restoring is core.Core.Restoring for a profile that has no Core yet.
-func (p *Profile) Restoring() bool { return core.Restoring(p.DB) }
+// OutOfStep reports whether the cluster or the contacts may have other keys of the account than this profile.
+func (p *Profile) OutOfStep() bool { return core.Restoring(p.DB) || core.MayBeBehind(p.DB) }

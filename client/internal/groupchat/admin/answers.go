@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // answer makes one attempt to grant the pending requests. Departures are batched into one commit, admissions
@@ -71,7 +72,7 @@ func (w *Worker) answer(ctx context.Context) error {
 	return nil
 }
 
-// leavers returns the change that removes the members who asked to leave.
+// leavers returns the change that removes the members who asked to leave, or first one that revokes a link of theirs.
 func (a *answers) leavers(tx *store.Tx, g *member.Group) (*groups.Change, error) {
 	out := groups.Change{Kind: groups.KindRemove, Left: true}
 	for _, ask := range tx.GroupAsks(g.ID) {
@@ -98,6 +99,9 @@ func (a *answers) leavers(tx *store.Tx, g *member.Group) (*groups.Change, error)
 	}
 	if len(out.Targets) == 0 {
 		return nil, tx.Err()
+	}
+	if revocation := linkOfLeaver(g, out.Targets, unixms.Of(a.Now)); revocation != nil {
+		return revocation, tx.Err() // the next attempt removes them
 	}
 	return &out, tx.Err()
 }

@@ -183,8 +183,9 @@ func (c *Admin) Approve(ctx context.Context, id ident.GroupID, account ident.Acc
 	})
 }
 
-// Leave leaves a group. An admin then starts a new generation. It needs Run. Errors: Denied (the last admin that has keys).
-func (c *Admin) Leave(ctx context.Context, id ident.GroupID) error {
+// Leave leaves a group, after revoking the given links if this account is an admin. An admin then starts a new generation. It
+// needs Run. Errors: Denied (the last admin that has keys).
+func (c *Admin) Leave(ctx context.Context, id ident.GroupID, links ...uint64) error {
 	return c.changeGroup(ctx, id, byMember, func(tx *store.Tx, g *member.Group) ([]member.PendingChange, error) {
 		if _, err := g.State.Leave(rand.Reader); err != nil {
 			return nil, err
@@ -192,7 +193,11 @@ func (c *Admin) Leave(ctx context.Context, id ident.GroupID) error {
 		if err := c.checkAdminRemains(tx, g); err != nil {
 			return nil, err
 		}
-		return []member.PendingChange{{Leave: true}}, nil
+		var out []member.PendingChange
+		if g.Admin() && !c.Stranded(tx, g.ID) {
+			out = revocations(g, links)
+		}
+		return append(out, member.PendingChange{Leave: true}), nil
 	})
 }
 

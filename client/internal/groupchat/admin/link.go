@@ -132,14 +132,16 @@ func (c *Admin) storeLink(ctx context.Context, link *groups.Link, in *groups.Inv
 	return box.Put(ctx, c.Core, onetime.Key{}, blob)
 }
 
+// ErrLinkEnded is the NotFound error for a link that admits nobody any more.
+var ErrLinkEnded = fault.New(fault.NotFound, "join group",
+	"the link was closed, is used up, has expired, or belongs to another cluster: ask for a new one").Because(reason.GroupLinkClosed)
+
 // FetchLink reads the invitation that a link leads to.
 func (c *Admin) FetchLink(ctx context.Context,
 	link *groups.Link) (in *groups.Invitation, raw []byte, err error) {
 	blob, err := boxOf(link).Get(ctx, c.Core, onetime.Key{})
 	if errors.Is(err, fault.NotFound) {
-		return nil, nil, fault.New(fault.NotFound, "join group",
-			"the link was closed, is used up, has expired, or belongs to another cluster: ask for a new one").
-			Because(reason.GroupLinkClosed)
+		return nil, nil, ErrLinkEnded
 	}
 	if err != nil {
 		return nil, nil, err
@@ -153,12 +155,9 @@ func (c *Admin) FetchLink(ctx context.Context,
 func (c *Admin) RevokeLink(ctx context.Context, id ident.GroupID, serial uint64) error {
 	id = c.Resolve(id)
 	err := c.changeGroup(ctx, id, byAdmin, func(_ *store.Tx, g *member.Group) ([]member.PendingChange, error) {
-		if !slices.ContainsFunc(g.State.Invites(), func(i groups.Invite) bool { return i.Serial == serial }) {
+		out := revocations(g, []uint64{serial})
+		if len(out) == 0 {
 			return nil, fault.New(fault.NotFound, "close group link", "there is no link %d", serial)
-		}
-		out := []member.PendingChange{member.WantChange(groups.Change{Kind: groups.KindRevokeInvite, Serial: serial})}
-		if g.State.Form() == groups.FormPublic {
-			out = append(out, member.WantChange(groups.Change{Kind: groups.KindRekey}))
 		}
 		return out, nil
 	})
@@ -166,6 +165,30 @@ func (c *Admin) RevokeLink(ctx context.Context, id ident.GroupID, serial uint64)
 		return err
 	}
 	c.waitCleared(ctx, id, serial)
+	return nil
+}
+
+// revocations returns the changes that close those of the links that are open.
+func revocations(g *member.Group, serials []uint64) (out []member.PendingChange) {
+	for _, in := range g.State.Invites() {
+		if slices.Contains(serials, in.Serial) {
+			out = append(out, member.WantChange(groups.Change{Kind: groups.KindRevokeInvite, Serial: in.Serial}))
+		}
+	}
+	if len(out) > 0 && g.State.Form() == groups.FormPublic {
+		out = append(out, member.WantChange(groups.Change{Kind: groups.KindRekey}))
+	}
+	return out
+}
+
+// linkOfLeaver returns the change that revokes an open link of a member who leaves, or nil. A leaver who is no admin any more,
+// or runs an earlier release, has left it open, and could neither see nor revoke it.
+func linkOfLeaver(g *member.Group, leavers []groups.Target, now unixms.Time) *groups.Change {
+	for _, in := range g.State.Invites() {
+		if in.NotAfter >= now && slices.ContainsFunc(leavers, func(t groups.Target) bool { return t.Account == in.Maker }) {
+			return &groups.Change{Kind: groups.KindRevokeInvite, Serial: in.Serial}
+		}
+	}
 	return nil
 }
 

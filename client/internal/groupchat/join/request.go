@@ -50,7 +50,7 @@ func (w *Worker) Ask(ctx context.Context, a membership.Attempt) error {
 	if err != nil {
 		return err
 	}
-	if gone || a.Request.Stored && !in.Door && w.isRevoked(ctx, in) {
+	if gone || a.Request.Stored && !in.Door && w.c.IsRevoked(ctx, in) {
 		if err := w.look(ctx); err != nil { // the follow loop may not have read the admission
 			return err
 		}
@@ -64,16 +64,16 @@ func (w *Worker) Ask(ctx context.Context, a membership.Attempt) error {
 	})
 }
 
-// isRevoked reports whether several nodes say that an invitation has ended. They acknowledge a repeated request even then, so it
+// IsRevoked reports whether several nodes say that an invitation has ended. They acknowledge a repeated request even then, so it
 // asks for something else, which they deny to a valid invitation.
-func (w *Worker) isRevoked(ctx context.Context, in *groups.Invitation) bool {
+func (c *Joiner) IsRevoked(ctx context.Context, in *groups.Invitation) bool {
 	read := envelope.RetrieveKey{Namespace: envelope.GroupSlots}
 	for range member.SlotWitnesses {
-		_, _, err := w.c.Request(ctx, w.Group, member.SeedKey{Seed: in.RequestSigner()}, read)
+		_, _, err := c.Request(ctx, in.Group, member.SeedKey{Seed: in.RequestSigner()}, read)
 		if !errors.Is(err, fault.Stale) {
 			return false
 		}
-		w.c.Core.Net.Elsewhere(w.ID)
+		c.Core.Net.Elsewhere(c.MailboxID(in.Group))
 	}
 	return true
 }

@@ -44,6 +44,13 @@ func (c *Engine) NoticeEnded(tx *store.Tx, fx *core.Effects, g *Group, how membe
 	c.AddNotice(tx, fx, g, NoticeID("end", g.ID, g.Joined()), n, env.StoredAt, max(env.Seq, g.Cursor))
 }
 
+// NoticeMoved adds the notice that a stranded group has got the successor g.
+func (c *Engine) NoticeMoved(tx *store.Tx, fx *core.Effects, g *Group) {
+	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_JOINED, Members: [][]byte{c.Core.Me[:]}, Text: conv.TextMoved}
+	c.Core.Doubt(tx, fx)
+	c.AddNotice(tx, fx, g, NoticeID("moved", g.ID, 0), n, c.Core.NowMS(), 0)
+}
+
 // groupInvited adds a notice of a pending invitation.
 func (c *Engine) groupInvited(tx *store.Tx, fx *core.Effects, g *Group, in membership.Invitation) {
 	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_INVITED, By: in.From[:], Members: [][]byte{c.Core.Me[:]}}
@@ -87,7 +94,7 @@ func (c *Engine) AddNotice(tx *store.Tx, fx *core.Effects, g *Group, id ident.Me
 // recreates reports whether a notice says only that a stranded group's successor has got its members back.
 func (c *Engine) recreates(tx *store.Tx, g *Group, n *bodyv1.Notice) bool {
 	earlier, ok := c.StrandedPredecessor(tx, g.ID)
-	if !ok {
+	if !ok || conv.NoticeOf(n).Kind == conv.NoticeMoved {
 		return false
 	}
 	old, err := c.Get(tx, earlier)

@@ -27,6 +27,7 @@ var ErrStranded = fault.New(fault.Unavailable, "use group", reason.TextGroupStra
 // Continuation is the JSON of TaskContinue.
 type Continuation struct {
 	Since    unixms.Time       // when this device found the group stranded
+	Invited  unixms.Time       `json:",omitempty"` // when an invitation to a successor last arrived
 	Excluded []ident.AccountID `json:",omitempty"` // whose removal the successor may lack
 	Bans     []ident.AccountID `json:",omitempty"` // whose ban it may lack
 	Offer    *Offer            `json:",omitempty"` // awaits the user's answer
@@ -141,6 +142,15 @@ func (c *Engine) Strand(tx *store.Tx, fx *core.Effects, g *Group) {
 // ContinueSoon makes the TaskContinue of a stranded group due.
 func (c *Engine) ContinueSoon(tx *store.Tx, id ident.GroupID) {
 	TaskContinue.Hasten(tx, id, c.Core.NowMS())
+}
+
+// ContinueAllSoon is ContinueSoon for all stranded groups.
+func (c *Engine) ContinueAllSoon(tx *store.Tx) {
+	for _, id := range tx.GroupIDs() {
+		if c.Stranded(tx, id) {
+			c.ContinueSoon(tx, id)
+		}
+	}
 }
 
 // noteLinked makes an admin's device continue a stranded group without waiting for company. A handover is useless without

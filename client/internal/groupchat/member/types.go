@@ -99,14 +99,16 @@ type Member struct {
 	Invitation Reach  // delivery state of their invitation; "" for the group's creator
 
 	NameUnconfirmed bool // Name was passed on by an admin
+	Moving          bool // an invitee who was in the stranded group that this one continues
 }
 
 // Link is an open invitation by link.
 type Link struct {
 	Serial  uint64
 	Expires time.Time
-	Uses    int    // remaining
-	Link    string // its text on the device that created it; "" elsewhere or if that was interrupted
+	Uses    int             // remaining
+	Link    string          // its text on the device that created it; "" elsewhere or if that was interrupted
+	Maker   ident.AccountID // zero: not known
 }
 
 // Pending is an uncommitted change or an unanswered request.

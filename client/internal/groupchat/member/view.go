@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/conv"
@@ -121,9 +122,11 @@ func (c *Engine) viewState(tx *store.Tx, g *Group, asks []store.GroupAsk, out *V
 		}
 		out.Members = append(out.Members, v)
 	}
+	_, moved := c.StrandedPredecessor(tx, g.ID)
 	for _, id := range s.Invited() {
 		out.Members = append(out.Members, Member{Account: id, Name: c.People.Name(tx, id), Role: RoleMember,
-			Status: "invited", Invitation: c.reach(tx, g, id)})
+			Status: "invited", Invitation: c.reach(tx, g, id),
+			Moving: moved && c.StandingInvite(g, id) != nil && !s.WasMember(id)})
 	}
 	texts := map[uint64]string{}
 	for _, l := range tx.GroupLinks(g.ID) {
@@ -134,8 +137,17 @@ func (c *Engine) viewState(tx *store.Tx, g *Group, asks []store.GroupAsk, out *V
 			continue
 		}
 		out.Links = append(out.Links, Link{Serial: i.Serial, Expires: i.NotAfter.Time(),
-			Uses: int(i.Uses), Link: texts[i.Serial]})
+			Uses: int(i.Uses), Link: texts[i.Serial], Maker: c.makerOf(tx, g, i)})
 	}
+}
+
+// makerOf returns who made a link, or zero. Of links from before release 0.7, a device knows only its own.
+func (c *Engine) makerOf(tx *store.Tx, g *Group, link groups.Invite) ident.AccountID {
+	madeHere := func(l store.GroupLink) bool { return l.Serial == link.Serial }
+	if link.Maker == (ident.AccountID{}) && slices.ContainsFunc(tx.GroupLinks(g.ID), madeHere) {
+		return c.Core.Me
+	}
+	return link.Maker
 }
 
 // View returns the group with the given ID. Errors: NotFound.

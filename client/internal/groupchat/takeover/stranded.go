@@ -103,7 +103,7 @@ func (c *TakeOvers) continueStranded(ctx context.Context, e store.GroupTask) err
 		return c.completeSuccessor(ctx, e, s)
 	}
 	return c.UpdateForTask(e, func(tx *store.Tx, _ *member.Group) error {
-		member.TaskContinue.SetNote(tx, s.id, c.nextLook(s.Since), s.Continuation)
+		member.TaskContinue.SetNote(tx, s.id, c.nextLook(max(s.Since, s.Invited)), s.Continuation)
 		return tx.Err()
 	})
 }
@@ -160,8 +160,27 @@ func (c *TakeOvers) shouldFound(ctx context.Context, s *stranding, awaited bool)
 	if s.Offer != nil { // the user has yet to answer whether to follow another member's
 		return false
 	}
-	// A device that this one has linked cannot get the old group's keys, so it needs the successor even without other members.
-	return s.Linked || c.hasCompany(ctx, s.state)
+	if s.Linked { // the new device cannot get the old group's keys, so it needs the successor even without other members
+		return true
+	}
+	return !c.mayBeBehind(s.Since) && c.hasCompany(ctx, s.state)
+}
+
+// answerTime is how long a contact who is online takes to tell a device that it is behind.
+const answerTime = 8 * time.Second
+
+// mayBeBehind reports whether members may reject this device's record, because it lacks the account's newest keys. If a weekly
+// change was due on the lost cluster, it waits for their answer from a time on.
+func (c *TakeOvers) mayBeBehind(since unixms.Time) (may bool) {
+	changeWasDue := c.Core.Keys.ManyDevices() && c.Core.ContinuedAt().Sub(c.Core.LastCertAt()) >= 7*core.Day
+	if changeWasDue && c.Core.NowMS().Sub(since) < answerTime {
+		return true
+	}
+	_ = c.Core.View(func(tx *store.Tx) error { // the caller's next transaction reports a failure
+		may = c.Core.Behind(tx) != nil
+		return nil
+	})
+	return may
 }
 
 // followRecords reports whether another admin's account may yet confirm an outdated record.

@@ -39,6 +39,7 @@ func (c *TakeOvers) completeSuccessor(ctx context.Context, e store.GroupTask, s 
 			return err
 		}
 		if first {
+			c.NoticeMoved(tx, fx, g)
 			if err := c.releaseHeld(tx, fx, s.id, g); err != nil {
 				return err
 			}

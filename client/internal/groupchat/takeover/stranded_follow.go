@@ -33,6 +33,11 @@ func (c *TakeOvers) followStranded(ctx context.Context, id ident.GroupID, in *gr
 		g, err := c.Get(tx, id)
 		if err == nil {
 			s = c.strandingOf(tx, g)
+			// Another device of the inviter may be about to confirm the successor, so the next looks come soon too.
+			if note, ok := member.TaskContinue.Note(tx, id); ok && in != nil && s.isAdmin(in.Inviter) {
+				note.Invited = c.Core.NowMS()
+				member.TaskContinue.SetNote(tx, id, note.Invited, note)
+			}
 			c.ContinueSoon(tx, id)
 		}
 		return member.OrNoGroup(err)

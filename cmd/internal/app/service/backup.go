@@ -207,7 +207,8 @@ func (s *Service) DeleteAccount(ctx context.Context, phrase string) (out session
 	if err := c.CheckPhrase(phrase); err != nil {
 		return out, wrap("account delete", err)
 	}
-	if err := s.ui.Confirm("This deletes the account on all devices, and nothing restores it. Type delete to go on",
+	if err := s.ui.Confirm("This deletes the account on all devices, and nothing restores it. Its invitations and group links end. "+
+		"Type delete to go on",
 		"delete"); err != nil {
 		return out, err
 	}

@@ -82,6 +82,7 @@ func (s *Service) addDevice(ctx context.Context, what string, noHistory bool, fi
 	if err := s.configureHistory(c, noHistory, files); err != nil {
 		return DeviceChange{}, err
 	}
+	s.warnOfUnsavedPhrase(ctx, c)
 	if err := s.agreeAfterRestore(ctx, c); err != nil {
 		return DeviceChange{}, err
 	}
@@ -141,6 +142,7 @@ func (s *Service) RevokeDevice(ctx context.Context, r sessionapi.DeviceRequest) 
 	if _, err := s.warnAfterRestore(ctx, c); err != nil {
 		return DeviceChange{}, err
 	}
+	s.warnOfKeptPhrase(ctx, c, d)
 	if err := s.ui.Agree("Remove " + label + " from the account?"); err != nil {
 		return DeviceChange{}, err
 	}
@@ -209,6 +211,7 @@ func (s *Service) RevokeLostDevice(ctx context.Context, r sessionapi.DeviceReque
 	if err != nil && !unknown {
 		return DeviceChange{}, err
 	}
+	s.warnOfKeptPhrase(ctx, c, d)
 	defer s.ui.Waiting("removing the device")()
 	if err := c.Device(d.ID).Expel(ctx, phrase); err != nil {
 		return DeviceChange{}, s.sess.WrapError("device revoke", err)
@@ -228,17 +231,36 @@ func (s *Service) RevokeLostDevice(ctx context.Context, r sessionapi.DeviceReque
 		view.BackupState(backup))
 }
 
-// DismissLeftovers clears the list of the changes that removed devices made.
-func (s *Service) DismissLeftovers(ctx context.Context, _ sessionapi.NoParams) (out Change[client.Devices], err error) {
-	c, err := s.sess.Open(ctx)
+// DismissLeftovers clears the list of the changes that removed devices made, or says whether they were an intruder's.
+func (s *Service) DismissLeftovers(ctx context.Context, r sessionapi.DeviceReviewRequest) (out Change[client.Devices], err error) {
+	if r.Intruder && r.OnlyMe {
+		return out, s.usage("device reviewed: want either {intruder} or {only_me}")
+	}
+	open, answers := s.sess.Open, r.Intruder || r.OnlyMe
+	if answers {
+		open = s.sess.OpenSynced // another device may have changed a setting or canceled a held message
+	}
+	c, err := open(ctx)
 	if err != nil {
 		return out, err
 	}
-	if err := c.DismissLeftovers(ctx); err != nil {
+	var summary string
+	switch {
+	case r.Intruder:
+		summary, err = "undid the changes of settings, scheduled messages and verifications", c.AnswerLeftovers(ctx, true)
+	case r.OnlyMe:
+		summary, err = "kept your changes; held messages are sent when they are due", c.AnswerLeftovers(ctx, false)
+	default:
+		summary, err = "cleared the list of changes", c.DismissLeftovers(ctx)
+	}
+	if err != nil {
 		return out, err
 	}
+	if answers {
+		s.flushLater(c, "device reviewed")
+	}
 	all, err := c.Devices(ctx)
-	return Change[client.Devices]{all, "cleared the list of changes"}, err
+	return Change[client.Devices]{all, summary}, err
 }
 
 // ContestWithPhrase is Contest on a device that the cluster no longer admits. Like RevokeLostDevice, it is not in

@@ -35,6 +35,12 @@ func (s *Service) warnAfterRestore(ctx context.Context, c *client.Client) (warne
 	if err != nil || len(labels) == 0 {
 		return false, err
 	}
+	if c.ClusterFile().Successor != nil {
+		s.warn(reason.Of(reason.DevicesNotMoved, "devices", strings.Join(labels, ", ")),
+			"these devices have not moved to the new cluster: %s. If one of them knows newer keys, changing devices now means "+
+				"that you need the recovery phrase. Move them first if you can", strings.Join(labels, ", "))
+		return true, nil
+	}
 	s.warn(reason.Of(reason.DevicesAwaited, "devices", strings.Join(labels, ", ")),
 		"the cluster was restored from a backup, and these devices have not been online since: %s. If one of "+
 			"them knows newer keys, changing devices now locks it out until you enter the recovery phrase there. "+

@@ -272,6 +272,16 @@ func (s *Service) ClearGroupMailbox(ctx context.Context, r sessionapi.GroupReque
 
 // LeaveGroup leaves a group. Its only admin must first promote someone or disband it.
 func (s *Service) LeaveGroup(ctx context.Context, r sessionapi.GroupRequest) (GroupChange, error) {
+	links, err := s.linksOf(ctx, r.Group)
+	if err != nil {
+		return GroupChange{}, err
+	}
+	if len(links) > 0 {
+		s.warnInText("leaving ends the %s that you made to this group", render.Count(len(links), "open link"))
+		if err := s.ui.Agree("Leave it?"); err != nil {
+			return GroupChange{}, err
+		}
+	}
 	return s.changeGroup(ctx, "group leave", r.Group,
 		func(ctx context.Context, h client.GroupHandle, g client.Group) (string, error) {
 			err := h.Leave(ctx)

@@ -6,15 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/internal/app/view"
-	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -55,6 +52,17 @@ func hasMembers(g client.Group, ids []ident.AccountID) bool {
 
 // RemoveMembers removes members or withdraws invitations. The remaining members get new keys.
 func (s *Service) RemoveMembers(ctx context.Context, r sessionapi.GroupRemoveRequest) (GroupChange, error) {
+	if r.RevokeLinks && r.KeepLinks {
+		return GroupChange{}, s.usage("group remove: want either {revoke_links} or {keep_links}")
+	}
+	links, err := s.linksOf(ctx, r.Group, r.Members...)
+	if err != nil {
+		return GroupChange{}, err
+	}
+	revoke := r.RevokeLinks
+	if !r.RevokeLinks && !r.KeepLinks && len(links) > 0 {
+		revoke = s.ui.Permit("Whoever has a link that they made can still join. Revoke "+render.Count(len(links), "link")+" too?") == nil
+	}
 	return s.changeGroup(ctx, "group remove", r.Group,
 		func(ctx context.Context, h client.GroupHandle, g client.Group) (string, error) {
 			ids, err := s.find(s.sess.Client).Members(ctx, g, r.Members)
@@ -69,11 +77,26 @@ func (s *Service) RemoveMembers(ctx context.Context, r sessionapi.GroupRemoveReq
 				state, remove = "banned from", h.Ban
 			}
 			summary := who + " " + state + " " + refs.SayGroup(g)
-			if g.Form == client.GroupPublic && len(g.Links) > 0 {
+			if err := remove(ctx, ids...); err != nil {
+				return "", err
+			}
+			kept := len(g.Links)
+			switch {
+			case len(links) == 0:
+			case revoke:
+				if err := s.revokeLinks(ctx, h, links); err != nil {
+					return "", fmt.Errorf("%s, but their links are not revoked: %w", summary, err)
+				}
+				summary += "; " + render.Count(len(links), "link") + " of theirs revoked"
+				kept -= len(links)
+			case g.Form != client.GroupPublic:
+				summary += "; their links stay open: " + s.groupHint("link list", g, "")
+			}
+			if g.Form == client.GroupPublic && kept > 0 {
 				summary += "; they can still read it until you revoke its links: " +
 					s.groupHint("link revoke", g, " --all")
 			}
-			return summary, remove(ctx, ids...)
+			return summary, nil
 		})
 }
 
@@ -142,76 +165,5 @@ func (s *Service) ApproveMember(ctx context.Context, r sessionapi.GroupMemberReq
 				return "", err
 			}
 			return r.Member + " is approved", h.ApproveWithHistory(ctx, id, r.History)
-		})
-}
-
-// NewLink is a link that was just created.
-type NewLink struct {
-	Group client.Group
-	Link  client.GroupLink
-}
-
-// CreateLink creates a link for joining a group.
-func (s *Service) CreateLink(ctx context.Context, r sessionapi.GroupLinkRequest) (out NewLink, err error) {
-	life, err := parseSpan(s.param("expires"), cmp.Or(r.Expires, "7d"))
-	if err != nil {
-		return out, err
-	}
-	if life > groups.LinkLife {
-		return out, s.usage("{expires} %s: a link is valid for 30d at most", r.Expires)
-	}
-	c, err := s.sess.OpenSynced(ctx)
-	if err != nil {
-		return out, err
-	}
-	if out.Group, err = s.find(c).Group(ctx, r.Group); err != nil {
-		return out, err
-	}
-	ctx, cancel := s.deadline(ctx)
-	defer cancel()
-	defer s.ui.Waiting("creating the link")()
-	out.Link, err = c.Group(out.Group.ID).CreateLink(ctx, time.Now().Add(life), cmp.Or(r.Uses, 1), r.History)
-	switch {
-	case errors.Is(err, fault.Limited):
-		return out, cli.Fail("group link", err, s.groupHint("link list", out.Group, "   # then revoke one"))
-	case err != nil:
-		return out, s.groupError("group link", out.Group, err)
-	}
-	return out, nil
-}
-
-// RevokeLink revokes one link of a group, or all of them.
-func (s *Service) RevokeLink(ctx context.Context, r sessionapi.GroupLinkRevokeRequest) (GroupChange, error) {
-	if r.All == (r.Number != "") {
-		return GroupChange{}, s.usage("group link revoke: want either NUMBER or {all}")
-	}
-	return s.changeGroup(ctx, "group link revoke", r.Group,
-		func(ctx context.Context, h client.GroupHandle, g client.Group) (string, error) {
-			links := slices.DeleteFunc(slices.Clone(g.Links), func(l client.GroupLink) bool {
-				return !strings.HasPrefix(fmt.Sprint(l.Serial), r.Number)
-			})
-			switch number := render.Printable(r.Number); {
-			case r.All:
-			case len(links) == 0:
-				return "", cli.Fail("group link revoke",
-					fault.New(fault.NotFound, "", "no open link begins with %s", number),
-					s.groupHint("link list", g, ""))
-			case len(links) > 1:
-				return "", cli.Usage("link %s is ambiguous: %d links match", number, len(links))
-			}
-			for _, l := range links {
-				// NotFound means that another admin has revoked it.
-				if err := h.RevokeLink(ctx, l.Serial); err != nil && !errors.Is(err, fault.NotFound) {
-					return "", err
-				}
-			}
-			summary := render.Count(len(links), "link") + " of " + refs.SayGroup(g) + " revoked"
-			if len(links) == 1 {
-				summary = "link " + view.ShortSerial(links[0].Serial) + " is revoked"
-			}
-			if g.Form == client.GroupPublic && len(links) > 0 {
-				summary += ", and all members have new keys"
-			}
-			return summary, nil
 		})
 }

@@ -87,7 +87,7 @@ func (s *Service) defaultWait() client.State {
 	return client.StateStored
 }
 
-// Resend sends a failed message again, or retries a queued one now.
+// Resend sends a failed message again, retries a queued one now, or takes over one that another device has queued.
 func (s *Service) Resend(ctx context.Context, r sessionapi.MessageRequest) ([]Sent, error) {
 	c, err := s.sess.Open(ctx) // not connected yet, or the message might be sent before it is found
 	if err != nil {

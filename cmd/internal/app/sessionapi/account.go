@@ -15,6 +15,7 @@ type Account struct {
 	Revoked   bool   `json:"revoked,omitempty"`
 	Copied    bool   `json:"copied,omitempty"` // another copy of the profile is in use
 	Deleted   bool   `json:"deleted,omitempty"`
+	Behind    bool   `json:"behind,omitempty"` // it lacks the account's newest keys, so its messages stay queued
 }
 
 // AccountOf returns the document for an account.
@@ -22,7 +23,7 @@ func AccountOf(acc client.Account) Account {
 	return Account{AccountID: acc.ID.String(), Name: acc.Name, Username: acc.Username,
 		DeviceID: acc.Device.String(),
 		Cluster:  acc.ClusterName, ClusterID: acc.Cluster.String(), Link: acc.Link, Revoked: acc.Revoked,
-		Copied: acc.Copied, Deleted: acc.Deleted, WebLink: acc.WebLink}
+		Copied: acc.Copied, Deleted: acc.Deleted, Behind: acc.Behind, WebLink: acc.WebLink}
 }
 
 // Init is a new account, with the recovery phrase that is shown only once; kind init.

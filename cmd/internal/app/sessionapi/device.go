@@ -11,6 +11,10 @@ type Devices struct {
 	Leftovers       []Leftover `json:"leftovers,omitempty"`
 	BackupPaused    bool       `json:"backup_paused,omitempty"`
 	BackupAbandoned bool       `json:"backup_abandoned,omitempty"`
+	// AsksAboutIntruder is set until device.reviewed is told whether somebody else had the account.
+	AsksAboutIntruder bool `json:"asks_about_intruder,omitempty"`
+	// PhraseUnsaved is set if the recovery phrase has no copy but that on the device with keeps_phrase.
+	PhraseUnsaved bool `json:"phrase_unsaved,omitempty"`
 }
 
 // Leftover is a change that a removed device made. client.Leftover lists the kinds.
@@ -19,6 +23,7 @@ type Leftover struct {
 	ID     string `json:"id,omitempty"`
 	Name   string `json:"name,omitempty"`
 	Undone bool   `json:"undone"`
+	Open   bool   `json:"open,omitempty"` // the answer about an intruder decides whether it is undone
 }
 
 // Device is one installation of an account; kind device.
@@ -31,6 +36,8 @@ type Device struct {
 	Status   string `json:"status"`
 	// RemovalAt is set from a week before a device is removed for having been offline for too long.
 	RemovalAt *Millis `json:"removal_at,omitempty"`
+	// KeepsPhrase is set if the recovery phrase has been stored on the device since the account's creation.
+	KeepsPhrase bool `json:"keeps_phrase,omitempty"`
 }
 
 // PendingLink is a device that asks to be linked. A person compares its code with the screen of that device.
@@ -51,7 +58,7 @@ type DeviceEvent struct {
 // DeviceOf returns the document for a device.
 func DeviceOf(d client.Device) Device {
 	out := Device{ID: d.ID.String(), Label: d.Label, This: d.This, AddedAt: Millis(d.AddedAt),
-		LastSeen: Millis(d.LastSeen), Status: d.Status}
+		LastSeen: Millis(d.LastSeen), Status: d.Status, KeepsPhrase: d.KeepsPhrase}
 	if !d.RemovalAt.IsZero() {
 		out.RemovalAt = new(Millis(d.RemovalAt))
 	}
@@ -61,7 +68,7 @@ func DeviceOf(d client.Device) Device {
 // DevicesOf returns the document for all devices of an account.
 func DevicesOf(ds client.Devices) Devices {
 	doc := Devices{Devices: []Device{}, Pending: []PendingLink{}, Events: []DeviceEvent{}, BackupPaused: ds.BackupPaused,
-		BackupAbandoned: ds.BackupAbandoned}
+		BackupAbandoned: ds.BackupAbandoned, AsksAboutIntruder: ds.AsksAboutIntruder, PhraseUnsaved: ds.PhraseUnsaved}
 	for _, l := range ds.Leftovers {
 		doc.Leftovers = append(doc.Leftovers, Leftover(l))
 	}

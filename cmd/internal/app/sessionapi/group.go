@@ -75,6 +75,8 @@ type GroupMember struct {
 	Invitation string `json:"invitation,omitempty"`
 	// an admin has passed the name on
 	NameUnconfirmed bool `json:"name_unconfirmed,omitempty"`
+	// a member who is invited only because they have yet to come to a continued cluster
+	Moving bool `json:"moving,omitempty"`
 }
 
 // GroupPending is a change to a group that has not taken effect yet.
@@ -94,6 +96,7 @@ type GroupLink struct {
 	Uses    int    `json:"uses"`
 	Link    string `json:"link,omitempty"`
 	WebLink string `json:"web_link,omitempty"` // the same for a phone, if the cluster has a web app
+	Maker   string `json:"maker,omitempty"`    // account ID, if it is known
 }
 
 // GroupInvitation says who invites this account to a group.
@@ -175,7 +178,7 @@ func GroupOf(g client.Group, name func(ident.AccountID) string) Group {
 	for _, m := range SortedMembers(g.Members) {
 		d.Members = append(d.Members,
 			GroupMember{AccountID: m.Account.String(), Name: m.Name, Role: string(m.Role), Status: m.Status,
-				Unverified: m.Unverified, Invitation: m.Invitation, NameUnconfirmed: m.NameUnconfirmed})
+				Unverified: m.Unverified, Invitation: m.Invitation, NameUnconfirmed: m.NameUnconfirmed, Moving: m.Moving})
 	}
 	for _, p := range g.Pending {
 		e := GroupPending{Kind: p.Kind, Since: Millis(p.Since), WaitsFor: WaitsFor(p), Cause: p.Cause}
@@ -199,8 +202,12 @@ func GroupOf(g client.Group, name func(ident.AccountID) string) Group {
 
 // GroupLinkOf returns the document for a link.
 func GroupLinkOf(l client.GroupLink) GroupLink {
-	return GroupLink{Serial: fmt.Sprint(l.Serial), Expires: Millis(l.Expires), Uses: l.Uses, Link: l.Link,
+	d := GroupLink{Serial: fmt.Sprint(l.Serial), Expires: Millis(l.Expires), Uses: l.Uses, Link: l.Link,
 		WebLink: l.WebLink}
+	if l.Maker != (ident.AccountID{}) {
+		d.Maker = l.Maker.String()
+	}
+	return d
 }
 
 // SortedMembers orders members by decreasing rights and then by name. Invited people come last.

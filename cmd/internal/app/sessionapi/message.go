@@ -7,33 +7,34 @@ import (
 
 // Message is a message of a conversation; kind message.
 type Message struct {
-	ID           string       `json:"id" jsonschema:"unique only together with from"`
-	Short        string       `json:"short" jsonschema:"a short reference for commands"`
-	Conversation string       `json:"conversation" jsonschema:"account ID or group ID"`
-	From         string       `json:"from" jsonschema:"the author's account ID"`
-	FromName     string       `json:"from_name"`
-	Request      bool         `json:"request" jsonschema:"the author is not a contact"`
-	Unverified   bool         `json:"unverified,omitempty" jsonschema:"the author's key is not checked yet, or was replaced"`
-	Unsupported  bool         `json:"unsupported,omitempty" jsonschema:"this version cannot show its content"`
-	Text         string       `json:"text" jsonschema:"empty if it is deleted or has only files"`
-	SentAt       Millis       `json:"sent_at"`
-	ReceivedAt   Millis       `json:"received_at"`
-	Edited       bool         `json:"edited"`
-	Deleted      bool         `json:"deleted"`
-	ReplyTo      *string      `json:"reply_to" jsonschema:"ID of the quoted message"`
-	ReplyToFrom  string       `json:"reply_to_from,omitempty" jsonschema:"author of the quoted message"`
-	Reactions    []Reaction   `json:"reactions"`
-	Attachments  []Attachment `json:"attachments"`
-	Link         *Link        `json:"link,omitempty" jsonschema:"a preview supplied by the author"`
-	Poll         *Poll        `json:"poll,omitempty" jsonschema:"set for a poll; text then has its question and options"`
-	Played       bool         `json:"played,omitempty" jsonschema:"this voice message was played"`
-	State        *string      `json:"state,omitempty" jsonschema:"the status, of your own messages only"`
-	Cause        string       `json:"cause,omitempty" jsonschema:"why it failed or is still queued"`
-	Cursor       int64        `json:"cursor" jsonschema:"for listen --since"`
-	Mentions     []string     `json:"mentions" jsonschema:"account IDs"`
-	MentionsMe   bool         `json:"mentions_me,omitempty"`
-	Automatic    bool         `json:"automatic,omitempty" jsonschema:"a bot's reply; do not answer it"`
-	Notice       *Notice      `json:"notice,omitempty" jsonschema:"set for a call or a change of a group"`
+	ID              string       `json:"id" jsonschema:"unique only together with from"`
+	Short           string       `json:"short" jsonschema:"a short reference for commands"`
+	Conversation    string       `json:"conversation" jsonschema:"account ID or group ID"`
+	From            string       `json:"from" jsonschema:"the author's account ID"`
+	FromName        string       `json:"from_name"`
+	Request         bool         `json:"request" jsonschema:"the author is not a contact"`
+	Unverified      bool         `json:"unverified,omitempty" jsonschema:"the author's key is not checked yet, or was replaced"`
+	Unsupported     bool         `json:"unsupported,omitempty" jsonschema:"this version cannot show its content"`
+	Text            string       `json:"text" jsonschema:"empty if it is deleted or has only files"`
+	SentAt          Millis       `json:"sent_at"`
+	ReceivedAt      Millis       `json:"received_at"`
+	Edited          bool         `json:"edited"`
+	Deleted         bool         `json:"deleted"`
+	ReplyTo         *string      `json:"reply_to" jsonschema:"ID of the quoted message"`
+	ReplyToFrom     string       `json:"reply_to_from,omitempty" jsonschema:"author of the quoted message"`
+	Reactions       []Reaction   `json:"reactions"`
+	Attachments     []Attachment `json:"attachments"`
+	Link            *Link        `json:"link,omitempty" jsonschema:"a preview supplied by the author"`
+	Poll            *Poll        `json:"poll,omitempty" jsonschema:"set for a poll; text then has its question and options"`
+	Played          bool         `json:"played,omitempty" jsonschema:"this voice message was played"`
+	State           *string      `json:"state,omitempty" jsonschema:"the status, of your own messages only"`
+	Cause           string       `json:"cause,omitempty" jsonschema:"why it failed or is still queued"`
+	Cursor          int64        `json:"cursor" jsonschema:"for listen --since"`
+	Mentions        []string     `json:"mentions" jsonschema:"account IDs"`
+	MentionsMe      bool         `json:"mentions_me,omitempty"`
+	QueuedElsewhere bool         `json:"queued_elsewhere,omitempty" jsonschema:"another of your devices is to send it; resend takes it over"`
+	Automatic       bool         `json:"automatic,omitempty" jsonschema:"a bot's reply; do not answer it"`
+	Notice          *Notice      `json:"notice,omitempty" jsonschema:"set for a call or a change of a group"`
 }
 
 // MessageChange is a message after a change; kind message.changed.
@@ -118,7 +119,7 @@ func MessageOf(m client.Message) Message {
 		Deleted:   m.Deleted,
 		Reactions: []Reaction{}, Attachments: []Attachment{}, Cursor: m.Seq,
 		Mentions: accountStrings(m.Mentions), MentionsMe: m.MentionsMe, Notice: noticeOf(m.Notice),
-		Automatic: m.Automatic, Unsupported: m.Unsupported, Poll: pollOf(m.Poll),
+		QueuedElsewhere: m.QueuedElsewhere, Automatic: m.Automatic, Unsupported: m.Unsupported, Poll: pollOf(m.Poll),
 	}
 	if m.Link != nil {
 		d.Link = &Link{URL: m.Link.URL, Title: m.Link.Title, About: m.Link.About}
@@ -207,11 +208,12 @@ type Scheduled struct {
 	Text  string `json:"text"`
 
 	Attachments []Attachment `json:"attachments,omitempty"`
+	Held        bool         `json:"held,omitempty"` // until device.reviewed is told whether somebody else had the account
 }
 
 // ScheduledOf returns the document for a scheduled message.
 func ScheduledOf(s client.Scheduled) Scheduled {
-	d := Scheduled{ID: s.ID.String(), Short: s.ID.Short(), To: s.Peer.String(), At: Millis(s.At), Text: s.Text}
+	d := Scheduled{ID: s.ID.String(), Short: s.ID.Short(), To: s.Peer.String(), At: Millis(s.At), Text: s.Text, Held: s.Held}
 	for _, f := range s.Files {
 		d.Attachments = append(d.Attachments, attachmentOf(f))
 	}

@@ -111,6 +111,12 @@ type DeviceRequest struct {
 	Device string `json:"device" required:"true"`
 }
 
+// DeviceReviewRequest ends the review of a former device's changes, or answers its question.
+type DeviceReviewRequest struct {
+	Intruder bool `json:"intruder" help:"somebody else had the account: undo the open changes"`
+	OnlyMe   bool `json:"only_me" help:"the changes were yours: keep them, and release held messages"`
+}
+
 // DeviceRenameRequest changes a device's label.
 type DeviceRenameRequest struct {
 	Device string `json:"device" required:"true"`

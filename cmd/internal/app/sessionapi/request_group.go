@@ -33,6 +33,9 @@ type GroupRemoveRequest struct {
 	Group   string   `json:"group" required:"true"`
 	Members []string `json:"member" required:"true"`
 	Ban     bool     `json:"ban" help:"they cannot rejoin until an admin adds them"`
+	// Without either, the user is asked about the members' links.
+	RevokeLinks bool `json:"revoke_links" help:"revoke the open links that they made"`
+	KeepLinks   bool `json:"keep_links" help:"leave the links that they made open"`
 }
 
 // GroupMemberRequest approves a member's request to join or rejoin.

@@ -27,6 +27,9 @@ func WriteDevices(w io.Writer, st render.Style, ds client.Devices, self string, 
 				refs.Say(d.Label), render.Minute(d.RemovalAt, now.Location()))
 		}
 	}
+	if ds.PhraseUnsaved {
+		fmt.Fprintf(w, "\n%s %s\n", st.Yellow("!"), UnsavedPhrase(ds))
+	}
 	for _, p := range ds.Pending {
 		// The code is left out on purpose: it must come from the new device's own screen.
 		fmt.Fprintf(w, "\n%s %s asks to be linked (%s). Type the code that its screen shows:\n  %s device "+
@@ -45,4 +48,13 @@ func WriteDevices(w io.Writer, st render.Style, ds client.Devices, self string, 
 		}
 		t.Write(w)
 	}
+}
+
+// UnsavedPhrase says where the only copy of the recovery phrase is, if ds.PhraseUnsaved is set.
+func UnsavedPhrase(ds client.Devices) string {
+	keeper := ds.PhraseKeeper()
+	if keeper == nil {
+		return "the only copy of the recovery phrase was on a removed device: without it, the account is lost with its last device"
+	}
+	return refs.Say(keeper.Label) + " has the only copy of the recovery phrase: save it in the app there, under Settings > Security"
 }

@@ -89,6 +89,14 @@ func (v Group) standing(st render.Style) string {
 	return st.Cyan("you are "+Article(v.Role)) + "  " + st.Dim(words)
 }
 
+// MemberStatus returns a member's status, or "moving".
+func MemberStatus(m client.GroupMember) string {
+	if m.Moving {
+		return "moving"
+	}
+	return m.Status
+}
+
 // Article returns a role with its indefinite article: "an admin".
 func Article(r client.GroupRole) string {
 	if r == client.RoleAdmin {
@@ -97,10 +105,10 @@ func Article(r client.GroupRole) string {
 	return "a " + string(r)
 }
 
-// CountMembers counts the members, excluding invitees.
+// CountMembers counts the members, including those who have yet to move, but no invitees.
 func CountMembers(members []client.GroupMember) (n int) {
 	for _, m := range members {
-		if m.Status != "invited" {
+		if m.Status != "invited" || m.Moving {
 			n++
 		}
 	}
@@ -179,7 +187,7 @@ func (v Group) writeMembers(w io.Writer, st render.Style) {
 	t := render.NewTable("MEMBER", "ROLE", "STATUS", "ACCOUNT")
 	unverified := false
 	for _, m := range sessionapi.SortedMembers(v.Members) {
-		name, status, role := refs.Cell(m.Name), m.Status, string(m.Role)
+		name, status, role := refs.Cell(m.Name), MemberStatus(m), string(m.Role)
 		switch {
 		case m.Account == v.Me:
 			name += " (you)"
@@ -261,18 +269,27 @@ func (v Group) writeLinks(w io.Writer, now time.Time) {
 		return
 	}
 	fmt.Fprintln(w)
-	WriteGroupLinks(w, v.Links, now)
+	WriteGroupLinks(w, v.Group, now)
 }
 
 // WriteGroupLinks lists links of a group.
-func WriteGroupLinks(w io.Writer, links []client.GroupLink, now time.Time) {
-	t := render.NewTable("LINK", "USES LEFT", "UNTIL", "")
-	for _, l := range links {
-		where := "shown only on the device that created it" // or on none, if its creation was interrupted
+func WriteGroupLinks(w io.Writer, g client.Group, now time.Time) {
+	t := render.NewTable("LINK", "USES LEFT", "UNTIL", "BY", "")
+	for _, l := range g.Links {
+		maker := ""
+		if l.Maker != (ident.AccountID{}) {
+			maker = refs.ShortAccount(l.Maker)
+		}
+		for _, m := range g.Members {
+			if m.Account == l.Maker && m.Name != "" {
+				maker = refs.Cell(m.Name)
+			}
+		}
+		where := "shown only where it was made" // or on none, if its creation was interrupted
 		if l.Link != "" {
 			where = render.Shorten(l.Link, 28)
 		}
-		t.Row(ShortSerial(l.Serial), fmt.Sprint(l.Uses), render.Until(l.Expires, now), where)
+		t.Row(ShortSerial(l.Serial), fmt.Sprint(l.Uses), render.Until(l.Expires, now), maker, where)
 	}
 	t.Write(w)
 }

@@ -36,7 +36,7 @@ func busyGroup() client.Group {
 			{Account: id(1), Name: "Alice", Role: client.RoleAdmin, Status: "member", Joined: 1},
 		},
 		Links: []client.GroupLink{
-			{Serial: 9_123_456_789, Expires: noon.Add(time.Hour), Uses: 3,
+			{Serial: 9_123_456_789, Expires: noon.Add(time.Hour), Uses: 3, Maker: id(1),
 				Link: "starling:group/" + strings.Repeat("A", 400)},
 			{Serial: 12, Expires: noon.Add(48 * time.Hour), Uses: 1},
 		},

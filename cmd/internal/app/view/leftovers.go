@@ -19,6 +19,7 @@ var leftoverKinds = map[string]string{
 	"verification": "marked as verified",
 	"username":     "changed or looked up a username",
 	"scheduled":    "scheduled a message",
+	"phrase":       "showed and erased the recovery phrase",
 	"device":       "linked a device or sent it the history",
 	"push":         "redirected notifications",
 	"backup":       "may have turned the backup on",
@@ -28,7 +29,9 @@ var leftoverKinds = map[string]string{
 // LeftoverText says in one line what a former device did.
 func LeftoverText(l client.Leftover) string {
 	text := leftoverKinds[l.Kind]
-	if l.Undone {
+	if l.Open {
+		text += " (waits for your answer)"
+	} else if l.Undone {
 		text += " (undone)"
 	}
 	if l.Name != "" {
@@ -37,6 +40,10 @@ func LeftoverText(l client.Leftover) string {
 	return text
 }
 
+// IntruderQuestion is the question of client.Devices.AsksAboutIntruder.
+const IntruderQuestion = "Did somebody else have your account? Until you answer, the more private of each setting applies, " +
+	"and scheduled messages are held."
+
 // WriteReview prints what former devices have left for the user to decide, if anything. self is the command prefix for hints.
 func WriteReview(w io.Writer, st render.Style, ds client.Devices, self string) {
 	if len(ds.Leftovers) > 0 {
@@ -44,7 +51,14 @@ func WriteReview(w io.Writer, st render.Style, ds client.Devices, self string) {
 		for _, l := range ds.Leftovers {
 			fmt.Fprintln(w, "   ", LeftoverText(l))
 		}
-		fmt.Fprintf(w, "  Undo those that were not yours. Then: %s device reviewed\n", self)
+		if !ds.AsksAboutIntruder {
+			fmt.Fprintf(w, "  Undo those that were not yours. Then: %s device reviewed\n", self)
+		}
+	}
+	if ds.AsksAboutIntruder {
+		fmt.Fprintf(w, "\n%s %s\n", st.Yellow("!"), IntruderQuestion)
+		fmt.Fprintf(w, "  %s device reviewed --only-me    # keep the changes\n", self)
+		fmt.Fprintf(w, "  %s device reviewed --intruder   # undo them\n", self)
 	}
 	if ds.BackupAbandoned {
 		fmt.Fprintf(w, "\n%s ", st.Yellow("!"))

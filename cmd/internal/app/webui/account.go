@@ -24,6 +24,7 @@ const (
 	prefNotify   = "ui-notify"   // off, none, name or text; "": see notifyDetail
 	prefOffered  = "ui-offered"  // the user has answered the offer of push notifications
 	prefEvict    = "ui-evict"    // the user has dismissed the warning that the browser may erase its storage
+	prefBackup   = "ui-backup"   // the user has answered the second offer of the history backup
 	prefSecret   = "ui-secret"   // see derive
 	prefLanguage = "ui-language" // of the browser that was used last, for notifications
 	prefSpelling = "ui-spelling"
@@ -86,6 +87,7 @@ func newAccount(s *Server, c *client.Client) *account {
 }
 
 func (a *account) run() {
+	a.notePhraseUnsaved()
 	a.users.Go(a.watchCalls)
 	a.users.Go(a.lockWhenIdle)
 	a.users.Go(a.followPreferences)
@@ -138,7 +140,7 @@ func (a *account) apply(e client.Event) {
 		known := slices.ContainsFunc(a.notices, func(o notice) bool { return o.text == n.text })
 		// These have a banner that ends by itself.
 		lasting := n.is(reason.DownloadsPaused) || n.is(reason.KeysLost) || n.is(reason.BackupPaused) ||
-			n.is(reason.BackupAbandoned) || n.is(reason.Leftovers)
+			n.is(reason.BackupAbandoned) || n.is(reason.Leftovers) || n.is(reason.KeysBehind) || n.is(reason.KeysBranched)
 		if e.Message == nil && !known && !lasting {
 			a.notices = append(a.notices[max(0, len(a.notices)+1-maxNotices):], n)
 		}

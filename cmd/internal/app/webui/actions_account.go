@@ -18,7 +18,8 @@ import (
 func (k *call) set() error {
 	name, value := k.args.Get("name"), k.args.Get("value")
 	switch {
-	case slices.Contains([]string{prefTheme, prefNotify, prefOffered, prefEvict, prefSpelling, prefHelpKey, prefTone, prefLock}, name):
+	case slices.Contains([]string{prefTheme, prefNotify, prefOffered, prefEvict, prefSpelling, prefHelpKey, prefTone, prefLock,
+		prefBackup}, name):
 		defer k.srv.redraw()
 		return k.c.SetPreference(k.ctx, name, value)
 	case name == "links" || name == "download-size" || name == service.LanguageSetting ||
@@ -65,6 +66,7 @@ func (k *call) advanceSetup() error {
 			return err
 		}
 	}
+	defer k.notePhraseUnsaved()
 	return k.c.SetPreference(k.ctx, prefSetup, next)
 }
 
@@ -80,7 +82,7 @@ func (k *call) showPhrase() error {
 }
 
 func (k *call) checkPhrase() error {
-	err := k.c.CheckPhrase(k.args.Get("phrase"))
+	err := k.c.NotePhraseSaved(k.args.Get("phrase"))
 	if err == nil {
 		k.toast(k.T("These words restore this account"))
 	}
@@ -114,14 +116,6 @@ func (k *call) sendHistory() error {
 	err := op((*svc).SendHistory)(k)
 	if err == nil {
 		k.toast(k.T("Your messages are on their way to that device"))
-	}
-	return err
-}
-
-func (k *call) contest() error {
-	_, err := k.svc.Contest(k.ctx, sessionapi.NoParams{})
-	if err == nil {
-		k.toast(k.T("Your contacts were warned"))
 	}
 	return err
 }

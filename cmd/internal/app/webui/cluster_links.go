@@ -105,8 +105,11 @@ func (k *call) NewAppAddress() (address string) {
 	return address
 }
 
+// Moved reports whether the cluster has a new link.
+func (p *page) Moved() bool { return p.c.ClusterFile().Successor != nil }
+
 // MustMove reports whether this is a web app from an address that the cluster's new operator may not control.
-func (p *page) MustMove() bool { return p.c.ClusterFile().Successor != nil && p.NewAppAddress() != "" }
+func (p *page) MustMove() bool { return p.Moved() && p.NewAppAddress() != "" }
 
 // LastOnline returns when the cluster last answered, or zero.
 func (p *page) LastOnline() time.Time { return p.c.LastOnline() }

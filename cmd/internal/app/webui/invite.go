@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
 )
 
@@ -98,6 +99,30 @@ func (p *page) OtherLinks(g *client.Group) ([]client.GroupLink, error) {
 	return slices.DeleteFunc(slices.Clone(g.Links), func(l client.GroupLink) bool {
 		return own[l.Serial] || l.Expires.Before(p.Now)
 	}), err
+}
+
+// LinksOf counts the valid links that a member has made to the open group.
+func (p *page) LinksOf(member string) (int, error) {
+	id, err := ident.ParseAccountID(member)
+	if err != nil || p.Current == nil || p.Current.Group == nil {
+		return 0, err
+	}
+	links, err := p.c.Group(p.Current.Group.ID).LinksOf(p.ctx, id)
+	return len(links), err
+}
+
+// MakerOf returns the name of a link's maker, or "".
+func (p *page) MakerOf(l client.GroupLink) string {
+	if l.Maker == (ident.AccountID{}) {
+		return ""
+	}
+	return p.Name(l.Maker)
+}
+
+// removeMember removes a member. A form leaves out a box that is not ticked, which the service would take for no answer.
+func (k *call) removeMember() error {
+	k.args.Set("keep_links", strconv.FormatBool(!k.args.Has("revoke_links"))) // a form omits an unticked box
+	return op((*svc).RemoveMembers)(k)
 }
 
 // AdminNames lists the admins of a group.

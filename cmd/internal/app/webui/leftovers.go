@@ -13,6 +13,7 @@ var leftoverKinds = map[string]string{
 	"device":       msg("Linked a device or sent it the history"),
 	"push":         msg("Redirected notifications"),
 	"backup":       msg("May have turned the backup on"),
+	"phrase":       msg("Showed and erased the recovery phrase"),
 	"link":         msg("May know an open group link"),
 }
 

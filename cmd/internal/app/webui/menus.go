@@ -51,6 +51,7 @@ func (b *bubble) Can() string {
 	w.add("file", only != nil)
 	w.add("picture", only != nil && only.Kind == "picture")
 	w.add("queued", b.State.String() == "queued")
+	w.add("elsewhere", b.QueuedElsewhere)
 	w.add("moderate", b.page.Current != nil && b.page.Current.IsModerator())
 	w.add("pinned", b.Pinned)
 	return strings.Join(w, " ")

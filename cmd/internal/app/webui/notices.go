@@ -106,6 +106,8 @@ func (k *call) noticeText(m *client.Message) string {
 		return tell.about(left, n.Members)
 	case client.NoticeReturned:
 		return tell.about(returned, n.Members)
+	case client.NoticeMoved:
+		return k.T("The group has moved to the new server")
 	case client.NoticeGap:
 		const layout = "2006-01-02 15:04"
 		until := n.From.Add(max(n.Until.Sub(n.From), time.Minute)) // both could read the same

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
+	views "github.com/starling-swarm/starling/cmd/internal/app/view"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/text/plain"
@@ -223,7 +224,7 @@ type person struct {
 	Unconfirmed        bool // the name is only an admin's word
 }
 
-var memberLabels = map[string]string{"invited": msg("Invited"), "removing": msg("Being removed"),
+var memberLabels = map[string]string{"invited": msg("Invited"), "removing": msg("Being removed"), "moving": msg("Not moved yet"),
 	string(client.RoleAdmin): msg("Admin"), string(client.RoleModerator): msg("Moderator")}
 
 // Label returns the ID of the message for a member's status or role, or "" for an ordinary member.
@@ -298,7 +299,7 @@ func (p *page) Members(g *client.Group) (out []person) {
 	})
 	for _, m := range members[:min(len(members), maxMembers)] {
 		who := p.Person(m.Account)
-		who.Role, who.Status = string(m.Role), m.Status
+		who.Role, who.Status = string(m.Role), views.MemberStatus(m)
 		out = append(out, who)
 	}
 	return out
@@ -311,7 +312,7 @@ func (p *page) Member(id string) (who person, err error) {
 	if p.Current != nil && p.Current.Group != nil {
 		for _, m := range p.Current.Group.Members {
 			if m.Account == account {
-				who.Role, who.Status = string(m.Role), m.Status
+				who.Role, who.Status = string(m.Role), views.MemberStatus(m)
 			}
 		}
 	}

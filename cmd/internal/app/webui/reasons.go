@@ -37,6 +37,12 @@ var reasonMessages = map[reason.ID]string{
 		"since. Restore the account here with your recovery phrase, which keeps your messages"),
 	reason.KeysLost: msg("The server has lost your account’s keys. Open Starling on your other devices. " +
 		"If that does not help, enter your recovery phrase on the device that you used last."),
+	reason.KeysBehind: msg("Your messages wait, because this device missed a change of your account’s keys. Open Starling on your " +
+		"other device and use the new server link there, or enter your recovery phrase here."),
+	reason.KeysBranched: msg("Your messages wait, because this device missed a change of your account’s keys. Enter your " +
+		"recovery phrase to send them."),
+	reason.DevicesNotMoved: msg("These devices have not moved to the new server: {devices}. Move them first if you can, or you " +
+		"may need your recovery phrase"),
 	reason.BackupNotHeld: msg("This device cannot read or write the backup, because it lacks the earlier " +
 		"messages."),
 
@@ -68,6 +74,8 @@ var reasonMessages = map[reason.ID]string{
 	reason.GroupLinkClosed: msg("The link has expired, is used up or was revoked; ask for a new one"),
 	reason.GroupLinkOutdated: msg("You left or were removed after this link was made; ask an admin to invite you " +
 		"again"),
+	reason.RevokedLinkAdmits: msg("Nobody can join with it now. If it was an invitation to the server, a modified or older app can " +
+		"still create an account with it, until its maker opens Starling or the operator revokes it."),
 	reason.TooManyGroupLinks: msg("The group has too many open links; revoke one first"),
 	reason.TooManyGroups:     msg("Choose fewer groups"),
 	reason.AdminActive:       msg("An admin has been active recently; ask them to promote you"),

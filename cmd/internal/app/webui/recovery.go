@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
@@ -103,7 +104,30 @@ func (k *call) backupWarnings(b client.Backup) (lines []string) {
 	return lines
 }
 
+// backupOfferAfter is the age of the oldest message at which the backup is offered again.
+const backupOfferAfter = 7 * 24 * time.Hour
+
+// OffersBackup reports whether to offer the backup a second time, since people skip the first screens.
+func (p *page) OffersBackup() (bool, error) {
+	if p.Pref(prefBackup) != "" {
+		return false, nil
+	}
+	if alone, err := p.HasOneDevice(); err != nil || !alone {
+		return false, err
+	}
+	if b, err := p.c.Backup().Get(p.ctx); err != nil || b.On {
+		return false, err
+	}
+	oldest, err := p.c.Messages(p.ctx, client.Filter{Limit: 1})
+	return len(oldest) > 0 && p.Now.Sub(oldest[0].SentAt) >= backupOfferAfter, err
+}
+
 func (k *call) switchBackup() error {
+	if k.preference(prefSetup) == "" {
+		if err := k.c.SetPreference(k.ctx, prefBackup, "yes"); err != nil {
+			return err
+		}
+	}
 	if k.args.Get("value") == "on" {
 		return op((*svc).BackupOn)(k)
 	}

@@ -39,8 +39,12 @@ type bubble struct {
 	Files                []file
 	LinkPicture          string
 	Reactions            []reaction
-	Sending              int // percent of an upload; -1: none
+	Stuck                bool // it has been queued on another device for some time
+	Sending              int  // percent of an upload; -1: none
 }
+
+// stuckAfter is far longer than a device that runs takes to send a text.
+const stuckAfter = time.Minute
 
 type quote struct {
 	Author, Text string
@@ -219,6 +223,7 @@ func (p *page) fullBubble(m *client.Message, transfers []client.FileTransfer) *b
 	if m.Mine && m.State == client.StateFailed {
 		b.Problem = p.tab.describe(m.Cause)
 	}
+	b.Stuck = m.QueuedElsewhere && p.Now.Sub(m.SentAt) >= stuckAfter
 	if m.ReplyTo != nil {
 		b.Quote = &quote{Text: p.T("Original message not found")}
 		if found, _ := p.svc.Messages(p.ctx, client.Filter{Conversation: m.Conversation, ID: m.ReplyTo,

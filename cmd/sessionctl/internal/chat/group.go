@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 
 	tea "charm.land/bubbletea/v2"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/internal/app/view"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
@@ -52,8 +54,11 @@ func (m *Model) groupRows(id string) (out []row, err error) {
 				change(m.svc.ClearGroupMailbox, group)))
 		}
 	}
-	return append(out, m.confirms("Leave the group", "", "Leave the group?", change(m.svc.LeaveGroup, group)),
-		row{}), nil
+	question := "Leave the group?"
+	if len(g.Links) > 0 {
+		question += " Any links that you made to it end."
+	}
+	return append(out, m.confirms("Leave the group", "", question, change(m.svc.LeaveGroup, group)), row{}), nil
 }
 
 // strandedRows returns the actions for a group that has yet to move from a lost cluster.
@@ -118,7 +123,7 @@ func (m *Model) memberRow(g view.Group, p client.GroupMember) row {
 	id, who, name := g.ID.String(), p.Account.String(), cmp.Or(p.Name, refs.ShortAccount(p.Account))
 	r := row{left: name, right: string(p.Role), choose: func() tea.Cmd { return m.open(who, 0) }}
 	if p.Status != "member" {
-		r.right = p.Status
+		r.right = view.MemberStatus(p)
 	}
 	if g.Role == client.RoleAdmin && p.Account != m.account().ID {
 		promote := change(m.svc.Promote, sessionapi.GroupPromoteRequest{Group: id, Member: who})
@@ -129,8 +134,24 @@ func (m *Model) memberRow(g view.Group, p client.GroupMember) row {
 			"d": m.does("Demote", "", demote).choose,
 			"x": m.confirms("Remove "+name, "", "Remove "+name+"? The group gets new keys.", remove).choose,
 		}
+		mayHaveMade := func(l client.GroupLink) bool { return l.Maker == p.Account || l.Maker == ident.AccountID{} }
+		if slices.ContainsFunc(g.Links, mayHaveMade) {
+			r.keys["x"] = func() tea.Cmd { return m.show(m.removalMenu(id, who, name)) }
+		}
 	}
 	return r
+}
+
+// removalMenu removes a member who may have made links.
+func (m *Model) removalMenu(id, who, name string) *menu {
+	remove := func(revoke bool) task {
+		r := sessionapi.GroupRemoveRequest{Group: id, Members: []string{who}, RevokeLinks: revoke, KeepLinks: !revoke}
+		return change(m.svc.RemoveMembers, r)
+	}
+	return &menu{title: "Remove " + name + "?", fill: func(string) ([]row, error) {
+		return []row{m.closes("Remove, and revoke their links", "", remove(true)),
+			m.closes("Remove, and keep their links", "anyone with one can still join", remove(false))}, nil
+	}}
 }
 
 // addMenu lists the contacts that can be invited to a group.

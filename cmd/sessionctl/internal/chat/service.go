@@ -94,7 +94,7 @@ type groups interface {
 type devices interface {
 	BackupOn(context.Context, sessionapi.NoParams) (service.Change[client.Backup], error)
 	BackupOff(context.Context, sessionapi.NoParams) (service.Change[client.Backup], error)
-	DismissLeftovers(context.Context, sessionapi.NoParams) (service.Change[client.Devices], error)
+	DismissLeftovers(context.Context, sessionapi.DeviceReviewRequest) (service.Change[client.Devices], error)
 	ListDevices(context.Context, sessionapi.NoParams) (client.Devices, error)
 	ApproveDevice(context.Context, sessionapi.DeviceApproveRequest) (service.DeviceChange, error)
 	LinkDevice(context.Context, sessionapi.DeviceLinkRequest) (service.DeviceChange, error)

@@ -1,0 +1,33 @@
+package service
+
+import (
+	"context"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/refs"
+	"github.com/starling-swarm/starling/cmd/internal/app/view"
+)
+
+// warnInText gives a warning that the graphical client has shown in a dialog of its own.
+func (s *Service) warnInText(format string, args ...any) {
+	if u, ok := s.ui.(Unattended); !ok || u.OnReason == nil {
+		s.ui.Warn(format, args...)
+	}
+}
+
+// warnOfUnsavedPhrase asks the user to save the recovery phrase, if a device has its only copy.
+func (s *Service) warnOfUnsavedPhrase(ctx context.Context, c *client.Client) {
+	if all, err := c.Devices(ctx); err == nil && all.PhraseUnsaved && all.PhraseKeeper() != nil {
+		s.warnInText("%s", view.UnsavedPhrase(all))
+	}
+}
+
+// warnOfKeptPhrase says what it means to remove a device, if that keeps the recovery phrase.
+func (s *Service) warnOfKeptPhrase(ctx context.Context, c *client.Client, d client.Device) {
+	if !d.KeepsPhrase {
+		return
+	}
+	s.warnOfUnsavedPhrase(ctx, c)
+	s.warnInText("a thief of %s would have the recovery phrase, and could take over the account after any removal. Without the "+
+		"phrase (--lost), a removed device can also write in your name for 24 hours, and the cluster still admits it", refs.Say(d.Label))
+}
