@@ -42,7 +42,7 @@ func (c *Client) askWhetherBehind(tx *store.Tx, fx *core.Effects) error {
 	slices.SortStableFunc(ids, func(a, b ident.AccountID) int { return cmp.Compare(last[b], last[a]) })
 	for _, id := range ids[:min(len(ids), contactsAsked)] {
 		p, err := c.people.Get(tx, id)
-		if err != nil || p.Certs == nil || p.Certs.Deleted() || c.people.Contested(tx, &p.Peer) {
+		if err != nil || p.Certs.Deleted() || c.people.Contested(tx, &p.Peer) {
 			continue
 		}
 		if err := c.sendAccepted(tx, &p, unixms.Of(fx.Now)); err != nil {

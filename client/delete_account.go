@@ -19,9 +19,9 @@ type Deleted struct {
 }
 
 // DeleteAccount deletes the account for good, with the authority of its recovery phrase. It hands over the groups that
-// it is the only admin of, ends its invitations and links, leaves all groups, releases its usernames, and stores a permanent mark that ends all of its
-// devices. It then erases the mailbox, the history backup and the push registrations, and tells the contacts. They keep
-// the messages that they have, as do the account's devices.
+// it is the only admin of, ends its invitations and links, leaves all groups, releases its usernames, and stores a
+// permanent mark that ends all of its devices. It then erases the mailbox, the history backup and the push registrations,
+// and tells the contacts. They keep the messages that they have, as do the account's devices.
 //
 // After an error, call it again, also if [Account.Deleted] is set. It needs Run. Errors: Invalid (a mistyped phrase),
 // Denied (another account's phrase, or this device was revoked), Unavailable.
@@ -31,6 +31,11 @@ func (c *Client) DeleteAccount(ctx context.Context, words string) (out Deleted, 
 		return out, err
 	}
 	defer root.Wipe()
+	if c.behind() != nil { // members would not follow it to the groups that it hands over
+		if err := c.devices.Reinstate(ctx, root); err != nil {
+			return out, err
+		}
+	}
 	if err := c.withdraw(ctx); err != nil && !c.core.Keys.Deleted() { // otherwise an earlier call has got that far
 		return out, err
 	}
@@ -106,6 +111,11 @@ func (c *Client) withdrawFrom(ctx context.Context, g Group) error {
 		}
 	case GroupJoined:
 		if g.Role == RoleAdmin {
+			if g.Stranded != nil { // only its successor can be changed
+				if err := h.TakeOver(ctx); err != nil && !errors.Is(err, fault.Exists) {
+					return err
+				}
+			}
 			found, err := c.groups.Bequeath(ctx, g.ID)
 			if err != nil {
 				return err

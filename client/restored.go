@@ -82,6 +82,9 @@ func (c *Client) storeLostData(ctx context.Context) error {
 		if stage == restoreAll {
 			c.files.Reupload(tx, fx)
 			c.out.RecheckAll(tx, fx)
+			if err := c.askWhetherBehind(tx, fx); err != nil { // the answer needs the day keys
+				return err
+			}
 		}
 		if core.MetaRestoredAt.Get(tx) == detected { // otherwise another loss needs all steps again
 			core.MetaRestore.Set(tx, next)

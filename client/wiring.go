@@ -113,7 +113,6 @@ func (c *Client) coreHooks() core.Hooks {
 			c.histories.RepairAgain,  // compare the conversations with the other devices
 			c.backups.AuditSoon,      // check that the nodes have the whole history backup
 			c.push.RegisterAgain,     // store the push registrations again
-			c.askWhetherBehind,       // on a continued cluster, find out whether contacts know newer keys
 			c.storeAgain,             // store the documents, keys, usernames and undelivered messages again
 		},
 

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -218,6 +219,21 @@ func followedRevokedFounder(m *model, f finding) bool {
 		}
 	}
 	return false
+}
+
+// recoveredWhileStranded applies if a group is still stranded, and its only admin has lost all devices that had its keys since
+// the cluster was continued.
+func recoveredWhileStranded(m *model, f finding) bool {
+	g := f.concernedGroup()
+	if g == nil || len(m.admins(g)) != 1 || m.continuedAt().IsZero() {
+		return false
+	}
+	recovered := func(d *device) bool { return d.removed() || d.root().born.After(m.continuedAt()) }
+	stranded := func(d *device) bool {
+		seen, err := d.Group(g.id).Get(context.Background())
+		return err == nil && seen.Stranded != nil
+	}
+	return !slices.ContainsFunc(m.admins(g)[0].devices, func(d *device) bool { return !recovered(d) }) && stranded(f.message.from)
 }
 
 // groupKeysLife is the time for which members keep the keys of a group's messages.

@@ -36,6 +36,7 @@ var knownFailures = []knownFailure{
 	{"successor-without-admin", []string{"group-without-admin"}, deletedFounder},
 	{"before-sole-admin-returns", []string{"lost-in-return"}, writtenBeforeComeback},
 	{"revoked-founder", []string{"group-fork"}, followedRevokedFounder},
+	{"stranded-admin-recovers", []string{"stuck"}, recoveredWhileStranded},
 	{"latecomer-without-invitation", []string{"lost"}, invitationLostWithFounder},
 	{"cleared-while-clock-behind", []string{"lost", "vanished"}, writtenBehindClearing},
 }

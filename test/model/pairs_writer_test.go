@@ -25,9 +25,11 @@ type scriptWriter struct {
 	unmoved   map[string]bool   // accounts that a continued cluster does not have yet
 	standIns  map[string]string // for lost devices
 	labels    map[string]bool
-	recovered bool // some account was
-	blocked   bool // some account was
-	removed   bool // some device was
+	behind    string   // the device that has come to a continued cluster without the newest keys
+	branch    []string // the devices that it has linked there
+	recovered bool     // some account was
+	blocked   bool     // some account was
+	removed   bool     // some device was
 }
 
 func newScriptWriter(keepDays int) *scriptWriter {
@@ -116,6 +118,15 @@ func (w *scriptWriter) follow(c command) {
 			linked = args[2]
 		}
 		w.devices[accountOf(linked)] = append(w.devices[accountOf(linked)], linked)
+		if args[0] == w.behind {
+			w.branch = append(w.branch, linked)
+		}
+	case "reckless":
+		w.behind = args[0]
+	case "heed":
+		if len(w.branch) > 0 { // only the phrase helps, and it removes the devices of the lost cluster
+			w.devices[accountOf(w.behind)] = append(w.branch, w.behind)
+		}
 	case "revoke", "expel":
 		a := accountOf(args[1])
 		w.devices[a] = filter(w.devices[a], func(d string) bool { return d != args[1] })

@@ -47,6 +47,11 @@ func (c *Manager) reinstate(ctx context.Context, root *account.Root, noWait bool
 	return errors.Join(c.noteRecovery(), c.core.Update(scheduleBackupNotice))
 }
 
+// Reinstate makes a running device that is behind the account's current one.
+func (c *Manager) Reinstate(ctx context.Context, root *account.Root) error {
+	return c.reinstate(ctx, root, true)
+}
+
 // mayBeRevoked returns the devices that a generation may have removed, if this device knows that it has missed one. The phrase
 // must not bring those back. It excepts only those that this device has linked on the present cluster, or was linked by.
 func (c *Manager) mayBeRevoked() (doubtful []ident.DeviceID, err error) {

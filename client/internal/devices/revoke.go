@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/docsync"
@@ -37,9 +38,16 @@ func (c *Manager) RootOf(words string) (*account.Root, error) {
 func (c *Manager) tryExpel(ctx context.Context, root *account.Root, id ident.DeviceID) (err error) {
 	var change *account.Change
 	var key *account.MailboxKey
+	removed, err := c.mayBeRevoked()
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(removed, id) {
+		removed = append(removed, id)
+	}
 	lost := c.lostGenerations()
 	c.core.Keys.Read(func(s *account.State) {
-		change, key, err = s.ExpelAbove(rand.Reader, root, []ident.DeviceID{id}, lost, c.core.Net.Now())
+		change, key, err = s.ExpelAbove(rand.Reader, root, removed, lost, c.core.Net.Now())
 	})
 	if err != nil {
 		return err

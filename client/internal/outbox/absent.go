@@ -14,7 +14,8 @@ import (
 var errAbsent = errors.New("the cluster has lost the recipient's mailbox; the message stays queued until they come online")
 
 // errKeyless is the cause of the error for a recipient without a valid day key.
-var errKeyless = errors.New("its devices have been offline for longer than the cluster keeps mail; the message stays queued")
+var errKeyless = errors.New("its devices have been offline for longer than the cluster keeps mail, or have yet to move to it; " +
+	"the message stays queued")
 
 // An absence is the reason why only a peer can end the delay of its deliveries.
 type absence int

@@ -207,8 +207,8 @@ func (c *TakeOvers) followRecords(s *stranding, l *successor.ContinuationLog) (a
 // maxAskedFor limits the members that one call of hasCompany looks for.
 const maxAskedFor = 32
 
-// hasCompany reports whether another member has come to this cluster. A group moves for good, which it should not because one
-// admin has accepted a stranger's link.
+// hasCompany reports whether another member has come to this cluster, or none is left. A group moves for good, which it should
+// not because one admin has accepted a stranger's link.
 func (c *TakeOvers) hasCompany(ctx context.Context, old *groups.State) bool {
 	ctx, stop := stall.WithTimeout(ctx, member.RequestTimeout)
 	defer stop()
@@ -218,7 +218,10 @@ func (c *TakeOvers) hasCompany(ctx context.Context, old *groups.State) bool {
 			return true
 		}
 	}
-	return len(others) == 0
+	return !slices.ContainsFunc(others, func(id ident.AccountID) bool {
+		p, err := c.People.Lookup(id)
+		return err != nil || !p.Certs.Deleted()
+	})
 }
 
 func continuationOf(old *groups.State, id ident.GroupID) groups.Continuation {
