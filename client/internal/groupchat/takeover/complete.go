@@ -98,15 +98,23 @@ func (c *TakeOvers) postpone(e store.GroupTask, until unixms.Time) error {
 	})
 }
 
-// founded returns the group that this account has created as a successor of old and is an admin of, or nil.
+// founded returns a group that this account has created as a successor of old and is an admin of, or nil.
 func (c *TakeOvers) founded(tx *store.Tx, old ident.GroupID) *member.Group {
+	if all := c.allFounded(tx, old); len(all) > 0 {
+		return all[0]
+	}
+	return nil
+}
+
+// allFounded returns all such groups. There are several if devices have raced.
+func (c *TakeOvers) allFounded(tx *store.Tx, old ident.GroupID) (all []*member.Group) {
 	for g := range c.Stored(tx) {
 		earlier, ok := c.Linked(tx, devicesync.GroupPredecessor, g.ID)
 		if ok && earlier == old && g.Admin() && g.Joined() == 1 && !c.Disowned(tx, g.ID) {
-			return g
+			all = append(all, g)
 		}
 	}
-	return nil
+	return all
 }
 
 // A founding describes the successor that this device is to create.

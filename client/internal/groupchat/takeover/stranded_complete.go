@@ -125,11 +125,13 @@ func (c *TakeOvers) releaseHeld(tx *store.Tx, fx *core.Effects, old ident.GroupI
 	for _, from := range taskFollow.Accounts(tx, old) {
 		taskFollow.For(from).Hasten(tx, old, c.Core.NowMS())
 	}
+	for _, rival := range c.allFounded(tx, old) {
+		if rival.ID != g.ID {
+			admin.DropInvitations(tx, rival)
+		}
+	}
 	if g.Admin() && g.Joined() == 1 {
 		return c.admin.ReleaseInvitations(tx, fx, g)
-	}
-	if loser := c.founded(tx, old); loser != nil {
-		admin.DropInvitations(tx, loser)
 	}
 	return tx.Err()
 }
