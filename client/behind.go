@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -20,8 +21,13 @@ func (c *Client) handleContest(tx *store.Tx, fx *core.Effects, m *inbox.Mail) er
 	if err != nil || cert.Account != c.core.Me {
 		return c.devices.HandleContest(tx, fx, m)
 	}
-	if c.core.NoteMissed(tx, fx, cert, m.Verified && m.From.Approved) {
+	if !c.core.NoteMissed(tx, fx, cert, m.Sender, m.Verified && m.From.Approved) {
+		return tx.Err()
+	}
+	if errors.Is(c.core.Behind(tx), core.ErrBehind) {
 		c.out.ResendAllSince(tx, fx, c.core.ContinuedAt())
+	} else {
+		c.out.ResendSince(tx, fx, m.Sender.Key(), c.core.ContinuedAt())
 	}
 	return tx.Err()
 }
@@ -53,23 +59,30 @@ func (c *Client) askWhetherBehind(tx *store.Tx, fx *core.Effects) error {
 	return tx.Err()
 }
 
-// checkStillBehind releases the queued mail if a new generation has brought this device up to date. If it has added a device
-// instead, the contacts have to tell that one too.
+// checkStillBehind releases the queued mail that a new generation has made sendable. If that has added a device instead, the
+// contacts have to tell that one too.
 func (c *Client) checkStillBehind(tx *store.Tx, fx *core.Effects, a *account.Adoption) error {
-	if c.core.ForgetMissed(tx, fx) {
-		fx.Then(c.out.KickAll)
-		c.groups.ContinueAllSoon(tx)
-		fx.Then(c.groups.KickAll)
-	} else if len(a.Added) > 0 && c.core.Behind(tx) != nil {
+	if !c.core.ForgetMissed(tx, fx) {
+		return tx.Err()
+	}
+	fx.Then(c.out.KickAll)
+	c.groups.ContinueAllSoon(tx)
+	fx.Then(c.groups.KickAll)
+	if len(a.Added) > 0 && c.core.Behind(tx) != nil {
 		return c.askWhetherBehind(tx, fx)
 	}
 	return tx.Err()
 }
 
-// behind is core.Core.Behind outside a transaction. The caller's next one reports a failure of the store.
-func (c *Client) behind() (why error) {
+// behindFor is core.Core.BehindFor outside a transaction, for a conversation with another account or a group. The caller's next
+// transaction reports a failure of the store.
+func (c *Client) behindFor(conversation string) (why error) {
+	var peer ident.PeerKey // a group, unless it is an account
+	if id, err := ident.ParseAccountID(conversation); err == nil {
+		peer = id.Key()
+	}
 	_ = c.core.View(func(tx *store.Tx) error {
-		why = c.core.Behind(tx)
+		why = c.core.BehindFor(tx, peer)
 		return nil
 	})
 	return why

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -102,7 +103,8 @@ type Account struct {
 	// Behind is set if this device has come to a continued cluster without the account's newest keys. Contacts would reject its
 	// mail, which stays queued until the device with those keys comes too, or Restore with NoWait is run in this profile.
 	Behind bool
-	// Branched is set with Behind if devices were linked or removed since, so that only Restore helps.
+	// Branched is set with Behind if devices were linked or removed since, so that only Restore helps. Mail then stays
+	// queued only for the contacts who have said that they reject it.
 	Branched bool
 	Link     string // the share link, with which others add this account
 	WebLink  string // the same as [Client.WebLink] gives it
@@ -131,6 +133,7 @@ type Client struct {
 	bus       bus              // event subscribers
 	scheduled notify.Broadcast // the scheduled messages changed
 	preferred notify.Broadcast // a preference was set
+	surveys   sync.Map         // the newest survey by the token of an own invitation
 
 	ran     atomic.Bool
 	invited bool // Create has used an invitation

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -31,7 +32,7 @@ func (c *Client) DeleteAccount(ctx context.Context, words string) (out Deleted, 
 		return out, err
 	}
 	defer root.Wipe()
-	if c.behind() != nil { // members would not follow it to the groups that it hands over
+	if c.Account().Behind { // members would not follow it to the groups that it hands over
 		if err := c.devices.Reinstate(ctx, root); err != nil {
 			return out, err
 		}
@@ -111,12 +112,7 @@ func (c *Client) withdrawFrom(ctx context.Context, g Group) error {
 		}
 	case GroupJoined:
 		if g.Role == RoleAdmin {
-			if g.Stranded != nil { // only its successor can be changed
-				if err := h.TakeOver(ctx); err != nil && !errors.Is(err, fault.Exists) {
-					return err
-				}
-			}
-			found, err := c.groups.Bequeath(ctx, g.ID)
+			found, err := h.bequeath(ctx, g.Stranded != nil)
 			if err != nil {
 				return err
 			}
@@ -131,4 +127,23 @@ func (c *Client) withdrawFrom(ctx context.Context, g Group) error {
 		return h.Leave(ctx)
 	}
 	return nil
+}
+
+// followPatience is the time in which a member who is online follows a group to its successor.
+const followPatience = 30 * time.Second
+
+// bequeath is groupchat.Groups.Bequeath. It first continues a stranded group, and waits briefly for the first member of a successor.
+func (g GroupHandle) bequeath(ctx context.Context, stranded bool) (found bool, err error) {
+	if stranded {
+		if err := g.TakeOver(ctx); err != nil && !errors.Is(err, fault.Exists) {
+			return false, err
+		}
+	}
+	if g.c.groups.AwaitsMembers(g.id) {
+		within, stop := context.WithTimeout(ctx, followPatience)
+		defer stop()
+		followed := func(m GroupMember) bool { return m.Account != g.c.core.Me && m.Status == "member" }
+		_, _ = g.Wait(within, func(now Group) bool { return slices.ContainsFunc(now.Members, followed) })
+	}
+	return g.c.groups.Bequeath(ctx, g.id)
 }

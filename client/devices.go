@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -24,7 +23,8 @@ type Devices struct {
 	Leftovers []Leftover
 	// AsksAboutIntruder is set if this former device has restored the account, and found changes that it did not make. Ask the
 	// user whether somebody else had the account, and call [Client.AnswerLeftovers]. Until then each changed setting has the
-	// more private of its two values, new scheduled messages are held, and new verifications do not count.
+	// more private of its two values, new scheduled messages are held, and new verifications do not count. The other
+	// devices ask too while a message is held, and their answer applies to those messages.
 	AsksAboutIntruder bool
 	// PhraseUnsaved is set if the recovery phrase has no copy but that on the device with KeepsPhrase, which may have been
 	// removed. See [Client.NotePhraseUnsaved].
@@ -119,7 +119,7 @@ func (c *Client) Devices(ctx context.Context) (Devices, error) {
 	err := c.core.View(func(tx *store.Tx) error {
 		awaited, removals := c.devices.Awaited(tx), c.devices.Removals(tx)
 		phrase := c.devices.KeptPhrase(tx)
-		out.PhraseUnsaved, out.AsksAboutIntruder = phrase.Unsaved(), devices.LoadReview(tx).Asks()
+		out.PhraseUnsaved, out.AsksAboutIntruder = phrase.Unsaved(), c.devices.AsksAboutIntruder(tx)
 		for i := range out.Devices {
 			out.Devices[i].KeepsPhrase = out.Devices[i].ID == phrase.Device
 			out.Devices[i].Awaited = slices.Contains(awaited, out.Devices[i].ID)

@@ -149,7 +149,7 @@ func (c *Client) InviteOnly() bool { return c.core.InviteOnly() }
 
 // AcceptInvitation admits an existing account that the cluster does not admit. An account that it admits does
 // not use up the invitation, but also gets its contact and groups. It needs Run. Errors: Invalid (a malformed link), Denied with [ErrNotAdmitted],
-// NotFound (all its group links have ended), Unavailable.
+// NotFound (all its group links have ended, and its maker is no contact), Unavailable.
 func (c *Client) AcceptInvitation(ctx context.Context, link string) error {
 	const op = "accept invitation"
 	l, err := admission.ParseLink(link)
@@ -173,8 +173,11 @@ func (c *Client) AcceptInvitation(ctx context.Context, link string) error {
 		return err
 	}
 	c.core.Link.Retry()
-	if err := c.refuseEnded(ctx, l); err != nil {
-		return err
+	// A contact of the inviter may have used the links up itself, on any device.
+	if p, _ := c.people.Lookup(l.Inviter); !p.Approved {
+		if err := c.refuseEnded(ctx, l); err != nil {
+			return err
+		}
 	}
 	if err := c.greetInviter(l); err != nil {
 		return err

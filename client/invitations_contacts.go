@@ -60,18 +60,37 @@ type greeting struct {
 }
 
 // handleInvited approves a sender who presents the token of this account's invitation. Another admin may have revoked its group
-// links while this device was off, so settleGreetings decides if it has any.
+// links while this device was off. If prepareGreetings could not rule that out, settleGreetings decides.
 func (c *Client) handleInvited(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	g := greeting{m.Body.GetInvited().GetToken(), m.Envelope.StoredAt}
 	if m.From.Approved || !c.honorsToken(tx, g.Token, g.StoredAt) {
 		return tx.Err()
 	}
 	if r, ok := c.invitationRecord(tx, string(g.Token)); ok && len(r.Groups) > 0 {
-		metaGreeting.For(m.Sender.String()).Set(tx, g)
-		fx.Then(c.upkeep.wake)
-		return tx.Err()
+		stored, _ := c.surveys.Load(string(g.Token))
+		if s, ok := stored.(survey); !ok || s.covers < g.StoredAt || !c.leadsTo(tx, s, g, m.Sender) {
+			metaGreeting.For(m.Sender.String()).Set(tx, g)
+			fx.Then(c.upkeep.wake)
+			return tx.Err()
+		}
 	}
 	return c.approveInvited(tx, fx, &m.From, g.Token)
+}
+
+// prepareGreetings surveys the groups of the invitations that some mail presents. Their senders are then contacts before the next
+// message is applied, which would otherwise be a request.
+func (c *Client) prepareGreetings(ctx context.Context, mail []*inbox.Claim) {
+	newest := map[string]unixms.Time{}
+	for _, m := range mail {
+		if token := string(m.Body.GetInvited().GetToken()); token != "" {
+			newest[token] = max(newest[token], m.StoredAt)
+		}
+	}
+	for token, at := range newest {
+		s := c.surveyGroups(ctx, token)
+		s.covers = at
+		c.surveys.Store(token, s)
+	}
 }
 
 func (c *Client) approveInvited(tx *store.Tx, fx *core.Effects, p *people.Person, token []byte) error {
@@ -94,15 +113,12 @@ func (c *Client) settleGreetings(ctx context.Context) (failed error) {
 	type waiting struct {
 		greeting
 		sender ident.AccountID
-		record invitationRecord
 	}
 	var all []waiting
 	if err := c.core.View(func(tx *store.Tx) error {
 		for _, text := range metaGreeting.Suffixes(tx) {
-			w := waiting{greeting: metaGreeting.For(text).Get(tx)}
-			w.sender, _ = ident.ParseAccountID(text) // handleInvited has written it
-			w.record, _ = c.invitationRecord(tx, string(w.Token))
-			all = append(all, w)
+			sender, _ := ident.ParseAccountID(text) // handleInvited has written it
+			all = append(all, waiting{metaGreeting.For(text).Get(tx), sender})
 		}
 		return tx.Err()
 	}); err != nil {
@@ -110,52 +126,81 @@ func (c *Client) settleGreetings(ctx context.Context) (failed error) {
 	}
 	// If there are more than the invitation has uses, the first count.
 	slices.SortStableFunc(all, func(a, b waiting) int { return cmp.Compare(a.StoredAt, b.StoredAt) })
-	current := map[ident.GroupID]error{}
+	surveys := map[string]survey{}
 	for _, w := range all {
-		leads, err := c.leadsTo(ctx, w.record, w.sender, current)
-		if err == nil {
-			err = c.settleGreeting(w.sender, w.greeting, leads)
+		token := string(w.Token)
+		if _, ok := surveys[token]; !ok {
+			surveys[token] = c.surveyGroups(ctx, token)
 		}
-		failed = errors.Join(failed, err)
+		failed = errors.Join(failed, c.settleGreeting(w.sender, w.greeting, surveys[token]))
 	}
 	return failed
 }
 
-// leadsTo reports whether one of an invitation's group links is open, or the account is in one of its groups. current has the
-// results of catching up with groups.
-func (c *Client) leadsTo(ctx context.Context, r invitationRecord, who ident.AccountID, current map[ident.GroupID]error) (bool, error) {
-	var failed error
+// A survey is the state of an invitation's groups after reading their logs to the end.
+type survey struct {
+	groups map[linkedGroup]Group // without those that could not be read
+	failed error
+	covers unixms.Time // the greetings that were stored by then
+}
+
+func (c *Client) surveyGroups(ctx context.Context, token string) (s survey) {
+	var r invitationRecord
+	s.failed = c.core.View(func(tx *store.Tx) error {
+		r, _ = c.invitationRecord(tx, token)
+		return tx.Err()
+	})
+	s.groups = map[linkedGroup]Group{}
 	for _, linked := range r.Groups {
-		if _, tried := current[linked.ID]; !tried {
-			current[linked.ID] = c.catchUpForGreeting(ctx, linked.ID)
+		g, err := c.currentGroup(ctx, linked.ID)
+		if err == nil {
+			s.groups[linked] = g
 		}
-		g, err := c.Group(linked.ID).Get(ctx)
-		if err != nil && !errors.Is(err, fault.NotFound) {
-			return false, err
-		}
-		if slices.ContainsFunc(g.Members, func(m GroupMember) bool { return m.Account == who }) {
-			return true, nil
-		}
-		if _, open := linked.in(g); (open || !linked.isKnownTo(g)) && current[linked.ID] == nil {
-			return true, nil
-		}
-		failed = errors.Join(failed, current[linked.ID])
+		s.failed = errors.Join(s.failed, err)
 	}
-	return false, failed
+	return s
 }
 
-// catchUpForGreeting reads a group's log to its end. It fails only if that may succeed later.
-func (c *Client) catchUpForGreeting(ctx context.Context, id ident.GroupID) error {
-	ctx, stop := stall.WithTimeout(ctx, linkCheckTimeout)
+// currentGroup reads a group's log to its end. It fails only if that may succeed later, and returns zero for an unknown group.
+func (c *Client) currentGroup(ctx context.Context, id ident.GroupID) (Group, error) {
+	within, stop := stall.WithTimeout(ctx, linkCheckTimeout)
 	defer stop()
-	if err := c.groups.CatchUp(ctx, id); ctx.Err() != nil || errors.Is(err, fault.Unavailable) {
-		return err
+	if err := c.groups.CatchUp(within, id); err != nil && (within.Err() != nil || errors.Is(err, fault.Unavailable)) {
+		return Group{}, err
 	}
-	return nil
+	g, err := c.Group(id).Get(ctx)
+	if errors.Is(err, fault.NotFound) {
+		return Group{}, nil
+	}
+	return g, err
 }
 
-func (c *Client) settleGreeting(sender ident.AccountID, g greeting, approve bool) error {
+// leadsTo reports whether the sender of a greeting is in one of the surveyed groups, or has had a valid link to one.
+func (c *Client) leadsTo(tx *store.Tx, s survey, hello greeting, sender ident.AccountID) bool {
+	token := string(hello.Token)
+	closedBefore := c.core.IsTrue(tx, devicesync.InvitationClosed, token) &&
+		c.core.Docs(tx).Written(devicesync.InvitationClosed, token).Wall <= hello.StoredAt
+	for linked, g := range s.groups {
+		if slices.ContainsFunc(g.Members, func(m GroupMember) bool { return m.Account == sender }) {
+			return true
+		}
+		if _, open := linked.in(g); open || !linked.isKnownTo(g) {
+			return true
+		}
+		// A link also leaves the list when it is used up, or has expired since.
+		if g.Status == GroupJoined && !closedBefore && !c.groups.LinkWasRevoked(tx, linked.Serial) {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Client) settleGreeting(sender ident.AccountID, g greeting, s survey) error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		approve := c.leadsTo(tx, s, g, sender)
+		if !approve && s.failed != nil {
+			return s.failed
+		}
 		key := metaGreeting.For(sender.String())
 		_, waits := key.Lookup(tx) // another call may have been faster
 		key.Drop(tx)

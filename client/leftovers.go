@@ -54,7 +54,7 @@ func (c *Client) AnswerLeftovers(ctx context.Context, intruder bool) error {
 		return err
 	}
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		if !devices.LoadReview(tx).Asks() {
+		if !c.devices.AsksAboutIntruder(tx) {
 			return fault.New(fault.NotFound, op, "no change waits for an answer on this device")
 		}
 		return c.devices.AnswerReview(tx, fx, intruder)

@@ -46,7 +46,7 @@ type Scheduled struct {
 	Text string
 	// Files are sent with the message. Until then they are stored in a note to self.
 	Files []Attachment
-	// Held is set if it is not sent before the answer to [Devices.AsksAboutIntruder], on the device that asks.
+	// Held is set if it is not sent before the answer to [Devices.AsksAboutIntruder].
 	Held bool
 
 	device ident.DeviceID  // the device that created it

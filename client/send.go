@@ -316,7 +316,7 @@ func (c *Client) Wait(ctx context.Context, id ident.MessageID, state State) (Rec
 		if _, cause := c.core.Link.Get(); cause != nil && r.State == StateQueued {
 			return r, cause
 		}
-		if behind := c.behind(); behind != nil && r.State == StateQueued && r.Conversation != c.core.Me.String() {
+		if behind := c.behindFor(r.Conversation); behind != nil && r.State == StateQueued && r.Conversation != c.core.Me.String() {
 			return r, behind
 		}
 		if err := sub.nextOf(ctx, func(e Event) bool { return e.Kind == EventState && e.Receipt.ID == id },

@@ -49,6 +49,7 @@ func (c *Client) wire() {
 		LinkRequest:   c.devices.HandleLinkRequest,
 		Profile:       c.names.HandleProfile, // note the username that the sender shows
 		Expected:      []inbox.Expectation{c.groups.Expects, c.expectsInvited},
+		Prepare:       c.prepareGreetings,
 		HiddenReceipt: c.groups.InvitationsDelivered,
 		Accepted:      c.out.RecipientAccepted,
 		Missing:       c.out.ApplyMissing,

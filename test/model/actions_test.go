@@ -127,6 +127,7 @@ var actions = []*action{
 	operation("return", scriptsOnly, 0, restoreOnFormerDevice, anyDevice, newDevice),
 	operation("answer", scriptsOnly, 0, answerReview, anyDevice, oneOf("only-me", "intruder")),
 	operation("thief-rotate", classRevoke, 4, rotateAsThief, stolenDevice, otherAccount),
+	operation("thief-branch", scriptsOnly, 0, claimBranchAsThief, stolenDevice, otherAccount),
 	operation("thief-write", classRevoke, 12, writeAsThief, powerlessDevice, trustingAccount),
 	operation("recover", classRecover, 1, recoverAccount, reachableAccount, newDevice),
 	operation("back-up", classRecover, 4, backUpHistory, onlineDevice),

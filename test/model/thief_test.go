@@ -71,6 +71,21 @@ func rotateAsThief(ctx context.Context, m *model, c *call) error {
 	return c.device.thief.Send(ctx, c.account.id, &bodyv1.Body{Kind: &bodyv1.Body_RequestResponse{}})
 }
 
+// claimBranchAsThief has an accomplice send the owner a certificate that the thief has made.
+func claimBranchAsThief(ctx context.Context, m *model, c *call) error {
+	if err := c.device.thief.Rotate(); err != nil {
+		return err
+	}
+	chain, _ := c.device.thief.Keys.Chain()
+	keys, err := hostile.StealKeys(c.account.devices[0].config.Dir)
+	if err != nil {
+		return err
+	}
+	accomplice := &hostile.Thief{Keys: keys, Do: m.ends.Do}
+	claim := &bodyv1.Contest{Entry: chain.Head().Bytes()}
+	return accomplice.Send(ctx, c.device.account.id, &bodyv1.Body{Kind: &bodyv1.Body_Contest{Contest: claim}})
+}
+
 // writeAsThief sends an account a text, and edits and deletes the owner's last messages to it.
 func writeAsThief(ctx context.Context, m *model, c *call) error {
 	if c.device.thief == nil {

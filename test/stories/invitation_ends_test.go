@@ -126,10 +126,54 @@ func TestRevokedLinkMakesNoAccountAndNoContact(t *testing.T) {
 		must(t, "sync", alice.SyncToHeads(patient(t)))
 		time.Sleep(time.Minute)
 		for d, want := range map[*device]bool{early: true, dave: false, modified: false} {
-			if contact, _ := alice.Contact(d.id()).Get(t.Context()); contact.Approved != want {
-				t.Errorf("%s is a contact: got %t, want %t", d.cfg.Label, contact.Approved, want)
-			}
+			wantContact(t, alice, d, want)
 		}
 		quit(t, alice, bob)
 	})
+}
+
+func wantContact(t *testing.T, d, other *device, want bool) {
+	t.Helper()
+	if contact, _ := d.Contact(other.id()).Get(t.Context()); contact.Approved != want {
+		t.Errorf("%s is a contact: got %t, want %t", other.cfg.Label, contact.Approved, want)
+	}
+}
+
+// The maker is off in each case, and finds the link gone.
+func TestLinkThatWasValidMakesAContact(t *testing.T) {
+	testenv.Extended(t)
+	for name, meanwhile := range map[string]func(t *testing.T, admin, newcomer *device, group ident.GroupID){
+		"used up": func(t *testing.T, admin, newcomer *device, group ident.GroupID) {
+			admin.reopen(t)
+			newcomer.sees(t, group, "in", joined(3))
+			must(t, "leave", newcomer.Group(group).Leave(patient(t)))
+			admin.sees(t, group, "gone", joined(2))
+		},
+		"expired": func(t *testing.T, admin, _ *device, group ident.GroupID) {
+			time.Sleep(80 * time.Minute)
+			admin.reopen(t)
+			_, err := admin.Group(group).CreateLink(patient(t), time.Now().Add(time.Hour), 1, 0) // drops the expired one
+			must(t, "make another link", err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			club(t, func(t *testing.T, w *swarmtest.World) {
+				alice, bob, group, _ := twoAdmins(t, w, client.GroupShared)
+				invitation, err := alice.InviteToGroups(patient(t), client.InviteOptions{For: 10 * time.Minute}, group)
+				must(t, "invite", err)
+				quit(t, alice, bob)
+				newcomer, err := accept(t, w, "newcomer", invitation.Link)
+				must(t, "accept", err)
+				newcomer.writes(t, alice.id(), "thanks")
+				meanwhile(t, bob, newcomer, group)
+				must(t, "accept again", newcomer.AcceptInvitation(patient(t), invitation.Link))
+
+				alice.reopen(t)
+				if alice.gets(t, "thanks").Request {
+					t.Error("the newcomer's first message is a request")
+				}
+				wantContact(t, alice, newcomer, true)
+			})
+		})
+	}
 }

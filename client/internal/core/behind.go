@@ -2,8 +2,10 @@ package core
 
 import (
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
 )
 
@@ -21,32 +23,59 @@ var ErrBranched = fault.New(fault.Unavailable, "send", reason.TextKeysBehind+", 
 
 // Behind returns ErrBehind, ErrBranched or nil.
 func (c *Core) Behind(tx *store.Tx) error {
-	raw := metaMissed.Get(tx)
-	if len(raw) == 0 {
-		return nil
+	if c.shows(metaMissed.Get(tx)) == ErrBehind {
+		return ErrBehind
 	}
-	missed, err := account.DecodeCert(raw)
-	if err != nil {
-		return nil //nolint:nilerr // a contact sends it again
-	}
-	if why := c.lacks(missed); why != nil {
-		return why
+	for _, text := range metaRejects.Suffixes(tx) {
+		if id, err := ident.ParseAccountID(text); err == nil && c.rejects(tx, id) {
+			return ErrBranched
+		}
 	}
 	return nil
 }
 
-// lacks returns what a certificate shows about this device's chain, or nil.
-func (c *Core) lacks(cert *account.Cert) (why *fault.Error) {
+// BehindFor is Behind for the mail to one peer. Any removed device can sign a branch, so a contact who shows one speaks only for
+// itself.
+func (c *Core) BehindFor(tx *store.Tx, peer ident.PeerKey) error {
+	switch {
+	case c.shows(metaMissed.Get(tx)) == ErrBehind:
+		return ErrBehind
+	case peer[0] == ident.AccountType && c.rejects(tx, ident.AccountID(peer)):
+		return ErrBranched
+	}
+	return nil
+}
+
+// rejects reports whether a contact who is not blocked has shown a branch of this account's chain.
+func (c *Core) rejects(tx *store.Tx, id ident.AccountID) bool {
+	if c.shows(metaRejects.For(id.String()).Get(tx)) != ErrBranched {
+		return false
+	}
+	block, _ := c.Docs(tx).Get(devicesync.ContactBlocked, string(id[:]))
+	return !devicesync.UnpackBlock(block).Holds()
+}
+
+// shows returns what an encoded certificate shows about this device's chain, or nil.
+func (c *Core) shows(raw []byte) (why *fault.Error) {
+	if len(raw) == 0 {
+		return nil
+	}
+	cert, err := account.DecodeCert(raw)
+	if err != nil {
+		return nil // a contact sends it again
+	}
 	c.Keys.Read(func(s *account.State) {
 		own, ok := s.Chain()
 		if !ok || s.Revoked() || !own.Lacks(cert) {
 			return
 		}
-		switch rival, branched := own.Cert(cert.G); {
+		rival, branched := own.Cert(cert.G)
+		before, _ := own.Cert(cert.G - 1)
+		switch began := c.ContinuedAt(); {
 		case !branched:
 			why = ErrBehind
-		case rival.Created >= c.ContinuedAt(): // contacts have seen an earlier one win
-			why = ErrBranched
+		case rival.Created >= began && (cert.Kind == account.CertRecover || before.Created < began):
+			why = ErrBranched // the chains part at the move
 		}
 	})
 	return why
@@ -55,34 +84,51 @@ func (c *Core) lacks(cert *account.Cert) (why *fault.Error) {
 // MayBeBehind is Core.Behind for a store that has no Core yet.
 func MayBeBehind(db *store.DB) (may bool) {
 	db.View(func(tx *store.Tx) error {
-		may = len(metaMissed.Get(tx)) > 0
+		may = hasMissed(tx)
 		return nil
 	})
 	return may
 }
 
-// NoteMissed applies a certificate of this account that another has sent, and reports whether it shows for the first time that
-// this device is behind. Any removed device can sign a branch, so that counts only from a trusted sender.
-func (c *Core) NoteMissed(tx *store.Tx, fx *Effects, cert *account.Cert, trusted bool) bool {
-	why := c.lacks(cert)
-	if why == nil || c.ContinuedAt() == 0 || c.Behind(tx) != nil || (why == ErrBranched && !trusted) {
-		return false
-	}
-	metaMissed.Set(tx, cert.Bytes())
-	fx.Emit(Event{Kind: EventNotice, Text: "your messages stay queued, because " + why.Detail, Reason: why.Reason})
-	fx.Emit(Event{Kind: EventAccount, Text: "devices"})
-	return true
+func hasMissed(tx *store.Tx) bool {
+	return len(metaMissed.Get(tx)) > 0 || len(metaRejects.Suffixes(tx)) > 0
 }
 
-// ForgetMissed reports whether this device was behind, and is no longer. Call it after adopting a generation.
-func (c *Core) ForgetMissed(tx *store.Tx, fx *Effects) bool {
-	if len(metaMissed.Get(tx)) == 0 {
+// NoteMissed applies a certificate of this account that another has sent, and reports whether that holds back mail that was
+// sendable. trusted is set for the verified mail of a contact.
+func (c *Core) NoteMissed(tx *store.Tx, fx *Effects, cert *account.Cert, from ident.AccountID, trusted bool) bool {
+	why := c.shows(cert.Bytes())
+	if why == nil || c.ContinuedAt() == 0 || (why == ErrBranched && !trusted) {
 		return false
+	}
+	known, held := c.Behind(tx) != nil, c.BehindFor(tx, from.Key()) != nil
+	if why == ErrBehind {
+		metaMissed.Set(tx, cert.Bytes())
+	}
+	if trusted { // also for the case that this device branches later
+		metaRejects.For(from.String()).Set(tx, cert.Bytes())
+	}
+	if !known {
+		fx.Emit(Event{Kind: EventNotice, Text: "your messages stay queued, because " + why.Detail, Reason: why.Reason})
+		fx.Emit(Event{Kind: EventAccount, Text: "devices"})
+	}
+	return !held
+}
+
+// ForgetMissed drops the certificates that show nothing any more, and reports whether there were any. Call it after adopting a
+// generation.
+func (c *Core) ForgetMissed(tx *store.Tx, fx *Effects) bool {
+	if !hasMissed(tx) {
+		return false
+	}
+	if c.shows(metaMissed.Get(tx)) != ErrBehind {
+		metaMissed.Drop(tx)
+	}
+	for _, text := range metaRejects.Suffixes(tx) {
+		if key := metaRejects.For(text); c.shows(key.Get(tx)) == nil {
+			key.Drop(tx)
+		}
 	}
 	fx.Emit(Event{Kind: EventAccount, Text: "devices"})
-	if c.Behind(tx) != nil {
-		return false
-	}
-	metaMissed.Drop(tx)
 	return true
 }

@@ -59,14 +59,27 @@ func (d doubt) settle(docs *devicesync.Replica, now unixms.Time, intruder bool) 
 	return docs.Set(now, d.Field, subject, d.Changed)
 }
 
-// Asks reports whether the user has yet to say whether somebody else had the account.
-func (r Review) Asks() bool {
-	return len(r.Doubts) > 0 || slices.ContainsFunc(r.Leftovers, func(l Leftover) bool { return l.Asked })
+// heldMessages returns a doubt for each held message. Any device can settle those, since the one that held them may be gone.
+func (c *Manager) heldMessages(tx *store.Tx) (doubts []doubt) {
+	docs := c.core.Docs(tx)
+	for _, subject := range docs.Subjects(devicesync.Scheduled) {
+		if held, _ := docs.Get(devicesync.ScheduledHeld, subject); len(held) > 0 {
+			doubts = append(doubts, doubt{Field: devicesync.ScheduledMessage, Subject: []byte(subject), Changed: held})
+		}
+	}
+	return doubts
+}
+
+// AsksAboutIntruder reports whether the user has yet to say whether somebody else had the account.
+func (c *Manager) AsksAboutIntruder(tx *store.Tx) bool {
+	r := LoadReview(tx)
+	return len(r.Doubts)+len(c.heldMessages(tx)) > 0 || slices.ContainsFunc(r.Leftovers, func(l Leftover) bool { return l.Asked })
 }
 
 // AnswerReview implements client.Client.AnswerLeftovers.
 func (c *Manager) AnswerReview(tx *store.Tx, fx *core.Effects, intruder bool) error {
 	r := LoadReview(tx)
+	r.Doubts = append(c.heldMessages(tx), r.Doubts...)
 	var touched []devicesync.Touched
 	for _, d := range slices.Backward(r.Doubts) { // a later recovery has found the values that an earlier one set
 		if err := d.settle(c.core.Docs(tx), unixms.Of(fx.Now), intruder); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -53,20 +54,22 @@ func (c *Manager) Reinstate(ctx context.Context, root *account.Root) error {
 }
 
 // mayBeRevoked returns the devices that a generation may have removed, if this device knows that it has missed one. The phrase
-// must not bring those back. It excepts only those that this device has linked on the present cluster, or was linked by.
+// must not bring those back. It excepts only those that links on the present cluster connect with this one.
 func (c *Manager) mayBeRevoked() (doubtful []ident.DeviceID, err error) {
 	err = c.core.View(func(tx *store.Tx) error {
 		if c.core.Behind(tx) == nil {
 			return tx.Err()
 		}
-		me := c.core.Keys.Device()
-		trusted := map[ident.DeviceID]bool{}
-		for _, e := range tx.DeviceEvents() {
-			if e.Kind != "linked" || e.By == nil || e.At < c.core.ContinuedAt() {
-				continue
+		links := slices.DeleteFunc(tx.DeviceEvents(), func(e store.DeviceEvent) bool {
+			return e.Kind != "linked" || e.By == nil || e.At < c.core.ContinuedAt()
+		})
+		trusted := map[ident.DeviceID]bool{c.core.Keys.Device(): true}
+		for range links { // no chain of links is longer
+			for _, e := range links {
+				if trusted[e.Device] || trusted[*e.By] {
+					trusted[e.Device], trusted[*e.By] = true, true
+				}
 			}
-			trusted[e.Device] = trusted[e.Device] || *e.By == me
-			trusted[*e.By] = trusted[*e.By] || e.Device == me
 		}
 		for _, d := range c.others() {
 			if !trusted[d.ID] {

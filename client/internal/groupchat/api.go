@@ -235,6 +235,11 @@ func (c *Groups) Disband(ctx context.Context, id ident.GroupID) error {
 	return c.admin.Disband(ctx, id)
 }
 
+// LinkWasRevoked calls [messages.Messages.LinkWasRevoked].
+func (c *Groups) LinkWasRevoked(tx *store.Tx, serial uint64) bool {
+	return c.messages.LinkWasRevoked(tx, serial)
+}
+
 // Leave calls [admin.Admin.Leave].
 func (c *Groups) Leave(ctx context.Context, id ident.GroupID, links ...uint64) error {
 	return c.admin.Leave(ctx, id, links...)

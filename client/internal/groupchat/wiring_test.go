@@ -56,6 +56,7 @@ func (d *device) wire(convs *conv.Conversations) {
 		},
 		Profile:       inbox.Ignore,
 		Expected:      []inbox.Expectation{d.Expects},
+		Prepare:       func(context.Context, []*inbox.Claim) {},
 		HiddenReceipt: d.InvitationsDelivered,
 		Accepted:      out.RecipientAccepted,
 		Missing:       out.ApplyMissing,

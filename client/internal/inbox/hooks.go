@@ -25,6 +25,8 @@ type Hooks struct {
 	Profile MailHandler
 	// Expected is asked about a stranger's unverified mail, inside a transaction, until one answers true.
 	Expected []Expectation
+	// Prepare runs outside a transaction before a batch is applied, with the mail of strangers in it that is Expected.
+	Prepare func(context.Context, []*Claim)
 	// HiddenReceipt runs inside the transaction of a receipt, with the IDs that no conversation shows. It returns those that it
 	// does not know either.
 	HiddenReceipt func(tx *store.Tx, fx *core.Effects, from ident.AccountID, ids [][]byte) [][]byte

@@ -1,10 +1,12 @@
 package inbox
 
 import (
+	"context"
 	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
@@ -33,6 +35,27 @@ type Summary func(*store.Tx, *Claim) string
 
 func (c *Inbox) expects(tx *store.Tx, m *Claim) bool {
 	return !c.people.Blocked(tx, m.Sender) && slices.ContainsFunc(c.Hooks.Expected, func(f Expectation) bool { return f(tx, m) })
+}
+
+// prepareExpected runs Hooks.Prepare for a batch.
+func (c *Inbox) prepareExpected(ctx context.Context, batch []opened) {
+	var expected []*Claim
+	_ = c.core.View(func(tx *store.Tx) error { // the transaction that applies the batch reports a failure
+		for _, o := range batch {
+			if o.in == nil || o.in.Sender == c.core.Me || c.core.IsTrue(tx, devicesync.ContactApproved, string(o.in.Sender[:])) {
+				continue
+			}
+			body, ok := content.DecodeBody(o.in.Body)
+			claim := &Claim{Sender: o.in.Sender, Body: body, StoredAt: o.env.StoredAt}
+			if ok && c.expects(tx, claim) {
+				expected = append(expected, claim)
+			}
+		}
+		return nil
+	})
+	if len(expected) > 0 {
+		c.Hooks.Prepare(ctx, expected)
+	}
 }
 
 func (c *Inbox) isExpected(tx *store.Tx, o *opened) bool {

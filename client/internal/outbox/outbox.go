@@ -223,7 +223,7 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 func (o *Outbox) next(peer ident.PeerKey, more bool) (deliveries []store.Delivery, at unixms.Time, err error) {
 	now := o.core.Net.Now()
 	err = o.core.View(func(tx *store.Tx) error {
-		if o.core.Behind(tx) != nil { // only greetings are sent, so they must not wait behind the rest
+		if o.core.BehindFor(tx, peer) != nil { // only greetings are sent, so they must not wait behind the rest
 			queued := tx.DeliveriesTo(peer, store.DeliveryReceipt)
 			if i := slices.IndexFunc(queued, func(d store.Delivery) bool { return isGreeting(d.Body) }); i >= 0 {
 				deliveries = queued[i : i+1]

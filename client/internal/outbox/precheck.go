@@ -62,7 +62,7 @@ func (o *Outbox) checkSendable(ctx context.Context, delivery store.Delivery) (bo
 	var blocked, contested, deleted, gone bool
 	var behind error
 	err := o.core.View(func(tx *store.Tx) error {
-		behind = o.core.Behind(tx)
+		behind = o.core.BehindFor(tx, delivery.Peer)
 		if delivery.Peer[0] == ident.AccountType {
 			p, _ := o.people.Get(tx, ident.AccountID(delivery.Peer)) // the attempt reports any error
 			blocked, contested = o.people.Blocked(tx, p.Account), o.people.Contested(tx, &p.Peer)

@@ -2,6 +2,7 @@ package messages
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/conv"
@@ -23,12 +24,30 @@ func (c *Messages) AddNotices(tx *store.Tx, fx *core.Effects, g *member.Group, b
 		c.Core.Log.Debug("commit not described", "error", err)
 		return tx.Err()
 	}
+	c.noteRevokedLink(tx, d, b)
 	id := ident.MessageID(d.Hash[:16])
 	for _, n := range noticesOf(d, &b, g.State.Members()) {
 		c.AddNotice(tx, fx, g, id, n, content.Capped(d.At, env.StoredAt), env.Seq)
 		id[15]++
 	}
 	return tx.Err()
+}
+
+// noteRevokedLink remembers that a commit has revoked a link that this account may have made.
+func (c *Messages) noteRevokedLink(tx *store.Tx, d *groups.Described, b member.Before) {
+	if d.Void || d.Kind != groups.KindRevokeInvite {
+		return
+	}
+	for _, in := range b.Invites {
+		if in.Serial == d.Change.Serial && len(in.For) == 0 && (in.Maker == c.Core.Me || in.Maker == ident.AccountID{}) {
+			metaRevoked.For(strconv.FormatUint(in.Serial, 10)).Set(tx, 1)
+		}
+	}
+}
+
+// LinkWasRevoked reports whether this device has applied the revocation of an own link. The state does not say why one is gone.
+func (c *Messages) LinkWasRevoked(tx *store.Tx, serial uint64) bool {
+	return metaRevoked.For(strconv.FormatUint(serial, 10)).Get(tx) != 0
 }
 
 // noticesOf returns the notices for a commit, given the group before it and the members after it.

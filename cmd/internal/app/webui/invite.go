@@ -121,7 +121,7 @@ func (p *page) MakerOf(l client.GroupLink) string {
 
 // removeMember removes a member. A form leaves out a box that is not ticked, which the service would take for no answer.
 func (k *call) removeMember() error {
-	k.args.Set("keep_links", strconv.FormatBool(!k.args.Has("revoke_links"))) // a form omits an unticked box
+	k.args.Set("keep_links", strconv.FormatBool(!k.args.Has("revoke_links")))
 	return op((*svc).RemoveMembers)(k)
 }
 
