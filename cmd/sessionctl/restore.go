@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -55,6 +56,9 @@ Name the cluster with --cluster: its link, or any invitation to it, even a used 
 				return err
 			}
 			cfg, err := a.configFor(cmd, invite)
+			if errors.Is(err, fault.NotFound) && a.Cluster == "" && invite == "" && slices.Contains(a.ProfileNames(), a.Profile) {
+				cfg, err = a.ConfigIn(nil), nil // there is no context, but the profile knows its cluster
+			}
 			if err != nil {
 				return err
 			}

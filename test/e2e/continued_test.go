@@ -110,3 +110,24 @@ func TestFamilyContinuesItsLostCluster(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestDeviceCatchesUpWithARunningClusterBeforeItMoves(t *testing.T) {
+	testenv.Extended(t)
+	t.Parallel()
+	old, invitation := hostAlone(t, "1", "--cluster", "Müllers")
+	file := filepath.Join(old.dir, "node-1", "cluster.json")
+	named := func(name string) *device {
+		return &device{t: t, bin: binary(t, "sessionctl"), home: t.TempDir(), name: name, cluster: file}
+	}
+	phone, laptop, tablet := named("phone"), named("laptop"), named("tablet")
+	phrase := phone.do("init", "--name", "Alice", "--invite", invitation).text("recovery_phrase")
+	laptop.link(phrase, phone)
+	tablet.link(phrase, phone)
+
+	_, invitation = hostAlone(t, "1", "--continue", file)
+	laptop.do("net", "accept", invitation, "--yes")
+	laptop.do("sync", "pull")
+	if got := laptop.do("device", "list")["devices"].([]any); len(got) != 3 {
+		t.Errorf("got the devices %v, want all three", got)
+	}
+}

@@ -110,14 +110,18 @@ func (s *Service) arrive(ctx context.Context, c *client.Client, link string) err
 	}
 }
 
-// presentCluster says whether the cluster that the device follows still answers.
+// presentCluster says whether the cluster that the device follows still answers. If so, it first fetches what waits there: a device
+// that moves without the account's newest keys is behind.
 func (s *Service) presentCluster(ctx context.Context, c *client.Client) string {
-	const patience = 5 * time.Second
-	ctx, cancel := s.sess.Within(ctx, patience)
+	const answerTime, fetchTime = 5 * time.Second, 15 * time.Second
+	asking, cancel := s.sess.Within(ctx, answerTime)
 	defer cancel()
 	defer s.ui.Waiting("asking the present cluster")()
 	switch last := c.LastOnline(); {
-	case c.AnyNode(ctx) == nil:
+	case c.AnyNode(asking) == nil:
+		fetching, cancel := s.sess.Within(ctx, fetchTime)
+		defer cancel()
+		_ = c.SyncToHeads(fetching) // a cluster that is being left may be failing
 		return "Your present cluster STILL ANSWERS. You would lose touch with those who stay there."
 	case last.IsZero():
 		return "Your present cluster does not answer."
