@@ -2,6 +2,7 @@ package browser
 
 import (
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/node"
@@ -68,27 +69,95 @@ func TestPhoneOutlivesItsServer(t *testing.T) {
 	moved.sees("From the new host", "All here again")
 }
 
-// newHost visits the screens of a cluster that another host continues.
-func (tr *tour) newHost() {
-	alice, bob := newUser(tr.t, "Алиса"), newUser(tr.t, "Борис")
-	alice.run("contact", "add", bob.id)
-	group := bob.json("group", "create", "Семья", alice.id)["group_id"].(string)
-	alice.run("group", "join", group)
+// continueCluster starts a host that continues the shared cluster, and returns its link.
+func (tr *tour) continueCluster() string {
 	host, err := node.StartEmbedded(tr.t.Context(), node.EmbeddedConfig{Nodes: 1, NoOps: true, Continue: shared.cluster.ClusterFile()})
 	must(tr.t, err)
 	tr.t.Cleanup(func() { must(tr.t, host.Close()) })
-	link := host.ClusterFile().Link().String()
+	return host.ClusterFile().Link().String()
+}
+
+// newHost visits the screens of a laptop that comes to a continued cluster first, and has missed a change of keys.
+func (tr *tour) newHost() {
+	phone, bob := newUser(tr.t, "Алиса"), newUser(tr.t, "Борис")
+	phone.run("contact", "add", bob.id)
+	bob.run("contact", "add", phone.id)
+	group := bob.json("group", "create", "Семья", phone.id)["group_id"].(string)
+	phone.eventually("Семья", "group", "list")
+	bob.eventually("2 members", "group", "show", group)
+	phone.run("device", "rename", phone.deviceID(), longLabel)
+	laptop := phone.linkNew("Ноутбук")
+	laptop.eventually("2 members", "group", "show", group)
+	link := tr.continueCluster()
 
 	p := tr.open(newDevice(tr.t))
 	tr.step(p, "cluster")
 	p.ask("start.cluster", "link", link)
 	tr.step(p, "moved")
 
-	p = tr.open(alice)
+	laptop.run("net", "accept", link, "--yes")
+	p = tr.open(laptop)
+	p.until(`document.querySelector('#list .row')`)
+	p.ask("open", "peer", group)
+	tr.check(p, "group-stranded", "#notice .banner")
+	p.ask("page", "name", "devices")
+	tr.check(p, "devices-not-moved", `[data-name="revoke"]`)
+	p.ask("page")
+	phone.linkNew("Планшет") // on the old cluster
+	phone.run("send", bob.id, "Привет")
+	bob.eventually("Привет", "log", phone.id)
+	bob.run("net", "accept", link, "--yes")
+	server, _ := bob.serve()
+	p.until(`document.querySelector('.banner [data-name="reinstate"]')`)
+	p.ask("open", "peer", bob.id)
+	p.ask("send", "peer", bob.id, "text", longText)
+	tr.banner(p, "behind", `.banner [data-name="reinstate"]`)
+	tr.dialog(p, "reinstate")
+	p.ask("relink", "phrase", laptop.phrase)
+	bob.eventually(longText, "log", phone.id)
+	server.stop()
+}
+
+// moveGroup moves a group without one of its members, to whom a message then waits on a phone. It returns a function that visits the
+// laptop's screens. The app offers to send such a message after a minute, so the rest of the tour comes first.
+func (tr *tour) moveGroup() (visit func()) {
+	phone, bob, late := newUser(tr.t, "Алиса"), newUser(tr.t, "Борис"), newUser(tr.t, longName)
+	for _, other := range []*user{bob, late} {
+		phone.run("contact", "add", other.id)
+		other.run("contact", "add", phone.id)
+	}
+	group := phone.json("group", "create", "Семья", bob.id, late.id)["group_id"].(string)
+	bob.run("sync", "pull")
+	late.run("sync", "pull")
+	phone.eventually("3 members", "group", "show", group)
+	laptop := phone.linkNew("Ноутбук")
+	link := tr.continueCluster()
+	for _, u := range []*user{bob, phone} {
+		u.run("net", "accept", link, "--yes")
+	}
+	phone.eventually("moving", "group", "show", group)
+	bob.run("sync", "pull")
+	server, _ := phone.serve()
+	phone.run("send", late.id, longText, "--wait", "queued")
+	queued := time.Now()
+
+	p := tr.open(laptop)
 	p.until(`document.querySelector('#list .row')`)
 	p.ask("cluster.paste", "link", link)
 	tr.closeDialog(p, "new-host")
 	p.ask("cluster.use", "link", link, "admin", "true")
-	p.ask("open", "peer", group)
-	tr.check(p, "group-stranded", "#notice .banner")
+	laptop.eventually(longText, "log", late.id)
+	server.stop()
+	return func() {
+		time.Sleep(time.Minute - time.Since(queued))
+		p.ask("open", "peer", group)
+		tr.check(p, "group-moved", "#rows")
+		p.ask("panel", "name", "details")
+		tr.check(p, "members-not-moved", "#details .panel")
+		p.ask("panel")
+		p.ask("open", "peer", late.id)
+		tr.check(p, "queued-elsewhere", `.problem [data-do="resend"]`)
+		eval[bool](p, `document.querySelector('.problem [data-do="resend"]').click(), true`)
+		p.until(`!document.querySelector('.problem')`)
+	}
 }

@@ -106,6 +106,23 @@ func newUser(t testing.TB, name string) *user {
 	return u
 }
 
+// linkNew returns a further device of u's account. flags are those of the approving command.
+func (u *user) linkNew(label string, flags ...string) *user {
+	u.t.Helper()
+	other := newDevice(u.t)
+	other.id, other.phrase = u.id, u.phrase
+	joining := other.command("--cluster", shared.cluster.ClusterFile().Link().String(), "--json", "device", "link", "--label", label)
+	shown, err := joining.StderrPipe()
+	must(u.t, err)
+	must(u.t, joining.Start())
+	invitation := (&process{lines: bufio.NewReader(shown)}).next(u.t)["invite"].(string)
+	u.run(append([]string{"device", "link", invitation, "--yes"}, flags...)...)
+	must(u.t, joining.Wait())
+	return other
+}
+
+func (u *user) deviceID() string { return u.json("account", "show")["device_id"].(string) }
+
 // friends returns two users who are each other's contacts.
 func friends(t testing.TB) (alice, bob *user) {
 	t.Helper()

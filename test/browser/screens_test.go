@@ -1,7 +1,6 @@
 package browser
 
 import (
-	"bufio"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -53,6 +52,14 @@ func (tr *tour) check(p *page, name, selector string) {
 	}
 }
 
+// banner is check for a button of a banner.
+func (tr *tour) banner(p *page, name, selector string) {
+	tr.t.Helper()
+	p.until(`document.querySelector('` + selector + `')`)
+	eval[bool](p, `document.querySelector('.banner button').focus(), true`) // a page without chats loads without a focus
+	tr.check(p, name, selector)
+}
+
 func (tr *tour) dialog(p *page, name string, pairs ...string) {
 	tr.t.Helper()
 	p.ask("dialog", append(pairs, "name", name)...)
@@ -85,6 +92,7 @@ func TestEveryScreenIsAccessibleTranslatedAndFits(t *testing.T) {
 	for _, language := range []string{locale.English, locale.Pseudo, "de", "ar", "ru"} {
 		t.Run(language, func(t *testing.T) {
 			tr := &tour{t: t, language: language}
+			moved := tr.moveGroup()
 			alice := newDevice(t)
 			p := tr.open(alice)
 			tr.setUp(p, alice)
@@ -93,7 +101,12 @@ func TestEveryScreenIsAccessibleTranslatedAndFits(t *testing.T) {
 			tr.takeBack()
 			tr.claim()
 			tr.continueBackup()
+			tr.losePhone()
+			tr.returnToOwnLaptop()
+			tr.offerBackup()
+			tr.endLinks()
 			tr.newHost()
+			moved()
 			tr.checkComplete()
 		})
 	}
@@ -113,9 +126,7 @@ func (tr *tour) takeBack() {
 	owner.run("device", "revoke", "thief", "--words-file", words)
 
 	p := tr.open(owner)
-	p.until(`document.querySelector('.banner [data-name="backup-off"]')`)
-	eval[bool](p, `document.querySelector('.banner button').focus(), true`) // a page without chats loads without a focus
-	tr.check(p, "backup-paused", `.banner [data-name="backup-off"]`)
+	tr.banner(p, "backup-paused", `.banner [data-name="backup-off"]`)
 	p.ask("backup.switch", "value", "off")
 	p.until(`!document.querySelector('.banner [data-name="backup-off"]')`)
 	p.ask("page", "name", "devices")
@@ -143,20 +154,11 @@ func (tr *tour) claim() {
 func (tr *tour) continueBackup() {
 	phone := newUser(tr.t, "Алиса")
 	phone.run("backup", "on")
-	laptop := newDevice(tr.t)
-	joining := laptop.command("--cluster", shared.cluster.ClusterFile().Link().String(), "--json", "device", "link")
-	shown, err := joining.StderrPipe()
-	must(tr.t, err)
-	must(tr.t, joining.Start())
-	invitation := (&process{lines: bufio.NewReader(shown)}).next(tr.t)["invite"].(string)
-	phone.run("device", "link", invitation, "--no-history", "--yes")
-	must(tr.t, joining.Wait())
-	laptop.run("--yes", "device", "revoke", phone.json("account", "show")["device_id"].(string))
+	laptop := phone.linkNew("Laptop", "--no-history")
+	laptop.run("--yes", "device", "revoke", phone.deviceID())
 
 	p := tr.open(laptop)
-	p.until(`document.querySelector('.banner [data-name="backup-continue"]')`)
-	eval[bool](p, `document.querySelector('.banner button').focus(), true`) // a page without chats loads without a focus
-	tr.check(p, "backup-abandoned", `.banner [data-name="backup-continue"]`)
+	tr.banner(p, "backup-abandoned", `.banner [data-name="backup-continue"]`)
 	tr.dialog(p, "backup-continue")
 	p.ask("backup.continue", "phrase", phone.phrase)
 	p.until(`!document.querySelector('.banner [data-name="backup-continue"]') && !document.querySelector('.banner.history')`)
@@ -258,7 +260,7 @@ func (tr *tour) settings(p *page, alice *user) {
 	for _, name := range []string{"rename", "proxy", "username", "release", "device-add", "relink", "device-rename",
 		"revoke", "phrase-ask", "phrase-check", "password", "backup", "backup-ready", "resume", "standing",
 		"cluster-paste", "cluster-link", "move", "pair-confirm", "push", "push-test", "backup-on", "backup-off",
-		"account-delete", "reinstate", "cluster-lost"} {
+		"account-delete", "reinstate", "cluster-lost", "contest"} {
 		tr.dialog(p, name, "username", "alice", "label", "Телефон", "check", "1234 5678", "step", "delivery")
 	}
 	p.ask("dialog", "name", "moved", "was", alice.id, "now", alice.id)

@@ -108,7 +108,7 @@ func TestDevicesAreLinkedApprovedAndRemoved(t *testing.T) {
 	alice.run("device", "rename", alice.json("account", "show")["device_id"].(string), "Old laptop")
 	old.sees("Old laptop")
 	if *webMode { // the browser is to be the only device, as the command's profile is otherwise
-		old.press("Remove", "Remove device")
+		old.press("Remove", "No, remove it")
 		old.until(`!document.querySelector('[data-name=revoke]')`)
 	}
 	link := func() {
@@ -146,7 +146,7 @@ func TestDevicesAreLinkedApprovedAndRemoved(t *testing.T) {
 	linked.seesNo("A new device was linked")
 
 	old.until(`document.querySelectorAll('[data-name=revoke]').length === 2`)
-	old.press("Remove", "Remove device")
+	old.press("Remove", "No, remove it")
 	old.until(`document.querySelectorAll('[data-name=revoke]').length === 1`)
 	if !poll(func() bool {
 		return strings.Contains(linked.text()+restored.text(),

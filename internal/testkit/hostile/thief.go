@@ -28,6 +28,8 @@ type Thief struct {
 	Keys *account.State
 	// Do sends an unsigned request to the cluster.
 	Do func(context.Context, *envelope.Request) (*envelope.Response, error)
+	// Backdate is how long ago its messages claim to have been written.
+	Backdate time.Duration
 }
 
 // StealKeys reads the keys of a profile without a password (docs/internals/formats/profile.md, section 10.1).
@@ -95,7 +97,7 @@ func (t *Thief) Send(ctx context.Context, to ident.AccountID, body *bodyv1.Body)
 	if err != nil {
 		return err
 	}
-	m := account.Outgoing{SentAt: unixms.Of(now)}
+	m := account.Outgoing{SentAt: unixms.Of(now.Add(-t.Backdate))}
 	rand.Read(m.ID[:])
 	m.Body, err = proto.Marshal(body)
 	if err != nil {
