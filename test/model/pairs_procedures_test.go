@@ -114,7 +114,7 @@ var procedures = []procedure{
 	// Messages wait on B1 for latecomers, and B sends them from its new phone.
 	{name: "elsewhere", keepDays: pairsKeepDays, form: "shared", steps: []step{
 		{"queued", "off A1; continue cluster; sleep 70s; send B1 A waiting; send B1 G1 waiting-all", ""},
-		{"linked", "link B1 B3 history; sleep 70s; off B1; on A1", "A1 B3"},
+		{"linked", "link B1 B3 history; sleep 70s; off B1; on A1; sleep 10s", "A1 B3"},
 		{"resent", "try resend B3 waiting; try resend B3 waiting-all", ""},
 	}},
 	{name: "restore", keepDays: pairsKeepDays, form: "shared", third: asOutsider, backup: "B", steps: []step{
