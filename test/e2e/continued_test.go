@@ -112,7 +112,7 @@ func TestFamilyContinuesItsLostCluster(t *testing.T) {
 }
 
 func TestDeviceCatchesUpWithARunningClusterBeforeItMoves(t *testing.T) {
-	testenv.Extended(t)
+	testenv.Long(t)
 	t.Parallel()
 	old, invitation := hostAlone(t, "1", "--cluster", "Müllers")
 	file := filepath.Join(old.dir, "node-1", "cluster.json")
