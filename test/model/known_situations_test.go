@@ -236,6 +236,19 @@ func recoveredWhileStranded(m *model, f finding) bool {
 	return !slices.ContainsFunc(m.admins(g)[0].devices, func(d *device) bool { return !recovered(d) }) && stranded(f.message.from)
 }
 
+// queuedForDeviceBehind applies if the recipient has come to a continued cluster only with devices that are behind, and has
+// abandoned them without applying a remedy.
+func queuedForDeviceBehind(m *model, f finding) bool {
+	if f.message == nil || f.message.to.account == nil {
+		return false
+	}
+	a := f.message.to.account
+	told := func(notice string) bool { return strings.Contains(notice, reason.TextKeysBehind) }
+	came := filter(a.devices, func(d *device) bool { return !d.removed() && d.lastUse().After(m.continuedAt()) })
+	usable := func(d *device) bool { return !d.abandoned() || !slices.ContainsFunc(m.journal.noticesOf(d), told) }
+	return len(came) > 0 && !slices.ContainsFunc(came, usable) && a.recoveredAt.Before(m.continuedAt())
+}
+
 // groupKeysLife is the time for which members keep the keys of a group's messages.
 const groupKeysLife = 16 * day
 

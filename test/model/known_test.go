@@ -37,6 +37,7 @@ var knownFailures = []knownFailure{
 	{"before-sole-admin-returns", []string{"lost-in-return"}, writtenBeforeComeback},
 	{"revoked-founder", []string{"group-fork"}, followedRevokedFounder},
 	{"stranded-admin-recovers", []string{"stuck"}, recoveredWhileStranded},
+	{"behind-never-returns", []string{"stuck"}, queuedForDeviceBehind},
 	{"latecomer-without-invitation", []string{"lost"}, invitationLostWithFounder},
 	{"cleared-while-clock-behind", []string{"lost", "vanished"}, writtenBehindClearing},
 }

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // This file and limits_groups_test.go hold every excuse that the oracle accepts. LIMITS.md states them in words.
@@ -394,24 +392,15 @@ func fileLimit(x *message) limit {
 }
 
 // recipientLimit returns the limit by which mail to a, which may be nil, stays queued: it has no day key left, or has never come
-// to a continued cluster with a device that contacts can trust.
+// to a continued cluster.
 func (m *model) recipientLimit(a *account) limit {
 	if a == nil {
 		return noLimit
 	}
-	if time.Since(a.absentSince()) >= m.keep || a.absentSince().Before(m.continuedAt()) || m.gaveUpBehind(a) {
+	if time.Since(a.absentSince()) >= m.keep || a.absentSince().Before(m.continuedAt()) {
 		return limitAbsence
 	}
 	return noLimit
-}
-
-// gaveUpBehind reports whether the person of a has come to a continued cluster only with devices that are behind, and has then
-// stopped opening them without applying a remedy.
-func (m *model) gaveUpBehind(a *account) bool {
-	told := func(notice string) bool { return strings.Contains(notice, reason.TextKeysBehind) }
-	came := filter(a.devices, func(d *device) bool { return !d.removed() && d.lastUse().After(m.continuedAt()) })
-	usable := func(d *device) bool { return !d.abandoned() || !slices.ContainsFunc(m.journal.noticesOf(d), told) }
-	return len(came) > 0 && !slices.ContainsFunc(came, usable) && a.recoveredAt.Before(m.continuedAt())
 }
 
 // continuedAt returns when the cluster was last continued, or the zero time.
