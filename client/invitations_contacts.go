@@ -32,7 +32,7 @@ func (c *Client) openToken(token []byte) (until unixms.Time, uses uint16, ok boo
 	return until, uses, ok
 }
 
-// greetingDelay is how long after an invitation's expiry its token is honored: the new user may be offline.
+// greetingDelay is the grace period for the token of an expired invitation, because the new user may be offline.
 const greetingDelay = 7 * 24 * time.Hour
 
 // honorsToken reports whether a token that was presented at a time is that of an invitation with a use left.

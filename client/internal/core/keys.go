@@ -6,7 +6,7 @@ import "github.com/starling-swarm/starling/client/internal/store"
 const (
 	// metaMissed is the certificate of a generation that a contact knows, while this device lacks it.
 	metaMissed = store.BytesKey("missed")
-	// metaRejects holds the same for each contact who has sent one.
+	// metaRejects maps the ID of a contact to the missed certificate that the contact has sent.
 	metaRejects = store.Prefix[store.BytesKey]("missed/")
 	// MetaCursor is the sequence number up to which the own mailbox has been applied. It is written in the same transaction as
 	// the envelopes, and is the only record of what was received.

@@ -166,7 +166,7 @@ func (c *TakeOvers) shouldFound(ctx context.Context, s *stranding, awaited bool)
 	return !c.mayBeBehind(s.Since) && c.hasCompany(ctx, s.state)
 }
 
-// answerTime is how long a contact who is online takes to tell a device that it is behind.
+// answerTime is the time allowed for an online contact to report that this device is behind.
 const answerTime = 8 * time.Second
 
 // mayBeBehind reports whether members may reject this device's record, because it lacks the account's newest keys. If a weekly

@@ -22,7 +22,7 @@ func (s *Service) warnOfUnsavedPhrase(ctx context.Context, c *client.Client) {
 	}
 }
 
-// warnOfKeptPhrase says what it means to remove a device, if that keeps the recovery phrase.
+// warnOfKeptPhrase warns before the removal of a device that stores the recovery phrase.
 func (s *Service) warnOfKeptPhrase(ctx context.Context, c *client.Client, d client.Device) {
 	if !d.KeepsPhrase {
 		return

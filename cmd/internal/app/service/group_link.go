@@ -88,7 +88,7 @@ func (s *Service) RevokeLink(ctx context.Context, r sessionapi.GroupLinkRevokeRe
 		})
 }
 
-// revokeLinks revokes links, and says what remains of those that others have made.
+// revokeLinks revokes links. It warns that another admin's link may still admit users to the cluster.
 func (s *Service) revokeLinks(ctx context.Context, h client.GroupHandle, links []client.GroupLink) error {
 	for _, l := range links {
 		// NotFound means that another admin has revoked it.

@@ -110,8 +110,8 @@ func (s *Service) arrive(ctx context.Context, c *client.Client, link string) err
 	}
 }
 
-// presentCluster says whether the cluster that the device follows still answers. If so, it first fetches what waits there: a device
-// that moves without the account's newest keys is behind.
+// presentCluster returns a sentence on whether the current cluster is reachable. If it is, presentCluster first syncs with it, so
+// that the device moves with the account's newest keys.
 func (s *Service) presentCluster(ctx context.Context, c *client.Client) string {
 	const answerTime, fetchTime = 5 * time.Second, 15 * time.Second
 	asking, cancel := s.sess.Within(ctx, answerTime)

@@ -24,7 +24,7 @@ func (p *page) UnsavedPhrase() (*client.Device, error) {
 	return all.PhraseKeeper(), nil
 }
 
-// removal is what the dialogs that remove a device say about it.
+// removal is the template data for the dialogs that remove a device.
 type removal struct {
 	client.Device
 	OnlyPhrase  bool // it has the only copy of the recovery phrase
