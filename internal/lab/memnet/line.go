@@ -89,3 +89,17 @@ func (h *Host) WireBytes() int64 {
 	defer h.net.mu.Unlock()
 	return h.up.bytes + h.up.extra + h.down.bytes + h.down.extra
 }
+
+// limited reports whether a line of the link has a limited rate.
+func (l *link) limited() bool {
+	l.net.mu.Lock()
+	defer l.net.mu.Unlock()
+	return l.net.lineLocked(l.ends[0]).Rate > 0 || l.net.lineLocked(l.ends[1]).Rate > 0
+}
+
+// delay returns the one-way delay of the link, without jitter and queues.
+func (l *link) delay() time.Duration {
+	l.net.mu.Lock()
+	defer l.net.mu.Unlock()
+	return l.qualityLocked().Delay
+}

@@ -12,10 +12,10 @@
 //
 // Streams behave like TCP. Data sent across a partition arrives after Heal unless a side has closed, and a
 // dial across one blocks. A lost segment costs a retransmission delay, and loss limits a stream's rate; a
-// lost packet is dropped. There is no slow start. Writes block when the peer's buffer is full. Addresses
-// are *net.TCPAddr and *net.UDPAddr, and a dialed host may be given by name or IP.
+// lost packet is dropped. UseSlowStart adds TCP's congestion window. Writes block when the peer's buffer is full.
+// Addresses are *net.TCPAddr and *net.UDPAddr, and a dialed host may be given by name or IP.
 //
-// The package starts no goroutines and blocks only on channels and timers, as a bubble requires; a Network
+// The package keeps no goroutines and blocks only on channels and timers, as a bubble requires; a Network
 // belongs to the bubble that created it. Each direction between two hosts has its own seeded random source,
 // so other traffic does not affect it. The order in which concurrent goroutines reach the network is not
 // deterministic.
@@ -71,6 +71,8 @@ type Network struct {
 	oneWay  map[[2]*Host]bool
 	streams map[*conn]struct{} // the dialed ends
 	changed chan struct{}      // closed and replaced when a cut begins or ends
+
+	slowStart bool
 }
 
 // New returns a network without hosts. seed determines its random loss and jitter.

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// maxQueued bounds the unread bytes of one direction; a writer blocks beyond it. It includes data in
-	// flight, so 10 MB take 20 link delays, about as on Linux with its slow start.
+	// maxQueued bounds the unread bytes of one direction, those in flight included, unless a congestion window raises
+	// the bound. A writer blocks beyond it.
 	maxQueued = 512 << 10
 	// maxSegment is the size in bytes of the unit of delay and loss.
 	maxSegment = 16 << 10
@@ -37,6 +37,11 @@ type conn struct {
 // connect returns the two ends of a new stream.
 func connect(from, to *Host, local, remote *net.TCPAddr, forth, back *link) (near, far *conn) {
 	there, here := &pipe{link: forth, back: back}, &pipe{link: back, back: forth}
+	from.net.mu.Lock()
+	if from.net.slowStart && from != to {
+		there.window, here.window = &window{size: firstWindow}, &window{size: firstWindow}
+	}
+	from.net.mu.Unlock()
 	near = &conn{host: from, in: here, out: there, local: local, remote: remote, closed: make(chan struct{})}
 	far = &conn{host: to, in: there, out: here, local: remote, remote: local, closed: make(chan struct{})}
 	near.peer, far.peer = far, near
@@ -112,13 +117,16 @@ func (c *conn) setDeadline(d *deadline, t time.Time) error {
 	}
 }
 
-// pipe is one direction of a stream. It has no goroutine: a reader computes which data has arrived.
+// pipe is one direction of a stream. It has no goroutine of its own: a reader computes which data has arrived.
 type pipe struct {
 	link, back *link
 
 	mu       sync.Mutex
 	queue    []segment
-	queued   int
+	queued   int       // bytes of queue and unsent
+	window   *window   // nil: there is no slow start
+	unsent   []byte    // waits for the window
+	flushing bool      // a timer will call flushLocked
 	paced    line      // by congestion control
 	last     time.Time // due time of the newest segment; later ones arrive no earlier
 	ended    bool      // the writer's end is closed; the reader sees EOF at time last
@@ -178,14 +186,14 @@ func (p *pipe) abandon() {
 	defer p.mu.Unlock()
 	delay, _ := p.back.draw(0)
 	p.deserted, p.refused = true, time.Now().Add(delay)
-	p.queue, p.queued = nil, 0
+	p.queue, p.unsent, p.queued = nil, nil, 0
 	p.notifyLocked()
 }
 
 func (p *pipe) reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.broken = true
+	p.broken, p.unsent = true, nil
 	p.notifyLocked()
 }
 
@@ -277,7 +285,7 @@ func (p *pipe) takeLocked(b []byte) (n int, later *arrival, err error) {
 		return n, nil, nil
 	case later != nil:
 		return 0, later, nil
-	case !p.ended:
+	case !p.ended || len(p.unsent) > 0:
 		return 0, &arrival{}, nil
 	}
 	ok, wait, changed := p.link.arrived(p.last)
@@ -299,7 +307,7 @@ func (p *pipe) write(b []byte, closed <-chan struct{}, by *deadline) (n int, err
 		room := new(arrival)
 		if err == nil && n < len(b) {
 			wake = p.waitLocked()
-			if p.queued < maxQueued { // it has backed off
+			if p.queued < p.capacityLocked() && len(p.unsent) == 0 { // it has backed off
 				room.wait = max(time.Until(p.last), 1)
 			}
 		}
@@ -324,8 +332,8 @@ func (p *pipe) putLocked(b []byte) (n int, err error) {
 		}
 		return len(b), nil // discarded; the writer has not seen the close yet
 	}
-	for n < len(b) && p.queued < maxQueued {
-		k := min(len(b)-n, maxSegment, maxQueued-p.queued)
+	for capacity := p.capacityLocked(); n < len(b) && p.queued < capacity; {
+		k := min(len(b)-n, capacity-p.queued)
 		limited, full := p.link.buffers()
 		if full && len(b) > smallWrite && p.inFlightLocked() >= minFlight {
 			break
@@ -333,7 +341,13 @@ func (p *pipe) putLocked(b []byte) (n int, err error) {
 		if limited {
 			k = min(k, minFlight)
 		}
-		p.queue = append(p.queue, segment{due: p.dueLocked(k), data: append([]byte(nil), b[n:n+k]...)})
+		if p.window == nil {
+			k = min(k, maxSegment)
+			p.queue = append(p.queue, segment{due: p.dueLocked(k), data: append([]byte(nil), b[n:n+k]...)})
+		} else {
+			p.unsent = append(p.unsent, b[n:n+k]...)
+			p.flushLocked()
+		}
 		p.queued += k
 		n += k
 	}
@@ -345,6 +359,7 @@ func (p *pipe) putLocked(b []byte) (n int, err error) {
 
 // inFlightLocked returns the bytes that have yet to arrive.
 func (p *pipe) inFlightLocked() (n int) {
+	n = len(p.unsent)
 	for _, s := range slices.Backward(p.queue) {
 		if !s.due.After(time.Now()) {
 			break
