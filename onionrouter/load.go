@@ -11,8 +11,12 @@ import (
 // A node under load tells its neighbours and clients that it is slow, so that they wait for their circuits instead of
 // replacing them.
 
-// slowRequest is the average duration of requests from which the storage end counts as slow.
-const slowRequest = 750 * time.Millisecond
+const (
+	// slowRequest is the average duration of small requests from which the storage end counts as slow.
+	slowRequest = 750 * time.Millisecond
+	// smallRequest is the size in bytes up to which a request fits TCP's first window.
+	smallRequest = 12 << 10
+)
 
 // Busy reports whether this node or a neighbour delays circuits because of load.
 func (r *Router) Busy() bool {

@@ -221,7 +221,8 @@ func followsGroup(signed []byte) bool {
 func (e *storageEnd) answer(ctx context.Context, m onion.Received) {
 	began := time.Now()
 	b := e.c.r.cfg.Storage.Do(ctx, e.tag, m.Body)
-	if ctx.Err() == nil { // a replica that answers nothing is not slow, but broken
+	// A replica that answers nothing is not slow, but broken. A large write waits for TCP's slow start between the replicas.
+	if ctx.Err() == nil && len(m.Body) <= smallRequest {
 		e.c.r.requests.add(time.Since(began))
 	}
 	if len(b) > smallAnswer {

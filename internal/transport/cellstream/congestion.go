@@ -16,6 +16,7 @@ const (
 	bulkShare = msgSize / 4
 	// A window grows by up to maxGain in a round trip while there is no queue.
 	maxGain     = 8
+	heldGain    = 3        // while TCP's slow start is the limit, which more would not speed up
 	firstWindow = 64 << 10 // with less, linking a device over idle links takes a round trip more
 	staleAfter  = 10 * time.Second
 	maxFlight   = 64 << 20
@@ -37,7 +38,8 @@ const (
 type congestion struct {
 	target time.Duration
 	share  int
-	base   *baseline
+	base   *baseline  // shared by the lanes of a link
+	tcp    *slowStart // likewise
 
 	window   int       // bytes that may be in flight
 	rested   time.Time // no frame is sent before; it makes a window smaller than a frame effective
@@ -47,14 +49,18 @@ type congestion struct {
 	marks    []mark // not yet echoed
 	newest   mark
 
+	// opening is set while the newest echo shows no queue. Frames then wait only for the window to grow.
+	opening bool
+
 	round period // ends with the echo of a mark that was sent in it
 }
 
 type mark struct {
 	number uint64
 	sent   time.Time
-	bytes  int // since the previous mark
-	flight int // when it was sent
+	bytes  int           // since the previous mark
+	flight int           // when it was sent
+	held   time.Duration // how long TCP's slow start may delay it
 }
 
 // A period summarizes echoes. Its shortest round trip shows a standing queue, and ignores a lost segment.
@@ -84,6 +90,7 @@ func (c *congestion) send(size int, now time.Time) uint64 {
 	if now.Sub(c.newest.sent) >= staleAfter { // the line may have become busy
 		c.window = min(c.window, firstWindow)
 	}
+	held := c.tcp.add(size, c.base.least, now)
 	c.frame = size
 	c.flight += size
 	c.unmarked += size
@@ -91,20 +98,20 @@ func (c *congestion) send(size int, now time.Time) uint64 {
 	if !due || len(c.marks) == maxMarks {
 		return 0
 	}
-	return c.mark(now)
+	return c.mark(now, held)
 }
 
 // mark returns the number of a new mark.
-func (c *congestion) mark(now time.Time) uint64 {
-	c.newest = mark{number: c.newest.number + 1, sent: now, bytes: c.unmarked, flight: c.flight}
+func (c *congestion) mark(now time.Time, held time.Duration) uint64 {
+	c.newest = mark{number: c.newest.number + 1, sent: now, bytes: c.unmarked, flight: c.flight, held: held}
 	c.marks = append(c.marks, c.newest)
 	c.unmarked = 0
 	return c.newest.number
 }
 
 // echo applies the echo of a mark, which covers the earlier ones. It returns the time that both spent in queues, or false
-// if the mark is not awaited.
-func (c *congestion) echo(number uint64, now time.Time) (queued time.Duration, ok bool) {
+// if the mark is not awaited. held is how long TCP's slow start may have delayed the echo.
+func (c *congestion) echo(number uint64, held time.Duration, now time.Time) (queued time.Duration, ok bool) {
 	i := slices.IndexFunc(c.marks, func(m mark) bool { return m.number == number })
 	if i < 0 {
 		return 0, false
@@ -116,6 +123,8 @@ func (c *congestion) echo(number uint64, now time.Time) (queued time.Duration, o
 	c.marks = slices.Delete(c.marks, 0, i+1)
 	rtt := max(now.Sub(m.sent), 1)
 	c.base.add(m, rtt, now)
+	m.held += held
+	rtt = max(rtt-m.held, c.base.rtt)
 	c.adjust(m, rtt, now)
 	// Only the last frame can have exceeded the window. The mark's other bytes fitted it before it shrank.
 	if c.flight == 0 && c.frame > c.window {
@@ -126,7 +135,12 @@ func (c *congestion) echo(number uint64, now time.Time) (queued time.Duration, o
 
 // adjust sets the window. It starts from the bytes that were in flight, because only those have tested the line.
 func (c *congestion) adjust(m mark, rtt time.Duration, now time.Time) {
-	if gain := min(maxGain, c.target.Seconds()/2/max(rtt-c.base.rtt, 1).Seconds()); gain > 1 {
+	gain := min(maxGain, c.target.Seconds()/2/max(rtt-c.base.rtt, 1).Seconds())
+	if m.held > 0 {
+		gain = min(gain, heldGain)
+	}
+	c.opening = gain > 1
+	if c.opening {
 		c.window = max(c.window, int(min(gain*float64(m.flight), maxFlight)))
 	}
 	c.round.add(m, rtt)

@@ -35,6 +35,8 @@ const (
 	// These bits are set beside the number of a mark (congestion.go).
 	pingMark = 1 << 62
 	pingEcho = 1 << 61
+	// pingHeld is set beside the milliseconds for which TCP's slow start may delay the echo that follows (slowstart.go).
+	pingHeld = 1 << 60
 
 	// theirs is set in the number of a stream that the other end opened. Each end numbers its own streams, so
 	// the receiver flips the bit.
@@ -74,8 +76,10 @@ type Link struct {
 	streams map[uint64]*linkStream // nil: the link has ended
 	last    uint64                 // the last stream number that this end opened
 
-	lanes [lanes]lane
-	load  loadMeter
+	lanes    [lanes]lane
+	tcp      slowStart
+	echoHeld time.Duration // from the pingHeld before the next echo
+	load     loadMeter
 }
 
 // NewLink takes over a connection, and starts nothing.
@@ -83,8 +87,8 @@ func NewLink(conn net.Conn, b *Backlog) *Link {
 	l := &Link{conn: conn, writing: NewLock(), backlog: b, asked: make(chan struct{}, 1), patience: silence,
 		marked: make(chan struct{}, 1), streams: make(map[uint64]*linkStream)}
 	base := new(baseline)
-	l.lanes[mailLane].congestion = congestion{target: mailTarget, share: mailShare, base: base, window: firstWindow}
-	l.lanes[bulkLane].congestion = congestion{target: bulkTarget, share: bulkShare, base: base, window: firstWindow}
+	l.lanes[mailLane].congestion = congestion{target: mailTarget, share: mailShare, base: base, tcp: &l.tcp, window: firstWindow}
+	l.lanes[bulkLane].congestion = congestion{target: bulkTarget, share: bulkShare, base: base, tcp: &l.tcp, window: firstWindow}
 	return l
 }
 
@@ -146,7 +150,7 @@ func (l *Link) ping(ctx context.Context) {
 	defer tick.Stop()
 	l.mu.Lock()
 	mail := &l.lanes[mailLane]
-	mail.due = append(mail.due, markOf(mailLane, mail.mark(time.Now()))) // finds out whether the other end echoes
+	mail.due = append(mail.due, markOf(mailLane, mail.mark(time.Now(), 0))) // finds out whether the other end echoes
 	l.mu.Unlock()
 	for id, marked := uint64(pingAsk), mail; ; marked = nil {
 		_ = l.conn.SetWriteDeadline(time.Now().Add(silence))
@@ -233,6 +237,8 @@ func (l *Link) pingedLocked(field uint64) {
 		notify.Wake(l.marked)
 	case field == pingEcho|number:
 		l.echoLocked(number)
+	case field/pingHeld == 1:
+		l.echoHeld = time.Duration(min(field%pingHeld, uint64(silence.Milliseconds()))) * time.Millisecond
 	}
 }
 

@@ -32,9 +32,11 @@ type loadMeter struct {
 	atLink time.Duration // and in the link's
 }
 
-func (m *loadMeter) noteEcho(queued time.Duration, now time.Time) {
+// noteEcho records the delay of a mark on a link with the given round trip.
+func (m *loadMeter) noteEcho(queued, rtt time.Duration, now time.Time) {
 	m.onLine += (min(queued, 2*fullDelay) - m.onLine) / 8 // one stall does not make a link full
-	if queued >= slowDelay {
+	// The prediction of TCP's slow start can be a round trip short.
+	if queued >= max(slowDelay, 3*rtt/2) {
 		m.slow = now
 	}
 	if m.onLine+m.atLink >= fullDelay {

@@ -96,11 +96,13 @@ func (l *Link) takeMark(from *lane) uint64 {
 // echoLocked applies the echo of a mark.
 func (l *Link) echoLocked(mark uint64) {
 	i, now := int(mark%lanes), time.Now()
-	if queued, ok := l.lanes[i].echo(mark/lanes, now); ok {
+	held := l.echoHeld
+	l.echoHeld = 0
+	if queued, ok := l.lanes[i].echo(mark/lanes, held, now); ok {
 		if len(l.lanes[mailLane].queue) == 0 {
 			l.load.noteWait(0, now)
 		}
-		l.load.noteEcho(queued, now)
+		l.load.noteEcho(queued, l.lanes[i].base.least, now)
 		l.grantLocked(i)
 	}
 }
@@ -115,7 +117,11 @@ func (l *Link) grantLocked(i int) {
 		t.granted = true
 		lane.due = append(lane.due, markOf(i, lane.send(t.size, now)))
 		t.stream.changed.Broadcast()
-		if waited := now.Sub(t.since); i == mailLane {
+		waited := now.Sub(t.since)
+		if lane.opening {
+			waited = 0
+		}
+		if i == mailLane {
 			l.load.noteWait(waited, now)
 		} else if waited >= slowDelay {
 			l.load.slow = now
@@ -144,10 +150,16 @@ func (l *Link) echoMarks(ctx context.Context) {
 			l.mu.Lock()
 			mark := l.lanes[i].unechoed
 			l.lanes[i].unechoed = 0
+			held := l.tcp.wait(time.Now()).Milliseconds()
 			l.mu.Unlock()
-			if mark != 0 {
-				_ = l.write(pingEcho|mark, kindPing, 0, nil) // an error ends the whole link
+			if mark == 0 {
+				continue
 			}
+			// An error ends the whole link.
+			if held > 0 {
+				_ = l.write(pingHeld|uint64(held), kindPing, 0, nil)
+			}
+			_ = l.write(pingEcho|mark, kindPing, 0, nil)
 		}
 	}
 }
