@@ -151,8 +151,7 @@ func (c *circuit) create(f cellstream.Frame, from entry, forward chan<- func(cel
 	life := time.AfterFunc(time.Duration(cr.Lifetime)*time.Second, c.cancel)
 	defer life.Stop()
 	switch {
-	case cr.Early != 0,
-		cr.Hop == onion.Hops && c.r.cfg.Storage == nil,
+	case cr.Hop == onion.Hops && c.r.cfg.Storage == nil,
 		cr.Hop < onion.Hops && c.r.cfg.NoRelay:
 		_ = c.created(cellstream.Get(onion.CellSize), onion.StatusRefused)
 	case cr.Hop == onion.Hops:

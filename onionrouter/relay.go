@@ -26,13 +26,19 @@ func patientTimeout(hop int) time.Duration {
 
 // relay serves a circuit as one of its hops 1 to 3.
 func (c *circuit) relay(cr *onion.Create, forward chan<- func(cellstream.Frame) bool) {
-	next, created, ok := c.extend(cr)
+	next, created, ok := c.extend(cr, func(next cellstream.Stream) {
+		forward <- func(f cellstream.Frame) bool { return c.relayFromClient(f, next) }
+	})
+	if c.ctx.Err() != nil {
+		// The previous hop has ended the circuit, perhaps with a corrupt early cell. A report would blame the next hop.
+		cellstream.Put(created)
+		return
+	}
 	if !ok || c.created(created, onion.StatusOK) != nil { // an invalid CREATED counts as no answer
 		c.r.failed.Add(1)
 		_ = c.created(cellstream.Get(onion.CellSize), onion.StatusExtendFail)
 		return
 	}
-	forward <- func(f cellstream.Frame) bool { return c.relayFromClient(f, next) }
 	// A Send that the client does not read unblocks only when this returns and the stream closes.
 	c.r.running.Go(func() { c.relayToClient(next) })
 	<-c.ctx.Done()
@@ -76,7 +82,7 @@ func (c *circuit) relayFromClient(f cellstream.Frame, next cellstream.Stream) bo
 	}
 	if mine == nil {
 		if next.Send(f) != nil {
-			// relayToClient sees the same failure and notifies the client before it ends the circuit.
+			// extend or relayToClient sees the same failure and notifies the client before it ends the circuit.
 			<-c.ctx.Done()
 			return false
 		}
@@ -96,8 +102,9 @@ func (c *circuit) relayFromClient(f cellstream.Frame, next cellstream.Stream) bo
 	return false // DESTROY, or a command that is invalid at a relay
 }
 
-// extend opens the stream to the next hop and returns it with the frame that holds its CREATED.
-func (c *circuit) extend(cr *onion.Create) (next cellstream.Stream, created cellstream.Frame, ok bool) {
+// extend opens the stream to the next hop and returns it with the frame that holds its CREATED. It calls sent as soon as
+// the create packet is on its way, so that early cells can follow it.
+func (c *circuit) extend(cr *onion.Create, sent func(cellstream.Stream)) (next cellstream.Stream, created cellstream.Frame, ok bool) {
 	ctx, cancel := context.WithCancel(c.ctx) // ends with the circuit, if not earlier
 	var rtt time.Duration
 	if link := c.r.links.newest(cr.Next); link != nil {
@@ -120,6 +127,7 @@ func (c *circuit) extend(cr *onion.Create) (next cellstream.Stream, created cell
 		}
 	}
 	if err == nil {
+		sent(next)
 		created, err = next.Recv()
 	}
 	if !slow.Stop() || err != nil || len(*created) != onion.CellSize {

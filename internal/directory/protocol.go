@@ -65,6 +65,7 @@ const (
 	ExpiredProtocol Protocol = 7 // the directory lists the periods whose files an admin has deleted
 	NoRoomProtocol  Protocol = 7 // signers report nodes that have no room for a replica
 	ContestProtocol Protocol = 7 // further recoveries neither prevent nor displace a contest
+	EarlyProtocol   Protocol = 7 // early cells
 )
 
 // protocolGroup is a number that no Raft group has. A node announces its protocol as the entry of

@@ -13,6 +13,9 @@ type Hop struct {
 	class    Class
 	share    []byte // E_j, for SealCreated
 	fwd, bwd *chain
+
+	early     *chain
+	earlyLeft int // early cells that may still come
 }
 
 // Number returns the hop's place on the path, 1 to Hops.
@@ -33,11 +36,13 @@ func (h *Hop) Forward(cell []byte) (mine []byte, err error) {
 	if !allZero(cell[size:]) {
 		return nil, invalid(op, "has bytes behind its end")
 	}
-	plain, ok := h.fwd.open(cell[:size], nil)
+	plain, early, ok := h.openForward(cell[:size])
 	if !ok {
 		return nil, invalid(op, "does not open")
 	}
 	switch {
+	case plain[0] == flagMine && early && h.hop < Hops: // its reply would precede the CREATED
+		return nil, invalid(op, "early cell for hop %d", h.hop)
 	case plain[0] == flagMine:
 		return plain[1:], nil
 	case plain[0] == flagOnward && h.hop < Hops:

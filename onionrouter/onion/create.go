@@ -18,7 +18,7 @@ import (
 type Header struct {
 	Class    Class
 	Hop      int // 1 to Hops
-	Early    int // early cells that follow; 0 in this version
+	Early    int // the most early cells that may follow
 	Next     ident.NodeID
 	Share    [shareSize]byte // the client's X25519 share for this hop
 	Bucket   uint32
@@ -82,6 +82,7 @@ type Params struct {
 	Bucket   uint32
 	Lifetime uint32 // seconds
 	Hops     [Hops]HopKey
+	Early    bool // early cells may follow; nodes before release 0.7 refuse such a circuit
 }
 
 // Pending is a circuit that the client has requested.
@@ -90,6 +91,7 @@ type Pending struct {
 	Tag   [TagSize]byte // the circuit tag that requests are signed over
 	class Class
 	hops  [Hops]pendingHop
+	early *Circuit
 }
 
 type pendingHop struct {
@@ -112,6 +114,9 @@ func Build(rng io.Reader, p Params) (*Pending, []byte, error) {
 			return nil, nil, fault.Wrap(fault.Internal, op, err)
 		}
 		h := Header{Class: p.Class, Hop: j, Bucket: p.Bucket, Lifetime: p.Lifetime}
+		if p.Early {
+			h.Early = MaxEarly
+		}
 		copy(h.Share[:], share.PublicKey().Bytes())
 		if j < Hops {
 			h.Next = p.Hops[j].Node
@@ -137,6 +142,9 @@ func Build(rng io.Reader, p Params) (*Pending, []byte, error) {
 			pend.Tag = circuitTag(layer)
 		}
 		inner = layer
+	}
+	if p.Early {
+		pend.prepareEarly()
 	}
 	packet := make([]byte, CreateSize)
 	if err := Pad(rng, packet, inner); err != nil {
@@ -241,6 +249,9 @@ func (c *Create) Accept(rng io.Reader) (*Hop, error) {
 	h := &Hop{hop: c.Hop, class: c.Class, share: own.PublicKey().Bytes()}
 	if h.fwd, h.bwd, err = deriveKeys(c.Hop, c.export, own, c.Share[:], c.Share[:], h.share); err != nil {
 		return nil, fault.Wrap(fault.Invalid, op, err)
+	}
+	if c.Early > 0 {
+		h.early, h.earlyLeft = newEarlyChain(c.export, c.Hop), c.Early
 	}
 	clear(c.export)
 	return h, nil

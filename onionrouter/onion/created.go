@@ -99,6 +99,9 @@ func (p *Pending) Finish(frame []byte) (c *Circuit, answers []Answer, err error)
 		if !ok {
 			return nil, answers, &ExtendError{j, StatusForged}
 		}
+		if p.early != nil {
+			f.count = p.early.hops[j-1].fwd.count
+		}
 		c.hops[j-1] = circuitHop{f, b}
 		a := Answer{Status: Status(plain[0]), TimeMS: unixms.Time(binary.BigEndian.Uint64(plain[1:]))}
 		copy(a.Digest[:], plain[9:])

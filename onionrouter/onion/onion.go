@@ -91,6 +91,7 @@ const (
 	labelExport   = "starling/v1/onion-export\x00"
 	labelForward  = "starling/v1/onion-forward\x00"
 	labelBackward = "starling/v1/onion-backward\x00"
+	labelEarly    = "starling/v1/onion-early\x00"
 	labelRatchet  = "starling/v1/onion-ratchet\x00"
 )
 
