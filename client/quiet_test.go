@@ -135,6 +135,38 @@ func TestQuietMessageCausesNoOtherWrite(t *testing.T) {
 	})
 }
 
+func TestTypingRenewsOnlyTheFencingToken(t *testing.T) {
+	for _, quiet := range []bool{false, true} {
+		play := func(t *testing.T, m mailboxes) {
+			var log nodeLog
+			alice, _ := createWith(t, log.config(t, m, "alice"), "Alice")
+			bob, _ := create(t, m, "Bob")
+			befriend(t, alice, bob)
+			must(t, alice.Set(t.Context(), "typing", false))
+			must(t, alice.Set(t.Context(), "quiet", quiet))
+			time.Sleep(untilRound() + time.Hour + time.Second)
+			alice = alice.reopen(t)
+			time.Sleep(10 * time.Second)
+			log.take()
+
+			for range 3 {
+				must(t, alice.Conversation(bob.id()).Typing(t.Context()))
+				time.Sleep(time.Second)
+			}
+			typed := log.take()
+			alice.send(t, bob.id(), "hello")
+			sent := log.take()
+			if quiet && (len(typed) != 0 || len(sent) != 2) {
+				t.Errorf("quiet: typing made %d writes and sending %d, want 0, and the token and the text", len(typed), len(sent))
+			}
+			if !quiet && (len(typed) != 1 || len(sent) != 1 || typed[0].mailbox == sent[0].mailbox) {
+				t.Errorf("typing wrote %v and sending %v, want one write each, to different mailboxes", typed, sent)
+			}
+		}
+		t.Run(fmt.Sprint("quiet=", quiet), func(t *testing.T) { inFakeTime(t, play) })
+	}
+}
+
 // A talk is a message, with the mailboxes of its sender and its recipient.
 type talk struct {
 	from, to ident.MailboxID

@@ -104,9 +104,19 @@ func (c *Client) handleTyping(tx *store.Tx, fx *core.Effects, m *inbox.Mail) err
 	return tx.Err()
 }
 
+// PrepareSend tells the client that the user has begun to write a message, so that sending it takes a round trip less. The
+// client checks in the background that no copy of the profile is in use. That involves only the account's own mailbox, and
+// is skipped in quiet mode. It needs Run.
+func (c *Client) PrepareSend() {
+	if !core.Load(c.core, c.core.Quiet) {
+		c.core.RenewFenceSoon()
+	}
+}
+
 // Typing sends a typing indicator to an approved contact, unless the account's settings turn that off. It is
-// not queued while offline. Errors: Invalid (a group), Denied (the peer is blocked), Unavailable.
+// not queued while offline. In any case it calls [Client.PrepareSend]. Errors: Invalid (a group), Denied (the peer is blocked), Unavailable.
 func (h ConversationHandle) Typing(ctx context.Context) error {
+	h.c.PrepareSend()
 	return h.typing(ctx, &bodyv1.Typing{})
 }
 

@@ -52,20 +52,23 @@ func (c *Client) syncMailboxes(ctx context.Context) error {
 // syncWith applies the account's mailbox, and then calls catchUp for the groups.
 func (c *Client) syncWith(ctx context.Context, catchUp func(context.Context, groupchat.Current) error) error {
 	c.core.WarmSync()
-	if err := c.core.WaitOnline(ctx); err != nil {
-		return err
-	}
 	var current groupchat.Current
 	var beside sync.WaitGroup
 	defer beside.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	// The read of the head travels with the circuit, while only the subscription tells that the cluster is unreachable.
+	synced := make(chan error, 1)
+	beside.Go(func() { synced <- c.in.Sync(ctx) })
+	if err := c.core.WaitOnline(ctx); err != nil {
+		return err
+	}
 	beside.Go(func() {
 		within, stop := context.WithTimeout(ctx, groupPatience)
 		defer stop()
 		current = c.groups.FindCurrent(within)
 	})
-	if err := c.in.Sync(ctx); err != nil {
+	if err := <-synced; err != nil {
 		return err
 	}
 	if err := c.noteOnline(ctx); err != nil {

@@ -37,7 +37,7 @@ func Connect(ctx context.Context, want ident.NodeID, addrs []string, dial DialFu
 		if err != nil {
 			return nil, err
 		}
-		return &watched{Conn: c, opened: time.Now(), done: make(chan struct{})}, nil
+		return &watched{Conn: withFirstFlight(c), opened: time.Now(), done: make(chan struct{})}, nil
 	}, addrs, dialTLS(nil, want, protoGRPC))
 	if err != nil {
 		return nil, err

@@ -104,6 +104,7 @@ func (m *model) noteUnblocking() {
 func setDraft(ctx context.Context, _ *model, c *call) error {
 	a := c.device.account
 	a.drafts = append(a.drafts, write{by: c.device, at: time.Now(), value: c.text})
+	c.device.PrepareSend() // as the app does at a keystroke
 	return c.conversation().SetDraft(ctx, c.text)
 }
 

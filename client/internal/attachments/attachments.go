@@ -58,8 +58,8 @@ type Attachments struct {
 func New(c *core.Core, out *outbox.Outbox, blocked func(*store.Tx, ident.AccountID) bool) *Attachments {
 	a := &Attachments{core: c, out: out, woken: make(chan struct{}, 1), blocked: blocked, measure: diskSpace,
 		queue:        queue{woken: make(chan struct{}, 1), freed: make(chan struct{}, 1)},
-		uploads:      &lane{window: func() int { return c.Net.Status().SendWindow }},
-		downloads:    &lane{window: func() int { return c.Net.Status().ReceiveWindow }},
+		uploads:      &lane{window: func() int { return c.Net.Status().SendWindow }, grew: c.WindowGrew},
+		downloads:    &lane{window: func() int { return c.Net.Status().ReceiveWindow }, grew: c.WindowGrew},
 		smallUploads: make(chan struct{}, maxSmallUploads),
 		largeUploads: make(chan struct{}, maxLargeUploads),
 		unattached:   map[store.FileID]bool{},

@@ -78,6 +78,7 @@ func (d *fetching) attempt(ctx context.Context) error {
 			d.chunkStored(i, false)
 		}
 	}
+	d.warm()
 	g, first := errgroup.WithContext(ctx)
 	g.SetLimit(maxChunks)
 	for i := range d.here {
@@ -105,6 +106,17 @@ func (d *fetching) attempt(ctx context.Context) error {
 		return ctx.Err()
 	}
 	return nil
+}
+
+// warm starts building the circuits to the first mailboxes of a file that has no chunk yet.
+func (d *fetching) warm() {
+	if len(d.here) == 0 || d.has(0) {
+		return
+	}
+	boxes := d.file.GetMailboxes()
+	for _, box := range boxes[:min(len(boxes), sealedfile.Stripe)] {
+		d.c.core.WarmTransfer(ident.MailboxID(box), len(d.here)/len(boxes))
+	}
 }
 
 // onDisk reports whether the partial file has a valid chunk i. buf must be large enough for a chunk.

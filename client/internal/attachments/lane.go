@@ -12,7 +12,8 @@ import (
 // lane bounds the chunks in memory for one direction, across all files. It admits a few more than the network's
 // window, which paces them, so they are also sent nearly in order.
 type lane struct {
-	window func() int // in bytes
+	window func() int             // in bytes
+	grew   func() <-chan struct{} // as core.Core.WindowGrew
 	mu     sync.Mutex
 	busy   int
 	freed  notify.Broadcast
@@ -32,7 +33,7 @@ const maxChunkWait = 5 * time.Second
 // enter waits for a free slot. The caller must call leave once. Errors: ctx's.
 func (l *lane) enter(ctx context.Context) (leave func(), err error) {
 	for {
-		freed := l.freed.Watch()
+		freed, grew := l.freed.Watch(), l.grew()
 		if l.tryEnter() {
 			free := sync.OnceFunc(l.free)
 			slow := time.AfterFunc(maxChunkWait, free)
@@ -40,6 +41,7 @@ func (l *lane) enter(ctx context.Context) (leave func(), err error) {
 		}
 		select {
 		case <-freed:
+		case <-grew:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}

@@ -3,10 +3,12 @@ package attachments
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/sealedfile"
 )
 
@@ -14,7 +16,7 @@ const admitted = 2 + spareChunks
 
 func TestLaneSendsAtMostItsWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &lane{window: func() int { return 2 * sealedfile.SealedSize }}
+		l := &lane{window: func() int { return 2 * sealedfile.SealedSize }, grew: new(notify.Broadcast).Watch}
 		enter := func() (leave func()) {
 			leave, err := l.enter(t.Context())
 			if err != nil {
@@ -44,7 +46,7 @@ func TestLaneSendsAtMostItsWindow(t *testing.T) {
 
 func TestNodesThatAreSilentHoldUpNoOtherFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &lane{window: func() int { return 2 * sealedfile.SealedSize }}
+		l := &lane{window: func() int { return 2 * sealedfile.SealedSize }, grew: new(notify.Broadcast).Watch}
 		var late []func()
 		for range admitted {
 			leave, err := l.enter(t.Context())
@@ -65,6 +67,29 @@ func TestNodesThatAreSilentHoldUpNoOtherFile(t *testing.T) {
 		}
 		if l.busy != admitted {
 			t.Errorf("%d chunks are under way, want %d: each leaves once", l.busy, admitted)
+		}
+	})
+}
+
+func TestLaneAdmitsMoreAsSoonAsTheWindowGrows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var window, entered atomic.Int64
+		var grew notify.Broadcast
+		l := &lane{window: func() int { return int(window.Load()) }, grew: grew.Watch}
+		go func() {
+			for {
+				if _, err := l.enter(t.Context()); err != nil {
+					return
+				}
+				entered.Add(1)
+			}
+		}()
+		synctest.Wait()
+		window.Store(20 * sealedfile.SealedSize)
+		grew.Fire()
+		synctest.Wait()
+		if got := entered.Load(); got != 20+spareChunks {
+			t.Errorf("%d chunks are under way, want %d", got, 20+spareChunks)
 		}
 	})
 }

@@ -46,6 +46,7 @@ func (u *uploading) openFrom(ctx context.Context, g *errgroup.Group, first int) 
 	for i := first; i < min(first+sealedfile.Stripe, len(u.boxes)); i++ {
 		if b := &u.boxes[i]; b.opened == nil {
 			b.opening, b.opened = make(chan struct{}), make(chan struct{})
+			u.c.core.WarmTransfer(b.Mailbox, b.left)
 			leaving, genesis := sync.OnceFunc(func() { close(b.opening) }), b.Box
 			genesis.Key = signalingSigner{b.Key, leaving}
 			g.Go(func() error {

@@ -32,6 +32,9 @@ type plan struct {
 	conn  *rpc.Conn // the circuit's: main, or one of its own
 	path  paths.Path
 
+	early   bool     // the circuit takes early cells
+	opening *opening // for those; nil before the create packet is sent
+
 	arrived chan struct{} // closed once the guard is known to have the create packet
 	took    time.Duration // time until the response to the create packet
 	queued  atomic.Int64  // the part of took that it spent waiting for the line, a time.Duration
@@ -49,6 +52,7 @@ func (n *Network) follow(ctx context.Context, k key, p *plan) (*openCircuit, err
 	}
 	pending, packet, err := onion.Build(rand.Reader, onion.Params{
 		Class: k.class(), Bucket: onion.BucketOf(now), Lifetime: uint32(lifetime.Seconds()), Hops: hops,
+		Early: p.early,
 	})
 	if err != nil {
 		return nil, err
@@ -152,6 +156,10 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 		copy(*f, packet)
 		err = stream.Send(f)
 	}
+	endOpening := func() {}
+	if err == nil && p.early {
+		endOpening = n.beginOpening(k, p, stream, pending.Early())
+	}
 	measureLine := sync.OnceFunc(func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -170,6 +178,7 @@ func (n *Network) create(ctx context.Context, k key, p *plan, pending *onion.Pen
 		created, err = stream.Recv()
 	}
 	answered()
+	endOpening()
 	if timely := life.Err() == nil; !stop() || !timely || err != nil {
 		defer cancel() // last, since it closes a dedicated connection
 		cellstream.Put(created)

@@ -72,6 +72,14 @@ type call struct {
 	queued atomic.Int64         // cells in pushes
 }
 
+func newCall(cmd onion.Command) *call {
+	cl := &call{result: make(chan result, 1)}
+	if cmd == onion.Sub {
+		cl.pushes = make(chan *onion.Received, onion.MaxPushCells)
+	}
+	return cl
+}
+
 type result struct {
 	body []byte
 	err  error
@@ -97,6 +105,9 @@ func (n *Network) newOpenCircuit(ctx context.Context, cancel context.CancelFunc,
 	c.rtt.Store(int64(p.took))
 	if k.purpose == PurposeInbox {
 		c.life = inboxMin + n.jitter(inboxMax-inboxMin)
+	}
+	if p.opening != nil {
+		p.opening.handOver(c)
 	}
 	if !n.spawn(c.read) {
 		cancel()

@@ -47,9 +47,10 @@ func (n *Network) dial(ctx context.Context, network, addr string) (net.Conn, err
 		dial = machinenet.DialContext
 	}
 	began := time.Now()
-	c, err := dial(ctx, network, addr)
+	var took time.Duration
+	c, err := dial(machinenet.WithDialTime(ctx, &took), network, addr)
 	if err == nil {
-		n.line.noteTrip(time.Since(began))
+		n.line.noteTrip(max(took, time.Since(began)))
 	}
 	return c, err
 }

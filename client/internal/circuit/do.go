@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/stall"
-	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 
@@ -94,12 +93,24 @@ func (n *Network) attempt(ctx context.Context, k key, request []byte,
 	sign SignFunc) (*envelope.Response, *openCircuit, error) {
 	queued := timeoutExtension{ctx: ctx, since: time.Now()}
 	queued.set(n.queueDelay()) // a create packet queues like any cell
-	c, err := n.circuit(ctx, k)
+	p := payload{onion.Req, request, sign}
+	c, early, err := n.circuitFor(ctx, k, p)
 	queued.end()
 	if err != nil {
 		return nil, nil, err
 	}
-	t, err := n.line.begin(ctx, c, len(request))
+	resp, by, err := n.exchange(ctx, k, c, p, early)
+	if early != nil && err == nil && errors.Is(resp.Err(), fault.Unauthenticated) {
+		// It was signed before the circuit's hops could correct the clock.
+		return n.exchange(ctx, k, c, p, nil)
+	}
+	return resp, by, err
+}
+
+// exchange sends a request, unless early has, and returns the response and the circuit that carried it: c or a parallel one.
+func (n *Network) exchange(ctx context.Context, k key, c *openCircuit, p payload,
+	early *earlyCall) (*envelope.Response, *openCircuit, error) {
+	t, err := n.line.begin(ctx, c, len(p.bytes))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -111,8 +122,12 @@ func (n *Network) attempt(ctx context.Context, k key, request []byte,
 	}
 	limited, cancel := stall.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	signed := sign(c.path.Storage, c.circ.Tag, unixms.Of(n.clock.now()), envelope.LabelRequest, request)
-	b, err := c.do(limited, signed.Encode())
+	var b []byte
+	if early != nil {
+		b, err = c.await(limited, func() (uint16, *call, error) { return early.stream, early.call, nil })
+	} else {
+		b, err = c.do(limited, n.signedFor(p, c.path.Storage, c.circ))
+	}
 	n.line.end(t, len(b), err == nil)
 	if err != nil {
 		if ctx.Err() == nil && retryable(err) && c.usable() { // the replica is too slow, or ended the stream

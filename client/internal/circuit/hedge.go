@@ -44,6 +44,7 @@ func (n *Network) build(ctx context.Context, k key) (*openCircuit, error) {
 	if err := n.pace(ctx, first.view.dir); err != nil {
 		return nil, err
 	}
+	n.yieldToInbox(ctx, k, first)
 	results := make(chan attempt, 3)
 	running := 0
 	begin := func(p *plan) {
@@ -68,6 +69,7 @@ func (n *Network) build(ctx context.Context, k key) (*openCircuit, error) {
 			}
 		})
 	}()
+	first.early = n.mayOpenEarly(k)
 	begin(first)
 	arrived := first.arrived
 	var slow <-chan time.Time

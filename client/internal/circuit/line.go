@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
@@ -40,7 +41,8 @@ type line struct {
 	path     time.Duration                    // round trip of the circuit of the newest transfer
 	wrote    time.Time                        // when a message was last sent during an upload
 	queue    lineQueue
-	turns    int // transfers admitted so far
+	turns    int              // transfers admitted so far
+	grew     notify.Broadcast // fires when a window grows before any transfer has finished
 }
 
 // direction is the state of one direction of the line.
@@ -83,6 +85,13 @@ func (d *direction) delay() time.Duration {
 		return 0
 	}
 	return time.Duration(float64(d.backlog) / rate * float64(time.Second))
+}
+
+// quiet reports whether no transfer is in flight or waiting.
+func (l *line) quiet() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.up.backlog+l.down.backlog+len(l.up.waiting)+len(l.down.waiting) == 0
 }
 
 // trip returns the round trip to a node, or 0 if it is not known.
@@ -156,6 +165,9 @@ func (l *line) begin(ctx context.Context, c *openCircuit, size int) (*transfer, 
 		t.dir, t.size = &l.down, chunkBytes
 	}
 	l.mu.Lock()
+	if c.trip() > l.path { // the first window grows with the path
+		l.grew.Fire()
+	}
 	l.path = c.trip()
 	if file {
 		t.dir.cautious = true

@@ -19,7 +19,8 @@ const (
 	sendLife      = 10 * time.Minute // how long a sending circuit accepts new requests
 	inboxMin      = 6 * time.Hour    // the same for an inbox circuit, at random; subscriptions outlast it
 	inboxMax      = 18 * time.Hour
-	keepReady     = 2                // destinations whose circuits are rebuilt in advance
+	idleLife      = time.Minute      // how long an unused circuit is kept if early cells can replace it
+	keepReady     = 2                // destinations whose circuits are rebuilt in advance otherwise
 	readyFor      = 30 * time.Minute // how long after the last request
 	maxPool       = 48               // circuits at once, below what a guard allows
 	maintainEvery = 5 * time.Second
@@ -65,7 +66,11 @@ type slot struct {
 	replaced time.Time // when it last drew on the budget; guarded by lock
 
 	heading ident.NodeID // the replica of the circuit that is being built; zero: its path is not chosen yet
+	opening *opening     // that circuit, while it takes early cells
 }
+
+// replacesFailed reports whether the slot's next circuit is a retry.
+func (s *slot) replacesFailed() bool { return s.failed || s.c != nil && s.c.failed.Load() }
 
 // current returns the circuit if it accepts new requests.
 func (s *slot) current() *openCircuit {
@@ -128,7 +133,7 @@ func (n *Network) fill(ctx context.Context, k key, s *slot) (*openCircuit, error
 	n.mu.Lock()
 	c := s.current()
 	s.heading = ident.NodeID{}
-	again := s.failed || s.c != nil && s.c.failed.Load()
+	again := s.replacesFailed()
 	n.mu.Unlock()
 	if c != nil {
 		return c, nil
@@ -206,6 +211,9 @@ func (n *Network) maintainPool(ctx context.Context) error {
 				retired = append(retired, s.c)
 				s.failed = s.failed || s.c.failed.Load()
 				s.c = nil
+			case s.c != nil && n.isSpareLocked(k, s):
+				retired = append(retired, s.c)
+				s.c = nil
 			case s.c == nil && len(s.lock) == 0 && s.load == 0 && time.Since(s.used) >= readyFor:
 				delete(n.pool, k)
 			}
@@ -233,11 +241,28 @@ func (n *Network) maintainPool(ctx context.Context) error {
 	return nil
 }
 
+// isSpareLocked reports whether the circuit of a slot is unused, and a later request would not have to wait for its successor.
+// The own mailbox is checked too often for that to pay. A circuit for files is rarely used again, because each file has its
+// own mailboxes.
+func (n *Network) isSpareLocked(k key, s *slot) bool {
+	if time.Since(s.used) < idleLife || s.load > 0 || !s.c.idle() || k.mailbox == n.cfg.Mailbox {
+		return false
+	}
+	if k.purpose == PurposeFile {
+		return n.line.quiet()
+	}
+	return n.sendsEarlyLocked(k.purpose)
+}
+
+func (n *Network) isOwnInbox(k key) bool {
+	return k.purpose == PurposeInbox && k.mailbox == n.cfg.Mailbox
+}
+
 // toRebuild returns the slots of recent destinations that have no circuit, as far as the pool has room: surplus would
 // otherwise retire each at once. n.mu is held.
 func (n *Network) toRebuild() map[key]*slot {
 	ready, room := map[key]*slot{}, n.poolSizeLocked()-n.circuitsLocked()
-	if n.busy.holds() {
+	if n.busy.holds() || n.sendsEarlyLocked(purposeSend) {
 		return nil
 	}
 	for _, k := range n.recent {
@@ -289,7 +314,7 @@ func (n *Network) surplus() (out []*openCircuit) {
 		if most == 0 && k.purpose == PurposeFile && time.Since(s.used) < maintainEvery {
 			continue // its transfer is only between two chunks
 		}
-		if s.c.idle() && (k.purpose != PurposeInbox || k.mailbox != n.cfg.Mailbox) { // the next message needs that one
+		if s.c.idle() && !n.isOwnInbox(k) { // the next message needs that one
 			idle = append(idle, s)
 		}
 	}

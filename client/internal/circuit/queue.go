@@ -74,8 +74,12 @@ func (l *line) notePing(answered bool) (more bool) {
 		if delay < l.rtt/2 && up.started.Before(q.asked) && up.backlog >= firstUp && !(up.known() && up.full) {
 			up.grown = max(up.grown, 2*up.backlog)
 			l.admitLocked(up)
+			l.grew.Fire()
 		}
 	}
 	q.asked, q.probing = time.Time{}, answered && l.up.backlog+l.down.backlog > 0
 	return q.probing
 }
+
+// WindowGrew returns a channel that is closed when a window of Status next grows although no transfer has finished.
+func (n *Network) WindowGrew() <-chan struct{} { return n.line.grew.Watch() }

@@ -18,22 +18,33 @@ const (
 // unknown. The time that the line needs for it and for the client's other transfers extends the timeouts of
 // ctx (package stall).
 func (c *openCircuit) do(ctx context.Context, body []byte) ([]byte, error) {
+	return c.await(ctx, func() (uint16, *call, error) { return c.start(ctx, onion.Req, body) })
+}
+
+// start opens a stream with a request or a subscription, as soon as the circuit has room for it.
+func (c *openCircuit) start(ctx context.Context, cmd onion.Command, body []byte) (uint16, *call, error) {
+	if err := c.acquireStream(ctx); err != nil {
+		return 0, nil, err
+	}
+	cl := newCall(cmd)
+	stream, err := c.open(cmd, body, cl)
+	if fault.KindOf(err) == fault.Unavailable {
+		c.end(err)
+	} else if err != nil {
+		<-c.slots
+	}
+	return stream, cl, err
+}
+
+// await is like do for the request that start sends or has sent.
+func (c *openCircuit) await(ctx context.Context, start func() (uint16, *call, error)) ([]byte, error) {
 	queued := timeoutExtension{ctx: ctx, since: time.Now()}
 	defer queued.end()
 	delay := c.n.line.delaySince(queued.since, c.purpose)
 	atNodes := c.n.nodeDelay() // half of it for the request, and half for the PINGs
 	queued.set(delay + c.untilVerdict(atNodes))
-	if err := c.acquireStream(ctx); err != nil {
-		return nil, err
-	}
-	cl := &call{result: make(chan result, 1)}
-	stream, err := c.open(onion.Req, body, cl)
+	stream, cl, err := start()
 	if err != nil {
-		if fault.KindOf(err) == fault.Unavailable {
-			c.end(err)
-		} else {
-			<-c.slots
-		}
 		return nil, err
 	}
 	heard := c.heard.Load()

@@ -4,7 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 
 // A circuit carries at most onion.MaxStreams requests and one window of its guard at a time, which bounds what
@@ -35,7 +37,7 @@ func (n *Network) spread(ctx context.Context, k key, first *openCircuit) (c *ope
 			s := n.slotLocked(k)
 			load := s.load
 			if s.current() == nil {
-				if len(s.lock) == 0 && n.circuitsLocked() > maxPool/2 { // leave room for other destinations
+				if len(s.lock) == 0 && n.roomForParallelLocked() <= 0 {
 					continue
 				}
 				load += busyStreams - 1
@@ -60,6 +62,30 @@ func (n *Network) spread(ctx context.Context, k key, first *openCircuit) (c *ope
 	}
 }
 
+// WarmTransfer starts building the circuit for so many chunks of a file, and returns immediately. If the line is known to
+// be fast and the cluster is not busy, it also builds those that spread would add a round trip later.
+func (n *Network) WarmTransfer(mailbox ident.MailboxID, chunks int) {
+	n.Warm(PurposeFile, mailbox, false)
+	if !n.line.fast() || n.line.trip() < spreadTrip/onion.Hops || n.busy.holds() {
+		return
+	}
+	k := n.keyFor(PurposeFile, mailbox)
+	n.warm(func(ctx context.Context) {
+		storage, ok := n.awaitStorage(ctx, k)
+		if !ok || storage == n.primary(n.Directory()) {
+			return
+		}
+		n.mu.Lock()
+		room := n.roomForParallelLocked()
+		n.mu.Unlock()
+		for i := 1; i < min(maxParallel, chunks/busyStreams, 1+room); i++ {
+			parallel := k
+			parallel.storage, parallel.parallel = storage, i
+			n.warm(func(ctx context.Context) { _, _ = n.circuit(ctx, parallel) })
+		}
+	})
+}
+
 // fillParallel is like fill, but gives up after attemptTimeout. The wait does not count against the timeouts of ctx:
 // the circuit may be queued behind other transfers, and the request then needs its time on the first one.
 func (n *Network) fillParallel(ctx context.Context, k key, s *slot) (*openCircuit, error) {
@@ -69,6 +95,18 @@ func (n *Network) fillParallel(ctx context.Context, k key, s *slot) (*openCircui
 	limited, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	return n.fill(limited, k, s)
+}
+
+// roomForParallelLocked returns how many parallel circuits may be added. Half of the pool is left for other destinations. Idle
+// circuits do not count, such as those of the previous file, because the pool evicts them.
+func (n *Network) roomForParallelLocked() int {
+	room := maxPool/2 - n.making
+	for _, s := range n.pool {
+		if s.c != nil && (s.load > 0 || !s.c.idle()) {
+			room--
+		}
+	}
+	return room
 }
 
 // circuitsLocked counts the circuits that are established or being built.

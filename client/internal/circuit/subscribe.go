@@ -1,6 +1,7 @@
 package circuit
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -8,7 +9,6 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 
@@ -25,16 +25,57 @@ func (n *Network) Subscribe(ctx context.Context, mailbox ident.MailboxID, build 
 		n.note(err)
 		return err
 	}
-	n.doubt(mailbox) // a replica without a leader accepts a subscription too
-	n.noteSubscription(mailbox, c.path.Storage)
-	if err := c.acquireStream(ctx); err != nil {
+	n.follows(mailbox, c)
+	return n.subscribeOn(ctx, c, payload{onion.Sub, build(), sign}, nil, handle)
+}
+
+// SubscribeEarly is like Subscribe, but may send the subscription before its circuit is established. build and sign must
+// therefore have no effects, and may be called more than once. established is called with the circuit's replica before handle.
+func (n *Network) SubscribeEarly(ctx context.Context, mailbox ident.MailboxID, build func() []byte, sign SignFunc,
+	established func(ident.NodeID), handle func(envelope.Envelope) error) error {
+	k, release := n.subscriptionKey(mailbox)
+	defer release()
+	p := payload{onion.Sub, build(), sign}
+	c, early, err := n.circuitFor(ctx, k, p)
+	if err != nil {
+		n.note(err)
 		return err
 	}
-	signed := sign(c.path.Storage, c.circ.Tag, unixms.Of(n.clock.now()), envelope.LabelSubscribe, build())
-	cl := &call{result: make(chan result, 1), pushes: make(chan *onion.Received, onion.MaxPushCells)}
-	stream, err := c.open(onion.Sub, signed.Encode(), cl)
-	if err != nil {
-		c.end(err)
+	n.follows(mailbox, c)
+	established(c.path.Storage)
+	if early != nil && !bytes.Equal(p.bytes, build()) { // the cursor has moved meanwhile
+		early.abandon()
+		early = nil
+	}
+	if early != nil {
+		accepted := false
+		err := n.subscribeOn(ctx, c, p, early, func(e envelope.Envelope) error {
+			accepted = true
+			return handle(e)
+		})
+		if accepted || !errors.Is(err, fault.Unauthenticated) {
+			return err
+		}
+		// It was signed before the circuit's hops could correct the clock.
+	}
+	p.bytes = build()
+	return n.subscribeOn(ctx, c, p, nil, handle)
+}
+
+// follows records that c carries the subscription to a mailbox.
+func (n *Network) follows(mailbox ident.MailboxID, c *openCircuit) {
+	n.doubt(mailbox) // a replica without a leader accepts a subscription too
+	n.noteSubscription(mailbox, c.path.Storage)
+}
+
+// subscribeOn sends a subscription, unless early has, and runs it until it ends.
+func (n *Network) subscribeOn(ctx context.Context, c *openCircuit, p payload, early *earlyCall,
+	handle func(envelope.Envelope) error) (err error) {
+	var stream uint16
+	var cl *call
+	if early != nil {
+		stream, cl = early.stream, early.call
+	} else if stream, cl, err = c.start(ctx, onion.Sub, n.signedFor(p, c.path.Storage, c.circ)); err != nil {
 		return err
 	}
 	err = c.consume(ctx, stream, cl, handle)

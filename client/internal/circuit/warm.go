@@ -55,24 +55,32 @@ func (n *Network) warmEarly() {
 
 // warmCheck builds the circuits for Ask in addition to that of k, as soon as the path of k is chosen.
 func (n *Network) warmCheck(ctx context.Context, k key, mailbox ident.MailboxID, besides []ident.NodeID) {
+	first, ok := n.awaitStorage(ctx, k)
+	if !ok {
+		return
+	}
+	swarm, _ := n.Directory().SwarmOf(mailbox)
+	others := n.others(mailbox, swarm.Replicas, []ident.NodeID{first})
+	if i := slices.IndexFunc(others, func(id ident.NodeID) bool { return !slices.Contains(besides, id) }); i >= 0 {
+		others = others[i : i+1]
+	}
+	for _, id := range others {
+		check := n.route(checkKey(mailbox, id))
+		n.warm(func(ctx context.Context) { _, _ = n.circuit(ctx, check) })
+	}
+}
+
+// awaitStorage is like storageOf, but waits until the path is chosen or ctx ends.
+func (n *Network) awaitStorage(ctx context.Context, k key) (id ident.NodeID, ok bool) {
 	for {
 		planned := n.planned.Watch()
-		if first, ok := n.storageOf(k); ok {
-			swarm, _ := n.Directory().SwarmOf(mailbox)
-			others := n.others(mailbox, swarm.Replicas, []ident.NodeID{first})
-			if i := slices.IndexFunc(others, func(id ident.NodeID) bool { return !slices.Contains(besides, id) }); i >= 0 {
-				others = others[i : i+1]
-			}
-			for _, id := range others {
-				check := n.route(checkKey(mailbox, id))
-				n.warm(func(ctx context.Context) { _, _ = n.circuit(ctx, check) })
-			}
-			return
+		if id, ok = n.storageOf(k); ok {
+			return id, true
 		}
 		select {
 		case <-planned:
 		case <-ctx.Done():
-			return
+			return id, false
 		}
 	}
 }

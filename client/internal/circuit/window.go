@@ -2,6 +2,7 @@ package circuit
 
 import (
 	"cmp"
+	"math/bits"
 	"time"
 
 	"github.com/starling-swarm/starling/onionrouter/onion"
@@ -25,6 +26,8 @@ const (
 	gainMin = 1.5
 	// queueShare is the queue that is allowed on the line, as a share of a transfer's time without one.
 	queueShare = 0.7
+	// peakMargin keeps a window from settling below the rate of the line, at the cost of a short queue.
+	peakMargin = 1.3
 	// beyondMax bounds the queues at the nodes, as a multiple of the time that a transfer takes without any.
 	beyondMax = 4
 	// slowRate is the rate in bytes a second below which chunks are spaced out, and get connections of their own.
@@ -91,7 +94,8 @@ func (l *line) growLocked(t *transfer, took time.Duration, delivered int) {
 	if queued, ok := l.passingQueue(t.began); ok {
 		own := l.chunkTime() // a ping may miss the chunk's own time on the line
 		if d.full {
-			own = time.Duration(chunkBytes / d.peak * float64(time.Second))
+			// The line may be faster than peak, which the window itself limits.
+			own = time.Duration(chunkBytes / (d.peak * peakMargin) * float64(time.Second))
 		}
 		idle = min(max(idle, took-queued-own), beyondMax*idle)
 	}
@@ -153,7 +157,8 @@ func (l *line) noteCreate(took time.Duration, packets int) (queued time.Duration
 	if queued = max(took-l.rtt, 1); l.burst == 0 || queued < l.burst {
 		l.burst = queued
 	} else if l.up.backlog+l.down.backlog == 0 {
-		l.burst = max(l.burst, (queued-2*l.rtt)/time.Duration(max(packets, 1)))
+		slowStart := time.Duration(2+bits.Len(uint(packets/4))) * l.rtt // a round trip more for twice the packets
+		l.burst = max(l.burst, (queued-slowStart)/time.Duration(max(packets, 1)))
 	}
 	return queued
 }
@@ -177,6 +182,14 @@ func (l *line) slow() bool {
 	}
 	slowBurst := l.burst > 0 && l.burstRate() < slowRate
 	return slowBurst || below(&l.up) || below(&l.down)
+}
+
+// fast reports whether the line was measured and is not slow.
+func (l *line) fast() bool {
+	l.mu.Lock()
+	measured := l.burst > 0
+	l.mu.Unlock()
+	return measured && !l.slow()
 }
 
 // chunkTime returns how long a chunk takes at burstRate, or 0.

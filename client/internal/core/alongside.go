@@ -15,6 +15,20 @@ import (
 type builder interface {
 	Prepare(ctx context.Context, purpose string, mailbox ident.MailboxID) error
 	Warm(purpose string, mailbox ident.MailboxID, check bool, besides ...ident.NodeID)
+	WarmTransfer(mailbox ident.MailboxID, chunks int)
+	WindowGrew() <-chan struct{}
+	SubscribeEarly(ctx context.Context, mailbox ident.MailboxID, build func() []byte, sign SignFunc,
+		established func(ident.NodeID), handle func(envelope.Envelope) error) error
+}
+
+// Subscribe is Network.Subscribe, but sends the subscription together with a new circuit if it can. build must have no
+// effects, and may be called more than once. established is called with the circuit's replica before handle.
+func (c *Core) Subscribe(ctx context.Context, mailbox ident.MailboxID, build func() []byte, key account.Signer,
+	established func(ident.NodeID), handle func(envelope.Envelope) error) error {
+	if b, ok := c.Net.(builder); ok {
+		return b.SubscribeEarly(ctx, mailbox, build, SignWith(key), established, handle)
+	}
+	return c.Net.Subscribe(ctx, mailbox, build, Observing(SignWith(key), established), handle)
 }
 
 // Warm starts building the circuit for an upcoming request and returns immediately.
@@ -22,6 +36,22 @@ func (c *Core) Warm(purpose string, mailbox ident.MailboxID) { c.warm(purpose, m
 
 // WarmPair is Warm for a request that a second replica will confirm.
 func (c *Core) WarmPair(purpose string, mailbox ident.MailboxID) { c.warm(purpose, mailbox, true) }
+
+// WarmTransfer is Warm for so many chunks of a file.
+func (c *Core) WarmTransfer(mailbox ident.MailboxID, chunks int) {
+	if b, ok := c.Net.(builder); ok {
+		b.WarmTransfer(mailbox, chunks)
+	}
+}
+
+// WindowGrew returns a channel that is closed when a window of the network next grows although no transfer has finished.
+// It is nil for a network whose windows do not.
+func (c *Core) WindowGrew() <-chan struct{} {
+	if b, ok := c.Net.(builder); ok {
+		return b.WindowGrew()
+	}
+	return nil
+}
 
 // WarmSync is WarmPair for confirming the own mailbox. It excludes the replicas that sent the unconfirmed
 // part.

@@ -78,13 +78,11 @@ func (f *Confirmer) Abort() {
 	}
 }
 
-// Noting wraps sign to record the subscription's storage node.
-func (f *Confirmer) Noting(sign SignFunc) SignFunc {
-	return Observing(sign, func(to ident.NodeID) {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.node = to
-	})
+// NoteSource records the subscription's storage node.
+func (f *Confirmer) NoteSource(node ident.NodeID) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.node = node
 }
 
 func (f *Confirmer) source() ident.NodeID {

@@ -137,7 +137,14 @@ func (c *Core) NoteActive() { c.fence.moved.Fire() }
 // InvalidateFence makes the next store renew the token, because this process may have missed a fence notice.
 func (c *Core) InvalidateFence() { c.fence.state.Store(fenceOpen) }
 
-// RunFencing renews the token whenever a copy of the profile replaces it, until ctx ends.
+// RenewFenceSoon renews the token in the background if the next store would have to.
+func (c *Core) RenewFenceSoon() {
+	if !c.Exclusive() {
+		notify.Wake(c.fence.woken)
+	}
+}
+
+// RunFencing renews the token after RenewFenceSoon and whenever a copy of the profile replaces it, until ctx ends.
 func (c *Core) RunFencing(ctx context.Context) error {
 	for {
 		select {

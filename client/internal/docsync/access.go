@@ -1,6 +1,7 @@
 package docsync
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 
@@ -53,16 +54,22 @@ func (c *Syncer) PublishAccess(ctx context.Context) error {
 	put := envelope.Store{Namespace: envelope.Access, Key: envelope.AccessEntry(want), Body: want[:]}
 	_, err = c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
 		old := envelope.Delete{Namespace: envelope.Access}
+		stored := false
 		err := c.core.OwnRead(ctx, func(page []envelope.Envelope) error {
 			for i := range page {
 				if page[i].Key != put.Key {
 					old.Hashes = append(old.Hashes, c.hashOf(&page[i]))
+				} else {
+					stored = bytes.Equal(page[i].Body, put.Body)
 				}
 			}
 			return nil
 		}, envelope.Access)
 		if err != nil {
 			return nil, err
+		}
+		if len(old.Hashes) == 0 && stored { // by another device, or by a command that ended before the confirmation
+			return nil, nil
 		}
 		if len(old.Hashes) == 0 {
 			return &envelope.Request{Ops: []envelope.Op{put}}, nil

@@ -141,7 +141,8 @@ func (s *sending) run(ctx context.Context, w *worker) error {
 		return s.drop(ctx)
 	}
 	// Every attempt opens the mailbox: the reader may have emptied it before the last chunk was noted as sent.
-	confirm, err := s.c.boxOf(s.m).OpenUnconfirmed(ctx, s.c.core)
+	// An empty mailbox is harmless from a copy of the profile, so this overlaps the renewal of the token that follows a link.
+	confirm, err := s.c.boxOf(s.m).OpenUnconfirmed(core.Fenced(ctx), s.c.core)
 	if err != nil {
 		return err
 	}

@@ -161,7 +161,6 @@ func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 		stop(nil) // resubscribe after a failure, even if no further envelope arrives
 	}()
 	build := func() []byte {
-		live.Store(true)
 		sub := envelope.Subscribe{Mailbox: c.core.Mailbox, Authority: key.Public(), Namespaces: ownNamespaces,
 			Cursor: c.core.Cursor()}
 		return sub.Encode()
@@ -175,9 +174,12 @@ func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 			return err
 		}
 	}
-	// The confirmer must learn the replica before the client is reported online.
-	sign := c.confirmer.Noting(core.Observing(core.SignWith(key), func(ident.NodeID) { c.core.WentOnline() }))
-	err = c.core.Net.Subscribe(ctx, c.core.Mailbox, build, sign, handle)
+	established := func(replica ident.NodeID) {
+		live.Store(true)
+		c.confirmer.NoteSource(replica) // before the client is reported online
+		c.core.WentOnline()
+	}
+	err = c.core.Subscribe(ctx, c.core.Mailbox, build, key, established, handle)
 	close(queue)
 	if terr := <-done; terr != nil {
 		return live.Load(), terr

@@ -76,7 +76,10 @@ func (c *Inbox) readHead(ctx context.Context) (h head, err error) {
 	comparing, stop := context.WithCancel(ctx)
 	defer stop()
 	cursor := c.core.Cursor()
-	go func() { agrees <- c.confirmer.AgreesAt(comparing, cursor) }()
+	go func() {
+		// The second replica must differ from the subscription's, which is known once the client is online.
+		agrees <- c.core.WaitOnline(comparing) == nil && c.confirmer.AgreesAt(comparing, cursor)
+	}()
 	resp, err := c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
 		// The delete removes nothing, but as a write it goes through the leader: a lagging replica does not
 		// know the head.

@@ -184,11 +184,7 @@ func (b Box) Subscribe(ctx context.Context, c *core.Core, cursor envelope.Seq, s
 	handle func(envelope.Envelope) error) error {
 	sub := envelope.Subscribe{Mailbox: b.Mailbox, Authority: b.Authority.Public(),
 		Namespaces: []envelope.Namespace{envelope.Blobs}, Cursor: cursor}
-	build := func() []byte {
-		sending()
-		return sub.Encode()
-	}
-	return c.Net.Subscribe(ctx, b.Mailbox, build, core.SignWith(b.Authority), handle)
+	return c.Subscribe(ctx, b.Mailbox, sub.Encode, b.Authority, func(ident.NodeID) { sending() }, handle)
 }
 
 // write makes an idempotent change and returns the replica that acknowledged it. A refusal counts only if a

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/retry"
 )
@@ -132,11 +133,11 @@ func (box *Mailbox) subscribeOnce(ctx context.Context, h *lease, p Subscription,
 	take func(context.Context, Subscription, []envelope.Envelope) error) (live bool, err error) {
 	all := len(p.Namespaces) == len(Namespaces)
 	key := SeedKey{Seed: p.Key}
-	sign := core.SignWith(key)
+	established := func(ident.NodeID) {}
 	var cancel context.CancelCauseFunc
 	if all {
 		ctx, cancel = box.Confirmer.Begin(ctx)
-		sign = box.Confirmer.Noting(sign)
+		established = box.Confirmer.NoteSource
 		if now, err := box.Plan(plan); err == nil && !p.same(now) { // a new membership has just begun
 			cancel(nil)
 			return false, nil
@@ -163,7 +164,7 @@ func (box *Mailbox) subscribeOnce(ctx context.Context, h *lease, p Subscription,
 			Cursor: cursor}
 		return sub.Encode()
 	}
-	err = box.c.Core.Net.Subscribe(ctx, box.ID, build, sign, func(e envelope.Envelope) error {
+	err = box.c.Core.Subscribe(ctx, box.ID, build, key, established, func(e envelope.Envelope) error {
 		live = true
 		box.c.pool.touch(h)
 		select {
