@@ -114,6 +114,22 @@ func TestInvitationIsTriedAgainAfterAFailedConnection(t *testing.T) {
 	p.awaits("You are joining club")
 }
 
+func TestClientUsesTheSocketThatWasOpenedWhileItLoaded(t *testing.T) {
+	testenv.Long(t)
+	needBrowser(t)
+	s := newSite(t, node.EmbeddedConfig{Nodes: 1, InviteOnly: true})
+	app := copyApp(t)
+	app.edit("app/sockets.js", "return early;", "return new BroadcastChannel('sockets').postMessage(early.dialMs), early;")
+	s.serve(app)
+	bob := s.user("Bob")
+	p := bob.invites(newPhone(t, android), "Alice")
+	must(t, chromedp.Cancel(p.ctx))
+	bob.run("send", "Alice", "While it was closed")
+	p = p.visitWith(s.web.URL()+"/", `new BroadcastChannel('sockets').onmessage = ({data}) => window.dialMs = data;`)
+	p.awaits("While it was closed")
+	p.until(`window.dialMs > 0`)
+}
+
 // faultyFiles lets a test close the worker's file handles, or fill the disk, in the way of WebKit.
 const faultyFiles = `{
 	const handles = [];

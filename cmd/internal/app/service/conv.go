@@ -155,6 +155,15 @@ func (s *Service) SetDraft(ctx context.Context, peer, text string) error {
 	return wrap("save draft", s.sess.Client.Conversation(id).SetDraft(ctx, text))
 }
 
+// PrepareSend is called when the user begins to write where there are no typing indicators. See client.Client.PrepareSend.
+func (s *Service) PrepareSend(ctx context.Context) error {
+	c, err := s.sess.Online(ctx)
+	if err == nil {
+		c.PrepareSend()
+	}
+	return err
+}
+
 // Typing sends a typing indicator to a contact.
 func (s *Service) Typing(ctx context.Context,
 	r sessionapi.TypingRequest) (out Change[sessionapi.Typing], err error) {

@@ -6,8 +6,10 @@ import (
 	"net"
 	"sync"
 	"syscall/js"
+	"time"
 
 	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/transport/machinenet"
 )
 
 // errNoConnection is all that is known: browsers do not tell scripts why a WebSocket failed.
@@ -28,11 +30,15 @@ func dial(ctx context.Context, addr string) (net.Conn, error) {
 	if !ok {
 		return nil, errors.New("a browser can connect only to web endpoints")
 	}
-	ws := host.Call("openSocket", url)
-	if ws.IsNull() {
+	dialed := host.Call("openSocket", url) // see app/sockets.js
+	if dialed.IsNull() {
 		return nil, errNoConnection
 	}
+	ws := dialed.Get("socket")
 	received, opened := newQueue(), make(chan bool, 2)
+	if ws.Get("readyState").Int() == stateOpen {
+		opened <- true
+	}
 	onEvent := handler(func(args []js.Value) {
 		switch event := args[0]; event.Get("type").String() {
 		case "open":
@@ -77,6 +83,7 @@ func dial(ctx context.Context, addr string) (net.Conn, error) {
 	select {
 	case ok := <-opened:
 		if ok {
+			machinenet.NoteDialTime(ctx, time.Duration(dialed.Get("dialMs").Float()*float64(time.Millisecond)))
 			return s, nil
 		}
 		s.close()

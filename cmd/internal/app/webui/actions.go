@@ -24,7 +24,7 @@ var actions map[string]func(*call) error
 func init() { // a variable's initializer could not refer to dispatch, which reads the table
 	actions = map[string]func(*call) error{
 		"send": (*call).send, "draft": (*call).saveDraft, "typing": op((*svc).Typing),
-		"read":  (*call).markRead,
+		"read": (*call).markRead, "composing": func(k *call) error { return k.svc.PrepareSend(k.ctx) },
 		"react": op((*svc).React), "unreact": op((*svc).Unreact), "delete": forEachMessage(op((*svc).Delete)),
 		"cancel": op((*svc).Cancel), "resend": op((*svc).Resend), "forward": (*call).forward,
 		"message.pin": op((*svc).PinMessage), "message.unpin": op((*svc).UnpinMessage),
@@ -84,7 +84,7 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 var orderedActions = map[string]bool{"send": true, "draft": true, "poll.vote": true, "saved": true}
 
 // quietActions need no rendering other than what their events cause.
-var quietActions = map[string]bool{"typing": true, "read": true, "played": true, "saved": true,
+var quietActions = map[string]bool{"typing": true, "composing": true, "read": true, "played": true, "saved": true,
 	"legend": true, "push.state": true, "push.check": true, "unsent.key": true}
 
 func all(steps ...func(*call) error) func(*call) error {

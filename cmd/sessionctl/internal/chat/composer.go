@@ -137,12 +137,15 @@ func (m *Model) typed(msg tea.Msg) tea.Cmd {
 	}
 	m.write.changes++
 	cmds := []tea.Cmd{cmd, m.after(draftAfter, draftMsg(m.write.changes))}
-	if now := m.now(); m.about.Type == "direct" && now.Sub(m.write.typingSentAt) > typingEvery && m.online &&
-		m.write.Value() != "" {
+	if now := m.now(); now.Sub(m.write.typingSentAt) > typingEvery && m.online && m.write.Value() != "" {
 		m.write.typingSentAt = now
-		id := m.thread.id
-		cmds = append(cmds, func() tea.Msg {
-			_, _ = m.svc.Typing(m.ctx, sessionapi.TypingRequest{Peer: id}) // not worth retrying
+		id, direct := m.thread.id, m.about.Type == "direct"
+		cmds = append(cmds, func() tea.Msg { // neither is worth retrying
+			if direct {
+				_, _ = m.svc.Typing(m.ctx, sessionapi.TypingRequest{Peer: id})
+			} else {
+				_ = m.svc.PrepareSend(m.ctx)
+			}
 			return nil
 		})
 	}

@@ -91,6 +91,8 @@ func (f *fake) SetDraft(_ context.Context, id, text string) error {
 	return f.refuse
 }
 
+func (f *fake) PrepareSend(context.Context) error { return nil }
+
 func (f *fake) Typing(context.Context,
 	sessionapi.TypingRequest) (c service.Change[sessionapi.Typing], _ error) {
 	return c, nil

@@ -39,6 +39,7 @@ type conversations interface {
 	Export(context.Context, sessionapi.ConvExportRequest) (service.Change[sessionapi.Export], error)
 	MarkRead(context.Context, sessionapi.PeerRequest) (service.Change[sessionapi.Read], error)
 	Typing(context.Context, sessionapi.TypingRequest) (service.Change[sessionapi.Typing], error)
+	PrepareSend(context.Context) error
 	SetDraft(ctx context.Context, peer, text string) error
 }
 

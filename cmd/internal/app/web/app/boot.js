@@ -5,7 +5,7 @@ import {t} from '../static/language.js';
 import {on, request, tab} from '../static/socket.js';
 import {connectPage} from './bridge.js';
 import {actions, ask, gate, scriptURL, show} from './gate.js';
-import {deviceName, hadAccount, markAccount, mustInstall, protectStorage, suggestInstalling} from './install.js';
+import {deviceName, firstSocketKey, hadAccount, markAccount, mustInstall, protectStorage, suggestInstalling} from './install.js';
 import {readLastList, showLastList} from './last-list.js';
 import {forgetLink, homeLink, isInvitation, leadsToCluster, offerToCopy, pendingLink, takeLink} from './links.js';
 import './notify.js';
@@ -61,7 +61,7 @@ function startClient() {
   const started = new Worker(scriptURL('/app/worker.js'), {type: 'module'});
   worker = started;
   started.onerror = ({message}) => halt('stopped', message);
-  started.postMessage({start: deviceName()});
+  started.postMessage({start: deviceName(), firstSocket: localStorage.getItem(firstSocketKey)});
   let locked = false;
   actions.take = () => {
     if (stopped) {
@@ -90,6 +90,7 @@ function startClient() {
   on('state', ({screen}) => screen === 'start' && shown());
   started.onmessage = ({data}) => {
     locked = locked || data.locked;
+    if (data.firstSocket) localStorage.setItem(firstSocketKey, data.firstSocket);
     if (data.locked && gate.dataset.show === 'elsewhere') show('loading');
     if (data.failed === 'closed') restartOnce();
     else if (data.failed) halt(data.failed, data.detail);

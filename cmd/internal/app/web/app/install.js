@@ -16,11 +16,14 @@ export function deviceName() {
 const mark = 'starling-account';
 const markSeconds = 400 * 24 * 60 * 60;
 
+/** The key of the URL that the worker opens ahead of the client; see sockets.js. */
+export const firstSocketKey = 'starling-first-socket';
+
 /** @param {boolean} present */
 export function markAccount(present) {
   document.cookie = `${mark}=1; max-age=${present ? markSeconds : 0}; samesite=strict; secure`;
   if (present) localStorage.setItem(mark, '1');
-  else localStorage.removeItem(mark);
+  else [mark, firstSocketKey].forEach((key) => localStorage.removeItem(key));
 }
 
 export const hadAccount = () => document.cookie.includes(`${mark}=1`) || Boolean(localStorage.getItem(mark));

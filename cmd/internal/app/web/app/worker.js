@@ -3,6 +3,7 @@ import './wasm_exec.js';
 import {Exchange} from './exchange.js';
 import {release} from './memory.js';
 import {mount} from './opfs.js';
+import {openAhead, openSocket} from './sockets.js';
 import {clean} from './volume.js';
 
 /** @typedef {{connect: (port: MessagePort) => void, fetch: (e: Exchange) => void, resume: () => void,
@@ -22,6 +23,8 @@ const program = new Promise((resolve) => started = resolve);
  */
 const fail = (reason, detail = '') => scope.postMessage({failed: reason, detail: String(detail)});
 
+let dialed = false;
+
 scope.host = {
   fail,
   release,
@@ -30,13 +33,9 @@ scope.host = {
     started(p);
   },
   openSocket(/** @type {string} */ url) {
-    // Browsers delay new sockets after many failures. Loopback works without a network.
-    if (!navigator.onLine && url.startsWith('wss:')) return null;
-    try {
-      return Object.assign(new WebSocket(url), {binaryType: 'arraybuffer'});
-    } catch (error) {
-      return null; // forbidden by the policy, or a port that browsers block
-    }
+    if (!dialed) scope.postMessage({firstSocket: url}); // the guard's, except at the first start
+    dialed = true;
+    return openSocket(url);
   },
 };
 
@@ -135,8 +134,11 @@ async function load(imports) {
   return instance;
 }
 
-/** @param {string} device the device's name */
-async function run(device) {
+/**
+ * @param {string} device the device's name
+ * @param {string | null} firstSocket the URL that the client opened first when it last ran
+ */
+async function run(device, firstSocket) {
   const root = await openStorage();
   if (!root) return fail('storage');
   const go = new scope.Go();
@@ -146,6 +148,7 @@ async function run(device) {
   await scope.navigator.locks.request('profile', async () => {
     clearTimeout(waiting);
     scope.postMessage({locked: true});
+    if (firstSocket) openAhead(firstSocket);
     const fs = await mount(root, {pause, release, closed: () => fail('closed'), log: (text) => console.warn(text)});
     Object.assign(scope, {fs, path: {resolve: clean}});
     scope.process.cwd = () => '/';
@@ -156,7 +159,7 @@ async function run(device) {
 }
 
 scope.onmessage = async (/** @type {MessageEvent} */ {data, ports}) => {
-  if (data.start) return run(data.start).catch((error) => fail('stopped', error));
+  if (data.start) return run(data.start, data.firstSocket).catch((error) => fail('stopped', error));
   const p = await program;
   if (data.connect) p.connect(ports[0]);
   if (data.request) p.fetch(new Exchange(data.request, ports[0]));

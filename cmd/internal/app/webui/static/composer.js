@@ -254,9 +254,10 @@ function changed() {
   suggest();
   clearTimeout(saveTimer);
   saveTimer = setTimeout(saveDraft, 600);
-  if (tab.state.type === 'direct' && text.value && Date.now() - typedAt > 4000) {
+  if (text.value && Date.now() - typedAt > 4000) {
     typedAt = Date.now();
-    request('typing', {peer}); // refused if the setting is off
+    if (tab.state.type === 'direct') request('typing', {peer}); // sends no indicator if the setting is off
+    else request('composing');
   }
 }
 
