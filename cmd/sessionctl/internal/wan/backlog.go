@@ -10,7 +10,7 @@ const backlogSize = 1_000
 var backlog = Scenario{
 	Name: "backlog",
 	Rows: []Row{
-		{Name: "receive_1000", What: "receive 1,000 waiting messages", Floor: 20, Wanted: 68},
+		{Name: "receive_1000", What: "receive 1,000 waiting messages", Floor: 12, Wanted: 68},
 		{Name: "send_1000", What: "send 1,000 queued messages", Floor: 10, Wanted: 72},
 	},
 	Play: func(ctx context.Context, w *World) error {

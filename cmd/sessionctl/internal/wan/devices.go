@@ -13,7 +13,7 @@ var devices = Scenario{
 		{Name: "second_device", What: "a sent message, until the account's second device shows it", Floor: 10,
 			Wanted: 16},
 		{Name: "second_device_next", What: "the same for a message that follows at once", Floor: 10, Wanted: 16},
-		{Name: "receive", What: "receive without a daemon, one message waiting, until it exits", Floor: 20, Wanted: 45},
+		{Name: "receive", What: "receive without a daemon, one message waiting, until it exits", Floor: 12, Wanted: 30},
 	},
 	Play: func(ctx context.Context, w *World) error {
 		return eachPair(pairs, func(first, second string) error {

@@ -12,28 +12,45 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/process"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 var files = Scenario{
 	Name: "files",
 	Rows: []Row{
-		{Name: "file_up", What: "10 MB up", Wanted: 100},
-		{Name: "file_down", What: "10 MB down", Wanted: 75},
+		{Name: "photo_up", What: "a photo of 2 MB up", Wanted: 70},
+		{Name: "photo_down", What: "the same down", Wanted: 40},
+		{Name: "file_up", What: "10 MB up", Wanted: 90},
+		{Name: "file_down", What: "10 MB down", Wanted: 55},
 	},
 	Play: func(ctx context.Context, w *World) error {
-		a, b, err := w.Connected(ctx, "alice", "bob")
-		if err != nil {
-			return err
-		}
-		id, took, err := w.upload(ctx, a, b, 10_000_000)
-		if err != nil {
-			return err
-		}
-		w.RecordTime("file_up", took)
-		took, err = w.download(ctx, b, id)
-		w.RecordTime("file_down", took)
-		return err
+		return eachPair(pairs, func(first, second string) error {
+			a, b, err := w.Connected(ctx, first, second)
+			if err != nil {
+				return err
+			}
+			defer a.Stop()
+			defer b.Stop()
+			// The file follows the photo, whose circuits are still open.
+			if err := w.transfer(ctx, a, b, "photo", 2_000_000); err != nil {
+				return err
+			}
+			return w.transfer(ctx, a, b, "file", 10_000_000)
+		})
 	},
+}
+
+// transfer sends a file over idle links, and records the rows kind_up and kind_down.
+func (w *World) transfer(ctx context.Context, a, b *User, kind string, size int) error {
+	retry.Sleep(ctx, pause)
+	id, took, err := w.upload(ctx, a, b, size)
+	if err != nil {
+		return err
+	}
+	w.RecordTime(kind+"_up", took)
+	took, err = w.download(ctx, b, id)
+	w.RecordTime(kind+"_down", took)
+	return err
 }
 
 // upload sends a file of random bytes between daemons, and returns the time until its message is stored.
@@ -43,7 +60,7 @@ func (w *World) upload(ctx context.Context, from, to *User, size int) (id ident.
 	if err != nil {
 		return id, 0, err
 	}
-	_, err = io.CopyN(f, rand.NewChaCha8([32]byte{}), int64(size))
+	_, err = io.CopyN(f, rand.NewChaCha8([32]byte{byte(size >> 20)}), int64(size))
 	if err := errors.Join(err, f.Close()); err != nil {
 		return id, 0, err
 	}

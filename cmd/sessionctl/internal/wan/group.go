@@ -9,7 +9,7 @@ import (
 
 var grouping = Scenario{
 	Name: "group",
-	Rows: []Row{{Name: "group", What: "create a group and send to it", Floor: 44, Wanted: 66}},
+	Rows: []Row{{Name: "group", What: "create a group and send to it", Floor: 36, Wanted: 72}},
 	Play: func(ctx context.Context, w *World) error {
 		return eachPair(morePairs, func(first, second string) error {
 			a, b, err := w.Connected(ctx, first, second)

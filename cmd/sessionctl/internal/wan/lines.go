@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
@@ -20,12 +21,13 @@ type slowLine struct {
 	loss       float64
 	size       int
 	share      float64 // of plain TCP's speed that is wanted, in percent
+	pairs      int     // that have such lines, each with other paths
 }
 
 var slowLines = []slowLine{
-	{"1mbit", "1 Mbit/s, 3 MB", memnet.Mbit, 0, 3_000_000, 70},
-	{"5mbit", "5 Mbit/s, 6 MB", 5 * memnet.Mbit, 0, 6_000_000, 70},
-	{"lossy", "5 Mbit/s with 2 % loss, 3 MB", 5 * memnet.Mbit, 0.02, 3_000_000, 50},
+	{"1mbit", "1 Mbit/s, 3 MB", memnet.Mbit, 0, 3_000_000, 70, pairs},
+	{"5mbit", "5 Mbit/s, 6 MB", 5 * memnet.Mbit, 0, 6_000_000, 70, pairs},
+	{"lossy", "5 Mbit/s with 2 % loss, 3 MB", 5 * memnet.Mbit, 0.02, 3_000_000, 50, 1},
 }
 
 // lines moves a file over each slow line while texts are sent beside it, and compares that with plain TCP and
@@ -46,20 +48,23 @@ var lines = Scenario{
 		return rows
 	}(),
 	Play: func(ctx context.Context, w *World) error {
-		return together(len(slowLines), func(i int) error { return slowLines[i].play(ctx, w) })
+		return together(len(slowLines), func(i int) error {
+			l := slowLines[i]
+			return together(l.pairs, func(pair int) error { return l.play(ctx, w, l.name+"-"+strconv.Itoa(pair)) })
+		})
 	},
 }
 
-func (l slowLine) play(ctx context.Context, w *World) error {
-	a, b, err := w.Contacts(ctx, "alice-"+l.name, "bob-"+l.name)
+func (l slowLine) play(ctx context.Context, w *World, pair string) error {
+	a, b, err := w.Contacts(ctx, "alice-"+pair, "bob-"+pair)
 	if err != nil {
 		return err
 	}
-	w.Net.Shape(memnet.Quality{Delay: w.Delay, Rate: l.rate, Loss: l.loss}, a.Name, b.Name, l.name)
+	w.Net.Shape(memnet.Quality{Delay: w.Delay, Rate: l.rate, Loss: l.loss}, a.Name, b.Name, pair)
 	if err := errors.Join(a.Start(ctx), b.Start(ctx)); err != nil {
 		return err
 	}
-	tcp, err := w.plainTCP(ctx, l.name, l.size)
+	tcp, err := w.plainTCP(ctx, pair, l.size)
 	if err != nil {
 		return err
 	}

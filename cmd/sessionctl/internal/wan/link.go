@@ -15,8 +15,8 @@ import (
 var linking = Scenario{
 	Name: "link",
 	Rows: []Row{
-		{Name: "link", What: "link a device, and import a short history", Floor: 52, Wanted: 104},
-		{Name: "link_joined", What: "the same, until it has joined", Floor: 52},
+		{Name: "link", What: "link a device, and import a short history", Floor: 36, Wanted: 100},
+		{Name: "link_joined", What: "the same, until it has joined", Floor: 36},
 	},
 	Play: func(ctx context.Context, w *World) error {
 		return eachPair(linkPairs, func(first, second string) error {
@@ -31,8 +31,8 @@ var linking = Scenario{
 	},
 }
 
-// linkPairs is large because a link takes several circuits, each to a leader or a follower: one sample in six is beyond the target.
-const linkPairs = 17
+// linkPairs is large because a link takes several circuits, each to a leader or a follower.
+const linkPairs = 9
 
 // link runs "device link" on both devices. The time starts when the invitation is entered on the old one.
 func link(ctx context.Context, w *World, old, fresh *User) error {

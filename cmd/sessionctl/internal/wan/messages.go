@@ -56,10 +56,10 @@ var delivery = Scenario{
 var commands = Scenario{
 	Name: "commands",
 	Rows: []Row{
-		{Name: "init", What: "init", Floor: 24, Wanted: 48},
-		{Name: "send_known", What: "send without a daemon, known contact", Floor: 22, Wanted: 33},
-		{Name: "send_new", What: "the same, new contact", Floor: 30, Wanted: 45},
-		{Name: "conv_list", What: "conv list without a daemon, nothing waiting", Floor: 20, Wanted: 30},
+		{Name: "init", What: "init", Floor: 24, Wanted: 70},
+		{Name: "send_known", What: "send without a daemon, known contact", Floor: 14, Wanted: 30},
+		{Name: "send_new", What: "the same, new contact", Floor: 22, Wanted: 36},
+		{Name: "conv_list", What: "conv list without a daemon, nothing waiting", Floor: 12, Wanted: 23},
 	},
 	Play: func(ctx context.Context, w *World) error {
 		return eachPair(morePairs, func(first, second string) error {

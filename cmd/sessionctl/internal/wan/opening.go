@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/starling-swarm/starling/cmd/internal/app/service"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/retry"
@@ -43,16 +44,6 @@ var opening = Scenario{
 
 // openTwice records the rows of opening for a user who has not heard from a contact for a day.
 func (w *World) openTwice(ctx context.Context, contact, u *User) error {
-	// The app is used daily, so its directory and day keys are current.
-	if err := u.Start(ctx); err != nil {
-		return err
-	}
-	err := u.Client.SyncToHeads(ctx)
-	retry.Sleep(ctx, pause)
-	u.Stop()
-	if err != nil {
-		return err
-	}
 	for _, row := range []string{"open_first", "open"} {
 		if err := w.openOnMessage(ctx, contact, u, row); err != nil {
 			return err
@@ -87,6 +78,13 @@ func (w *World) openOnMessage(ctx context.Context, from, u *User, row string) er
 
 // openAndType records the time from Send until the text is stored. Its user types as soon as the app is online.
 func (w *World) openAndType(ctx context.Context, u, to *User) error {
+	// A typing indicator would itself prepare everything that the text needs.
+	if _, err := u.Command(ctx, func(s *service.Service) error {
+		_, err := s.SetSetting(ctx, sessionapi.SettingRequest{Name: "typing", Value: "off"})
+		return err
+	}); err != nil {
+		return err
+	}
 	if err := u.Start(ctx); err != nil {
 		return err
 	}

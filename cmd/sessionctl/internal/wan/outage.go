@@ -14,8 +14,8 @@ import (
 var outage = Scenario{
 	Name: "outage",
 	Rows: []Row{
-		{Name: "outage", What: "receiving again after a 60 s outage", Floor: 20, Wanted: 75},
-		{Name: "moved", What: "receiving again after the client's address changed", Floor: 20, Wanted: 75},
+		{Name: "outage", What: "receiving again after a 60 s outage", Floor: 12, Wanted: 75},
+		{Name: "moved", What: "receiving again after the client's address changed", Floor: 12, Wanted: 75},
 		{Name: "guard_kept", What: "clients that keep their guard through both", Quantile: 0.01, Unit: "%",
 			Wanted: 100, AtLeast: true},
 	},

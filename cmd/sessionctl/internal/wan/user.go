@@ -38,7 +38,8 @@ func (w *World) Profile(name string) *User {
 	host := w.Net.Host(name)
 	u := &User{Name: name, Config: client.Config{
 		Dir: filepath.Join(w.Dir, name), Cluster: w.Cluster.ClusterFile(), Label: name, Patience: timeout,
-		Dial: func(ctx context.Context, addr string) (net.Conn, error) { return host.DialContext(ctx, "tcp", addr) },
+		Clock: w.now,
+		Dial:  func(ctx context.Context, addr string) (net.Conn, error) { return host.DialContext(ctx, "tcp", addr) },
 		DialUDP: func(ctx context.Context, addr string) (net.Conn, error) {
 			return host.DialContext(ctx, "udp", addr)
 		},

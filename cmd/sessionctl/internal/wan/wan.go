@@ -2,8 +2,8 @@
 // on an in-memory network, and performs operations through package service, as commands and daemons do.
 //
 // Times are counted in one-way link delays. A request on an open circuit takes 8, a write 2 more for the
-// majority, and a push 4. A new circuit takes 8, and TCP and TLS to the guard 4. A row's floor is the sum of
-// the steps that cannot overlap.
+// majority, and a push 4. A new circuit takes 8, unless the request travels with it, and TCP and TLS to the guard 4.
+// A row's floor is the sum of the steps that cannot overlap. Streams have TCP's slow start, which the floors leave out.
 //
 // "sessionctl bench wan" runs the scenarios on the real clock, so its figures include processor time. The
 // package's test runs them in fake time, and fails if a figure misses its target.
@@ -21,6 +21,7 @@ import (
 // Scenarios lists the scenarios in the order of the table.
 var Scenarios = []Scenario{
 	delivery,
+	opening,
 	commands,
 	backlog,
 	linking,
@@ -31,6 +32,7 @@ var Scenarios = []Scenario{
 	vanishing,
 	lines,
 	idling,
+	active,
 }
 
 // A Scenario measures some rows on a cluster of its own.

@@ -21,16 +21,18 @@ var (
 	debug    = flag.Bool("debug", false, "print the logs of nodes and clients")
 )
 
-// limits replaces the target of the rows for which that is below what the protocol needs; see
-// docs/reference/benchmarks.md. A write takes 12 if its circuit ends at a follower.
-var limits = map[string]float64{
-	"send_known": 4 + 8 + 12 + 12, // connection, circuit, fencing token, message
-	// two circuits, a read, and four writes: genesis, commit of the invitation, its message, join
-	"group": 2*8 + 8 + 4*12,
+// onTCP has the figures of real processes on Linux's TCP, from docs/reference/benchmarks.md. They depend on slow start, and
+// the network in memory must agree with them, so that it cannot hide a loss of speed by being kinder.
+var onTCP = map[string]float64{
+	"init": 68, "send_known": 28, "link": 100, "group": 72, "photo_up": 68, "photo_down": 38, "file_up": 87, "file_down": 47,
 }
 
-// groupCommit is how many delays concurrent writes can add to a row by waiting to share an entry.
-const groupCommit = 3
+const (
+	agreement = 0.2
+	// pathSpread is the share by which such a row may exceed its target. Its median is of a few random paths, which differ in
+	// how many links they share and whether they end at leaders.
+	pathSpread = 0.15
+)
 
 // With -v, this prints the table in fake time.
 func TestScenariosMeetTheirTargets(t *testing.T) {
@@ -68,8 +70,11 @@ func meetTargets(t *testing.T, all []Scenario) {
 				}
 				for _, r := range rows {
 					t.Logf("%s: %g %s (%g to %g)", r.Name, r.Measured, r.Unit, r.Least, r.Most)
-					if limit, ok := limits[r.Name]; ok {
-						r.Wanted, r.Met = limit, r.Measured <= limit+groupCommit
+					if tcp, ok := onTCP[r.Name]; ok && cfg.Mbit == 0 && cfg.Loss == 0 {
+						if r.Measured < tcp*(1-agreement) {
+							t.Errorf("%s: got %g %s, but %g on real TCP", r.What, r.Measured, r.Unit, tcp)
+						}
+						r.Met = r.Measured <= r.Wanted*(1+pathSpread)
 					}
 					if !r.Met {
 						t.Errorf("%s: got %g %s, want %g", r.What, r.Measured, r.Unit, r.Wanted)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/lab/memnet"
@@ -16,6 +17,9 @@ import (
 
 // nodes is the size of the cluster.
 const nodes = 5
+
+// pause is long enough for TCP to shrink the windows of idle connections to their first size.
+const pause = 3 * time.Second
 
 // Config describes the network.
 type Config struct {
@@ -39,6 +43,8 @@ type World struct {
 	Net     *memnet.Network
 	Cluster *node.Embedded
 
+	skipped atomic.Int64 // see Skip
+
 	mu      sync.Mutex
 	samples map[string][]float64
 	users   []*User
@@ -50,6 +56,7 @@ func newWorld(ctx context.Context, cfg Config) (w *World, err error) {
 	}
 	w = &World{Config: cfg, Net: memnet.New(cfg.Seed), samples: map[string][]float64{}}
 	w.Net.Shape(memnet.Quality{Delay: cfg.Delay})
+	w.Net.UseSlowStart()
 	cluster := node.EmbeddedConfig{Name: "wan", Dir: filepath.Join(cfg.Dir, "cluster"), NoOps: true,
 		Logger: cfg.Logger}
 	for i := range nodes {
@@ -75,6 +82,25 @@ func NodeHost(i int) string { return "node-" + strconv.Itoa(i) }
 func (w *World) Line() memnet.Quality {
 	return memnet.Quality{Delay: w.Delay, Rate: int(w.Mbit * memnet.Mbit), Loss: w.Loss}
 }
+
+// Skip advances the clocks of all nodes and clients by d. It restarts the nodes, which distrust a jump while they run.
+func (w *World) Skip(ctx context.Context, d time.Duration) error {
+	for i := range nodes {
+		if err := w.Cluster.Stop(i); err != nil {
+			return err
+		}
+	}
+	ahead := time.Duration(w.skipped.Add(int64(d)))
+	for i := range nodes {
+		w.Cluster.SetClock(i, ahead)
+		if err := w.Cluster.Start(i); err != nil {
+			return err
+		}
+	}
+	return w.Cluster.WaitReady(ctx)
+}
+
+func (w *World) now() time.Time { return time.Now().Add(time.Duration(w.skipped.Load())) }
 
 // Record adds a sample to a row.
 func (w *World) Record(row string, value float64) {
