@@ -112,7 +112,7 @@ func TestClientAtALimitGivesUpIdleCircuits(t *testing.T) {
 			c.change(guard, func(g *testNode) { g.defers = nil })
 			timed(t, n, purposeSend, to)
 			timed(t, n, PurposeInbox, n.cfg.Mailbox)
-			time.Sleep(time.Minute)
+			time.Sleep(idleLife / 2)
 			if got := len(n.Status().Circuits); got != 2*want+1 {
 				t.Errorf("%v: got %d circuits later, want %d", refusal, got, 2*want+1)
 			}

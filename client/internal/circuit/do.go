@@ -36,6 +36,9 @@ const (
 // with an unknown outcome, or one that the swarm could not serve, is retried on another circuit until ctx
 // ends; the error is then Unavailable and wraps the last attempt's. Results of operations, including their
 // errors, are in the response.
+//
+// An attempt that was given up can still be executed after Do has returned, for as long as its signature is valid. That includes
+// one that was sent with a circuit which failed or lost to a hedge.
 func (n *Network) Do(ctx context.Context, purpose string, mailbox ident.MailboxID, request []byte,
 	sign SignFunc) (*envelope.Response, ident.Path, error) {
 	for wait := retryMin; ; wait = retry.Double(wait, retryMin, retryMax) {

@@ -37,6 +37,7 @@ type opening struct {
 	storage ident.NodeID
 	stream  cellstream.Stream
 	circ    *onion.Circuit
+	began   time.Time
 
 	mu      cellstream.Lock // held while sending
 	room    int             // cells that may still be sent
@@ -67,7 +68,8 @@ func (n *Network) mayOpenEarly(k key) bool {
 
 // beginOpening lets the callers that wait for k's circuit send early cells, until end is called.
 func (n *Network) beginOpening(k key, p *plan, stream cellstream.Stream, circ *onion.Circuit) (end func()) {
-	o := &opening{storage: p.path.Storage, stream: stream, circ: circ, room: onion.MaxEarly, mu: cellstream.NewLock()}
+	o := &opening{storage: p.path.Storage, stream: stream, circ: circ, began: time.Now(),
+		room: onion.MaxEarly, mu: cellstream.NewLock()}
 	p.opening = o
 	n.mu.Lock()
 	s := n.slotLocked(k)
@@ -83,6 +85,32 @@ func (n *Network) beginOpening(k key, p *plan, stream cellstream.Stream, circ *o
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		o.room, o.circ = 0, nil
+	}
+}
+
+// awaitOrphan waits for a slot's opening whose builder has given up, until it would be hedged. It may carry the request of the
+// caller, which a new circuit would repeat.
+func (n *Network) awaitOrphan(ctx context.Context, s *slot) {
+	n.mu.Lock()
+	o := s.opening
+	n.mu.Unlock()
+	if o == nil {
+		return
+	}
+	ctx, cancel := context.WithDeadline(ctx, o.began.Add(n.hedgeAfter()))
+	defer cancel()
+	for ctx.Err() == nil {
+		kept := n.planned.Watch()
+		n.mu.Lock()
+		ready := s.current() != nil
+		n.mu.Unlock()
+		if ready {
+			return
+		}
+		select {
+		case <-kept:
+		case <-ctx.Done():
+		}
 	}
 }
 

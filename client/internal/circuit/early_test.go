@@ -23,6 +23,8 @@ const earlyDelay = 20 * time.Millisecond
 type earlyWorld struct {
 	*testCluster
 	n    *Network
+	dir  string
+	stop func()
 	next byte
 }
 
@@ -31,15 +33,13 @@ func newEarlyWorld(t *testing.T, old int) *earlyWorld {
 	memory.Shape(memnet.Quality{Delay: earlyDelay})
 	w := &earlyWorld{testCluster: startClusterOn(t, memory, 5, []int{0, 1, 2})}
 	w.publish(func(d *directory.Directory) {
-		for i := range d.Nodes {
-			protocol := directory.EarlyProtocol
-			if i < old {
-				protocol--
-			}
-			d.Nodes[i].Announce(protocol)
+		for i := range old {
+			d.Nodes[i].Rebuilt = nil
+			d.Nodes[i].Announce(directory.EarlyProtocol - 1)
 		}
 	})
-	w.n, _ = w.connect(t.TempDir(), w.mailboxIn(0, 0), nil)
+	w.dir = t.TempDir()
+	w.n, w.stop = w.connect(w.dir, w.mailboxIn(0, 0), nil)
 	for range 30 { // connects the nodes to each other
 		w.store(w.fresh(), "warm")
 	}
@@ -135,21 +135,43 @@ func TestRequestsBeyondTheEarlyCellsWaitForTheCircuit(t *testing.T) {
 	})
 }
 
-func TestEarlyRequestWithAWrongTimeIsRepeated(t *testing.T) {
+func TestEarlyCellsWithAWrongTimeAreRepeated(t *testing.T) {
 	testenv.Bubble(t, func(t *testing.T) {
 		w := newEarlyWorld(t, 0)
-		refused := false
-		w.boxes.mu.Lock()
-		w.boxes.answer = func(ident.NodeID, *envelope.Request) *envelope.Response {
-			if refused {
-				return nil
-			}
-			refused = true
-			return &envelope.Response{Results: []envelope.Result{{Err: fault.New(fault.Unauthenticated, "", "time")}}}
+		restart := func() {
+			w.stop()
+			w.n, w.stop = w.connect(w.dir, w.mailboxIn(0, 0), func(c *Config) {
+				c.Clock = func() time.Time { return time.Now().Add(2 * time.Minute) }
+			})
 		}
-		w.boxes.mu.Unlock()
-		if got := w.store(w.fresh(), "a"); got != 16 {
-			t.Errorf("took %d delays, want two round trips", got)
+		restart()
+		box := w.fresh()
+		w.served()
+		w.store(box, "a")
+		if got := w.served(); got != 2 {
+			t.Errorf("the nodes got the request %d times, want with the wrong and the right time", got)
+		}
+		restart()
+		sub := envelope.Subscribe{Mailbox: box, Namespaces: []envelope.Namespace{envelope.Inbox}}
+		err := w.n.SubscribeEarly(within(t), box, sub.Encode, unsigned, func(ident.NodeID) {},
+			func(envelope.Envelope) error { return errHush })
+		if !errors.Is(err, errHush) {
+			t.Errorf("subscribe: got %v, want a push", err)
+		}
+	})
+}
+
+func TestEarlyRequestOutlastsTheCallerThatBuiltItsCircuit(t *testing.T) {
+	testenv.Bubble(t, func(t *testing.T) {
+		w := newEarlyWorld(t, 0)
+		box := w.fresh()
+		w.served()
+		ctx, cancel := context.WithTimeout(t.Context(), 2*earlyDelay)
+		defer cancel()
+		go w.n.Prepare(ctx, purposeSend, box)
+		time.Sleep(earlyDelay)
+		if took, served := w.store(box, "a"), w.served(); took != 8 || served != 1 {
+			t.Errorf("took %d delays and was executed %d times, want 8 and once", took, served)
 		}
 	})
 }

@@ -289,6 +289,7 @@ func (c *testCluster) publish(change func(*directory.Directory)) {
 			State: directory.Alive, Incarnation: 1, Weight: 100, PeerAddr: n.peer,
 			ClientAddrs: []string{n.client}, OnionKeys: n.router.OnionKeys(),
 		})
+		d.Nodes[len(d.Nodes)-1].Announce(directory.CurrentProtocol)
 	}
 	if change != nil {
 		change(&d)

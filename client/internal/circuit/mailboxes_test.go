@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -77,6 +78,9 @@ func (s storage) Do(ctx context.Context, tag [32]byte, signed []byte) []byte {
 	if r.Authority != [32]byte{} && !sg.Verify(envelope.LabelRequest, r.Authority, s.node, tag) {
 		return refusal(fault.New(fault.Unauthenticated, "", "signature"))
 	}
+	if time.Since(sg.TimeMS.Time()).Abs() > time.Minute {
+		return refusal(fault.New(fault.Unauthenticated, "", "time"))
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.answer != nil {
@@ -131,6 +135,9 @@ func (s storage) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
 	}
 	if sub.Authority != [32]byte{} && !sg.Verify(envelope.LabelSubscribe, sub.Authority, s.node, tag) {
 		return fault.New(fault.Denied, "", "signature")
+	}
+	if time.Since(sg.TimeMS.Time()).Abs() > time.Minute {
+		return fault.New(fault.Unauthenticated, "", "time")
 	}
 	s.mu.Lock()
 	s.subs++

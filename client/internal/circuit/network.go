@@ -129,7 +129,7 @@ type Network struct {
 
 	downloaded atomic.Pointer[time.Time] // when part of a slow directory last arrived
 
-	planned notify.Broadcast // the path of a circuit was chosen, or it takes early cells
+	planned notify.Broadcast // the path of a circuit was chosen, it takes early cells, or keepLate has kept it
 
 	createLimit atomic.Int64 // see patience; a time.Duration
 	built       atomic.Int64 // how long the newest circuit took to build, a time.Duration; 0: there was none

@@ -130,6 +130,7 @@ func (n *Network) fill(ctx context.Context, k key, s *slot) (*openCircuit, error
 	case <-ctx.Done():
 		return nil, fault.Wrap(fault.Unavailable, "build circuit", ctx.Err())
 	}
+	n.awaitOrphan(ctx, s)
 	n.mu.Lock()
 	c := s.current()
 	s.heading = ident.NodeID{}
@@ -178,6 +179,7 @@ func (n *Network) keepLate(k key, c *openCircuit) bool {
 	old := s.c
 	s.c, s.failed, s.deferral = c, false, deferral{}
 	n.mu.Unlock()
+	n.planned.Fire()
 	if old != nil {
 		old.retire()
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/crypto/cryptobyte"
 
@@ -35,6 +36,7 @@ type fence struct {
 	state   atomic.Uint32 // fenceOpen, fenceHeld or fenceChallenged
 	turn    chan struct{} // held while the token is renewed
 	woken   chan struct{}
+	wanted  chan struct{}    // see RenewFenceSoon
 	moved   notify.Broadcast // fires when this copy loses the device or takes it over
 
 	mu       sync.Mutex
@@ -68,7 +70,7 @@ const (
 )
 
 func newFence() fence {
-	return fence{turn: make(chan struct{}, 1), woken: make(chan struct{}, 1)}
+	return fence{turn: make(chan struct{}, 1), woken: make(chan struct{}, 1), wanted: make(chan struct{}, 1)}
 }
 
 // EnableFencing makes all later stores wait until no other copy of the profile can be in use.
@@ -137,25 +139,32 @@ func (c *Core) NoteActive() { c.fence.moved.Fire() }
 // InvalidateFence makes the next store renew the token, because this process may have missed a fence notice.
 func (c *Core) InvalidateFence() { c.fence.state.Store(fenceOpen) }
 
+// prepareTimeout bounds the renewal of RenewFenceSoon, which a store would have to wait for.
+const prepareTimeout = 10 * time.Second
+
 // RenewFenceSoon renews the token in the background if the next store would have to.
 func (c *Core) RenewFenceSoon() {
 	if !c.Exclusive() {
-		notify.Wake(c.fence.woken)
+		notify.Wake(c.fence.wanted)
 	}
 }
 
 // RunFencing renews the token after RenewFenceSoon and whenever a copy of the profile replaces it, until ctx ends.
 func (c *Core) RunFencing(ctx context.Context) error {
 	for {
+		attempt, stop := ctx, func() {}
 		select {
 		case <-c.fence.woken:
+		case <-c.fence.wanted: // nothing may be sent after all, so it does not retry for as long as an outage lasts
+			attempt, stop = context.WithTimeout(ctx, prepareTimeout)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		err := c.WaitOnline(ctx)
+		err := c.WaitOnline(attempt)
 		if err == nil {
-			err = c.EnsureExclusive(ctx)
+			err = c.EnsureExclusive(attempt)
 		}
+		stop()
 		if err != nil { // the next store retries
 			c.Log.Debug("place not taken", "error", err)
 		}

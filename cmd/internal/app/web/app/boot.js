@@ -5,7 +5,9 @@ import {t} from '../static/language.js';
 import {on, request, tab} from '../static/socket.js';
 import {connectPage} from './bridge.js';
 import {actions, ask, gate, scriptURL, show} from './gate.js';
-import {deviceName, firstSocketKey, hadAccount, markAccount, mustInstall, protectStorage, suggestInstalling} from './install.js';
+import {
+  deviceName, firstSocketKey, hadAccount, markAccount, mustInstall, protectStorage, suggestInstalling,
+} from './install.js';
 import {readLastList, showLastList} from './last-list.js';
 import {forgetLink, homeLink, isInvitation, leadsToCluster, offerToCopy, pendingLink, takeLink} from './links.js';
 import './notify.js';

@@ -1,4 +1,4 @@
-// Opens the client's WebSockets. The one to its guard is opened while the program compiles, which saves three round trips.
+// Opens the client's WebSockets. The one to its guard is opened while the program compiles, to save three round trips.
 
 /** @typedef {{socket: WebSocket, dialMs: number}} Dialed dialMs is 0 until the socket is open. */
 
