@@ -136,7 +136,8 @@ type Client struct {
 	surveys   sync.Map         // the newest survey by the token of an own invitation
 
 	ran     atomic.Bool
-	invited bool // Create has used an invitation
+	running chan struct{} // closed once Run has scheduled the check for a restore, which a sync waits for
+	invited bool          // Create has used an invitation
 }
 
 // Open opens a profile. Errors: NotFound if there is none, an error for which IsBusy is true if another
@@ -205,7 +206,7 @@ func makeClient(cfg Config, p *profile.Profile, id ident.AccountID, keys *core.K
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{profile: p, core: k, route: route}
+	c := &Client{profile: p, core: k, route: route, running: make(chan struct{})}
 	c.upkeep.init()
 	c.people = people.New(k)
 	c.convs = conv.New(k, c.people)

@@ -37,6 +37,7 @@ func (c *Client) Run(ctx context.Context) error {
 	c.core.ScheduleRestoreCheck()
 	c.core.EnableFencing()
 	c.calls.Resume()
+	close(c.running)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		select {

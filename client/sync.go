@@ -59,7 +59,14 @@ func (c *Client) syncWith(ctx context.Context, catchUp func(context.Context, gro
 	defer stop()
 	// The read of the head travels with the circuit, while only the subscription tells that the cluster is unreachable.
 	synced := make(chan error, 1)
-	beside.Go(func() { synced <- c.in.Sync(ctx) })
+	beside.Go(func() {
+		select {
+		case <-c.running:
+			synced <- c.in.Sync(ctx)
+		case <-ctx.Done():
+			synced <- ctx.Err()
+		}
+	})
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
 	}
