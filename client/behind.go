@@ -21,6 +21,11 @@ func (c *Client) handleContest(tx *store.Tx, fx *core.Effects, m *inbox.Mail) er
 	if err != nil || cert.Account != c.core.Me {
 		return c.devices.HandleContest(tx, fx, m)
 	}
+	if !m.Verified && m.From.Approved { // a branch counts only from a contact, whom a new device may not be able to verify yet
+		if err := c.in.HoldUnverified(tx, fx, m); err != nil {
+			return err
+		}
+	}
 	if !c.core.NoteMissed(tx, fx, cert, m.Sender, m.Verified && m.From.Approved) {
 		return tx.Err()
 	}

@@ -131,7 +131,7 @@ func (c *Inbox) applyBody(tx *store.Tx, fx *core.Effects, o *opened, body *bodyv
 	}
 	if !in.Verified {
 		c.people.SuspectLag(tx, fx, &m.From)
-		return c.holdUnverified(tx, fx, m)
+		return c.HoldUnverified(tx, fx, m)
 	}
 	capDates(body, o.env.StoredAt)
 	c.people.LearnProfile(tx, fx, &m.From, body.GetProfile())

@@ -15,8 +15,8 @@ import (
 // keptAtOnce bounds the envelopes that KeepHeld has in memory.
 const keptAtOnce = 64
 
-// holdUnverified stores mail from an unverified sender outside any conversation.
-func (c *Inbox) holdUnverified(tx *store.Tx, fx *core.Effects, m *Mail) error {
+// HoldUnverified stores mail from an unverified sender outside any conversation.
+func (c *Inbox) HoldUnverified(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	env := m.Envelope
 	if m.Sender == c.core.Me || c.convs.IsCleared(tx, &store.Message{Conversation: m.Sender.String(),
 		MailboxSeq: env.Seq, StoredAt: env.StoredAt}) {
