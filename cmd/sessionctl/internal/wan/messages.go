@@ -67,17 +67,28 @@ var commands = Scenario{
 			if err != nil {
 				return err
 			}
-			took, err := a.Command(ctx, sending(ctx, b))
-			if err != nil {
-				return err
+			// The first list may also have to confirm the mail of several earlier commands.
+			for range 2 {
+				if err := w.sendAndList(ctx, a, b); err != nil {
+					return err
+				}
 			}
-			w.RecordTime("send_known", took)
-			if _, err := b.Command(ctx, receiving(ctx, 1)); err != nil {
-				return err
-			}
-			took, err = b.Command(ctx, listing(ctx))
-			w.RecordTime("conv_list", took)
-			return err
+			return nil
 		})
 	},
+}
+
+// sendAndList records the rows send_known and conv_list.
+func (w *World) sendAndList(ctx context.Context, a, b *User) error {
+	took, err := a.Command(ctx, sending(ctx, b))
+	if err != nil {
+		return err
+	}
+	w.RecordTime("send_known", took)
+	if _, err := b.Command(ctx, receiving(ctx, 1)); err != nil {
+		return err
+	}
+	took, err = b.Command(ctx, listing(ctx))
+	w.RecordTime("conv_list", took)
+	return err
 }
