@@ -110,7 +110,7 @@ func (c *congestion) mark(now time.Time, held time.Duration) uint64 {
 }
 
 // echo applies the echo of a mark, which covers the earlier ones. It returns the time that both spent in queues, or false
-// if the mark is not awaited. held is how long TCP's slow start may have delayed the echo.
+// if the mark is not awaited. held is the peer's estimate of the echo's delay in TCP slow start.
 func (c *congestion) echo(number uint64, held time.Duration, now time.Time) (queued time.Duration, ok bool) {
 	i := slices.IndexFunc(c.marks, func(m mark) bool { return m.number == number })
 	if i < 0 {

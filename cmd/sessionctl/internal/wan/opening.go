@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// typingTime is how long a user types the first text after opening the app.
+// typingTime is the delay between the first keystroke and Send.
 const typingTime = 2 * time.Second
 
 var opening = Scenario{
@@ -34,7 +34,7 @@ var opening = Scenario{
 			return err
 		}
 		for _, pair := range all {
-			if err := w.openTwice(ctx, pair[0], pair[1]); err != nil {
+			if err := w.measureOpening(ctx, pair[0], pair[1]); err != nil {
 				return err
 			}
 		}
@@ -42,8 +42,8 @@ var opening = Scenario{
 	},
 }
 
-// openTwice records the rows of opening for a user who has not heard from a contact for a day.
-func (w *World) openTwice(ctx context.Context, contact, u *User) error {
+// measureOpening records the rows open_first, open and open_text. u must not have read contact's log for a day.
+func (w *World) measureOpening(ctx context.Context, contact, u *User) error {
 	for _, row := range []string{"open_first", "open"} {
 		if err := w.openOnMessage(ctx, contact, u, row); err != nil {
 			return err
