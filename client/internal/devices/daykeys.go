@@ -20,7 +20,7 @@ import (
 // A device that stays away for keep-days must have published a day record for each of them, because senders have no
 // other key to encrypt to. A new generation brings only the first account.FirstRecords.
 
-// publishPatience limits how long TryPublishDayKeys delays its caller without progress.
+// publishPatience limits how long TryPublishDayKeys delays its caller without progress, and how long a link delays the records.
 const publishPatience = 5 * time.Second
 
 // publishedUntil returns the last day of which this device knows that its generation has a record, or 0.
@@ -55,6 +55,22 @@ func (c *Manager) TryPublishDayKeys(ctx context.Context) {
 	defer stop()
 	if err := c.PublishDayKeys(ctx); err != nil {
 		c.core.Log.Debug("day records not published", "error", err)
+	}
+}
+
+// deferDayKeys makes PublishDayKeys wait until resume is called, or for publishPatience at most.
+func (c *Manager) deferDayKeys() (resume func()) {
+	select {
+	case c.publishing <- struct{}{}:
+	default:
+		return func() {} // they are being published already
+	}
+	release := func() { <-c.publishing }
+	limit := time.AfterFunc(publishPatience, release)
+	return func() {
+		if limit.Stop() {
+			release()
+		}
 	}
 }
 

@@ -153,6 +153,9 @@ func (c *Manager) Link(ctx context.Context, invite string) (id ident.DeviceID, e
 		_, ok := core.FindDevice(s, offer.Device)
 		return ok
 	}
+	// The new device waits for small requests, which would queue behind the generation's day records.
+	resume := c.deferDayKeys()
+	defer resume()
 	if err := c.Rotate(ctx, account.Rotation{Invite: []*account.Offer{offer}}, in); err != nil {
 		return id, err
 	}

@@ -202,11 +202,7 @@ func (c *Manager) finishJoin(ctx context.Context, admitting *account.Change) err
 		retry.Sleep(ctx, delay)
 		err = c.core.CatchUpOwn(ctx, 0)
 	}
-	beside.Go(func() {
-		if !c.histories.FindOffer(ctx) { // the other device stores it at about this time
-			c.histories.FindOffer(ctx)
-		}
-	})
+	beside.Go(func() { c.histories.Prefetch(ctx) })
 	return c.loadAccountState(ctx, nil, "")
 }
 

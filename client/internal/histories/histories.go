@@ -53,6 +53,7 @@ type Histories struct {
 	withhold   atomic.Bool      // do not send a history to newly linked devices automatically
 	filesLimit atomic.Int64     // bytes of files sent with a history
 	moved      notify.Broadcast // a transfer made progress
+	prefetched atomic.Pointer[prefetched]
 
 	summarized  notify.Broadcast // another device's summary arrived
 	reconciling chan struct{}    // held during Reconcile

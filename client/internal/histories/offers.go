@@ -1,14 +1,11 @@
 package histories
 
 import (
-	"context"
 	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync/history"
-	"github.com/starling-swarm/starling/internal/account"
-	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -31,28 +28,6 @@ func (c *Histories) ApplyOffer(tx *store.Tx, fx *core.Effects, body []byte, stor
 		c.core.Doubt(tx, fx)
 	}
 	return tx.Err()
-}
-
-// FindOffer looks for the offer of a history, for a device that has just joined and does not run yet. Run can then
-// fetch the history at once. The inbox delivers the offer in any case, so a failure only costs time.
-func (c *Histories) FindOffer(ctx context.Context) (found bool) {
-	after := envelope.Retrieve{Namespaces: []envelope.Namespace{envelope.Sync}}
-	c.core.Keys.Read(func(s *account.State) { after.After = s.FirstSeq() })
-	resp, _, err := c.core.OwnRequest(ctx, &envelope.Request{Ops: []envelope.Op{after}})
-	if err != nil {
-		return false
-	}
-	for _, e := range resp.Results[0].Envelopes {
-		var kind account.CopyKind
-		var body []byte
-		c.core.Keys.Read(func(s *account.State) { kind, body, err = s.OpenCopy(e.Body) })
-		if err == nil && kind == account.CopyHistory {
-			found = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-				return c.ApplyOffer(tx, fx, body, e.StoredAt)
-			}) == nil
-		}
-	}
-	return found
 }
 
 // toReceive adds a job for each incoming history that is not done.

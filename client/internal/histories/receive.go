@@ -62,8 +62,8 @@ func (r *receiving) run(ctx context.Context, w *worker) error {
 		r.started = true
 		r.yieldQueue()
 	}
-	var err error
-	if !r.ended {
+	err := r.applyPrefetched(ctx)
+	if err == nil && !r.ended {
 		err = r.follow(ctx)
 	}
 	if !errors.Is(err, errHistoryWhole) && !errors.As(err, new(*core.StoreError)) && ctx.Err() == nil {

@@ -199,19 +199,24 @@ func (s *Service) AwaitHistory(ctx context.Context) {
 }
 
 func historyOffered(ctx context.Context, c *client.Client, events *client.Subscription) bool {
+	offered := func() bool {
+		all, err := c.Histories(context.WithoutCancel(ctx))
+		return err == nil && len(all) > 0
+	}
+	if offered() {
+		return true
+	}
 	if err := c.WaitOnline(ctx); err != nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
 	defer cancel()
-	for {
-		if all, err := c.Histories(context.WithoutCancel(ctx)); err == nil && len(all) > 0 {
-			return true
-		}
+	for !offered() {
 		if _, err := events.Next(ctx); err != nil {
 			return false
 		}
 	}
+	return true
 }
 
 // historyDeadline ends ctx after the caller's timeout, or by default after historyTimeout without progress.
