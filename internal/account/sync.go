@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/crypto/cryptobyte"
 
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -236,6 +237,17 @@ func (s *State) VaultGen() ident.Generation {
 		return 0
 	}
 	return s.vault[0].gen
+}
+
+// VaultCert returns the sequence number of the certificate that brought the newest data key, or of the first known one
+// after it. No removed device has written to the mailbox since.
+func (s *State) VaultCert() envelope.Seq {
+	for _, l := range s.log {
+		if l.Cert.G >= s.VaultGen() {
+			return l.Seq
+		}
+	}
+	return s.LastCert()
 }
 
 // SealDocument seals a delta, snapshot part or manifest under the newest data key. Errors: Denied (this

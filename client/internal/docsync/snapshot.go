@@ -61,7 +61,10 @@ func (c *Syncer) WriteSnapshot(ctx context.Context) error {
 	return nil // the other snapshot is equivalent, or the next round decides again
 }
 
-var errOvertaken = fault.New(fault.Unavailable, "write snapshot", "another device wrote one meanwhile")
+var (
+	errOvertaken = fault.New(fault.Unavailable, "write snapshot", "another device wrote one meanwhile")
+	errRekeyed   = fault.New(fault.Unavailable, "write snapshot", "the data key changed meanwhile: try again")
+)
 
 // StoreAgain is WriteSnapshot after a restore of the cluster. Another device's snapshot is no substitute then, because only
 // this one may have some entries.
@@ -78,8 +81,9 @@ func (c *Syncer) StoreAgain(ctx context.Context) (err error) {
 }
 
 func (c *Syncer) writeSnapshot(ctx context.Context) error {
-	var vaultGen ident.Generation // no part is under an older key, even if the key changes meanwhile
-	c.core.Keys.Read(func(s *account.State) { vaultGen = s.VaultGen() })
+	var vaultGen ident.Generation
+	var keyedAt envelope.Seq
+	c.core.Keys.Read(func(s *account.State) { vaultGen, keyedAt = s.VaultGen(), s.VaultCert() })
 	// A snapshot covers only confirmed deltas, and the next one may not be due for a long time.
 	if err := core.RetryAsking(ctx, c.in.Confirm); err != nil {
 		return err
@@ -100,7 +104,7 @@ func (c *Syncer) writeSnapshot(ctx context.Context) error {
 	if was != nil {
 		head = was.Seq
 	}
-	if err := c.sweepVault(ctx, old); err != nil {
+	if err := c.sweepVault(ctx, old, keyedAt); err != nil {
 		return err
 	}
 	var parts [][]byte
@@ -125,7 +129,7 @@ func (c *Syncer) writeSnapshot(ctx context.Context) error {
 		hash, err := c.stagePart(ctx, devicesync.PartKey(m.ID, i), part)
 		if errors.Is(err, fault.Limited) && c.sweepDue() {
 			// A removed device has filled the vault with its snapshot.
-			if err = c.sweepVault(ctx, m); err == nil {
+			if err = c.sweepVault(ctx, m, keyedAt); err == nil {
 				hash, err = c.stagePart(ctx, devicesync.PartKey(m.ID, i), part)
 			}
 		}
@@ -137,7 +141,13 @@ func (c *Syncer) writeSnapshot(ctx context.Context) error {
 	_, err = c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
 		var body []byte
 		var err error
-		c.core.Keys.Read(func(s *account.State) { body, err = s.SealDocument(rand.Reader, m.Encode()) })
+		c.core.Keys.Read(func(s *account.State) {
+			if s.VaultGen() != vaultGen { // the device that changed it may have swept the parts
+				err = errRekeyed
+				return
+			}
+			body, err = s.SealDocument(rand.Reader, m.Encode())
+		})
 		ops := []envelope.Op{envelope.Store{Namespace: envelope.Vault, Key: devicesync.ManifestKey(),
 			IfHead: &head, Body: body}}
 		return &envelope.Request{Ops: append(ops, deletes(deltas, old)...)}, err

@@ -42,7 +42,9 @@ func (c *Syncer) lacksShared() bool {
 }
 
 // sweepVault makes room for a snapshot. It keeps the previous snapshot, the wrapped data keys and the backup record.
-func (c *Syncer) sweepVault(ctx context.Context, old *devicesync.Manifest) error {
+// It also keeps everything after keyedAt, the certificate of the data key, because another device may be about to store a
+// manifest that names those parts.
+func (c *Syncer) sweepVault(ctx context.Context, old *devicesync.Manifest, keyedAt envelope.Seq) error {
 	if !c.sweepDue() {
 		return nil
 	}
@@ -52,16 +54,12 @@ func (c *Syncer) sweepVault(ctx context.Context, old *devicesync.Manifest) error
 			parts[p] = true
 		}
 	}
-	g, last := c.newest()
+	g, _ := c.newest()
 	return c.Sweep(ctx, func(e *envelope.Envelope) bool {
-		if e.Key == devicesync.ManifestKey() || e.Key == account.BackupKey() || parts[c.hashOf(e)] {
+		if e.Seq > keyedAt || e.Key == devicesync.ManifestKey() || e.Key == account.BackupKey() || parts[c.hashOf(e)] {
 			return true
 		}
-		if len(e.Body) >= wrapSize {
-			return false
-		}
-		afterLastCert := e.Seq > last
-		return afterLastCert || generationOf(e.Key, account.WrapKey, 1, g)
+		return len(e.Body) < wrapSize && generationOf(e.Key, account.WrapKey, 1, g)
 	}, envelope.Vault)
 }
 
