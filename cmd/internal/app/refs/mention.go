@@ -16,6 +16,7 @@ import (
 type mention struct {
 	from, to int
 	who      []ident.AccountID
+	chosen   bool // the user has picked all of who from a list
 }
 
 // maxMentionSigns bounds the work for a text that consists of @ signs.
@@ -23,7 +24,8 @@ const maxMentionSigns = 1000
 
 // findMentions finds the mentions in a text. After an @ it takes the longest whole name, or else a first
 // name, ignoring case. Nicknames take precedence. An @ inside a word, as in a mail address, is not a mention.
-func findMentions(text string, people []Named) (out []mention) {
+// The own names of chosen, a part of people, take precedence over all others.
+func findMentions(text string, people, chosen []Named) (out []mention) {
 	signs, done := 0, 0
 	for i, r := range text {
 		if i < done || r != '@' && r != '＠' {
@@ -36,7 +38,11 @@ func findMentions(text string, people []Named) (out []mention) {
 		if signs++; signs > maxMentionSigns {
 			break
 		}
-		if m := mentionAt(i, text, people); len(m.who) > 0 {
+		m := mention{from: i, chosen: true}.longest(text, chosen, (*Named).OwnName)
+		if len(m.who) == 0 {
+			m = mentionAt(i, text, people)
+		}
+		if len(m.who) > 0 {
 			out, done = append(out, m), m.to
 		}
 	}
@@ -112,38 +118,68 @@ func cutFold(s, prefix string) (rest string, ok bool) {
 	return s[n:], true
 }
 
-// Mentioned returns the accounts that a text mentions, each once, and the ambiguous mentions.
-func Mentioned(text string, people []Named) (who []ident.AccountID, unclear []string) {
-	seen := map[ident.AccountID]bool{}
-	for _, m := range findMentions(text, people) {
-		switch {
-		case len(m.who) > 1:
-			unclear = append(unclear, text[m.from:m.to])
-		case !seen[m.who[0]] && len(who) < client.MaxMentions:
-			seen[m.who[0]] = true
-			who = append(who, m.who[0])
+// OwnName returns the name by which others know the account, which is never the user's nickname for it.
+func (p *Named) OwnName() string {
+	if p.Name == "" {
+		return ShortAccount(p.ID)
+	}
+	return plain.Line(p.Name)
+}
+
+// Mentions is a text for others to read, and the accounts that it mentions.
+type Mentions struct {
+	Text    string            // with own names in the place of the user's nicknames
+	Who     []ident.AccountID // each once
+	Unclear []string          // the mentions that match several people
+}
+
+// ResolveMentions finds the people whom a text mentions. chosen lists those that the user has picked from a list, which
+// tells namesakes apart. They count only if the text has their names.
+func ResolveMentions(text string, people []Named, chosen []ident.AccountID) (out Mentions) {
+	picked := slices.DeleteFunc(slices.Clone(people), func(p Named) bool { return !slices.Contains(chosen, p.ID) })
+	var public strings.Builder
+	copied := 0
+	for _, m := range findMentions(text, people, picked) {
+		if len(m.who) > 1 && !m.chosen {
+			out.Unclear = append(out.Unclear, text[m.from:m.to])
+			continue
+		}
+		for _, id := range m.who {
+			if !slices.Contains(out.Who, id) && len(out.Who) < client.MaxMentions {
+				out.Who = append(out.Who, id)
+			}
+		}
+		p := people[slices.IndexFunc(people, func(p Named) bool { return p.ID == m.who[0] })]
+		if !m.chosen && m.isNickname(text, p) {
+			public.WriteString(text[copied:m.from] + "@" + p.OwnName())
+			copied = m.to
 		}
 	}
-	return who, unclear
+	out.Text = public.String() + text[copied:]
+	return out
+}
+
+// isNickname reports whether others would not recognize p by the mention.
+func (m mention) isNickname(text string, p Named) bool {
+	p.Nick = ""
+	return mentionAt(m.from, text, []Named{p}).to < m.to
 }
 
 // Highlight applies paint to each mention.
 func Highlight(text string, people []Named, paint func(string) string) string {
 	var b strings.Builder
 	at := 0
-	for _, m := range findMentions(text, people) {
+	for _, m := range findMentions(text, people, nil) {
 		b.WriteString(text[at:m.from] + paint(text[m.from:m.to]))
 		at = m.to
 	}
 	return b.String() + text[at:]
 }
 
-// MentionSpans returns the start and the end of each unambiguous mention of one of people in text.
+// MentionSpans returns the start and the end of each mention of one of people in text.
 func MentionSpans(text string, people []Named) (spans [][2]int) {
-	for _, m := range findMentions(text, people) {
-		if len(m.who) == 1 {
-			spans = append(spans, [2]int{m.from, m.to})
-		}
+	for _, m := range findMentions(text, people, nil) {
+		spans = append(spans, [2]int{m.from, m.to})
 	}
 	return spans
 }

@@ -1,6 +1,7 @@
 package refs
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,7 +39,8 @@ func TestMentions(t *testing.T) {
 		{"at the end", "@", "", ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			ids, unclear := Mentioned(tc.text, crowd)
+			found := ResolveMentions(tc.text, crowd, nil)
+			ids, unclear := found.Who, found.Unclear
 			var who []string
 			for _, id := range ids {
 				who = append(who, crowd[id[1]-1].Name)
@@ -81,7 +83,8 @@ func TestNamesCannotStealMentions(t *testing.T) {
 			naming.Called{Name: "bob", Known: "mallory"}, 0, 1},
 	} {
 		bob.Called, mallory.Called = tt.bob, tt.mallory
-		who, unclear := Mentioned("@bob lunch?", []Named{mallory, bob})
+		found := ResolveMentions("@bob lunch?", []Named{mallory, bob}, nil)
+		who, unclear := found.Who, found.Unclear
 		if len(who) != tt.who || tt.who == 1 && who[0] != bob.ID || len(unclear) != tt.unclear {
 			t.Errorf("%s: got %v and unclear %q, want Bob, or nobody", tt.name, who, unclear)
 		}
@@ -91,5 +94,40 @@ func TestNamesCannotStealMentions(t *testing.T) {
 func TestWorkForManySignsIsBounded(t *testing.T) {
 	if got := len(MentionSpans(strings.Repeat("@Bob ", 2*maxMentionSigns), people("Bob"))); got != maxMentionSigns {
 		t.Errorf("got %d mentions, want %d", got, maxMentionSigns)
+	}
+}
+
+func TestMentionsKeepNicknamesPrivate(t *testing.T) {
+	person := func(n byte, nick, name string) Named {
+		return Named{ident.AccountID{5, n}, naming.Called{Nick: nick, Name: name, Known: name}}
+	}
+	club := []Named{person(1, "", "Maria"), person(2, "", "Maria"), person(3, "Grumpy Neighbor", "Karl Otto"),
+		person(4, "Bob", "Bob Miller"), person(5, "Landlord", ""), person(6, "Anna", "Zoe"), person(7, "", "Anna")}
+	for _, tt := range []struct {
+		text, want  string
+		chosen, who []byte
+	}{
+		{"@Maria hi", "@Maria hi", nil, nil},
+		{"@Maria hi", "@Maria hi", []byte{2}, []byte{2}},
+		{"@Maria and @Maria", "@Maria and @Maria", []byte{1, 2}, []byte{1, 2}},
+		{"nobody after all", "nobody after all", []byte{2}, nil},
+		{"@Karl Otto, hi", "@Karl Otto, hi", []byte{3}, []byte{3}},
+		{"@grumpy neighbor, @Grumpy!", "@Karl Otto, @Karl Otto!", nil, []byte{3}},
+		{"@Bob hi", "@Bob hi", nil, []byte{4}},
+		{"@Landlord hi", "@0505000000… hi", nil, []byte{5}},
+		{"@0505000000… hi", "@0505000000… hi", []byte{5}, []byte{5}},
+		{"@Anna hi", "@Zoe hi", nil, []byte{6}},
+		{"@Anna hi", "@Anna hi", []byte{7}, []byte{7}},
+	} {
+		ids := func(numbers []byte) (out []ident.AccountID) {
+			for _, n := range numbers {
+				out = append(out, ident.AccountID{5, n})
+			}
+			return out
+		}
+		got := ResolveMentions(tt.text, club, ids(tt.chosen))
+		if got.Text != tt.want || !slices.Equal(got.Who, ids(tt.who)) {
+			t.Errorf("%q with %v chosen: got %q for %v, want %q for %v", tt.text, tt.chosen, got.Text, got.Who, tt.want, tt.who)
+		}
 	}
 }

@@ -206,7 +206,7 @@ func (s *Service) PutFiles(ctx context.Context, r sessionapi.FilePutRequest) (re
 	ctx, cancel := s.sess.Deadline(ctx, fileTimeout)
 	defer cancel()
 	for _, f := range set.files {
-		sent, err := s.deliver(ctx, c, []recipient{{c.Account().ID, me}},
+		sent, err := s.deliver(ctx, c, []recipient{{id: c.Account().ID, name: me}},
 			client.Outgoing{Files: []client.File{f}, Keep: keep}, s.defaultWait())
 		results = append(results, sent...)
 		if err != nil {

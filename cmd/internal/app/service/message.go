@@ -191,7 +191,14 @@ func (s *Service) Unreact(ctx context.Context, r sessionapi.ReactRequest) (clien
 // Edit replaces the text of one of the account's messages.
 func (s *Service) Edit(ctx context.Context, r sessionapi.EditRequest) (client.Message, error) {
 	return s.changeMessage(ctx, "edit", r.Message, refs.Finder.OwnMessage,
-		func(h client.MessageHandle, ctx context.Context) (client.Message, error) { return h.Edit(ctx, r.Text) })
+		func(h client.MessageHandle, ctx context.Context) (client.Message, error) {
+			c := s.sess.Client
+			m, err := s.find(c).OwnMessage(ctx, r.Message)
+			if err != nil {
+				return m, err
+			}
+			return h.Edit(ctx, withoutNicknames(ctx, c, m, r.Text))
+		})
 }
 
 // Delete deletes a message from the account's devices, or for everyone.

@@ -36,6 +36,13 @@ func (s *Service) Forward(ctx context.Context, r sessionapi.ForwardRequest) ([]S
 		return nil, cli.Fail("forward", fault.New(fault.Invalid, "",
 			"message %s was deleted or is a group notice", m.ID.Short()).Because(reason.MessageGone))
 	}
+	if r.File < 0 || r.File > len(m.Attachments) {
+		return nil, cli.Fail("forward", fault.New(fault.NotFound, "", "message %s has no file %d", m.ID.Short(), r.File).
+			Because(reason.FileGone))
+	}
+	if r.File > 0 && len(m.Attachments) > 1 {
+		m = client.Message{SentAt: m.SentAt, ExpiresAt: m.ExpiresAt, Attachments: m.Attachments[r.File-1 : r.File]}
+	}
 	to, err := s.findRecipients(ctx, c, r.To)
 	if err != nil {
 		return nil, err
@@ -108,7 +115,7 @@ func (s *Service) Resend(ctx context.Context, r sessionapi.MessageRequest) ([]Se
 	s.sess.Start(ctx, c)
 	ctx, cancel := s.sendDeadline(ctx, len(m.Attachments))
 	defer cancel()
-	to := recipient{peer, refs.PeerLabel(ctx, c, peer)}
+	to := recipient{id: peer, name: refs.PeerLabel(ctx, c, peer)}
 	receipt, err := s.awaitSent(ctx, c, to, sent.ID, s.defaultWait())
 	if err == nil {
 		s.lingerLater(c)

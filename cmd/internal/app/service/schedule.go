@@ -17,7 +17,7 @@ import (
 func (s *Service) schedule(ctx context.Context, c *client.Client, to []recipient, out client.Outgoing,
 	at time.Time) (results []Sent, err error) {
 	for _, p := range to {
-		m, err := c.Schedule(ctx, p.id, s.withMentions(ctx, c, p.id, out), at)
+		m, err := c.Schedule(ctx, p.id, p.withMentions(out), at)
 		if err != nil {
 			return results, cli.Fail("send to "+p.name, err)
 		}

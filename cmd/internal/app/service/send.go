@@ -5,12 +5,10 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
-	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/cmd/internal/app/session"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/internal/app/view"
@@ -47,6 +45,8 @@ func (e *RecipientError) Unwrap() error { return e.Err }
 type recipient struct {
 	id   ident.Peer
 	name string
+
+	mentions *refs.Mentions // nil: the text is sent as it is, and mentions nobody
 }
 
 // Reply sends a message to the conversation of the message that it quotes.
@@ -114,6 +114,11 @@ func (s *Service) send(ctx context.Context, r sessionapi.SendRequest, poll *clie
 	}
 	if err := set.consent(ctx); err != nil {
 		return nil, err
+	}
+	for i := range to {
+		if to[i].mentions, err = s.resolveMentions(ctx, c, to[i].id, out.Text, r.Mention); err != nil {
+			return nil, err
+		}
 	}
 	out.Link = s.previewLink(ctx, r.Text)
 	if r.At != "" {
@@ -196,7 +201,7 @@ func (s *Service) findRecipients(ctx context.Context, c *client.Client, names []
 		if err != nil {
 			return nil, &RecipientError{i, err}
 		}
-		to[i] = recipient{id, refs.PeerLabel(ctx, c, id)}
+		to[i] = recipient{id: id, name: refs.PeerLabel(ctx, c, id)}
 	}
 	return to, nil
 }
@@ -207,26 +212,6 @@ func checkWait(peer ident.Peer, flag string, state client.State) error {
 		return cli.Usage("%s %s: group members send no receipts; want stored", flag, state)
 	}
 	return nil
-}
-
-// withMentions returns out with the group members that its text mentions.
-func (s *Service) withMentions(ctx context.Context, c *client.Client, to ident.Peer,
-	out client.Outgoing) client.Outgoing {
-	id, ok := to.(ident.GroupID)
-	if !ok || !strings.Contains(out.Text, "@") {
-		return out
-	}
-	g, err := c.Group(id).Get(ctx)
-	if err != nil {
-		return out // sending reports it
-	}
-	var ambiguous []string
-	out.Mentions, ambiguous = refs.Mentioned(out.Text, refs.PeopleOf(ctx, c, g))
-	for _, name := range ambiguous {
-		s.warn(reason.Of(reason.MentionAmbiguous, "name", name),
-			"%s matches several members, so it mentions nobody", render.Printable(name))
-	}
-	return out
 }
 
 // deliver queues out for all recipients before it waits for any of them.
@@ -276,7 +261,7 @@ func isContact(ctx context.Context, c *client.Client, peer ident.Peer) bool {
 // recipients share one upload.
 func (s *Service) queue(ctx context.Context, c *client.Client, to recipient,
 	out *client.Outgoing) (ident.MessageID, error) {
-	sent, err := c.Send(ctx, to.id, s.withMentions(ctx, c, to.id, *out))
+	sent, err := c.Send(ctx, to.id, to.withMentions(*out))
 	if try := s.membershipHints(to, err); try != nil {
 		return sent.ID, cli.Fail("send to "+to.name, err, try...)
 	}

@@ -9,6 +9,8 @@ type SendOptions struct {
 	Expire    string   `json:"expire" help:"off, or a timer such as 1h or 1h:read"`
 	Wait      string   `json:"wait" help:"queued (default), stored, delivered or read"`
 	Automatic bool     `json:"automatic" help:"mark it as a bot's reply, which bots do not answer"`
+	// Mention tells members of one name apart.
+	Mention []string `json:"-"`
 }
 
 // SendRequest sends or schedules a message.
@@ -38,6 +40,8 @@ type ForwardRequest struct {
 	Message  string   `json:"message" required:"true"`
 	To       []string `json:"peer" required:"true" help:"the recipients"`
 	Original bool     `json:"original" help:"keep the metadata of pictures, videos and sounds"`
+	// File is the number of the only file to send, from 1. The text is then left out, unless there is no other file.
+	File int `json:"-"`
 }
 
 // MessageRequest names a message.
