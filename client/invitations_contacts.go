@@ -95,7 +95,8 @@ func (c *Client) prepareGreetings(ctx context.Context, mail []*inbox.Claim) {
 
 func (c *Client) approveInvited(tx *store.Tx, fx *core.Effects, p *people.Person, token []byte) error {
 	metaInvited.For(hex.EncodeToString(token)).Add(tx, 1)
-	if _, err := c.people.Approve(tx, p, unixms.Of(fx.Now)); err != nil {
+	// The host of a club invites hundreds, and writes to few of them.
+	if _, err := c.people.ApproveUnlisted(tx, p, unixms.Of(fx.Now)); err != nil {
 		return err
 	}
 	if err := c.sendAccepted(tx, p, unixms.Of(fx.Now)); err != nil {

@@ -139,8 +139,20 @@ func (c *People) AddProfile(tx *store.Tx, b *bodyv1.Body, told unixms.Time) bool
 	return true
 }
 
-// Approve marks an account as approved, here and in the contacts document. p is saved by the caller.
+// Approve marks an account as approved, here and in the contacts document, and lists its conversation. p is saved by the
+// caller.
 func (c *People) Approve(tx *store.Tx, p *Person, now unixms.Time) (dirty bool, err error) {
+	if dirty, err = c.ApproveUnlisted(tx, p, now); err != nil || !dirty {
+		return false, err
+	}
+	if err := c.core.Docs(tx).Set(now, devicesync.ConvStartedAt, string(p.Account[:]), devicesync.Uint(uint64(now))); err != nil {
+		return false, err
+	}
+	return true, c.core.SaveDocuments(tx)
+}
+
+// ApproveUnlisted is Approve for a contact whose conversation is listed only once it has a message.
+func (c *People) ApproveUnlisted(tx *store.Tx, p *Person, now unixms.Time) (dirty bool, err error) {
 	if p.Account == c.core.Me || p.Approved {
 		return false, nil
 	}
@@ -156,10 +168,6 @@ func (c *People) Approve(tx *store.Tx, p *Person, now unixms.Time) (dirty bool, 
 		return false, err
 	}
 	if err := c.core.Docs(tx).Set(now, devicesync.ContactAddedAt, subject,
-		devicesync.Uint(uint64(now))); err != nil {
-		return false, err
-	}
-	if err := c.core.Docs(tx).Set(now, devicesync.ConvStartedAt, subject,
 		devicesync.Uint(uint64(now))); err != nil {
 		return false, err
 	}
