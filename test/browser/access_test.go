@@ -39,15 +39,11 @@ func TestScreenReaderFollowsTheFocusAndHearsMessages(t *testing.T) {
 	p.hasFocusOn("textbox Invitation link")
 	p.keys(shared.cluster.ClusterFile().Link().String())
 	p.keys(kb.Enter)
-	p.hasFocusOn("button Create an account")
-	p.keys(kb.Enter)
 	p.hasFocusOn("textbox Your name")
 	p.keys("Alice")
 	p.keys(kb.Enter)
 	p.hasFocusOn("heading Save your recovery phrase") // a button below would scroll past the warning
 	enter("button Remind me later")
-	p.hasFocusOn("textbox Username")
-	enter("button Skip")
 	p.hasFocusOn("button New chat")
 	p.recordSpeech()
 
@@ -152,7 +148,7 @@ func TestContrastThemeAndMagnificationHideNothing(t *testing.T) {
 	p.do(chromedp.EmulateViewport(320, 256))
 	eval[bool](p, `document.querySelector('#banners').append(Object.assign(document.createElement('p'),
 		{className: 'banner', textContent: 'You are offline. '.repeat(12)})), true`)
-	p.tabTo("button Attach files")
+	p.tabTo("button Attach")
 	p.shot("magnified")
 	p.until(`((box) => Math.min(box.bottom, innerHeight) - Math.max(box.top, 0) > 130)(
 		document.querySelector('#scroller').getBoundingClientRect())`)

@@ -120,8 +120,10 @@ func TestListSettingsAndTrust(t *testing.T) {
 	p.fill("Search", "MAY")
 	p.sees("may I write?", "you may")
 	p.screen("search")
+	p.keys(kb.Escape)
 	p.press("Search in this chat")
-	p.sees("Nothing found")
+	p.keys("may")
+	p.sees("Not found")
 	p.keys(kb.Escape)
 
 	p.press("Settings", "Claim a username")

@@ -30,7 +30,7 @@ func TestPhoneOutlivesItsServer(t *testing.T) {
 	moved.awaits("Add Starling to your home screen")
 	moved.press("Continue in this browser")
 	moved.sees("Already using Starling?")
-	moved.seesNo("Create an account")
+	moved.seesNo("Create account")
 	moved.phoneScreen("already-using")
 
 	old.press("Use a new server link")

@@ -262,9 +262,8 @@ func TestDesktopAppFromIconToQuit(t *testing.T) {
 		!eval[bool](p, `matchMedia('(display-mode: standalone)').matches`) {
 		t.Errorf("the window has %d px of bars", bars)
 	}
-	p.press("Create an account")
 	p.fill("Your name", "Alice")
-	p.press("Create account", "Remind me later", "Skip", "Settings")
+	p.press("Create account", "Remind me later", "Settings")
 	p.click("switch", "Start at login")
 	if !poll(func() bool { return strings.Contains(d.read(".config/autostart/starling.desktop"), "desktop run") }) {
 		t.Error("nothing starts at login")

@@ -51,7 +51,7 @@ func TestFilesArriveByPickerPasteAndDrop(t *testing.T) {
 	testenv.Long(t)
 	alice, bob := friends(t)
 	a, b := alice.open(), bob.open()
-	a.press("Bob", "Attach files")
+	a.press("Bob", "Attach", "Attach files")
 	b.press("Alice")
 	large := make([]byte, 3<<20)
 	rand.Read(large)
@@ -90,7 +90,7 @@ func TestFilesArriveByPickerPasteAndDrop(t *testing.T) {
 
 	video := filepath.Join(t.TempDir(), "clip.webm")
 	tool(t, "ffmpeg", "-v", "error", "-f", "lavfi", "-i", "testsrc=d=3:s=160x120", video)
-	a.press("Bob", "Attach files")
+	a.press("Bob", "Attach", "Attach files")
 	a.attach(video)
 	a.press("Send")
 	a.sees("clip.webm: its metadata")
@@ -152,7 +152,7 @@ func TestManyPicturesAreSentAsSeveralAlbums(t *testing.T) {
 	testenv.Long(t)
 	alice, bob := friends(t)
 	a, b := alice.open(), bob.open()
-	a.press("Bob", "Attach files")
+	a.press("Bob", "Attach", "Attach files")
 	b.press("Alice")
 	var paths []string
 	for i := range 40 {

@@ -74,7 +74,7 @@ func TestInvitationMadeInTheBrowserAdmitsAFriend(t *testing.T) {
 	p.press("Cancel")
 
 	must(t, club.SetLimit(t.Context(), "user-invites", 1))
-	p.press("Network", "How the operator lists you")
+	p.press("Network", "How the host lists you")
 	p.sees("You may invite friends")
 	p.screen("standing")
 	p.press("Close", "Profile")
@@ -93,7 +93,6 @@ func TestInvitationMadeInTheBrowserAdmitsAFriend(t *testing.T) {
 	friend.press("Continue")
 	friend.sees("invites you to", "Choir")
 	friend.screen("invited")
-	friend.press("Create an account")
 	friend.fill("Your name", "Bob")
 	friend.press("Create account")
 	friend.sees("Save your recovery phrase")

@@ -31,7 +31,7 @@ func TestGroupFitsANarrowScreen(t *testing.T) {
 	p.find("textbox", "Message")
 
 	p.press("Chat menu", "Search in this chat")
-	p.until(`document.activeElement.id === 'search' && history.state.dialog`)
+	p.until(`document.activeElement.id === 'find-text' && history.state.dialog`)
 	p.back()
 	p.press("Chat menu", "Details", "Bob", "Message")
 	p.find("textbox", "Message")

@@ -112,9 +112,8 @@ func TestFirstScreenTakesAProxy(t *testing.T) {
 	}
 	p.click("DisclosureTriangle", "Through socks5://user:xxxxx@"+l.Addr().String())
 	p.screen("choose-proxy")
-	p.press("Create an account")
 	p.fill("Your name", "Alice")
-	p.press("Create account", "Remind me later", "Skip", "Settings", "Network")
+	p.press("Create account", "Remind me later", "Settings", "Network")
 	p.sees("Connected to club", "socks5://user:xxxxx@", "who talks to whom")
 	p.screen("network-proxy")
 	p.press("Proxy")

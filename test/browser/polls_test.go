@@ -15,7 +15,7 @@ func TestPollIsCreatedAnsweredAndClosed(t *testing.T) {
 	needBrowser(t)
 	alice, bob := friends(t)
 	p := alice.open()
-	p.press("Bob", "Poll or location", "Poll")
+	p.press("Bob", "Attach", "Poll")
 	p.fill("Question", "Which <b>day</b>?")
 	p.fill("Option 1", "Friday")
 	p.press("Send")
@@ -55,7 +55,7 @@ func TestLocationIsSentAfterAConfirmation(t *testing.T) {
 	call(p, emulation.SetGeolocationOverride, emulation.SetGeolocationOverrideParams{
 		Latitude: new(52.5163), Longitude: new(13.3777), Accuracy: new(12.0)})
 	permit(cdpbrowser.PermissionSettingDenied)
-	p.press("Bob", "Poll or location", "Location", "Use my current location")
+	p.press("Bob", "Attach", "Location", "Use my current location")
 	p.sees("Your location is not available")
 	p.fill("Latitude, longitude", "at home")
 	p.press("Send")
@@ -87,7 +87,7 @@ func (tr *tour) polls(p *page, alice, bob *user) {
 	bob.run("poll", "vote", poll, "1")
 	bob.run("send", alice.id, "+49 30 1234567, boris@example.org", "--location", "52.5163,13.3777")
 	tr.check(p, "poll", ".location")
-	for _, name := range []string{"insert", "poll", "votes", "poll-close", "location"} {
+	for _, name := range []string{"poll", "votes", "poll-close", "location"} {
 		tr.dialog(p, name, "message", poll)
 	}
 }

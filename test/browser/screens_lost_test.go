@@ -26,8 +26,6 @@ func (tr *tour) losePhone() {
 	tr.step(p, "choose")
 	p.ask("start.create", "name", longName)
 	tr.step(p, "phrase")
-	p.ask("setup", "next", "username")
-	tr.step(p, "username")
 	p.ask("setup", "next", "")
 	tr.check(p, "phrase-unsaved", ".banner.advice")
 	p.ask("device.pair")

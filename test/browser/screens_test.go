@@ -175,17 +175,13 @@ func (tr *tour) setUp(p *page, alice *user) {
 	tr.step(p, "choose")
 	p.ask("start.link")
 	tr.step(p, "link")
-	for _, name := range []string{"restore", "create"} {
-		p.ask("start.step", "name", name)
-		tr.step(p, name)
-	}
+	p.ask("start.step", "name", "restore")
+	tr.step(p, "restore")
 	p.ask("start.create", "name", "Алиса")
 	tr.step(p, "phrase")
 	alice.phrase = eval[string](p, `[...document.querySelectorAll('.words li')].map((w) => w.textContent).join(' ')`)
-	for _, name := range []string{"confirm", "username"} {
-		p.ask("setup", "next", name)
-		tr.step(p, name)
-	}
+	p.ask("setup", "next", "confirm")
+	tr.step(p, "confirm")
 	p.ask("setup", "next", "")
 	tr.check(p, "welcome", "#list .empty")
 	alice.id = alice.json("account", "show")["account_id"].(string)
@@ -212,12 +208,12 @@ func (tr *tour) chats(p *page, alice *user) {
 	p.ask("select", "message", message)
 	tr.check(p, "selection", ".selection")
 	p.ask("select")
-	for name, button := range map[string]string{"menu-chat": "#head", "menu-message": ".msg"} {
+	for name, button := range map[string]string{"menu-chat": "#head", "menu-message": ".msg", "menu-insert": "#composer"} {
 		eval[bool](p, `document.querySelector('`+button+` [data-local="menu"]').click(), true`)
 		tr.closeDialog(p, name)
 	}
 	for _, name := range []string{"new", "me", "forward", "delete", "export", "info", "later", "timer", "nick",
-		"block", "remove", "clear", "keys", "mute", "emoji", "free", "share-to", "group-new"} {
+		"block", "remove", "clear", "keys", "mute", "emoji", "free", "share-to", "group-new", "cards", "card-to"} {
 		tr.dialog(p, name, "peer", bob.id, "message", message, "title", "Борис")
 	}
 	tr.dialog(p, "viewer", "file", message+".0")
@@ -225,7 +221,7 @@ func (tr *tour) chats(p *page, alice *user) {
 	tr.polls(p, alice, bob)
 	p.ask("safety", "peer", bob.id)
 	tr.closeDialog(p, "safety")
-	for _, name := range []string{"details", "media"} {
+	for _, name := range []string{"details", "media", "files", "links"} {
 		p.ask("panel", "name", name)
 		tr.check(p, name, "#details .panel")
 	}

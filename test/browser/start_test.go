@@ -37,7 +37,6 @@ func TestFirstStartToFirstMessage(t *testing.T) {
 	p.screen("start")
 	p.joinCluster()
 	p.screen("choose")
-	p.press("Create an account")
 	p.fill("Your name", "Alice Kim")
 	p.press("Create account")
 
@@ -51,14 +50,16 @@ func TestFirstStartToFirstMessage(t *testing.T) {
 		p.fill(asked[0], strings.ToUpper(words[n-1]))
 	}
 	p.press("Continue")
+	p.sees("Welcome, Alice Kim", "No chats yet")
+
+	p.press("Settings", "Claim a username")
 	p.fill("Username", name)
-	p.press("Claim username")
+	p.press("Claim")
 	p.sees("is taken")
 	p.screen("username")
 	p.fill("Username", "alice-"+bob.id[2:12])
-	p.press("Claim username")
-
-	p.sees("Welcome, Alice Kim", "No chats yet")
+	p.press("Claim")
+	p.sees("People you write to see it")
 	p.press("Start a chat")
 	p.fill("Username, link or account ID", name)
 	p.screen("new-chat")

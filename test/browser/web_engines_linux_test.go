@@ -175,9 +175,9 @@ func (e *engine) press(names ...string) {
 func (e *engine) signUp(u *user, name string) {
 	e.t.Helper()
 	e.start(fmt.Sprint("/#", u.json("invite", "create")["link"]))
-	e.press("Continue in this browser", "Create an account")
+	e.press("Continue in this browser")
 	e.until("fill", "[name=name]", name)
-	e.press("Create account", "Remind me later", "Skip")
+	e.press("Create account", "Remind me later")
 	u.eventually(name, "contact", "list")
 }
 

@@ -215,7 +215,7 @@ func TestWebAppExplainsAnEviction(t *testing.T) {
 	s := newSite(t, node.EmbeddedConfig{Nodes: 1, InviteOnly: true})
 	p := newPhone(t, android).visit(s.invitation())
 	p.awaits("Add Starling to your home screen")
-	p.press("Continue in this browser", "Create an account")
+	p.press("Continue in this browser")
 	p.fill("Your name", "Alice")
 	p.press("Create account")
 	p.awaits("Save your recovery phrase")
@@ -261,7 +261,7 @@ func TestKillDuringSignUpKeepsTheInvitation(t *testing.T) {
 	link := s.invitation() // for one account
 	p := newPhone(t, android).visit(link)
 	p.awaits("Add Starling to your home screen")
-	p.press("Continue in this browser", "Create an account")
+	p.press("Continue in this browser")
 	p.fill("Your name", "Alice")
 	ids := p.processes()
 	p.tap("button", "Create account")

@@ -19,7 +19,7 @@ func TestLostPhoneComesBackWithTheAddressAndThePhrase(t *testing.T) {
 	bob := s.user("Bob")
 	old := newPhone(t, android).visit(bob.json("invite", "create")["web_link"].(string))
 	old.awaits("Add Starling to your home screen")
-	old.press("Continue in this browser", "Create an account")
+	old.press("Continue in this browser")
 	old.fill("Your name", "Alice")
 	old.press("Create account")
 	old.awaits("Save your recovery phrase")
@@ -38,7 +38,7 @@ func TestLostPhoneComesBackWithTheAddressAndThePhrase(t *testing.T) {
 	old.seesNo("Remind me later")
 	old.shot("phrase-print")
 	call(old, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Media: "screen"})
-	old.press("Remind me later", "Skip")
+	old.press("Remind me later")
 	old.until(`!document.querySelector('.sheet')`)
 
 	bob.eventually("Alice", "contact", "list")

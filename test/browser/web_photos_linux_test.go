@@ -56,7 +56,7 @@ func TestPhotosAreScaledSharedAndSwiped(t *testing.T) {
 	p = p.visit(s.web.URL() + "/")
 	p.awaits("Welcome aboard")
 	original := photo(t)
-	p.press("Bob", "Attach files")
+	p.press("Bob", "Attach", "Attach files")
 	// Chromium does not decode HEIC, but goes by the content, so this one stands for what Safari can convert.
 	p.attach(write(t, "beach.jpg", original), picture(t, "hill.heic", 600, 400))
 	p.find("checkbox", "Send pictures in their original size")
@@ -72,7 +72,7 @@ func TestPhotosAreScaledSharedAndSwiped(t *testing.T) {
 	}
 	p.until(`wakeLocks > 0 && awake === 0`)
 
-	p.press("Attach files")
+	p.press("Attach", "Attach files")
 	p.attach(write(t, "full.jpg", original))
 	p.click("checkbox", "Send pictures in their original size")
 	p.press("Send")
@@ -145,7 +145,7 @@ func TestVideoIsMadeSmallerOrOfferedForSaving(t *testing.T) {
 		p.press("Back to chats", "Bob")
 		return eval[int](p, `import('/static/socket.js').then(({tab}) => tab.state.fileLimit)`) == limit
 	})
-	p.press("Attach files")
+	p.press("Attach", "Attach files")
 	p.attach(large)
 	p.sees("Send a smaller copy?")
 	p.phoneScreen("video-offer")
@@ -196,7 +196,7 @@ func TestKilledAppKeepsWhatWasSentOrRecorded(t *testing.T) {
 	}
 
 	eval[bool](p, holdUploads)
-	p.press("Attach files")
+	p.press("Attach", "Attach files")
 	p.attach(write(t, "one.jpg", photo(t)), picture(t, "two.png", 300, 200))
 	p.write("Our holiday")
 	p.until("window.held")
@@ -215,7 +215,7 @@ func TestKilledAppKeepsWhatWasSentOrRecorded(t *testing.T) {
 
 	// The client has the message, but the page has not learned that.
 	eval[bool](p, `Cache.prototype.delete = async () => true, true`)
-	p.press("Bob", "Attach files")
+	p.press("Bob", "Attach", "Attach files")
 	p.attach(picture(t, "three.png", 300, 200))
 	p.write("Only once")
 	bob.saved("three.png")
@@ -227,7 +227,7 @@ func TestKilledAppKeepsWhatWasSentOrRecorded(t *testing.T) {
 	}
 
 	eval[bool](p, `createImageBitmap = () => new Promise(() => {}), true`)
-	p.press("Attach files")
+	p.press("Attach", "Attach files")
 	p.attach(picture(t, "four.png", 300, 200))
 	p.write("Too early")
 	kept(1)

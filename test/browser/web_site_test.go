@@ -138,11 +138,11 @@ func (p *page) reload(text string) {
 func (p *page) signUp(name string) {
 	p.t.Helper()
 	p.awaits("Add Starling to your home screen")
-	p.press("Continue in this browser", "Create an account")
+	p.press("Continue in this browser")
 	p.fill("Your name", name)
 	p.press("Create account")
 	p.awaits("Save your recovery phrase")
-	p.press("Remind me later", "Skip")
+	p.press("Remind me later")
 }
 
 // invites returns a phone whose user has accepted an invitation of u, with their conversation open.

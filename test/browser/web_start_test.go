@@ -41,12 +41,12 @@ func TestInvitationIsNotSpentWhereTheAccountWouldBeLost(t *testing.T) {
 	defer closePrivate()
 	p = &page{b, private}
 	p.do(chromedp.Navigate(link))
-	p.awaits("Do not continue in a private or incognito tab")
-	p.seesNo("Create an account")
+	p.awaits("a private tab always does")
+	p.seesNo("Create account")
 
 	// An iPhone's installed app has storage of its own, so the link is carried there by hand.
 	p = newPhone(t, iPhone).visit(link)
-	p.sees("First add Starling to your Home Screen", "Whoever serves this app")
+	p.sees("First add Starling to your Home Screen", "The host could change this app")
 	p.phoneScreen("iphone")
 	p.linksToSource()
 	eval[bool](p, `navigator.clipboard.writeText = async (text) => window.copied = text; true`)
@@ -58,7 +58,7 @@ func TestInvitationIsNotSpentWhereTheAccountWouldBeLost(t *testing.T) {
 	p.awaits("Paste the link")
 	p.phoneScreen("paste")
 	p.linksToSource()
-	p.press("Paste the link", "Create an account")
+	p.press("Paste the link")
 	p.fill("Your name", "Alice")
 	p.press("Create account")
 	p.awaits("Save your recovery phrase")
@@ -68,7 +68,7 @@ func TestInvitationIsNotSpentWhereTheAccountWouldBeLost(t *testing.T) {
 	for _, n := range eval[[]int](p, `[...document.querySelectorAll('#start label')].map((l) => +l.textContent.match(/\d+/))`) {
 		p.fill(fmt.Sprint("Word number ", n), words[n-1])
 	}
-	p.press("Continue", "Skip")
+	p.press("Continue")
 	p.sees("No chats yet")
 	if strings.Contains(p.text(), "it is your only device") {
 		t.Error("the storage banner is shown before the offer of notifications, which replaces it")

@@ -18,7 +18,7 @@ func TestPhoneGoesFromALinkToAFirstMessage(t *testing.T) {
 	bob.start("daemon", "run", "--json").next(t)
 	p := newPhone(t, android).visit(bob.json("invite", "create")["web_link"].(string))
 	p.awaits("Add Starling to your home screen")
-	p.sees("Whoever serves this app could change it to read your messages")
+	p.sees("The host could change this app to read your messages")
 	if got := eval[string](p, "location.href"); got != s.web.URL()+"/" {
 		t.Errorf("the address is %s, want it without the invitation", got)
 	}
@@ -26,14 +26,13 @@ func TestPhoneGoesFromALinkToAFirstMessage(t *testing.T) {
 	p.press("Continue in this browser")
 	p.sees("You are joining club")
 	p.phoneScreen("choose")
-	p.press("Create an account")
 	p.fill("Your name", "Alice")
 	p.phoneScreen("name")
 	p.press("Create account")
 	p.awaits("Save your recovery phrase")
 	p.until(`document.querySelector('#start h1').getBoundingClientRect().top >= 0`)
 	p.phoneScreen("phrase")
-	p.press("Remind me later", "Skip")
+	p.press("Remind me later")
 	p.press("Not now")
 	p.sees("Save it now")
 

@@ -314,3 +314,15 @@ func TestWrongTranslationsAreRecognized(t *testing.T) {
 		}
 	}
 }
+
+// The app has one word for the machines, and one for the person who runs them.
+func TestMessagesSayServerAndHost(t *testing.T) {
+	english, err := readCatalog(os.DirFS("."), English)
+	must(t, err)
+	jargon := regexp.MustCompile(`(?i)\b(cluster|node|operator)s?\b[^/]`)
+	for id := range english {
+		if word := jargon.FindString(id + " "); word != "" {
+			t.Errorf("%q has %q, want server or host", id, word)
+		}
+	}
+}

@@ -17,7 +17,7 @@ import (
 
 // Preferences of this device.
 const (
-	prefSetup    = "ui-setup"    // the remaining step after creating the account: phrase, confirm or username
+	prefSetup    = "ui-setup"    // the remaining step after creating the account: phrase or confirm
 	prefUnsaved  = "ui-unsaved"  // the user has not confirmed the recovery phrase
 	prefSeen     = "ui-seen"     // Unix milliseconds of the newest dismissed device event
 	prefTheme    = "ui-theme"    // light or dark; "": the system's

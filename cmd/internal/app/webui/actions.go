@@ -30,7 +30,7 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"message.pin": op((*svc).PinMessage), "message.unpin": op((*svc).UnpinMessage),
 		"played": (*call).markPlayed, "unschedule": op((*svc).Unschedule),
 		"poll.create": (*call).createPoll, "poll.vote": (*call).vote, "poll.close": op((*svc).ClosePoll),
-		"location.send": (*call).sendLocation,
+		"location.send": (*call).sendLocation, "card.send": (*call).sendCards,
 
 		"conv.pin": op((*svc).PinConversation), "conv.archive": op((*svc).Archive),
 		"conv.mute":   op((*svc).Mute),
@@ -166,6 +166,7 @@ func (k *call) sendRequest() (r sessionapi.SendRequest) {
 		r.Reply = ""
 	}
 	r.Text, r.ID = k.args.Get("text"), k.args.Get("id")
+	r.Mention = k.args["mention"]
 	return r
 }
 
@@ -194,7 +195,11 @@ func (k *call) forward() error {
 	if len(k.args["peer"]) == 0 {
 		return problem("Choose at least one conversation")
 	}
-	err := forEachMessage(op((*svc).Forward))(k)
+	err := forEachMessage(func(k *call) error {
+		_, err := k.svc.Forward(k.ctx, sessionapi.ForwardRequest{Message: k.args.Get("message"), To: k.args["peer"],
+			File: int(k.number("file"))})
+		return err
+	})(k)
 	if err == nil {
 		k.toast(k.T("Forwarded"))
 	}

@@ -38,12 +38,19 @@ func (k *call) setProxy() error {
 	return err
 }
 
+// setupStep returns the step that a new account has yet to take, or "".
+func (a *account) setupStep() string {
+	if step := a.preference(prefSetup); step != "username" { // the last step of releases up to 0.6
+		return step
+	}
+	return ""
+}
+
 // advanceSetup moves through the steps after creating an account.
 func (k *call) advanceSetup() error {
 	defer k.srv.redraw()
 	next := k.args.Get("next")
-	if !slices.Contains([]string{"", "phrase", "confirm", "username"}, next) ||
-		k.preference(prefSetup) == "" {
+	if !slices.Contains([]string{"", "phrase", "confirm"}, next) || k.setupStep() == "" {
 		return fault.New(fault.Invalid, "", "the setup is complete")
 	}
 	if k.args.Has("word") {
@@ -58,11 +65,6 @@ func (k *call) advanceSetup() error {
 			}
 		}
 		if err := k.forgetPhrase(); err != nil {
-			return err
-		}
-	}
-	if k.args.Has("name") {
-		if err := op((*svc).ClaimName)(k); err != nil {
 			return err
 		}
 	}

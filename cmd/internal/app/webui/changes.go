@@ -9,12 +9,15 @@ import (
 	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
+// maxRenamers bounds the members whose renames a thread shows although they have no message in it.
+const maxRenamers = 300
+
 // changeLines returns the lines for renames and timers, by the number of messages of the window that precede them.
 func (p *page) changeLines(window []client.Message, older, newer bool) map[int][]fragment {
 	peer, _ := ident.ParsePeer(p.Conversation) // it is open, so it is valid
 	var members []ident.AccountID
 	if g := p.Current.Group; g != nil {
-		for _, m := range g.Members[:min(len(g.Members), maxMembers)] {
+		for _, m := range g.Members[:min(len(g.Members), maxRenamers)] {
 			members = append(members, m.Account)
 		}
 		for _, m := range window {

@@ -82,7 +82,7 @@ func (w wording) identify(err error) string {
 	case errors.Is(err, fault.ErrVersion):
 		return w.T("This needs a newer version of Starling, on this device or on the servers")
 	case errors.Is(err, client.ErrNewAdmin):
-		return w.T("The server has a new administrator. If an operator whom you trust has sent you a new link, open it")
+		return w.T("The server has a new administrator. If a host whom you trust has sent you a new link, open it")
 	case why != nil:
 		return w.explain(why)
 	case isLocked && locked.Wrong:

@@ -13,7 +13,6 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/reason"
-	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // kindOf returns how a file is presented: as a picture, voice, audio, video or file. It rests on what the sender
@@ -74,6 +73,9 @@ func serveFile(k *call, w http.ResponseWriter, r *http.Request) {
 	case "export":
 		serveExport(k, w, r)
 		return
+	case "album":
+		serveAlbum(k, w, r)
+		return
 	case "backup":
 		serveProfileExport(k, w, r)
 		return
@@ -96,9 +98,7 @@ func serveFile(k *call, w http.ResponseWriter, r *http.Request) {
 		if kind != "preview" {
 			in, err := k.c.SeekAttachment(k.ctx, f)
 			if err != nil {
-				if r.Context().Err() == nil {
-					k.toast(k.language().Isolate(plain.Line(f.Name)) + ": " + k.tab.describe(err))
-				}
+				k.reportFile(r, f, err)
 				w.WriteHeader(http.StatusNoContent) // the browser stays on the page and saves nothing
 				return
 			}

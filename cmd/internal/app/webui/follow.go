@@ -48,13 +48,14 @@ func (s *Server) follow(k *call) error {
 	return nil
 }
 
-// takes reports whether a link can be followed now: the profile is open, or its setup has not begun. An invitation is
-// also taken at the question for a name, where a user who was refused waits for it.
+// takes reports whether a link can be followed now: the profile is open, or its setup has not begun. A cluster's link does not
+// replace an invitation, whose contact and groups would be lost.
 func (s *Server) takes(link string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.start.Step == "create" && admission.IsLink(link) {
-		return true
+	invited := s.start.Step == "choose" && s.start.config.Invitation != "" && s.start.Refusal == nil
+	if invited && !admission.IsLink(link) && !client.IsDeviceLink(link) && client.IsClusterLink(link) {
+		return false
 	}
 	return s.account != nil || s.start.Step == "cluster" || s.start.Step == "choose" || s.start.Step == "moved"
 }

@@ -86,7 +86,6 @@ func TestInvitationSaysWhoBecomesAContact(t *testing.T) {
 		if left, _ := os.ReadDir(fresh.sess.Home); len(left) > 0 {
 			t.Errorf("got the files %v without consent", left)
 		}
-		fresh.do("start.step", "name", "create")
 		fresh.do("follow", "link", w.ClusterFile().Link().String()) // must not replace the invitation
 		fresh.do("start.create", "name", "Bob")
 		fresh.sees("start", "Save your recovery phrase")

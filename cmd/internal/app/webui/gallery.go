@@ -3,66 +3,138 @@ package webui
 import (
 	"html/template"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 )
 
-// galleryPage is how many more messages with files the gallery reads when the user scrolls to its end.
+// galleryPage is how many more messages the gallery reads when the user scrolls to its end.
 const galleryPage = 120
 
-// gallery holds the files of a conversation, newest first.
+// gallery holds the pictures and videos of a conversation, its other files, or its links, newest first.
 type gallery struct {
-	Visual, Others []file // pictures and videos, and the rest
-	More           bool
+	Months []galleryMonth
+	More   bool
 }
 
-// Gallery returns the files that the panel shows.
-func (p *page) Gallery() (gallery, error) { return p.readGallery(p.MediaRows + galleryPage) }
+type galleryMonth struct {
+	Key   string
+	Name  template.HTML
+	Files []file
+	Links []galleryLink
+}
 
-// readGallery returns the files of the newest messages that have some.
-func (p *page) readGallery(messages int) (g gallery, err error) {
-	all, err := p.c.Search(p.ctx, client.Search{Conversation: p.Conversation, Has: client.HasFile, Limit: messages})
-	g.More = len(all) == messages
-	for _, m := range all {
-		for i, a := range slices.Backward(m.Attachments) {
-			f := file{Attachment: a, ID: fileID(&m, i), Kind: kindOf(a), Base: p.base(), Percent: -1, Expiry: p.expiry(a)}
-			switch {
-			case m.Request:
-			case f.Kind == "picture" || f.Kind == "video":
-				g.Visual = append(g.Visual, f)
-			default:
-				g.Others = append(g.Others, f)
-			}
+type galleryLink struct {
+	URL, Title, Author string
+	Seq                int64
+}
+
+// month returns the month of a message, which is not newer than those before it.
+func (g *gallery) month(at time.Time) *galleryMonth {
+	key := at.Format("2006-01")
+	if n := len(g.Months); n == 0 || g.Months[n-1].Key != key {
+		g.Months = append(g.Months, galleryMonth{Key: key, Name: asMonth.of(at)})
+	}
+	return &g.Months[len(g.Months)-1]
+}
+
+// Gallery returns the tab that the panel shows.
+func (p *page) Gallery() (g gallery, err error) {
+	search := client.Search{Conversation: p.Conversation, Has: client.HasFile, Limit: galleryPage * (1 + p.PanelPages)}
+	if p.Panel == "links" {
+		search.Has = client.HasLink
+	}
+	all, err := p.c.Search(p.ctx, search)
+	g.More = len(all) == search.Limit
+	for i := range all {
+		m := &all[i]
+		var files []file
+		var links []galleryLink
+		if p.Panel == "links" {
+			links = p.linksOf(m)
+		} else {
+			files = slices.DeleteFunc(p.listedFiles(m), func(f file) bool { return f.isVisual() != (p.Panel == "media") })
+		}
+		if !m.Request && len(files)+len(links) > 0 {
+			month := g.month(m.SentAt.In(p.tab.zone))
+			month.Files = append(month.Files, files...)
+			month.Links = append(month.Links, links...)
 		}
 	}
 	return g, err
 }
 
+// listedFiles returns the files of a message, the last first, without reading them.
+func (p *page) listedFiles(m *client.Message) (out []file) {
+	for i, a := range slices.Backward(m.Attachments) {
+		out = append(out, file{Attachment: a, ID: fileID(m, i), Kind: kindOf(a), Base: p.base(), Percent: -1,
+			Withheld: m.Request, Expiry: p.expiry(a)})
+	}
+	return out
+}
+
+// linksOf returns the web addresses in a message, other than those in spoilers.
+func (p *page) linksOf(m *client.Message) (out []galleryLink) {
+	var collect func([]span)
+	collect = func(all []span) {
+		for _, s := range all {
+			if s.Style != "spoiler" {
+				collect(s.Inner)
+			}
+			listed := slices.ContainsFunc(out, func(l galleryLink) bool { return l.URL == s.Text })
+			if !s.Link || hostOf(s.Text) == "" || listed {
+				continue
+			}
+			link := galleryLink{URL: s.Text, Author: p.Name(m.From), Seq: m.Seq}
+			if m.Link != nil && m.Link.URL == s.Text {
+				link.Title = m.Link.Title
+			}
+			out = append(out, link)
+		}
+	}
+	collect(spans(m.Text, nil, true))
+	return out
+}
+
 // viewer is a picture or a video with its neighbours in the gallery.
 type viewer struct {
 	file
-	Author, Older, Newer string
-	When                 template.HTML
+	Message      *bubble
+	Number       int // of the file in its message, from 1
+	Older, Newer string
+	When         template.HTML
 }
 
 // Viewer returns the viewer of a file.
 func (p *page) Viewer(id string) (v viewer, err error) {
-	m, a, err := p.attachment(id)
+	m, _, err := p.attachment(id)
 	if err != nil {
 		return v, err
 	}
-	v.file = file{Attachment: a, ID: id, Kind: kindOf(a), Base: p.base(), Expiry: p.expiry(a)}
-	v.Author, v.When = p.Name(m.From), p.Moment(m.SentAt)
-	for messages := galleryPage; ; messages *= 4 {
-		g, err := p.readGallery(messages)
-		i := slices.IndexFunc(g.Visual, func(f file) bool { return f.ID == id })
+	files := p.listedFiles(&m)
+	at := slices.IndexFunc(files, func(f file) bool { return f.ID == id })
+	if at < 0 {
+		return v, client.ErrNotFound
+	}
+	v = viewer{file: files[at], Message: p.bubble(&m, nil), Number: len(files) - at, When: p.Moment(m.SentAt)}
+	for limit := galleryPage; ; limit *= 4 {
+		all, err := p.c.Search(p.ctx, client.Search{Conversation: p.Conversation, Has: client.HasFile, Limit: limit})
+		var visual []string
+		for i := range all {
+			for _, f := range p.listedFiles(&all[i]) {
+				if f.isVisual() {
+					visual = append(visual, f.ID)
+				}
+			}
+		}
+		i := slices.Index(visual, id)
 		if i > 0 {
-			v.Newer = g.Visual[i-1].ID
+			v.Newer = visual[i-1]
 		}
-		if i >= 0 && i+1 < len(g.Visual) {
-			v.Older = g.Visual[i+1].ID
+		if i >= 0 && i+1 < len(visual) {
+			v.Older = visual[i+1]
 		}
-		if v.Older != "" || !g.More {
+		if v.Older != "" || len(all) < limit {
 			return v, err
 		}
 	}

@@ -24,10 +24,10 @@ func (p *page) HasNewContacts(g *client.Group) bool {
 	return g.Status == client.GroupJoined && slices.ContainsFunc(g.Members, p.mayBecomeContact)
 }
 
-// NewContacts returns up to maxMembers members of a group who can be added as contacts, sorted by name.
+// NewContacts returns the members of a group who can be added as contacts, sorted by name.
 func (p *page) NewContacts(g *client.Group) (out []person) {
 	for _, m := range g.Members {
-		if len(out) < maxMembers && p.mayBecomeContact(m) {
+		if p.mayBecomeContact(m) {
 			out = append(out, p.Person(m.Account))
 		}
 	}
@@ -52,7 +52,7 @@ func (k *call) addMembersAsContacts() error {
 		if !slices.Contains(k.args["member"], m.Account.String()) || !k.mayBecomeContact(m) {
 			continue
 		}
-		_, err := k.svc.AddContact(k.ctx, sessionapi.ContactAddRequest{ID: m.Account.String()})
+		err := k.addWithoutChat(m.Account)
 		if err == nil {
 			added++
 		}
@@ -62,4 +62,13 @@ func (k *call) addMembersAsContacts() error {
 		k.toast(k.T("Contacts added: {number}", "number", added))
 	}
 	return failure
+}
+
+// addWithoutChat adds a contact, and keeps an empty chat with them out of the list.
+func (k *call) addWithoutChat(id ident.AccountID) error {
+	_, unlisted := k.c.Conversation(id).Get(k.ctx)
+	if _, err := k.svc.AddContact(k.ctx, sessionapi.ContactAddRequest{ID: id.String()}); err != nil || unlisted == nil {
+		return err
+	}
+	return k.c.Conversation(id).Hide(k.ctx)
 }

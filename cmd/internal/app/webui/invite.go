@@ -59,7 +59,7 @@ func (k *call) invite() error {
 		made, err = perform(k, (*svc).CreateInvite)
 	}
 	if errors.Is(err, fault.Limited) && strings.Contains(err.Error(), reason.TextUnusedInvitations) {
-		return problem("The operator does not let you invite that many at a time; choose fewer people, or revoke a link")
+		return problem("The host does not let you invite that many at a time; choose fewer people, or revoke a link")
 	}
 	if err == nil {
 		k.showDialog("invite", url.Values{"id": {made.ID}})
@@ -168,7 +168,7 @@ func (p *page) joinNames(names []string) string {
 func (k *call) showStanding() error {
 	s, err := perform(k, (*svc).InviteStatus)
 	if errors.Is(err, fault.NotFound) {
-		k.toast(k.T("Anyone can use this server, so its operator keeps no labels"))
+		k.toast(k.T("Anyone can use this server, so its host keeps no labels"))
 		return nil
 	}
 	if err == nil {

@@ -27,7 +27,6 @@ func TestInviteServesPeopleWithAndWithoutAnAccount(t *testing.T) {
 		group, link := alice.invitesToNewGroup("Walkers") // an open cluster needs no permission
 
 		fresh.do("follow", "link", w.ClusterFile().Link().String())
-		fresh.do("start.step", "name", "create")
 		fresh.do("follow", "link", link)
 		fresh.sees("start", "Alice")
 		fresh.sees("start", "Walkers")

@@ -72,7 +72,7 @@ func TestErrorsAreWordedByTheirIdentifier(t *testing.T) {
 		{fmt.Errorf("send: %w", context.DeadlineExceeded), "The servers did not answer", "Die Server haben nicht"},
 		{fault.Wrap(fault.Invalid, "outer", taken), "The username @b\ufffd is taken", "Der Benutzername @b\ufffd ist"},
 		{fault.NotAdmitted(fault.Denied, "join", "the operator has revoked your access: spam"),
-			"The operator has revoked your access: spam", "Der Betreiber hat deinen Zugang entzogen: spam"},
+			"The host has revoked your access: spam", "Der Betreiber hat deinen Zugang entzogen: spam"},
 		{&phrase.CountError{Got: 3}, "A recovery phrase has 24 words, and this has 3", "Eine Wiederherstellungsphrase"},
 		{&client.Locked{Wrong: true}, "The password is wrong", "Das Passwort ist falsch"},
 		{errors.New("rare"), "That did not work: rare", "Das hat nicht geklappt: rare"},

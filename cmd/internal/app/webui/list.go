@@ -159,7 +159,7 @@ func (p *page) searchResults(all []client.Conversation) (out []fragment) {
 		if v.Type == "self" || v.Name == "" {
 			p.describeChat(&c, v)
 		}
-		if !p.SearchHere && len(found) < p.Rows+listPage && matches(c.Title, p.Search) {
+		if len(found) < p.Rows+listPage && matches(c.Title, p.Search) {
 			found = append(found, fragment{v.ID, "list-row", p.listRow(v)})
 		}
 	}
@@ -168,9 +168,6 @@ func (p *page) searchResults(all []client.Conversation) (out []fragment) {
 		out = append(out, found...)
 	}
 	r := sessionapi.SearchRequest{Words: []string{p.Search}, Number: p.Rows + listPage}
-	if p.SearchHere {
-		r.In = p.Conversation
-	}
 	hits, _ := p.svc.Search(p.ctx, r) // what cannot be searched for has no hits
 	if len(hits) > 0 {
 		heading(p.T("Messages"))

@@ -9,8 +9,7 @@ import (
 
 // notePhraseUnsaved tells the account's other devices once the user has put off saving the recovery phrase.
 func (a *account) notePhraseUnsaved() {
-	step := a.preference(prefSetup)
-	if a.preference(prefUnsaved) != "" && step != "phrase" && step != "confirm" {
+	if a.preference(prefUnsaved) != "" && a.setupStep() == "" {
 		_ = a.c.NotePhraseUnsaved() // a command may have erased it, and a failed store ends the process
 	}
 }

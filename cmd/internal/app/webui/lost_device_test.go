@@ -45,7 +45,6 @@ func putOffPhrase(t *testing.T, w *swarmtest.World) (b *browser, words string) {
 	b.do("start.cluster", "link", w.ClusterFile().Link().String())
 	b.do("start.create", "name", "Alice")
 	b.sees("start", "Remind me later")
-	b.do("setup", "next", "username")
 	b.do("setup", "next", "")
 	words, err := b.sess.Client.KeptPhrase()
 	must(t, err)

@@ -24,6 +24,8 @@ type span struct {
 	App           template.URL // opens Text in another app; see applinks.go
 	Style         string       // of Inner, as a CSS class; "": the span is Text
 	Inner         []span
+	Card          *person // the account of a contact link
+	Found         []hit   // Text, split at the words of a search
 }
 
 // markers are tried in order.

@@ -15,7 +15,8 @@ func (p *page) menus() []fragment {
 	reactions := p.QuickReactions()
 	// The page cannot change the content of a template, so the key changes with it.
 	tag := p.language().Tag
-	return []fragment{{tag, "menu-chat", nil}, {tag + strings.Join(reactions, ""), "menu-message", reactions}}
+	return []fragment{{tag, "menu-chat", nil}, {tag + "insert", "menu-insert", nil},
+		{tag + strings.Join(reactions, ""), "menu-message", reactions}}
 }
 
 // words collects the words whose conditions hold.
@@ -49,6 +50,7 @@ func (b *bubble) Can() string {
 	w.add("poll", b.Poll != nil)
 	w.add("forward", !b.Deleted && !b.Request)
 	w.add("file", only != nil)
+	w.add("files", b.AlbumURL() != "")
 	w.add("picture", only != nil && only.Kind == "picture")
 	w.add("queued", b.State.String() == "queued")
 	w.add("elsewhere", b.QueuedElsewhere)

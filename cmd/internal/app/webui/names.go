@@ -120,6 +120,17 @@ func (p *page) Name(id ident.AccountID) string {
 	return name
 }
 
+// ownName returns the name that an account has given itself, for texts that others read.
+func (k *call) ownName(id ident.AccountID) string {
+	who := refs.Named{ID: id}
+	contact, _ := k.c.Contact(id).Get(k.ctx) // a group's member may be unknown
+	who.Name = contact.Name
+	if id == k.me {
+		who.Name = k.c.Account().Name
+	}
+	return who.OwnName()
+}
+
 // known returns the contact or group that a name without @ stands for, or nil if it resembles none. A name that
 // the user knows is never looked up as a username, which a stranger may hold.
 func (k *call) known(typed string) (ident.Peer, error) {

@@ -28,12 +28,17 @@ var viewActions = map[string]func(*call, *view){
 	},
 	"panel": func(k *call, v *view) {
 		v.openDialog("", nil)
-		v.Panel, v.MediaRows = k.args.Get("name"), 0
+		v.Panel, v.PanelPages, v.MemberSearch = k.args.Get("name"), 0, ""
 	},
-	"folder": func(k *call, v *view) { v.Folder, v.Rows = k.args.Get("name"), 0 },
+	"members":        (*call).listMembers,
+	"members.search": func(k *call, v *view) { v.MemberSearch, v.PanelPages = k.args.Get("value"), 0 },
+	"find":           (*call).startFinding,
+	"find.step":      (*call).findNext,
+	"find.end":       func(_ *call, v *view) { v.find = finding{} },
+	"folder":         func(k *call, v *view) { v.Folder, v.Rows = k.args.Get("name"), 0 },
 	"more": func(k *call, v *view) {
-		if k.args.Get("of") == "media" {
-			v.MediaRows += galleryPage
+		if k.args.Get("of") == "panel" {
+			v.PanelPages++
 		} else {
 			v.Rows += listPage
 		}
@@ -44,12 +49,7 @@ var viewActions = map[string]func(*call, *view){
 	"select":       (*call).toggleSelected,
 	"emoji":        (*call).completeEmoji,
 	"playing":      func(k *call, v *view) { v.Playing = k.args.Get("message") },
-	"search": func(k *call, v *view) {
-		v.Search, v.Rows = k.args.Get("text"), 0
-		if k.args.Has("here") {
-			v.SearchHere = k.args.Get("here") != ""
-		}
-	},
+	"search":       func(k *call, v *view) { v.Search, v.Rows = k.args.Get("text"), 0 },
 	"reply": func(k *call, v *view) {
 		v.openDialog("", nil)
 		v.Reply, v.Edit = k.args.Get("message"), ""
@@ -89,6 +89,9 @@ func (k *call) open(v *view) {
 	}
 	v.openDialog("", nil)
 	v.Page = ""
+	if k.args.Has("alone") { // on a phone the panel would cover the message
+		v.Panel = ""
+	}
 	if id != v.Conversation {
 		v.switchTo(id)
 	}
@@ -122,7 +125,9 @@ func (v *view) switchTo(conversation string) {
 	v.parked[v.Conversation] = composing{v.Reply, v.Edit}
 	next := v.parked[conversation]
 	v.Conversation, v.Reply, v.Edit = conversation, next.reply, next.edit
-	v.window, v.SearchHere, v.Selected, v.MediaRows = nil, false, nil, 0
+	v.window, v.Selected = nil, nil
+	v.PanelPages, v.MemberSearch = 0, ""
+	v.find = finding{}
 }
 
 // startEdit puts an own message into the composer: the given one, or else the newest.

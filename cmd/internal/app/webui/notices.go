@@ -2,7 +2,6 @@ package webui
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -139,19 +138,7 @@ func (n narrator) name(id ident.AccountID) string {
 	return naming.Spoken(own)
 }
 
-// names joins the names of members: "Alice, Bob and Carol".
-func (n narrator) names(members []ident.AccountID) string {
-	var all []string
-	for _, id := range members {
-		all = append(all, n.language().Isolate(n.name(id)))
-	}
-	if len(all) < 2 {
-		return strings.Join(all, "")
-	}
-	last := len(all) - 1
-	return n.T("{names} and {name}", "names", strings.Join(all[:last], n.T(", #between the names in a list")),
-		"name", all[last])
-}
+func (n narrator) names(members []ident.AccountID) string { return n.someNames(members, n.name) }
 
 func (n narrator) by(sentences byWhom, id ident.AccountID, text string) string {
 	switch {

@@ -10,7 +10,6 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
-	views "github.com/starling-swarm/starling/cmd/internal/app/view"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/text/plain"
@@ -83,7 +82,7 @@ func (p *page) load() {
 		p.Start.Step = cmp.Or(p.Start.Step, "busy")
 		return
 	}
-	p.Me, p.Start.Step = p.c.Account(), p.Pref(prefSetup)
+	p.Me, p.Start.Step = p.c.Account(), p.setupStep()
 	if p.Conversation != "" && p.Page == "" {
 		p.Current, _ = p.Chat(p.Conversation)
 	}
@@ -120,7 +119,7 @@ func (k *call) isGone(ref string) bool {
 // state returns what the page's scripts need to know.
 func (p *page) state() map[string]any {
 	s := map[string]any{"screen": "main", "pane": "list", "theme": p.Pref(prefTheme),
-		"spelling": p.Pref(prefSpelling) == "on", "fileLimit": p.c.FileLimit(), "searchHere": p.SearchHere}
+		"spelling": p.Pref(prefSpelling) == "on", "fileLimit": p.c.FileLimit()}
 	s["ringsOnlyHere"] = p.Desktop() == nil && !inBrowser
 	s["helpKey"] = p.Pref(prefHelpKey) != "off"
 	s["uploading"] = p.isUploading()
@@ -132,7 +131,7 @@ func (p *page) state() map[string]any {
 		s["pane"], s["peer"], s["draft"], s["type"] = "thread", c.ID, c.Draft, c.Type
 		s["canWrite"], s["unread"], s["marked"] = c.Obstacle() == "" && !p.Me.Revoked, c.Unread, c.Marked
 		s["reply"], s["edit"], s["panel"] = p.Reply, p.Edit, p.Panel != ""
-		s["selecting"] = len(p.Selected) > 0
+		s["selecting"], s["found"] = len(p.Selected) > 0, p.foundState()
 	}
 	return s
 }
@@ -214,35 +213,6 @@ func (p *page) Setting(name string) (bool, error) {
 	return s.On, err
 }
 
-// person is a row in a list of people.
-type person struct {
-	ID, Name, Username string
-	Mention            string // the name without a mark
-	Avatar             avatar
-	Role, Status       string // in a group
-	IsMe               bool
-	Unconfirmed        bool // the name is only an admin's word
-}
-
-var memberLabels = map[string]string{"invited": msg("Invited"), "removing": msg("Being removed"), "moving": msg("Not moved yet"),
-	string(client.RoleAdmin): msg("Admin"), string(client.RoleModerator): msg("Moderator")}
-
-// Label returns the ID of the message for a member's status or role, or "" for an ordinary member.
-func (who person) Label() string { return cmp.Or(memberLabels[who.Status], memberLabels[who.Role]) }
-
-// Person describes an account.
-func (p *page) Person(id ident.AccountID) person {
-	contact, _ := p.c.Contact(id).Get(p.ctx) // a group's member may be unknown
-	name := p.Name(id)
-	who := person{ID: id.String(), Name: name, Username: contact.Username, IsMe: id == p.me,
-		Mention: plain.Line(refs.Called(p.ctx, p.c, id)), Unconfirmed: contact.NameUnconfirmed}
-	if who.IsMe {
-		name = p.Me.Name
-	}
-	who.Avatar = p.Avatar(who.ID, name)
-	return who
-}
-
 // Contacts returns the blocked accounts, or the other contacts who are not in group.
 func (p *page) Contacts(blocked bool, group *client.Group) (out []person, err error) {
 	all, err := p.svc.ListContacts(p.ctx, sessionapi.NoParams{})
@@ -280,44 +250,6 @@ func (p *page) Groups() (out []person) {
 
 // ClusterLink returns the link with which another device finds the account's cluster.
 func (p *page) ClusterLink() string { return p.Shared(p.c.ClusterLink()) }
-
-// maxMembers bounds the members that are drawn; a group can have 1,000.
-const maxMembers = 300
-
-// Members returns a group's members: the account itself, then by role and name.
-func (p *page) Members(g *client.Group) (out []person) {
-	rank := func(m client.GroupMember) int {
-		if m.Account == p.me {
-			return -1
-		}
-		return slices.Index([]client.GroupRole{client.RoleAdmin, client.RoleModerator, client.RoleMember},
-			m.Role)
-	}
-	members := slices.SortedFunc(slices.Values(g.Members), func(a, b client.GroupMember) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), strings.Compare(strings.ToLower(a.Name),
-			strings.ToLower(b.Name)))
-	})
-	for _, m := range members[:min(len(members), maxMembers)] {
-		who := p.Person(m.Account)
-		who.Role, who.Status = string(m.Role), views.MemberStatus(m)
-		out = append(out, who)
-	}
-	return out
-}
-
-// Member returns one member of the open group.
-func (p *page) Member(id string) (who person, err error) {
-	account, err := ident.ParseAccountID(id)
-	who = p.Person(account)
-	if p.Current != nil && p.Current.Group != nil {
-		for _, m := range p.Current.Group.Members {
-			if m.Account == account {
-				who.Role, who.Status = string(m.Role), views.MemberStatus(m)
-			}
-		}
-	}
-	return who, err
-}
 
 // Devices returns the account's devices.
 func (p *page) Devices() (client.Devices, error) {

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
@@ -22,6 +23,22 @@ func (b *bubble) Options() (out []pollOption) {
 		out = append(out, pollOption{o, slices.Contains(o.Voters, b.page.me)})
 	}
 	return out
+}
+
+// NonVoters returns the people in the open conversation who have chosen no option of the message's poll.
+func (b *bubble) NonVoters() (out []ident.AccountID) {
+	switch c := b.page.Current; {
+	case c == nil:
+	case c.Group != nil:
+		for _, m := range c.Group.Members {
+			if m.Status == "member" {
+				out = append(out, m.Account)
+			}
+		}
+	case c.Contact != nil:
+		out = append(out, b.page.me, c.Contact.ID)
+	}
+	return slices.DeleteFunc(out, func(id ident.AccountID) bool { return len(b.Poll.Choices(id)) > 0 })
 }
 
 // pollForm describes the fields of the dialog that creates a poll.

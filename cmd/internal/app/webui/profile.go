@@ -137,9 +137,11 @@ func (s *Server) cancelWait() {
 func (s *Server) goToStep(step string) {
 	s.cancelWait()
 	s.setStart(func(st *start) {
-		if st.config.Cluster != nil && (step == "cluster" || step == "choose" || step == "create" ||
-			step == "restore") {
+		if st.config.Cluster != nil && (step == "cluster" || step == "choose" || step == "restore") {
 			st.Step = step
+		}
+		if step == "anyway" {
+			st.Refusal = nil
 		}
 		if st.Step == "offer" && step == st.Back {
 			st.Step = step

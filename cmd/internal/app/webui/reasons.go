@@ -75,16 +75,16 @@ var reasonMessages = map[reason.ID]string{
 	reason.GroupLinkOutdated: msg("You left or were removed after this link was made; ask an admin to invite you " +
 		"again"),
 	reason.RevokedLinkAdmits: msg("Nobody can join with it now. If it was an invitation to the server, a modified or older app can " +
-		"still create an account with it, until its maker opens Starling or the operator revokes it."),
+		"still create an account with it, until its maker opens Starling or the host revokes it."),
 	reason.TooManyGroupLinks: msg("The group has too many open links; revoke one first"),
 	reason.TooManyGroups:     msg("Choose fewer groups"),
 	reason.AdminActive:       msg("An admin has been active recently; ask them to promote you"),
 	reason.TakenOver:         msg("Another member is already taking over this group"),
 
 	reason.PushQuiet:              msg("Extra privacy is on, and excludes them"),
-	reason.PushNotOffered:         msg("The operator has not turned notifications on"),
-	reason.PushServiceUnknown:     msg("The server does not know the push service {host}; ask the operator to add it"),
-	reason.PushServiceUnreachable: msg("The server cannot reach {host}; the operator must allow outgoing HTTPS"),
+	reason.PushNotOffered:         msg("The host has not turned notifications on"),
+	reason.PushServiceUnknown:     msg("The server does not know the push service {host}; ask the host to add it"),
+	reason.PushServiceUnreachable: msg("The server cannot reach {host}; the host must allow outgoing HTTPS"),
 	reason.PushRefused:            msg("The push service {host} refused the notification with status {status}"),
 	reason.PushRegistration:       msg("The registration is no longer valid; turn notifications off and on again"),
 	reason.TooOften:               msg("That was done too often; try again later"),
@@ -107,7 +107,7 @@ var reasonMessages = map[reason.ID]string{
 	reason.BackupRestored:     msg("Restored the backup of {moment}. Later messages are not in it."),
 	reason.BackupStale:        msg("Your backup is more than two days old."),
 	reason.BackupFull: msg("The backup has no more space, so some of your history is left out; ask the " +
-		"operator for more"),
+		"host for more"),
 	reason.BackupDamaged: msg("The backup is restored, but some of it was no longer on the servers (messages: " +
 		"{messages}, files: {files})"),
 	reason.QueuedElsewhere: msg("Messages that waited on a removed device may not have been sent. They are " +
@@ -121,12 +121,12 @@ var reasonMessages = map[reason.ID]string{
 	reason.ClusterRestored: msg("The server has lost recent data, probably because it was restored from a " +
 		"backup. This device stores what it has again"),
 	reason.RemovalUnreported: msg("The removed device can still use the server until this device has reached it"),
-	reason.RemovalRefused: msg("The removed device can still use the server; ask the operator to revoke your " +
+	reason.RemovalRefused: msg("The removed device can still use the server; ask the host to revoke your " +
 		"access and invite you again"),
 	reason.DeviceSilent: msg("Your device {device} has been offline for a long time. Open Starling on it " +
 		"before {date}, or it will be removed from your account"),
 	reason.MailboxFilling: msg("Your mailbox is {percent} % full. When it is full, messages to you wait with " +
-		"their senders. The operator can allow more"),
+		"their senders. The host can allow more"),
 	reason.UsernameOffered:  msg("You are offered the username {username}; accept it in your profile"),
 	reason.UsernameAccepted: msg("Your offer of the username {username} was accepted"),
 	reason.UsernameLost: msg("The username {username} no longer leads to you; tell people to use your account " +
@@ -174,10 +174,10 @@ var reasonMessages = map[reason.ID]string{
 	reason.InvitationRevoked:  msg("The invitation was revoked; ask for a new one"),
 	reason.InvitationExpired:  msg("The invitation has expired; ask for a new one"),
 	reason.InvitationNeeded:   msg("This server admits people only by invitation"),
-	reason.MayNotInvite:       msg("Only the operator may invite; ask them for that right"),
-	reason.TooManyInvitations: msg("You have made too many invitations; ask the operator for one"),
-	reason.AccessRevokedFor:   msg("The operator has revoked your access: {rest}"),
-	reason.AccessRevoked:      msg("The operator has revoked your access"),
+	reason.MayNotInvite:       msg("Only the host may invite; ask them for that right"),
+	reason.TooManyInvitations: msg("You have made too many invitations; ask the host for one"),
+	reason.AccessRevokedFor:   msg("The host has revoked your access: {rest}"),
+	reason.AccessRevoked:      msg("The host has revoked your access"),
 	reason.ClockWrong:         msg("The clock of this device is wrong; correct it"),
 
 	reason.MessageExpired: msg("The message expired before the recipient confirmed it"),
@@ -198,15 +198,15 @@ var reasonMessages = map[reason.ID]string{
 	reason.GroupKeysRequested: msg("None of your reachable devices has the keys of this group. The admins were " +
 		"asked to admit you again"),
 
-	reason.OneCopy: msg("This cluster keeps one copy of its data: if that disk fails, everything since " +
+	reason.OneCopy: msg("This server keeps one copy of its data: if that disk fails, everything since " +
 		"the last backup is lost"),
-	reason.TwoCopies: msg("This cluster keeps two copies of its data, and stops while either node is down"),
-	reason.NoAnonymity: msg("This cluster is too small for anonymity: its operator " +
+	reason.TwoCopies: msg("This server keeps two copies of its data, and stops while either of its machines is down"),
+	reason.NoAnonymity: msg("This server is too small for anonymity: its host " +
 		"can see who writes to whom, and when"),
-	reason.TwoRelays: msg("While a node of this cluster is down or slow, paths have two relays instead of " +
+	reason.TwoRelays: msg("While one of the servers is down or slow, paths have two relays instead of " +
 		"three, and those two together can see who writes to whom"),
 	reason.DirectoryExpired: msg("The list of servers is out of date"),
-	reason.PathRelated:      msg("Two servers of your path share a network, a location or an operator"),
+	reason.PathRelated:      msg("Two servers of your path share a network, a location or a host"),
 	reason.PathStores:       msg("A server of your path also stores mailboxes that you use"),
 	reason.PathShort:        msg("Your path has fewer than three relays"),
 	reason.PathExposed:      msg("One server sees both your address and the destination"),

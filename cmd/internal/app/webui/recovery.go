@@ -97,7 +97,7 @@ func (k *call) backupWarnings(b client.Backup) (lines []string) {
 	add(b.Stale, k.T("The backup is more than two days old: newer messages would be lost with your devices"))
 	add(b.Erasing, k.T("The backup is not completely erased yet"))
 	add(b.MessagesLeft > 0, k.T("Old messages that are left out for lack of space: {count}", "count", b.MessagesLeft))
-	add(b.FilesLeft > 0, k.T("Files that are left out for lack of space: {count}. The operator can allow more",
+	add(b.FilesLeft > 0, k.T("Files that are left out for lack of space: {count}. The host can allow more",
 		"count", b.FilesLeft))
 	add(b.FilesAbsent > 0, k.T("Files that are left out because they are not downloaded: {count}", "count", b.FilesAbsent))
 	add(b.Cause != "", k.T("The last attempt failed. {cause}", "cause", k.wording().explainText(b.Cause)))
@@ -123,7 +123,7 @@ func (p *page) OffersBackup() (bool, error) {
 }
 
 func (k *call) switchBackup() error {
-	if k.preference(prefSetup) == "" {
+	if k.setupStep() == "" {
 		if err := k.c.SetPreference(k.ctx, prefBackup, "yes"); err != nil {
 			return err
 		}

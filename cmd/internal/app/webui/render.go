@@ -19,10 +19,9 @@ import (
 type view struct {
 	Conversation string // "": none
 	Page         string // a section of the settings, shown instead of the conversation
-	Panel        string // beside the conversation: details or media
+	Panel        string // beside the conversation: details, members, or a tab of the gallery
 	Folder       string // of the list: archived or requests
 	Search       string
-	SearchHere   bool
 	Rows         int // conversations in the list beyond the first page
 
 	Dialog     string     // the template's name after "dialog-"
@@ -31,7 +30,10 @@ type view struct {
 	Reply, Edit string   // reference of the message that the composer quotes or changes
 	Selected    []string // references of messages
 	Playing     string   // reference of the message whose sound plays, in any conversation
-	MediaRows   int      // messages in the gallery beyond the first page
+
+	PanelPages   int // of the gallery or the members, beyond the first
+	MemberSearch string
+	find         finding // in the open conversation
 
 	parked     map[string]composing // of the conversations that are not open
 	anchor     int64                // Seq of the message that the window is centred on; 0: it ends with the newest

@@ -30,7 +30,7 @@ func (k *call) toggleSelected(v *view) {
 // selection is the messages that a dialog or the bar of selected messages acts on.
 type selection struct {
 	Messages    []*bubble // in the order of the conversation
-	Text        string    // for the clipboard
+	Text        string    // for the clipboard; it may be pasted into a chat, so it has no nicknames
 	CanForward  bool
 	ForEveryone bool // all can be deleted for everyone
 }
@@ -57,7 +57,7 @@ func (p *page) Selection(ref string) (s selection, err error) {
 	for _, b := range s.Messages {
 		s.CanForward = s.CanForward && !b.Deleted && !b.Request
 		s.ForEveryone = s.ForEveryone && !b.Deleted && (b.Mine || p.Current.IsModerator())
-		texts = append(texts, b.Author+": "+cmp.Or(b.Text, b.Summary()))
+		texts = append(texts, p.ownName(b.From)+": "+cmp.Or(b.Text, b.Summary()))
 	}
 	s.Text = strings.Join(texts, "\n")
 	return s, nil

@@ -23,6 +23,7 @@ type bubble struct {
 	Time                 template.HTML
 	Event                string // the sentence of a notice
 	Selecting, Selected  bool
+	IsFound              bool // the search of the chat is at this message
 	Color                int
 	Avatar               *avatar // set in groups
 	First, Last          bool    // of a burst of one author
@@ -45,12 +46,6 @@ type quote struct {
 	Seq          int64 // 0: the message is not on this device
 }
 
-type reaction struct {
-	Emoji, Who string
-	Count      int
-	Mine       bool
-}
-
 // file is an attachment.
 type file struct {
 	client.Attachment
@@ -60,7 +55,11 @@ type file struct {
 	BoxW, BoxH      int           // pixels reserved for a picture
 	Percent         int           // of a download; -1: none
 	Expiry          template.HTML // empty if it is on this device
+	Rest            int           // pictures and videos of its album that follow it and are not shown
 }
+
+// isVisual reports whether the viewer shows the file.
+func (f file) isVisual() bool { return !f.Withheld && (f.Kind == "picture" || f.Kind == "video") }
 
 // maxInline is the size of the largest picture or video that a conversation shows instead of its preview.
 const maxInline = 10 << 20
@@ -106,7 +105,7 @@ func (p *page) rows() (out []fragment) {
 		return a.From == b.From && a.Notice == nil && b.Notice == nil && b.Seq != p.firstNew &&
 			b.SentAt.Sub(a.SentAt).Abs() < sameBurst && sameDay(a.SentAt, b.SentAt.In(p.tab.zone))
 	}
-	for i := range all {
+	for i := 0; i < len(all); i++ {
 		m, seq := &all[i], strconv.FormatInt(all[i].Seq, 10)
 		if i == 0 && !older || i > 0 && !sameDay(m.SentAt, all[i-1].SentAt.In(p.tab.zone)) {
 			add("day"+seq, "day", p.Day(m.SentAt))
@@ -115,12 +114,21 @@ func (p *page) rows() (out []fragment) {
 		if m.Seq == p.firstNew {
 			add("new", "unread-line", p.newCount)
 		}
+		p.window = append(p.window, m.Seq)
+		if p.isArrival(m) {
+			first := i
+			for i+1 < len(all) && len(changes[i+1]) == 0 && p.sameArrivals(&all[i], &all[i+1]) {
+				i++
+			}
+			add(seq, "arrivals", p.arrivals(all[first:i+1]))
+			continue
+		}
 		b := p.bubble(m, transfers)
+		p.markFound(b)
 		b.First, b.Last, b.CanAct = !joins(i), !joins(i+1), p.Current.Obstacle() == "" && !m.Deleted
 		b.Selecting, b.Selected = len(p.Selected) > 0, slices.Contains(p.Selected, b.Ref)
 		b.Pinned = slices.ContainsFunc(pinned, func(o *bubble) bool { return o.Seq == m.Seq })
 		add(seq, "bubble", b)
-		p.window = append(p.window, m.Seq)
 	}
 	out = append(out, changes[len(all)]...)
 	if newer {
@@ -192,6 +200,7 @@ func (p *page) fullBubble(m *client.Message, transfers []client.FileTransfer) *b
 		text = m.Poll.Question
 	}
 	b.Spans = spans(text, mentioned, !m.Request)
+	p.addCards(b.Spans)
 	b.Large = len(m.Attachments) == 0 && m.ReplyTo == nil && isFewEmoji(m.Text)
 	if m.Mine && m.State == client.StateFailed {
 		b.Problem = p.tab.describe(m.Cause)
@@ -245,21 +254,6 @@ func (p *page) file(m *client.Message, i int) file {
 		f.BoxW, f.BoxH = max(least, int(float64(a.Width)*scale)), max(least, int(float64(a.Height)*scale))
 	}
 	return f
-}
-
-func (p *page) reactions(m *client.Message) (out []reaction) {
-	for _, r := range m.Reactions {
-		who := p.language().Isolate(p.Name(r.From))
-		i := slices.IndexFunc(out, func(o reaction) bool { return o.Emoji == r.Emoji })
-		if i < 0 {
-			i, out = len(out), append(out, reaction{Emoji: r.Emoji, Who: who})
-		} else if out[i].Count < 8 {
-			out[i].Who += p.T(", #between the names in a list") + who
-		}
-		out[i].Count++
-		out[i].Mine = out[i].Mine || r.From == p.me
-	}
-	return out
 }
 
 // Message returns a message by its reference.

@@ -14,6 +14,7 @@ var (
 	asWeekday   = timeForm{"weekday", "Mon"}
 	asDay       = timeForm{"day", "Mon 2 January"}
 	asDate      = timeForm{"date", "2 January 2006"}
+	asMonth     = timeForm{"month", "January 2006"}
 	asShortDay  = timeForm{"shortDay", "2 Jan"}
 	asShortDate = timeForm{"shortDate", "2 Jan 2006"}
 )

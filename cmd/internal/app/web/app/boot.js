@@ -4,6 +4,7 @@ import {toast} from '../static/dom.js';
 import {t} from '../static/language.js';
 import {on, request, tab} from '../static/socket.js';
 import {connectPage} from './bridge.js';
+import {showCaption} from './caption.js';
 import {actions, ask, gate, scriptURL, show} from './gate.js';
 import {
   deviceName, firstSocketKey, hadAccount, markAccount, mustInstall, protectStorage, suggestInstalling,
@@ -110,8 +111,7 @@ async function followLink() {
   const link = pendingLink();
   const {screen, step} = tab.state;
   if (!link || stopped) return;
-  const takesIt = step === 'cluster' || step === 'moved' || step === 'choose' ||
-    step === 'create' && isInvitation(link);
+  const takesIt = step === 'cluster' || step === 'moved' || step === 'choose';
   if (screen === 'main') forgetLink();
   else if (!takesIt) return;
   else if (!leadsToCluster(link)) return followHomeLink();
@@ -187,9 +187,15 @@ function onState({screen, step}) {
   followLink();
 }
 
+/** @param {string} link the one that has opened the app, or '' */
+function introduce(link) {
+  offerToCopy(link);
+  showCaption(link);
+}
+
 async function boot() {
   if (gate.dataset.show === 'unsupported') return; // see support.js
-  offerToCopy(location.hash ? location.href : '');
+  introduce(location.hash ? location.href : '');
   try {
     if (mustInstall()) return show('install-ios');
     await navigator.storage.getDirectory();
@@ -197,7 +203,7 @@ async function boot() {
   } catch (error) {
     return show('storage', String(error));
   }
-  offerToCopy(pendingLink());
+  introduce(pendingLink());
   // This event precedes hashchange, at which the page would take the link for a launch code.
   addEventListener('popstate', () => {
     if (!location.hash) return;

@@ -1,7 +1,8 @@
 // The composer: text, drafts, styles, typing indicators, and the completion of mentions and emoji.
-import {fold, local, report} from './controls.js';
+import {local, report, returnFocusTo} from './controls.js';
 import {all, announce, byId, element, isComposing, toast} from './dom.js';
 import {t} from './language.js';
+import {choose, chosenIn, loadMembers, matchingMembers} from './mentions.js';
 import {on, request, tab} from './socket.js';
 import {hasStaged, onStaged, sendStaged} from './staged.js';
 
@@ -14,6 +15,8 @@ let peer = '';
 let saved = '';
 let saveTimer = 0;
 let typedAt = 0;
+/** Whether the caret is in a mention. */
+let mentioning = false;
 /**
  * The text that an edit has displaced.
  * @type {string | null}
@@ -28,6 +31,7 @@ onStaged(showButtons);
 /** @param {string} value */
 function setText(value) {
   text.value = value;
+  mentioning = false;
   offer([]);
   byId('styles').hidden = true;
   showButtons();
@@ -123,7 +127,8 @@ on('focus', () => queueMicrotask(() => text.focus()));
  */
 async function send(at) {
   const {reply, edit} = tab.state;
-  const args = {peer, reply, edit, at, text: text.value.trim(), id: crypto.randomUUID()};
+  const mention = chosenIn(peer, text.value);
+  const args = {peer, reply, edit, at, mention, text: text.value.trim(), id: crypto.randomUUID()};
   if (!args.text && (edit || !hasStaged())) return '';
   const tooLong = new TextEncoder().encode(args.text).length > 65536;
   if (tooLong) return t('The text is too long. Attach it as a file instead.');
@@ -153,13 +158,14 @@ local.schedule = async (form) => {
 local.insert = (button) => {
   text.setRangeText(button.dataset.emoji || '', text.selectionStart, text.selectionEnd, 'end');
   changed();
-  request('dialog').then(() => text.focus());
+  returnFocusTo(text);
 };
 
 /** Scripts that need no space before a mention, as in plain.JoinsWords. */
 const joining = ['Han', 'Hiragana', 'Katakana', 'Hangul', 'Thai', 'Lao', 'Khmer', 'Myanmar', 'Tibetan']
     .map((script) => `\\p{sc=${script}}`).join('');
-const partialMention = new RegExp(`(?:^|[^\\p{L}\\p{N}_]|[ー${joining}])([@＠][^\\s@＠]*)$`, 'u');
+const partialMention = new RegExp(
+    `(?:^|[^\\p{L}\\p{N}_]|[ー${joining}])([@＠](?:[^\\s@＠]+ ){0,3}[^\\s@＠]+|[@＠])$`, 'u');
 /** A name has three characters or its closing colon, so that :-P and :D are none. */
 const partialEmoji = /(?:^|\s)(:(?:[+-]1:?|\w[\w+-]{2,}:?|\w\w:))$/;
 /** Such as :DDD. */
@@ -168,7 +174,7 @@ const longEmoticon = /^:(.)\1+$/i;
 /** Returns the mention or the emoji's name that is being typed at the caret, with its @ or colon, or ''. */
 function partial() {
   const before = text.value.slice(0, text.selectionStart);
-  const found = partialMention.exec(before) || partialEmoji.exec(before);
+  const found = partialEmoji.exec(before) || partialMention.exec(before);
   return found && !longEmoticon.test(found[1]) ? found[1] : '';
 }
 
@@ -178,12 +184,12 @@ function selectSuggestion(at) {
   text.setAttribute('aria-activedescendant', `suggestion-${at}`);
 }
 
-/** @param {{label: string, value: string}[]} choices */
+/** @param {{label: string, value: string, id?: string}[]} choices */
 function offer(choices) {
   const before = suggestions.textContent;
   const option = {'class': 'item', 'role': 'option', 'tabindex': '-1', 'data-local': 'complete', 'translate': 'no'};
-  suggestions.replaceChildren(...choices.map(({label, value}, i) =>
-    element('button', {...option, 'id': `suggestion-${i}`, 'data-value': value}, label)));
+  suggestions.replaceChildren(...choices.map(({label, value, id = ''}, i) =>
+    element('button', {...option, 'id': `suggestion-${i}`, 'data-value': value, 'data-member': id}, label)));
   suggestions.hidden = choices.length === 0;
   if (choices.length === 0) return text.removeAttribute('aria-activedescendant');
   selectSuggestion(0);
@@ -191,13 +197,22 @@ function offer(choices) {
   announce(t('{count} suggestions. Enter inserts {name}.', {count: choices.length, name: choices[0].label}));
 }
 
+function offerMembers() {
+  const members = mentioning ? matchingMembers(partial().slice(1)).slice(0, 8) : [];
+  offer(members.map(({id, label, name}) => ({id, label, value: `@${name} `})));
+}
+
 function suggest() {
   const typed = partial();
-  const members = all('#members option').map((option) => ({
-    label: option.textContent || '', value: `@${option.getAttribute('value')} `}));
-  offer(members.filter(({label}) => /^[@＠]/.test(typed) && fold(label).includes(fold(typed.slice(1)))).slice(0, 6));
+  const inMention = /^[@＠]/.test(typed);
+  if (inMention && !mentioning) loadMembers();
+  mentioning = inMention;
+  offerMembers();
   if (typed[0] === ':') request('emoji', {text: typed});
 }
+
+// An open list stays, because the user may be choosing from it.
+on('members', () => mentioning && suggestions.hidden && offerMembers());
 
 /** @param {string} value replaces what partial returns */
 function complete(value) {
@@ -207,7 +222,10 @@ function complete(value) {
   changed();
 }
 
-local.complete = (option) => complete(option.dataset.value || '');
+local.complete = ({dataset}) => {
+  choose(dataset.member || '');
+  complete(dataset.value || '');
+};
 
 on('emoji', (/** @type {{typed: string, found: {Character: string, Name: string}[]}} */ {typed, found}) => {
   if (typed.endsWith(':') && found.length) {
@@ -251,6 +269,7 @@ const styleKeys = {b: '*', i: '_', e: '`', X: '~', B: '||'};
 
 function changed() {
   showButtons();
+  chosenIn(peer, text.value);
   suggest();
   clearTimeout(saveTimer);
   saveTimer = setTimeout(saveDraft, 600);

@@ -74,7 +74,7 @@ addEventListener('click', (event) => {
   }
   const spoiler = within(event, '.spoiler:not([data-revealed])');
   if (spoiler) return reveal(spoiler, event);
-  const source = within(event, 'button, a');
+  const source = within(event, 'button, a, .face > [data-do]');
   if (!source) return;
   if (source.getAttribute('href') === '#') event.preventDefault();
   const {copy, local: name, do: action} = source.dataset;
@@ -152,6 +152,7 @@ function place(menu) {
   const rightwards = document.dir === 'rtl' ? anchor.right - width < margin : anchor.left + width + margin < innerWidth;
   const left = Math.min(rightwards ? anchor.left : anchor.right - width, innerWidth - width - margin);
   const top = anchor.bottom + height + margin < innerHeight ? anchor.bottom + 4 : anchor.top - height - 4;
+  menu.style.setProperty('--composer', `${byId('composer').offsetHeight}px`); // see phone.css
   menu.style.left = `${Math.max(margin, left)}px`;
   menu.style.top = `${Math.max(margin, top)}px`;
 }
@@ -161,6 +162,11 @@ function place(menu) {
  * @type {Element | null}
  */
 let opener = null;
+
+/** @param {HTMLElement} part gets the focus when the open dialog closes */
+export function returnFocusTo(part) {
+  opener = part;
+}
 
 on('patched', (/** @type {HTMLElement[]} */ added) => {
   for (const part of added) {

@@ -137,6 +137,7 @@ const timeForms = {
   weekday: {weekday: 'short'},
   day: {weekday: 'short', day: 'numeric', month: 'long'},
   date: {dateStyle: 'long'},
+  month: {month: 'long', year: 'numeric'},
   shortDay: {day: 'numeric', month: 'short'},
   shortDate: {dateStyle: 'medium'},
 };
@@ -160,7 +161,7 @@ onLanguage(() => {
 });
 
 /** What a browser that translates the page must not send to its maker. */
-const privateText = 'bdi, code, textarea, datalist, .text, .code, .digits, .sheet';
+const privateText = 'bdi, code, textarea, .text, .code, .digits, .sheet';
 
 /**
  * @param {string} html

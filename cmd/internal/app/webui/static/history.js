@@ -2,6 +2,7 @@
 // whether something that Back closes was open there: a dialog, the screen of a call, a selection or a search.
 import {leaveCallScreen} from './calls.js';
 import {hasDialog} from './dom.js';
+import {endFinding, isFinding} from './find.js';
 import {endSearch, showsSearch} from './keys.js';
 import {closeMenu} from './menus.js';
 import {on, request, tab} from './socket.js';
@@ -27,7 +28,7 @@ const isCovered = () => hasDialog() || document.body.dataset.call === 'full';
 function record() {
   const {screen, place, home, selecting} = tab.state;
   if (screen !== 'main' || !place || leaving || returning) return;
-  const now = {place, dialog: isCovered() || Boolean(selecting) || showsSearch()};
+  const now = {place, dialog: isCovered() || Boolean(selecting) || showsSearch() || isFinding()};
   const last = entry();
   if (!last) {
     // Back leads to the list of chats first, also if a tap has skipped that while the app started.
@@ -53,6 +54,8 @@ function closeTopmost() {
     endSearch();
   } else if (tab.state.selecting) {
     request('select');
+  } else if (isFinding()) {
+    endFinding();
   }
 }
 

@@ -1,8 +1,8 @@
 // Keyboard shortcuts, and lists that are one stop for the Tab key with the arrow keys inside.
 import {local, openMenu} from './controls.js';
 import {all, byId, isComposing, isShown, within} from './dom.js';
+import {endFinding, isFinding, startFinding} from './find.js';
 import {mirrored} from './language.js';
-import {closeMenu} from './menus.js';
 import {on, request, tab} from './socket.js';
 
 const search = /** @type {HTMLInputElement} */ (byId('search'));
@@ -48,9 +48,8 @@ function neighbour(items, from, key) {
   return items[/** @type {number} */ ({ArrowDown: at + 1, ArrowUp: at - 1, Home: 0, End: items.length - 1}[key])];
 }
 
-/** @param {boolean} here whether to search only the open conversation */
-function startSearch(here) {
-  request('search', {text: search.value, here: here ? '1' : ''});
+function startSearch() {
+  request('search', {text: search.value});
   document.body.toggleAttribute('data-searching', true);
   search.focus();
   search.select();
@@ -58,20 +57,16 @@ function startSearch(here) {
 
 /** Reports whether a search has the screen, and no chat or page is shown. */
 export function showsSearch() {
-  const searching = Boolean(search.value || tab.state.searchHere) || document.body.hasAttribute('data-searching');
+  const searching = Boolean(search.value) || document.body.hasAttribute('data-searching');
   return searching && (tab.state.pane === 'list' || !isShown(byId('main')));
 }
 
 export function endSearch() {
-  request('search', {text: search.value = '', here: ''});
+  search.value = '';
+  request('search', {text: ''});
   document.body.toggleAttribute('data-searching', false);
 }
 
-local['search-here'] = () => {
-  closeMenu();
-  startSearch(true);
-};
-byId('search-here').addEventListener('click', () => search.value ? startSearch(false) : endSearch());
 search.addEventListener('input', () => request('search', {text: search.value}));
 byId('list').addEventListener('click', () => document.body.toggleAttribute('data-searching', false));
 // A row that the keyboard has focused would otherwise keep the focus from the composer after a click.
@@ -89,7 +84,7 @@ function inDialog(event, dialog) {
   const arrow = all('[data-arrow]', dialog).find((button) => button.dataset.arrow === key);
   const along = {ArrowLeft: 'ArrowUp', ArrowRight: 'ArrowDown'}[key];
   const next = dialog.matches('.menu') && !(target instanceof HTMLInputElement && key !== 'ArrowDown') &&
-    neighbour(all('button, a', dialog), document.activeElement, along || key);
+    neighbour(all('button, a', dialog).filter(isShown), document.activeElement, along || key);
   if (arrow) arrow.click();
   else if (next) next.focus();
   return Boolean(arrow || next);
@@ -97,11 +92,12 @@ function inDialog(event, dialog) {
 
 /** Closes the innermost thing that is open. */
 function escape() {
-  const {reply, edit, panel, pane, searchHere, selecting} = tab.state;
+  const {reply, edit, panel, pane, selecting} = tab.state;
   if (selecting) request('select');
   else if (byId('composer').matches('.recording:not(.stopped)')) local['stop-recording'](search);
+  else if (isFinding()) endFinding();
   else if (reply || edit) request('reply');
-  else if (search.value || searchHere) endSearch();
+  else if (search.value) endSearch();
   else if (panel) request('panel');
   else request(pane === 'page' ? 'page' : 'open');
 }
@@ -116,7 +112,9 @@ function onPage(event) {
   const list = within(event, '#list, #rows');
   const chats = all('#list [data-do="open"]');
   if ((ctrlKey || metaKey) && !altKey && code === 'KeyK') { // Windows reports AltGr as Ctrl and Alt
-    startSearch(false);
+    startSearch();
+  } else if ((ctrlKey || metaKey) && !altKey && code === 'KeyF' && isShown(byId('thread'))) {
+    startFinding(); // the browser's own search would see only the messages that are loaded
   } else if (altKey && !ctrlKey && (typing ? key.toLowerCase() === 'n' : code === 'KeyN')) {
     // On a Mac, Option and N types ń or begins ñ, and key says so.
     request('dialog', {name: 'new'});

@@ -18,8 +18,8 @@ import './viewer.js';
 import './voice.js';
 
 on('state', (/** @type {import('./socket.js').State} */ state) => {
-  const {screen, pane, canWrite, panel, searchHere, selecting, theme} = state;
-  const shown = {screen, pane, canWrite, panel, searchHere, selecting};
+  const {screen, pane, canWrite, panel, selecting, theme} = state;
+  const shown = {screen, pane, canWrite, panel, selecting};
   for (const [name, value] of Object.entries(shown)) {
     if (document.body.dataset[name] !== String(value)) document.body.dataset[name] = String(value);
   }

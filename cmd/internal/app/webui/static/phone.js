@@ -3,7 +3,7 @@ import {local, openMenu, report} from './controls.js';
 import {all, byId, within} from './dom.js';
 import {t} from './language.js';
 import {noteInput} from './presence.js';
-import {request, tab} from './socket.js';
+import {on, request, tab} from './socket.js';
 
 const longPressMs = 450;
 const slopPx = 10;
@@ -36,13 +36,45 @@ function hold() {
   if (!touch) return;
   touch.state = 'held';
   vibrate();
-  openMenu(touch.owner, new DOMRect(touch.x, touch.y));
+  const held = all('.stack', touch.owner)[0] || touch.owner;
+  openMenu(touch.owner, held.getBoundingClientRect());
+  uncover(held, touch.y);
 }
+
+/** Undoes uncover. */
+let restore = () => {};
+
+/**
+ * Marks a message or chat, and moves its list up while the menu would cover it. Of a tall message, the part that
+ * was held stays in view.
+ * @param {HTMLElement} held
+ * @param {number} y where the finger is
+ */
+function uncover(held, y) {
+  const [menu] = all('#menu dialog');
+  const list = /** @type {HTMLElement | null} */ (held.closest('.scroll'));
+  if (!menu || !list) return;
+  const box = held.getBoundingClientRect();
+  const cover = menu.getBoundingClientRect();
+  const limit = cover.top - slopPx;
+  const room = Math.max(box.top - list.getBoundingClientRect().top, y + swipePx - limit);
+  const overlaps = box.bottom > limit && box.top < cover.bottom;
+  restore();
+  list.style.setProperty('--lift', `${overlaps ? Math.max(0, Math.min(box.bottom - limit, room)) : 0}px`);
+  list.classList.add('lifted');
+  held.style.setProperty('--held', '1');
+  restore = () => {
+    list.classList.remove('lifted');
+    held.style.removeProperty('--held');
+  };
+}
+
+on('patched', () => byId('menu').firstChild || restore());
 
 addEventListener('touchstart', (event) => {
   endTouch();
   const owner = within(event, '[data-menu]');
-  if (!owner || event.touches.length > 1 || within(event, 'input')) return;
+  if (!owner || event.touches.length > 1 || within(event, 'input, #composer')) return;
   const {clientX: x, clientY: y} = event.touches[0];
   touch = {owner, x, y, state: 'down', timer: setTimeout(hold, longPressMs)};
 });

@@ -24,7 +24,7 @@ import {transport} from './transport.js';
  * @property {boolean} [panel]
  * @property {boolean} [spelling]
  * @property {boolean} [helpKey] the key ? opens the list of shortcuts
- * @property {boolean} [searchHere]
+ * @property {{count: string, older: boolean, newer: boolean}} [found] by the search of the chat
  * @property {boolean} [selecting]
  * @property {boolean} [uploading]
  * @property {boolean} [ringsOnlyHere] no desktop plays the ringtone

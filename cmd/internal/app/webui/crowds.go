@@ -1,0 +1,67 @@
+package webui
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/naming"
+)
+
+// maxNamed is the number of people that a sentence names. It counts the others.
+const maxNamed = 3
+
+// hasName reports whether an account is shown as more than its ID.
+func (k *call) hasName(id ident.AccountID) bool {
+	contact, _ := k.c.Contact(id).Get(k.ctx) // a group's member may be unknown
+	return id == k.me || contact.Nick != "" || contact.Name != "" || contact.Username != ""
+}
+
+// someNames lists people in a sentence: "Alice, Bob and Carol", "Alice, Bob and 12 others", or "14 people". An ID stands
+// only alone.
+func (k *call) someNames(people []ident.AccountID, name func(ident.AccountID) string) string {
+	var names []string
+	for _, id := range people {
+		if len(people) > maxNamed && len(names) == maxNamed-1 {
+			break
+		}
+		if len(people) == 1 || k.hasName(id) {
+			names = append(names, k.language().Isolate(name(id)))
+		}
+	}
+	comma := k.T(", #between the names in a list")
+	switch last := len(names) - 1; {
+	case len(people) <= 1:
+		return strings.Join(names, "")
+	case len(names) == 0:
+		return k.T("{count} people", "count", len(people))
+	case len(names) < len(people):
+		return k.T("{names} and {count} others", "names", strings.Join(names, comma), "count", len(people)-len(names))
+	default:
+		return k.T("{names} and {name}", "names", strings.Join(names[:last], comma), "name", names[last])
+	}
+}
+
+// Roll returns the names of all people: the user first, then alphabetically, and IDs last.
+func (p *page) Roll(people []ident.AccountID) []string {
+	type entry struct {
+		rank      int
+		key, name string
+	}
+	all := make([]entry, len(people))
+	for i, id := range people {
+		all[i] = entry{1, naming.Fold(strings.Trim(p.Name(id), "\u2068")), p.Name(id)}
+		if id == p.me {
+			all[i].rank = 0
+		} else if !p.hasName(id) {
+			all[i].rank = 2
+		}
+	}
+	slices.SortFunc(all, func(a, b entry) int { return cmp.Or(a.rank-b.rank, strings.Compare(a.key, b.key)) })
+	names := make([]string, len(all))
+	for i := range all {
+		names[i] = all[i].name
+	}
+	return names
+}
