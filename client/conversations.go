@@ -43,6 +43,7 @@ type Conversation struct {
 	Draft      string
 	Status     GroupStatus // of a group
 	Stranded   bool        // see Group.Stranded
+	ReadOnly   bool        // only admins can post in the group, and this account cannot: see Group.CanPost
 	// JoinRequests counts the people who wait for this account, as an admin, to let them into the group.
 	JoinRequests int
 }
@@ -208,6 +209,7 @@ func (c *Client) inGroup(tx *store.Tx, v *Conversation) {
 	v.Name, v.Status, v.Request, v.Timer = h.Name, GroupStatus(h.Status), h.Status == groupchat.Invited,
 		Timer(h.Timer)
 	v.JoinRequests, v.Stranded = h.Requests, h.Stranded
+	v.ReadOnly = h.ReadOnly
 	if v.StartedAt.IsZero() {
 		v.StartedAt = h.Since
 	}
@@ -263,6 +265,14 @@ func (c *Client) checkWrite(op string, peer ident.Peer) error {
 func (c *Client) mayWrite(tx *store.Tx, op string, peer ident.Peer) error {
 	if id, ok := peer.(ident.AccountID); ok && c.people.Blocked(tx, id) {
 		return people.ErrBlocked(op, id)
+	}
+	return nil
+}
+
+// mayPost returns Denied if peer is a group in which only others can post.
+func (c *Client) mayPost(tx *store.Tx, op string, peer ident.Peer) error {
+	if id, ok := peer.(ident.GroupID); ok {
+		return c.groups.CheckPost(tx, op, id)
 	}
 	return nil
 }

@@ -62,15 +62,18 @@ type Group struct {
 	Description string
 	Picture     []byte // as it was set: a small image; empty: none
 	Timer       Timer
-	Role        GroupRole // of this account; "" if it is not a member
-	Generation  ident.GroupGeneration
-	Commits     uint64 // length of the log that was applied
-	Members     []GroupMember
-	Links       []GroupLink    // open invitations by link
-	Pending     []GroupPending // this device's pending changes, and requests that an admin must answer
-	Banned      []ident.AccountID
-	Invitation  *GroupInvitation // of GroupInvited and GroupWaiting
-	Cause       string           // why a join failed, or ""
+	// AdminsOnly means that only admins and moderators can post and start calls. The others can react, vote, and change their
+	// earlier messages. Clients enforce it: see Message.Folded.
+	AdminsOnly bool
+	Role       GroupRole // of this account; "" if it is not a member
+	Generation ident.GroupGeneration
+	Commits    uint64 // length of the log that was applied
+	Members    []GroupMember
+	Links      []GroupLink    // open invitations by link
+	Pending    []GroupPending // this device's pending changes, and requests that an admin must answer
+	Banned     []ident.AccountID
+	Invitation *GroupInvitation // of GroupInvited and GroupWaiting
+	Cause      string           // why a join failed, or ""
 	// Warning describes a problem with the group's log or mailbox, or is empty. It is published once as an
 	// EventNotice and cleared when the problem ends.
 	Warning string
@@ -94,6 +97,9 @@ type Group struct {
 	Stranded *GroupStranding
 	Advice   GroupAdvice // zero unless this account is an admin
 }
+
+// CanPost reports whether AdminsOnly lets this account post. It does not consider Status.
+func (g Group) CanPost() bool { return !g.AdminsOnly || g.Role == RoleAdmin || g.Role == RoleModerator }
 
 // GroupStranding describes a group that has yet to move from a lost cluster.
 type GroupStranding struct {
@@ -170,20 +176,21 @@ type GroupInvitation struct {
 // GroupInfo holds changes to a group's description. Nil fields are left unchanged.
 type GroupInfo struct {
 	Name        *string // at most 128 bytes
-	Description *string // at most 2,048 bytes
+	Description *string // at most 2,048 bytes, or 2,025 with AdminsOnly
 	Picture     *[]byte // at most 16 KiB; empty: none
 	Timer       *Timer  // off or after send
+	AdminsOnly  *bool   // see Group.AdminsOnly
 }
 
 func (i GroupInfo) room() groupchat.Info {
 	return groupchat.Info{Name: i.Name, Description: i.Description, Picture: i.Picture,
-		Timer: (*conv.Timer)(i.Timer)}
+		Timer: (*conv.Timer)(i.Timer), AdminsOnly: i.AdminsOnly}
 }
 
 // groupOf converts a groupchat.View to a Group.
 func (c *Client) groupOf(v groupchat.View) Group {
 	g := Group{ID: v.ID, Status: GroupStatus(v.Status), Form: GroupForm(v.Form), Name: v.Name, Known: v.Known,
-		Description: v.Description, Picture: v.Picture,
+		Description: v.Description, Picture: v.Picture, AdminsOnly: v.AdminsOnly,
 		Timer: Timer(v.Timer), Role: GroupRole(v.Role), Generation: v.Generation, Commits: v.Commits,
 		Banned:     v.Banned,
 		Invitation: (*GroupInvitation)(v.Invitation), Cause: v.Cause, Warning: v.Warning, Full: v.Full,
@@ -277,7 +284,7 @@ func (g GroupHandle) SetRole(ctx context.Context, account ident.AccountID, role 
 	return g.c.groups.SetRole(ctx, g.id, account, groupchat.Role(role))
 }
 
-// SetInfo changes the group's name, description, picture or timer. It needs Run. Errors: Denied (not an
+// SetInfo changes the group's name, description, picture, timer or who can post. It needs Run. Errors: Denied (not an
 // admin), Invalid.
 func (g GroupHandle) SetInfo(ctx context.Context, info GroupInfo) error {
 	return g.c.groups.SetInfo(ctx, g.id, info.room())

@@ -83,6 +83,9 @@ type Message struct {
 	Mentions    []ident.AccountID
 	MentionsMe  bool
 	Automatic   bool // the sender marked it as a reply written by a program
+	// Folded is set if its author wrote it while only admins could post: see Group.AdminsOnly. Show it only on request. It is
+	// neither unread nor a mention, is not handed out, and arrives as an EventUpdate.
+	Folded bool
 	// QueuedElsewhere is set if it is queued on another device of the account. If that stays off, Resend sends it from this one.
 	QueuedElsewhere bool
 	// set for a group event or a call; Text describes it
@@ -94,7 +97,7 @@ type Message struct {
 func (m Message) Placeholder() Message {
 	return Message{Seq: m.Seq, ID: m.ID, Conversation: m.Conversation, From: m.From, Mine: m.Mine, Request: m.Request,
 		Unverified: m.Unverified, Unsupported: true, SentAt: m.SentAt, StoredAt: m.StoredAt, ReceivedAt: m.ReceivedAt,
-		Deleted: m.Deleted, IDReused: m.IDReused, State: m.State, ExpiresAt: m.ExpiresAt, HandedOut: m.HandedOut}
+		Deleted: m.Deleted, IDReused: m.IDReused, State: m.State, ExpiresAt: m.ExpiresAt, HandedOut: m.HandedOut, Folded: m.Folded}
 }
 
 // Reaction is one person's emoji on a message.
@@ -202,7 +205,8 @@ func (c *Client) message(tx *store.Tx, r store.Message) Message {
 		ReceivedAt: r.ReceivedAt.Time(), Edited: r.Edited,
 		Deleted: r.Deleted, ReplyTo: r.ReplyTo, State: State(r.State), Cause: causeOf(&r),
 		ExpiresAt: r.ExpiresAt.Time(), Disappears: r.ExpiresAt != 0 || r.ExpireAfter != 0,
-		HandedOut: r.HandedOut, MentionsMe: r.Mentioned, IDReused: tx.IDReused(&r), QueuedElsewhere: queuedElsewhere(tx, &r)}
+		HandedOut: r.HandedOut, MentionsMe: r.Mentioned && !r.Folded, Folded: r.Folded,
+		IDReused: tx.IDReused(&r), QueuedElsewhere: queuedElsewhere(tx, &r)}
 	if !r.Mine {
 		m.StoredAt = r.StoredAt.Time()
 	}

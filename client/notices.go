@@ -34,6 +34,8 @@ const (
 	NoticeGap NoticeKind = NoticeKind(conv.NoticeGap)
 	// The group has moved to a continued cluster.
 	NoticeMoved NoticeKind = NoticeKind(conv.NoticeMoved)
+	// Notice.Text says who can post from now on: "admins" or "all". See Group.AdminsOnly.
+	NoticePosting NoticeKind = NoticeKind(conv.NoticePosting)
 	// The row of a call, in any conversation. By is the caller.
 	NoticeCall NoticeKind = NoticeKind(conv.NoticeCall)
 )

@@ -51,6 +51,9 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 			sent = Sent{ID: m.ID, Conversation: m.Conversation, QueuedAt: m.SentAt.Time(), Existed: true}
 			return tx.Err()
 		}
+		if err := c.mayPost(tx, op, peer); err != nil {
+			return err
+		}
 		again, err := outgoingOf(&m)
 		if err != nil {
 			return err

@@ -78,6 +78,9 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 	if err := c.checkOutgoing(peer, &m); err != nil {
 		return Scheduled{}, err
 	}
+	if err := c.core.View(func(tx *store.Tx) error { return c.mayPost(tx, op, peer) }); err != nil {
+		return Scheduled{}, err
+	}
 	if len(m.Files)+len(m.Forward) > 0 { // a repeated call must not store the files again
 		all, err := c.Scheduled(ctx)
 		if i := slices.IndexFunc(all, func(s Scheduled) bool { return s.ID == m.ID }); i >= 0 {

@@ -83,7 +83,7 @@ type Receipt struct {
 // Send stores m in the durable outbox, approves the peer, and returns. A message to the own account is a note
 // to self. Files are read to their end and stored, encrypted, in the profile. Errors: Invalid (limits,
 // including the cluster's for files), NotFound (an invalid or deleted account, or an unknown group), Denied (this
-// device was revoked, or the account is not a member of the group), errors from reading a file.
+// device was revoked, or the account is not a member of the group or cannot post in it), errors from reading a file.
 func (c *Client) Send(ctx context.Context, peer ident.Peer, m Outgoing) (Sent, error) {
 	if err := ctx.Err(); err != nil {
 		return Sent{}, err
@@ -99,6 +99,9 @@ func (c *Client) Send(ctx context.Context, peer ident.Peer, m Outgoing) (Sent, e
 	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) (err error) {
 		fx.Kick(peer)
 		if _, sentBefore := tx.MessageOf(c.core.Me, m.ID); !sentBefore {
+			if err := c.mayPost(tx, "send message", peer); err != nil {
+				return err
+			}
 			c.files.Attach(tx, fx, m.ID, taken, m.files)
 		}
 		sent, err = c.queue(tx, fx, peer, m)

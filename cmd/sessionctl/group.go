@@ -127,6 +127,7 @@ The form of a group cannot be changed later:
 	f.StringVar(&r.Describe, "describe", "", "the group's description, as `TEXT`")
 	f.StringVar(&r.Expire, "expire", "", "delete messages `D` after they are sent, such as 12h or 7d")
 	f.BoolVar(&r.Public, "public", false, "anyone with a link joins without an admin")
+	f.BoolVar(&r.AdminsOnly, "admins-only", false, "only admins and moderators can post")
 	f.BoolVar(&r.OwnKeys, "own-keys", false, "each member writes with their own key; for large groups")
 	return c
 }
@@ -185,8 +186,14 @@ func (a *app) groupInfoCommands() []*cobra.Command {
 	picture.Flags().BoolVar(&pic.None, "none", false, "remove the picture")
 	var rename sessionapi.GroupRenameRequest
 	var expire sessionapi.GroupExpireRequest
+	var who sessionapi.GroupPostingRequest
+	posting := bind(a, a.groupVerb("posting G admins|all", exactly("G", "WHO"), "posting news admins", "posting news all"),
+		(*service.Service).SetGroupPosting, withArgs(&who, &who.Group, &who.Who), writeSummary)
+	posting.Long = `posting sets who can post in a group. With "admins", only admins and moderators can; the
+others react and vote. Clients enforce it: what another member still writes is marked as
+folded, is not unread, and is left out by "receive" and by bots.`
 	return []*cobra.Command{
-		describe, picture,
+		describe, picture, posting,
 		bind(a, a.groupVerb("rename G NAME", exactly("G", "NAME"), `rename team "The team"`),
 			(*service.Service).RenameGroup, withArgs(&rename, &rename.Group, &rename.Name), writeSummary),
 		bind(a, a.groupVerb("expire G D|off", exactly("G", "D"), "expire team 7d", "expire team off"),

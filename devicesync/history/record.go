@@ -44,6 +44,7 @@ const (
 	Unverified = 1 << 2
 	Edited     = 1 << 3
 	Deleted    = 1 << 4
+	Folded     = 1 << 5
 )
 
 // Message is a message with its state. Times are Unix milliseconds; 0 means unset.

@@ -62,6 +62,7 @@ const (
 const (
 	NotAdmin          ID = "not-admin"
 	NotMember         ID = "not-member"
+	AdminsOnly        ID = "admins-only"
 	AlreadyMembers    ID = "already-members"
 	OwnRole           ID = "own-role"
 	NoRequest         ID = "no-request"

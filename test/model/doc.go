@@ -43,6 +43,7 @@
 //	expect A1 has x                     A1 shows the message x
 //	expect A1 opens x                   it can read the file of x
 //	expect A1 lacks x                   it does not, or shows only a deletion mark
+//	expect A1 folded x on               it shows x folded; "off" if it does not fold it
 //	expect A1 state x "stored|read"     the delivery state matches
 //	expect A1 field x "reaction B" 👍   a field of the message matches; "" if it is absent
 //	expect A1 fact "unread B" 2         a fact of the device matches; "" if it is absent
@@ -70,6 +71,7 @@
 //   - nobody else shows it, and no member shows messages from outside its membership and granted history;
 //   - the devices of an account show the same messages, order, states, unread counts, contacts and settings;
 //   - accounts agree on edits, reactions, polls and pins, on the state of groups, and with the records of usernames;
+//   - a message is folded for all recipients or for none, and is if its author could not post; it is then not unread;
 //   - a message is read, or missing from the unread count, only if its recipient has read the conversation;
 //   - nothing that was deleted or has expired returns, and a message gets its conversation's timer;
 //   - a recovered account has its backup with the files, returns to its groups, and gets what they wrote meanwhile;

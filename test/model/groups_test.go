@@ -221,6 +221,9 @@ func setRole(ctx context.Context, _ *model, c *call) error {
 	if client.GroupRole(c.choice) == client.RoleAdmin {
 		c.group.member(c.account).promoted = time.Now()
 	}
+	if client.GroupRole(c.choice) == client.RoleModerator {
+		c.group.member(c.account).moderated = true
+	}
 	if client.GroupRole(c.choice) == client.RoleMember {
 		c.group.member(c.account).demoted = time.Now()
 	}

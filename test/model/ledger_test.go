@@ -157,7 +157,8 @@ type group struct {
 	linkEnded  bool // it was revoked, or its maker has left
 	members    map[*account]*membership
 	timer      time.Duration // the last one that was set
-	cleared    spans         // an admin may have cleared its mailbox
+	posting    posting
+	cleared    spans // an admin may have cleared its mailbox
 }
 
 func (g *group) String() string { return g.name }
@@ -190,6 +191,8 @@ type membership struct {
 	promoted time.Time
 	// succeeds is set if it was promoted by a take-over, or may have been by the deletion of an admin's account.
 	succeeds bool
+	// moderated is set if it was ever made a moderator.
+	moderated bool
 	// demoted is when it was last made an ordinary member.
 	demoted time.Time
 	// removed is when an admin last removed it.

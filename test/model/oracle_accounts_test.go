@@ -57,7 +57,8 @@ func (o *oracle) judgeUnread(d *device) {
 	v := o.views[d]
 	for _, conversation := range sortedKeys(v.order) {
 		unread := filter(v.order[conversation], func(x *message) bool {
-			return v.readable(x) && x.from.account != d.account && !x.readBy[d.account] && !x.cleared[d.account]
+			counts := v.readable(x) && !v.messages[x].folded && x.from.account != d.account
+			return counts && !x.readBy[d.account] && !x.cleared[d.account]
 		})
 		if got, _ := strconv.Atoi(v.facts[factUnread+conversation]); got < len(unread) { // absent is 0
 			o.fail("false-unread-count", "%s counts %d unread in %s, but nobody has read %v", d, got, conversation, unread)

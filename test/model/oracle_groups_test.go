@@ -28,7 +28,9 @@ func (o *oracle) judgeGroup(g *group) {
 		}
 		o.judgeGroupWork(g, d)
 		o.judgeAdmission(g, d)
+		o.judgeFoldedUnread(g, d)
 	}
+	o.judgePosting(g)
 	o.judgeAdmin(g)
 	if len(versions) > 1 {
 		o.fail("group-fork", "%s is %s", g, describeAll(versions))

@@ -27,6 +27,7 @@ func (o *oracle) judgeMessage(x *message) {
 	}
 	o.judgeState(x, t)
 	o.judgeContent(x)
+	o.judgeFolding(x, t)
 }
 
 func (o *oracle) transferOf(x *message) transfer {

@@ -56,6 +56,7 @@ type shown struct {
 	cause      error
 	files      []client.Attachment
 	disappears bool
+	folded     bool
 	doubted    bool // it is a direct message that is marked as unverified
 }
 
@@ -191,6 +192,7 @@ func (m *model) describeMessage(msg client.Message) *shown {
 	setFact(s.fields, fieldDeleted, flag(msg.Deleted))
 	setFact(s.fields, fieldText, msg.Text)
 	s.disappears = msg.Disappears
+	s.folded = msg.Folded
 	s.doubted = msg.Unverified && msg.Conversation == msg.From.String()
 	if msg.ReplyTo != nil {
 		s.fields[fieldReply] = m.labelOf(*msg.ReplyTo)
@@ -263,5 +265,9 @@ func (m *model) describeGroup(g client.Group) string {
 		members = append(members, text)
 	}
 	slices.Sort(members)
-	return fmt.Sprintf("joined %s %v commits=%d", g.Name, members, g.Commits)
+	text := fmt.Sprintf("joined %s %v commits=%d", g.Name, members, g.Commits)
+	if g.AdminsOnly {
+		text += " admins-only"
+	}
+	return text
 }

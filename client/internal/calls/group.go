@@ -58,6 +58,11 @@ func (c *Call) join(group ident.GroupID) error {
 		case len(r.Present) >= call.MaxParticipants && r.find(c.e.core.Me) < 0:
 			return fault.New(fault.Limited, "join call", "%s", call.Full.Text())
 		}
+		if len(r.Present) == 0 {
+			if err := c.e.groups.CheckPost(tx, "start call", group); err != nil {
+				return err
+			}
+		}
 		if r.RingsUntil != 0 {
 			c.e.silence(tx, fx, r.ID) // also if the attempt fails
 		}

@@ -137,7 +137,7 @@ func (e *Calls) updateRoom(tx *store.Tx, fx *core.Effects, m groupchat.Signal, s
 	}
 	if before == 0 && len(r.Present) == 1 {
 		r = room{Group: r.Group, ID: idOf(s), Video: s.GetRecord().GetVideo(), Present: r.Present}
-		if first {
+		if first && !m.Folded {
 			r.Caller, r.RingsUntil = m.Sender, min(at, unixms.Of(fx.Now)).Add(callstate.RingFor)
 			record := &bodyv1.CallRecord{Group: true, Video: r.Video, StartedAt: int64(at)}
 			e.saveRow(tx, fx, row{id: r.ID, peer: m.Group, caller: m.Sender, seq: m.Envelope.Seq,

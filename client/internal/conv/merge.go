@@ -30,6 +30,10 @@ func (c *Conversations) Merge(tx *store.Tx, fx *core.Effects, m store.Message, o
 		tx.SetPosition(&m)
 		c.ConversationChanged(fx, m.Conversation)
 	}
+	if m.Folded != was.Folded {
+		tx.SetFolded(&m)
+		c.ConversationChanged(fx, m.Conversation)
+	}
 	if m.Mine && m.MailboxSeq == 0 && !tx.Sending(&m) {
 		c.mergeTimer(fx, &m, other, m.SentAt > was.SentAt)
 	}
@@ -41,7 +45,7 @@ func (c *Conversations) Merge(tx *store.Tx, fx *core.Effects, m store.Message, o
 		tx.SetMailboxPosition(&m)
 		fx.Then(c.Timed.Fire)
 	}
-	return moved || m.State != was.State
+	return moved || m.State != was.State || m.Folded != was.Folded
 }
 
 // isProvisional reports whether m is an own message whose expiry may be unknown. No timer runs while it is queued, and a
@@ -89,6 +93,11 @@ func (c *Conversations) mergeTimer(fx *core.Effects, m, other *store.Message, re
 // time. Each device dates some notices itself, so the earliest time of a notice counts.
 func mergePosition(m, other *store.Message) {
 	earlier := cmp.Or(cmp.Compare(other.MailboxSeq, m.MailboxSeq), cmp.Compare(other.StoredAt, m.StoredAt)) < 0
+	if other.MailboxSeq == m.MailboxSeq {
+		m.Folded = m.Folded || other.Folded // release 0.6 folds nothing
+	} else if other.MailboxSeq != 0 && (m.MailboxSeq == 0 || earlier) {
+		m.Folded = other.Folded
+	}
 	if other.MailboxSeq != 0 && (m.MailboxSeq == 0 || earlier) {
 		m.MailboxSeq = other.MailboxSeq
 		if !m.Mine {

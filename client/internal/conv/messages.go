@@ -16,13 +16,24 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// EmitMessage emits the event for a new row, or an update if the message was deleted before it arrived.
+// EmitMessage emits the event for a new row, or an update if the message is folded or was deleted before it arrived.
 func (c *Conversations) EmitMessage(tx *store.Tx, fx *core.Effects, m store.Message) {
 	kind := core.EventMessage
-	if m.Deleted {
+	if m.Deleted || m.Folded {
 		kind = core.EventUpdate
 	}
 	fx.Emit(core.Event{Kind: kind, Row: &m})
+}
+
+// Fold folds the row of m if it has m's position. A message that was stored twice is judged at its first one.
+func (c *Conversations) Fold(tx *store.Tx, fx *core.Effects, m *store.Message) {
+	row, ok := tx.MessageOf(m.Sender, m.ID)
+	if !ok || row.Folded || row.Conversation != m.Conversation || row.MailboxSeq != m.MailboxSeq {
+		return
+	}
+	row.Folded = true
+	tx.SetFolded(&row)
+	c.EmitUpdate(tx, fx, row)
 }
 
 // EmitUpdate emits the event for a changed message.
@@ -224,6 +235,10 @@ func (c *Conversations) ShowQueued(tx *store.Tx, m *store.Message) {
 // a restore of the cluster, which puts it behind the position up to which its conversation was cleared. Devices
 // that see only the repetition must learn that it is gone.
 func (c *Conversations) Duplicate(tx *store.Tx, fx *core.Effects, m *store.Message) {
+	if row, ok := tx.MessageOf(m.Sender, m.ID); ok && !row.Mine && row.Folded != m.Folded && m.MailboxSeq < row.MailboxSeq {
+		row.Folded = m.Folded
+		tx.SetFolded(&row)
+	}
 	tx.CorrectPosition(m.Sender, m.ID, m.MailboxSeq, m.StoredAt, m.SentAt)
 	c.KeepCleared(tx, fx, m)
 	for _, ch := range tx.Changes(m.ID, m.Sender) {

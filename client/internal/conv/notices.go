@@ -35,8 +35,15 @@ const (
 	NoticeInvited   NoticeKind = "invited"
 	// Members lost their keys and rejoined with new ones, as plain members
 	NoticeReturned NoticeKind = "returned"
-	NoticeGap      NoticeKind = "gap"   // this account cannot read the messages from Notice.From to Notice.Until
-	NoticeMoved    NoticeKind = "moved" // the group has moved to a continued cluster
+	NoticeGap      NoticeKind = "gap"     // this account cannot read the messages from Notice.From to Notice.Until
+	NoticeMoved    NoticeKind = "moved"   // the group has moved to a continued cluster
+	NoticePosting  NoticeKind = "posting" // Notice.Text is PostingAdmins or PostingAll
+)
+
+// The texts of NoticePosting.
+const (
+	PostingAdmins = "admins"
+	PostingAll    = "all"
 )
 
 // TextMoved makes a notice of KIND_JOINED one of NoticeMoved. Earlier releases show that the account has joined.
@@ -52,7 +59,7 @@ var noticeKinds = map[bodyv1.Notice_Kind]NoticeKind{
 	bodyv1.Notice_KIND_PICTURE:   NoticePicture, bodyv1.Notice_KIND_TIMER: NoticeTimer,
 	bodyv1.Notice_KIND_DISBANDED: NoticeDisbanded,
 	bodyv1.Notice_KIND_INVITED:   NoticeInvited, bodyv1.Notice_KIND_RETURNED: NoticeReturned,
-	bodyv1.Notice_KIND_CALL: NoticeCall, bodyv1.Notice_KIND_GAP: NoticeGap,
+	bodyv1.Notice_KIND_CALL: NoticeCall, bodyv1.Notice_KIND_GAP: NoticeGap, bodyv1.Notice_KIND_POSTING: NoticePosting,
 }
 
 // Notice describes an event in a group.
@@ -174,6 +181,11 @@ func NoticeSentence(n *Notice, me ident.AccountID, name func(ident.AccountID) st
 		s = set("disappearing messages", ": "+n.Text)
 		if n.Text == "" {
 			s = set("disappearing messages", ": off")
+		}
+	case NoticePosting:
+		s = set("who can post", ": everyone")
+		if n.Text == PostingAdmins {
+			s = set("who can post", ": only admins and moderators")
 		}
 	case NoticeDisbanded:
 		s = "the group was disbanded"

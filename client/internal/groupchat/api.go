@@ -154,6 +154,11 @@ func (c *Groups) ApplySentCopy(tx *store.Tx, fx *core.Effects, cp *account.SentC
 	return c.messages.ApplySentCopy(tx, fx, cp, storedAt)
 }
 
+// CheckPost calls [messages.Messages.CheckPost].
+func (c *Groups) CheckPost(tx *store.Tx, op string, id ident.GroupID) error {
+	return c.messages.CheckPost(tx, op, id)
+}
+
 // HasMember calls [messages.Messages.HasMember].
 func (c *Groups) HasMember(tx *store.Tx, id ident.GroupID, account ident.AccountID) bool {
 	return c.messages.HasMember(tx, id, account)

@@ -97,6 +97,7 @@ func (w *worker) commitTo(tx *store.Tx, fx *core.Effects, g *member.Group, e env
 		return nil, tx.Err()
 	}
 	c.member.SaveState(tx, g)
+	member.NotePosters(tx, g)
 	w.Stuck.Store(false)
 	if g.State.Generation() != was.Generation {
 		c.rebase.ResendAfterReplay(tx, fx, g, e)

@@ -117,6 +117,7 @@ func historyMessage(m *store.Message) *history.Message {
 	set(m.Unverified, history.Unverified)
 	set(m.Edited, history.Edited)
 	set(m.Deleted, history.Deleted)
+	set(m.Folded, history.Folded)
 	if m.ReplyTo != nil {
 		out.ReplyTo = *m.ReplyTo
 	}

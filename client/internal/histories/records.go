@@ -103,6 +103,9 @@ func (im *importer) message(rec *history.Message) {
 		added = im.addMissed(&m)
 	}
 	if added {
+		if m.Folded {
+			im.tx.SetFolded(&m)
+		}
 		im.changed = true
 		im.noteQueued(&m)
 	}
@@ -112,7 +115,7 @@ func (im *importer) rowOf(rec *history.Message) store.Message {
 	has := func(flag uint16) bool { return rec.Flags&flag != 0 }
 	m := store.Message{ID: rec.ID, Sender: rec.Sender, Conversation: rec.Conversation,
 		Mine: has(history.Mine), Request: has(history.Request),
-		Unverified: has(history.Unverified), Edited: has(history.Edited), Deleted: has(history.Deleted),
+		Unverified: has(history.Unverified), Edited: has(history.Edited), Deleted: has(history.Deleted), Folded: has(history.Folded),
 		State: store.State(rec.State), SentAt: im.capped(rec.SentAt), ReceivedAt: rec.ReceivedAt,
 		StoredAt: im.capped(rec.StoredAt), DeliveredAt: rec.DeliveredAt, ReadAt: rec.ReadAt, MailboxSeq: rec.MailSeq,
 		ExpiresAt: rec.ExpiresAt, ExpireAfter: rec.ExpireAfter,
@@ -173,7 +176,7 @@ func (im *importer) addMissed(m *store.Message) bool {
 		c.convs.ConversationChanged(im.fx, m.Conversation)
 		return im.tx.InsertHistory(m)
 	}
-	quiet := m.Notice || m.Request && !c.core.Setting(im.tx, devicesync.SettingRequests)
+	quiet := m.Notice || m.Folded || (m.Request && !c.core.Setting(im.tx, devicesync.SettingRequests))
 	m.ReceivedAt, m.HandedOut = now, quiet || m.Mine || m.Deleted
 	if !im.tx.AddMessage(m) {
 		return false

@@ -55,6 +55,7 @@ type Message struct {
 	Envelope     []byte // hash of the envelope in a group's mailbox; nil: not known
 	Notice       bool   // generated on this device from a group's log
 	Mentioned    bool   // the text mentions this account
+	Folded       bool   // its author could not post in the group; it is neither unread nor a mention
 	// Placed orders messages identically on all devices; it is a generated column. An own message is placed
 	// at its sending time and a received one at its arrival in the mailbox, so that a sender cannot backdate
 	// it. Its sending time counts if it is up to 5 s later: clients' clocks differ by that much, and a reply
@@ -64,7 +65,7 @@ type Message struct {
 
 const messageColumns = "seq, id, sender, conversation, mine, request, unverified, text, body, sent_at, " +
 	"received_at, edited, deleted, reply_to, handed_out, state, cause, stored_at, delivered_at, read_at, " +
-	"path, replicas, mailbox_seq, expires_at, expire_after, envelope, notice, mentioned, placed"
+	"path, replicas, mailbox_seq, expires_at, expire_after, envelope, notice, mentioned, placed, folded"
 
 func scanMessage(s *sqlite3.Stmt) (m Message) {
 	m.Seq = s.ColumnInt64(0)
@@ -88,7 +89,7 @@ func scanMessage(s *sqlite3.Stmt) (m Message) {
 	m.Replicas, m.MailboxSeq, m.ExpiresAt, m.ExpireAfter = s.ColumnInt(21), envelope.Seq(s.ColumnInt64(22)),
 		timeOf(s, 23), uint32(s.ColumnInt64(24))
 	m.Envelope, m.Notice, m.Mentioned = column(s, 25), s.ColumnBool(26), s.ColumnBool(27)
-	m.Placed = timeOf(s, 28)
+	m.Placed, m.Folded = timeOf(s, 28), s.ColumnBool(29)
 	return m
 }
 
@@ -125,6 +126,9 @@ func (tx *Tx) AddMessage(m *Message) bool {
 		return false
 	}
 	m.Seq = tx.db.conn.LastInsertRowID()
+	if m.Folded {
+		tx.SetFolded(m)
+	}
 	return true
 }
 
@@ -158,6 +162,11 @@ func (tx *Tx) SetText(seq int64, text string, body []byte) {
 // SetMentioned sets whether a message mentions this account.
 func (tx *Tx) SetMentioned(seq int64, on bool) {
 	tx.Exec("UPDATE messages SET mentioned = ? WHERE seq = ?", on, seq)
+}
+
+// SetFolded stores whether a message is folded.
+func (tx *Tx) SetFolded(m *Message) {
+	tx.Exec("UPDATE messages SET folded = ?1, handed_out = handed_out OR ?1 WHERE seq = ?2", m.Folded, m.Seq)
 }
 
 // SetMailboxPosition stores a message's position in the group's mailbox, its envelope hash and its expiry.
@@ -197,6 +206,7 @@ type Query struct {
 	Now          unixms.Time // leave out the messages that have expired by then
 	Limit        int
 	Newest       bool // the newest Limit instead of the oldest
+	Unfolded     bool // leave out the folded ones
 	NotHandedOut bool // only received messages that were not handed out
 	Calls        bool
 	IDPrefix     string
@@ -230,6 +240,9 @@ func (tx *Tx) Messages(q Query) (out []Message, err error) {
 	}
 	if q.Now > 0 {
 		add(unexpired, q.Now)
+	}
+	if q.Unfolded {
+		add("folded = 0")
 	}
 	if q.NotHandedOut {
 		add("mine = 0 AND handed_out = 0")
@@ -357,13 +370,13 @@ func (tx *Tx) ForgetSeen(before unixms.Time) { tx.Exec("DELETE FROM seen WHERE a
 type ConversationRow struct {
 	ID       string
 	Unread   int
-	Mentions int // unread messages that mention this account
-	Last     Message
+	Mentions int     // unread messages that mention this account
+	Last     Message // the newest that is not folded
 }
 
-// Conversation returns the summary of a conversation, or false if it has no messages.
+// Conversation returns the summary of a conversation, or false if it has no messages but folded ones.
 func (tx *Tx) Conversation(id string, readUpTo envelope.Seq, now unixms.Time) (out ConversationRow, ok bool) {
-	last, err := tx.Messages(Query{Conversation: id, Now: now, Newest: true, Limit: 1})
+	last, err := tx.Messages(Query{Conversation: id, Now: now, Newest: true, Limit: 1, Unfolded: true})
 	if err != nil || len(last) == 0 {
 		return out, false
 	}

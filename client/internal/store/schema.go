@@ -19,8 +19,8 @@ var schema string
 // migrations[v] upgrades version v to v+1.
 var migrations = []string{schema1, schema2, schema3, schema4, schema5, schema6, schema7, schema8,
 	schema9, schema10, schema11, schema12, schema13, schema14, schema15, schema16, schema17, schema18,
-	schema19, messageCounts, messageTimes, schema22, schema23, schema24 + recordSums, schema25, schema26,
-	schema27, schema28, schema29, schema30, schema31, schema32, schema33}
+	schema19, countsTable, messageTimes, schema22, schema23, schema24 + recordSums, schema25, schema26,
+	schema27, schema28, schema29, schema30, schema31, schema32, schema33 + addFolded}
 
 const schema1 = `
 CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;

@@ -36,6 +36,7 @@ CREATE TABLE messages (
   placed       INTEGER GENERATED ALWAYS AS ( -- the order that all devices show: see Message.Placed
     CASE WHEN mine = 1 OR stored_at = 0 THEN sent_at
     ELSE max(stored_at, min(sent_at, stored_at + 5000)) END) VIRTUAL,
+  folded       INTEGER NOT NULL DEFAULT 0,  -- its author could not post in the group
   UNIQUE (id, sender)
 );
 CREATE INDEX messages_by_conversation ON messages (conversation, seq);
@@ -49,7 +50,7 @@ CREATE INDEX messages_placed_in ON messages (conversation, placed, mailbox_seq, 
 CREATE INDEX messages_with_files ON messages (placed, mailbox_seq, id)
   WHERE octet_length(body) > octet_length(text) + 64; -- mayHaveFiles
 -- To count unread messages without reading them, with the table message_counts of unread.go.
-CREATE INDEX messages_by_mailbox ON messages (conversation, mailbox_seq, deleted, notice, mentioned)
+CREATE INDEX messages_by_mailbox ON messages (conversation, mailbox_seq, deleted, notice, mentioned, folded)
   WHERE mine = 0;
 CREATE INDEX messages_with_timer ON messages (conversation, mailbox_seq)
   WHERE mine = 0 AND expire_after > 0 AND expires_at = 0; -- timerWaits

@@ -55,7 +55,7 @@ func TestOldConversationsLoseUnverifiedMessages(t *testing.T) {
 	must(t, db.Update(func(tx *Tx) error {
 		tx.AddMessage(m)
 		tx.AddMessage(proven)
-		for _, later := range []string{"INDEX messages_placed", "INDEX messages_placed_in",
+		for _, later := range []string{"INDEX messages_placed", "INDEX messages_placed_in", "INDEX messages_by_mailbox",
 			"INDEX changes_early",
 			"INDEX messages_with_files", "TABLE claims", "TABLE sent_files", "TABLE sent_file_uses",
 			"TABLE pictures", "TABLE events", "TABLE consumers", "TABLE aside",
@@ -77,12 +77,13 @@ func TestOldConversationsLoseUnverifiedMessages(t *testing.T) {
 		}
 		for _, later := range []string{"messages DROP COLUMN placed", "history_chunks DROP COLUMN files",
 			"history_in DROP COLUMN files", "peers DROP COLUMN logged_g", "peers DROP COLUMN checked_at",
-			"peers DROP COLUMN unchecked_at", "outbox DROP COLUMN sender_g"} {
+			"peers DROP COLUMN unchecked_at", "outbox DROP COLUMN sender_g", "messages DROP COLUMN folded"} {
 			tx.Exec("ALTER TABLE " + later)
 		}
 		for _, earlier := range []string{"status", "invitation", "keys", "request", "asked", "past", "cause"} {
 			tx.Exec("ALTER TABLE closed_groups ADD COLUMN " + earlier)
 		}
+		tx.Exec("CREATE INDEX messages_by_mailbox ON messages (conversation, mailbox_seq) WHERE mine = 0")
 		tx.Exec("CREATE TABLE messages_text (text)")
 		tx.Exec("CREATE TABLE unverified (seq INTEGER PRIMARY KEY, sender BLOB NOT NULL, envelope BLOB NOT NULL)")
 		tx.Exec("INSERT INTO unverified VALUES (7, ?, x'01'), (8, ?, x'02')", m.Sender[:], m.Sender[:])

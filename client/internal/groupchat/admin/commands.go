@@ -127,12 +127,20 @@ func (c *Admin) SetRole(ctx context.Context, id ident.GroupID, account ident.Acc
 	})
 }
 
-// SetInfo sets the name, description, picture or timer. It needs Run. Errors: Denied (not an admin), Invalid.
+// SetInfo sets the name, description, picture, timer or who can post. It needs Run. Errors: Denied (not an admin), Invalid.
 func (c *Admin) SetInfo(ctx context.Context, id ident.GroupID, info member.Info) error {
 	if err := checkInfo(&info); err != nil {
 		return err
 	}
-	return c.changeGroup(ctx, id, byAdmin, func(tx *store.Tx, g *member.Group) ([]member.PendingChange, error) {
+	by := byAdmin
+	if info.AdminsOnly != nil { // another admin may have just changed it, and then this would seem to change nothing
+		by = byAdminAtHead
+	}
+	return c.changeGroup(ctx, id, by, func(tx *store.Tx, g *member.Group) ([]member.PendingChange, error) {
+		if after := applyInfo(&info, g.State.Info()); after.AdminsOnly() && len(after.About) > groups.MaxAbout {
+			return nil, fault.New(fault.Invalid, "set group info", "the description is %d bytes too long for a group in which "+
+				"only admins can post", len(after.About)-groups.MaxAbout).Because(reason.TextTooLong)
+		}
 		if info.Name != nil {
 			if err := c.RecordName(tx, g.ID, *info.Name); err != nil {
 				return nil, err
@@ -311,7 +319,10 @@ func applyInfo(i *member.Info, old groups.Info) groups.Info {
 		old.Name = *i.Name
 	}
 	if i.Description != nil {
-		old.About = *i.Description
+		old.SetAbout(*i.Description, old.AdminsOnly())
+	}
+	if i.AdminsOnly != nil && *i.AdminsOnly != old.AdminsOnly() {
+		old.SetAbout(old.Description(), *i.AdminsOnly)
 	}
 	if i.Picture != nil {
 		old.Picture = *i.Picture

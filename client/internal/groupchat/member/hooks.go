@@ -29,4 +29,5 @@ type Signal struct {
 	Body     *bodyv1.Body
 	Envelope envelope.Envelope
 	Timer    *bodyv1.Timer // the group's
+	Folded   bool          // the sender could not post
 }

@@ -90,6 +90,9 @@ var MarkerLost = &Task[*LostChanges]{Kind: "lost", Codec: JSONCodec[*LostChanges
 // markerWatch notes the activity of the admins, and the claims to take over.
 var markerWatch = &Task[watchNote]{Kind: "watch", Codec: JSONCodec[watchNote](), NeedsKeys: true}
 
+// markerPosting notes who could post in each part of the mailbox.
+var markerPosting = &Task[[]period]{Kind: "posting", Codec: JSONCodec[[]period](), NeedsKeys: true}
+
 // markerRest keeps other members' urgent leaf keys from starting a generation until it is due.
 var markerRest = &Task[None]{Kind: "rest", NeedsKeys: true}
 
@@ -141,6 +144,7 @@ func (c *Engine) Tasks() Tasks {
 		MarkerLost:     nil,
 		markerWatch:    nil,
 		markerReplaced: nil,
+		markerPosting:  nil,
 		markerRest:     nil,
 		MarkerQuiet:    nil,
 		MarkerFull:     nil,

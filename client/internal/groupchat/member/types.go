@@ -58,6 +58,7 @@ type View struct {
 	Description string
 	Picture     []byte // a small image, as it was set; empty: none
 	Timer       conv.Timer
+	AdminsOnly  bool // only admins and moderators can post
 	Role        Role // of this account; "" if it is not a member
 	Generation  ident.GroupGeneration
 	Commits     uint64 // number of applied commits
@@ -136,4 +137,5 @@ type Info struct {
 	Description *string     // at most 2,048 bytes
 	Picture     *[]byte     // at most 16 KiB; empty: none
 	Timer       *conv.Timer // off or after send
+	AdminsOnly  *bool       `json:",omitempty"`
 }

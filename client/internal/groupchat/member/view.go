@@ -80,7 +80,8 @@ func (c *Engine) ViewOf(tx *store.Tx, g *Group) View {
 func (c *Engine) viewState(tx *store.Tx, g *Group, asks []store.GroupAsk, out *View) {
 	s := g.State
 	info := s.Info()
-	out.Name, out.Description, out.Picture = naming.Clean(info.Name), info.About, info.Picture
+	out.Name, out.Description, out.Picture = naming.Clean(info.Name), info.Description(), info.Picture
+	out.AdminsOnly = info.AdminsOnly()
 	out.Form = forms[s.Form()]
 	out.Timer = conv.Timer{After: time.Duration(info.Timer) * time.Second}
 	out.Generation, out.Banned = s.Generation(), s.Banned()
@@ -210,6 +211,7 @@ type Heading struct {
 	Since    time.Time
 	Requests int // that wait for this account's approval
 	Stranded bool
+	ReadOnly bool // only admins and moderators can post, and this account is neither
 }
 
 // Heading returns the summary of a group. Errors: NotFound.
@@ -219,7 +221,7 @@ func (c *Engine) Heading(tx *store.Tx, id ident.GroupID) (h Heading, err error) 
 		return h, err
 	}
 	return Heading{Name: g.Name, Status: g.View.Status, Timer: conv.TimerOfSeconds(c.TimerOf(tx, g)),
-		Since: g.Since.Time(), Requests: heldRequests(tx, g), Stranded: c.strandingOf(tx, g) != nil}, nil
+		Since: g.Since.Time(), Requests: heldRequests(tx, g), Stranded: c.strandingOf(tx, g) != nil, ReadOnly: !g.CanPost()}, nil
 }
 
 // linkText returns the text of a link, or "" if its invitation is not published yet.

@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/membership"
@@ -122,7 +121,7 @@ func (c *Messages) storeOf(tx *store.Tx, g *member.Group, delivery store.Deliver
 	generation := g.State.Generation()
 	put := envelope.Store{Namespace: envelope.GroupMail, TTL: c.Core.LongTTL(), IfGeneration: &generation,
 		Body: delivery.Sealed}
-	c.markForPush(&put, g.ID, delivery.Body)
+	c.markForPush(&put, g, delivery.Body)
 	return put
 }
 
@@ -235,7 +234,7 @@ func (c *Messages) redirect(tx *store.Tx, fx *core.Effects, delivery store.Deliv
 	if delivery.Kind != store.DeliveryGroup || successor.Key() == delivery.Peer {
 		return false
 	}
-	if body, ok := content.DecodeBody(delivery.Body); ok && body.GetTakeOver() {
+	if isTakeOver(delivery.Body) {
 		return false
 	}
 	tx.RedirectGroupDelivery(delivery.ID, successor)

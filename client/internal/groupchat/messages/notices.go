@@ -144,8 +144,8 @@ func infoNotices(old, now *groups.Info, say func(bodyv1.Notice_Kind, string)) {
 	if now.Name != old.Name {
 		say(bodyv1.Notice_KIND_RENAMED, now.Name)
 	}
-	if now.About != old.About {
-		say(bodyv1.Notice_KIND_DESCRIBED, now.About)
+	if now.Description() != old.Description() {
+		say(bodyv1.Notice_KIND_DESCRIBED, now.Description())
 	}
 	if string(now.Picture) != string(old.Picture) {
 		say(bodyv1.Notice_KIND_PICTURE, "")
@@ -156,5 +156,12 @@ func infoNotices(old, now *groups.Info, say func(bodyv1.Notice_Kind, string)) {
 			text = conv.TimerOfSeconds(now.Timer).After.String()
 		}
 		say(bodyv1.Notice_KIND_TIMER, text)
+	}
+	// This one is last, so that the others have the IDs that a sibling of release 0.6 gives them.
+	switch {
+	case now.AdminsOnly() && !old.AdminsOnly():
+		say(bodyv1.Notice_KIND_POSTING, conv.PostingAdmins)
+	case !now.AdminsOnly() && old.AdminsOnly():
+		say(bodyv1.Notice_KIND_POSTING, conv.PostingAll)
 	}
 }

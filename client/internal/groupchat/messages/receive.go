@@ -41,9 +41,10 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	if c.Core.Withheld(tx, env.StoredAt) {
 		return tx.Err() // it comes with the history, unless that was withheld
 	}
+	folded := member.Folds(tx, g, m.Sender, env, body.GetTakeOver())
 	if !tx.Seen(m.Sender, m.ID, unixms.Of(fx.Now)) { // stored twice, replayed, or reread from another replica
 		c.Convs.Duplicate(tx, fx, &store.Message{ID: m.ID, Sender: m.Sender, Conversation: conversation.String(),
-			MailboxSeq: position, StoredAt: env.StoredAt, SentAt: content.Capped(m.SentAt, env.StoredAt)})
+			MailboxSeq: position, StoredAt: env.StoredAt, SentAt: content.Capped(m.SentAt, env.StoredAt), Folded: folded})
 		return tx.Err()
 	}
 	if body == nil {
@@ -77,7 +78,7 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 		if !replaced {
 			env.Seq = position
 			c.Hooks.Signal(tx, fx, member.Signal{Group: conversation, Sender: m.Sender, SentAt: m.SentAt, Body: body,
-				Envelope: env, Timer: c.effectiveTimer(tx, g, nil)})
+				Envelope: env, Timer: c.effectiveTimer(tx, g, nil), Folded: folded})
 		}
 	case *bodyv1.Body_Receipt:
 		if body.GetReceipt().GetKind() == bodyv1.Receipt_KIND_QUERY && s.By != c.Core.Me && !replaced {
@@ -90,10 +91,10 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 		// These have no meaning in a group.
 	case nil:
 		if content.IsPlaceholder(body) { // otherwise it has only a new member's profile
-			c.groupRow(tx, fx, g, s, body, m.Body, env, verified)
+			c.groupRow(tx, fx, g, s, body, m.Body, env, verified, folded)
 		}
 	default:
-		c.groupRow(tx, fx, g, s, body, m.Body, env, verified)
+		c.groupRow(tx, fx, g, s, body, m.Body, env, verified, folded)
 	}
 	return tx.Err()
 }
@@ -101,13 +102,13 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 // groupRow adds a message to the conversation or, if this device sent it, records its mailbox position.
 func (c *Messages) groupRow(tx *store.Tx, fx *core.Effects, g *member.Group, s conv.Origin, body *bodyv1.Body,
 	raw []byte,
-	env envelope.Envelope, verified bool) {
+	env envelope.Envelope, verified, folded bool) {
 	own := s.By == c.Core.Me
 	hash := envelope.HashOf(c.MailboxID(g.ID), env.Namespace, env.Key, env.Body)
 	m := store.Message{ID: s.Stamp.Change, Sender: s.By, Conversation: s.Conversation, Mine: own,
 		Unverified: !verified, Text: body.GetText().GetText(),
 		Body: raw, SentAt: s.Stamp.At, ReceivedAt: unixms.Of(fx.Now), ReplyTo: content.ReplyTo(body),
-		HandedOut: own, StoredAt: env.StoredAt, MailboxSeq: s.MailboxSeq, Envelope: hash[:],
+		HandedOut: own || folded, Folded: folded, StoredAt: env.StoredAt, MailboxSeq: s.MailboxSeq, Envelope: hash[:],
 		Mentioned: content.Mentions(body.GetText(), c.Core.Me)}
 	expire := body.GetExpire()
 	if env.Seq > g.HeadSeq { // otherwise the group's timer may have been set after the message
@@ -123,6 +124,8 @@ func (c *Messages) groupRow(tx *store.Tx, fx *core.Effects, g *member.Group, s c
 	}
 	if c.Convs.AddMessage(tx, fx, &m, expire) {
 		c.Convs.EmitMessage(tx, fx, m)
+	} else if folded { // a sibling of release 0.6 may have sent the row
+		c.Convs.Fold(tx, fx, &m)
 	}
 }
 
@@ -136,6 +139,10 @@ func (c *Messages) ownPlaced(tx *store.Tx, fx *core.Effects, old store.Message, 
 	old.MailboxSeq, old.Envelope, old.StoredAt = m.MailboxSeq, m.Envelope, m.StoredAt
 	c.Convs.SetExpiry(tx, &old, expire, unixms.Of(fx.Now))
 	tx.SetMailboxPosition(&old)
+	if m.Folded {
+		old.Folded = true
+		c.Convs.Fold(tx, fx, m)
+	}
 	if old.ExpiresAt != 0 {
 		fx.Then(c.Convs.Timed.Fire)
 	}

@@ -36,6 +36,15 @@ func (c *Messages) Moderates(tx *store.Tx, id ident.GroupID) (bool, error) {
 	return err == nil && moderates(g, c.Core.Me), err
 }
 
+// CheckPost returns Denied if only admins and moderators can post in a group, and this account is neither. Queue does not
+// check that: a message that was accepted earlier is sent, and folded.
+func (c *Messages) CheckPost(tx *store.Tx, op string, id ident.GroupID) error {
+	if g, err := c.GetNewest(tx, id); err == nil && !g.CanPost() { // Queue reports an unknown group
+		return fault.New(fault.Denied, op, "only admins and moderators can post in this group").Because(reason.AdminsOnly)
+	}
+	return nil
+}
+
 // Queue stores a group message and queues its delivery.
 func (c *Messages) Queue(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 	m conv.Outgoing) (conv.Sent, error) {
@@ -185,11 +194,14 @@ func (c *Messages) resetProfileSent(tx *store.Tx, g *member.Group, b member.Befo
 }
 
 // markForPush says in put whether the encoded body that it stores should notify the other members.
-func (c *Messages) markForPush(put *envelope.Store, id ident.GroupID, body []byte) {
+func (c *Messages) markForPush(put *envelope.Store, g *member.Group, body []byte) {
 	if !c.Core.Pushes() {
 		return
 	}
+	id := g.ID
 	switch notifies, call := content.Notifies(body); {
+	case !g.CanPost() && !isTakeOver(body):
+		put.Silent = true
 	case call:
 		put.Wake = c.Core.NewTag(id.Key(), new(pushwire.GroupCallKey(id)))
 	case notifies:
@@ -197,6 +209,11 @@ func (c *Messages) markForPush(put *envelope.Store, id ident.GroupID, body []byt
 	default:
 		put.Silent = true
 	}
+}
+
+func isTakeOver(raw []byte) bool {
+	body, ok := content.DecodeBody(raw)
+	return ok && body.GetTakeOver()
 }
 
 // moderates reports whether a member may change other members' messages.

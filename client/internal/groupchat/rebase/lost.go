@@ -187,8 +187,11 @@ func settings(l *member.LostChanges, s *groups.State) (out []member.PendingChang
 	if l.To.Name != l.From.Name && now.Name == l.From.Name {
 		info.Name = &l.To.Name
 	}
-	if l.To.About != l.From.About && now.About == l.From.About {
-		info.Description = &l.To.About
+	if l.To.Description() != l.From.Description() && now.Description() == l.From.Description() {
+		info.Description = new(l.To.Description())
+	}
+	if l.To.AdminsOnly() != l.From.AdminsOnly() && now.AdminsOnly() == l.From.AdminsOnly() {
+		info.AdminsOnly = new(l.To.AdminsOnly())
 	}
 	if !bytes.Equal(l.To.Picture, l.From.Picture) && bytes.Equal(now.Picture, l.From.Picture) {
 		picture := append([]byte{}, l.To.Picture...) // JSON must not make it null

@@ -175,7 +175,7 @@ func (v Conversation) entry(m client.Message) entry {
 		on   bool
 		text string
 	}{{m.Request, "request"}, {m.Unverified, "unverified"}, {m.Edited, "edited"}, {m.Deleted, "deleted"},
-		{m.Unsupported, "cannot be shown"}} {
+		{m.Unsupported, "cannot be shown"}, {m.Folded, "folded"}} {
 		if mark.on {
 			e.Marks = append(e.Marks, mark.text)
 		}

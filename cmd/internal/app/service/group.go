@@ -161,7 +161,7 @@ func (s *Service) CreateGroup(ctx context.Context,
 
 func (s *Service) parseGroupCreate(r sessionapi.GroupCreateRequest) (
 	info client.GroupInfo, form client.GroupForm, err error) {
-	info, form = client.GroupInfo{Name: &r.Name}, client.GroupShared
+	info, form = client.GroupInfo{Name: &r.Name, AdminsOnly: &r.AdminsOnly}, client.GroupShared
 	switch {
 	case r.Name == "":
 		return info, form, cli.Usage("group create: the name is empty")
@@ -220,6 +220,20 @@ func (s *Service) SetGroupTimer(ctx context.Context, r sessionapi.GroupExpireReq
 	}
 	return s.setGroupInfo(ctx, "group expire", r.Group, ": new messages disappear: "+sessionapi.FormatTimer(t),
 		client.GroupInfo{Timer: &t})
+}
+
+// SetGroupPosting sets who can post in a group.
+func (s *Service) SetGroupPosting(ctx context.Context, r sessionapi.GroupPostingRequest) (GroupChange, error) {
+	var suffix string
+	switch r.Who {
+	case "admins":
+		suffix = ": only admins and moderators can post"
+	case "all":
+		suffix = ": everyone can post"
+	default:
+		return GroupChange{}, cli.Usage("group posting: got %q, want admins or all", r.Who)
+	}
+	return s.setGroupInfo(ctx, "group posting", r.Group, suffix, client.GroupInfo{AdminsOnly: new(r.Who == "admins")})
 }
 
 // SetGroupPicture sets or removes a group's picture.

@@ -182,6 +182,7 @@ func groupMethods() []*Method {
 		method("group.describe", (*Service).DescribeGroup, group, "Set or remove a group's description"),
 		method("group.picture", (*Service).SetGroupPicture, group, "Set or remove a group's picture"),
 		method("group.expire", (*Service).SetGroupTimer, group, "Make new messages disappear after a time"),
+		method("group.posting", (*Service).SetGroupPosting, group, "Let only admins and moderators post, or everyone"),
 		method("group.rekey", (*Service).RekeyGroup, group,
 			"Give all members new keys now, as happens weekly and at each removal"),
 		method("group.link", (*Service).CreateLink, document("group.link", newLinkOf),

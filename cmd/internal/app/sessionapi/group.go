@@ -19,8 +19,9 @@ type Group struct {
 	Form        *string               `json:"form"` // shared, own-keys or public; null if not known (yet)
 	Generation  ident.GroupGeneration `json:"generation"`
 	Commits     uint64                `json:"commits"`
-	Expire      string                `json:"expire,omitempty"` // as group expire takes it
-	Picture     int                   `json:"picture"`          // bytes
+	Expire      string                `json:"expire,omitempty"`      // as group expire takes it
+	AdminsOnly  bool                  `json:"admins_only,omitempty"` // only admins and moderators can post
+	Picture     int                   `json:"picture"`               // bytes
 	Members     []GroupMember         `json:"members"`
 	Pending     []GroupPending        `json:"pending"`
 	Links       []GroupLink           `json:"links"`
@@ -131,7 +132,7 @@ func WaitsFor(p client.GroupPending) string {
 func GroupOf(g client.Group, name func(ident.AccountID) string) Group {
 	d := Group{
 		GroupID: g.ID.String(), Name: g.Name, Description: g.Description, Status: string(g.Status),
-		Generation: g.Generation, Commits: g.Commits,
+		Generation: g.Generation, Commits: g.Commits, AdminsOnly: g.AdminsOnly,
 		Picture: len(g.Picture), Warning: g.Warning, Cause: g.Cause, Full: g.Full, Exposed: g.Exposed,
 		Members: []GroupMember{},
 		Pending: []GroupPending{}, Links: []GroupLink{}, Banned: []string{},

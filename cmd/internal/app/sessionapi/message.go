@@ -34,6 +34,7 @@ type Message struct {
 	MentionsMe      bool         `json:"mentions_me,omitempty"`
 	QueuedElsewhere bool         `json:"queued_elsewhere,omitempty" jsonschema:"another of your devices is to send it; resend takes it over"`
 	Automatic       bool         `json:"automatic,omitempty" jsonschema:"a bot's reply; do not answer it"`
+	Folded          bool         `json:"folded,omitempty" jsonschema:"its author wrote it while only admins could post"`
 	Notice          *Notice      `json:"notice,omitempty" jsonschema:"set for a call or a change of a group"`
 }
 
@@ -115,8 +116,8 @@ func MessageOf(m client.Message) Message {
 		ID: m.ID.String(), Short: ShortRef(m), Conversation: m.Conversation,
 		From: m.From.String(), FromName: m.FromName, Request: m.Request, Unverified: m.Unverified,
 		Played: m.Played, Text: m.Text, SentAt: Millis(m.SentAt), ReceivedAt: Millis(m.ReceivedAt),
-		Edited:    m.Edited,
-		Deleted:   m.Deleted,
+		Edited:  m.Edited,
+		Deleted: m.Deleted, Folded: m.Folded,
 		Reactions: []Reaction{}, Attachments: []Attachment{}, Cursor: m.Seq,
 		Mentions: accountStrings(m.Mentions), MentionsMe: m.MentionsMe, Notice: noticeOf(m.Notice),
 		QueuedElsewhere: m.QueuedElsewhere, Automatic: m.Automatic, Unsupported: m.Unsupported, Poll: pollOf(m.Poll),

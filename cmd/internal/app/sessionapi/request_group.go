@@ -12,12 +12,13 @@ type GroupListRequest struct {
 
 // GroupCreateRequest creates a group.
 type GroupCreateRequest struct {
-	Name     string   `json:"name" required:"true"`
-	Members  []string `json:"member" help:"people to invite"`
-	Describe string   `json:"describe" help:"description"`
-	Expire   string   `json:"expire" help:"timer for disappearing messages, such as 7d"`
-	Public   bool     `json:"public" help:"anyone with a link joins without an admin"`
-	OwnKeys  bool     `json:"own_keys" help:"each member writes with their own key"`
+	Name       string   `json:"name" required:"true"`
+	Members    []string `json:"member" help:"people to invite"`
+	Describe   string   `json:"describe" help:"description"`
+	Expire     string   `json:"expire" help:"timer for disappearing messages, such as 7d"`
+	Public     bool     `json:"public" help:"anyone with a link joins without an admin"`
+	OwnKeys    bool     `json:"own_keys" help:"each member writes with their own key"`
+	AdminsOnly bool     `json:"admins_only" help:"only admins and moderators can post"`
 }
 
 // GroupAddRequest invites people to a group.
@@ -75,6 +76,12 @@ type GroupDescribeRequest struct {
 type GroupExpireRequest struct {
 	Group string `json:"group" required:"true"`
 	Timer string `json:"timer" required:"true" help:"off, or a duration such as 7d"`
+}
+
+// GroupPostingRequest sets who can post in a group.
+type GroupPostingRequest struct {
+	Group string `json:"group" required:"true"`
+	Who   string `json:"who" required:"true" help:"admins, which includes moderators, or all"`
 }
 
 // GroupPictureRequest sets or removes a group's picture.

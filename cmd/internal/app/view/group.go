@@ -60,6 +60,9 @@ func (v Group) Write(w io.Writer, st render.Style, now time.Time) {
 	if v.Timer.After > 0 {
 		fmt.Fprintf(w, "%s %s\n", st.Dim("messages disappear after"), sessionapi.FormatTimer(v.Timer))
 	}
+	if v.AdminsOnly {
+		fmt.Fprintln(w, "only admins and moderators can post")
+	}
 	if len(v.Picture) > 0 {
 		fmt.Fprintf(w, "%s %s, %d bytes\n", st.Dim("picture"), http.DetectContentType(v.Picture),
 			len(v.Picture))

@@ -55,6 +55,7 @@ func WriteMessage(w io.Writer, st render.Style, m client.Message, where Place, n
 		// the full ID, which a reply needs
 		{m.Request, "request from " + m.From.String(), st.Yellow},
 		{m.Unverified, "unverified", st.Yellow},
+		{m.Folded, "folded", st.Dim},
 		{m.Edited, "edited", st.Dim},
 		{m.Deleted, "deleted", st.Dim},
 		{m.Unsupported, "cannot be shown", st.Yellow},

@@ -129,6 +129,9 @@ func (m *Model) compose(msg tea.KeyPressMsg) tea.Cmd {
 
 // typed hands a key or pasted text to the composer.
 func (m *Model) typed(msg tea.Msg) tea.Cmd {
+	if key, ok := msg.(tea.KeyPressMsg); m.hidesComposer() && (!ok || key.Text != "/") {
+		return nil
+	}
 	before := m.write.Value()
 	var cmd tea.Cmd
 	m.write.Model, cmd = m.write.Update(msg)

@@ -47,7 +47,7 @@ func (m *Model) groupRows(id string) (out []row, err error) {
 			}),
 			m.asks("Describe", g.Description, "text", func(text string) task {
 				return change(m.svc.DescribeGroup, sessionapi.GroupDescribeRequest{Group: id, Text: text})
-			}))
+			}), m.postingRow(g))
 		if g.Full {
 			out = append(out, m.confirms("Clear the mailbox", "it is full",
 				"Clear the mailbox? Members lose the messages that they have not fetched.",
@@ -59,6 +59,15 @@ func (m *Model) groupRows(id string) (out []row, err error) {
 		question += " Any links that you made to it end."
 	}
 	return append(out, m.confirms("Leave the group", "", question, change(m.svc.LeaveGroup, group)), row{}), nil
+}
+
+// postingRow switches between the two settings of who can post.
+func (m *Model) postingRow(g view.Group) row {
+	r, state := sessionapi.GroupPostingRequest{Group: g.ID.String(), Who: "admins"}, "off"
+	if g.AdminsOnly {
+		r.Who, state = "all", "on"
+	}
+	return m.does("Only admins can post", state, change(m.svc.SetGroupPosting, r))
 }
 
 // strandedRows returns the actions for a group that has yet to move from a lost cluster.

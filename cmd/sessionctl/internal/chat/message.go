@@ -59,8 +59,11 @@ func (p *painter) draw(before, m *client.Message) (lines []string, pictures []te
 		return append(lines, p.remark("·", m.SentAt.In(p.now.Location()).Format("15:04")+" "+m.Text,
 			paintDim)...), nil
 	}
+	if m.Folded && m.Seq != p.chosen {
+		return append(lines, p.remark("·", "folded message from "+foldedAuthor(m)+"; select it to read it", paintDim)[0]), nil
+	}
 	marks := p.marks(m)
-	if day || len(marks) > 0 || m.Unsupported || m.Seq == p.fresh || before.Notice != nil || before.From != m.From ||
+	if day || len(marks) > 0 || m.Unsupported || m.Seq == p.fresh || before.Notice != nil || before.Folded || before.From != m.From ||
 		m.SentAt.Sub(before.SentAt) > togetherFor {
 		lines = append(lines, p.heading(m, marks))
 	}
@@ -125,6 +128,16 @@ func (p *painter) draw(before, m *client.Message) (lines []string, pictures []te
 	return lines, pictures
 }
 
+func foldedAuthor(m *client.Message) string {
+	switch {
+	case m.Mine:
+		return "you"
+	case m.FromName == "":
+		return refs.ShortAccount(m.From)
+	}
+	return refs.Say(m.FromName)
+}
+
 // gutter returns the margin of one line of a message.
 func (p *painter) gutter(sign string, m *client.Message) string {
 	paint := paintTick
@@ -168,7 +181,7 @@ func (p *painter) marks(m *client.Message) (out []string) {
 		text string
 	}{
 		{m.Edited && !m.Deleted, "edited"}, {m.Deleted, "deleted"}, {m.Request, "request"},
-		{m.Unverified, "unverified"},
+		{m.Unverified, "unverified"}, {m.Folded, "folded"},
 		{!m.ExpiresAt.IsZero(), "disappears " + render.Until(m.ExpiresAt, p.now)},
 	} {
 		if k.on {

@@ -84,6 +84,7 @@ type groups interface {
 	LeaveGroup(context.Context, sessionapi.GroupRequest) (service.GroupChange, error)
 	RenameGroup(context.Context, sessionapi.GroupRenameRequest) (service.GroupChange, error)
 	DescribeGroup(context.Context, sessionapi.GroupDescribeRequest) (service.GroupChange, error)
+	SetGroupPosting(context.Context, sessionapi.GroupPostingRequest) (service.GroupChange, error)
 	CreateLink(context.Context, sessionapi.GroupLinkRequest) (service.NewLink, error)
 	AddMembers(context.Context, sessionapi.GroupAddRequest) (service.GroupChange, error)
 	RemoveMembers(context.Context, sessionapi.GroupRemoveRequest) (service.GroupChange, error)

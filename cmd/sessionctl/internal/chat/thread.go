@@ -96,7 +96,7 @@ func (t *thread) setWindow(w windowMsg) {
 		t.chosen = 0
 	}
 	for i := len(t.messages) - 1; i >= 0 && t.unread > 0; i-- {
-		if m := &t.messages[i]; !m.Mine && m.Notice == nil {
+		if m := &t.messages[i]; !m.Mine && m.Notice == nil && !m.Folded {
 			t.fresh = m.Seq
 			t.unread--
 		}

@@ -195,6 +195,10 @@ func (m *Model) right(height int) (lines []string, pictures []tea.Image, cursor 
 	lines = append(lines, said...)
 	lines = append(lines, m.border(width))
 	lines = append(lines, m.composerStatus()...)
+	if m.hidesComposer() {
+		note := m.screen.fit(" Only admins can post here. You can react and vote.", width)
+		return exactly(append(lines, m.theme.paint(paintDim, note)), height), pictures, nil
+	}
 	if cursor = m.write.Cursor(); cursor != nil {
 		cursor.X += gutter
 		cursor.Y += len(lines)
@@ -210,6 +214,11 @@ func (m *Model) right(height int) (lines []string, pictures []tea.Image, cursor 
 		cursor = nil
 	}
 	return exactly(lines, height), pictures, cursor
+}
+
+// hidesComposer reports whether the user cannot post, and is neither editing a message nor typing a command.
+func (m *Model) hidesComposer() bool {
+	return m.about.ReadOnly && m.about.ID == m.thread.id && m.write.edits == nil && m.write.Value() == ""
 }
 
 // composerStatus returns the lines above the composer: the edit or reply, attachments and completions.

@@ -47,6 +47,8 @@ const (
 	Notice_KIND_CALL Notice_Kind = 15
 	// The account could not read the group in a period, because it had lost its keys.
 	Notice_KIND_GAP Notice_Kind = 16
+	// The text says who can post from now on: "admins" or "all".
+	Notice_KIND_POSTING Notice_Kind = 17
 )
 
 // Enum value maps for Notice_Kind.
@@ -69,6 +71,7 @@ var (
 		14: "KIND_RETURNED",
 		15: "KIND_CALL",
 		16: "KIND_GAP",
+		17: "KIND_POSTING",
 	}
 	Notice_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -88,6 +91,7 @@ var (
 		"KIND_RETURNED":    14,
 		"KIND_CALL":        15,
 		"KIND_GAP":         16,
+		"KIND_POSTING":     17,
 	}
 )
 
@@ -3240,7 +3244,7 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\bmessages\x18\x02 \x03(\v2\x1c.starling.body.v1.MessageRefR\bmessages\"U\n" +
 	"\x03Pin\x126\n" +
 	"\amessage\x18\x01 \x01(\v2\x1c.starling.body.v1.MessageRefR\amessage\x12\x16\n" +
-	"\x06remove\x18\x02 \x01(\bR\x06remove\"\xbc\x04\n" +
+	"\x06remove\x18\x02 \x01(\bR\x06remove\"\xce\x04\n" +
 	"\x06Notice\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.starling.body.v1.Notice.KindR\x04kind\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\fR\x02by\x12\x18\n" +
@@ -3249,7 +3253,7 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\x04call\x18\x05 \x01(\v2\x1c.starling.body.v1.CallRecordR\x04call\x124\n" +
 	"\x06signal\x18\x06 \x01(\v2\x1c.starling.body.v1.CallSignalR\x06signal\x12\x12\n" +
 	"\x04from\x18\a \x01(\x03R\x04from\x12\x14\n" +
-	"\x05until\x18\b \x01(\x03R\x05until\"\xae\x02\n" +
+	"\x05until\x18\b \x01(\x03R\x05until\"\xc0\x02\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_CREATED\x10\x01\x12\x0e\n" +
@@ -3270,7 +3274,8 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\fKIND_INVITED\x10\r\x12\x11\n" +
 	"\rKIND_RETURNED\x10\x0e\x12\r\n" +
 	"\tKIND_CALL\x10\x0f\x12\f\n" +
-	"\bKIND_GAP\x10\x10\"C\n" +
+	"\bKIND_GAP\x10\x10\x12\x10\n" +
+	"\fKIND_POSTING\x10\x11\"C\n" +
 	"\aRemoval\x128\n" +
 	"\bmessages\x18\x01 \x03(\v2\x1c.starling.body.v1.MessageRefR\bmessages\"B\n" +
 	"\x06Played\x128\n" +
