@@ -49,6 +49,7 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"group.promote": op((*svc).Promote), "group.demote": op((*svc).Demote),
 		"group.admin": (*call).chooseAdmin, "group.demote-inactive": (*call).demoteInactive,
 		"group.dismiss": op((*svc).DismissGroupAdvice),
+		"group.posting": (*call).setPosting,
 		"group.approve": op((*svc).ApproveMember),
 		"group.unlink":  op((*svc).RevokeLink), "group.leave": op((*svc).LeaveGroup),
 		"group.disband": op((*svc).DisbandGroup), "group.clear-mailbox": (*call).clearMailbox,

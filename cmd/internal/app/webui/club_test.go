@@ -263,3 +263,38 @@ func TestAlbumShowsAFewPicturesAndKeepsAll(t *testing.T) {
 		}
 	})
 }
+
+func TestMembersReactButDoNotPostInAnnouncements(t *testing.T) {
+	testenv.Slow(t)
+	inFakeTime(t, func(t *testing.T, w *swarmtest.World) {
+		c := newSmallClub(t, w)
+		c.karl.do("send", "peer", c.id, "text", "Too late", "at", "10m")
+		c.alice.do("group.posting", "group", c.id, "value", "on")
+		c.alice.do("send", "peer", c.id, "text", "Rehearsal at seven")
+		news := c.maria.newest(c.id)
+		c.maria.sees("rows", "Alice let only admins post")
+		c.maria.sees("foot", "Only admins and moderators can post here")
+		c.maria.inTab(func(p *page) {
+			p.load()
+			targets, _ := p.Targets()
+			if p.state()["canWrite"] == true || slices.ContainsFunc(targets, func(to person) bool { return to.ID == c.id }) {
+				t.Error("a member has a composer, or can forward to the group")
+			}
+		})
+		if shown := c.maria.html("rows") + c.maria.html("head"); strings.Contains(shown, `data-do="reply"`) ||
+			strings.Contains(shown, `data-local="call"`) {
+			t.Error("a member is offered a reply or a call")
+		}
+		c.maria.do("react", "message", news.Ref().String(), "emoji", "👍")
+		c.alice.sees("rows", "👍")
+
+		time.Sleep(10 * time.Minute)
+		c.alice.sees("rows", "Show a message that <bdi>Grumpy</bdi> wrote")
+		c.karl.sees("rows", "Folded, because only admins can post")
+		if shown := c.alice.html("rows") + c.alice.html("list"); strings.Contains(shown, "Too late") {
+			t.Errorf("the folded text is shown: %s", shown)
+		}
+		c.alice.do("unfold", "at", fmt.Sprint(c.alice.newest(c.id).Seq))
+		c.alice.sees("rows", "Too late")
+	})
+}

@@ -55,7 +55,7 @@ func (p *page) Gallery() (g gallery, err error) {
 		} else {
 			files = slices.DeleteFunc(p.listedFiles(m), func(f file) bool { return f.isVisual() != (p.Panel == "media") })
 		}
-		if !m.Request && len(files)+len(links) > 0 {
+		if !m.Request && !m.Folded && len(files)+len(links) > 0 {
 			month := g.month(m.SentAt.In(p.tab.zone))
 			month.Files = append(month.Files, files...)
 			month.Links = append(month.Links, links...)
@@ -122,7 +122,7 @@ func (p *page) Viewer(id string) (v viewer, err error) {
 		var visual []string
 		for i := range all {
 			for _, f := range p.listedFiles(&all[i]) {
-				if f.isVisual() {
+				if f.isVisual() && (!all[i].Folded || all[i].Seq == m.Seq) {
 					visual = append(visual, f.ID)
 				}
 			}

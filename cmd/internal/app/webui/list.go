@@ -119,9 +119,8 @@ func (p *page) listRow(v client.Conversation) *listRow {
 	if row.Selected {
 		row.Group = p.Current.Group // for its menu
 	}
-	if last, _ := p.svc.Messages(p.ctx, client.Filter{Conversation: v.ID, Newest: true,
-		Limit: 1}); len(last) > 0 {
-		if !p.srv.failures.Try("preview message "+last[0].ID.Short(), func() { p.describeLast(row, &last[0]) }) {
+	if last := p.lastUnfolded(v.ID); last != nil {
+		if !p.srv.failures.Try("preview message "+last.ID.Short(), func() { p.describeLast(row, last) }) {
 			row.Unsupported = true
 		}
 	}
@@ -244,7 +243,7 @@ func (p *page) Targets() (out []person, err error) {
 	all = append(append(all, p.joinedGroups()...), client.Conversation{ID: p.me.String(), Type: "self"})
 	seen := map[string]bool{}
 	for _, v := range all {
-		if _, err := ident.ParseGroupID(v.ID); !seen[v.ID] && !v.Request &&
+		if _, err := ident.ParseGroupID(v.ID); !seen[v.ID] && !v.Request && !v.ReadOnly &&
 			(err != nil || v.Status == client.GroupJoined) {
 			var c chat
 			p.describeChat(&c, v)

@@ -45,6 +45,7 @@ func (b *bubble) Can() string {
 	only := b.OnlyFile()
 	var w words
 	w.add("act", b.CanAct)
+	w.add("post", b.CanPost)
 	w.add("mine", b.Mine)
 	w.add("text", b.Text != "" && !b.Deleted)
 	w.add("poll", b.Poll != nil)

@@ -30,6 +30,7 @@ var viewActions = map[string]func(*call, *view){
 		v.openDialog("", nil)
 		v.Panel, v.PanelPages, v.MemberSearch = k.args.Get("name"), 0, ""
 	},
+	"unfold":         func(k *call, v *view) { v.unfolded = append(v.unfolded, k.number("at")) },
 	"members":        (*call).listMembers,
 	"members.search": func(k *call, v *view) { v.MemberSearch, v.PanelPages = k.args.Get("value"), 0 },
 	"find":           (*call).startFinding,
@@ -125,7 +126,7 @@ func (v *view) switchTo(conversation string) {
 	v.parked[v.Conversation] = composing{v.Reply, v.Edit}
 	next := v.parked[conversation]
 	v.Conversation, v.Reply, v.Edit = conversation, next.reply, next.edit
-	v.window, v.Selected = nil, nil
+	v.window, v.Selected, v.unfolded = nil, nil, nil
 	v.PanelPages, v.MemberSearch = 0, ""
 	v.find = finding{}
 }

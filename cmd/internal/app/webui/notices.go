@@ -47,6 +47,10 @@ var (
 		msg("{name} set messages to disappear after {text}"), msg("Messages were set to disappear after {text}")}
 	timerAfterReading = byWhom{me: msg("You set messages to disappear {text} after reading"),
 		other: msg("{name} set messages to disappear {text} after reading")}
+	postingAdmins = byWhom{me: msg("You let only admins post"), other: msg("{name} let only admins post"),
+		unknown: msg("Only admins can post")}
+	postingAll = byWhom{me: msg("You let everyone post"), other: msg("{name} let everyone post"),
+		unknown: msg("Everyone can post")}
 	voiceCallStarted = byWhom{me: msg("You started a voice call"), other: msg("{name} started a voice call")}
 	videoCallStarted = byWhom{me: msg("You started a video call"), other: msg("{name} started a video call")}
 )
@@ -96,6 +100,11 @@ func (k *call) noticeText(m *client.Message) string {
 	case client.NoticeTimer:
 		after, _ := time.ParseDuration(n.Text) // "" means off
 		return tell.timer(n.By, client.Timer{After: after})
+	case client.NoticePosting:
+		if n.Text == "admins" {
+			return tell.by(postingAdmins, n.By, "")
+		}
+		return tell.by(postingAll, n.By, "")
 	case client.NoticeJoined:
 		if n.By == (ident.AccountID{}) {
 			return tell.about(joined, n.Members)

@@ -67,6 +67,9 @@ func (c *chat) Obstacle() string {
 	return ""
 }
 
+// CanPost reports whether the user can write new messages. Without an Obstacle, they can still react, vote and edit.
+func (c *chat) CanPost() bool { return c.Obstacle() == "" && (c.Group == nil || c.Group.CanPost()) }
+
 // Recovered reports whether the contact restored the account, and was not verified since.
 func (c *chat) Recovered() bool {
 	return c.Contact != nil && !c.Contact.Verified && !c.Contact.Deleted &&
@@ -91,7 +94,7 @@ func (p *page) load() {
 
 // forgetGone drops the view's references to messages that were deleted or have disappeared.
 func (p *page) forgetGone() {
-	if p.isGone(p.Reply) {
+	if p.isGone(p.Reply) || p.Current != nil && p.Current.ReadOnly {
 		p.Reply = ""
 	}
 	if p.isGone(p.Edit) {
@@ -129,7 +132,9 @@ func (p *page) state() map[string]any {
 	}
 	if c := p.Current; c != nil {
 		s["pane"], s["peer"], s["draft"], s["type"] = "thread", c.ID, c.Draft, c.Type
-		s["canWrite"], s["unread"], s["marked"] = c.Obstacle() == "" && !p.Me.Revoked, c.Unread, c.Marked
+		editing := p.Edit != "" && c.Obstacle() == ""
+		s["canWrite"] = (c.CanPost() || editing) && !p.Me.Revoked
+		s["unread"], s["marked"] = c.Unread, c.Marked
 		s["reply"], s["edit"], s["panel"] = p.Reply, p.Edit, p.Panel != ""
 		s["selecting"], s["found"] = len(p.Selected) > 0, p.foundState()
 	}
@@ -232,7 +237,8 @@ func (p *page) joinedGroups() (out []client.Conversation) {
 	all, _ := p.c.Groups(p.ctx) // a failed store ends the process
 	for _, g := range all {
 		if g.Status == client.GroupJoined {
-			out = append(out, client.Conversation{ID: g.ID.String(), Type: "group", Name: g.Name, Status: g.Status})
+			out = append(out, client.Conversation{ID: g.ID.String(), Type: "group", Name: g.Name, Status: g.Status,
+				ReadOnly: !g.CanPost()})
 		}
 	}
 	return out

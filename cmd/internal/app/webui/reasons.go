@@ -162,6 +162,7 @@ var reasonMessages = map[reason.ID]string{
 		"since: {devices}. Bring them online first, or they may need your recovery phrase"),
 	reason.GroupsExposed: msg("The removed device can read some of your groups until one of their admins is " +
 		"online"),
+	reason.AdminsOnly:         msg("Only admins and moderators can post in this group"),
 	reason.MentionAmbiguous:   msg("{name} matches several members, so it mentions nobody"),
 	reason.HistoryFailed:      msg("The history was not transferred: {cause}"),
 	reason.HistoryContinues:   msg("The rest of the history follows while Starling runs"),

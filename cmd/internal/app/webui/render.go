@@ -40,7 +40,8 @@ type view struct {
 	window     []int64              // Seqs that were rendered last
 	firstNew   int64                // Seq of the message below the line "unread"
 	newCount   int
-	generation int // counts dialogs, so that a new one starts with empty fields
+	unfolded   []int64 // Seqs of the folded messages that the user has opened
+	generation int     // counts dialogs, so that a new one starts with empty fields
 }
 
 // composing is the Reply and the Edit of a conversation.

@@ -28,7 +28,8 @@ type bubble struct {
 	Avatar               *avatar // set in groups
 	First, Last          bool    // of a burst of one author
 	Large                bool    // only a few emoji
-	CanAct, Pinned       bool
+	CanAct, CanPost      bool
+	Pinned               bool
 	Spans                []span
 	Quote                *quote
 	Files                []file
@@ -102,7 +103,7 @@ func (p *page) rows() (out []fragment) {
 			return false
 		}
 		a, b := &all[i-1], &all[i]
-		return a.From == b.From && a.Notice == nil && b.Notice == nil && b.Seq != p.firstNew &&
+		return a.From == b.From && a.Notice == nil && b.Notice == nil && !a.Folded && !b.Folded && b.Seq != p.firstNew &&
 			b.SentAt.Sub(a.SentAt).Abs() < sameBurst && sameDay(a.SentAt, b.SentAt.In(p.tab.zone))
 	}
 	for i := 0; i < len(all); i++ {
@@ -123,9 +124,14 @@ func (p *page) rows() (out []fragment) {
 			add(seq, "arrivals", p.arrivals(all[first:i+1]))
 			continue
 		}
+		if p.isFolded(m) {
+			add(seq, "folded", map[string]any{"Seq": m.Seq, "Author": p.Name(m.From)})
+			continue
+		}
 		b := p.bubble(m, transfers)
 		p.markFound(b)
 		b.First, b.Last, b.CanAct = !joins(i), !joins(i+1), p.Current.Obstacle() == "" && !m.Deleted
+		b.CanPost = b.CanAct && p.Current.CanPost()
 		b.Selecting, b.Selected = len(p.Selected) > 0, slices.Contains(p.Selected, b.Ref)
 		b.Pinned = slices.ContainsFunc(pinned, func(o *bubble) bool { return o.Seq == m.Seq })
 		add(seq, "bubble", b)
