@@ -236,6 +236,31 @@ func TestSingleNodeSurvivesDamageToAnyFileOfItsStore(t *testing.T) {
 	}
 }
 
+// The tree is restored from the outline, so a damaged outline cannot wait for the weekly check.
+func TestStartReplacesADamagedOutline(t *testing.T) {
+	testenv.Extended(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c := startForPhotos(t, 1, nil)
+		n := c.nodes[0]
+		uploadPhotos(t, n.node, 0, largeState, 24*time.Hour)
+		c.snapshot(t)
+		for _, damage := range []struct {
+			pattern string
+			do      func(*testing.T, string)
+		}{{"outlines/*", flipMiddle}, {"mailboxes.db", harm}} {
+			n.crash()
+			damage.do(t, n.mailFiles(t, damage.pattern)[0])
+			n.start()
+			c.waitReady()
+			time.Sleep(time.Minute)
+		}
+		if missing := missingChunks(t, n.node, 0, largeState); missing > 0 {
+			t.Errorf("%d chunks are missing", missing)
+		}
+	})
+}
+
 func TestBackupOfManyFilesOutlastsThem(t *testing.T) {
 	testenv.Extended(t)
 	t.Parallel()

@@ -62,9 +62,14 @@ func (g *Group) CheckSnapshots(read func(bytes int) error) error {
 			_ = r.Close()
 		}
 	})
-	headers, listErr := g.snaps.headers() // which sets one aside whose header is damaged
-	if err != nil || len(headers) == 0 || headers[0].kept == nil || headers[0].kept.Name == "" {
-		return cmp.Or(err, listErr)
+	return cmp.Or(err, g.checkKept(read))
+}
+
+// checkKept verifies the state of the newest snapshot if a Keeper has it, and has a damaged one replaced.
+func (g *Group) checkKept(read func(bytes int) error) error {
+	headers, err := g.snaps.headers() // which sets one aside whose header is damaged
+	if len(headers) == 0 || headers[0].kept == nil || headers[0].kept.Name == "" {
+		return err
 	}
 	err = g.snaps.checkKept(headers[0], read)
 	if errors.Is(err, fault.Corrupt) && !g.snaps.damaged(headers[0].kept.Name, err) {

@@ -200,6 +200,9 @@ func (g *Group) open() (err error) {
 			g.replaceSnapshot()
 		case err != nil:
 			g.cfg.Logger.Warn("newest snapshot is not readable", "err", err)
+		default:
+			// Nothing else reads a kept state until the FSM is damaged too, and needs it.
+			_ = g.checkKept(func(int) error { return g.ctx.Err() }) // damage is logged and repaired
 		}
 	})
 	return nil
