@@ -102,7 +102,7 @@ func (h *chronicle) paint(n int) photo {
 	var b bytes.Buffer
 	must(h.t, jpeg.Encode(&b, img, &jpeg.Options{Quality: 50}))
 	p := photo{data: b.Bytes()}
-	p.Width, p.Height, p.Preview = media.Preview(p.data, client.MaxPreview)
+	p.Width, p.Height, p.Preview = media.Preview(p.data, media.MaxPixels)
 	return p
 }
 

@@ -122,6 +122,7 @@ func TestClubOpensAtItsNewestMessages(t *testing.T) {
 	p := c.open()
 	p.press("Riverside Rowing Club")
 	p.sees("400 members", "Grumpy treasurer", "We won the cup!", "The code of the gate is 1847")
+	p.find("image", "Picture IMG_0480.jpg")
 	c.maria.run("send", c.Group, "The club is alive")
 	p.until(`document.querySelector('#rows').lastChild.textContent.includes('The club is alive')`)
 	p.screen("club")
