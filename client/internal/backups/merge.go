@@ -92,6 +92,9 @@ func (r *round) merge(ctx context.Context) error {
 	return r.save(r.histories.ConfirmRestored)
 }
 
+// partsPerStep is the number of parts after which the progress of an import is saved and shown.
+const partsPerStep = 4
+
 // importAll fetches each few parts while it imports those before.
 func (r *round) importAll(ctx context.Context, parts []catalog.Entry) error {
 	type fetched struct {
@@ -124,15 +127,18 @@ func (r *round) importAll(ctx context.Context, parts []catalog.Entry) error {
 	})
 	g.Go(func() error {
 		for f := range ahead {
-			for _, e := range f.parts {
-				if err := cmp.Or(ctx.Err(), r.importPart(e, f.contents[e.Object])); err != nil {
+			for step := range slices.Chunk(f.parts, partsPerStep) {
+				for _, e := range step {
+					if err := cmp.Or(ctx.Err(), r.importPart(e, f.contents[e.Object])); err != nil {
+						return err
+					}
+				}
+				if err := r.save(nil); err != nil {
 					return err
 				}
+				r.reportRestore()
+				core.Yield() // the next step would keep a browser from showing this one
 			}
-			if err := r.save(nil); err != nil {
-				return err
-			}
-			r.reportRestore()
 		}
 		return nil
 	})

@@ -33,7 +33,7 @@ func PackNames(tx *store.Tx) (records []byte) {
 	for _, p := range tx.Peers() {
 		if p.NameAt > 0 {
 			one := history.NewPacker(history.MaxRecords)
-			one.Person(historyPerson(store.Peer{Account: p.Account, Named: p.Named, Name: p.Name, NameAt: p.NameAt}, nil))
+			one.Person(historyName(p))
 			records = append(records, one.Bytes()...)
 		}
 	}

@@ -74,6 +74,8 @@ func (c *Histories) packRef(tx *store.Tx, p *history.Packer, r store.Ref) bool {
 				return false
 			}
 		}
+	case store.RefName:
+		return p.Person(historyName(tx.Peer(r.Account)))
 	case store.RefPeer:
 		return p.Person(historyPerson(tx.Peer(r.Account), tx.PeerEvents(r.Account)))
 	case store.RefChanges, store.RefPart:
@@ -127,6 +129,12 @@ func historyMessage(m *store.Message) *history.Message {
 func historyChange(ch store.Change) *history.Change {
 	return &history.Change{Message: ch.Message, Author: ch.Author, Kind: uint8(ch.Kind), Conversation: ch.Conversation,
 		At: ch.At, ID: ch.Change, Body: ch.Body}
+}
+
+// historyName returns the record of an account without its certificates and their events.
+func historyName(p store.Peer) *history.Person {
+	p.Chain, p.Before, p.ContestedAt = nil, nil, 0
+	return historyPerson(p, nil)
 }
 
 func historyPerson(p store.Peer, events []store.PeerEvent) *history.Person {

@@ -258,6 +258,7 @@ func (r *receiving) applyChunk(ctx context.Context, e envelope.Envelope) error {
 		r.c.receivedAt.Store(int64(r.c.core.NowMS()))
 		r.patience = firstPatience
 		r.emitProgress()
+		core.Yield() // the next chunk is waiting, and would keep a browser from showing this one
 	}
 	r.stale = append(r.stale, envelope.HashOf(r.m.Mailbox(), envelope.Blobs, e.Key, e.Body))
 	if told != nil {

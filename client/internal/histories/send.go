@@ -192,11 +192,11 @@ func (s *sending) upload(ctx context.Context) error {
 		if err != nil || len(unsent) == 0 {
 			return err
 		}
-		if len(unsent) > 1 { // the last one goes alone: until then more may follow it
-			if err := s.chunks(ctx, unsent[:len(unsent)-1], all); err != nil {
-				return err
-			}
-			continue
+		switch {
+		case unsent[0] == 0 && !s.m.Repair: // it has the names, so no other may overtake it
+			unsent = unsent[:1]
+		case len(unsent) > 1: // the last one goes alone: until then more may follow it
+			unsent = unsent[:len(unsent)-1]
 		}
 		if err := s.chunks(ctx, unsent, all); err != nil {
 			return err

@@ -25,6 +25,7 @@ const (
 	RefDraft   RefKind = 5 // the draft of the conversation with Account, which may be a group's ID
 	RefOffers  RefKind = 6 // the usernames that Account offers
 	RefPart    RefKind = 7 // like RefChanges, but only Part of Parts
+	RefName    RefKind = 8 // the name of Account, without the rest of RefPeer
 )
 
 // Ref identifies an item of the store to include in a history.
@@ -47,7 +48,7 @@ func encodeRefs(refs []Ref) (out []byte) {
 		switch r.Kind {
 		case RefMessage:
 			out = binary.BigEndian.AppendUint64(out, uint64(r.Seq))
-		case RefPeer, RefDraft, RefOffers:
+		case RefPeer, RefDraft, RefOffers, RefName:
 			out = append(out, r.Account[:]...)
 		case RefChanges:
 			out = append(append(out, r.ID[:]...), r.Account[:]...)
@@ -64,7 +65,7 @@ func encodeRefs(refs []Ref) (out []byte) {
 }
 
 var refSizes = map[RefKind]int{RefMessage: 8, RefPeer: 33, RefChanges: 16 + 33, RefFile: 16 + 8 + 4, RefDraft: 33,
-	RefOffers: 33, RefPart: 16 + 33 + 2 + 2}
+	RefOffers: 33, RefPart: 16 + 33 + 2 + 2, RefName: 33}
 
 func decodeRefs(b []byte) (out []Ref, err error) {
 	bad := fault.New(fault.Corrupt, "read history plan", "malformed")
@@ -78,7 +79,7 @@ func decodeRefs(b []byte) (out []Ref, err error) {
 		switch r.Kind {
 		case RefMessage:
 			r.Seq = int64(binary.BigEndian.Uint64(p))
-		case RefPeer, RefDraft, RefOffers:
+		case RefPeer, RefDraft, RefOffers, RefName:
 			copy(r.Account[:], p)
 		case RefChanges:
 			copy(r.ID[:], p)
@@ -99,9 +100,9 @@ func decodeRefs(b []byte) (out []Ref, err error) {
 // recentOfEach is how many messages of each conversation are sent before any older ones.
 const recentOfEach = 20
 
-// PlanHistory returns everything that a new device lacks, in sending order: the newest message of each
-// conversation, the next few of each, the peers, drafts and offers of usernames, and then the rest, newest first. conversations is their
-// number, and top is the largest seq.
+// PlanHistory returns everything that a new device lacks, in sending order: the names of accounts, the newest message of each
+// conversation, the next few of each, the peers, drafts and offers of usernames, and then the rest, newest first.
+// conversations is their number, and top is the largest seq.
 func (tx *Tx) PlanHistory() (refs []Ref, messages, conversations int, top int64) {
 	changed, peers := tx.changedMessages(), tx.PlanExtras(0)
 	var newest, older []Ref
@@ -124,7 +125,7 @@ func (tx *Tx) PlanHistory() (refs []Ref, messages, conversations int, top int64)
 			return true
 		})
 	refs = make([]Ref, 0, messages+len(peers)+len(changed))
-	for _, part := range slices.Concat([][]Ref{newest}, recent, [][]Ref{peers, older}) {
+	for _, part := range slices.Concat([][]Ref{tx.planNames(), newest}, recent, [][]Ref{peers, older}) {
 		for _, r := range part {
 			refs = append(refs, r)
 			key := changedKey{r.ID, r.Account}
@@ -161,6 +162,18 @@ func (tx *Tx) changedMessages() map[changedKey]int {
 		})
 	}
 	return out
+}
+
+// planNames exists because a peer's certificates are many times as large as its name, and take long to verify.
+func (tx *Tx) planNames() (refs []Ref) {
+	tx.Query("SELECT account, octet_length(name) FROM peers WHERE name <> '' ORDER BY approved DESC, account", nil,
+		func(s *sqlite3.Stmt) bool {
+			r := Ref{Kind: RefName, Size: s.ColumnInt(1) + 100}
+			copy(r.Account[:], s.ColumnRawBlob(0))
+			refs = append(refs, r)
+			return true
+		})
+	return refs
 }
 
 func (tx *Tx) planPeers() (refs []Ref) {

@@ -21,7 +21,7 @@ func TestHistoryPlanHasTheNewestFirst(t *testing.T) {
 			}
 		}
 		tx.AddChange(Change{Message: ident.MessageID{9}, Kind: ChangeDelete}, 1) // its message is not there
-		tx.SavePeer(&Peer{Account: ident.AccountID{5, 7}})
+		tx.SavePeer(&Peer{Account: ident.AccountID{5, 7}, Name: "Bob"})
 		refs, messages, conversations, top := tx.PlanHistory()
 		if messages != 66 || conversations != 3 || top != 1<<32+66 {
 			t.Errorf("got %d messages in %d conversations up to %d, want 66 in 3 up to %d", messages,
@@ -32,6 +32,8 @@ func TestHistoryPlanHasTheNewestFirst(t *testing.T) {
 			case RefMessage:
 				m, _ := tx.MessageAt(r.Seq)
 				order = append(order, m.Text)
+			case RefName:
+				order = append(order, "name")
 			case RefPeer:
 				order = append(order, "peer")
 			case RefChanges:
@@ -49,8 +51,8 @@ func TestHistoryPlanHasTheNewestFirst(t *testing.T) {
 		}
 		return nil
 	}))
-	if got, want := order[:5], []string{"65", "64", "63", "62", "59"}; !reflect.DeepEqual(got, want) {
-		t.Errorf("first: got %q, want the newest of each conversation, then those of the newest: %q", got,
+	if got, want := order[:6], []string{"name", "65", "64", "63", "62", "59"}; !reflect.DeepEqual(got, want) {
+		t.Errorf("first: got %q, want names, the newest of each conversation, then those of the newest: %q", got,
 			want)
 	}
 	if got, want := order[len(order)-9:], []string{"peer", "5", "4", "3", "2", "1", "0", "change",
