@@ -25,6 +25,12 @@ let target = null;
 /** The message that the server's window is centred on; '0' for the end. */
 let centre = '0';
 
+/** The number of requests for another window that the server has yet to answer. */
+let loading = 0;
+
+/** The window follows when the view is this many rows from its centre. It reaches up to 75 each way. */
+const slack = 20;
+
 /** @param {Element} row */
 const offset = (row) => row.getBoundingClientRect().top - scroller.getBoundingClientRect().top;
 const hasNewer = () => Boolean(rows.querySelector('[data-more="newer"]'));
@@ -36,23 +42,45 @@ function visibleRows() {
     row.offsetTop + row.offsetHeight > scrollTop && row.offsetTop < scrollTop + clientHeight);
 }
 
-/** Records the position, and asks for another window if this one is about to run out. */
+/** Returns the message on which the window should be centred. */
+function wantedCentre() {
+  const hasOlder = Boolean(rows.querySelector('[data-more="older"]'));
+  const reach = scroller.clientHeight;
+  const short = hasOlder && scroller.scrollTop < reach || hasNewer() && below() < reach;
+  if (following && !short) return '0';
+  const inView = visibleRows();
+  const middle = inView[inView.length >> 1];
+  if (!middle) return centre;
+  const messages = all('[data-seq]', rows);
+  const at = messages.findIndex((row) => row.dataset.seq === centre);
+  const moved = messages.indexOf(middle) - at;
+  const far = at < 0 || hasOlder && moved <= -slack || hasNewer() && moved >= slack;
+  return (short || far) && middle.dataset.seq || centre;
+}
+
+/**
+ * Waits for another window. Scrolling asks for none meanwhile, because that would undo a jump.
+ * @param {Promise<string>} asked the request
+ */
+async function load(asked) {
+  loading++;
+  const error = await asked;
+  loading--;
+  settle();
+  return error;
+}
+
+/** Records the position, and asks for another window long before this one runs out. */
 function settle() {
   if (!tab.state.peer || !scroller.clientHeight) return;
   following = below() < 8 && !hasNewer();
   toEnd.hidden = following || below() < 200 && !hasNewer() && !tab.state.unread;
   /** @type {HTMLElement} */ (toEnd.lastElementChild).textContent = String(tab.state.unread || '');
-  const reach = scroller.clientHeight;
-  const short = scroller.scrollTop < reach && rows.querySelector('[data-more="older"]') ||
-    below() < reach && hasNewer();
-  let wanted = centre;
-  if (following && !short) {
-    wanted = '0';
-  } else if (short || centre === '0') {
-    const [first] = visibleRows();
-    wanted = first && first.dataset.seq || centre;
+  const wanted = loading || target ? centre : wantedCentre();
+  if (wanted !== centre) {
+    centre = wanted;
+    load(request('scroll', {at: centre}));
   }
-  if (wanted !== centre && !target) request('scroll', {at: centre = wanted});
   markRead();
 }
 
@@ -109,7 +137,7 @@ on('patched', () => {
 });
 
 scroller.addEventListener('scroll', settle, {passive: true});
-toEnd.addEventListener('click', () => request('open', {peer: tab.state.peer, end: '1'}));
+toEnd.addEventListener('click', () => load(request('open', {peer: tab.state.peer, end: '1'})));
 onAttendance(markRead);
 
 // The composer grows, the window is resized, or a panel opens.
