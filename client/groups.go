@@ -159,8 +159,11 @@ type GroupPending struct {
 	// public group, which needs no admin unless Held is set.
 	Kind    string
 	Account ident.AccountID
-	Since   time.Time
-	Cause   string // the error of the last attempt, or ""
+	// Name is Account's nickname or the name that it gave itself, which anyone can choose. A request has none until this device
+	// has checked its key, nor if it comes from release 0.6.
+	Name  string
+	Since time.Time
+	Cause string // the error of the last attempt, or ""
 	// Held reports that an admin must approve the request, the return, or this account's join; Cause says
 	// why.
 	Held bool

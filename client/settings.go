@@ -75,8 +75,8 @@ func SettingNames() (out []string) {
 	return slices.Clip(out)
 }
 
-// Rename changes the account's name. Contacts receive it with the next message. Errors: Invalid (the name),
-// Denied (this device was revoked).
+// Rename changes the account's name. Contacts receive it with the next message, and groups within ten minutes.
+// Errors: Invalid (the name), Denied (this device was revoked).
 func (c *Client) Rename(ctx context.Context, name string) error {
 	name, err := naming.Check("rename account", name)
 	if err != nil {
@@ -85,6 +85,7 @@ func (c *Client) Rename(ctx context.Context, name string) error {
 	return c.changeDocuments(ctx, "rename account", c.core.Me, func(tx *store.Tx, fx *core.Effects,
 		now unixms.Time) error {
 		fx.Emit(core.Event{Kind: core.EventAccount, Text: devicesync.Profile.String()})
+		c.groups.IntroduceSoon(tx)
 		return c.docs.SetName(tx, name, now)
 	})
 }

@@ -33,6 +33,10 @@ const (
 	labelMessage     = "starling/v1/group-message\x00"
 	labelMessageSign = "starling/v1/group-message-sign\x00"
 
+	labelNames       = "starling/v1/group-names\x00"
+	labelNamesSign   = "starling/v1/group-names-sign\x00"
+	labelRequestName = "starling/v1/group-request-name\x00"
+
 	labelLeave    = "starling/v1/group-leave\x00"
 	labelInvite   = "starling/v1/group-invite\x00"
 	labelIntake   = "starling/v1/group-intake\x00"
@@ -75,7 +79,7 @@ var labels = []string{
 	labelDay, labelNext, labelSlotSecret,
 	labelCommitBody, labelAuthor, labelLeaf, labelCredential, labelState, labelMember,
 	labelSlot, labelSlotSign, labelLocator, labelHistory, labelHistorySlot, labelHistorySign, labelMessage,
-	labelMessageSign,
+	labelMessageSign, labelNames, labelNamesSign, labelRequestName,
 	labelLeave, labelInvite, labelIntake, labelRequest, labelJoin, labelWithdraw, labelReturn,
 	labelDoor, labelDoorSlot, labelDoorSecret,
 	labelGuest, labelGuestLeaf, labelEntry,

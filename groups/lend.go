@@ -31,7 +31,7 @@ func (s *State) Readmits(commit []byte, id ident.AccountID) bool {
 	if err != nil || c.Kind != KindAdd {
 		return false
 	}
-	all, known := s.keysOf(c.Generation)
+	all, known := s.keysOf(c.Generation, wordGenerations)
 	if sum, applied := s.headAt(c.Index); !known || !applied || sum != c.hash {
 		return false
 	}

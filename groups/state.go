@@ -181,8 +181,8 @@ func (s *State) headAt(index uint64) (sum [32]byte, ok bool) {
 	return s.heads[uint64(len(s.heads))-1-back], true
 }
 
-// keysOf returns the member secret of the current generation or one of the last wordGenerations.
-func (s *State) keysOf(g ident.GroupGeneration) (*secret, bool) {
+// keysOf returns the member secret of the current generation or one of the most before it.
+func (s *State) keysOf(g, most ident.GroupGeneration) (*secret, bool) {
 	if s.grant == nil || g > s.grant.g {
 		return nil, false
 	}
@@ -190,7 +190,7 @@ func (s *State) keysOf(g ident.GroupGeneration) (*secret, bool) {
 		return &s.grant.all, true
 	}
 	back := s.grant.g - g
-	if back > wordGenerations || int(back) > len(s.past) {
+	if back > most || int(back) > len(s.past) {
 		return nil, false
 	}
 	return &s.past[len(s.past)-int(back)], true

@@ -76,7 +76,7 @@ func (s *State) ReadToAdmins(b []byte) (*Word, error) {
 		return nil, bad
 	}
 	g := ident.GroupGeneration(binary.BigEndian.Uint32(b[1:]))
-	all, ok := s.keysOf(g)
+	all, ok := s.keysOf(g, wordGenerations)
 	if !ok {
 		return nil, fault.New(fault.Stale, "read note to the admins", "the note is of generation %d, have "+
 			"%d", g,

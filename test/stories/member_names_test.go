@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func named(name string, unconfirmed bool) func(client.Group) bool {
@@ -96,5 +97,30 @@ func TestPassedNameIsNotRememberedForAContact(t *testing.T) {
 			t.Errorf("got %+v, %v, want only the name that he gave", got, err)
 		}
 		quit(t, alice, bob, carol)
+	})
+}
+
+func TestLinkedAndRecoveredDevicesSeeTheNamesOfAbsentMembers(t *testing.T) {
+	testenv.Slow(t)
+	club(t, func(t *testing.T, w *swarmtest.World) {
+		alice, bob := invited(t, w, "alice"), invited(t, w, "bob")
+		g, err := alice.CreateGroup(patient(t), client.GroupInfo{Name: new("club")}, client.GroupShared)
+		must(t, "create group", err)
+		link, err := alice.Group(g.ID).CreateLink(patient(t), time.Now().Add(time.Hour), 5, 0)
+		must(t, "make link", err)
+		_, err = bob.JoinGroup(patient(t), link.Link)
+		must(t, "join", err)
+		time.Sleep(time.Minute)
+		quit(t, bob)
+		must(t, "rekey", alice.Group(g.ID).Rekey(patient(t)))
+		phone := alice.link(t, w, "phone")
+		phone.sees(t, g.ID, "the name on a linked device", func(g client.Group) bool {
+			return named("bob", false)(g) || named("bob", true)(g)
+		})
+		quit(t, alice, phone)
+
+		recovered := alice.recoversOn(t, w, "new")
+		recovered.sees(t, g.ID, "the name on a recovered device", named("bob", true))
+		quit(t, recovered)
 	})
 }

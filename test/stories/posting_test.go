@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestOnlyAdminsPost(t *testing.T) {
@@ -60,5 +62,21 @@ func TestOnlyAdminsPost(t *testing.T) {
 			}
 		}
 		quit(t, alice, bob)
+	})
+}
+
+func TestPlainMemberJoinsACallButStartsNone(t *testing.T) {
+	testenv.Extended(t)
+	withCallers(t, 3, shortLink, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
+		group, _ := alice.gathers(t, w, bob, 0)
+		must(t, "restrict", alice.Group(group).SetInfo(patient(t), client.GroupInfo{AdminsOnly: new(true)}))
+		bob.sees(t, group, "the setting", func(g client.Group) bool { return g.AdminsOnly })
+		if _, err := bob.StartCall(patient(t), group, call.Options{}); !errors.Is(err, client.ErrDenied) {
+			t.Errorf("start a call: got %v, want Denied", err)
+		}
+		a := alice.calls(t, group)
+		groupRings(t, "the admin's call", true, bob)
+		bob.calls(t, group).Hangup()
+		a.Hangup()
 	})
 }

@@ -69,5 +69,25 @@ func TestSixthReleaseFollowsAGroupInWhichOnlyAdminsPost(t *testing.T) {
 	c.as("bob", "group", "describe", "club", "Go\n[Only admins can post]")
 	c.prints("alice", `"description":"Go".*"admins_only":true`, show...)
 	c.as("bob", "group", "describe", "club", "Cards")
-	c.prints("alice", `bob changed who can post: everyone`, "log", "club")
+	c.prints("alice", `Bob changed who can post: everyone`, "log", "club")
+}
+
+func TestNamesPassBetweenTheSixthReleaseAndThisOne(t *testing.T) {
+	testenv.Long(t)
+	c := newMixedClub(t)
+	show := []string{"group", "show", "club"}
+	c.prints("alice", `"name":"bob"`, show...)
+	c.as("alice", "group", "promote", "club", "bob")
+	c.prints("bob", `"status":"joined","role":"admin"`, show...)
+
+	// The earlier release admits a request that has a name, and follows a mailbox with lists of names.
+	c.releases["carol"] = c.releases["alice"]
+	c.as("carol", "init", "--name", "carol")
+	c.as("carol", "group", "join", c.newLink("bob"))
+	c.prints("bob", `"commits":[6-9].*"pending":\[\]`, show...)
+	c.prints("carol", `"name":"alice".*"name":"bob".*"name":"carol"`, show...)
+	c.prints("bob", `"name":"carol"`, show...)
+	if got := c.as("bob", show...); strings.Contains(got, "warning") {
+		t.Errorf("the earlier release shows %s, want no warning", got)
+	}
 }

@@ -104,6 +104,9 @@ func (c *Groups) Inviter(id ident.GroupID) (ident.AccountID, bool) {
 	return c.member.Inviter(id)
 }
 
+// IntroduceSoon calls [member.Engine.IntroduceSoon].
+func (c *Groups) IntroduceSoon(tx *store.Tx) { c.member.IntroduceSoon(tx) }
+
 // IsOpen calls [member.Engine.IsOpen].
 func (c *Groups) IsOpen(tx *store.Tx, id ident.GroupID) bool {
 	return c.member.IsOpen(tx, id)

@@ -185,8 +185,11 @@ func (c *Groups) committed(tx *store.Tx, fx *core.Effects, g *member.Group, b me
 	}
 	c.noteDepartures(tx, g, b)
 	c.takeover.Committed(tx, g)
-	if c.admin.OwesNames(tx, g) {
-		if err := errors.Join(c.messages.IntroduceAll(tx, fx, g), c.admin.RevokeUsedUp(tx, g, b)); err != nil {
+	member.NoteRoles(tx, g, b)
+	c.member.NamesInTurn(tx, g)
+	if c.admin.HasAdmitted(tx, g) {
+		c.member.NamesIn(tx, g.ID, 0)
+		if err := c.admin.RevokeUsedUp(tx, g, b); err != nil {
 			return err
 		}
 	}

@@ -7,15 +7,21 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
+// isClearing reports whether e is the notice that an admin has cleared the mailbox.
+func isClearing(e envelope.Envelope) bool {
+	return e.Namespace == envelope.GroupNotice && !groups.IsNameList(e.Body)
+}
+
 // mayHaveMissed reports whether messages can have been dropped between the last that a device has read and batch.
 // Only then is it worth a request.
 func mayHaveMissed(last member.ReadMark, now unixms.Time, batch []envelope.Envelope) bool {
-	if slices.ContainsFunc(batch, func(e envelope.Envelope) bool { return e.Namespace == envelope.GroupNotice }) {
+	if slices.ContainsFunc(batch, isClearing) {
 		return true
 	}
 	i := slices.IndexFunc(batch, func(e envelope.Envelope) bool { return e.Namespace == envelope.GroupMail })

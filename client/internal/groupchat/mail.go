@@ -91,9 +91,12 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 				}
 			}
 		}
-		if e.Namespace == envelope.GroupNotice {
+		switch {
+		case isClearing(e):
 			c.messages.MailboxCleared(tx, fx, g.ID)
-		} else {
+		case e.Namespace == envelope.GroupNotice:
+			c.messages.ApplyNames(tx, fx, g, e)
+		default:
 			read = member.ReadMark{Seq: e.Seq, At: e.StoredAt}
 		}
 		w.advanceCursor(g, e)

@@ -110,18 +110,20 @@ func (a *answers) leavers(tx *store.Tx, g *member.Group) (*groups.Change, error)
 // never be granted.
 func (a *answers) newcomers(tx *store.Tx, g *member.Group) (*groups.Change, error) {
 	var all []groups.Change
+	names, awaited := a.openNames(tx, g), map[[32]byte]bool{}
 	for _, ask := range tx.GroupAsks(g.ID) {
 		if ask.Kind != member.AskRequest || ask.Held {
 			continue
 		}
-		late := false
+		late, full := false, false
 		ch, err := g.State.OpenRequest(ask.Body)
 		if err == nil {
 			err = g.State.CheckAdd(ch, a.Now)
 			// The link has expired while the request waited for an admin.
 			late = err != nil && g.State.CheckAdd(ch, ask.At.Time()) == nil
+			full = errors.Is(err, fault.Limited)
 		}
-		if err == nil || late {
+		if err == nil || late || full {
 			m := ch.Adds[0].Member
 			if ask.Account != m.Account {
 				ask.Account = m.Account
@@ -133,22 +135,31 @@ func (a *answers) newcomers(tx *store.Tx, g *member.Group) (*groups.Change, erro
 					a.w.c.answered(tx, a.Effects, &ask)
 				} else {
 					a.who[m.Account] = true
+					awaited[m.Sign] = true
 				}
 				continue
+			}
+			if err == nil { // until now, anyone could have named the account
+				a.w.c.People.SetPassedName(tx, m.Account, names[m.Sign].name, m.Account)
 			}
 		}
 		switch {
 		case err == nil && late:
 			a.w.c.answered(tx, a.Effects, &ask)
 			a.w.c.noteUndone(tx, g, ask, ch.Adds[0].ShareDays)
-		case err == nil:
-			all, a.asked = append(all, ch), append(a.asked, ask)
-		case errors.Is(err, fault.Limited):
+		case err == nil && full:
 			ask.Held = true // until the group has room
 			tx.SaveGroupAsk(&ask)
+		case err == nil:
+			all, a.asked = append(all, ch), append(a.asked, ask)
 		default:
 			a.w.c.Core.Log.Debug("request to join not granted", "error", err)
 			a.w.c.answered(tx, a.Effects, &ask)
+		}
+	}
+	for sign, n := range names {
+		if !awaited[sign] {
+			a.w.c.answered(tx, a.Effects, &n.ask)
 		}
 	}
 	if len(all) == 0 {

@@ -74,7 +74,7 @@ func (w *Worker) applyAsks(ctx context.Context, batch []envelope.Envelope) error
 					continue
 				}
 				if e.Namespace == envelope.GroupAsk {
-					tx.AddGroupAsk(&store.GroupAsk{Group: w.Group, Kind: member.AskRequest, Body: e.Body,
+					tx.AddGroupAsk(&store.GroupAsk{Group: w.Group, Kind: kindOfAsk(e.Body), Body: e.Body,
 						At: e.StoredAt})
 				} else if err := w.c.applyAdminNote(tx, fx, g, e); err != nil && e.Seq != checked {
 					break // its sender may have joined just now

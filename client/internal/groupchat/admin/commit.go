@@ -32,7 +32,7 @@ func (c *Admin) propose(tx *store.Tx, g *member.Group, ch groups.Change) (*membe
 	if err := c.SpareAhead(tx, g, p); err != nil {
 		return nil, err
 	}
-	c.noteNewcomers(tx, g, ch, p.Commit)
+	noteNewcomers(tx, g, ch, p.Commit)
 	index, prev := g.State.Head()
 	return &member.Commit{Proposal: p, Admin: key, Head: g.HeadSeq, Index: index + 1, Prev: prev,
 		OpensToday: g.State.OpensToday(&ch)}, nil

@@ -1,37 +1,21 @@
 package admin
 
 import (
-	"slices"
-
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 )
 
-// noteNewcomers sets markerNames for the commit of a change, if newcomers begin to read there.
-func (c *Admin) noteNewcomers(tx *store.Tx, g *member.Group, ch groups.Change, commit []byte) {
-	public := g.State.Form() == groups.FormPublic
-	needed := false
-	switch ch.Kind {
-	case groups.KindAdd:
-		needed = true
-	case groups.KindInvite: // a guest has the admin's own name from the invitation
-		guests := len(ch.Invite.For) > 0
-		needed = guests && len(g.State.Members()) > 1 || !guests && public
-	default: // whoever joins a public group later has only the newest generation
-		decoded, err := envelope.DecodeCommit(commit)
-		isOpenLink := func(i groups.Invite) bool { return len(i.For) == 0 && i.NotAfter > c.Core.NowMS() }
-		needed = public && err == nil && decoded.Generation != g.State.Generation() &&
-			slices.ContainsFunc(g.State.Invites(), isOpenLink)
-	}
-	if needed {
+// noteNewcomers sets markerNames for the commit of a change that lets accounts in.
+func noteNewcomers(tx *store.Tx, g *member.Group, ch groups.Change, commit []byte) {
+	if ch.Kind == groups.KindAdd || ch.Kind == groups.KindInvite {
 		markerNames.SetNote(tx, g.ID, store.Held, envelope.CommitHash(commit))
 	}
 }
 
-// OwesNames reports whether this device must introduce the members after the commit that it has just applied.
-func (c *Admin) OwesNames(tx *store.Tx, g *member.Group) bool {
+// HasAdmitted reports whether the commit that this device has just applied is its own addition or invitation.
+func (c *Admin) HasAdmitted(tx *store.Tx, g *member.Group) bool {
 	proposed, ok := markerNames.Note(tx, g.ID)
 	if !ok {
 		return false
@@ -39,4 +23,39 @@ func (c *Admin) OwesNames(tx *store.Tx, g *member.Group) bool {
 	markerNames.Drop(tx, g.ID)
 	_, head := g.State.Head()
 	return proposed == head && !g.State.Disbanded()
+}
+
+func kindOfAsk(body []byte) string {
+	if groups.IsRequestName(body) {
+		return member.AskName
+	}
+	return member.AskRequest
+}
+
+// requestNames holds the names that accompany requests to join, by the signing key of the request.
+type requestNames map[[32]byte]requestName
+
+type requestName struct {
+	name string
+	ask  store.GroupAsk
+}
+
+// openNames returns the names among the requests. It answers those that are invalid or superseded.
+func (a *answers) openNames(tx *store.Tx, g *member.Group) requestNames {
+	names := requestNames{}
+	for _, ask := range tx.GroupAsks(g.ID) {
+		if ask.Kind != member.AskName {
+			continue
+		}
+		name, sign, ok := g.State.OpenRequestName(ask.Body)
+		if !ok {
+			a.w.c.answered(tx, a.Effects, &ask)
+			continue
+		}
+		if earlier, ok := names[sign]; ok {
+			a.w.c.answered(tx, a.Effects, &earlier.ask)
+		}
+		names[sign] = requestName{name, ask}
+	}
+	return names
 }

@@ -22,7 +22,7 @@ var markerWatched = &member.AccountTask[watched]{Kind: "watched/", Codec: member
 		return g.State.Member(who) == nil && g.OpenInvite(who) == nil
 	}}
 
-// markerNames notes this device's last proposal after which newcomers need the members' names.
+// markerNames notes this device's last proposal that lets accounts in.
 var markerNames = &member.Task[[32]byte]{Kind: "names", Codec: member.FixedCodec[[32]byte](), NeedsKeys: true}
 
 // Tasks returns the tasks that this package runs, and the markers that it declares.

@@ -2,7 +2,7 @@
 // that readmitted it lacks their keys.
 //
 // The member asks a few others (borrow.go). They check its recovery and readmission, and send the day keys (lend.go), with
-// which it reads that period once. A newcomer to a public group likewise reads the introductions before its join (names.go).
+// which it reads that period once.
 package backfill
 
 import (

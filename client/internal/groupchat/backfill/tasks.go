@@ -24,7 +24,6 @@ type Loan struct {
 func (c *Backfiller) Tasks() member.Tasks {
 	return member.Tasks{
 		member.TaskBorrow: c.ask,
-		member.TaskNames:  c.readNames,
 		taskLend:          c.lend,
 		taskRead:          c.read,
 		markerAsked:       nil,

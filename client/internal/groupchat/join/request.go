@@ -30,10 +30,11 @@ func (w *Worker) Ask(ctx context.Context, a membership.Attempt) error {
 	if err != nil || !due {
 		return err
 	}
-	in, _, err := member.OpenAttempt(a)
+	in, keys, err := member.OpenAttempt(a)
 	if err != nil {
 		return err
 	}
+	var name [][]byte // it is stored only once, because each encryption is another envelope
 	if !a.Request.Stored {
 		old, err := w.mayPredateRemoval(ctx, in)
 		if err != nil {
@@ -42,8 +43,11 @@ func (w *Worker) Ask(ctx context.Context, a membership.Attempt) error {
 		if old {
 			return w.failJoin(a, "the link may be older than the removal of this account: ask for a new one")
 		}
+		if name, err = w.requestName(in, keys); err != nil {
+			return err
+		}
 	}
-	gone, err := w.storeRequest(ctx, in, a.Request.Body)
+	gone, err := w.storeRequest(ctx, in, append(name, a.Request.Body)...)
 	if errors.Is(err, fault.Denied) && w.isDisbanded(ctx, in) {
 		return w.failJoin(a, causeDisbanded)
 	}
@@ -62,6 +66,22 @@ func (w *Worker) Ask(ctx context.Context, a membership.Attempt) error {
 		g.AskedAt = time.Now()
 		return nil
 	})
+}
+
+// requestName returns the envelope with the account's name that precedes a request, or none if it has no name.
+func (w *Worker) requestName(in *groups.Invitation, keys *groups.Keys) ([][]byte, error) {
+	var name string
+	if err := w.c.Core.View(func(tx *store.Tx) error {
+		name, _ = w.c.People.ChosenName(tx, w.c.Core.Me)
+		return tx.Err()
+	}); err != nil {
+		return nil, core.WrapStoreError(err)
+	}
+	if name == "" {
+		return nil, nil
+	}
+	b, err := in.RequestName(w.c.Core.Me, keys, name)
+	return [][]byte{b}, err
 }
 
 // IsRevoked reports whether several nodes say that an invitation has ended. They acknowledge a repeated request even then, so it
@@ -92,10 +112,13 @@ func (w *Worker) isDisbanded(ctx context.Context, in *groups.Invitation) bool {
 
 // storeRequest stores a join request, and reports whether its invitation was revoked or has expired. A single
 // node could claim that, so several must agree.
-func (w *Worker) storeRequest(ctx context.Context, in *groups.Invitation, request []byte) (gone bool, err error) {
-	put := envelope.Store{Namespace: envelope.GroupAsk, TTL: w.c.Core.KeepTTL(), Body: request}
+func (w *Worker) storeRequest(ctx context.Context, in *groups.Invitation, parts ...[]byte) (gone bool, err error) {
+	var puts []envelope.Op
+	for _, b := range parts {
+		puts = append(puts, envelope.Store{Namespace: envelope.GroupAsk, TTL: w.c.Core.KeepTTL(), Body: b})
+	}
 	for range member.SlotWitnesses {
-		_, _, err := w.c.Request(ctx, w.Group, member.SeedKey{Seed: in.RequestSigner()}, put)
+		_, _, err := w.c.Request(ctx, w.Group, member.SeedKey{Seed: in.RequestSigner()}, puts...)
 		expired := errors.Is(err, fault.Denied) && w.c.Core.NowMS() >= in.NotAfter
 		unknown := errors.Is(err, fault.NotFound) && !w.c.MayBeLost(ctx)
 		if !expired && !unknown && !errors.Is(err, fault.Stale) {

@@ -8,6 +8,7 @@ import (
 // The kinds of store.GroupAsk.
 const (
 	AskRequest = "request" // Body is an envelope from the GroupAsk namespace
+	AskName    = "name"    // Body is an envelope from that namespace with the name of a request
 	AskLeave   = "leave"   // Body is a groups.Change in which a member removes itself
 	AskLeaf    = "leaf"    // Body is a groups.LeafUpdate
 	AskUrgent  = "urgent"  // like AskLeaf, but starts a new generation immediately

@@ -11,6 +11,7 @@
 //	replaced.go, standing.go              the work of a group that is continued; the invitations to its successor
 //	types.go, view.go, reach.go           a group as the user sees it; the delivery state of invitations
 //	notices.go, gap.go, warnings.go       rows and events that inform the user
+//	names.go                              when names are read, listed and announced
 //	posting.go                            who can post, now and in earlier parts of the mailbox
 //	missed.go                             whether the conversation has a gap
 //	changes.go, asks.go                   the queues of this device's changes and of requests to the admins

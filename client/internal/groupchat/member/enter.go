@@ -60,9 +60,6 @@ func (c *Engine) Enter(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State
 	c.dropRequests(tx, g.ID)
 	c.NoteActive(tx, fx, g, at.Active)
 	c.askForDeletions(tx, fx, g)
-	if start := GenerationStart(at.log, s.Generation()).Seq; s.Form() == groups.FormPublic && start != 0 && start < at.Cursor {
-		TaskNames.SetNote(tx, g.ID, c.Core.NowMS(), start)
-	}
 	if at.gap != nil {
 		c.scheduleGap(tx, g, *at.gap)
 	}

@@ -33,6 +33,7 @@ func (c *Engine) scheduleGroup(tx *store.Tx, g *Group) {
 		c.ScheduleRekey(tx, g)
 	}
 	c.watchAdmins(tx, g)
+	c.scheduleNames(tx, g)
 }
 
 // ScheduleRekey schedules the next generation after one has started.

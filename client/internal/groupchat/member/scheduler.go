@@ -72,6 +72,7 @@ func (c *Engine) resumeGroup(tx *store.Tx, fx *core.Effects, id ident.GroupID) e
 		c.ContinueSoon(tx, id)
 	}
 	if g.Opens() {
+		c.introduceAfterUpgrade(tx, g)
 		c.scheduleGroup(tx, g)
 		c.refetchUnverified(tx, g)
 		if err := c.auditSelfJoins(tx, g); err != nil {

@@ -2,7 +2,6 @@ package member
 
 import (
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -64,9 +63,14 @@ var taskGap = &Task[Gap]{Kind: "gap", Codec: JSONCodec[Gap](), NeedsKeys: true, 
 // TaskBorrow asks other members for the keys of the part of that period that follows the account's recovery.
 var TaskBorrow = &Task[Gap]{Kind: "borrow", Codec: JSONCodec[Gap](), NeedsKeys: true, Pressing: true}
 
-// TaskNames reads the introductions after the sequence number in its note. Whoever joins a public group by a link needs
-// it, because no admin takes part in that.
-var TaskNames = &Task[envelope.Seq]{Kind: "read-names", Codec: FixedCodec[envelope.Seq](), NeedsKeys: true, Pressing: true}
+// TaskNames reads the lists of the members' names. On an admin's device it also stores the names that they lack.
+var TaskNames = &Task[None]{Kind: "list-names", NeedsKeys: true, Pressing: true}
+
+// MarkerListed means that this device has read those lists.
+var MarkerListed = &Task[Listed]{Kind: "listed", Codec: Codec[Listed]{Listed.encode, decodeListed}, NeedsKeys: true}
+
+// TaskIntroduce sends the account's profile to the group.
+var TaskIntroduce = &Task[None]{Kind: "introduce", NeedsKeys: true}
 
 // TaskRemind tells the accounts that may know no admin to ask this one for keys.
 var TaskRemind = &Task[None]{Kind: "remind", NeedsKeys: true}
@@ -144,6 +148,7 @@ func (c *Engine) Tasks() Tasks {
 		MarkerLost:     nil,
 		markerWatch:    nil,
 		markerReplaced: nil,
+		MarkerListed:   nil,
 		markerPosting:  nil,
 		markerRest:     nil,
 		MarkerQuiet:    nil,

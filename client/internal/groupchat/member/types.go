@@ -118,6 +118,7 @@ type Pending struct {
 	// device, "request" or "return" for another account's request, or "join" for this account's self-join.
 	Kind    string
 	Account ident.AccountID
+	Name    string // of Account
 	Since   time.Time
 	Cause   string // why the last attempt failed, or ""
 	// Held means that an admin must approve the request, return or join. For a join, Cause gives the reason.

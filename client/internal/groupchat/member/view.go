@@ -73,6 +73,9 @@ func (c *Engine) ViewOf(tx *store.Tx, g *Group) View {
 				Since: ask.At.Time(), Held: ask.Held})
 		}
 	}
+	for i, p := range out.Pending {
+		out.Pending[i].Name = c.People.Name(tx, p.Account)
+	}
 	return out
 }
 

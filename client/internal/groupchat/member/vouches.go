@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/stall"
-	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -225,6 +224,9 @@ func (c *Engine) ApplyProfile(tx *store.Tx, fx *core.Effects, g *Group, id ident
 		return
 	}
 	if verified {
+		if naming.Clean(profile.GetName()) != p.Name {
+			c.NamesInTurn(tx, g)
+		}
 		c.People.LearnProfile(tx, fx, &p, profile)
 		return
 	}
@@ -232,15 +234,13 @@ func (c *Engine) ApplyProfile(tx *store.Tx, fx *core.Effects, g *Group, id ident
 		c.scheduler.holdProfile(vouchKey{g.ID, id, m.Joined}, profile)
 	}
 	if name := profile.GetName(); p.Name == "" && name != "" {
-		p.Name, p.NameAt = naming.Clean(name), provisionalNameAt
-		tx.SetPicture(id, profile.GetPicture().GetPreview(), provisionalNameAt) // the held profile ends with the process
+		p.Name, p.NameAt = naming.Clean(name), people.ProvisionalNameAt
+		tx.SetPicture(id, profile.GetPicture().GetPreview(), people.ProvisionalNameAt) // the held profile ends with the process
 		c.People.Save(tx, p)
+		c.NamesInTurn(tx, g)
+		c.Changed(tx, fx, g.ID)
 	}
 }
-
-// provisionalNameAt is the time of an unverified name. It is older than any real one, but not 0, so that devices
-// share the name.
-const provisionalNameAt unixms.Time = 1
 
 // maxFetches limits the members of one call of checkVouches, so that other tasks can run.
 const maxFetches = 16

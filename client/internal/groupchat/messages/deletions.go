@@ -7,11 +7,14 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
+// allRepeat is the largest group in which plain members repeat their deletions too.
+const allRepeat = 100
+
 // repeatDeletions answers a member that has returned after a recovery. Each return is a commit, so one answer between two
 // commits is enough, and no member can cause more. In a large group only the moderators answer.
 func (c *Messages) repeatDeletions(tx *store.Tx, fx *core.Effects, g *member.Group) {
 	key, all := metaRepeated.For(g.ID.String()), moderates(g, c.Core.Me)
-	if key.Get(tx) == uint64(g.HeadSeq) || g.Leaving || !all && len(g.State.Members()) > introduced {
+	if key.Get(tx) == uint64(g.HeadSeq) || g.Leaving || !all && len(g.State.Members()) > allRepeat {
 		return
 	}
 	key.Set(tx, uint64(g.HeadSeq))

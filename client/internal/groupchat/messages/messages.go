@@ -2,7 +2,8 @@
 //
 // send.go queues a message, deliver.go and backlog.go store it in the group's mailbox, and room.go handles a full one.
 // receive.go applies a decrypted message to the conversation, notices.go describes commits there, and signals.go passes
-// on messages about calls. deletions.go repeats deletions for a member that returns, and names.go introduces members.
+// on messages about calls. deletions.go repeats deletions for a member that returns. names.go introduces members,
+// and name_lists.go keeps their names for later ones.
 package messages
 
 import (

@@ -50,7 +50,7 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	if body == nil {
 		return tx.Err()
 	}
-	verified, err := c.VerifyMember(tx, g, m.Sender, body.GetKind() == nil && !content.IsPlaceholder(body))
+	verified, err := c.VerifyMember(tx, g, m.Sender, isSilent(tx, m.Sender, body))
 	if err != nil {
 		c.Core.Log.Debug("group message dropped", "error", err)
 		return tx.Err()

@@ -33,6 +33,10 @@ func (c *Rebaser) CompareLogs(tx *store.Tx, fx *core.Effects) error {
 		switch {
 		case g.State != nil:
 			member.TaskCompare.Set(tx, id, c.After(member.CompareAfter))
+			if g.Admin() { // lists of names may be lost
+				member.MarkerListed.Drop(tx, id)
+				c.NamesIn(tx, id, replayPatience)
+			}
 		case g.Asked():
 			g.AskedAt = time.Time{}
 			c.Changed(tx, fx, id)

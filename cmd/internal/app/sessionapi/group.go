@@ -1,6 +1,7 @@
 package sessionapi
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -184,7 +185,7 @@ func GroupOf(g client.Group, name func(ident.AccountID) string) Group {
 	for _, p := range g.Pending {
 		e := GroupPending{Kind: p.Kind, Since: Millis(p.Since), WaitsFor: WaitsFor(p), Cause: p.Cause}
 		if p.Account != (ident.AccountID{}) {
-			e.AccountID, e.Name = p.Account.String(), name(p.Account)
+			e.AccountID, e.Name = p.Account.String(), cmp.Or(p.Name, name(p.Account))
 		}
 		d.Pending = append(d.Pending, e)
 	}

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -241,12 +242,15 @@ func (v Group) writePending(w io.Writer, st render.Style, now time.Time) {
 func (v Group) pendingText(p client.GroupPending) (what, who string) {
 	name := ""
 	if p.Account != (ident.AccountID{}) {
-		name = v.Called(p.Account)
+		name = cmp.Or(p.Name, v.Called(p.Account))
 	}
 	switch sessionapi.WaitsFor(p) {
 	case sessionapi.WaitsForApproval:
-		who = "you: " + v.Command + " approve " + render.Quote(refs.GroupArg(v.Group)) + " " +
-			render.Quote(name)
+		arg := render.Quote(name)
+		if p.Kind == "request" { // a stranger can choose the name of a contact
+			arg = p.Account.String()
+		}
+		who = "you: " + v.Command + " approve " + render.Quote(refs.GroupArg(v.Group)) + " " + arg
 	case sessionapi.WaitsForDevice:
 		who = "this device, while it is online"
 	case sessionapi.WaitsForAdmin:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	tea "charm.land/bubbletea/v2"
 
@@ -120,7 +121,7 @@ func (m *Model) membersMenu(id string) *menu {
 				if p.Kind == "request" || p.Kind == "return" {
 					approve := m.does("Approve", "", change(m.svc.ApproveMember,
 						sessionapi.GroupMemberRequest{Group: id, Member: p.Account.String()}))
-					out = append(out, row{left: refs.ShortAccount(p.Account), right: "asks to join",
+					out = append(out, row{left: strings.TrimSpace(p.Name + " " + refs.ShortAccount(p.Account)), right: "asks to join",
 						keys: map[string]func() tea.Cmd{"a": approve.choose}})
 				}
 			}
