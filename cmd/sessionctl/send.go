@@ -27,7 +27,8 @@ disk.
 
 PEER is a name from "contact list" or "group list", a unique prefix of one, an account ID
 (05...), a group ID (03...), a link, or "me". Your nicknames take precedence over the
-names that others choose. In a group, @name mentions a member. TEXT "-" is stdin.
+names that others choose. In a group, @name mentions a member, and a nickname there is sent
+as the member's own name. TEXT "-" is stdin.
 
 If the cluster is unreachable, send exits with code 3 after a few seconds, or after
 --timeout. The message stays queued, and the next command sends it. Repeating an --id
@@ -90,6 +91,7 @@ func sendFlags(c *cobra.Command, o *sessionapi.SendOptions) {
 	f.StringVar(&o.Name, "name", "", "the file `NAME` that recipients see")
 	f.StringVar(&o.Expire, "expire", "", "delete the message after `D`, such as 1h or 1h:read; off keeps it")
 	f.BoolVar(&o.Automatic, "automatic", false, "mark it as a bot's reply, which bots do not answer")
+	f.StringArrayVar(&o.Mention, "mention", nil, "the `MEMBER` that an @name means if several have that name; can be repeated")
 	deliveryFlags(c, &o.ID, &o.Wait)
 }
 

@@ -2,27 +2,32 @@ package service
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
 )
 
-// resolveMentions finds the members that a text of the user's mentions. chosen has the account IDs of those that the user
-// has picked from a list. The result is nil unless to is a group.
+// Mentionable returns the other members of a group, with their names.
+func (s *Service) Mentionable(ctx context.Context, r sessionapi.GroupRequest) ([]refs.Named, error) {
+	g, err := s.ShowGroup(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	c := s.sess.Client
+	people := refs.PeopleOf(ctx, c, client.Group{Members: g.Members})
+	return slices.DeleteFunc(people, func(p refs.Named) bool { return p.ID == c.Account().ID }), nil
+}
+
+// resolveMentions finds the members that a text of the user's mentions. chosen names those that the user means among
+// namesakes. The result is nil unless to is a group.
 func (s *Service) resolveMentions(ctx context.Context, c *client.Client, to ident.Peer, text string,
 	chosen []string) (*refs.Mentions, error) {
-	var picked []ident.AccountID
-	for _, text := range chosen {
-		id, err := ident.ParseAccountID(ident.PastedID(text))
-		if err != nil {
-			return nil, s.usage("{mention} %q: want the account ID of a member", text)
-		}
-		picked = append(picked, id)
-	}
 	id, ok := to.(ident.GroupID)
 	if !ok || !strings.ContainsAny(text, "@＠") {
 		return nil, nil
@@ -30,6 +35,10 @@ func (s *Service) resolveMentions(ctx context.Context, c *client.Client, to iden
 	g, err := c.Group(id).Get(ctx)
 	if err != nil {
 		return nil, nil // sending reports it
+	}
+	picked, err := s.find(c).Members(ctx, g, chosen)
+	if err != nil {
+		return nil, err
 	}
 	found := refs.ResolveMentions(text, refs.PeopleOf(ctx, c, g), picked)
 	for _, name := range found.Unclear {

@@ -9,8 +9,7 @@ type SendOptions struct {
 	Expire    string   `json:"expire" help:"off, or a timer such as 1h or 1h:read"`
 	Wait      string   `json:"wait" help:"queued (default), stored, delivered or read"`
 	Automatic bool     `json:"automatic" help:"mark it as a bot's reply, which bots do not answer"`
-	// Mention tells members of one name apart.
-	Mention []string `json:"-"`
+	Mention   []string `json:"mention" help:"the members that an @name in the text means, if several have that name"`
 }
 
 // SendRequest sends or schedules a message.

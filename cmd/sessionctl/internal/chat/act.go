@@ -126,7 +126,7 @@ func (m *Model) open(id string, around int64) tea.Cmd {
 			draft = m.about.Draft
 		}
 		m.write.begin(draft)
-		m.members = nil
+		m.mentions = mentions{}
 	}
 	if around != 0 {
 		m.thread.chosen, m.thread.bottom, m.thread.under, m.focus = around, around, 0, choosing

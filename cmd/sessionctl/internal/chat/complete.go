@@ -6,39 +6,16 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 
-	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
-	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 )
 
 // offered is how many completions are shown.
 const offered = 6
 
 // completion is a candidate for the word at the cursor.
-type completion struct{ shown, text string }
-
-// membersMsg lists the names that can be mentioned in a group.
-type membersMsg struct {
-	id    string
-	names []string
-}
-
-// loadMembers loads the names that can be mentioned in the open conversation.
-func (m *Model) loadMembers() tea.Cmd {
-	id := m.thread.id
-	if _, err := ident.ParseGroupID(id); err != nil {
-		return nil
-	}
-	return func() tea.Msg {
-		out := membersMsg{id: id}
-		g, _ := m.svc.ShowGroup(m.ctx, sessionapi.GroupRequest{Group: id})
-		for _, p := range g.Members {
-			if p.Name != "" && p.Account != m.account().ID {
-				out.names = append(out.names, p.Name)
-			}
-		}
-		return out
-	}
+type completion struct {
+	shown, text string
+	member      *refs.Named // nil: an emoji
 }
 
 // word returns the word before the cursor.
@@ -55,16 +32,15 @@ func (c *composer) word() string {
 // completions returns the candidates for the word before the cursor: members after @, emoji after a colon.
 func (m *Model) completions() (out []completion) {
 	word := m.write.word()
+	if others := m.mentions.otherNamesakes(m.write.Value()); len(others) > 0 {
+		return others
+	}
 	if name, ok := strings.CutPrefix(word, "@"); ok {
-		for _, n := range m.members {
-			if strings.HasPrefix(naming.Fold(n), naming.Fold(name)) && len(out) < offered {
-				out = append(out, completion{"@" + n, "@" + n + " "})
-			}
-		}
+		return m.mentions.matching(name)
 	}
 	if name, ok := strings.CutPrefix(word, ":"); ok && utf8.RuneCountInString(name) > 1 {
 		for _, e := range emojiNamed(strings.Trim(name, ":"), offered) {
-			out = append(out, completion{e.Character + " " + e.Slug, e.Character})
+			out = append(out, completion{shown: e.Character + " " + e.Slug, text: e.Character})
 		}
 	}
 	return out
@@ -76,9 +52,15 @@ func (m *Model) complete() bool {
 	if len(all) == 0 {
 		return false
 	}
+	if m.mentions.nextNamesake(m.write.Value()) {
+		return true
+	}
 	for range utf8.RuneCountInString(m.write.word()) {
 		m.write.Model, _ = m.write.Update(tea.KeyPressMsg(tea.Key{Code: tea.KeyBackspace}))
 	}
 	m.write.InsertString(all[0].text)
+	if all[0].member != nil {
+		m.mentions.choose(*all[0].member, m.write.Value())
+	}
 	return true
 }

@@ -3,6 +3,7 @@ package chat
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/client"
@@ -51,7 +52,7 @@ func (f *fake) Send(_ context.Context, r sessionapi.SendRequest) ([]service.Sent
 		}
 	}
 	f.events = append(f.events, client.Event{Kind: client.EventMessage, Message: m})
-	f.done = append(f.done, strings.Join(append([]string{"send " + r.Text}, r.Files...), " + "))
+	f.done = append(f.done, strings.Join(slices.Concat([]string{"send " + r.Text}, r.Files, r.Mention), " + "))
 	return []service.Sent{{}}, f.failSent
 }
 

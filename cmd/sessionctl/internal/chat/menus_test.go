@@ -213,7 +213,7 @@ func TestFilesAreChosenOrPasted(t *testing.T) {
 func TestWordsAreCompleted(t *testing.T) {
 	d := newTester(t, busy(), Options{Conversation: team.String()}, 80, 30)
 	d.press("hi @bo", "tab", "and :party", "tab", " :x", "enter")
-	d.did("send hi @Bob and 🎉 :x")
+	d.did("send hi @Bob and 🎉 :x + " + bob.String())
 }
 
 func TestMouse(t *testing.T) {

@@ -66,7 +66,7 @@ type Model struct {
 	about         client.Conversation // the open conversation
 	write         composer
 	drafts        map[string]string // by conversation, as they were last left
-	members       []string          // who can be mentioned in the open one
+	mentions      mentions          // in the open one
 	menu          *menu             // in place of the thread; nil: none
 	ahead         []tea.KeyPressMsg // typed while a menu's Enter is pending
 
@@ -206,7 +206,7 @@ func (m *Model) update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		}
 	case membersMsg:
 		if msg.id == m.thread.id {
-			m.members = msg.names
+			m.mentions.members = msg.members
 		}
 	case tea.MouseWheelMsg:
 		return m, m.wheel(msg)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/internal/app/view"
@@ -75,6 +76,7 @@ type contacts interface {
 
 type groups interface {
 	ShowGroup(context.Context, sessionapi.GroupRequest) (view.Group, error)
+	Mentionable(context.Context, sessionapi.GroupRequest) ([]refs.Named, error)
 	PinnedMessages(context.Context, sessionapi.GroupRequest) ([]client.Message, error)
 	CreateGroup(context.Context, sessionapi.GroupCreateRequest) (service.GroupChange, error)
 	JoinGroup(context.Context, sessionapi.GroupJoinRequest) (view.Group, error)
