@@ -109,8 +109,9 @@ func (tx *Tx) Played(message ident.MessageID, author ident.AccountID) bool {
 // Pinned returns the messages of a conversation that are pinned, the newest pin first.
 func (tx *Tx) Pinned(conversation string) (out []Message) {
 	tx.Query("SELECT "+messageColumns+
-		" FROM messages JOIN (SELECT message, author, at AS pinned_at, change AS pin FROM changes "+
+		" FROM (SELECT message, author, at AS pinned_at, change AS pin FROM changes "+
 		"WHERE kind = ? AND conversation = ? AND body <> x'')"+
+		" CROSS JOIN messages"+ // in this order, or SQLite reads the whole conversation
 		" ON id = message AND sender = author WHERE conversation = ? AND deleted = 0 ORDER BY pinned_at "+
 		"DESC, pin DESC",
 		[]any{int(ChangePin), conversation, conversation}, func(s *sqlite3.Stmt) bool {

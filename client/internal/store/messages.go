@@ -212,6 +212,8 @@ type Query struct {
 	IDPrefix     string
 	Sender       *ident.AccountID
 	UpTo, Beyond int64 // seq of a message: only those up to it, or after it, in result order
+
+	within *positions // see nearby
 }
 
 // unexpired selects the messages that have not expired by the time of its argument.
@@ -269,6 +271,11 @@ func (tx *Tx) Messages(q Query) (out []Message, err error) {
 		// and then their ID, because devices learn of them in any order.
 		add("conversation >= '03' AND conversation < '04'") // selects the partial index
 		order = []string{"mailbox_seq = 0", "mailbox_seq", "iif(mailbox_seq = 0, sent_at, 0)", "iif(mailbox_seq = 0, id, seq)"}
+		if p := q.within; p != nil {
+			add("(mailbox_seq = 0) = ? AND mailbox_seq BETWEEN ? AND ?", p.last == 0, p.first, p.last)
+		} else if q.UpTo > 0 || q.Beyond > 0 {
+			return tx.nearby(q)
+		}
 	}
 	for op, seq := range map[string]int64{"<=": q.UpTo, ">": q.Beyond} {
 		if place := strings.Join(order, ", "); seq > 0 {
@@ -276,8 +283,14 @@ func (tx *Tx) Messages(q Query) (out []Message, err error) {
 		}
 	}
 	sql := "SELECT " + messageColumns + " FROM messages"
+	if q.IDPrefix != "" { // SQLite would rather read the whole conversation than sort
+		sql += " INDEXED BY sqlite_autoindex_messages_1"
+	}
 	if len(where) > 0 {
 		sql += " WHERE " + strings.Join(where, " AND ")
+	}
+	if q.within != nil {
+		order = order[1:] // SQLite does not see that it is constant, and would sort
 	}
 	direction := ""
 	if q.Newest {
