@@ -20,12 +20,16 @@ import (
 // with the square of the group's size.
 const verifiedAtOnce = 20
 
-// isVerified reports whether a member's account is known to vouch for its signing key. It starts no verification.
+// isVerified reports whether a member's account is known to vouch for its signing key. It fetches nothing.
 func (c *Engine) isVerified(tx *store.Tx, g *Group, m *groups.Member) bool {
 	good, known := tx.GroupVouched(g.ID, m.Account, m.Joined)
 	if !known {
 		chain, _, _ := c.Chain(tx, m.Account) // without a chain nothing is known
 		good, _ = c.vouched(tx, chain, g.ID, m)
+		if good { // or every view of the group would check the signature again
+			c.scheduler.note(vouchKey{g.ID, m.Account, m.Joined}, true)
+			c.WakeScheduler()
+		}
 	}
 	return good
 }
