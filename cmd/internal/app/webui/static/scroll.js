@@ -1,5 +1,6 @@
 // Keeps the thread still while it changes, loads more of it, and marks it as read.
-import {all, byId, hasDialog} from './dom.js';
+import {all, byId, hasDialog, within} from './dom.js';
+import {t} from './language.js';
 import {isAttended, onAttendance} from './presence.js';
 import {on, request, tab} from './socket.js';
 
@@ -31,6 +32,14 @@ let loading = 0;
 /** The window follows when the view is this many rows from its centre. It reaches up to 75 each way. */
 const slack = 20;
 
+/**
+ * The replies from which the user has jumped to a quoted message, the latest jump last.
+ * @type {string[]}
+ */
+let replies = [];
+
+/** @param {string | number} seq */
+const rowOf = (seq) => rows.querySelector(`[data-seq="${seq}"]`);
 /** @param {Element} row */
 const offset = (row) => row.getBoundingClientRect().top - scroller.getBoundingClientRect().top;
 const hasNewer = () => Boolean(rows.querySelector('[data-more="newer"]'));
@@ -70,12 +79,48 @@ async function load(asked) {
   return error;
 }
 
+/**
+ * Goes to a message.
+ * @param {string} seq
+ * @param {string[]} back the replies to which the arrow then leads
+ * @returns {Promise<boolean>} whether the server has answered
+ */
+async function jump(seq, back) {
+  if (await load(request('open', {peer: tab.state.peer, at: seq}))) return false;
+  replies = back;
+  updateArrow();
+  return true;
+}
+
+/** Goes back to the last reply that still exists, or else to the end. */
+async function followArrow() {
+  const reply = replies[replies.length - 1];
+  if (!reply) load(request('open', {peer: tab.state.peer, end: '1'}));
+  else if (await jump(reply, replies.slice(0, -1)) && !rowOf(reply)) followArrow();
+}
+
+/**
+ * Reports whether a message is well in view, or above it.
+ * @param {string} seq
+ */
+function isReached(seq) {
+  const row = rowOf(seq);
+  return Boolean(row && offset(row) + Math.min(row.clientHeight, scroller.clientHeight / 2) <= scroller.clientHeight);
+}
+
+function updateArrow() {
+  replies = replies.filter((seq) => !isReached(seq));
+  const nearEnd = following || below() < 200 && !hasNewer() && !tab.state.unread;
+  toEnd.hidden = nearEnd && !replies.length;
+  toEnd.setAttribute('aria-label', replies.length ? t('Back to the reply') : t('Go to the newest message'));
+  /** @type {HTMLElement} */ (toEnd.lastElementChild).textContent = String(tab.state.unread || '');
+}
+
 /** Records the position, and asks for another window long before this one runs out. */
 function settle() {
   if (!tab.state.peer || !scroller.clientHeight) return;
   following = below() < 8 && !hasNewer();
-  toEnd.hidden = following || below() < 200 && !hasNewer() && !tab.state.unread;
-  /** @type {HTMLElement} */ (toEnd.lastElementChild).textContent = String(tab.state.unread || '');
+  updateArrow();
   const wanted = loading || target ? centre : wantedCentre();
   if (wanted !== centre) {
     centre = wanted;
@@ -109,7 +154,10 @@ async function markRead() {
   }, 500);
 }
 
-on('reveal', (value) => target = value);
+on('reveal', (value) => {
+  target = value;
+  replies = []; // jump sets them afterwards
+});
 
 on('patching', () => {
   // A scroll that has not raised its event yet still counts.
@@ -120,7 +168,7 @@ on('patching', () => {
 on('patched', () => {
   const kept = visible.find(([row]) => row.isConnected);
   if (target) {
-    const row = rows.querySelector(`[data-seq="${target.seq}"]`);
+    const row = rowOf(target.seq);
     const line = !target.flash && row && document.getElementById('unread-line');
     if (line) scroller.scrollTop += offset(line) - 48;
     else if (row) scroller.scrollTop += offset(row) - Math.max(16, (scroller.clientHeight - row.clientHeight) / 2);
@@ -137,7 +185,12 @@ on('patched', () => {
 });
 
 scroller.addEventListener('scroll', settle, {passive: true});
-toEnd.addEventListener('click', () => load(request('open', {peer: tab.state.peer, end: '1'})));
+toEnd.addEventListener('click', followArrow);
+rows.addEventListener('click', (event) => {
+  const quote = within(event, '.quote[data-at]');
+  const reply = within(event, '[data-seq]');
+  if (quote && reply) jump(quote.dataset.at || '', [...replies, reply.dataset.seq || '']);
+});
 onAttendance(markRead);
 
 // The composer grows, the window is resized, or a panel opens.
