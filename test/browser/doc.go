@@ -7,6 +7,7 @@
 //	STARLING_LONG=1 go test ./test/browser -shots DIR
 //
 // TestEveryScreenIsAccessibleTranslatedAndFits does that in several languages, and audits each screen.
+// TestClubIsAccessibleTranslatedAndFits continues that tour in a group of 400.
 //
 // The files web_*.go test the web app, mostly on a phone's screen. With -web, the others open their
 // pages in the web app too, as a linked device where commands act for the same user. They skip only the desktop's

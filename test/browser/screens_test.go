@@ -83,13 +83,15 @@ func (tr *tour) step(p *page, name string) {
 	tr.check(p, "start-"+name, "#start .card")
 }
 
+var tourLanguages = []string{locale.English, locale.Pseudo, "de", "ar", "ru"}
+
 // English is checked by keyboard on a wide screen, and the other languages at 360 pixels. With -shots, the
 // screenshots are named by the language.
 func TestEveryScreenIsAccessibleTranslatedAndFits(t *testing.T) {
 	desktopOnly(t, "launcher")
 	testenv.Long(t)
 	needBrowser(t)
-	for _, language := range []string{locale.English, locale.Pseudo, "de", "ar", "ru"} {
+	for _, language := range tourLanguages {
 		t.Run(language, func(t *testing.T) {
 			tr := &tour{t: t, language: language}
 			moved := tr.moveGroup()

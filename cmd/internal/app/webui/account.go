@@ -144,7 +144,7 @@ func (a *account) apply(e client.Event) {
 		if e.Message == nil && !known && !lasting {
 			a.notices = append(a.notices[max(0, len(a.notices)+1-maxNotices):], n)
 		}
-	case client.EventContact, client.EventGroup, client.EventAccount, client.EventGap:
+	case client.EventContact, client.EventGroup, client.EventAccount, client.EventGap, client.EventHistory:
 		clear(a.pictures)
 		clear(a.names)
 	}

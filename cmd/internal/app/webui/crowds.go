@@ -21,13 +21,18 @@ func (k *call) hasName(id ident.AccountID) bool {
 // someNames lists people in a sentence: "Alice, Bob and Carol", "Alice, Bob and 12 others", or "14 people". An ID stands
 // only alone.
 func (k *call) someNames(people []ident.AccountID, name func(ident.AccountID) string) string {
+	return k.listNames(people, func(id ident.AccountID) (string, bool) { return name(id), k.hasName(id) })
+}
+
+// listNames is someNames with a function that also reports whether its result is more than an ID.
+func (k *call) listNames(people []ident.AccountID, name func(ident.AccountID) (string, bool)) string {
 	var names []string
 	for _, id := range people {
 		if len(people) > maxNamed && len(names) == maxNamed-1 {
 			break
 		}
-		if len(people) == 1 || k.hasName(id) {
-			names = append(names, k.language().Isolate(name(id)))
+		if shown, named := name(id); named || len(people) == 1 {
+			names = append(names, k.language().Isolate(shown))
 		}
 	}
 	comma := k.T(", #between the names in a list")

@@ -6,9 +6,12 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/refs"
+	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	views "github.com/starling-swarm/starling/cmd/internal/app/view"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // person is a row in a list of people.
@@ -17,7 +20,8 @@ type person struct {
 	Avatar             avatar
 	Role, Status       string // in a group
 	IsMe               bool
-	Unconfirmed        bool // the name is only an admin's word
+	ShortID            string // set if the name alone does not identify the person
+	Unconfirmed        bool   // the name is only an admin's word
 }
 
 var memberLabels = map[string]string{"invited": msg("Invited"), "removing": msg("Being removed"), "moving": msg("Not moved yet"),
@@ -128,6 +132,35 @@ func (p *page) Member(id string) (who person, err error) {
 		}
 	}
 	return who, err
+}
+
+// Applicant describes the sender of a request to join. Anybody can choose a member's name, so the ID stays beside it.
+func (p *page) Applicant(request client.GroupPending) person {
+	who := p.Person(request.Account)
+	if request.Kind == "return" || request.Name == "" {
+		return who
+	}
+	who.Name, who.ShortID = plain.Line(request.Name), refs.ShortAccount(request.Account)
+	who.Avatar = p.Avatar(who.ID, who.Name)
+	return who
+}
+
+// Applicants names those who wait for the user's approval to join the open group.
+func (p *page) Applicants() string {
+	var waiting []ident.AccountID
+	names := map[ident.AccountID]string{}
+	for _, request := range p.Current.Group.Pending {
+		if request.Held && request.Kind == "request" {
+			waiting = append(waiting, request.Account)
+			names[request.Account] = render.Shorten(plain.Line(request.Name), refs.NameCells)
+		}
+	}
+	return p.listNames(waiting, func(id ident.AccountID) (string, bool) {
+		if names[id] == "" {
+			return refs.ShortAccount(id), false
+		}
+		return naming.Spoken(names[id]), true
+	})
 }
 
 // listMembers sends the page the members that can be mentioned in the open group; see mentions.js.

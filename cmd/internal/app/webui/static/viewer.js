@@ -2,6 +2,7 @@
 import {local} from './controls.js';
 import {all, toast, within} from './dom.js';
 import {mirrored, t} from './language.js';
+import {on} from './socket.js';
 
 /**
  * Shows whether the viewer's file has loaded.
@@ -28,6 +29,9 @@ local['load-again'] = () => {
   all('.frame').forEach((frame) => delete frame.dataset.state);
   file.setAttribute('src', file.getAttribute('src') || '');
 };
+
+// In the thread, keys.js makes the links of one message reachable at a time.
+on('patched', () => all('.viewer .text :is(a, button, .spoiler)').forEach((control) => control.tabIndex = 0));
 
 const maxZoom = 8;
 
