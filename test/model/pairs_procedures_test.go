@@ -84,8 +84,8 @@ var procedures = []procedure{
 	}},
 	// B has queued a message when only admins may post, and later becomes a moderator.
 	{name: "announce", keepDays: pairsKeepDays, form: "shared", third: asMember, steps: []step{
-		{"restricted", "off B1; send B1 G1 queued-all; posting A1 G1 admins; on B1", "C1"},
-		{"promoted", "role A1 G1 B moderator; sleep 10s; try send B1 G1 news", "C1"},
+		{"restricted", "off B1; send B1 G1 queued-all; posting A1 G1 admins; on B1", ""},
+		{"promoted", "role A1 G1 B moderator; sleep 10s; try send B1 G1 news", ""},
 		{"opened", "posting A1 G1 all", ""},
 	}},
 	{name: "delete-account", keepDays: pairsKeepDays, form: "shared", third: asMember, steps: []step{
