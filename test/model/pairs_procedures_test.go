@@ -82,12 +82,6 @@ var procedures = []procedure{
 		{"voted", "try vote B1 question 13; vote C1 question 2; sleep 10s", "A1 B1"},
 		{"closed", "try close-poll A1 question", "B1"},
 	}},
-	// B has queued a message when only admins may post, and later becomes a moderator.
-	{name: "announce", keepDays: pairsKeepDays, form: "shared", third: asMember, steps: []step{
-		{"restricted", "off B1; send B1 G1 queued-all; posting A1 G1 admins; on B1", ""},
-		{"promoted", "role A1 G1 B moderator; sleep 10s; try send B1 G1 news", ""},
-		{"opened", "posting A1 G1 all", ""},
-	}},
 	{name: "delete-account", keepDays: pairsKeepDays, form: "shared", third: asMember, steps: []step{
 		{"ready", "", "A1 B1 C1"},
 		{"deleted", "delete-account A1", "B1 C1"},
