@@ -121,7 +121,7 @@ func TestJoiningAGroupNotifiesTheAdminAndThenTheNewcomer(t *testing.T) {
 
 		must(t, "ask to join", second(carol.JoinGroup(patient(t), link.Link)))
 		newcomerLegend := closed(newcomer)
-		admin.named(t, "request", adminLegend, g)
+		admin.named(t, "the request and its name", adminLegend, g, g)
 		newcomer.notified(t, "before the admission")
 		admin.reopen(t)
 		admin.sees(t, g, "three members", joined(3))

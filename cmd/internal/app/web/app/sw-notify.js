@@ -150,6 +150,16 @@ function unfetched(legend, marks) {
   return [...distinct.values()].filter(({scope, seq}) => seq > (fetched.get(scope) || 0)).slice(-maxMarks);
 }
 
+/**
+ * Returns what marks add to the badge. Those about joining count once for each group, because a request has a second
+ * one for its name.
+ * @param {Mark[]} marks
+ */
+function countOf(marks) {
+  const joining = marks.filter((mark) => mark.joining);
+  return marks.length - joining.length + new Set(joining.map((mark) => mark.chat)).size;
+}
+
 /** @param {any} payload */
 async function showPush(payload) {
   if (payload.kind === 'test') {
@@ -167,7 +177,7 @@ async function showPush(payload) {
   }
   const marks = unfetched(legend, [...await recall('marks', []), ...fresh]);
   await remember('marks', marks);
-  setBadge(legend.unread + marks.length);
+  setBadge(legend.unread + countOf(marks));
   for (const chat of new Set(fresh.map((mark) => mark.chat))) {
     const count = about(chat).unread + marks.filter((mark) => mark.chat === chat && !mark.joining).length;
     let body = count > 1 ? await t('{count} new messages', {count}) : await t('New message');
@@ -195,7 +205,7 @@ async function adoptLegend(legend, visible) {
   const known = (/** @type {Mark} */ mark) => legend.mailboxes.some(({scope}) => scope === mark.scope);
   const marks = unfetched(legend, await recall('marks', [])).filter((mark) => !visible || known(mark));
   await remember('marks', marks);
-  setBadge(legend.unread + marks.length);
+  setBadge(legend.unread + countOf(marks));
   for (const notification of await listed()) {
     const {tag, data} = notification;
     const chat = legend.chats[tag];
