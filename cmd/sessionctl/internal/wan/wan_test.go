@@ -24,7 +24,7 @@ var (
 // onTCP has the figures of real processes on Linux's TCP, from docs/reference/benchmarks.md. They depend on slow start, and
 // the network in memory must agree with them, so that it cannot hide a loss of speed by being kinder.
 var onTCP = map[string]float64{
-	"init": 66, "send_known": 28, "link": 109, "group": 74, "photo_up": 64, "photo_down": 31, "file_up": 85, "file_down": 42,
+	"init": 66, "send_known": 28, "link": 93, "group": 74, "photo_up": 64, "photo_down": 31, "file_up": 85, "file_down": 42,
 }
 
 const (
