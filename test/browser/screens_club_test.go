@@ -6,6 +6,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	"github.com/starling-swarm/starling/internal/text/locale"
 )
 
 // This part of the tour has a cluster of its own.
@@ -27,7 +28,9 @@ func (tr *tour) club() {
 	tr.banner(p, "club-request", ".obstacle .shared")
 	p.ask("open", "peer", c.Group)
 	tr.check(p, "club", ".files.tiled")
-	p.until(`/^[^0]+ and 2 others asked to join/.test(document.querySelector('#notice').innerText.trim())`)
+	if tr.language == locale.English {
+		p.sees("and 2 others asked to join")
+	}
 	ref := func(selector string) string {
 		return eval[string](p, `[...document.querySelectorAll('`+selector+`')].pop().closest('.msg').dataset.message`)
 	}
@@ -44,6 +47,9 @@ func (tr *tour) club() {
 
 	for _, panel := range []string{"details", "members", "media", "files", "links"} {
 		p.ask("panel", "name", panel)
+		if panel == "files" { // it reads on by itself, because few messages have a document
+			p.until(`(document.querySelector('#details .more')?.scrollIntoView(), !document.querySelector('#details .more'))`)
+		}
 		tr.check(p, "club-"+panel, "#details .panel")
 	}
 	p.ask("panel", "name", "details")
@@ -53,13 +59,12 @@ func (tr *tour) club() {
 	eval[bool](p, `document.querySelector('#text').focus(), true`)
 	p.keys("@mar")
 	tr.check(p, "club-mention", "#suggestions button")
-	p.keys(kb.Escape)
 	eval[bool](p, `import('/static/find.js').then((find) => find.startFinding()).then(() => true)`)
 	p.keys("gate")
 	tr.check(p, "club-find", ".found")
 
 	member := tr.open(c.maria)
 	member.until(`document.querySelector('#list .row')`)
-	member.ask("open", "peer", c.Group)
+	member.ask("open", "peer", c.Group, "end", "1")
 	tr.check(member, "club-announcements", ".obstacle")
 }

@@ -83,10 +83,10 @@ window.audit = window.audit || (() => {
       return faults;
     },
     /** In the pseudo-language, only names and other data have letters of ASCII. */
-    untranslated() {
+    untranslated() { // the title of a reaction has only names
       const labels = ['aria-label', 'title', 'placeholder', 'alt'].flatMap((name) =>
-        shown(`[${name}]`).map((e) => e.getAttribute(name)));
-      const data = /^(Starling|starling:…|socks5:.*|[\w-]+\.(png|txt))$/;
+        shown(`[${name}]`).filter((e) => name !== 'title' || !e.closest('.reactions')).map((e) => e.getAttribute(name)));
+      const data = /^(Starling|starling:…|socks5:.*|[\w-]+\.(png|jpg|txt))$/;
       return [...ownTexts().map((n) => n.data.trim()), ...labels]
           .filter((text) => /[A-Za-z]{2}/.test(text.replace(/\[.*\]/s, '')) && !data.test(text))
           .map((text) => `"${text}" is not in the catalog`);

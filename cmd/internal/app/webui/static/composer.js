@@ -182,6 +182,7 @@ function partial() {
 function selectSuggestion(at) {
   all('button', suggestions).forEach((option, i) => option.ariaSelected = String(i === at));
   text.setAttribute('aria-activedescendant', `suggestion-${at}`);
+  byId(`suggestion-${at}`).scrollIntoView({block: 'nearest'});
 }
 
 /** @param {{label: string, value: string, id?: string}[]} choices */
@@ -189,7 +190,8 @@ function offer(choices) {
   const before = suggestions.textContent;
   const option = {'class': 'item', 'role': 'option', 'tabindex': '-1', 'data-local': 'complete', 'translate': 'no'};
   suggestions.replaceChildren(...choices.map(({label, value, id = ''}, i) =>
-    element('button', {...option, 'id': `suggestion-${i}`, 'data-value': value, 'data-member': id}, label)));
+    element('button', {...option, 'id': `suggestion-${i}`, 'data-value': value, 'data-member': id},
+        element('bdi', {}, label))));
   suggestions.hidden = choices.length === 0;
   if (choices.length === 0) return text.removeAttribute('aria-activedescendant');
   selectSuggestion(0);
@@ -282,6 +284,8 @@ function changed() {
 
 text.addEventListener('input', changed);
 text.addEventListener('blur', saveDraft);
+text.addEventListener('blur', () => offer([]));
+suggestions.onmousedown = (event) => event.preventDefault(); // the text keeps the focus
 addEventListener('pagehide', saveDraft);
 document.addEventListener('visibilitychange', saveDraft); // a phone ends a hidden page without notice
 
