@@ -285,7 +285,7 @@ function changed() {
 text.addEventListener('input', changed);
 text.addEventListener('blur', saveDraft);
 text.addEventListener('blur', () => offer([]));
-suggestions.onmousedown = (event) => event.preventDefault(); // the text keeps the focus
+suggestions.addEventListener('mousedown', (event) => event.preventDefault()); // the text keeps the focus
 addEventListener('pagehide', saveDraft);
 document.addEventListener('visibilitychange', saveDraft); // a phone ends a hidden page without notice
 
