@@ -37,7 +37,7 @@ func TestHistoryBringsNamesAndTheNewestMessagesFirst(t *testing.T) {
 		cfg := config(t, cluster, "laptop")
 		cfg.SetNetwork(func(n client.Network) client.Network { return slowFirstChunk{n} })
 		alice, words := createWith(t, cfg, "Alice")
-		const conversations, messages = 25, 500 // the recent messages alone fill more than a chunk
+		const conversations, messages = 35, 700 // the recent messages alone fill more than two chunks
 		must(t, alice.Seed(conversations, conversations, messages))
 		bob, _ := create(t, cluster, "Bob") // no contact, so the documents do not have his name
 		bob.send(t, alice.id(), "the newest")
