@@ -91,3 +91,13 @@ func TestNamesPassBetweenTheSixthReleaseAndThisOne(t *testing.T) {
 		t.Errorf("the earlier release shows %s, want no warning", got)
 	}
 }
+
+func TestNewcomerOfTheSixthReleaseLearnsTheNamesOfASmallGroup(t *testing.T) {
+	testenv.Long(t)
+	c := newMixedClub(t)
+	c.releases["dave"] = c.releases["bob"]
+	c.as("dave", "init", "--name", "dave")
+	c.as("dave", "group", "join", c.newLink("alice"))
+	c.prints("alice", `"name":"dave"|"commits":[4-9].*"pending":\[\]`, "group", "show", "club")
+	c.prints("dave", `"name":"bob"`, "group", "show", "club")
+}
