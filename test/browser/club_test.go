@@ -33,7 +33,8 @@ var keptClub = flag.String("club", "", "keep the club in `DIR`, and use the one 
 //	Is that still the code?               quotes "The code of the gate is 1847", 10,000 messages earlier, which
 //	                                      quotes "What is the code of the gate?"
 //
-// Only Alice has that history. Every third member has written, and the first 20 of those are her contacts.
+// Only Alice has that history. Every third member has written, and the first 20 of those are her contacts. A device
+// that she links also reads the real greetings from the mailbox, and can show one with its true time, after those messages.
 type clubhouse struct {
 	*user
 	clubFacts
