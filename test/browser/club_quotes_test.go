@@ -63,8 +63,8 @@ func TestArrowLeadsBackToTheReply(t *testing.T) {
 	p.until(`document.querySelector('#to-end').hidden`)
 
 	// Another chat has no way back.
-	jumpFrom("Which Maria?", "I am the Maria who coxes")
 	p.resize(1200, 800)
+	jumpFrom("Which Maria?", "I am the Maria who coxes")
 	p.find("button", "Back to the reply")
 	p.click("StaticText", "Message requests")
 	p.click("StaticText", "Hello Alice, may I borrow the single on Sunday?")

@@ -9,6 +9,9 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
 
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
@@ -105,6 +108,23 @@ func newClub(t testing.TB) *clubhouse {
 		c.serveApp()
 	}
 	return c
+}
+
+// open shows Alice's page. With -web, it waits for the history, which takes longer than any other wait may.
+func (c *clubhouse) open(options ...chromedp.ExecAllocatorOption) *page {
+	c.t.Helper()
+	p := c.user.open(options...)
+	if !*webMode {
+		return p
+	}
+	const arriving = `document.querySelector('.history progress')`
+	p.until(arriving)
+	for began := time.Now(); eval[bool](p, "Boolean("+arriving+")"); time.Sleep(time.Second) {
+		if time.Since(began) > 10*patience {
+			p.fail("the history does not arrive")
+		}
+	}
+	return p
 }
 
 // serveApp makes the club's node serve the web app, so that linkTo works.
