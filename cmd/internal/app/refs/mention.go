@@ -24,7 +24,7 @@ const maxMentionSigns = 1000
 
 // findMentions finds the mentions in a text. After an @ it takes the longest whole name, or else a first
 // name, ignoring case. Nicknames take precedence. An @ inside a word, as in a mail address, is not a mention.
-// The own names of chosen, a part of people, take precedence over all others.
+// The own names of chosen, a part of people, take precedence over all but longer nicknames.
 func findMentions(text string, people, chosen []Named) (out []mention) {
 	signs, done := 0, 0
 	for i, r := range text {
@@ -38,8 +38,12 @@ func findMentions(text string, people, chosen []Named) (out []mention) {
 		if signs++; signs > maxMentionSigns {
 			break
 		}
+		if isLiteral(text, i) {
+			continue
+		}
 		m := mention{from: i, chosen: true}.longest(text, chosen, (*Named).OwnName)
-		if len(m.who) == 0 {
+		byNick := mention{from: i}.longest(text, people, nickOf)
+		if len(m.who) == 0 || byNick.to > m.to {
 			m = mentionAt(i, text, people)
 		}
 		if len(m.who) > 0 {
@@ -49,12 +53,22 @@ func findMentions(text string, people, chosen []Named) (out []mention) {
 	return out
 }
 
+// isLiteral reports whether the byte at i is in a web address, a path, or backquotes.
+func isLiteral(text string, i int) bool {
+	word := text[strings.LastIndexFunc(text[:i], unicode.IsSpace)+1 : i]
+	if strings.Contains(word, "://") || strings.HasSuffix(word, "/") && !strings.ContainsAny(word, "@＠") {
+		return true
+	}
+	return strings.Count(text[:i], "`")%2 == 1 && strings.Contains(text[i:], "`")
+}
+
+func nickOf(p *Named) string { return p.Nick }
+
 var mailDomain = regexp.MustCompile(`^@[\w-]{1,63}\.\w`)
 
 // mentionAt matches the name after the @ at from. If a contact renames themselves to another's first name
 // after being accepted, both match, so the name cannot be hijacked.
 func mentionAt(from int, text string, people []Named) mention {
-	nick := func(p *Named) string { return p.Nick }
 	name := func(p *Named) string { return p.Name }
 	known := func(p *Named) string {
 		if p.Known != p.Name {
@@ -69,7 +83,12 @@ func mentionAt(from int, text string, people []Named) mention {
 		}
 	}
 	m := mention{from: from}
-	for _, names := range [][]func(*Named) string{{nick}, {first(nick)}, {known}, {name, first(known)},
+	// A part of a nickname yields to a longer whole name.
+	partOfNick := first(nickOf)
+	if whole := m.longest(text, people, name); whole.to > m.longest(text, people, partOfNick).to {
+		partOfNick = nickOf
+	}
+	for _, names := range [][]func(*Named) string{{nickOf}, {partOfNick}, {known}, {name, first(known)},
 		{first(name)}} {
 		for _, of := range names {
 			m = m.longest(text, people, of)

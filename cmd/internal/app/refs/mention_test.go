@@ -102,7 +102,8 @@ func TestMentionsKeepNicknamesPrivate(t *testing.T) {
 		return Named{ident.AccountID{5, n}, naming.Called{Nick: nick, Name: name, Known: name}}
 	}
 	club := []Named{person(1, "", "Maria"), person(2, "", "Maria"), person(3, "Grumpy Neighbor", "Karl Otto"),
-		person(4, "Bob", "Bob Miller"), person(5, "Landlord", ""), person(6, "Anna", "Zoe"), person(7, "", "Anna")}
+		person(4, "Bob", "Bob Miller"), person(5, "Landlord", ""), person(6, "Anna", "Zoe"), person(7, "", "Anna"),
+		person(8, "Karl admirer", "Eva"), person(9, "Ida the Bore", "Ida")}
 	for _, tt := range []struct {
 		text, want  string
 		chosen, who []byte
@@ -118,6 +119,12 @@ func TestMentionsKeepNicknamesPrivate(t *testing.T) {
 		{"@0505000000… hi", "@0505000000… hi", []byte{5}, []byte{5}},
 		{"@Anna hi", "@Zoe hi", nil, []byte{6}},
 		{"@Anna hi", "@Anna hi", []byte{7}, []byte{7}},
+		{"https://example.org/@grumpy/post", "https://example.org/@grumpy/post", nil, nil},
+		{"example.org/@grumpy", "example.org/@grumpy", nil, nil},
+		{"`npm i @grumpy/cli` @grumpy", "`npm i @grumpy/cli` @Karl Otto", nil, []byte{3}},
+		{"@Zoe/@Grumpy", "@Zoe/@Karl Otto", nil, []byte{6, 3}},
+		{"@Karl Otto pays", "@Karl Otto pays", nil, []byte{3}},
+		{"@Ida the Bore", "@Ida", []byte{9}, []byte{9}},
 	} {
 		ids := func(numbers []byte) (out []ident.AccountID) {
 			for _, n := range numbers {

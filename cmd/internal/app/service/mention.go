@@ -56,12 +56,24 @@ func (to recipient) withMentions(out client.Outgoing) client.Outgoing {
 	return out
 }
 
-// withoutNicknames returns the new text of a message with the members' own names in its mentions.
-func withoutNicknames(ctx context.Context, c *client.Client, m client.Message, text string) string {
-	id, err := ident.ParseGroupID(m.Conversation)
+// withoutNicknames puts the members' own names into the mentions of texts that notify nobody, if conversation is a group.
+func withoutNicknames(ctx context.Context, c *client.Client, conversation string, chosen []ident.AccountID, texts ...*string) {
+	id, err := ident.ParseGroupID(conversation)
 	if err != nil {
-		return text
+		return
 	}
 	g, _ := c.Group(id).Get(ctx) // a group that is gone has no members
-	return refs.ResolveMentions(text, refs.PeopleOf(ctx, c, g), m.Mentions).Text
+	people := refs.PeopleOf(ctx, c, g)
+	for _, text := range texts {
+		*text = refs.ResolveMentions(*text, people, chosen).Text
+	}
+}
+
+// pollWithoutNicknames is withoutNicknames for a poll.
+func pollWithoutNicknames(ctx context.Context, c *client.Client, to ident.Peer, poll *client.OutgoingPoll) {
+	texts := []*string{&poll.Question}
+	for i := range poll.Options {
+		texts = append(texts, &poll.Options[i])
+	}
+	withoutNicknames(ctx, c, to.String(), nil, texts...)
 }

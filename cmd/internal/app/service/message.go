@@ -197,7 +197,8 @@ func (s *Service) Edit(ctx context.Context, r sessionapi.EditRequest) (client.Me
 			if err != nil {
 				return m, err
 			}
-			return h.Edit(ctx, withoutNicknames(ctx, c, m, r.Text))
+			withoutNicknames(ctx, c, m.Conversation, append(m.Mentions, r.Chosen...), &r.Text)
+			return h.Edit(ctx, r.Text)
 		})
 }
 

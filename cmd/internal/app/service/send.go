@@ -119,6 +119,9 @@ func (s *Service) send(ctx context.Context, r sessionapi.SendRequest, poll *clie
 		if to[i].mentions, err = s.resolveMentions(ctx, c, to[i].id, out.Text, r.Mention); err != nil {
 			return nil, err
 		}
+		if poll != nil {
+			pollWithoutNicknames(ctx, c, to[i].id, poll)
+		}
 	}
 	out.Link = s.previewLink(ctx, r.Text)
 	if r.At != "" {

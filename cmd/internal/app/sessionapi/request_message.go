@@ -1,5 +1,7 @@
 package sessionapi
 
+import "github.com/starling-swarm/starling/internal/ident"
+
 // SendOptions are the parameters that send and reply share.
 type SendOptions struct {
 	Text      string   `json:"text"`
@@ -58,6 +60,8 @@ type ReactRequest struct {
 type EditRequest struct {
 	Message string `json:"message" required:"true"`
 	Text    string `json:"text" required:"true"`
+	// Chosen has the members whose names the user has picked from a list, so that they do not count as nicknames.
+	Chosen []ident.AccountID `json:"-"`
 }
 
 // DeleteRequest deletes a message.
