@@ -118,6 +118,7 @@ type Filter struct {
 	From         *ident.AccountID // only messages of this author
 	IDPrefix     string           // only IDs that begin with these hex digits
 	Calls        bool             // only the rows of calls
+	Unfolded     bool             // only messages that are not folded
 	Around       int64            // Seq of a message to center the Limit messages on
 }
 
@@ -130,7 +131,8 @@ func (c *Client) Messages(ctx context.Context, f Filter) (out []Message, err err
 		return nil, err
 	}
 	q := store.Query{Conversation: f.Conversation, After: f.After, Limit: f.Limit, Newest: f.Newest,
-		NotHandedOut: f.NotHandedOut, IDPrefix: f.IDPrefix, Sender: f.From, Calls: f.Calls, Now: c.core.HidingTime()}
+		NotHandedOut: f.NotHandedOut, IDPrefix: f.IDPrefix, Sender: f.From, Calls: f.Calls, Unfolded: f.Unfolded,
+		Now: c.core.HidingTime()}
 	if !f.Since.IsZero() {
 		q.Since = unixms.Of(f.Since)
 	}

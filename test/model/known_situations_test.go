@@ -298,3 +298,10 @@ func writtenBehindClearing(_ *model, f finding) bool {
 		return w.by != x.from && w.key == x.to.String() && w.at.Before(x.queued) && unseen
 	})
 }
+
+// storedAgainAfterRestore applies to a message that was written in a period that the cluster has lost.
+func storedAgainAfterRestore(m *model, f finding) bool {
+	return slices.ContainsFunc(m.rollbacks, func(r rollback) bool {
+		return f.message != nil && spans{r.lost}.overlaps(span{f.message.queued, f.message.queued})
+	})
+}

@@ -40,6 +40,7 @@ var knownFailures = []knownFailure{
 	{"behind-never-returns", []string{"stuck"}, queuedForDeviceBehind},
 	{"latecomer-without-invitation", []string{"lost"}, invitationLostWithFounder},
 	{"cleared-while-clock-behind", []string{"lost", "vanished"}, writtenBehindClearing},
+	{"folded-after-restore", []string{"folding-differs"}, storedAgainAfterRestore},
 }
 
 // explain returns the name of the known failure that causes f, or "".

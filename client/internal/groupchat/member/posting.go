@@ -2,17 +2,20 @@ package member
 
 import (
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/client/internal/succession"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// A message is folded if its author could not post at its position in the mailbox. That follows from the log, so all devices
-// agree. A device that enters a group reads messages that precede its state, and judges them by markerPosting.
+// A message is folded if its author could not post at its position in the mailbox. That follows from the log, so devices
+// agree unless a restore of the cluster has moved the message. A device that enters a group reads messages that precede its
+// state, and judges them by markerPosting.
 
 // A period is a part of the mailbox, from a commit to the next period, in which the same members could post.
 type period struct {
@@ -99,3 +102,21 @@ func periodAt(tx *store.Tx, g *Group, seq envelope.Seq) period {
 
 // CanPost reports whether the group's setting lets this account post, as far as this device knows it.
 func (g *Group) CanPost() bool { return g.State == nil || g.State.Posters().Include(g.State.Self()) }
+
+// roleWait is how long a message waits for its author's role in a successor, which an admin gives only after the join.
+const roleWait = 10 * time.Minute
+
+// CheckRole returns Unavailable while this account could post in the stranded group that g continues, and may soon be able to again.
+func (c *Engine) CheckRole(tx *store.Tx, g *Group) error {
+	if g.CanPost() || c.Core.NowMS().Sub(g.Since).Abs() > roleWait {
+		return nil
+	}
+	id, ok := c.StrandedPredecessor(tx, g.ID)
+	if !ok {
+		return nil
+	}
+	if old, err := c.Get(tx, id); err != nil || old.State == nil || !old.State.Info().AdminsOnly() || !old.CanPost() {
+		return OrNoGroup(err)
+	}
+	return fault.New(fault.Unavailable, "send to group", "this account has yet to get its role back; the message stays queued")
+}

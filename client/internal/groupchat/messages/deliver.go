@@ -42,6 +42,9 @@ func (c *Messages) storeMessage(ctx context.Context, delivery store.Delivery) (p
 		if err := c.CheckRepaired(tx, g); err != nil {
 			return nil, nil, err
 		}
+		if err := c.CheckRole(tx, g); err != nil && !IsIntroduction(delivery.Body) {
+			return nil, nil, err
+		}
 		if err := c.CheckAudience(tx, g, delivery); err != nil {
 			return nil, nil, err
 		}

@@ -79,6 +79,11 @@ func TestOthersLearnWhoIsMeantAndNoNickname(t *testing.T) {
 			t.Errorf("after an edit: got %q", got)
 		}
 
+		c.alice.do("poll.create", "peer", c.id, "question", "Should @Grumpy sing?", "option", "yes", "option", "not @Grumpy")
+		if poll := c.karl.newest(c.id).Poll; poll.Question != "Should @Karl Otto sing?" || poll.Options[1].Text != "not @Karl Otto" {
+			t.Errorf("got the poll %+v, want it with own names", poll)
+		}
+
 		// Somebody who guesses a nickname must not learn its bearer from a forward.
 		c.maria.do("send", "peer", c.id, "text", "Who is @Grumpy?")
 		guess := c.alice.newest(c.id)
@@ -294,6 +299,8 @@ func TestMembersReactButDoNotPostInAnnouncements(t *testing.T) {
 		if shown := c.alice.html("rows") + c.alice.html("list"); strings.Contains(shown, "Too late") {
 			t.Errorf("the folded text is shown: %s", shown)
 		}
+		c.maria.do("search", "text", "late")
+		c.maria.sees("list", "Folded, because only admins can post")
 		c.alice.do("unfold", "at", fmt.Sprint(c.alice.newest(c.id).Seq))
 		c.alice.sees("rows", "Too late")
 	})

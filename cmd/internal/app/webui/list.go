@@ -119,8 +119,8 @@ func (p *page) listRow(v client.Conversation) *listRow {
 	if row.Selected {
 		row.Group = p.Current.Group // for its menu
 	}
-	if last := p.lastUnfolded(v.ID); last != nil {
-		if !p.srv.failures.Try("preview message "+last.ID.Short(), func() { p.describeLast(row, last) }) {
+	if last, _ := p.svc.Messages(p.ctx, client.Filter{Conversation: v.ID, Newest: true, Unfolded: true, Limit: 1}); len(last) > 0 {
+		if !p.srv.failures.Try("preview message "+last[0].ID.Short(), func() { p.describeLast(row, &last[0]) }) {
 			row.Unsupported = true
 		}
 	}
@@ -173,6 +173,9 @@ func (p *page) searchResults(all []client.Conversation) (out []fragment) {
 	}
 	for _, m := range slices.Backward(hits) {
 		v := byID[m.Conversation]
+		if m.Folded && !m.Mine { // it would pass for an announcement
+			m.Text = p.T("Folded, because only admins can post")
+		}
 		row := &listRow{When: p.brief(m.SentAt), Seq: m.Seq, Found: []hit{{Text: p.T(unsupported)}}}
 		p.srv.failures.Try("show found message "+m.ID.Short(), func() {
 			row.Found = highlight(excerpt(p.summaryOf(&m), withoutMarkup(m.Text), p.Search), p.Search)

@@ -21,22 +21,3 @@ func (k *call) setPosting() error {
 func (p *page) isFolded(m *client.Message) bool {
 	return m.Folded && !m.Mine && !slices.Contains(p.unfolded, m.Seq)
 }
-
-// maxFoldedLast bounds the folded messages that the list passes over to find a chat's last one.
-const maxFoldedLast = 20
-
-// lastUnfolded returns the message that the list shows of a conversation, or nil.
-func (p *page) lastUnfolded(conversation string) *client.Message {
-	for _, limit := range []int{1, maxFoldedLast} {
-		all, _ := p.svc.Messages(p.ctx, client.Filter{Conversation: conversation, Newest: true, Limit: limit})
-		for i := range slices.Backward(all) {
-			if !all[i].Folded {
-				return &all[i]
-			}
-		}
-		if len(all) < limit {
-			break
-		}
-	}
-	return nil
-}
