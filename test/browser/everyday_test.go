@@ -185,6 +185,7 @@ func TestStylesEmojiAndLinks(t *testing.T) {
 	p.fill("Search emoji", "thumbs")
 	p.press("thumbs up")
 	p.composes("👍🏿")
+	p.keys(kb.Escape)
 
 	bob.run("send", alice.id, "it was ||the butler||\nשלום!\n```\nx := *y*\n```")
 	p.sees("it was ▒▒▒▒")

@@ -163,6 +163,7 @@ func TestManyPicturesAreSentAsSeveralAlbums(t *testing.T) {
 	a.say("the holiday")
 	b.sees("the holiday")
 	b.until(`[...document.querySelectorAll('.msg')].map((m) => m.querySelectorAll('.picture').length)
-		.filter(Boolean).join() === '32,8'`)
+		.filter(Boolean).join() === '5,5'`)
+	b.until(`[...document.querySelectorAll('.rest')].map((r) => r.textContent).join() === '+27,+3'`)
 	b.screen("albums")
 }

@@ -34,7 +34,7 @@ func TestPollIsCreatedAnsweredAndClosed(t *testing.T) {
 	p.find("button", "Friday 0 votes")
 	p.find("button", "Saturday 2 votes")
 	p.press("Show votes")
-	p.until(`document.querySelectorAll('.votes')[1]?.innerText.includes('Bob')`)
+	p.until(`document.querySelectorAll('dialog .roll')[1]?.innerText.includes('Bob')`)
 	p.press("Close", "Close poll")
 	p.sees("cannot be reopened")
 	p.press("Close poll")

@@ -35,7 +35,9 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"conv.pin": op((*svc).PinConversation), "conv.archive": op((*svc).Archive),
 		"conv.mute":   op((*svc).Mute),
 		"conv.expire": op((*svc).SetTimer), "conv.clear": op((*svc).Clear),
-		"conv.unread": leaving(op((*svc).MarkUnread)), "conv.delete": leaving(all(op((*svc).Clear), op((*svc).Hide))),
+		// The page marks an open conversation as read.
+		"conv.unread": all((*call).leave, op((*svc).MarkUnread)),
+		"conv.delete": leaving(all(op((*svc).Clear), op((*svc).Hide))),
 
 		"link.accept": (*call).acceptLink,
 		"write":       (*call).write, "nick": op((*svc).SetNick), "safety": (*call).safety,
@@ -100,15 +102,22 @@ func all(steps ...func(*call) error) func(*call) error {
 }
 
 // leaving closes the action's conversation afterwards, if it is open.
-func leaving(action func(*call) error) func(*call) error {
-	return all(action, func(k *call) error {
-		k.then(func(v *view) {
-			if v.Conversation == k.args.Get("peer")+k.args.Get("group") {
-				v.Conversation = ""
-			}
-		})
-		return nil
+func leaving(action func(*call) error) func(*call) error { return all(action, (*call).leave) }
+
+// leave closes the action's conversation if it is open, and returns when no later rendering can show it.
+func (k *call) leave() error {
+	left := make(chan struct{})
+	k.then(func(v *view) {
+		if v.Conversation == k.args.Get("peer")+k.args.Get("group") {
+			v.Conversation = ""
+		}
+		close(left)
 	})
+	select {
+	case <-left:
+	case <-k.tab.ctx.Done():
+	}
+	return nil
 }
 
 func withPassword(action func(*call) error) func(*call) error {
@@ -150,14 +159,26 @@ func (k *call) message(ref string) (client.Message, error) {
 // send sends, schedules or edits a text.
 func (k *call) send() (err error) {
 	if k.args.Get("edit") != "" {
-		_, err = k.svc.Edit(k.ctx, sessionapi.EditRequest{Message: k.args.Get("edit"),
-			Text: k.args.Get("text")})
+		err = k.edit()
 	} else {
 		_, err = k.svc.Send(k.ctx, k.sendRequest())
 	}
 	if err == nil {
 		k.sent()
 	}
+	return err
+}
+
+func (k *call) edit() error {
+	r := sessionapi.EditRequest{Message: k.args.Get("edit"), Text: k.args.Get("text")}
+	for _, text := range k.args["mention"] {
+		id, err := ident.ParseAccountID(text)
+		if err != nil {
+			return err
+		}
+		r.Chosen = append(r.Chosen, id)
+	}
+	_, err := k.svc.Edit(k.ctx, r)
 	return err
 }
 

@@ -85,7 +85,7 @@ func (t *tab) dispatch(r request) {
 			})
 		}
 		switch r.Do {
-		case "used", "emoji", "presence":
+		case "used", "emoji", "members", "presence":
 		case "scroll":
 			t.invalidate(thread | frame)
 		default:
