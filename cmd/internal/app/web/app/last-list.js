@@ -23,6 +23,7 @@ function htmlOf(part) {
   const copy = inert.importNode(part, true);
   copy.removeAttribute('aria-current');
   copy.removeAttribute('aria-busy');
+  copy.removeAttribute('style'); // a gesture leaves one, which the page's policy refuses in HTML
   if (copy.dataset.can) copy.dataset.can = copy.dataset.can.replace('open', '');
   for (const fleeting of all('[data-fleeting]', copy)) fleeting.textContent = '';
   // Only the client can serve a picture.
