@@ -56,8 +56,16 @@ func (n *Node) checkPass(ctx context.Context, pass []byte) (admitted func() bool
 		return n.dir.Roster().Check(unixms.Of(n.now()), keys...)
 	}
 	admitted = func() bool { return check() == nil }
-	if err := check(); err == nil || !proven {
-		return admitted, err
+	if !proven {
+		return admitted, check()
+	}
+	return admitted, n.awaitRoster(ctx, check)
+}
+
+// awaitRoster returns the result of check, which reads the roster. After a refusal it waits briefly for a newer one.
+func (n *Node) awaitRoster(ctx context.Context, check func() error) error {
+	if check() == nil {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, rosterLag)
 	defer cancel()
@@ -68,7 +76,7 @@ func (n *Node) checkPass(ctx context.Context, pass []byte) (admitted func() bool
 			if errors.Is(err, fault.Unauthenticated) && n.dir.Roster().Serial == 0 {
 				err = fault.New(fault.Unavailable, "admit client", "this node has no roster yet")
 			}
-			return admitted, err
+			return err
 		}
 		select {
 		case <-changed:
@@ -77,13 +85,23 @@ func (n *Node) checkPass(ctx context.Context, pass []byte) (admitted func() bool
 	}
 }
 
+var errNoDirectory = fault.New(fault.Unavailable, "", "this node has no directory yet")
+
 // standing returns what the roster says about the holder of a pass. Errors: as AdmitClient.
-func (n *Node) standing(pass []byte) (admission.Standing, error) {
+func (n *Node) standing(ctx context.Context, pass []byte) (s admission.Standing, err error) {
 	d, _ := n.view.Current()
+	keys := admission.OpenPasses(pass, n.id)
 	if d == nil {
-		return admission.Standing{}, fault.New(fault.Unavailable, "", "this node has no directory yet")
+		return s, errNoDirectory
 	}
-	return n.dir.Roster().StandingOf(d.Params, admission.OpenPasses(pass, n.id)...)
+	if len(keys) == 0 {
+		return s, admission.ErrStranger()
+	}
+	err = n.awaitRoster(ctx, func() error {
+		s, err = n.dir.Roster().StandingOf(d.Params, keys...)
+		return err
+	})
+	return s, err
 }
 
 // WatchAdmission calls changed whenever a client may have lost its admission, until ctx ends.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/disk"
+	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -49,6 +50,8 @@ type Config struct {
 	OnHung func(error)
 	// RelayProblems, if not nil, returns the problems of the node's relay for Status.
 	RelayProblems func() []string
+	// Report returns the state of the cluster for a steward, without the fields from the roster. If nil, they get none.
+	Report func() admission.Report
 	// ProbeCalls reports whether a node's call relay answers at all, and by UDP. If nil, Status omits that port.
 	ProbeCalls func(ctx context.Context, node ident.NodeID) (running, udp bool)
 	// Notify sends the push notifications of a batch, and returns an outcome for each target. If nil, the node sends

@@ -63,6 +63,7 @@ var (
 	changeNames = map[admission.Verb]string{
 		admission.Invite: "invite create", admission.InviteInviters: "invite create --can-invite",
 		admission.Withdraw: "invite revoke", admission.Revoke: "user revoke", admission.Set: "user set",
+		admission.Appoint: "user set --steward", admission.InviteSteward: "invite create --steward", admission.Reverse: "user reverse",
 	}
 )
 

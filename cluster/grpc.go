@@ -44,6 +44,7 @@ func (n *Node) RegisterClient(s grpc.ServiceRegistrar) {
 	pb.RegisterClientsServer(s, clientServer{n: n})
 	pb.RegisterEnrollmentsServer(s, enrollServer{n: n})
 	pb.RegisterStandingsServer(s, standingServer{n: n})
+	pb.RegisterStewardsServer(s, stewardServer{n: n})
 	grpc_health_v1.RegisterHealthServer(s, n.health)
 }
 
@@ -115,9 +116,28 @@ type standingServer struct {
 	n *Node
 }
 
-func (s standingServer) Standing(_ context.Context, q *pb.StandingRequest) (*pb.StandingResponse, error) {
-	standing, err := s.n.standing(q.GetPass())
-	return &pb.StandingResponse{Id: standing.ID, Label: standing.Label, CanInvite: standing.CanInvite}, withDetail(err)
+func (s standingServer) Standing(ctx context.Context, q *pb.StandingRequest) (*pb.StandingResponse, error) {
+	standing, err := s.n.standing(ctx, q.GetPass())
+	resp := &pb.StandingResponse{Id: standing.ID, Label: standing.Label, CanInvite: standing.CanInvite, Steward: standing.Steward}
+	if standing.Commitment != [32]byte{} {
+		resp.Commitment = standing.Commitment[:]
+	}
+	return resp, withDetail(err)
+}
+
+type stewardServer struct {
+	pb.UnimplementedStewardsServer
+	n *Node
+}
+
+func (s stewardServer) Report(ctx context.Context, q *pb.ReportRequest) (*pb.ReportResponse, error) {
+	report, err := s.n.report(ctx, q.GetSteward().GetUser(), q.GetSteward().GetPass())
+	return wire.ReportProto(report), withDetail(err)
+}
+
+func (s stewardServer) Users(ctx context.Context, q *pb.UsersRequest) (*pb.UsersResponse, error) {
+	page, err := s.n.userPage(ctx, q.GetSteward().GetUser(), q.GetSteward().GetPass(), q.GetAfter())
+	return &pb.UsersResponse{Page: page}, withDetail(err)
 }
 
 type directoryServer struct {

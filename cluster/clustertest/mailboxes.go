@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/starling-swarm/starling/cluster/internal/mailstore/storetest"
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/admission"
@@ -107,6 +109,11 @@ func (m *Mailboxes) Probe(context.Context) error { return nil }
 
 // Enroll fails: there are no guards here, and no roster.
 func (m *Mailboxes) Enroll(context.Context, []byte) error { return errors.ErrUnsupported }
+
+// AskGuard fails: there are no guards.
+func (m *Mailboxes) AskGuard(context.Context, func(context.Context, ident.NodeID, grpc.ClientConnInterface) error, ...ident.NodeID) error {
+	return errors.ErrUnsupported
+}
 
 // Standing fails: there is no roster.
 func (m *Mailboxes) Standing(context.Context) (admission.Standing, error) {

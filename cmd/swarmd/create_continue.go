@@ -48,13 +48,13 @@ Cluster %q continues here. Devices bring back their accounts and groups.
   %[3]s limit list
   %[3]s limit set file-bytes=500MiB keep-days=180
 
-2. Move your own account with this invitation, not with that of step 4. Only this one lets
-   you invite others:
+2. Move your own account with this invitation, not with that of step 4. Only this one makes
+   you a steward, who can invite and remove users:
 
   sessionctl net accept %[2]s
 
 3. If anybody uses a phone:  %[3]s web enable
-   If you do, make your own invitation again:  %[3]s invite create --label me --can-invite
+   If you do, make your own invitation again:  %[3]s invite create --label me --steward
 4. Make one invitation for everybody, with a use for each account:
 
   %[3]s invite create --label everybody --uses 20 --for 30d

@@ -87,7 +87,7 @@ func (a *app) inviteCreate() *cobra.Command {
 	v := &orderVerb{a: a}
 	var label, span string
 	var uses int
-	var qr, canInvite bool
+	var qr, canInvite, steward bool
 	c := &cobra.Command{
 		Use: "create", Short: "Print a link with which a friend creates an account", Args: cobra.NoArgs,
 		Long: `The link is all that a friend needs: paste it into the graphical client, or run "sessionctl init
@@ -105,6 +105,15 @@ enable" it also comes as an https link, which a phone opens.`,
 			if err := admission.CheckInvitation(label, uses, life, admission.MaxLife); err != nil {
 				return cli.Usage("%v", err)
 			}
+			verb := admission.Invite
+			switch {
+			case steward && uses > 1:
+				return cli.Usage("--steward is for one account: leave out --uses")
+			case steward:
+				verb = admission.InviteSteward
+			case canInvite:
+				verb = admission.InviteInviters
+			}
 			until := time.Now().Add(life)
 			terms := fmt.Sprintf("%s until %s", count(uses, "account"), date(unixms.Of(until)))
 			if v.dryRun {
@@ -114,7 +123,7 @@ enable" it also comes as an https link, which a phone opens.`,
 			var link *admission.Link
 			err = v.sign(cmd.Context(), "create invitation",
 				func(ctx context.Context, admin *node.Admin, key private.SigningKey) (err error) {
-					link, err = admin.InviteUsers(ctx, key, label, uint16(uses), until, canInvite)
+					link, err = admin.InviteUsers(ctx, key, label, uint16(uses), until, verb)
 					return err
 				})
 			if err != nil {
@@ -124,7 +133,8 @@ enable" it also comes as an https link, which a phone opens.`,
 			web := directory.WebLink(link.Cluster.AppURL(), link.Text())
 			if a.json {
 				return cli.WriteJSON(cmd.OutOrStdout(), "invite", map[string]any{"id": id, "web_link": web,
-					"link": link.Text(), "label": label, "uses": uses, "until": until.UnixMilli(), "can_invite": canInvite})
+					"link": link.Text(), "label": label, "uses": uses, "until": until.UnixMilli(), "can_invite": canInvite || steward,
+					"steward": steward})
 			}
 			if qr || cli.NewOutput(cmd.ErrOrStderr()).Screen() != nil {
 				cli.WriteQR(cmd.ErrOrStderr(), cmp.Or(web, link.Text()))
@@ -143,6 +153,7 @@ enable" it also comes as an https link, which a phone opens.`,
 	c.Flags().IntVar(&uses, "uses", 1, "number of accounts that it admits")
 	c.Flags().StringVar(&span, "for", "7d", "its lifetime, a `DURATION` such as 12h or 30d")
 	c.Flags().BoolVar(&canInvite, "can-invite", false, "let the accounts that it admits invite others")
+	c.Flags().BoolVar(&steward, "steward", false, "make the account that it admits a steward, as \"swarmd user set\" does")
 	c.Flags().BoolVar(&qr, "qr", false, "draw the QR code even if stderr is no terminal")
 	return c
 }
@@ -222,8 +233,9 @@ func inviterLabel(k admission.Key, labels map[admission.Key]string) string {
 	return cmp.Or(plain.Line(labels[k]), inviter(k))
 }
 
-// pick returns the one item that typed names, by its ID, at least four digits of it, or its label.
-func pick[T any](v *orderVerb, noun, typed string, items []T, name func(T) (admission.Key, string)) (T,
+// pick returns the one item that typed names, by its ID, at least four digits of it, or its label. list is the
+// command that shows the items.
+func pick[T any](v *orderVerb, noun, list, typed string, items []T, name func(T) (admission.Key, string)) (T,
 	error) {
 	typed = strings.TrimSpace(typed)
 	var ids []string
@@ -244,7 +256,7 @@ func pick[T any](v *orderVerb, noun, typed string, items []T, name func(T) (admi
 	if len(found) > 1 {
 		err = fault.New(fault.Invalid, "", "several match: name one of %s", strings.Join(ids, ", "))
 	}
-	return *new(T), cli.Fail(fmt.Sprintf("find %s %q", noun, typed), err, v.commandLine(noun+" list"))
+	return *new(T), cli.Fail(fmt.Sprintf("find %s %q", noun, typed), err, v.commandLine(list))
 }
 
 func (a *app) inviteList() *cobra.Command {
@@ -263,7 +275,8 @@ func (a *app) inviteList() *cobra.Command {
 			for _, i := range r.Invitations {
 				state := i.State(unixms.Of(time.Now()))
 				rows = append(rows, map[string]any{"id": i.Key.ID(), "label": i.Label, "state": state,
-					"uses": i.Uses, "used": i.Used, "until": i.Until, "by": inviter(i.By), "can_invite": i.CanInvite})
+					"uses": i.Uses, "used": i.Used, "until": i.Until, "by": inviter(i.By), "can_invite": i.CanInvite,
+					"steward": i.Steward})
 				table += fmt.Sprintf("%s\t%s\t%d of %d\t%s\t%s\t%s\n", i.Key.ID(), state, i.Used, i.Uses,
 					date(i.Until), inviterLabel(i.By, labels), cmp.Or(plain.Line(i.Label), "-"))
 			}
@@ -289,7 +302,7 @@ func (a *app) inviteRevoke() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			i, err := pick(v, "invite", args[0], r.Invitations,
+			i, err := pick(v, "invite", "invite list", args[0], r.Invitations,
 				func(i admission.Invitation) (admission.Key, string) { return i.Key, i.Label })
 			if err != nil {
 				return err

@@ -21,11 +21,11 @@ import (
 )
 
 func (a *app) userCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "user", Short: "List, label and revoke users",
+	cmd := &cobra.Command{Use: "user", Short: "List, label and revoke users, and appoint stewards",
 		Long: `A user is the admission key of one account. Nodes are not told its account or mailbox, so
 users are shown by a label, which each of them also sees in the app. In a small or quiet
 cluster, anyone with a node's disk or a backup can still match labels to mailboxes by timing.`}
-	cmd.AddCommand(a.userList(), a.userSet(), a.userRevoke())
+	cmd.AddCommand(a.userList(), a.userSet(), a.userRevoke(), a.userOrders(), a.userReverse())
 	return cmd
 }
 
@@ -38,6 +38,8 @@ func (a *app) userList() *cobra.Command {
 		RevokedAt unixms.Time `json:"revoked_at,omitempty"`
 		Reason    string      `json:"reason,omitempty"`
 		CanInvite bool        `json:"can_invite"`
+		Steward   bool        `json:"steward"`
+		Undoable  bool        `json:"undoable,omitempty"` // a steward has revoked the user
 		left      bool
 		inviter   string
 	}
@@ -54,7 +56,7 @@ func (a *app) userList() *cobra.Command {
 			rows, labels := []row{}, r.Labels()
 			for _, u := range r.Users {
 				listed := row{ID: u.Key.ID(), Label: labels[u.Key], JoinedAt: u.JoinedAt, RevokedAt: u.RevokedAt,
-					Reason: u.Reason, CanInvite: u.CanInvite, left: u.Left(), inviter: "-"}
+					Reason: u.Reason, CanInvite: u.CanInvite, Steward: u.Steward, Undoable: u.Undoable, left: u.Left(), inviter: "-"}
 				if u.Via != (admission.Key{}) {
 					listed.InvitedBy, listed.inviter = inviter(u.InvitedBy), inviterLabel(u.InvitedBy, labels)
 				}
@@ -72,8 +74,12 @@ func (a *app) userList() *cobra.Command {
 				state := "admitted"
 				if u.left {
 					state = "left"
+				} else if u.Undoable {
+					state = "revoked by a steward"
 				} else if u.RevokedAt != 0 {
 					state = "revoked"
+				} else if u.Steward {
+					state = "admitted, steward"
 				} else if u.CanInvite {
 					state = "admitted, can invite"
 				}
@@ -95,7 +101,7 @@ func (a *app) userRevoke() *cobra.Command {
 		Use: "revoke ID", Short: "Exclude a user from the cluster", Args: cobra.ExactArgs(1),
 		Long: `All devices of the user lose their connections within a minute, and show the reason. The
 user's unused invitations end too. A new invitation from you lets the user return with the
-same account. Those whom the user has invited stay, unless you pass --with-invitees. A label
+same account; no steward can undo it. Those whom the user has invited stay, unless you pass --with-invitees. A label
 can stand for the ID. Nodes that have not received the revocation are named. Nodes before
 release 0.6 cannot report that.`,
 		Example: `  swarmd user revoke 3f2a81c0d4e7 --reason "left the club"`,

@@ -19,14 +19,18 @@ import (
 func (a *app) userSet() *cobra.Command {
 	v := &orderVerb{a: a}
 	var label string
-	var canInvite bool
+	var canInvite, steward bool
 	c := &cobra.Command{
-		Use: "set ID", Short: "Change a user's label, or let the user invite others", Args: cobra.ExactArgs(1),
+		Use: "set ID", Short: "Change a user's label or rights", Args: cobra.ExactArgs(1),
 		Long: `The user sees the label in the app. After --can-invite=false, the user's unused invitations
 no longer work, unless "swarmd admission --user-invites" lets everyone invite. A label can
-stand for the ID.`,
+stand for the ID.
+
+A steward sees the cluster's problems and users in the app, and can invite. Up to ten times a
+day, a steward can revoke a user, undo that, or let a user invite: see "swarmd user orders".`,
 		Example: `  swarmd user set choir-3f2a --label "Carol Meyer"
-  swarmd user set bob --can-invite`,
+  swarmd user set bob --can-invite
+  swarmd user set bob --steward`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			label = strings.TrimSpace(label)
 			if err := admission.CheckText("--label", label); err != nil {
@@ -40,21 +44,32 @@ stand for the ID.`,
 			if err != nil {
 				return err
 			}
-			if !cmd.Flags().Changed("label") {
-				label = u.Label
-			} else if err := checkLabelIsFree(r, u, label); err != nil {
+			if cmd.Flags().Changed("label") {
+				if err := checkLabelIsFree(r, u, label); err != nil {
+					return err
+				}
+				u.Label = label
+			}
+			if cmd.Flags().Changed("can-invite") {
+				u.CanInvite = canInvite
+			}
+			if cmd.Flags().Changed("steward") {
+				u.Steward = steward
+			}
+			if err := v.setUser(cmd, u); err != nil || !steward {
 				return err
 			}
-			if !cmd.Flags().Changed("can-invite") {
-				canInvite = u.CanInvite
+			if s, err := a.ask(cmd.Context(), v.t); err == nil && !s.InviteOnly() {
+				fmt.Fprintf(cmd.ErrOrStderr(), "this has no effect while the cluster is open: %s\n", v.commandLine("admission invite-only"))
 			}
-			return v.setUser(cmd, u, label, canInvite)
+			return nil
 		},
 	}
 	v.flags(c)
 	c.Flags().StringVar(&label, "label", "", "`TEXT` by which \"swarmd user list\" shows the user")
 	c.Flags().BoolVar(&canInvite, "can-invite", false, "let the user invite others; --can-invite=false ends that")
-	c.MarkFlagsOneRequired("label", "can-invite")
+	c.Flags().BoolVar(&steward, "steward", false, "make the user a steward; --steward=false ends that")
+	c.MarkFlagsOneRequired("label", "can-invite", "steward")
 	return c
 }
 
@@ -68,28 +83,43 @@ func checkLabelIsFree(r *admission.Roster, u admission.User, label string) error
 	return nil
 }
 
-func (v *orderVerb) setUser(cmd *cobra.Command, u admission.User, label string, canInvite bool) error {
+// setUser gives a user the fields of u that the command's flags name.
+func (v *orderVerb) setUser(cmd *cobra.Command, u admission.User) error {
 	verb := "would be"
 	if !v.dryRun {
 		verb = "is"
-		err := v.sign(cmd.Context(), "change user "+u.Key.ID(),
-			func(ctx context.Context, admin *node.Admin, key private.SigningKey) error {
-				return admin.ChangeRoster(ctx, key, admission.SetUser(u, label, canInvite, unixms.Of(time.Now())))
-			})
+		err := v.sign(cmd.Context(), "change user "+u.Key.ID(), func(ctx context.Context, admin *node.Admin, key private.SigningKey) error {
+			// This comes first, because it is the part that older nodes refuse.
+			if cmd.Flags().Changed("steward") {
+				change := admission.AppointUser(u, u.Steward, unixms.Of(time.Now()))
+				if err := admin.ChangeRoster(ctx, key, change); err != nil {
+					return err
+				}
+				u.SetAt = change.Time
+			}
+			if !cmd.Flags().Changed("label") && !cmd.Flags().Changed("can-invite") {
+				return nil
+			}
+			return admin.ChangeRoster(ctx, key, admission.SetUser(u, u.Label, u.CanInvite, unixms.Of(time.Now())))
+		})
 		if err != nil {
 			return err
 		}
 	}
 	if v.a.json {
-		return cli.WriteJSON(cmd.OutOrStdout(), "user.set",
-			map[string]any{"id": u.Key.ID(), "label": label, "can_invite": canInvite, "changed": !v.dryRun})
+		return cli.WriteJSON(cmd.OutOrStdout(), "user.set", map[string]any{"id": u.Key.ID(), "label": u.Label,
+			"can_invite": u.CanInvite, "steward": u.Steward, "changed": !v.dryRun})
 	}
-	right := "not allowed"
-	if canInvite {
-		right = "allowed"
+	right := "not allowed to invite"
+	if u.Steward {
+		right = "a steward"
+	} else if u.CanInvite {
+		right = "allowed to invite"
 	}
-	_, err := fmt.Fprintf(cmd.OutOrStdout(), "user %s %s labelled %q, and %s to invite\n", u.Key.ID(), verb,
-		plain.Line(label), right)
+	if !u.Steward && cmd.Flags().Changed("steward") {
+		right += ", and no steward"
+	}
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "user %s %s labelled %q, and %s\n", u.Key.ID(), verb, plain.Line(u.Label), right)
 	return err
 }
 
@@ -97,8 +127,8 @@ func (v *orderVerb) setUser(cmd *cobra.Command, u admission.User, label string, 
 func (v *orderVerb) pickUser(r *admission.Roster, typed string) (admission.User, error) {
 	labels := r.Labels()
 	listed := func(u admission.User) (admission.Key, string) { return u.Key, labels[u.Key] }
-	if u, err := pick(v, "user", typed, r.Users, listed); err == nil {
+	if u, err := pick(v, "user", "user list", typed, r.Users, listed); err == nil {
 		return u, nil
 	}
-	return pick(v, "user", typed, r.Users, func(u admission.User) (admission.Key, string) { return u.Key, u.Label })
+	return pick(v, "user", "user list", typed, r.Users, func(u admission.User) (admission.Key, string) { return u.Key, u.Label })
 }

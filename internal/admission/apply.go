@@ -36,6 +36,9 @@ const (
 	returnsPerUse = 2
 )
 
+// adminVerbs are the verbs that need an admin key.
+var adminVerbs = []Verb{Revoke, Set, InviteInviters, Appoint, InviteSteward, Reverse}
+
 // Apply returns the roster after c, or r itself if c changes nothing. c must come from OpenChange.
 // protocol is the one that all nodes have: nodes that apply earlier rules must reach the same roster.
 //
@@ -48,7 +51,7 @@ func (r *Roster) Apply(c *Change, admins directory.Admins, p directory.Params, p
 		return nil, fault.New(fault.Denied, "", "the request is for another cluster")
 	}
 	adminWithdraws := c.Verb == Withdraw && protocol < directory.OwnInvitationsProtocol
-	if !admin && (adminWithdraws || c.Verb == Revoke || c.Verb == Set || c.Verb == InviteInviters) {
+	if !admin && (adminWithdraws || slices.Contains(adminVerbs, c.Verb)) {
 		return nil, fault.New(fault.Denied, "", "the request %s", admins.NotAdmin())
 	}
 	if c.listsDevices() && protocol < directory.DevicesProtocol {
@@ -58,10 +61,21 @@ func (r *Roster) Apply(c *Change, admins directory.Admins, p directory.Params, p
 		return nil, fault.Mismatch("change single users", "off until all nodes have protocol %d", directory.InvitersProtocol)
 	}
 	next := *r
+	if c.Verb >= Appoint && c.Verb <= Forbid {
+		if protocol < directory.StewardProtocol {
+			return nil, fault.Mismatch("stewards", "off until all nodes have protocol %d", directory.StewardProtocol)
+		}
+		next.Stewarded = true
+	}
+	if c.bySteward() {
+		if err := r.CheckSteward(p, c.Steward, c.Actor); err != nil {
+			return nil, err
+		}
+	}
 	var changed bool
 	var err error
 	switch c.Verb {
-	case Invite, InviteInviters:
+	case Invite, InviteInviters, InviteSteward, InviteAsking:
 		changed, err = next.invite(c, admin, p, now)
 	case Withdraw:
 		changed, err = next.withdraw(c, admin)
@@ -83,6 +97,12 @@ func (r *Roster) Apply(c *Change, admins directory.Admins, p directory.Params, p
 		changed, err = next.listDevices(c, now)
 	case Reclaim:
 		changed, err = next.reclaim(c, now)
+	case Appoint:
+		changed, err = next.appoint(c, p, now)
+	case Remove, Readmit, Allow, Forbid:
+		changed, err = next.order(c, p, now)
+	case Reverse:
+		changed, err = next.reverse(c, now)
 	default:
 		err = fault.New(fault.Invalid, "", "verb %d is unknown", c.Verb)
 	}
@@ -114,7 +134,7 @@ func (r *Roster) Closed(p directory.Params, now unixms.Time) *Roster {
 
 func (r *Roster) invite(c *Change, admin bool, p directory.Params, now unixms.Time) (bool, error) {
 	i := Invitation{Key: c.Subject, Label: c.Text, CreatedAt: now, Until: c.Time, Uses: c.Uses,
-		CanInvite: c.Verb == InviteInviters}
+		CanInvite: c.Verb == InviteInviters || c.Verb == InviteSteward, Steward: c.Verb == InviteSteward, Commitment: c.Digest}
 	life := MaxLife
 	if !admin {
 		i.By, life = r.owner(c.Actor), MaxUserLife
@@ -207,7 +227,8 @@ func (r *Roster) redeem(c *Change, p directory.Params, now unixms.Time) (bool, e
 	r.Invitations = slices.Clone(r.Invitations)
 	r.Invitations[at].Used++
 	r.dropDevices(c.Actor) // of a user who returns
-	u := User{Key: c.Actor, Via: i.Key, InvitedBy: i.By, Label: i.Label, JoinedAt: now, CanInvite: i.CanInvite}
+	u := User{Key: c.Actor, Via: i.Key, InvitedBy: i.By, Label: i.Label, JoinedAt: now, CanInvite: i.CanInvite,
+		Steward: i.Steward}
 	if before, returns := r.find(c.Actor); returns {
 		u.SetAt = r.Users[before].SetAt // so that no earlier Set can be replayed
 	}
@@ -305,12 +326,20 @@ func (r *Roster) revoke(c *Change, now unixms.Time) (bool, error) {
 		return false, fault.New(fault.NotFound, "", "there is no user %s", c.Subject.ID())
 	}
 	u := r.Users[at]
-	if u.RevokedAt != 0 {
+	if u.RevokedAt != 0 && !u.Undoable {
 		return false, nil
 	}
-	u.RevokedAt, u.Reason = now, c.Text
-	r.withdrawAll(u.Key)
+	r.exclude(&u, now)
+	u.Reason = c.Text
 	return r.put(u, MaxUsers)
+}
+
+// exclude ends the admission, the stewardship and the invitations of u.
+func (r *Roster) exclude(u *User, now unixms.Time) {
+	u.RevokedAt = now
+	u.Undoable = false
+	u.Steward = false
+	r.withdrawAll(u.Key)
 }
 
 // withdrawAll ends the invitations of a user.
@@ -331,12 +360,13 @@ func (r *Roster) leave(c *Change, protocol directory.Protocol, now unixms.Time) 
 	}
 	u := r.Users[at]
 	i := r.invitation(u.Via)
-	// Leaving must neither undo a revocation or a removal, nor renew the allowance of invitations or devices.
+	// Leaving must neither undo a revocation or a removal, nor renew the allowance of invitations, devices or orders.
 	settled := u.RevokedAt != 0 || u.ListedAt != 0 || now.Sub(u.JoinedAt) > leaveWithin
 	hasInvited := slices.ContainsFunc(r.Invitations, func(i Invitation) bool { return i.By == u.Key })
 	hasGuests := slices.ContainsFunc(r.guests, func(g guest) bool { return g.of == u.Key })
+	hasOrdered := slices.ContainsFunc(r.Orders, func(o Order) bool { return o.Steward == u.Key })
 	returnedTooOften := traced && i >= 0 && r.returns(u.Via) >= returnsPerUse*int(r.Invitations[i].Uses)
-	if settled || hasInvited || hasGuests || returnedTooOften {
+	if settled || hasInvited || hasGuests || hasOrdered || returnedTooOften {
 		return false, fault.New(fault.Denied, "", "the invitation can no longer be returned")
 	}
 	if i >= 0 {
@@ -344,7 +374,8 @@ func (r *Roster) leave(c *Change, protocol directory.Protocol, now unixms.Time) 
 		r.Invitations[i].Used--
 	}
 	if traced && i >= 0 {
-		u.RevokedAt, u.Reason = now, reason.TextInvitationReturned
+		r.exclude(&u, now)
+		u.Reason = reason.TextInvitationReturned
 		return r.put(u, MaxUsers)
 	}
 	r.Users = slices.Delete(slices.Clone(r.Users), at, at+1)

@@ -3,7 +3,8 @@
 // A user is an admission key. It is derived from the recovery phrase, and nobody without the phrase or one of
 // the account's devices can link it to the account or its mailbox. A client proves the key to its guard with
 // a Pass. The guard looks it up in the Roster, which the directory's Raft group replicates and which changes
-// only by signed Changes. A Link carries the secret of an invitation.
+// only by signed Changes. A Link carries the secret of an invitation. A steward is a user who may list the others, and
+// give a few Orders about them.
 //
 // The package is pure. Layouts: docs/internals/formats/directory.md, "Users and invitations".
 package admission
@@ -57,6 +58,18 @@ const (
 
 	// Ask changes nothing. It is refused if a new user would be, with the invitation Subject, which signs, or with none.
 	Ask Verb = 12
+
+	// The verbs from here on need directory.StewardProtocol.
+	Appoint       Verb = 13 // the admin makes the user Subject a steward if Uses is 1, and otherwise ends that
+	InviteSteward Verb = 14 // the admin creates the invitation Subject, whose user is a steward
+	Reverse       Verb = 15 // the admin reverses the order Subject
+	InviteAsking  Verb = 16 // a steward creates the invitation Subject, which asks for its users' pseudonyms
+
+	// A steward's orders about the user Subject.
+	Remove  Verb = 17
+	Readmit Verb = 18 // undoes Remove
+	Allow   Verb = 19 // lets the user invite
+	Forbid  Verb = 20 // undoes Allow
 )
 
 // A Change is a request to change the roster of one cluster. Applying it twice has the effect of applying it
@@ -68,7 +81,8 @@ type Change struct {
 	Subject Key
 	// Time is the expiry for Invite and Sponsor. For Revoke it is the user's JoinedAt, so that the change
 	// cannot be replayed against a user who was invited again. For a list of devices it is when the account's
-	// generation began, so that an older list cannot replace a newer one. For Set it orders the changes of a user.
+	// generation began, so that an older list cannot replace a newer one. For Set and Appoint it orders the changes of a
+	// user. For a steward's order it is when that was given.
 	Time unixms.Time
 	Uses uint16 // of an invitation
 	Text string // a label, or the reason for Revoke
@@ -76,7 +90,13 @@ type Change struct {
 	// Of Devices and Reclaim only.
 	Keeper Key   // zero: not known
 	Keys   []Key // at most MaxDevices
+
+	// Of a steward's verbs only.
+	Steward Key      // the user for whom Actor signs
+	Digest  [32]byte // for InviteAsking, the link's Commitment; for an order, see Entry.Order
 }
+
+func (c *Change) bySteward() bool { return c.Verb >= InviteAsking && c.Verb <= Forbid }
 
 func (c *Change) listsDevices() bool { return c.Verb == Devices || c.Verb == Reclaim }
 
@@ -112,6 +132,10 @@ func (c *Change) body() []byte {
 			b.AddBytes(k[:])
 		}
 	}
+	if c.bySteward() {
+		b.AddBytes(c.Steward[:])
+		b.AddBytes(c.Digest[:])
+	}
 	return b.BytesOrPanic()
 }
 
@@ -125,6 +149,9 @@ func OpenChange(p []byte) (*Change, error) {
 		readTime(&in, &c.Time) && in.ReadUint16(&c.Uses) && readText(&in, &c.Text)
 	if ok && c.listsDevices() {
 		ok = c.readDevices(&in)
+	}
+	if ok && c.bySteward() {
+		ok = in.CopyBytes(c.Steward[:]) && in.CopyBytes(c.Digest[:])
 	}
 	if !ok {
 		return nil, fault.New(fault.Invalid, op, "is malformed")

@@ -10,7 +10,8 @@ import (
 )
 
 // Every device of an account has the user's key, and keeps it when it is removed. So once an account has removed
-// a device, it lists the keys of the remaining ones, and only those may invite. The keeper, a key that only the
+// a device, it lists the keys of the remaining ones, and only those may invite or act as a steward.
+// The keeper, a key that only the
 // recovery phrase gives, outranks them. It can also retire the user's key, which then admits nobody.
 
 // Limits on listed keys.
@@ -61,6 +62,19 @@ func (r *Roster) actingFor(k Key) (Key, error) {
 	return of, nil
 }
 
+// speaksFor reports whether k is a listed device of u, or the key of a user without a list.
+func (r *Roster) speaksFor(k Key, u User) bool {
+	_, listed := slices.BinarySearchFunc(r.devices, deviceKey{k, u.Key}, compareDeviceKeys)
+	return listed || k == u.Key && u.ListedAt == 0
+}
+
+// listsOthers reports whether u has a device besides keys.
+func (r *Roster) listsOthers(u User, keys []Key) bool {
+	return slices.ContainsFunc(r.devices, func(d deviceKey) bool {
+		return d.of == u.Key && d.key != u.Keeper && !slices.Contains(keys, d.key)
+	})
+}
+
 // listDevices applies Devices. A change without keys only names the keeper.
 func (r *Roster) listDevices(c *Change, now unixms.Time) (bool, error) {
 	if err := r.checkUser(c.Subject); err != nil {
@@ -68,9 +82,12 @@ func (r *Roster) listDevices(c *Change, now unixms.Time) (bool, error) {
 	}
 	at, _ := r.find(c.Subject)
 	u := r.Users[at]
-	_, listed := slices.BinarySearchFunc(r.devices, deviceKey{c.Actor, u.Key}, compareDeviceKeys)
-	if !listed && (c.Actor != u.Key || u.ListedAt != 0) {
+	if !r.speaksFor(c.Actor, u) {
 		return false, errRemoved()
+	}
+	// A stolen device could otherwise stay a steward unnoticed, by postdating its own lists.
+	if u.Steward && len(c.Keys) > 0 && c.Time <= u.ListedAt && r.listsOthers(u, c.Keys) {
+		return false, fault.New(fault.Denied, "", "the cluster has a later list of this account's devices")
 	}
 	if u.Keeper == (Key{}) {
 		u.Keeper = c.Keeper

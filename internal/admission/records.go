@@ -2,7 +2,7 @@ package admission
 
 import "golang.org/x/crypto/cryptobyte"
 
-// The records of a roster's four lists, in each version of its format.
+// The records of a roster's lists, in each version of its format.
 
 func (u *User) append(b *cryptobyte.Builder, version uint8) {
 	b.AddBytes(u.Key[:])
@@ -21,6 +21,10 @@ func (u *User) append(b *cryptobyte.Builder, version uint8) {
 		appendFlag(b, u.CanInvite)
 		b.AddUint64(uint64(u.SetAt))
 	}
+	if version >= stewardsVersion {
+		appendFlag(b, u.Steward)
+		appendFlag(b, u.Undoable)
+	}
 }
 
 func (u *User) read(in *cryptobyte.String, version uint8) bool {
@@ -31,6 +35,9 @@ func (u *User) read(in *cryptobyte.String, version uint8) bool {
 	}
 	if version >= invitersVersion {
 		ok = ok && readFlag(in, &u.CanInvite) && readTime(in, &u.SetAt)
+	}
+	if version >= stewardsVersion {
+		ok = ok && readFlag(in, &u.Steward) && readFlag(in, &u.Undoable)
 	}
 	return ok
 }
@@ -47,13 +54,32 @@ func (i *Invitation) append(b *cryptobyte.Builder, version uint8) {
 	if version >= invitersVersion {
 		appendFlag(b, i.CanInvite)
 	}
+	if version >= stewardsVersion {
+		appendFlag(b, i.Steward)
+		b.AddBytes(i.Commitment[:])
+	}
 }
 
 func (i *Invitation) read(in *cryptobyte.String, version uint8) bool {
 	return in.CopyBytes(i.Key[:]) && in.CopyBytes(i.By[:]) && readTime(in, &i.CreatedAt) &&
 		readTime(in, &i.Until) && in.ReadUint16(&i.Uses) && in.ReadUint16(&i.Used) &&
 		readFlag(in, &i.Withdrawn) && readText(in, &i.Label) &&
-		(version < invitersVersion || readFlag(in, &i.CanInvite))
+		(version < invitersVersion || readFlag(in, &i.CanInvite)) &&
+		(version < stewardsVersion || readFlag(in, &i.Steward) && in.CopyBytes(i.Commitment[:]))
+}
+
+func (o *Order) append(b *cryptobyte.Builder, _ uint8) {
+	b.AddBytes(o.Key[:])
+	b.AddUint8(uint8(o.Verb))
+	b.AddBytes(o.Steward[:])
+	b.AddBytes(o.User[:])
+	b.AddUint64(uint64(o.At))
+	appendFlag(b, o.Reversed)
+}
+
+func (o *Order) read(in *cryptobyte.String, _ uint8) bool {
+	return in.CopyBytes(o.Key[:]) && in.ReadUint8((*uint8)(&o.Verb)) && o.Verb >= Remove && o.Verb <= Forbid &&
+		in.CopyBytes(o.Steward[:]) && in.CopyBytes(o.User[:]) && readTime(in, &o.At) && readFlag(in, &o.Reversed)
 }
 
 func (g *guest) append(b *cryptobyte.Builder, _ uint8) {

@@ -24,6 +24,8 @@ const (
 	devicesVersion = 2
 	// invitersVersion is the format of a roster that the verbs of directory.InvitersProtocol have changed.
 	invitersVersion = 3
+	// stewardsVersion is the format of a roster that has ever named a steward.
+	stewardsVersion = 4
 )
 
 // A Roster lists a cluster's users and invitations. It is never modified: Apply returns a new one. The zero
@@ -33,8 +35,11 @@ type Roster struct {
 	GraceUntil  unixms.Time  // until then, users from the time when the cluster was open may still register
 	Users       []User       // sorted by key
 	Invitations []Invitation // oldest first
-	guests      []guest
-	devices     []deviceKey // sorted
+	Orders      []Order      // oldest first
+	// Stewarded is set by the first verb of directory.StewardProtocol, and stays: earlier nodes cannot replay that verb.
+	Stewarded bool
+	guests    []guest
+	devices   []deviceKey // sorted
 }
 
 // A User is an admitted or revoked key.
@@ -47,7 +52,9 @@ type User struct {
 	RevokedAt unixms.Time // 0: not revoked
 	Reason    string      // of the revocation
 	CanInvite bool        // even if the cluster does not let all users invite
-	SetAt     unixms.Time // of the last Set; 0: there was none
+	SetAt     unixms.Time // of the last Set or Appoint, plus one for each later order; 0: there was none
+	Steward   bool
+	Undoable  bool // a steward has revoked the user, and the admin has not
 
 	Keeper    Key         // zero: not known
 	ListedAt  unixms.Time // of the list of devices; 0: there is none, and Key may invite
@@ -65,7 +72,9 @@ type Invitation struct {
 	CreatedAt, Until unixms.Time
 	Uses, Used       uint16
 	Withdrawn        bool
-	CanInvite        bool // of the users that it admits
+	CanInvite        bool     // of the users that it admits
+	Steward          bool     // likewise
+	Commitment       [32]byte // as Link.Commitment; zero: it asks for no pseudonym
 }
 
 // State returns "valid", "used", "revoked" or "expired".
@@ -187,12 +196,20 @@ func (r *Roster) Encode() []byte {
 			d.append(&b, version)
 		}
 	}
+	if version >= stewardsVersion {
+		b.AddUint16(uint16(len(r.Orders)))
+		for _, o := range r.Orders {
+			o.append(&b, version)
+		}
+	}
 	return b.BytesOrPanic()
 }
 
 // version returns the lowest format that can hold r, which the most nodes can read.
 func (r *Roster) version() uint8 {
 	switch {
+	case r.Stewarded:
+		return stewardsVersion
 	case slices.ContainsFunc(r.Users, func(u User) bool { return u.CanInvite || u.SetAt != 0 }),
 		slices.ContainsFunc(r.Invitations, func(i Invitation) bool { return i.CanInvite }):
 		return invitersVersion
@@ -253,10 +270,20 @@ func DecodeRoster(p []byte) (*Roster, error) {
 		r.guests = append(r.guests, g)
 		return ok
 	}
-	ok := in.ReadUint8(&version) && version <= invitersVersion && in.ReadUint64(&r.Serial) && readTime(&in, &r.GraceUntil) &&
+	order := func() bool {
+		var o Order
+		ok := o.read(&in, version)
+		r.Orders = append(r.Orders, o)
+		return ok
+	}
+	ok := in.ReadUint8(&version) && version <= stewardsVersion && in.ReadUint64(&r.Serial) && readTime(&in, &r.GraceUntil) &&
 		each(MaxUsers, user) && each(MaxInvitations, invitation) && each(maxGuests, device)
 	if version >= devicesVersion {
 		ok = ok && r.readDevices(&in)
+	}
+	if version >= stewardsVersion {
+		r.Stewarded = true
+		ok = ok && each(maxOrders, order)
 	}
 	if !ok || !in.Empty() || version != r.version() {
 		return nil, fault.New(fault.Invalid, "decode roster", "is malformed")

@@ -12,12 +12,12 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// inviterAllowance is the number of unused invitations that a user with CanInvite may have.
+// inviterAllowance is the number of unused invitations that a steward, or a user with CanInvite, may have.
 const inviterAllowance = 100
 
 // allowance returns the number of unused invitations that a user may have.
 func (r *Roster) allowance(user Key, p directory.Params) int {
-	if at, listed := r.find(user); listed && r.Users[at].CanInvite {
+	if at, listed := r.find(user); listed && (r.Users[at].CanInvite || r.Users[at].Steward) {
 		return max(inviterAllowance, p.UserInvites())
 	}
 	return p.UserInvites()
@@ -33,22 +33,38 @@ func SetUser(u User, label string, canInvite bool, now unixms.Time) Change {
 }
 
 func (r *Roster) set(c *Change, now unixms.Time) (bool, error) {
-	at, listed := r.find(c.Subject)
-	if !listed {
-		return false, fault.New(fault.NotFound, "", "there is no user %s", c.Subject.ID())
+	u, err := r.user(c.Subject)
+	if err != nil {
+		return false, err
 	}
-	u := r.Users[at]
 	canInvite := c.Uses == 1
-	switch {
-	case c.Time == u.SetAt && c.Text == u.Label && canInvite == u.CanInvite:
+	if c.Time == u.SetAt && c.Text == u.Label && canInvite == u.CanInvite {
 		return false, nil
-	case c.Time <= u.SetAt:
-		return false, fault.New(fault.Invalid, "", "user %s has changed meanwhile: try again", u.Key.ID())
-	case c.Uses > 1 || c.Time > now.Add(slack):
-		return false, fault.New(fault.Invalid, "", "the change is malformed or from the future: "+reason.TextCheckClock)
+	}
+	if err := checkSetting(c, u, now); err != nil {
+		return false, err
 	}
 	u.Label, u.CanInvite, u.SetAt = c.Text, canInvite, c.Time
 	return r.put(u, MaxUsers)
+}
+
+func (r *Roster) user(k Key) (User, error) {
+	at, listed := r.find(k)
+	if !listed {
+		return User{}, fault.New(fault.NotFound, "", "there is no user %s", k.ID())
+	}
+	return r.Users[at], nil
+}
+
+// checkSetting returns nil if c, a Set or an Appoint, is well-formed and follows the last change of u.
+func checkSetting(c *Change, u User, now unixms.Time) error {
+	switch {
+	case c.Time <= u.SetAt:
+		return fault.New(fault.Invalid, "", "user %s has changed meanwhile: try again", u.Key.ID())
+	case c.Uses > 1 || c.Time > now.Add(slack):
+		return fault.New(fault.Invalid, "", "the change is malformed or from the future: "+reason.TextCheckClock)
+	}
+	return nil
 }
 
 // Labels returns a distinct label for each user. Users without a label, and those who share one, get digits of their
@@ -99,6 +115,9 @@ type Standing struct {
 	ID        string // as Key.ID
 	Label     string // as in Labels
 	CanInvite bool
+	Steward   bool
+	// Commitment is that of the invitation by which the user came, while its maker is a steward. Otherwise it is zero.
+	Commitment [32]byte
 }
 
 // StandingOf returns the standing of the user whom one of keys admits. Errors: those of Check.
@@ -107,7 +126,8 @@ func (r *Roster) StandingOf(p directory.Params, keys ...Key) (Standing, error) {
 	for _, k := range keys {
 		var user Key
 		if user, refusal = r.admittedAs(k); refusal == nil {
-			return Standing{ID: user.ID(), Label: r.Labels()[user], CanInvite: r.allowance(user, p) > 0}, nil
+			return Standing{ID: user.ID(), Label: r.Labels()[user], CanInvite: r.allowance(user, p) > 0,
+				Steward: r.isSteward(user), Commitment: r.commitmentFor(user)}, nil
 		}
 	}
 	return Standing{}, refusal

@@ -66,6 +66,7 @@ const (
 	NoRoomProtocol  Protocol = 7 // signers report nodes that have no room for a replica
 	ContestProtocol Protocol = 7 // further recoveries neither prevent nor displace a contest
 	EarlyProtocol   Protocol = 7 // early cells
+	StewardProtocol Protocol = 7 // stewards, their orders and their view of the cluster
 )
 
 // protocolGroup is a number that no Raft group has. A node announces its protocol as the entry of

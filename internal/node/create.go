@@ -86,7 +86,7 @@ func Create(ctx context.Context, f Founding) (*Founded, error) {
 	if err != nil {
 		return nil, err
 	}
-	invite.Verb = admission.InviteInviters
+	invite.Verb = admission.InviteSteward
 	out, err := f.found(ctx, op, c, file, admin, key, func(n *Node) error {
 		return errors.Join(claim(n), safefile.Replace(filepath.Join(n.cfg.DataDir, founderFile), invite.Sign(admin)))
 	})

@@ -54,6 +54,7 @@ func (n *Node) build(data *dataDir, end *end) (_ *parts, err error) {
 	cfg.Disk.OnWrite = p.metrics.load.observeWrite
 	p.push = p.newPushSender()
 	cfg.ProbeCalls, cfg.Notify, cfg.RelayProblems = p.probeCalls, p.notifyFunc(), p.relayProblems
+	cfg.Report = p.report
 	if p.cluster, err = cluster.New(cfg); err != nil {
 		return nil, err
 	}

@@ -35,6 +35,33 @@ func (p *parts) enforceAdmission(ctx context.Context) error {
 	return nil
 }
 
+// report returns the part of the status that stewards see. Like the metrics, it is cached, so that they cannot load the nodes.
+func (p *parts) report() admission.Report {
+	s := p.metrics.status()
+	r := admission.Report{LastBackup: unixms.Time(s.LastBackup)}
+	if !s.Ready {
+		r.Problems = append(r.Problems, admission.Problem{What: "node " + s.NameOf(s.Node) + " is not ready: " + s.NotReady,
+			Try: "swarmd status"})
+	}
+	for _, problem := range s.Problems {
+		r.Problems = append(r.Problems, admission.Problem{What: problem.What, Try: problem.Try})
+	}
+	for _, n := range s.Nodes {
+		if n.State == stateName(directory.Removed) {
+			continue
+		}
+		r.Nodes++
+		if n.Reachable || n.Slow {
+			r.NodesUp++
+		}
+		measured := n.DiskBytes > 0 // a full disk has no free bytes either
+		if measured && (r.FreeBytes == nil || n.FreeBytes < *r.FreeBytes) {
+			r.FreeBytes = &n.FreeBytes
+		}
+	}
+	return r
+}
+
 // Roster returns the cluster's users and invitations. Errors: Unavailable.
 func (a *Admin) Roster(ctx context.Context) (*admission.Roster, error) {
 	var b []byte
@@ -64,10 +91,10 @@ func (a *Admin) ChangeRoster(ctx context.Context, admin private.SigningKey, c ad
 	return a.ask(ctx, http.MethodPost, "roster", c.Sign(admin), new(struct{}))
 }
 
-// InviteUsers creates an invitation and returns its link. With canInvite, the users that it admits may invite
-// others. Errors: those of ChangeRoster.
+// InviteUsers creates an invitation and returns its link. verb is Invite, InviteInviters or InviteSteward.
+// Errors: those of ChangeRoster.
 func (a *Admin) InviteUsers(ctx context.Context, admin private.SigningKey, label string, uses uint16,
-	until time.Time, canInvite bool) (*admission.Link, error) {
+	until time.Time, verb admission.Verb) (*admission.Link, error) {
 	cluster, err := a.Link(ctx)
 	if err != nil {
 		return nil, err
@@ -79,9 +106,7 @@ func (a *Admin) InviteUsers(ctx context.Context, admin private.SigningKey, label
 	if err != nil {
 		return nil, err
 	}
-	if canInvite {
-		change.Verb = admission.InviteInviters
-	}
+	change.Verb = verb
 	return link, a.ChangeRoster(ctx, admin, change)
 }
 

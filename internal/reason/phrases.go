@@ -15,6 +15,11 @@ const (
 	TextMayNotInvite          = "only the operator of this cluster may invite"
 	TextUnusedInvitations     = "unused invitations at a time"
 	TextRecentInvitations     = "too many recent invitations"
+	TextNoSteward             = "this account is no steward of the cluster"
+	TextIsSteward             = "only the admin can change a steward"
+	TextUserChanged           = "the user's entry has changed meanwhile"
+	TextRevokedByAdmin        = "the admin has revoked the user, and only a new invitation from the admin undoes that"
+	TextTooManyOrders         = "a steward gives at most ten orders a day"
 	TextAccessRevokedFor      = "the operator has revoked your access: "
 	TextAccessRevoked         = "the operator has revoked your access"
 	TextAccessWasRevoked      = "your access was revoked"
@@ -76,6 +81,11 @@ var phrases = []struct {
 	{TextMayNotInvite, MayNotInvite},
 	{TextUnusedInvitations, TooManyInvitations},
 	{TextRecentInvitations, TooManyInvitations},
+	{TextNoSteward, NoSteward},
+	{TextIsSteward, IsSteward},
+	{TextUserChanged, UserChanged},
+	{TextRevokedByAdmin, RevokedByAdmin},
+	{TextTooManyOrders, TooManyOrders},
 	{TextAccessRevokedFor, AccessRevokedFor},
 	{TextAccessRevoked, AccessRevoked},
 	{TextAccessWasRevoked, AccessRevoked},

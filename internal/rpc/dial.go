@@ -207,6 +207,7 @@ func FetchStanding(ctx context.Context, conn grpc.ClientConnInterface, pass []by
 	const maxAnswer = 1 << 10
 	resp, err := pb.NewStandingsClient(conn).Standing(ctx, &pb.StandingRequest{Pass: pass},
 		grpc.MaxCallRecvMsgSize(maxAnswer))
-	return admission.Standing{ID: resp.GetId(), Label: resp.GetLabel(), CanInvite: resp.GetCanInvite()},
-		FromStatus("", err)
+	s := admission.Standing{ID: resp.GetId(), Label: resp.GetLabel(), CanInvite: resp.GetCanInvite(), Steward: resp.GetSteward()}
+	copy(s.Commitment[:], resp.GetCommitment())
+	return s, FromStatus("", err)
 }

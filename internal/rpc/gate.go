@@ -47,6 +47,8 @@ var clientMethods = map[string]bool{
 	pb.Clients_ClusterFile_FullMethodName:      true,
 	pb.Enrollments_Enroll_FullMethodName:       true,
 	pb.Standings_Standing_FullMethodName:       true,
+	pb.Stewards_Report_FullMethodName:          true,
+	pb.Stewards_Users_FullMethodName:           true,
 	pb.Clients_Join_FullMethodName:             true,
 	methodCircuit:                              true,
 	grpc_health_v1.Health_Check_FullMethodName: true,

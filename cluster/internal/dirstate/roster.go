@@ -41,7 +41,7 @@ func (s *State) RosterAfter(c *Enroll) (*admission.Roster, error) {
 	}
 	protocol := directory.RosterProtocol
 	for _, later := range []directory.Protocol{directory.DevicesProtocol, directory.InvitersProtocol,
-		directory.OwnInvitationsProtocol} {
+		directory.OwnInvitationsProtocol, directory.StewardProtocol} {
 		if s.require("", later) == nil {
 			protocol = later
 		}

@@ -69,9 +69,12 @@ func (x *StandingRequest) GetPass() []byte {
 type StandingResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The ID and the label by which the operator lists the user.
-	Id            string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Label         string `protobuf:"bytes,2,opt,name=label,proto3" json:"label,omitempty"`
-	CanInvite     bool   `protobuf:"varint,3,opt,name=can_invite,json=canInvite,proto3" json:"can_invite,omitempty"`
+	Id        string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Label     string `protobuf:"bytes,2,opt,name=label,proto3" json:"label,omitempty"`
+	CanInvite bool   `protobuf:"varint,3,opt,name=can_invite,json=canInvite,proto3" json:"can_invite,omitempty"`
+	Steward   bool   `protobuf:"varint,4,opt,name=steward,proto3" json:"steward,omitempty"`
+	// The commitment in the invitation by which the user came, while its maker is a steward; 32 bytes, or empty.
+	Commitment    []byte `protobuf:"bytes,5,opt,name=commitment,proto3" json:"commitment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -127,6 +130,315 @@ func (x *StandingResponse) GetCanInvite() bool {
 	return false
 }
 
+func (x *StandingResponse) GetSteward() bool {
+	if x != nil {
+		return x.Steward
+	}
+	return false
+}
+
+func (x *StandingResponse) GetCommitment() []byte {
+	if x != nil {
+		return x.Commitment
+	}
+	return nil
+}
+
+// StewardPass proves that the caller acts for a steward.
+type StewardPass struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The steward's admission key, 32 bytes.
+	User []byte `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	// A pass for this node, by that key or by one of its listed devices.
+	Pass          []byte `protobuf:"bytes,2,opt,name=pass,proto3" json:"pass,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StewardPass) Reset() {
+	*x = StewardPass{}
+	mi := &file_starling_v1_clients_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StewardPass) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StewardPass) ProtoMessage() {}
+
+func (x *StewardPass) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_clients_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StewardPass.ProtoReflect.Descriptor instead.
+func (*StewardPass) Descriptor() ([]byte, []int) {
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *StewardPass) GetUser() []byte {
+	if x != nil {
+		return x.User
+	}
+	return nil
+}
+
+func (x *StewardPass) GetPass() []byte {
+	if x != nil {
+		return x.Pass
+	}
+	return nil
+}
+
+type ReportRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Steward       *StewardPass           `protobuf:"bytes,1,opt,name=steward,proto3" json:"steward,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportRequest) Reset() {
+	*x = ReportRequest{}
+	mi := &file_starling_v1_clients_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportRequest) ProtoMessage() {}
+
+func (x *ReportRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_clients_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
+func (*ReportRequest) Descriptor() ([]byte, []int) {
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ReportRequest) GetSteward() *StewardPass {
+	if x != nil {
+		return x.Steward
+	}
+	return nil
+}
+
+type ReportResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 32.
+	Problems []*ReportResponse_Problem `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
+	// The nodes that are not removed, and those of them that answer.
+	Nodes   uint32 `protobuf:"varint,2,opt,name=nodes,proto3" json:"nodes,omitempty"`
+	NodesUp uint32 `protobuf:"varint,3,opt,name=nodes_up,json=nodesUp,proto3" json:"nodes_up,omitempty"`
+	// The users who are not revoked.
+	Users uint32 `protobuf:"varint,4,opt,name=users,proto3" json:"users,omitempty"`
+	// The free space of the disk that has the least; absent if no node reports any.
+	FreeBytes *uint64 `protobuf:"varint,5,opt,name=free_bytes,json=freeBytes,proto3,oneof" json:"free_bytes,omitempty"`
+	// When the newest backup was saved, Unix milliseconds; 0: no node that answers knows of one.
+	LastBackupMs int64 `protobuf:"varint,6,opt,name=last_backup_ms,json=lastBackupMs,proto3" json:"last_backup_ms,omitempty"`
+	// The orders that this steward may give now.
+	OrdersLeft    uint32 `protobuf:"varint,7,opt,name=orders_left,json=ordersLeft,proto3" json:"orders_left,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportResponse) Reset() {
+	*x = ReportResponse{}
+	mi := &file_starling_v1_clients_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportResponse) ProtoMessage() {}
+
+func (x *ReportResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_clients_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportResponse.ProtoReflect.Descriptor instead.
+func (*ReportResponse) Descriptor() ([]byte, []int) {
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ReportResponse) GetProblems() []*ReportResponse_Problem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+func (x *ReportResponse) GetNodes() uint32 {
+	if x != nil {
+		return x.Nodes
+	}
+	return 0
+}
+
+func (x *ReportResponse) GetNodesUp() uint32 {
+	if x != nil {
+		return x.NodesUp
+	}
+	return 0
+}
+
+func (x *ReportResponse) GetUsers() uint32 {
+	if x != nil {
+		return x.Users
+	}
+	return 0
+}
+
+func (x *ReportResponse) GetFreeBytes() uint64 {
+	if x != nil && x.FreeBytes != nil {
+		return *x.FreeBytes
+	}
+	return 0
+}
+
+func (x *ReportResponse) GetLastBackupMs() int64 {
+	if x != nil {
+		return x.LastBackupMs
+	}
+	return 0
+}
+
+func (x *ReportResponse) GetOrdersLeft() uint32 {
+	if x != nil {
+		return x.OrdersLeft
+	}
+	return 0
+}
+
+type UsersRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Steward *StewardPass           `protobuf:"bytes,1,opt,name=steward,proto3" json:"steward,omitempty"`
+	// The last key of the previous page, 32 bytes; zeros for the first.
+	After         []byte `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UsersRequest) Reset() {
+	*x = UsersRequest{}
+	mi := &file_starling_v1_clients_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UsersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UsersRequest) ProtoMessage() {}
+
+func (x *UsersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_clients_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UsersRequest.ProtoReflect.Descriptor instead.
+func (*UsersRequest) Descriptor() ([]byte, []int) {
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *UsersRequest) GetSteward() *StewardPass {
+	if x != nil {
+		return x.Steward
+	}
+	return nil
+}
+
+func (x *UsersRequest) GetAfter() []byte {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+type UsersResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Up to 256 entries (docs/internals/formats/directory.md, "Stewards"). A shorter page is the last.
+	Page          []byte `protobuf:"bytes,1,opt,name=page,proto3" json:"page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UsersResponse) Reset() {
+	*x = UsersResponse{}
+	mi := &file_starling_v1_clients_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UsersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UsersResponse) ProtoMessage() {}
+
+func (x *UsersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_clients_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UsersResponse.ProtoReflect.Descriptor instead.
+func (*UsersResponse) Descriptor() ([]byte, []int) {
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *UsersResponse) GetPage() []byte {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
 type DirectoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Version that the caller has; 0: none.
@@ -137,7 +449,7 @@ type DirectoryRequest struct {
 
 func (x *DirectoryRequest) Reset() {
 	*x = DirectoryRequest{}
-	mi := &file_starling_v1_clients_proto_msgTypes[2]
+	mi := &file_starling_v1_clients_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -149,7 +461,7 @@ func (x *DirectoryRequest) String() string {
 func (*DirectoryRequest) ProtoMessage() {}
 
 func (x *DirectoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[2]
+	mi := &file_starling_v1_clients_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -162,7 +474,7 @@ func (x *DirectoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryRequest.ProtoReflect.Descriptor instead.
 func (*DirectoryRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{2}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DirectoryRequest) GetNewerThan() uint64 {
@@ -189,7 +501,7 @@ type DirectoryResponse struct {
 
 func (x *DirectoryResponse) Reset() {
 	*x = DirectoryResponse{}
-	mi := &file_starling_v1_clients_proto_msgTypes[3]
+	mi := &file_starling_v1_clients_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -201,7 +513,7 @@ func (x *DirectoryResponse) String() string {
 func (*DirectoryResponse) ProtoMessage() {}
 
 func (x *DirectoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[3]
+	mi := &file_starling_v1_clients_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -214,7 +526,7 @@ func (x *DirectoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryResponse.ProtoReflect.Descriptor instead.
 func (*DirectoryResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{3}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DirectoryResponse) GetNodeTimeMs() int64 {
@@ -256,7 +568,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_starling_v1_clients_proto_msgTypes[4]
+	mi := &file_starling_v1_clients_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -268,7 +580,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[4]
+	mi := &file_starling_v1_clients_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -281,7 +593,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{4}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *JoinRequest) GetRegister() []byte {
@@ -301,7 +613,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_starling_v1_clients_proto_msgTypes[5]
+	mi := &file_starling_v1_clients_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -313,7 +625,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[5]
+	mi := &file_starling_v1_clients_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -326,7 +638,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{5}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *JoinResponse) GetSecret() []byte {
@@ -344,7 +656,7 @@ type ClusterFileRequest struct {
 
 func (x *ClusterFileRequest) Reset() {
 	*x = ClusterFileRequest{}
-	mi := &file_starling_v1_clients_proto_msgTypes[6]
+	mi := &file_starling_v1_clients_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -356,7 +668,7 @@ func (x *ClusterFileRequest) String() string {
 func (*ClusterFileRequest) ProtoMessage() {}
 
 func (x *ClusterFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[6]
+	mi := &file_starling_v1_clients_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -369,7 +681,7 @@ func (x *ClusterFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterFileRequest.ProtoReflect.Descriptor instead.
 func (*ClusterFileRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{6}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{11}
 }
 
 type ClusterFileResponse struct {
@@ -382,7 +694,7 @@ type ClusterFileResponse struct {
 
 func (x *ClusterFileResponse) Reset() {
 	*x = ClusterFileResponse{}
-	mi := &file_starling_v1_clients_proto_msgTypes[7]
+	mi := &file_starling_v1_clients_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -394,7 +706,7 @@ func (x *ClusterFileResponse) String() string {
 func (*ClusterFileResponse) ProtoMessage() {}
 
 func (x *ClusterFileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[7]
+	mi := &file_starling_v1_clients_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -407,7 +719,7 @@ func (x *ClusterFileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterFileResponse.ProtoReflect.Descriptor instead.
 func (*ClusterFileResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{7}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ClusterFileResponse) GetClusterFile() []byte {
@@ -427,7 +739,7 @@ type EnrollRequest struct {
 
 func (x *EnrollRequest) Reset() {
 	*x = EnrollRequest{}
-	mi := &file_starling_v1_clients_proto_msgTypes[8]
+	mi := &file_starling_v1_clients_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -439,7 +751,7 @@ func (x *EnrollRequest) String() string {
 func (*EnrollRequest) ProtoMessage() {}
 
 func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[8]
+	mi := &file_starling_v1_clients_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -452,7 +764,7 @@ func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollRequest.ProtoReflect.Descriptor instead.
 func (*EnrollRequest) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{8}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *EnrollRequest) GetChange() []byte {
@@ -470,7 +782,7 @@ type EnrollResponse struct {
 
 func (x *EnrollResponse) Reset() {
 	*x = EnrollResponse{}
-	mi := &file_starling_v1_clients_proto_msgTypes[9]
+	mi := &file_starling_v1_clients_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -482,7 +794,7 @@ func (x *EnrollResponse) String() string {
 func (*EnrollResponse) ProtoMessage() {}
 
 func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_v1_clients_proto_msgTypes[9]
+	mi := &file_starling_v1_clients_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -495,7 +807,61 @@ func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollResponse.ProtoReflect.Descriptor instead.
 func (*EnrollResponse) Descriptor() ([]byte, []int) {
-	return file_starling_v1_clients_proto_rawDescGZIP(), []int{9}
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{14}
+}
+
+// A problem, as swarmd status lists it.
+type ReportResponse_Problem struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	What  string                 `protobuf:"bytes,1,opt,name=what,proto3" json:"what,omitempty"`
+	// The command that leads to its remedy.
+	Try           string `protobuf:"bytes,2,opt,name=try,proto3" json:"try,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportResponse_Problem) Reset() {
+	*x = ReportResponse_Problem{}
+	mi := &file_starling_v1_clients_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportResponse_Problem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportResponse_Problem) ProtoMessage() {}
+
+func (x *ReportResponse_Problem) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_v1_clients_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportResponse_Problem.ProtoReflect.Descriptor instead.
+func (*ReportResponse_Problem) Descriptor() ([]byte, []int) {
+	return file_starling_v1_clients_proto_rawDescGZIP(), []int{4, 0}
+}
+
+func (x *ReportResponse_Problem) GetWhat() string {
+	if x != nil {
+		return x.What
+	}
+	return ""
+}
+
+func (x *ReportResponse_Problem) GetTry() string {
+	if x != nil {
+		return x.Try
+	}
+	return ""
 }
 
 var File_starling_v1_clients_proto protoreflect.FileDescriptor
@@ -504,12 +870,40 @@ const file_starling_v1_clients_proto_rawDesc = "" +
 	"\n" +
 	"\x19starling/v1/clients.proto\x12\vstarling.v1\"%\n" +
 	"\x0fStandingRequest\x12\x12\n" +
-	"\x04pass\x18\x01 \x01(\fR\x04pass\"W\n" +
+	"\x04pass\x18\x01 \x01(\fR\x04pass\"\x91\x01\n" +
 	"\x10StandingResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x1d\n" +
 	"\n" +
-	"can_invite\x18\x03 \x01(\bR\tcanInvite\"1\n" +
+	"can_invite\x18\x03 \x01(\bR\tcanInvite\x12\x18\n" +
+	"\asteward\x18\x04 \x01(\bR\asteward\x12\x1e\n" +
+	"\n" +
+	"commitment\x18\x05 \x01(\fR\n" +
+	"commitment\"5\n" +
+	"\vStewardPass\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\fR\x04user\x12\x12\n" +
+	"\x04pass\x18\x02 \x01(\fR\x04pass\"C\n" +
+	"\rReportRequest\x122\n" +
+	"\asteward\x18\x01 \x01(\v2\x18.starling.v1.StewardPassR\asteward\"\xc3\x02\n" +
+	"\x0eReportResponse\x12?\n" +
+	"\bproblems\x18\x01 \x03(\v2#.starling.v1.ReportResponse.ProblemR\bproblems\x12\x14\n" +
+	"\x05nodes\x18\x02 \x01(\rR\x05nodes\x12\x19\n" +
+	"\bnodes_up\x18\x03 \x01(\rR\anodesUp\x12\x14\n" +
+	"\x05users\x18\x04 \x01(\rR\x05users\x12\"\n" +
+	"\n" +
+	"free_bytes\x18\x05 \x01(\x04H\x00R\tfreeBytes\x88\x01\x01\x12$\n" +
+	"\x0elast_backup_ms\x18\x06 \x01(\x03R\flastBackupMs\x12\x1f\n" +
+	"\vorders_left\x18\a \x01(\rR\n" +
+	"ordersLeft\x1a/\n" +
+	"\aProblem\x12\x12\n" +
+	"\x04what\x18\x01 \x01(\tR\x04what\x12\x10\n" +
+	"\x03try\x18\x02 \x01(\tR\x03tryB\r\n" +
+	"\v_free_bytes\"X\n" +
+	"\fUsersRequest\x122\n" +
+	"\asteward\x18\x01 \x01(\v2\x18.starling.v1.StewardPassR\asteward\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\fR\x05after\"#\n" +
+	"\rUsersResponse\x12\x12\n" +
+	"\x04page\x18\x01 \x01(\fR\x04page\"1\n" +
 	"\x10DirectoryRequest\x12\x1d\n" +
 	"\n" +
 	"newer_than\x18\x01 \x01(\x04R\tnewerThan\"\x96\x01\n" +
@@ -536,7 +930,10 @@ const file_starling_v1_clients_proto_rawDesc = "" +
 	"\vEnrollments\x12A\n" +
 	"\x06Enroll\x12\x1a.starling.v1.EnrollRequest\x1a\x1b.starling.v1.EnrollResponse2T\n" +
 	"\tStandings\x12G\n" +
-	"\bStanding\x12\x1c.starling.v1.StandingRequest\x1a\x1d.starling.v1.StandingResponseBAZ?github.com/starling-swarm/starling/proto/starling/v1;starlingv1b\x06proto3"
+	"\bStanding\x12\x1c.starling.v1.StandingRequest\x1a\x1d.starling.v1.StandingResponse2\x8d\x01\n" +
+	"\bStewards\x12A\n" +
+	"\x06Report\x12\x1a.starling.v1.ReportRequest\x1a\x1b.starling.v1.ReportResponse\x12>\n" +
+	"\x05Users\x12\x19.starling.v1.UsersRequest\x1a\x1a.starling.v1.UsersResponseBAZ?github.com/starling-swarm/starling/proto/starling/v1;starlingv1b\x06proto3"
 
 var (
 	file_starling_v1_clients_proto_rawDescOnce sync.Once
@@ -550,35 +947,48 @@ func file_starling_v1_clients_proto_rawDescGZIP() []byte {
 	return file_starling_v1_clients_proto_rawDescData
 }
 
-var file_starling_v1_clients_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_starling_v1_clients_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_starling_v1_clients_proto_goTypes = []any{
-	(*StandingRequest)(nil),     // 0: starling.v1.StandingRequest
-	(*StandingResponse)(nil),    // 1: starling.v1.StandingResponse
-	(*DirectoryRequest)(nil),    // 2: starling.v1.DirectoryRequest
-	(*DirectoryResponse)(nil),   // 3: starling.v1.DirectoryResponse
-	(*JoinRequest)(nil),         // 4: starling.v1.JoinRequest
-	(*JoinResponse)(nil),        // 5: starling.v1.JoinResponse
-	(*ClusterFileRequest)(nil),  // 6: starling.v1.ClusterFileRequest
-	(*ClusterFileResponse)(nil), // 7: starling.v1.ClusterFileResponse
-	(*EnrollRequest)(nil),       // 8: starling.v1.EnrollRequest
-	(*EnrollResponse)(nil),      // 9: starling.v1.EnrollResponse
+	(*StandingRequest)(nil),        // 0: starling.v1.StandingRequest
+	(*StandingResponse)(nil),       // 1: starling.v1.StandingResponse
+	(*StewardPass)(nil),            // 2: starling.v1.StewardPass
+	(*ReportRequest)(nil),          // 3: starling.v1.ReportRequest
+	(*ReportResponse)(nil),         // 4: starling.v1.ReportResponse
+	(*UsersRequest)(nil),           // 5: starling.v1.UsersRequest
+	(*UsersResponse)(nil),          // 6: starling.v1.UsersResponse
+	(*DirectoryRequest)(nil),       // 7: starling.v1.DirectoryRequest
+	(*DirectoryResponse)(nil),      // 8: starling.v1.DirectoryResponse
+	(*JoinRequest)(nil),            // 9: starling.v1.JoinRequest
+	(*JoinResponse)(nil),           // 10: starling.v1.JoinResponse
+	(*ClusterFileRequest)(nil),     // 11: starling.v1.ClusterFileRequest
+	(*ClusterFileResponse)(nil),    // 12: starling.v1.ClusterFileResponse
+	(*EnrollRequest)(nil),          // 13: starling.v1.EnrollRequest
+	(*EnrollResponse)(nil),         // 14: starling.v1.EnrollResponse
+	(*ReportResponse_Problem)(nil), // 15: starling.v1.ReportResponse.Problem
 }
 var file_starling_v1_clients_proto_depIdxs = []int32{
-	2, // 0: starling.v1.Clients.Directory:input_type -> starling.v1.DirectoryRequest
-	6, // 1: starling.v1.Clients.ClusterFile:input_type -> starling.v1.ClusterFileRequest
-	4, // 2: starling.v1.Clients.Join:input_type -> starling.v1.JoinRequest
-	8, // 3: starling.v1.Enrollments.Enroll:input_type -> starling.v1.EnrollRequest
-	0, // 4: starling.v1.Standings.Standing:input_type -> starling.v1.StandingRequest
-	3, // 5: starling.v1.Clients.Directory:output_type -> starling.v1.DirectoryResponse
-	7, // 6: starling.v1.Clients.ClusterFile:output_type -> starling.v1.ClusterFileResponse
-	5, // 7: starling.v1.Clients.Join:output_type -> starling.v1.JoinResponse
-	9, // 8: starling.v1.Enrollments.Enroll:output_type -> starling.v1.EnrollResponse
-	1, // 9: starling.v1.Standings.Standing:output_type -> starling.v1.StandingResponse
-	5, // [5:10] is the sub-list for method output_type
-	0, // [0:5] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	2,  // 0: starling.v1.ReportRequest.steward:type_name -> starling.v1.StewardPass
+	15, // 1: starling.v1.ReportResponse.problems:type_name -> starling.v1.ReportResponse.Problem
+	2,  // 2: starling.v1.UsersRequest.steward:type_name -> starling.v1.StewardPass
+	7,  // 3: starling.v1.Clients.Directory:input_type -> starling.v1.DirectoryRequest
+	11, // 4: starling.v1.Clients.ClusterFile:input_type -> starling.v1.ClusterFileRequest
+	9,  // 5: starling.v1.Clients.Join:input_type -> starling.v1.JoinRequest
+	13, // 6: starling.v1.Enrollments.Enroll:input_type -> starling.v1.EnrollRequest
+	0,  // 7: starling.v1.Standings.Standing:input_type -> starling.v1.StandingRequest
+	3,  // 8: starling.v1.Stewards.Report:input_type -> starling.v1.ReportRequest
+	5,  // 9: starling.v1.Stewards.Users:input_type -> starling.v1.UsersRequest
+	8,  // 10: starling.v1.Clients.Directory:output_type -> starling.v1.DirectoryResponse
+	12, // 11: starling.v1.Clients.ClusterFile:output_type -> starling.v1.ClusterFileResponse
+	10, // 12: starling.v1.Clients.Join:output_type -> starling.v1.JoinResponse
+	14, // 13: starling.v1.Enrollments.Enroll:output_type -> starling.v1.EnrollResponse
+	1,  // 14: starling.v1.Standings.Standing:output_type -> starling.v1.StandingResponse
+	4,  // 15: starling.v1.Stewards.Report:output_type -> starling.v1.ReportResponse
+	6,  // 16: starling.v1.Stewards.Users:output_type -> starling.v1.UsersResponse
+	10, // [10:17] is the sub-list for method output_type
+	3,  // [3:10] is the sub-list for method input_type
+	3,  // [3:3] is the sub-list for extension type_name
+	3,  // [3:3] is the sub-list for extension extendee
+	0,  // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_starling_v1_clients_proto_init() }
@@ -586,15 +996,16 @@ func file_starling_v1_clients_proto_init() {
 	if File_starling_v1_clients_proto != nil {
 		return
 	}
+	file_starling_v1_clients_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_starling_v1_clients_proto_rawDesc), len(file_starling_v1_clients_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   16,
 			NumExtensions: 0,
-			NumServices:   3,
+			NumServices:   4,
 		},
 		GoTypes:           file_starling_v1_clients_proto_goTypes,
 		DependencyIndexes: file_starling_v1_clients_proto_depIdxs,

@@ -427,3 +427,151 @@ var Standings_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "starling/v1/clients.proto",
 }
+
+const (
+	Stewards_Report_FullMethodName = "/starling.v1.Stewards/Report"
+	Stewards_Users_FullMethodName  = "/starling.v1.Stewards/Users"
+)
+
+// StewardsClient is the client API for Stewards service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Stewards is the service of the client listener that shows the cluster to its stewards. Needs protocol 7.
+type StewardsClient interface {
+	// Report returns the state of the cluster, as this node sees it.
+	Report(ctx context.Context, in *ReportRequest, opts ...grpc.CallOption) (*ReportResponse, error)
+	// Users returns a page of the roster's users.
+	Users(ctx context.Context, in *UsersRequest, opts ...grpc.CallOption) (*UsersResponse, error)
+}
+
+type stewardsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewStewardsClient(cc grpc.ClientConnInterface) StewardsClient {
+	return &stewardsClient{cc}
+}
+
+func (c *stewardsClient) Report(ctx context.Context, in *ReportRequest, opts ...grpc.CallOption) (*ReportResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportResponse)
+	err := c.cc.Invoke(ctx, Stewards_Report_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *stewardsClient) Users(ctx context.Context, in *UsersRequest, opts ...grpc.CallOption) (*UsersResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UsersResponse)
+	err := c.cc.Invoke(ctx, Stewards_Users_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// StewardsServer is the server API for Stewards service.
+// All implementations must embed UnimplementedStewardsServer
+// for forward compatibility.
+//
+// Stewards is the service of the client listener that shows the cluster to its stewards. Needs protocol 7.
+type StewardsServer interface {
+	// Report returns the state of the cluster, as this node sees it.
+	Report(context.Context, *ReportRequest) (*ReportResponse, error)
+	// Users returns a page of the roster's users.
+	Users(context.Context, *UsersRequest) (*UsersResponse, error)
+	mustEmbedUnimplementedStewardsServer()
+}
+
+// UnimplementedStewardsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedStewardsServer struct{}
+
+func (UnimplementedStewardsServer) Report(context.Context, *ReportRequest) (*ReportResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Report not implemented")
+}
+func (UnimplementedStewardsServer) Users(context.Context, *UsersRequest) (*UsersResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Users not implemented")
+}
+func (UnimplementedStewardsServer) mustEmbedUnimplementedStewardsServer() {}
+func (UnimplementedStewardsServer) testEmbeddedByValue()                  {}
+
+// UnsafeStewardsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to StewardsServer will
+// result in compilation errors.
+type UnsafeStewardsServer interface {
+	mustEmbedUnimplementedStewardsServer()
+}
+
+func RegisterStewardsServer(s grpc.ServiceRegistrar, srv StewardsServer) {
+	// If the following call panics, it indicates UnimplementedStewardsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Stewards_ServiceDesc, srv)
+}
+
+func _Stewards_Report_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StewardsServer).Report(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Stewards_Report_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StewardsServer).Report(ctx, req.(*ReportRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Stewards_Users_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UsersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StewardsServer).Users(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Stewards_Users_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StewardsServer).Users(ctx, req.(*UsersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Stewards_ServiceDesc is the grpc.ServiceDesc for Stewards service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Stewards_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "starling.v1.Stewards",
+	HandlerType: (*StewardsServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Report",
+			Handler:    _Stewards_Report_Handler,
+		},
+		{
+			MethodName: "Users",
+			Handler:    _Stewards_Users_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "starling/v1/clients.proto",
+}

@@ -927,7 +927,9 @@ func (x *Access) GetSince() int64 {
 type Invited struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The token in the invitation's link (docs/internals/formats/directory.md, "Users and invitations").
-	Token         []byte `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	Token []byte `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	// The proof of the sender's pseudonym, if the invitation is a steward's that asks for it (the same page, "Stewards").
+	Pseudonym     []byte `protobuf:"bytes,2,opt,name=pseudonym,proto3" json:"pseudonym,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -965,6 +967,13 @@ func (*Invited) Descriptor() ([]byte, []int) {
 func (x *Invited) GetToken() []byte {
 	if x != nil {
 		return x.Token
+	}
+	return nil
+}
+
+func (x *Invited) GetPseudonym() []byte {
+	if x != nil {
+		return x.Pseudonym
 	}
 	return nil
 }
@@ -3176,9 +3185,10 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\x04kind\"2\n" +
 	"\x06Access\x12\x12\n" +
 	"\x04seed\x18\x01 \x01(\fR\x04seed\x12\x14\n" +
-	"\x05since\x18\x02 \x01(\x03R\x05since\"\x1f\n" +
+	"\x05since\x18\x02 \x01(\x03R\x05since\"=\n" +
 	"\aInvited\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\fR\x05token\"\xb1\x02\n" +
+	"\x05token\x18\x01 \x01(\fR\x05token\x12\x1c\n" +
+	"\tpseudonym\x18\x02 \x01(\fR\tpseudonym\"\xb1\x02\n" +
 	"\x04Text\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12-\n" +
 	"\x05quote\x18\x02 \x01(\v2\x17.starling.body.v1.QuoteR\x05quote\x12>\n" +
