@@ -31,6 +31,9 @@ type CreateOptions struct {
 	Name        string
 	KeepPhrase  bool              // as by [Client.KeepPhrase]
 	Preferences map[string]string // as by [Client.SetPreference]
+	// TellPseudonym answers an invitation that [AsksPseudonym], if nodes confirm that it is a steward's. The steward then knows
+	// which of the cluster's users the account is, and with a node's help its IP address. Tell the user that first.
+	TellPseudonym bool
 }
 
 // CreateWith is like [Create], with options.
@@ -121,6 +124,11 @@ func (a *creation) complete(ctx context.Context) error {
 	}
 	if a.invitation == nil {
 		return nil
+	}
+	if a.options.TellPseudonym && a.invitation.AsksPseudonym() && a.client.hasInviter(a.invitation) {
+		if err := a.client.oweDisclosure(a.invitation); err != nil {
+			return err
+		}
 	}
 	return a.client.greetInviter(a.invitation)
 }

@@ -56,6 +56,9 @@ type InviteOptions struct {
 	History int
 	// NoAdmission makes a link that does not admit to the cluster, and so needs no permission from the operator.
 	NoAdmission bool
+	// AskPseudonym asks new users which of the cluster's users they are, so that [StewardHandle.Users] has their accounts.
+	// Only a steward may set it. It has no effect with NoAdmission.
+	AskPseudonym bool
 }
 
 // ClusterInvitation is an invitation to the cluster.
@@ -66,8 +69,9 @@ type ClusterInvitation struct {
 	Until time.Time
 	// NamedLink is Link with the account's name, for the reader's first screen. Without groups, it needs release 0.6, and
 	// equals Link until the nodes have that release. With groups, both have all names.
-	NamedLink string
-	Admits    bool // it also works for people without an account
+	NamedLink     string
+	Admits        bool // it also works for people without an account
+	AsksPseudonym bool
 }
 
 func (c *Client) invitationOf(l *admission.Link) ClusterInvitation {
@@ -77,7 +81,7 @@ func (c *Client) invitationOf(l *admission.Link) ClusterInvitation {
 		compatible.InviterName = ""
 	}
 	i := ClusterInvitation{ID: l.Key().ID(), Link: compatible.Text(), NamedLink: l.Text(), Uses: int(uses),
-		Until: until.Time(), Admits: l.Admits() || !c.core.InviteOnly()}
+		Until: until.Time(), Admits: l.Admits() || !c.core.InviteOnly(), AsksPseudonym: l.AsksPseudonym()}
 	if !c.nodesHave(directory.OwnInvitationsProtocol) { // they serve the web app
 		i.NamedLink = i.Link
 	}
@@ -116,6 +120,12 @@ func (c *Client) InviteToGroups(ctx context.Context, o InviteOptions, groups ...
 	if err != nil {
 		return ClusterInvitation{}, err
 	}
+	link.Inviter = c.core.Me
+	if o.AskPseudonym {
+		change.Verb = admission.InviteAsking
+		change.Steward = c.Steward().key()
+		change.Digest = link.Commitment()
+	}
 	if o.NoAdmission {
 		change.Subject = link.NoAdmission()
 	} else if err := c.core.EnrollAsDevice(ctx, op, change); err != nil {
@@ -124,8 +134,11 @@ func (c *Client) InviteToGroups(ctx context.Context, o InviteOptions, groups ...
 			return ClusterInvitation{}, stillAdmitted(op, err)
 		}
 		change.Subject = link.NoAdmission() // an open cluster admits everybody anyway
+	} else if o.AskPseudonym {
+		change.Subject = link.Asking()
 	}
-	link.Inviter, link.InviterName, link.Token = c.core.Me, c.Account().Name, admission.Token(c.tokenKey(), change)
+	link.InviterName = c.Account().Name
+	link.Token = admission.Token(c.tokenKey(), change)
 	record := invitationRecord{Label: o.Label, History: o.History, parsed: link}
 	// These come last, so that a refused invitation leaves no group link open.
 	err = c.addGroupLinks(ctx, &record, groups)

@@ -62,6 +62,9 @@ type greeting struct {
 // handleInvited approves a sender who presents the token of this account's invitation. Another admin may have revoked its group
 // links while this device was off. If prepareGreetings could not rule that out, settleGreetings decides.
 func (c *Client) handleInvited(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
+	if m.Body.GetInvited().GetPseudonym() != nil {
+		return c.notePseudonym(tx, fx, m) // it follows the greeting
+	}
 	g := greeting{m.Body.GetInvited().GetToken(), m.Envelope.StoredAt}
 	if m.From.Approved || !c.honorsToken(tx, g.Token, g.StoredAt) {
 		return tx.Err()
@@ -82,7 +85,7 @@ func (c *Client) handleInvited(tx *store.Tx, fx *core.Effects, m *inbox.Mail) er
 func (c *Client) prepareGreetings(ctx context.Context, mail []*inbox.Claim) {
 	newest := map[string]unixms.Time{}
 	for _, m := range mail {
-		if token := string(m.Body.GetInvited().GetToken()); token != "" {
+		if token := string(m.Body.GetInvited().GetToken()); token != "" && m.Body.GetInvited().GetPseudonym() == nil {
 			newest[token] = max(newest[token], m.StoredAt)
 		}
 	}

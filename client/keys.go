@@ -14,6 +14,8 @@ const (
 	metaInvited = store.Prefix[store.NumberKey]("invited_")
 	// metaGreeting holds the token with which each account has accepted an invitation to groups, until it is judged.
 	metaGreeting = store.Prefix[store.JSONKey[greeting]]("greeting/")
+	// metaDisclosure holds the answer to a steward's invitation until nodes have confirmed that it is one.
+	metaDisclosure = store.JSONKey[disclosure]("disclosure")
 	// metaGroupLink marks each group link of an accepted invitation that is not used yet.
 	metaGroupLink = store.Prefix[store.BytesKey]("invited_to_")
 )

@@ -27,6 +27,9 @@ func (c *Client) Idle(ctx context.Context) error {
 	if err := c.joinInvitedGroups(ctx); err != nil {
 		return err
 	}
+	if err := c.tellSteward(ctx); err != nil {
+		c.core.Log.Debug("steward not told the pseudonym", "error", err) // the upkeep tries again
+	}
 	retries := time.NewTicker(idleRetry)
 	defer retries.Stop()
 	for {

@@ -13,6 +13,7 @@ type Standing struct {
 	ID        string // by which the operator names the user; nodes cannot link it to the account
 	Label     string
 	CanInvite bool // the operator allows [Client.Invite]
+	Steward   bool // the operator allows [Client.Steward]
 }
 
 // Standing asks the cluster how its operator lists this account. It needs Run. Errors: NotFound (the cluster is open
@@ -25,5 +26,5 @@ func (c *Client) Standing(ctx context.Context) (Standing, error) {
 	if _, err := hex.DecodeString(s.ID); err != nil { // people paste it into a command
 		return Standing{}, fault.New(fault.Invalid, "ask for the user's label", "the node's answer is malformed")
 	}
-	return Standing{ID: s.ID, Label: plain.Line(s.Label), CanInvite: s.CanInvite}, nil
+	return Standing{ID: s.ID, Label: plain.Line(s.Label), CanInvite: s.CanInvite, Steward: s.Steward}, nil
 }

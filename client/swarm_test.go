@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -89,6 +91,11 @@ func (s *swarm) Elsewhere(ident.MailboxID, ...ident.NodeID) {}
 func (s *swarm) Probe(context.Context) error { return nil }
 
 func (s *swarm) Enroll(context.Context, []byte) error { return errors.ErrUnsupported }
+
+// AskGuard fails: there are no guards.
+func (s *swarm) AskGuard(context.Context, func(context.Context, ident.NodeID, grpc.ClientConnInterface) error, ...ident.NodeID) error {
+	return errors.ErrUnsupported
+}
 
 func (s *swarm) Standing(context.Context) (admission.Standing, error) {
 	return admission.Standing{}, errors.ErrUnsupported

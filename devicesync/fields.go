@@ -21,7 +21,7 @@ const (
 	Histories     Doc = 9 // subject: device ID, 16 bytes
 
 	Deletions   Doc = 10 // subject: any; the value names the message
-	Invitations Doc = 11 // subject: the token of an invitation that the account has made, 32 bytes
+	Invitations Doc = 11 // subject: the token of an invitation that the account has made, 32 bytes, or an account ID
 )
 
 // Shape determines how two values of a field merge.
@@ -125,6 +125,7 @@ var (
 	InvitationMade      = Field{Invitations, 1, Latest} // its link, label and groups, encoded by package client
 	InvitationWithdrawn = Field{Invitations, 2, Latest} // Unix milliseconds
 	InvitationClosed    = Field{Invitations, 3, Latest} // neither the roster nor a group accepts it any more
+	InviteePseudonym    = Field{Invitations, 4, Latest} // of an account: the admission key that it has proven
 
 	SettingReceipts = Field{Settings, 1, Latest}
 	SettingTyping   = Field{Settings, 2, Latest}

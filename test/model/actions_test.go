@@ -143,6 +143,10 @@ var actions = []*action{
 	operation("release", classNames, 1, releaseUsername, onlineDevice, username),
 	operation("transfer", classNames, 1, transferUsername, onlineDevice, username, otherAccount),
 
+	operation("steward", scriptsOnly, 0, closeCluster, onlineDevice),
+	operation("suspend", scriptsOnly, 0, suspendUser, onlineDevice, foreignDevice),
+	operation("readmit", scriptsOnly, 0, readmitUser, onlineDevice, foreignDevice),
+
 	control("off", classOffline, 10, turnOff, onlineDevice),
 	control("cut", classOffline, 3, cutOff, onlineDevice),
 	control("on", classOffline, 16, turnOn, offlineDevice),

@@ -13,7 +13,6 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
-	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/transport/cellstream"
 )
@@ -37,7 +36,6 @@ const (
 	// refusalLife is how long a guard that refused is skipped.
 	refusalLife     = time.Minute
 	registerTimeout = 2 * time.Second
-	enrollTimeout   = 5 * time.Second
 )
 
 // admissionState is the state of a Network's admission to the cluster.
@@ -78,22 +76,22 @@ func (n *Network) identity() Identity {
 
 // withPass adds the client's pass to the context of a new circuit.
 func (n *Network) withPass(ctx context.Context, p *plan) context.Context {
-	if pass := n.pass(p); pass != nil {
+	if pass := n.pass(p.view.dir, p.guard.id); pass != nil {
 		return cellstream.WithPass(ctx, pass)
 	}
 	return ctx
 }
 
-// pass returns the client's pass for p's guard, or nil. Only the signed directory can demand it, because it lets a
+// pass returns the client's pass for a guard, or nil. Only the signed directory can demand it, because it lets a
 // guard recognize the client at any address.
-func (n *Network) pass(p *plan) []byte {
+func (n *Network) pass(d *directory.Directory, guard ident.NodeID) []byte {
 	id := n.identity()
-	if !p.view.dir.Params.InviteOnly() || id.Key.IsZero() {
+	if !d.Params.InviteOnly() || id.Key.IsZero() {
 		return nil
 	}
-	pass := admission.Pass(id.Key, p.guard.id)
+	pass := admission.Pass(id.Key, guard)
 	if n.hasSpare() && n.state.presentsSpare() {
-		pass = append(pass, admission.Pass(id.Spare, p.guard.id)...)
+		pass = append(pass, admission.Pass(id.Spare, guard)...)
 	}
 	return pass
 }
@@ -211,52 +209,4 @@ func (n *Network) refusers() []ident.NodeID {
 		return time.Since(at) > refusalLife
 	})
 	return slices.Collect(maps.Keys(n.admission.refused))
-}
-
-// Enroll sends a signed admission.Change to the cluster, through the profile's guards in order. It tries
-// until ctx ends. Errors: Unavailable, and the directory's refusal.
-func (n *Network) Enroll(ctx context.Context, change []byte) (err error) {
-	select {
-	case <-n.started:
-	case <-ctx.Done():
-		return fault.Wrap(fault.Unavailable, "reach cluster", ctx.Err())
-	}
-	var tried []ident.NodeID
-	for wait, refusals := retryMin, 0; ; {
-		var id ident.NodeID
-		if id, err = n.enrollAt(ctx, change, tried); err == nil || errors.Is(err, fault.ErrVersion) {
-			return err
-		}
-		if slices.Contains(tried, id) { // all have been asked
-			tried = nil
-		}
-		tried = append(tried, id)
-		if !retryable(err) {
-			if refusals++; id.IsZero() || refusals >= n.votesNeeded() {
-				return err
-			}
-			continue
-		}
-		wait = retry.Double(wait, retryMin, retryMax)
-		if !sleep(ctx, wait) {
-			return err
-		}
-	}
-}
-
-func (n *Network) enrollAt(ctx context.Context, change []byte, skip []ident.NodeID) (ident.NodeID, error) {
-	v, err := n.current(ctx)
-	if err == nil {
-		err = v.dir.Require("invitations", directory.RosterProtocol)
-	}
-	if err != nil {
-		return ident.NodeID{}, err
-	}
-	p, err := n.connectGuard(ctx, ident.NodeID{}, skip...)
-	if err != nil {
-		return ident.NodeID{}, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
-	defer cancel()
-	return p.guard.id, rpc.Enroll(ctx, p.conn, change)
 }

@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/circuit"
@@ -10,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
@@ -51,21 +53,27 @@ func (c *Core) Enroll(ctx context.Context, op string, change []byte) error {
 	return c.enrollError(ctx, op, c.enroll(ctx, change))
 }
 
-// EnrollAsDevice signs a change for the account and sends it. If the cluster refuses the account's key, which
-// removed devices have too, it signs with the device's own. Errors: those of Enroll.
+// EnrollAsDevice signs a change for the account, as AsDevice chooses, and sends it. Errors: those of Enroll.
 func (c *Core) EnrollAsDevice(ctx context.Context, op string, change admission.Change) error {
+	return c.enrollError(ctx, op, c.AsDevice(func(key private.SigningKey) error { return c.enroll(ctx, change.Sign(key)) }))
+}
+
+// AsDevice calls request with the account's admission key. If the cluster refuses that key, which removed devices have too,
+// it calls it again with the device's own.
+func (c *Core) AsDevice(request func(private.SigningKey) error) error {
 	var shared, own private.SigningKey
 	var mayBeListed bool
 	// A sibling of an earlier release lists the devices after any change of the data key.
 	c.Keys.Read(func(s *account.State) { shared, own, mayBeListed = s.AdmissionKey(), s.DeviceKey(), s.VaultGen() > 1 })
-	err := c.enroll(ctx, change.Sign(shared))
-	if mayBeListed && errors.Is(err, fault.Denied) {
+	err := request(shared)
+	// Contacts know the device's key, so it is not shown where it cannot help.
+	if mayBeListed && errors.Is(err, fault.Denied) && !strings.Contains(err.Error(), reason.TextNoSteward) {
 		// If the cluster does not know the device's key, the first refusal has the reason.
-		if second := c.enroll(ctx, change.Sign(own)); !errors.Is(second, fault.Unauthenticated) {
+		if second := request(own); !errors.Is(second, fault.Unauthenticated) {
 			err = second
 		}
 	}
-	return c.enrollError(ctx, op, err)
+	return err
 }
 
 func (c *Core) enroll(ctx context.Context, change []byte) error {

@@ -60,6 +60,8 @@ type Network interface {
 	Enroll(ctx context.Context, change []byte) error
 	// Standing returns what the roster says about this client. Errors: as circuit.Network.Standing.
 	Standing(ctx context.Context) (admission.Standing, error)
+	// AskGuard sends a request to a guard itself. Errors: as circuit.Network.AskGuard.
+	AskGuard(ctx context.Context, call circuit.GuardCall, skip ...ident.NodeID) error
 	// SetCluster replaces the cluster file, and asks its nodes for the directory.
 	SetCluster(file *directory.ClusterFile)
 	// Status returns the state of the network for display.
