@@ -39,6 +39,9 @@ you name. The link also works for people who have an account.`,
 		if !i.Admits {
 			a.Say("It works only for people who have an account in this cluster.")
 		}
+		if i.AsksPseudonym {
+			a.Say("It asks new users for their pseudonyms, so that \"steward users\" shows their names; --no-pseudonym makes one that does not.")
+		}
 		a.Say("Send it as you would a password. It expires on %s.",
 			time.UnixMilli(i.Until).In(a.zone).Format("2006-01-02 at 15:04"))
 	})
@@ -48,6 +51,7 @@ you name. The link also works for people who have an account.`,
 	create.Flags().StringVar(&r.For, "for", "7d", "its lifetime, a `DURATION` of at most 30d")
 	create.Flags().IntVar(&r.History, "history", 0, "let newcomers read the last `DAYS` of the groups' messages")
 	create.Flags().BoolVar(&r.NoAdmission, "no-admission", false, "make a link that does not admit to the cluster, and needs no permission")
+	create.Flags().BoolVar(&r.NoPseudonym, "no-pseudonym", false, "as a steward, do not ask new users for their pseudonyms")
 	list := bind(a, &cobra.Command{Use: "list", Args: exactly(), Example: "  sessionctl invite list"},
 		(*service.Service).ListInvites, withArgs(new(sessionapi.NoParams)), a.writeInvites)
 	var withdrawal sessionapi.RevokeInviteRequest
@@ -60,7 +64,9 @@ are already in stay.`,
 		(*service.Service).InviteStatus, withArgs(new(sessionapi.NoParams)),
 		func(w io.Writer, st render.Style, s sessionapi.InviteStatus) {
 			may := "You may invite others."
-			if !s.CanInvite {
+			if s.Steward {
+				may = "You are a steward, and may invite others."
+			} else if !s.CanInvite {
 				may = "To let you invite others, the operator runs: swarmd user set " + s.ID + " --can-invite"
 			}
 			fmt.Fprintf(w, "The operator lists you as %s (%s).\n%s\n", st.Bold(s.Label), s.ID, may)

@@ -108,6 +108,7 @@ func TestEveryScreenIsAccessibleTranslatedAndFits(t *testing.T) {
 			tr.offerBackup()
 			tr.endLinks()
 			tr.newHost()
+			tr.runServer()
 			moved()
 			tr.checkComplete()
 		})

@@ -76,12 +76,7 @@ func (s *site) invitation() string {
 }
 
 // user creates an account with the installed program, from a web link.
-func (s *site) user(name string) *user {
-	u := newDevice(s.t)
-	made := u.json("init", "--name", name, "--invite", s.invitation())
-	u.id, u.phrase = made["account_id"].(string), made["recovery_phrase"].(string)
-	return u
-}
+func (s *site) user(name string) *user { return invitedUser(s.t, name, s.invitation()) }
 
 const (
 	android = "Mozilla/5.0 (Linux; Android 15; K) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0 Mobile Safari/537.36"

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -16,19 +15,8 @@ import (
 
 // hostAlone creates a cluster of one node and runs it. It also returns an invitation for some accounts.
 func hostAlone(t *testing.T, uses string, flags ...string) (*procs, string) {
-	dir, err := os.MkdirTemp("", "e2e-") // short, for Unix sockets
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	p := &procs{swarmd: binary(t, "swarmd"), dir: dir, node: make([]*testenv.Process, 1)}
-	mustRun(t, dir, nil, p.swarmd, append([]string{"create", "--prepare", "--host", "127.0.0.1", "--listen", "127.0.0.1",
-		"--port", fmt.Sprint(testenv.Ports(t, portsPerNode)), "--out", filepath.Dir(p.config(0))}, flags...)...)
-	p.run(t, 0)
-	t.Cleanup(func() { p.stop(t, 0) })
-	p.ready(t, 0)
-	out := mustRun(t, dir, nil, p.swarmd, "invite", "create", "--config", p.config(0), "--label", "everybody", "--uses", uses, "--for", "30d")
-	return p, regexp.MustCompile(`starling:invite/\S+`).FindString(out)
+	h := host(t, flags...)
+	return h.procs, h.admin("invite", "create", "--label", "everybody", "--uses", uses, "--for", "30d").text("link")
 }
 
 // The procedure of docs/host/continue.md. No two devices are ever online together.

@@ -45,8 +45,15 @@ func (s *Service) CreateInvite(ctx context.Context, r sessionapi.InviteRequest) 
 	}
 	ctx, cancel := s.deadline(ctx)
 	defer cancel()
-	i, err := c.InviteToGroups(ctx, client.InviteOptions{Label: r.Label, Uses: r.Uses, For: life, History: r.History,
-		NoAdmission: r.NoAdmission}, groups...)
+	o := client.InviteOptions{Label: r.Label, Uses: r.Uses, For: life, History: r.History, NoAdmission: r.NoAdmission}
+	if !r.NoAdmission && !r.NoPseudonym {
+		standing, err := c.Standing(ctx)
+		if errors.Is(err, fault.Unavailable) {
+			return sessionapi.Invite{}, s.sess.WrapError("create invitation", err)
+		}
+		o.AskPseudonym = standing.Steward // after any other error, the account is no steward
+	}
+	i, err := c.InviteToGroups(ctx, o, groups...)
 	if err != nil {
 		return sessionapi.Invite{}, s.sess.WrapError("create invitation", err)
 	}
@@ -56,7 +63,7 @@ func (s *Service) CreateInvite(ctx context.Context, r sessionapi.InviteRequest) 
 
 func inviteOf(c *client.Client, i client.ClusterInvitation) sessionapi.Invite {
 	return sessionapi.Invite{ID: i.ID, Link: i.Link, WebLink: c.WebLink(i.NamedLink), Uses: i.Uses,
-		Until: i.Until.UnixMilli(), Admits: i.Admits}
+		Until: i.Until.UnixMilli(), Admits: i.Admits, AsksPseudonym: i.AsksPseudonym}
 }
 
 // ListInvites returns the account's open invitations.

@@ -126,7 +126,8 @@ func method[R, T any](name string, call func(*Service, context.Context, R) (T, e
 func Methods() []*Method {
 	table.once.Do(func() {
 		table.all = slices.Concat(accountMethods(), contactMethods(), conversationMethods(), messageMethods(),
-			groupMethods(), backupMethods(), callMethods(), usernameMethods(), inviteMethods(), programMethods())
+			groupMethods(), backupMethods(), callMethods(), usernameMethods(), inviteMethods(), stewardMethods(),
+			programMethods())
 		slices.SortFunc(table.all, func(a, b *Method) int { return strings.Compare(a.Name, b.Name) })
 	})
 	return table.all

@@ -9,6 +9,7 @@ type InviteRequest struct {
 
 	History     int  `json:"history" help:"days of earlier messages that newcomers get in the groups, at most 30"`
 	NoAdmission bool `json:"no_admission" help:"make a link that does not admit to the cluster, and needs no permission"`
+	NoPseudonym bool `json:"no_pseudonym" help:"as a steward, do not ask new users for their pseudonyms"`
 }
 
 // RevokeInviteRequest names one of the account's invitations.
@@ -34,6 +35,8 @@ type Invite struct {
 	Uses    int    `json:"uses"`
 	Until   int64  `json:"until"`
 	Admits  bool   `json:"admits"` // it also works for people without an account
+
+	AsksPseudonym bool `json:"asks_pseudonym"` // new users tell you which of the cluster's users they are
 }
 
 // OpenInvite is an invitation that the account has made, and that has not ended.
@@ -62,6 +65,7 @@ type InviteStatus struct {
 	ID        string `json:"id"`
 	Label     string `json:"label"`
 	CanInvite bool   `json:"can_invite"`
+	Steward   bool   `json:"steward"`
 }
 
 // DevicePairing is the link that "device link --qr" shows to a new device; kind device.pairing, on stderr.

@@ -31,6 +31,8 @@ const (
 	prefHelpKey  = "ui-help-key" // off: the key ? does not open the list of shortcuts
 	prefTone     = "ui-tone"     // one of skinTones; "": none
 	prefLock     = "ui-lock"     // minutes without use until the profile is locked; "": never
+	prefSteward  = "ui-steward"  // the account is a steward
+	prefProblems = "ui-problems" // the problems of the server that the user has seen
 )
 
 // account is an open profile, with the state that only its events carry.
@@ -47,6 +49,7 @@ type account struct {
 	phone       phone
 	burst       burst
 	gauge       gauge
+	steward     stewardship
 	progressDue atomic.Bool                 // a redraw for transfers is scheduled
 	announced   map[ident.GroupID]time.Time // the newest request to join; only the goroutine of events uses it
 	secretOnce  sync.Once
@@ -80,6 +83,7 @@ func newAccount(s *Server, c *client.Client) *account {
 		pictures: map[string][]byte{}, names: map[string]namesakes{}, places: map[place]string{}, usedAt: time.Now()}
 	a.announced = map[ident.GroupID]time.Time{}
 	a.gauge.readings = map[ident.GroupID]*reading{}
+	a.steward.woken = make(chan struct{}, 1)
 	a.burst.redraw = s.redraw
 	a.ctx, a.cancel = context.WithCancel(s.ctx)
 	a.events = s.cfg.Service.Interactive(service.Unattended{}).Subscribe(a.ctx)
@@ -90,6 +94,7 @@ func (a *account) run() {
 	a.notePhraseUnsaved()
 	a.users.Go(a.watchCalls)
 	a.users.Go(a.lockWhenIdle)
+	a.users.Go(a.watchServer)
 	a.users.Go(a.followPreferences)
 	a.users.Go(func() {
 		for e := range a.events {

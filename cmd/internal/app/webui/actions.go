@@ -66,7 +66,12 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"start-at-login": (*call).setStartAtLogin, "proxy": (*call).setProxy,
 
 		"invite": (*call).showInviteForm, "invite.create": (*call).invite, "invite.revoke": op((*svc).RevokeInvite),
-		"standing": (*call).showStanding, "cluster.paste": (*call).pasteClusterLink, "cluster.use": (*call).useClusterLink,
+		"steward.seen": func(k *call) error { return k.noteProblems(true) }, "steward.member": (*call).offerRemoval,
+		"steward.remove":  all(order(client.StewardHandle.Revoke, msg("{name} was removed from the server")), (*call).removeFromGroupToo),
+		"steward.readmit": order(client.StewardHandle.Readmit, msg("{name} can use the server again")),
+		"steward.allow":   order(setCanInvite(true), msg("{name} can invite others now")),
+		"steward.forbid":  order(setCanInvite(false), msg("{name} can no longer invite others")),
+		"standing":        (*call).showStanding, "cluster.paste": (*call).pasteClusterLink, "cluster.use": (*call).useClusterLink,
 		"device.pair": (*call).pairDevice, "saved": func(*call) error { return nil },
 		"device.add": withPassword((*call).addDevice), "device.rename": op((*svc).RenameDevice),
 		"device.history": (*call).sendHistory, "device.revoke": op((*svc).RevokeDevice), "device.contest": (*call).contest,

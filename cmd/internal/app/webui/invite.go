@@ -44,8 +44,11 @@ func (k *call) showInviteForm() error {
 	ctx, cancel := context.WithTimeout(k.ctx, standingTimeout)
 	defer cancel()
 	args := url.Values{"group": {k.args.Get("peer")}}
-	if s, err := k.c.Standing(ctx); err == nil && !s.CanInvite {
-		args.Set("members", "1")
+	if s, err := k.c.Standing(ctx); err == nil {
+		k.noteSteward(s.Steward)
+		if !s.CanInvite {
+			args.Set("members", "1")
+		}
 	}
 	k.showDialog("invite-form", args)
 	return nil
@@ -53,6 +56,7 @@ func (k *call) showInviteForm() error {
 
 // invite makes an invitation, which also admits to the cluster if the operator allows that.
 func (k *call) invite() error {
+	k.args.Set("no_pseudonym", strconv.FormatBool(!k.args.Has("ask")))
 	made, err := perform(k, (*svc).CreateInvite)
 	if err != nil && strings.Contains(err.Error(), reason.TextMayNotInvite) {
 		k.args.Set("no_admission", "1")
@@ -140,6 +144,7 @@ func (p *page) AdminNames(g *client.Group) string {
 type caption struct {
 	Inviter, Groups string // each can be empty
 	Count           int    // of groups
+	AsksPseudonym   bool
 }
 
 // Caption returns the caption of a link, or nil if it is not a user's invitation.
@@ -148,7 +153,7 @@ func (p *page) Caption(link string) *caption {
 	if err != nil || l.Token == nil {
 		return nil
 	}
-	return &caption{Inviter: l.InviterName, Groups: p.joinNames(l.GroupNames), Count: len(l.Groups)}
+	return &caption{Inviter: l.InviterName, Groups: p.joinNames(l.GroupNames), Count: len(l.Groups), AsksPseudonym: l.AsksPseudonym()}
 }
 
 func isUsersInvitation(link string) bool {

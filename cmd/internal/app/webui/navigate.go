@@ -24,8 +24,16 @@ var viewActions = map[string]func(*call, *view){
 	},
 	"page": func(k *call, v *view) {
 		v.openDialog("", nil)
-		v.Page = k.args.Get("name")
+		name := k.args.Get("name")
+		if name == "server" || name != "" && v.Page == "" {
+			k.steward.wake(name == "server")
+		}
+		if name != v.Page {
+			v.UserSearch, v.UserPages = "", 0
+		}
+		v.Page = name
 	},
+	"users.search": func(k *call, v *view) { v.UserSearch, v.UserPages = k.args.Get("value"), 0 },
 	"panel": func(k *call, v *view) {
 		v.openDialog("", nil)
 		v.Panel, v.PanelPages, v.MemberSearch = k.args.Get("name"), 0, ""
@@ -38,9 +46,12 @@ var viewActions = map[string]func(*call, *view){
 	"find.end":       func(_ *call, v *view) { v.find = finding{} },
 	"folder":         func(k *call, v *view) { v.Folder, v.Rows = k.args.Get("name"), 0 },
 	"more": func(k *call, v *view) {
-		if k.args.Get("of") == "panel" {
+		switch k.args.Get("of") {
+		case "panel":
 			v.PanelPages++
-		} else {
+		case "users":
+			v.UserPages++
+		default:
 			v.Rows += listPage
 		}
 	},

@@ -243,7 +243,8 @@ func (s *Server) create(k *call) error {
 	return s.makeAccount(func(ctx context.Context, cfg client.Config) error {
 		// The profile keeps the phrase until the user has saved it, so a closed tab cannot lose it.
 		_, err := s.cfg.Service.CreateAccount(ctx, cfg, client.CreateOptions{Name: k.args.Get("name"), KeepPhrase: true,
-			Preferences: map[string]string{prefSetup: "phrase", prefUnsaved: "yes"}})
+			TellPseudonym: true, // the form has said so
+			Preferences:   map[string]string{prefSetup: "phrase", prefUnsaved: "yes"}})
 		return err
 	})
 }

@@ -33,6 +33,8 @@ type view struct {
 
 	PanelPages   int // of the gallery or the members, beyond the first
 	MemberSearch string
+	UserPages    int // of the server's users, beyond the first
+	UserSearch   string
 	find         finding // in the open conversation
 
 	parked     map[string]composing // of the conversations that are not open

@@ -23,7 +23,7 @@ import (
 )
 
 var functions = template.FuncMap{
-	"line": oneLine, "text": plain.Text, "fields": strings.Fields,
+	"line": oneLine, "sentence": sentence, "text": plain.Text, "fields": strings.Fields,
 	"inBrowser": func() bool { return inBrowser },
 	"version":   func() string { return version.Number },
 	"length":    clockLength, "ms": time.Duration.Milliseconds,

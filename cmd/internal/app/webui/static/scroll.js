@@ -200,7 +200,7 @@ const resized = new ResizeObserver(() => {
 resized.observe(scroller);
 resized.observe(rows);
 
-// The list of conversations and the gallery grow when their ends come into view.
+// Long lists grow when their ends come into view.
 const ends = new IntersectionObserver((entries) => entries.filter((e) => e.isIntersecting).forEach(({target: end}) => {
   ends.unobserve(end);
   request('more', {of: end.getAttribute('data-more') || ''});
@@ -210,7 +210,7 @@ const ends = new IntersectionObserver((entries) => entries.filter((e) => e.isInt
 const observed = new WeakSet();
 
 on('patched', () => {
-  for (const end of all('#list [data-more], #details [data-more]')) {
+  for (const end of all('#list [data-more], #details [data-more], #page [data-more]')) {
     if (!observed.has(end)) ends.observe(end);
     observed.add(end);
   }
