@@ -200,8 +200,8 @@ func TestStylesEmojiAndLinks(t *testing.T) {
 	p.click("link", "www.example.org/a")
 	p.sees("It leads to www.example.org")
 	p.press("Cancel")
-	p.press("Open chat") // on the link's card
-	p.find("dialog", "")
+	p.click("StaticText", "Open chat") // on the link's card
+	p.sees("Start a chat?")
 	p.press("Open chat")
 	alice.eventually(carol.id, "contact", "list", "--json")
 	p.press("Bob")

@@ -305,6 +305,8 @@ func (p *page) fill(name, text string) {
 	role := "textbox"
 	if strings.HasPrefix(name, "Search") {
 		role = "searchbox"
+	} else if strings.HasPrefix(name, "Number") {
+		role = "spinbutton"
 	}
 	call(p, dom.Focus, dom.FocusParams{BackendNodeID: p.find(role, name)})
 	eval[bool](p, "document.activeElement.select(), true")
