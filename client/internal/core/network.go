@@ -318,16 +318,21 @@ func (c *Core) WentOffline(cause error) {
 	if errors.Is(cause, fault.Unavailable) && !errors.Is(cause, fault.ErrNotAdmitted) && c.Net.Status().Busy {
 		cause = fmt.Errorf("%w: %w", errBusy, cause)
 	}
-	c.announceChange(func() bool { return c.Link.down(c.watchSilence) }, Event{Kind: EventOffline, Cause: cause})
-	if errors.Is(cause, fault.ErrNotAdmitted) {
-		if _, was := c.Link.Get(); !errors.Is(was, fault.ErrNotAdmitted) {
-			c.Announce(Event{Kind: EventOffline, Cause: cause})
+	event := Event{Kind: EventOffline, Cause: cause}
+	announced := c.announceChange(func() bool { return c.Link.down(c.watchSilence) }, event)
+	// A connection usually ends before its lasting cause is known, so that cause is announced even if the client is offline.
+	for _, lasting := range []error{fault.ErrNotAdmitted, fault.ErrVersion, directory.ErrOtherAdmins} {
+		if !errors.Is(cause, lasting) {
+			continue
+		}
+		if _, was := c.Link.Get(); !announced && !errors.Is(was, lasting) {
+			c.Announce(event)
 		}
 		c.Link.Fail(cause)
+		return
 	}
-	if errors.Is(cause, fault.Denied) && c.Net.Status().Skew.Abs() > refusedSkew ||
-		errors.Is(cause, fault.ErrVersion) || errors.Is(cause, directory.ErrOtherAdmins) {
-		c.Link.Fail(cause) // waiting fixes none of these
+	if errors.Is(cause, fault.Denied) && c.Net.Status().Skew.Abs() > refusedSkew {
+		c.Link.Fail(cause) // waiting does not fix the clock
 	}
 }
 
