@@ -87,7 +87,7 @@ func TestHostRunsTheClubFromHerPhone(t *testing.T) {
 
 	p.back()
 	p.press("Settings", "Server")
-	p.sees("2,002 users", "Space left", "Maria", "Removed", "<b>crowd</b>-")
+	p.sees("2002 users", "Space left", "Maria", "Removed", "<b>crowd</b>-")
 	p.phoneScreen("steward-page")
 	eval[bool](p, `document.querySelector('#page .scroll').scrollTop = 1e6, true`)
 	p.until(`document.querySelectorAll('[data-name="user"]').length > 60`)
