@@ -38,15 +38,13 @@ account.`,
 			if err != nil {
 				return err
 			}
-			if client.AsksPseudonym(cfg.Invitation) {
-				a.Warn(pseudonymWarning)
-				if err := a.Agree("Create the account?"); err != nil {
-					return err
-				}
+			tell, err := a.agreeToTell(cfg.Invitation)
+			if err != nil {
+				return err
 			}
 			ctx, cancel := a.UntilStalled(cmd.Context(), 30*time.Second)
 			defer cancel()
-			phrase, err := a.svc.CreateAccount(ctx, cfg, client.CreateOptions{Name: name, TellPseudonym: true})
+			phrase, err := a.svc.CreateAccount(ctx, cfg, client.CreateOptions{Name: name, TellPseudonym: tell})
 			if errors.Is(err, fault.Exists) && cfg.Invitation != "" && cfg.Cluster.Successor != nil {
 				return cli.Fail("profile "+a.Profile+" already has an account", err,
 					a.Self()+" net accept "+render.Quote(cfg.Invitation)+"   # move it to the cluster's new host",

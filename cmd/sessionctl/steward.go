@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
@@ -89,5 +90,19 @@ func (a *app) writeUsers(w io.Writer, _ render.Style, list sessionapi.StewardUse
 
 // pseudonymWarning is what a person reads before accepting an invitation that asks for the pseudonym.
 const pseudonymWarning = "the person who invites you will learn your pseudonym, which tells them which of the cluster's users you are. " +
-	"If they run a node, they can then tie your account to your IP address. " +
-	"If you do not want that, ask them for an invitation that is made with --no-pseudonym"
+	"If they run a node, they can then tie your account to your IP address"
+
+// agreeToTell reports whether the user lets a new account tell its pseudonym. Only an answer or --yes counts, because the
+// user must have been able to read the warning first. Errors: cancelled.
+func (a *app) agreeToTell(invitation string) (bool, error) {
+	if !client.AsksPseudonym(invitation) {
+		return false, nil
+	}
+	if !a.Yes && (a.JSON || a.NoInput || !render.IsTerminal(a.In)) {
+		a.Warn("the invitation asks for your pseudonym, with which its maker could tie your account to your IP address. " +
+			"Without a terminal or --yes it is not told, so they see a label instead of your name")
+		return false, nil
+	}
+	a.Warn(pseudonymWarning)
+	return true, a.Agree("Create the account?")
+}

@@ -277,6 +277,9 @@ func (a *app) inviteList() *cobra.Command {
 				rows = append(rows, map[string]any{"id": i.Key.ID(), "label": i.Label, "state": state,
 					"uses": i.Uses, "used": i.Used, "until": i.Until, "by": inviter(i.By), "can_invite": i.CanInvite,
 					"steward": i.Steward})
+				if i.Steward {
+					state += ", for a steward"
+				}
 				table += fmt.Sprintf("%s\t%s\t%d of %d\t%s\t%s\t%s\n", i.Key.ID(), state, i.Used, i.Uses,
 					date(i.Until), inviterLabel(i.By, labels), cmp.Or(plain.Line(i.Label), "-"))
 			}

@@ -228,6 +228,11 @@ func (v *orderVerb) setAdmission(cmd *cobra.Command, set []string) error {
 	if err != nil {
 		return err
 	}
+	if p.InviteOnly() && !s.InviteOnly() {
+		if err := v.nameFormerStewards(cmd); err != nil {
+			return err
+		}
+	}
 	if len(set) > 0 && !v.dryRun {
 		if err := v.order(ctx, cluster.Order{Verb: cluster.Limit, Params: p}); err != nil {
 			return err

@@ -70,7 +70,7 @@ func (a *app) userReverse() *cobra.Command {
 		Use: "reverse ORDER...", Short: "Undo orders of stewards", Args: cobra.MinimumNArgs(1),
 		Long: `ORDER is an ID from "swarmd user orders". Several are reversed newest first. Invitations that
 ended with a revocation stay ended. If a steward's device was stolen, first run "swarmd user
-set ID --steward=false".`,
+set ID --steward=false --can-invite=false".`,
 		Example: "  swarmd user reverse 9c41e07b55d2 02fe6a1c8b30",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r, err := a.roster(cmd.Context(), v.t)
@@ -93,6 +93,9 @@ set ID --steward=false".`,
 				}
 				if err := v.reverse(cmd, o); err != nil {
 					return err
+				}
+				if r.Superseded(o) {
+					fmt.Fprintf(cmd.ErrOrStderr(), "user %s stays unchanged: an admin has revoked, invited or appointed that user since\n", o.User.ID())
 				}
 				reversed = append(reversed, o.Key.ID())
 			}
@@ -121,4 +124,20 @@ func (v *orderVerb) reverse(cmd *cobra.Command, o admission.Order) error {
 	}
 	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s order %s: %s user %s\n", verb, o.Key.ID(), orderWords[o.Verb], o.User.ID())
 	return err
+}
+
+// nameFormerStewards says whose right ends because the cluster stops being open.
+func (v *orderVerb) nameFormerStewards(cmd *cobra.Command) error {
+	r, err := v.a.roster(cmd.Context(), v.t)
+	if err != nil {
+		return err
+	}
+	labels := r.Labels()
+	for _, u := range r.Users {
+		if u.Steward {
+			fmt.Fprintf(cmd.ErrOrStderr(), "closing the cluster ends the right of steward %q; once that user has connected again, run: %s\n",
+				plain.Line(labels[u.Key]), v.commandLine("user set "+u.Key.ID()+" --steward"))
+		}
+	}
+	return nil
 }

@@ -60,7 +60,7 @@ day, a steward can revoke a user, undo that, or let a user invite: see "swarmd u
 				return err
 			}
 			if s, err := a.ask(cmd.Context(), v.t); err == nil && !s.InviteOnly() {
-				fmt.Fprintf(cmd.ErrOrStderr(), "this has no effect while the cluster is open: %s\n", v.commandLine("admission invite-only"))
+				fmt.Fprintf(cmd.ErrOrStderr(), "an open cluster has no stewards; repeat this after: %s\n", v.commandLine("admission invite-only"))
 			}
 			return nil
 		},

@@ -85,9 +85,25 @@ func (r *Roster) appoint(c *Change, p directory.Params, now unixms.Time) (bool, 
 	if steward && (c.Time < now.Add(-slack) || c.Time <= p.RestoredAt()) {
 		return false, errOutdated()
 	}
+	if i := r.invitation(u.Via); !steward && i >= 0 && r.Invitations[i].Steward {
+		// She could otherwise return the invitation, and use it again with another key.
+		r.Invitations = slices.Clone(r.Invitations)
+		r.Invitations[i].Withdrawn = true
+	}
 	u.Steward = steward
 	u.SetAt = c.Time
 	return r.put(u, MaxUsers)
+}
+
+// WithoutStewards returns r with all appointments ended. A cluster that stops being open needs that, because it has not
+// been told which devices its stewards have removed.
+func (r *Roster) WithoutStewards() *Roster {
+	next := *r
+	next.Users = slices.Clone(r.Users)
+	for i := range next.Users {
+		next.Users[i].Steward = false
+	}
+	return &next
 }
 
 func errOutdated() error {
@@ -167,6 +183,13 @@ func (r *Roster) carryOut(verb Verb, u User, now unixms.Time) (bool, error) {
 	return r.put(u, MaxUsers)
 }
 
+// Superseded reports whether the admin has since revoked, invited or appointed the user of an order. Reversing the order then
+// leaves the user unchanged.
+func (r *Roster) Superseded(o Order) bool {
+	u, err := r.user(o.User)
+	return err != nil || u.JoinedAt > o.At || u.Steward || u.RevokedAt != 0 && !u.Undoable
+}
+
 func (r *Roster) reverse(c *Change, now unixms.Time) (bool, error) {
 	at := r.findOrder(c.Subject)
 	if at < 0 {
@@ -176,15 +199,11 @@ func (r *Roster) reverse(c *Change, now unixms.Time) (bool, error) {
 	if o.Reversed {
 		return false, nil
 	}
-	u, err := r.user(o.User)
-	if err != nil {
-		return false, err
-	}
-	if u.JoinedAt > o.At {
-		return false, fault.New(fault.Invalid, "", "user %s has come back with a new invitation since", u.Key.ID())
-	}
-	if _, err := r.carryOut(opposites[o.Verb], u, now); err != nil {
-		return false, err
+	if !r.Superseded(o) {
+		at, _ := r.find(o.User)
+		if _, err := r.carryOut(opposites[o.Verb], r.Users[at], now); err != nil {
+			return false, err
+		}
 	}
 	r.Orders = slices.Clone(r.Orders)
 	r.Orders[at].Reversed = true

@@ -240,7 +240,8 @@ func TestAdminReversesOrders(t *testing.T) {
 	c.want(nil, c.appoint(alice, true))
 	c.give(nil, Remove, bob)
 	c.want(nil, c.revocation(bob))
-	c.want(fault.Invalid, c.reversal(c.Orders[4]))
+	c.want(nil, c.reversal(c.Orders[4]))
+	c.check(bob, fault.Denied)
 	c.want(fault.NotFound, c.reversal(Order{}))
 }
 
@@ -341,4 +342,41 @@ func FuzzAppendPage(f *testing.F) {
 			t.Errorf("%d entries have %d labels", len(entries), len(LabelsOf(entries)))
 		}
 	})
+}
+
+func TestDismissedStewardCannotReuseHerInvitation(t *testing.T) {
+	c := newStewardedClub(t)
+	link, change, _ := NewLink(c.rng, c.file.Link(), "founder", 1, c.now.Add(DefaultLife))
+	change.Verb = InviteSteward
+	c.want(nil, change.Sign(admin))
+	c.want(nil, link.Redeem(key(30)))
+	c.want(nil, c.appoint(key(30), false))
+	c.want(nil, Change{Verb: Leave, Cluster: c.file.ID}.Sign(key(30)))
+	c.want(fault.Denied, link.Redeem(key(31)))
+}
+
+func TestInviteesIncludeThoseWhomAStewardCanReadmit(t *testing.T) {
+	c := newStewardedClub(t)
+	c.give(nil, Allow, bob)
+	c.want(nil, c.invite(bob, 1, nil).Redeem(key(30)))
+	c.give(nil, Remove, key(30))
+	if got := c.Invitees(bob.Public()); len(got) != 1 {
+		t.Errorf("got %d invitees, want the removed one", len(got))
+	}
+}
+
+func TestReversalLeavesLaterDecisionsOfTheAdmin(t *testing.T) {
+	c := newStewardedClub(t)
+	c.give(nil, Remove, bob)
+	c.give(nil, Readmit, bob)
+	c.want(nil, c.appoint(bob, true))
+	c.want(nil, c.reversal(c.Orders[1]))
+	if e := c.entryOf(bob); !e.Steward || e.Revoked {
+		t.Errorf("got %+v, want a steward", e)
+	}
+	c.want(nil, c.revocation(bob))
+	c.want(nil, c.reversal(c.Orders[0]))
+	if e := c.entryOf(bob); !e.Revoked || !c.Orders[0].Reversed {
+		t.Errorf("got %+v and %+v, want a revoked user and a reversed order", e, c.Orders[0])
+	}
 }

@@ -93,7 +93,8 @@ func (r *Roster) Labels() map[Key]string {
 	return labels
 }
 
-// Invitees returns the admitted users whom a user has invited, directly or through others, nearest first.
+// Invitees returns the users whom a user has invited, directly or through others, nearest first. It omits those whom the admin
+// has revoked.
 func (r *Roster) Invitees(of Key) (admitted []User) {
 	invitedBy := map[Key][]User{}
 	for _, u := range r.Users {
@@ -101,7 +102,7 @@ func (r *Roster) Invitees(of Key) (admitted []User) {
 	}
 	// Only the admin readmits a user, so invitations form no cycle.
 	for queue := slices.Clone(invitedBy[of]); len(queue) > 0; queue = queue[1:] {
-		if queue[0].RevokedAt == 0 {
+		if queue[0].RevokedAt == 0 || queue[0].Undoable {
 			admitted = append(admitted, queue[0])
 		}
 		queue = append(queue, invitedBy[queue[0].Key]...)

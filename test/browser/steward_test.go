@@ -26,7 +26,7 @@ func adminInvites(t testing.TB, cluster *node.Embedded, verb admission.Verb, lab
 // invitedUser creates an account with the installed program.
 func invitedUser(t testing.TB, name, invitation string) *user {
 	u := newDevice(t)
-	made := u.json("init", "--name", name, "--invite", invitation)
+	made := u.json("init", "--name", name, "--invite", invitation, "--yes")
 	u.id, u.phrase = made["account_id"].(string), made["recovery_phrase"].(string)
 	return u
 }

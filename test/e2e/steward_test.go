@@ -52,10 +52,10 @@ func (h *hosted) admin(args ...string) (doc document) {
 }
 
 // newcomer creates an account, and returns what init has said.
-func (h *hosted) newcomer(name, invitation string) (*device, string) {
+func (h *hosted) newcomer(name, invitation string, flags ...string) (*device, string) {
 	h.t.Helper()
 	d := &device{t: h.t, bin: binary(h.t, "sessionctl"), home: h.t.TempDir(), name: "default", cluster: filepath.Join(h.dir, "node-1", "cluster.json")}
-	code, _, said := d.try("init", "--name", name, "--invite", invitation)
+	code, _, said := d.try(append([]string{"init", "--name", name, "--invite", invitation}, flags...)...)
 	if code != 0 {
 		h.t.Fatalf("init %s: exit code %d: %s", name, code, said)
 	}
@@ -70,14 +70,16 @@ func (d *device) fails(why string, args ...string) {
 }
 
 func TestFounderRunsAClubOfTwoThousand(t *testing.T) {
-	testenv.Extended(t)
+	testenv.Long(t)
 	t.Parallel()
 	h := host(t, "--cluster", "club")
 	alice, _ := h.newcomer("Alice", h.founder)
 	swarmtest.Crowd(t, h.admin("invite", "create", "--label", "crowd", "--uses", "2000").text("link"), 2000, new(net.Dialer).DialContext)
 	flyer := alice.do("invite", "create", "--label", "flyer", "--uses", "3").text("link")
-	bob, warned := h.newcomer("Bob", flyer)
-	carol, _ := h.newcomer("Carol", flyer)
+	bob, warned := h.newcomer("Bob", flyer, "--yes")
+	carol, _ := h.newcomer("Carol", flyer, "--yes")
+	h.newcomer("Edda", flyer) // she could not be asked
+	h.newcomer("Xaver", h.admin("invite", "create", "--label", "Edda").text("link"))
 	dave, unwarned := h.newcomer("Dave", alice.do("invite", "create", "--label", "quiet", "--no-pseudonym").text("link"))
 	if !strings.Contains(warned, "IP address") || strings.Contains(unwarned, "IP address") {
 		t.Errorf("init said %q with the question, and %q without", warned, unwarned)
@@ -90,8 +92,8 @@ func TestFounderRunsAClubOfTwoThousand(t *testing.T) {
 			names = append(names, u.text("name")+" by "+u.text("invited_by"))
 		}
 	}
-	if want := []string{"Carol by " + me, "Bob by " + me, "Alice by operator"}; len(users) != 2004 || !slices.Equal(names, want) {
-		t.Fatalf("got %d users with the names %q, want 2,004 with %q", len(users), names, want)
+	if want := []string{"Carol by " + me, "Bob by " + me, "Alice by operator"}; len(users) != 2006 || !slices.Equal(names, want) {
+		t.Fatalf("got %d users with the names %q, want 2,006 with %q", len(users), names, want)
 	}
 	if found := alice.do("steward", "users", "--search", "CAR").list("users"); len(found) != 1 {
 		t.Errorf("search: got %v, want Carol", found)
@@ -103,6 +105,7 @@ func TestFounderRunsAClubOfTwoThousand(t *testing.T) {
 	bob.fails("no steward", "steward", "users")
 
 	alice.fails("has not told you its pseudonym", "steward", "revoke", "Dave")
+	alice.fails("may be somebody else", "steward", "revoke", "Edda")
 	alice.fails("only the admin can change a steward", "steward", "revoke", "me")
 	alice.do("steward", "revoke", "bob")
 	bob.fails("revoked your access", "sync", "pull")
@@ -121,13 +124,13 @@ func TestFounderRunsAClubOfTwoThousand(t *testing.T) {
 	h.admin("user", "set", "founder", "--steward=false")
 	alice.fails("no steward", "steward", "users")
 	reverse := []string{"user", "reverse"}
-	for _, o := range h.admin("user", "orders").list("orders")[3:] {
+	for _, o := range h.admin("user", "orders").list("orders")[2:] {
 		reverse = append(reverse, o.text("id"))
 	}
 	h.admin(reverse...)
 	h.admin("user", "set", carol.do("invite", "status").text("id"), "--steward", "--label", "Carol M.")
-	if s := carol.do("steward", "status"); s["users"] != 2003.0 {
-		t.Errorf("after the reversal: got %v, want 2,003 users", s)
+	if s := carol.do("steward", "status"); s["users"] != 2005.0 {
+		t.Errorf("after the reversal: got %v, want 2,005 users", s)
 	}
 
 	file := filepath.Join(h.dir, "node-1", "cluster.json")

@@ -87,7 +87,8 @@ func TestStewardRemovesTheRightOneOfTwoAndUndoesIt(t *testing.T) {
 
 		u, known := laptop.userOf(t, bob)
 		standing, err := bob.Standing(patient(t))
-		if must(t, "standing", err); !known || u.ID != standing.ID || u.Label != standing.Label {
+		must(t, "standing", err)
+		if !known || u.ID != standing.ID || u.Label != standing.Label {
 			t.Fatalf("got %+v, want Bob's %+v", u, standing)
 		}
 		removed, err := laptop.Steward().Revoke(patient(t), u)
@@ -241,6 +242,24 @@ func TestStewardListsTwoThousandUsersOnASlowLine(t *testing.T) {
 		}
 		if len(labels) != 2001 || labels["alice"] != alice.id() {
 			t.Errorf("got %d labels, want 2,001 with Alice's", len(labels))
+		}
+	})
+}
+
+func TestDeviceThatWasRemovedInAnOpenClusterIsNoStewardWhenItCloses(t *testing.T) {
+	club(t, func(t *testing.T, w *swarmtest.World) {
+		alice := invited(t, w, "alice")
+		appoint(t, w, "alice", true)
+		phone := alice.join(t, w, "phone")
+		must(t, "open", w.SetLimit(patient(t), "invite-only", 0))
+		time.Sleep(20 * time.Minute)
+		phone.stop()
+		must(t, "remove", alice.Device(phone.device).Revoke(patient(t)))
+		quit(t, alice)
+		must(t, "close", w.SetLimit(patient(t), "invite-only", 1))
+		time.Sleep(time.Minute)
+		if err := alice.asksWithSharedKey(t, w); !errors.Is(err, client.ErrDenied) {
+			t.Errorf("the removed phone: got %v, want Denied", err)
 		}
 	})
 }

@@ -260,6 +260,9 @@ func (s *State) operate(c *Operate) Result {
 			err = s.require("file-days above 30", directory.KeepProtocol)
 		}
 		if err == nil {
+			if o.Params.InviteOnly() && !s.params.InviteOnly() {
+				s.roster = s.Roster().WithoutStewards()
+			}
 			if o.Params.InviteOnly() && (!s.params.InviteOnly() || o.Params.GraceDays() != s.params.GraceDays()) {
 				s.roster = s.Roster().Closed(o.Params, c.Now)
 			}

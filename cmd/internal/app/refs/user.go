@@ -42,6 +42,10 @@ func (f Finder) ClusterUser(ctx context.Context, users []client.ClusterUser, s s
 	}
 	op, list := fmt.Sprintf("find user %.80q", s), f.Self+" steward users"
 	switch {
+	case len(found) == 1 && noPeer == nil && users[found[0]].Account != peer:
+		e := cli.Usage("%.80q is a peer, and also matches a user who may be somebody else: give the ID", s)
+		e.List = choices
+		return 0, e
 	case len(found) == 1:
 		return found[0], nil
 	case len(found) > 1:
