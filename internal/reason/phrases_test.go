@@ -58,6 +58,11 @@ func TestPhrasesAreFrozen(t *testing.T) {
 		{TextStorageOnPath, "is also a hop of the path", PathStores},
 		{TextPathShort, "the path has fewer than three relays", PathShort},
 		{TextPathExposed, "one node sees both this device's address", PathExposed},
+		{TextNoSteward, "this account is no steward of the cluster", NoSteward},
+		{TextIsSteward, "only the admin can change a steward", IsSteward},
+		{TextUserChanged, "the user's entry has changed meanwhile", UserChanged},
+		{TextRevokedByAdmin, "the admin has revoked the user, and only a new invitation from the admin undoes that", RevokedByAdmin},
+		{TextTooManyOrders, "a steward gives at most ten orders a day", TooManyOrders},
 	}
 	if len(frozen) != len(phrases) {
 		t.Errorf("got %d phrases, of which %d are frozen", len(phrases), len(frozen))
