@@ -9,7 +9,9 @@ import (
 
 // noteNewcomers sets markerNames for the commit of a change that lets accounts in.
 func noteNewcomers(tx *store.Tx, g *member.Group, ch groups.Change, commit []byte) {
-	if ch.Kind == groups.KindAdd || ch.Kind == groups.KindInvite {
+	// The first guests have the admin's name from their invitations, so a new group need not wait for a list.
+	firstGuests := ch.Kind == groups.KindInvite && len(ch.Invite.For) > 0 && len(g.State.Members()) == 1
+	if ch.Kind == groups.KindAdd || ch.Kind == groups.KindInvite && !firstGuests {
 		markerNames.SetNote(tx, g.ID, store.Held, envelope.CommitHash(commit))
 	}
 }
