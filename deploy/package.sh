@@ -126,6 +126,12 @@ for target; do
   done
 done
 
+# The packages of a release candidate have "~" in their versions. GitHub would rename such a file, which SHA256SUMS then lacks.
+for file in "$work"/release/*~*; do
+  name=${file##*/}
+  [ ! -e "$file" ] || mv "$file" "$work/release/${name//\~/.}"
+done
+
 (cd "$work/release" && sha256sum -- *) >"$work/SHA256SUMS"
 mv "$work"/release/* "$work/SHA256SUMS" "$out"
 cat "$out/SHA256SUMS"

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -70,7 +71,7 @@ func buildEnv(t *testing.T, dir string) []string {
 	if os.Getenv("GO_IMAGE") != "" {
 		return nil
 	}
-	if exec.Command("docker", "image", "inspect", "golang").Run() == nil {
+	if exec.Command("docker", "image", "inspect", "golang:"+strings.TrimPrefix(runtime.Version(), "go")).Run() == nil {
 		return nil
 	}
 	const standIn = "starling/standin-go:local"
