@@ -2,9 +2,12 @@ package webpush
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"time"
 
@@ -19,7 +22,7 @@ type answer struct {
 	outcome    pushwire.Outcome
 	temporary  bool
 	retryAfter time.Duration // 0: the service named no time
-	cause      error         // of Unreachable; it does not contain the endpoint
+	cause      error         // of Unreachable or Refused; it does not contain the endpoint
 }
 
 // post makes one attempt, and logs a failure.
@@ -46,10 +49,25 @@ func (s *Sender) exchange(ctx context.Context, sub *pushwire.Subscription, u *ur
 		return answer{outcome: pushwire.Unreachable.With(0), temporary: true, cause: err}
 	}
 	defer resp.Body.Close()
-	_, _ = io.CopyN(io.Discard, resp.Body, maxResponse) // so that the connection can be used again
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponse)) // all of it, so that the connection can be used again
 	a := answerOf(resp, s.cfg.Now())
+	if a.outcome.Step() == pushwire.Refused {
+		a.cause = causeIn(body)
+	}
 	s.limits.note(sub, a, time.Now())
 	return a
+}
+
+// reasonWord matches the reasons of Apple's service, such as BadJwtToken. Other text could repeat the endpoint.
+var reasonWord = regexp.MustCompile(`^[A-Za-z]{1,40}$`)
+
+// causeIn returns the cause that the body of a refusal names, or nil.
+func causeIn(body []byte) error {
+	var refusal struct{ Reason string }
+	if json.Unmarshal(body, &refusal) != nil || !reasonWord.MatchString(refusal.Reason) {
+		return nil
+	}
+	return errors.New(refusal.Reason)
 }
 
 func answerOf(resp *http.Response, now time.Time) answer {
@@ -58,7 +76,7 @@ func answerOf(resp *http.Response, now time.Time) answer {
 		return answer{outcome: pushwire.Accepted.With(status)}
 	case status == http.StatusNotFound || status == http.StatusGone:
 		return answer{outcome: pushwire.Expired.With(status)}
-	case status == http.StatusTooManyRequests || status/100 == 5:
+	case status == http.StatusTooManyRequests, status == http.StatusNotAcceptable, status/100 == 5: // Microsoft throttles with 406
 		return answer{outcome: pushwire.Refused.With(status), temporary: true,
 			retryAfter: min(max(retryAfter(resp.Header.Get("Retry-After"), now), 0), maxPause)}
 	}

@@ -322,6 +322,7 @@ func TestAnswersOfTheService(t *testing.T) {
 		{"gone", 410, "", []int{0}, pushwire.Expired, pushwire.Expired},
 		{"server error", 503, "soon", []int{0, 2, 6, 14}, pushwire.Refused, pushwire.Accepted},
 		{"short limit", 429, "30", []int{0, 30, 60, 90}, pushwire.Refused, pushwire.Accepted},
+		{"throttled by Microsoft", 406, "30", []int{0, 30, 60, 90}, pushwire.Refused, pushwire.Accepted},
 		{"long limit", 429, "Sat, 01 Jan 2000 00:20:00 GMT", []int{0, 1200, 1204, 1212}, pushwire.Refused, pushwire.Accepted},
 	} {
 		t.Run(c.name, func(t *testing.T) {
