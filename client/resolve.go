@@ -210,6 +210,9 @@ func (c *Client) resolve(ctx context.Context, s string, among func(context.Conte
 // parsePeer parses an account ID or a share link, tolerating artifacts of copying from a text. It returns
 // NotFound for a well-formed ID that no account can have.
 func parsePeer(s string) (id ident.AccountID, ok bool, err error) {
+	if s, err = ident.LinkIn(s); err != nil {
+		return id, false, err
+	}
 	digits, link := ident.PastedLink(s, linkPrefix)
 	if !link {
 		digits = s

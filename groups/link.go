@@ -23,7 +23,7 @@ const LinkLife = 30 * 24 * time.Hour
 const (
 	pinSize   = 16
 	linkSize  = 1 + 32 + pinSize + 2
-	linkChars = len(LinkPrefix) + (linkSize*8+5)/6
+	linkChars = len(LinkPrefix) + ident.GroupLinkChars
 
 	linkAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 
@@ -126,10 +126,14 @@ func linkSum(b []byte) []byte {
 	return sum[:2]
 }
 
-// ParseLink parses the output of Text, tolerating what ident.Pasted does. Errors: Invalid.
+// ParseLink parses the output of Text, also within a pasted text that has no other link. Errors: Invalid.
 func ParseLink(text string) (*Link, error) {
 	invalid := func(format string, args ...any) (*Link, error) {
 		return nil, fault.New(fault.Invalid, "read group link", format, args...).Because(reason.BrokenLink)
+	}
+	text, err := ident.LinkIn(text)
+	if err != nil {
+		return nil, err
 	}
 	coded, ok := ident.PastedLink(text, LinkPrefix)
 	if !ok {

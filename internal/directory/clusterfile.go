@@ -280,9 +280,13 @@ func LinkText(prefix string, body []byte) string {
 	return prefix + base64.RawURLEncoding.EncodeToString(slices.Concat(body, sum[:4]))
 }
 
-// LinkBody reverses LinkText, also for a link pasted from surrounding text; see ident.PastedLink. Errors:
+// LinkBody reverses LinkText, also for a link pasted from surrounding text; see ident.LinkIn. Errors:
 // Invalid.
 func LinkBody(op, prefix, s string) (cryptobyte.String, error) {
+	s, err := ident.LinkIn(s)
+	if err != nil {
+		return nil, err
+	}
 	text, ok := ident.PastedLink(s, prefix)
 	if !ok || len(s) > 8192 {
 		return nil, fault.New(fault.Invalid, op, "does not begin with %s, or is too long", prefix).
@@ -306,7 +310,7 @@ func IsLink(s string) bool {
 	return ok
 }
 
-// ParseLink parses the output of Link.String, also if it was pasted from surrounding text; see ident.PastedLink.
+// ParseLink parses the output of Link.String, also if it was pasted from surrounding text; see ident.LinkIn.
 // Errors: Invalid.
 func ParseLink(s string) (l Link, err error) {
 	const op = "parse cluster link"

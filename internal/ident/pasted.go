@@ -17,7 +17,7 @@ func Pasted(s string) string {
 		return r
 	}, s)
 	s = unwrapWebLink(strings.TrimLeftFunc(s, func(r rune) bool { return !isPlain(r) }))
-	return strings.TrimRightFunc(s, func(r rune) bool { return !isPlain(r) && r != '-' && r != '_' })
+	return strings.TrimRightFunc(s, isNotCoded)
 }
 
 // webLink matches the part of a web link before the link itself. Chat programs drop the scheme or add a query.
@@ -37,16 +37,6 @@ func unwrapWebLink(s string) string {
 // PastedID is Pasted for what has hexadecimal digits only, in lower case.
 func PastedID(s string) string {
 	return strings.ToLower(strings.TrimRight(Pasted(s), "-_"))
-}
-
-// PastedLink returns what follows prefix in a link; the case of the prefix does not count. It returns false
-// for what is no such link.
-func PastedLink(s, prefix string) (rest string, ok bool) {
-	s = Pasted(s)
-	if len(s) < len(prefix) || !strings.EqualFold(s[:len(prefix)], prefix) {
-		return "", false
-	}
-	return s[len(prefix):], true
 }
 
 // isPlain reports whether r is a letter or a digit as IDs and links have them.

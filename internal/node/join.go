@@ -76,6 +76,10 @@ func ParseJoinToken(s string) (*JoinToken, error) {
 	bad := func(why string) (*JoinToken, error) {
 		return nil, fault.New(fault.Invalid, "read join token", "%s", why)
 	}
+	s, err := ident.LinkIn(s)
+	if err != nil {
+		return nil, err
+	}
 	text, ok := ident.PastedLink(s, tokenPrefix)
 	if !ok || len(s) > maxToken {
 		return bad("does not begin with " + tokenPrefix + ", or is too long")

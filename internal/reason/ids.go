@@ -3,6 +3,8 @@ package reason
 // Links and accounts.
 const (
 	BrokenLink       ID = "broken-link"
+	InviteeDeleted   ID = "invitee-deleted"
+	SeveralLinks     ID = "several-links"
 	OtherCluster     ID = "other-cluster"
 	OwnAccount       ID = "own-account"
 	NoAccount        ID = "no-account"
@@ -53,6 +55,7 @@ const (
 	AlreadySent        ID = "already-sent"
 	FileTooLarge       ID = "file-too-large"
 	FileExpired        ID = "file-expired"
+	DocumentNotCleaned ID = "document-not-cleaned"
 	KeepsMetadata      ID = "keeps-metadata"
 	DiskFull           ID = "disk-full"
 	BadPicture         ID = "bad-picture"
