@@ -196,26 +196,26 @@ func (h ConversationHandle) markRead(ctx context.Context, last *Ref) (n int, err
 func (h ConversationHandle) Clear(ctx context.Context) error {
 	c, peer := h.c, h.peer
 	c.tryConfirm(ctx, peer)
-	return c.changeDocuments(ctx, "clear conversation", peer, func(tx *store.Tx, fx *core.Effects,
-		now unixms.Time) error {
+	change := func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
 		fx.Kick(peer) // cancel the queued messages
 		if err := c.keepGroupListed(tx, peer, now); err != nil {
 			return err
 		}
 		return c.clear(tx, peer, now)
-	})
+	}
+	return c.clearing(peer, func() error { return c.changeDocuments(ctx, "clear conversation", peer, change) })
 }
 
 // Delete clears the conversation, resets its marks, and removes it from the list until its next message.
 func (h ConversationHandle) Delete(ctx context.Context) error {
 	c, peer := h.c, h.peer
 	c.tryConfirm(ctx, peer)
-	return c.changeDocuments(ctx, "delete conversation", peer, func(tx *store.Tx, fx *core.Effects,
-		now unixms.Time) error {
+	change := func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
 		fx.Kick(peer)
 		if err := c.clear(tx, peer, now); err != nil {
 			return err
 		}
 		return c.core.Docs(tx).Remove(now, devicesync.Conversations, conv.SubjectOfPeer(peer))
-	})
+	}
+	return c.clearing(peer, func() error { return c.changeDocuments(ctx, "delete conversation", peer, change) })
 }

@@ -106,6 +106,14 @@ func (h ContactHandle) setBlocked(ctx context.Context, on bool) error {
 	})
 }
 
+// IsDeleted reports whether the account was deleted. It asks the cluster, and uses what the device knows if that does not answer
+// before ctx ends. It needs Run.
+func (h ContactHandle) IsDeleted(ctx context.Context) bool {
+	_ = h.c.people.Fetch(ctx, h.id, 0) // it records a deletion
+	p, err := h.c.people.Lookup(h.id)
+	return err == nil && p.Certs != nil && p.Certs.Deleted()
+}
+
 // Remove deletes the contact and clears the conversation, so that their next message is a request. A block
 // remains. Errors: Invalid (the own account).
 func (h ContactHandle) Remove(ctx context.Context) error {

@@ -3,10 +3,13 @@ package client
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
@@ -41,9 +44,67 @@ func (c *Client) purge(running bool) error {
 	if err := errors.Join(c.out.Purge(running), c.files.Purge()); err != nil {
 		return err
 	}
+	if err := c.shrink(); err != nil {
+		return err
+	}
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		store.MetaUnpurged.Set(tx, store.MetaUnpurged.Get(tx)-deletions)
 		fx.Then(c.unindexed.Fire)
 		return tx.Err()
 	})
+}
+
+// shrink gives the space of deleted messages back to the disk. Without room for that, new messages reuse it.
+func (c *Client) shrink() error {
+	room, _, known := c.files.Space()
+	if !known {
+		room = math.MaxInt64
+	}
+	if err := c.profile.Shrink(room); !core.IsDiskFull(err) {
+		return err
+	}
+	return nil
+}
+
+// maxDeletionStep is the number of messages that one transaction deletes on a full disk.
+const maxDeletionStep = 256
+
+// clearing calls clear, which deletes a conversation's messages in one transaction. If the disk has no room for that, it first
+// deletes most of them in steps that fit.
+func (c *Client) clearing(peer ident.Peer, clear func() error) error {
+	err := clear()
+	if !core.IsDiskFull(err) {
+		return err
+	}
+	// The clearing records the newest messages of a stranger, so they stay for it if they fit.
+	for _, spared := range []int{envelope.MaxStrangers, 1} {
+		if err = c.forgetInSteps(peer, spared); err == nil {
+			err = clear()
+		}
+		if !core.IsDiskFull(err) {
+			break
+		}
+	}
+	if err != nil {
+		return err
+	}
+	c.profile.MakeRoom()
+	return errors.Join(c.files.Purge(), c.shrink())
+}
+
+// forgetInSteps deletes a conversation's messages except the newest spared ones. It leaves the log empty.
+func (c *Client) forgetInSteps(peer ident.Peer, spared int) error {
+	for step := maxDeletionStep; ; {
+		c.profile.MakeRoom()
+		var deleted int64
+		err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+			deleted = tx.ForgetOldest(peer.String(), step, spared)
+			return tx.Err()
+		})
+		if core.IsDiskFull(err) && step > 1 {
+			step /= 2
+		} else if err != nil || deleted == 0 {
+			return err
+		}
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/directory"
@@ -167,6 +168,9 @@ func (s *stateFile) update(change func(*savedState) bool) error {
 	b, err := s.k.encode()
 	if err == nil {
 		err = safefile.Replace(s.path, b)
+	}
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		return nil // the client must keep running; the next change writes this one too
 	}
 	if err != nil {
 		return fault.Wrap(fault.Internal, "keep network state", err)

@@ -54,25 +54,31 @@ func WriteOpen(p *profile.Profile, password string, w io.Writer) error {
 	}
 	// The store waits for a copy on this disk, and not for w.
 	still, err := os.MkdirTemp(filepath.Dir(p.Dir), ".export-")
+	if err == nil {
+		defer os.RemoveAll(still)
+		err = p.DB.View(func(*store.Tx) error { return copyStore(still, p.Dir) })
+	}
+	if core.IsDiskFull(err) { // then it must wait for w
+		_ = os.RemoveAll(still)
+		return p.DB.View(func(*store.Tx) error { return writeExport(w, key, p.Dir, p.Dir) })
+	}
 	if err != nil {
 		return fault.Wrap(fault.Internal, op, err)
 	}
-	defer os.RemoveAll(still)
-	err = p.DB.View(func(*store.Tx) error {
-		for _, name := range profile.AccountFiles {
-			if name == masterkey.PlainFile || name == masterkey.LockedFile || name == core.FilesDir {
-				continue
-			}
-			if err := copyFile(filepath.Join(still, name), filepath.Join(p.Dir, name)); err != nil {
-				return fault.Wrap(fault.Internal, op, err)
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
 	return writeExport(w, key, still, p.Dir)
+}
+
+// copyStore copies the files of a profile that must be of one moment.
+func copyStore(to, from string) error {
+	for _, name := range profile.AccountFiles {
+		if name == masterkey.PlainFile || name == masterkey.LockedFile || name == core.FilesDir {
+			continue
+		}
+		if err := copyFile(filepath.Join(to, name), filepath.Join(from, name)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // copyFile copies a file if it exists.

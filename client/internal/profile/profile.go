@@ -174,7 +174,7 @@ const PhraseFile = "phrase"
 // Wipe removes the files of an unfinished account and closes the profile: see Vacant.
 func (p *Profile) Wipe() error {
 	first := errors.Join(p.DB.Close(), p.KeepUpgrade())
-	for _, name := range AccountFiles {
+	for _, name := range append([]string{"store.db-reserve"}, AccountFiles...) {
 		if err := os.RemoveAll(filepath.Join(p.Dir, name)); err != nil && first == nil {
 			first = fault.Wrap(fault.Internal, "wipe profile", err)
 		}
@@ -232,6 +232,12 @@ func (p *Profile) SetHook(f func(point string) error) { p.DB.SetHook(f) }
 
 // Erased returns a channel that receives a value after messages were deleted: see store.DB.Erased.
 func (p *Profile) Erased() <-chan struct{} { return p.DB.Erased() }
+
+// MakeRoom frees some space for a deletion: see store.DB.MakeRoom.
+func (p *Profile) MakeRoom() { p.DB.MakeRoom() }
+
+// Shrink gives the space of deleted rows back to the disk. Errors: those of store.DB.Shrink.
+func (p *Profile) Shrink(room int64) error { return p.DB.Shrink(room) }
 
 // Keyring reads the device's secrets. Errors: NotFound (there are none), Damage.
 func (p *Profile) Keyring() (*core.Keyring, error) {

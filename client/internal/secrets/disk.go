@@ -14,7 +14,7 @@ type disk interface {
 	read(path string) ([]byte, error)  // at most maxSize and a byte
 	create(path string) error          // makes an empty file, in the place of another if there is one
 	write(path string, b []byte) error // into an empty file
-	zero(path string, n int) error     // overwrites the first n bytes in place
+	zero(path string, n int) error     // overwrites up to n bytes at the start, in place
 	sync(path string) error            // the contents
 	rename(from, to string) error      // within the directory
 	remove(path string) error          // the name
@@ -51,7 +51,12 @@ func (osDisk) zero(path string, n int) error {
 	if err != nil {
 		return err
 	}
-	if _, err := f.WriteAt(make([]byte, n), 0); err != nil {
+	// The file must not grow, because that fails on a full disk.
+	info, err := f.Stat()
+	if err == nil {
+		_, err = f.WriteAt(make([]byte, min(int64(n), info.Size())), 0)
+	}
+	if err != nil {
 		f.Close()
 		return err
 	}

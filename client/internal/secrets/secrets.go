@@ -13,6 +13,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"io/fs"
+	"syscall"
 
 	"golang.org/x/crypto/chacha20poly1305"
 
@@ -69,7 +70,8 @@ func (f *File) Load() ([]byte, error) {
 	secret, err := f.read(f.path)
 	if err == nil {
 		// What lies beside a whole file is a replacement that never got written.
-		if err := f.discard(f.path + ".new"); err != nil {
+		// A copy-on-write disk that is full cannot erase it. The next Replace does.
+		if err := f.discard(f.path + ".new"); err != nil && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 			return nil, fault.Wrap(fault.Internal, "load secrets", err)
 		}
 	}

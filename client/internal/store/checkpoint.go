@@ -26,15 +26,17 @@ func (db *DB) checkpointLater() {
 	// The timer must not fire before Stop, even on a slow machine: the connection is in use without the lock.
 	db.rest = time.AfterFunc(math.MaxInt64, db.checkpoint)
 	db.rest.Stop()
-	db.conn.WALHook(func(_ *sqlite3.Conn, _ string, pages int) error {
-		due := pages >= logEnough || (inBrowser && pages >= browserLog)
-		overdue := pages >= maxLog && db.resting // the timer is not postponed again
-		if due && !overdue {
-			db.rest.Reset(pause)
-			db.resting = true
-		}
-		return nil
-	})
+	db.conn.WALHook(db.logGrew)
+}
+
+func (db *DB) logGrew(_ *sqlite3.Conn, _ string, pages int) error {
+	due := pages >= logEnough || (inBrowser && pages >= browserLog)
+	overdue := pages >= maxLog && db.resting // the timer is not postponed again
+	if due && !overdue {
+		db.rest.Reset(pause)
+		db.resting = true
+	}
+	return nil
 }
 
 func (db *DB) checkpoint() {
@@ -85,5 +87,7 @@ func (db *DB) emptyLog() {
 	if err != nil {
 		_ = db.fail(err)
 		db.emptyLogLater()
+		return
 	}
+	db.keepReserve()
 }

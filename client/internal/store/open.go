@@ -33,7 +33,7 @@ func openAs(path string, key private.Key, version int) (*DB, error) {
 		err == nil && info.Size() == 0) {
 		return nil, fault.New(fault.Corrupt, "open store", "it is gone")
 	}
-	if err := ownersOnly(path); err != nil {
+	if err := errors.Join(ownersOnly(path), removeCopy(path)); err != nil {
 		return nil, classify("open store", err)
 	}
 	if db.conn, err = connect(path, key, nil); err != nil {
@@ -72,13 +72,17 @@ func ownersOnly(path string) error {
 	return errors.Join(f.Chmod(0o600), f.Close())
 }
 
+// uriOf returns SQLite's name for a database. The files that SQLite creates next to it get the database's mode.
+func uriOf(path string) string {
+	return "file:" + (&url.URL{Path: filepath.ToSlash(path)}).EscapedPath() + "?vfs=" + vfsName +
+		"&modeof=" + strings.ReplaceAll(url.QueryEscape(path), "+", "%20") // + is literal in a URI
+}
+
 // connect opens the file at path. Damaged pages are read from spare, which may be nil. Closing the connection
 // does not checkpoint the log unless tidy enables that.
 func connect(path string, key private.Key, spare spare) (*sqlite3.Conn, error) {
 	register()
-	// The files that SQLite creates next to the database get the database's mode.
-	conn, err := sqlite3.Open("file:" + (&url.URL{Path: filepath.ToSlash(path)}).EscapedPath() + "?vfs=" +
-		vfsName + "&modeof=" + strings.ReplaceAll(url.QueryEscape(path), "+", "%20")) // + is literal in a URI
+	conn, err := sqlite3.Open(uriOf(path))
 	if err != nil {
 		return nil, classify("open store", err)
 	}
@@ -119,7 +123,7 @@ func renew(conn *sqlite3.Conn, path string, key private.Key) error {
 	if err = errors.Join(err, conn.Close()); err != nil {
 		return classify("open store", err)
 	}
-	fresh := path + ".new"
+	fresh := path + copyEnding
 	s, err := Salvage(path, fresh, key)
 	if err == nil && len(s.Gaps) > 0 {
 		err = fault.New(fault.Corrupt, "open store", "part of the file is unreadable")
@@ -157,16 +161,8 @@ func (db *DB) setup(want int) error {
 			return classify("open store", err)
 		}
 	}
-	for _, pragma := range []string{
-		"PRAGMA journal_mode=wal",
-		"PRAGMA synchronous=" + string(powerCut),
-		"PRAGMA foreign_keys=on",
-		"PRAGMA secure_delete=on",
-		"PRAGMA max_page_count=33554431", // see clearGap
-	} {
-		if err := db.conn.Exec(pragma); err != nil {
-			return classify("open store", err)
-		}
+	if err := db.configure(); err != nil {
+		return classify("open store", err)
 	}
 	was := db.least
 	db.least.boot = thisBoot()
@@ -180,9 +176,6 @@ func (db *DB) setup(want int) error {
 			return classify("open store", err)
 		}
 	}
-	if err := errors.Join(registerErasure(db.conn), registerJournal(db.conn), registerFiles(db.conn)); err != nil {
-		return classify("open store", err)
-	}
 	if err := db.migrate(version, want); err != nil {
 		return err
 	}
@@ -192,6 +185,22 @@ func (db *DB) setup(want int) error {
 	}
 	db.bare = version < want || loadSpare(db.path+spareEnding, db.mark.key) == nil
 	return classify("open store", tidy(db.conn, true))
+}
+
+// configure sets up a new connection.
+func (db *DB) configure() error {
+	for _, pragma := range []string{
+		"PRAGMA journal_mode=wal",
+		"PRAGMA synchronous=" + string(powerCut),
+		"PRAGMA foreign_keys=on",
+		"PRAGMA secure_delete=on",
+		"PRAGMA max_page_count=33554431", // see clearGap
+	} {
+		if err := db.conn.Exec(pragma); err != nil {
+			return err
+		}
+	}
+	return errors.Join(registerErasure(db.conn), registerJournal(db.conn), registerFiles(db.conn))
 }
 
 // complete checks the database against the mark found on opening: see mark.go.

@@ -71,6 +71,9 @@ func (db *DB) Close() error {
 		db.empty.Stop()
 	}
 	defer db.mark.close()
+	if db.emptying && db.Damage() == nil { // it has been written
+		db.keepReserve()
+	}
 	for _, s := range db.stmts {
 		s.Close()
 	}
