@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/process"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 // handlerTimeout is the default limit of one attempt to handle an event.
@@ -33,11 +34,10 @@ func (a *app) handlerOf(hook sessionapi.KeptHook) bot.Handler[json.RawMessage] {
 		out := &process.LimitedBuffer{Max: client.MaxText + 1, Truncate: true}
 		if hook.Exec != "" {
 			cmd := process.Shell(ctx, hook.Exec)
-			cmd.Dir, cmd.Stdout, cmd.Stderr = hook.Dir, out, a.Err
+			cmd.Dir = hook.Dir
 			// One write, so that concurrent commands which append their input to a file keep their lines apart.
 			cmd.Stdin = strings.NewReader(string(event) + "\n")
-			cmd.WaitDelay = time.Second // for its children, which can keep the output open
-			err = cmd.Run()
+			err = process.Run(cmd, out, a.Err)
 		} else {
 			err = a.postWebhook(ctx, hook.Webhook, webhookKey(hook.Secret), event, out)
 		}
@@ -47,7 +47,7 @@ func (a *app) handlerOf(hook sessionapi.KeptHook) bot.Handler[json.RawMessage] {
 		case len(out.Bytes()) > client.MaxText:
 			return "", fault.New(fault.Invalid, "reply", "longer than %d bytes", client.MaxText)
 		}
-		return strings.TrimRight(string(out.Bytes()), "\r\n"), nil
+		return strings.TrimRight(input.Prose(out.Bytes()), "\r\n"), nil
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
@@ -22,7 +21,7 @@ const deviceLinkEffect = "A device link adds this device to the account of whoev
 
 // refuseDeviceLink returns an error if a text that should lead to a cluster is a device link.
 func (a *app) refuseDeviceLink(text string) error {
-	if !client.IsDeviceLink(refs.LinkIn(text)) {
+	if !client.IsDeviceLink(text) {
 		return nil
 	}
 	return &cli.Error{What: "this is a device link, not an invitation", Code: "KEY-110", Exit: cli.ExitDenied,

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -111,7 +110,7 @@ func (a *app) fork(cmd daemon.Command) *app {
 	f.web = a.web
 	f.Dir, f.daemon, f.remote, f.Process = cmd.Line.Dir, a.daemon, cmd.Terminal, cmd.Process
 	if p := cmd.Line.Process; p != nil {
-		f.typedAs, f.zone = p.Program, loadZone(p.Zone, p.Offset)
+		f.typedAs, f.zone = p.Program, process.LoadZone(p.Zone, p.Offset)
 		f.getenv = func(name string) string { return p.Env[name] }
 	} else {
 		f.CannotPrompt, f.Process = cmd.Line.Person, process.Local{Dir: f.Dir, Shared: true}
@@ -124,36 +123,9 @@ func (a *app) fork(cmd daemon.Command) *app {
 func (a *app) execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	f := a.fork(daemon.Command{Line: sessionapi.CommandLine{Dir: a.Dir}, In: strings.NewReader(""),
 		Out: stdout, Err: stderr})
-	f.Process, f.getenv, f.zone, f.typedAs = a.Process, a.getenv, a.zone, a.Program
+	f.Process, f.getenv, f.zone, f.typedAs = a.Process, a.getenv, process.CurrentZone(a.zone), a.Program
 	f.inChat, f.CannotPrompt = true, true
 	return f.run(ctx, args)
-}
-
-// loadZone returns the time zone whose time.Location has the given name in another process on this machine.
-// If it cannot be loaded, the zone has the fixed offset.
-func loadZone(name string, offset int) *time.Location {
-	if name == time.Local.String() {
-		return time.Local
-	}
-	if name == "Local" { // the caller has no TZ, but this process has
-		name = "/etc/localtime"
-	}
-	zone, err := time.LoadLocation(name)
-	if data, readErr := readZoneFile(name); readErr == nil {
-		zone, err = time.LoadLocationFromTZData(name, data)
-	}
-	if err != nil {
-		return time.FixedZone("", offset)
-	}
-	return zone
-}
-
-func readZoneFile(path string) ([]byte, error) {
-	if info, err := os.Stat(path); err != nil || !filepath.IsAbs(path) || !info.Mode().IsRegular() ||
-		info.Size() > 1<<20 {
-		return nil, fs.ErrNotExist
-	}
-	return os.ReadFile(path)
 }
 
 // forwardOrRun makes cmd run in the process that holds the profile, even if that process takes it while cmd
@@ -184,7 +156,12 @@ func (a *app) forward(cmd *cobra.Command) (forwarded bool, err error) {
 		return false, nil
 	}
 	defer conn.Close()
+	stop, err := a.watchHolder(cmd.Context(), conn)
+	if err != nil {
+		return true, err
+	}
 	exit, err := a.runRemotely(cmd, conn)
+	err = stop(err)
 	switch {
 	case errors.Is(err, io.EOF) && commandName(cmd) == "chat":
 		a.note = "the daemon has stopped; chat continues without it"

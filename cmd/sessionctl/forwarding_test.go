@@ -3,9 +3,12 @@ package main
 import (
 	"context"
 	"io"
+	"net"
 	"strings"
 	"testing"
 
+	"github.com/starling-swarm/starling/cmd/internal/app/session"
+	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
@@ -80,4 +83,21 @@ func TestWaitingCommandIsForwardedToANewListen(t *testing.T) {
 		t.Errorf("Bob got %v, want the text", m)
 	}
 	stop()
+}
+
+// A process that is stopped keeps its socket, and never reads from it.
+func TestCommandsEndBesideAStoppedHolder(t *testing.T) {
+	testenv.Long(t)
+	term := newShell(t)
+	term.do("init")
+	stopped, err := net.Listen("unix", (&session.Session{Home: term.home, Profile: "default"}).Socket())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stopped.Close()
+	for _, args := range [][]string{{"send", "me", "hi"}, {"conv", "list"}, {"rpc", "conv.list"}} {
+		if code, _, errs := term.try(append(args, "--timeout", "100ms")...); code != cli.ExitTimeout || !strings.Contains(errs, "nothing was done") {
+			t.Errorf("%v: got exit code %d and %s, want a timeout", args, code, errs)
+		}
+	}
 }

@@ -94,3 +94,42 @@ func TestFullDisk(t *testing.T) {
 		t.Errorf("listen: got exit code %d", code)
 	}
 }
+
+func TestFullDiskCanBeReadExportedAndFreed(t *testing.T) {
+	testenv.Long(t)
+	term := newShell(t)
+	if err := syscall.Mount("tmpfs", term.home, "tmpfs", 0, "size=40m"); err != nil {
+		t.Skip("no file system can be mounted here:", err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(term.home, syscall.MNT_DETACH) })
+	me := term.do("init")["account_id"].(string)
+	for range 120 {
+		term.do("send", "me", strings.Repeat("a long chat ", 4_000))
+	}
+	elsewhere := &shell{t: t, file: term.file, home: t.TempDir()}
+	elsewhere.do("init")
+	elsewhere.do("send", me, "this does not fit")
+	ballast, err := os.Create(filepath.Join(term.home, "ballast"))
+	for err == nil {
+		_, err = ballast.Write(make([]byte, 4096))
+	}
+	_ = ballast.Close()
+	if code, _, _ := term.try("send", "me", "no room"); code != 1 {
+		t.Errorf("send: got exit code %d, want 1", code)
+	}
+	passphrase := filepath.Join(elsewhere.home, "passphrase")
+	if err := os.WriteFile(passphrase, []byte("a long passphrase"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]string{{"log", "me"}, {"conv", "list"}, {"search", "chat"}, {"storage", "show"},
+		{"profile", "export", passphrase + ".age", "--passphrase-file", passphrase}, {"storage", "free", "me", "--yes"},
+		{"conv", "clear", "me", "--yes"}, {"send", "me", "room again"}} {
+		if code, _, errs := term.try(args...); code != 0 {
+			t.Errorf("%v on a full disk: got exit code %d, %s", args, code, errs)
+		}
+	}
+	var disk syscall.Statfs_t
+	if err := syscall.Statfs(term.home, &disk); err != nil || disk.Bavail*uint64(disk.Bsize) < 6<<20 {
+		t.Errorf("got %d free blocks, %v; want the chat's space", disk.Bavail, err)
+	}
+}

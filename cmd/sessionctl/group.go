@@ -13,7 +13,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/internal/app/view"
-	"github.com/starling-swarm/starling/internal/cli"
 )
 
 func (a *app) groupCommand() *cobra.Command {
@@ -163,11 +162,11 @@ func (a *app) groupInfoCommands() []*cobra.Command {
 	describe.RunE = func(cmd *cobra.Command, args []string) error {
 		r := sessionapi.GroupDescribeRequest{Group: args[0], Text: args[1]}
 		if r.Text == "-" {
-			b, err := a.readInput(maxDescription)
+			text, err := a.readText(maxDescription)
 			if err != nil {
-				return cli.Fail("read stdin", err)
+				return err
 			}
-			r.Text = strings.TrimSpace(string(b))
+			r.Text = strings.TrimSpace(text)
 		}
 		g, err := a.svc.DescribeGroup(cmd.Context(), r)
 		return show(a, cmd, g, err, writeSummary)

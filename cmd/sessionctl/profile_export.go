@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"runtime/debug"
 	"strings"
 
 	"filippo.io/age"
@@ -100,8 +101,8 @@ func (a *app) exportRecipients(passphrase,
 	if err != nil {
 		return nil, nil, err
 	}
-	back, err = age.NewScryptIdentity(input.Password(secret))
-	return []age.Recipient{r}, back, err
+	id, err := age.NewScryptIdentity(input.Password(secret))
+	return []age.Recipient{r}, frugalIdentity{id}, err
 }
 
 func passphraseRecipient(secret string) (age.Recipient, error) {
@@ -110,6 +111,15 @@ func passphraseRecipient(secret string) (age.Recipient, error) {
 		r.SetWorkFactor(workFactor)
 	}
 	return r, err
+}
+
+// A frugalIdentity returns the memory of an earlier scrypt to the system before it runs its own. The garbage collector would let
+// the heap double first.
+type frugalIdentity struct{ age.Identity }
+
+func (id frugalIdentity) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
+	debug.FreeOSMemory()
+	return id.Identity.Unwrap(stanzas)
 }
 
 // exportKeys implements webui.ExportKeys.
@@ -142,10 +152,12 @@ const maxWorkFactor = 20
 
 // writeProfileExport encrypts the output of write into f, and verifies the file.
 func writeProfileExport(f *os.File, to []age.Recipient, back age.Identity, write func(io.Writer) error) error {
+	debug.FreeOSMemory() // that of the password's Argon2
 	sealed, err := age.Encrypt(f, to...)
 	if err != nil {
 		return err
 	}
+	debug.FreeOSMemory()
 	wrote, read := sha256.New(), sha256.New()
 	if err := errors.Join(write(io.MultiWriter(sealed, wrote)), sealed.Close(), f.Sync()); err != nil {
 		return err
@@ -258,7 +270,7 @@ func passphraseIdentities(secret string) (ids []age.Identity, err error) {
 			return nil, err
 		}
 		id.SetMaxWorkFactor(maxWorkFactor)
-		ids = append(ids, id)
+		ids = append(ids, frugalIdentity{id})
 	}
 	return ids, nil
 }

@@ -46,8 +46,12 @@ schema" lists the methods, and "sessionctl schema METHOD" describes one.`,
 			if err := a.refuseProxyFlag(); err != nil {
 				return err
 			}
-			result, err := daemon.Call(cmd.Context(), conn, m.Name, params)
+			stop, err := a.watchHolder(cmd.Context(), conn)
 			if err != nil {
+				return err
+			}
+			result, err := daemon.Call(cmd.Context(), conn, m.Name, params)
+			if err := stop(err); err != nil {
 				return err
 			}
 			_, err = fmt.Fprintf(a.Out, "%s\n", result)

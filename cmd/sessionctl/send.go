@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/view"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 func (a *app) sendCommand() *cobra.Command {
@@ -169,11 +170,21 @@ func (a *app) sendArgs(args, files []string, hasContent bool) (peers []string, t
 	if slices.ContainsFunc(files, service.IsStdin) {
 		return nil, "", cli.Usage("send: stdin cannot be both the text and a file")
 	}
-	b, err := a.readInput(client.MaxText + 2)
+	text, err = a.readText(client.MaxText)
+	return peers, text, err
+}
+
+// readText returns stdin as a text. If that is longer than limit bytes, so is the result.
+func (a *app) readText(limit int) (string, error) {
+	most := 4*limit + 8 // a line break takes four bytes in UTF-16
+	b, err := a.readInput(most)
 	if err != nil {
-		return nil, "", cli.Fail("read stdin", err)
+		return "", cli.Fail("read stdin", err)
 	}
-	return peers, strings.TrimSuffix(string(b), "\n"), nil
+	if len(b) == most {
+		return string(b), nil
+	}
+	return input.Prose(b), nil
 }
 
 // suggestQuotes improves the error for an unknown peer that follows a known one. It is probably the first

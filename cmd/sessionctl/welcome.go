@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/terminal"
@@ -24,6 +23,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/clictx"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // welcome runs the guided setup: it selects a cluster, creates an account, and opens chat.
@@ -127,7 +127,9 @@ func (a *app) chooseCluster(ctx context.Context, ask *asker) error {
 		if err != nil {
 			return err
 		}
-		typed = refs.LinkIn(typed)
+		if link, several := ident.LinkIn(typed); several == nil {
+			typed = link
+		}
 		if typed == "" {
 			err = a.startLocalCluster(ctx)
 		} else {
@@ -260,7 +262,6 @@ func (a *app) guidedCreate(ctx context.Context, ask *asker, name string) error {
 				"Paste an invitation from the operator or a member"); err != nil {
 				return err
 			}
-			ask.invitation = refs.LinkIn(ask.invitation)
 			_, err = admission.ParseLink(ask.invitation)
 			if err = cmp.Or(a.refuseDeviceLink(ask.invitation), err); err == nil {
 				break

@@ -2,6 +2,7 @@ package media
 
 import (
 	"bytes"
+	"image/jpeg"
 	"slices"
 )
 
@@ -9,7 +10,7 @@ import (
 var webpKept = []string{"VP8 ", "VP8L", "VP8X", "ANIM", "ANMF", "ALPH", "ICCP"}
 
 // Flags of the VP8X chunk.
-const webpXMP, webpExif, webpAlpha = 0x04, 0x08, 0x10
+const webpAnimated, webpXMP, webpExif, webpAlpha = 0x02, 0x04, 0x08, 0x10
 
 // takeChunk takes a RIFF chunk. The last one may lack its padding.
 func (s *stripper) takeChunk() (name string, body []byte, ok bool) {
@@ -89,4 +90,29 @@ func firstFrame(b []byte) []byte {
 			return still.out
 		}
 	}
+}
+
+// MayBeTurned reports whether a file that begins with head is a still WebP with EXIF data. Most browsers ignore its orientation.
+func MayBeTurned(head []byte) bool {
+	return has(head, 8, "WEBPVP8X") && len(head) > 20 && head[20]&(webpExif|webpAnimated) == webpExif
+}
+
+// Limits of Upright, which runs for a picture from anybody, also on a phone.
+const (
+	uprightSide   = 2560
+	uprightPixels = 26 << 20
+)
+
+// Upright returns a JPEG of a picture that has an orientation. It returns nil for another one, and for one that is too large.
+func Upright(b []byte) []byte {
+	p, ok := inspect(b)
+	if !ok || p.orientation <= 1 {
+		return nil
+	}
+	img, err := p.decode(uprightSide, uprightPixels)
+	var out bytes.Buffer
+	if err != nil || jpeg.Encode(&out, img, &jpeg.Options{Quality: 90}) != nil {
+		return nil
+	}
+	return out.Bytes()
 }

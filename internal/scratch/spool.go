@@ -1,6 +1,7 @@
 package scratch
 
 import (
+	"cmp"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/rand"
@@ -18,7 +19,8 @@ const inMemory = 256 << 10
 // A Spool holds a stream so that it can be read again and at any offset. What does not fit into memory goes to
 // a temporary file, encrypted with a key that is never stored. The caller must call Close.
 type Spool struct {
-	Max int64 // bytes
+	Max   int64  // bytes
+	Spare string // a directory for the file, if the temporary one is missing or read-only; "": the user's home
 
 	head       []byte
 	file       *os.File // the bytes after head
@@ -37,7 +39,7 @@ func (s *Spool) Write(b []byte) (int, error) {
 		return n, nil
 	}
 	if s.file == nil {
-		f, err := os.CreateTemp("", "starling.spool")
+		f, err := s.create()
 		if err != nil {
 			return n, err
 		}
@@ -52,6 +54,19 @@ func (s *Spool) Write(b []byte) (int, error) {
 	written, err := s.file.Write(sealed)
 	s.size += int64(written)
 	return n + written, err
+}
+
+func (s *Spool) create() (*os.File, error) {
+	const pattern = "starling.spool"
+	f, err := os.CreateTemp("", pattern)
+	if err == nil {
+		return f, nil
+	}
+	home, _ := os.UserHomeDir()
+	if f, spareErr := os.CreateTemp(cmp.Or(s.Spare, home), pattern); spareErr == nil {
+		return f, nil
+	}
+	return nil, err
 }
 
 // xor encrypts or decrypts the bytes at an offset of the file.

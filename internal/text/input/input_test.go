@@ -120,3 +120,14 @@ func FuzzParsers(f *testing.F) {
 		}
 	})
 }
+
+func TestProseHasLineFeedsOnly(t *testing.T) {
+	for piped, want := range map[string]string{
+		"one\r\ntwo\r\n": "one\ntwo", "\ufeffone\n\n": "one\n", "\xff\xfea\x00\r\x00\n\x00b\x00": "a\nb", "caf\xe9\r\n": "café",
+		"\x89\x00\r\n": "\x89\x00\r\n",
+	} {
+		if got := Prose([]byte(piped)); got != want {
+			t.Errorf("%q: got %q, want %q", piped, got, want)
+		}
+	}
+}

@@ -67,6 +67,16 @@ func Text(b []byte) []byte {
 	return bytes.TrimPrefix(b, []byte(bom))
 }
 
+// Prose returns the output of a program or a file as the text of a message: decoded by Text, with line feeds, and without
+// the last one. Data that is no text is returned unchanged, for the caller to refuse.
+func Prose(b []byte) string {
+	text := Text(b)
+	if bytes.IndexByte(text, 0) >= 0 {
+		return string(b)
+	}
+	return strings.TrimSuffix(strings.ReplaceAll(string(text), "\r\n", "\n"), "\n")
+}
+
 // Lines returns b, decoded by Text, with every kind of line break as \n and no space around any line. It is
 // for formats in which indentation means nothing.
 func Lines(b []byte) []byte {

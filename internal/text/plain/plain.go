@@ -17,8 +17,8 @@ const Mark = '�'
 // Line returns s for a place within a line.
 func Line(s string) string { return replaced(s, "", mark) }
 
-// Text returns s with its line breaks and tabs.
-func Text(s string) string { return replaced(s, "\n\t", mark) }
+// Text returns s with its tabs, and its line breaks as line feeds.
+func Text(s string) string { return replaced(strings.ReplaceAll(s, "\r\n", "\n"), "\n\t", mark) }
 
 // JSON returns a document that means the same, and in which everything can be seen.
 func JSON(s string) string {

@@ -68,3 +68,9 @@ func TestPlainTextIsPlainOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestLineBreakOfWindowsIsNoMark(t *testing.T) {
+	if got, want := Text("one\r\ntwo\rthree"), "one\ntwo"+string(Mark)+"three"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

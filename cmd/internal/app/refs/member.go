@@ -74,12 +74,5 @@ func peopleCalled(people []Named, s string) (found []Named) {
 // Members calls Member for each name.
 func (f Finder) Members(ctx context.Context, g client.Group,
 	all []string) (out []ident.AccountID, err error) {
-	for _, s := range all {
-		id, err := f.Member(ctx, g, s)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, id)
-	}
-	return out, nil
+	return List(all, func(s string) (ident.AccountID, error) { return f.Member(ctx, g, s) })
 }

@@ -138,7 +138,8 @@ func (s *Service) OpenAttachment(ctx context.Context, r sessionapi.AttachmentReq
 	}
 	dir, err := os.MkdirTemp(s.cfg.TempDir, "starling-")
 	if err != nil {
-		return nil, cli.Fail("attachment open", err)
+		return nil, cli.Fail("attachment open: create a temporary directory; set TMPDIR to one that exists", err,
+			s.sess.Self()+" attachment get "+render.Quote(r.ID))
 	}
 	saved, err := s.save(ctx, files, dir, "attachment get "+render.Quote(r.ID))
 	if err != nil {

@@ -100,6 +100,7 @@ func (s *Service) MarkUnread(ctx context.Context, r sessionapi.ConvSwitchRequest
 
 // Clear deletes a conversation's messages from all of the account's devices.
 func (s *Service) Clear(ctx context.Context, r sessionapi.PeerRequest) (ConvChange, error) {
+	s.sess.SurviveFullDisk()
 	return s.changeConv(ctx, "conv clear", r.Peer, "cleared on your devices", refs.Finder.AnyPeer,
 		client.ConversationHandle.Clear)
 }

@@ -1,10 +1,12 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
@@ -131,14 +133,16 @@ func (s *Service) CreateGroup(ctx context.Context,
 	}
 	ctx, cancel := s.deadline(ctx)
 	defer cancel()
-	ids := make([]ident.AccountID, len(r.Members))
-	for i, name := range r.Members {
-		if ids[i], err = s.find(c).Account(ctx, name); err != nil {
-			return out, err
-		}
+	ids, err := refs.List(r.Members, func(name string) (ident.AccountID, error) { return s.find(c).Account(ctx, name) })
+	if err != nil {
+		return out, err
 	}
+	var deleted error
+	var lookup sync.WaitGroup
+	lookup.Go(func() { ids, deleted = s.withoutDeleted(ctx, c, ids) })
 	defer s.ui.Waiting("creating the group")()
 	g, err := c.CreateGroup(ctx, info, form)
+	lookup.Wait()
 	if err != nil {
 		return out, s.sess.WrapError("group create", err)
 	}
@@ -156,7 +160,8 @@ func (s *Service) CreateGroup(ctx context.Context,
 		summary = "created " + refs.SayGroup(g) + "; " + invitedText(len(ids))
 	}
 	s.flushLater(c, "group create")
-	return s.groupChange(ctx, c, g.ID, summary)
+	out, err = s.groupChange(ctx, c, g.ID, summary)
+	return out, cmp.Or(err, s.partlyInvited(ctx, "group create", deleted))
 }
 
 func (s *Service) parseGroupCreate(r sessionapi.GroupCreateRequest) (

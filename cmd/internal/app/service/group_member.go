@@ -23,11 +23,15 @@ func (s *Service) AddMembers(ctx context.Context, r sessionapi.GroupAddRequest) 
 	if !wait && cmp.Or(r.Wait, "invited") != "invited" {
 		return GroupChange{}, s.usage("{wait} %s: want invited or joined", r.Wait)
 	}
-	return s.changeGroup(ctx, "group add", r.Group,
+	var deleted error
+	out, err := s.changeGroup(ctx, "group add", r.Group,
 		func(ctx context.Context, h client.GroupHandle, g client.Group) (string, error) {
 			ids, err := s.find(s.sess.Client).Members(ctx, g, r.Members)
 			if err != nil {
 				return "", err
+			}
+			if ids, deleted = s.withoutDeleted(ctx, s.sess.Client, ids); len(ids) == 0 && deleted != nil {
+				return "", deleted
 			}
 			err = h.Add(ctx, r.History, ids...)
 			if !wait || err != nil && !errors.Is(err, fault.Exists) {
@@ -40,6 +44,10 @@ func (s *Service) AddMembers(ctx context.Context, r sessionapi.GroupAddRequest) 
 			}
 			return render.Count(len(ids), "member") + " joined " + refs.SayGroup(g), err
 		})
+	if err != nil {
+		return out, err
+	}
+	return out, s.partlyInvited(ctx, "group add", deleted)
 }
 
 func hasMembers(g client.Group, ids []ident.AccountID) bool {

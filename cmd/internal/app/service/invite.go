@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -138,18 +139,17 @@ func findInvitation(ctx context.Context, c *client.Client, typed string) (none c
 
 // invitationGroups returns the IDs of the groups that the user has named.
 func (s *Service) invitationGroups(ctx context.Context, names []string) (ids []ident.GroupID, err error) {
-	for _, name := range names {
-		c, err := s.sess.OpenSynced(ctx)
-		if err != nil {
-			return nil, err
-		}
-		g, err := s.find(c).Group(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		ids = append(ids, g.ID)
+	if len(names) == 0 {
+		return nil, nil
 	}
-	return ids, nil
+	c, err := s.sess.OpenSynced(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return refs.List(names, func(name string) (ident.GroupID, error) {
+		g, err := s.find(c).Group(ctx, name)
+		return g.ID, err
+	})
 }
 
 // InviteStatus asks the cluster for the account's entry in the list of users.

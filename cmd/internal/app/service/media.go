@@ -135,7 +135,7 @@ func (s *Service) thumbnail(what string, r sessionapi.AvatarRequest) ([]byte, er
 		return nil, cli.Fail(what, err)
 	}
 	defer f.Close()
-	b, err := readWhole(f, f.Size, media.MaxPicture)
+	b, err := s.readWhole(f, f.Size, media.MaxPicture)
 	if err != nil {
 		return nil, cli.Fail(what+": "+render.Printable(r.File), err)
 	}

@@ -63,9 +63,17 @@ func (set *fileSet) close() {
 	}
 }
 
+func (s *Service) newSpool(limit int64) *scratch.Spool {
+	spool := &scratch.Spool{Max: limit}
+	if s.sess != nil {
+		spool.Spare = s.sess.ProfileDir()
+	}
+	return spool
+}
+
 // spool copies data into a spool of at most limit bytes, and makes that the file's contents.
 func (set *fileSet) spool(file *client.File, data io.Reader, limit int64) (*scratch.Spool, error) {
-	spool := &scratch.Spool{Max: limit}
+	spool := set.s.newSpool(limit)
 	set.closers = append(set.closers, spool)
 	_, err := io.Copy(spool, data)
 	file.Data, file.Size = spool, spool.Size()
@@ -73,9 +81,9 @@ func (set *fileSet) spool(file *client.File, data io.Reader, limit int64) (*scra
 }
 
 // readWhole is input.ReadAll, but measures a stream of unknown size before it takes memory for it.
-func readWhole(r io.Reader, size, limit int64) ([]byte, error) {
+func (s *Service) readWhole(r io.Reader, size, limit int64) ([]byte, error) {
 	if size == 0 {
-		spool := &scratch.Spool{Max: limit + 1}
+		spool := s.newSpool(limit + 1)
 		defer spool.Close()
 		if _, err := io.Copy(spool, io.LimitReader(r, limit+1)); err != nil {
 			return nil, err
@@ -113,6 +121,9 @@ func (set *fileSet) prepare(file *client.File, original bool) (changed bool, err
 	if !isPicture && !media.IsContainer(head) {
 		if unsupported != "" && !original {
 			set.keepsMetadata(file, "it is "+unsupported)
+		} else if media.IsDocument(head, file.Name) && !original {
+			set.s.warn(reason.Of(reason.DocumentNotCleaned, "file", file.Name),
+				"documents are not cleaned: %s may hold its author, and the location of photos in it", render.Printable(file.Name))
 		}
 		return false, nil
 	}
@@ -193,7 +204,7 @@ func (set *fileSet) prepareVoice(file *client.File, original bool) (err error) {
 		file.Name = strings.TrimSuffix(file.Name, filepath.Ext(file.Name)) + ".ogg"
 		b, err = media.EncodeWAV(in)
 	} else {
-		b, err = readWhole(in, file.Size, media.MaxVoice)
+		b, err = set.s.readWhole(in, file.Size, media.MaxVoice)
 	}
 	if err == nil {
 		file.Duration, file.Waveform, err = media.Voice(b)

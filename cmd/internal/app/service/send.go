@@ -107,6 +107,9 @@ func (s *Service) send(ctx context.Context, r sessionapi.SendRequest, poll *clie
 	if err != nil {
 		return nil, err
 	}
+	if r.ID != "" && len(to) > 1 {
+		return nil, s.usage("{id} names one message, but there are %d peers", len(to))
+	}
 	for _, p := range to {
 		if err := checkWait(p.id, s.param("wait"), state); err != nil {
 			return nil, err
@@ -191,20 +194,24 @@ func (s *Service) sendDeadline(ctx context.Context, files int) (context.Context,
 
 // findRecipients resolves names. It syncs once if a name is unknown, since another device may have added it.
 func (s *Service) findRecipients(ctx context.Context, c *client.Client, names []string) ([]recipient, error) {
-	to, synced := make([]recipient, len(names)), false
-	for i, name := range names {
-		id, err := s.find(c).Peer(ctx, name)
+	var to []recipient
+	synced := false
+	find := func(name string) (ident.Peer, error) { return s.find(c).Peer(ctx, name) }
+	for i := range names {
+		peers, err := refs.List(names[i:i+1], find)
 		if errors.Is(err, fault.NotFound) && !synced {
 			if err := s.sess.SyncWithGroups(ctx, c); err != nil {
 				return nil, err
 			}
 			synced = true
-			id, err = s.find(c).Peer(ctx, name)
+			peers, err = refs.List(names[i:i+1], find)
 		}
 		if err != nil {
 			return nil, &RecipientError{i, err}
 		}
-		to[i] = recipient{id: id, name: refs.PeerLabel(ctx, c, id)}
+		for _, id := range peers {
+			to = append(to, recipient{id: id, name: refs.PeerLabel(ctx, c, id)})
+		}
 	}
 	return to, nil
 }

@@ -133,6 +133,7 @@ func (s *Service) fork(ui UI) *Service {
 	cfg := s.cfg
 	cfg.Session, cfg.UI, cfg.Stdin, cfg.Prompt, cfg.ShowPicture = s.sess.Fork(ui), ui, nil, false, nil
 	cfg.Stdout, cfg.Spell = nil, nil
+	cfg.Zone = process.CurrentZone(cfg.Zone)
 	return New(cfg)
 }
 

@@ -31,8 +31,9 @@ import (
 // user is an account with a running client, as a daemon holds it.
 type user struct {
 	*Service
-	t  *testing.T
-	id string
+	t      *testing.T
+	id     string
+	phrase string
 }
 
 // withUsers runs a test on a cluster in fake time. Alice is a contact of Bob and Carol.
@@ -42,7 +43,7 @@ func withUsers(t *testing.T, test func(t *testing.T, w *swarmtest.World, alice, 
 		var all []user
 		for _, name := range []string{"alice", "bob", "carol"} {
 			sess := &session.Session{Home: t.TempDir(), Profile: name, Report: Unattended{}}
-			c, _, err := client.Create(t.Context(),
+			c, phrase, err := client.Create(t.Context(),
 				client.Config{Dir: sess.ProfileDir(), Cluster: w.ClusterFile(), Dial: w.Dialer(name)}, name)
 			if err != nil {
 				t.Fatal(err)
@@ -50,7 +51,7 @@ func withUsers(t *testing.T, test func(t *testing.T, w *swarmtest.World, alice, 
 			sess.Start(t.Context(), c)
 			defer sess.Close()
 			s := New(Config{Session: sess, UI: Unattended{}, Process: process.Local{Shared: true}})
-			all = append(all, user{s, t, c.Account().ID.String()})
+			all = append(all, user{s, t, c.Account().ID.String(), phrase})
 		}
 		for _, other := range all[1:] {
 			all[0].must("contact.add", `{"id": %q, "nick": %q}`, other.id, other.sess.Profile)

@@ -171,7 +171,7 @@ func groupMethods() []*Method {
 		method("group.show", (*Service).ShowGroup, groupDoc, "Show a group's members, pending changes and links",
 			allow(ScopeRead, "group")),
 		method("group.create", (*Service).CreateGroup, group, "Create a group and invite members", partial),
-		method("group.add", (*Service).AddMembers, group, "Invite people, lifting any ban"),
+		method("group.add", (*Service).AddMembers, group, "Invite people, lifting any ban", partial),
 		method("group.remove", (*Service).RemoveMembers, group,
 			"Remove members or withdraw invitations; the others get new keys"),
 		method("group.promote", (*Service).Promote, group, "Make a member an admin or a moderator"),

@@ -23,6 +23,17 @@ func (s *Session) Start(ctx context.Context, c *client.Client) {
 	s.Client, s.caughtUp = c, new(atomic.Bool)
 	ctx, s.stopRun = context.WithCancel(context.WithoutCancel(ctx))
 	s.ran = make(chan error, 1)
+	diskFull, noteFullDisk := context.WithCancelCause(context.Background())
+	s.diskFull = diskFull
+	fail := func(err error) {
+		if client.IsDiskFull(err) {
+			noteFullDisk(err)
+			if s.survivesFullDisk.Load() {
+				return
+			}
+		}
+		s.fail(err)
+	}
 	events := c.Events()
 	go func() {
 		defer events.Close()
@@ -33,7 +44,7 @@ func (s *Session) Start(ctx context.Context, c *client.Client) {
 			case err != nil:
 				return
 			case e.Kind == client.EventDisk && !s.LongRunning:
-				s.fail(e.Cause)
+				fail(e.Cause)
 			case s.OnEvent != nil:
 				s.Failures().Try("announce an event", func() { s.OnEvent(ctx, c, e) })
 			}
@@ -44,7 +55,7 @@ func (s *Session) Start(ctx context.Context, c *client.Client) {
 			s.BeforeRun(ctx)
 		}
 		err := c.Run(ctx)
-		s.fail(err)
+		fail(err)
 		s.ran <- err
 	}()
 }
@@ -53,6 +64,22 @@ func (s *Session) Start(ctx context.Context, c *client.Client) {
 func (s *Session) fail(err error) {
 	if err != nil && s.Fail != nil {
 		s.Fail(err)
+	}
+}
+
+// SurviveFullDisk keeps a full disk from cancelling the command, which reads or frees space. Its waits for the cluster still end.
+func (s *Session) SurviveFullDisk() { s.survivesFullDisk.Store(true) }
+
+// whileDiskHasRoom returns a context that also ends when the disk is found full.
+func (s *Session) whileDiskHasRoom(ctx context.Context) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	if s.diskFull == nil {
+		return ctx, cancel
+	}
+	stop := context.AfterFunc(s.diskFull, func() { cancel(context.Cause(s.diskFull)) })
+	return ctx, func(cause error) {
+		stop()
+		cancel(cause)
 	}
 }
 
@@ -103,7 +130,9 @@ func (s *Session) WaitOnline(ctx context.Context, c *client.Client) error {
 // Flush waits until the cluster has stored the command's changes. Without a connection they stay in the
 // profile and are sent by the next command.
 func (s *Session) Flush(ctx context.Context, c *client.Client, what string) error {
-	limited, cancel := s.Deadline(ctx, DefaultTimeout)
+	withRoom, end := s.whileDiskHasRoom(ctx)
+	defer end(nil)
+	limited, cancel := s.Deadline(withRoom, DefaultTimeout)
 	defer cancel()
 	stop := s.Report.Waiting("syncing")
 	err := c.Flush(limited)
@@ -111,6 +140,9 @@ func (s *Session) Flush(ctx context.Context, c *client.Client, what string) erro
 	switch {
 	case err == nil:
 		s.Linger(ctx, c)
+		return nil
+	case s.survivesFullDisk.Load() && (client.IsDiskFull(err) || client.IsDiskFull(context.Cause(withRoom))):
+		s.Report.Warn("%s: the disk was full, so the next command that connects tells your other devices", what)
 		return nil
 	case errors.Is(err, fault.Unavailable), errors.Is(err, context.DeadlineExceeded):
 		return NetworkError(what+": saved on this device, but not synced yet", err,

@@ -67,7 +67,10 @@ func (s *Session) listen() (net.Listener, error) {
 	_ = os.Remove(path) // left by a process that died, since this one holds the lock
 	l, err := net.Listen("unix", path)
 	if err != nil {
-		return nil, cli.Fail("create socket", err)
+		e := cli.Fail("create socket", err)
+		e.List = []string{"Some file systems cannot hold a socket, such as exFAT, FAT and many network shares. Keep the profile on " +
+			"another disk with --home, or serve programs with \"daemon run --http\" or \"daemon run --stdio\", which need none."}
+		return nil, e
 	}
 	if err := os.Chmod(path, 0o600); err != nil {
 		return nil, cli.Fail("create socket", errors.Join(err, l.Close()))

@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 )
 
 const (
@@ -88,6 +88,10 @@ type Session struct {
 	Yields, Yielded bool
 
 	SyncMode SyncMode
+
+	// diskFull ends, with the cause, when the client that Start has started finds the disk full.
+	diskFull         context.Context
+	survivesFullDisk atomic.Bool
 
 	stopRun  context.CancelFunc
 	ran      chan error   // receives the result of client.Run
@@ -178,7 +182,7 @@ func (s *Session) Config(ctx context.Context) (client.Config, error) { return s.
 func (s *Session) ConfigFor(ctx context.Context, pasted string) (cfg client.Config, err error) {
 	cfg = s.config()
 	if pasted != "" {
-		cfg, err = s.followPasted(ctx, cfg, refs.LinkIn(pasted))
+		cfg, err = s.followPasted(ctx, cfg, pasted)
 	} else {
 		cfg.Cluster, err = s.ClusterFile(ctx)
 		if admission.IsLink(s.Cluster) {
@@ -207,9 +211,11 @@ func (s *Session) label() string {
 }
 
 func (s *Session) followPasted(ctx context.Context, cfg client.Config, pasted string) (client.Config, error) {
-	err := error(fault.New(fault.Invalid, "", "it does not begin with starling:invite/ or starling:cluster/"))
-	if client.IsClusterLink(pasted) {
-		cfg, err = s.withLink(ctx, cfg, pasted)
+	link, err := ident.LinkIn(pasted)
+	if client.IsClusterLink(link) {
+		cfg, err = s.withLink(ctx, cfg, link)
+	} else if err == nil {
+		err = fault.New(fault.Invalid, "", "it does not begin with starling:invite/ or starling:cluster/")
 	}
 	switch {
 	case errors.As(err, new(*cli.Error)): // about the profile, not the link

@@ -42,8 +42,9 @@ func (s *Session) OpenSynced(ctx context.Context) (*client.Client, error) {
 }
 
 // OpenCached opens the profile for a read. It fetches first unless IsCurrent, and falls back to local state
-// if no node responds; WarnIfStale then reports that. Errors: those of Open and Sync.
+// if no node responds or the disk is full; WarnIfStale then reports that. Errors: those of Open and Sync.
 func (s *Session) OpenCached(ctx context.Context) (*client.Client, error) {
+	s.SurviveFullDisk()
 	c, err := s.Online(ctx)
 	if err != nil || s.IsCurrent() {
 		return c, err
@@ -140,6 +141,10 @@ func (s *Session) Sync(ctx context.Context, c *client.Client) error {
 	if reachable.Err() != nil {
 		err = context.Cause(reachable)
 	}
+	if client.IsDiskFull(err) && s.survivesFullDisk.Load() {
+		s.stale = err
+		return nil
+	}
 	if errors.Is(err, fault.Unavailable) || errors.Is(err, context.DeadlineExceeded) || c.Account().Copied {
 		s.stale = cmp.Or(s.outageBehind(err), explainTimeout(err))
 		return nil
@@ -152,10 +157,10 @@ const (
 	probeTimeout = 2 * time.Second
 )
 
-// ifReachable returns a context that is cancelled as soon as no node responds to a probe. There is no probe
-// if the user has set a timeout.
+// ifReachable returns a context that is cancelled as soon as the disk is full or no node responds to a probe. There
+// is no probe if the user has set a timeout.
 func (s *Session) ifReachable(ctx context.Context, c *client.Client) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancel := s.whileDiskHasRoom(ctx)
 	if s.Timeout == 0 {
 		go func() {
 			first, stop := context.WithTimeout(ctx, probeAfter)
@@ -195,7 +200,9 @@ func (s *Session) WarnIfStale() {
 	if s.stale == nil {
 		return
 	}
-	if try := s.RemovedHints(); try != nil {
+	if client.IsDiskFull(s.stale) {
+		s.Report.Warn("the disk is full, showing local data; to free space, see \"%s storage show\"", s.Self())
+	} else if try := s.RemovedHints(); try != nil {
 		s.Report.Warn("showing local data, which may be out of date: %v\n%s", s.stale, strings.Join(try, "\n"))
 	} else {
 		s.warnOffline(s.Client, "showing local data", s.stale)

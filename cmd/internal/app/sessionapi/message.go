@@ -167,7 +167,7 @@ type Sent struct {
 	Cause    string    `json:"cause,omitempty" jsonschema:"why it failed or is still queued"`
 	Request  bool      `json:"request,omitempty" jsonschema:"the recipient has not accepted this account yet"`
 	Replicas int       `json:"replicas" jsonschema:"how many nodes have it on disk, at least"`
-	Path     []string  `json:"path,omitempty" jsonschema:"the three relays"`
+	Path     []string  `json:"path,omitempty" jsonschema:"the relays, usually three"`
 	Times    SentTimes `json:"times"`
 }
 

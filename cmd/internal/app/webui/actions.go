@@ -243,7 +243,10 @@ func (k *call) markPlayed() error {
 
 // write opens the conversation with whomever the user typed: a contact, a username or an ID. For a link it asks first.
 func (k *call) write() error {
-	typed := refs.LinkIn(k.args.Get("name"))
+	typed, err := ident.LinkIn(k.args.Get("name"))
+	if err != nil {
+		return err
+	}
 	if admission.IsLink(typed) {
 		return k.offerClusterLink(k.c, typed)
 	}

@@ -67,7 +67,7 @@ func serveAlbum(k *call, w http.ResponseWriter, r *http.Request) {
 			continue
 		}
 		if archive == nil {
-			offerDownload(w, "Starling "+m.SentAt.In(k.tab.zone).Format("2006-01-02 1504")+".zip")
+			offerDownload(w, "Starling "+m.SentAt.In(k.tab.zone.Load()).Format("2006-01-02 1504")+".zip")
 			archive = zip.NewWriter(w)
 		}
 		err = addToArchive(archive, fmt.Sprintf("%02d %s", i+1, f.Name), m.SentAt, in) // names repeat

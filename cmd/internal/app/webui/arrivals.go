@@ -18,7 +18,7 @@ func (p *page) isArrival(m *client.Message) bool {
 
 // sameArrivals reports whether two consecutive messages share one row.
 func (p *page) sameArrivals(a, b *client.Message) bool {
-	return p.isArrival(a) && p.isArrival(b) && b.Seq != p.firstNew && sameDay(a.SentAt, b.SentAt.In(p.tab.zone))
+	return p.isArrival(a) && p.isArrival(b) && b.Seq != p.firstNew && sameDay(a.SentAt, b.SentAt.In(p.tab.zone.Load()))
 }
 
 // arrivals is the row of consecutive notices about newcomers.

@@ -39,7 +39,7 @@ func (t *tab) begin(ctx context.Context, args url.Values) (k *call, done func())
 	// The page has asked for confirmation already.
 	ui := service.Unattended{Yes: true, OnWarn: func(text string) { k.toast(k.wording().explainText(text)) },
 		OnReason: func(why *reason.Reason) { k.toast(k.wording().explain(why)) }}
-	k.ctx, k.svc = ctx, t.srv.cfg.Service.Interactive(ui).With(&uploads{}, t.zone)
+	k.ctx, k.svc = ctx, t.srv.cfg.Service.Interactive(ui).With(&uploads{}, t.zone.Load())
 	return k, func() {
 		stop()
 		cancel()
@@ -78,7 +78,7 @@ func (t *tab) dispatch(r request) {
 		k, done := t.begin(t.ctx, r.Args)
 		defer done()
 		var err error
-		if k.account != nil || r.Do == "start.step" || r.Do == "presence" {
+		if k.account != nil || r.Do == "start.step" || r.Do == "presence" || r.Do == "zone" {
 			err = t.srv.attempt(r.Do, func() error {
 				change(k, &t.view)
 				return nil

@@ -36,7 +36,10 @@ func (k *call) offerClusterLink(c *client.Client, link string) error {
 
 // pasteClusterLink is follow for a link that the user has entered in the settings.
 func (k *call) pasteClusterLink() error {
-	link := ident.Pasted(k.args.Get("link"))
+	link, err := ident.LinkIn(k.args.Get("link"))
+	if err != nil {
+		return err
+	}
 	if !client.IsClusterLink(link) || client.IsDeviceLink(link) {
 		return problem("Paste the whole link; it contains starling:cluster/ or starling:invite/")
 	}

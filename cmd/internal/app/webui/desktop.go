@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
@@ -77,7 +76,7 @@ const (
 // Show brings a window to the front, with a conversation or following a link; both can be empty. If the window cannot
 // be raised, a new one opens. It needs Config.Desktop.
 func (s *Server) Show(conversation, link string) error {
-	e := &errand{conversation: conversation, link: refs.LinkIn(link), until: time.Now().Add(errandLife)}
+	e := &errand{conversation: conversation, link: link, until: time.Now().Add(errandLife)}
 	old, raised := s.raise()
 	if !raised && old != nil {
 		e.except, e.conversation = old, cmp.Or(conversation, old.showing())

@@ -39,7 +39,7 @@ func isUnanswered(err error) bool {
 }
 
 // describe words an error in the tab's language. It returns "" for nil.
-func (t *tab) describe(err error) string { return wording{t.language(), t.zone}.describe(err) }
+func (t *tab) describe(err error) string { return wording{t.language(), t.zone.Load()}.describe(err) }
 
 // wording turns the client's errors and notices, which are English for a terminal, into messages of the catalog.
 type wording struct {
@@ -47,7 +47,7 @@ type wording struct {
 	zone *time.Location
 }
 
-func (k *call) wording() wording { return wording{k.language(), k.tab.zone} }
+func (k *call) wording() wording { return wording{k.language(), k.tab.zone.Load()} }
 
 // T is Text under the name that the catalog's test knows.
 func (w wording) T(id string, args ...any) string { return w.Text(id, args...) }

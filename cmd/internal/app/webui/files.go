@@ -12,7 +12,9 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/media"
 	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/text/input"
 )
 
 // kindOf returns how a file is presented: as a picture, voice, audio, video or file. It rests on what the sender
@@ -64,6 +66,18 @@ func inlineType(head []byte) string {
 	return ""
 }
 
+// uprightCopy returns media.Upright of a picture, or nil.
+func uprightCopy(picture io.ReadSeeker) []byte {
+	if _, err := picture.Seek(0, io.SeekStart); err != nil {
+		return nil
+	}
+	b, err := input.ReadAll(picture, 0, media.MaxPicture)
+	if err != nil {
+		return nil
+	}
+	return media.Upright(b)
+}
+
 // serveFile serves an avatar, the picture of a link, or an attachment: its preview, inline, or as a download.
 func serveFile(k *call, w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Security-Policy", "sandbox; default-src 'none'")
@@ -113,6 +127,12 @@ func serveFile(k *call, w http.ResponseWriter, r *http.Request) {
 	head := make([]byte, 512)
 	n, _ := io.ReadFull(content, head) // ServeContent reports a failed read
 	kind := inlineType(head[:n])
+	if r.PathValue("kind") == "file" && media.MayBeTurned(head[:n]) {
+		if upright := uprightCopy(content); upright != nil {
+			content = bytes.NewReader(upright)
+			kind = inlineType(upright)
+		}
+	}
 	if kind == "" || r.PathValue("kind") == "save" {
 		offerDownload(w, name)
 	} else {

@@ -19,7 +19,10 @@ var errBusy = problem("The link was not used; finish this step or go back, and t
 
 // follow handles a link with which the app was opened. Unlike the profileActions, it interrupts nothing.
 func (s *Server) follow(k *call) error {
-	link := ident.Pasted(k.args.Get("link"))
+	link, err := ident.LinkIn(k.args.Get("link"))
+	if err != nil {
+		return err
+	}
 	if !s.takes(link) { // another action may hold the lock for as long as it waits for a device
 		return errBusy
 	}

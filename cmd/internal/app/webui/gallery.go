@@ -56,7 +56,7 @@ func (p *page) Gallery() (g gallery, err error) {
 			files = slices.DeleteFunc(p.listedFiles(m), func(f file) bool { return f.isVisual() != (p.Panel == "media") })
 		}
 		if !m.Request && !m.Folded && len(files)+len(links) > 0 {
-			month := g.month(m.SentAt.In(p.tab.zone))
+			month := g.month(m.SentAt.In(p.tab.zone.Load()))
 			month.Files = append(month.Files, files...)
 			month.Links = append(month.Links, links...)
 		}

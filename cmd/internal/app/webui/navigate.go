@@ -69,6 +69,7 @@ var viewActions = map[string]func(*call, *view){
 	},
 	"edit":       (*call).startEdit,
 	"start.step": func(k *call, _ *view) { k.tab.srv.goToStep(k.args.Get("name")) },
+	"zone":       func(k *call, _ *view) { k.tab.setZone(k.args.Get("name")) },
 	"used": func(k *call, _ *view) {
 		k.markUsed()
 		k.srv.mu.Lock()

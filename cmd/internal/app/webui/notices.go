@@ -120,7 +120,7 @@ func (k *call) noticeText(m *client.Message) string {
 		const layout = "2006-01-02 15:04"
 		until := n.From.Add(max(n.Until.Sub(n.From), time.Minute)) // both could read the same
 		return k.T("Any messages from {from} to {to} are missing, because this device did not have their keys",
-			"from", n.From.In(k.tab.zone).Format(layout), "to", until.In(k.tab.zone).Format(layout))
+			"from", n.From.In(k.tab.zone.Load()).Format(layout), "to", until.In(k.tab.zone.Load()).Format(layout))
 	case client.NoticeRole:
 		if change, ok := memberChanges[n.Text]; ok {
 			return tell.memberChange(change, n)

@@ -77,7 +77,7 @@ func (c *chat) Recovered() bool {
 }
 
 func (p *page) load() {
-	p.Now, p.called = time.Now().In(p.tab.zone), map[ident.AccountID]string{}
+	p.Now, p.called = time.Now().In(p.tab.zone.Load()), map[ident.AccountID]string{}
 	if p.account == nil {
 		p.tab.srv.mu.Lock()
 		defer p.tab.srv.mu.Unlock()

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/proxy"
@@ -182,7 +181,10 @@ func (s *Server) chooseCluster(k *call) error {
 	if err := s.chooseProxy(k); err != nil {
 		return err
 	}
-	link := refs.LinkIn(k.args.Get("link"))
+	link, err := ident.LinkIn(k.args.Get("link"))
+	if err != nil {
+		return err
+	}
 	if opensChat(link) {
 		return problem("This link works only for people who have an account; ask its sender for an invitation")
 	}

@@ -4,13 +4,15 @@ import "github.com/starling-swarm/starling/internal/reason"
 
 // reasonMessages has the message for each error, notice and warning that has an identifier.
 var reasonMessages = map[reason.ID]string{
-	reason.BrokenLink:   msg("The link is incomplete or damaged; copy all of it, or ask for it again"),
-	reason.OtherCluster: msg("This link is for another server"),
-	reason.OwnAccount:   msg("That is your own account"),
-	reason.NoAccount:    msg("There is no such account on this server"),
-	reason.NoPeer:       msg("That is none of your contacts or groups, and no username, link or account ID"),
-	reason.Blocked:      msg("You have blocked this person; unblock them first"),
-	reason.Contested:    msg("Somebody else may have restored this account; compare safety numbers first"),
+	reason.BrokenLink:     msg("The link is incomplete or damaged; copy all of it, or ask for it again"),
+	reason.InviteeDeleted: msg("Not invited, because the account was deleted: {names}"),
+	reason.SeveralLinks:   msg("The text has several links; paste only the one that you mean"),
+	reason.OtherCluster:   msg("This link is for another server"),
+	reason.OwnAccount:     msg("That is your own account"),
+	reason.NoAccount:      msg("There is no such account on this server"),
+	reason.NoPeer:         msg("That is none of your contacts or groups, and no username, link or account ID"),
+	reason.Blocked:        msg("You have blocked this person; unblock them first"),
+	reason.Contested:      msg("Somebody else may have restored this account; compare safety numbers first"),
 	reason.BadName: msg("That name cannot be used. Choose one of at most {limit} characters that does " +
 		"not mix scripts or look like an ID"),
 	reason.NicknameTaken:    msg("Another contact has that nickname, or one that looks like it"),
@@ -61,9 +63,10 @@ var reasonMessages = map[reason.ID]string{
 	reason.FileTooLarge:       msg("{file} is larger than {limit} MiB"),
 	reason.FileExpired: msg("The servers no longer have the file. Ask for it again, or send the history from " +
 		"another of your devices that has it"),
-	reason.KeepsMetadata: msg("{file}: its metadata (location, time, camera) cannot be removed"),
-	reason.DiskFull:      msg("The disk is full"),
-	reason.BadPicture:    msg("That picture is damaged, too large, or not a JPEG, PNG, GIF or WebP file"),
+	reason.DocumentNotCleaned: msg("Documents are not cleaned: {file} may hold its author, and the location of photos in it"),
+	reason.KeepsMetadata:      msg("{file}: its metadata (location, time, camera) cannot be removed"),
+	reason.DiskFull:           msg("The disk is full"),
+	reason.BadPicture:         msg("That picture is damaged, too large, or not a JPEG, PNG, GIF or WebP file"),
 
 	reason.NotAdmin:        msg("Only an admin of the group can do that"),
 	reason.NotMember:       msg("You are not a member of this group, or this device lacks its keys"),

@@ -86,7 +86,7 @@ func (p *page) DownloadSizes() ([]sizeChoice, error) {
 
 // expiry says when a file that is not on this device expires on the nodes. It returns "" for one that is here.
 func (p *page) expiry(a client.Attachment) template.HTML {
-	at := a.ExpiresAt.In(p.tab.zone)
+	at := a.ExpiresAt.In(p.tab.zone.Load())
 	switch left := at.Sub(p.Now); {
 	case a.Downloaded:
 		return ""

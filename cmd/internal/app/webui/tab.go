@@ -34,8 +34,8 @@ const (
 // A tab is one connected page. Only the goroutine in run uses its view and its socket's writing side.
 type tab struct {
 	srv  *Server
-	key  string // in the URLs of files
-	zone *time.Location
+	key  string                        // in the URLs of files
+	zone atomic.Pointer[time.Location] // of the browser
 	conn Socket
 	ctx  context.Context // ends with the socket
 
@@ -125,12 +125,10 @@ func (s *Server) serveTab(ctx context.Context, conn Socket, admit func(key strin
 	}
 	ctx, cancel = context.WithCancel(ctx)
 	defer cancel()
-	t := &tab{srv: s, key: rand.Text(), zone: time.Local, conn: conn, ctx: ctx,
+	t := &tab{srv: s, key: rand.Text(), conn: conn, ctx: ctx,
 		sent:  map[string][]sentFragment{},
 		woken: make(chan struct{}, 1), ordered: make(chan func(), 1024)}
-	if zone, err := time.LoadLocation(hello.Zone); err == nil && hello.Zone != "" {
-		t.zone = zone
-	}
+	t.setZone(hello.Zone)
 	t.browserLanguage, t.chosenLanguage = hello.BrowserLanguage, hello.ChosenLanguage
 	t.shownIn.Store(locale.Choose(t.chosenLanguage, t.browserLanguage))
 	s.mu.Lock()

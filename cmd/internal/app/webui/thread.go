@@ -104,11 +104,11 @@ func (p *page) rows() (out []fragment) {
 		}
 		a, b := &all[i-1], &all[i]
 		return a.From == b.From && a.Notice == nil && b.Notice == nil && !a.Folded && !b.Folded && b.Seq != p.firstNew &&
-			b.SentAt.Sub(a.SentAt).Abs() < sameBurst && sameDay(a.SentAt, b.SentAt.In(p.tab.zone))
+			b.SentAt.Sub(a.SentAt).Abs() < sameBurst && sameDay(a.SentAt, b.SentAt.In(p.tab.zone.Load()))
 	}
 	for i := 0; i < len(all); i++ {
 		m, seq := &all[i], strconv.FormatInt(all[i].Seq, 10)
-		if i == 0 && !older || i > 0 && !sameDay(m.SentAt, all[i-1].SentAt.In(p.tab.zone)) {
+		if i == 0 && !older || i > 0 && !sameDay(m.SentAt, all[i-1].SentAt.In(p.tab.zone.Load())) {
 			add("day"+seq, "day", p.Day(m.SentAt))
 		}
 		out = append(out, changes[i]...)

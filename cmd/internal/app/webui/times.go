@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"html/template"
 	"time"
+
+	"github.com/starling-swarm/starling/cmd/internal/app/process"
 )
 
 // A timeForm is a way to show a time. dom.js has the same forms, and rewrites the text in the browser's locale.
@@ -30,11 +32,11 @@ func sameDay(a, b time.Time) bool {
 }
 
 // Clock formats the time of day.
-func (p *page) Clock(t time.Time) template.HTML { return asClock.of(t.In(p.tab.zone)) }
+func (p *page) Clock(t time.Time) template.HTML { return asClock.of(t.In(p.tab.zone.Load())) }
 
 // Day formats a day.
 func (p *page) Day(t time.Time) template.HTML {
-	t = t.In(p.tab.zone)
+	t = t.In(p.tab.zone.Load())
 	switch {
 	case sameDay(t, p.Now):
 		return p.H("Today")
@@ -49,7 +51,7 @@ func (p *page) Day(t time.Time) template.HTML {
 }
 
 // Date formats a day by its date, for a sentence in which "Today" would not fit.
-func (p *page) Date(t time.Time) template.HTML { return asDate.of(t.In(p.tab.zone)) }
+func (p *page) Date(t time.Time) template.HTML { return asDate.of(t.In(p.tab.zone.Load())) }
 
 // Moment formats a day and a time.
 func (p *page) Moment(t time.Time) template.HTML {
@@ -58,7 +60,7 @@ func (p *page) Moment(t time.Time) template.HTML {
 
 // brief formats a time for the list of conversations.
 func (p *page) brief(t time.Time) template.HTML {
-	t = t.In(p.tab.zone)
+	t = t.In(p.tab.zone.Load())
 	switch {
 	case t.Unix() <= 0:
 		return ""
@@ -70,4 +72,13 @@ func (p *page) brief(t time.Time) template.HTML {
 		return asShortDay.of(t)
 	}
 	return asShortDate.of(t)
+}
+
+// setZone makes the tab use the zone that its browser names, or else the system's.
+func (t *tab) setZone(name string) {
+	zone, err := time.LoadLocation(name)
+	if err != nil || name == "" {
+		zone = process.CurrentZone(time.Local)
+	}
+	t.zone.Store(zone)
 }

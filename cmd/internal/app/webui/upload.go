@@ -130,7 +130,7 @@ func (k *call) upload(r *http.Request) error {
 	}
 	voice := k.args.Has("voice")
 	from := &uploads{parts: parts, sizes: k.args["size"], voice: voice, room: media.MaxPicture}
-	files := k.svc.With(from, k.tab.zone)
+	files := k.svc.With(from, k.tab.zone.Load())
 	avatar := sessionapi.AvatarRequest{File: k.args.Get("file")}
 	switch {
 	case k.args.Has("scan"):

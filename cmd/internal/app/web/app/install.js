@@ -14,6 +14,9 @@ export function deviceName() {
 
 // The mark that this browser has had an account. It is also a cookie, because eviction spares cookies.
 const mark = 'starling-account';
+// Safari gives an installed app the cookies of the tab, but not its storage. The app therefore has a value of its own.
+const isSeparate = installed && (isIOS || /Macintosh.*Version\/.*Safari/.test(agent));
+const cookie = `${mark}=${isSeparate ? 'app' : '1'}`;
 const markSeconds = 400 * 24 * 60 * 60;
 
 /** The key of the URL that the worker opens ahead of the client; see sockets.js. */
@@ -21,12 +24,12 @@ export const firstSocketKey = 'starling-first-socket';
 
 /** @param {boolean} present */
 export function markAccount(present) {
-  document.cookie = `${mark}=1; max-age=${present ? markSeconds : 0}; samesite=strict; secure`;
+  document.cookie = `${cookie}; max-age=${present ? markSeconds : 0}; samesite=strict; secure`;
   if (present) localStorage.setItem(mark, '1');
   else [mark, firstSocketKey].forEach((key) => localStorage.removeItem(key));
 }
 
-export const hadAccount = () => document.cookie.includes(`${mark}=1`) || Boolean(localStorage.getItem(mark));
+export const hadAccount = () => document.cookie.includes(cookie) || Boolean(localStorage.getItem(mark));
 
 /** @type {{prompt: () => Promise<unknown>} | null} */
 let installPrompt = null;

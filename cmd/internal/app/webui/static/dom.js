@@ -155,10 +155,13 @@ function formatTimes(root) {
   }
 }
 
-onLanguage(() => {
+/** Writes the page's times again, after a change of the language or the zone. */
+export function reformatTimes() {
   timeFormats = {};
   formatTimes(document);
-});
+}
+
+onLanguage(reformatTimes);
 
 /** What a browser that translates the page must not send to its maker. */
 const privateText = 'bdi, code, textarea, .text, .code, .digits, .sheet';

@@ -72,7 +72,17 @@ export const mayBePicture = (file) =>
 async function isAnimated(file) {
   const head = await file.slice(0, 256).text();
   return file.type === 'image/gif' || file.type === 'image/webp' && head.includes('ANIM') ||
-    file.type === 'image/png' && head.includes('acTL');
+    file.type === 'image/png' && head.includes('acTL') || /^[^]{4}ftyp(?:[^]{4}){0,8}(avis|msf1)/.test(head);
+}
+
+/**
+ * Reports whether a file is a WebP with EXIF data. Most browsers ignore its orientation, so the client draws it.
+ * @param {File} file
+ */
+async function mayBeTurned(file) {
+  const head = new Uint8Array(await file.slice(0, 21).arrayBuffer());
+  const hasExif = 0x08;
+  return String.fromCharCode(...head.subarray(8, 16)) === 'WEBPVP8X' && (head[20] & hasExif) !== 0;
 }
 
 /**
@@ -82,6 +92,7 @@ async function isAnimated(file) {
  */
 export function reducePicture(file) {
   return withDecoded(file, async (picture) => {
+    if (await mayBeTurned(file)) return {file, thumbnail: null};
     let pixels = picture.width * picture.height;
     const isLargePhoto = file.type === 'image/jpeg' && pixels > maxSentPixels;
     const fits = isPicture(file) && file.size <= maxSentBytes && !isLargePhoto;

@@ -8,6 +8,7 @@ import {on, request} from './socket.js';
 export const clock = (seconds) => `${Math.floor(seconds / 60)}:${String(Math.floor(seconds % 60)).padStart(2, '0')}`;
 
 const audio = new Audio();
+document.body.toggleAttribute('data-no-ogg', audio.canPlayType('audio/ogg; codecs=opus') === '');
 
 /** The ID of the file that audio holds, or ''. */
 let current = '';

@@ -1,5 +1,5 @@
 // The connection to the client process: admission, requests, and commands.
-import {askToSend, clear, patch} from './dom.js';
+import {askToSend, clear, patch, reformatTimes} from './dom.js';
 import {chooseLanguage, language, t} from './language.js';
 import {transport} from './transport.js';
 
@@ -82,6 +82,7 @@ export function asLists(args) {
  * @returns {Promise<string>} the error's text, or '' for success
  */
 export function request(action, args = {}) {
+  followZone();
   return new Promise((resolve) => {
     const text = JSON.stringify({n: ++counter, do: action, args: asLists(args)});
     const repeat = action === 'send' || action === 'draft';
@@ -91,6 +92,20 @@ export function request(action, args = {}) {
     if (socket) socket.send(text);
   });
 }
+
+const currentZone = () => Intl.DateTimeFormat().resolvedOptions().timeZone;
+let zone = currentZone();
+
+/** Notices a change of the time zone, for which browsers have no event. */
+function followZone() {
+  if (zone === currentZone()) return;
+  zone = currentZone();
+  reformatTimes();
+  request('zone', {name: zone});
+}
+
+setInterval(followZone, 60 * 1000);
+document.addEventListener('visibilitychange', followZone);
 
 /** @param {{n: number, error: string, ask?: boolean}} done */
 function finish({n, error, ask}) {
@@ -140,7 +155,6 @@ function connect() {
   opening.onopen = () => {
     if (socket) return opening.close();
     socket = opening;
-    const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
     socket.send(JSON.stringify({key: localStorage.getItem(storedKey), zone, args: {peer: [lastPeer]},
       browserLanguage: language.browser, chosenLanguage: language.chosen}));
     pending.forEach(({text}) => opening.send(text));

@@ -1,0 +1,72 @@
+package service
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+)
+
+func TestListsMayHaveCommas(t *testing.T) {
+	withUsers(t, func(t *testing.T, _ *swarmtest.World, alice, bob, carol user) {
+		for _, members := range []string{`"bob,carol"`, `["bob,", "carol"]`, `"starling:` + bob.id + `; carol,"`} {
+			if got := alice.must("group.create", `{"name": "team", "member": %s}`, members); !strings.Contains(got, bob.id) ||
+				!strings.Contains(got, carol.id) {
+				t.Errorf("%s: got %s, want both invited", members, got)
+			}
+		}
+		if _, err := alice.try(nil, "send", `{"to": "bob, dave", "text": "hi"}`); err == nil || !strings.Contains(err.Error(), "dave") {
+			t.Errorf("got %v, want an error about dave", err)
+		}
+		alice.must("contact.add", `{"id": %q, "nick": "bob, carol"}`, carol.id)
+		if got := alice.must("send", `{"to": "bob, carol", "text": "hi"}`); strings.Contains(got, bob.id) {
+			t.Errorf("a name with a comma: got %s, want one message to Carol", got)
+		}
+	})
+}
+
+func TestDeletedAccountIsNotCountedAsInvited(t *testing.T) {
+	withUsers(t, func(t *testing.T, _ *swarmtest.World, alice, bob, _ user) {
+		alice.must("group.create", `{"name": "team"}`)
+		if _, err := bob.sess.Client.DeleteAccount(t.Context(), bob.phrase); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := alice.try(nil, "group.add", `{"group": "team", "member": "bob"}`); err == nil || !strings.Contains(err.Error(), "deleted: bob") {
+			t.Errorf("got %v, want a refusal that names bob", err)
+		}
+		for method, params := range map[string]string{"group.add": `"group": "team"`, "group.create": `"name": "club"`} {
+			got, err := alice.try(nil, method, `{%s, "member": ["bob", "carol"]}`, params)
+			if err == nil || cli.Describe(err).Exit != cli.ExitPartly || strings.Contains(got, bob.id) || !strings.Contains(got, "carol") {
+				t.Errorf("%s: got %s, %v; want Carol alone, and a partial failure", method, got, err)
+			}
+		}
+	})
+}
+
+func TestSenderOfADocumentIsToldThatItIsNotCleaned(t *testing.T) {
+	withUsers(t, func(t *testing.T, _ *swarmtest.World, alice, _, _ user) {
+		for name, head := range map[string]string{"scan": "%PDF-1.7\n", "letter.DOCX": "PK\x03\x04", "code.zip": "PK\x03\x04"} {
+			path := filepath.Join(t.TempDir(), name)
+			if err := os.WriteFile(path, []byte(head), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			got := alice.must("send", `{"to": "bob", "files": %q}`, path)
+			if told := strings.Contains(got, "documents are not cleaned"); told != (name != "code.zip") {
+				t.Errorf("%s: got %s", name, got)
+			}
+		}
+	})
+}
+
+func TestPhotoIsSentWithoutATemporaryDirectory(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", filepath.Join(dir, "missing"))
+	t.Setenv("HOME", dir)
+	data := strings.Repeat("photo", 100_000)
+	if got, err := new(Service).readWhole(strings.NewReader(data), 0, 1<<20); err != nil || string(got) != data {
+		t.Errorf("got %d bytes, %v; want %d", len(got), err, len(data))
+	}
+}
