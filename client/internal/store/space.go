@@ -37,17 +37,27 @@ func (db *DB) pageCounts() (all, free int64) {
 	return all, free
 }
 
+func (db *DB) reserveSize() int64 {
+	pages, _ := db.pageCounts()
+	return min(pages*pageSize, maxReserve)
+}
+
 // keepReserve grows the reserve with the database. It takes at most half of the free space, so that the user can use what
 // a deletion has freed. A browser would spend too long on it.
 func (db *DB) keepReserve() {
-	pages, _ := db.pageCounts()
-	size := min(pages*pageSize, maxReserve)
+	size := db.reserveSize()
 	path := db.path + reserveEnding
 	var have int64
 	if info, err := os.Stat(path); err == nil {
 		have = info.Size()
 	}
-	if inBrowser || have >= size*3/4 {
+	if have < size*3/4 {
+		growReserve(path, have, size)
+	}
+}
+
+func growReserve(path string, have, size int64) {
+	if inBrowser {
 		return
 	}
 	if free, _, err := volume.Free(filepath.Dir(path)); err == nil && free < 2*uint64(size-have) {
@@ -63,7 +73,8 @@ func (db *DB) keepReserve() {
 	}
 }
 
-// MakeRoom frees the reserve and the log, for a deletion that has failed on a full disk.
+// MakeRoom frees the log and most of the reserve, for a deletion that has failed on a full disk. The rest stays for the next call: a
+// failed transaction leaves the disk full of its log, which cannot be emptied unless the database can grow a little.
 func (db *DB) MakeRoom() {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -73,7 +84,9 @@ func (db *DB) MakeRoom() {
 	_ = os.Remove(db.path + reserveEnding)
 	if _, _, err := db.conn.WALCheckpoint("", sqlite3.CHECKPOINT_TRUNCATE); err != nil {
 		_ = db.fail(err)
+		return
 	}
+	growReserve(db.path+reserveEnding, 0, db.reserveSize()/8)
 }
 
 // Shrink rewrites the database if much of it is free, and the rows that remain fit into room bytes. Errors: Limited (the disk
