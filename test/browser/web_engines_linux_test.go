@@ -77,6 +77,10 @@ user_pref("network.proxy.allow_bypass", false); user_pref("browser.sessionstore.
 user_pref("datareporting.policy.dataSubmissionEnabled", false); user_pref("toolkit.startup.max_resumed_crashes", -1);
 user_pref("browser.preonboarding.enabled", false); user_pref("termsofuse.bypassNotification", true);`
 
+// firefoxImpatient ends an idle service worker after 6 s instead of 30, so that a large transfer outlasts it.
+const firefoxImpatient = `
+user_pref("dom.serviceWorkers.idle_timeout", 6000);`
+
 // start opens the app at a path.
 func (e *engine) start(path string) {
 	var command []string
@@ -86,7 +90,7 @@ func (e *engine) start(path string) {
 			"--disable-background-networking", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
 			"--user-data-dir=" + e.profile}
 	case "Firefox":
-		must(e.t, os.WriteFile(filepath.Join(e.profile, "user.js"), []byte(firefoxOffline), 0o600))
+		must(e.t, os.WriteFile(filepath.Join(e.profile, "user.js"), []byte(firefoxOffline+firefoxImpatient), 0o600))
 		command = []string{"firefox-esr", "--headless", "--no-remote", "--profile", e.profile}
 	case "WebKit":
 		found, _ := filepath.Glob("/usr/lib/*/webkit2gtk-4.[01]/MiniBrowser")

@@ -146,6 +146,8 @@ export function connectPage(worker) {
   transport.upload = () => /** @type {any} */ (new PortUpload(worker));
   navigator.serviceWorker.addEventListener('message', ({data, ports}) => {
     if (data.request) worker.postMessage(data, [...ports]);
+    const {controller} = navigator.serviceWorker;
+    if (data.keepAwake && controller) controller.postMessage('awake');
   });
   addEventListener('click', (event) => {
     const link = within(event, 'a[href^="/f/"]');

@@ -10,7 +10,8 @@ import {leadsToCluster} from './links.js';
  */
 function captionOf(link) {
   try {
-    const text = decodeURIComponent(link).split('#starling:invite/')[1].split(/[^\w-]/)[0].replace(/-/g, '+').replace(/_/g, '/');
+    const text = decodeURIComponent(link).split('#starling:invite/')[1].split(/[^\w-]/)[0]
+        .replace(/-/g, '+').replace(/_/g, '/');
     const bytes = Uint8Array.from(atob(text), (c) => c.charCodeAt(0));
     if (bytes[0] !== 2 && bytes[0] !== 3) return [];
     let at = 1 + 32 + 32 + 32; // the version, the seed, and the cluster's ID and key

@@ -1,7 +1,7 @@
 // The service worker. It keeps one complete version of the app, and passes requests for the page's files to the
 // client's worker. The build puts the constant release, the list of the version's files, before this text, and
 // the files sw-*.js after it.
-/* global release, offerProgram, refillProgram, downloadProgram, programName, takeShare */
+/* global release, offerProgram, refillProgram, downloadProgram, programName, takeShare, isChromium */
 
 const sw = /** @type {any} */ (globalThis);
 const cachePrefix = 'starling-';
@@ -102,6 +102,8 @@ async function serveApp(name) {
   return fresh;
 }
 
+const keepAwakeMs = 2000;
+
 /**
  * Asks the worker of the page that made the request; see exchange.js. A navigation has no such page, so nobody's
  * file ever becomes a document of this origin.
@@ -114,18 +116,25 @@ async function serveFile({request, clientId}) {
   if (!page) return new Response(null, {status: 404});
   const {port1, port2} = new MessageChannel();
   page.postMessage({request: {method: 'GET', url: request.url, headers: [...request.headers]}}, [port2]);
+  // Firefox ends this worker 30 s after its last event, even during a response. The page's answer is an event.
+  const awake = isChromium ? undefined : setInterval(async () => {
+    if (await sw.clients.get(clientId)) page.postMessage({keepAwake: true});
+    else clearInterval(awake);
+  }, keepAwakeMs);
   /** @type {{status: number, headers: Record<string, string>}} */
   const {status, headers} = await new Promise((resolve) => port1.onmessage = ({data}) => resolve(data));
   const body = new ReadableStream({
     start(stream) {
       port1.onmessage = ({data}) => {
-        if (data.piece) stream.enqueue(data.piece);
-        else if (data.end === 'complete') stream.close();
+        if (data.piece) return stream.enqueue(data.piece);
+        clearInterval(awake);
+        if (data.end === 'complete') stream.close();
         else stream.error(new Error('the file is incomplete'));
       };
     },
     pull: () => port1.postMessage('more'),
     cancel() {
+      clearInterval(awake);
       port1.onmessage = null;
       port1.postMessage('cancel');
     },
