@@ -120,10 +120,16 @@ func (h MessageHandle) Edit(ctx context.Context, text string) (Message, error) {
 // Delete removes the message from all devices of this account. A message that is still queued is not sent.
 // Errors: NotFound.
 func (h MessageHandle) Delete(ctx context.Context) (Message, error) {
-	return h.change(ctx, "delete", func(*conv.Origin, store.Message) (*bodyv1.Body, error) {
+	removal := func(*conv.Origin, store.Message) (*bodyv1.Body, error) {
 		return &bodyv1.Body{Kind: &bodyv1.Body_Removal{Removal: &bodyv1.Removal{Messages: conv.Refs(
 			conv.Ref(h.ref))}}}, nil
-	})
+	}
+	m, err := h.change(ctx, "delete", removal)
+	if core.IsDiskFull(err) {
+		h.c.profile.MakeRoom()
+		return h.change(ctx, "delete", removal)
+	}
+	return m, err
 }
 
 // DeleteForEveryone also replaces the message with a deletion mark on its recipients' devices. It applies to

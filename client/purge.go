@@ -21,6 +21,7 @@ const purgeAfter = 35 * time.Second
 // purgeLoop purges the profile after messages are deleted. Close does so for the last ones, and the next Run
 // after a crash.
 func (c *Client) purgeLoop(ctx context.Context) error {
+	c.shrink() // the disk may have lacked the room last time
 	for ctx.Err() == nil {
 		if err := c.core.RetryWhileDiskFull(ctx, func() error { return c.purge(true) }); err != nil {
 			return err
@@ -44,9 +45,7 @@ func (c *Client) purge(running bool) error {
 	if err := errors.Join(c.out.Purge(running), c.files.Purge()); err != nil {
 		return err
 	}
-	if err := c.shrink(); err != nil {
-		return err
-	}
+	c.shrink()
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		store.MetaUnpurged.Set(tx, store.MetaUnpurged.Get(tx)-deletions)
 		fx.Then(c.unindexed.Fire)
@@ -54,16 +53,17 @@ func (c *Client) purge(running bool) error {
 	})
 }
 
-// shrink gives the space of deleted messages back to the disk. Without room for that, new messages reuse it.
-func (c *Client) shrink() error {
-	room, _, known := c.files.Space()
-	if !known {
-		room = math.MaxInt64
+// shrink gives the space of deleted messages back to the disk. If that fails, new messages reuse it.
+func (c *Client) shrink() {
+	room := func() int64 {
+		if free, _, known := c.files.Space(); known {
+			return free
+		}
+		return math.MaxInt64
 	}
-	if err := c.profile.Shrink(room); !core.IsDiskFull(err) {
-		return err
+	if err := c.profile.Shrink(room); err != nil {
+		c.core.Log.Warn("store not shrunk", "error", err)
 	}
-	return nil
 }
 
 // maxDeletionStep is the number of messages that one transaction deletes on a full disk.
@@ -89,7 +89,8 @@ func (c *Client) clearing(peer ident.Peer, clear func() error) error {
 		return err
 	}
 	c.profile.MakeRoom()
-	return errors.Join(c.files.Purge(), c.shrink())
+	defer c.shrink()
+	return c.files.Purge()
 }
 
 // forgetInSteps deletes a conversation's messages except the newest spared ones. It leaves the log empty.

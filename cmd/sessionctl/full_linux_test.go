@@ -123,7 +123,7 @@ func TestFullDiskCanBeReadExportedAndFreed(t *testing.T) {
 	}
 	for _, args := range [][]string{{"log", "me"}, {"conv", "list"}, {"search", "chat"}, {"storage", "show"},
 		{"profile", "export", passphrase + ".age", "--passphrase-file", passphrase}, {"storage", "free", "me", "--yes"},
-		{"conv", "clear", "me", "--yes"}, {"send", "me", "room again"}} {
+		{"delete", "last:me", "--yes"}, {"conv", "clear", "me", "--yes"}, {"send", "me", "room again"}} {
 		if code, _, errs := term.try(args...); code != 0 {
 			t.Errorf("%v on a full disk: got exit code %d, %s", args, code, errs)
 		}

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/directory"
@@ -169,7 +168,7 @@ func (s *stateFile) update(change func(*savedState) bool) error {
 	if err == nil {
 		err = safefile.Replace(s.path, b)
 	}
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if safefile.IsDiskFull(err) {
 		return nil // the client must keep running; the next change writes this one too
 	}
 	if err != nil {

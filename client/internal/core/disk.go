@@ -2,17 +2,14 @@ package core
 
 import (
 	"context"
-	"errors"
-	"syscall"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/safefile"
 )
 
 // IsDiskFull reports whether err means that the local disk is full or over quota.
-func IsDiskFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}
+func IsDiskFull(err error) bool { return safefile.IsDiskFull(err) }
 
 // RetryWhileDiskFull calls f with backoff while it fails with a full disk. It returns f's other errors or
 // ctx's.

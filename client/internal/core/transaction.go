@@ -30,13 +30,16 @@ func (c *Core) UpdateLazy(f func(*store.Tx, *Effects) error) error {
 
 func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx, *Effects) error) error {
 	var fx *Effects
-	logged := false
+	logged, wrote := false, false
 	err := run(func(tx *store.Tx) error {
 		if err := c.resetStaleCaches(tx); err != nil {
 			return err
 		}
 		c.stale = true
-		tx.OnCommit(func() { c.stale = false })
+		tx.OnCommit(func() {
+			c.stale = false
+			wrote = tx.Wrote()
+		})
 		fx, c.toShare = &Effects{Now: c.Net.Now()}, false
 		if err := f(tx, fx); err != nil {
 			return err
@@ -51,7 +54,9 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 	if err == errRepeat {
 		return c.transact(run, f)
 	}
-	c.noteDisk(err)
+	if err != nil || wrote { // a transaction that changes nothing succeeds on a full disk too
+		c.noteDisk(err)
+	}
 	if err != nil {
 		return err
 	}

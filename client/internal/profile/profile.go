@@ -237,7 +237,7 @@ func (p *Profile) Erased() <-chan struct{} { return p.DB.Erased() }
 func (p *Profile) MakeRoom() { p.DB.MakeRoom() }
 
 // Shrink gives the space of deleted rows back to the disk. Errors: those of store.DB.Shrink.
-func (p *Profile) Shrink(room int64) error { return p.DB.Shrink(room) }
+func (p *Profile) Shrink(room func() int64) error { return p.DB.Shrink(room) }
 
 // Keyring reads the device's secrets. Errors: NotFound (there are none), Damage.
 func (p *Profile) Keyring() (*core.Keyring, error) {

@@ -13,12 +13,12 @@ import (
 	"crypto/rand"
 	"errors"
 	"io/fs"
-	"syscall"
 
 	"golang.org/x/crypto/chacha20poly1305"
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/safefile"
 )
 
 // label binds a ciphertext to its place; it is the additional data of both layers.
@@ -71,7 +71,7 @@ func (f *File) Load() ([]byte, error) {
 	if err == nil {
 		// What lies beside a whole file is a replacement that never got written.
 		// A copy-on-write disk that is full cannot erase it. The next Replace does.
-		if err := f.discard(f.path + ".new"); err != nil && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
+		if err := f.discard(f.path + ".new"); err != nil && !safefile.IsDiskFull(err) {
 			return nil, fault.Wrap(fault.Internal, "load secrets", err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/safefile"
 )
 
 // Damaged returns a channel that is closed once the database is found to be damaged: see Damage.
@@ -54,7 +55,7 @@ func classify(op string, err error) error {
 		return fault.New(fault.Corrupt, op, "the file is damaged or encrypted with another key")
 	case errors.Is(err, sqlite3.IOERR_CORRUPTFS), errors.Is(err, syscall.EIO):
 		return fault.New(fault.Corrupt, op, "the disk returns other data than was written")
-	case errors.Is(err, sqlite3.FULL), errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case errors.Is(err, sqlite3.FULL), safefile.IsDiskFull(err):
 		return &fault.Error{Kind: fault.Limited, Op: op, Detail: "the disk is full", Cause: syscall.ENOSPC}
 	}
 	return fault.Wrap(fault.Internal, op, err)

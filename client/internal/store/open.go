@@ -19,7 +19,13 @@ import (
 // Open opens or creates the database at path under key. Its files are readable by their owner only. Errors:
 // Corrupt (a wrong key; the database or its log is damaged, truncated or missing), Invalid (a newer format),
 // Limited (the disk is full), Internal.
-func Open(path string, key private.Key) (*DB, error) { return openAs(path, key, schemaVersion) }
+func Open(path string, key private.Key) (*DB, error) {
+	db, err := openAs(path, key, schemaVersion)
+	if safefile.IsDiskFull(err) && os.Remove(path+reserveEnding) == nil {
+		return openAs(path, key, schemaVersion)
+	}
+	return db, err
+}
 
 // openAs is like Open but migrates the schema only up to version.
 func openAs(path string, key private.Key, version int) (*DB, error) {

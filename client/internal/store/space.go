@@ -9,6 +9,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/volume"
 )
 
@@ -89,15 +90,15 @@ func (db *DB) MakeRoom() {
 	growReserve(db.path+reserveEnding, 0, db.reserveSize()/8)
 }
 
-// Shrink rewrites the database if much of it is free, and the rows that remain fit into room bytes. Errors: Limited (the disk
+// Shrink rewrites the database if much of it is free, and the rows that remain fit into the bytes that room returns. Errors: Limited (the disk
 // is full, and nothing has changed), Corrupt, Internal.
-func (db *DB) Shrink(room int64) error {
+func (db *DB) Shrink(room func() int64) error {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	if err := db.usable(); err != nil {
 		return err
 	}
-	if all, free := db.pageCounts(); free < minFreePages || free < all/freeShare || (all-free)*pageSize > room {
+	if all, free := db.pageCounts(); free < minFreePages || free < all/freeShare || (all-free)*pageSize > room() {
 		return nil
 	}
 	if err := db.copyTo(db.path + copyEnding); err != nil {
@@ -114,7 +115,7 @@ func (db *DB) Shrink(room int64) error {
 		err = ReplaceWith(db.path+copyEnding, db.path)
 	}
 	// Whichever file is in place has all rows.
-	return errors.Join(classify("shrink store", err), db.reconnect())
+	return errors.Join(classify("shrink store", err), removeCopy(db.path), db.reconnect())
 }
 
 // copyTo empties the log, and writes the rows to a new file, which is on disk when it returns.
@@ -138,13 +139,24 @@ func (db *DB) copyTo(path string) error {
 		return err
 	}
 	if err := s.Exec(); err != nil {
-		return err
+		return withoutText(err) // it can quote the key
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
 	return errors.Join(f.Sync(), f.Close())
+}
+
+// withoutText returns only the code of an error of SQLite.
+func withoutText(err error) error {
+	if safefile.IsDiskFull(err) {
+		return sqlite3.FULL
+	}
+	if e, ok := errors.AsType[*sqlite3.Error](err); ok {
+		return e.ExtendedCode()
+	}
+	return sqlite3.ERROR
 }
 
 // removeCopy removes what an interrupted Shrink has left. It would keep messages that are deleted later.

@@ -1,10 +1,13 @@
 package store
 
 import (
+	"errors"
 	"math"
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/ncruces/go-sqlite3"
 )
 
 func fileSize(t *testing.T, path string) int64 {
@@ -38,11 +41,11 @@ func TestShrinkGivesSpaceBackAndKeepsTheOtherRows(t *testing.T) {
 		}
 		return tx.Err()
 	}))
-	must(t, db.Shrink(1000))
+	must(t, db.Shrink(func() int64 { return 1000 }))
 	if got := fileSize(t, path); got < before {
 		t.Errorf("without room: the store has shrunk from %d to %d bytes", before, got)
 	}
-	must(t, db.Shrink(math.MaxInt64))
+	must(t, db.Shrink(func() int64 { return math.MaxInt64 }))
 	if got := fileSize(t, path); got > before/4 {
 		t.Errorf("got %d bytes of %d, want at most a quarter", got, before)
 	}
@@ -65,5 +68,15 @@ func TestShrinkGivesSpaceBackAndKeepsTheOtherRows(t *testing.T) {
 	}))
 	if _, err := os.Stat(path + copyEnding); err == nil {
 		t.Error("the copy of an interrupted Shrink has stayed")
+	}
+}
+
+func TestFailedCopyDoesNotShowTheKey(t *testing.T) {
+	db := fresh(t)
+	taken := db.path + ".taken"
+	must(t, os.Mkdir(taken+"-journal", 0o700))
+	must(t, os.WriteFile(taken, []byte(strings.Repeat("no database", 1000)), 0o600))
+	if _, detailed := errors.AsType[*sqlite3.Error](db.copyTo(taken)); detailed {
+		t.Error("got SQLite's text, which can quote the URI with the key")
 	}
 }

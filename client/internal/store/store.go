@@ -71,7 +71,7 @@ func (db *DB) Close() error {
 		db.empty.Stop()
 	}
 	defer db.mark.close()
-	if db.emptying && db.Damage() == nil { // it has been written
+	if db.emptying && !db.migrated && db.Damage() == nil { // it has been written, and is not about to be put back
 		db.keepReserve()
 	}
 	for _, s := range db.stmts {
@@ -101,11 +101,15 @@ type Tx struct {
 	err      error
 	erased   bool // it has deleted messages
 	ended    bool
+	wrote    bool     // it has committed a change
 	onCommit []func() // see OnCommit
 }
 
 // Ended reports whether the call of Update or View has returned, and with it the store's lock.
 func (tx *Tx) Ended() bool { return tx.ended }
+
+// Wrote reports whether the transaction has committed a change.
+func (tx *Tx) Wrote() bool { return tx.wrote }
 
 // OnCommit registers f to run once an update has committed, before any other transaction begins. f must not block
 // or use the store.
@@ -175,6 +179,7 @@ func (db *DB) update(survives durability, f func(*Tx) error) (err error) {
 	}
 	done = true
 	if wrote {
+		tx.wrote = true
 		db.committed(survives)
 		db.emptyLogLater()
 	}

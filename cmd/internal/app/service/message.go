@@ -207,6 +207,8 @@ func (s *Service) Delete(ctx context.Context, r sessionapi.DeleteRequest) (clien
 	remove := client.MessageHandle.Delete
 	if r.ForEveryone {
 		remove = client.MessageHandle.DeleteForEveryone
+	} else {
+		s.sess.SurviveFullDisk()
 	}
 	return s.changeMessage(ctx, "delete", r.Message, refs.Finder.MessageToDelete, remove)
 }

@@ -25,6 +25,8 @@ func (s *Session) Start(ctx context.Context, c *client.Client) {
 	s.ran = make(chan error, 1)
 	diskFull, noteFullDisk := context.WithCancelCause(context.Background())
 	s.diskFull = diskFull
+	isFull := new(atomic.Bool)
+	s.isFull = isFull
 	fail := func(err error) {
 		if client.IsDiskFull(err) {
 			noteFullDisk(err)
@@ -39,6 +41,9 @@ func (s *Session) Start(ctx context.Context, c *client.Client) {
 		defer events.Close()
 		for {
 			e, err := events.Next(ctx)
+			if err == nil && e.Kind == client.EventDisk {
+				isFull.Store(e.Cause != nil)
+			}
 			switch {
 			case errors.Is(err, fault.Limited): // a burst overflowed the subscription
 			case err != nil:

@@ -92,6 +92,7 @@ type Session struct {
 	// diskFull ends, with the cause, when the client that Start has started finds the disk full.
 	diskFull         context.Context
 	survivesFullDisk atomic.Bool
+	isFull           *atomic.Bool // the running client's last write failed for that cause; shared with forks
 
 	stopRun  context.CancelFunc
 	ran      chan error   // receives the result of client.Run
@@ -121,7 +122,7 @@ func (s *Session) reportFailure(text string) {
 // Fork returns a forwarded session for one command on the running client of s.
 func (s *Session) Fork(report Reporter) *Session {
 	return &Session{Home: s.Home, Profile: s.Profile, Program: s.Program, Dir: s.Dir, Report: report,
-		Client: s.Client, Forwarded: true, caughtUp: s.caughtUp}
+		Client: s.Client, Forwarded: true, caughtUp: s.caughtUp, isFull: s.isFull}
 }
 
 // Path resolves a path that the user typed.

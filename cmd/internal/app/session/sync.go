@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -130,6 +131,10 @@ func (s *Session) SyncWithGroups(ctx context.Context, c *client.Client) error {
 // the device was revoked.
 func (s *Session) Sync(ctx context.Context, c *client.Client) error {
 	if s.SyncMode == SyncNever {
+		return nil
+	}
+	if s.survivesFullDisk.Load() && s.isFull != nil && s.isFull.Load() {
+		s.stale = syscall.ENOSPC
 		return nil
 	}
 	reachable, cancel := s.ifReachable(ctx, c)
