@@ -163,7 +163,7 @@ func (p *page) saved(role, name string) []byte {
 	var saved []os.DirEntry
 	if !poll(func() bool {
 		saved, _ = os.ReadDir(dir)
-		return len(saved) == 1 && slices.Contains([]string{".zip", ".age", ".txt", ".json"}, filepath.Ext(saved[0].Name()))
+		return len(saved) == 1 && slices.Contains([]string{".zip", ".age", ".txt", ".json", ".ogg"}, filepath.Ext(saved[0].Name()))
 	}) {
 		p.fail("nothing was saved")
 	}

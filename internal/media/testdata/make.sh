@@ -37,3 +37,5 @@ ff -f lavfi -i sine=d=0.05:r=8000 -c:a pcm_s24le "${tags[@]}" sound.wav
 # One second each of silence, tone and silence, at a constant bit rate, with timestamps from 600 s.
 ff -f lavfi -i 'aevalsrc=0.5*sin(2000*t)*between(t\,1\,2):d=3' -c:a libopus -b:a 12k -vbr off \
   -output_ts_offset 600 offset.ogg
+ff -f lavfi -i testsrc=s=64x48:r=2:d=1 -c:v libaom-av1 animated.avif
+ff -f lavfi -i testsrc=s=120x60 -frames:v 1 turned.webp && exiftool -overwrite_original -n -Orientation=6 turned.webp

@@ -8,7 +8,13 @@ import {on, request} from './socket.js';
 export const clock = (seconds) => `${Math.floor(seconds / 60)}:${String(Math.floor(seconds % 60)).padStart(2, '0')}`;
 
 const audio = new Audio();
-document.body.toggleAttribute('data-no-ogg', audio.canPlayType('audio/ogg; codecs=opus') === '');
+
+/** Shows at each voice message if the browser cannot play it, as Safari before 18.4. */
+export function noteFormats() {
+  document.body.toggleAttribute('data-no-ogg', audio.canPlayType('audio/ogg; codecs=opus') === '');
+}
+
+noteFormats();
 
 /** The ID of the file that audio holds, or ''. */
 let current = '';
