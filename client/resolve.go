@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -210,13 +211,13 @@ func (c *Client) resolve(ctx context.Context, s string, among func(context.Conte
 // parsePeer parses an account ID or a share link, tolerating artifacts of copying from a text. It returns
 // NotFound for a well-formed ID that no account can have.
 func parsePeer(s string) (id ident.AccountID, ok bool, err error) {
-	if s, err = ident.LinkIn(s); err != nil {
-		return id, false, err
+	// A link among other words may be part of a text that lacks its quotes, so only an address is searched.
+	if strings.Contains(s, "://") && !strings.ContainsFunc(strings.TrimSpace(s), unicode.IsSpace) {
+		if s, err = ident.LinkIn(s); err != nil {
+			return id, false, err
+		}
 	}
-	digits, link := ident.PastedLink(s, linkPrefix)
-	if !link {
-		digits = s
-	}
+	digits, link := strings.CutPrefix(strings.ToLower(ident.Pasted(s)), linkPrefix)
 	digits = ident.PastedID(digits)
 	if !link && (len(digits) != 2*len(id) || !strings.HasPrefix(digits, "05")) {
 		return id, false, nil

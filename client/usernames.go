@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -228,7 +227,7 @@ func (h UsernameHandle) Transfer(ctx context.Context, to ident.AccountID) error 
 
 // resolveUsername resolves s if it begins with @. A contact with exactly that nickname takes precedence.
 func (c *Client) resolveUsername(ctx context.Context, s string) (id ident.AccountID, ok bool, err error) {
-	if _, hasLink := ident.PastedLink(s, linkPrefix); !username.HasMark(s) || hasLink && strings.ContainsRune(s, ' ') {
+	if !username.HasMark(s) {
 		return id, false, nil
 	}
 	contacts, err := c.Contacts(ctx)

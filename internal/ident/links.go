@@ -31,6 +31,8 @@ const (
 	GroupLinkChars = 68
 )
 
+var linkKinds = []string{"invite/", "cluster/", "device/", "group/", "join/"}
+
 // The expressions apply to the result of markBreaks, in which a line feed may stand between any two characters.
 var (
 	breaks    = regexp.MustCompile(`(=\r?\n|[\s>\\\p{Z}\p{C}])+`)
@@ -95,7 +97,7 @@ func findLinks(text string) []string {
 		if body != "" && !slices.Contains(complete, prefix+body) {
 			complete = append(complete, prefix+body)
 		}
-		if body == "" && prefix != linkScheme && incomplete == nil {
+		if body == "" && slices.Contains(linkKinds, strings.TrimPrefix(prefix, linkScheme)) && incomplete == nil {
 			incomplete = []string{prefix + strings.TrimRightFunc(unbroken(rest), isNotCoded)}
 		}
 	}

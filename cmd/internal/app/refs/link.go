@@ -1,6 +1,8 @@
 package refs
 
 import (
+	"strings"
+
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/admission"
@@ -10,6 +12,11 @@ import (
 
 // IsLink reports whether s has exactly one complete invitation, cluster link, device link, group link or contact link.
 func IsLink(s string) bool {
+	// Most texts have none, and each parser would search them again.
+	s, err := ident.LinkIn(s)
+	if err != nil || !strings.HasPrefix(s, "starling:") {
+		return false
+	}
 	_, notInvitation := admission.ParseLink(s)
 	_, notCluster := directory.ParseLink(s)
 	_, notDevice := account.ParsePairing(s)

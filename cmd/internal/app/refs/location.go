@@ -19,6 +19,9 @@ func pairPatterns(number, separator string) []*regexp.Regexp {
 	}
 }
 
+// knownMap matches the addresses that have the latitude first. Some other maps begin with the longitude.
+const knownMap = `^(?:geo:|https?://(?:www\.|maps\.)?(?:google|apple)\.)`
+
 var (
 	// With decimal commas, the numbers need another separator, or a space after theirs.
 	pairs = append(pairPatterns(`\d{1,3}(?:\.\d{1,20})?`, `(?:\s*[,;/]\s*|\s+)`),
@@ -30,8 +33,8 @@ var (
 	inAddress = []*regexp.Regexp{
 		regexp.MustCompile(`!3d(-?[\d.]+)!4d(-?[\d.]+)`),
 		regexp.MustCompile(`[?&]mlat=(-?[\d.]+)&mlon=(-?[\d.]+)`),
-		regexp.MustCompile(`[?&](?:q|query|coordinate|ll)=(-?[\d.]+),[ +]*(-?[\d.]+)(?:[&(#]|$)`),
-		regexp.MustCompile(`/@(-?[\d.]+),(-?[\d.]+)`),
+		regexp.MustCompile(knownMap + `.*[?&](?:q|query|coordinate|ll)=(-?[\d.]+),[ +]*(-?[\d.]+)(?:[&(#]|$)`),
+		regexp.MustCompile(knownMap + `.*/@(-?[\d.]+),(-?[\d.]+)`),
 		regexp.MustCompile(`#map=\d+/(-?[\d.]+)/(-?[\d.]+)`),
 		regexp.MustCompile(`^geo:(-?[\d.]+), ?(-?[\d.]+)(?:,-?[\d.]+)?(?:;|\?z=|$)`),
 	}
@@ -43,6 +46,9 @@ func Coordinates(text string) (canonical string, ok bool) {
 	text = strings.Trim(plainSigns.Replace(text), " \t\r\n()[]<>")
 	if strings.Contains(text, ":") {
 		text = positionIn(text)
+	}
+	if strings.Count(text, "°") == 1 {
+		return "", false // one angle with minutes
 	}
 	for _, pair := range pairs {
 		found := pair.FindStringSubmatch(strings.ToUpper(text))
@@ -68,6 +74,9 @@ func Coordinates(text string) (canonical string, ok bool) {
 func positionIn(address string) string {
 	if decoded, err := url.PathUnescape(address); err == nil {
 		address = decoded
+	}
+	if strings.Contains(address, "/dir/") || strings.Count(address, "!3d") > 1 {
+		return "" // it shows several places
 	}
 	for _, place := range inAddress {
 		if found := place.FindStringSubmatch(strings.ToLower(address)); found != nil {

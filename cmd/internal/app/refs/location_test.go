@@ -13,6 +13,7 @@ func TestCoordinatesAreValidatedAndRounded(t *testing.T) {
 		"https://www.google.com/maps/place/T/@48.1,2.1,17z/data=!3d48.85!4d2.29": "48.85,2.29",
 		"https://maps.apple.com/?ll=48.85%2C2.29&q=Tower":                        "48.85,2.29",
 		"https://www.openstreetmap.org/#map=17/48.85/-2.29":                      "48.85,-2.29",
+		"https://yandex.ru/maps/?ll=37.6%2C55.7":                                 "", "https://www.google.com/maps/dir/Paris/Lyon/@47.3,2.4": "", "48° 51": "",
 		"geo:0,0?q=Paris": "", "https://maps.app.example/AbC": "", "48 N 2 S": "", "-48 S 2 E": "", "48°61' 2°1'": "",
 		"90.1,0": "", "0,180.1": "", "52,52,13,4": "", "52.52": "", "NaN,0": "", "1e1,0": "", "": "", "1,2?q=x": "",
 	} {

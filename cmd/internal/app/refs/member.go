@@ -74,5 +74,6 @@ func peopleCalled(people []Named, s string) (found []Named) {
 // Members calls Member for each name.
 func (f Finder) Members(ctx context.Context, g client.Group,
 	all []string) (out []ident.AccountID, err error) {
-	return List(all, func(s string) (ident.AccountID, error) { return f.Member(ctx, g, s) })
+	return List(ctx, f, all, func(ctx context.Context, s string) (ident.AccountID, error) { return f.Member(ctx, g, s) },
+		PeopleOf(ctx, f.Client, g)...)
 }

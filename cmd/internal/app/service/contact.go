@@ -48,7 +48,11 @@ func (s *Service) AddContact(ctx context.Context,
 	}
 	ctx, cancel := s.deadline(ctx)
 	defer cancel()
-	id, err := s.find(c).Account(ctx, r.ID)
+	typed, err := ident.LinkIn(r.ID)
+	if err != nil {
+		return out, cli.Fail("contact add", err)
+	}
+	id, err := s.find(c).Account(ctx, typed)
 	if err != nil {
 		return out, err
 	}

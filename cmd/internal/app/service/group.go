@@ -133,7 +133,7 @@ func (s *Service) CreateGroup(ctx context.Context,
 	}
 	ctx, cancel := s.deadline(ctx)
 	defer cancel()
-	ids, err := refs.List(r.Members, func(name string) (ident.AccountID, error) { return s.find(c).Account(ctx, name) })
+	ids, err := refs.List(ctx, s.find(c), r.Members, s.find(c).Account)
 	if err != nil {
 		return out, err
 	}

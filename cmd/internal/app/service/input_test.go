@@ -21,10 +21,24 @@ func TestListsMayHaveCommas(t *testing.T) {
 		if _, err := alice.try(nil, "send", `{"to": "bob, dave", "text": "hi"}`); err == nil || !strings.Contains(err.Error(), "dave") {
 			t.Errorf("got %v, want an error about dave", err)
 		}
-		alice.must("contact.add", `{"id": %q, "nick": "bob, carol"}`, carol.id)
-		if got := alice.must("send", `{"to": "bob, carol", "text": "hi"}`); strings.Contains(got, bob.id) {
-			t.Errorf("a name with a comma: got %s, want one message to Carol", got)
+		// Carol's own name begins like a list, or is one.
+		for name, sends := range map[string]bool{"bob, jr": true, "bob, carol": false} {
+			carol.must("account.rename", `{"name": %q}`, name)
+			carol.must("send", `{"to": "alice", "text": "my new name", "wait": "delivered"}`)
+			got, err := alice.try(nil, "send", `{"to": "bob, carol", "text": "hi"}`)
+			if sent := err == nil && strings.Contains(got, bob.id); sent != sends || !sends && got != "" {
+				t.Errorf("with %q: got %s, %v", name, got, err)
+			}
+			if got := alice.must("send", `{"to": "bob,", "text": "hi"}`); strings.Contains(got, carol.id) {
+				t.Errorf("with %q: got %s, want a message to Bob", name, got)
+			}
 		}
+		for _, to := range []string{"bo, car", "do not tell starling:" + carol.id + " of it"} {
+			if got, err := alice.try(nil, "send", `{"to": %q, "text": "hi"}`, to); err == nil {
+				t.Errorf("%q: got %s, want an error", to, got)
+			}
+		}
+		alice.must("contact.add", `{"id": "@Alice hi, write to <https://chat.example.net/#starling:%s|me>"}`, carol.id)
 	})
 }
 

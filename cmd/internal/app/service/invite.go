@@ -146,7 +146,7 @@ func (s *Service) invitationGroups(ctx context.Context, names []string) (ids []i
 	if err != nil {
 		return nil, err
 	}
-	return refs.List(names, func(name string) (ident.GroupID, error) {
+	return refs.List(ctx, s.find(c), names, func(ctx context.Context, name string) (ident.GroupID, error) {
 		g, err := s.find(c).Group(ctx, name)
 		return g.ID, err
 	})

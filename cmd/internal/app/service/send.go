@@ -196,15 +196,15 @@ func (s *Service) sendDeadline(ctx context.Context, files int) (context.Context,
 func (s *Service) findRecipients(ctx context.Context, c *client.Client, names []string) ([]recipient, error) {
 	var to []recipient
 	synced := false
-	find := func(name string) (ident.Peer, error) { return s.find(c).Peer(ctx, name) }
+	find := s.find(c)
 	for i := range names {
-		peers, err := refs.List(names[i:i+1], find)
+		peers, err := refs.List(ctx, find, names[i:i+1], find.Peer)
 		if errors.Is(err, fault.NotFound) && !synced {
 			if err := s.sess.SyncWithGroups(ctx, c); err != nil {
 				return nil, err
 			}
 			synced = true
-			peers, err = refs.List(names[i:i+1], find)
+			peers, err = refs.List(ctx, find, names[i:i+1], find.Peer)
 		}
 		if err != nil {
 			return nil, &RecipientError{i, err}
