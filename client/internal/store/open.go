@@ -148,6 +148,7 @@ func ReplaceWith(from, to string) error {
 			return classify("replace store", err)
 		}
 	}
+	_ = os.Remove(from + reserveEnding) // the database at to has its own
 	for _, ending := range []string{"", spareEnding, markEnding} {
 		err := safefile.Rename(from+ending, to+ending)
 		if err != nil && (ending == "" || !errors.Is(err, fs.ErrNotExist)) {
