@@ -192,8 +192,14 @@ func TestWebAppUpdatesAtomically(t *testing.T) {
 	p.sees("A new version of Starling is ready")
 	p.phoneScreen("update")
 	p.tap("button", "Restart")
-	p.awaits("Draft")
-	p.until(isNext)
+	// The list is on the page before the restart too, and is shown from storage before the new client has migrated the profile.
+	p.awaitsTrue(isNext)
+	if !poll(func() bool {
+		return eval[bool](p, `import('/static/socket.js').then(({tab}) => tab.state.screen === 'main')`)
+	}) {
+		p.fail("the new version does not open the profile")
+	}
+	p.sees("Draft")
 
 	// The old version refuses the migrated profile, and leaves it as it is.
 	s.serve(old)

@@ -2,12 +2,12 @@ package browser
 
 import (
 	"context"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 
@@ -110,16 +110,24 @@ func (p *page) resize(width, height int64) {
 // awaits is like sees for a page that may reload meanwhile, and that may have to compile the app first.
 func (p *page) awaits(text string) {
 	p.t.Helper()
-	shows := func() bool {
-		got, err := chromedp.Run(p.ctx, chromedp.Evaluate[string]("document.body.innerText"))
-		return err == nil && strings.Contains(got, text)
+	quoted, err := json.Marshal(text)
+	must(p.t, err)
+	p.awaitsTrue("document.body.innerText.includes(" + string(quoted) + ")")
+}
+
+// awaitsTrue is awaits for a JavaScript condition.
+func (p *page) awaitsTrue(condition string) {
+	p.t.Helper()
+	holds := func() bool {
+		got, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](condition))
+		return err == nil && got
 	}
 	for range 3 {
-		if poll(shows) {
+		if poll(holds) {
 			return
 		}
 	}
-	p.fail("no text %q", text)
+	p.fail("never true: %s", condition)
 }
 
 // reload starts the app again and waits for a text.
