@@ -8,8 +8,9 @@ const tcpFirstWindow = 5 * msgSize
 // A slowStart predicts how long bytes wait in the socket for TCP's congestion window. That wait delays marks like a queue on
 // the line, but it ends sooner if the link sends more, and is no sign of load.
 //
-// It assumes that TCP can send twice as much in a round trip as in the one before. A link that sends at a steady rate
-// therefore has no such wait, and sees all of its queue.
+// It assumes that TCP can send half as much again in a round trip as in the one before. A link that sends at a steady rate
+// therefore has no such wait, and sees all of its queue. TCP can double its window, but counts packets, which small messages do
+// not fill.
 type slowStart struct {
 	flight departures // in the round trip before newest
 	acked  departures // in the round trip before that
@@ -48,7 +49,7 @@ func (s *slowStart) add(size int, rtt time.Duration, now time.Time) time.Duratio
 	at := now.Add(s.wait(now))
 	for {
 		s.advance(at, rtt)
-		if s.flight.bytes == 0 || s.flight.bytes+size <= max(tcpFirstWindow, 2*s.acked.bytes) {
+		if s.flight.bytes == 0 || s.flight.bytes+size <= max(tcpFirstWindow, 3*s.acked.bytes/2) {
 			break
 		}
 		at = s.flight.list[0].at.Add(rtt)
