@@ -203,7 +203,7 @@ type membership struct {
 type journal struct {
 	mu        sync.Mutex
 	stored    map[client.MessageID]time.Time
-	shown     map[sighting]bool
+	shown     map[sighting]time.Time // first
 	sawStored map[sighting]time.Time
 	notices   map[*device][]string
 }
@@ -216,7 +216,7 @@ type sighting struct {
 func newJournal() *journal {
 	return &journal{
 		stored:    map[client.MessageID]time.Time{},
-		shown:     map[sighting]bool{},
+		shown:     map[sighting]time.Time{},
 		sawStored: map[sighting]time.Time{},
 		notices:   map[*device][]string{},
 	}
@@ -260,7 +260,9 @@ func (j *journal) noteMessage(d *device, msg *client.Message) {
 	j.noteState(d, msg.ID, msg.State)
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.shown[sighting{d, msg.ID}] = true
+	if _, before := j.shown[sighting{d, msg.ID}]; !before {
+		j.shown[sighting{d, msg.ID}] = time.Now()
+	}
 }
 
 func (j *journal) noteNotice(d *device, text string) {
@@ -283,7 +285,15 @@ func (j *journal) storedBy(x *message) time.Time {
 func (j *journal) everShown(x *message, devices []*device) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return slices.ContainsFunc(devices, func(d *device) bool { return j.shown[sighting{d, x.id}] })
+	return slices.ContainsFunc(devices, func(d *device) bool { return !j.shown[sighting{d, x.id}].IsZero() })
+}
+
+// shownBefore reports whether d showed x before a time.
+func (j *journal) shownBefore(x *message, d *device, t time.Time) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	at, shown := j.shown[sighting{d, x.id}]
+	return shown && at.Before(t)
 }
 
 func (j *journal) noticesOf(d *device) []string {

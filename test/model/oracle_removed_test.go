@@ -22,6 +22,10 @@ func (o *oracle) judgeRemovedDevice(d *device) {
 			o.fail("leak", "%s shows %v", d, x)
 		}
 		o.judgeHistory(x, t, d)
+		// A sibling's copy can arrive long before the message itself is stored.
+		if o.journal.shownBefore(x, d, d.removedAt) {
+			continue
+		}
 		// A scheduled message is shown on all devices from the time that it is due.
 		if x.scheduled && x.from.account == d.account || o.undoneLimit(d.removedAt, t) != noLimit {
 			continue
