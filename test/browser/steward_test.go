@@ -51,7 +51,13 @@ func TestHostRunsTheClubFromHerPhone(t *testing.T) {
 
 	p.ask("group.create", "name", "Choir")
 	p.click("StaticText", "Choir")
-	p.ask("invite", "peer", eval[string](p, `import('/static/socket.js').then((socket) => socket.tab.state.peer)`))
+	// A guard that is no signer learns of the appointment some seconds later.
+	if !poll(func() bool {
+		p.ask("invite", "peer", eval[string](p, `import('/static/socket.js').then((socket) => socket.tab.state.peer)`))
+		return eval[bool](p, `Boolean(document.querySelector('dialog [name="ask"]'))`)
+	}) {
+		p.fail("the form is not a steward's")
+	}
 	p.fill("Number of people", "3")
 	p.fill("Label (the host sees it too)", "flyer")
 	p.phoneScreen("steward-invite")
