@@ -93,7 +93,13 @@ function switchTo(state) {
   edits.delete(peer);
   // In the list, the arrow keys keep moving between conversations. On a phone, the keyboard would cover the messages.
   const keepFocus = document.querySelector('#list :focus-visible') || matchMedia('(pointer: coarse)').matches;
-  if (peer && !keepFocus) queueMicrotask(() => text.focus());
+  if (peer && !keepFocus) queueMicrotask(focusConversation);
+}
+
+/** Moves the focus to the text, or to the title of a conversation in which the user cannot write. */
+function focusConversation() {
+  text.focus();
+  if (document.activeElement !== text) all('#head .title').forEach((title) => title.focus());
 }
 
 on('state', (/** @type {import('./socket.js').State} */ state) => {
