@@ -156,7 +156,8 @@ func TestMentionsAuthorsAndCards(t *testing.T) {
 	marias[1].run("send", group, "Hello all")
 	p := alice.openSmall()
 	p.press("Choir")
-	p.sees("Hello all", "and 2 others joined")
+	// A device that was just linked can have the history before it has followed the group to its present members.
+	p.sees("Hello all", "and 2 others joined", "5 members")
 
 	p.click("textbox", "Message")
 	p.keys("@mar")

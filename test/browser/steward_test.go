@@ -53,7 +53,8 @@ func TestHostRunsTheClubFromHerPhone(t *testing.T) {
 	p.click("StaticText", "Choir")
 	// A guard that is no signer learns of the appointment some seconds later.
 	if !poll(func() bool {
-		p.ask("invite", "peer", eval[string](p, `import('/static/socket.js').then((socket) => socket.tab.state.peer)`))
+		// This waits for the answer, because a form that opened later would replace the one that is filled in.
+		eval[string](p, `import('/static/socket.js').then((s) => s.request('invite', {peer: s.tab.state.peer}))`)
 		return eval[bool](p, `Boolean(document.querySelector('dialog [name="ask"]'))`)
 	}) {
 		p.fail("the form is not a steward's")
@@ -62,7 +63,7 @@ func TestHostRunsTheClubFromHerPhone(t *testing.T) {
 	p.fill("Label (the host sees it too)", "flyer")
 	p.phoneScreen("steward-invite")
 	p.press("Create link")
-	p.sees("Whoever uses it")
+	p.sees("Whoever uses it", "Used: 0 of 3")
 	flyer := eval[string](p, `document.querySelector('dialog [data-copy]').dataset.copy`)
 	p.press("Close")
 	newcomer := newPhone(t, android).visit(flyer)
