@@ -47,9 +47,9 @@ func (tr *tour) club() {
 
 	for _, panel := range []string{"details", "members", "media", "files", "links"} {
 		p.ask("panel", "name", panel)
-		if panel == "files" { // it reads on by itself, because few messages have a document
-			p.until(`(document.querySelector('#details .more')?.scrollIntoView(), !document.querySelector('#details .more'))`)
-		}
+		// The Tab key scrolls, so a list that is not loaded whole would grow during the audit.
+		p.until(`(document.querySelector('#details .more')?.scrollIntoView(), !document.querySelector('#details .more'))`)
+		eval[bool](p, `document.querySelector('#details .scroll').scrollTop = 0, true`)
 		tr.check(p, "club-"+panel, "#details .panel")
 	}
 	p.ask("panel", "name", "details")
@@ -61,7 +61,7 @@ func (tr *tour) club() {
 	tr.check(p, "club-mention", "#suggestions button")
 	eval[bool](p, `import('/static/find.js').then((find) => find.startFinding()).then(() => true)`)
 	p.keys("gate")
-	tr.check(p, "club-find", ".found")
+	tr.check(p, "club-find", `.found[tabindex="0"]`) // the Tab key enters the thread at the match
 
 	member := tr.open(c.maria)
 	member.until(`document.querySelector('#list .row')`)

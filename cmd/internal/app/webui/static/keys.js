@@ -29,11 +29,22 @@ function setStop(list, item) {
   stops[list] = item;
 }
 
+/**
+ * Returns the item at which the Tab key enters a list. Entering scrolls there, which must not lose a search's match.
+ * @param {string} list
+ * @param {HTMLElement[]} items
+ * @returns {HTMLElement | undefined}
+ */
+function entry(list, items) {
+  if (list === 'rows') return items.find((item) => item.matches('.found')) || items[items.length - 1];
+  return items.find((item) => item.ariaCurrent) || items[0];
+}
+
 on('patched', () => {
   for (const [list, selector] of Object.entries(lists)) {
     const items = all(selector, byId(list));
     const focused = items.find((item) => item.contains(document.activeElement));
-    setStop(list, focused || (list === 'rows' ? items.pop() : items.find((item) => item.ariaCurrent) || items[0]));
+    setStop(list, focused || entry(list, items));
   }
 });
 
