@@ -27,6 +27,7 @@ var recorded = []formats{
 	{FourthRelease, 4, 3},
 	{FifthRelease, 5, 4},
 	{SixthRelease, 6, 5},
+	{SeventhRelease, 7, 6},
 }
 
 func TestEveryReleaseIsRecorded(t *testing.T) {
@@ -45,7 +46,7 @@ func TestEveryReleaseIsRecorded(t *testing.T) {
 		if want := fmt.Sprintf("| %s | %d | %d", r.commit, r.protocol, r.layout); !strings.Contains(rows[i], want) {
 			t.Errorf("docs/reference/compatibility.md: got the row %q, want %q in it", rows[i], want)
 		}
-		paths := []string{"../compat/testdata/" + r.commit, "testdata/" + r.commit + ".tar.zst"}
+		paths := []string{"testdata/" + r.commit + ".tar.zst"}
 		if r.protocol >= 3 { // earlier clusters have neither invitations nor backups
 			paths = append(paths, "testdata/private/"+r.commit+".tar.zst")
 		}
