@@ -48,3 +48,10 @@ pack() {
   tar -c . | zstd -19 --long=27 -q -f -o "$1"
   ls -l "$1"
 }
+
+# build CHECKOUT COMMIT DIR copies the files of a commit to DIR/src, and builds its programs into DIR/bin.
+build() {
+  mkdir -p "$3/src"
+  copy_source "$1" "$2" "$3/src"
+  go -C "$3/src" build -trimpath -o ../bin/ ./cmd/swarmd ./cmd/sessionctl
+}
