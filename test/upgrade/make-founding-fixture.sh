@@ -28,7 +28,7 @@ order() { operator "$@" --admin-key cluster/admin.key; }
 # await_rest waits until nothing moves and every node has the newest directory, and saves the status.
 await_rest() {
   local end=$((SECONDS + 120))
-  local rests='.directory_version as $v | (.moves | length) == 0 and all(.nodes[]; .directory_version == $v)'
+  local rests='(.moves | length) == 0 and ([.directory_version, .nodes[].directory_version] | unique | length) == 1'
   until operator status --json >status.json && jq -e "$rests" status.json >/dev/null; do
     [ "$SECONDS" -lt "$end" ] || return
     sleep 1
