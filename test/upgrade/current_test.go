@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
-// The fixtures of the working tree are recorded anew in each run, because each pair would add 11 MB to the repository.
+// The fixtures of the working tree are recorded anew in each run, because each set would add 15 MB to the repository.
 func TestCurrentFormatsOpenWhole(t *testing.T) {
 	testenv.Long(t)
 	ports := fmt.Sprint("BASE_PORT=", testenv.Ports(t, 20))
@@ -22,6 +22,19 @@ func TestCurrentFormatsOfAPrivateClusterOpenWhole(t *testing.T) {
 	private := record(t, "make-private-fixture.sh")
 	t.Run("node", func(t *testing.T) { inFixture(t, private, checkPrivateNode) })
 	t.Run("backup", func(t *testing.T) { inFixture(t, private, checkPrivateBackup) })
+}
+
+func TestCurrentFormatsOfAHistoryBackupOpenWhole(t *testing.T) {
+	testenv.Long(t)
+	backup := record(t, "make-backup-fixture.sh")
+	t.Run("by a recovered device", func(t *testing.T) { inFixture(t, backup, recoverAndContinue) })
+	t.Run("by the upgraded device", func(t *testing.T) { inFixture(t, backup, upgradeAndContinue) })
+}
+
+func TestCurrentFormatsOfAFoundingLogOpenWhole(t *testing.T) {
+	testenv.Long(t)
+	ports := fmt.Sprint("BASE_PORT=", testenv.Ports(t, 20))
+	inFixture(t, record(t, "make-founding-fixture.sh", ports), checkFounding)
 }
 
 // record runs a script that records a fixture of the working tree, and returns the fixture's name.

@@ -50,6 +50,15 @@ func TestEveryReleaseIsRecorded(t *testing.T) {
 		if r.protocol >= 3 { // earlier clusters have neither invitations nor backups
 			paths = append(paths, "testdata/private/"+r.commit+".tar.zst")
 		}
+		if r.protocol >= 4 {
+			paths = append(paths, "testdata/founding/"+r.commit+".tar.zst")
+		}
+		if r.protocol >= 5 { // the first release with history backups
+			paths = append(paths, "testdata/backup/"+r.commit+".tar.zst")
+		}
+		if r.protocol == 4 || r.protocol >= 7 { // the web apps of 0.5 and 0.6 have the storage layout of 0.7
+			paths = append(paths, "testdata/phone/"+r.commit+".tar.zst")
+		}
 		for _, path := range paths {
 			if _, err := os.Stat(path); err != nil {
 				t.Error(err)
@@ -61,9 +70,10 @@ func TestEveryReleaseIsRecorded(t *testing.T) {
 	}
 }
 
-// A fixture takes 5 MB, which stay in the repository's history for good.
+// A fixture takes up to 6 MB, which stay in the repository's history for good.
 func TestOnlyReleasesHaveFixtures(t *testing.T) {
-	for _, name := range slices.Concat(Fixtures(), PrivateFixtures()) {
+	all := slices.Concat(Fixtures(), PrivateFixtures(), BackupFixtures(), FoundingFixtures(), PhoneFixtures())
+	for _, name := range all {
 		if !slices.ContainsFunc(recorded, func(r formats) bool { return r.commit == filepath.Base(name) }) {
 			t.Errorf("testdata/%s%s is not of a release: delete it; .ci/long upgrade records the current formats",
 				name, archiveSuffix)
