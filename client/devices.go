@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 // Devices is the account's device list as this device knows it.
@@ -196,7 +197,7 @@ func (c *Client) ResolveDevice(ctx context.Context, s string) (Device, error) {
 		if d.Status != "active" {
 			continue
 		}
-		if id := ident.PastedID(s); d.ID.String() == id || strings.EqualFold(d.Label, s) {
+		if id := pasted.ID(s); d.ID.String() == id || strings.EqualFold(d.Label, s) {
 			exact = append(exact, d)
 		} else if len(id) >= 4 && strings.HasPrefix(d.ID.String(), id) {
 			prefixed = append(prefixed, d)

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 // NamedPeer is an account or a group with its local name.
@@ -191,7 +192,7 @@ func (c *Client) resolve(ctx context.Context, s string, among func(context.Conte
 	if strings.EqualFold(s, "me") {
 		return c.core.Me, nil
 	}
-	if typed := ident.PastedID(s); len(typed) == 2*len(ident.GroupID{}) && strings.HasPrefix(typed, "03") {
+	if typed := pasted.ID(s); len(typed) == 2*len(ident.GroupID{}) && strings.HasPrefix(typed, "03") {
 		id, err := ident.ParseGroupID(typed)
 		if err != nil {
 			return nil, fault.Wrap(fault.NotFound, "find peer", err)
@@ -213,12 +214,12 @@ func (c *Client) resolve(ctx context.Context, s string, among func(context.Conte
 func parsePeer(s string) (id ident.AccountID, ok bool, err error) {
 	// A link among other words may be part of a text that lacks its quotes, so only an address is searched.
 	if strings.Contains(s, "://") && !strings.ContainsFunc(strings.TrimSpace(s), unicode.IsSpace) {
-		if s, err = ident.LinkIn(s); err != nil {
+		if s, err = pasted.Link(s); err != nil {
 			return id, false, err
 		}
 	}
-	digits, link := strings.CutPrefix(strings.ToLower(ident.Pasted(s)), linkPrefix)
-	digits = ident.PastedID(digits)
+	digits, link := strings.CutPrefix(strings.ToLower(pasted.Clean(s)), linkPrefix)
+	digits = pasted.ID(digits)
 	if !link && (len(digits) != 2*len(id) || !strings.HasPrefix(digits, "05")) {
 		return id, false, nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 // LinkPrefix begins the text of a link.
@@ -23,7 +24,7 @@ const LinkLife = 30 * 24 * time.Hour
 const (
 	pinSize   = 16
 	linkSize  = 1 + 32 + pinSize + 2
-	linkChars = len(LinkPrefix) + ident.GroupLinkChars
+	linkChars = len(LinkPrefix) + pasted.GroupLinkChars
 
 	linkAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 
@@ -131,11 +132,11 @@ func ParseLink(text string) (*Link, error) {
 	invalid := func(format string, args ...any) (*Link, error) {
 		return nil, fault.New(fault.Invalid, "read group link", format, args...).Because(reason.BrokenLink)
 	}
-	text, err := ident.LinkIn(text)
+	text, err := pasted.Link(text)
 	if err != nil {
 		return nil, err
 	}
-	coded, ok := ident.PastedLink(text, LinkPrefix)
+	coded, ok := pasted.CutPrefix(text, LinkPrefix)
 	if !ok {
 		return invalid("the link does not begin with %s", LinkPrefix)
 	}

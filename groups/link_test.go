@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -159,7 +160,7 @@ func FuzzLink(f *testing.F) {
 	key := derive(l.seed.b[:], nil, labelLinkKey)
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		if p, err := ParseLink(string(raw)); err == nil {
-			if text, _ := ident.PastedLink(string(raw), LinkPrefix); LinkPrefix+text != p.Text() {
+			if text, _ := pasted.CutPrefix(string(raw), LinkPrefix); LinkPrefix+text != p.Text() {
 				t.Error("a link has another text than it was read from")
 			}
 		}

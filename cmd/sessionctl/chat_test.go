@@ -149,8 +149,8 @@ const (
 	ctrlF, ctrlK, ctrlO, ctrlQ, ctrlT = "\x06", "\x0b", "\x0f", "\x11", "\x14"
 )
 
-// pasted is a text as a terminal pastes it.
-func pasted(text string) string { return "\x1b[200~" + text + "\x1b[201~" }
+// bracketed is a text as a terminal pastes it.
+func bracketed(text string) string { return "\x1b[200~" + text + "\x1b[201~" }
 
 // introduce makes accounts that know each other.
 func (term *shell) introduce(names ...string) {
@@ -243,7 +243,7 @@ func TestTwoPeopleTalkInTheMessenger(t *testing.T) {
 	if err := os.WriteFile(picture, photo(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	bobLaptop.press(pasted(picture)) // as a terminal does with a file that is dropped on it
+	bobLaptop.press(bracketed(picture)) // as a terminal does with a file that is dropped on it
 	bobLaptop.sees("+ “menu.png”")
 	bobLaptop.press("look", enter)
 	everybody("look", "menu.png")

@@ -98,7 +98,7 @@ func TestForwardedCommandsUseTheTerminal(t *testing.T) {
 	}
 	s = term.sit(100, 40, "-p", "alice", "chat", "bob")
 	s.sees("online as alice")
-	s.press(pasted(heic))
+	s.press(bracketed(heic))
 	s.sees("+ “a.heic”")
 	s.press(enter)
 	s.sees("cannot be removed", "do not send")

@@ -23,7 +23,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/clictx"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 // welcome runs the guided setup: it selects a cluster, creates an account, and opens chat.
@@ -127,7 +127,7 @@ func (a *app) chooseCluster(ctx context.Context, ask *asker) error {
 		if err != nil {
 			return err
 		}
-		if link, several := ident.LinkIn(typed); several == nil {
+		if link, several := pasted.Link(typed); several == nil {
 			typed = link
 		}
 		if typed == "" {

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -68,7 +69,7 @@ func ParseInvite(s string) (i Invite, err error) {
 	if len(s) > 1<<10 {
 		return bad("the invitation is too long")
 	}
-	s = strings.ToUpper(strings.ReplaceAll(ident.Pasted(s), "-", ""))
+	s = strings.ToUpper(strings.ReplaceAll(pasted.Clean(s), "-", ""))
 	s = strings.TrimPrefix(s, strings.ReplaceAll(invitePrefix, "-", ""))
 	s = strings.NewReplacer("O", "0", "I", "1", "L", "1").Replace(s)
 	if len(s) != inviteText+inviteCheck {

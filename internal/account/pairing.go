@@ -7,8 +7,8 @@ import (
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 const pairingPrefix = "starling:device/"
@@ -42,7 +42,7 @@ func (p *Pairing) Text() string {
 
 // IsPairing reports whether s claims to be the text of a Pairing.
 func IsPairing(s string) bool {
-	_, ok := ident.PastedLink(s, pairingPrefix)
+	_, ok := pasted.CutPrefix(s, pairingPrefix)
 	return ok
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 	"github.com/starling-swarm/starling/internal/text/plain"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -152,7 +153,7 @@ func (l *Link) readGroups(in *cryptobyte.String, version uint8) bool {
 
 // IsLink reports whether s claims to be an invitation.
 func IsLink(s string) bool {
-	_, ok := ident.PastedLink(s, linkPrefix)
+	_, ok := pasted.CutPrefix(s, linkPrefix)
 	return ok
 }
 

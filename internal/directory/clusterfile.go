@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 // Limits of a cluster file.
@@ -280,14 +281,14 @@ func LinkText(prefix string, body []byte) string {
 	return prefix + base64.RawURLEncoding.EncodeToString(slices.Concat(body, sum[:4]))
 }
 
-// LinkBody reverses LinkText, also for a link pasted from surrounding text; see ident.LinkIn. Errors:
+// LinkBody reverses LinkText, also for a link pasted from surrounding text; see pasted.Link. Errors:
 // Invalid.
 func LinkBody(op, prefix, s string) (cryptobyte.String, error) {
-	s, err := ident.LinkIn(s)
+	s, err := pasted.Link(s)
 	if err != nil {
 		return nil, err
 	}
-	text, ok := ident.PastedLink(s, prefix)
+	text, ok := pasted.CutPrefix(s, prefix)
 	if !ok || len(s) > 8192 {
 		return nil, fault.New(fault.Invalid, op, "does not begin with %s, or is too long", prefix).
 			Because(reason.BrokenLink)
@@ -306,11 +307,11 @@ func LinkBody(op, prefix, s string) (cryptobyte.String, error) {
 
 // IsLink reports whether s has the prefix of a cluster link, as opposed to being a file name.
 func IsLink(s string) bool {
-	_, ok := ident.PastedLink(s, linkPrefix)
+	_, ok := pasted.CutPrefix(s, linkPrefix)
 	return ok
 }
 
-// ParseLink parses the output of Link.String, also if it was pasted from surrounding text; see ident.LinkIn.
+// ParseLink parses the output of Link.String, also if it was pasted from surrounding text; see pasted.Link.
 // Errors: Invalid.
 func ParseLink(s string) (l Link, err error) {
 	const op = "parse cluster link"

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -363,7 +364,7 @@ func FuzzParseLink(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if coded, _ := ident.PastedLink(s, linkPrefix); l.String() != linkPrefix+coded {
+		if coded, _ := pasted.CutPrefix(s, linkPrefix); l.String() != linkPrefix+coded {
 			t.Errorf("got %q for %q", l.String(), s)
 		}
 	})

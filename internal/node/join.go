@@ -18,12 +18,12 @@ import (
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/stall"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 	"github.com/starling-swarm/starling/internal/transport/ports"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -76,11 +76,11 @@ func ParseJoinToken(s string) (*JoinToken, error) {
 	bad := func(why string) (*JoinToken, error) {
 		return nil, fault.New(fault.Invalid, "read join token", "%s", why)
 	}
-	s, err := ident.LinkIn(s)
+	s, err := pasted.Link(s)
 	if err != nil {
 		return nil, err
 	}
-	text, ok := ident.PastedLink(s, tokenPrefix)
+	text, ok := pasted.CutPrefix(s, tokenPrefix)
 	if !ok || len(s) > maxToken {
 		return bad("does not begin with " + tokenPrefix + ", or is too long")
 	}

@@ -95,7 +95,7 @@ func (p pkg) imports(path string) bool {
 
 var (
 	leaves = []string{"internal/fault", "internal/ident", "internal/envelope", "internal/directory",
-		"internal/private", "internal/unixms", "internal/reason"}
+		"internal/private", "internal/unixms", "internal/reason", "internal/text/pasted"}
 	pure = []string{"internal/media",
 		"internal/account", "cluster/internal/statemachine", "cluster/internal/dirstate", "onionrouter/onion",
 		"onionrouter/paths", "devicesync", "groups", "client/internal/content", "internal/naming",

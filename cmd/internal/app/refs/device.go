@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 // Device resolves a device's label, ID or ID prefix.
@@ -28,7 +28,7 @@ func (f Finder) Device(ctx context.Context, s string) (client.Device, error) {
 // PlainCode normalizes a typed device code. It removes hyphens and maps the look-alike letters of Crockford's
 // base 32.
 func PlainCode(s string) string {
-	s = strings.ToUpper(strings.ReplaceAll(ident.Pasted(s), "-", ""))
+	s = strings.ToUpper(strings.ReplaceAll(pasted.Clean(s), "-", ""))
 	return strings.NewReplacer("O", "0", "I", "1", "L", "1").Replace(s)
 }
 

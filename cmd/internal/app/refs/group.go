@@ -10,13 +10,13 @@ import (
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 // IsGroupLink reports whether s is a link for joining a group.
 func IsGroupLink(s string) bool {
-	_, ok := ident.PastedLink(s, groups.LinkPrefix)
+	_, ok := pasted.CutPrefix(s, groups.LinkPrefix)
 	return ok
 }
 
@@ -84,7 +84,7 @@ func groupsCalled(all []client.Group, s string, order ...func(client.Group) bool
 
 // meant returns the indexes that match s: by full ID, else by name, else by ID prefix.
 func meant(s string, ids []string, called []naming.Called) (found []int) {
-	digits := ident.PastedID(s)
+	digits := pasted.ID(s)
 	if i := slices.Index(ids, digits); i >= 0 {
 		return []int{i}
 	}

@@ -8,12 +8,13 @@ import (
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 // IsLink reports whether s has exactly one complete invitation, cluster link, device link, group link or contact link.
 func IsLink(s string) bool {
 	// Most texts have none, and each parser would search them again.
-	s, err := ident.LinkIn(s)
+	s, err := pasted.Link(s)
 	if err != nil || !strings.HasPrefix(s, "starling:") {
 		return false
 	}
@@ -27,8 +28,8 @@ func IsLink(s string) bool {
 
 // ContactLink returns the account of a contact link.
 func ContactLink(s string) (ident.AccountID, bool) {
-	s, _ = ident.LinkIn(s) // empty if there are several
-	digits, isLink := ident.PastedLink(s, "starling:")
-	id, err := ident.ParseAccountID(ident.PastedID(digits))
+	s, _ = pasted.Link(s) // empty if there are several
+	digits, isLink := pasted.CutPrefix(s, "starling:")
+	id, err := ident.ParseAccountID(pasted.ID(digits))
 	return id, isLink && err == nil
 }

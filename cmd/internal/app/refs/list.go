@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 	"github.com/starling-swarm/starling/internal/username"
 )
 
@@ -73,8 +74,8 @@ func separatesNames(r rune) bool { return strings.ContainsRune(",;\n，、،", r
 
 // isAddress reports whether s names a peer by something that others cannot choose as their name.
 func isAddress(s string) bool {
-	_, notAccount := ident.ParseAccountID(ident.PastedID(s))
-	_, notGroup := ident.ParseGroupID(ident.PastedID(s))
+	_, notAccount := ident.ParseAccountID(pasted.ID(s))
+	_, notGroup := ident.ParseGroupID(pasted.ID(s))
 	_, isLink := ContactLink(s)
 	isWord := !strings.ContainsFunc(s, unicode.IsSpace)
 	return isWord && (notAccount == nil || notGroup == nil || isLink || username.HasMark(s) || strings.EqualFold(s, "me"))

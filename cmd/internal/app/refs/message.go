@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 // Message reads a reference to a message: last, last:PEER, or an ID or its first 7 or more digits, optionally
@@ -72,7 +73,7 @@ func (f Finder) messages(ctx context.Context, typed string) ([]client.Message, e
 		return []client.Message{m}, err
 	}
 	prefix, author, hasAuthor := strings.Cut(typed, "@")
-	prefix = ident.PastedID(prefix)
+	prefix = pasted.ID(prefix)
 	if id, err := ident.ParseMessageID(prefix); err == nil {
 		prefix = id.String()
 	}
@@ -80,7 +81,7 @@ func (f Finder) messages(ctx context.Context, typed string) ([]client.Message, e
 		return nil, cli.Usage("message %s: want last, last:PEER, or at least 7 digits of an ID",
 			render.Printable(typed))
 	}
-	digits := ident.PastedID(author) // of the author's account ID
+	digits := pasted.ID(author) // of the author's account ID
 	if hasAuthor && (len(digits) < 7 || !isHex(digits)) {
 		id, err := f.AnyAccount(ctx, author)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 	"github.com/starling-swarm/starling/internal/username"
 )
 
@@ -156,7 +157,7 @@ func (f Finder) noGroup(s string) error {
 }
 
 func isGroupID(s string) bool {
-	_, err := ident.ParseGroupID(ident.PastedID(s))
+	_, err := ident.ParseGroupID(pasted.ID(s))
 	return err == nil
 }
 

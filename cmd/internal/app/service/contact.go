@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 	"github.com/starling-swarm/starling/internal/username"
 )
 
@@ -48,7 +49,7 @@ func (s *Service) AddContact(ctx context.Context,
 	}
 	ctx, cancel := s.deadline(ctx)
 	defer cancel()
-	typed, err := ident.LinkIn(r.ID)
+	typed, err := pasted.Link(r.ID)
 	if err != nil {
 		return out, cli.Fail("contact add", err)
 	}

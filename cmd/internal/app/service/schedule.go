@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 // schedule stores a message for each recipient, to be sent at the given time.
@@ -65,7 +66,7 @@ func (s *Service) Unschedule(ctx context.Context,
 	if err != nil {
 		return out, err
 	}
-	prefix := ident.PastedID(strings.TrimPrefix(r.Message, "#"))
+	prefix := pasted.ID(strings.TrimPrefix(r.Message, "#"))
 	all = slices.DeleteFunc(all, func(m client.Scheduled) bool {
 		return prefix == "" || !strings.HasPrefix(m.ID.String(), prefix)
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/text/input"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
@@ -166,7 +167,7 @@ func (s *Service) parseSend(r sessionapi.SendRequest, poll *client.OutgoingPoll)
 		out.Expire = &t
 	}
 	if r.ID != "" {
-		if out.ID, err = ident.ParseMessageID(ident.PastedID(r.ID)); err != nil {
+		if out.ID, err = ident.ParseMessageID(pasted.ID(r.ID)); err != nil {
 			return out, 0, s.usage("{id} %s: want a UUID or 32 hexadecimal digits", r.ID)
 		}
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 const (
@@ -180,10 +180,10 @@ func (s *Session) Config(ctx context.Context) (client.Config, error) { return s.
 // ConfigFor is Config for what a user has pasted: a cluster link or an invitation, which is not used up yet.
 // "" means the cluster that the user named, or that of the current context. Errors: those of ClusterFile;
 // one with exit code 4 for a malformed link.
-func (s *Session) ConfigFor(ctx context.Context, pasted string) (cfg client.Config, err error) {
+func (s *Session) ConfigFor(ctx context.Context, text string) (cfg client.Config, err error) {
 	cfg = s.config()
-	if pasted != "" {
-		cfg, err = s.followPasted(ctx, cfg, pasted)
+	if text != "" {
+		cfg, err = s.followPasted(ctx, cfg, text)
 	} else {
 		cfg.Cluster, err = s.ClusterFile(ctx)
 		if admission.IsLink(s.Cluster) {
@@ -211,8 +211,8 @@ func (s *Session) label() string {
 	return label
 }
 
-func (s *Session) followPasted(ctx context.Context, cfg client.Config, pasted string) (client.Config, error) {
-	link, err := ident.LinkIn(pasted)
+func (s *Session) followPasted(ctx context.Context, cfg client.Config, text string) (client.Config, error) {
+	link, err := pasted.Link(text)
 	if client.IsClusterLink(link) {
 		cfg, err = s.withLink(ctx, cfg, link)
 	} else if err == nil {

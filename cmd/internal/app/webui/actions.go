@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 type svc = service.Service
@@ -243,7 +244,7 @@ func (k *call) markPlayed() error {
 
 // write opens the conversation with whomever the user typed: a contact, a username or an ID. For a link it asks first.
 func (k *call) write() error {
-	typed, err := ident.LinkIn(k.args.Get("name"))
+	typed, err := pasted.Link(k.args.Get("name"))
 	if err != nil {
 		return err
 	}

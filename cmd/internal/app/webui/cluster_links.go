@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 // offerClusterLink asks whether the account should use a cluster link or an invitation, if that has anything new.
@@ -36,7 +36,7 @@ func (k *call) offerClusterLink(c *client.Client, link string) error {
 
 // pasteClusterLink is follow for a link that the user has entered in the settings.
 func (k *call) pasteClusterLink() error {
-	link, err := ident.LinkIn(k.args.Get("link"))
+	link, err := pasted.Link(k.args.Get("link"))
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/admission"
-	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 // Anybody can send a link, and any site can open one. A link therefore only leads to a screen that says what it does,
@@ -19,7 +19,7 @@ var errBusy = problem("The link was not used; finish this step or go back, and t
 
 // follow handles a link with which the app was opened. Unlike the profileActions, it interrupts nothing.
 func (s *Server) follow(k *call) error {
-	link, err := ident.LinkIn(k.args.Get("link"))
+	link, err := pasted.Link(k.args.Get("link"))
 	if err != nil {
 		return err
 	}

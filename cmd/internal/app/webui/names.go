@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
@@ -177,7 +178,7 @@ func resembling(typed string, peers []client.NamedPeer, usernames map[ident.Peer
 
 // isBareName reports whether typed is neither a username with its @, nor a link, nor an ID.
 func isBareName(typed string) bool {
-	_, notID := ident.ParsePeer(ident.PastedID(typed))
+	_, notID := ident.ParsePeer(pasted.ID(typed))
 	return notID != nil && !strings.HasPrefix(typed, "@") && !strings.Contains(strings.ToLower(typed), "starling:")
 }
 

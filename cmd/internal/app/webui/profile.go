@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/proxy"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 // start is the screen that all tabs show while no profile is open.
@@ -181,7 +182,7 @@ func (s *Server) chooseCluster(k *call) error {
 	if err := s.chooseProxy(k); err != nil {
 		return err
 	}
-	link, err := ident.LinkIn(k.args.Get("link"))
+	link, err := pasted.Link(k.args.Get("link"))
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package ident
+package pasted
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
 )
 
@@ -43,9 +44,9 @@ var (
 	codedURL  = regexp.MustCompile(`[?&]u=aHR0c[\w+/\n-]+`)
 )
 
-// LinkIn returns the link in a pasted text. It returns an incomplete link as far as it goes, so that its parser can say what is wrong,
+// Link returns the link in a pasted text. It returns an incomplete link as far as it goes, so that its parser can say what is wrong,
 // and a text without a link trimmed. It fetches nothing. Errors: Invalid, if the text has several different links.
-func LinkIn(text string) (string, error) {
+func Link(text string) (string, error) {
 	links := findLinks(text)
 	if len(links) > 1 {
 		return "", fault.New(fault.Invalid, "read link", "the text has %d different links: give only the one that you mean",
@@ -57,13 +58,13 @@ func LinkIn(text string) (string, error) {
 	return links[0], nil
 }
 
-// PastedLink returns what follows prefix in the first link of a pasted text; the case of the prefix does not count. It returns false
-// if that is no such link. A parser calls LinkIn first, which refuses several links.
-func PastedLink(s, prefix string) (rest string, ok bool) {
+// CutPrefix returns what follows prefix in the first link of a pasted text; the case of the prefix does not count. It returns false
+// if that is no such link. A parser calls Link first, which refuses several links.
+func CutPrefix(s, prefix string) (rest string, ok bool) {
 	if links := findLinks(s); len(links) > 0 {
 		s = links[0]
 	} else {
-		s = Pasted(s)
+		s = Clean(s)
 	}
 	if len(s) < len(prefix) || !strings.EqualFold(s[:len(prefix)], prefix) {
 		return "", false
@@ -86,7 +87,7 @@ func findLinks(text string) []string {
 		var body string
 		switch prefix {
 		case linkScheme:
-			if id, err := ParseAccountID(strings.ToLower(wordAt(rest, 2*len(AccountID{})))); err == nil {
+			if id, err := ident.ParseAccountID(strings.ToLower(wordAt(rest, 2*len(ident.AccountID{})))); err == nil {
 				body = id.String()
 			}
 		case linkScheme + "group/":

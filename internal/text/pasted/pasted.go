@@ -1,4 +1,5 @@
-package ident
+// Package pasted finds IDs and links in text that people have copied from mail, chat programs and terminals.
+package pasted
 
 import (
 	"regexp"
@@ -6,10 +7,10 @@ import (
 	"unicode"
 )
 
-// Pasted is an ID or a link as it was before somebody copied it out of a text: without white space, line
+// Clean returns an ID or a link as it was before somebody copied it out of a text: without white space, line
 // breaks, marks of a quotation and characters that nobody sees, wherever they are, and without what stands
 // around it. Of a web link, https://HOST/#LINK, only LINK remains. A name or a text is not to be read like this.
-func Pasted(s string) string {
+func Clean(s string) string {
 	s = strings.Map(func(r rune) rune {
 		if r == '>' || unicode.IsSpace(r) || !unicode.IsPrint(r) {
 			return -1
@@ -34,9 +35,9 @@ func unwrapWebLink(s string) string {
 	return unescapeLink.Replace(link)
 }
 
-// PastedID is Pasted for what has hexadecimal digits only, in lower case.
-func PastedID(s string) string {
-	return strings.ToLower(strings.TrimRight(Pasted(s), "-_"))
+// ID is like Clean for an ID of hexadecimal digits, which it returns in lower case.
+func ID(s string) string {
+	return strings.ToLower(strings.TrimRight(Clean(s), "-_"))
 }
 
 // isPlain reports whether r is a letter or a digit as IDs and links have them.

@@ -1,4 +1,4 @@
-package ident_test
+package pasted_test
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 // checked returns a link that ends with a checksum, and has the characters "-" and "_".
@@ -21,7 +22,7 @@ func checked(kind string, size int) string {
 }
 
 var sampleLinks = []string{checked("invite", 201), checked("cluster", 92), checked("device", 121), checked("join", 150),
-	"starling:group/" + strings.Repeat("Ab-_", ident.GroupLinkChars/4), "starling:" + ident.AccountID{5, 1}.String()}
+	"starling:group/" + strings.Repeat("Ab-_", pasted.GroupLinkChars/4), "starling:" + ident.AccountID{5, 1}.String()}
 
 func web(link string) string { return "https://chat.example.net/#" + link }
 
@@ -67,7 +68,7 @@ func TestLinkIsFoundAsMailAndChatProgramsDeliverIt(t *testing.T) {
 		},
 	} {
 		for _, link := range sampleLinks {
-			if got, err := ident.LinkIn(form(link)); err != nil || got != link {
+			if got, err := pasted.Link(form(link)); err != nil || got != link {
 				t.Errorf("%s: got %q, %v; want %q", name, got, err, link)
 			}
 		}
@@ -77,7 +78,7 @@ func TestLinkIsFoundAsMailAndChatProgramsDeliverIt(t *testing.T) {
 func TestNoLinkIsChosenAmongSeveral(t *testing.T) {
 	for i, first := range sampleLinks {
 		for _, second := range append([]string{checked("invite", 99)}, sampleLinks[i+1:]...) {
-			if got, err := ident.LinkIn("<" + scanned(web(first)) + "|" + second + ">"); !errors.Is(err, fault.Invalid) {
+			if got, err := pasted.Link("<" + scanned(web(first)) + "|" + second + ">"); !errors.Is(err, fault.Invalid) {
 				t.Errorf("%.20s and %.20s: got %q, %v; want Invalid", first, second, got, err)
 			}
 		}
@@ -87,18 +88,18 @@ func TestNoLinkIsChosenAmongSeveral(t *testing.T) {
 func TestTextWithoutACompleteLinkIsLeftToTheParser(t *testing.T) {
 	cut, long := sampleLinks[0][:50], sampleLinks[5]+"0"
 	for text, want := range map[string]string{" Starling: birds\n": "Starling: birds", "Here: " + web(cut) + ".": cut, long: long} {
-		if got, err := ident.LinkIn(text); err != nil || got != want {
+		if got, err := pasted.Link(text); err != nil || got != want {
 			t.Errorf("%q: got %q, %v; want %q", text, got, err, want)
 		}
 	}
 }
 
-func FuzzLinkIn(f *testing.F) {
+func FuzzLink(f *testing.F) {
 	for _, link := range sampleLinks {
 		f.Add(scanned(web(link)))
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		if link, err := ident.LinkIn(text); err == nil && len(link) > len(text) {
+		if link, err := pasted.Link(text); err == nil && len(link) > len(text) {
 			t.Errorf("got %q out of %q", link, text)
 		}
 	})

@@ -1,10 +1,10 @@
-package ident_test
+package pasted_test
 
 import (
 	"strings"
 	"testing"
 
-	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
 func TestPastedIDsAndLinksAreFound(t *testing.T) {
@@ -20,16 +20,16 @@ func TestPastedIDsAndLinksAreFound(t *testing.T) {
 		"a quoted mail":    func(s string) string { return "> " + s[:30] + "\n> " + s[30:] },
 		"a soft hyphen":    func(s string) string { return s[:30] + "\u00ad\u00a0" + s[30:] },
 	} {
-		if got := ident.PastedID(around(strings.ToUpper(id))); got != id {
+		if got := pasted.ID(around(strings.ToUpper(id))); got != id {
 			t.Errorf("ID in %s: got %q", name, got)
 		}
 		coded := "AbC-_x-" + strings.Repeat("y", 30)
-		got, ok := ident.PastedLink(around("Starling:GROUP/"+coded), "starling:group/")
+		got, ok := pasted.CutPrefix(around("Starling:GROUP/"+coded), "starling:group/")
 		if !ok || got != coded {
 			t.Errorf("link in %s: got %q, %t", name, got, ok)
 		}
 	}
-	if _, ok := ident.PastedLink("starling", "starling:"); ok {
+	if _, ok := pasted.CutPrefix("starling", "starling:"); ok {
 		t.Error("a word was taken for a link")
 	}
 }
