@@ -36,7 +36,11 @@ func ParseMessageID(s string) (MessageID, error) { return ident.ParseMessageID(s
 
 // ParseClusterFile parses a cluster file, as distributed by the cluster's operator. Errors: ErrInvalid.
 func ParseClusterFile(b []byte) (*ClusterFile, error) {
-	return directory.ParseClusterFile(input.Text(b))
+	text, err := input.Text(b)
+	if err != nil {
+		return nil, fault.Wrap(fault.Invalid, "read cluster file", err)
+	}
+	return directory.ParseClusterFile(text)
 }
 
 // Kinds of errors, for errors.Is.

@@ -2,10 +2,12 @@ package cluster
 
 import (
 	"fmt"
-	"io/fs"
+	"os"
 	"path"
 	"strconv"
 	"strings"
+
+	"github.com/prometheus/procfs"
 
 	"github.com/starling-swarm/starling/internal/rpc"
 )
@@ -26,7 +28,7 @@ func descriptorProblem(open, limit int) string {
 
 // memoryProblem describes a shortage of memory according to the kernel's files below root. It returns "" if
 // there is enough or the files are missing.
-func memoryProblem(root fs.FS) string {
+func memoryProblem(root string) string {
 	used, limit := groupMemory(root)
 	if limit == 0 {
 		used, limit = machineMemory(root)
@@ -40,7 +42,7 @@ func memoryProblem(root fs.FS) string {
 
 // groupMemory returns the memory use of this process's control group, without file caches, and its limit. The
 // limit is 0 if there is none.
-func groupMemory(root fs.FS) (used, limit uint64) {
+func groupMemory(root string) (used, limit uint64) {
 	_, group, ok := strings.Cut(read(root, "proc/self/cgroup"), "0::")
 	if !ok {
 		return 0, 0
@@ -53,15 +55,22 @@ func groupMemory(root fs.FS) (used, limit uint64) {
 	return figure(read(root, path.Join(dir, "memory.stat")), "anon"), limit
 }
 
-// machineMemory returns the machine's used and total memory.
-func machineMemory(root fs.FS) (used, total uint64) {
-	info := read(root, "proc/meminfo")
-	total = figure(info, "MemTotal:") << 10
-	return total - min(total, figure(info, "MemAvailable:")<<10), total
+// machineMemory returns the machine's used and total memory, or zeros if they are unknown.
+func machineMemory(root string) (used, total uint64) {
+	proc, err := procfs.NewFS(path.Join(root, "proc"))
+	if err != nil {
+		return 0, 0
+	}
+	info, err := proc.Meminfo()
+	if err != nil || info.MemTotalBytes == nil || info.MemAvailableBytes == nil {
+		return 0, 0
+	}
+	total = *info.MemTotalBytes
+	return total - min(total, *info.MemAvailableBytes), total
 }
 
-func read(root fs.FS, name string) string {
-	b, _ := fs.ReadFile(root, name) // a missing file reads as empty
+func read(root, name string) string {
+	b, _ := os.ReadFile(path.Join(root, name)) // a missing file reads as empty
 	return string(b)
 }
 
@@ -77,7 +86,7 @@ func figure(text, name string) uint64 {
 }
 
 // resourceProblems reports resources that are nearly exhausted.
-func resourceProblems(root fs.FS) (out []string) {
+func resourceProblems(root string) (out []string) {
 	for _, p := range []string{descriptorProblem(rpc.Descriptors()), memoryProblem(root)} {
 		if p != "" {
 			out = append(out, p)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"os"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -25,7 +26,11 @@ func TestMemoryThatRunsOutIsNamed(t *testing.T) {
 		"not a Linux machine":       {fstest.MapFS{}, ""},
 		"a machine without a group": {fstest.MapFS{"proc/meminfo": info}, "972 of 1024 MiB"},
 	} {
-		got := memoryProblem(test.root)
+		root := t.TempDir()
+		if err := os.CopyFS(root, test.root); err != nil {
+			t.Fatal(err)
+		}
+		got := memoryProblem(root)
 		if !strings.HasPrefix(got, test.want) || (got == "") != (test.want == "") {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}

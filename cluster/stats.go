@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"os"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/disk"
@@ -26,7 +25,7 @@ func (n *Node) Stats() Stats {
 		LeaderChanges:  make(map[ident.SwarmID]uint64),
 		SlowProcessor:  time.Duration(n.processor.average.Load()) >= slowSchedule,
 		SlowDisk:       n.disk.Slow() > 0 || n.disk.Hung() != nil,
-		LowMemory:      memoryProblem(os.DirFS("/")) != "",
+		LowMemory:      memoryProblem("/") != "",
 		FewDescriptors: descriptorProblem(rpc.Descriptors()) != "",
 	}
 	for group, count := range n.elections.Counts() {

@@ -47,7 +47,10 @@ func (a *app) handlerOf(hook sessionapi.KeptHook) bot.Handler[json.RawMessage] {
 		case len(out.Bytes()) > client.MaxText:
 			return "", fault.New(fault.Invalid, "reply", "longer than %d bytes", client.MaxText)
 		}
-		return strings.TrimRight(input.Prose(out.Bytes()), "\r\n"), nil
+		if reply, err = input.Prose(out.Bytes()); err != nil {
+			return "", fault.New(fault.Invalid, "reply", "it is not UTF-8 text: make the handler write UTF-8")
+		}
+		return strings.TrimRight(reply, "\r\n"), nil
 	}
 }
 

@@ -80,16 +80,13 @@ func (m megabytes) String() string {
 }
 
 func (m megabytes) Set(s string) error {
-	n, err := strconv.ParseInt(s, 0, 64)
+	const megabyte = 1_000_000
+	size, err := input.SizeIn(s, megabyte)
 	if err != nil {
-		if _, notBare := strconv.ParseFloat(s, 64); notBare == nil {
-			s += "MB"
-		}
-		n, err = input.Size(s)
-		n /= 1e6
+		return err
 	}
-	*m.to = &n
-	return err
+	*m.to = new(size / megabyte)
+	return nil
 }
 
 func (a *app) deviceLinkCommand() *cobra.Command {

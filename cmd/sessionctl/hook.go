@@ -80,8 +80,10 @@ func (a *app) webhookSecret(r sessionapi.HookAddRequest) (string, error) {
 	if err := a.svc.CheckHandler(r.Exec, r.Webhook); err != nil || r.Webhook == "" {
 		return "", err
 	}
-	secret, err := a.ReadPassword("The webhook's secret", r.SecretFile, "--secret-file")
-	return process.SecretText(secret), err
+	if r.SecretFile != "" {
+		return process.ReadSecret(a.Process, r.SecretFile)
+	}
+	return a.ReadPassword("The webhook's secret", "", "--secret-file")
 }
 
 func writeHooks(w io.Writer, _ render.Style, all sessionapi.Hooks) {

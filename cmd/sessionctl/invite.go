@@ -103,10 +103,13 @@ func (a *app) writeInvites(w io.Writer, _ render.Style, list sessionapi.InviteLi
 func (a *app) configFor(cmd *cobra.Command, invite string) (client.Config, error) {
 	if invite == "-" {
 		text, err := io.ReadAll(io.LimitReader(a.In, 16<<10))
+		if err == nil {
+			text, err = input.Text(text)
+		}
 		if err != nil {
 			return client.Config{}, cli.Fail("read invitation", err)
 		}
-		invite = string(input.Text(text))
+		invite = string(text)
 	}
 	if cmd.Flags().Changed("invite") && strings.TrimSpace(invite) == "" {
 		return client.Config{}, cli.Usage("--invite is empty: give the invitation's link")

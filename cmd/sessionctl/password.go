@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/zalando/go-keyring"
@@ -22,8 +23,12 @@ const keyringService = "starling"
 // givenPassword reads the password from --password-file or the environment.
 func (a *app) givenPassword() (err error) {
 	a.Password = a.getenv("SESSIONCTL_PASSWORD")
-	if a.passwordFile != "" && !a.Forwarded { // a forwarded command's profile is already open
+	switch {
+	case a.passwordFile == "" || a.Forwarded: // a forwarded command's profile is already open
+	case a.several(a.Profile) || slices.Contains(a.ProfileNames(), a.Profile):
 		a.Password, err = a.ReadPassword("The password", a.passwordFile, "--password-file")
+	default: // it will protect a new profile
+		a.Password, err = a.NewPassword("The password", a.passwordFile, "--password-file")
 	}
 	return err
 }

@@ -102,7 +102,7 @@ func (a *app) exportRecipients(passphrase,
 		return nil, nil, err
 	}
 	id, err := age.NewScryptIdentity(input.Password(secret))
-	return []age.Recipient{r}, frugalIdentity{id}, err
+	return []age.Recipient{r}, cli.FrugalIdentity{Identity: id}, err
 }
 
 func passphraseRecipient(secret string) (age.Recipient, error) {
@@ -111,15 +111,6 @@ func passphraseRecipient(secret string) (age.Recipient, error) {
 		r.SetWorkFactor(workFactor)
 	}
 	return r, err
-}
-
-// A frugalIdentity returns the memory of an earlier scrypt to the system before it runs its own. The garbage collector would let
-// the heap double first.
-type frugalIdentity struct{ age.Identity }
-
-func (id frugalIdentity) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
-	debug.FreeOSMemory()
-	return id.Identity.Unwrap(stanzas)
 }
 
 // exportKeys implements webui.ExportKeys.
@@ -270,7 +261,7 @@ func passphraseIdentities(secret string) (ids []age.Identity, err error) {
 			return nil, err
 		}
 		id.SetMaxWorkFactor(maxWorkFactor)
-		ids = append(ids, frugalIdentity{id})
+		ids = append(ids, cli.FrugalIdentity{Identity: id})
 	}
 	return ids, nil
 }

@@ -184,7 +184,11 @@ func (a *app) readText(limit int) (string, error) {
 	if len(b) == most {
 		return string(b), nil
 	}
-	return input.Prose(b), nil
+	text, err := input.Prose(b)
+	if err != nil {
+		return "", cli.Fail("read stdin", err)
+	}
+	return text, nil
 }
 
 // suggestQuotes improves the error for an unknown peer that follows a known one. It is probably the first

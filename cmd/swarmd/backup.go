@@ -9,13 +9,13 @@ import (
 	"os"
 
 	"filippo.io/age"
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/node/backup"
 	"github.com/starling-swarm/starling/internal/text/plain"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -84,7 +84,7 @@ func (a *app) describeBackup(w io.Writer, verb string, h *backup.Header, state s
 	}
 	_, err = fmt.Fprintf(w, "cluster   %s (%s)\nsaved at  %s, on %s at %s\ncontents  %s in %s; %s, %s\n",
 		plain.Line(h.Cluster.Name), h.Cluster.ID.String()[:8], date(h.SavedAt), plain.Line(h.NodeName),
-		plain.Line(h.PeerAddr), node.Bytes(uint64(h.Size())), count(len(h.Swarms), "swarm"),
+		plain.Line(h.PeerAddr), humanize.IBytes(uint64(h.Size())), count(len(h.Swarms), "swarm"),
 		count(users, "user"),
 		count(nodes, "node"))
 	if err == nil && !h.HasAdminKey() {

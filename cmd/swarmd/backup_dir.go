@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/internal/cli"
@@ -117,12 +118,12 @@ func (d *backupDir) checkSpace(h *backup.Header) error {
 	if err != nil || free >= size+d.spare { // unknown is not full
 		return nil
 	}
-	need := node.Bytes(size)
+	need := humanize.IBytes(size)
 	if d.shared {
-		need += " and must leave the node " + node.Bytes(d.spare)
+		need += " and must leave the node " + humanize.IBytes(d.spare)
 	}
 	return fault.New(fault.Invalid, "", "it needs %s, but %s has %s left: free some space, or use another disk",
-		need, d.path, node.Bytes(free))
+		need, d.path, humanize.IBytes(free))
 }
 
 // writeChecked fills f, and compares what the disk returns with a digest of what was written.

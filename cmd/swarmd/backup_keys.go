@@ -40,22 +40,53 @@ func (k *backupKeys) readFlags(c *cobra.Command) {
 	c.MarkFlagsMutuallyExclusive("identity", "passphrase-file")
 }
 
-// readSmall returns the lines of a key or passphrase file.
+// maxKeyFile limits the size of a key or passphrase file, in bytes.
+const maxKeyFile = 64 << 10
+
+// readSmall returns the lines of a key file.
 func readSmall(path string) ([]byte, error) {
-	b, err := input.ReadFile(path, 64<<10)
+	b, err := input.ReadFile(path, maxKeyFile)
 	return input.Lines(b), err
 }
 
+// readPassphrase returns the passphrase for a new backup.
 func (k *backupKeys) readPassphrase() (string, error) {
-	b, err := readSmall(k.passphrase)
-	line, _, _ := strings.Cut(string(b), "\n")
-	if line = input.Password(line); err == nil && line == "" {
-		err = errors.New("the file is empty")
-	}
+	text, err := input.ReadFile(k.passphrase, maxKeyFile)
 	if err != nil {
-		return "", cli.Fail("read the passphrase in "+k.passphrase, err)
+		return "", cli.Fail("read the passphrase", err)
+	}
+	line := input.Password(input.FirstLine(text))
+	if line == "" {
+		return "", cli.Fail("read the passphrase in "+k.passphrase, errors.New("the file is empty"))
 	}
 	return line, nil
+}
+
+// passphraseIdentities returns the keys that the passphrase may have given a backup. Its file need not be text, because
+// releases up to 0.7 accepted any bytes.
+func (k *backupKeys) passphraseIdentities() (ids []age.Identity, err error) {
+	op := "read the passphrase in " + k.passphrase
+	f, err := os.Open(k.passphrase)
+	if err != nil {
+		return nil, cli.Fail(op, err)
+	}
+	defer f.Close()
+	contents, err := input.ReadAll(f, 0, maxKeyFile)
+	if err != nil {
+		return nil, cli.Fail(op, err)
+	}
+	for _, form := range input.FirstLineSpellings(string(contents)) {
+		id, err := age.NewScryptIdentity(form)
+		if err != nil {
+			return nil, err
+		}
+		id.SetMaxWorkFactor(scryptWork + 3) // a forged header must not take all memory
+		ids = append(ids, cli.FrugalIdentity{Identity: id})
+	}
+	if len(ids) == 0 {
+		return nil, cli.Fail(op, errors.New("the file is empty"))
+	}
+	return ids, nil
 }
 
 func readIdentities(path string) ([]age.Identity, error) {
@@ -96,16 +127,7 @@ func (k *backupKeys) chosenRecipients() (to []age.Recipient, err error) {
 // identities returns the keys that may open the backup at path.
 func (k *backupKeys) identities(a *app, path string) ([]age.Identity, error) {
 	if k.passphrase != "" {
-		phrase, err := k.readPassphrase()
-		if err != nil {
-			return nil, err
-		}
-		id, err := age.NewScryptIdentity(phrase)
-		if err != nil {
-			return nil, err
-		}
-		id.SetMaxWorkFactor(scryptWork + 3) // a forged header must not take all memory
-		return []age.Identity{id}, nil
+		return k.passphraseIdentities()
 	}
 	admin := (&orderVerb{a: a, t: target{file: k.config}}).keyFile()
 	for _, dir := range []string{filepath.Dir(admin), filepath.Dir(path)} {

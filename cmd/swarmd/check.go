@@ -6,6 +6,7 @@ import (
 	"slices"
 	"text/tabwriter"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/internal/cli"
@@ -91,7 +92,7 @@ func (a *app) checkDisk(cmd *cobra.Command, t target) error {
 	damaged := 0
 	tell := func(c node.Checked) {
 		if !c.Done {
-			fmt.Fprintf(cmd.ErrOrStderr(), "reading  %9s  %s\n", node.Bytes(c.Bytes), c.Part)
+			fmt.Fprintf(cmd.ErrOrStderr(), "reading  %9s  %s\n", humanize.IBytes(c.Bytes), c.Part)
 			return
 		}
 		parts = append(parts, c)
@@ -106,7 +107,7 @@ func (a *app) checkDisk(cmd *cobra.Command, t target) error {
 		if a.json {
 			return
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "%-7s  %9s  %s\n", state, node.Bytes(c.Bytes), c.Part)
+		fmt.Fprintf(cmd.OutOrStdout(), "%-7s  %9s  %s\n", state, humanize.IBytes(c.Bytes), c.Part)
 		if why != "" {
 			fmt.Fprintf(cmd.OutOrStdout(), "         %s\n", why)
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/cluster"
@@ -98,7 +99,7 @@ func (v *expireVerb) run(cmd *cobra.Command) error {
 	e.DryRun = false
 	deleted, err := v.carryOut(cmd, e, "deleting", found.Bytes)
 	if err != nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Stopped after %s. Run the command again for the rest.\n", node.Bytes(deleted.Bytes))
+		fmt.Fprintf(cmd.ErrOrStderr(), "Stopped after %s. Run the command again for the rest.\n", humanize.IBytes(deleted.Bytes))
 		return err
 	}
 	return v.report(cmd, e, deleted)
@@ -130,7 +131,7 @@ func (v *expireVerb) summary(e cluster.FileExpiry, sum node.ExpiredFiles) string
 	if v.older != "" {
 		when = "before " + e.Until.Format(layout)
 	}
-	files, size := count(int(sum.Files), "file"), node.Bytes(sum.Bytes)
+	files, size := count(int(sum.Files), "file"), humanize.IBytes(sum.Bytes)
 	switch {
 	case sum.Bytes == 0:
 		return "Found no files that were uploaded " + when + "."

@@ -64,7 +64,7 @@ existing cluster is left unchanged.`,
 	f.IntSliceVar(&plan.Weights, "weights", nil, "for each node, its "+weightUsage)
 	f.IntVar(&plan.Swarms, "swarms", 0, "number of swarms; 0 is the larger of 3 and the number of nodes")
 	f.IntVar(&plan.Replication, "replication", 0, "replicas per swarm; 0 is 3")
-	f.IntVar(&plan.Limits.MailboxQuota, "mailbox-quota", 0, "mailbox quota in `BYTES`; 0 is the default")
+	f.IntVar((*int)(&plan.Limits.MailboxQuota), "mailbox-quota", 0, "mailbox quota in `BYTES`; 0 is the default")
 	f.BoolVar(&plan.TestFaults, "test-faults", false, "enable fault injection over the admin socket, for "+
 		"tests")
 	f.StringVar(&owner, "owner", "", "make this `UID:GID` the owner of the nodes' files")

@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/internal/cli"
-	"github.com/starling-swarm/starling/internal/node"
 )
 
 // meter shows on stderr how far a transfer is: in one line on a terminal, and otherwise in a line every
@@ -60,12 +60,12 @@ func (p *meter) text(took time.Duration) string {
 	case done == 0:
 		return ": preparing"
 	case total == 0:
-		return fmt.Sprintf(": %s, %s/s", node.Bytes(uint64(done)), node.Bytes(uint64(rate)))
+		return fmt.Sprintf(": %s, %s/s", humanize.IBytes(uint64(done)), humanize.IBytes(uint64(rate)))
 	case done >= total:
 		return ": finishing"
 	}
-	return fmt.Sprintf(": %d%%, %s of %s, %s/s, %.0f s left", 100*done/total, node.Bytes(uint64(done)),
-		node.Bytes(uint64(total)), node.Bytes(uint64(rate)), float64(total-done)/rate)
+	return fmt.Sprintf(": %d%%, %s of %s, %s/s, %.0f s left", 100*done/total, humanize.IBytes(uint64(done)),
+		humanize.IBytes(uint64(total)), humanize.IBytes(uint64(rate)), float64(total-done)/rate)
 }
 
 // reader counts what is read from r, and fails once the command is interrupted.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/cluster"
@@ -119,7 +120,7 @@ func (v *confirmVerb) planNode(s *node.Status, id ident.NodeID) (c confirmed, er
 	if v.given.byDisk() && n.DiskWeight == 0 {
 		c.line += " (the size of its disk is unknown)"
 	} else if v.given.byDisk() {
-		c.line += " (for " + node.Bytes(n.DiskBytes+n.FreeBytes) + ")"
+		c.line += " (for " + humanize.IBytes(n.DiskBytes+n.FreeBytes) + ")"
 	}
 	return c, err
 }

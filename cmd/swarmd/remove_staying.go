@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/cluster"
@@ -41,7 +42,7 @@ func describeStaying(s *node.Status, c cluster.StayingReplica) string {
 		if c.MissingBytes == 0 {
 			return subject + " is damaged, and lacks mail and files"
 		}
-		return subject + " is damaged, and lacks up to " + node.Bytes(c.MissingBytes) + " of mail and files"
+		return subject + " is damaged, and lacks up to " + humanize.IBytes(c.MissingBytes) + " of mail and files"
 	case cluster.StayingUnread:
 		return subject + " was not read, because that node runs an earlier release: run swarmd check disk there first"
 	}

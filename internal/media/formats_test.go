@@ -16,6 +16,8 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/thesyncim/gopus/container/ogg"
+
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
@@ -80,10 +82,10 @@ func TestSamplesOfDataTracksAreErased(t *testing.T) {
 func TestTagsAcrossPagesAreRemoved(t *testing.T) {
 	tag := "LOCATION=" + strings.Repeat("SECRET", 100)
 	tags := append(le.AppendUint32([]byte("OpusTags\x00\x00\x00\x00\x01\x00\x00\x00"), uint32(len(tag))), tag...)
-	first := appendPage(nil, 0, 1, 0, tags[:255])
-	first = slices.Delete(first, oggHeader+1, oggHeader+2) // the packet continues
-	first[26] = 1
-	b := slices.Concat(sample(t, "opus.ogg")[:47], first, appendPage(nil, 1, 2, 0, tags[255:]))
+	first := ogg.Page{SerialNumber: 1, PageSequence: 1, Segments: []byte{255}, Payload: tags[:255]} // the packet continues
+	second := ogg.Page{HeaderType: ogg.PageFlagContinuation, SerialNumber: 1, PageSequence: 2,
+		Segments: ogg.BuildSegmentTable(len(tags) - 255), Payload: tags[255:]}
+	b := slices.Concat(sample(t, "opus.ogg")[:47], first.Encode(), second.Encode())
 	le.PutUint32(b[14:], 1)
 	if out, _ := scrub(t, b); bytes.Contains(out, []byte("SECRET")) {
 		t.Error("a part of the tag was kept")

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+
+	"github.com/thesyncim/gopus/container/ogg"
 )
 
 // An oggPage is a page of an Ogg file (RFC 3533).
@@ -17,8 +19,10 @@ func (p oggPage) stream() uint32 { return le.Uint32(p[14:]) }
 
 // seal updates the checksum.
 func (p oggPage) seal() {
-	clear(p[22:26])
-	le.PutUint32(p[22:], oggChecksum(p))
+	body := oggHeader + int(p[26])
+	page := ogg.Page{Version: p[4], HeaderType: p[5], GranulePos: uint64(p.granule()), SerialNumber: p.stream(),
+		PageSequence: le.Uint32(p[18:]), Segments: p[oggHeader:body], Payload: p[body:]}
+	copy(p, page.Encode())
 }
 
 // parts yields the pieces of packets on the page, and whether each ends its packet.

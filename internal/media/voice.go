@@ -61,7 +61,7 @@ func Voice(b []byte) (time.Duration, []byte, error) {
 			case headers > 0:
 				headers--
 			default:
-				packets, current = append(packets, part), current+int64(opusSamples(part))
+				packets, current = append(packets, part), current+int64(opus.Samples(part))
 			}
 		}
 		if current == before || page.granule() < 0 {
@@ -92,7 +92,7 @@ func waveform(packets [][]byte) []byte {
 	)
 	var total, at uint64
 	for _, p := range packets {
-		total += opusSamples(p)
+		total += opus.Samples(p)
 	}
 	var energy, count [Bars]float64
 	decoder, stride := opus.NewDecoder(), 1+len(packets)/maxDecoded
@@ -105,7 +105,7 @@ func waveform(packets [][]byte) []byte {
 				count[bar]++
 			}
 		}
-		at += opusSamples(p)
+		at += opus.Samples(p)
 	}
 	for i := range energy {
 		energy[i] = math.Sqrt(energy[i] / max(count[i], 1))
@@ -145,5 +145,5 @@ func EncodeWAV(r io.Reader) ([]byte, error) {
 		}
 	}
 	head := le.AppendUint32(le.AppendUint16([]byte("OpusHead\x01\x01"), encoderDelay), opus.Rate)
-	return MuxOpus(append(head, 0, 0, 0), packets)
+	return opus.Mux(append(head, 0, 0, 0), packets)
 }

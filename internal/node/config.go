@@ -32,7 +32,7 @@ type Config struct {
 	AdminSocket     string         `koanf:"admin_socket" doc:"path of the Unix socket for swarmd's commands; at most 100 bytes"`
 	Swarms          int            `koanf:"swarms" doc:"swarms to create at bootstrap; 0 is the larger of 3 and bootstrap_expect"`
 	Replication     int            `koanf:"replication" doc:"replicas of a swarm, 1 to 7; 0 is 3"`
-	WALSegment      int            `koanf:"wal_segment" doc:"bytes of a Raft log segment, preallocated per swarm; 0 is 33554432"`
+	WALSegment      Size           `koanf:"wal_segment" doc:"bytes of a Raft log segment, preallocated per swarm; 0 is 33554432"`
 	Limits          Limits         `koanf:"limits"`
 	Calls           Calls          `koanf:"calls"`
 	Push            Push           `koanf:"push"`
@@ -60,11 +60,11 @@ type Advertise struct {
 
 // Limits are cluster parameters that the directory publishes. They apply only at bootstrap.
 type Limits struct {
-	MailboxQuota    int  `koanf:"mailbox_quota" doc:"bytes of one mailbox; 0 is the cluster's default"`
+	MailboxQuota    Size `koanf:"mailbox_quota" doc:"bytes of one mailbox; 0 is the cluster's default"`
 	KeepDays        int  `koanf:"keep_days" doc:"days for which mail and files wait for a device, 14 to 365; 0 is 90"`
 	StampDifficulty int  `koanf:"stamp_difficulty" doc:"bits of the proof-of-work stamp on unsigned requests, 0 to 32"`
 	ClientCircuits  int  `koanf:"client_circuits" doc:"circuits of one client connection; 0 is 64"`
-	MaxFile         int  `koanf:"max_file" doc:"bytes of the largest file; 0 is 104857600"`
+	MaxFile         Size `koanf:"max_file" doc:"bytes of the largest file; 0 is 104857600"`
 	InviteOnly      bool `koanf:"invite_only" doc:"a cluster that this node founds alone requires invitations; later, use swarmd admission"`
 }
 

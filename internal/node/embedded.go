@@ -125,7 +125,7 @@ func StartEmbedded(ctx context.Context, cfg EmbeddedConfig) (_ *Embedded, err er
 	plan := Plan{
 		Name: cfg.Name, Nodes: cfg.Nodes, Out: e.dir, Shape: Procs, BasePort: clientPort,
 		Swarms: cfg.Swarms, Replication: cfg.Replication, WALSegment: embeddedWAL,
-		Limits: Limits{MailboxQuota: int(cfg.QuotaBytes), KeepDays: cfg.KeepDays,
+		Limits: Limits{MailboxQuota: Size(cfg.QuotaBytes), KeepDays: cfg.KeepDays,
 			StampDifficulty: cfg.StampDifficulty},
 	}
 	for _, h := range cfg.Hosts {

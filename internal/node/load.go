@@ -4,19 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
+	"github.com/hbollon/go-edlib"
 	"github.com/knadh/koanf/v2"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/text/input"
 	"github.com/starling-swarm/starling/internal/text/yamlfile"
 )
 
@@ -77,11 +74,6 @@ func Load(l Layers) (*Loaded, error) {
 				continue
 			}
 			typed, err := convert(v, k.Default)
-			if text, ok := v.(string); ok && err != nil && strings.HasPrefix(k.Doc, "bytes of") {
-				var n int64
-				n, err = input.Size(text)
-				typed = int(min(n, math.MaxInt))
-			}
 			if err != nil {
 				problems = append(problems, fmt.Sprintf("%s: %v (%s)", k.Name, err, source(k)))
 				continue
@@ -178,84 +170,11 @@ type mapProvider map[string]any
 func (m mapProvider) ReadBytes() ([]byte, error)    { return nil, errors.ErrUnsupported }
 func (m mapProvider) Read() (map[string]any, error) { return m, nil }
 
-// convert converts v, a YAML value or a string, to the type of like.
-func convert(v, like any) (any, error) {
-	text, isText := v.(string)
-	switch like.(type) {
-	case string:
-		if isText {
-			return text, nil
-		}
-		if v == nil {
-			return "", nil
-		}
-	case bool:
-		if b, ok := v.(bool); ok {
-			return b, nil
-		}
-		if b, err := strconv.ParseBool(text); isText && err == nil {
-			return b, nil
-		}
-	case int:
-		if n, ok := v.(int); ok {
-			return n, nil
-		}
-		if n, err := strconv.Atoi(text); isText && err == nil {
-			return n, nil
-		}
-	case time.Duration:
-		if d, err := input.Duration(text); isText && err == nil {
-			return d, nil
-		}
-	case []string:
-		return stringList(v)
-	}
-	return nil, fmt.Errorf("%v is not a %s", v, typeName(like))
-}
-
-func stringList(v any) ([]string, error) {
-	out := []string{}
-	switch v := v.(type) {
-	case nil:
-	case string:
-		for part := range strings.SplitSeq(v, ",") {
-			if part = strings.TrimSpace(part); part != "" {
-				out = append(out, part)
-			}
-		}
-	case []any:
-		for _, e := range v {
-			s, ok := e.(string)
-			if !ok {
-				return nil, fmt.Errorf("%v is not a string", e)
-			}
-			out = append(out, s)
-		}
-	default:
-		return nil, fmt.Errorf("%v is not a list", v)
-	}
-	return out, nil
-}
-
-func typeName(like any) string {
-	switch like.(type) {
-	case string:
-		return "string"
-	case bool:
-		return "boolean (true or false)"
-	case time.Duration:
-		return "duration such as 10s"
-	case int:
-		return "whole number"
-	}
-	return reflect.TypeOf(like).String()
-}
-
 // didYouMean returns ": did you mean x?" for the nearest key, or "".
 func didYouMean(name string, keys []Key) string {
 	best, dist := "", 4
 	for _, k := range keys {
-		if d := distance(name, k.Name); d < dist {
+		if d := edlib.OSADamerauLevenshteinDistance(name, k.Name); d < dist {
 			best, dist = k.Name, d
 		}
 	}
@@ -263,27 +182,6 @@ func didYouMean(name string, keys []Key) string {
 		return ""
 	}
 	return fmt.Sprintf(", did you mean %s?", best)
-}
-
-// distance returns the edit distance between a and b.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diag := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			d := diag
-			if a[i] != b[j] {
-				d++
-			}
-			diag = row[j+1]
-			row[j+1] = min(d, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }
 
 // resolve makes the paths from the file and the defaults relative to base, and fills in derived values.

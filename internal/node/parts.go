@@ -158,7 +158,7 @@ func (n *Node) clusterConfig(data *dataDir, end *end, onHung func(error)) cluste
 		},
 		KeepDays:        c.Limits.KeepDays,
 		Incarnation:     data.info.Incarnation,
-		WALSegmentBytes: c.WALSegment,
+		WALSegmentBytes: int(c.WALSegment),
 		Faults:          n.faults,
 		Logger:          n.log,
 		OnFatal:         func(err error) { n.fatal(end, err) },

@@ -238,7 +238,7 @@ func (p *Plan) config(i int) Config {
 	c := Defaults()
 	c.Name = fmt.Sprintf("node-%d", i+1)
 	c.BootstrapExpect = p.Nodes
-	c.Swarms, c.Replication, c.WALSegment = p.Swarms, p.Replication, p.WALSegment
+	c.Swarms, c.Replication, c.WALSegment = p.Swarms, p.Replication, Size(p.WALSegment)
 	c.Limits, c.TestFaults = p.Limits, p.TestFaults
 	switch p.Shape {
 	case Procs:

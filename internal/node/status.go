@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -295,7 +297,7 @@ func (s *Status) suggestKeepDays() {
 	s.Suggestions = append(s.Suggestions, StatusProblem{
 		What: fmt.Sprintf("people who are away for more than %d days miss messages and files; to keep them for %d "+
 			"days, a node needs up to %s of disk instead of %s", directory.MinKeepDays, directory.DefaultKeepDays,
-			Bytes(fullest*directory.DefaultKeepDays/directory.MinKeepDays), Bytes(fullest)),
+			humanize.IBytes(fullest*directory.DefaultKeepDays/directory.MinKeepDays), humanize.IBytes(fullest)),
 		Try: fmt.Sprintf("swarmd limit set keep-days=%d", directory.DefaultKeepDays)})
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -136,13 +138,13 @@ func (s *Status) avoidableProblem(w WeakPoint) StatusProblem {
 
 func (s *Status) addSpace(space *cluster.Space) {
 	n := s.Nodes[slices.IndexFunc(s.Nodes, func(n NodeStatus) bool { return n.ID == space.Node.String() })]
-	what := fmt.Sprintf("about %s more, limited by the disk of %s, which holds %s of the data", Bytes(space.RoomBytes),
+	what := fmt.Sprintf("about %s more, limited by the disk of %s, which holds %s of the data", humanize.IBytes(space.RoomBytes),
 		n.DisplayName, n.Share())
 	if d := space.Domain; d != nil {
 		what += "; " + domainTitle(d.Kind, d.Name) + " needs a copy of everything, so add space there"
 	}
 	if limit := s.Limits["file-space-bytes"]; limit > 0 {
-		what += "; file-space-bytes refuses files above " + Bytes(limit) + " in all"
+		what += "; file-space-bytes refuses files above " + humanize.IBytes(limit) + " in all"
 	}
 	s.Placement.Space = &Space{Node: n.ID, RoomBytes: space.RoomBytes, What: what}
 	if space.Reweigh {

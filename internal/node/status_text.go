@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/text/plain"
 )
@@ -19,25 +21,12 @@ func Short(id string) string {
 	return id[:min(8, len(id))]
 }
 
-// Bytes formats a size, such as "12 MiB".
-func Bytes(n uint64) string {
-	const units = "KMGTPE"
-	if n < 1024 {
-		return fmt.Sprintf("%d B", n)
-	}
-	f, i := float64(n)/1024, 0
-	for f >= 1024 && i < len(units)-1 {
-		f, i = f/1024, i+1
-	}
-	return fmt.Sprintf("%.1f %ciB", f, units[i])
-}
-
 // The methods below are used by the status page template.
 
 func (s Status) Uptime() string {
 	return (time.Duration(s.UptimeMS) * time.Millisecond).Round(time.Second).String()
 }
-func (s Status) Disk() string { return Bytes(s.DiskBytes) }
+func (s Status) Disk() string { return humanize.IBytes(s.DiskBytes) }
 func (n NodeStatus) Short() string {
 	return Short(n.ID)
 }
@@ -60,7 +49,7 @@ func (n NodeStatus) Addrs() string {
 	return strings.TrimSuffix(strings.Join(n.ClientAddrs, ", ")+", "+n.Web, ", ")
 }
 func (n NodeStatus) RoleList() string { return strings.Join(n.Roles, ", ") }
-func (n NodeStatus) Disk() string     { return Bytes(n.DiskBytes) }
+func (n NodeStatus) Disk() string     { return humanize.IBytes(n.DiskBytes) }
 func (s SwarmStatus) Title() string {
 	if s.ID == 0 {
 		return "directory"
@@ -115,12 +104,12 @@ func (n NodeStatus) Free() string {
 	if n.FreeBytes == 0 {
 		return "-"
 	}
-	return Bytes(n.FreeBytes)
+	return humanize.IBytes(n.FreeBytes)
 }
 
 // Progress describes the fetch of a snapshot, or returns "" if there is none.
 func (r ReplicaStatus) Progress() string {
-	text := Bytes(r.FetchedBytes) + " of " + Bytes(r.FetchTotalBytes)
+	text := humanize.IBytes(r.FetchedBytes) + " of " + humanize.IBytes(r.FetchTotalBytes)
 	switch left := time.Duration(r.FetchLeftMS) * time.Millisecond; {
 	case r.FetchTotalBytes == 0:
 		return ""

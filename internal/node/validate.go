@@ -100,8 +100,8 @@ func (c *Config) Validate() Problems {
 	if c.Limits.KeepDays != 0 {
 		between("limits.keep_days", c.Limits.KeepDays, directory.MinKeepDays, directory.MaxKeepDays)
 	}
-	between("limits.mailbox_quota", c.Limits.MailboxQuota, 0, min(1<<40, math.MaxInt))
-	between("limits.max_file", c.Limits.MaxFile, 0, min(1<<40, math.MaxInt))
+	between("limits.mailbox_quota", int(c.Limits.MailboxQuota), 0, min(1<<40, math.MaxInt))
+	between("limits.max_file", int(c.Limits.MaxFile), 0, min(1<<40, math.MaxInt))
 	between("calls.max", c.Calls.Max, 1, 100_000)
 	between("calls.per_address", c.Calls.PerAddress, 1, 100_000)
 	between("calls.kbits", c.Calls.Kbits, 150, 1_000_000)
@@ -114,7 +114,7 @@ func (c *Config) Validate() Problems {
 		bad("calls.max_duration", "is %v, want 1m or more", c.Calls.MaxDuration)
 	}
 	if c.WALSegment != 0 {
-		between("wal_segment", c.WALSegment, 1<<20, 1<<30)
+		between("wal_segment", int(c.WALSegment), 1<<20, 1<<30)
 	}
 	if !slices.Contains([]string{"debug", "info", "warn", "error"}, c.Log.Level) {
 		bad("log.level", "is %q, want debug, info, warn or error", c.Log.Level)

@@ -1,7 +1,6 @@
 package scratch
 
 import (
-	"cmp"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/rand"
@@ -19,8 +18,8 @@ const inMemory = 256 << 10
 // A Spool holds a stream so that it can be read again and at any offset. What does not fit into memory goes to
 // a temporary file, encrypted with a key that is never stored. The caller must call Close.
 type Spool struct {
-	Max   int64  // bytes
-	Spare string // a directory for the file, if the temporary one is missing or read-only; "": the user's home
+	Max int64  // bytes
+	Dir string // for the file; "": the temporary directory
 
 	head       []byte
 	file       *os.File // the bytes after head
@@ -39,7 +38,7 @@ func (s *Spool) Write(b []byte) (int, error) {
 		return n, nil
 	}
 	if s.file == nil {
-		f, err := s.create()
+		f, err := os.CreateTemp(s.Dir, "starling.spool")
 		if err != nil {
 			return n, err
 		}
@@ -54,19 +53,6 @@ func (s *Spool) Write(b []byte) (int, error) {
 	written, err := s.file.Write(sealed)
 	s.size += int64(written)
 	return n + written, err
-}
-
-func (s *Spool) create() (*os.File, error) {
-	const pattern = "starling.spool"
-	f, err := os.CreateTemp("", pattern)
-	if err == nil {
-		return f, nil
-	}
-	home, _ := os.UserHomeDir()
-	if f, spareErr := os.CreateTemp(cmp.Or(s.Spare, home), pattern); spareErr == nil {
-		return f, nil
-	}
-	return nil, err
 }
 
 // xor encrypts or decrypts the bytes at an offset of the file.

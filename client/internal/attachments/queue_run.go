@@ -234,7 +234,7 @@ func (r *queueRun) record(result queuedResult) error {
 		r.fullUntil = now.Add(roomEvery)
 		return nil
 	case core.IsDiskFull(err):
-		r.fullUntil = now.Add(min(roomEvery<<min(f.Attempts, 20), maxFullDelay))
+		r.fullUntil = now.Add(retry.Backoff(f.Attempts, roomEvery, maxFullDelay))
 		return r.update(func(tx *store.Tx) { tx.PostponeFile(f.FileNames, now) })
 	case err == nil, missing && f.ExpiresAt <= now:
 		return r.update(func(tx *store.Tx) { tx.Dequeue(f.FileNames) })
@@ -244,7 +244,7 @@ func (r *queueRun) record(result queuedResult) error {
 	if missing {
 		most = maxMissingDelay
 	}
-	delay := min(firstDelay<<min(f.Attempts, 20), most)
+	delay := retry.Backoff(f.Attempts, firstDelay, most)
 	return r.update(func(tx *store.Tx) { tx.PostponeFile(f.FileNames, now.Add(delay)) })
 }
 

@@ -200,7 +200,7 @@ func (c *Core) compareParts(ctx context.Context, r Reader, t Unconfirmed, cursor
 
 // waitForLag sleeps with exponential backoff before a lagging replica is polled again.
 func (c *Core) waitForLag(ctx context.Context, tries int) {
-	retry.Sleep(ctx, min(lagPause<<tries, maxLagPause))
+	retry.Sleep(ctx, retry.Backoff(tries, lagPause, maxLagPause))
 }
 
 var errNoOtherReplica = fault.New(fault.NotFound, "ask another replica", "there is none")

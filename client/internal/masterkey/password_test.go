@@ -30,19 +30,24 @@ func FuzzUnlock(f *testing.F) {
 	})
 }
 
-// Releases that did not normalize passwords derived the key from the bytes of the file.
+// Earlier releases derived the key from another form of the password than its text.
 func TestPasswordsOfEarlierReleasesOpen(t *testing.T) {
 	testenv.Slow(t)
-	const saved, typed = "\ufeffcafé", "cafe\u0301"
 	key := private.KeyOf([private.Size]byte{1})
 	b := lock(key, "another", "")
 	head, master := b[:lockedHead], key.Reveal()
 	nonce := b[lockedHead : lockedHead+24]
-	old := wrapper(saved, b[10:10+saltSize], usualCost).Seal(slices.Concat(head, nonce), nonce, master[:],
-		append([]byte(lockedLabel), head...))
-	for _, password := range []string{saved, typed} {
-		if got, err := unlock(old, password); err != nil || got.Reveal() != master {
-			t.Errorf("%q: got %v, want the key", password, err)
+	for form, passwords := range map[string][]string{
+		"\ufeffcafé":             {"\ufeffcafé", "cafe\u0301"}, // 0.2, from a file with a byte order mark
+		"café":                   {"caf\xe9\r\n", "café\n"},    // 0.7, from Windows-1252
+		"p\x00w\x00\r\x00\n\x00": {"pw\n"},                     // 0.7, from unmarked UTF-16
+	} {
+		old := wrapper(form, b[10:10+saltSize], usualCost).Seal(slices.Concat(head, nonce), nonce, master[:],
+			append([]byte(lockedLabel), head...))
+		for _, password := range passwords {
+			if got, err := unlock(old, password); err != nil || got.Reveal() != master {
+				t.Errorf("%q for a key from %q: got %v, want the key", password, form, err)
+			}
 		}
 	}
 }

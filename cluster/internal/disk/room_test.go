@@ -84,8 +84,8 @@ func TestReserveIsThereWhenAFileCannotWait(t *testing.T) {
 
 func TestSpaceIsPrintedInCommonUnits(t *testing.T) {
 	for want, r := range map[string]Room{
-		"1.2 GiB of 20.0 GiB left": {Free: 1229 * mb, Total: 20 << 30},
-		"70 MiB of 1.5 TiB left":   {Free: 70 * mb, Total: 3 << 39},
+		"1.2 GiB of 20 GiB left": {Free: 1229 * mb, Total: 20 << 30},
+		"70 MiB of 1.5 TiB left": {Free: 70 * mb, Total: 3 << 39},
 	} {
 		if got := fmt.Sprint(r); got != want {
 			t.Errorf("got %q, want %q", got, want)

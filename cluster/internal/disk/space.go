@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coreos/etcd/pkg/fileutil"
+	"github.com/dustin/go-humanize"
 
 	"github.com/starling-swarm/starling/internal/fault"
 )
@@ -37,20 +38,7 @@ type Room struct {
 }
 
 func (r Room) String() string {
-	return fmt.Sprintf("%s of %s left", formatBytes(r.Free), formatBytes(r.Total))
-}
-
-// formatBytes formats a size for messages.
-func formatBytes(n uint64) string {
-	for _, unit := range []struct {
-		size float64
-		name string
-	}{{1 << 40, "TiB"}, {1 << 30, "GiB"}} {
-		if float64(n) >= unit.size {
-			return fmt.Sprintf("%.1f %s", float64(n)/unit.size, unit.name)
-		}
-	}
-	return fmt.Sprintf("%d MiB", n>>20)
+	return fmt.Sprintf("%s of %s left", humanize.IBytes(r.Free), humanize.IBytes(r.Total))
 }
 
 const (

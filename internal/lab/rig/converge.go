@@ -57,7 +57,7 @@ func Converge(ctx context.Context, patience time.Duration, all []*Device, only .
 		}
 		if problem != nil {
 			retry.Sleep(ctx, pause)
-			pause = min(2*pause, maxPause)
+			pause = retry.Double(pause, minPause, maxPause)
 			if time.Since(changedAt) >= patience {
 				return fmt.Errorf("after %v without a change, %w", patience, problem)
 			}

@@ -1,11 +1,11 @@
 package webgate
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"os"
+	"regexp"
 	"sync"
 
 	"github.com/starling-swarm/starling/internal/fault"
@@ -15,16 +15,16 @@ import (
 // maxPEM bounds a file of certificates or keys.
 const maxPEM = 1 << 20
 
-// readPEM reads a PEM file as editors save it and as cat joins it: with byte order marks, indented lines, or no
-// line break between two blocks.
+var pemBoundary = regexp.MustCompile(`-----(BEGIN|END) [A-Z0-9 ]+-----`)
+
+// readPEM reads a PEM file as editors save it and as cat joins it: with indented lines, or without a line break
+// between two blocks.
 func readPEM(path string) ([]byte, error) {
 	text, err := input.ReadFile(path, maxPEM)
 	if err != nil {
 		return nil, err
 	}
-	text = bytes.ReplaceAll(text, []byte("\ufeff"), nil)
-	text = bytes.ReplaceAll(text, []byte("-----BEGIN"), []byte("\n-----BEGIN"))
-	return input.Lines(text), nil
+	return input.Lines(pemBoundary.ReplaceAll(text, []byte("\n$0\n"))), nil
 }
 
 // readPair reads a certificate chain for host and its key, which may be in one file. Errors: Invalid.

@@ -105,7 +105,7 @@ func (s *Sender) drain(ctx context.Context, q *queue) {
 // deliver sends one push message, and retries after temporary failures. Errors: that of ctx.
 func (s *Sender) deliver(ctx context.Context, q *queue) error {
 	began := time.Now()
-	for wait := firstRetry; ; wait = min(2*wait, longestWait) {
+	for wait := firstRetry; ; wait = retry.Double(wait, firstRetry, longestWait) {
 		signals := s.peek(q)
 		if len(signals) == 0 { // the device has fetched them meanwhile
 			return nil

@@ -77,7 +77,10 @@ var sizeSyntax = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([kKmMgGtT])(i?))?(B|b
 
 // Size parses a number of bytes: 1024, 200MB (powers of 1,000) or 1.5GiB (powers of 1,024). The error says
 // what is wanted.
-func Size(s string) (int64, error) {
+func Size(s string) (int64, error) { return SizeIn(s, 1) }
+
+// SizeIn is like Size, but a number without a unit counts units of that many bytes.
+func SizeIn(s string, unit int64) (int64, error) {
 	m := sizeSyntax.FindStringSubmatch(squeeze(s))
 	if m == nil {
 		return 0, errors.New("want a size such as 4096, 200MB or 1.5GiB")
@@ -88,6 +91,8 @@ func Size(s string) (int64, error) {
 	n, _ := strconv.ParseFloat(m[1], 64)
 	if base := map[string]float64{"": 1000, "i": 1024}[m[3]]; m[2] != "" {
 		n = math.Round(n * math.Pow(base, float64(1+strings.Index("kmgt", strings.ToLower(m[2])))))
+	} else if m[4] == "" && unit > 1 {
+		n = math.Round(n * float64(unit))
 	}
 	if n != math.Trunc(n) || n > 1<<53 {
 		return 0, errors.New("want a whole number of bytes, below 9,000 TB")

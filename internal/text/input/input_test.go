@@ -2,7 +2,6 @@ package input
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -75,26 +74,6 @@ func TestDurationsAndSizes(t *testing.T) {
 	}
 }
 
-func TestPasswordsAreTheSameHoweverTheyWereSaved(t *testing.T) {
-	const typed = "café noir"
-	wide, _ := utf16.NewEncoder().String(typed + "\r\n")
-	for _, saved := range []string{typed, bom + typed, "cafe\u0301 noir", wide, "caf\xe9 noir", "café\u00a0noir \n"} {
-		if got := Spellings(saved); got[0] != typed || !slices.Contains(got, saved) {
-			t.Errorf("%q: got %q, want %q first and the bytes as they were", saved, got, typed)
-		}
-	}
-	for _, old := range []string{bom + typed, "cafe\u0301 noir", wide} {
-		if !slices.Contains(Spellings(typed), old) {
-			t.Errorf("a password that was set as %q cannot be typed", old)
-		}
-	}
-	for _, odd := range []string{" ", bom, "\xff\xfe\x00\xd8x", "\x81\x8d"} {
-		if got := Password(odd); got != odd {
-			t.Errorf("%q: got %q, want it unchanged", odd, got)
-		}
-	}
-}
-
 func TestOversizedInputIsRefused(t *testing.T) {
 	if _, err := ReadAll(iotest.ErrReader(errors.New("read")), 3<<30, 1<<20); !errors.Is(err, fault.Invalid) {
 		t.Errorf("known size: got %v, want a refusal without reading", err)
@@ -119,15 +98,4 @@ func FuzzParsers(f *testing.F) {
 			t.Fatalf("got size %d and password %q", n, Password(s))
 		}
 	})
-}
-
-func TestProseHasLineFeedsOnly(t *testing.T) {
-	for piped, want := range map[string]string{
-		"one\r\ntwo\r\n": "one\ntwo", "\ufeffone\n\n": "one\n", "\xff\xfea\x00\r\x00\n\x00b\x00": "a\nb", "caf\xe9\r\n": "café",
-		"\x89\x00\r\n": "\x89\x00\r\n",
-	} {
-		if got := Prose([]byte(piped)); got != want {
-			t.Errorf("%q: got %q, want %q", piped, got, want)
-		}
-	}
 }

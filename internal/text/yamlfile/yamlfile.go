@@ -12,12 +12,8 @@ import (
 	"github.com/starling-swarm/starling/internal/text/input"
 )
 
-// Limits of a file.
-const (
-	MaxSize  = 128 << 10 // bytes
-	maxDepth = 16
-	maxNodes = 10_000 // with aliases expanded
-)
+// MaxSize limits a file, in bytes. Package yaml limits its nesting and the expansion of aliases.
+const MaxSize = 128 << 10
 
 // Decode reads a document into out, and refuses keys that a struct does not have. An empty document leaves out
 // unchanged. Errors: Invalid, those of r.
@@ -26,33 +22,17 @@ func Decode(r io.Reader, out any) error {
 	if err != nil {
 		return err
 	}
-	b = input.Text(b)
-	var tree yaml.Node
-	if err := yaml.Unmarshal(b, &tree); err != nil {
-		return fault.Wrap(fault.Invalid, "", err)
-	}
-	if budget := maxNodes; !fits(&tree, maxDepth, &budget) {
-		return fault.New(fault.Invalid, "", "want at most %d levels of nesting and %d values", maxDepth, maxNodes)
+	if b, err = input.Text(b); err != nil {
+		return err
 	}
 	in := yaml.NewDecoder(bytes.NewReader(b))
 	in.KnownFields(true)
 	if err := in.Decode(out); err != nil && !errors.Is(err, io.EOF) {
 		return fault.Wrap(fault.Invalid, "", err)
 	}
-	if in.Decode(&tree) == nil && len(tree.Content) > 0 && tree.Content[0].Tag != "!!null" {
-		return fault.New(fault.Invalid, "", "line %d begins a second document, which would be ignored", tree.Line)
+	var next yaml.Node
+	if in.Decode(&next) == nil && len(next.Content) > 0 && next.Content[0].Tag != "!!null" {
+		return fault.New(fault.Invalid, "", "line %d begins a second document, which would be ignored", next.Line)
 	}
 	return nil
-}
-
-func fits(n *yaml.Node, depth int, budget *int) bool {
-	if *budget--; depth < 0 || *budget < 0 || n.Alias != nil && !fits(n.Alias, depth-1, budget) {
-		return false
-	}
-	for _, child := range n.Content {
-		if !fits(child, depth-1, budget) {
-			return false
-		}
-	}
-	return true
 }

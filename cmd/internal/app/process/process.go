@@ -4,6 +4,7 @@
 package process
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -123,30 +124,39 @@ func (l Local) Launch(ctx context.Context, program, path string) error {
 // maxSecret limits the size of a password or secret, in bytes.
 const maxSecret = 4096
 
-// ReadSecret returns the contents of a password file without the final line break. Errors: Invalid.
-func ReadSecret(p Process, name string) (string, error) {
+// ReadSecretBytes returns the contents of a password file as they are, for opening something that they protect.
+// Errors: Invalid.
+func ReadSecretBytes(p Process, name string) ([]byte, error) {
 	op := "read secret from " + name
 	f, err := p.Open(name)
 	if err != nil {
-		return "", fault.Wrap(fault.Invalid, "read secret", err)
+		return nil, fault.Wrap(fault.Invalid, "read secret", err)
 	}
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, maxSecret+3))
 	if err != nil {
-		return "", fault.Wrap(fault.Invalid, op, err)
+		return nil, fault.Wrap(fault.Invalid, op, err)
 	}
-	secret := strings.TrimRight(string(b), "\r\n")
-	if secret == "" || len(secret) > maxSecret {
-		return "", fault.New(fault.Invalid, op, "want 1 to %d bytes", maxSecret)
+	if n := len(bytes.TrimRight(b, "\r\n")); n == 0 || n > maxSecret {
+		return nil, fault.New(fault.Invalid, op, "want 1 to %d bytes", maxSecret)
 	}
-	return secret, nil
+	return b, nil
 }
 
-// SecretText removes a byte order mark from the result of ReadSecret, for a secret that another program must
-// know too. Random bytes stay as they are.
-func SecretText(secret string) string {
-	if strings.HasPrefix(secret, "\xff\xfe") || strings.HasPrefix(secret, "\ufeff") {
-		return strings.TrimRight(string(input.Text([]byte(secret))), "\r\n")
+// ReadSecret returns the text of a file with a new password or secret, without the final line break. Errors: Invalid.
+func ReadSecret(p Process, name string) (string, error) {
+	op := "read secret from " + name
+	b, err := ReadSecretBytes(p, name)
+	if err != nil {
+		return "", err
 	}
-	return secret
+	text, err := input.Text(b)
+	if err != nil {
+		return "", fault.Wrap(fault.Invalid, op, err)
+	}
+	secret := strings.TrimRight(string(text), "\r\n")
+	if secret == "" {
+		return "", fault.New(fault.Invalid, op, "the file is empty")
+	}
+	return secret, nil
 }

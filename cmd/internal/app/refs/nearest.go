@@ -3,6 +3,8 @@ package refs
 import (
 	"sort"
 	"strings"
+
+	"github.com/hbollon/go-edlib"
 )
 
 // Nearest returns up to three candidates that s may be a misspelling of, best first. A candidate matches if s
@@ -16,7 +18,7 @@ func Nearest(s string, candidates []string) []string {
 	low := strings.ToLower(s)
 	for _, c := range candidates {
 		lc := strings.ToLower(c)
-		d := distance(low, lc)
+		d := edlib.OSADamerauLevenshteinDistance(low, lc)
 		limit := max(1, (max(len(low), len(lc))+1)/3)
 		if low != "" && strings.HasPrefix(lc, low) {
 			d = min(d, 1)
@@ -34,29 +36,4 @@ func Nearest(s string, candidates []string) []string {
 		out = append(out, f.name)
 	}
 	return out
-}
-
-// distance is the optimal string alignment distance: insertions, deletions, replacements and swaps of
-// neighbours.
-func distance(a, b string) int {
-	ra, rb := []rune(a), []rune(b)
-	before, prev, cur := make([]int, len(rb)+1), make([]int, len(rb)+1), make([]int, len(rb)+1)
-	for j := range prev {
-		prev[j] = j
-	}
-	for i := 1; i <= len(ra); i++ {
-		cur[0] = i
-		for j := 1; j <= len(rb); j++ {
-			cost := 1
-			if ra[i-1] == rb[j-1] {
-				cost = 0
-			}
-			cur[j] = min(prev[j]+1, cur[j-1]+1, prev[j-1]+cost)
-			if i > 1 && j > 1 && ra[i-1] == rb[j-2] && ra[i-2] == rb[j-1] {
-				cur[j] = min(cur[j], before[j-2]+1)
-			}
-		}
-		before, prev, cur = prev, cur, before
-	}
-	return prev[len(rb)]
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dustin/go-humanize"
 	"github.com/mattn/go-runewidth"
 
 	"github.com/starling-swarm/starling/internal/text/plain"
@@ -50,7 +51,8 @@ func Fold(text string, width, before int, indent string) string {
 	return strings.ReplaceAll(text, "\n", "\n"+indent)
 }
 
-// Wrap breaks text into lines of at most width cells, between words.
+// Wrap breaks text into lines of at most width cells, between words. Unlike ansi.Wordwrap it does not break at
+// hyphens, which would split flags and links.
 func Wrap(text string, width int) (lines []string) {
 	for _, paragraph := range strings.Split(text, "\n") {
 		line := ""
@@ -79,16 +81,4 @@ func Count(n int, what string) string {
 }
 
 // Size formats a number of bytes: "812 B", "2.3 MB".
-func Size(n int64) string {
-	v, units := float64(n), []string{"kB", "MB", "GB", "TB"}
-	if n < 1000 {
-		return fmt.Sprintf("%d B", n)
-	}
-	for v /= 1000; v >= 999.5 && len(units) > 1; v /= 1000 {
-		units = units[1:]
-	}
-	if v < 9.95 {
-		return fmt.Sprintf("%.1f %s", v, units[0])
-	}
-	return fmt.Sprintf("%.0f %s", v, units[0])
-}
+func Size(n int64) string { return humanize.Bytes(uint64(max(n, 0))) }

@@ -146,7 +146,6 @@ func (s *Service) parseHook(r sessionapi.HookAddRequest) (hook sessionapi.KeptHo
 		if hook.Secret, err = process.ReadSecret(s.cfg.Process, r.SecretFile); err != nil {
 			return hook, err
 		}
-		hook.Secret = process.SecretText(hook.Secret)
 	}
 	hook.Dir, err = filepath.Abs(s.sess.Path("."))
 	return hook, wrap("hook add", err)

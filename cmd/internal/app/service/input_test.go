@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/starling-swarm/starling/cmd/internal/app/session"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
@@ -78,9 +79,12 @@ func TestSenderOfADocumentIsToldThatItIsNotCleaned(t *testing.T) {
 func TestPhotoIsSentWithoutATemporaryDirectory(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", filepath.Join(dir, "missing"))
-	t.Setenv("HOME", dir)
+	s := &Service{sess: &session.Session{Home: dir, Profile: "alice"}}
+	if err := os.MkdirAll(s.sess.ProfileDir(), 0o700); err != nil {
+		t.Fatal(err)
+	}
 	data := strings.Repeat("photo", 100_000)
-	if got, err := new(Service).readWhole(strings.NewReader(data), 0, 1<<20); err != nil || string(got) != data {
+	if got, err := s.readWhole(strings.NewReader(data), 0, 1<<20); err != nil || string(got) != data {
 		t.Errorf("got %d bytes, %v; want %d", len(got), err, len(data))
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/internal/cli"
@@ -66,7 +68,7 @@ func (set *fileSet) close() {
 func (s *Service) newSpool(limit int64) *scratch.Spool {
 	spool := &scratch.Spool{Max: limit}
 	if s.sess != nil {
-		spool.Spare = s.sess.ProfileDir()
+		spool.Dir = s.sess.ProfileDir()
 	}
 	return spool
 }
@@ -128,8 +130,8 @@ func (set *fileSet) prepare(file *client.File, original bool) (changed bool, err
 		return false, nil
 	}
 	// The client may learn of a higher limit before it sends, and would then accept the file uncleaned.
-	tooLarge := fault.New(fault.Invalid, "send file", "%q is larger than %d bytes (%.4g MiB), the limit of this cluster",
-		file.Name, set.limit, float64(set.limit)/(1<<20)).
+	tooLarge := fault.New(fault.Invalid, "send file", "%q is larger than %d bytes (%s), the limit of this cluster",
+		file.Name, set.limit, humanize.IBytes(uint64(set.limit))).
 		Because(reason.FileTooLarge, "file", file.Name, "limit", set.limit>>20)
 	if file.Size > set.limit {
 		return false, tooLarge

@@ -3,10 +3,11 @@ package webui
 import (
 	"fmt"
 	"html/template"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/dustin/go-humanize"
 )
 
 // span formats a timer's duration in its largest whole unit.
@@ -23,17 +24,25 @@ func (w wording) span(d time.Duration) string {
 	return w.T("{count} seconds", "count", int(d/time.Second))
 }
 
-var sizeUnits = map[string]string{"B": msg("{number} B"), "kB": msg("{number} kB"), "MB": msg("{number} MB"),
-	"GB": msg("{number} GB"), "TB": msg("{number} TB")}
+// sizeUnits has the message for each SI prefix.
+var sizeUnits = map[string]string{"": msg("{number} B"), "k": msg("{number} kB"), "M": msg("{number} MB"),
+	"G": msg("{number} GB"), "T": msg("{number} TB")}
+
+// maxShownSize is the largest size that has a unit. Only a sender's false claim is larger.
+const maxShownSize = 999e12
 
 // A digits is a formatted number, which needs no isolation in a sentence.
 type digits string
 
 // size formats a number of bytes.
 func (w wording) size(bytes int64) string {
-	number, unit, _ := strings.Cut(render.Size(bytes), " ")
-	number = strings.Replace(number, ".", w.T(".#the decimal separator"), 1)
-	return w.Text(sizeUnits[unit], "number", digits(number))
+	value, prefix := humanize.ComputeSI(min(max(float64(bytes), 0), maxShownSize))
+	decimals := 0
+	if prefix != "" && value < 9.95 {
+		decimals = 1
+	}
+	number := strings.Replace(strconv.FormatFloat(value, 'f', decimals, 64), ".", w.T(".#the decimal separator"), 1)
+	return w.Text(sizeUnits[prefix], "number", digits(number))
 }
 
 // clockLength formats the length of a recording or a call.

@@ -23,6 +23,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/media"
+	"github.com/starling-swarm/starling/internal/media/opus"
 )
 
 // uploads is the Process of the page's service. Its only files are the parts of one request, in order. They
@@ -94,7 +95,7 @@ func repackVoice(recording []byte) ([]byte, error) {
 		// Chromium omits its encoder's delay, which players skip
 		binary.LittleEndian.PutUint16(head[10:], 312)
 	}
-	return media.MuxOpus(head, packets)
+	return opus.Mux(head, packets)
 }
 
 // serveUpload sends a message with files, sets a picture, or scans one. The first part holds the arguments,

@@ -36,14 +36,14 @@ func (t *Terminal) ReadPhrase(file string) (string, error) {
 	asks := !t.NoInput && render.IsTerminal(t.In)
 	switch {
 	case file == "-" && !asks:
-		return readWords(t.In)
+		return readWords(t.In, "stdin")
 	case file != "" && file != "-":
 		f, err := t.Process.Open(file)
 		if err != nil {
 			return "", fault.Wrap(fault.Invalid, "read recovery phrase", err)
 		}
 		defer f.Close()
-		return readWords(f)
+		return readWords(f, file)
 	case !asks:
 		e := cli.Usage("the recovery phrase is needed: --words-file FILE, or --words-file - for stdin")
 		e.Needs = []string{"--words-file", "phrase.txt"}
@@ -97,14 +97,19 @@ func wordsIn(text string) string {
 // MaxPhraseBytes limits the input for a phrase.
 const MaxPhraseBytes = phrase.MaxInput
 
-func readWords(r io.Reader) (string, error) {
+func readWords(r io.Reader, name string) (string, error) {
+	op := "read recovery phrase from " + name
 	b, err := io.ReadAll(io.LimitReader(r, MaxPhraseBytes+1))
 	if err != nil {
-		return "", fault.Wrap(fault.Invalid, "read recovery phrase", err)
+		return "", fault.Wrap(fault.Invalid, op, err)
 	}
 	if len(b) > MaxPhraseBytes {
-		return "", fault.New(fault.Invalid, "read recovery phrase", "longer than %d bytes: give only the part with the words",
+		return "", fault.New(fault.Invalid, op, "longer than %d bytes: give only the part with the words",
 			MaxPhraseBytes)
 	}
-	return wordsIn(string(input.Text(b))), nil
+	text, err := input.Text(b)
+	if err != nil {
+		return "", fault.Wrap(fault.Invalid, op, err)
+	}
+	return wordsIn(string(text)), nil
 }
