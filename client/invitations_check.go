@@ -65,7 +65,7 @@ func (cfg Config) CheckAdmission(ctx context.Context) error {
 	case refusal == nil:
 		return err
 	case refusal.Kind == fault.Denied || refusal.Kind == fault.Unauthenticated:
-		return fault.NotAdmitted(fault.Denied, op, "%s", refusal.Detail)
+		return fault.NotAdmitted(fault.Denied, op, "%s", refusal.Detail).WithReason(refusal.Reason)
 	}
 	return refusal
 }

@@ -292,7 +292,7 @@ func causeOf(m *store.Message) error {
 	if !ok || m.State != store.StateQueued && m.State != store.StateFailed {
 		return nil
 	}
-	return fault.New(conv.CauseKind(kind), "", "%s", text)
+	return fault.New(conv.CauseKind(kind), "", "%s", text).WithReason(reason.InStored(text))
 }
 
 // Wait returns once message id has reached state. The Receipt is valid even with an error. Errors: the cause

@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/supervisor"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/wire"
 )
@@ -179,9 +178,9 @@ func (s *Status) blockedMoves(d *directory.Directory) (out []Problem) {
 			if e.State == directory.Dead {
 				why, remove = "is dead", remove+" --lost"
 			}
-			what := fmt.Sprintf("%s %s, and "+reason.TextNoTaker+" its %d replicas: add one, or keep fewer "+
+			what := fmt.Sprintf("%s %s, and no other node can take its %d replicas: add one, or keep fewer "+
 				"copies with `%s`", s.subject(e.ID), why, n, remove)
-			out = append(out, Problem{What: what, Try: "swarmd join-token create", Node: e.ID})
+			out = append(out, Problem{What: what, Try: "swarmd join-token create", Node: e.ID, ID: ProblemStuck})
 		}
 	}
 	return out

@@ -3,9 +3,9 @@ package cluster
 import (
 	"time"
 
-	"github.com/starling-swarm/starling/cluster/internal/disk"
-	"github.com/starling-swarm/starling/cluster/internal/swarm"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/rpc"
 )
 
@@ -36,13 +36,7 @@ func (n *Node) Stats() Stats {
 }
 
 // IsDiskFull reports whether an error in a response of Do refuses a write because the swarm's disks are full.
-func IsDiskFull(err error) bool { return isRefusal(err, disk.ErrFull("")) }
+func IsDiskFull(err error) bool { return fault.HasReason(err, reason.ClusterFull) }
 
 // IsFileSpaceFull reports whether an error in a response of Do refuses a file because only messages have space.
-func IsFileSpaceFull(err error) bool { return isRefusal(err, disk.ErrTight("")) }
-
-// isRefusal compares the details, because a response carries nothing else that tells two limits apart.
-func isRefusal(err, refusal error) bool {
-	e := swarm.AsFault(err)
-	return e != nil && e.Detail == swarm.AsFault(refusal).Detail
-}
+func IsFileSpaceFull(err error) bool { return fault.HasReason(err, reason.FileSpaceFull) }

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // orderVerb is a verb that the cluster's admin key signs.
@@ -199,7 +199,11 @@ func (v *orderVerb) follow(cmd *cobra.Command, o nodeOrder, id ident.NodeID) err
 		if err == nil {
 			left, moves := replicasOn(s, id.String())
 			n := nodeOf(s, id)
-			switch text := strings.Join(moves, "\n"); {
+			text := strings.Join(moves, "\n")
+			if left > 0 && len(s.Moves) == 0 { // nothing moves, and the node's problems may say why
+				text = problemsOf(s, id)
+			}
+			switch {
 			case left == 0 && (o.verb != cluster.Remove || n.State == "removed"):
 				return v.printDone(cmd, s, n, o.done)
 			case left == 0 && slices.Contains(n.Roles, "directory") && time.Since(began) > replacedWithin:
@@ -247,9 +251,20 @@ func replicasOn(s *node.Status, id string) (left int, moves []string) {
 	return left, moves
 }
 
+// problemsOf returns the problems of one node, one on each line.
+func problemsOf(s *node.Status, id ident.NodeID) string {
+	var lines []string
+	for _, p := range s.Problems {
+		if p.Node == id.String() {
+			lines = append(lines, plain.Line(p.What))
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
 func stuckIn(s *node.Status, id ident.NodeID) bool {
 	for _, p := range s.Problems {
-		if p.Node == id.String() && strings.Contains(p.What, reason.TextNoTaker) {
+		if p.Node == id.String() && p.ID == cluster.ProblemStuck {
 			return true
 		}
 	}

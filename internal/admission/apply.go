@@ -153,8 +153,7 @@ func (r *Roster) invite(c *Change, admin bool, p directory.Params, now unixms.Ti
 	}
 	switch {
 	case i.Uses == 0 || i.Until <= now || i.Until > now.Add(life+slack):
-		return false, fault.New(fault.Invalid, "", "want at least one use and an expiry within %d days: "+
-			reason.TextCheckClock, life/day)
+		return false, errClock("want at least one use and an expiry within %d days", life/day)
 	case len(r.Invitations) >= MaxInvitations:
 		return false, fault.New(fault.Limited, "", "the cluster has %d invitations already", MaxInvitations)
 	}
@@ -181,12 +180,13 @@ func (r *Roster) mayInvite(actor Key, i *Invitation, p directory.Params, now uni
 	}
 	switch allowed := r.allowance(i.By, p); {
 	case allowed == 0:
-		return fault.New(fault.Denied, "", reason.TextMayNotInvite+"; ask them for that right")
+		return fault.New(fault.Denied, "", reason.PrefixMayNotInvite+"; ask them for that right").Because(reason.MayNotInvite)
 	case open+int(i.Uses) > allowed:
-		return fault.New(fault.Limited, "", "you may have %d "+reason.TextUnusedInvitations+", and have %d",
-			allowed, open)
+		return fault.New(fault.Limited, "", reason.PrefixUnusedInvitations+"%d unused invitations at a time, and have %d",
+			allowed, open).Because(reason.UnusedInvitations)
 	case own >= invitationsPerUser || ofUsers >= maxUserInvitations:
-		return fault.New(fault.Limited, "", reason.TextRecentInvitations+": ask the operator for one")
+		return fault.New(fault.Limited, "", "too many recent invitations: ask the operator for one").
+			Because(reason.TooManyInvitations)
 	}
 	return nil
 }
@@ -209,20 +209,19 @@ func (r *Roster) withdraw(c *Change, admin bool) (bool, error) {
 }
 
 func (r *Roster) redeem(c *Change, p directory.Params, now unixms.Time) (bool, error) {
-	refuse := func(why string) (bool, error) { return false, fault.New(fault.Denied, "", "%s", why) }
 	if r.checkUser(c.Actor) == nil {
 		return false, nil
 	}
 	at := r.invitation(c.Subject)
 	if at < 0 {
-		return refuse(reason.TextInvitationUnknown)
+		return false, errUnknownInvitation()
 	}
 	i := r.Invitations[at]
 	if u, revoked := r.find(c.Actor); revoked && (i.By != Key{} || i.CreatedAt <= r.Users[u].RevokedAt) {
-		return refuse(reason.TextAccessWasRevoked + ", and only a new invitation from the operator restores it")
+		return false, denied(reason.AccessRevoked, "your access was revoked, and only a new invitation from the operator restores it")
 	}
-	if why := r.whyNotValid(&i, p, now); why != "" {
-		return refuse(why)
+	if err := r.checkInvitation(&i, p, now); err != nil {
+		return false, err
 	}
 	r.Invitations = slices.Clone(r.Invitations)
 	r.Invitations[at].Used++
@@ -235,20 +234,20 @@ func (r *Roster) redeem(c *Change, p directory.Params, now unixms.Time) (bool, e
 	return r.put(u, MaxUsers)
 }
 
-// whyNotValid returns the reason for which an invitation admits nobody, or "".
-func (r *Roster) whyNotValid(i *Invitation, p directory.Params, now unixms.Time) string {
+// checkInvitation returns the reason for which an invitation admits nobody, or nil.
+func (r *Roster) checkInvitation(i *Invitation, p directory.Params, now unixms.Time) error {
 	switch i.State(now) {
 	case "used":
-		return reason.TextInvitationUsed
+		return denied(reason.InvitationUsed, "the invitation was already used")
 	case "revoked":
-		return reason.TextInvitationRevoked
+		return denied(reason.InvitationRevoked, reason.TextInvitationRevoked)
 	case "expired":
-		return reason.TextInvitationExpired + " " + i.Until.Time().UTC().Format("2006-01-02 at 15:04 UTC")
+		return denied(reason.InvitationExpired, "the invitation expired on "+i.Until.Time().UTC().Format("2006-01-02 at 15:04 UTC"))
 	}
 	if i.By != (Key{}) && r.allowance(i.By, p) == 0 {
-		return reason.TextUserInvitationsOff
+		return denied(reason.InvitationRevoked, "the operator no longer accepts invitations from users")
 	}
-	return ""
+	return nil
 }
 
 func (r *Roster) ask(c *Change, p directory.Params, now unixms.Time) error {
@@ -258,14 +257,11 @@ func (r *Roster) ask(c *Change, p directory.Params, now unixms.Time) error {
 		}
 		return nil
 	}
-	why := reason.TextInvitationUnknown
-	if at := r.invitation(c.Subject); at >= 0 {
-		why = r.whyNotValid(&r.Invitations[at], p, now)
+	at := r.invitation(c.Subject)
+	if at < 0 {
+		return errUnknownInvitation()
 	}
-	if why != "" {
-		return fault.New(fault.Denied, "", "%s", why)
-	}
-	return nil
+	return r.checkInvitation(&r.Invitations[at], p, now)
 }
 
 func (r *Roster) register(c *Change, p directory.Params, now unixms.Time) (bool, error) {
@@ -300,8 +296,7 @@ func (r *Roster) sponsor(c *Change, now unixms.Time) (bool, error) {
 		return false, err
 	}
 	if c.Time <= now || c.Time > now.Add(GuestLife+slack) {
-		return false, fault.New(fault.Invalid, "", "want an expiry within %v: "+reason.TextCheckClock,
-			GuestLife)
+		return false, errClock("want an expiry within %v", GuestLife)
 	}
 	r.guests = slices.DeleteFunc(slices.Clone(r.guests), func(g guest) bool { return g.until <= now })
 	own := 0
@@ -313,8 +308,8 @@ func (r *Roster) sponsor(c *Change, now unixms.Time) (bool, error) {
 		}
 	}
 	if own >= guestsPerUser || len(r.guests) >= maxGuests {
-		return false, fault.New(fault.Limited, "", "%d "+reason.TextLinkedTooOften+": try again later",
-			own)
+		return false, fault.New(fault.Limited, "", "%d devices were linked within an hour: try again later", own).
+			Because(reason.TooOften)
 	}
 	r.guests = append(r.guests, guest{key: c.Subject, of: user, until: c.Time})
 	return true, nil

@@ -31,7 +31,7 @@ func compareDeviceKeys(a, b deviceKey) int {
 }
 
 func errRemoved() error {
-	return fault.New(fault.Denied, "", "%s, or needs an upgrade to prove that it was not", reason.TextDeviceRemoved)
+	return denied(reason.DeviceRemoved, reason.TextDeviceRemoved+", or needs an upgrade to prove that it was not")
 }
 
 // owner returns the user who lists k, or k itself. Anybody can list another's key, so an admitted user is preferred.
@@ -128,7 +128,7 @@ func (r *Roster) reclaim(c *Change, now unixms.Time) (bool, error) {
 // replaceDevices makes the keys of c the devices of u.
 func (r *Roster) replaceDevices(u *User, c *Change, now unixms.Time) error {
 	if c.Time > now.Add(slack) {
-		return fault.New(fault.Invalid, "", "the list of devices is from the future: "+reason.TextCheckClock)
+		return errClock("the list of devices is from the future")
 	}
 	u.ListedAt = c.Time
 	r.dropDevices(u.Key)

@@ -159,16 +159,17 @@ func (r *Roster) checkUser(k Key) error {
 	case r.Users[i].RevokedAt == 0:
 		return nil
 	case r.Users[i].Left():
-		return fault.New(fault.Denied, "", "%s: ask the operator for a new one", reason.TextInvitationReturned)
+		return denied(reason.InvitationUsed, reason.TextInvitationReturned+": ask the operator for a new one")
 	case r.Users[i].Reason == "":
-		return fault.New(fault.Denied, "", reason.TextAccessRevoked)
+		return denied(reason.AccessRevoked, reason.TextAccessRevoked)
 	}
-	return fault.New(fault.Denied, "", reason.TextAccessRevokedFor+"%s", r.Users[i].Reason)
+	return fault.New(fault.Denied, "", reason.TextAccessRevokedFor+"%s", r.Users[i].Reason).
+		Because(reason.AccessRevokedFor, "rest", r.Users[i].Reason)
 }
 
 // ErrStranger returns the error for a client that has no invitation. Errors: Unauthenticated.
 func ErrStranger() error {
-	return fault.New(fault.Unauthenticated, "", reason.TextInvitationNeeded)
+	return fault.New(fault.Unauthenticated, "", reason.TextInvitationNeeded).Because(reason.InvitationNeeded)
 }
 
 // Encode returns the only encoding of r.

@@ -44,7 +44,7 @@ func (r *Roster) CheckSteward(p directory.Params, user, actor Key) error {
 	case actor != user && (!listed || !r.speaksFor(actor, r.Users[at])):
 		return ErrStranger() // it learns nothing about the user
 	case !listed || !r.Users[at].Steward:
-		return fault.New(fault.Denied, "", "%s: its admin can run swarmd user set %s --steward", reason.TextNoSteward, user.ID())
+		return denied(reason.NoSteward, reason.PrefixNoSteward+": its admin can run swarmd user set "+user.ID()+" --steward")
 	case !p.InviteOnly():
 		// Accounts do not tell an open cluster which devices they have removed.
 		return ErrOpen()
@@ -107,7 +107,7 @@ func (r *Roster) WithoutStewards() *Roster {
 }
 
 func errOutdated() error {
-	return fault.New(fault.Invalid, "", "the change is outdated or from the future: "+reason.TextCheckClock)
+	return errClock("the change is outdated or from the future")
 }
 
 // OrdersLeft returns how many orders a steward may give now.
@@ -134,17 +134,18 @@ func (r *Roster) order(c *Change, p directory.Params, now unixms.Time) (bool, er
 	case now.Sub(c.Time).Abs() > slack:
 		return false, errOutdated()
 	case u.entry().digest(p) != c.Digest:
-		return false, fault.New(fault.Invalid, "", "%s: list the users again", reason.TextUserChanged)
+		return false, fault.New(fault.Invalid, "", "the user's entry has changed meanwhile: list the users again").
+			Because(reason.UserChanged)
 	case u.Steward:
-		return false, fault.New(fault.Invalid, "", reason.TextIsSteward)
+		return false, fault.New(fault.Invalid, "", "only the admin can change a steward").Because(reason.IsSteward)
 	}
 	if changed, err := r.carryOut(c.Verb, u, now); err != nil || !changed {
 		return false, err
 	}
 	if recent := r.recentOrders(c.Steward, now); len(recent) >= OrdersPerDay {
 		wait := recent[0].At.Add(day).Sub(now).Truncate(time.Minute) + time.Minute
-		return false, fault.New(fault.Limited, "", "%s: try again in %dh%02dm, or ask the admin", reason.TextTooManyOrders,
-			wait/time.Hour, wait%time.Hour/time.Minute)
+		return false, fault.New(fault.Limited, "", "a steward gives at most ten orders a day: try again in %dh%02dm, or ask the admin",
+			wait/time.Hour, wait%time.Hour/time.Minute).Because(reason.TooManyOrders)
 	}
 	if len(r.Orders) >= maxOrders {
 		if now.Sub(r.Orders[0].At) < day {
@@ -163,7 +164,8 @@ func (r *Roster) findOrder(k Key) int {
 // carryOut makes the change that an order or its reversal asks for.
 func (r *Roster) carryOut(verb Verb, u User, now unixms.Time) (bool, error) {
 	if u.RevokedAt != 0 && !u.Undoable {
-		return false, fault.New(fault.Invalid, "", reason.TextRevokedByAdmin)
+		return false, fault.New(fault.Invalid, "",
+			"the admin has revoked the user, and only a new invitation from the admin undoes that").Because(reason.RevokedByAdmin)
 	}
 	before := u
 	switch {

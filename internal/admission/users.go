@@ -8,7 +8,6 @@ import (
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -62,7 +61,7 @@ func checkSetting(c *Change, u User, now unixms.Time) error {
 	case c.Time <= u.SetAt:
 		return fault.New(fault.Invalid, "", "user %s has changed meanwhile: try again", u.Key.ID())
 	case c.Uses > 1 || c.Time > now.Add(slack):
-		return fault.New(fault.Invalid, "", "the change is malformed or from the future: "+reason.TextCheckClock)
+		return errClock("the change is malformed or from the future")
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func (d *Directory) ShortestPath() int {
 }
 
 // Caveats describes, for operators and users, the guarantees that the cluster is too small to provide.
-func (d *Directory) Caveats() (out []string) {
+func (d *Directory) Caveats() (out []reason.Note) {
 	copies := MaxReplicas
 	for i := range d.Swarms {
 		copies = min(copies, len(d.Swarms[i].Replicas))
@@ -86,17 +86,19 @@ func (d *Directory) Caveats() (out []string) {
 	case !d.Params.Grows():
 		return nil
 	case copies == 1:
-		out = append(out, reason.TextOneCopy+" of its data: if that disk fails, everything since "+
-			"the last backup is lost")
+		out = append(out, reason.NoteOf(reason.OneCopy,
+			"this cluster keeps one copy of its data: if that disk fails, everything since the last backup is lost"))
 	case copies == 2:
-		out = append(out, reason.TextTwoCopies+" of its data, and stops while either node is down")
+		out = append(out, reason.NoteOf(reason.TwoCopies,
+			"this cluster keeps two copies of its data, and stops while either node is down"))
 	}
 	switch d.ShortestPath() {
 	case 1:
-		out = append(out, reason.TextNoAnonymity+": its operator can see who writes to whom, and when")
+		out = append(out, reason.NoteOf(reason.NoAnonymity,
+			"this cluster is too small for anonymity: its operator can see who writes to whom, and when"))
 	case 2:
-		out = append(out, "while a node of this cluster is down or slow, "+reason.TextTwoRelays+
-			", and those two together can see who writes to whom")
+		out = append(out, reason.NoteOf(reason.TwoRelays, "while a node of this cluster is down or slow, "+
+			"paths have two relays instead of three, and those two together can see who writes to whom"))
 	}
 	return out
 }

@@ -204,9 +204,3 @@ func (ns Namespace) IsGroup() bool { return ns >= GroupLog && ns <= GroupPush }
 
 // GivesWayAfter is the age from which a group's messages are dropped to make room for new ones.
 const GivesWayAfter = 7 * day
-
-// LostCommits is the detail of the Invalid error with which nodes refuse to read across a gap in a group's log.
-const LostCommits = "commits were lost to a damaged disk"
-
-// FullMailbox begins the detail of the error with which nodes refuse a store that exceeds a mailbox's quota.
-const FullMailbox = "the mailbox holds"

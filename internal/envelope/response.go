@@ -6,6 +6,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -126,8 +127,9 @@ func (r *Result) encode(b *cryptobyte.Builder) {
 	}
 }
 
-// addFault writes kind u8 and, for an error, retry-after ms u32 | head u64 | version u64 | text. Only the
-// Detail of a classified error leaves the node.
+// addFault writes kind u8 and, for an error, retry-after ms u32 | head or reason u64 | version u64 | text. Only the
+// Detail of a classified error leaves the node. Clients of release 0.7 refuse additional fields, so the reason takes the
+// place of the head, which only Stale has.
 func addFault(b *cryptobyte.Builder, e *fault.Error) {
 	if e == nil {
 		b.AddUint8(0)
@@ -135,7 +137,11 @@ func addFault(b *cryptobyte.Builder, e *fault.Error) {
 	}
 	b.AddUint8(uint8(e.Kind))
 	b.AddUint32(uint32(min(max(e.RetryAfter.Milliseconds(), 0), 1<<32-1)))
-	b.AddUint64(e.Head)
+	if e.Kind == fault.Stale {
+		b.AddUint64(e.Head)
+	} else {
+		b.AddUint64(uint64(e.Reason.Number()))
+	}
 	b.AddUint64(e.Version)
 	text := e.Detail
 	if len(text) > MaxDetail {
@@ -153,13 +159,19 @@ func readFault(s *cryptobyte.String) (*fault.Error, bool) {
 		return nil, true
 	}
 	var ms uint32
+	var headOrReason uint64
 	var text cryptobyte.String
 	e := &fault.Error{Kind: fault.Kind(kind)}
-	if !e.Kind.Valid() || !s.ReadUint32(&ms) || !s.ReadUint64(&e.Head) || !s.ReadUint64(&e.Version) ||
+	if !e.Kind.Valid() || !s.ReadUint32(&ms) || !s.ReadUint64(&headOrReason) || !s.ReadUint64(&e.Version) ||
 		!s.ReadUint8LengthPrefixed(&text) {
 		return nil, false
 	}
 	e.RetryAfter, e.Detail = time.Duration(ms)*time.Millisecond, string(text)
+	if e.Kind == fault.Stale {
+		e.Head = headOrReason
+	} else {
+		e.Reason = reason.Received(headOrReason, "", e.Detail)
+	}
 	return e, true
 }
 

@@ -1,6 +1,7 @@
 // Package fault defines the error type that crosses package and node boundaries.
 //
-// A Kind tells the caller how to react; the rest is text for people. Kinds are errors themselves, so callers
+// A Kind tells the caller how to react; a Reason tells errors of one kind apart; the rest is text for
+// people. Kinds are errors themselves, so callers
 // test them with errors.Is(err, fault.Stale). Their numbers are part of the wire format and are append-only.
 package fault
 
@@ -58,7 +59,7 @@ type Error struct {
 	Detail string // why it failed, with got and want
 	Cause  error  // may be nil
 
-	Reason *reason.Reason // identifies an error that people can meet; it is not sent to other nodes
+	Reason *reason.Reason // identifies an error that people can meet or programs act on; see reason.Reason.Number
 
 	RetryAfter time.Duration // Limited: when to try again; zero means the caller's own back-off
 	Head       uint64        // Stale: the sequence number that the condition met
@@ -79,6 +80,18 @@ func Wrap(kind Kind, op string, cause error) *Error {
 func (e *Error) Because(id reason.ID, values ...any) *Error {
 	e.Reason = reason.Of(id, values...)
 	return e
+}
+
+// WithReason sets the error's Reason to that of an error which it restates, and returns e. why may be nil.
+func (e *Error) WithReason(why *reason.Reason) *Error {
+	e.Reason = why
+	return e
+}
+
+// HasReason reports whether id is the ID of ReasonOf(err).
+func HasReason(err error, id reason.ID) bool {
+	why := ReasonOf(err)
+	return why != nil && why.ID == id
 }
 
 // ReasonOf returns the outermost Reason in err's chain, or nil.

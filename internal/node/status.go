@@ -150,6 +150,7 @@ type StatusProblem struct {
 	What string `json:"what"`
 	Try  string `json:"try"`
 	Node string `json:"node,omitempty"` // the node that has the problem, if it is one node's
+	ID   string `json:"id,omitempty"`   // as in cluster.Problem
 }
 
 // Status polls the other nodes, for at most a few seconds, and returns the cluster's status.
@@ -261,7 +262,7 @@ func (s *Status) add(c cluster.Status) {
 	}
 	s.nameReplicas()
 	for _, p := range c.Problems {
-		s.Problems = append(s.Problems, StatusProblem{What: p.What, Try: p.Try, Node: idText(p.Node)})
+		s.Problems = append(s.Problems, StatusProblem{What: p.What, Try: p.Try, Node: idText(p.Node), ID: p.ID})
 	}
 	for i := range s.Swarms {
 		if move := s.move(&s.Swarms[i]); move != "" {

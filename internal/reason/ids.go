@@ -171,6 +171,10 @@ const (
 	AccessRevokedFor   ID = "access-revoked-for"
 	AccessRevoked      ID = "access-revoked"
 	ClockWrong         ID = "clock-wrong"
+	UnusedInvitations  ID = "unused-invitations"
+	MailboxFull        ID = "mailbox-full"
+	ClusterFull        ID = "cluster-full"
+	FileSpaceFull      ID = "file-space-full"
 )
 
 // Stored causes of messages and groups.

@@ -11,6 +11,23 @@ type Reason struct {
 	Values []any // pairs of a name and a string, a number, a time.Time, an error, or one or more *Reason
 }
 
+// A Note is a sentence about a state, in English, with the Reason that identifies it.
+type Note struct {
+	Text   string
+	Reason *Reason // nil: none
+}
+
+// NoteOf returns a Note whose Reason has no values.
+func NoteOf(id ID, text string) Note { return Note{text, Of(id)} }
+
+// Texts returns the text of each note.
+func Texts(notes []Note) (texts []string) {
+	for _, n := range notes {
+		texts = append(texts, n.Text)
+	}
+	return texts
+}
+
 // Several is the ID of a list of reasons, which are its value "lines".
 const Several ID = "several"
 

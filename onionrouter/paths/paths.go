@@ -37,25 +37,28 @@ const (
 	ruleEnd
 )
 
-var ruleWords = map[Rules]string{
-	SharedPrefix:    reason.TextPathRelated + " share a network prefix",
-	SharedOperator:  reason.TextPathRelated + " have one operator",
-	SharedZone:      reason.TextPathRelated + " are in one zone",
-	MiddleInSwarm:   "the middle node " + reason.TextStoresLikeDestination,
-	ExitInSwarm:     "the exit node " + reason.TextStoresLikeDestination,
-	GuardInSwarm:    "the guard " + reason.TextStoresLikeDestination,
-	GuardInOwnSwarm: reason.TextGuardStoresOwn,
-	StorageOnPath:   "the node that stores the destination " + reason.TextStorageOnPath,
-	TwoRelays:       reason.TextPathShort,
-	GuardIsStorage:  reason.TextPathExposed + " and the destination",
+var ruleNotes = map[Rules]reason.Note{
+	SharedPrefix:    reason.NoteOf(reason.PathRelated, "two nodes of the path share a network prefix"),
+	SharedOperator:  reason.NoteOf(reason.PathRelated, "two nodes of the path have one operator"),
+	SharedZone:      reason.NoteOf(reason.PathRelated, "two nodes of the path are in one zone"),
+	MiddleInSwarm:   reason.NoteOf(reason.PathStores, "the middle node also stores mailboxes like the destination"),
+	ExitInSwarm:     reason.NoteOf(reason.PathStores, "the exit node also stores mailboxes like the destination"),
+	GuardInSwarm:    reason.NoteOf(reason.PathStores, "the guard also stores mailboxes like the destination"),
+	GuardInOwnSwarm: reason.NoteOf(reason.PathStores, "the guard also stores this account's mailbox"),
+	StorageOnPath:   reason.NoteOf(reason.PathStores, "the node that stores the destination is also a hop of the path"),
+	TwoRelays:       reason.NoteOf(reason.PathShort, "the path has fewer than three relays"),
+	GuardIsStorage:  reason.NoteOf(reason.PathExposed, "one node sees both this device's address and the destination"),
 }
 
-// Words describes each broken rule for users.
-func (r Rules) Words() []string {
-	var out []string
+// Words returns the texts of Notes.
+func (r Rules) Words() []string { return reason.Texts(r.Notes()) }
+
+// Notes describes each broken rule for users.
+func (r Rules) Notes() []reason.Note {
+	var out []reason.Note
 	for b := Rules(1); b < ruleEnd; b <<= 1 {
 		if r&b != 0 {
-			out = append(out, ruleWords[b])
+			out = append(out, ruleNotes[b])
 		}
 	}
 	return out

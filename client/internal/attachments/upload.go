@@ -266,8 +266,7 @@ func boxOf(f store.SentFile, i int) onetime.Box {
 func (c *Attachments) upload(ctx context.Context, f store.SentFile) error {
 	in, err := os.Open(c.path(f.ID))
 	if errors.Is(err, os.ErrNotExist) {
-		return c.giveUp(f, fault.New(fault.NotFound, "send file", reason.TextFileGone+": send "+
-			"it again"))
+		return c.giveUp(f, fault.New(fault.NotFound, "send file", reason.TextFileGone+": send it again").Because(reason.FileGone))
 	}
 	if err != nil {
 		return onDisk("send file", err)

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // A batch is as large as the line allows in a few seconds, because an interruption wastes it.
@@ -244,7 +245,7 @@ func (r *round) deleteLoose(ctx context.Context) error {
 		if !ok {
 			return nil
 		}
-		if err := box.Overwrite(ctx, r.core, keys[v]); !errors.Is(err, fault.NotFound) && !isFull(err) {
+		if err := box.Overwrite(ctx, r.core, keys[v]); !errors.Is(err, fault.NotFound) && !fault.HasReason(err, reason.MailboxFull) {
 			return err
 		}
 		return nil // a full volume takes only replacements, so the rest was never stored

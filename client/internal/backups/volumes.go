@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
@@ -138,7 +138,7 @@ func (r *round) putAll(ctx context.Context, contents map[catalog.Object][]byte, 
 		mu.Lock()
 		defer mu.Unlock()
 		switch refusal, _ := errors.AsType[*fault.Error](err); {
-		case isFull(err): // of the uploads that other devices have abandoned
+		case fault.HasReason(err, reason.MailboxFull): // of the uploads that other devices have abandoned
 			r.full[volumeOf(c.Object)] = true
 			return fault.Wrap(fault.Stale, "back up", err)
 		case errors.Is(err, fault.NotFound):
@@ -159,11 +159,6 @@ func (r *round) suspectLoss(cause error) error {
 func doubt(tx *store.Tx, _ *core.Effects) error {
 	metaBackupDoubts.Add(tx, 1)
 	return tx.Err()
-}
-
-func isFull(err error) bool {
-	refusal, ok := errors.AsType[*fault.Error](err)
-	return ok && refusal.Kind == fault.Limited && strings.HasPrefix(refusal.Detail, envelope.FullMailbox)
 }
 
 // get returns the contents of an object. Errors: errLost, Unavailable, ctx's. An object is also lost if another device

@@ -54,7 +54,7 @@ func (c *Call) join(group ident.GroupID) error {
 		r := c.e.roomOf(tx, group, c.e.core.NowMS())
 		switch {
 		case !c.e.groups.HasMember(tx, group, c.e.core.Me):
-			return fault.New(fault.Denied, "join call", reason.TextNotMember)
+			return fault.New(fault.Denied, "join call", reason.TextNotMember).Because(reason.NotMember)
 		case len(r.Present) >= call.MaxParticipants && r.find(c.e.core.Me) < 0:
 			return fault.New(fault.Limited, "join call", "%s", call.Full.Text())
 		}

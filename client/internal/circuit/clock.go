@@ -225,7 +225,7 @@ func (c *clock) check() error {
 	}
 	c.doubt()
 	if s := c.skew(); s.Abs() > SkewRefused {
-		return &fault.Error{Kind: fault.Denied, Op: "check clock", Cause: ErrClock,
+		return &fault.Error{Kind: fault.Denied, Op: "check clock", Cause: ErrClock, Reason: reason.Of(reason.ClockWrong),
 			Detail: fmt.Sprintf(reason.TextClockOffset+" %s from the cluster's", s.Round(time.Minute))}
 	}
 	return nil

@@ -213,8 +213,8 @@ func TestClusterOutOfReach(t *testing.T) {
 		if _, _, err := n.Do(ctx, "send", m, storeOf(m, "x"), unsigned); !errors.Is(err, fault.Unavailable) {
 			t.Errorf("request: got %v, want unavailable", err)
 		}
-		if s := n.Status(); len(s.Notes) == 0 || !strings.Contains(s.Notes[0], "no route") {
-			t.Errorf("notes %q do not say what is wrong", s.Notes)
+		if s := n.Status(); len(s.Notes) == 0 || !strings.Contains(s.Notes[0].Text, "no route") {
+			t.Errorf("notes %v do not say what is wrong", s.Notes)
 		}
 	})
 }

@@ -29,6 +29,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -88,8 +89,8 @@ type Status struct {
 	Skew          time.Duration // client time minus this machine's clock
 	TimeInDoubt   time.Duration // for how long no node has confirmed the client time; 0: one has
 	Loopback      bool          // every node is on a loopback address: path rules do not apply
-	Notes         []string      // relaxed path rules, clock and validity warnings, the last error
-	Caveats       []string      // what the cluster is too small to provide
+	Notes         []reason.Note // relaxed path rules, clock and validity warnings, the last error
+	Caveats       []reason.Note // what the cluster is too small to provide
 	Connected     bool          // the connection to a guard is up
 	Busy          bool          // a guard says that the cluster is slow from load
 	Receiving     bool          // an answer or a push is arriving slowly

@@ -3,7 +3,6 @@ package core
 import (
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/circuit"
@@ -67,7 +66,7 @@ func (c *Core) AsDevice(request func(private.SigningKey) error) error {
 	c.Keys.Read(func(s *account.State) { shared, own, mayBeListed = s.AdmissionKey(), s.DeviceKey(), s.VaultGen() > 1 })
 	err := request(shared)
 	// Contacts know the device's key, so it is not shown where it cannot help.
-	if mayBeListed && errors.Is(err, fault.Denied) && !strings.Contains(err.Error(), reason.TextNoSteward) {
+	if mayBeListed && errors.Is(err, fault.Denied) && !fault.HasReason(err, reason.NoSteward) {
 		// If the cluster does not know the device's key, the first refusal has the reason.
 		if second := request(own); !errors.Is(second, fault.Unauthenticated) {
 			err = second
@@ -96,7 +95,7 @@ func (c *Core) enrollError(ctx context.Context, op string, err error) error {
 		}
 		return fault.New(fault.Unavailable, op, "too few nodes of cluster %q are up", c.Cluster.Name)
 	case refusal.Kind == fault.Denied || refusal.Kind == fault.Unauthenticated:
-		return fault.NotAdmitted(fault.Denied, op, "%s", refusal.Detail)
+		return fault.NotAdmitted(fault.Denied, op, "%s", refusal.Detail).WithReason(refusal.Reason)
 	}
-	return fault.New(refusal.Kind, op, "%s", refusal.Detail)
+	return fault.New(refusal.Kind, op, "%s", refusal.Detail).WithReason(refusal.Reason)
 }

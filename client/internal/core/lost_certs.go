@@ -44,7 +44,7 @@ func (c *Core) repairKeys(ctx context.Context) error {
 		err = c.appendCerts(ctx, missing, resp.CertsHead)
 	}
 	if refuses(err) { // another device may be doing the same
-		return fault.New(fault.Unavailable, "store keys again", "%v", err)
+		return fault.New(fault.Unavailable, "store keys again", "%v", err).WithReason(fault.ReasonOf(err))
 	}
 	return err
 }

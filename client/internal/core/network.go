@@ -243,7 +243,7 @@ func (c *Core) Request(ctx context.Context, purpose string, r *envelope.Request,
 // clock is set.
 func clockError(err error) error {
 	if errors.Is(err, circuit.ErrClock) {
-		return fault.New(fault.Unavailable, "", "%v", err)
+		return fault.New(fault.Unavailable, "", "%v", err).WithReason(fault.ReasonOf(err))
 	}
 	return err
 }

@@ -12,7 +12,7 @@ import (
 
 // ErrDeleted returns the NotFound error for op on an account that its owner has deleted.
 func ErrDeleted(op string, id ident.AccountID) error {
-	return fault.New(fault.NotFound, op, "account %s "+reason.TextRecipientDeleted, core.Short(id))
+	return fault.New(fault.NotFound, op, "account %s "+reason.TextRecipientDeleted, core.Short(id)).Because(reason.RecipientDeleted)
 }
 
 // LearnMark applies the mark of a deleted account, as account.DecodeMark returns it. It ignores unknown accounts.

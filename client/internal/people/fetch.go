@@ -46,7 +46,7 @@ func (c *People) fetch(ctx context.Context, id ident.AccountID, r core.Range) er
 	var refusal error
 	if core.IsGone(err) {
 		refusal = fault.New(fault.NotFound, "look up "+core.Short(id), reason.TextNoAccount+" %q",
-			c.core.Cluster.Name)
+			c.core.Cluster.Name).Because(reason.NoAccount)
 	} else if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // A replica whose log cannot grow is stuck, because deletions also pass through the log. So part of the disk is
@@ -196,13 +197,14 @@ func NoRoom(op string) error { return fault.New(fault.Limited, op, "not enough d
 
 // ErrTight is the error of a node that reserves its remaining space for messages.
 func ErrTight(op string) error {
-	return &fault.Error{Kind: fault.Limited, Op: op, RetryAfter: comeAgain,
-		Detail: "the cluster has no space for more files, only for messages; pending files are sent when " +
-			"space is free"}
+	return noSpace(op, reason.FileSpaceFull, reason.PrefixFileSpaceFull+", only for messages; pending files are sent when space is free")
 }
 
 // ErrFull is the error of a node that cannot store more, or whose swarm cannot.
 func ErrFull(op string) error {
-	return &fault.Error{Kind: fault.Limited, Op: op, RetryAfter: comeAgain,
-		Detail: "the disks of the cluster are full; pending messages are sent when space is free"}
+	return noSpace(op, reason.ClusterFull, reason.PrefixClusterFull+"; pending messages are sent when space is free")
+}
+
+func noSpace(op string, id reason.ID, detail string) error {
+	return &fault.Error{Kind: fault.Limited, Op: op, Detail: detail, Reason: reason.Of(id, "detail", detail), RetryAfter: comeAgain}
 }

@@ -83,7 +83,7 @@ func (x *run) giveWay(ns envelope.Namespace, p pool, e *mail) (dropped bool, err
 		}
 	}
 	if want > p.bytes {
-		return false, limited("%s %d bytes of %d", envelope.FullMailbox, held, p.bytes)
+		return false, mailboxFull(held, p.bytes)
 	}
 	for i, seq := range seqs {
 		if !x.expired(olds[i].expiry) {

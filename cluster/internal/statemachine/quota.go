@@ -5,6 +5,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // limited returns the error for a store that exceeds a limit.
@@ -12,6 +13,11 @@ func limited(format string, args ...any) *fault.Error {
 	err := fault.New(fault.Limited, "check quota", format, args...)
 	err.RetryAfter = limitedFor
 	return err
+}
+
+func mailboxFull(held, quota uint64) *fault.Error {
+	err := limited("%s %d bytes of %d", reason.PrefixMailboxFull, held, quota)
+	return err.Because(reason.MailboxFull, "detail", err.Detail)
 }
 
 // room checks that e fits within the mailbox's limits. The envelope that e replaces does not count; expired ones
@@ -55,7 +61,7 @@ func (x *run) room(ns envelope.Namespace, rules envelope.Rules, e *mail) *fault.
 	if ns == envelope.Inbox {
 		return limited("the inbox is full") // do not reveal usage to the sender
 	}
-	return limited("%s %d bytes of %d", envelope.FullMailbox, held, quota)
+	return mailboxFull(held, quota)
 }
 
 // share returns the bytes in use and the quota of the pool that ns belongs to. In an account's mailbox the

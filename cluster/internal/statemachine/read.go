@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // An account's mailbox has one sequence counter for all namespaces, so polling it reveals how much mail
@@ -203,7 +204,7 @@ func (x *run) retrieve(op envelope.Retrieve) (envelope.Result, *fault.Error) {
 	}
 	// A write must have the same effect on replicas of earlier releases, which lack this check.
 	if x.readOnly && slices.Contains(op.Namespaces, envelope.GroupLog) && x.skipsLostCommit(x.box, op.After) {
-		return envelope.Result{}, fault.New(fault.Invalid, "read group log", envelope.LostCommits)
+		return envelope.Result{}, fault.New(fault.Invalid, "read group log", reason.PrefixCommitsLost).Because(reason.GroupLogLost)
 	}
 	p := x.View.page(x.box, op.Namespaces, op.After, limit(int(op.MaxCount), envelope.MaxPageCount),
 		limit(int(op.MaxBytes), envelope.MaxPage), x.space)

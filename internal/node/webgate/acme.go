@@ -25,7 +25,6 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/transport/machinenet"
@@ -133,7 +132,7 @@ func (a *acmeCerts) run(ctx context.Context) {
 			return
 		}
 		if err == nil && a.untilDue() <= 0 {
-			err = errors.New("the new certificate is due for renewal already; " + reason.TextCheckClock)
+			err = errors.New("the new certificate is due for renewal already; check this machine's clock")
 		}
 		limit := retryMaxRefusal
 		if problem, refused := errors.AsType[acme.Problem](err); refused {

@@ -27,14 +27,19 @@ type Fault struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Number of the fault kind (internal/fault); never renumbered.
 	Kind uint32 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	// Why, in words; at most 255 bytes. The only free text that leaves a node.
+	// Why, in words; at most 255 bytes. No other text about an error leaves a node.
 	Detail string `protobuf:"bytes,2,opt,name=detail,proto3" json:"detail,omitempty"`
 	// Limited: when to try again, in milliseconds; 0: the caller's own back-off.
 	RetryAfterMs uint32 `protobuf:"varint,3,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
 	// Stale: the sequence number that the condition met.
 	Head uint64 `protobuf:"varint,4,opt,name=head,proto3" json:"head,omitempty"`
 	// WrongSwarm: a directory version that knows better.
-	Version       uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
+	Version uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
+	// Number of the reason (internal/reason), by which programs tell errors of one kind apart; never renumbered. 0: none.
+	// An unknown number counts as none.
+	Reason uint32 `protobuf:"varint,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	// What an operator gave as the cause of a revocation, which the detail quotes; at most 255 bytes.
+	Quote         string `protobuf:"bytes,7,opt,name=quote,proto3" json:"quote,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -104,17 +109,33 @@ func (x *Fault) GetVersion() uint64 {
 	return 0
 }
 
+func (x *Fault) GetReason() uint32 {
+	if x != nil {
+		return x.Reason
+	}
+	return 0
+}
+
+func (x *Fault) GetQuote() string {
+	if x != nil {
+		return x.Quote
+	}
+	return ""
+}
+
 var File_starling_v1_fault_proto protoreflect.FileDescriptor
 
 const file_starling_v1_fault_proto_rawDesc = "" +
 	"\n" +
-	"\x17starling/v1/fault.proto\x12\vstarling.v1\"\x87\x01\n" +
+	"\x17starling/v1/fault.proto\x12\vstarling.v1\"\xb5\x01\n" +
 	"\x05Fault\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12$\n" +
 	"\x0eretry_after_ms\x18\x03 \x01(\rR\fretryAfterMs\x12\x12\n" +
 	"\x04head\x18\x04 \x01(\x04R\x04head\x12\x18\n" +
-	"\aversion\x18\x05 \x01(\x04R\aversionBAZ?github.com/starling-swarm/starling/proto/starling/v1;starlingv1b\x06proto3"
+	"\aversion\x18\x05 \x01(\x04R\aversion\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\rR\x06reason\x12\x14\n" +
+	"\x05quote\x18\a \x01(\tR\x05quoteBAZ?github.com/starling-swarm/starling/proto/starling/v1;starlingv1b\x06proto3"
 
 var (
 	file_starling_v1_fault_proto_rawDescOnce sync.Once

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // An invitee, or anyone with a link to a public group, joins without an admin. The invitation decrypts a slot
@@ -221,7 +222,7 @@ func (c *Joiner) awaitSelfJoin(ctx context.Context, id ident.GroupID) (out membe
 		case err != nil:
 			return out, err
 		case !waits && out.Cause != "":
-			return out, fault.New(fault.Denied, "join group", "%s", out.Cause)
+			return out, fault.New(fault.Denied, "join group", "%s", out.Cause).WithReason(reason.InStored(out.Cause))
 		case !waits:
 			return out, nil
 		}

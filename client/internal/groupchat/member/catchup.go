@@ -17,9 +17,9 @@ import (
 
 var errBehind = fault.New(fault.Unavailable, "fetch group",
 	reason.TextGroupKeysUnknown+", probably because it was restored from a backup: "+
-		"messages stay queued until an admin comes online")
+		"messages stay queued until an admin comes online").Because(reason.GroupKeysUnknown)
 
-var errStuck = fault.New(fault.Unavailable, "fetch group", "%s", ErrOtherLog.Detail)
+var errStuck = fault.New(fault.Unavailable, "fetch group", "%s", ErrOtherLog.Detail).Because(reason.GroupForked)
 
 // IsUnreadable reports whether an error of CatchUp means that the nodes lack the group's log, or have another one. The
 // group then carries a warning.

@@ -130,6 +130,6 @@ func (c *Engine) stopWork(tx *store.Tx, g *Group) {
 		tx.DropGroupLink(g.ID, l.Serial)
 	}
 	for _, ch := range tx.GroupChanges(g.ID) {
-		c.forgetChange(tx, ch, fault.New(fault.Denied, "change group", reason.TextNoLongerMember))
+		c.forgetChange(tx, ch, fault.New(fault.Denied, "change group", reason.TextNoLongerMember).Because(reason.NotMember))
 	}
 }

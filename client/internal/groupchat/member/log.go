@@ -109,7 +109,7 @@ func (box *Mailbox) FetchAll(ctx context.Context, key account.Signer, ns envelop
 // ErrLostCommits is the error of a log from which a damaged disk has taken commits.
 var ErrLostCommits = fault.New(fault.Corrupt, "read group log",
 	"the cluster "+reason.TextGroupLogLost+" to a damaged disk, so nobody can join: "+
-		"an admin has to create a new group")
+		"an admin has to create a new group").Because(reason.GroupLogLost)
 
 func (box *Mailbox) fetchPage(ctx context.Context, key account.Signer, ns envelope.Namespace, after,
 	head envelope.Seq) (page envelope.Result, err error) {
@@ -118,7 +118,7 @@ func (box *Mailbox) fetchPage(ctx context.Context, key account.Signer, ns envelo
 	r := &envelope.Request{Mailbox: box.ID, MinSeq: head,
 		Ops: []envelope.Op{envelope.Retrieve{Namespaces: []envelope.Namespace{ns}, After: after}}}
 	resp, _, err := box.c.Core.Request(ctx, core.PurposeInbox, r, key)
-	if refusal, ok := errors.AsType[*fault.Error](err); ok && refusal.Detail == envelope.LostCommits {
+	if fault.HasReason(err, reason.GroupLogLost) {
 		box.c.Core.Net.Elsewhere(box.ID) // one replica of several may lie
 		return page, ErrLostCommits
 	}

@@ -16,7 +16,7 @@ func (c *Engine) Warn(tx *store.Tx, fx *core.Effects, g *Group, text string) {
 	}
 	g.Warning = text
 	c.Save(tx, g)
-	c.EmitNotice(tx, fx, g, text, reason.In(text))
+	c.EmitNotice(tx, fx, g, text, reason.InStored(text))
 }
 
 // EmitNotice emits a one-time notice about a group. why can be nil.
@@ -39,7 +39,7 @@ func (box *Mailbox) Warn(text string) error {
 	}
 	box.Stuck.Store(true)
 	box.c.Moved.Fire()
-	return fault.New(fault.Unavailable, "follow group", "%s", text)
+	return fault.New(fault.Unavailable, "follow group", "%s", text).WithReason(reason.InStored(text))
 }
 
 // Refuse warns, once, that the log from the nodes differs from this device's.
@@ -49,7 +49,7 @@ func (box *Mailbox) Refuse(cause error) error {
 
 // ErrOtherLog is the error of a log on the nodes that does not continue this device's.
 var ErrOtherLog = fault.New(fault.Unavailable, "follow group",
-	reason.TextLogDiffers+" from this device's")
+	reason.TextLogDiffers+" from this device's").Because(reason.GroupForked)
 
 // NameOf returns an account's name for a notice, or its short ID.
 func (c *Engine) NameOf(tx *store.Tx, id ident.AccountID) string {

@@ -229,7 +229,8 @@ func (c *Messages) toGroup(ctx context.Context, delivery *store.Delivery, build 
 	return path, fault.New(fault.Unavailable, "send to group "+id.Short(), "the group's keys keep changing")
 }
 
-var errRedirected = fault.New(fault.Unavailable, "send to group", reason.TextGroupTakenOver+"; the message stays queued")
+var errRedirected = fault.New(fault.Unavailable, "send to group", reason.TextGroupTakenOver+"; the message stays queued").
+	Because(reason.GroupTakenOver)
 
 // redirect addresses a message to the successor of its group, and reports whether there is one.
 func (c *Messages) redirect(tx *store.Tx, fx *core.Effects, delivery store.Delivery) bool {

@@ -2,8 +2,6 @@ package messages
 
 import (
 	"context"
-	"errors"
-	"strings"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
@@ -24,8 +22,7 @@ const fullNotice = "the last week's messages fill its mailbox, so new ones wait.
 
 // noteRoom records whether the outcome of a store shows a full mailbox, and tells the user when it has become so.
 func (c *Messages) noteRoom(id ident.GroupID, outcome error) error {
-	refusal, _ := errors.AsType[*fault.Error](outcome)
-	full := refusal != nil && refusal.Kind == fault.Limited && strings.HasPrefix(refusal.Detail, envelope.FullMailbox)
+	full := fault.HasReason(outcome, reason.MailboxFull)
 	if outcome != nil && !full {
 		return nil
 	}
@@ -57,7 +54,7 @@ func (c *Messages) MailboxUsage(ctx context.Context, id ident.GroupID) (int, err
 			return err
 		}
 		if !g.Opens() {
-			return fault.New(fault.Denied, op, reason.TextNotMember)
+			return fault.New(fault.Denied, op, reason.TextNotMember).Because(reason.NotMember)
 		}
 		key.Seed = g.State.ReadKey()
 		return nil

@@ -75,7 +75,7 @@ func (c *Successors) Look(ctx context.Context, id ident.GroupID, hint *groups.Su
 	if err == nil || member.StoreFailure(err) != nil {
 		return err
 	}
-	return fault.New(fault.Unavailable, "check group", "cannot tell whether a member has taken over: %v", err)
+	return fault.New(fault.Unavailable, "check group", "cannot tell whether a member has taken over: %v", err).WithReason(fault.ReasonOf(err))
 }
 
 func (c *Successors) look(ctx context.Context, id ident.GroupID, hint *groups.SuccessionKey) error {

@@ -97,7 +97,7 @@ func (s *Service) turnBackup(ctx context.Context, what string, turn func(context
 }
 
 func (s *Service) backupError(what string, err error) error {
-	if why := fault.ReasonOf(err); why != nil && why.ID == reason.BackupAbandoned {
+	if fault.HasReason(err, reason.BackupAbandoned) {
 		return cli.Fail(what, err, s.hint("backup continue"), s.hint("backup off"))
 	}
 	return s.sess.WrapError(what, err)

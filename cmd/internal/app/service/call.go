@@ -306,7 +306,7 @@ func (s *Service) callError(what string, info call.Info) error {
 		}
 	}
 	if info.Cause != nil {
-		return cli.Fail(what, fault.New(kind, "", "%s: %v", info.Reason.Text(), info.Cause), try...)
+		return cli.Fail(what, fault.New(kind, "", "%s: %v", info.Reason.Text(), info.Cause).WithReason(fault.ReasonOf(info.Cause)), try...)
 	}
 	return cli.Fail(what, fault.New(kind, "", "%s", info.Reason.Text()), try...)
 }

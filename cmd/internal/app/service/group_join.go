@@ -40,7 +40,8 @@ func (s *Service) JoinGroup(ctx context.Context, r sessionapi.GroupJoinRequest) 
 	}
 	if err == nil && g.Status == client.GroupRemoved {
 		err = cli.Fail("group join "+refs.SayGroup(g),
-			fault.New(fault.Denied, "", "%s", cmp.Or(g.Cause, view.StatusText(g.Status))), readmitHint(c, g))
+			fault.New(fault.Denied, "", "%s", cmp.Or(g.Cause, view.StatusText(g.Status))).WithReason(reason.InStored(g.Cause)),
+			readmitHint(c, g))
 	}
 	if err != nil {
 		return out, err

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
@@ -74,7 +73,7 @@ func (s *Session) FinalError(ctx context.Context, err error) error {
 		e := cli.Describe(err)
 		e.Code, e.Exit, e.Try = "KEY-110", cli.ExitDenied, nil
 		e.List = []string{`ask the operator for a new invitation, and give it to "sessionctl invite accept"`}
-		if strings.Contains(err.Error(), reason.TextDeviceRemoved) {
+		if fault.HasReason(err, reason.DeviceRemoved) {
 			e.List = nil
 			e.Try = []string{s.Other() + " device link   # if you removed it",
 				s.Self() + " device contest --words-file phrase.txt   # if somebody else used your recovery phrase"}

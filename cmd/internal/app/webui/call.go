@@ -37,7 +37,7 @@ func (t *tab) begin(ctx context.Context, args url.Values) (k *call, done func())
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(a.ctx, cancel)
 	// The page has asked for confirmation already.
-	ui := service.Unattended{Yes: true, OnWarn: func(text string) { k.toast(k.wording().explainText(text)) },
+	ui := service.Unattended{Yes: true, OnWarn: func(text string) { k.toast(k.wording().technical(text)) },
 		OnReason: func(why *reason.Reason) { k.toast(k.wording().explain(why)) }}
 	k.ctx, k.svc = ctx, t.srv.cfg.Service.Interactive(ui).With(&uploads{}, t.zone.Load())
 	return k, func() {

@@ -75,9 +75,6 @@ func (w wording) identify(err error) string {
 	}
 	locked, isLocked := errors.AsType[*client.Locked](err)
 	why := fault.ReasonOf(err)
-	if why == nil {
-		why = reason.In(err.Error())
-	}
 	switch {
 	case errors.Is(err, fault.ErrVersion):
 		return w.T("This needs a newer version of Starling, on this device or on the servers")
@@ -85,6 +82,8 @@ func (w wording) identify(err error) string {
 		return w.T("The server has a new administrator. If a host whom you trust has sent you a new link, open it")
 	case why != nil:
 		return w.explain(why)
+	case errors.Is(err, client.ErrNotAdmitted):
+		return "" // a node has answered, and only its text says why it refuses
 	case isLocked && locked.Wrong:
 		return w.T("The password is wrong")
 	case isLocked:
@@ -179,14 +178,19 @@ func (w wording) values(args []any) []any {
 	return args
 }
 
-// explainText words a text that the client has stored, or a warning without an identifier.
+// explainText words a text that the client has stored.
 func (w wording) explainText(text string) string {
 	if text == "" {
 		return ""
 	}
-	if why := reason.In(text); why != nil {
+	if why := reason.InStored(text); why != nil {
 		return w.explain(why)
 	}
+	return w.technical(text)
+}
+
+// technical presents an English text that has no identifier.
+func (w wording) technical(text string) string {
 	return w.T("Technical detail: {detail}", "detail", plain.Line(cli.PlainTimeout(text)))
 }
 

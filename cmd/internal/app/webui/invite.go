@@ -58,12 +58,9 @@ func (k *call) showInviteForm() error {
 func (k *call) invite() error {
 	k.args.Set("no_pseudonym", strconv.FormatBool(!k.args.Has("ask")))
 	made, err := perform(k, (*svc).CreateInvite)
-	if err != nil && strings.Contains(err.Error(), reason.TextMayNotInvite) {
+	if fault.HasReason(err, reason.MayNotInvite) {
 		k.args.Set("no_admission", "1")
 		made, err = perform(k, (*svc).CreateInvite)
-	}
-	if errors.Is(err, fault.Limited) && strings.Contains(err.Error(), reason.TextUnusedInvitations) {
-		return problem("The host does not let you invite that many at a time; choose fewer people, or revoke a link")
 	}
 	if err == nil {
 		k.showDialog("invite", url.Values{"id": {made.ID}})

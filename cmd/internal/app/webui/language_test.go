@@ -71,8 +71,10 @@ func TestErrorsAreWordedByTheirIdentifier(t *testing.T) {
 		{badLink, "The link is incomplete", "Der Link ist unvollständig"},
 		{fmt.Errorf("send: %w", context.DeadlineExceeded), "The servers did not answer", "Die Server haben nicht"},
 		{fault.Wrap(fault.Invalid, "outer", taken), "The username @b\ufffd is taken", "Der Benutzername @b\ufffd ist"},
-		{fault.NotAdmitted(fault.Denied, "join", "the operator has revoked your access: spam"),
+		{fault.NotAdmitted(fault.Denied, "join", "any wording").Because(reason.AccessRevokedFor, "rest", "spam"),
 			"The host has revoked your access: spam", "Der Betreiber hat deinen Zugang entzogen: spam"},
+		{fault.NotAdmitted(fault.Unavailable, "connect", "the operator has revoked your access"), // from a node of release 0.7
+			"That did not work: the operator has revoked", "Das hat nicht geklappt: the operator has revoked"},
 		{&phrase.CountError{Got: 3}, "A recovery phrase has 24 words, and this has 3", "Eine Wiederherstellungsphrase"},
 		{&client.Locked{Wrong: true}, "The password is wrong", "Das Passwort ist falsch"},
 		{errors.New("rare"), "That did not work: rare", "Das hat nicht geklappt: rare"},

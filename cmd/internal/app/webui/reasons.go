@@ -188,6 +188,10 @@ var reasonMessages = map[reason.ID]string{
 	reason.AccessRevokedFor:   msg("The host has revoked your access: {rest}"),
 	reason.AccessRevoked:      msg("The host has revoked your access"),
 	reason.ClockWrong:         msg("The clock of this device is wrong; correct it"),
+	reason.UnusedInvitations:  msg("The host does not let you invite that many at a time; choose fewer people, or revoke a link"),
+	reason.MailboxFull:        msg("A limit was reached; try again later ({detail})"),
+	reason.ClusterFull:        msg("A limit was reached; try again later ({detail})"),
+	reason.FileSpaceFull:      msg("A limit was reached; try again later ({detail})"),
 
 	reason.MessageExpired: msg("The message expired before the recipient confirmed it"),
 	reason.MessageUnconfirmed: msg("The message expired while this device was offline. It may have arrived, and " +

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
 )
@@ -52,8 +53,14 @@ func (p *page) Status() status {
 
 // NetworkNotes returns the notes of the connection, each once. Offline has the cause of a failure already.
 func (p *page) NetworkNotes(s status) (notes []string) {
-	for _, note := range s.Notes {
-		if text := p.Explain(note); !slices.Contains(notes, text) && (s.Offline == "" || reason.In(note) != nil) {
+	for _, note := range s.NoteCauses {
+		var text string
+		if why := fault.ReasonOf(note); why != nil {
+			text = p.wording().explain(why)
+		} else if s.Offline == "" {
+			text = p.wording().technical(note.Error())
+		}
+		if text != "" && !slices.Contains(notes, text) {
 			notes = append(notes, text)
 		}
 	}
