@@ -1,9 +1,36 @@
--- The tables of a new profile, at schemaVersion. Older ones come here by the migrations in schema.go;
--- TestMigrationsLeadToTheSchema compares the two. Columns that a migration added are the last of their table.
+-- The tables of a new profile, at schemaVersion. The migrations in schema.go bring older profiles to the same state, which
+-- TestMigrationsLeadToTheSchema checks. A column that a migration adds is the last of its table.
+--
+-- Times are Unix milliseconds, and flags are 0 or 1. Comments stand between the statements, because SQLite would store one
+-- inside a statement in every profile.
 
+-- Single values, such as cursors and settings of this device. Each package declares its keys in its keys.go.
 CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
 
--- One row per message. seq is the local order and the cursor of listeners, so it is never used twice.
+-- The messages of all conversations, sent and received. A message is identified by its id and its sender.
+--   seq           the order of arrival on this device. Listeners use it as a cursor, so it is never reused
+--   conversation  the ID of the other account or of the group, in hexadecimal
+--   mine          this account sent it, from any device
+--   request       its sender is not an approved contact
+--   unverified    its sender's key is not verified yet, or may be that of a removed device
+--   body          the encoded body, with any fields that only a later release understands
+--   sent_at       by the sender's clock; received_at is by this device's
+--   deleted       it was deleted for everyone, and the row remains as a placeholder
+--   reply_to      the id of the message that it answers
+--   handed_out    a program has given it to the user: see Client.MarkHandedOut
+--   state         a State: received, or how far an own message has come
+--   cause         why an own message failed or is still queued: see conv.EncodeCause
+--   stored_at     when a mailbox stored it; delivered_at and read_at come from receipts
+--   path          the relays that carried the acknowledged store of an own message
+--   replicas      the minimum number of replicas that then had it on disk
+--   mailbox_seq   its sequence number in the account's or the group's mailbox; 0 for an own direct message
+--   expires_at    when it disappears; 0: never, or its timer has not started
+--   expire_after  its timer in seconds, which starts when it is read or, for an own message, stored
+--   envelope      the hash of its envelope in a group's mailbox, by which it can be deleted there
+--   notice        this device generated it from a group's log
+--   mentioned     its text mentions this account
+--   placed        the time by which all devices order it: see Message.Placed
+--   folded        its author was not allowed to post in the group
 CREATE TABLE messages (
   seq          INTEGER PRIMARY KEY AUTOINCREMENT,
   id           BLOB NOT NULL,
@@ -13,7 +40,7 @@ CREATE TABLE messages (
   request      INTEGER NOT NULL,
   unverified   INTEGER NOT NULL,
   text         TEXT NOT NULL,
-  body         BLOB NOT NULL,               -- as it came, for readers that know more kinds
+  body         BLOB NOT NULL,
   sent_at      INTEGER NOT NULL,
   received_at  INTEGER NOT NULL,
   edited       INTEGER NOT NULL DEFAULT 0,
@@ -27,267 +54,382 @@ CREATE TABLE messages (
   read_at      INTEGER NOT NULL DEFAULT 0,
   path         BLOB,
   replicas     INTEGER NOT NULL DEFAULT 0,
-  mailbox_seq  INTEGER NOT NULL DEFAULT 0,  -- of what others wrote: in the own mailbox, which devices share
-  expires_at   INTEGER NOT NULL DEFAULT 0,  -- when it disappears; 0: never, or not known yet
-  expire_after INTEGER NOT NULL DEFAULT 0,  -- seconds from when it is read; 0: not by reading
-  envelope     BLOB,                        -- hash of the envelope in the group's mailbox, for moderators
-  notice       INTEGER NOT NULL DEFAULT 0,  -- made on this device of the group's log
-  mentioned    INTEGER NOT NULL DEFAULT 0,  -- the text names this account
-  placed       INTEGER GENERATED ALWAYS AS ( -- the order that all devices show: see Message.Placed
+  mailbox_seq  INTEGER NOT NULL DEFAULT 0,
+  expires_at   INTEGER NOT NULL DEFAULT 0,
+  expire_after INTEGER NOT NULL DEFAULT 0,
+  envelope     BLOB,
+  notice       INTEGER NOT NULL DEFAULT 0,
+  mentioned    INTEGER NOT NULL DEFAULT 0,
+  placed       INTEGER GENERATED ALWAYS AS (
     CASE WHEN mine = 1 OR stored_at = 0 THEN sent_at
     ELSE max(stored_at, min(sent_at, stored_at + 5000)) END) VIRTUAL,
-  folded       INTEGER NOT NULL DEFAULT 0,  -- its author could not post in the group
+  folded       INTEGER NOT NULL DEFAULT 0,
   UNIQUE (id, sender)
 );
 CREATE INDEX messages_by_conversation ON messages (conversation, seq);
 CREATE INDEX messages_of_strangers ON messages (sender) WHERE request = 1;
 CREATE INDEX messages_to_hand_out ON messages (seq) WHERE mine = 0 AND handed_out = 0;
 CREATE INDEX messages_that_expire ON messages (expires_at) WHERE expires_at > 0;
+-- The IDs of groups begin with 03.
 CREATE INDEX messages_in_groups ON messages (conversation, mailbox_seq = 0, mailbox_seq, seq)
   WHERE conversation >= '03' AND conversation < '04';
 CREATE INDEX messages_placed ON messages (placed, mailbox_seq, id);
 CREATE INDEX messages_placed_in ON messages (conversation, placed, mailbox_seq, id);
+-- The condition is mayHaveFiles. SQLite uses a partial index only if a query repeats its condition literally.
 CREATE INDEX messages_with_files ON messages (placed, mailbox_seq, id)
-  WHERE octet_length(body) > octet_length(text) + 64; -- mayHaveFiles
--- To count unread messages without reading them, with the table message_counts of unread.go.
+  WHERE octet_length(body) > octet_length(text) + 64;
+-- With the table message_counts of unread.go, this counts unread messages without reading their rows.
 CREATE INDEX messages_by_mailbox ON messages (conversation, mailbox_seq, deleted, notice, mentioned, folded)
   WHERE mine = 0;
+-- The messages whose timers start when they are read. The condition is timerWaits.
 CREATE INDEX messages_with_timer ON messages (conversation, mailbox_seq)
-  WHERE mine = 0 AND expire_after > 0 AND expires_at = 0; -- timerWaits
+  WHERE mine = 0 AND expire_after > 0 AND expires_at = 0;
 
--- The last seq that the text index covers: see text_index.go.
+-- The seq of the last message that the text index covers: see text_index.go.
 CREATE TABLE messages_text_upto (seq INTEGER NOT NULL);
 INSERT INTO messages_text_upto VALUES (0);
 
--- What changes a message, whether the message has come or not. The newest change counts, by (at, change).
+-- Each person's latest use of each emoji on a message. Reactions and changes may arrive before their message.
+--   message, author  the id and the sender of the message
+--   sender           the account that reacted
+--   at, change       the time and the ID of the reaction. The greatest pair wins on every device
+--   removed          the reaction was taken back
 CREATE TABLE reactions (
   message BLOB NOT NULL, author BLOB NOT NULL, sender BLOB NOT NULL, emoji TEXT NOT NULL,
   conversation TEXT NOT NULL, at INTEGER NOT NULL, change BLOB NOT NULL, removed INTEGER NOT NULL,
   PRIMARY KEY (message, author, sender, emoji)
 ) WITHOUT ROWID;
+
+-- The latest change of each ChangeKind to a message, such as an edit, a deletion or a pin. The columns are like those of reactions.
+--   body   the new body of an edit, or the state of a pin
+--   noted  when this device received it. Changes whose message never arrives are deleted by this time
 CREATE TABLE changes (
   message BLOB NOT NULL, author BLOB NOT NULL, kind INTEGER NOT NULL, conversation TEXT NOT NULL,
   at INTEGER NOT NULL, change BLOB NOT NULL, body BLOB NOT NULL, noted INTEGER NOT NULL,
   PRIMARY KEY (message, author, kind)
 ) WITHOUT ROWID;
+-- This finds the receipts that arrived before their message, for the condition isReceipt.
 CREATE INDEX changes_early ON changes (noted) WHERE kind >= 5;
+
+-- The unsent text of each conversation. The devices share drafts, and the latest one wins.
 CREATE TABLE drafts (
   conversation TEXT PRIMARY KEY, text TEXT NOT NULL, changed_at INTEGER NOT NULL
 ) WITHOUT ROWID;
 
--- What was received, to recognise replays and doubles.
+-- The senders and IDs of recently received mail, by which replays and duplicates are dropped.
 CREATE TABLE seen (
   sender BLOB NOT NULL, id BLOB NOT NULL, at INTEGER NOT NULL, PRIMARY KEY (sender, id)
 ) WITHOUT ROWID;
 
--- What says who sent it and is not proven to be theirs yet.
+-- Received mail whose claimed sender is not verified yet. It belongs to no conversation: see UnverifiedMessage.
+--   seq         its sequence number in the account's mailbox
+--   sender      the account that it claims to be from
+--   envelope    the encrypted mail, for another attempt; NULL: it can never be verified
+--   id          the message's ID; NULL in rows that earlier releases wrote
+--   kept        the data that verifies it after its day key is erased: see account.Trial.Keep
+--   expires_at  when it disappears; 0: it has no running timer
 CREATE TABLE claims (
-  seq         INTEGER PRIMARY KEY,  -- in the own mailbox
-  sender      BLOB NOT NULL,        -- as it says
+  seq         INTEGER PRIMARY KEY,
+  sender      BLOB NOT NULL,
   text        TEXT NOT NULL,
   sent_at     INTEGER NOT NULL,
   received_at INTEGER NOT NULL,
-  envelope    BLOB,                 -- NULL: it can never be verified
-  id          BLOB,                 -- of the message; NULL in rows of earlier releases
-  kept        BLOB,                 -- what verifies it once its day key is erased
-  expires_at  INTEGER NOT NULL DEFAULT 0  -- when it disappears; 0: it has no running timer
+  envelope    BLOB,
+  id          BLOB,
+  kept        BLOB,
+  expires_at  INTEGER NOT NULL DEFAULT 0
 );
 CREATE INDEX claims_by_sender ON claims (sender, seq);
 CREATE INDEX claims_expiring ON claims (expires_at) WHERE expires_at > 0;
 
--- What has to reach a mailbox. A delivery goes some time after it is acknowledged.
+-- Deliveries: everything that has to be stored in a mailbox. A row stays until a second replica confirms the store.
+--   leg       the delivery's ID, which orders the deliveries to one peer
+--   kind      a DeliveryKind, which determines the meaning of body
+--   peer      the account or group whose mailbox it goes to
+--   message   the ID of the message that it belongs to
+--   sealed    the ciphertext, which every retry sends unchanged; NULL: it has to be encrypted
+--   certs     the head of the recipient's certificate log, or the group's generation, that sealed was made for
+--   due       the earliest time of the next attempt. Greater values mark it as held or acknowledged: see Held
+--   attempts  how many attempts have failed; -1: none, but it was sent in a batch
+--   acked_by  the storage node that acknowledged it, or the recipient if a receipt came first
+--   sender_g  the generation of this account that authenticates sealed, if that is mail for an inbox
 CREATE TABLE outbox (
   leg       INTEGER PRIMARY KEY AUTOINCREMENT,
   kind      INTEGER NOT NULL,
-  peer      BLOB NOT NULL,       -- account whose mailbox it is
-  message   BLOB NOT NULL,       -- the message it belongs to
+  peer      BLOB NOT NULL,
+  message   BLOB NOT NULL,
   sent_at   INTEGER NOT NULL,
   body      BLOB NOT NULL,
-  sealed    BLOB,                -- what is retried byte for byte; NULL: to be sealed (again)
+  sealed    BLOB,
   certs     INTEGER NOT NULL DEFAULT 0,
-  due       INTEGER NOT NULL,    -- not before; Unix milliseconds
+  due       INTEGER NOT NULL,
   attempts  INTEGER NOT NULL DEFAULT 0,
-  acked_by  BLOB,                -- the storage node that acknowledged it, or else the recipient
-  sender_g  INTEGER NOT NULL DEFAULT 0 -- the own generation that authenticates sealed mail
+  acked_by  BLOB,
+  sender_g  INTEGER NOT NULL DEFAULT 0
 );
--- Deliveries are as large as messages.
-CREATE INDEX outbox_to_leave ON outbox (peer, leg, due) WHERE due <= 4611686018427387904; -- toLeave
+-- This finds the unacknowledged deliveries without reading their large rows. The condition is unacked.
+CREATE INDEX outbox_to_leave ON outbox (peer, leg, due) WHERE due <= 4611686018427387904;
 CREATE INDEX outbox_of_message ON outbox (message);
 
--- The files that messages of ours have: what of them the nodes hold, and what opens, or empties, their
--- mailboxes.
+-- The files that this device has uploaded to one-time mailboxes, or is uploading.
+--   seed       derives the keys of those mailboxes, with which the file can also be deleted
+--   mailboxes  their number
+--   ttl        how many seconds the nodes keep the file; 0: as long as its message
+--   stored     how many leading chunks are stored
+--   stored_at  when the upload finished; 0: it has not
 CREATE TABLE sent_files (
   file BLOB PRIMARY KEY, seed BLOB NOT NULL, mailboxes INTEGER NOT NULL,
   size INTEGER NOT NULL, ttl INTEGER NOT NULL DEFAULT 0,
   stored INTEGER NOT NULL DEFAULT 0, begun_at INTEGER NOT NULL DEFAULT 0, stored_at INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID;
+
+-- The messages that refer to each of those files.
 CREATE TABLE sent_file_uses (
   file BLOB NOT NULL, message BLOB NOT NULL, PRIMARY KEY (file, message)
 ) WITHOUT ROWID;
 
--- What is known of other accounts. Approval, names and the like live in the contacts document; approved
--- repeats it.
+-- The keys and names of other accounts. The user's decisions about them are in the contacts document.
+--   approved      a copy of that document's flag
+--   named         another device of this account has written to them
+--   name          their display name; name_at orders its versions
+--   chain         their pinned certificates
+--   certs_head    the sequence number of the newest certificate in their mailbox
+--   knows_g       the newest generation of this account that their mail has shown them to know
+--   floor_g       with floor_day, their newest day key that this device has used. No older one is accepted
+--   record        their newest known day key record
+--   told_at       the version of this account's name and picture that was last sent to them
+--   before        their chain before their last recovery, which verifies a contest of that recovery
+--   contested_at  when their last recovery was contested; 0: it was not
+--   access        the seed of the access key that they gave this account; access_since orders its versions
+--   logged_g      the newest generation of chain that their certificate log has shown
+--   checked_at    when two replicas last showed the end of that log
+--   unchecked_at  the storage time of their newest mail that still awaits a read of that log
 CREATE TABLE peers (
   account      BLOB PRIMARY KEY,
   approved     INTEGER NOT NULL DEFAULT 0,
-  named        INTEGER NOT NULL DEFAULT 0,  -- an own device wrote to them
+  named        INTEGER NOT NULL DEFAULT 0,
   name         TEXT NOT NULL DEFAULT '',
   name_at      INTEGER NOT NULL DEFAULT 0,
-  chain        BLOB,                        -- pinned certificates
-  certs_head   INTEGER NOT NULL DEFAULT 0,  -- sequence number of the newest certificate in their mailbox
-  knows_g      INTEGER NOT NULL DEFAULT 0,  -- the newest generation of ours that they have shown to know
-  floor_g      INTEGER NOT NULL DEFAULT 0,  -- the highest day key used towards them
+  chain        BLOB,
+  certs_head   INTEGER NOT NULL DEFAULT 0,
+  knows_g      INTEGER NOT NULL DEFAULT 0,
+  floor_g      INTEGER NOT NULL DEFAULT 0,
   floor_day    INTEGER NOT NULL DEFAULT 0,
-  record       BLOB,                        -- newest day record
-  told_at      INTEGER NOT NULL DEFAULT 0,  -- the change of our profile that they were told last
-  before       BLOB,                        -- pinned before their last recovery: contests may come from there
-  contested_at INTEGER NOT NULL DEFAULT 0,  -- when their last recovery was contested; 0: it was not
-  access       BLOB,                        -- the access key that they gave this account
+  record       BLOB,
+  told_at      INTEGER NOT NULL DEFAULT 0,
+  before       BLOB,
+  contested_at INTEGER NOT NULL DEFAULT 0,
+  access       BLOB,
   access_since INTEGER NOT NULL DEFAULT 0,
-  logged_g     INTEGER NOT NULL DEFAULT 0,  -- the newest generation of chain that their log has shown
-  checked_at   INTEGER NOT NULL DEFAULT 0,  -- when two replicas last showed the end of that log
-  unchecked_at INTEGER NOT NULL DEFAULT 0   -- when the newest mail was stored that awaits a read of it
+  logged_g     INTEGER NOT NULL DEFAULT 0,
+  checked_at   INTEGER NOT NULL DEFAULT 0,
+  unchecked_at INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID;
+
+-- The changes of other accounts that matter for security, such as a recovery. g is the generation concerned.
 CREATE TABLE peer_events (
   account BLOB NOT NULL, kind TEXT NOT NULL, g INTEGER NOT NULL, at INTEGER NOT NULL,
   PRIMARY KEY (account, kind, g)
 ) WITHOUT ROWID;
+
+-- Profile pictures. An empty picture records a removal, so that an older one does not return.
 CREATE TABLE pictures (account BLOB PRIMARY KEY, picture BLOB NOT NULL, at INTEGER NOT NULL);
 
--- Accounts whose certificates are to be read again, with the contest that came for a recovery not known yet.
+-- The accounts whose certificates have to be fetched again: see CertRefresh.
+--   contest    a received contest of a recovery that this device does not know yet
+--   stored_at  when the mailbox stored that contest
 CREATE TABLE looks (
   account BLOB PRIMARY KEY, contest BLOB, stored_at INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID;
 
--- Rows of the sync documents (package devicesync), and the deltas in the mailbox that no snapshot contains
--- yet.
+-- The rows of the documents that the account's devices share: see package devicesync.
 CREATE TABLE documents (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
+
+-- The changes to those documents that are in the account's mailbox and not yet in a snapshot.
 CREATE TABLE deltas (
   seq INTEGER PRIMARY KEY, hash BLOB NOT NULL, size INTEGER NOT NULL, stored_at INTEGER NOT NULL
 );
 
+-- The history of the account's list of devices. by is the device that made the change, if that is known.
 CREATE TABLE device_events (
   n INTEGER PRIMARY KEY, kind TEXT NOT NULL, device BLOB NOT NULL, at INTEGER NOT NULL, by BLOB,
   UNIQUE (kind, device, at)
 );
+
+-- The requests of new devices to be linked, which await approval. code is for the user to compare.
 CREATE TABLE links (
   device BLOB PRIMARY KEY, code TEXT NOT NULL, label TEXT NOT NULL, asked_at INTEGER NOT NULL,
   request BLOB NOT NULL
 ) WITHOUT ROWID;
 
--- Histories on their way to devices that joined, and from other devices. Messages from a history go below all
--- that came here, so there is room for them below the first.
+-- Messages from a history are inserted before all that arrived on this device, so seq starts high enough to leave room.
 INSERT INTO sqlite_sequence (name, seq) VALUES ('messages', 4294967296);
--- The key of a repair, of which a device may get several at once, is its transfer ID instead of the device.
+
+-- The histories that this device sends to other devices of the account.
+--   device  the recipient. For a repair it is the transfer's ID, because a device may get several at once
+--   stage   counts up to HistoryDone
 CREATE TABLE history_out (
   device BLOB PRIMARY KEY, manifest BLOB NOT NULL, stage INTEGER NOT NULL
 ) WITHOUT ROWID;
+
+-- The plan of each of those histories, with one row for each chunk.
+--   refs      the encoded list of the items that go into the chunk: see Ref
+--   messages  the number of messages in it
+--   sent      the chunk is stored
+--   files     the bytes of files that it accounts for
 CREATE TABLE history_chunks (
   device BLOB NOT NULL, n INTEGER NOT NULL, refs BLOB NOT NULL, messages INTEGER NOT NULL,
   sent INTEGER NOT NULL DEFAULT 0,
-  files INTEGER NOT NULL DEFAULT 0, -- bytes of them that it leads to
+  files INTEGER NOT NULL DEFAULT 0,
   PRIMARY KEY (device, n)
 ) WITHOUT ROWID;
+
+-- The histories that this device receives.
+--   told_at   when the nodes stored the offer
+--   cursor    the sequence number in the one-time mailbox up to which chunks are applied
+--   floor     the local seq that stands for the sender's greatest; 0: the import has not started
+--   messages  how many messages have arrived; files is the same for the bytes of files
+--   have      one bit for each chunk that has arrived
+--   chunks    their total number; 0: not known yet
 CREATE TABLE history_in (
   transfer BLOB PRIMARY KEY, manifest BLOB NOT NULL, told_at INTEGER NOT NULL,
   stage INTEGER NOT NULL DEFAULT 0, cursor INTEGER NOT NULL DEFAULT 0, floor INTEGER NOT NULL DEFAULT 0,
   messages INTEGER NOT NULL DEFAULT 0, have BLOB NOT NULL DEFAULT x'', chunks INTEGER NOT NULL DEFAULT 0,
-  files INTEGER NOT NULL DEFAULT 0 -- bytes of them that came
+  files INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID;
 
--- What is known of closed groups.
+-- The groups that this account knows as a member, a former member or an invitee.
+--   since         when this device learned of the group
+--   cursor        the sequence number in its mailbox up to which commits, messages and notices are applied
+--   head_seq      that of the newest applied commit
+--   admin_cursor  like cursor, for the notes and requests to the admins
+--   leaving       this device has announced a departure that no admin has committed yet
+--   warning       a problem with its log or mailbox, for the user
+--   tail          the part of the mailbox that no second replica has confirmed: see core.Unconfirmed
+--   membership    the encoded membership.Record
 CREATE TABLE closed_groups (
   id           BLOB PRIMARY KEY,
   since        INTEGER NOT NULL,
   name         TEXT NOT NULL,
-  cursor       INTEGER NOT NULL, -- of log, messages and notices in the group's mailbox
-  head_seq     INTEGER NOT NULL, -- of the newest commit that was applied
-  admin_cursor INTEGER NOT NULL, -- of leaves and requests
+  cursor       INTEGER NOT NULL,
+  head_seq     INTEGER NOT NULL,
+  admin_cursor INTEGER NOT NULL,
   leaving      INTEGER NOT NULL,
   warning      TEXT NOT NULL,
-  tail         BLOB,             -- the part of the mailbox that only one storage node has reported
-  membership   BLOB              -- a membership.Record
+  tail         BLOB,
+  membership   BLOB
 ) WITHOUT ROWID;
 
--- The secret states of package groups. They can be large and change with commits only, so they lie apart from
--- the cursors.
+-- The keys and members of each group, as package groups encodes them. They can be large and change far less often than the
+-- cursors, so they have their own table.
 CREATE TABLE group_states (grp BLOB PRIMARY KEY, state BLOB NOT NULL);
 
--- What this device wants to change. tried is the hash of the commit that may have gone out for it.
+-- The changes to groups that were requested on this device and are not committed yet.
+--   want   the encoded change
+--   tried  the hash of the commit that may have been sent for it
+--   cause  why the last attempt failed
 CREATE TABLE group_changes (
   n INTEGER PRIMARY KEY AUTOINCREMENT, grp BLOB NOT NULL, want BLOB NOT NULL, since INTEGER NOT NULL,
   tried BLOB NOT NULL DEFAULT x'', cause TEXT NOT NULL DEFAULT ''
 );
 
--- What others ask the admins for.
+-- Requests to a group's admins, such as to join or to leave. held marks those that await an admin's approval.
 CREATE TABLE group_asks (
   n INTEGER PRIMARY KEY AUTOINCREMENT, grp BLOB NOT NULL, kind TEXT NOT NULL, account BLOB NOT NULL,
   body BLOB NOT NULL, at INTEGER NOT NULL, held INTEGER NOT NULL, UNIQUE (grp, kind, body)
 );
 
--- What this device has to do of itself when its time has come; what it can enter groups with; and for whose
--- keys their accounts answer.
+-- Scheduled tasks, at most one of each kind for a group: see GroupTask. note is the task's encoded data.
 CREATE TABLE group_errands (
   grp BLOB NOT NULL, kind TEXT NOT NULL, due INTEGER NOT NULL, note BLOB NOT NULL, PRIMARY KEY (grp, kind)
 ) WITHOUT ROWID;
+
+-- Received keys for entering a group, until they are used.
+--   welcome  1: they are an admin's answer to a request to rejoin; 0: they come from another device of this account
 CREATE TABLE group_handovers (
   n INTEGER PRIMARY KEY AUTOINCREMENT, grp BLOB NOT NULL, welcome INTEGER NOT NULL, body BLOB NOT NULL
 );
+
+-- The results of checking that a member's account vouches for its key in a group. joined identifies the membership.
 CREATE TABLE group_vouches (
   grp BLOB NOT NULL, account BLOB NOT NULL, joined INTEGER NOT NULL, good INTEGER NOT NULL,
   PRIMARY KEY (grp, account, joined)
 ) WITHOUT ROWID;
 
--- Seeds of the invitations that this device made. The text of a link has the pin too, once what it leads to
--- is stored.
+-- The secrets of the group invitations that this device made. A link consists of the seed and the pin, which is NULL
+-- until the invitation is published.
 CREATE TABLE group_links (
   grp BLOB NOT NULL, serial INTEGER NOT NULL, seed BLOB NOT NULL, pin BLOB, PRIMARY KEY (grp, serial)
 ) WITHOUT ROWID;
 
--- The log of events and its readers: see events.go.
+-- The log of durable events: see events.go. Rows refer to messages instead of copying them.
+--   message  the seq of a message, or 0; state is its State at that time
+--   reader   the only consumer that gets the event; NULL: all do
 CREATE TABLE events (
   seq INTEGER PRIMARY KEY, at INTEGER NOT NULL, kind TEXT NOT NULL, message INTEGER NOT NULL,
   state INTEGER NOT NULL, peer BLOB, device BLOB, by BLOB, text TEXT NOT NULL,
-  reader TEXT -- whom it is repeated for; NULL: for all
+  reader TEXT
 );
+
+-- The named readers of that log, each with the last event that it has acknowledged.
 CREATE TABLE consumers (name TEXT PRIMARY KEY, seq INTEGER NOT NULL, acked_at INTEGER NOT NULL) WITHOUT ROWID;
--- Events that one reader has set aside.
+
+-- The events that a consumer could not process and has set aside.
 CREATE TABLE aside (
   consumer TEXT NOT NULL, seq INTEGER NOT NULL, at INTEGER NOT NULL, cause TEXT NOT NULL,
   PRIMARY KEY (consumer, seq)
 ) WITHOUT ROWID;
 
--- Data to store again if the cluster loses it: see journal.go and undelivered.go.
+-- The requests that stored the account's certificates and its groups' commits. They are sent again if the cluster loses
+-- that data, as in a restore.
+--   n       the generation of the certificate, or the index of the commit
+--   signer  the secret key that signs the requests; empty if they carry a permit
 CREATE TABLE journal (
   mailbox BLOB NOT NULL, n INTEGER NOT NULL, at INTEGER NOT NULL, signer BLOB, requests BLOB NOT NULL,
   PRIMARY KEY (mailbox, n)
 );
+
+-- Entries for the journal whose commits are not known to be in their group's log yet. hash is that of the commit.
 CREATE TABLE proposals (
   n INTEGER PRIMARY KEY, mailbox BLOB NOT NULL, hash BLOB NOT NULL, at INTEGER NOT NULL, signer BLOB,
   requests BLOB NOT NULL
 );
+
+-- Own messages that the cluster has stored and for which no receipt has arrived. They are sent again if the mailbox loses
+-- them. hash is that of the envelope, and expires is when the nodes delete it.
 CREATE TABLE undelivered (
   message BLOB PRIMARY KEY, kind INTEGER NOT NULL, peer BLOB NOT NULL, sent_at INTEGER NOT NULL,
   body BLOB NOT NULL, hash BLOB NOT NULL, expires INTEGER NOT NULL
 ) WITHOUT ROWID;
 
--- Usernames of other accounts, and those offered to this one: see usernames.go.
+-- The username that another account shows, or under which the user found it.
+--   shown_at    the time of the profile that showed it; 0: the user typed it
+--   checked_at  when it was last compared with the name's record; 0: never
+--   valid       that record named the account
 CREATE TABLE usernames (
   account BLOB PRIMARY KEY, name TEXT NOT NULL, shown_at INTEGER NOT NULL, checked_at INTEGER NOT NULL,
   valid INTEGER NOT NULL
 ) WITHOUT ROWID;
+
+-- The usernames that their holders offer to this account. seed derives the key that controls the name until it is accepted.
 CREATE TABLE name_offers (sender BLOB NOT NULL, name TEXT NOT NULL, seed BLOB NOT NULL, UNIQUE (sender, name));
 
--- Own messages in the outboxes of other devices, and expired ones whose receipts may have expired: see unsent.go.
+-- Own messages that are in the outbox of another device of the account.
 CREATE TABLE queued_elsewhere (message BLOB PRIMARY KEY, device BLOB NOT NULL) WITHOUT ROWID;
+
+-- Own messages that have expired on the nodes, and whose receipts may have expired too. The recipient is asked at due.
+--   asked  the query was sent, and its answer is overdue at due
 CREATE TABLE receipt_queries (
   message BLOB PRIMARY KEY, peer BLOB NOT NULL, due INTEGER NOT NULL, asked INTEGER NOT NULL
 ) WITHOUT ROWID;
 
--- Messages that were removed, and the edits of disappearing messages that have not arrived: see erase.go.
+-- The messages that were removed, were cleared or have expired, so that later edits and reactions are ignored. at is the
+-- later of the times when the message was sent and received.
 CREATE TABLE gone (
   message BLOB NOT NULL, author BLOB NOT NULL, at INTEGER NOT NULL, PRIMARY KEY (message, author)
 ) WITHOUT ROWID;
+
+-- The edits of disappearing messages that have not arrived, each with the time at which the edit is deleted.
 CREATE TABLE early_edits (
   message BLOB NOT NULL, author BLOB NOT NULL, expires_at INTEGER NOT NULL, PRIMARY KEY (message, author)
 ) WITHOUT ROWID;
