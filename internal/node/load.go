@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -132,13 +133,9 @@ func readFile(path string, keys []Key) (map[string]any, Problems, error) {
 	if err := yamlfile.Decode(f, &tree); err != nil {
 		return nil, nil, fault.Wrap(fault.Invalid, "read configuration "+path, err)
 	}
-	k := koanf.New(".")
-	if err := k.Load(mapProvider(tree), nil); err != nil {
-		return nil, nil, fault.Wrap(fault.Invalid, "read configuration "+path, err)
-	}
-	values := k.All()
+	values := flatten(tree)
 	var problems Problems
-	for _, name := range k.Keys() {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if !slices.ContainsFunc(keys, func(k Key) bool { return k.Name == name }) {
 			problems = append(problems, fmt.Sprintf("%s: unknown key%s (file %s)", name,
 				didYouMean(name, keys), path))
@@ -164,11 +161,21 @@ func readEnv(environ []string, keys []Key) (values map[string]any, ignored []str
 	return values, ignored
 }
 
-// mapProvider adapts a parsed tree to koanf.Provider.
-type mapProvider map[string]any
-
-func (m mapProvider) ReadBytes() ([]byte, error)    { return nil, errors.ErrUnsupported }
-func (m mapProvider) Read() (map[string]any, error) { return m, nil }
+// flatten names the values of each section by their dotted keys. No key lies deeper, and koanf would take a gigabyte
+// of memory to flatten the deepest nesting that package yaml accepts.
+func flatten(tree map[string]any) map[string]any {
+	values := make(map[string]any)
+	for name, v := range tree {
+		section, _ := v.(map[string]any)
+		if len(section) == 0 {
+			values[name] = v
+		}
+		for key, v := range section {
+			values[name+"."+key] = v
+		}
+	}
+	return values
+}
 
 // didYouMean returns ": did you mean x?" for the nearest key, or "".
 func didYouMean(name string, keys []Key) string {
