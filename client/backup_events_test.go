@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
-// Release 0.4 deletes the record when it removes a device. test/upgrade has it do so.
+// Release 0.4 deletes the record when it removes a device.
 func TestBackupOutlastsTheLossOfItsRecord(t *testing.T) {
 	testenv.Slow(t)
 	onCurrent(t, func(t *testing.T, m mailboxes) {

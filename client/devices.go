@@ -67,6 +67,9 @@ type Device struct {
 	// RemovalAt is set from a week before a device is removed for having been offline for longer than KeepDays. It
 	// stays in the account if it comes online before then.
 	RemovalAt time.Time
+
+	// Outdated is set if the device is known to run a release that this one does not support. Its user should upgrade it.
+	Outdated bool
 }
 
 // PendingLink is a device that has the recovery phrase and requests to be linked. Code is shown on its
@@ -119,11 +122,12 @@ func (c *Client) Devices(ctx context.Context) (Devices, error) {
 	})
 	err := c.core.View(func(tx *store.Tx) error {
 		awaited, removals := c.devices.Awaited(tx), c.devices.Removals(tx)
-		phrase := c.devices.KeptPhrase(tx)
+		phrase, outdated := c.devices.KeptPhrase(tx), c.docs.OutdatedDevices(tx)
 		out.PhraseUnsaved, out.AsksAboutIntruder = phrase.Unsaved(), c.devices.AsksAboutIntruder(tx)
 		for i := range out.Devices {
 			out.Devices[i].KeepsPhrase = out.Devices[i].ID == phrase.Device
 			out.Devices[i].Awaited = slices.Contains(awaited, out.Devices[i].ID)
+			out.Devices[i].Outdated = slices.Contains(outdated, out.Devices[i].ID)
 			if at, ok := removals[out.Devices[i].ID]; ok {
 				out.Devices[i].RemovalAt = at.Time()
 			}

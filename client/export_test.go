@@ -270,6 +270,12 @@ func (c *Client) DocumentKeys() (lies, newest ident.Generation) {
 	return lies, newest
 }
 
+// Network and SignFunc let tests wrap a client's connection to the cluster.
+type (
+	Network  = core.Network
+	SignFunc = core.SignFunc
+)
+
 // NetReport is the result of Network.Status, for networks that tests implement.
 type NetReport = circuit.Status
 

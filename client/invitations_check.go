@@ -22,7 +22,7 @@ const checkAdmissionTimeout = 5 * time.Second
 
 // CheckAdmission asks a node of cfg.Cluster whether [Create] would be admitted, and does not use up cfg.Invitation. The
 // answer is advice from a single node. Errors: Denied with [ErrNotAdmitted]; any other error means that the answer is not
-// known, as with nodes of release 0.5.
+// known.
 func (cfg Config) CheckAdmission(ctx context.Context) error {
 	const op = "check invitation"
 	invitation, err := cfg.invitation(ctx)

@@ -17,7 +17,7 @@ type Standing struct {
 }
 
 // Standing asks the cluster how its operator lists this account. It needs Run. Errors: NotFound (the cluster is open
-// to anyone), Invalid (the nodes run an earlier release), Unauthenticated, Denied, Unavailable.
+// to anyone), Unauthenticated, Denied, Unavailable.
 func (c *Client) Standing(ctx context.Context) (Standing, error) {
 	s, err := c.core.Net.Standing(ctx)
 	if err != nil {

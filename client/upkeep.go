@@ -92,10 +92,11 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	// A failing task does not stop the others.
 	var failed error
 	for _, task := range []func(context.Context) error{
+		c.docs.StateRelease, // first, because a command may end before the round does
 		c.noteOnline, c.out.CorrectDates, c.joinInvitedGroups, c.storeLostData, c.Mend, c.devices.PublishDayKeys, c.people.RefreshCerts,
 		c.settleGreetings, c.tellSteward, c.people.TellLagging,
 		c.in.SendOwed, c.out.PollRecipients, c.devices.CheckOwnContest, c.devices.PublishDevices,
-		c.docs.CatchUp, c.docs.RepeatRemovals, c.docs.PublishAccess, c.docs.OfferRenewals, c.docs.SnapshotIfDue,
+		c.docs.CatchUp, c.docs.RepeatRemovals, c.docs.PublishAccess, c.docs.SnapshotIfDue,
 		c.docs.DropSpentKeys, c.tidyInvitations,
 		c.devices.WarnOfSilence, c.devices.RotateIfDue, c.devices.EraseSeeds, c.devices.CollectTombstones, c.devices.CheckQuota,
 		func(ctx context.Context) error { return c.out.FailExpired(ctx, c.in.Sync) },

@@ -54,7 +54,10 @@ func (n *Node) AcceptCopy(ctx context.Context, id ident.SwarmID, dryRun bool) (*
 	}
 	c := &Copy{Swarm: id, Aside: left.Aside, Damage: left.Damage, Entry: left.Entry, Term: left.Term,
 		Mailboxes: left.Mailboxes, Envelopes: left.Envelopes}
-	_ = n.askLastTerms(ctx, &others) // the operator sees a term that is not known
+	// A log whose term is unknown would count as the worst.
+	if err := n.askLastTerms(ctx, &others); err != nil && !dryRun {
+		return nil, err
+	}
 	for _, s := range others.Replicas {
 		if s.Node != n.id {
 			c.Others = append(c.Others, s)

@@ -4,7 +4,9 @@ import (
 	"context"
 
 	"github.com/starling-swarm/starling/cluster/internal/consensus"
+	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/cluster/internal/swarm"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/wire"
 )
@@ -45,4 +47,26 @@ func (n *Node) statusOfEntry(ctx context.Context, node ident.NodeID, group ident
 		return p.StatusOfEntry(ctx, group, index)
 	}
 	return n.peers.Ask(ctx, []ident.NodeID{node}, ask)[node]
+}
+
+// askLastTerms sets the LastTerm of the replicas whose status lacks it, as it does while they know a leader.
+// Errors: Unavailable.
+func (n *Node) askLastTerms(ctx context.Context, w *SwarmStatus) error {
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
+	defer cancel()
+	for i := range w.Replicas {
+		r := &w.Replicas[i]
+		if r.Last == 0 || r.LastTerm != 0 {
+			continue
+		}
+		g, ok := peers.GroupIn(n.statusOfEntry(ctx, r.Node, w.ID, r.Last), w.ID)
+		if !ok {
+			return fault.New(fault.Unavailable, "compare logs", "node %s does not answer", r.Node.Short())
+		}
+		r.LastTerm = g.EntryTerm
+		if g.Snapshot != nil && g.Snapshot.Index == r.Last {
+			r.LastTerm = g.Snapshot.Term
+		}
+	}
+	return nil
 }

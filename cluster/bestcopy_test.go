@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"strings"
 	"testing"
 	"time"
 
@@ -44,13 +43,10 @@ func (n *testNode) editStatus(edit func(*pb.GroupStatus)) {
 
 // loseMajorityAfterADeposal leaves two of five replicas. The deposed leader has the longer log, and only the other
 // has the acknowledged message 0.
-func loseMajorityAfterADeposal(t *testing.T, earlierRelease bool) (c *testCluster, m *mailbox, deposed, current *testNode,
+func loseMajorityAfterADeposal(t *testing.T) (c *testCluster, m *mailbox, deposed, current *testNode,
 	lost Removal) {
 	c = prepareCluster(t, 5, 5, func(_ int, cfg *Config) { cfg.Swarms, cfg.Replication = 1, 5 })
 	for _, n := range c.nodes {
-		if earlierRelease {
-			n.editStatus(func(g *pb.GroupStatus) { g.LastTerm = 0 })
-		}
 		n.start()
 	}
 	c.waitReady()
@@ -94,44 +90,28 @@ func loseMajorityAfterADeposal(t *testing.T, earlierRelease bool) (c *testCluste
 func TestLaterTermBeatsALongerLog(t *testing.T) {
 	testenv.Extended(t)
 	t.Parallel()
-	for name, earlierRelease := range map[string]bool{"this release": false, "an earlier release": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			testenv.Bubble(t, func(t *testing.T) {
-				c, m, deposed, current, lost := loseMajorityAfterADeposal(t, earlierRelease)
-				for _, at := range []*testNode{deposed, current} {
-					b, err := at.node.OpenBackup(t.Context(),
-						SignPermit(signingKeyOf("admin"), c.file.ID, at.cfg.id(), time.Now()))
-					if err != nil {
-						t.Fatal(err)
-					}
-					if state, err := io.ReadAll(b.Swarms[0].State); err != nil || !bytes.Contains(state, body(0)) {
-						t.Errorf("got %v and a backup without the acknowledged message", err)
-					}
-					b.Close()
-				}
-				own, err := deposed.node.AcceptCopy(t.Context(), 1, true)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if other := (&SwarmStatus{Replicas: own.Others}).bestCopy(); own.Term == 0 || other.LastTerm <= own.Term {
-					t.Errorf("the operator sees the terms %d here and %d elsewhere", own.Term, other.LastTerm)
-				}
+	testenv.Bubble(t, func(t *testing.T) {
+		c, m, deposed, current, lost := loseMajorityAfterADeposal(t)
+		for _, at := range []*testNode{deposed, current} {
+			b, err := at.node.OpenBackup(t.Context(),
+				SignPermit(signingKeyOf("admin"), c.file.ID, at.cfg.id(), time.Now()))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if state, err := io.ReadAll(b.Swarms[0].State); err != nil || !bytes.Contains(state, body(0)) {
+				t.Errorf("got %v and a backup without the acknowledged message", err)
+			}
+			b.Close()
+		}
+		own, err := deposed.node.AcceptCopy(t.Context(), 1, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if other := (&SwarmStatus{Replicas: own.Others}).bestCopy(); own.Term == 0 || other.LastTerm <= own.Term {
+			t.Errorf("the operator sees the terms %d here and %d elsewhere", own.Term, other.LastTerm)
+		}
 
-				if earlierRelease {
-					_, err := deposed.node.PlanRemoval(t.Context(), lost)
-					want := "swarmd swarm accept 1 --yes on node " + current.cfg.id().Short()
-					if err == nil || !strings.Contains(err.Error(), want) {
-						t.Fatalf("got %v, want %q", err, want)
-					}
-					if _, err := current.node.AcceptCopy(t.Context(), 1, false); err != nil {
-						t.Fatal(err)
-					}
-					time.Sleep(5 * time.Second)
-				}
-				c.remove(lost, time.Minute)
-				c.wantShape(t, m, 1, 2, 2, 1)
-			})
-		})
-	}
+		c.remove(lost, time.Minute)
+		c.wantShape(t, m, 1, 2, 2, 1)
+	})
 }

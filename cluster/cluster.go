@@ -161,8 +161,8 @@ func (n *Node) WatchDirectory(ctx context.Context,
 	return n.view.Wait(ctx, after)
 }
 
-// Ready returns nil once the directory lists the node and some swarms, each of the node's replicas has a
-// leader and has caught up, and the disk responds. Otherwise it returns Unavailable with the reason.
+// Ready returns nil once the directory lists the node, some swarms and no outdated node, each of the node's replicas has
+// a leader and has caught up, and the disk responds. Otherwise it returns Unavailable with the reason.
 func (n *Node) Ready() error {
 	const op = "node is not ready"
 	if err := n.sup.ErrIfDiskHung(op); err != nil {
@@ -189,6 +189,9 @@ func (n *Node) Ready() error {
 	}
 	if isRemoved(d, n.id) {
 		return fault.Wrap(fault.Unavailable, op, ErrRemoved)
+	}
+	if err := d.CheckReleases(); err != nil {
+		return fault.Wrap(fault.Unavailable, op, err)
 	}
 	for i := range d.Swarms {
 		w := &d.Swarms[i]

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 	"github.com/starling-swarm/starling/internal/unixms"
+	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
 
 func TestOnionKeysReachEveryDirectory(t *testing.T) {
@@ -103,6 +104,16 @@ func TestClientsFetchTheDirectoryFromALink(t *testing.T) {
 		}
 		if again, _, err := rpc.FetchDirectory(t.Context(), conn, d.Version); again != nil || err != nil {
 			t.Errorf("nothing newer: got %v, %v", again, err)
+		}
+		for protocol, needs := range map[directory.Protocol]directory.Protocol{
+			0: 0, directory.OldestProtocol - 1: directory.OldestProtocol, directory.CurrentProtocol + 1: 0,
+		} {
+			resp, err := pb.NewClientsClient(conn).Directory(t.Context(), &pb.DirectoryRequest{Protocol: uint32(protocol)})
+			served := len(resp.GetSignedDirectory()) > 0
+			if err != nil || resp.GetNeedsProtocol() != uint32(needs) || served != (needs == 0) {
+				t.Errorf("a client of protocol %d: got a need of %d, a directory: %v, %v; want a need of %d", protocol,
+					resp.GetNeedsProtocol(), served, err, needs)
+			}
 		}
 		h, err := grpc_health_v1.NewHealthClient(conn).Check(t.Context(),
 			&grpc_health_v1.HealthCheckRequest{})

@@ -93,8 +93,8 @@ func (n *Node) Signers() (now *directory.SignerSet, proposed []directory.SignerS
 //
 // Errors: Invalid (no signers or too many would result, or nothing changes), NotFound (a node is not in the
 // directory), Unavailable (no directory).
-func (n *Node) NextSigners(ctx context.Context, c SignerChange) (*directory.SignerSet, error) {
-	return n.dir.NextSigners(ctx, dirservice.SignerChange(c))
+func (n *Node) NextSigners(c SignerChange) (*directory.SignerSet, error) {
+	return n.dir.NextSigners(dirservice.SignerChange(c))
 }
 
 // VoteSigners casts this signer's vote for a change, and returns the set with its votes so far. Errors: those

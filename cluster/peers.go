@@ -52,7 +52,7 @@ func (n *Node) admitRaft(c net.Conn, group ident.SwarmID) error {
 		return fault.New(fault.Denied, "accept raft connection", "node %s is not a member of group %s",
 			id.Short(), group)
 	}
-	return nil
+	return n.checkRaftPeer(id, group)
 }
 
 // addrOf returns a node's current peer address. Gossip learns of a move first, but the directory also lists

@@ -40,7 +40,6 @@ func CertifyFounder(admin private.SigningKey, cluster ident.ClusterID, c Confirm
 type Placement struct {
 	Nodes      map[ident.NodeID]NodePlacement
 	Spread     bool        // enough operators or zones are confirmed for none to have a majority
-	Current    bool        // all nodes can follow a confirmation
 	WeakPoints []WeakPoint // among the nodes that are running
 	Avoidable  []WeakPoint // that the present nodes need not have, once all are running and confirmed
 	Space      *Space      // nil: no node has reported its disk
@@ -90,9 +89,8 @@ func placementOf(d *directory.Directory, signers *directory.SignerSet, nodes []N
 	}
 	p.WeakPoints = dirstate.WeakPoints(d, signers, down)
 	p.Spread, p.Avoidable = a.Spreads(), a.Avoidable(signers)
-	p.Current = dirstate.RequireConfirming(d) == nil
 	p.Space = spaceOf(a, nodes)
-	if p.Space != nil && p.Current {
+	if p.Space != nil {
 		p.Space.Reweigh = a.Overweight(p.Space.Node, weights)
 	}
 	return p

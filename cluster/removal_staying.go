@@ -23,13 +23,12 @@ type StayingReplica struct {
 // StayingState is the reason why a replica is not known to be intact.
 type StayingState string
 
-// A removal waits for replicas in the first three states. That of lost nodes waits only for the first, and lists none of a swarm
+// A removal waits for replicas in any of these states. That of lost nodes waits only for the first, and lists none of a swarm
 // that has an intact one.
 const (
 	StayingReading    StayingState = "reading"    // it is reading its files
 	StayingIncomplete StayingState = "incomplete" // it is fetching lost records
-	StayingBehind     StayingState = "behind"     // it is catching up, stopped, or does not answer
-	StayingUnread     StayingState = "unread"     // its release cannot be asked to read its files
+	StayingBehind     StayingState = "behind"     // it is catching up or stopped, or does not report on its files
 )
 
 // addStaying examines the swarms that lose a copy. It sets p.Staying, and p.Waiting if the removal cannot go on yet.
@@ -46,7 +45,7 @@ func (n *Node) addStaying(ctx context.Context, v *removalView, p *RemovalPlan) {
 	asking.Wait()
 	p.Staying = slices.Concat(found...)
 	for _, r := range p.Staying {
-		if r.State == StayingReading || !v.Lost && r.State != StayingUnread {
+		if r.State == StayingReading || !v.Lost {
 			p.Waiting = "the remaining copies are not known to be intact yet"
 		}
 	}
@@ -68,7 +67,7 @@ func (n *Node) examineStaying(ctx context.Context, v *removalView, w *directory.
 		case !g.Intact() || g.Last+supervisor.CaughtUpLag < leader.Committed:
 			r.State = StayingBehind
 		case !g.Read && !v.Began.IsZero():
-			r.State = StayingUnread
+			r.State = StayingBehind
 		case v.Lost && node != w.Joining:
 			return nil
 		default:

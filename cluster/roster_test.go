@@ -30,7 +30,6 @@ type rosterCluster struct {
 	*testCluster
 	guard  *testNode
 	sent   atomic.Int64 // bytes of the signers' answers to Roster
-	legacy atomic.Int32 // this many signers answer as release 0.5 does
 	forged atomic.Bool  // the first signer alters the reason of revocations
 
 	trickles atomic.Bool // the first signer that is asked for a part delays each
@@ -53,14 +52,10 @@ func (r *rosterTap) RegisterService(desc *grpc.ServiceDesc, impl any) {
 }
 
 func (r *rosterTap) Roster(ctx context.Context, q *pb.RosterRequest) (*pb.RosterResponse, error) {
-	if r.signer < int(r.c.legacy.Load()) {
-		q = &pb.RosterRequest{NewerThan: q.GetNewerThan()}
-	}
 	resp, err := r.UpkeepServer.Roster(ctx, q)
 	if err == nil && r.signer == 0 && r.c.forged.Load() {
 		forge := func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("reason"), []byte("forged")) }
-		whole, _ := r.UpkeepServer.Roster(ctx, new(pb.RosterRequest))
-		digest := sha256.Sum256(forge(whole.GetRoster()))
+		digest := sha256.Sum256(forge(r.c.nodes[0].node.dir.Roster().Encode()))
 		resp.Digest, resp.Part = digest[:], forge(resp.Part)
 		if resp.Position != nil {
 			resp.Position.Digest = digest[:]
@@ -237,22 +232,6 @@ func TestNodeFetchesOnlyTheRosterChangesThatItMissed(t *testing.T) {
 		if sent := c.sent.Load(); sent > 20_000 {
 			t.Errorf("got %d bytes for 40 revocations, want under 20,000", sent)
 		}
-	})
-}
-
-func TestRosterArrivesFromSignersOfEarlierReleases(t *testing.T) {
-	testenv.Extended(t)
-	t.Parallel()
-	testenv.Bubble(t, func(t *testing.T) {
-		c := startWithUsers(t, 2000)
-		c.network.Shape(memnet.Quality{Rate: 1_000_000 / 8}, "3")
-		c.legacy.Store(3)
-		c.guard.start()
-		c.awaitGuard(t)
-		c.nodes[2].crash()
-		c.legacy.Store(1) // one of each release is left
-		c.revoke(t, 0)
-		c.awaitGuard(t)
 	})
 }
 

@@ -66,7 +66,7 @@ func (n *Node) Run(ctx context.Context, peer *rpc.PeerListener) error {
 		return err
 	}
 	mux := consensus.NewMux(consensus.MuxConfig{Self: n.id, Listener: peer.Raft(), Dial: n.peers.DialRaft,
-		Admit: n.admitRaft, Logger: n.cfg.Logger})
+		Admit: n.admitRaft, MayDial: n.checkRaftPeer, Logger: n.cfg.Logger})
 	n.swarms.Start(base, mux)
 	background.Go(func() {
 		if err := mux.Run(base); err != nil {

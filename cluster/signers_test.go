@@ -33,7 +33,7 @@ func (n *testNode) change(c SignerChange) uint32 {
 	n.c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	set, err := n.node.NextSigners(ctx, c)
+	set, err := n.node.NextSigners(c)
 	if err != nil {
 		n.c.t.Fatal(err)
 	}

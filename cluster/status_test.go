@@ -16,12 +16,12 @@ func TestStatusNamesReplicasThatDiffer(t *testing.T) {
 		a, b *wire.SnapshotStatus
 		want bool
 	}{
-		"the same":                  {at(5, 1), at(5, 1), false},
-		"another state":             {at(5, 1), at(5, 2), true},
-		"one is behind":             {at(5, 1), at(4, 2), false},
-		"none yet":                  {at(0, 0), at(5, 1), false},
-		"one of an earlier version": {at(5, 1), nil, false},
-		"one has no digest yet":     {at(5, 1), at(5, 0), false},
+		"the same":              {at(5, 1), at(5, 1), false},
+		"another state":         {at(5, 1), at(5, 2), true},
+		"one is behind":         {at(5, 1), at(4, 2), false},
+		"none yet":              {at(0, 0), at(5, 1), false},
+		"one reports none":      {at(5, 1), nil, false},
+		"one has no digest yet": {at(5, 1), at(5, 0), false},
 	} {
 		answer := func(s *wire.SnapshotStatus) *wire.NodeStatus {
 			return &wire.NodeStatus{Groups: []wire.GroupStatus{{Group: 1, Snapshot: s}}}

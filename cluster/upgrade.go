@@ -18,10 +18,13 @@ import (
 // files of a newer release, and converts those of the first layout. commit is called before the first
 // change to an existing file, also if there is nothing to convert: it must keep earlier releases out.
 //
-// Errors: Invalid (fault.ErrNewer; fault.ErrVersion if nodes of protocol 1 still run), Corrupt, and those of
+// Errors: Invalid (fault.ErrNewer; fault.ErrVersion if this node and one that still runs are outdated), Corrupt, and those of
 // the disk.
 func Upgrade(ctx context.Context, cfg Config, commit func() error) error {
 	if err := checkFormats(cfg.Dir); err != nil {
+		return err
+	}
+	if err := checkUpgradeOrder(ctx, cfg); err != nil {
 		return err
 	}
 	if !isLegacy(cfg.Dir) && !supervisor.Exists(filepath.Join(cfg.Dir, keptDir)) {
@@ -32,7 +35,7 @@ func Upgrade(ctx context.Context, cfg Config, commit func() error) error {
 		return err
 	}
 	u := &upgrade{cfg: cfg}
-	return u.run(ctx, commit)
+	return u.run(commit)
 }
 
 // checkFormats refuses a data directory with a file of a newer release. It changes nothing.

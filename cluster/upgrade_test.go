@@ -67,7 +67,7 @@ func TestUpgradeSurvivesACrashAtEveryStep(t *testing.T) {
 			}
 			return nil
 		}
-		err := u.run(t.Context(), commit)
+		err := u.run(commit)
 		if err == nil {
 			t.Logf("%d crashes", attempts)
 			break
@@ -84,7 +84,7 @@ func TestUpgradeSurvivesACrashAtEveryStep(t *testing.T) {
 		}
 	}
 	clean := legacyNode(t, fixture.Unpack(t, fixture.FirstRelease), "node-1")
-	if err := clean.run(t.Context(), commit); err != nil {
+	if err := clean.run(commit); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := states(t, u.cfg.Dir), states(t, clean.cfg.Dir); len(want) == 0 || !maps.Equal(got, want) {
@@ -147,7 +147,7 @@ func TestLegacyCommandsReplayToTheStateOfTheFirstRelease(t *testing.T) {
 					}
 				}
 			}
-			if err := u.run(t.Context(), func() error { return nil }); err != nil {
+			if err := u.run(func() error { return nil }); err != nil {
 				t.Fatal(err)
 			}
 			for swarm, state := range states(t, u.cfg.Dir) {
@@ -173,7 +173,7 @@ func TestDamagedLegacyLogIsRefusedAndKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	old := fixture.Hashes(t, u.cfg.Dir)
-	err := u.run(t.Context(), func() error { return errors.New("committed") })
+	err := u.run(func() error { return errors.New("committed") })
 	if !errors.Is(err, fault.Corrupt) ||
 		!strings.Contains(err.Error(), filepath.Dir(filepath.Dir(tables[0]))) {
 		t.Errorf("got %v, want Corrupt with the replica to move away", err)

@@ -81,8 +81,7 @@ var (
 	GroupSpare    = Field{Groups, 5, Latest} // secret recovery keys of a sole admin; empty: none
 	GroupKnown    = Field{Groups, 6, Latest} // its name when the account joined, or as the user set it
 	GroupPast     = Field{Groups, 7, Latest} // the first key generation after the last membership
-	GroupVoid     = Field{Groups, 8, Latest} // of earlier releases: SHA-256 of an invitation whose join failed
-	GroupAsking   = Field{Groups, 9, Set}    // of earlier releases: the devices with a request to join
+	// Stored documents may have the fields 8 and 9, which nothing reads.
 	// the account's latest membership, encoded by package client; earlier releases read GroupStanding and GroupPast
 	GroupTerm = Field{Groups, 10, Greatest}
 	// the value of GroupSpare, after bytes that order it by generation
@@ -119,6 +118,8 @@ var (
 	HistoryLimit = Field{Histories, 2, Highest}
 	// the subject's signed statement that it understands renewals of the data key
 	DeviceRenews = Field{Histories, 3, Latest}
+	// the protocol of the subject's release; absent for release 0.7
+	DeviceProtocol = Field{Histories, 4, Latest}
 
 	DeletedMessage = Field{Deletions, 1, Latest} // Deletion.Pack
 

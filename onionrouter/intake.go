@@ -18,7 +18,7 @@ const (
 	intakeHalves   = 250 * time.Millisecond // while the line is full
 	intakeDoubles  = 5 * time.Second        // while it is not
 	// holdCreate is how long a guard holds a create packet before it refuses it. An earlier answer would only make
-	// older clients send the next one.
+	// the client send the next one.
 	holdCreate = 15 * time.Second
 )
 

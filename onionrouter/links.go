@@ -14,8 +14,7 @@ import (
 )
 
 // Circuits between two nodes share a link, which the first circuit dials. A circuit that gets no link in time
-// uses its own gRPC stream, as clients do. That also reaches nodes of an earlier version, and fails as soon as
-// gRPC knows that a node is down.
+// uses its own gRPC stream, as clients do. That fails as soon as gRPC knows that a node is down.
 const (
 	// Circuits wait this long for a link that is being dialed, which suffices between nearby nodes. Clients take
 	// the wait for part of the path's round trip, so a longer one would make their uploads queue on slow lines.

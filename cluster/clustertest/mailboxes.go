@@ -61,13 +61,13 @@ func New() *Mailboxes {
 		Slots: []directory.SlotRange{{Last: ident.SlotCount - 1, Swarm: swarm.ID, Config: 1}}}
 	for i := range byte(replicas) {
 		id := ident.NodeID{i + 1}
-		dir.Nodes = append(dir.Nodes, directory.Node{ID: id, State: directory.Alive})
+		node := directory.Node{ID: id, State: directory.Alive}
+		node.Announce(directory.CurrentProtocol)
+		dir.Nodes = append(dir.Nodes, node)
 		swarm.Replicas = append(swarm.Replicas, id)
 	}
 	dir.Swarms = []directory.Swarm{swarm}
-	m.dir.Store(dir)
-	m.state.Apply(statemachine.EncodeCommand(&statemachine.Config{Stamp: stamp(), Number: 1,
-		DirectoryVersion: dir.Version, Replicas: replicas, Slots: statemachine.AllSlots()}))
+	m.configure(dir, statemachine.Config{DirectoryVersion: dir.Version, Replicas: replicas, Slots: statemachine.AllSlots()})
 	return m
 }
 
@@ -272,8 +272,7 @@ func (m *Mailboxes) Want(bits uint8) {
 	m.state.Apply(statemachine.EncodeCommand(&config))
 }
 
-// SetLimit changes one of directory.Limits, as on a cluster whose nodes all have the current protocol. Until the
-// first call they have the oldest one. Errors: Invalid (the name or the value).
+// SetLimit changes one of directory.Limits. Errors: Invalid (the name or the value).
 func (m *Mailboxes) SetLimit(name string, value uint64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -288,20 +287,19 @@ func (m *Mailboxes) SetLimit(name string, value uint64) error {
 	}
 	dir.IssuedAt = unixms.Of(time.Now())
 	dir.Params = dir.Params.Replacing(old, dir.IssuedAt)
-	dir.Nodes = slices.Clone(dir.Nodes)
-	for i := range dir.Nodes {
-		dir.Nodes[i].Rebuilt = nil
-		dir.Nodes[i].Announce(directory.CurrentProtocol)
-	}
-	m.dir.Store(&dir)
-	config := statemachine.NewView(&m.state).Config()
+	m.configure(&dir, statemachine.NewView(&m.state).Config())
+	return nil
+}
+
+// configure publishes dir, and applies config with the limits of dir.
+func (m *Mailboxes) configure(dir *directory.Directory, config statemachine.Config) {
+	m.dir.Store(dir)
 	config.Stamp, config.Number, config.QuotaBytes = stamp(), config.Number+1, dir.MailboxBytes()
 	config.MemoryDays, config.IdleYears = uint16(dir.MemoryDays()), uint8(dir.Params.IdleYears())
-	config.Files = statemachine.FileLimitsOf(&dir)
+	config.Files = statemachine.FileLimitsOf(dir)
 	config.Contests = true
 	config.Names, config.NameStampBits = dir.Params.Names(), dir.Params.NameStampBits()
 	m.state.Apply(statemachine.EncodeCommand(&config))
-	return nil
 }
 
 // Held returns the envelopes in a namespace of a mailbox, without checking access rights.

@@ -159,7 +159,7 @@ func mailboxOfHost(ctx context.Context, conn net.Conn, d *directory.Directory) (
 	return status.Mailbox, true
 }
 
-// isIn reports whether a mailbox has a replica in d. Releases up to 0.6 name none.
+// isIn reports whether a mailbox has a replica in d.
 func isIn(m sessionapi.Mailbox, d *directory.Directory) bool {
 	return slices.ContainsFunc(m.Replicas, func(r sessionapi.Replica) bool {
 		return slices.ContainsFunc(d.Nodes, func(n directory.Node) bool { return n.ID.String() == r.ID })

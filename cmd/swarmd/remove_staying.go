@@ -43,34 +43,28 @@ func describeStaying(s *node.Status, c cluster.StayingReplica) string {
 			return subject + " is damaged, and lacks mail and files"
 		}
 		return subject + " is damaged, and lacks up to " + humanize.IBytes(c.MissingBytes) + " of mail and files"
-	case cluster.StayingUnread:
-		return subject + " was not read, because that node runs an earlier release: run swarmd check disk there first"
 	}
 	return subject + " is not up to date"
 }
 
 // describeWait says what a removal is waiting for, or returns "".
 func describeWait(s *node.Status, r cluster.Removal, p *cluster.RemovalPlan) string {
-	for _, c := range p.Staying {
-		if !r.Lost && c.State != cluster.StayingUnread {
-			return "waiting: the " + describeStaying(s, c)
-		}
+	if !r.Lost && len(p.Staying) > 0 {
+		return "waiting: the " + describeStaying(s, p.Staying[0])
 	}
 	return p.Waiting
 }
 
 // stayingRisks returns the consequences of a removal that follow from the state of the remaining copies.
 func stayingRisks(s *node.Status, r cluster.Removal, p *cluster.RemovalPlan) (lines []string) {
-	waits := false
 	for _, c := range p.Staying {
 		lines = append(lines, "The "+describeStaying(s, c)+".")
-		waits = waits || !r.Lost && c.State != cluster.StayingUnread
 		if r.Lost && c.State == cluster.StayingIncomplete {
 			lines = append(lines, fmt.Sprintf("If no remaining node has them, they are lost, and the swarm may stop until you run "+
 				"swarmd swarm accept %s --yes there. To keep them, start %s instead.", c.Swarm, names(s, r.Nodes)))
 		}
 	}
-	if waits {
+	if !r.Lost && len(p.Staying) > 0 {
 		lines = append(lines, fmt.Sprintf("The removal waits until the remaining copies are complete, so keep %s running. To give up "+
 			"the data that they lack instead, stop it and add --lost.", names(s, r.Nodes)))
 	}

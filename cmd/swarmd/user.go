@@ -102,8 +102,7 @@ func (a *app) userRevoke() *cobra.Command {
 		Long: `All devices of the user lose their connections within a minute, and show the reason. The
 user's unused invitations end too. A new invitation from you lets the user return with the
 same account; no steward can undo it. Those whom the user has invited stay, unless you pass --with-invitees. A label
-can stand for the ID. Nodes that have not received the revocation are named. Nodes before
-release 0.6 cannot report that.`,
+can stand for the ID. Nodes that have not received the revocation are named.`,
 		Example: `  swarmd user revoke 3f2a81c0d4e7 --reason "left the club"`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := admission.CheckText("--reason", reason); err != nil {

@@ -89,7 +89,6 @@ func (v *orderVerb) setUser(cmd *cobra.Command, u admission.User) error {
 	if !v.dryRun {
 		verb = "is"
 		err := v.sign(cmd.Context(), "change user "+u.Key.ID(), func(ctx context.Context, admin *node.Admin, key private.SigningKey) error {
-			// This comes first, because it is the part that older nodes refuse.
 			if cmd.Flags().Changed("steward") {
 				change := admission.AppointUser(u, u.Steward, unixms.Of(time.Now()))
 				if err := admin.ChangeRoster(ctx, key, change); err != nil {

@@ -63,7 +63,7 @@ func explainPhoneCalls(s *node.Status, n node.NodeStatus, cause error) string {
 	}
 	why := "its web endpoint does not carry calls: " + cause.Error()
 	if errors.Is(cause, webgate.ErrOnlyHTTP) {
-		why = "a reverse proxy, or a release before 0.5, carries no calls at " + n.Web +
+		why = "a reverse proxy carries no calls at " + n.Web +
 			"; to change that, give the node the port and a certificate of its own"
 	}
 	if slices.ContainsFunc(s.Ports, func(p node.PortCheck) bool {

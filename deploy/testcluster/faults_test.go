@@ -109,7 +109,7 @@ func TestHealUndoesAFaultThatArrivesLate(t *testing.T) {
 	})
 }
 
-func TestClusterOfAnEarlierReleaseGetsFaultsFromUp(t *testing.T) {
+func TestClusterWithoutFaultsGetsThemFromUp(t *testing.T) {
 	m := newCluster(t)
 	for _, b := range m.boxes {
 		delete(b.Environment, "SWARMD_TEST_FAULTS")

@@ -15,7 +15,7 @@ import (
 // contextName is the cluster's name in its home.
 const contextName = "testcluster"
 
-// users are the names of the people in a new home. They are not Alice and Bob, whose profiles scripts for release 0.6
+// users are the names of the people in a new home. They are not Alice and Bob, whose profiles users' scripts
 // create there.
 var users = [2]string{"Ada", "Ben"}
 

@@ -200,7 +200,7 @@ func (c *cluster) survey(ctx context.Context) ([]*node, error) {
 		return nil, err
 	}
 	if !slices.ContainsFunc(nodes, func(n *node) bool { return n.injects }) {
-		return nil, fmt.Errorf("the nodes run without test_faults, as those of release 0.6 do\n"+
+		return nil, fmt.Errorf("the nodes run without test_faults\n"+
 			"try: %s up   # keeps the cluster's data", c.self())
 	}
 	var asking sync.WaitGroup

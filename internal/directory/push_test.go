@@ -7,23 +7,19 @@ import (
 )
 
 func TestPushNodes(t *testing.T) {
-	// A letter for each node: w has a web endpoint, n has none, d and r have one but are dead or removed, and o is of
-	// an earlier release.
+	// A letter for each node: w has a web endpoint, n has none, and d and r have one but are dead or removed.
 	for _, c := range []struct {
 		nodes, want string
 		pushes      bool
 	}{
 		{"w", "0", true}, {"nnw", "20", true}, {"nwnw", "13", true}, {"wwww", "012", true}, {"dnnn", "12", true},
-		{"rnn", "12", false}, {"nnn", "01", false}, {"wwo", "01", false},
+		{"rnn", "12", false}, {"nnn", "01", false},
 	} {
 		d := new(Directory)
 		for i, kind := range c.nodes {
 			n := Node{ID: ident.NodeID{'0' + byte(i)}, State: map[rune]State{'d': Dead, 'r': Removed}[kind]}
-			if kind != 'n' && kind != 'o' {
+			if kind != 'n' {
 				n.ClientAddrs = []string{"wss://chat.example.net"}
-			}
-			if kind != 'o' {
-				n.Announce(PushProtocol)
 			}
 			d.Nodes = append(d.Nodes, n)
 		}

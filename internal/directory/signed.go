@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 const labelSign = "starling/v1/directory\x00"
@@ -74,7 +75,8 @@ func DecodeSigned(b []byte) (*Signed, error) {
 	switch {
 	case version == legacyVersion:
 		return nil, fault.Mismatch("decode signed directory",
-			"the node runs protocol 1, this program needs %d: upgrade swarmd on all nodes", BaseProtocol)
+			"the cluster is older than release %s: its host must upgrade swarmd on all nodes", OldestRelease).
+			Because(reason.ServerTooOld)
 	case version > annexedVersion:
 		return nil, fault.Newer("decode signed directory", int(version), annexedVersion)
 	case version < signedVersion:

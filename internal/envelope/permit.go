@@ -48,7 +48,7 @@ func (p *Permit) Verify(r *Request) bool {
 	return ed25519.Verify(r.Mailbox[:], r.PermitBytes(), p.Signature[:])
 }
 
-// HasPermit reports whether r carries a Permit, which nodes of protocol 2 cannot decode.
+// HasPermit reports whether r carries a Permit.
 func (r *Request) HasPermit() bool {
 	return slices.ContainsFunc(r.Ops, func(op Op) bool {
 		change, ok := op.(SetAuthority)

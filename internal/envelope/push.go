@@ -8,7 +8,7 @@ type Tag [16]byte
 
 // Fetched tells a swarm's leader that the device of a push registration has the envelopes up to UpTo, and needs no
 // notification of them. It is not replicated. With an UpTo of 0 it asks whether the subscription has expired, and the
-// result's Seq is a pushwire.Outcome, or 0 from a node before protocol 5.
+// result's Seq is a pushwire.Outcome.
 type Fetched struct {
 	Key  [KeySize]byte
 	UpTo Seq
@@ -30,33 +30,8 @@ func (r *Request) ForLeader() bool {
 	return slices.ContainsFunc(r.Ops, func(op Op) bool { return op.kind() == opFetched || op.kind() == opTestPush })
 }
 
-// UsesPush reports whether the request has anything that nodes without push notifications would not know.
-func (r *Request) UsesPush() bool { return r.ForLeader() || slices.ContainsFunc(r.Ops, namesPush) }
-
-func namesPush(op Op) bool {
-	switch op := op.(type) {
-	case Store:
-		return op.Namespace.IsPush() || op.Wake != nil || op.Silent
-	case Retrieve:
-		return slices.ContainsFunc(op.Namespaces, Namespace.IsPush)
-	case Digest:
-		return slices.ContainsFunc(op.Namespaces, Namespace.IsPush)
-	case Delegate:
-		return slices.ContainsFunc(op.Namespaces, Namespace.IsPush)
-	case RetrieveKey:
-		return op.Namespace.IsPush()
-	case Delete:
-		return op.Namespace.IsPush()
-	case DeleteBefore:
-		return op.Namespace.IsPush()
-	case Has:
-		return op.Namespace.IsPush()
-	}
-	return false
-}
-
-// Notifies reports whether op should notify the mailbox's readers. Unmarked stores are also those of earlier
-// clients. In an inbox they may be receipts, which a group does not have.
+// Notifies reports whether op should notify the mailbox's readers. An unmarked store in an inbox may be a
+// receipt, which a group does not have.
 func (op Store) Notifies() bool {
 	return op.Wake != nil || op.Namespace == GroupMail && !op.Silent || op.Namespace == GroupAsk
 }

@@ -30,25 +30,6 @@ func TestPushOperationsVector(t *testing.T) {
 	}
 }
 
-// A replica of an earlier release would refuse these while the others apply them.
-func TestEverythingNewForPushIsRecognized(t *testing.T) {
-	both := []envelope.Namespace{envelope.Inbox, envelope.Push}
-	for _, op := range []envelope.Op{
-		envelope.Store{Wake: new(envelope.Tag)}, envelope.Store{Silent: true}, envelope.Store{Namespace: envelope.GroupPush},
-		envelope.Retrieve{Namespaces: both}, envelope.Digest{Namespaces: both}, envelope.Delegate{Namespaces: both},
-		envelope.RetrieveKey{Namespace: envelope.Push}, envelope.Has{Namespace: envelope.Push},
-		envelope.Delete{Namespace: envelope.Push}, envelope.DeleteBefore{Namespace: envelope.GroupPush},
-		envelope.Fetched{}, envelope.TestPush{},
-	} {
-		if r := (envelope.Request{Ops: []envelope.Op{envelope.Info{}, op}}); !r.UsesPush() {
-			t.Errorf("%#v is not recognized", op)
-		}
-	}
-	if every().UsesPush() {
-		t.Error("a request of an earlier release counts as new")
-	}
-}
-
 func TestOnlyMessagesAreMarked(t *testing.T) {
 	for _, op := range []envelope.Store{
 		{Namespace: envelope.Sync, Wake: new(envelope.Tag)},

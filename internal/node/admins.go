@@ -16,8 +16,7 @@ import (
 
 // AdminKeys is a node's view of the keys that operate its cluster.
 type AdminKeys struct {
-	Cluster  ident.ClusterID  `json:"cluster"`
-	FirstKey directory.HexKey `json:"first_key"` // the only one that earlier clients know
+	Cluster ident.ClusterID `json:"cluster"`
 	// The next charter without a change or votes. Its keys are those in force.
 	Next    *directory.Charter  `json:"next"`
 	Signers []ident.NodeID      `json:"signers"`
@@ -50,7 +49,7 @@ func (n *Node) adminKeys(c *cluster.Node) *AdminKeys {
 		next.Sets = []directory.SignerSet{unsigned}
 	}
 	unused, endedKey := c.SignsOfRefusal()
-	return &AdminKeys{Cluster: admins.Cluster, FirstKey: n.file.AdminKey, Next: next, Signers: signers.Nodes(),
+	return &AdminKeys{Cluster: admins.Cluster, Next: next, Signers: signers.Nodes(),
 		Ballots: ballots, RestoreUnused: unused, RestoredByEndedKey: endedKey}
 }
 
@@ -100,12 +99,13 @@ func (a *Admin) Amend(ctx context.Context, c *directory.Charter) (*AdminKeys, er
 	}
 }
 
-// requireAdmin fails unless key may change the cluster. link is the cluster's. Errors: Denied.
-func (a *Admin) requireAdmin(ctx context.Context, link directory.Link, key private.SigningKey) error {
-	admins := directory.Admins{Keys: []directory.AdminKey{{Key: link.AdminKey}}}
-	if k, err := a.AdminKeys(ctx); err == nil { // a node of an earlier release has only the first key
-		admins = directory.Admins{Charter: k.Next.Previous, Keys: k.Next.Keys}
+// requireAdmin fails unless key may change the cluster. Errors: Denied, and those of AdminKeys.
+func (a *Admin) requireAdmin(ctx context.Context, key private.SigningKey) error {
+	k, err := a.AdminKeys(ctx)
+	if err != nil {
+		return err
 	}
+	admins := directory.Admins{Charter: k.Next.Previous, Keys: k.Next.Keys}
 	switch {
 	case admins.Operates(key.Public()):
 		return nil

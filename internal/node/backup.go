@@ -74,7 +74,7 @@ func (p *parts) handleBackups(mux *http.ServeMux) {
 }
 
 // BackupRecord returns what the node knows of the backups that were saved through it. Errors: Unavailable (no node
-// answers), Invalid (it runs an earlier release).
+// answers).
 func (a *Admin) BackupRecord(ctx context.Context) (r cluster.BackupRecord, err error) {
 	err = a.ask(ctx, http.MethodGet, "backup/record", nil, &r)
 	return r, err

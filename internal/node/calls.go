@@ -86,7 +86,7 @@ func (p *parts) probeCalls(ctx context.Context, id ident.NodeID) (running, udp b
 }
 
 // relayCalls runs the call relay until ctx ends. A UDP port that is taken does not stop the node, because
-// earlier releases did not need it.
+// calls also work over TLS.
 func (p *parts) relayCalls(ctx context.Context) error {
 	if p.calls == nil {
 		<-ctx.Done()

@@ -2,13 +2,11 @@ package node
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 )
@@ -39,10 +37,6 @@ func (p *parts) expireFiles(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	batch, err := p.cluster.ExpireFiles(r.Context(), q.Order, q.Cursor)
-	if errors.Is(err, fault.ErrVersion) {
-		http.Error(w, err.Error(), http.StatusUpgradeRequired)
-		return
-	}
 	answer(w, batch, err)
 }
 

@@ -2,14 +2,12 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/starling-swarm/starling/cluster"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
@@ -26,10 +24,6 @@ func (p *parts) planRemoval(w http.ResponseWriter, r *http.Request) {
 		q.Began = time.Now().Add(-time.Duration(ms) * time.Millisecond)
 	}
 	plan, err := p.cluster.PlanRemoval(r.Context(), q)
-	if errors.Is(err, fault.ErrVersion) {
-		http.Error(w, err.Error(), http.StatusUpgradeRequired)
-		return
-	}
 	answer(w, plan, err)
 }
 
@@ -37,7 +31,7 @@ func (p *parts) planRemoval(w http.ResponseWriter, r *http.Request) {
 func (a *Admin) PlanRemoval(ctx context.Context, r cluster.Removal) (*cluster.RemovalPlan, error) {
 	plan := new(cluster.RemovalPlan)
 	route := "removal"
-	if !r.Began.IsZero() { // a node of an earlier release would refuse another field in the body
+	if !r.Began.IsZero() { // as an age, which needs no common clock
 		route += fmt.Sprint("?age_ms=", time.Since(r.Began).Milliseconds())
 	}
 	return plan, a.ask(ctx, http.MethodPost, route, r, plan)

@@ -56,7 +56,9 @@ func (p *parts) handleSigners(mux *http.ServeMux) {
 			answer(w, set, err)
 		}
 	}
-	mux.HandleFunc("POST /v1/signers/next", change(p.cluster.NextSigners))
+	mux.HandleFunc("POST /v1/signers/next", change(func(_ context.Context, c cluster.SignerChange) (*directory.SignerSet, error) {
+		return p.cluster.NextSigners(c)
+	}))
 	mux.HandleFunc("POST /v1/signers/vote", change(p.cluster.VoteSigners))
 	mux.HandleFunc("POST /v1/signers/appoint", func(w http.ResponseWriter, r *http.Request) {
 		set := new(directory.SignerSet)
@@ -90,7 +92,10 @@ func readJSON(w http.ResponseWriter, r *http.Request, v any) error {
 func answer(w http.ResponseWriter, v any, err error) {
 	if err != nil {
 		code := http.StatusBadRequest
-		if errors.Is(err, fault.Denied) {
+		switch {
+		case errors.Is(err, fault.ErrVersion):
+			code = http.StatusUpgradeRequired
+		case errors.Is(err, fault.Denied):
 			code = http.StatusForbidden
 		}
 		http.Error(w, err.Error(), code)
@@ -161,7 +166,7 @@ func (e *Embedded) ChangeSigners(ctx context.Context, i int, c SignerChange) err
 	if err != nil {
 		return err
 	}
-	set, err := n.NextSigners(ctx, cluster.SignerChange(c))
+	set, err := n.NextSigners(cluster.SignerChange(c))
 	if err != nil {
 		return err
 	}

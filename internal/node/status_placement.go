@@ -66,9 +66,6 @@ func (s *Status) addPlacement(p cluster.Placement) {
 	if p.Space != nil {
 		s.addSpace(p.Space)
 	}
-	if !p.Current { // another problem asks for the upgrade
-		return
-	}
 	for _, w := range p.Avoidable {
 		s.Problems = append(s.Problems, s.avoidableProblem(s.weakPoint(w)))
 	}

@@ -99,7 +99,7 @@ func (a *Admin) InviteUsers(ctx context.Context, admin private.SigningKey, label
 	if err != nil {
 		return nil, err
 	}
-	if err := a.requireAdmin(ctx, cluster, admin); err != nil {
+	if err := a.requireAdmin(ctx, admin); err != nil {
 		return nil, err
 	}
 	link, change, err := admission.NewLink(rand.Reader, cluster, label, uses, unixms.Of(until))

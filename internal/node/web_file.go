@@ -15,8 +15,7 @@ import (
 )
 
 // WithWeb returns the configuration file at path with its web settings replaced by web. Other settings and their
-// comments stay. Without an endpoint the section is left out, so that earlier releases can read the file. Errors:
-// Invalid.
+// comments stay. Without an endpoint the section is left out. Errors: Invalid.
 func WithWeb(path string, web webgate.Config) ([]byte, error) {
 	op := "edit " + path
 	f, err := os.Open(path)

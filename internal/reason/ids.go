@@ -19,6 +19,8 @@ const (
 	NoUsername       ID = "no-username"
 	UsernameMistyped ID = "username-mistyped"
 	BadProxy         ID = "bad-proxy"
+	ServerTooOld     ID = "server-too-old"
+	DeviceTooOld     ID = "device-too-old"
 )
 
 // Devices and recovery.

@@ -26,6 +26,6 @@ func tellBusy(busy func() bool) grpc.UnaryServerInterceptor {
 // AskBusy is Ping that also reports whether the node says that the cluster is slow from load.
 func (c *Conn) AskBusy(ctx context.Context) (bool, error) {
 	var header metadata.MD
-	_, err := pb.NewClientsClient(c).Directory(ctx, &pb.DirectoryRequest{NewerThan: math.MaxUint64}, grpc.Header(&header))
+	_, err := pb.NewClientsClient(c).Directory(ctx, directoryRequest(math.MaxUint64), grpc.Header(&header))
 	return len(header.Get(busyHeader)) > 0, FromStatus("ping node", err)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/proxy"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/transport/machinenet"
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
@@ -140,13 +141,14 @@ func dialPinned(ctx context.Context, dial DialFunc, addr string, cfg *tls.Config
 
 // FetchDirectory asks a node's client listener for a directory newer than the given version. The signed
 // directory is nil if the node has none; it is not verified here. nodeTime is the node's clock. Errors:
-// Unavailable (also when ctx ended), those of the node, and those of directory.DecodeSigned.
+// Unavailable (also when ctx ended), Invalid with fault.ErrVersion (the node refuses this program's protocol), those of
+// the node, and those of directory.DecodeSigned.
 func FetchDirectory(ctx context.Context, conn grpc.ClientConnInterface,
 	newerThan uint64) (signed *directory.Signed, nodeTime time.Time, err error) {
 	began := time.Now()
-	resp, err := pb.NewClientsClient(conn).Directory(ctx, &pb.DirectoryRequest{NewerThan: newerThan})
+	resp, err := askDirectory(ctx, conn, newerThan)
 	if err != nil {
-		return nil, time.Time{}, FromStatus("fetch directory", err)
+		return nil, time.Time{}, err
 	}
 	nodeTime = time.UnixMilli(resp.GetNodeTimeMs())
 	if len(resp.GetSignedDirectory()) == 0 {
@@ -167,8 +169,26 @@ const staleTime = 2 * time.Second
 // DirectoryVersion asks a node for the version of its directory, which is 0 if it has none, and for its clock.
 // Errors: as FetchDirectory.
 func DirectoryVersion(ctx context.Context, conn grpc.ClientConnInterface) (uint64, time.Time, error) {
-	resp, err := pb.NewClientsClient(conn).Directory(ctx, &pb.DirectoryRequest{NewerThan: math.MaxUint64})
-	return resp.GetVersion(), time.UnixMilli(resp.GetNodeTimeMs()), FromStatus("fetch directory", err)
+	resp, err := askDirectory(ctx, conn, math.MaxUint64)
+	return resp.GetVersion(), time.UnixMilli(resp.GetNodeTimeMs()), err
+}
+
+func directoryRequest(newerThan uint64) *pb.DirectoryRequest {
+	return &pb.DirectoryRequest{NewerThan: newerThan, Protocol: uint32(directory.CurrentProtocol)}
+}
+
+// askDirectory sends a directoryRequest, and converts a refusal of this program's protocol to an error.
+func askDirectory(ctx context.Context, conn grpc.ClientConnInterface, newerThan uint64) (*pb.DirectoryResponse, error) {
+	const op = "fetch directory"
+	resp, err := pb.NewClientsClient(conn).Directory(ctx, directoryRequest(newerThan))
+	if err != nil {
+		return nil, FromStatus(op, err)
+	}
+	if needs := resp.GetNeedsProtocol(); needs != 0 {
+		return nil, fault.Mismatch(op, "this program has protocol %d, the cluster needs %d: upgrade this device",
+			directory.CurrentProtocol, needs).Because(reason.DeviceTooOld)
+	}
+	return resp, nil
 }
 
 // Join sends a new node's registration with a join token, and returns the cluster secret. Errors: as

@@ -60,6 +60,13 @@ func (p Peer) Status(ctx context.Context) (*NodeStatus, error) {
 	return p.status(ctx, &pb.StatusRequest{})
 }
 
+// Release returns the version of a node's program, or "" if its status has none. Unlike Status, it accepts the answer of
+// any release.
+func (p Peer) Release(ctx context.Context) (string, error) {
+	resp, err := pb.NewNodesClient(p.Conn).Status(ctx, &pb.StatusRequest{})
+	return resp.GetRelease(), err
+}
+
 // BriefStatus is like Status without the expensive fields.
 func (p Peer) BriefStatus(ctx context.Context) (*NodeStatus, error) {
 	return p.status(ctx, &pb.StatusRequest{Brief: true})
@@ -77,7 +84,7 @@ func (p Peer) DigestSnapshot(ctx context.Context, group ident.SwarmID, index uin
 }
 
 // ReadReplica is BriefStatus that also makes the peer read all files of its replica of a group, unless it has begun to
-// since a time. The group's status has Reading until that ends, and then Read. An earlier release sets neither.
+// since a time. The group's status has Reading until that ends, and then Read.
 func (p Peer) ReadReplica(ctx context.Context, group ident.SwarmID, since time.Time) (*NodeStatus, error) {
 	within := max(time.Since(since).Milliseconds(), 1) // the clocks of two nodes may differ
 	return p.status(ctx, &pb.StatusRequest{Brief: true, Group: uint32(group), ReadWithinMs: uint64(within)})

@@ -17,8 +17,6 @@ type RosterNews struct {
 	Digest    [32]byte // of the encoding; zero unless the roster is newer than the caller's
 	HasDeltas bool     // the node has all deltas since the caller's roster
 	Deltas    [][]byte // the first of them
-
-	Whole *admission.Roster // instead of deltas, from a node before protocol 6
 }
 
 // RosterNewsProto converts n to its protobuf message.
@@ -35,13 +33,6 @@ func (p Peer) RosterNews(ctx context.Context, since uint64, deltaBytes int) (Ros
 	resp, err := pb.NewUpkeepClient(p.Conn).Roster(ctx, &pb.RosterRequest{NewerThan: since, DeltaBytes: uint32(deltaBytes)})
 	if err != nil {
 		return RosterNews{}, err
-	}
-	if b := resp.GetRoster(); len(b) > 0 {
-		r, err := admission.DecodeRoster(b)
-		if err != nil {
-			return RosterNews{}, err
-		}
-		return RosterNews{Serial: r.Serial, Digest: sha256.Sum256(b), Whole: r}, nil
 	}
 	n := RosterNews{Serial: resp.GetSerial(), HasDeltas: resp.GetHasDeltas(), Deltas: resp.GetDeltas()}
 	for _, delta := range n.Deltas {

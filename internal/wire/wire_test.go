@@ -127,11 +127,3 @@ func FuzzReaders(f *testing.F) {
 		}
 	})
 }
-
-func TestRepairOnRelease06CountsAsIncomplete(t *testing.T) {
-	s, err := ReadStatus(StatusProto(&NodeStatus{Groups: []GroupStatus{{Group: 1, Last: 5}, {Group: 11, Last: 5}},
-		Problems: []string{"swarm 11: damaged or missing segments are being repaired; keep the other replicas running"}}))
-	if err != nil || !s.Groups[0].Intact() || s.Groups[1].Intact() {
-		t.Errorf("got %+v, %v, want only swarm 1 intact", s, err)
-	}
-}

@@ -82,7 +82,7 @@ type Params struct {
 	Bucket   uint32
 	Lifetime uint32 // seconds
 	Hops     [Hops]HopKey
-	Early    bool // early cells may follow; nodes before release 0.7 refuse such a circuit
+	Early    bool // early cells may follow
 }
 
 // Pending is a circuit that the client has requested.

@@ -14,7 +14,7 @@ var (
 	// namesProtocol matches the type directory.Protocol and the expressions that have it.
 	namesProtocol = regexp.MustCompile(`[pP]rotocol(\(\))?$`)
 	// takesProtocol matches the functions whose last argument is a protocol, and the conversion.
-	takesProtocol = regexp.MustCompile(`\b([rR]equire|RequireProtocol|allHave|Announce|Protocol)$`)
+	takesProtocol = regexp.MustCompile(`\b([rR]equire|allHave|Announce|Protocol)$`)
 )
 
 func isNumber(e ast.Expr) bool {
@@ -58,7 +58,7 @@ func TestBareProtocolsAreRecognized(t *testing.T) {
 		`s.allHave(4)`:                     true,
 		`_ = directory.Protocol(3)`:        true,
 		`const own directory.Protocol = 5`: true,
-		`_ = d.Protocol() < PushProtocol`:  false,
+		`_ = d.Protocol() < KeepProtocol`:  false,
 		`_ = protocol >> 24`:               false,
 	} {
 		f, err := parser.ParseExpr("func() {" + source + "}")

@@ -113,15 +113,12 @@ func wildcardCertificate(t *testing.T) (certFile, keyFile string) {
 	return certFile, keyFile
 }
 
-// contacts creates accounts that all know each other. A non-empty program replaces sessionctl for the last.
-func (s *mobileSite) contacts(program string, names ...string) (users []*user) {
+// contacts creates accounts that all know each other.
+func (s *mobileSite) contacts(names ...string) (users []*user) {
 	link, err := s.Link(0)
 	must(s.t, err)
-	for i, name := range names {
+	for _, name := range names {
 		u := newDevice(s.t)
-		if i == len(names)-1 {
-			u.program = program
-		}
 		u.id = u.json("--cluster", link.String(), "init", "--name", name)["account_id"].(string)
 		for _, other := range users {
 			u.run("contact", "add", other.id)

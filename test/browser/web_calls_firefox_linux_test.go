@@ -91,7 +91,7 @@ func TestPhoneWithFirefoxCalls(t *testing.T) {
 	provideSpeaker(t)
 	wav, long := endless(t)
 	_, said := recordSpeech(t)
-	users := s.contacts("", "Alice", "Bob")
+	users := s.contacts("Alice", "Bob")
 	alice, bob := users[0], users[1]
 	network := s.newMobile()
 	f := startFirefox(t, network.wrap(needFirefox(t)), "",

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -100,7 +99,7 @@ func TestPhoneCallSurvivesTrouble(t *testing.T) {
 	}
 	wav, long := endless(t)
 	_, said := recordSpeech(t)
-	users := s.contacts("", "Alice", "Bob")
+	users := s.contacts("Alice", "Bob")
 	alice, bob := users[0], users[1]
 	p, network := s.phone(alice, wav, "Bob")
 
@@ -167,7 +166,7 @@ func TestPhoneCallSurvivesTrouble(t *testing.T) {
 	other.endsWith(t, "hung_up")
 }
 
-func TestPhonesCallAnOlderReleaseAndMeetItInAGroup(t *testing.T) {
+func TestPhonesCallAComputerAndMeetItInAGroup(t *testing.T) {
 	testenv.Long(t)
 	s := newMobileSite(t, 1)
 	if s == nil {
@@ -175,13 +174,7 @@ func TestPhonesCallAnOlderReleaseAndMeetItInAGroup(t *testing.T) {
 	}
 	wav, long := endless(t)
 	_, said := recordSpeech(t)
-	if exec.Command("git", "cat-file", "-e", "a7eee73").Run() != nil {
-		t.Skip("the test needs the git history of release 0.4")
-	}
-	older := filepath.Join(t.TempDir(), "sessionctl")
-	shell(t, `git -C ../.. archive a7eee73 | tar -x -C "$2" && cd "$2" && go build -trimpath -o "$1" ./cmd/sessionctl`,
-		older, t.TempDir())
-	users := s.contacts(older, "Alice", "Bob", "Carol")
+	users := s.contacts("Alice", "Bob", "Carol")
 	alice, bob, carol := users[0], users[1], users[2]
 	group := alice.json("group", "create", "Band")["group_id"].(string)
 	for _, u := range users[1:] {
@@ -194,7 +187,7 @@ func TestPhonesCallAnOlderReleaseAndMeetItInAGroup(t *testing.T) {
 	a.answers(t)
 	a.recordPlayback()
 	understood(t, "on the phone", network.calmly(a.hears), said)
-	understood(t, "in the older terminal", readPCM(t, heard), said)
+	understood(t, "in the terminal", readPCM(t, heard), said)
 	a.soundFollows(t, "a new address", network.changeAddress)
 	awaitSound(t, heard)
 	a.press("Hang up")
@@ -260,7 +253,7 @@ func TestPhoneIsToldWhyAReverseProxyBlocksItsCall(t *testing.T) {
 	go func() { _ = proxy.Serve(l) }()
 	t.Cleanup(func() { _ = proxy.Close() })
 	wav, long := endless(t)
-	users := s.contacts("", "Alice", "Bob")
+	users := s.contacts("Alice", "Bob")
 	p, network := s.phone(users[0], wav, "Bob")
 
 	other, heard := users[1].talk(long, "start", users[0].id)

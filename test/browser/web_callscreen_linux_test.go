@@ -58,7 +58,7 @@ func TestPhoneCallScreen(t *testing.T) {
 		return
 	}
 	wav, said := recordSpeech(t)
-	users := s.contacts("", "Alice", "Bob")
+	users := s.contacts("Alice", "Bob")
 	p, network := s.phone(users[0], wav, "Bob")
 	desktop := users[1].phone(wav, "Alice")
 	eval[bool](p, phoneRules)

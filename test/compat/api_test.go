@@ -1,100 +1,26 @@
 package compat
 
 import (
-	"archive/zip"
-	"bytes"
+	"fmt"
 	"go/token"
 	"go/types"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
-
-	"golang.org/x/exp/apidiff"
-	"golang.org/x/tools/go/gcexportdata"
-	"golang.org/x/tools/go/packages"
 )
 
-// baseline holds the export data of the newest release, one file for each importable package.
-const baseline = "newest-api.zip"
+// documented lists the packages that the user docs show. No other has a stable API.
+var documented = []string{"client", "client/bot", "client/call", "client/callio", "test/starlingtest"}
 
-// importable returns the packages that programs in other modules can import. Of those below test/, only
-// starlingtest is a product.
-func importable(pkgs []*packages.Package) (out []*types.Package) {
-	for _, p := range pkgs {
-		path := strings.Split(relative(p.PkgPath), "/")
-		product := path[0] != "test" || p.Name == "starlingtest"
-		if p.Name != "main" && product && !slices.Contains(path, "internal") {
-			out = append(out, p.Types)
+func TestCompatibleGoNames(t *testing.T) {
+	var pkgs []*types.Package
+	for _, p := range tree(t) {
+		if slices.Contains(documented, relative(p.PkgPath)) {
+			pkgs = append(pkgs, p.Types)
 		}
 	}
-	return out
+	Check(t, "go", goNames(pkgs))
 }
-
-// incompatible returns the changes from old to now that can break a program, as apidiff describes them.
-func incompatible(old, now []*types.Package) (out []string) {
-	report := apidiff.ModuleChanges(&apidiff.Module{Path: module, Packages: old},
-		&apidiff.Module{Path: module, Packages: now})
-	for _, c := range report.Changes {
-		if !c.Compatible {
-			out = append(out, c.Message)
-		}
-	}
-	return out
-}
-
-func TestCompatibleGoAPI(t *testing.T) {
-	now := importable(tree(t))
-	for _, change := range incompatible(readBaseline(t), now) {
-		t.Errorf("incompatible with the newest release: %s", change)
-	}
-	if recording() == "" || t.Failed() {
-		return
-	}
-	var b bytes.Buffer
-	z := zip.NewWriter(&b)
-	for _, p := range now {
-		w, err := z.Create(p.Path())
-		if err == nil {
-			err = gcexportdata.Write(w, nil, p) // without positions: they name paths of this machine
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := z.Close(); err != nil {
-		t.Fatal(err)
-	}
-	write(t, baseline, b.Bytes())
-}
-
-func readBaseline(t *testing.T) (pkgs []*types.Package) {
-	t.Helper()
-	z, err := zip.OpenReader(filepath.Join(dir, baseline))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer z.Close()
-	imports := map[string]*types.Package{}
-	for _, f := range z.File {
-		r, err := f.Open()
-		if err != nil {
-			t.Fatal(err)
-		}
-		p, err := gcexportdata.Read(r, token.NewFileSet(), imports, f.Name)
-		if err != nil {
-			t.Fatalf("read %s from %s: %v", f.Name, baseline, err)
-		}
-		pkgs = append(pkgs, p)
-	}
-	return pkgs
-}
-
-// TestCompatibleGoNames covers what apidiff does not: the names of older releases, and the fields and methods
-// of internal types that are exported through aliases, such as client.AccountID.
-func TestCompatibleGoNames(t *testing.T) { Check(t, "go", goNames(importable(tree(t)))) }
 
 // goNames returns every exported name of pkgs with its type, including fields and methods.
 func goNames(pkgs []*types.Package) Surface {
@@ -122,7 +48,9 @@ func addMembers(s Surface, name string, t types.Type) {
 	} else if !types.IsInterface(t) {
 		s.Add(name, format(t.Underlying()))
 	}
-	if !types.IsInterface(t) {
+	if iface, ok := t.Underlying().(*types.Interface); ok {
+		s.Add(name, fmt.Sprint("methods=", iface.NumMethods())) // a further one would break the programs that implement it
+	} else {
 		t = types.NewPointer(t)
 	}
 	for m := range types.NewMethodSet(t).Methods() {
@@ -176,19 +104,4 @@ func formatAll(vars *types.Tuple) string {
 		all = append(all, format(v.Type()))
 	}
 	return strings.Join(all, ", ")
-}
-
-// TestSupersededNamesAreDocumented keeps the list of exceptions and the upgrade notes in step.
-func TestSupersededNamesAreDocumented(t *testing.T) {
-	notes, err := os.ReadFile("../../docs/reference/go-0.1.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	superseded := read(t, "f878cd8/superseded.txt")
-	for entry := range read(t, "f878cd8/go.txt") {
-		_, name, _ := strings.Cut(entry, ".")
-		if _, ok := superseded[entry]; ok && !regexp.MustCompile("`"+name+"[`(]").Match(notes) {
-			t.Errorf("docs/reference/go-0.1.md gives no replacement for %s", entry)
-		}
-	}
 }

@@ -52,10 +52,7 @@ func run() {
 		return func(old, now []*packages.Package) string { return read(old).Without(read(now)).String() }
 	}
 	checks := map[string]func(old, now []*packages.Package) string{
-		"apidiff": func(old, now []*packages.Package) string {
-			return strings.Join(incompatible(importable(old), importable(now)), "\n")
-		},
-		"names":  lost(func(p []*packages.Package) Surface { return goNames(importable(p)) }),
+		"names":  lost(func(p []*packages.Package) Surface { return goNames([]*types.Package{p[0].Types}) }),
 		"json":   lost(documents),
 		"routes": lost(routes),
 	}
@@ -64,9 +61,9 @@ func run() {
 		{"renamed parameter", "text string", "body string", ""},
 		{"new JSON field", "ID int", "Extra bool\nID int", ""},
 		{"renamed Go type of a document", "item ", "entry ", ""},
-		{"removed method", "Send", "send", "apidiff names"},
-		{"changed signature", "text string", "text []byte", "apidiff names"},
-		{"new interface method", "Handle()", "Handle(); Close()", "apidiff"},
+		{"removed method", "Send", "send", "names"},
+		{"changed signature", "text string", "text []byte", "names"},
+		{"new interface method", "Handle()", "Handle(); Close()", "names"},
 		{"renamed kind", `"item.list"`, `"items"`, "json"},
 		{"renamed nested field", `"id"`, `"key"`, "json"},
 		{"field that may be omitted", `"id"`, `"id,omitempty"`, "json"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -269,11 +270,34 @@ func (i interceptor) Do(ctx context.Context, tag [32]byte, signed []byte) []byte
 	return i.Storage.Do(ctx, tag, signed)
 }
 
+// namesPush reports whether op has a mark or a namespace of push notifications.
+func namesPush(op envelope.Op) bool {
+	switch op := op.(type) {
+	case envelope.Store:
+		return op.Namespace.IsPush() || op.Wake != nil || op.Silent
+	case envelope.Retrieve:
+		return slices.ContainsFunc(op.Namespaces, envelope.Namespace.IsPush)
+	case envelope.Digest:
+		return slices.ContainsFunc(op.Namespaces, envelope.Namespace.IsPush)
+	case envelope.Delegate:
+		return slices.ContainsFunc(op.Namespaces, envelope.Namespace.IsPush)
+	case envelope.RetrieveKey:
+		return op.Namespace.IsPush()
+	case envelope.Delete:
+		return op.Namespace.IsPush()
+	case envelope.DeleteBefore:
+		return op.Namespace.IsPush()
+	case envelope.Has:
+		return op.Namespace.IsPush()
+	}
+	return false
+}
+
 func TestClusterWithoutAWebEndpointSeesNoMarks(t *testing.T) {
 	testenv.Slow(t)
 	var marked atomic.Int32
 	cfg := node.EmbeddedConfig{Nodes: 1, Storage: intercept(func(r *envelope.Request) bool {
-		if r.UsesPush() {
+		if r.ForLeader() || slices.ContainsFunc(r.Ops, namesPush) {
 			marked.Add(1)
 		}
 		return false

@@ -33,7 +33,7 @@ func (d *device) flyer(t *testing.T, ask bool) string {
 	t.Helper()
 	i, err := d.Invite(patient(t), client.InviteOptions{Label: "flyer", Uses: 5, AskPseudonym: ask})
 	must(t, "invite", err)
-	return i.NamedLink
+	return i.Link
 }
 
 // agree is accept for a user who has agreed to tell the pseudonym.

@@ -9,14 +9,11 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/lab/scenario"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
-	"github.com/starling-swarm/starling/onionrouter"
 )
 
 // replicas returns the numbers of the nodes that store a device's mailbox.
@@ -75,48 +72,26 @@ func TestIdleDeviceReportsThatItsMailboxIsUnavailable(t *testing.T) {
 	})
 }
 
-// keptSubscriptions is the storage of release 0.6, in which a subscription outlasts the loss of the leader.
-type keptSubscriptions struct{ onionrouter.Storage }
-
-func (s keptSubscriptions) Subscribe(ctx context.Context, tag [32]byte, signed []byte,
-	send func(envelope.Seq, []byte) error) error {
-	for {
-		if err := s.Storage.Subscribe(ctx, tag, signed, send); err == nil || !strings.Contains(err.Error(), "has no leader") {
-			return err
-		}
-	}
-}
-
 func TestDeviceReportsReplicasThatAnswerButAreCutApart(t *testing.T) {
 	testenv.Extended(t)
-	old := func(_ ident.NodeID, s onionrouter.Storage) onionrouter.Storage { return keptSubscriptions{s} }
-	for name, test := range map[string]struct {
-		storage func(ident.NodeID, onionrouter.Storage) onionrouter.Storage
-		within  time.Duration
-	}{"this release": {nil, 30 * time.Second}, "release 0.6": {old, 7 * time.Minute}} {
-		t.Run(name, func(t *testing.T) {
-			testenv.LongExcept(t, "this_release")
-			cfg := node.EmbeddedConfig{Nodes: 6, Swarms: 1, Storage: test.storage}
-			swarmtest.Bubble(t, cfg, func(t *testing.T, w *swarmtest.World) {
-				alice := create(t, w, "alice")
-				replicas := alice.replicas(t, w)
-				time.Sleep(15 * time.Second) // the check after its first subscription is over
-				for _, from := range replicas {
-					for _, to := range replicas {
-						if from != to {
-							w.Net.Cut(w.NodeHost(from), w.NodeHost(to))
-						}
-					}
+	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 6, Swarms: 1}, func(t *testing.T, w *swarmtest.World) {
+		alice := create(t, w, "alice")
+		replicas := alice.replicas(t, w)
+		time.Sleep(15 * time.Second) // the check after its first subscription is over
+		for _, from := range replicas {
+			for _, to := range replicas {
+				if from != to {
+					w.Net.Cut(w.NodeHost(from), w.NodeHost(to))
 				}
-				alice.reports(t, true, test.within)
-				if err := alice.Net().Mailbox.Err; !strings.Contains(err.Error(), "answer, but have no leader") {
-					t.Errorf("got %q, want it to say that the replicas answer", err)
-				}
-				w.Net.Heal()
-				alice.reports(t, false, 90*time.Second)
-			})
-		})
-	}
+			}
+		}
+		alice.reports(t, true, 30*time.Second)
+		if err := alice.Net().Mailbox.Err; !strings.Contains(err.Error(), "answer, but have no leader") {
+			t.Errorf("got %q, want it to say that the replicas answer", err)
+		}
+		w.Net.Heal()
+		alice.reports(t, false, 90*time.Second)
+	})
 }
 
 func TestDeviceBlamesNoMailboxForItsOwnLine(t *testing.T) {

@@ -1,21 +1,15 @@
 package upgrade
 
 import (
-	"bytes"
-	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -24,202 +18,14 @@ import (
 	"github.com/starling-swarm/starling/internal/version"
 )
 
-// release is the directory of the two commands of one commit.
-type release string
-
-// build compiles a commit, or the working tree for "".
-func build(t *testing.T, commit string) release {
-	t.Helper()
-	bin, source := t.TempDir(), filepath.Join("..", "..")
-	// With -trimpath the build cache serves a commit in any directory.
-	script := `go build -trimpath -o "$1/" ./cmd/...`
-	if commit != "" {
-		script = `git archive "$2" | tar -x -C "$3" && cd "$3" && ` + script
-	}
-	cmd := exec.Command("bash", "-o", "pipefail", "-c", script, "build", bin, commit, t.TempDir())
-	cmd.Dir = source
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build %q: %v\n%s", commit, err, out)
-	}
-	return release(bin)
-}
-
-// lab is five swarmd processes on loopback, and the profiles of their users.
-type lab struct {
-	*testing.T
-	dir   string
-	nodes [6]*testenv.Process // from 1
-}
-
-func newLab(t *testing.T, r release) *lab {
-	l := &lab{T: t, dir: t.TempDir()}
-	t.Cleanup(func() {
-		for n := 1; n <= 5; n++ {
-			l.stop(n, syscall.SIGKILL)
-			if t.Failed() {
-				log, _ := os.ReadFile(l.config(n) + ".log")
-				t.Logf("node %d:\n%s", n, log[max(0, len(log)-4000):])
-			}
-		}
-	})
-	l.ok(r, "swarmd", "init", "--cluster", "lab", "--swarms", "2", "--out", l.dir, "--base-port",
-		fmt.Sprint(testenv.Ports(t, 20)))
-	l.startAll(r)
-	return l
-}
-
-func (l *lab) config(n int) string {
-	return filepath.Join(l.dir, fmt.Sprintf("node-%d", n), "swarmd.yaml")
-}
-
-func (l *lab) command(ctx context.Context, r release, command string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, filepath.Join(string(r), command), args...)
-	cmd.Env = append(os.Environ(), "SESSIONCTL_HOME="+filepath.Join(l.dir, "home"),
-		"SESSIONCTL_CLUSTER="+filepath.Join(l.dir, "cluster.json"))
-	return cmd
-}
-
-// run returns the standard output, the standard error and the exit code of a command.
-func (l *lab) run(r release, command string, args ...string) (stdout, stderr string, exit int) {
-	cmd := l.command(l.Context(), r, command, args...)
-	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	if err := cmd.Run(); err != nil && !errors.As(err, new(*exec.ExitError)) {
-		return "", err.Error(), -1
-	}
-	return out.String(), errs.String(), cmd.ProcessState.ExitCode()
-}
-
-func (l *lab) ok(r release, command string, args ...string) string {
-	l.Helper()
-	stdout, stderr, exit := l.run(r, command, args...)
-	if exit != 0 {
-		l.Fatalf("%s %q exits %d: %s", command, args, exit, stderr)
-	}
-	return stdout
-}
-
-// until polls until done reports true.
-func (l *lab) until(what string, done func() bool) {
-	l.Helper()
-	for end := time.Now().Add(3 * time.Minute); !done(); time.Sleep(250 * time.Millisecond) {
-		if time.Now().After(end) {
-			l.Fatalf("gave up waiting until %s", what)
-		}
-	}
-}
-
-func (l *lab) start(r release, n int) {
-	l.Helper()
-	log, err := os.OpenFile(l.config(n)+".log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		l.Fatal(err)
-	}
-	defer log.Close()
-	cmd := exec.Command(filepath.Join(string(r), "swarmd"), "run", "--config", l.config(n))
-	cmd.Stderr = log
-	l.nodes[n] = testenv.Start(l.T, cmd)
-}
-
-func (l *lab) ready(r release, n int) {
-	l.Helper()
-	l.until(fmt.Sprintf("node %d is ready", n), func() bool {
-		l.nodes[n].MustRun(l.T)
-		_, _, exit := l.run(r, "swarmd", "health", "--ready", "--config", l.config(n))
-		return exit == 0
-	})
-}
-
-func (l *lab) startAll(r release) {
-	l.Helper()
-	for n := 1; n <= 5; n++ {
-		l.start(r, n)
-	}
-	for n := 1; n <= 5; n++ {
-		l.ready(r, n)
-	}
-}
-
-func (l *lab) stop(n int, signal syscall.Signal) {
-	if l.nodes[n] != nil {
-		_ = l.nodes[n].Stop(signal)
-		l.nodes[n] = nil
-	}
-}
-
-// pair makes two accounts that know each other by their profiles' names.
-func (l *lab) pair(ra release, a string, rb release, b string) {
-	l.Helper()
-	id := func(r release, name string) string {
-		var account struct {
-			ID string `json:"account_id"`
-		}
-		if err := json.Unmarshal([]byte(l.ok(r, "sessionctl", "--json", "-p", name, "init", "--name", name)),
-			&account); err != nil {
-			l.Fatal(err)
-		}
-		return account.ID
-	}
-	idA, idB := id(ra, a), id(rb, b)
-	l.ok(ra, "sessionctl", "-p", a, "contact", "add", idB, "--nick", b)
-	l.ok(rb, "sessionctl", "-p", b, "contact", "add", idA, "--nick", a)
-}
-
-// hasOnce waits until a profile has all texts, and wants each of them once.
-func (l *lab) hasOnce(r release, profile string, texts []string) {
-	l.Helper()
-	l.until(profile+" has all messages", func() bool {
-		log := l.ok(r, "sessionctl", "--json", "-p", profile, "log", "-n", "100000")
-		for _, text := range texts {
-			if n := strings.Count(log, `"`+text+`"`); n > 1 {
-				l.Fatalf("%s has %q %d times", profile, text, n)
-			} else if n == 0 {
-				return false
-			}
-		}
-		return true
-	})
-}
-
-// raiseKeepDays follows the suggestion of an upgraded cluster's status.
-func (l *lab) raiseKeepDays(current release) {
-	status := func() string { return l.ok(current, "swarmd", "status", "--config", l.config(1)) }
-	if s := status(); !strings.Contains(s, "swarmd limit set keep-days=90") {
-		l.Errorf("status does not suggest more keep-days:\n%s", s)
-	}
-	l.until("keep-days is raised", func() bool {
-		_, _, exit := l.run(current, "swarmd", "limit", "set", "keep-days=90", "--config", l.config(1), "--admin-key",
-			filepath.Join(l.dir, "admin.key"))
-		return exit == 0 && !strings.Contains(status(), "limit set keep-days")
-	})
-}
-
-// checkLimits checks that an upgraded cluster has the limits of a new one, and that both clients work with them.
-func (l *lab) checkLimits(old, current release) {
-	for _, want := range []string{`"file-days":90`, `"mailbox-bytes":536870912`} {
-		if s := l.ok(current, "swarmd", "status", "--config", l.config(1), "--json"); !strings.Contains(s, want) {
-			l.Errorf("status lacks %s:\n%s", want, s)
-		}
-	}
-	l.ok(current, "sessionctl", "-p", "new", "sync", "pull")
-	for _, to := range []string{"old", "team"} {
-		l.ok(current, "sessionctl", "-p", "new", "send", to, "kept longer for "+to)
-	}
-	l.ok(old, "sessionctl", "-p", "old", "send", "new", "kept as before")
-	l.hasOnce(old, "old", []string{"kept longer for old", "kept longer for team"})
-	l.hasOnce(current, "new", []string{"kept as before"})
-}
+func lastRelease() formats { return recorded[len(recorded)-1] }
 
 func TestRollingUpgradeUnderLoadLosesNothing(t *testing.T) {
 	testenv.Long(t)
-	for _, from := range recorded[1:] { // the first release has no rolling upgrade
-		t.Run(from.commit, func(t *testing.T) { upgradeUnderLoad(t, from) })
-	}
-}
-
-func upgradeUnderLoad(t *testing.T, from formats) {
+	from := lastRelease()
 	old, current := build(t, from.commit), build(t, "")
 	l := newLab(t, old)
+	oldVersion := regexp.MustCompile(`\d+\.\d+\.\S+`).FindString(l.ok(old, "swarmd", "version"))
 	l.pair(old, "old", current, "new")
 	l.ok(old, "sessionctl", "-p", "old", "group", "create", "team", "new")
 	l.ok(current, "sessionctl", "-p", "new", "group", "list")
@@ -275,13 +81,9 @@ func upgradeUnderLoad(t *testing.T, from formats) {
 		l.stop(n, syscall.SIGTERM)
 		l.start(current, n)
 		l.ready(current, n)
-		if i == 0 { // the new client must not mark its stores for push until the last node is upgraded
-			l.ok(current, "swarmd", "web", "enable", "--config", l.config(n), "--no-app", "--host", "localhost", "--port",
-				fmt.Sprint(testenv.Ports(t, 1)))
-		}
 		l.until("status shows each node's version", func() bool {
 			s := status(n)
-			return strings.Count(s, "  "+version.Number+"  ") == i+1 && strings.Count(s, fmt.Sprintf("  0.%d  ", from.protocol)) == 4-i
+			return strings.Count(s, "  "+version.Number+"  ") == i+1 && strings.Count(s, "  "+oldVersion+"  ") == 4-i
 		})
 		behind := from.protocol < directory.CurrentProtocol
 		if s := status(n); i < 4 && strings.Contains(s, "upgrade swarmd on node") != behind {
@@ -294,14 +96,10 @@ func upgradeUnderLoad(t *testing.T, from formats) {
 	t.Logf("the old client sent %d messages, the new one %d", len(sent[0]), len(sent[1]))
 	l.hasOnce(current, "new", sent[0])
 	l.hasOnce(old, "old", sent[1])
-	if from.protocol < 5 { // later clusters are created with 90 days
-		l.raiseKeepDays(current)
-	}
-	l.checkLimits(old, current)
 	l.hasOnce(current, "old", append(sent[0], sent[1]...))
 	l.until("status has no problems", func() bool { return strings.Contains(status(1), "no problems") })
 
-	last := order[4] + 1 // the earlier release would reject the first node's web settings before it reads the data
+	last := order[4] + 1
 	l.stop(last, syscall.SIGTERM)
 	if from.layout == node.DataVersion { // an unchanged layout promises that the earlier release can read the data
 		l.start(old, last)
@@ -316,55 +114,149 @@ func upgradeUnderLoad(t *testing.T, from formats) {
 	}
 }
 
-func TestFirstReleaseIsUpgradedAllAtOnce(t *testing.T) {
+// People upgrade their devices one at a time. Each release links a device of the other here.
+func TestDevicesOfTwoReleasesShareAnAccount(t *testing.T) {
 	testenv.Long(t)
-	old, current := build(t, FirstRelease), build(t, "")
-	l := newLab(t, old)
-	l.pair(old, "alice", old, "bob")
-	l.pair(old, "carol", old, "dave")
-	l.ok(old, "sessionctl", "-p", "alice", "send", "bob", "waiting")
-	mismatch := func(command string, args ...string) {
-		t.Helper()
-		if _, stderr, exit := l.run(current, command, args...); exit != cli.ExitVersion ||
-			!strings.Contains(stderr, "swarmd") {
-			t.Errorf("%s %q exits %d, want 10 and what to upgrade: %s", command, args, exit, stderr)
+	old, current := build(t, lastRelease().commit), build(t, "")
+	l := newLab(t, current)
+	accountID := regexp.MustCompile(`05[0-9a-f]{64}`)
+	bob := accountID.FindString(l.ok(current, "sessionctl", "--json", "-p", "bob", "init", "--name", "bob"))
+	created, words := l.createAlice(current)
+	l.ok(current, "sessionctl", "-p", "bob", "contact", "add", accountID.FindString(created), "--nick", "alice")
+	l.ok(current, "sessionctl", "-p", "first", "contact", "add", bob, "--nick", "bob")
+	l.ok(current, "sessionctl", "-p", "first", "group", "create", "team", "bob")
+	l.ok(current, "sessionctl", "-p", "bob", "sync", "pull")
+
+	var texts []string
+	write := func(r release, profile string, peers ...string) {
+		l.hasOnce(r, profile, texts)
+		for _, peer := range peers {
+			text := profile + " to " + peer
+			l.ok(r, "sessionctl", "-p", profile, "send", peer, text)
+			texts = append(texts, text)
 		}
 	}
-	for _, args := range []string{"-p alice send bob queued", "-p alice sync pull", "-p alice receive",
-		"-p alice net status", "-p eve init", "wait cluster"} {
-		mismatch("sessionctl", strings.Fields(args)...)
+	write(current, "first", "bob", "team")
+	l.link(current, "first", old, "second", words)
+	write(old, "second", "bob", "team")
+	l.link(old, "second", current, "third", words)
+	write(current, "third", "bob", "team")
+	write(current, "bob", "alice", "team")
+	l.hasOnce(current, "first", texts)
+	l.hasOnce(old, "second", texts)
+	l.hasOnce(current, "third", texts)
+	if list := l.ok(current, "sessionctl", "-p", "first", "device", "list"); strings.Contains(list, "upgrade") {
+		t.Errorf("a device of the last release counts as outdated:\n%s", list)
 	}
+	l.hasOnce(current, "second", texts)
+}
+
+// outdatedLab is a running cluster of the newest release that this one does not work with. Bob has read one message from
+// Alice, another waits on the nodes, and a third is in her queue.
+type outdatedLab struct {
+	*lab
+	old, current release
+}
+
+// newOutdatedLab also checks what the new programs do beside the old nodes.
+func newOutdatedLab(t *testing.T) outdatedLab {
+	testenv.Long(t)
+	old, current := build(t, SixthRelease), build(t, "")
+	l := outdatedLab{newLab(t, old), old, current}
+	l.pair(old, "alice", old, "bob")
+	l.ok(old, "sessionctl", "-p", "alice", "send", "bob", "read")
+	l.hasOnce(old, "bob", []string{"read"})
+	l.ok(old, "sessionctl", "-p", "alice", "send", "bob", "waiting")
+
+	for _, args := range []string{"-p alice send bob queued", "-p alice sync pull", "-p alice receive", "-p alice net status",
+		"-p eve init", "--timeout 3s wait cluster"} {
+		l.refuses("its host must upgrade swarmd on node", "sessionctl", strings.Fields(args)...)
+	}
+	if log := l.ok(current, "sessionctl", "-p", "bob", "log", "alice"); !strings.Contains(log, "read") {
+		t.Errorf("the new client does not show its history: %s", log)
+	}
+	l.refuses("stop all nodes", "swarmd", "status", "--config", l.config(1))
+	return l
+}
+
+// refuses runs a command of the current release, which must exit 10 and say want.
+func (l outdatedLab) refuses(want, command string, args ...string) {
+	l.Helper()
+	if _, stderr, exit := l.run(l.current, command, args...); exit != cli.ExitVersion || !strings.Contains(stderr, want) {
+		l.Errorf("%s %q exits %d, want 10 and %q: %s", command, args, exit, want, stderr)
+	}
+}
+
+func (l outdatedLab) peerAddr(n int) string {
+	l.Helper()
+	loaded, err := node.Load(node.Layers{File: l.config(n)})
+	if err != nil {
+		l.Fatal(err)
+	}
+	return loaded.Config.Listen.Peer
+}
+
+// upgradeAllButOne stops all nodes and starts the current release on four. It returns when they wait only for node 5.
+func (l outdatedLab) upgradeAllButOne() {
+	l.Helper()
+	for n := 1; n <= 5; n++ {
+		l.stop(n, syscall.SIGKILL)
+	}
+	for n := 1; n <= 4; n++ {
+		l.start(l.current, n)
+	}
+	onlyFive := regexp.MustCompile(`upgrade swarmd on node \w+ at ` + regexp.QuoteMeta(l.peerAddr(5)) + `, or remove`)
+	for n := 1; n <= 4; n++ {
+		l.until(fmt.Sprintf("node %d waits for node 5", n), func() bool {
+			stdout, stderr, exit := l.run(l.current, "swarmd", "health", "--ready", "--config", l.config(n))
+			return exit != 0 && onlyFive.MatchString(stdout+stderr)
+		})
+	}
+	l.refuses(l.peerAddr(5), "sessionctl", "-p", "alice", "sync", "push")
+}
+
+// deliversAll checks that the given nodes become ready, and that no message was lost.
+func (l outdatedLab) deliversAll(nodes int) {
+	l.Helper()
+	for n := 1; n <= nodes; n++ {
+		l.ready(l.current, n)
+	}
+	l.ok(l.current, "sessionctl", "-p", "alice", "send", "bob", "upgraded")
+	l.hasOnce(l.current, "bob", []string{"read", "waiting", "queued", "upgraded"})
+}
+
+func TestOutdatedClusterIsUpgradedWithAStop(t *testing.T) {
+	l := newOutdatedLab(t)
 
 	// One node alone refuses, and goes on with its old binary.
 	l.stop(1, syscall.SIGTERM)
 	data := filepath.Join(filepath.Dir(l.config(1)), "data")
 	before := Hashes(t, data)
-	mismatch("swarmd", "run", "--config", l.config(1))
+	l.refuses(l.peerAddr(2), "swarmd", "run", "--config", l.config(1))
 	if !maps.Equal(before, Hashes(t, data)) {
 		t.Error("the node that refused has changed its data")
 	}
-	l.start(old, 1)
-	l.ready(old, 1)
+	l.start(l.old, 1)
+	l.ready(l.old, 1)
 
-	for n := 1; n <= 5; n++ {
-		l.stop(n, syscall.SIGKILL)
-	}
-	rng := testenv.Rand(t)
-	for n := 1; n <= 5; n++ {
-		for range 4 { // killed at any point of the conversion
-			l.start(current, n)
-			time.Sleep(time.Duration(rng.IntN(400)) * time.Millisecond)
-			l.stop(n, syscall.SIGKILL)
-		}
-	}
-	l.startAll(current)
-	l.ok(current, "sessionctl", "-p", "alice", "send", "bob", "upgraded")
-	l.hasOnce(current, "bob", []string{"waiting", "queued", "upgraded"})
-	if _, stderr, exit := l.run(old, "swarmd", "run", "--config", l.config(1)); exit == 0 {
-		t.Errorf("the old swarmd runs beside the new one: %s", stderr)
-	}
-	stdout, stderr, exit := l.run(old, "sessionctl", "-p", "carol", "send", "dave", "from an old client")
-	t.Logf("the old client exits %d: %s%s", exit, stdout, stderr)
-	l.ok(current, "sessionctl", "-p", "carol", "sync", "push")
-	l.hasOnce(current, "dave", []string{"from an old client"})
+	// The host forgets to replace one binary.
+	l.upgradeAllButOne()
+	l.start(l.old, 5)
+	l.until("the old node is told why it is refused", func() bool {
+		stdout, _, _ := l.run(l.old, "swarmd", "status", "--config", l.config(5))
+		return strings.Contains(stdout, "start the new swarmd there")
+	})
+	l.refuses(l.peerAddr(5), "swarmd", "limit", "set", "keep-days=100", "--config", l.config(1), "--admin-key",
+		filepath.Join(l.dir, "admin.key"))
+	l.stop(5, syscall.SIGTERM)
+	l.start(l.current, 5)
+	l.deliversAll(5)
+}
+
+func TestOutdatedNodeThatNeverReturnsIsRemoved(t *testing.T) {
+	l := newOutdatedLab(t)
+	l.upgradeAllButOne()
+	l.ok(l.current, "swarmd", "node", "remove", l.peerAddr(5), "--yes", "--config", l.config(1), "--admin-key",
+		filepath.Join(l.dir, "admin.key"))
+	l.deliversAll(4)
 }

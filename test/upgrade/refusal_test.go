@@ -90,23 +90,27 @@ func TestNodeRefusesEachNewerFileBeforeAnyWrite(t *testing.T) {
 	})
 }
 
-// otherRelease answers as a node of another release does when it is asked for its directory.
+// otherRelease answers as a node of another release does when it is asked for its directory or its status.
 type otherRelease struct {
 	pb.UnimplementedClientsServer
-	pb.UnimplementedDirectoriesServer
+	pb.UnimplementedNodesServer
 	signed []byte
+	needs  directory.Protocol // of clients; 0: it does not ask
 }
 
 func (o otherRelease) Directory(_ context.Context, q *pb.DirectoryRequest) (*pb.DirectoryResponse, error) {
 	r := &pb.DirectoryResponse{NodeTimeMs: time.Now().UnixMilli(), Version: 1 << 20}
+	if q.GetProtocol() != 0 && q.GetProtocol() < uint32(o.needs) {
+		return &pb.DirectoryResponse{NeedsProtocol: uint32(o.needs)}, nil
+	}
 	if q.GetNewerThan() < r.Version {
 		r.SignedDirectory = o.signed
 	}
 	return r, nil
 }
 
-func (o otherRelease) Watch(_ *pb.WatchRequest, s pb.Directories_WatchServer) error {
-	return s.Send(&pb.WatchResponse{SignedDirectory: o.signed})
+func (o otherRelease) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
+	return &pb.StatusResponse{}, nil
 }
 
 // serve puts o in the place of a node.
@@ -124,7 +128,7 @@ func (w *world) serve(n int, o otherRelease) {
 	peers := rpc.NewPeerListener(forPeers, rpc.PeerConfig{Identity: identity,
 		Trust: func(ident.NodeID) rpc.Trust { return rpc.Member }})
 	clients := rpc.NewClientListener(forClients, rpc.ClientConfig{Identity: identity})
-	pb.RegisterDirectoriesServer(peers.Server(), o)
+	pb.RegisterNodesServer(peers.Server(), o)
 	pb.RegisterClientsServer(clients.Server(), o)
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = peers.Serve(w.Context()) })
@@ -139,12 +143,66 @@ func (w *world) storedDirectory(n int) []byte {
 	return b
 }
 
-func TestNodeIsNotUpgradedWhileOneOfTheFirstReleaseRuns(t *testing.T) {
-	inFixture(t, FirstRelease, func(w *world) {
-		w.serve(5, otherRelease{signed: w.storedDirectory(5)})
-		err := w.refuses(1, fault.ErrVersion)
-		if cli.Describe(err).Exit != cli.ExitVersion || !strings.Contains(err.Error(), w.nodeConfig(5).Listen.Peer) {
-			w.Errorf("got %v, want exit code 10 and the address of the node to stop", err)
+func TestNodeIsNotUpgradedWhileAnOutdatedOneRuns(t *testing.T) {
+	for _, name := range []string{FirstRelease, SixthRelease} { // the oldest layout, and the newest
+		t.Run(name, func(t *testing.T) {
+			inFixture(t, name, func(w *world) {
+				w.serve(5, otherRelease{})
+				err := w.refuses(1, fault.ErrVersion)
+				if cli.Describe(err).Exit != cli.ExitVersion || !strings.Contains(err.Error(), w.nodeConfig(5).Listen.Peer) {
+					w.Errorf("got %v, want exit code 10 and the address of the node to stop", err)
+				}
+			})
+		})
+	}
+}
+
+// startNode runs one node with its recorded configuration until the test ends, and does not wait for it.
+func (w *world) startNode(n int) *node.Node {
+	w.Helper()
+	one, err := node.New(w.nodeConfig(n), node.Options{Faults: netfault.Over(w.host), Logger: w.logger()})
+	w.must(err)
+	ended := make(chan error, 1)
+	go func() { ended <- one.Run(w.Context()) }()
+	w.Cleanup(func() { w.must(<-ended) })
+	return one
+}
+
+func TestClientWaitsUntilTheLastNodeIsUpgraded(t *testing.T) {
+	inFixture(t, SixthRelease, func(w *world) {
+		first := w.startNode(1)
+		for n := 2; n <= 4; n++ {
+			w.startNode(n)
+		}
+		time.Sleep(time.Minute)
+		alice := w.open("alice")
+		w.hasRecordedMessages("alice", alice)
+		w.run(alice)
+		sent, err := alice.Send(w.ctx(), alice.Account().ID, client.Outgoing{Text: "note"})
+		w.must(err)
+		_, waited := alice.Wait(w.ctx(), sent.ID, client.StateStored)
+		for _, err := range []error{first.Ready(), waited, alice.WaitOnline(w.ctx()), alice.SyncToHeads(w.ctx())} {
+			named := func(n int) bool { return strings.Contains(err.Error(), w.nodeConfig(n).Listen.Peer) }
+			if !errors.Is(err, fault.ErrVersion) || !named(5) || named(4) {
+				w.Errorf("got %v, want a request to upgrade node 5 alone", err)
+			}
+		}
+
+		w.must(w.startNode(5).WaitReady(w.ctx()))
+		w.eventually(func() error {
+			_, err := alice.Wait(w.ctx(), sent.ID, client.StateStored)
+			return err
+		})
+	})
+}
+
+// The cached directory is from before the upgrade, and says nothing about the nodes as they are now.
+func TestUnreachableClusterDoesNotCountAsOutdated(t *testing.T) {
+	inFixture(t, SixthRelease, func(w *world) {
+		alice := w.open("alice")
+		w.run(alice)
+		if err := alice.WaitOnline(w.ctx()); !errors.Is(err, fault.Unavailable) || errors.Is(err, fault.ErrVersion) {
+			w.Errorf("got %v, want only Unavailable", err)
 		}
 	})
 }
@@ -152,9 +210,11 @@ func TestNodeIsNotUpgradedWhileOneOfTheFirstReleaseRuns(t *testing.T) {
 func TestClientSaysWhichSideToUpgrade(t *testing.T) {
 	cases := map[string]struct {
 		signed func(w *world) []byte
+		needs  directory.Protocol
 		want   string
 	}{
-		"older cluster": {func(w *world) []byte { return w.storedDirectory(1) }, "upgrade swarmd"},
+		"refused protocol": {func(*world) []byte { return nil }, directory.CurrentProtocol + 1, "upgrade this device"},
+		"older cluster":    {func(w *world) []byte { return w.storedDirectory(1) }, 0, "upgrade swarmd"},
 		"newer cluster": {func(w *world) []byte {
 			signed, err := directory.DecodeLegacySigned(w.storedDirectory(1))
 			w.must(err)
@@ -168,13 +228,13 @@ func TestClientSaysWhichSideToUpgrade(t *testing.T) {
 					directory.Signature{Signer: uint8(n), Sig: directory.Sign(key, signed.Body)})
 			}
 			return signed.Encode()
-		}, "from a newer release"},
+		}, 0, "from a newer release"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			inFixture(t, FirstRelease, func(w *world) {
 				for n := 1; n <= 4; n++ { // and one is down
-					w.serve(n, otherRelease{signed: c.signed(w)})
+					w.serve(n, otherRelease{signed: c.signed(w), needs: c.needs})
 				}
 				alice := w.open("alice")
 				w.run(alice)

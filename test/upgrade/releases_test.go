@@ -65,9 +65,6 @@ func TestEveryReleaseIsRecorded(t *testing.T) {
 			}
 		}
 	}
-	if newest := recorded[len(recorded)-1].commit; !strings.Contains(read("../../.ci/long"), "/^"+newest+"$") {
-		t.Errorf(".ci/long quick does not upgrade from the newest release, %s", newest)
-	}
 }
 
 // A fixture takes up to 6 MB, which stay in the repository's history for good.

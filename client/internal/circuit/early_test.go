@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -19,7 +18,7 @@ import (
 
 const earlyDelay = 20 * time.Millisecond
 
-// earlyWorld is a connected client on links with a delay. All nodes but the first old ones take early cells.
+// earlyWorld is a connected client on links with a delay.
 type earlyWorld struct {
 	*testCluster
 	n    *Network
@@ -28,16 +27,10 @@ type earlyWorld struct {
 	next byte
 }
 
-func newEarlyWorld(t *testing.T, old int) *earlyWorld {
+func newEarlyWorld(t *testing.T) *earlyWorld {
 	memory := memnet.New(1)
 	memory.Shape(memnet.Quality{Delay: earlyDelay})
 	w := &earlyWorld{testCluster: startClusterOn(t, memory, 5, []int{0, 1, 2})}
-	w.publish(func(d *directory.Directory) {
-		for i := range old {
-			d.Nodes[i].Rebuilt = nil
-			d.Nodes[i].Announce(directory.EarlyProtocol - 1)
-		}
-	})
 	w.dir = t.TempDir()
 	w.n, w.stop = w.connect(w.dir, w.mailboxIn(0, 0), nil)
 	for range 30 { // connects the nodes to each other
@@ -77,15 +70,13 @@ func TestRequestTravelsWithItsCircuit(t *testing.T) {
 	const ordinary, early = 16, 8
 	for _, tt := range []struct {
 		name    string
-		old     int
 		text    string
 		prepare func(*earlyWorld, ident.MailboxID)
 		want    int
 	}{
-		{name: "current nodes", want: early},
+		{name: "a small request", want: early},
 		{name: "the largest request", text: strings.Repeat("x", 15_000), want: early},
 		{name: "a larger one", text: strings.Repeat("x", 15_900), want: ordinary},
-		{name: "one old node", old: 1, want: ordinary},
 		{name: "a busy cluster", want: ordinary, prepare: func(w *earlyWorld, _ ident.MailboxID) { w.n.noteBusy(ident.NodeID{}) }},
 		{name: "a replacement", want: ordinary, prepare: func(w *earlyWorld, box ident.MailboxID) {
 			c, err := w.n.circuit(within(w.t), w.n.keyFor(purposeSend, box))
@@ -97,7 +88,7 @@ func TestRequestTravelsWithItsCircuit(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			testenv.Bubble(t, func(t *testing.T) {
-				w := newEarlyWorld(t, tt.old)
+				w := newEarlyWorld(t)
 				box := w.fresh()
 				if tt.prepare != nil {
 					tt.prepare(w, box)
@@ -116,7 +107,7 @@ func TestRequestTravelsWithItsCircuit(t *testing.T) {
 
 func TestRequestsBeyondTheEarlyCellsWaitForTheCircuit(t *testing.T) {
 	testenv.Bubble(t, func(t *testing.T) {
-		w := newEarlyWorld(t, 0)
+		w := newEarlyWorld(t)
 		box := w.fresh()
 		w.served()
 		var quick atomic.Int32
@@ -137,7 +128,7 @@ func TestRequestsBeyondTheEarlyCellsWaitForTheCircuit(t *testing.T) {
 
 func TestEarlyCellsWithAWrongTimeAreRepeated(t *testing.T) {
 	testenv.Bubble(t, func(t *testing.T) {
-		w := newEarlyWorld(t, 0)
+		w := newEarlyWorld(t)
 		restart := func() {
 			w.stop()
 			w.n, w.stop = w.connect(w.dir, w.mailboxIn(0, 0), func(c *Config) {
@@ -163,7 +154,7 @@ func TestEarlyCellsWithAWrongTimeAreRepeated(t *testing.T) {
 
 func TestEarlyRequestOutlastsTheCallerThatBuiltItsCircuit(t *testing.T) {
 	testenv.Bubble(t, func(t *testing.T) {
-		w := newEarlyWorld(t, 0)
+		w := newEarlyWorld(t)
 		box := w.fresh()
 		w.served()
 		ctx, cancel := context.WithTimeout(t.Context(), 2*earlyDelay)
@@ -179,7 +170,7 @@ func TestEarlyRequestOutlastsTheCallerThatBuiltItsCircuit(t *testing.T) {
 func TestSubscriptionTravelsWithItsCircuit(t *testing.T) {
 	for _, moved := range []bool{false, true} {
 		testenv.Bubble(t, func(t *testing.T) {
-			w := newEarlyWorld(t, 0)
+			w := newEarlyWorld(t)
 			box := w.fresh()
 			w.store(box, "first")
 			w.store(box, "second")
@@ -206,7 +197,7 @@ func TestSubscriptionTravelsWithItsCircuit(t *testing.T) {
 
 func TestAbandonedEarlySubscriptionIsEnded(t *testing.T) {
 	testenv.Bubble(t, func(t *testing.T) {
-		w := newEarlyWorld(t, 0)
+		w := newEarlyWorld(t)
 		sub := envelope.Subscribe{Mailbox: w.fresh(), Namespaces: []envelope.Namespace{envelope.Inbox}}
 		ctx, cancel := context.WithTimeout(t.Context(), earlyDelay)
 		defer cancel()
@@ -227,7 +218,7 @@ func TestAbandonedEarlySubscriptionIsEnded(t *testing.T) {
 
 func TestEarlyRequestSurvivesACircuitThatGetsNoAnswer(t *testing.T) {
 	testenv.Bubble(t, func(t *testing.T) {
-		w := newEarlyWorld(t, 0)
+		w := newEarlyWorld(t)
 		var hushed atomic.Bool
 		w.mu.Lock()
 		for _, node := range w.nodes {
@@ -247,17 +238,15 @@ func TestEarlyRequestSurvivesACircuitThatGetsNoAnswer(t *testing.T) {
 	})
 }
 
-func TestIdleCircuitsAreClosedIfEarlyCellsCanReplaceThem(t *testing.T) {
-	for old, want := range []int{1, 31} {
-		testenv.Bubble(t, func(t *testing.T) {
-			w := newEarlyWorld(t, old)
-			if err := w.n.Prepare(within(t), PurposeInbox, w.n.cfg.Mailbox); err != nil {
-				t.Fatal(err)
-			}
-			time.Sleep(idleLife + 2*maintainEvery)
-			if got := len(w.n.Status().Circuits); got != want {
-				t.Errorf("with %d old nodes: got %d circuits, want %d", old, got, want)
-			}
-		})
-	}
+func TestIdleCircuitsAreClosed(t *testing.T) {
+	testenv.Bubble(t, func(t *testing.T) {
+		w := newEarlyWorld(t)
+		if err := w.n.Prepare(within(t), PurposeInbox, w.n.cfg.Mailbox); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(idleLife + 2*maintainEvery)
+		if got := len(w.n.Status().Circuits); got != 1 {
+			t.Errorf("got %d circuits, want only that to the own mailbox", got)
+		}
+	})
 }

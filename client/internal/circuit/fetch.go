@@ -1,6 +1,7 @@
 package circuit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -187,7 +188,7 @@ func (n *Network) checkForeign(ctx context.Context) error {
 			n.refetch()
 			return missed
 		}
-		if v != nil || missed != nil || n.line.receiving() || ctx.Err() != nil {
+		if (v != nil && v.tooOld == nil) || missed != nil || n.line.receiving() || ctx.Err() != nil {
 			return nil
 		}
 		retry.Wait(ctx, fresh, rpc.DownloadPoll)
@@ -262,7 +263,7 @@ func joinErrors(op string, kind fault.Kind, errs []error) error {
 	return fault.Wrap(kind, op, errors.Join(errs...))
 }
 
-// fetchFrom fetches and accepts one node's directory.
+// fetchFrom fetches and accepts one node's directory. It fails with fault.ErrVersion if that lists an outdated node.
 func (n *Network) fetchFrom(ctx context.Context, id ident.NodeID, conn *rpc.Conn) error {
 	var have uint64
 	_, current := n.trusted()
@@ -283,7 +284,7 @@ func (n *Network) fetchFrom(ctx context.Context, id ident.NodeID, conn *rpc.Conn
 			return fault.New(fault.Unavailable, "fetch directory", "node %s has no directory yet", id.Short())
 		}
 		n.stillCurrent(id, nodeTime)
-		return nil
+		return current.tooOld
 	}
 	v, err := n.verify(signed)
 	if err != nil {
@@ -293,7 +294,7 @@ func (n *Network) fetchFrom(ctx context.Context, id ident.NodeID, conn *rpc.Conn
 	if stale, err := v.dir.CheckTime(n.clock.now()); err != nil && !stale {
 		return err
 	}
-	return n.accept(v)
+	return cmp.Or(n.accept(v), v.tooOld)
 }
 
 // stillCurrent applies the time of a node that has no newer directory. A client with a cached directory has
@@ -302,7 +303,7 @@ func (n *Network) stillCurrent(id ident.NodeID, nodeTime time.Time) {
 	n.clock.fromNode(id, nodeTime, n.Directory())
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.announce(nil)
+	n.announceViewLocked()
 }
 
 // guardConn returns the connection to a node if it is a connected guard, and otherwise nil.

@@ -8,10 +8,9 @@ import (
 )
 
 // following returns a network of one swarm that follows some groups, and their mailboxes.
-func following(groups int, protocol directory.Protocol) (*Network, []ident.MailboxID) {
+func following(groups int) (*Network, []ident.MailboxID) {
 	d := &directory.Directory{Nodes: make([]directory.Node, 1), Swarms: []directory.Swarm{{ID: 1}},
 		Slots: []directory.SlotRange{{Last: ident.SlotCount - 1, Swarm: 1}}}
-	d.Nodes[0].Announce(protocol)
 	n := &Network{pool: map[key]*slot{}, groups: map[ident.MailboxID]*followedGroup{}, view: &view{dir: d}}
 	mailboxes := make([]ident.MailboxID, groups)
 	for i := range mailboxes {
@@ -25,10 +24,9 @@ func TestOnlyManyGroupsShareCircuits(t *testing.T) {
 	own := ident.MailboxID{2}
 	for _, test := range []struct {
 		groups                  int
-		protocol                directory.Protocol
 		subscriptions, requests int // circuits
-	}{{32, 5, 32, 32}, {33, 5, 5, 1}, {100, 5, 13, 2}, {33, 4, 9, 9}} {
-		n, mailboxes := following(test.groups, test.protocol)
+	}{{32, 32, 32}, {33, 5, 1}, {100, 13, 2}} {
+		n, mailboxes := following(test.groups)
 		subscriptions, requests, sends := map[key]bool{}, map[key]bool{}, map[key]bool{}
 		for _, m := range mailboxes {
 			k, _ := n.subscriptionKey(m)
@@ -50,7 +48,7 @@ func TestOnlyManyGroupsShareCircuits(t *testing.T) {
 }
 
 func TestGroupLeavesTheLaneOfADoubtedReplica(t *testing.T) {
-	n, mailboxes := following(40, 5)
+	n, mailboxes := following(40)
 	first, release := n.subscriptionKey(mailboxes[0])
 	liar := ident.NodeID{7}
 	c := &openCircuit{done: make(chan struct{}), life: inboxMin, born: n.pool[first].used, key: first}

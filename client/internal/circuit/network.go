@@ -159,7 +159,6 @@ type Network struct {
 	groups       map[ident.MailboxID]*followedGroup
 	early        []func(context.Context) // see warm
 	making       int                     // circuits being built
-	recent       []key                   // destinations of the last sending circuits, newest first
 	limited      time.Time               // when a guard last refused a circuit because there were too many
 	trouble      error                   // error of the last attempt; nil after a success
 }

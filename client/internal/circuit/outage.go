@@ -41,8 +41,7 @@ func (n *Network) doubt(mailbox ident.MailboxID) {
 }
 
 // watchMailbox reports outages of the account's mailbox until ctx ends. It looks after each new subscription and each
-// failure. A replica that has lost its leader ends its subscriptions, except in releases up to 0.6, so it also looks with
-// each keepalive.
+// failure. A replica that has lost its leader ends its subscriptions.
 func (n *Network) watchMailbox(ctx context.Context) error {
 	for {
 		select {

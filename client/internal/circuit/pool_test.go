@@ -32,15 +32,3 @@ func TestIdleCircuitsAreEvictedFirst(t *testing.T) {
 		}
 	}
 }
-
-func TestFullPoolRebuildsNothingInAdvance(t *testing.T) {
-	recent := key{purpose: purposeSend}
-	n := &Network{pool: map[key]*slot{recent: {used: time.Now()}}, recent: []key{recent}, making: maxPool - 1}
-	if got := len(n.toRebuild()); got != 1 {
-		t.Errorf("with room for one: got %d circuits to rebuild, want 1", got)
-	}
-	n.making++
-	if got := len(n.toRebuild()); got != 0 {
-		t.Errorf("without room: got %d circuits to rebuild, want none", got)
-	}
-}

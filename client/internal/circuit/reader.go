@@ -232,7 +232,6 @@ func (c *openCircuit) runKeepalive(ctx context.Context) {
 			default:
 				unanswered, heard = unanswered+1, now
 				c.ping()
-				c.n.doubt(c.key.mailbox)
 				timer.Reset(pingAgain + c.n.queueDelay())
 			}
 		}

@@ -17,6 +17,8 @@ type view struct {
 	digest [32]byte
 	signed *directory.Signed
 	file   *directory.ClusterFile // that verified it
+	// tooOld is the result of dir.CheckReleases. Such a directory is kept for the nodes' addresses, but carries no request.
+	tooOld error
 
 	mu       sync.Mutex
 	keys     map[keyID]*onion.PublicKey
@@ -50,7 +52,7 @@ func (n *Network) verify(s *directory.Signed) (*view, error) {
 			return nil, err
 		}
 	}
-	return &view{dir: d, digest: directory.Digest(s.Body), signed: s, file: file,
+	return &view{dir: d, digest: directory.Digest(s.Body), signed: s, file: file, tooOld: d.CheckReleases(),
 		keys: map[keyID]*onion.PublicKey{}}, nil
 }
 
@@ -124,7 +126,7 @@ func (n *Network) accept(v *view) error {
 	if have == nil || have.dir.Version < v.dir.Version || restored {
 		v.noteCompared(v.dir.Version)
 		n.view = v
-		n.announce(nil)
+		n.announceViewLocked()
 	}
 	return nil
 }
@@ -134,6 +136,14 @@ func (n *Network) announce(err error) {
 	n.missed = err
 	close(n.fresh)
 	n.fresh = make(chan struct{})
+}
+
+// announceViewLocked announces that a node has sent or confirmed the directory. One that is too old must wait for the end of
+// the fetch, because another node may have its successor.
+func (n *Network) announceViewLocked() {
+	if n.view.tooOld == nil {
+		n.announce(nil)
+	}
 }
 
 // Fetched returns a channel that is closed when the result of Directory may have changed.
@@ -157,7 +167,7 @@ func (n *Network) current(ctx context.Context) (*view, error) {
 			n.refetch()
 			return nil, fault.Wrap(fault.Unavailable, "find cluster", directory.ErrOtherAdmins)
 		}
-		if v != nil {
+		if v != nil && v.tooOld == nil { // the nodes may have been upgraded since, so only a fetch reports that error
 			if err := n.clock.check(); err != nil {
 				n.refetch()
 				return nil, err

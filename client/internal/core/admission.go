@@ -62,7 +62,7 @@ func (c *Core) EnrollAsDevice(ctx context.Context, op string, change admission.C
 func (c *Core) AsDevice(request func(private.SigningKey) error) error {
 	var shared, own private.SigningKey
 	var mayBeListed bool
-	// A sibling of an earlier release lists the devices after any change of the data key.
+	// The roster may list the devices after any change of the data key.
 	c.Keys.Read(func(s *account.State) { shared, own, mayBeListed = s.AdmissionKey(), s.DeviceKey(), s.VaultGen() > 1 })
 	err := request(shared)
 	// Contacts know the device's key, so it is not shown where it cannot help.

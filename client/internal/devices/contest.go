@@ -72,7 +72,7 @@ func (c *Manager) recordContest(ctx context.Context, k *account.Contest, request
 		return false, err
 	}
 	if _, _, err = c.core.Request(ctx, core.PurposeInbox, request, key); core.Superseded(err) {
-		return false, nil // nodes before protocol 7
+		return false, nil // the swarm has not turned on the rules of contests yet
 	}
 	return err == nil, err
 }

@@ -9,24 +9,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/unixms"
 )
-
-// OfferRenewals tells the account's other devices that this one understands renewals of the data key.
-func (c *Syncer) OfferRenewals(context.Context) error {
-	if !c.core.Keys.ManyDevices() {
-		return nil
-	}
-	var proof []byte
-	c.core.Keys.Read(func(s *account.State) { proof = s.RenewalProof() })
-	me := c.core.Keys.Device()
-	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		if err := c.core.Docs(tx).Set(unixms.Of(fx.Now), devicesync.DeviceRenews, string(me[:]), proof); err != nil {
-			return err
-		}
-		return c.core.SaveDocuments(tx)
-	})
-}
 
 // AllowRenewal reports whether the documents are under the newest data key, and no device has an earlier release, which
 // would take a renewal for a removal.

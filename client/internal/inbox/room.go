@@ -1,20 +1,19 @@
 package inbox
 
 import (
-	"cmp"
-
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 )
 
 // Filling reports whether the mail that was fetched since the last check of the quota takes an eighth of the inbox.
 func (c *Inbox) Filling(tx *store.Tx) bool {
-	var quota uint64
-	if d := c.core.Net.Directory(); d != nil {
+	quota := uint64(directory.DefaultMailboxBytes)
+	if d := c.core.Net.Directory(); d != nil && d.MailboxBytes() > 0 {
 		quota = d.MailboxBytes()
 	}
-	return MetaRoomBytes.Get(tx) >= cmp.Or(quota, formerQuota)/2/8
+	return MetaRoomBytes.Get(tx) >= quota/2/8
 }
 
 // countMail records the size and the time of fetched mail. All of it takes room, whether it is shown or not.

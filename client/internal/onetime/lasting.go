@@ -10,7 +10,7 @@ import (
 
 // A blob that is stored without a TTL lasts as long as its mailbox, which nodes drop 400 days after its last write.
 
-// PutLasting is PutConfirmed for a blob without a TTL. It needs protocol 5.
+// PutLasting is PutConfirmed for a blob without a TTL.
 func (b Box) PutLasting(ctx context.Context, c *core.Core, key Key, blob []byte) error {
 	b.TTL = 0
 	return b.PutConfirmed(ctx, c, key, blob)

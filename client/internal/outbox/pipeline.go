@@ -20,8 +20,8 @@ const (
 	maxFlights = 32
 	// fillWait is how long a partial batch waits for more deliveries while other batches are in flight.
 	fillWait = 20 * time.Millisecond
-	// lockstepFor is how long pipelining is off after one batch has overtaken another, which happens when the
-	// leader runs an earlier release.
+	// lockstepFor is how long pipelining is off after one batch has overtaken another, so that a leader
+	// that keeps reordering them cannot stop the queue.
 	lockstepFor = time.Minute
 )
 

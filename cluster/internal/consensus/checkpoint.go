@@ -19,8 +19,8 @@ import (
 // replica that is offered a snapshot asks the others for their digests, and installs only what a majority
 // has.
 //
-// A checkpoint is a configuration entry. These are rare, the leader can append the unchanged configuration at
-// any time, and replicas of earlier releases accept it.
+// A checkpoint is a configuration entry. These are rare, and the leader can append the unchanged configuration at
+// any time.
 //
 // Raft snapshots whatever state is current when it asks. The state is therefore captured when the checkpoint
 // is applied, Raft is asked for a snapshot at once and given the captured state, and the file records its
@@ -272,22 +272,20 @@ func (g *Group) OpenSnapshot(ctx context.Context) (Sum, io.ReadCloser, error) {
 }
 
 // Confirm returns the Sum that a majority has for a snapshot, or nil if any snapshot is acceptable. others
-// has an element for each replica that answered. A nil element stands for an earlier release, which has no
-// Sum and counts as agreeing; otherwise a replica could lag for the length of an upgrade. members counts all
-// replicas, including the caller and the leader. Errors: Unavailable.
-func Confirm(index, term uint64, others []*Sum, members int) (*Sum, error) {
+// has an element for each replica that answered. members counts all replicas, including the caller and the leader.
+// Errors: Unavailable.
+func Confirm(index, term uint64, others []Sum, members int) (*Sum, error) {
 	need := min(members/2, members-2) // the leader counts
 	count := make(map[Sum]int)
 	var found *Sum
 	most := 0
 	for _, s := range others {
-		switch {
-		case s == nil:
-			need--
-		case s.Index == index && s.Term == term && s.HasDigest():
-			if count[*s]++; count[*s] > most {
-				found, most = s, count[*s]
-			}
+		if s.Index != index || s.Term != term || !s.HasDigest() {
+			continue
+		}
+		count[s]++
+		if count[s] > most {
+			found, most = &s, count[s]
 		}
 	}
 	if most < need {

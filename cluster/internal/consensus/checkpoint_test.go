@@ -82,26 +82,25 @@ func TestReplicasTakeTheSameSnapshots(t *testing.T) {
 	})
 }
 
-func sumsToConfirm() (a, b, old, digesting *Sum) {
+func sumsToConfirm() (a, b, old, digesting Sum) {
 	digest := [32]byte{1}
-	return &Sum{9, 2, 5, digest}, &Sum{9, 2, 6, digest}, &Sum{8, 2, 5, digest}, &Sum{Index: 9, Term: 2, Size: 5}
+	return Sum{9, 2, 5, digest}, Sum{9, 2, 6, digest}, Sum{8, 2, 5, digest}, Sum{Index: 9, Term: 2, Size: 5}
 }
 
 func TestLeaderWaitsUntilASnapshotCanBeConfirmed(t *testing.T) {
 	a, _, old, digesting := sumsToConfirm()
 	for name, test := range map[string]struct {
-		others   []*Sum
+		others   []Sum
 		replicas int
 		want     error
 	}{
 		"two replicas":                      {nil, 2, nil},
-		"the third has the digest":          {[]*Sum{a}, 3, nil},
-		"the third computes it":             {[]*Sum{digesting}, 3, errDigesting},
-		"the third has another snapshot":    {[]*Sum{old}, 3, errDiffers},
-		"the third is of an early version":  {[]*Sum{nil}, 3, nil},
-		"one of five is ready":              {[]*Sum{a, digesting, digesting}, 5, errDigesting},
-		"one of five computes it for ever":  {[]*Sum{a, a, digesting}, 5, nil},
-		"the follower decides a close case": {[]*Sum{a, old, old}, 5, nil},
+		"the third has the digest":          {[]Sum{a}, 3, nil},
+		"the third computes it":             {[]Sum{digesting}, 3, errDigesting},
+		"the third has another snapshot":    {[]Sum{old}, 3, errDiffers},
+		"one of five is ready":              {[]Sum{a, digesting, digesting}, 5, errDigesting},
+		"one of five computes it for ever":  {[]Sum{a, a, digesting}, 5, nil},
+		"the follower decides a close case": {[]Sum{a, old, old}, 5, nil},
 	} {
 		if got := ReadyToConfirm(9, 2, test.others, test.replicas); !errors.Is(got, test.want) {
 			t.Errorf("%s: got %v, want %v", name, got, test.want)
@@ -112,21 +111,19 @@ func TestLeaderWaitsUntilASnapshotCanBeConfirmed(t *testing.T) {
 func TestSnapshotNeedsAMajority(t *testing.T) {
 	a, b, old, digesting := sumsToConfirm()
 	for name, test := range map[string]struct {
-		others  []*Sum
+		others  []Sum
 		members int
 		want    *Sum
 		err     error
 	}{
 		"two replicas":                   {nil, 2, nil, nil},
-		"one of three":                   {[]*Sum{a}, 3, a, nil},
+		"one of three":                   {[]Sum{a}, 3, &a, nil},
 		"none of three":                  {nil, 3, nil, fault.Unavailable},
-		"another snapshot":               {[]*Sum{old}, 3, nil, fault.Unavailable},
-		"two of five":                    {[]*Sum{b, a, a}, 5, a, nil},
-		"one of three, which has none":   {[]*Sum{{}}, 3, nil, fault.Unavailable},
-		"one that has no digest yet":     {[]*Sum{digesting}, 3, nil, fault.Unavailable},
-		"one of an earlier version":      {[]*Sum{nil}, 3, nil, nil},
-		"two of five, one of them older": {[]*Sum{nil, a}, 5, a, nil},
-		"one of five, and one that lies": {[]*Sum{b, a}, 5, nil, fault.Unavailable},
+		"another snapshot":               {[]Sum{old}, 3, nil, fault.Unavailable},
+		"two of five":                    {[]Sum{b, a, a}, 5, &a, nil},
+		"one of three, which has none":   {[]Sum{{}}, 3, nil, fault.Unavailable},
+		"one that has no digest yet":     {[]Sum{digesting}, 3, nil, fault.Unavailable},
+		"one of five, and one that lies": {[]Sum{b, a}, 5, nil, fault.Unavailable},
 	} {
 		got, err := Confirm(9, 2, test.others, test.members)
 		if !errors.Is(err, test.err) || (got == nil) != (test.want == nil) || got != nil &&

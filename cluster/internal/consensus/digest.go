@@ -56,12 +56,12 @@ var (
 // ReadyToConfirm returns nil unless a follower is sure to reject the snapshot that ends at an entry. others is as for
 // Confirm, without the replicas whose log does not reach that entry, and replicas counts the voters.
 // Errors: Unavailable.
-func ReadyToConfirm(index, term uint64, others []*Sum, replicas int) error {
+func ReadyToConfirm(index, term uint64, others []Sum, replicas int) error {
 	ready, digesting := 0, 0
 	for _, s := range others {
 		switch {
-		case s != nil && (s.Index != index || s.Term != term):
-		case s == nil || s.HasDigest():
+		case s.Index != index || s.Term != term:
+		case s.HasDigest():
 			ready++
 		default:
 			digesting++

@@ -14,7 +14,7 @@ import (
 )
 
 // The heartbeats of all quiesced groups (quiescence.go) for one node share a connection, which opens with the
-// group number heartbeatGroup. A node of an earlier release closes it, and gets ordinary Raft heartbeats.
+// group number heartbeatGroup. While it is down, the groups send ordinary Raft heartbeats.
 // Layout: docs/internals/formats/storage.md, section 8.1.
 const (
 	heartbeatGroup ident.SwarmID = math.MaxUint32

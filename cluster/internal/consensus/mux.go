@@ -31,8 +31,10 @@ type MuxConfig struct {
 	// matches syscall.ECONNREFUSED means that no process listens there.
 	Dial func(ctx context.Context, node ident.NodeID) (net.Conn, error)
 	// Admit may refuse an accepted connection for a group; nil admits every authenticated peer.
-	Admit  func(c net.Conn, group ident.SwarmID) error
-	Logger *slog.Logger
+	Admit func(c net.Conn, group ident.SwarmID) error
+	// MayDial may refuse to connect to a peer for a group; nil allows all.
+	MayDial func(node ident.NodeID, group ident.SwarmID) error
+	Logger  *slog.Logger
 }
 
 // Mux shares one listener among the groups of a node. Each connection starts with the number of its group.
@@ -199,6 +201,11 @@ func (s *stream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn,
 	id, err := ParseServerID(string(addr))
 	if err != nil {
 		return nil, err
+	}
+	if mayDial := s.mux.cfg.MayDial; mayDial != nil {
+		if err := mayDial(id.Node, s.group); err != nil {
+			return nil, err
+		}
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()

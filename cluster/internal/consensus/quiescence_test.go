@@ -114,7 +114,7 @@ func TestFollowerAcceptsOnlyItsLeadersHeartbeat(t *testing.T) {
 	})
 }
 
-// As with nodes of an earlier version, there is no connection for the heartbeats of resting groups.
+// There is no connection for the heartbeats of resting groups.
 func TestHeartbeatThatCannotTravelWithOthersGoesAlone(t *testing.T) {
 	testenv.Bubble(t, func(t *testing.T) {
 		c := restful(t)

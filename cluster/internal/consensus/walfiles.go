@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"time"
 
@@ -23,6 +24,9 @@ import (
 type walFiles struct {
 	*wal.WAL
 	meta *walMeta
+	// closing keeps readers out of Close. raft-wal checks whether it is closed before it takes its state, and panics on the
+	// state that Close leaves.
+	closing sync.RWMutex
 }
 
 // openWAL opens the log in dir, creating it if necessary. vfs holds the segments; nil means the file system.
@@ -53,7 +57,28 @@ func openWAL(dir string, segmentBytes int, log hclog.Logger, vfs types.VFS,
 	if err != nil {
 		return nil, err
 	}
-	return &walFiles{w, meta}, nil
+	return &walFiles{WAL: w, meta: meta}, nil
+}
+
+// FirstIndex returns the index of the first entry, or 0.
+func (w *walFiles) FirstIndex() (uint64, error) {
+	w.closing.RLock()
+	defer w.closing.RUnlock()
+	return w.WAL.FirstIndex()
+}
+
+// LastIndex returns the index of the last entry, or 0.
+func (w *walFiles) LastIndex() (uint64, error) {
+	w.closing.RLock()
+	defer w.closing.RUnlock()
+	return w.WAL.LastIndex()
+}
+
+// Close closes the log once the reads in progress have ended.
+func (w *walFiles) Close() error {
+	w.closing.Lock()
+	defer w.closing.Unlock()
+	return w.WAL.Close()
 }
 
 // StoreLog appends an entry.
@@ -76,6 +101,8 @@ func (w *walFiles) StoreLogs(logs []*raft.Log) error {
 
 // GetLog reads an entry. Errors: raft.ErrLogNotFound, Corrupt (it is damaged, or the disk cannot read it).
 func (w *walFiles) GetLog(index uint64, l *raft.Log) (err error) {
+	w.closing.RLock()
+	defer w.closing.RUnlock()
 	defer recoverCorruption(&err)
 	err = w.WAL.GetLog(index, l)
 	if errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, types.ErrClosed) {

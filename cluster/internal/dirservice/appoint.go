@@ -27,7 +27,7 @@ func (svc *Service) Signers() (now *directory.SignerSet, proposed []directory.Si
 }
 
 // NextSigners returns the signer set that results from a change. See cluster.Node.NextSigners.
-func (svc *Service) NextSigners(ctx context.Context, c SignerChange) (*directory.SignerSet, error) {
+func (svc *Service) NextSigners(c SignerChange) (*directory.SignerSet, error) {
 	if c.Recover {
 		svc.fetchFromAll()
 	}
@@ -43,11 +43,6 @@ func (svc *Service) NextSigners(ctx context.Context, c SignerChange) (*directory
 		if set.Signers[0] != directory.HexKey(svc.cfg.Identity.Public()) {
 			return nil, fault.New(fault.Invalid, "recover directory", "this node must be one of the signers")
 		}
-	}
-	// Clients before directory.CharterProtocol follow the signers' votes, but no admin key other than the first.
-	hasCharter := svc.view.Admins().Charter != directory.CharterID{}
-	if hasCharter && !c.Recover && !c.Renew && svc.signersCanVote(ctx, now, set) {
-		set.Number = now.Number + 1
 	}
 	return set, set.Check()
 }

@@ -59,9 +59,9 @@ func (s *State) amend(c *Amend) Result {
 
 const opAmend = "change admin keys"
 
-// RequireCharters fails while a node cannot read charters. A dead node does not count, because its operator may be the
+// requireCharters fails while a node cannot read charters. A dead node does not count, because its operator may be the
 // one whose key must go. Errors: those of directory.Directory.Require.
-func RequireCharters(d *directory.Directory) error {
+func requireCharters(d *directory.Directory) error {
 	living := directory.Directory{Nodes: slices.DeleteFunc(slices.Clone(d.Nodes),
 		func(n directory.Node) bool { return n.State == directory.Dead })}
 	return living.Require(opAmend, directory.CharterProtocol)
@@ -69,7 +69,7 @@ func RequireCharters(d *directory.Directory) error {
 
 // mayAmend checks everything about a charter but its votes.
 func (s *State) mayAmend(c *directory.Charter) error {
-	if err := RequireCharters(s.listing()); err != nil {
+	if err := requireCharters(s.listing()); err != nil {
 		return err
 	}
 	limit := directory.MaxCharters

@@ -43,8 +43,8 @@ func (o *Order) readConfirmations(s *cryptobyte.String) bool {
 
 func (o *Order) confirms() bool { return o.Verb == Confirm || o.Ticket.Labels != directory.Labels{} }
 
-// RequireConfirming returns nil if the nodes of d can follow orders with labels. Errors: Invalid with fault.ErrVersion.
-func RequireConfirming(d *directory.Directory) error {
+// requireConfirming returns nil if the nodes of d can follow orders with labels. Errors: Invalid with fault.ErrVersion.
+func requireConfirming(d *directory.Directory) error {
 	return d.Require("confirming operators, zones and weights", directory.PlacementProtocol)
 }
 

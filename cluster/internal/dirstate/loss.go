@@ -89,14 +89,14 @@ func (c *Loss) SignedBy(w WitnessSignature, cluster ident.ClusterID) bool {
 	return ed25519.Verify(w.Key[:], c.signed(cluster), w.Signature[:])
 }
 
-// RequireLosses returns nil if the nodes of d can decode a Loss. Errors: Invalid with fault.ErrVersion.
-func RequireLosses(d *directory.Directory) error {
+// requireLosses returns nil if the nodes of d can decode a Loss. Errors: Invalid with fault.ErrVersion.
+func requireLosses(d *directory.Directory) error {
 	return d.Require("telling devices of a loss", directory.LossProtocol)
 }
 
 func (s *State) loss(c *Loss) Result {
 	op := "state loss of swarm " + c.Swarm.String()
-	if err := RequireLosses(s.listing()); err != nil {
+	if err := requireLosses(s.listing()); err != nil {
 		return s.refuse(err)
 	}
 	var reporters []ident.NodeID

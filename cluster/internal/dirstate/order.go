@@ -56,6 +56,12 @@ const (
 func (v Verb) movesSlots() bool   { return v >= Split && v <= Halt }
 func (v Verb) removesNodes() bool { return v == Shrink || v == Lost }
 
+// ServesRemoval reports whether c's order removes nodes, or is one of the steps that lead there or back.
+func (c *Operate) ServesRemoval() bool {
+	o, ok := decodeOrder(c.Order)
+	return ok && slices.Contains([]Verb{Drain, Undrain, Remove, Shrink, Lost, Halt}, o.Verb)
+}
+
 // Ticket lets nodes join an existing cluster. It is the directory's part of a join token.
 type Ticket struct {
 	// public key of the secret in a join token; zero: the cluster secret is enough
@@ -240,7 +246,7 @@ func (s *State) operate(c *Operate) Result {
 		return s.refuse(fault.New(fault.Stale, op, "another order was signed at the same time or later"))
 	}
 	if o.confirms() {
-		if err := RequireConfirming(s.listing()); err != nil {
+		if err := requireConfirming(s.listing()); err != nil {
 			return s.refuse(err)
 		}
 	}

@@ -1,7 +1,6 @@
 package peers
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -53,9 +52,8 @@ func (c *Cache) Record(d *directory.Directory, id ident.NodeID, s *wire.NodeStat
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.peers[id]
-	gossip := cmp.Or(s.GossipAddr, p.Gossip) // earlier releases leave it out of a brief status
-	changed := p.Name != s.Name || p.Gossip != gossip
-	p.Name, p.Gossip = s.Name, gossip
+	changed := p.Name != s.Name || p.Gossip != s.GossipAddr
+	p.Name, p.Gossip = s.Name, s.GossipAddr
 	if p.Receipts == nil {
 		p.Receipts = make(map[uint32][]byte)
 	}

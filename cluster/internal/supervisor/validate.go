@@ -97,7 +97,7 @@ func (sv *Supervisor) ValidateTime(id ident.SwarmID, replicas []ident.NodeID, o 
 // consensus.Confirm.
 func (sv *Supervisor) ConfirmSnapshot(id ident.SwarmID, own *consensus.Group, replicas []ident.NodeID,
 	leader ident.NodeID, index, term uint64) (*consensus.Sum, error) {
-	var sums []*consensus.Sum
+	var sums []consensus.Sum
 	members := len(replicas)
 	answers := sv.AskForDigests(id, replicas, leader, index)
 	if d, _ := sv.cfg.View.Current(); d != nil && id != ident.DirectoryGroup {
@@ -115,7 +115,9 @@ func (sv *Supervisor) ConfirmSnapshot(id ident.SwarmID, own *consensus.Group, re
 			members--
 			continue
 		}
-		sums = append(sums, (*consensus.Sum)(g.Snapshot))
+		if g.Snapshot != nil {
+			sums = append(sums, consensus.Sum(*g.Snapshot))
+		}
 	}
 	return consensus.Confirm(index, term, sums, members)
 }
@@ -138,10 +140,10 @@ func (sv *Supervisor) PrepareTransfer(id ident.SwarmID, replicas []ident.NodeID,
 	if !sv.cfg.Peers.Reachable(context.Background(), to) { // so that the others compute no digests for it
 		return fault.New(fault.Unavailable, "send snapshot", "node %s does not answer", to.Short())
 	}
-	var sums []*consensus.Sum
+	var sums []consensus.Sum
 	for _, g := range sv.AskForDigests(id, replicas, to, index) {
-		if g.Last >= index {
-			sums = append(sums, (*consensus.Sum)(g.Snapshot))
+		if g.Last >= index && g.Snapshot != nil {
+			sums = append(sums, consensus.Sum(*g.Snapshot))
 		}
 	}
 	return consensus.ReadyToConfirm(index, term, sums, len(replicas))

@@ -10,24 +10,21 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
-	"github.com/starling-swarm/starling/cluster/internal/statemachine"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/pushwire"
 )
 
-// serviceOf returns a Service whose directory has one node, with a web endpoint and the given protocol.
-func serviceOf(t *testing.T, protocol directory.Protocol) *Service {
+// webService returns a Service whose directory has one node, with a web endpoint.
+func webService(t *testing.T) *Service {
 	t.Helper()
 	key := private.KeyOf([32]byte{1}).Signing()
 	public := key.Public()
 	file, fileErr := directory.NewClusterFile("test", public, [][32]byte{public}, 1, [32]byte{2}, nil)
 	n := directory.Node{ID: ident.NodeIDOf(public[:]), Key: public, Roles: directory.RoleStorage, State: directory.Alive,
 		PeerAddr: "node:7701", ClientAddrs: []string{"wss://chat.example.net"}}
-	n.Announce(protocol)
 	body, bodyErr := (&directory.Directory{Cluster: file.ID, Version: 1, IssuedAt: 1, ValidUntil: 2,
 		Nodes: []directory.Node{n}}).Encode()
 	view, viewErr := dirview.Open(file, filepath.Join(t.TempDir(), "directory.bin"), slog.New(slog.DiscardHandler))
@@ -38,23 +35,8 @@ func serviceOf(t *testing.T, protocol directory.Protocol) *Service {
 	return New(Config{Self: n.ID, View: view})
 }
 
-func TestMarkedStoreWaitsUntilAllNodesKnowIt(t *testing.T) {
-	check := func(protocol directory.Protocol, tag *envelope.Tag) error {
-		r := envelope.Request{Ops: []envelope.Op{envelope.Store{Namespace: envelope.Inbox, TTL: 10, Wake: tag}}}
-		c := new(statemachine.Request)
-		c.Signed.Bytes = r.Encode()
-		return (&validator{svc: serviceOf(t, protocol)}).request(c)
-	}
-	if err := check(3, new(envelope.Tag)); !errors.Is(err, fault.Unavailable) {
-		t.Errorf("a marked store beside an earlier node: got %v, want Unavailable", err)
-	}
-	if err := errors.Join(check(3, nil), check(4, new(envelope.Tag))); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestNodeWithPushOffLeavesItToTheNext(t *testing.T) {
-	svc, b := serviceOf(t, 4), &pushwire.Batch{Targets: make([]pushwire.Target, 1)}
+	svc, b := webService(t), &pushwire.Batch{Targets: make([]pushwire.Target, 1)}
 	if got := svc.Notify(t.Context(), b)[0]; got.Step() != pushwire.Off || !got.TryNext() {
 		t.Errorf("got step %d, want off", got.Step())
 	}

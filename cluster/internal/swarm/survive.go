@@ -92,9 +92,6 @@ func lostMajority(d *directory.Directory, id ident.SwarmID, servers []consensus.
 
 // hasBestCopy reports whether all other members of the swarm answer, know no leader, and have worse logs. A replica
 // that only lags, and so has outdated members, fails this test.
-//
-// A node of an earlier release reports no term, and takes the longest log itself. All members must then do the same,
-// or two of them would restart the swarm, or none. cluster.Node.PlanRemoval refuses a removal in which that matters.
 func (r *Replica) hasBestCopy(w *directory.Swarm) bool {
 	self := r.svc.id
 	logs := map[ident.NodeID]consensus.Position{self: r.group.LastPosition()}
@@ -108,20 +105,11 @@ func (r *Replica) hasBestCopy(w *directory.Swarm) bool {
 }
 
 // BestLog returns the node whose log is the most up to date, or the zero ID if there are no logs. As in an election,
-// the last term counts before the length: a deposed leader may have a long tail that was never committed. If the term
-// of any log is unknown, the longest one wins. The lowest ID breaks ties.
+// the last term counts before the length: a deposed leader may have a long tail that was never committed. The lowest ID
+// breaks ties.
 func BestLog(logs map[ident.NodeID]consensus.Position) (best ident.NodeID) {
-	byTerm := true
-	for _, p := range logs {
-		if p.Index > 0 && p.Term == 0 {
-			byTerm = false
-		}
-	}
 	var end consensus.Position
 	for id, p := range logs {
-		if !byTerm {
-			p.Term = 0
-		}
 		if best.IsZero() || end.Before(p) || end == p && bytes.Compare(id[:], best[:]) < 0 {
 			best, end = id, p
 		}

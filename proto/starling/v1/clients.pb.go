@@ -7,11 +7,12 @@
 package starlingv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -442,7 +443,9 @@ func (x *UsersResponse) GetPage() []byte {
 type DirectoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Version that the caller has; 0: none.
-	NewerThan     uint64 `protobuf:"varint,1,opt,name=newer_than,json=newerThan,proto3" json:"newer_than,omitempty"`
+	NewerThan uint64 `protobuf:"varint,1,opt,name=newer_than,json=newerThan,proto3" json:"newer_than,omitempty"`
+	// The caller's protocol (docs/internals/formats/directory.md); 0: it states none, as release 0.7 does.
+	Protocol      uint32 `protobuf:"varint,2,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -484,6 +487,13 @@ func (x *DirectoryRequest) GetNewerThan() uint64 {
 	return 0
 }
 
+func (x *DirectoryRequest) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
+}
+
 type DirectoryResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The node's clock, Unix milliseconds.
@@ -493,8 +503,10 @@ type DirectoryResponse struct {
 	// An encoded signed directory (docs/internals/formats/directory.md, section 4); empty if version is not newer than
 	// newer_than.
 	SignedDirectory []byte `protobuf:"bytes,3,opt,name=signed_directory,json=signedDirectory,proto3" json:"signed_directory,omitempty"`
-	// The changes of the admin keys that belong to signed_directory, apart from it for the sake of earlier clients.
-	Charters      []byte `protobuf:"bytes,4,opt,name=charters,proto3" json:"charters,omitempty"`
+	// The changes of the admin keys that belong to signed_directory.
+	Charters []byte `protobuf:"bytes,4,opt,name=charters,proto3" json:"charters,omitempty"`
+	// If not zero, the node refuses the caller, and this is the lowest protocol that it serves.
+	NeedsProtocol uint32 `protobuf:"varint,5,opt,name=needs_protocol,json=needsProtocol,proto3" json:"needs_protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -555,6 +567,13 @@ func (x *DirectoryResponse) GetCharters() []byte {
 		return x.Charters
 	}
 	return nil
+}
+
+func (x *DirectoryResponse) GetNeedsProtocol() uint32 {
+	if x != nil {
+		return x.NeedsProtocol
+	}
+	return 0
 }
 
 type JoinRequest struct {
@@ -903,16 +922,18 @@ const file_starling_v1_clients_proto_rawDesc = "" +
 	"\asteward\x18\x01 \x01(\v2\x18.starling.v1.StewardPassR\asteward\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\fR\x05after\"#\n" +
 	"\rUsersResponse\x12\x12\n" +
-	"\x04page\x18\x01 \x01(\fR\x04page\"1\n" +
+	"\x04page\x18\x01 \x01(\fR\x04page\"M\n" +
 	"\x10DirectoryRequest\x12\x1d\n" +
 	"\n" +
-	"newer_than\x18\x01 \x01(\x04R\tnewerThan\"\x96\x01\n" +
+	"newer_than\x18\x01 \x01(\x04R\tnewerThan\x12\x1a\n" +
+	"\bprotocol\x18\x02 \x01(\rR\bprotocol\"\xbd\x01\n" +
 	"\x11DirectoryResponse\x12 \n" +
 	"\fnode_time_ms\x18\x01 \x01(\x03R\n" +
 	"nodeTimeMs\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12)\n" +
 	"\x10signed_directory\x18\x03 \x01(\fR\x0fsignedDirectory\x12\x1a\n" +
-	"\bcharters\x18\x04 \x01(\fR\bcharters\")\n" +
+	"\bcharters\x18\x04 \x01(\fR\bcharters\x12%\n" +
+	"\x0eneeds_protocol\x18\x05 \x01(\rR\rneedsProtocol\")\n" +
 	"\vJoinRequest\x12\x1a\n" +
 	"\bregister\x18\x01 \x01(\fR\bregister\"&\n" +
 	"\fJoinResponse\x12\x16\n" +

@@ -8,6 +8,7 @@ package starlingv1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -220,7 +221,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Enrollments is the service of the client listener through which users join and leave. Needs protocol 3.
+// Enrollments is the service of the client listener through which users join and leave.
 type EnrollmentsClient interface {
 	// Enroll brings a signed change of the roster of users to the directory, and returns once it is committed.
 	Enroll(ctx context.Context, in *EnrollRequest, opts ...grpc.CallOption) (*EnrollResponse, error)
@@ -248,7 +249,7 @@ func (c *enrollmentsClient) Enroll(ctx context.Context, in *EnrollRequest, opts 
 // All implementations must embed UnimplementedEnrollmentsServer
 // for forward compatibility.
 //
-// Enrollments is the service of the client listener through which users join and leave. Needs protocol 3.
+// Enrollments is the service of the client listener through which users join and leave.
 type EnrollmentsServer interface {
 	// Enroll brings a signed change of the roster of users to the directory, and returns once it is committed.
 	Enroll(context.Context, *EnrollRequest) (*EnrollResponse, error)
@@ -328,7 +329,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Standings is the service of the client listener that tells users how the operator lists them. Needs protocol 5.
+// Standings is the service of the client listener that tells users how the operator lists them.
 type StandingsClient interface {
 	// Standing returns what the roster says about the caller.
 	Standing(ctx context.Context, in *StandingRequest, opts ...grpc.CallOption) (*StandingResponse, error)
@@ -356,7 +357,7 @@ func (c *standingsClient) Standing(ctx context.Context, in *StandingRequest, opt
 // All implementations must embed UnimplementedStandingsServer
 // for forward compatibility.
 //
-// Standings is the service of the client listener that tells users how the operator lists them. Needs protocol 5.
+// Standings is the service of the client listener that tells users how the operator lists them.
 type StandingsServer interface {
 	// Standing returns what the roster says about the caller.
 	Standing(context.Context, *StandingRequest) (*StandingResponse, error)
@@ -437,7 +438,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Stewards is the service of the client listener that shows the cluster to its stewards. Needs protocol 7.
+// Stewards is the service of the client listener that shows the cluster to its stewards.
 type StewardsClient interface {
 	// Report returns the state of the cluster, as this node sees it.
 	Report(ctx context.Context, in *ReportRequest, opts ...grpc.CallOption) (*ReportResponse, error)
@@ -477,7 +478,7 @@ func (c *stewardsClient) Users(ctx context.Context, in *UsersRequest, opts ...gr
 // All implementations must embed UnimplementedStewardsServer
 // for forward compatibility.
 //
-// Stewards is the service of the client listener that shows the cluster to its stewards. Needs protocol 7.
+// Stewards is the service of the client listener that shows the cluster to its stewards.
 type StewardsServer interface {
 	// Report returns the state of the cluster, as this node sees it.
 	Report(context.Context, *ReportRequest) (*ReportResponse, error)

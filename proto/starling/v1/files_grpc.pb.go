@@ -8,6 +8,7 @@ package starlingv1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -26,7 +27,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Files carries an admin's orders about stored files to the leader of a swarm. Needs protocol 6 on all nodes.
+// Files carries an admin's orders about stored files to the leader of a swarm.
 // Layouts: docs/internals/formats/storage.md, section 8.5.
 type FilesClient interface {
 	// ExpireFiles counts or deletes one batch of the files that an order covers.
@@ -55,7 +56,7 @@ func (c *filesClient) ExpireFiles(ctx context.Context, in *ExpireFilesRequest, o
 // All implementations must embed UnimplementedFilesServer
 // for forward compatibility.
 //
-// Files carries an admin's orders about stored files to the leader of a swarm. Needs protocol 6 on all nodes.
+// Files carries an admin's orders about stored files to the leader of a swarm.
 // Layouts: docs/internals/formats/storage.md, section 8.5.
 type FilesServer interface {
 	// ExpireFiles counts or deletes one batch of the files that an order covers.

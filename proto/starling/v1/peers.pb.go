@@ -7,11 +7,12 @@
 package starlingv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -231,7 +232,7 @@ type ExportRequest struct {
 	MinIndex uint64 `protobuf:"varint,4,opt,name=min_index,json=minIndex,proto3" json:"min_index,omitempty"`
 	// A follower is to export changes too, and not leave them to its leader.
 	AnyReplica bool `protobuf:"varint,5,opt,name=any_replica,json=anyReplica,proto3" json:"any_replica,omitempty"`
-	// No row follows once the answer has this many bytes of rows. Zero, and on nodes of an earlier version: 192 KiB.
+	// No row follows once the answer has this many bytes of rows. Zero: 192 KiB.
 	Limit         uint32 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -402,7 +403,7 @@ type ForwardRequest struct {
 	// How long the caller waits, in milliseconds.
 	TimeoutMs uint32 `protobuf:"varint,5,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// If set, the request is replayed from a log that the swarm has lost, and this is the ID of the ingress node that
-	// its signature covers. Needs protocol 3.
+	// its signature covers.
 	ReplayIngress []byte `protobuf:"bytes,6,opt,name=replay_ingress,json=replayIngress,proto3" json:"replay_ingress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -861,7 +862,7 @@ type StatusRequest struct {
 	// Set when a node calls its own address to look for a clone of itself: its instance and its peer address.
 	Instance uint64 `protobuf:"varint,4,opt,name=instance,proto3" json:"instance,omitempty"`
 	PeerAddr string `protobuf:"bytes,5,opt,name=peer_addr,json=peerAddr,proto3" json:"peer_addr,omitempty"`
-	// Start to compute the digest of the group's newest snapshot, if that ends at the entry. Needs protocol 5.
+	// Start to compute the digest of the group's newest snapshot, if that ends at the entry.
 	DigestSnapshot bool `protobuf:"varint,6,opt,name=digest_snapshot,json=digestSnapshot,proto3" json:"digest_snapshot,omitempty"`
 	// Start to read all files of the group's replica, unless such a read began at most this long ago. Zero: do not.
 	ReadWithinMs  uint64 `protobuf:"varint,7,opt,name=read_within_ms,json=readWithinMs,proto3" json:"read_within_ms,omitempty"`
@@ -963,13 +964,13 @@ type StatusResponse struct {
 	Instance uint64 `protobuf:"varint,7,opt,name=instance,proto3" json:"instance,omitempty"`
 	// The newest receipt that the caller has issued for each of its replicas (GroupStatus.receipt).
 	CallerReceipts [][]byte `protobuf:"bytes,8,rep,name=caller_receipts,json=callerReceipts,proto3" json:"caller_receipts,omitempty"`
-	// The address at which other nodes reach this node's gossip; empty before protocol 3.
+	// The address at which other nodes reach this node's gossip.
 	GossipAddr string `protobuf:"bytes,9,opt,name=gossip_addr,json=gossipAddr,proto3" json:"gossip_addr,omitempty"`
 	// Bytes that are free on the disk of the data directory; 0 if unknown.
 	FreeBytes uint64 `protobuf:"varint,10,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
 	// When the newest backup that was saved through this node began, Unix milliseconds; 0 if none is recorded.
 	LastBackupMs int64 `protobuf:"varint,11,opt,name=last_backup_ms,json=lastBackupMs,proto3" json:"last_backup_ms,omitempty"`
-	// Serial of the node's roster; 0 before protocol 6.
+	// Serial of the node's roster.
 	RosterSerial uint64 `protobuf:"varint,12,opt,name=roster_serial,json=rosterSerial,proto3" json:"roster_serial,omitempty"`
 	// The version of the node's program, such as "0.7.0"; at most 64 bytes. Empty before release 0.7.
 	Release string `protobuf:"bytes,13,opt,name=release,proto3" json:"release,omitempty"`
@@ -1134,13 +1135,11 @@ type GroupStatus struct {
 	// Log position that the state machine has applied, and the newest that is committed; their difference is the lag.
 	Applied   uint64 `protobuf:"varint,4,opt,name=applied,proto3" json:"applied,omitempty"`
 	Committed uint64 `protobuf:"varint,5,opt,name=committed,proto3" json:"committed,omitempty"`
-	// Newest snapshot of the log, zero if there is none. All replicas take theirs after the same entries. Absent
-	// on nodes of an earlier version.
+	// Newest snapshot of the log, zero if there is none. All replicas take theirs after the same entries.
 	Snapshot *SnapshotStatus `protobuf:"bytes,6,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	// The node's disk has no room for more of what is stored here. It still deletes.
 	Full bool `protobuf:"varint,7,opt,name=full,proto3" json:"full,omitempty"`
-	// The state after the newest tally, an entry after which every replica adds up its state; size is zero. Absent
-	// on nodes of an earlier version.
+	// The state after the newest tally, an entry after which every replica adds up its state; size is zero.
 	State *SnapshotStatus `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`
 	// Newest entry in the replica's log or snapshot. Zero: it is empty.
 	Last uint64 `protobuf:"varint,9,opt,name=last,proto3" json:"last,omitempty"`
@@ -1153,8 +1152,7 @@ type GroupStatus struct {
 	// The position that the replica has applied, authenticated with a key that only its node has. Peers return it, so
 	// that the node notices when its disk is rolled back (docs/internals/formats/storage.md, section 8).
 	Receipt []byte `protobuf:"bytes,13,opt,name=receipt,proto3" json:"receipt,omitempty"`
-	// Term of the entry that last names, from a replica that knows no leader. Zero on nodes of an earlier version, which
-	// give it only as entry_term.
+	// Term of the entry that last names, from a replica that knows no leader.
 	LastTerm uint64 `protobuf:"varint,14,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"`
 	// Sum over the rows of the newest snapshot, which replicas that are in order agree on. Zero: there is none.
 	SnapshotChecksum uint64 `protobuf:"fixed64,15,opt,name=snapshot_checksum,json=snapshotChecksum,proto3" json:"snapshot_checksum,omitempty"`
@@ -1171,7 +1169,7 @@ type GroupStatus struct {
 	Incomplete   bool   `protobuf:"varint,21,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	MissingBytes uint64 `protobuf:"varint,22,opt,name=missing_bytes,json=missingBytes,proto3" json:"missing_bytes,omitempty"`
 	// The answer to StatusRequest.read_within_ms: the read is under way, or it has ended and the other fields show its
-	// result. Nodes of an earlier version set neither.
+	// result.
 	Reading       bool `protobuf:"varint,23,opt,name=reading,proto3" json:"reading,omitempty"`
 	Read          bool `protobuf:"varint,24,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1381,7 +1379,7 @@ type SnapshotStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Index uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	Term  uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	// Bytes of the state as it travels, and their SHA-256. Once all nodes have protocol 5, the digest of a large
+	// Bytes of the state as it travels, and their SHA-256. The digest of a large
 	// snapshot is all zeros until it has been requested and computed (StatusRequest.digest_snapshot).
 	Size          uint64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	Digest        []byte `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
@@ -1451,10 +1449,9 @@ type RosterRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Serial of the caller's roster.
 	NewerThan uint64 `protobuf:"varint,1,opt,name=newer_than,json=newerThan,proto3" json:"newer_than,omitempty"`
-	// If not zero, send at most this many bytes of deltas instead of the roster. Ignored before protocol 6.
+	// Send at most this many bytes of deltas.
 	DeltaBytes uint32 `protobuf:"varint,2,opt,name=delta_bytes,json=deltaBytes,proto3" json:"delta_bytes,omitempty"`
 	// If set, send only the part of a recent roster that follows this position, or else the first part of another.
-	// Needs protocol 6.
 	Resume        *RosterPosition `protobuf:"bytes,3,opt,name=resume,proto3" json:"resume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1567,9 +1564,6 @@ func (x *RosterPosition) GetOffset() uint32 {
 
 type RosterResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// An encoded roster (docs/internals/formats/directory.md, "Users and invitations"); empty if it is not newer than the
-	// caller's.
-	Roster []byte `protobuf:"bytes,1,opt,name=roster,proto3" json:"roster,omitempty"`
 	// In answer to delta_bytes: the serial of the node's roster and, if that is newer than the caller's, its SHA-256.
 	Serial uint64 `protobuf:"varint,2,opt,name=serial,proto3" json:"serial,omitempty"`
 	Digest []byte `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
@@ -1611,13 +1605,6 @@ func (x *RosterResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use RosterResponse.ProtoReflect.Descriptor instead.
 func (*RosterResponse) Descriptor() ([]byte, []int) {
 	return file_starling_v1_peers_proto_rawDescGZIP(), []int{17}
-}
-
-func (x *RosterResponse) GetRoster() []byte {
-	if x != nil {
-		return x.Roster
-	}
-	return nil
 }
 
 func (x *RosterResponse) GetSerial() uint64 {
@@ -1669,7 +1656,7 @@ type BackupRequest struct {
 	SignedAtMs int64 `protobuf:"varint,2,opt,name=signed_at_ms,json=signedAtMs,proto3" json:"signed_at_ms,omitempty"`
 	// The admin key's signature over the cluster, the calling node and signed_at_ms.
 	Permit []byte `protobuf:"bytes,3,opt,name=permit,proto3" json:"permit,omitempty"`
-	// Send all that this replica has instead of taking a snapshot, as one without a leader does. Needs protocol 6.
+	// Send all that this replica has instead of taking a snapshot, as one without a leader does.
 	OwnCopy       bool `protobuf:"varint,4,opt,name=own_copy,json=ownCopy,proto3" json:"own_copy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2704,16 +2691,15 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\x06resume\x18\x03 \x01(\v2\x1b.starling.v1.RosterPositionR\x06resume\"@\n" +
 	"\x0eRosterPosition\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x16\n" +
-	"\x06offset\x18\x02 \x01(\rR\x06offset\"\xdc\x01\n" +
+	"\x06offset\x18\x02 \x01(\rR\x06offset\"\xd2\x01\n" +
 	"\x0eRosterResponse\x12\x16\n" +
-	"\x06roster\x18\x01 \x01(\fR\x06roster\x12\x16\n" +
 	"\x06serial\x18\x02 \x01(\x04R\x06serial\x12\x16\n" +
 	"\x06digest\x18\x03 \x01(\fR\x06digest\x12\x1d\n" +
 	"\n" +
 	"has_deltas\x18\x04 \x01(\bR\thasDeltas\x12\x16\n" +
 	"\x06deltas\x18\x05 \x03(\fR\x06deltas\x12\x12\n" +
 	"\x04part\x18\x06 \x01(\fR\x04part\x127\n" +
-	"\bposition\x18\a \x01(\v2\x1b.starling.v1.RosterPositionR\bposition\"z\n" +
+	"\bposition\x18\a \x01(\v2\x1b.starling.v1.RosterPositionR\bpositionJ\x04\b\x01\x10\x02R\x06roster\"z\n" +
 	"\rBackupRequest\x12\x14\n" +
 	"\x05swarm\x18\x01 \x01(\rR\x05swarm\x12 \n" +
 	"\fsigned_at_ms\x18\x02 \x01(\x03R\n" +

@@ -8,6 +8,7 @@ package starlingv1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -475,7 +476,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Upkeep holds the calls that serve a cluster's operator. Needs protocol 3.
+// Upkeep holds the calls that serve a cluster's operator.
 type UpkeepClient interface {
 	// Roster returns this signer's roster of users, its recent changes, or a part of it.
 	Roster(ctx context.Context, in *RosterRequest, opts ...grpc.CallOption) (*RosterResponse, error)
@@ -536,7 +537,7 @@ func (c *upkeepClient) Reach(ctx context.Context, in *ReachRequest, opts ...grpc
 // All implementations must embed UnimplementedUpkeepServer
 // for forward compatibility.
 //
-// Upkeep holds the calls that serve a cluster's operator. Needs protocol 3.
+// Upkeep holds the calls that serve a cluster's operator.
 type UpkeepServer interface {
 	// Roster returns this signer's roster of users, its recent changes, or a part of it.
 	Roster(context.Context, *RosterRequest) (*RosterResponse, error)
@@ -665,7 +666,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Notifications is served on the peer listener by every node. Needs protocol 4.
+// Notifications is served on the peer listener by every node.
 type NotificationsClient interface {
 	// Notify makes the node send push notifications for registrations that are encrypted to it
 	// (docs/internals/formats/push.md, section 13). Except in a test, it returns before the push services answer.
@@ -694,7 +695,7 @@ func (c *notificationsClient) Notify(ctx context.Context, in *NotifyRequest, opt
 // All implementations must embed UnimplementedNotificationsServer
 // for forward compatibility.
 //
-// Notifications is served on the peer listener by every node. Needs protocol 4.
+// Notifications is served on the peer listener by every node.
 type NotificationsServer interface {
 	// Notify makes the node send push notifications for registrations that are encrypted to it
 	// (docs/internals/formats/push.md, section 13). Except in a test, it returns before the push services answer.
@@ -779,7 +780,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Replicas lets the members of a swarm fetch stored data from each other, to catch up and to repair damage. Only members
-// may call it. Needs protocol 6 on both nodes. Layouts: docs/internals/formats/storage.md, section 8.7.
+// may call it. Layouts: docs/internals/formats/storage.md, section 8.7.
 type ReplicasClient interface {
 	// OfferSnapshot makes a follower fetch its leader's snapshot. It returns when that is done, or after a few seconds.
 	// The follower gives up unless the leader keeps calling.
@@ -863,7 +864,7 @@ func (c *replicasClient) ConfirmLoss(ctx context.Context, in *ConfirmLossRequest
 // for forward compatibility.
 //
 // Replicas lets the members of a swarm fetch stored data from each other, to catch up and to repair damage. Only members
-// may call it. Needs protocol 6 on both nodes. Layouts: docs/internals/formats/storage.md, section 8.7.
+// may call it. Layouts: docs/internals/formats/storage.md, section 8.7.
 type ReplicasServer interface {
 	// OfferSnapshot makes a follower fetch its leader's snapshot. It returns when that is done, or after a few seconds.
 	// The follower gives up unless the leader keeps calling.

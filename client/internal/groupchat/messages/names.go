@@ -34,10 +34,6 @@ func IsIntroduction(raw []byte) bool {
 func (c *Messages) Introduce(tx *store.Tx, g *member.Group) error {
 	body := new(bodyv1.Body)
 	c.attachProfile(tx, g.ID, body)
-	return c.queueIntroduction(tx, g, body)
-}
-
-func (c *Messages) queueIntroduction(tx *store.Tx, g *member.Group, body *bodyv1.Body) error {
 	if body.Profile == nil {
 		return tx.Err()
 	}

@@ -3,6 +3,7 @@ package storetest
 import (
 	"crypto/ed25519"
 	"crypto/sha512"
+	"encoding/binary"
 	"fmt"
 	"sync"
 
@@ -97,6 +98,12 @@ const day = 24 * 3600 // seconds
 // Key returns the key of a keyed namespace that begins with name.
 func Key(name string) (k [envelope.KeySize]byte) {
 	copy(k[:], name)
+	return k
+}
+
+// contestKey returns the key of the contest of the recovery that began a generation.
+func contestKey(generation uint32) (k [envelope.KeySize]byte) {
+	binary.BigEndian.PutUint32(k[len(k)-4:], generation)
 	return k
 }
 

@@ -64,7 +64,7 @@ func recoverIsContestedOnce(u *user) {
 	old := u.auth()
 	u.ok(u.acc.Change(envelope.Recover, 2, certs), u.acc.MailboxKey())
 	objection := func(body string) *envelope.Request {
-		return u.acc.Request(old, envelope.Store{Namespace: envelope.Contest, Key: Key("2"), TTL: 90 * day,
+		return u.acc.Request(old, envelope.Store{Namespace: envelope.Contest, Key: contestKey(2), TTL: 90 * day,
 			Body: []byte(body)})
 	}
 	u.refused(fault.Stale, u.acc.Request(old, syncDelta("late")), old)

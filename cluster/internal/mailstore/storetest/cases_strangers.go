@@ -37,7 +37,7 @@ func strangersNeverLockTheOwnerOut(u *user) {
 	// A device is removed, the phrase recovers the account, and the replaced device contests that.
 	certs = u.ok(u.acc.Change(envelope.Rotate, 2, certs), u.auth()).CertsHead
 	u.ok(u.acc.Change(envelope.Recover, 3, certs), u.acc.MailboxKey())
-	u.ok(u.acc.Request(u.acc.Authority(2), envelope.Store{Namespace: envelope.Contest, Key: Key("3"),
+	u.ok(u.acc.Request(u.acc.Authority(2), envelope.Store{Namespace: envelope.Contest, Key: contestKey(3),
 		TTL: 90 * day, Body: []byte("that was not me")}), u.acc.Authority(2))
 }
 

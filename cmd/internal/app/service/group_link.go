@@ -98,8 +98,8 @@ func (s *Service) revokeLinks(ctx context.Context, h client.GroupHandle, links [
 	}
 	c := s.sess.Client
 	if c.InviteOnly() && slices.ContainsFunc(links, func(l client.GroupLink) bool { return l.Maker != c.Account().ID }) {
-		s.warn(reason.Of(reason.RevokedLinkAdmits), "if another admin's link was an invitation to the cluster, a modified or "+
-			"older client can still create an account with it, but not join the group. That ends when a device of its maker is "+
+		s.warn(reason.Of(reason.RevokedLinkAdmits), "if another admin's link was an invitation to the cluster, a modified "+
+			"client can still create an account with it, but not join the group. That ends when a device of its maker is "+
 			"online, or when the operator runs: swarmd invite revoke ID")
 	}
 	return nil

@@ -63,7 +63,7 @@ func (s *Service) CreateInvite(ctx context.Context, r sessionapi.InviteRequest) 
 }
 
 func inviteOf(c *client.Client, i client.ClusterInvitation) sessionapi.Invite {
-	return sessionapi.Invite{ID: i.ID, Link: i.Link, WebLink: c.WebLink(i.NamedLink), Uses: i.Uses,
+	return sessionapi.Invite{ID: i.ID, Link: i.Link, WebLink: c.WebLink(i.Link), Uses: i.Uses,
 		Until: i.Until.UnixMilli(), Admits: i.Admits, AsksPseudonym: i.AsksPseudonym}
 }
 

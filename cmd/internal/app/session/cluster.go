@@ -143,7 +143,7 @@ func (s *Session) TryOpen(cluster ident.ClusterID) *client.Client {
 const clusterPoll = 200 * time.Millisecond
 
 // WaitCluster polls until the cluster serves a complete, signed directory. Errors: ctx's, joined with the
-// last failure; fault.ErrVersion at once.
+// last failure; fault.ErrVersion at once, unless the directory only lists outdated nodes, which may be starting.
 func (s *Session) WaitCluster(ctx context.Context, cf *directory.ClusterFile) (*directory.Directory, error) {
 	dial, err := s.dialer(ctx)
 	if err != nil {
@@ -154,8 +154,14 @@ func (s *Session) WaitCluster(ctx context.Context, cf *directory.ClusterFile) (*
 	var last error
 	for {
 		d, err := completeDirectory(ctx, cf, dial)
-		if err == nil || errors.Is(err, fault.ErrVersion) {
-			return d, err
+		if errors.Is(err, fault.ErrVersion) {
+			return nil, err
+		}
+		if err == nil {
+			err = d.CheckReleases()
+		}
+		if err == nil {
+			return d, nil
 		}
 		if ctx.Err() == nil {
 			last = err

@@ -38,6 +38,8 @@ type Device struct {
 	RemovalAt *Millis `json:"removal_at,omitempty"`
 	// KeepsPhrase is set if the recovery phrase has been stored on the device since the account's creation.
 	KeepsPhrase bool `json:"keeps_phrase,omitempty"`
+	// Outdated is set if the device is known to run a release that this one does not support.
+	Outdated bool `json:"outdated,omitempty"`
 }
 
 // PendingLink is a device that asks to be linked. A person compares its code with the screen of that device.
@@ -58,7 +60,7 @@ type DeviceEvent struct {
 // DeviceOf returns the document for a device.
 func DeviceOf(d client.Device) Device {
 	out := Device{ID: d.ID.String(), Label: d.Label, This: d.This, AddedAt: Millis(d.AddedAt),
-		LastSeen: Millis(d.LastSeen), Status: d.Status, KeepsPhrase: d.KeepsPhrase}
+		LastSeen: Millis(d.LastSeen), Status: d.Status, KeepsPhrase: d.KeepsPhrase, Outdated: d.Outdated}
 	if !d.RemovalAt.IsZero() {
 		out.RemovalAt = new(Millis(d.RemovalAt))
 	}

@@ -22,6 +22,9 @@ func WriteDevices(w io.Writer, st render.Style, ds client.Devices, self string, 
 	}
 	t.Write(w)
 	for _, d := range ds.Devices {
+		if d.Outdated {
+			fmt.Fprintf(w, "\n%s %s runs a release that is too old: upgrade that device\n", st.Yellow("!"), refs.Say(d.Label))
+		}
 		if !d.RemovalAt.IsZero() {
 			fmt.Fprintf(w, "\n%s %s will be removed unless it comes online before %s\n", st.Yellow("!"),
 				refs.Say(d.Label), render.Minute(d.RemovalAt, now.Location()))

@@ -76,7 +76,7 @@ func (w wording) identify(err error) string {
 	locked, isLocked := errors.AsType[*client.Locked](err)
 	why := fault.ReasonOf(err)
 	switch {
-	case errors.Is(err, fault.ErrVersion):
+	case errors.Is(err, fault.ErrVersion) && why == nil:
 		return w.T("This needs a newer version of Starling, on this device or on the servers")
 	case errors.Is(err, client.ErrNewAdmin):
 		return w.T("The server has a new administrator. If a host whom you trust has sent you a new link, open it")

@@ -21,6 +21,8 @@ var reasonMessages = map[reason.ID]string{
 	reason.UsernameAlike:    msg("The username looks too much like {username}, which is taken"),
 	reason.NoUsername:       msg("Nobody has the username {username}"),
 	reason.UsernameMistyped: msg("Nobody has that username; did you mean {username}?"),
+	reason.ServerTooOld:     msg("The server is too old for this version of Starling. Your messages wait until its host upgrades it"),
+	reason.DeviceTooOld:     msg("This version of Starling is too old for the server. Your messages wait until you upgrade this device"),
 	reason.BadProxy:         msg("Enter a proxy as a URL, such as {example}"),
 
 	reason.NoAccountOfPhrase: msg("This server has no account with that recovery phrase"),

@@ -215,6 +215,9 @@ func (m *Model) deviceRow(d client.Device, now time.Time) row {
 	})
 	r := row{left: d.Label, right: d.Status + ", seen " + render.Day(d.LastSeen, now),
 		keys: map[string]func() tea.Cmd{"r": rename.choose}}
+	if d.Outdated {
+		r.right = "too old: upgrade it"
+	}
 	if !d.RemovalAt.IsZero() {
 		r.right = "removed unless online by " + d.RemovalAt.In(now.Location()).Format("2 Jan")
 	}
