@@ -160,7 +160,7 @@ type GroupPending struct {
 	Kind    string
 	Account ident.AccountID
 	// Name is Account's nickname or the name that it gave itself, which anyone can choose. A request has none until this device
-	// has checked its key, nor if it comes from release 0.6.
+	// has checked its key, nor if the request has none.
 	Name  string
 	Since time.Time
 	Cause string // the error of the last attempt, or ""

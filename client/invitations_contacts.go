@@ -27,7 +27,7 @@ import (
 func (c *Client) openToken(token []byte) (until unixms.Time, uses uint16, ok bool) {
 	until, uses, ok = admission.OpenToken(c.tokenKey(), token)
 	if !ok {
-		c.core.Keys.Read(func(s *account.State) { until, uses, ok = admission.OpenToken(s.EarlierTokenKey(), token) })
+		c.core.Keys.Read(func(s *account.State) { until, uses, ok = admission.OpenToken(s.UnmaskedTokenKey(), token) })
 	}
 	return until, uses, ok
 }

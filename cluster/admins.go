@@ -35,7 +35,7 @@ func Refound(cfg Config, successor private.SigningKey) (*directory.ClusterFile, 
 	if err != nil {
 		return nil, err
 	}
-	if last == nil || last.Legacy() {
+	if last == nil || last.IsFormat1() {
 		return nil, fault.New(fault.Unavailable, op, "this node has no directory: start it once, or restore a backup")
 	}
 	file := cfg.ClusterFile.SucceededBy(successor.Public())

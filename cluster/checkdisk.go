@@ -59,8 +59,8 @@ func (n *Node) CheckDisk(ctx context.Context, report func(Checked)) error {
 // CheckDir verifies the data directory of a stopped node without changing it. Errors: ctx's, Invalid
 // (fault.ErrVersion: another release wrote the data), Internal.
 func CheckDir(ctx context.Context, dir string, report func(Checked)) error {
-	if isLegacy(dir) {
-		return errLegacy("check " + dir)
+	if isLayout1(dir) {
+		return errLayout1("check " + dir)
 	}
 	if err := checkFormats(dir); err != nil {
 		return err

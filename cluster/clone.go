@@ -63,7 +63,7 @@ func (n *Node) checkClone(ctx context.Context) error {
 // checkCloneAtStart fetches the newest available directory and calls checkClone. The node may have moved since
 // this copy of it last ran.
 func (n *Node) checkCloneAtStart(ctx context.Context) error {
-	if d, signed := n.view.Current(); d != nil && !signed.Legacy() {
+	if d, signed := n.view.Current(); d != nil && !signed.IsFormat1() {
 		asking, cancel := context.WithTimeout(ctx, cloneProbeTimeout/2)
 		answers := n.peers.Ask(asking, dirview.ActiveNodes(d), wire.Peer.BriefStatus)
 		cancel()

@@ -101,8 +101,8 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if isLegacy(cfg.Dir) {
-		return nil, errLegacy("open " + cfg.Dir)
+	if isLayout1(cfg.Dir) {
+		return nil, errLayout1("open " + cfg.Dir)
 	}
 	below := newDisk(&cfg)
 	below.Measure() // on a full disk, startup may need the reserve
@@ -177,7 +177,7 @@ func (n *Node) Ready() error {
 		return fault.New(fault.Unavailable, op, "it is not running")
 	case d == nil:
 		return fault.New(fault.Unavailable, op, "it has no signed directory yet")
-	case signed.Legacy():
+	case signed.IsFormat1():
 		return fault.New(fault.Unavailable, op,
 			"it waits for a majority of the signers to start this release")
 	case len(d.Swarms) == 0:

@@ -26,7 +26,7 @@ import (
 // checkUpgradeOrder refuses to upgrade an outdated node while another runs its release. It changes nothing, so the node can
 // go on with that release. A node that has registered with a later one may start, or nobody could remove the others.
 func checkUpgradeOrder(ctx context.Context, cfg Config) error {
-	signed := legacyView(cfg.Dir)
+	signed := layout1View(cfg.Dir)
 	if signed == nil {
 		signed, _ = dirview.Read(filepath.Join(cfg.Dir, viewFile)) // a damaged copy is fetched again
 	}

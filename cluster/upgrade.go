@@ -27,7 +27,7 @@ func Upgrade(ctx context.Context, cfg Config, commit func() error) error {
 	if err := checkUpgradeOrder(ctx, cfg); err != nil {
 		return err
 	}
-	if !isLegacy(cfg.Dir) && !supervisor.Exists(filepath.Join(cfg.Dir, keptDir)) {
+	if !isLayout1(cfg.Dir) && !supervisor.Exists(filepath.Join(cfg.Dir, keptDir)) {
 		return commit()
 	}
 	cfg, err := cfg.withDefaults()

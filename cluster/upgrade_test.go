@@ -24,8 +24,8 @@ import (
 	fixture "github.com/starling-swarm/starling/test/upgrade"
 )
 
-// legacyNode returns the upgrade of a node of the first release's fixture, whose other nodes are down.
-func legacyNode(t *testing.T, root, node string) *upgrade {
+// layout1Node returns the upgrade of a node of the first release's fixture, whose other nodes are down.
+func layout1Node(t *testing.T, root, node string) *upgrade {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(root, "cluster", "cluster.json"))
 	if err != nil {
@@ -49,7 +49,7 @@ func legacyNode(t *testing.T, root, node string) *upgrade {
 func TestUpgradeSurvivesACrashAtEveryStep(t *testing.T) {
 	testenv.Extended(t)
 	root := fixture.Unpack(t, fixture.FirstRelease)
-	u := legacyNode(t, root, "node-1")
+	u := layout1Node(t, root, "node-1")
 	old := fixture.Hashes(t, u.cfg.Dir)
 	crash, committed := errors.New("crash"), false
 	commit := func() error { committed = true; return nil }
@@ -83,7 +83,7 @@ func TestUpgradeSurvivesACrashAtEveryStep(t *testing.T) {
 			}
 		}
 	}
-	clean := legacyNode(t, fixture.Unpack(t, fixture.FirstRelease), "node-1")
+	clean := layout1Node(t, fixture.Unpack(t, fixture.FirstRelease), "node-1")
 	if err := clean.run(commit); err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestUpgradeSurvivesACrashAtEveryStep(t *testing.T) {
 		t.Errorf("the mailboxes of %d swarms differ from the %d of an upgrade without crashes", len(got),
 			len(want))
 	}
-	if isLegacy(u.cfg.Dir) || supervisor.Exists(u.path(stagedDir)) {
+	if isLayout1(u.cfg.Dir) || supervisor.Exists(u.path(stagedDir)) {
 		t.Error("the upgrade is not complete")
 	}
 }
@@ -132,13 +132,13 @@ func states(t *testing.T, dir string) map[string]string {
 }
 
 // Nodes 3 and 5 were stopped cleanly, so their stores hold what the first release made of its whole log.
-func TestLegacyCommandsReplayToTheStateOfTheFirstRelease(t *testing.T) {
+func TestVersion1CommandsReplayToTheStateOfTheFirstRelease(t *testing.T) {
 	testenv.Extended(t)
 	replay := func(remove ...string) map[string]string {
 		root := fixture.Unpack(t, fixture.FirstRelease)
 		all := make(map[string]string)
 		for _, node := range []string{"node-3", "node-5"} {
-			u := legacyNode(t, root, node)
+			u := layout1Node(t, root, node)
 			for _, pattern := range remove {
 				files, _ := filepath.Glob(u.path("swarms", "*", pattern))
 				for _, f := range files {
@@ -165,9 +165,9 @@ func TestLegacyCommandsReplayToTheStateOfTheFirstRelease(t *testing.T) {
 	}
 }
 
-func TestDamagedLegacyLogIsRefusedAndKept(t *testing.T) {
+func TestDamagedLayout1LogIsRefusedAndKept(t *testing.T) {
 	testenv.Extended(t)
-	u := legacyNode(t, fixture.Unpack(t, fixture.FirstRelease), "node-1")
+	u := layout1Node(t, fixture.Unpack(t, fixture.FirstRelease), "node-1")
 	tables, _ := filepath.Glob(u.path("swarms", "*", "raft", "log", "wal-meta.db"))
 	if err := os.WriteFile(tables[0], []byte("garbage"), 0o600); err != nil {
 		t.Fatal(err)

@@ -82,7 +82,7 @@ var (
 	GroupKnown    = Field{Groups, 6, Latest} // its name when the account joined, or as the user set it
 	GroupPast     = Field{Groups, 7, Latest} // the first key generation after the last membership
 	// Stored documents may have the fields 8 and 9, which nothing reads.
-	// the account's latest membership, encoded by package client; earlier releases read GroupStanding and GroupPast
+	// the account's latest membership, encoded by package client; GroupStanding and GroupPast summarize it
 	GroupTerm = Field{Groups, 10, Greatest}
 	// the value of GroupSpare, after bytes that order it by generation
 	GroupOrderedSpare = Field{Groups, 11, Greatest}

@@ -79,6 +79,9 @@ func UnpackHidden(b []byte) (h Hidden, hidden bool) {
 	return Hidden{At: unixms.Time(AsUint(b[:8])), Seq: envelope.Seq(AsUint(b[8:]))}, true
 }
 
+// blockedEver is the From of a block that is stored as a flag. It deletes no existing messages.
+const blockedEver = 1
+
 // Block records when an account was blocked, in the nodes' time. Every device drops the messages stored in
 // that interval, whenever it learns of the block.
 type Block struct {

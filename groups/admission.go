@@ -87,7 +87,7 @@ func (r *replayed) noteInvitation(id ident.AccountID, index uint64) {
 // inviteOf returns the invitation that has keys for an account, or nil.
 func (c *core) inviteOf(id ident.AccountID) *Invite {
 	for i := range c.invites {
-		if in := &c.invites[i]; !in.legacy() && in.guest(id) != nil {
+		if in := &c.invites[i]; !in.sharesKey() && in.guest(id) != nil {
 			return in
 		}
 	}

@@ -23,7 +23,7 @@ func (c *core) door(in *Invite) bool { return c.form == FormPublic && !in.bound(
 // lets reports whether an invitation permits a self-join: by any holder of a public link, or by a guest of a
 // bound invitation who proves possession of its key.
 func (c *core) lets(in *Invite, a *Addition) bool {
-	if g := in.guest(a.Member.Account); g != nil && !in.legacy() {
+	if g := in.guest(a.Member.Account); g != nil && !in.sharesKey() {
 		return verify(g.Sign, a.proof, labelEntry, entryBytes(c.group, in.Serial, a.Member))
 	}
 	return c.door(in) && len(a.proof) == 0

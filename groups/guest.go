@@ -92,7 +92,7 @@ func entryBytes(group ident.GroupID, serial uint64, m *Member) []byte {
 func (c *core) awaited(besides ident.AccountID, at unixms.Time) (n int) {
 	for i := range c.invites {
 		in := &c.invites[i]
-		if at > in.NotAfter || in.legacy() {
+		if at > in.NotAfter || in.sharesKey() {
 			continue
 		}
 		n += len(in.For)

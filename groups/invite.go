@@ -60,7 +60,7 @@ func (i *Invite) add(b *cryptobyte.Builder) {
 	b.AddUint64(i.Serial)
 	public := i.Public
 	if len(i.keyedGuests()) > 0 {
-		public = [32]byte{} // ignore the caller's value: see legacy
+		public = [32]byte{} // ignore the caller's value: see sharesKey
 	}
 	b.AddBytes(public[:])
 	intake := i.Intake.Reveal()
@@ -70,7 +70,7 @@ func (i *Invite) add(b *cryptobyte.Builder) {
 	b.AddUint16(i.ShareDays)
 	b.AddUint64(i.Commit)
 	b.AddUint32(uint32(i.Gen))
-	if i.legacy() {
+	if i.sharesKey() {
 		addAccounts(b, i.Accounts())
 		return
 	}
@@ -92,7 +92,7 @@ func (i *Invite) read(s *cryptobyte.String) bool {
 	var ok bool
 	i.NotAfter, i.Intake = unixms.Time(until), private.KeyOf(intake)
 	if i.Public != [32]byte{} {
-		i.For, ok = readLegacyGuests(s)
+		i.For, ok = readKeylessGuests(s)
 		return ok && i.whole()
 	}
 	i.For, ok = readGuests(s)

@@ -135,7 +135,7 @@ func decodeNames(in cryptobyte.String) (*NameList, bool) {
 	return list, zeros(in)
 }
 
-// requestNameType takes the place of the version in the name of a request, so that releases up to 0.6 discard it.
+// requestNameType takes the place of the version in the name of a request, which tells it from a request.
 const requestNameType = 2
 
 // RequestName makes the name that accompanies the request with k. Errors: Invalid (the name is longer than MaxMemberName).

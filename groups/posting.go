@@ -8,8 +8,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// adminsOnlyMark in Info.About lets only admins and moderators post. Releases up to 0.6 void a commit with a field that they do
-// not know. They keep the mark, and show it to their users.
+// adminsOnlyMark in Info.About lets only admins and moderators post. Signed logs hold it, and the setting has no other
+// encoding.
 const adminsOnlyMark = "[Only admins can post]"
 
 // AdminsOnly reports whether only admins and moderators may post.

@@ -87,8 +87,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func decodeKeys(b []byte) ([]periodKey, error) {
 	const op = "read onion keys"
 	end := len(b) - 4
-	legacy := len(b) >= 2 && b[0] == 1 && len(b) == 2+int(b[1])*(4+onion.SeedSize)
-	if legacy {
+	isVersion1 := len(b) >= 2 && b[0] == 1 && len(b) == 2+int(b[1])*(4+onion.SeedSize)
+	if isVersion1 {
 		end = len(b) // version 1 has no checksum
 	} else if end < 0 || binary.BigEndian.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli) {
 		return nil, fault.New(fault.Corrupt, op, "%d bytes fail their checksum", len(b))
@@ -98,7 +98,7 @@ func decodeKeys(b []byte) ([]periodKey, error) {
 	if s.ReadUint8(&version) && version > keysVersion {
 		return nil, fault.Newer(op, int(version), keysVersion)
 	}
-	if version != keysVersion && !legacy {
+	if version != keysVersion && !isVersion1 {
 		return nil, fault.New(fault.Corrupt, op, "version %d, want %d", version, keysVersion)
 	}
 	if !s.ReadUint8(&n) || n > maxKeys || len(s) != int(n)*(4+onion.SeedSize) {

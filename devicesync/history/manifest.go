@@ -59,7 +59,7 @@ func (m Manifest) Format(f fmt.State, _ rune) {
 	fmt.Fprintf(f, "history %x for device %s, %d messages", m.Transfer[:4], m.To, m.Messages)
 }
 
-// Encode returns the bytes of m. Without files, earlier versions can parse them.
+// Encode returns the bytes of m.
 func (m *Manifest) Encode() []byte {
 	var b cryptobyte.Builder
 	files := m.FileBytes > 0 || m.FilesLeft > 0

@@ -46,7 +46,7 @@ func (d *Device) Key() [32]byte { return d.sign }
 func (s *State) HasRemoved() bool { return s.tokenSeed() != admissionSeed(s.vaultPK, s.cluster) }
 
 // TokenKey returns the key that authenticates the tokens in the account's invitations. It changes whenever a device
-// is removed. Until then it is the AdmissionKey, which is all that earlier releases accept.
+// is removed. Until then it is the AdmissionKey.
 func (s *State) TokenKey() private.SigningKey {
 	if !s.HasRemoved() {
 		return s.AdmissionKey()

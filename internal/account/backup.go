@@ -38,7 +38,7 @@ type BackupRecord struct {
 const slotsVersion = 2
 
 // indexNonce returns the nonce of an index, whose key is used only once. It names the data key of the slots, because
-// earlier releases must read the record and accept no new field.
+// the record's format has no field for that.
 func indexNonce(gen ident.Generation) []byte {
 	nonce := make([]byte, 24)
 	nonce[0] = slotsVersion

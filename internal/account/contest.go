@@ -136,7 +136,7 @@ func (s *State) Contest(rng io.Reader, now time.Time) (*Contest, *envelope.Reque
 }
 
 // ContestAgain returns another request that stores the result of Contest, for when a further recovery has preceded the
-// first. It needs protocol 7, and earlier releases do not read it. Errors: those of rng.
+// first. Errors: those of rng.
 func (s *State) ContestAgain(rng io.Reader, k *Contest) (*envelope.Request, error) {
 	return s.contestRequest(rng, k, envelope.ContestKey(s.gen.auth.Public()))
 }

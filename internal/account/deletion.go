@@ -13,7 +13,7 @@ import (
 
 // The mark of a deleted account is a recover certificate of the last generation, without a device group or day records
 // (docs/internals/formats/accounts.md, section 5.14). Only the phrase can sign it, nobody can delete it or follow it
-// with another, and earlier releases take it for a recovery that excludes every device.
+// with another.
 
 const lastGeneration ident.Generation = math.MaxUint32
 

@@ -7,7 +7,6 @@ import (
 )
 
 // A link's caption has the inviter's name on its first line, and each group's name in parentheses on a further one.
-// Release 0.5 shows all of it as the inviter's name, until the inviter's profile arrives.
 
 func (l *Link) caption() string {
 	lines := []string{l.InviterName}

@@ -31,7 +31,7 @@ const (
 
 	// groupsVersion is the format of a link that has Groups.
 	groupsVersion = 2
-	// namedVersion is that of a link with an InviterName and no Groups, which release 0.5 cannot read.
+	// namedVersion is that of a link with an InviterName and no Groups.
 	namedVersion = 3
 	// groupPrefix begins the text of a group's link. The rest is base64url.
 	groupPrefix = "starling:group/"

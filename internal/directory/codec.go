@@ -74,7 +74,7 @@ func (d *Directory) Encode() ([]byte, error) {
 		b.AddUint32(uint32(r.Swarm))
 		b.AddUint64(r.Config)
 	}
-	if d.Moving != nil || d.LastSwarm != 0 { // omitted otherwise, for compatibility with earlier releases
+	if d.Moving != nil || d.LastSwarm != 0 { // omitted otherwise, as signed directories have it
 		b.AddUint32(uint32(d.LastSwarm))
 		if d.Moving != nil {
 			d.Moving.Append(&b)
@@ -133,7 +133,7 @@ func (s *Swarm) Append(b *cryptobyte.Builder) {
 // Read decodes the output of Append.
 func (s *Swarm) Read(p *cryptobyte.String) bool { return s.read(p, false) }
 
-func (s *Swarm) read(p *cryptobyte.String, legacy bool) bool {
+func (s *Swarm) read(p *cryptobyte.String, isFormat1 bool) bool {
 	var n uint8
 	if !p.ReadUint32((*uint32)(&s.ID)) || !p.ReadUint64(&s.Config) || !p.ReadUint8(&n) || n > MaxReplicas ||
 		len(*p) < 32*int(n) {
@@ -143,7 +143,7 @@ func (s *Swarm) read(p *cryptobyte.String, legacy bool) bool {
 	for i := range s.Replicas {
 		p.CopyBytes(s.Replicas[i][:])
 	}
-	return legacy || p.CopyBytes(s.Joining[:]) && p.CopyBytes(s.Leaving[:])
+	return isFormat1 || p.CopyBytes(s.Joining[:]) && p.CopyBytes(s.Leaving[:])
 }
 
 // Append writes p without its Bounds, which are not set at bootstrap.
@@ -189,7 +189,7 @@ func (n *Node) Append(b *cryptobyte.Builder) {
 // Read decodes the output of Append and validates it with Check. The ID is derived from the key.
 func (n *Node) Read(s *cryptobyte.String) bool { return n.read(s, false) }
 
-func (n *Node) read(s *cryptobyte.String, legacy bool) bool {
+func (n *Node) read(s *cryptobyte.String, isFormat1 bool) bool {
 	var roles, state, keys uint8
 	if !s.CopyBytes(n.Key[:]) || !s.ReadUint8(&roles) || !s.ReadUint8(&state) ||
 		!s.ReadUint32(&n.Incarnation) || !s.ReadUint16(&n.Weight) ||
@@ -206,7 +206,7 @@ func (n *Node) read(s *cryptobyte.String, legacy bool) bool {
 		s.CopyBytes(n.OnionKeys[i].Key[:])
 	}
 	var rebuilt uint16
-	if !legacy && !s.ReadUint16(&rebuilt) || rebuilt > MaxRebuilt {
+	if !isFormat1 && !s.ReadUint16(&rebuilt) || rebuilt > MaxRebuilt {
 		return false
 	}
 	for range rebuilt {
@@ -223,7 +223,7 @@ func (n *Node) read(s *cryptobyte.String, legacy bool) bool {
 // ClusterFile.Verify. Errors: Invalid (with fault.ErrNewer for a later format).
 func Decode(body []byte) (*Directory, error) { return decode(body, false) }
 
-func decode(body []byte, legacy bool) (*Directory, error) {
+func decode(body []byte, isFormat1 bool) (*Directory, error) {
 	bad := func(what string) (*Directory, error) {
 		return nil, fault.New(fault.Invalid, "decode directory", "%s", what)
 	}
@@ -238,7 +238,7 @@ func decode(body []byte, legacy bool) (*Directory, error) {
 	if s.ReadUint8(&version) && version > boundsVersion {
 		return nil, fault.Newer("decode directory", int(version), boundsVersion)
 	}
-	if version < FormatVersion && !legacy {
+	if version < FormatVersion && !isFormat1 {
 		return bad("has an unknown version")
 	}
 	ok := s.CopyBytes(d.Cluster[:]) && s.ReadUint64(&d.Version) && s.CopyBytes(d.Previous[:]) &&
@@ -252,7 +252,7 @@ func decode(body []byte, legacy bool) (*Directory, error) {
 	d.IssuedAt, d.ValidUntil = unixms.Time(issued), unixms.Time(until)
 	for range nodes {
 		var n Node
-		if !n.read(&s, legacy) {
+		if !n.read(&s, isFormat1) {
 			return bad("has a malformed node")
 		}
 		d.Nodes = append(d.Nodes, n)
@@ -265,7 +265,7 @@ func decode(body []byte, legacy bool) (*Directory, error) {
 	}
 	for range swarms {
 		var w Swarm
-		if !w.read(&s, legacy) {
+		if !w.read(&s, isFormat1) {
 			return bad("has a malformed swarm")
 		}
 		d.Swarms = append(d.Swarms, w)

@@ -7,7 +7,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Clients of protocol 2 refuse any new field. A directory's Expired, AnnexDigest, Charter and Options therefore travel as the
+// The signed format has no room for a new field. A directory's Expired, AnnexDigest, Charter and Options therefore travel as the
 // first node's Rebuilt entries for the numbers just below protocolGroup, which no Raft group has. Any further field
 // that clients do not need belongs in the Annex.
 

@@ -135,7 +135,7 @@ func option(l Limit, index int, get func(Params) uint64) Limit {
 	l.get = func(p *Params) uint64 { return get(*p) }
 	l.set = func(p *Params, n uint64) {
 		p.Options[index] = 0
-		if get(*p) != n { // defaults stay implicit, so that older nodes accept p
+		if get(*p) != n { // defaults stay implicit, so that p keeps its encoding
 			p.Options[index] = uint16(n + 1)
 		}
 	}

@@ -33,10 +33,10 @@ func TestFeatureIsOffUntilAllNodesHaveItsProtocol(t *testing.T) {
 	}
 }
 
-func FuzzDecodeLegacy(f *testing.F) {
-	f.Add([]byte{legacyVersion, 0, 0, 0, 1, legacyVersion, 0})
+func FuzzDecodeFormat1(f *testing.F) {
+	f.Add([]byte{format1, 0, 0, 0, 1, format1, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s, err := DecodeLegacySigned(b)
+		s, err := DecodeFormat1(b)
 		if err != nil {
 			return
 		}

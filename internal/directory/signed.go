@@ -73,7 +73,7 @@ func DecodeSigned(b []byte) (*Signed, error) {
 	s := new(Signed)
 	p.ReadUint8(&version)
 	switch {
-	case version == legacyVersion:
+	case version == format1:
 		return nil, fault.Mismatch("decode signed directory",
 			"the cluster is older than release %s: its host must upgrade swarmd on all nodes", OldestRelease).
 			Because(reason.ServerTooOld)
@@ -104,7 +104,7 @@ func DecodeSigned(b []byte) (*Signed, error) {
 // Decode returns the directory in s, which may have format 1. It does not check the signatures. Errors:
 // Invalid.
 func (s *Signed) Decode() (*Directory, error) {
-	d, err := decode(s.Body, s.Legacy())
+	d, err := decode(s.Body, s.IsFormat1())
 	if err != nil || len(s.Annex) == 0 {
 		return d, err
 	}

@@ -1,7 +1,7 @@
 package envelope
 
 // SetQuorum records in the results of stores that only n replicas had to acknowledge them, fewer than the
-// directory implies. The number travels in Result.Deleted, which earlier releases ignore for a store.
+// directory implies. The number travels in Result.Deleted, which a store does not use otherwise.
 func (r *Response) SetQuorum(req *Request, n int) {
 	for _, res := range r.stores(req) {
 		res.Deleted = uint32(n)

@@ -49,8 +49,8 @@ type Result struct {
 }
 
 // Dropped returns, from the result of a member's Info, the sequence number and the storage time of the group's newest
-// message that gave way or was cleared. Both are 0 if there is none. Clients of protocol 4 refuse additional fields,
-// so it travels in two that Info does not otherwise use.
+// message that gave way or was cleared. Both are 0 if there is none. They travel in two fields
+// that Info does not otherwise use.
 func (r *Result) Dropped() (seq Seq, storedAt unixms.Time) { return r.Seq, r.Expiry }
 
 // SetDropped sets the results of Dropped.

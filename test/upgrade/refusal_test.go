@@ -216,7 +216,7 @@ func TestClientSaysWhichSideToUpgrade(t *testing.T) {
 		"refused protocol": {func(*world) []byte { return nil }, directory.CurrentProtocol + 1, "upgrade this device"},
 		"older cluster":    {func(w *world) []byte { return w.storedDirectory(1) }, 0, "upgrade swarmd"},
 		"newer cluster": {func(w *world) []byte {
-			signed, err := directory.DecodeLegacySigned(w.storedDirectory(1))
+			signed, err := directory.DecodeFormat1(w.storedDirectory(1))
 			w.must(err)
 			signed.Body[0], signed.Signatures = 99, nil
 			file, err := node.ReadClusterFile(w.path("cluster", "cluster.json"))

@@ -14,7 +14,7 @@ import (
 // a device that was not there when a removed one made that choice pauses the backup until the user turns it on or off.
 //
 // The pause is in the shared documents, because siblings get this device's messages. A paused backup can be restored, but
-// its record is not stored again, so no new device gets a slot, not even one of an earlier release.
+// its record is not stored again, so no new device gets a slot.
 
 const pausedText = "the backup is on but paused, because it was turned on by a device that is no longer in the account: " +
 	"turn it on again if that was you, and otherwise off"

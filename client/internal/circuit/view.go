@@ -40,7 +40,7 @@ func (n *Network) verify(s *directory.Signed) (*view, error) {
 	if file.Successor != nil && !fromRoot(s, d.Version) {
 		return nil, fault.New(fault.Unavailable, "check directory", "it is from before the cluster's new link")
 	}
-	if s.Legacy() {
+	if s.IsFormat1() {
 		return nil, fault.New(fault.Unavailable, "check directory", "directory predates the cluster's "+
 			"upgrade")
 	}

@@ -83,7 +83,7 @@ func (p Poll) digest() []byte {
 // Body returns the field that makes Text an open poll.
 func (p Poll) Body() *bodyv1.Poll { return &bodyv1.Poll{Digest: p.digest(), Multiple: p.Multiple} }
 
-// PollOf returns the poll in a text. A text with an invalid poll is an ordinary text, as it is for earlier releases.
+// PollOf returns the poll in a text. A text with an invalid poll is an ordinary text.
 func PollOf(t *bodyv1.Text) (Poll, bool) {
 	if t.GetPoll() == nil {
 		return Poll{}, false
@@ -133,8 +133,8 @@ func ParseVote(p *bodyv1.Poll, emoji string) (choices uint32, ok bool) {
 	return uint32(n), err == nil && emoji == VoteEmoji(p, uint32(n))
 }
 
-// IsVote reports whether a reaction has the form of a vote. A vote is marked as removed, so that earlier releases store
-// it and pass it on to their siblings without showing it.
+// IsVote reports whether a reaction has the form of a vote. A vote is marked as removed, so that it is stored and
+// passed on to siblings like a reaction, but never shown as one.
 func IsVote(r *bodyv1.Reaction) bool {
 	return r.GetRemove() && strings.HasPrefix(r.GetEmoji(), votePrefix)
 }

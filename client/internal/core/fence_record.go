@@ -17,7 +17,7 @@ type token [32]byte
 
 func (t token) firm() bool { return t[0]&1 == 1 }
 
-// follows reports whether t was stored after the token at seq. It is false for fully random legacy tokens.
+// follows reports whether t was stored after the token at seq. It is false for a token that is random throughout, as the first ones were.
 func (t token) follows(seq envelope.Seq) bool {
 	return binary.BigEndian.Uint64(t[16:]) == 0 && uint64(seq) <= binary.BigEndian.Uint64(t[24:])
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// AllowRenewal reports whether the documents are under the newest data key, and no device has an earlier release, which
+// AllowRenewal reports whether the documents are under the newest data key, and no device has a release before 0.6, which
 // would take a renewal for a removal.
 func (c *Syncer) AllowRenewal() (ok bool, err error) {
 	err = c.core.View(func(tx *store.Tx) error {

@@ -153,7 +153,7 @@ func (svc *Service) fetchDirectory(id ident.NodeID) {
 // signers of the cluster file, or the one node that recovers the directory.
 func (svc *Service) directoryFounders(set *directory.SignerSet) (out []consensus.Server) {
 	_, signed := svc.view.Current()
-	founded := svc.view.Version() >= max(1, uint64(set.Group)*directory.VersionsPerSet) && !signed.Legacy()
+	founded := svc.view.Version() >= max(1, uint64(set.Group)*directory.VersionsPerSet) && !signed.IsFormat1()
 	if set.Number != set.Group || founded {
 		return nil
 	}

@@ -151,7 +151,7 @@ func (g *Replica) transferToSigner(ctx context.Context, signers []consensus.Serv
 
 // bootstrap proposes the group's initial state.
 func (g *Replica) bootstrap(ctx context.Context) error {
-	if _, signed := g.svc.view.Current(); g.foundingSet > 0 || signed.Legacy() {
+	if _, signed := g.svc.view.Current(); g.foundingSet > 0 || signed.IsFormat1() {
 		return g.recovery(ctx)
 	}
 	_, err := g.propose(ctx, g.BootstrapCommand(unixms.Of(g.svc.now())))

@@ -73,7 +73,7 @@ func (g *Replica) Commands(o consensus.Offer, commands [][]byte) error {
 		// An upgraded cluster already has swarms. A leader that lost its directory would assign them
 		// differently.
 		_, signed := g.svc.view.Current()
-		if f, ok := c.(*dirstate.Found); ok && signed.Legacy() {
+		if f, ok := c.(*dirstate.Found); ok && signed.IsFormat1() {
 			return fault.New(fault.Denied, "found cluster", "it exists already")
 		} else if ok && *f != *g.BootstrapCommand(f.Now) {
 			if err := g.confirmEntry(o); err != nil {

@@ -32,7 +32,7 @@ type candidate struct {
 	// Its labels, confirmed or not, and its host. They are zero if it has none.
 	operator, zone, host spread.Domain
 
-	limit int // of legacyPolicy: replicas that keep it within a quarter of its fair share
+	limit int // of countPolicy: replicas that keep it within a quarter of its fair share
 }
 
 func (s *State) layout() *layout {

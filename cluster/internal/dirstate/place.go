@@ -23,7 +23,7 @@ type policy interface {
 // policy returns the policy that all members of the directory's group implement.
 func (s *State) policy(l *layout) policy {
 	if !s.allHave(directory.PlacementProtocol) {
-		return newLegacyPolicy(l, len(s.swarms))
+		return newCountPolicy(l, len(s.swarms))
 	}
 	return newPlacer(l)
 }

@@ -115,7 +115,7 @@ func (s *State) adoptDirectory(recovery []byte) error {
 	}
 	set := file.Newest(signed.Sets)
 	switch {
-	case signed.Legacy() && len(signed.Sets) == 0 && len(d.Swarms) > 0 && len(in) == 32*len(d.Nodes):
+	case signed.IsFormat1() && len(signed.Sets) == 0 && len(d.Swarms) > 0 && len(in) == 32*len(d.Nodes):
 	case set.Group == 0 || set.Group != set.Number ||
 		d.Version >= uint64(set.Number)*directory.VersionsPerSet:
 		return fault.New(fault.Denied, op, "the admin key did not sign the recovery by set %d", set.Number)
@@ -144,7 +144,7 @@ func (s *State) adoptDirectory(recovery []byte) error {
 	s.ordered = uint64(d.IssuedAt) // prevents the replay of earlier orders
 	s.signers.charters, s.signers.sets = signed.Charters, signed.Sets
 	number := d.Version
-	if signed.Legacy() {
+	if signed.IsFormat1() {
 		number += directory.UpgradeGap
 	}
 	s.recent = []version{{number: number, body: signed.Body, digest: directory.Digest(signed.Body),

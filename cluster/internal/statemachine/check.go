@@ -56,8 +56,8 @@ func CheckTime(c Command, now, latest unixms.Time, recent bool) error {
 // verify, or it lacks one that is required. signed reports whether there was a signature. Errors: Invalid,
 // Unauthenticated.
 func Check(p []byte) (c Command, signed bool, err error) {
-	if isLegacy(p) { // their leaders appended requests unchecked, and Apply verifies them
-		old, err := decodeLegacy(p)
+	if isVersion1(p) { // their leaders appended requests unchecked, and Apply verifies them
+		old, err := decodeVersion1(p)
 		return old.Command, false, err
 	}
 	if c, err = DecodeCommand(p); err != nil {

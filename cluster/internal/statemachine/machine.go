@@ -21,17 +21,17 @@ var (
 
 // View is a read-only view of the state, valid for one transaction.
 type View struct {
-	r      Reader
-	clock  unixms.Time // used for expiry; never decreases
-	now    unixms.Time // when the last command was proposed; used for everything else
-	config Config
-	legacy bool // a command of version 1 is being applied: see legacy.go
+	r          Reader
+	clock      unixms.Time // used for expiry; never decreases
+	now        unixms.Time // when the last command was proposed; used for everything else
+	config     Config
+	inVersion1 bool // a command of version 1 is being applied: see version1.go
 }
 
 // NewView reads the clock and the configuration from r.
 func NewView(r Reader) *View {
 	v := &View{r: r}
-	if p := r.Get(TableState, keyClock); len(p) == 16 || len(p) == legacyClockSize {
+	if p := r.Get(TableState, keyClock); len(p) == 16 || len(p) == version1ClockSize {
 		v.clock = unixms.Time(binary.BigEndian.Uint64(p))
 		v.now = unixms.Time(binary.BigEndian.Uint64(p[len(p)-8:]))
 	}
@@ -204,8 +204,8 @@ func New(tx Tx) *Machine {
 // Apply applies one encoded command. Every replica gets the same Result and the same tables. If verified is
 // set, the command has passed Check and its signature is not verified again.
 func (m *Machine) Apply(p []byte, verified bool) Result {
-	if isLegacy(p) {
-		return m.applyLegacy(p)
+	if isVersion1(p) {
+		return m.applyVersion1(p)
 	}
 	c, err := DecodeCommand(p)
 	if err != nil {
@@ -233,7 +233,7 @@ func (m *Machine) execute(c Command, verified bool) Result {
 		m.raiseFloor(c)
 	case *Config:
 		// An older directory version could reclaim a slot that now belongs to another swarm.
-		if c.Number > m.config.Number && (c.DirectoryVersion >= m.config.DirectoryVersion || m.legacy) {
+		if c.Number > m.config.Number && (c.DirectoryVersion >= m.config.DirectoryVersion || m.inVersion1) {
 			m.beginSizeGrace(c)
 			stored := *c
 			stored.Stamp = Stamp{}

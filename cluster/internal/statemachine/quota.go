@@ -68,8 +68,8 @@ func (x *run) room(ns envelope.Namespace, rules envelope.Rules, e *mail) *fault.
 // inbox has one half and the owner the other, so that neither can block the other. A quarter is reserved for
 // key material, so that messages cannot prevent the removal of a device or member.
 func (x *run) share(ns envelope.Namespace) (held, quota uint64) {
-	if x.legacy {
-		return x.legacyShare(ns)
+	if x.inVersion1 {
+		return x.version1Share(ns)
 	}
 	held, quota = x.box.bytes, x.config.QuotaBytes
 	inbox := x.box.head(envelope.Inbox).bytes

@@ -90,7 +90,7 @@ func (v *View) identify(id ident.MailboxID, box *mailbox, key [32]byte, use purp
 		return party{who: replaced, key: key}, nil
 	case v.r.Get(TablePast, pastKey(box.owner, key)) != nil:
 		return party{who: superseded, key: key}, nil
-	case box.group == nil && v.legacy:
+	case box.group == nil && v.inVersion1:
 		return refuse("the key is not an authority of this mailbox")
 	case box.group == nil && v.isAccessKey(box, key):
 		return party{who: contact}, nil
@@ -281,7 +281,7 @@ func (x *run) prepare(r *envelope.Request, change *envelope.SetAuthority) *fault
 		return fault.New(fault.Denied, "authorize operation",
 			"commits change the authority of a group, nothing else")
 	}
-	if !x.legacy {
+	if !x.inVersion1 {
 		x.change = change.Change
 	}
 	for _, op := range r.Ops {

@@ -90,7 +90,7 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 	seq := x.number(rules)
 	x.box.next = seq + 1
 	x.m.insert(x.box, op.Namespace, seq, e)
-	if op.Namespace == envelope.Inbox && x.unsolicited() && !x.legacy {
+	if op.Namespace == envelope.Inbox && x.unsolicited() && !x.inVersion1 {
 		x.m.markStranger(x.box, seq, e)
 	}
 	h := x.box.head(op.Namespace)
@@ -118,7 +118,7 @@ func (x *run) store(op envelope.Store) (envelope.Result, *fault.Error) {
 // stored, as the envelope does anyway, but not how much mail preceded them. No number is below the floor.
 func (x *run) number(rules envelope.Rules) envelope.Seq {
 	next := max(x.box.next, x.floor())
-	if x.box.group == nil && rules.Read&envelope.Anyone != 0 && !x.legacy {
+	if x.box.group == nil && rules.Read&envelope.Anyone != 0 && !x.inVersion1 {
 		return max(next, envelope.Seq(x.now))
 	}
 	return next

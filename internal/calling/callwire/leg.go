@@ -50,7 +50,7 @@ const (
 	OpData  Op = 3
 	OpClose Op = 4 // ends an allocation
 
-	// These exist on legs, from protocol 5.
+	// These exist on legs.
 	OpLoan   Op = 5 // an encoded Loan
 	OpReport Op = 6 // an encoded Report
 )

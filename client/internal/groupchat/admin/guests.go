@@ -40,8 +40,8 @@ func (c *Admin) pointerTo(tx *store.Tx, id ident.GroupID) []byte {
 	return pointer
 }
 
-// ReleaseInvitations sends and deposits the invitations to a successor that were held until its record was stored. Members of
-// release 0.5 would follow them even if the take-over came to nothing. A guest without one gets a reminder.
+// ReleaseInvitations sends and deposits the invitations to a successor that were held until its record was stored. Members would
+// otherwise follow them even if the take-over came to nothing. A guest without one gets a reminder.
 func (c *Admin) ReleaseInvitations(tx *store.Tx, fx *core.Effects, g *member.Group) error {
 	for _, in := range g.State.Invites() {
 		for _, id := range in.Accounts() {

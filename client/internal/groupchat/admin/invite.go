@@ -143,7 +143,7 @@ func (c *Admin) sendInvitation(tx *store.Tx, fx *core.Effects, to ident.AccountI
 	return tx.Err()
 }
 
-// predecessorFor returns the welcome with which an invitee of release 0.5 checks the take-over that led to a group, or nil.
+// predecessorFor returns the welcome with which an invitee checks a take-over that has no record, or nil.
 func (c *Admin) predecessorFor(tx *store.Tx, id ident.GroupID, invitee ident.AccountID) []byte {
 	earlier, ok := c.Linked(tx, devicesync.GroupPredecessor, id)
 	if !ok {

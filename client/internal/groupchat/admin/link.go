@@ -181,8 +181,8 @@ func revocations(g *member.Group, serials []uint64) (out []member.PendingChange)
 	return out
 }
 
-// linkOfLeaver returns the change that revokes an open link of a member who leaves, or nil. A leaver who is no admin any more,
-// or runs an earlier release, has left it open, and could neither see nor revoke it.
+// linkOfLeaver returns the change that revokes an open link of a member who leaves, or nil. A leaver who is no admin any more
+// has left it open, and could neither see nor revoke it.
 func linkOfLeaver(g *member.Group, leavers []groups.Target, now unixms.Time) *groups.Change {
 	for _, in := range g.State.Invites() {
 		if in.NotAfter >= now && slices.ContainsFunc(leavers, func(t groups.Target) bool { return t.Account == in.Maker }) {

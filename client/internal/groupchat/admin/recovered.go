@@ -16,8 +16,7 @@ import (
 )
 
 // After a recovery, either the old devices or the new one may be a thief's. Until the account is readmitted, admins
-// therefore give new keys to neither. It stays a member meanwhile, so that whoever owns it in the end can rejoin, and
-// because admins of earlier releases answer a removal for a rejoin by readmitting the account at once.
+// therefore give new keys to neither. It stays a member meanwhile, so that whoever owns it in the end can rejoin.
 
 // shutOutLostDevices queues a generation without the keys that recovered accounts had before their recovery, once for
 // each membership. Every device of an admin does so, because it cannot tell whom another's generation has left out.

@@ -15,7 +15,7 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// maxAsked is the number of members that get a request. Some may be away, or run an earlier release.
+// maxAsked is the number of members that get a request. Some may be away.
 const maxAsked = 8
 
 // ask runs member.TaskBorrow.

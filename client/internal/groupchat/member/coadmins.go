@@ -66,7 +66,7 @@ func lastActive(tx *store.Tx, g *Group, h adminHistory, others []ident.AccountID
 		sent, _ := markerLeafSent.For(id).Note(tx, g.ID)
 		at = max(at, h.Active[id], sent)
 	}
-	for _, ask := range tx.GroupAsks(g.ID) { // an earlier release may have received them
+	for _, ask := range tx.GroupAsks(g.ID) { // they may have been stored before activity was recorded
 		if OfLeaf(&ask) && slices.Contains(others, ask.Account) {
 			at = max(at, ask.At)
 		}

@@ -45,5 +45,5 @@
 //	restored.go, lost.go                  the changes that a restore of the cluster has undone (package rebase)
 //	watch.go, lookout.go                  the activity of the admins (packages takeover and successor)
 //
-// legacy.go and legacy_marks.go serve profiles and siblings of earlier releases.
+// schema30.go migrates the memberships of profiles up to that schema.
 package member

@@ -1,12 +1,16 @@
 package member
 
 import (
+	"math"
 	"slices"
+
+	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -45,4 +49,17 @@ func (c *Engine) boundOffers(tx *store.Tx, fx *core.Effects, came *Group) error 
 func (c *Engine) Blocked(tx *store.Tx, o membership.Offer) bool {
 	block := c.People.Block(tx, o.From)
 	return block.Cuts() && block.Covers(o.At)
+}
+
+// unpackOffer parses arrival u64 | invitation, the form of an unanswered invitation in waiting mail and in schema 30.
+func (c *Engine) unpackOffer(tx *store.Tx, id ident.GroupID, packed []byte) (r membership.Record) {
+	s := cryptobyte.String(packed)
+	var at uint64
+	if !s.ReadUint64(&at) || at > math.MaxInt64 {
+		return r
+	}
+	if in, err := groups.DecodeInvitation(s); err == nil && in.Group == id {
+		r.Receive(c.OfferOf(tx, in, unixms.Time(at)))
+	}
+	return r
 }

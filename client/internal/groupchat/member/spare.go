@@ -147,3 +147,11 @@ func decodeComebacks(note []byte) (out [][]byte, ok bool) {
 	}
 	return out, true
 }
+
+// setPlainSpare writes spare keys to the field without an order, which siblings of release 0.7 also read.
+func (c *Engine) setPlainSpare(tx *store.Tx, id ident.GroupID, keys []byte) error {
+	if old, _ := c.Core.Docs(tx).Get(devicesync.GroupSpare, string(id[:])); bytes.Equal(old, keys) {
+		return nil
+	}
+	return c.Core.Docs(tx).Set(c.Core.NowMS(), devicesync.GroupSpare, string(id[:]), keys)
+}

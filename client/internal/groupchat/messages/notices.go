@@ -157,7 +157,7 @@ func infoNotices(old, now *groups.Info, say func(bodyv1.Notice_Kind, string)) {
 		}
 		say(bodyv1.Notice_KIND_TIMER, text)
 	}
-	// This one is last, so that the others have the IDs that a sibling of release 0.6 gives them.
+	// This one is last, so that the others have the IDs under which they may be stored already.
 	switch {
 	case now.AdminsOnly() && !old.AdminsOnly():
 		say(bodyv1.Notice_KIND_POSTING, conv.PostingAdmins)

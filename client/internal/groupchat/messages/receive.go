@@ -124,7 +124,7 @@ func (c *Messages) groupRow(tx *store.Tx, fx *core.Effects, g *member.Group, s c
 	}
 	if c.Convs.AddMessage(tx, fx, &m, expire) {
 		c.Convs.EmitMessage(tx, fx, m)
-	} else if folded { // a sibling of release 0.6 may have sent the row
+	} else if folded { // a sibling's history may have brought the row unfolded
 		c.Convs.Fold(tx, fx, &m)
 	}
 }

@@ -76,7 +76,7 @@ func (s *Service) openFiles(ctx context.Context, r sessionapi.SendRequest) (*fil
 	thumbnails, _ := ctx.Value(thumbnailKey{}).([][]byte)
 	for i := range set.files {
 		if i < len(thumbnails) {
-			// A video gets no size, because earlier releases take a file with both for a picture.
+			// A video gets no size, because a file with both counts as a picture.
 			_, _, set.files[i].Preview = media.Preview(thumbnails[i], media.MaxPixels)
 		}
 		c, err := s.sess.Open(ctx)

@@ -117,7 +117,7 @@ async function senderOf(legend, tag) {
 }
 
 /**
- * Returns the marks of a payload. One that is malformed, or from an older node, counts as one message.
+ * Returns the marks of a payload. One that is malformed counts as one message.
  * @param {Legend} legend
  * @param {any} payload
  * @returns {Promise<Mark[]>}

@@ -8,7 +8,7 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// maxExcerpt limits the bytes of a quoted message that a reply of an earlier release includes.
+// maxExcerpt limits the bytes of a quoted message in a stored reply.
 const maxExcerpt = 800
 
 // WithoutExcerpt returns an encoded body without the text that it quotes, which would outlive the deletion of the

@@ -16,28 +16,6 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// LearnActive reads the log of a group that this device entered with release 0.4 or earlier, which watches no admins.
-func (c *TakeOvers) LearnActive(ctx context.Context, id ident.GroupID) error {
-	s, known := c.stateOf(id)
-	if s == nil || known.Active != 0 || s.Form() == groups.FormPublic {
-		return nil
-	}
-	w, err := c.Mailbox(id)
-	if err != nil {
-		return err
-	}
-	log, err := w.FetchLog(ctx, member.SeedKey{Seed: s.ReadKey()}, 0, 0)
-	if err != nil {
-		return err
-	}
-	return w.Update(func(tx *store.Tx, fx *core.Effects, g *member.Group) {
-		if g.Opens() && member.WatchOf(tx, id).Active == 0 {
-			c.NoteActive(tx, fx, g, member.LastActive(log...))
-			c.TellAbandoned(tx, fx, g)
-		}
-	})
-}
-
 // checkUnrecorded reports whether an invitation's group rightly continues group id, although no record names it. Release
 // 0.5 stores none.
 func (c *TakeOvers) checkUnrecorded(ctx context.Context, id ident.GroupID, in *groups.Invitation, held HeldInvitation) (bool,

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,9 +18,9 @@ import (
 // upgradeBatch is how many bytes of entries Upgrade writes with one sync.
 const upgradeBatch = 1 << 20
 
-// IsLegacy reports whether the replica in dir has the first layout, whose log table is a bbolt file and whose
+// IsLayout1 reports whether the replica in dir has the first layout, whose log table is a bbolt file and whose
 // entries have no checksums.
-func IsLegacy(dir string) bool {
+func IsLayout1(dir string) bool {
 	const magicAt, magic = 16, 0xed0cdaed // of each of bbolt's two meta pages
 	f, err := os.Open(filepath.Join(dir, "log", walMetaFile))
 	if err != nil {
@@ -46,7 +45,7 @@ func IsLegacy(dir string) bool {
 func Upgrade(from, to string, segmentBytes int, emptyState func(index, term uint64) []byte) (err error) {
 	defer recoverCorruption(&err)
 	// Opening a log or listing snapshots may repair them, so both are read from a copy.
-	scratch := filepath.Join(to, "legacy")
+	scratch := filepath.Join(to, "layout1")
 	if err := os.MkdirAll(scratch, 0o700); err != nil {
 		return err
 	}
@@ -185,25 +184,4 @@ func upgradeSnapshots(from, to string, emptyState func(index, term uint64) []byt
 		return errors.Join(err, file.Cancel())
 	}
 	return file.Close()
-}
-
-// dropCopies frees the space of the copies that earlier releases made of a Keeper's state, without which a full disk
-// could take no further snapshot. The newest becomes a snapshot without a state, which the leader replaces. The FSM
-// must have reached it.
-func (s *snapshotStore) dropCopies() error {
-	headers, err := s.headers()
-	if err != nil || s.keeper == nil || len(headers) == 0 || headers[0].kept != nil {
-		return err
-	}
-	prefix, err := s.prefixOf(headers[0])
-	if err != nil {
-		return err
-	}
-	if err := os.Remove(filepath.Join(s.dir, damagedSnapshot)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := s.reap(1); err != nil {
-		return err
-	}
-	return s.writeKept(headers[0].SnapshotMeta, &keptState{prefix: prefix})
 }

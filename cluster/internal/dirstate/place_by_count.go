@@ -8,11 +8,11 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// legacyPolicy is the policy of releases before directory.PlacementProtocol. It counts replicas, and believes the nodes'
-// own labels. Its results must not change: members of those releases compute them too, and their logs are replayed.
-type legacyPolicy struct{ *layout }
+// countPolicy is the policy of releases before directory.PlacementProtocol. It counts replicas, and believes the nodes'
+// own labels. Its results must not change: it is a rule of replay.
+type countPolicy struct{ *layout }
 
-func newLegacyPolicy(l *layout, swarms int) legacyPolicy {
+func newCountPolicy(l *layout, swarms int) countPolicy {
 	homes := l.homes()
 	total := 0
 	for _, c := range homes {
@@ -21,12 +21,12 @@ func newLegacyPolicy(l *layout, swarms int) legacyPolicy {
 	for _, c := range homes {
 		c.limit = limit(swarms*l.replication, weight(c.node), total)
 	}
-	return legacyPolicy{l}
+	return countPolicy{l}
 }
 
-func (l legacyPolicy) populate(w *directory.Swarm) bool { return addReplicas(l, l.layout, w) }
+func (l countPolicy) populate(w *directory.Swarm) bool { return addReplicas(l, l.layout, w) }
 
-func (l legacyPolicy) improve(swarms []directory.Swarm) (changed bool) {
+func (l countPolicy) improve(swarms []directory.Swarm) (changed bool) {
 	for i := range swarms {
 		w := &swarms[i]
 		if moving(w) {
@@ -104,7 +104,7 @@ func sameHost(a, b *directory.Node) bool {
 	return !isLoopback(h) && h == host(b.PeerAddr)
 }
 
-func (l legacyPolicy) destination(w *directory.Swarm, from ident.NodeID) (best *candidate) {
+func (l countPolicy) destination(w *directory.Swarm, from ident.NodeID) (best *candidate) {
 	rest := l.without(w, from)
 	for _, c := range l.sorted {
 		if l.canHost(c, w) && c.coming < maxComing && (best == nil || l.compare(w.ID, rest, c, best) < 0) {
@@ -116,7 +116,7 @@ func (l legacyPolicy) destination(w *directory.Swarm, from ident.NodeID) (best *
 
 // compare orders two destinations for a replica, better first. It prefers, in order, a node that is reachable,
 // is below its limit, shares fewer zones and hosts with rest, has fewer replicas, and ranks higher.
-func (l legacyPolicy) compare(swarm ident.SwarmID, rest []*candidate, a, b *candidate) int {
+func (l countPolicy) compare(swarm ident.SwarmID, rest []*candidate, a, b *candidate) int {
 	full := func(c *candidate) int { return int(flag(c.load >= c.limit)) }
 	for _, d := range []int{
 		int(flag(a.down)) - int(flag(b.down)), full(a) - full(b),
@@ -146,7 +146,7 @@ func sharedDomains(rest []*candidate, c *candidate) (n int) {
 
 // better returns a move that spreads the replicas over more zones or hosts, or improves the load balance by
 // more than a tenth. to is nil if there is none. Every move is an improvement, so rebalancing terminates.
-func (l legacyPolicy) better(w *directory.Swarm) (from, to *candidate) {
+func (l countPolicy) better(w *directory.Swarm) (from, to *candidate) {
 	for _, id := range w.Replicas {
 		f, rest := l.nodes[id], l.without(w, id)
 		for _, t := range l.sorted {

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-func TestLegacyInvitationKeepsItsEncodingAndNeedsAnAdmin(t *testing.T) {
+func TestSharedInvitationKeepsItsEncodingAndNeedsAnAdmin(t *testing.T) {
 	eachForm(t, func(t *testing.T, form Form) {
 		b, alice := foundForm(t, 1, form)
 		bob := newUser(t, 2)

@@ -12,14 +12,14 @@ import (
 // invitations keep their encoding and their rules. They are distinguished from current ones by the invite
 // key, which is zero where every guest has a key of its own.
 
-// legacy reports whether i is a bound invitation of the first release. Its guests have no keys.
-func (i *Invite) legacy() bool {
+// sharesKey reports whether i is a bound invitation of the first release. Its guests have no keys.
+func (i *Invite) sharesKey() bool {
 	return i.bound() && i.Public != [32]byte{} && i.For[0].Leaf == nil
 }
 
 // keyedGuests returns the guests that have keys, and so can join without an admin.
 func (i *Invite) keyedGuests() []Guest {
-	if i.legacy() {
+	if i.sharesKey() {
 		return nil
 	}
 	return i.For
@@ -28,13 +28,13 @@ func (i *Invite) keyedGuests() []Guest {
 // SeedFor returns the seed of the invitation that an account is sent, given the seed that i was generated
 // with.
 func (i *Invite) SeedFor(seed private.Key, id ident.AccountID) private.Key {
-	if i.legacy() {
+	if i.sharesKey() {
 		return seed
 	}
 	return GuestSeed(seed, id)
 }
 
-func readLegacyGuests(s *cryptobyte.String) (out []Guest, ok bool) {
+func readKeylessGuests(s *cryptobyte.String) (out []Guest, ok bool) {
 	accounts, ok := readAccounts(s, MaxMembers)
 	for _, id := range accounts {
 		out = append(out, Guest{Account: id})

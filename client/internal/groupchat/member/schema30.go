@@ -5,9 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
-	"math"
-
-	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -151,25 +148,4 @@ func (old *oldMembership) migrateOutcome(r *membership.Record, l membership.Loca
 		r.Begin(gone.ID, nil, gone, l, now)
 		r.Fail(gone.ID, old.Cause)
 	}
-}
-
-// unpackOffer parses arrival u64 | invitation, as earlier releases share and store an unanswered invitation.
-func (c *Engine) unpackOffer(tx *store.Tx, id ident.GroupID, packed []byte) (r membership.Record) {
-	s := cryptobyte.String(packed)
-	var at uint64
-	if !s.ReadUint64(&at) || at > math.MaxInt64 {
-		return r
-	}
-	if in, err := groups.DecodeInvitation(s); err == nil && in.Group == id {
-		r.Receive(c.OfferOf(tx, in, unixms.Time(at)))
-	}
-	return r
-}
-
-// setPlainSpare writes spare keys to the field that siblings of release 0.4 and earlier read.
-func (c *Engine) setPlainSpare(tx *store.Tx, id ident.GroupID, keys []byte) error {
-	if old, _ := c.Core.Docs(tx).Get(devicesync.GroupSpare, string(id[:])); bytes.Equal(old, keys) {
-		return nil
-	}
-	return c.Core.Docs(tx).Set(c.Core.NowMS(), devicesync.GroupSpare, string(id[:]), keys)
 }

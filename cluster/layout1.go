@@ -41,22 +41,22 @@ const (
 	viewFile  = "directory.bin"
 )
 
-// isLegacy reports whether dir has files of the first layout.
-func isLegacy(dir string) bool {
-	return slices.ContainsFunc(supervisor.RaftDirs(dir), consensus.IsLegacy) || legacyView(dir) != nil
+// isLayout1 reports whether dir has files of the first layout.
+func isLayout1(dir string) bool {
+	return slices.ContainsFunc(supervisor.RaftDirs(dir), consensus.IsLayout1) || layout1View(dir) != nil
 }
 
-// legacyView returns the directory that a node of protocol 1 stored in dir, or nil.
-func legacyView(dir string) *directory.Signed {
+// layout1View returns the directory that a node of protocol 1 stored in dir, or nil.
+func layout1View(dir string) *directory.Signed {
 	b, err := os.ReadFile(filepath.Join(dir, viewFile))
 	if err != nil {
 		return nil
 	}
-	signed, _ := directory.DecodeLegacySigned(b)
+	signed, _ := directory.DecodeFormat1(b)
 	return signed
 }
 
-func errLegacy(op string) error {
+func errLayout1(op string) error {
 	return fault.Mismatch(op, "it has the layout of an earlier release: swarmd run converts it")
 }
 
@@ -87,7 +87,7 @@ func (u *upgrade) steps(steps ...func() error) error {
 
 func (u *upgrade) run(commit func() error) error {
 	if !supervisor.Exists(u.path(keptDir)) {
-		signed := legacyView(u.cfg.Dir)
+		signed := layout1View(u.cfg.Dir)
 		var d *directory.Directory
 		if signed != nil {
 			d, _ = u.cfg.ClusterFile.Verify(signed) // a damaged copy is fetched again
@@ -117,7 +117,7 @@ func (u *upgrade) stage(signed *directory.Signed, d *directory.Directory) error 
 	had := func(id ident.SwarmID) func() error {
 		return func() error { return m.Put(supervisor.Record{Group: id, Wrote: true, Voter: true}) }
 	}
-	if consensus.IsLegacy(u.path("directory")) {
+	if consensus.IsLayout1(u.path("directory")) {
 		steps = append(steps, had(ident.DirectoryGroup), u.stageDirectory)
 	}
 	for _, raft := range supervisor.RaftDirs(u.cfg.Dir) {
@@ -161,7 +161,7 @@ func (u *upgrade) stageSwarm(name string) error {
 
 func (u *upgrade) stageLog(from, to string, emptyState func(index, term uint64) []byte) error {
 	err := error(fault.New(fault.Corrupt, "open log", "its WAL metadata is damaged or missing"))
-	if consensus.IsLegacy(from) {
+	if consensus.IsLayout1(from) {
 		err = consensus.Upgrade(from, to, cmp.Or(u.cfg.WALSegmentBytes, consensus.DefaultSegmentBytes),
 			emptyState)
 	}
@@ -207,7 +207,7 @@ func syncTree(dir string) error {
 func (n *Node) finishUpgrade(ctx context.Context) error {
 	cancels := filepath.Join(n.cfg.Dir, keptDir)
 	for ; supervisor.Exists(cancels) && ctx.Err() == nil; retry.Wait(ctx, nil, time.Second) {
-		if d, signed := n.view.Current(); signed.Legacy() {
+		if d, signed := n.view.Current(); signed.IsFormat1() {
 			if err := refuseOutdatedPeers(ctx, &n.cfg, d); err != nil {
 				return err
 			}

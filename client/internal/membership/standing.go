@@ -6,7 +6,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Devices of release 0.4 and earlier keep no record. They share a devicesync.Standing, of which the last write wins.
+// A devicesync.Standing summarizes a term, and its last write wins. Documents from before release 0.5 have nothing else.
 
 var standings = map[Phase]devicesync.GroupStatus{
 	TermOpen:      devicesync.GroupJoined,
@@ -16,7 +16,7 @@ var standings = map[Phase]devicesync.GroupStatus{
 	TermDisbanded: devicesync.GroupDisbanded,
 }
 
-// Standing returns the term as earlier releases read it, or false if there is none.
+// Standing returns the term in that form, or false if there is none.
 func (t Term) Standing() (devicesync.Standing, bool) {
 	status, ok := standings[t.Phase]
 	return devicesync.Standing{Status: status, Joined: t.Index()}, ok

@@ -13,7 +13,7 @@ import (
 // maxPassedNames is the number of names that count in an introduction.
 const maxPassedNames = 200
 
-// applyPassedNames applies the names in an admin's introduction.
+// applyPassedNames applies the names in an admin's introduction, which releases up to 0.7 send.
 func (c *Messages) applyPassedNames(tx *store.Tx, fx *core.Effects, g *member.Group, from ident.AccountID,
 	passed []*bodyv1.MemberName) {
 	if len(passed) == 0 || !member.IsAdmin(g.State, from) {

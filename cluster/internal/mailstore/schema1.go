@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -27,7 +26,7 @@ func Upgrade(from, to string) error {
 	go func() {
 		defer close(written)
 		w.CloseWithError(viewFile(filepath.Join(from, fileName), func(tx *bbolt.Tx) error {
-			return writeLegacy(tx, w)
+			return writeSchema1(tx, w)
 		}))
 	}()
 	err = s.Restore(r)
@@ -36,8 +35,8 @@ func Upgrade(from, to string) error {
 	return errors.Join(err, s.Close())
 }
 
-// writeLegacy writes a store of schema 1 as a snapshot of version 1, which Restore converts.
-func writeLegacy(tx *bbolt.Tx, w io.Writer) error {
+// writeSchema1 writes a store of schema 1 as a snapshot of version 1, which Restore converts.
+func writeSchema1(tx *bbolt.Tx, w io.Writer) error {
 	version, err := metaRow(tx, keySchema, 2)
 	if err != nil {
 		return err
@@ -93,19 +92,4 @@ func (i *streamReader) eachUpgraded(row rowFunc) error {
 			return err
 		}
 	}
-}
-
-// trimFile cuts off the unused end of a verified file that release 0.5 or earlier grew to 4 GiB on Windows.
-func trimFile(path string) error {
-	size := int64(fileSize(path))
-	if size != 4<<30 {
-		return nil
-	}
-	if err := viewFile(path, func(tx *bbolt.Tx) error {
-		size = min(size, tx.Size()+growBy)
-		return nil
-	}); err != nil {
-		return err
-	}
-	return classified("open mailbox store", os.Truncate(path, size))
 }
