@@ -13,7 +13,7 @@ func TestLocalChangesOfTheAccountAreEvents(t *testing.T) {
 		events := c.Events()
 		defer events.Close()
 		must(t, c.Rename(t.Context(), "Alicia"))
-		must(t, c.Set(t.Context(), "typing", true))
+		must(t, c.SetSetting(t.Context(), "typing", true))
 		must(t, c.SetPicture(t.Context(), []byte("smile")))
 		for _, want := range []string{"profile", "settings", "profile"} {
 			var e client.Event

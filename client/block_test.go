@@ -80,7 +80,7 @@ func TestNothingIsSentToABlockedAccount(t *testing.T) {
 			}
 		}
 		gate.Store(true)
-		must(t, alice.Push(ctx))
+		must(t, alice.FlushDocuments(ctx))
 		must(t, alice.Idle(ctx))
 		time.Sleep(time.Minute)
 		if got := bob.texts(t, alice.id()); !slices.Equal(got, []string{"hello", "hi", "before", "said"}) {

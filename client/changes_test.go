@@ -223,7 +223,7 @@ func TestReadReceiptsFollowTheSetting(t *testing.T) {
 		if r, err := alice.Wait(ctx, sent.ID, client.StateRead); err != nil || r.Read.IsZero() {
 			t.Errorf("receipt: got %+v, %v, want read", r, err)
 		}
-		must(t, bob.Set(ctx, "receipts", false))
+		must(t, bob.SetSetting(ctx, "receipts", false))
 		second := alice.send(t, bob.id(), "and this")
 		bob.message(t, "and this")
 		if n, err := bob.Conversation(alice.id()).MarkRead(ctx); err != nil || n != 1 {
@@ -234,7 +234,7 @@ func TestReadReceiptsFollowTheSetting(t *testing.T) {
 		if r, err := alice.Receipt(ctx, second.ID); err != nil || r.State == client.StateRead {
 			t.Errorf("receipt with the setting off: got %+v, %v, want not read", r, err)
 		}
-		if err := bob.Set(ctx, "colour", true); !errors.Is(err, fault.NotFound) {
+		if err := bob.SetSetting(ctx, "colour", true); !errors.Is(err, fault.NotFound) {
 			t.Errorf("unknown setting: got %v, want not found", err)
 		}
 		must(t, bob.Conversation(alice.id()).Typing(ctx))
@@ -261,8 +261,8 @@ func TestDeclinedRequestIsGoneEverywhere(t *testing.T) {
 		if err := alice2.Contact(bob.id()).Decline(ctx); !errors.Is(err, fault.NotFound) {
 			t.Errorf("decline again: got %v, want not found", err)
 		}
-		must(t, alice1.Set(ctx, "requests", false))
-		must(t, alice1.Push(ctx))
+		must(t, alice1.SetSetting(ctx, "requests", false))
+		must(t, alice1.FlushDocuments(ctx))
 		must(t, alice2.SyncToHeads(ctx))
 		bob.send(t, alice1.id(), "buy that")
 		alice2.until(t, "quiet request", func() bool { return len(alice2.texts(t, bob.id())) == 1 })

@@ -174,7 +174,7 @@ func assemble(cfg Config, p *profile.Profile) (*Client, error) {
 	}
 	keys, err := p.Keyring()
 	if errors.Is(err, fault.NotFound) {
-		err = core.MissingFile("secrets")
+		err = profile.MissingFile("secrets")
 	}
 	if err != nil {
 		return nil, err
@@ -267,18 +267,18 @@ func (c *Client) Account() Account {
 	return a
 }
 
-// Out reports whether this device is out of its account, as far as it knows. It returns nil while the device belongs to the
-// account. Otherwise it returns a Denied error that says why: the device was revoked or excluded by a recovery, the account was
+// CheckActive returns nil while this device belongs to its account, as far as it knows.
+// Otherwise it returns a Denied error that says why: the device was revoked or excluded by a recovery, the account was
 // deleted, or another copy of this profile is in use. It does no network I/O; [Account] has the same facts as fields.
-func (c *Client) Out() error { return c.core.Keys.CheckActive("") }
+func (c *Client) CheckActive() error { return c.core.Keys.CheckActive("") }
 
 // WaitOnline returns once the cluster answers. It needs Run. Errors: Unavailable as soon as the cluster
 // proves to be out of reach; Denied if this device was revoked; ctx's.
 func (c *Client) WaitOnline(ctx context.Context) error { return c.core.WaitOnline(ctx) }
 
-// AnyNode probes whether any node answers. Unlike WaitOnline, it does not wait for a cluster that is
+// ProbeNodes probes whether any node answers. Unlike WaitOnline, it does not wait for a cluster that is
 // starting. It needs Run. Errors: Unavailable if no node answers; ctx's.
-func (c *Client) AnyNode(ctx context.Context) error {
+func (c *Client) ProbeNodes(ctx context.Context) error {
 	if why, answers := c.core.Diagnose(ctx); !answers && ctx.Err() == nil {
 		return why
 	}

@@ -43,7 +43,7 @@ func TestPrunedAccountGetsItsGroupsBack(t *testing.T) {
 		alice.in(t, hers, "she is the admin", adminAgain)
 		bob.send(t, hers, "in hers")
 		alice.message(t, "in hers")
-		must(t, bob.Group(his).Approve(patient(t), alice.id())) // as after any recovery
+		must(t, bob.Group(his).Approve(patient(t), alice.id(), 0)) // as after any recovery
 		alice.in(t, his, "she is a member", members(2))
 		alice.send(t, his, "in his")
 		bob.message(t, "in his")

@@ -59,11 +59,6 @@ func (c *Client) Conversations(ctx context.Context) ([]Conversation, error) {
 	return c.ListConversations(ctx, ConversationFilter{})
 }
 
-// AllConversations is like Conversations but includes hidden ones.
-func (c *Client) AllConversations(ctx context.Context) ([]Conversation, error) {
-	return c.ListConversations(ctx, ConversationFilter{Hidden: true})
-}
-
 // ConversationFilter selects a part of the conversation list.
 type ConversationFilter struct {
 	Hidden bool // include hidden conversations

@@ -178,7 +178,7 @@ func TestRepairKeepsReadableDataAndFetchesTheRest(t *testing.T) {
 			d := run(t, c, cfg)
 			defer d.stop()
 			must(t, d.SyncToHeads(patient(t)))
-			must(t, d.Mend(patient(t)))
+			must(t, d.CompleteRepair(patient(t)))
 			all, err := d.Messages(patient(t), client.Filter{})
 			must(t, err)
 			seen := map[string]int{}

@@ -45,7 +45,7 @@ func TestRevokedDeviceIsOutAndSaysSo(t *testing.T) {
 					client.Outgoing{Text: "x"})
 				return err
 			},
-			"approve": func() error { _, err := alice2.Approve(patient(t), "ABCD-EFGH"); return err },
+			"approve": func() error { _, err := alice2.ApproveDevice(patient(t), "ABCD-EFGH"); return err },
 			"link":    func() error { _, err := alice2.LinkDevice(patient(t), text); return err },
 			"revoke":  func() error { return alice2.Device(alice1.Account().Device).Revoke(patient(t)) },
 			"rename":  func() error { _, err := alice2.Device(lost).Rename(patient(t), "mine"); return err },

@@ -160,12 +160,12 @@ func deviceEvent(e store.DeviceEvent) DeviceEvent {
 	return DeviceEvent{Kind: e.Kind, Device: e.Device, At: e.At.Time(), By: e.By}
 }
 
-// Approve links the device whose screen shows code, by starting a generation that includes it. If another
-// device changes the account at the same time, Approve retries. It needs Run.
+// ApproveDevice links the device whose screen shows code, by starting a generation that includes it. If another
+// device changes the account at the same time, it retries. It needs Run.
 //
 // Errors: Invalid (malformed code), NotFound (no pending request has it), Denied (this device was revoked),
 // Unavailable.
-func (c *Client) Approve(ctx context.Context, code string) (Device, error) {
+func (c *Client) ApproveDevice(ctx context.Context, code string) (Device, error) {
 	id, err := c.devices.Approve(ctx, code)
 	if err != nil {
 		return Device{}, err

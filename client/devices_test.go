@@ -33,7 +33,7 @@ func linkWith(t testing.TB, cfg client.Config, by *device, words string) *device
 	by.next(t, "link request", func(e client.Event) bool {
 		return e.Kind == client.EventLink && e.Link.Code == code && e.Link.Label == label
 	})
-	if _, err := by.Approve(patient(t), code); err != nil {
+	if _, err := by.ApproveDevice(patient(t), code); err != nil {
 		t.Fatalf("approve: %v", err)
 	}
 	c := <-done
@@ -90,7 +90,7 @@ func TestLinkedDevicesHaveTheSameConversations(t *testing.T) {
 		if err != nil || len(list.Devices) != 3 || len(list.Pending) != 0 || len(list.Events) != 3 {
 			t.Errorf("devices: got %+v, %v, want three, nothing pending, three events", list, err)
 		}
-		if _, err := alice1.Approve(patient(t), "ABCD-EFGH"); !errors.Is(err, fault.NotFound) {
+		if _, err := alice1.ApproveDevice(patient(t), "ABCD-EFGH"); !errors.Is(err, fault.NotFound) {
 			t.Errorf("approve an unknown code: got %v, want not found", err)
 		}
 	})

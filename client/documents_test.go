@@ -43,7 +43,7 @@ func same(t testing.TB, devices ...*device) {
 	}
 	compare := func() error {
 		for _, d := range devices {
-			must(t, d.Push(patient(t)))
+			must(t, d.FlushDocuments(patient(t)))
 		}
 		for _, d := range devices {
 			must(t, d.SyncToHeads(patient(t)))
@@ -130,7 +130,7 @@ func TestThreeDevicesShareEveryDocument(t *testing.T) {
 		everywhere("petname", func(d *device) bool { return d.contact(t, bob.id()).Nick == "bobby" })
 		must(t, alice1.Rename(ctx, "Alicia"))
 		everywhere("name", func(d *device) bool { return d.Account().Name == "Alicia" })
-		must(t, alice1.Set(ctx, "typing", false))
+		must(t, alice1.SetSetting(ctx, "typing", false))
 		everywhere("setting", func(d *device) bool {
 			all, err := d.Settings(ctx)
 			must(t, err)
@@ -232,8 +232,8 @@ func TestBothOfflineAndTheSameFieldEdited(t *testing.T) {
 			must(t, c.Rename(ctx, "Alice the Second"))
 			must(t, c.Conversation(bob.id()).Archive(ctx))
 		})
-		must(t, alice1.Push(ctx))
-		must(t, alice2.Push(ctx))
+		must(t, alice1.FlushDocuments(ctx))
+		must(t, alice2.FlushDocuments(ctx))
 		for _, d := range []*device{alice1, alice2} {
 			must(t, d.SyncToHeads(ctx))
 			if v := d.conv(t, bob.id()); v.Name != "second" || !v.Pinned || !v.Archived ||
@@ -280,7 +280,7 @@ func TestDeviceThatWasAwayMissesNothing(t *testing.T) {
 		if err != nil || n != 1 {
 			t.Errorf("read: got %d, %v, want 1", n, err)
 		}
-		must(t, alice1.Push(ctx))
+		must(t, alice1.FlushDocuments(ctx))
 
 		alice2 = alice2.reopen(t)
 		must(t, alice2.SyncToHeads(ctx))
@@ -320,12 +320,12 @@ func TestBurstOfChangesMakesFewDeltas(t *testing.T) {
 		cfg.Gather(300 * time.Millisecond)
 		alice1, _ := createWith(t, cfg, "Alice")
 		ctx := patient(t)
-		must(t, alice1.Push(ctx))
+		must(t, alice1.FlushDocuments(ctx))
 		before := alice1.CountDeltas()
 		for i := range 20 {
 			must(t, alice1.Rename(ctx, fmt.Sprint("Alice ", i)))
 		}
-		must(t, alice1.Push(ctx))
+		must(t, alice1.FlushDocuments(ctx))
 		if n := alice1.CountDeltas() - before; n < 1 || n > 4 {
 			t.Errorf("20 changes: got %d deltas, want the first and a few for the rest", n)
 		}

@@ -140,7 +140,7 @@ func TestDeviceThatJoinsDuringASnapshotHasTheDocuments(t *testing.T) {
 				if how == "invitation" {
 					c, err = client.Join(patient(t), cfg, client.JoinOptions{OnInvite: admit(alice.LinkDevice)})
 				} else {
-					c, _, err = client.Restore(patient(t), cfg, words, client.RestoreOptions{OnPending: admit(alice.Approve)})
+					c, _, err = client.Restore(patient(t), cfg, words, client.RestoreOptions{OnPending: admit(alice.ApproveDevice)})
 				}
 				admitting.Wait()
 				must(t, err)

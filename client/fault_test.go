@@ -79,7 +79,7 @@ func TestWaitingMailArrivesOnceInOrder(t *testing.T) {
 			if m.Text != fmt.Sprint(i) {
 				t.Errorf("message %d: got %q", i, m.Text)
 			}
-			if err := bob.MarkHandedOut(t.Context(), m.ID); err != nil {
+			if err := bob.Message(m.Ref()).MarkHandedOut(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -123,7 +123,7 @@ func TestTwoDevicesApproveAtOnce(t *testing.T) {
 		for _, d := range []*device{alice1, alice2} {
 			both.Go(func() {
 				// The loser may find the request granted before it looks for it.
-				if _, err := d.Approve(patient(t), code); err != nil && !errors.Is(err, fault.NotFound) {
+				if _, err := d.ApproveDevice(patient(t), code); err != nil && !errors.Is(err, fault.NotFound) {
 					t.Errorf("approve: %v", err)
 				}
 			})

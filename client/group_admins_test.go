@@ -59,7 +59,7 @@ func TestReadmittedAdminIsOfferedTheRole(t *testing.T) {
 		ok(t, "restore", err)
 		run(t, c, cfg)
 		alice.in(t, id, "the request", asksToReturn(bob.id()))
-		ok(t, "approve", alice.Group(id).Approve(patient(t), bob.id()))
+		ok(t, "approve", alice.Group(id).Approve(patient(t), bob.id(), 0))
 
 		offers := func(want ...ident.AccountID) func(client.Group) bool {
 			return func(g client.Group) bool { return slices.Equal(g.Advice.Former, want) }

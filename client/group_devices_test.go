@@ -241,7 +241,7 @@ func TestRestoredAccountRejoinsWithAnAdminsApproval(t *testing.T) {
 			got.Status != client.GroupReturning {
 			t.Fatalf("before the admin's word: got %+v, %v, want returning", got, err)
 		}
-		if err := alice.Group(id).Approve(patient(t), bob.id()); err != nil {
+		if err := alice.Group(id).Approve(patient(t), bob.id(), 0); err != nil {
 			t.Fatal(err)
 		}
 		got := restored.in(t, id, "returning", status(client.GroupJoined))

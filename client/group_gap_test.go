@@ -30,7 +30,7 @@ func TestNoticeOfAGapStandsWhereTheMessagesAreMissing(t *testing.T) {
 		time.Sleep(48 * time.Hour)
 		phone := recovered(t, m, words, "new phone")
 		time.Sleep(10 * time.Minute)
-		must(t, alice.Group(id).Approve(patient(t), phone.id()))
+		must(t, alice.Group(id).Approve(patient(t), phone.id(), 0))
 		phone.in(t, id, "he is back", status(client.GroupJoined))
 		alice.say(t, id, "newer")
 		time.Sleep(3 * time.Minute)

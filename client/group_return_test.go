@@ -100,7 +100,7 @@ func TestOwnerWhoContestsARecoveryGetsBackIntoTheGroup(t *testing.T) {
 		ok(t, "the owner's safety number", err)
 		_, err = alice.Contact(bob.id()).Verify(patient(t), shown.Mine)
 		ok(t, "verify", err)
-		ok(t, "approve", alice.Group(id).Approve(patient(t), bob.id()))
+		ok(t, "approve", alice.Group(id).Approve(patient(t), bob.id(), 0))
 		owner.in(t, id, "the return", status(client.GroupJoined))
 		alice.say(t, id, "welcome back")
 		owner.message(t, "welcome back")
@@ -151,7 +151,7 @@ func TestAnyAdminFinishesAReturn(t *testing.T) {
 		}
 		time.Sleep(time.Second) // the admins first shut out the lost device
 		armed.Store(true)
-		go alice.Group(id).Approve(t.Context(), bob.id()) //nolint:errcheck // it dies
+		go alice.Group(id).Approve(t.Context(), bob.id(), 0) //nolint:errcheck // it dies
 		select {
 		case <-reached:
 		case <-patient(t).Done():
@@ -230,7 +230,7 @@ func TestDeviceExcludedWhileItRejoinsKeepsRunning(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		first = first.reopen(t)
 		time.Sleep(time.Minute)
-		if first.Out() == nil {
+		if first.CheckActive() == nil {
 			t.Error("the first recovered device is still part of the account")
 		}
 	})

@@ -47,7 +47,7 @@ func TestGroupChangesOnARevokedDeviceFail(t *testing.T) {
 		denied("set info", g.SetInfo(patient(t), info))
 		denied("set role", g.SetRole(patient(t), bob.id(), client.RoleAdmin))
 		denied("remove", g.Remove(patient(t), bob.id()))
-		denied("approve", g.Approve(patient(t), bob.id()))
+		denied("approve", g.Approve(patient(t), bob.id(), 0))
 		denied("accept", g.Accept(patient(t)))
 		denied("decline", g.Decline(patient(t)))
 		denied("leave", g.Leave(patient(t)))

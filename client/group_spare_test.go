@@ -160,7 +160,7 @@ func TestSpareKeysAreErasedWhenThereIsAnotherAdmin(t *testing.T) {
 		alice.stop()
 		restored := recovered(t, cluster, words, "rescue")
 		bob.in(t, id, "alice's wish", asksToReturn(alice.id()))
-		ok(t, "approve", bob.Group(id).Approve(patient(t), alice.id()))
+		ok(t, "approve", bob.Group(id).Approve(patient(t), alice.id(), 0))
 		got := restored.in(t, id, "it is back", status(client.GroupJoined))
 		if got.Role != client.RoleMember {
 			t.Errorf("got role %s, want member", got.Role)

@@ -332,14 +332,9 @@ func (g GroupHandle) Accept(ctx context.Context) error {
 func (g GroupHandle) Decline(ctx context.Context) error { return g.c.groups.Decline(ctx, g.id) }
 
 // Approve grants a request to join or rejoin. A member who has recovered their account gets the messages from the day
-// of the recovery on, in UTC. Errors: Denied (not an admin), NotFound.
-func (g GroupHandle) Approve(ctx context.Context, account ident.AccountID) error {
-	return g.ApproveWithHistory(ctx, account, 0)
-}
-
-// ApproveWithHistory is Approve, and also gives a member who rejoins the last days of messages, as Add does, but none
-// from before their last admission. Errors: those of Approve; Invalid (days, or the request is to join).
-func (g GroupHandle) ApproveWithHistory(ctx context.Context, account ident.AccountID, days int) error {
+// of the recovery on, in UTC. A member who rejoins also gets the last days of messages, as with Add, but none from before
+// their last admission. Errors: Denied (not an admin), NotFound, Invalid (days, or days for a request to join).
+func (g GroupHandle) Approve(ctx context.Context, account ident.AccountID, days int) error {
 	return g.c.groups.Approve(ctx, g.id, account, days)
 }
 

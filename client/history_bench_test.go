@@ -48,7 +48,7 @@ func BenchmarkHistory(b *testing.B) {
 		alice1.next(b, "link request", func(e client.Event) bool { return e.Kind == client.EventLink })
 		start := time.Now()
 		since := func(name string) { b.ReportMetric(float64(time.Since(start).Milliseconds()), name+"-ms") }
-		if _, err := alice1.Approve(ctx, code); err != nil {
+		if _, err := alice1.ApproveDevice(ctx, code); err != nil {
 			b.Fatal(err)
 		}
 		since("approve")

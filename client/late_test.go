@@ -29,7 +29,7 @@ func TestTimerRunsFromWhenItIsStored(t *testing.T) {
 			_, err = phone.Message(client.Ref{Author: phone.id(), ID: s.ID}).Resend(t.Context())
 			must(t, err)
 			bob.message(t, "brief")
-			must(t, phone.Push(patient(t))) // own devices hear at once, too
+			must(t, phone.FlushDocuments(patient(t))) // own devices hear at once, too
 			tablet.message(t, "brief")
 			_, err = bob.Conversation(phone.id()).MarkRead(patient(t))
 			must(t, err)
@@ -102,7 +102,7 @@ func TestMessageReadAndRemovedElsewhereIsNotAnnounced(t *testing.T) {
 		reads := func() {
 			_, err := phone.Conversation(bob.id()).MarkRead(patient(t))
 			must(t, err)
-			must(t, phone.Push(patient(t)))
+			must(t, phone.FlushDocuments(patient(t)))
 		}
 		says("long gone")
 		reads()

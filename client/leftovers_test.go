@@ -34,7 +34,7 @@ func wantLeftovers(t *testing.T, d *device, want ...string) {
 // meddle changes what an intruder would.
 func (d *device) meddle(t *testing.T, friend, accomplice *device) {
 	t.Helper()
-	must(t, d.Set(t.Context(), "calls", false))
+	must(t, d.SetSetting(t.Context(), "calls", false))
 	must(t, d.Contact(friend.id()).Block(t.Context()))
 	_, err := d.AddContact(patient(t), accomplice.id(), "Bank")
 	must(t, err)
@@ -121,11 +121,11 @@ func TestRestoreOnAFormerDeviceWaitsForTheAnswer(t *testing.T) {
 			onCurrent(t, func(t *testing.T, m mailboxes) {
 				laptop, words := create(t, m, "Alice")
 				bob, _ := create(t, m, "Bob")
-				must(t, laptop.Set(t.Context(), "typing", false))
+				must(t, laptop.SetSetting(t.Context(), "typing", false))
 				time.Sleep(time.Minute)
 				phone := recovered(t, m, words, "phone")
 				for name, on := range map[string]bool{"quiet": true, "receipts": false, "typing": true, "calls": false} {
-					must(t, phone.Set(t.Context(), name, on))
+					must(t, phone.SetSetting(t.Context(), name, on))
 				}
 				_, err := phone.Contact(bob.id()).Verify(patient(t), "")
 				must(t, err)
@@ -178,7 +178,7 @@ func TestRestoreOnAFormerDeviceWaitsForTheAnswer(t *testing.T) {
 
 				// The answer leaves alone what the user has decided since, and outlasts a dismissal and a restart.
 				must(t, tablet.Unschedule(t.Context(), ids[1]))
-				must(t, tablet.Set(t.Context(), "calls", true))
+				must(t, tablet.SetSetting(t.Context(), "calls", true))
 				must(t, laptop.DismissLeftovers(t.Context()))
 				laptop.stop()
 				laptop = laptop.reopen(t)

@@ -79,7 +79,7 @@ type Message struct {
 	Cause       error     // why it failed, or why the last attempt did while it is queued
 	ExpiresAt   time.Time // when it disappears; zero: never, or not before it is stored or read
 	Disappears  bool      // it has a timer, which may not have started
-	HandedOut   bool      // see Client.MarkHandedOut
+	HandedOut   bool      // see MessageHandle.MarkHandedOut
 	Mentions    []ident.AccountID
 	MentionsMe  bool
 	Automatic   bool // the sender marked it as a reply written by a program
@@ -173,28 +173,14 @@ func (c *Client) LastSeq(ctx context.Context) (seq int64, err error) {
 	return seq, err
 }
 
-// MarkHandedOut records that messages were given to the user, for Filter.NotHandedOut. It is on disk when it
-// returns. If several unmarked messages have one ID, it marks the one that came first; MessageHandle.MarkHandedOut
-// names a message exactly.
-func (c *Client) MarkHandedOut(ctx context.Context, ids ...ident.MessageID) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		for _, id := range ids {
-			tx.MarkHandedOut(id)
-		}
-		return nil
-	})
-}
-
-// MarkHandedOut records that the message was given to the user, as Client.MarkHandedOut does.
+// MarkHandedOut records that the message was given to the user, for Filter.NotHandedOut. It is on disk when it
+// returns.
 func (h MessageHandle) MarkHandedOut(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	return h.c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		tx.MarkHandedOutOf(h.ref.Author, h.ref.ID)
+		tx.MarkHandedOut(h.ref.Author, h.ref.ID)
 		return nil
 	})
 }

@@ -76,14 +76,14 @@ func TestInvisibleMailGetsFewAnswers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T, m mailboxes) {
 				p := newProbed(t, m)
-				must(t, p.alice.Set(t.Context(), "quiet", true))
+				must(t, p.alice.SetSetting(t.Context(), "quiet", true))
 				must(t, probe(p))
 				time.Sleep(untilRound() - time.Second)
 				if n := p.writesTo(p.mallory); n != 0 {
 					t.Errorf("got %d answers before the round of quiet mode, want none", n)
 				}
 				time.Sleep(time.Minute)
-				must(t, p.alice.Set(t.Context(), "quiet", false))
+				must(t, p.alice.SetSetting(t.Context(), "quiet", false))
 				if n := p.repeat(t, probe); n != 3 {
 					t.Errorf("got %d answers, want 3", n)
 				}

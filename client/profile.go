@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/export"
+	"github.com/starling-swarm/starling/client/internal/masterkey"
 	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/internal/fault"
 )
@@ -19,7 +20,7 @@ func InUse(dir string) bool { return profile.InUse(dir) }
 
 // Locked is the error for a missing or wrong password. It matches ErrDenied. Its field Wrong is set if a
 // password was given, and Entry names the password's entry in the system keyring, or is "" if the user types it.
-type Locked = core.Locked
+type Locked = masterkey.Locked
 
 // SetPassword sets or replaces the password of the profile in a directory; "" removes it. A forgotten
 // password cannot be recovered. entry names the entry of the system keyring that stores it, in at most 255
@@ -52,7 +53,7 @@ func (c *Client) CheckPassword(password string) error { return c.profile.CheckPa
 
 // Damage is the error for a profile file that is corrupt, truncated or missing; see [Repair]. Its field File has
 // the name in the profile's directory, and Why a short description.
-type Damage = core.Damage
+type Damage = profile.Damage
 
 // Damage returns the damage found since the profile was opened, or nil. After damage the client is unusable,
 // and its last results may be incomplete.

@@ -171,7 +171,7 @@ func TestRestoreResumesWithTheSameCode(t *testing.T) {
 		}
 		alice.next(t, "request", func(e client.Event) bool { return e.Kind == client.EventLink })
 		// The approval comes while the new device is away.
-		if _, err := alice.Approve(patient(t), strings.ToLower(first[:4])+" "+first[4:]); err != nil {
+		if _, err := alice.ApproveDevice(patient(t), strings.ToLower(first[:4])+" "+first[4:]); err != nil {
 			t.Fatalf("approve: %v", err)
 		}
 		c, recovered, err := client.Restore(patient(t), cfg, words, client.RestoreOptions{})

@@ -69,12 +69,12 @@ func TestIdleDoesNotWaitForTheRoundAfterQuietMode(t *testing.T) {
 		phone, tablet := twoDevices(t, m, "Alice")
 		bob, _ := create(t, m, "Bob")
 		befriend(t, phone, bob)
-		must(t, phone.Set(t.Context(), "quiet", true))
+		must(t, phone.SetSetting(t.Context(), "quiet", true))
 		time.Sleep(untilRound() + time.Second)
 		phone.send(t, bob.id(), "hello")
 		must(t, phone.Idle(patient(t)))
 
-		must(t, phone.Set(t.Context(), "quiet", false))
+		must(t, phone.SetSetting(t.Context(), "quiet", false))
 		began := time.Now()
 		must(t, phone.Idle(patient(t)))
 		if waited := time.Since(began); waited > time.Minute {
@@ -93,7 +93,7 @@ func TestQuietMessageCausesNoOtherWrite(t *testing.T) {
 		befriend(t, phone, bob)
 		tablet := linkWith(t, log.config(t, m, "tablet"), phone, words)
 		for _, d := range []*device{phone, bob} {
-			must(t, d.Set(t.Context(), "quiet", true))
+			must(t, d.SetSetting(t.Context(), "quiet", true))
 		}
 		time.Sleep(untilRound() + 12*time.Hour + time.Second) // the devices have compared their conversations
 		log.take()
@@ -142,8 +142,8 @@ func TestTypingRenewsOnlyTheFencingToken(t *testing.T) {
 			alice, _ := createWith(t, log.config(t, m, "alice"), "Alice")
 			bob, _ := create(t, m, "Bob")
 			befriend(t, alice, bob)
-			must(t, alice.Set(t.Context(), "typing", false))
-			must(t, alice.Set(t.Context(), "quiet", quiet))
+			must(t, alice.SetSetting(t.Context(), "typing", false))
+			must(t, alice.SetSetting(t.Context(), "quiet", quiet))
 			time.Sleep(untilRound() + time.Hour + time.Second)
 			alice = alice.reopen(t)
 			time.Sleep(10 * time.Second)
@@ -191,7 +191,7 @@ func converse(t *testing.T, quiet bool, replies int) (writes []stored, talks []t
 			befriend(t, d, all[(i+1)%people])
 		}
 		for _, d := range all {
-			must(t, d.Set(t.Context(), "quiet", quiet))
+			must(t, d.SetSetting(t.Context(), "quiet", quiet))
 		}
 		time.Sleep(time.Hour)
 		log.take()

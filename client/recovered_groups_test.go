@@ -56,7 +56,7 @@ func TestRecoveredMemberGetsWhatTheGroupWroteMeanwhile(t *testing.T) {
 				if c.days < 0 {
 					time.Sleep(43 * time.Hour)
 				} else {
-					must(t, alice.Group(id).ApproveWithHistory(patient(t), phone.id(), c.days))
+					must(t, alice.Group(id).Approve(patient(t), phone.id(), c.days))
 				}
 				phone.in(t, id, "he is back", status(client.GroupJoined))
 				time.Sleep(time.Minute)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/client/internal/secrets"
@@ -57,7 +56,7 @@ func loadPhrase(f *secrets.File) (entropy private.Key, err error) {
 			Because(reason.PhraseNotKept)
 	}
 	if err != nil {
-		return entropy, core.DamageOf(profile.PhraseFile, err)
+		return entropy, profile.DamageOf(profile.PhraseFile, err)
 	}
 	defer clear(b)
 	if len(b) != 32 {

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 
-	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/repair"
 )
 
@@ -14,16 +13,16 @@ import (
 //	Keys      the device's keys survived
 //	Messages  the number of messages in the store
 //	Lost      part of the store was unreadable
-type Repaired = core.Repaired
+type Repaired = repair.Repaired
 
 // Repair makes a profile with damaged or missing files usable, and keeps the damaged files. The next Run
-// fetches the lost data that the cluster still has; see Client.Mend. If the device's keys are lost, Restore
+// fetches the lost data that the cluster still has; see Client.CompleteRepair. If the device's keys are lost, Restore
 // or Join adds it to the account again and keeps its messages.
 //
 // Errors: NotFound (no profile), an error for which IsBusy or IsDiskFull is true, *Locked, Internal.
 func Repair(dir, password string) (Repaired, error) { return repair.Profile(dir, password) }
 
-// Mend completes a [Repair] by downloading the contacts, settings, conversation list and group list again. It returns at once
-// if no repair is pending. Run does the same in the background, so call Mend only to wait for the result. It needs Run.
+// CompleteRepair completes a [Repair] by downloading the contacts, settings, conversation list and group list again. It returns at once
+// if no repair is pending. Run does the same in the background, so call it only to wait for the result. It needs Run.
 // Errors: Unavailable, ctx's.
-func (c *Client) Mend(ctx context.Context) error { return c.docs.Mend(ctx) }
+func (c *Client) CompleteRepair(ctx context.Context) error { return c.docs.Mend(ctx) }

@@ -52,8 +52,8 @@ func (c *Client) Settings(ctx context.Context) (out []Setting, err error) {
 	return out, err
 }
 
-// Set switches a setting on or off, on all devices. Errors: NotFound (there is no such setting).
-func (c *Client) Set(ctx context.Context, name string, on bool) error {
+// SetSetting switches a setting on or off, on all devices. Errors: NotFound (there is no such setting).
+func (c *Client) SetSetting(ctx context.Context, name string, on bool) error {
 	for _, s := range settings {
 		if s.name == name {
 			return c.changeDocuments(ctx, "change setting", c.core.Me, func(tx *store.Tx, fx *core.Effects,

@@ -65,7 +65,7 @@ func TestDigestsShowWhereDevicesDiffer(t *testing.T) {
 		}{
 			{"name", "profile", func() { must(t, phone.Rename(ctx, "Alice L.")) }},
 			{"nickname", "contacts", func() { must(t, phone.Contact(bob.id()).SetNick(ctx, "Bobby")) }},
-			{"setting", "settings", func() { must(t, phone.Set(ctx, "typing", false)) }},
+			{"setting", "settings", func() { must(t, phone.SetSetting(ctx, "typing", false)) }},
 			{"archiving", "conversations", func() { must(t, phone.Conversation(bob.id()).Archive(ctx)) }},
 			{"draft", "drafts", func() { must(t, phone.Conversation(bob.id()).SetDraft(ctx, "dear")) }},
 			{"label", "devices", func() { check(phone.Device(phone.Account().Device).Rename(ctx, "pocket")) }},
@@ -146,7 +146,7 @@ func TestDigestsLeaveOutWhatDevicesNeedNotShare(t *testing.T) {
 		m := phone.message(t, "file")
 		_, err = phone.SaveAttachment(ctx, m.Attachments[0], t.TempDir())
 		must(t, err)
-		must(t, phone.MarkHandedOut(ctx, m.ID))
+		must(t, phone.Message(m.Ref()).MarkHandedOut(ctx))
 		wantAgreement(t, "after a download on one device", phone, laptop)
 
 		laptop.stop()

@@ -68,9 +68,9 @@ func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 	return out, err
 }
 
-// Push returns once all document changes are stored. It needs Run. Errors: Unavailable as soon as the cluster
+// FlushDocuments returns once all document changes are stored. It needs Run. Errors: Unavailable as soon as the cluster
 // is found unreachable; ctx's.
-func (c *Client) Push(ctx context.Context) error {
+func (c *Client) FlushDocuments(ctx context.Context) error {
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (c *Client) Push(ctx context.Context) error {
 
 // Flush returns once all due messages, document changes and group changes are stored. Copies and receipts
 // that are deliberately delayed may remain, and so may messages for accounts and groups that have yet to come to a
-// continued cluster. Errors: as for Push.
+// continued cluster. Errors: as for FlushDocuments.
 func (c *Client) Flush(ctx context.Context) error {
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err

@@ -90,7 +90,7 @@ func TestReceiptsOfAStreamLeaveTogether(t *testing.T) {
 		alice, _ := create(t, m, "Alice")
 		bob, _ := create(t, m, "Bob")
 		befriend(t, alice, bob)
-		must(t, bob.Set(t.Context(), "quiet", true)) // receipts wait for the next round
+		must(t, bob.SetSetting(t.Context(), "quiet", true)) // receipts wait for the next round
 		must(t, bob.Idle(patient(t)))
 		bob.stop()
 		var taken []int

@@ -74,7 +74,7 @@ func TestChangeThatPanicsIsNotStoredByTheNext(t *testing.T) {
 			c.Rename(t.Context(), "Alicia")
 		}()
 		c.SetStoreHook(nil)
-		must(t, c.Set(t.Context(), "typing", false))
+		must(t, c.SetSetting(t.Context(), "typing", false))
 		if name := c.Account().Name; name != "Alice" {
 			t.Errorf("got name %q, want Alice", name)
 		}

@@ -93,7 +93,7 @@ func (c *Client) upkeepRound(ctx context.Context) error {
 	var failed error
 	for _, task := range []func(context.Context) error{
 		c.docs.StateRelease, // first, because a command may end before the round does
-		c.noteOnline, c.out.CorrectDates, c.joinInvitedGroups, c.storeLostData, c.Mend, c.devices.PublishDayKeys, c.people.RefreshCerts,
+		c.noteOnline, c.out.CorrectDates, c.joinInvitedGroups, c.storeLostData, c.CompleteRepair, c.devices.PublishDayKeys, c.people.RefreshCerts,
 		c.settleGreetings, c.tellSteward, c.people.TellLagging,
 		c.in.SendOwed, c.out.PollRecipients, c.devices.CheckOwnContest, c.devices.PublishDevices,
 		c.docs.CatchUp, c.docs.RepeatRemovals, c.docs.PublishAccess, c.docs.SnapshotIfDue,

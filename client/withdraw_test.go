@@ -120,7 +120,7 @@ func TestMessageClearedOnAnotherDeviceIsNotSent(t *testing.T) {
 		time.Sleep(time.Minute)
 		must(t, tablet.Conversation(bob.id()).Clear(patient(t)))
 		must(t, tablet.Contact(carol.id()).Block(patient(t)))
-		must(t, tablet.Push(patient(t)))
+		must(t, tablet.FlushDocuments(patient(t)))
 		time.Sleep(time.Second)
 		phone = phone.reopen(t)
 		phone.send(t, bob.id(), "after the clearing")

@@ -40,7 +40,7 @@ func (d *device) finds(t *testing.T, text string) bool {
 	must(t, err)
 	found, err := d.Search(t.Context(), client.Search{Text: text})
 	must(t, err)
-	rows, err := d.AllConversations(t.Context())
+	rows, err := d.ListConversations(t.Context(), client.ConversationFilter{Hidden: true})
 	must(t, err)
 	isLast := func(c client.Conversation) bool { return c.LastText == text }
 	hasText := func(m client.Message) bool { return m.Text == text }

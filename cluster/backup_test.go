@@ -39,7 +39,7 @@ func (c *testCluster) restore(t *testing.T, b *Backup) *testCluster {
 			t.Fatalf("swarm %d: got %v, want a state that matches its digest", w.ID, err)
 		}
 	}
-	if err := RestoreDirectory(n.cfg, signingKeyOf("admin"), b.Directory, b.Roster); err != nil {
+	if err := RestoreDirectory(n.cfg, signingKeyOf("admin"), signingKeyOf("admin"), b.Directory, b.Roster); err != nil {
 		t.Fatal(err)
 	}
 	n.start()

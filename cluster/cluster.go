@@ -1,6 +1,6 @@
 // Package cluster implements a node's part in a Starling cluster. It discovers other nodes, takes part in the
 // directory, hosts the replicas that the directory assigns to the node, and serves mailbox requests. The
-// package exists for Starling's own commands.
+// package exists for Starling's own commands, and has no stable API.
 //
 // New validates a Config and starts nothing. Run joins or bootstraps the cluster and owns every goroutine
 // until it returns. Do executes a signed mailbox request and Subscribe follows a mailbox; both forward to the

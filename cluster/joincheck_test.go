@@ -34,7 +34,7 @@ func TestJoinIsRefusedWithItsCauseAndKeepsTheToken(t *testing.T) {
 		go func() { _ = clients.Serve(serving) }()
 
 		secret := private.KeyOf([32]byte{9})
-		if err := c.order(Order{Verb: Admit, Ticket: Ticket{Key: secret.Signing().Public(),
+		if err := c.order(Order{Verb: Admit, Ticket: JoinTicket{Key: secret.Signing().Public(),
 			Until: unixms.Of(time.Now().Add(time.Hour)), Nodes: 1}}); err != nil {
 			t.Fatal(err)
 		}

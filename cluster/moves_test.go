@@ -55,7 +55,7 @@ func (c *testCluster) order(o Order) error {
 func (c *testCluster) joins() *testNode {
 	c.t.Helper()
 	secret := private.KeyOf([32]byte{byte(len(c.nodes)), 1})
-	if err := c.order(Order{Verb: Admit, Ticket: Ticket{Key: secret.Signing().Public(),
+	if err := c.order(Order{Verb: Admit, Ticket: JoinTicket{Key: secret.Signing().Public(),
 		Until: unixms.Of(time.Now().Add(time.Hour)), Nodes: 1}}); err != nil {
 		c.t.Fatal(err)
 	}
@@ -248,7 +248,7 @@ func TestSecretIsOnlyForAdmittedNodes(t *testing.T) {
 		if err := asks("early", ticket); !errors.Is(err, fault.Unauthenticated) {
 			t.Errorf("with a token that nobody made: got %v, want unauthenticated", err)
 		}
-		if err := c.order(Order{Verb: Admit, Ticket: Ticket{Key: ticket.Signing().Public(),
+		if err := c.order(Order{Verb: Admit, Ticket: JoinTicket{Key: ticket.Signing().Public(),
 			Until: unixms.Of(time.Now().Add(time.Hour)), Nodes: 1}}); err != nil {
 			t.Fatal(err)
 		}

@@ -13,10 +13,10 @@ import (
 
 // Operators change the cluster with orders. The admin key signs an order, and any node accepts it.
 type (
-	Verb   = dirstate.Verb
-	Order  = dirstate.Order
-	Ticket = dirstate.Ticket
-	Move   = dirstate.Move
+	Verb       = dirstate.Verb
+	Order      = dirstate.Order
+	JoinTicket = dirstate.Ticket
+	Move       = dirstate.Move
 
 	Transfer = dirstate.Transfer
 )
@@ -78,7 +78,7 @@ func (n *Node) Operate(ctx context.Context, order []byte) error {
 }
 
 // Tickets returns the join tokens that are still valid. Errors: Unavailable (this node is not a signer).
-func (n *Node) Tickets() (out []Ticket, err error) {
+func (n *Node) Tickets() (out []JoinTicket, err error) {
 	return n.dir.Tickets()
 }
 

@@ -376,7 +376,7 @@ func TestBackupWithoutAMajorityHasTheLastCopy(t *testing.T) {
 				}
 				at.cfg.Dir = t.TempDir()
 				if err := errors.Join(RestoreSwarm(at.cfg, 1, bytes.NewReader(state)),
-					RestoreDirectory(at.cfg, signingKeyOf("admin"), b.Directory, b.Roster)); err != nil {
+					RestoreDirectory(at.cfg, signingKeyOf("admin"), signingKeyOf("admin"), b.Directory, b.Roster)); err != nil {
 					t.Fatal(err)
 				}
 				at.start()

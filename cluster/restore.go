@@ -48,16 +48,9 @@ func RestoreSwarm(cfg Config, id ident.SwarmID, state io.Reader) error {
 
 // RestoreDirectory completes a restore after RestoreSwarm was called for each swarm of the backup.
 // The node of cfg becomes the cluster's only node and signer, and the cluster grows again as nodes
-// join.
+// join. The admin key may be newer than the backup. If it is, sponsor adds it, and must be one of the backup's.
 // Errors: those of directory.ClusterFile.Verify, Invalid (cfg), and those of the disk.
-func RestoreDirectory(cfg Config, admin private.SigningKey, backup *directory.Signed,
-	roster *admission.Roster) error {
-	return RestoreDirectoryFor(cfg, admin, admin, backup, roster)
-}
-
-// RestoreDirectoryFor is RestoreDirectory for an admin key that may be newer than the backup. If it is, sponsor adds it,
-// and must be one of the backup's.
-func RestoreDirectoryFor(cfg Config, admin, sponsor private.SigningKey, backup *directory.Signed,
+func RestoreDirectory(cfg Config, admin, sponsor private.SigningKey, backup *directory.Signed,
 	roster *admission.Roster) error {
 	cfg, err := cfg.withDefaults()
 	if err != nil {

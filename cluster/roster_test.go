@@ -96,12 +96,12 @@ func startWithUsers(t *testing.T, users int) *rosterCluster {
 	first.cfg.Dir = t.TempDir()
 	ticket := private.KeyOf([32]byte{1})
 	if err := errors.Join(err, RestoreSwarm(first.cfg, 1, bytes.NewReader(state)),
-		RestoreDirectory(first.cfg, admin, b.Directory, roster)); err != nil {
+		RestoreDirectory(first.cfg, admin, admin, b.Directory, roster)); err != nil {
 		t.Fatal(err)
 	}
 	c.startSigner(first)
 	await(t, "a join token", func() bool {
-		return c.order(Order{Verb: Admit, Ticket: Ticket{Key: ticket.Signing().Public(),
+		return c.order(Order{Verb: Admit, Ticket: JoinTicket{Key: ticket.Signing().Public(),
 			Until: unixms.Of(time.Now().Add(time.Hour)), Nodes: 3}}) == nil
 	})
 	c.startSigner(c.add(ticket))

@@ -15,7 +15,7 @@ import (
 
 // joinsSmall adds a node whose disk is not full, but too small for the cluster's photos until enlarge is called.
 func (c *testCluster) joinsSmall(t *testing.T) (n *testNode, enlarge func()) {
-	if err := c.order(Order{Verb: Admit, Ticket: Ticket{Until: unixms.Of(time.Now().Add(time.Hour)), Nodes: 1}}); err != nil {
+	if err := c.order(Order{Verb: Admit, Ticket: JoinTicket{Until: unixms.Of(time.Now().Add(time.Hour)), Nodes: 1}}); err != nil {
 		t.Fatal(err)
 	}
 	var free atomic.Uint64

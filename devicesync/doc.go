@@ -1,5 +1,5 @@
 // Package devicesync implements the documents that all devices of an account share (profile, contacts,
-// conversations, groups, settings and names) and their merge. It exists for Starling's own commands;
+// conversations, groups, settings and names) and their merge. It exists for Starling's own commands, and has no stable API;
 // applications use package client.
 //
 // A Replica is one device's copy. Local changes (Set, Remove, Raise, Exceed, Add, Discard) are dirty until

@@ -108,13 +108,13 @@ func (s *State) OpensToday(ch *Change) bool {
 }
 
 // TakeEarlierSlot adds the day keys from a slot that a self-join invitation received in a generation that ended
-// before the join. Call it after Enter and TakeHistory, with the DoorTicket, the commit that carried the slot,
-// and the time when its generation ended. The ticket of an invitation that was renewed can also bring earlier days of the
+// before the join. Call it after Enter and TakeHistory, with the DoorKeys, the commit that carried the slot,
+// and the time when its generation ended. The keys of an invitation that was renewed can also bring earlier days of the
 // current generation; ended is then ignored.
 //
-// Errors: Invalid (not a DoorTicket, or not an earlier slot), Denied (the slot is encrypted to other
+// Errors: Invalid (not DoorKeys, or not an earlier slot), Denied (the slot is encrypted to other
 // keys), Unauthenticated (not by the commit's author), Corrupt.
-func (s *State) TakeEarlierSlot(t *Ticket, commit, slot []byte, ended time.Time) error {
+func (s *State) TakeEarlierSlot(t *EntryKeys, commit, slot []byte, ended time.Time) error {
 	c, err := decodeCommit(commit)
 	if err != nil {
 		return err

@@ -1,9 +1,9 @@
 // Package groups implements the members' side of closed groups: an ordered log of signed, encrypted commits
 // that every member verifies and applies to the same state, and the messages between members. It exists for
-// Starling's own commands; applications use package client.
+// Starling's own commands, and has no stable API; applications use package client.
 //
 // A State is one account's secret state of one group. Create makes a group. Enter builds a device's state
-// from the log, a key slot and a Ticket. Propose turns a Change into a Proposal, a commit with its key slots,
+// from the log, a key slot and EntryKeys. Propose turns a Change into a Proposal, a commit with its key slots,
 // which is stored on the condition that the head of the log has not moved. The loser of that race applies the
 // winner's commit and proposes the same Change again; Propose returns fault.Exists once nothing is left to
 // do. Apply applies every commit, including one's own. A commit that violates the policy is void for all

@@ -87,10 +87,10 @@ func (c *core) openEntrances(at unixms.Time) (out []entrance) {
 	return out
 }
 
-// DoorTicket returns the ticket for a self-join with an invitation and newly generated keys. It uses the
+// DoorKeys returns the entry keys for a self-join with an invitation and newly generated keys. It uses the
 // invitation's key slots: that of the newest generation, or of the commit that opened the invitation.
-func (i *Invitation) DoorTicket(self ident.AccountID, k *Keys) *Ticket {
-	t := &Ticket{group: i.Group, self: self, sign: k.sign, from: i.Generation, opened: i.HeadIndex}
+func (i *Invitation) DoorKeys(self ident.AccountID, k *Keys) *EntryKeys {
+	t := &EntryKeys{group: i.Group, self: self, sign: k.sign, from: i.Generation, opened: i.HeadIndex}
 	key := guestLeaf(i.seed)
 	if i.Bound {
 		t.slot = guestSlots(key.box().PublicKey().Bytes())
@@ -102,14 +102,14 @@ func (i *Invitation) DoorTicket(self ident.AccountID, k *Keys) *Ticket {
 	return t
 }
 
-// InvitedSlot returns the locator of the slot that was created with a DoorTicket's invitation, or false for
-// other tickets. The slot can be fetched before the log; Locator reveals whether a newer one replaces it.
-func (t *Ticket) InvitedSlot() (at Locator, ok bool) {
+// InvitedSlot returns the locator of the slot that was created with the invitation of DoorKeys, or false for
+// other entry keys. The slot can be fetched before the log; Locator reveals whether a newer one replaces it.
+func (t *EntryKeys) InvitedSlot() (at Locator, ok bool) {
 	return locate(&t.slot, t.from, t.opened), t.byDoor()
 }
 
-// byDoor reports whether t is a self-join ticket.
-func (t *Ticket) byDoor() bool { return byDoor(t.leaves) }
+// byDoor reports whether t is for a self-join.
+func (t *EntryKeys) byDoor() bool { return byDoor(t.leaves) }
 
 // byDoor reports whether leaves includes a self-join invitation's key, and so the grant came from its slot.
 func byDoor(leaves []leafKey) bool { return len(leaves) > 0 && leaves[0].number == doorLeaf }
@@ -123,16 +123,16 @@ func ownLeaves(leaves []leafKey) []leafKey {
 }
 
 // Join makes the commit of a self-join, and returns the seed of the key that must store it: the write key, or
-// that of a bound invitation. t is the DoorTicket of in, log the whole log, and slot the invitation's key
+// that of a bound invitation. t holds the DoorKeys of in, log the whole log, and slot the invitation's key
 // slot of the newest generation. The proposal's Ops follow the commit in its request. Once it is stored, call
-// Enter with the same ticket and slot.
+// Enter with the same t and slot.
 //
 // Errors: Denied (the account is banned; the invitation has expired, is used up, withdrawn, for others or
 // older than the account's removal; or the slot is another's), Exists (already a member, perhaps from an
 // earlier attempt: call Enter), Limited (the group is full), Stale (the log is shorter than the inviter's, or
 // the slot is of an earlier generation), Unavailable (an admin must commit first), and Corrupt,
 // Unauthenticated and Invalid as for Enter.
-func (sh *Shared) Join(rng io.Reader, now time.Time, cluster ident.ClusterID, t *Ticket, in *Invitation,
+func (sh *Shared) Join(rng io.Reader, now time.Time, cluster ident.ClusterID, t *EntryKeys, in *Invitation,
 	credential []byte,
 	log [][]byte, slot []byte) (*Proposal, private.Key, error) {
 	p, write, err := sh.join(rng, now, cluster, t, in, credential, log, slot)
@@ -153,12 +153,12 @@ func (e *MemberError) Error() string { return e.cause.Error() }
 // Unwrap returns the error that carries the kind.
 func (e *MemberError) Unwrap() error { return e.cause }
 
-func (sh *Shared) join(rng io.Reader, now time.Time, cluster ident.ClusterID, t *Ticket, in *Invitation,
+func (sh *Shared) join(rng io.Reader, now time.Time, cluster ident.ClusterID, t *EntryKeys, in *Invitation,
 	credential []byte, log [][]byte, slot []byte) (*Proposal, secret, error) {
 	none := secret{}
 	if in == nil || !t.byDoor() || t.index != 0 || len(credential) > MaxCredential {
 		return nil, none, fault.New(fault.Invalid, "join group",
-			"a self-join needs a suitable invitation, its ticket, and a credential of at most %d bytes",
+			"a self-join needs a suitable invitation, its entry keys, and a credential of at most %d bytes",
 			MaxCredential)
 	}
 	mailbox, err := account.GroupMailboxOf(t.group, cluster)

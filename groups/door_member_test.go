@@ -163,14 +163,14 @@ func TestJoinIsRefused(t *testing.T) {
 			b, alice := foundForm(t, 1, FormPublic)
 			in := b.door(t, alice, 2, 0)
 			u, credential := newUser(t, 9), make([]byte, MaxCredential)
-			ticket := in.DoorTicket(u.id, u.keys)
+			ticket := in.DoorKeys(u.id, u.keys)
 			first := b.slotFor(ticket)
 			if c.do == nil {
 				credential = append(credential, 0)
 			} else {
 				c.do(t, b, alice, in)
 			}
-			ticket = in.DoorTicket(u.id, u.keys)
+			ticket = in.DoorKeys(u.id, u.keys)
 			slot := b.slotFor(ticket)
 			if slot == nil {
 				slot = first
@@ -229,7 +229,7 @@ func TestStaleJoinIsMadeAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ticket := in.DoorTicket(u.id, u.keys)
+	ticket := in.DoorKeys(u.id, u.keys)
 	old := b.slotFor(ticket)
 	b.commit(t, alice, Change{Kind: KindRekey})
 	if b.store(p) {
@@ -254,7 +254,7 @@ func TestSelfJoinLinksHaveSlotsWhileOpen(t *testing.T) {
 	}
 	has := func(in *Invitation) bool {
 		p := b.slots[len(b.slots)-1]
-		at, ok := in.DoorTicket(accountOf(9), newUser(t, 9).keys).Locator(p.Commit)
+		at, ok := in.DoorKeys(accountOf(9), newUser(t, 9).keys).Locator(p.Commit)
 		return ok && p.Find(at) != nil
 	}
 	rekey := func() { b.commit(t, alice, Change{Kind: KindRekey}) }
@@ -368,7 +368,7 @@ func TestSelfJoinSlotGrantsNothingElse(t *testing.T) {
 	}
 	whole := *after.grant
 	whole.day, whole.ck = after.chains[len(after.chains)-1].day, after.chains[len(after.chains)-1].ck
-	ticket := in.DoorTicket(accountOf(9), newUser(t, 9).keys)
+	ticket := in.DoorKeys(accountOf(9), newUser(t, 9).keys)
 	door, _ := ticket.Locator(p.Commit)
 	at, _, _ := bob.Needs(p.Commit)
 	seal := alice.sealer(c.Generation, c.Index, c.PrevHash, &alice.sign)
@@ -461,7 +461,7 @@ func TestAdminAdmitsARequestMadeWithASelfJoinLink(t *testing.T) {
 	in := b.door(t, alice, 2, 0)
 	u := newUser(t, 9)
 	b.commit(t, alice, request(t, alice, in, u))
-	ticket := in.DoorTicket(u.id, u.keys)
+	ticket := in.DoorKeys(u.id, u.keys)
 	if _, err := Enter(b.now, testCluster, ticket, in, b.log, b.slotFor(ticket)); !errors.Is(err,
 		fault.Denied) {
 		t.Errorf("with the door's slot: got %v, want denied", err)
@@ -545,7 +545,7 @@ func TestSelfJoinLinksOfOneProcessShareCommonData(t *testing.T) {
 	all := []*user{alice}
 	for n := range 3 {
 		u := newUser(t, 2+n)
-		ticket := in.DoorTicket(u.id, u.keys)
+		ticket := in.DoorKeys(u.id, u.keys)
 		slot := b.slotFor(ticket)
 		p, _, err := sh.Join(rand.Reader, b.now, testCluster, ticket, in, nil, b.log, slot)
 		if err != nil {
@@ -579,7 +579,7 @@ func TestSelfJoinSlotIsBoundToItsAuthor(t *testing.T) {
 	in := b.door(t, alice, 2, 0)
 	bob, u := newUser(t, 2), newUser(t, 9)
 	b.comeIn(t, bob, in)
-	ticket := in.DoorTicket(u.id, u.keys)
+	ticket := in.DoorKeys(u.id, u.keys)
 	c, err := decodeCommit(b.log[1])
 	if err != nil {
 		t.Fatal(err)

@@ -27,7 +27,7 @@ func (b *mailbox) door(t fataler, by *user, uses uint32, days uint16) *Invitatio
 
 // try makes a join by a door upon the log as it is.
 func (b *mailbox) try(u *user, in *Invitation) (*Proposal, error) {
-	ticket := in.DoorTicket(u.id, u.keys)
+	ticket := in.DoorKeys(u.id, u.keys)
 	p, _, err := (*Shared)(nil).Join(rand.Reader, b.now, testCluster, ticket, in, []byte("word"), b.log,
 		b.slotFor(ticket))
 	return p, err
@@ -48,7 +48,7 @@ func (b *mailbox) comeIn(t fataler, u *user, in *Invitation) {
 
 func (b *mailbox) enterDoor(t fataler, u *user, in *Invitation) {
 	t.Helper()
-	ticket := in.DoorTicket(u.id, u.keys)
+	ticket := in.DoorKeys(u.id, u.keys)
 	err := error(fault.New(fault.NotFound, "enter", "no slot"))
 	for i := len(b.log) - 1; i >= 0 && err != nil; i-- {
 		if at, ok := ticket.Locator(b.log[i]); ok && b.slots[i].Find(at) != nil {
@@ -389,7 +389,7 @@ func TestJoinsThatNodesRefuseAreRefused(t *testing.T) {
 		if err := bob.Clone().Apply(b.now, cm.Encode(), nil); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
-		ticket := alice.keys.Ticket(b.group, alice.id)
+		ticket := alice.keys.EntryKeys(b.group, alice.id)
 		if _, err := Enter(b.now, testCluster, ticket, nil, append(b.log[:len(b.log):len(b.log)],
 			cm.Encode()), nil); !errors.Is(err, c.want) {
 			t.Errorf("%s, in a log: got %v, want %v", name, err, c.want)

@@ -11,9 +11,9 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// Ticket holds the account's keys with which a device enters a group: those of a newly added member, or those
+// EntryKeys holds the account's keys with which a device enters a group: those of a newly added member, or those
 // that another device of the account handed over.
-type Ticket struct {
+type EntryKeys struct {
 	private.Redacted
 	group  ident.GroupID
 	self   ident.AccountID
@@ -37,9 +37,9 @@ type Ticket struct {
 	days  []pastDay // keys of past generations
 }
 
-// Ticket returns the ticket of a member that an admin added with the keys k.
-func (k *Keys) Ticket(group ident.GroupID, self ident.AccountID) *Ticket {
-	return &Ticket{group: group, self: self, sign: k.sign, leaves: []leafKey{{number: 1, key: k.leaf}},
+// EntryKeys returns the entry keys of a member that an admin added with the keys k.
+func (k *Keys) EntryKeys(group ident.GroupID, self ident.AccountID) *EntryKeys {
+	return &EntryKeys{group: group, self: self, sign: k.sign, leaves: []leafKey{{number: 1, key: k.leaf}},
 		slot: k.slot}
 }
 
@@ -48,7 +48,7 @@ func (k *Keys) Ticket(group ident.GroupID, self ident.AccountID) *Ticket {
 // keys displace the oldest days. It is as secret as the state.
 func (s *State) Handover() []byte {
 	c := &s.chains[len(s.chains)-1]
-	t := &Ticket{group: s.group, self: s.self, sign: s.sign, leaves: s.leaves, at: s.at, index: s.grant.index,
+	t := &EntryKeys{group: s.group, self: s.self, sign: s.sign, leaves: s.leaves, at: s.at, index: s.grant.index,
 		read: s.grant.read(), first: c.day, ck: c.ck}
 	t.head, t.sum = s.Head()
 	days := s.pastDays(0)
@@ -57,21 +57,21 @@ func (s *State) Handover() []byte {
 }
 
 // Group returns the group's ID.
-func (t *Ticket) Group() ident.GroupID { return t.group }
+func (t *EntryKeys) Group() ident.GroupID { return t.group }
 
 // Self returns the account.
-func (t *Ticket) Self() ident.AccountID { return t.self }
+func (t *EntryKeys) Self() ident.AccountID { return t.self }
 
 // ReadKey returns the seed of the key that fetches log and slots; of a handover only.
-func (t *Ticket) ReadKey() private.Key { return t.read.key() }
+func (t *EntryKeys) ReadKey() private.Key { return t.read.key() }
 
 // Head returns the head of the log as the author of a handover knew it, which orders two handovers.
-func (t *Ticket) Head() (index uint64, sum [32]byte) { return t.head, t.sum }
+func (t *EntryKeys) Head() (index uint64, sum [32]byte) { return t.head, t.sum }
 
 // Locator reports whether a commit may carry the key slot to enter with, and returns its locator. For a
 // handover exactly one commit does. For a new member any addition may. For a self-join, any commit that
 // starts a generation may, and the one that opened the invitation.
-func (t *Ticket) Locator(b []byte) (at Locator, ok bool) {
+func (t *EntryKeys) Locator(b []byte) (at Locator, ok bool) {
 	c, err := decodeCommit(b)
 	if err != nil || !t.candidate(c) {
 		return at, false
@@ -79,7 +79,7 @@ func (t *Ticket) Locator(b []byte) (at Locator, ok bool) {
 	return t.locator(c), true
 }
 
-func (t *Ticket) candidate(c *commit) bool {
+func (t *EntryKeys) candidate(c *commit) bool {
 	if t.index != 0 {
 		return c.Index == t.index
 	}
@@ -92,7 +92,7 @@ func (t *Ticket) candidate(c *commit) bool {
 	return c.Kind != KindCreate && c.Kind != KindAdd
 }
 
-func (t *Ticket) locator(c *commit) Locator {
+func (t *EntryKeys) locator(c *commit) Locator {
 	switch {
 	case t.index != 0:
 		return t.at
@@ -103,7 +103,7 @@ func (t *Ticket) locator(c *commit) Locator {
 }
 
 // encode returns the bytes of a handover; DecodeHandover reads them.
-func (t *Ticket) encode() []byte {
+func (t *EntryKeys) encode() []byte {
 	var b cryptobyte.Builder
 	b.AddUint8(formatVersion)
 	b.AddBytes(t.group[:])
@@ -122,8 +122,8 @@ func (t *Ticket) encode() []byte {
 }
 
 // DecodeHandover parses the output of Handover. Errors: Corrupt.
-func DecodeHandover(b []byte) (*Ticket, error) {
-	s, t := cryptobyte.String(b), new(Ticket)
+func DecodeHandover(b []byte) (*EntryKeys, error) {
+	s, t := cryptobyte.String(b), new(EntryKeys)
 	var version uint8
 	var ok bool
 	if !s.ReadUint8(&version) || version != formatVersion || !s.CopyBytes(t.group[:]) ||
@@ -143,7 +143,7 @@ func DecodeHandover(b []byte) (*Ticket, error) {
 	return t, nil
 }
 
-// Enter builds a device's state from a ticket, the whole log, and the key slot that Ticket.Locator finds. It
+// Enter builds a device's state from its entry keys, the whole log, and the key slot that EntryKeys.Locator finds. It
 // applies the log up to that slot's commit, or up to the account's self-join; use Needs and Apply for the
 // rest. in is the invitation that was used, or nil. After a self-join the state decrypts only the days that
 // the invitation shares and, for a guest, those since it was invited. After a handover it decrypts the same
@@ -152,13 +152,13 @@ func DecodeHandover(b []byte) (*Ticket, error) {
 // Errors: Denied (the slot belongs to no such commit or to other keys, or no member has these keys), Stale
 // (the log is shorter than the inviter's or the other device's), Unavailable (keys of past generations are
 // missing until an admin commits), Corrupt and Unauthenticated (the log is not the group's).
-func Enter(now time.Time, cluster ident.ClusterID, t *Ticket, in *Invitation, log [][]byte,
+func Enter(now time.Time, cluster ident.ClusterID, t *EntryKeys, in *Invitation, log [][]byte,
 	slot []byte) (*State, error) {
 	return (*Shared)(nil).Enter(now, cluster, t, in, log, slot)
 }
 
 // Enter is like the function Enter, with the same errors, for several accounts in one process.
-func (sh *Shared) Enter(now time.Time, cluster ident.ClusterID, t *Ticket, in *Invitation, log [][]byte,
+func (sh *Shared) Enter(now time.Time, cluster ident.ClusterID, t *EntryKeys, in *Invitation, log [][]byte,
 	slot []byte) (*State, error) {
 	mailbox, err := account.GroupMailboxOf(t.group, cluster)
 	if err != nil {
@@ -237,8 +237,8 @@ func (at *place) readLog(log [][]byte) ([]*commit, error) {
 	return out, nil
 }
 
-// checkHeads checks the log against the heads in the invitation and the ticket.
-func (t *Ticket) checkHeads(in *Invitation, log []*commit) error {
+// checkHeads checks the log against the heads in the invitation and the entry keys.
+func (t *EntryKeys) checkHeads(in *Invitation, log []*commit) error {
 	check := func(index uint64, sum [32]byte) error {
 		switch {
 		case index > uint64(len(log)):
@@ -261,7 +261,7 @@ func (t *Ticket) checkHeads(in *Invitation, log []*commit) error {
 }
 
 // find decrypts the slot and returns the position of its commit in the log.
-func (t *Ticket) find(at *place, log []*commit, slot []byte) (*opened, int, error) {
+func (t *EntryKeys) find(at *place, log []*commit, slot []byte) (*opened, int, error) {
 	leaves := t.leaves
 	if t.byDoor() {
 		leaves = leaves[:1]

@@ -106,7 +106,7 @@ func TestLogIsComparedWithTheHeadsOfOthers(t *testing.T) {
 	u := newUser(t, 2)
 	in := b.invite(t, alice)
 	b.commit(t, alice, request(t, alice, in, u))
-	ticket := u.keys.Ticket(b.group, u.id)
+	ticket := u.keys.EntryKeys(b.group, u.id)
 	slot := b.slotFor(ticket)
 	later := *in
 	later.HeadIndex = uint64(len(b.log)) + 1
@@ -119,7 +119,7 @@ func TestLogIsComparedWithTheHeadsOfOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
-		ticket *Ticket
+		ticket *EntryKeys
 		in     *Invitation
 		log    [][]byte
 		want   error
@@ -140,7 +140,7 @@ func TestLogIsComparedWithTheHeadsOfOthers(t *testing.T) {
 		fault.Unauthenticated) {
 		t.Errorf("in another cluster: got %v, want unauthenticated", err)
 	}
-	if _, err := Enter(b.now, testCluster, newUser(t, 2).keys.Ticket(b.group, u.id), in, b.log,
+	if _, err := Enter(b.now, testCluster, newUser(t, 2).keys.EntryKeys(b.group, u.id), in, b.log,
 		slot); !errors.Is(err, fault.Denied) {
 		t.Errorf("with other keys: got %v, want denied", err)
 	}
@@ -261,7 +261,7 @@ func TestStatesOfOneProcessShareCommonData(t *testing.T) {
 	for n := range 5 {
 		u := newUser(t, 2+n)
 		b.commit(t, alice, request(t, alice, b.invite(t, alice), u))
-		ticket := u.keys.Ticket(b.group, u.id)
+		ticket := u.keys.EntryKeys(b.group, u.id)
 		var err error
 		if u.State, err = sh.Enter(b.now, testCluster, ticket, nil, b.log, b.slotFor(ticket)); err != nil {
 			t.Fatal(err)

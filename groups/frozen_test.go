@@ -70,7 +70,7 @@ func (f *frozen) writeDoor(t *testing.T) {
 	b, alice := foundForm(t, 1, FormPublic)
 	in, bob := b.door(t, alice, 2, 0), newUser(t, 2)
 	b.comeIn(t, bob, in)
-	ticket := in.DoorTicket(bob.id, bob.keys)
+	ticket := in.DoorKeys(bob.id, bob.keys)
 	f.Door, f.DoorKeys, f.DoorSlot, f.DoorHandover = in.Encode(), bob.keys.Marshal(),
 		b.slotFor(ticket), bob.Handover()
 	at, _ := ticket.Locator(b.log[1])
@@ -100,11 +100,11 @@ func (f *frozen) checkDoor(t *testing.T) {
 		log = append(log, c)
 	}
 	self := accountOf(2)
-	ticket := in.DoorTicket(self, k)
+	ticket := in.DoorKeys(self, k)
 	if at, ok := ticket.Locator(log[1]); !ok || string(at[:]) != string(f.DoorLocator) {
 		t.Errorf("the door's slot: got %x, want %x", at, f.DoorLocator)
 	}
-	if p, _, err := new(Shared).Join(rand.Reader, start, testCluster, in.DoorTicket(accountOf(3), k), in, nil,
+	if p, _, err := new(Shared).Join(rand.Reader, start, testCluster, in.DoorKeys(accountOf(3), k), in, nil,
 		log[:2], f.DoorSlot); err != nil || p == nil {
 		t.Errorf("another join: %v", err)
 	}
@@ -112,7 +112,7 @@ func (f *frozen) checkDoor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, ticket := range map[string]*Ticket{"joiner": ticket, "handover": handover} {
+	for name, ticket := range map[string]*EntryKeys{"joiner": ticket, "handover": handover} {
 		s, err := Enter(start, testCluster, ticket, nil, log, f.DoorSlot)
 		if err != nil {
 			t.Fatalf("enter with a %s: %v", name, err)
@@ -248,7 +248,7 @@ func TestFrozenVectors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Enter(start.Add(time.Hour), testCluster, k.Ticket(s.Group(), s.Self()), nil, log,
+	if _, err := Enter(start.Add(time.Hour), testCluster, k.EntryKeys(s.Group(), s.Self()), nil, log,
 		f.First); err != nil {
 		t.Errorf("enter as a joiner: %v", err)
 	}

@@ -14,9 +14,9 @@ import (
 
 func FuzzCommit(f *testing.F) {
 	b, alice := foundForm(f, 1, FormPublic)
-	ticket := alice.keys.Ticket(b.group, alice.id)
+	ticket := alice.keys.EntryKeys(b.group, alice.id)
 	in := b.door(f, alice, 2, 0)
-	door := in.DoorTicket(alice.id, alice.keys)
+	door := in.DoorKeys(alice.id, alice.keys)
 	b.comeIn(f, newUser(f, 2), in)
 	for _, c := range b.log {
 		f.Add(c)
@@ -142,7 +142,7 @@ func FuzzChange(f *testing.F) {
 func FuzzSlot(f *testing.F) {
 	b, alice := foundForm(f, 1, FormPublic)
 	door := b.door(f, alice, 2, 0)
-	ticket := door.DoorTicket(alice.id, alice.keys)
+	ticket := door.DoorKeys(alice.id, alice.keys)
 	f.Add(b.slotFor(ticket))
 	c, err := decodeCommit(b.log[0])
 	if err != nil {
@@ -262,7 +262,7 @@ func FuzzInvitation(f *testing.F) {
 	b, alice := foundForm(f, 1, FormPublic)
 	in := b.invite(f, alice)
 	u := newUser(f, 2)
-	slot := b.slotFor(in.DoorTicket(u.id, u.keys))
+	slot := b.slotFor(in.DoorKeys(u.id, u.keys))
 	f.Add(b.invite(f, alice, accountOf(9)).Encode())
 	req, err := in.Request(u.id, u.keys, nil)
 	if err != nil {
@@ -278,7 +278,7 @@ func FuzzInvitation(f *testing.F) {
 			if !bytes.Equal(i.Encode(), raw) || i.Bound && !i.Door {
 				t.Error("an invitation does not encode to what it was read from")
 			}
-			_, _, _ = (*Shared)(nil).Join(rand.Reader, start, testCluster, i.DoorTicket(u.id, u.keys), i,
+			_, _, _ = (*Shared)(nil).Join(rand.Reader, start, testCluster, i.DoorKeys(u.id, u.keys), i,
 				nil, b.log, slot)
 		}
 		if k, err := UnmarshalKeys(raw); err == nil && !bytes.Equal(k.Marshal(), raw) {

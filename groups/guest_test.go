@@ -79,7 +79,7 @@ func TestInvitationOpensNothing(t *testing.T) {
 				t.Errorf("%s: got %v, want denied", name, err)
 			}
 			b.commit(t, alice, Change{Kind: KindRekey})
-			if slot := b.slotFor(in.DoorTicket(bob.id, bob.keys)); name != "replaced" && slot != nil &&
+			if slot := b.slotFor(in.DoorKeys(bob.id, bob.keys)); name != "replaced" && slot != nil &&
 				string(slot[:32]) == string(b.slots[len(b.slots)-1].Root[:]) {
 				t.Errorf("%s: the next generation has a slot for it", name)
 			}
@@ -101,9 +101,9 @@ func TestInvitationOpensNothing(t *testing.T) {
 			}
 		}
 		// Who opens Bob's slot with Carol's invitation?
-		ticket := of(carol.id).DoorTicket(carol.id, carol.keys)
+		ticket := of(carol.id).DoorKeys(carol.id, carol.keys)
 		if _, err := Enter(b.now, testCluster, ticket, nil, b.log,
-			b.slotFor(of(bob.id).DoorTicket(bob.id, bob.keys))); err == nil {
+			b.slotFor(of(bob.id).DoorKeys(bob.id, bob.keys))); err == nil {
 			t.Error("Carol opens Bob's slot")
 		}
 		if _, err := alice.Invitation(ch.Invite.Serial, private.Key{}); !errors.Is(err, fault.Invalid) {
@@ -221,7 +221,7 @@ func TestGuestReadsTheHistoryOfItsInvitation(t *testing.T) {
 			for days, in := range ins {
 				u := newUser(t, 10+int(days))
 				b.comeIn(t, u, in)
-				ticket := in.DoorTicket(u.id, u.keys)
+				ticket := in.DoorKeys(u.id, u.keys)
 				i := u.SlotIndex() - 1
 				var slots [][]byte
 				for _, at := range u.HistorySlots(ticket, b.log[i]) {

@@ -11,7 +11,7 @@ const maxHandover = 4096
 
 // openAsHanded gives the newly entered s the same days as the handover's author. The slot alone may grant
 // more or fewer days of the current generation (fewer after a promotion), and grants none of earlier ones.
-func (s *State) openAsHanded(t *Ticket) error {
+func (s *State) openAsHanded(t *EntryKeys) error {
 	s.chains[0].begin(t.first, &t.ck)
 	past, err := extend(nil, t.days)
 	if err != nil {

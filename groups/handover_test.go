@@ -140,7 +140,7 @@ func TestHandoverOfWrongDays(t *testing.T) {
 	b, alice := found(t, 1)
 	b.chronicle(t, alice)
 	today := Day(b.now)
-	entered := func(change func(*Ticket)) (*State, error) {
+	entered := func(change func(*EntryKeys)) (*State, error) {
 		ticket, err := DecodeHandover(alice.Handover())
 		if err != nil {
 			t.Fatal(err)
@@ -161,17 +161,17 @@ func TestHandoverOfWrongDays(t *testing.T) {
 		"with a gap":                 {{g: 1, day: today}, {g: 1, day: today - 2}},
 		"of more than there may be":  make([]pastDay, maxHistory*historyKeys+1),
 	} {
-		if _, err := entered(func(h *Ticket) { h.days = days }); !errors.Is(err, fault.Corrupt) {
+		if _, err := entered(func(h *EntryKeys) { h.days = days }); !errors.Is(err, fault.Corrupt) {
 			t.Errorf("days %s: got %v, want corrupt", name, err)
 		}
 	}
 	slot := alice.chains[len(alice.chains)-1]
-	for name, change := range map[string]func(*Ticket){
-		"another key":      func(h *Ticket) { h.ck.b[0] ^= 1 },
-		"a day before":     func(h *Ticket) { h.first-- },
-		"a day after":      func(h *Ticket) { h.first++ },
-		"a day long ago":   func(h *Ticket) { h.first = 0 },
-		"the last of days": func(h *Ticket) { h.first = maxDay },
+	for name, change := range map[string]func(*EntryKeys){
+		"another key":      func(h *EntryKeys) { h.ck.b[0] ^= 1 },
+		"a day before":     func(h *EntryKeys) { h.first-- },
+		"a day after":      func(h *EntryKeys) { h.first++ },
+		"a day long ago":   func(h *EntryKeys) { h.first = 0 },
+		"the last of days": func(h *EntryKeys) { h.first = maxDay },
 	} {
 		s, err := entered(change)
 		if err != nil {
@@ -181,7 +181,7 @@ func TestHandoverOfWrongDays(t *testing.T) {
 			t.Errorf("a chain with %s: it was taken, want the slot's", name)
 		}
 	}
-	if _, err := entered(func(h *Ticket) { h.first = maxDay + 1 }); !errors.Is(err, fault.Corrupt) {
+	if _, err := entered(func(h *EntryKeys) { h.first = maxDay + 1 }); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("a chain from a day beyond all: got %v, want corrupt", err)
 	}
 }

@@ -133,7 +133,7 @@ func (s *State) SlotIndex() uint64 { return s.grant.index }
 
 // givenBy decodes the commit that carried a new member's first slot and returns the days of history that it
 // grants. c is nil for any other commit.
-func (s *State) givenBy(t *Ticket, b []byte) (c *commit, p *content, days uint16) {
+func (s *State) givenBy(t *EntryKeys, b []byte) (c *commit, p *content, days uint16) {
 	c, err := decodeCommit(b)
 	if err != nil || t.slot.zero() || c.Index != s.grant.index || c.Generation != s.core.gen {
 		return nil, nil, 0
@@ -163,9 +163,9 @@ func (s *State) givenBy(t *Ticket, b []byte) (c *commit, p *content, days uint16
 }
 
 // HistorySlots returns the locators at which day keys of earlier generations may be stored, in order, or none
-// if no history was granted. Call it right after Enter with a new member's ticket, with the commit of
+// if no history was granted. Call it right after Enter with a new member's entry keys, with the commit of
 // SlotIndex, and pass the slots to TakeHistory.
-func (s *State) HistorySlots(t *Ticket, commit []byte) (out []Locator) {
+func (s *State) HistorySlots(t *EntryKeys, commit []byte) (out []Locator) {
 	c, _, days := s.givenBy(t, commit)
 	if c == nil || days == 0 || c.Generation == 1 {
 		return nil
@@ -182,7 +182,7 @@ func (s *State) HistorySlots(t *Ticket, commit []byte) (out []Locator) {
 // Errors: Invalid (the commit did not carry this account's slot), Exists (already applied). For a bad slot,
 // after applying those before it: Denied (encrypted to other keys), Unauthenticated (not by the commit's
 // author), Corrupt.
-func (s *State) TakeHistory(t *Ticket, commit []byte, slots [][]byte) error {
+func (s *State) TakeHistory(t *EntryKeys, commit []byte, slots [][]byte) error {
 	c, p, _ := s.givenBy(t, commit)
 	switch {
 	case c == nil:

@@ -35,7 +35,7 @@ func (b *mailbox) admit(t fataler, by *user, n int, days uint16) *user {
 	}
 	b.commit(t, by, Change{Kind: KindAdd, Adds: []Addition{a}})
 	b.enter(t, u)
-	ticket, last := u.keys.Ticket(b.group, u.id), b.log[len(b.log)-1]
+	ticket, last := u.keys.EntryKeys(b.group, u.id), b.log[len(b.log)-1]
 	if err := u.TakeHistory(ticket, last, b.placed(u.HistorySlots(ticket, last))); err != nil {
 		t.Fatalf("take history: %v", err)
 	}
@@ -178,7 +178,7 @@ func TestHistoryHasRoom(t *testing.T) {
 		}
 	}
 	b.enter(t, first)
-	ticket, last := first.keys.Ticket(b.group, first.id), b.log[len(b.log)-1]
+	ticket, last := first.keys.EntryKeys(b.group, first.id), b.log[len(b.log)-1]
 	at := first.HistorySlots(ticket, last)
 	for name, c := range map[string]struct {
 		slots [][]byte
@@ -211,7 +211,7 @@ func TestHistoryOfOthersIsRefused(t *testing.T) {
 	a.ShareDays = 30
 	b.commit(t, alice, Change{Kind: KindAdd, Adds: []Addition{a}})
 	b.enter(t, u)
-	ticket, last := u.keys.Ticket(b.group, u.id), b.log[len(b.log)-1]
+	ticket, last := u.keys.EntryKeys(b.group, u.id), b.log[len(b.log)-1]
 	c, err := decodeCommit(last)
 	if err != nil {
 		t.Fatal(err)
@@ -299,7 +299,7 @@ func FuzzHistory(f *testing.F) {
 	a.ShareDays = 30
 	b.commit(f, alice, Change{Kind: KindAdd, Adds: []Addition{a}})
 	b.enter(f, u)
-	ticket, last := u.keys.Ticket(b.group, u.id), b.log[len(b.log)-1]
+	ticket, last := u.keys.EntryKeys(b.group, u.id), b.log[len(b.log)-1]
 	f.Add(encodeDays(alice.pastDays(0)))
 	f.Add(b.placed(u.HistorySlots(ticket, last))[0])
 	f.Fuzz(func(t *testing.T, in []byte) {

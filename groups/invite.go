@@ -144,7 +144,7 @@ type Invitation struct {
 	Serial     uint64
 	NotAfter   unixms.Time
 	Bound      bool // to the account that it was made for
-	Door       bool // a self-join invitation, which needs no admin; see DoorTicket
+	Door       bool // a self-join invitation, which needs no admin; see DoorKeys
 	Name       string
 	Inviter    ident.AccountID
 

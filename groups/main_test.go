@@ -175,7 +175,7 @@ func request(t fataler, by *user, in *Invitation, u *user) Change {
 }
 
 // slotFor finds the slot of a ticket, the newest that there is.
-func (b *mailbox) slotFor(t *Ticket) []byte {
+func (b *mailbox) slotFor(t *EntryKeys) []byte {
 	for i := len(b.log) - 1; i >= 0; i-- {
 		at, ok := t.Locator(b.log[i])
 		if slot := b.slots[i].Find(at); ok && slot != nil {
@@ -188,7 +188,7 @@ func (b *mailbox) slotFor(t *Ticket) []byte {
 func (b *mailbox) enter(t fataler, u *user) {
 	t.Helper()
 	var err error
-	ticket := u.keys.Ticket(b.group, u.id)
+	ticket := u.keys.EntryKeys(b.group, u.id)
 	if u.State, err = Enter(b.now, testCluster, ticket, nil, b.log, b.slotFor(ticket)); err != nil {
 		t.Fatalf("enter %x: %v", u.id[1:3], err)
 	}

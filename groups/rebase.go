@@ -103,7 +103,7 @@ func (s *State) rebasedLeaves(in *Invitation) []leafKey {
 	if in == nil || !in.Door || byDoor(leaves) {
 		return leaves
 	}
-	return slices.Insert(leaves, 0, in.DoorTicket(s.self, new(Keys)).leaves[0])
+	return slices.Insert(leaves, 0, in.DoorKeys(s.self, new(Keys)).leaves[0])
 }
 
 // rebaseAt enters the group with the slot o, whose stored form is body, and keeps the day keys that s has of
@@ -113,7 +113,7 @@ func (s *State) rebaseAt(now time.Time, cluster ident.ClusterID, log [][]byte, l
 	if !o.door {
 		leaves = ownLeaves(leaves)
 	}
-	t := &Ticket{group: s.group, self: s.self, sign: s.sign, leaves: leaves, at: o.at, index: o.index,
+	t := &EntryKeys{group: s.group, self: s.self, sign: s.sign, leaves: leaves, at: o.at, index: o.index,
 		first: o.day, ck: o.ck}
 	out, err := s.shared.Enter(now, cluster, t, nil, log, body)
 	if err != nil {

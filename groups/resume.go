@@ -55,7 +55,7 @@ func (s *State) Resume(now time.Time, cluster ident.ClusterID, log [][]byte,
 // resumeAt enters the group with the slot o, whose stored form is body, and keeps the day keys of s.
 func (s *State) resumeAt(now time.Time, cluster ident.ClusterID, log [][]byte, o *opened,
 	body []byte) (*State, error) {
-	t := &Ticket{group: s.group, self: s.self, sign: s.sign, leaves: ownLeaves(s.leaves), at: o.at,
+	t := &EntryKeys{group: s.group, self: s.self, sign: s.sign, leaves: ownLeaves(s.leaves), at: o.at,
 		index: o.index, first: o.day, ck: o.ck}
 	t.head, t.sum = s.Head()
 	out, err := s.shared.Enter(now, cluster, t, nil, log, body)

@@ -166,7 +166,7 @@ func TestEveryFlippedBitOfALoneSlotIsRefused(t *testing.T) {
 	b, alice := found(t, 1)
 	u := newUser(t, 2)
 	b.commit(t, alice, request(t, alice, b.invite(t, alice), u))
-	ticket := u.keys.Ticket(b.group, u.id)
+	ticket := u.keys.EntryKeys(b.group, u.id)
 	slot := b.slotFor(ticket)
 	for i := 0; i < len(slot); i += 13 {
 		bad := bytes.Clone(slot)

@@ -160,7 +160,7 @@ func (p *Spare) state(now time.Time, cluster ident.ClusterID, log [][]byte) (*St
 	return s, nil
 }
 
-// InLog reports whether a complete log contains the ticket's newest commit.
-func (t *Ticket) InLog(log [][]byte) bool {
+// InLog reports whether a complete log contains the newest commit that t knows.
+func (t *EntryKeys) InLog(log [][]byte) bool {
 	return t.head > 0 && t.head <= uint64(len(log)) && envelope.CommitHash(log[t.head-1]) == t.sum
 }

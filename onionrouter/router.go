@@ -1,6 +1,6 @@
 // Package onionrouter implements a node's part in the onion network: the relay that forwards a circuit's
 // cells, and the storage end at which a circuit reaches a swarm. The package exists for Starling's own
-// commands.
+// commands, and has no stable API.
 //
 // New validates a Config and loads the onion keys and the replay set. Run rotates the keys, and closes all
 // circuits when its context ends. RegisterClient and RegisterPeer register the gRPC stream of cells

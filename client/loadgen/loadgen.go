@@ -1,5 +1,5 @@
 // Package loadgen generates measured load on a cluster through the onion network, without accounts, a
-// database or message encryption. It exists for Starling's own benchmarks and tests.
+// database or message encryption. It exists for Starling's own benchmarks and tests, and has no stable API.
 //
 // Stores runs clients that each have their own mailbox, guards and circuits and one store in flight, and
 // returns the latency of each acknowledged store. Messages runs a group whose members are all online, and

@@ -74,7 +74,7 @@ func (m *member) enter(ctx context.Context, in *groups.Invitation, head envelope
 	if err != nil {
 		return err
 	}
-	ticket := m.keys.Ticket(in.Group, m.self)
+	ticket := m.keys.EntryKeys(in.Group, m.self)
 	commits := make([][]byte, len(log))
 	var at groups.Locator
 	for i, e := range log {

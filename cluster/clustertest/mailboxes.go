@@ -1,6 +1,6 @@
 // Package clustertest provides a cluster's mailboxes without its nodes, for tests of clients. It runs the
 // replicas' state machine in memory and calls it directly. There is no consensus, relay or socket, so nothing
-// lags or is lost, and an account costs a few milliseconds.
+// lags or is lost, and an account costs a few milliseconds. It has no stable API.
 package clustertest
 
 import (

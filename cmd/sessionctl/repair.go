@@ -90,7 +90,7 @@ func (a *app) refill(ctx context.Context, had int) (int, error) {
 	}
 	limited, cancel := a.Deadline(ctx, repairTimeout)
 	defer cancel()
-	if err := c.Mend(limited); err != nil {
+	if err := c.CompleteRepair(limited); err != nil {
 		a.Warn("some contacts, settings or groups are still missing; the next command that connects "+
 			"fetches them (%v)", err)
 	}

@@ -1,5 +1,5 @@
 // Package history defines the format in which a device sends its messages and contacts' state to a new device
-// of the account. It exists for Starling's own commands. A manifest is sent encrypted between the devices;
+// of the account. It exists for Starling's own commands, and has no stable API. A manifest is sent encrypted between the devices;
 // chunks of records are stored in a one-time mailbox, under a key that only the manifest provides.
 //
 // A sender makes a Manifest, fills a Packer with records until it is full, and seals each body as a chunk:

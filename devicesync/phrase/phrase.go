@@ -1,5 +1,5 @@
 // Package phrase converts between 256 bits of entropy and the 24 words of a recovery phrase. It exists for
-// Starling's own commands.
+// Starling's own commands, and has no stable API.
 //
 // The words are those of BIP39 (English); the entropy is used directly, without BIP39's seed derivation. For
 // a mistyped phrase, Decode reports the position and likely corrections; see WordError and ChecksumError. The

@@ -218,7 +218,7 @@ func Restore(ctx context.Context, s Site, by Restorer, h *backup.Header, states 
 		}); err != nil {
 			return err
 		}
-		if err := cluster.RestoreDirectoryFor(cfg, by.Admin, id.Admin, id.Signed, id.Roster); err != nil || lostWeb == "" {
+		if err := cluster.RestoreDirectory(cfg, by.Admin, id.Admin, id.Signed, id.Roster); err != nil || lostWeb == "" {
 			return err
 		}
 		return safefile.Replace(filepath.Join(n.cfg.DataDir, lostWebFile), []byte(lostWeb))

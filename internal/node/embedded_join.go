@@ -23,7 +23,7 @@ func (e *Embedded) Join(ctx context.Context, host Host) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	err = e.Submit(ctx, cluster.Order{Verb: cluster.Admit, Ticket: cluster.Ticket{
+	err = e.Submit(ctx, cluster.Order{Verb: cluster.Admit, Ticket: cluster.JoinTicket{
 		Key: token.Ticket.Signing().Public(), Until: token.Until, Nodes: 1}})
 	if err != nil {
 		return 0, err

@@ -160,7 +160,7 @@ func (a *Admin) Tickets(ctx context.Context) ([]JoinTokenStatus, error) {
 
 // Revoke revokes a ticket.
 func (a *Admin) Revoke(ctx context.Context, admin private.SigningKey, t JoinTokenStatus) error {
-	return a.Order(ctx, admin, cluster.Order{Verb: cluster.Revoke, Ticket: cluster.Ticket{Key: t.key}})
+	return a.Order(ctx, admin, cluster.Order{Verb: cluster.Revoke, Ticket: cluster.JoinTicket{Key: t.key}})
 }
 
 // Invite lets a number of nodes join until the given time, and returns their token. There is no token if they
@@ -175,7 +175,7 @@ func (a *Admin) Invite(ctx context.Context, admin private.SigningKey, nodes int,
 	if err != nil {
 		return nil, err
 	}
-	ticket := cluster.Ticket{Key: t.Ticket.Signing().Public(), Until: unixms.Of(until), Nodes: uint16(nodes),
+	ticket := cluster.JoinTicket{Key: t.Ticket.Signing().Public(), Until: unixms.Of(until), Nodes: uint16(nodes),
 		Labels: labels}
 	if bySecret {
 		t, ticket.Key = nil, [32]byte{}

@@ -1,6 +1,6 @@
 // Package onion implements the create packet and the cells that carry a request from a client to a swarm
 // without any hop learning both ends. A node that is several hops of a path may still learn them.
-// The package exists for Starling's own commands.
+// The package exists for Starling's own commands, and has no stable API.
 //
 // A client calls Build for a path and sends the packet. Each relay calls OpenCreate, forwards Create.Inner,
 // and wraps the returning CREATED with Hop.SealCreated. Pending.Finish turns the answer into a Circuit.

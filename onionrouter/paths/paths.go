@@ -1,4 +1,4 @@
-// Package paths chooses the nodes of a circuit. The package exists for Starling's own commands.
+// Package paths chooses the nodes of a circuit. The package exists for Starling's own commands, and has no stable API.
 //
 // Choose draws a middle, an exit and a storage node for a given guard. Sample holds a profile's guards and
 // middles, which change rarely because a client that keeps picking new relays soon picks a hostile one. The

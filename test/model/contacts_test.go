@@ -133,7 +133,7 @@ func rename(ctx context.Context, _ *model, c *call) error {
 }
 
 func changeSetting(ctx context.Context, _ *model, c *call) error {
-	if err := c.device.Set(ctx, c.choice, c.on); err != nil {
+	if err := c.device.SetSetting(ctx, c.choice, c.on); err != nil {
 		return err
 	}
 	c.device.wrote(factSetting+c.choice, flag(c.on))

@@ -182,7 +182,7 @@ func (m *model) reconnect(d *device) {
 // noteConnections brings the devices' spans up to date.
 func (m *model) noteConnections() {
 	for _, d := range m.devices() {
-		if d.Client != nil && !d.removed() && d.Out() != nil && standingLimit(d) != noLimit {
+		if d.Client != nil && !d.removed() && d.CheckActive() != nil && standingLimit(d) != noLimit {
 			d.markRemoved() // for its absence; from now on it has no opportunity to send
 		}
 		d.connected.set(d.stop != nil && d.heal == nil && !d.clockIsRejected())

@@ -76,7 +76,7 @@ func expectNoNotice(m *model, c *call) {
 }
 
 func expectOut(m *model, c *call) {
-	err := c.device.Out()
+	err := c.device.CheckActive()
 	m.expect(err != nil && c.pattern.MatchString(err.Error()), c, "is out: got %v, want an error with %q",
 		err, c.pattern)
 }

@@ -214,7 +214,7 @@ func declineInvitation(ctx context.Context, _ *model, c *call) error {
 }
 
 func approveMember(ctx context.Context, _ *model, c *call) error {
-	return c.groupHandle().ApproveWithHistory(ctx, c.account.id, c.number)
+	return c.groupHandle().Approve(ctx, c.account.id, c.number)
 }
 
 func setRole(ctx context.Context, _ *model, c *call) error {

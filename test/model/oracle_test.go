@@ -69,7 +69,7 @@ func (m *model) newOracle() *oracle {
 		if d.Client == nil || d.abandoned() {
 			continue
 		}
-		out := d.Out()
+		out := d.CheckActive()
 		if out != nil && (d.mayBeGone || standingLimit(d) != noLimit) {
 			d.markRemoved()
 			for _, g := range m.groups {

@@ -98,7 +98,7 @@ func (m *model) messagesOn(d *device, f client.Filter) []client.Message {
 // observe reads the view of d from its profile, without using the network.
 func (m *model) observe(d *device) *view {
 	v := &view{
-		out:      d.Out(),
+		out:      d.CheckActive(),
 		facts:    map[string]string{},
 		messages: map[*message]*shown{},
 		order:    map[string][]*message{},
@@ -142,7 +142,7 @@ func describeTimer(t client.Timer) string {
 }
 
 func (m *model) observeConversations(d *device, v *view) {
-	rows, err := d.AllConversations(m.t.Context())
+	rows, err := d.ListConversations(m.t.Context(), client.ConversationFilter{Hidden: true})
 	m.must("list conversations of "+d.name, err)
 	for _, row := range rows {
 		name := m.nameOf(row.ID)

@@ -171,7 +171,7 @@ func TestStrangersAndBlockedAccountsNeverRingAndLearnNothing(t *testing.T) {
 			}
 		}
 		unheard(stranger, blocked)
-		must(t, "turn calls off", bob.Set(patient(t), "calls", false))
+		must(t, "turn calls off", bob.SetSetting(patient(t), "calls", false))
 		unheard(alice)
 		haveRows(t, alice.id(), []string{"Missed voice call"}, bob)
 		if all, err := bob.Messages(patient(t), client.Filter{}); err != nil || len(all) != 1 {

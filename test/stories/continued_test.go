@@ -230,7 +230,7 @@ func TestEarlierRecoveryNeedsNoSecondApproval(t *testing.T) {
 		quit(t, h.bob)
 		bob := h.bob.recoversOn(t, h.w, "new-phone")
 		time.Sleep(2 * time.Minute)
-		must(t, "approve", h.alice.Group(h.group).Approve(patient(t), bob.id()))
+		must(t, "approve", h.alice.Group(h.group).Approve(patient(t), bob.id(), 0))
 		bob.sees(t, h.group, "back", joined(3))
 		h.lose(h.alice, bob, h.carol)
 		h.move(bob, h.alice, h.carol)

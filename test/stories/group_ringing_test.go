@@ -67,7 +67,7 @@ func TestContactsGroupCallRingsUntilItIsTakenDeclinedOrOld(t *testing.T) {
 		bob.knows(t, carol)
 		groupRings(t, "a new contact", true, alice, bob)
 		must(t, "mute", bob.Conversation(group).Mute(patient(t), client.Forever()))
-		must(t, "turn calls off", alice.Set(patient(t), "calls", false))
+		must(t, "turn calls off", alice.SetSetting(patient(t), "calls", false))
 		groupRings(t, "muted, or calls are off", false, alice, bob)
 		must(t, "unmute", bob.Conversation(group).Mute(patient(t), time.Time{}))
 		time.Sleep(time.Minute)

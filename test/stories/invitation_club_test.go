@@ -31,7 +31,7 @@ func TestOneLinkServesAClubUntilItIsWithdrawn(t *testing.T) {
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		alice, groups := inviter(t, w)
 		alice.writes(t, groups[0], "welcome")
-		i, err := alice.InviteToGroups(patient(t), client.InviteOptions{Label: "flyer", Uses: 5, History: 14}, groups[0])
+		i, err := alice.Invite(patient(t), client.InviteOptions{Label: "flyer", Uses: 5, History: 14}, groups[0])
 		must(t, "invite", err)
 		l, err := admission.ParseLink(i.Link)
 		if err != nil || l.InviterName != "alice" || !slices.Equal(l.GroupNames, []string{"family"}) {
@@ -81,7 +81,7 @@ func TestLinkWithoutAdmissionServesOnlyAccounts(t *testing.T) {
 		alice, bob := invited(t, w, "alice"), invited(t, w, "bob")
 		g, err := alice.CreateGroup(patient(t), client.GroupInfo{Name: new("choir")}, "")
 		must(t, "create group", err)
-		i, err := alice.InviteToGroups(patient(t), client.InviteOptions{NoAdmission: true}, g.ID)
+		i, err := alice.Invite(patient(t), client.InviteOptions{NoAdmission: true}, g.ID)
 		if err != nil || i.Admits {
 			t.Fatalf("got %+v, %v, want a link that does not admit", i, err)
 		}
@@ -98,7 +98,7 @@ func TestInvitationEndsWithItsGroupLinks(t *testing.T) {
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		alice, groups := inviter(t, w)
 		bob := invited(t, w, "bob")
-		i, err := alice.InviteToGroups(patient(t), client.InviteOptions{}, groups[0])
+		i, err := alice.Invite(patient(t), client.InviteOptions{}, groups[0])
 		must(t, "invite", err)
 		must(t, "accept", bob.AcceptInvitation(patient(t), i.Link)) // the roster does not count an account
 		alice.sees(t, groups[0], "in", joined(2))
@@ -115,7 +115,7 @@ func TestRequestThatOutlastsItsLinkWaitsForApproval(t *testing.T) {
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		alice, groups := inviter(t, w)
 		alice.writes(t, groups[0], "welcome")
-		i, err := alice.InviteToGroups(patient(t), client.InviteOptions{For: 2 * time.Minute, History: 14}, groups[0])
+		i, err := alice.Invite(patient(t), client.InviteOptions{For: 2 * time.Minute, History: 14}, groups[0])
 		must(t, "invite", err)
 		quit(t, alice)
 		bob, err := accept(t, w, "bob", i.Link)
@@ -134,7 +134,7 @@ func TestRequestThatOutlastsItsLinkWaitsForApproval(t *testing.T) {
 		if got := waiting(); got != 1 {
 			t.Fatalf("got %d requests in the list of chats, want 1", got)
 		}
-		must(t, "approve", alice.Group(groups[0]).Approve(patient(t), bob.id()))
+		must(t, "approve", alice.Group(groups[0]).Approve(patient(t), bob.id(), 0))
 		bob.gets(t, "welcome")
 		bob.sees(t, groups[0], "in", joined(2))
 		if got := waiting(); got != 0 {
@@ -148,7 +148,7 @@ func TestFormerAdminIsToldThatHerLinkStaysOpen(t *testing.T) {
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		alice, groups := inviter(t, w)
 		group := groups[0]
-		i, err := alice.InviteToGroups(patient(t), client.InviteOptions{Uses: 3}, group)
+		i, err := alice.Invite(patient(t), client.InviteOptions{Uses: 3}, group)
 		must(t, "invite", err)
 		bob, err := accept(t, w, "bob", i.Link)
 		must(t, "accept", err)
@@ -174,7 +174,7 @@ func TestFormerAdminIsToldThatHerLinkStaysOpen(t *testing.T) {
 func TestGuestLearnsThatOthersHaveUsedUpTheLink(t *testing.T) {
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		alice, groups := inviter(t, w)
-		i, err := alice.InviteToGroups(patient(t), client.InviteOptions{Uses: 2}, groups[0])
+		i, err := alice.Invite(patient(t), client.InviteOptions{Uses: 2}, groups[0])
 		must(t, "invite", err)
 		quit(t, alice)
 		bob, carol, dave := invited(t, w, "bob"), invited(t, w, "carol"), invited(t, w, "dave")

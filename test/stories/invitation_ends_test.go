@@ -25,7 +25,7 @@ func twoAdmins(t *testing.T, w *swarmtest.World, form client.GroupForm) (alice, 
 	alice, _ = inviter(t, w)
 	g, err := alice.CreateGroup(patient(t), client.GroupInfo{Name: new("club")}, form)
 	must(t, "create group", err)
-	flyer, err = alice.InviteToGroups(patient(t), client.InviteOptions{Uses: 3}, g.ID)
+	flyer, err = alice.Invite(patient(t), client.InviteOptions{Uses: 3}, g.ID)
 	must(t, "invite", err)
 	bob, err = accept(t, w, "bob", flyer.Link)
 	must(t, "accept", err)
@@ -159,7 +159,7 @@ func TestLinkThatWasValidMakesAContact(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			club(t, func(t *testing.T, w *swarmtest.World) {
 				alice, bob, group, _ := twoAdmins(t, w, client.GroupShared)
-				invitation, err := alice.InviteToGroups(patient(t), client.InviteOptions{For: 10 * time.Minute}, group)
+				invitation, err := alice.Invite(patient(t), client.InviteOptions{For: 10 * time.Minute}, group)
 				must(t, "invite", err)
 				quit(t, alice, bob)
 				newcomer, err := accept(t, w, "newcomer", invitation.Link)

@@ -47,7 +47,7 @@ func TestOneLinkLeadsToTheInviterAndTheirGroups(t *testing.T) {
 		if s, err := alice.Standing(patient(t)); err != nil || s.Label != "Alice A." || !s.CanInvite {
 			t.Errorf("got standing %+v, %v, want the operator's label and permission", s, err)
 		}
-		invitation, err := alice.InviteToGroups(patient(t), client.InviteOptions{}, groups...)
+		invitation, err := alice.Invite(patient(t), client.InviteOptions{}, groups...)
 		must(t, "invite", err)
 		quit(t, alice)
 
@@ -88,7 +88,7 @@ func TestInvitationToGroupsNeedsBothPermissions(t *testing.T) {
 		bob.knows(t, alice)
 		his := bob.founds(t, alice)
 		for _, d := range []*device{alice, bob} { // one is no admin of the group, and one may not invite
-			if _, err := d.InviteToGroups(patient(t), client.InviteOptions{}, his); !errors.Is(err, client.ErrDenied) {
+			if _, err := d.Invite(patient(t), client.InviteOptions{}, his); !errors.Is(err, client.ErrDenied) {
 				t.Errorf("%s: got %v, want Denied", d.cfg.Label, err)
 			}
 		}
@@ -97,7 +97,7 @@ func TestInvitationToGroupsNeedsBothPermissions(t *testing.T) {
 		}
 
 		// An existing account gets the groups whose links are still open, and is told of the other.
-		invitation, err := alice.InviteToGroups(patient(t), client.InviteOptions{}, groups...)
+		invitation, err := alice.Invite(patient(t), client.InviteOptions{}, groups...)
 		must(t, "invite", err)
 		closed, err := alice.Group(groups[0]).Get(t.Context())
 		must(t, "get group", err)

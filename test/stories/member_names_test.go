@@ -77,7 +77,7 @@ func TestNewcomerSeesTheNamesOfAbsentMembers(t *testing.T) {
 func TestPassedNameIsNotRememberedForAContact(t *testing.T) {
 	club(t, func(t *testing.T, w *swarmtest.World) {
 		alice, groups := inviter(t, w)
-		i, err := alice.InviteToGroups(patient(t), client.InviteOptions{Uses: 2}, groups[0])
+		i, err := alice.Invite(patient(t), client.InviteOptions{Uses: 2}, groups[0])
 		must(t, "invite", err)
 		bob, err := accept(t, w, "bob", i.Link)
 		must(t, "accept", err)

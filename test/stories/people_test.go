@@ -118,7 +118,7 @@ func (d *device) link(t *testing.T, w *swarmtest.World, host string) *device {
 	d.next(t, "link request", func(e client.Event) bool {
 		return e.Kind == client.EventLink && e.Link.Code == code
 	})
-	_, err := d.Approve(patient(t), code)
+	_, err := d.ApproveDevice(patient(t), code)
 	must(t, "approve", err)
 	c := <-linked
 	if c == nil {

@@ -157,18 +157,18 @@ func TestAnotherDeviceSilencesAClosedApp(t *testing.T) {
 		carol.tells(t, p.account)
 		p.notified(t, "unblocked", "message")
 
-		does("set requests", laptop.Set(ctx, "requests", false))
+		does("set requests", laptop.SetSetting(ctx, "requests", false))
 		create(t, w.World, "stranger").tells(t, p.account)
 		p.notified(t, "request with requests off")
 
-		does("set quiet", laptop.Set(ctx, "quiet", true))
+		does("set quiet", laptop.SetSetting(ctx, "quiet", true))
 		alice.tells(t, g)
 		carol.tells(t, p.account)
 		p.notified(t, "quiet mode")
 		if state, _ := laptop.WebPush().Get(ctx); !errors.Is(state.Unavailable, client.ErrDenied) {
 			t.Errorf("in quiet mode notifications are unavailable with %v, want Denied", state.Unavailable)
 		}
-		does("set quiet", laptop.Set(ctx, "quiet", false))
+		does("set quiet", laptop.SetSetting(ctx, "quiet", false))
 		alice.tells(t, g)
 		p.notified(t, "after quiet mode", "message")
 	})

@@ -220,7 +220,7 @@ func (w *world) link(old *client.Client, account string) *client.Client {
 	c, _, err := client.Restore(w.ctx(), cfg, w.text(account+".words"), client.RestoreOptions{
 		OnPending: func(code string, _ ident.DeviceID) {
 			w.eventually(func() error {
-				_, err := old.Approve(w.Context(), code)
+				_, err := old.ApproveDevice(w.Context(), code)
 				return err
 			})
 		}})

@@ -160,7 +160,6 @@ type outdatedLab struct {
 
 // newOutdatedLab also checks what the new programs do beside the old nodes.
 func newOutdatedLab(t *testing.T) outdatedLab {
-	testenv.Long(t)
 	old, current := build(t, SixthRelease), build(t, "")
 	l := outdatedLab{newLab(t, old), old, current}
 	l.pair(old, "alice", old, "bob")
@@ -226,6 +225,7 @@ func (l outdatedLab) deliversAll(nodes int) {
 }
 
 func TestOutdatedClusterIsUpgradedWithAStop(t *testing.T) {
+	testenv.Long(t)
 	l := newOutdatedLab(t)
 
 	// One node alone refuses, and goes on with its old binary.
@@ -254,6 +254,7 @@ func TestOutdatedClusterIsUpgradedWithAStop(t *testing.T) {
 }
 
 func TestOutdatedNodeThatNeverReturnsIsRemoved(t *testing.T) {
+	testenv.Long(t)
 	l := newOutdatedLab(t)
 	l.upgradeAllButOne()
 	l.ok(l.current, "swarmd", "node", "remove", l.peerAddr(5), "--yes", "--config", l.config(1), "--admin-key",

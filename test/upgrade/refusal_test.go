@@ -242,7 +242,7 @@ func TestClientSaysWhichSideToUpgrade(t *testing.T) {
 				w.must(err)
 				_, waited := alice.Wait(w.ctx(), sent.ID, client.StateStored)
 				for _, err := range []error{waited, alice.WaitOnline(w.ctx()), alice.SyncToHeads(w.ctx()),
-					alice.AnyNode(w.ctx())} {
+					alice.ProbeNodes(w.ctx())} {
 					if err == nil || cli.Describe(err).Exit != cli.ExitVersion || !strings.Contains(err.Error(), c.want) {
 						w.Errorf("got %v, want exit code 10 and %q", err, c.want)
 					}

@@ -44,7 +44,7 @@ func after(d *device) func(*device) bool {
 
 // observe checks a device at the end of a visit.
 func (y *year) observe(d *device) {
-	if err := d.Out(); err != nil {
+	if err := d.CheckActive(); err != nil {
 		y.t.Fatalf("day %d: %s is out of its account: %v", y.today(), d.cfg.Label, err)
 	}
 	backup, err := d.Backup().Get(y.t.Context())

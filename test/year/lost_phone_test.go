@@ -73,7 +73,7 @@ func (y *year) replacePhone(d *device) {
 				y.write(d, g.id, g.newMessage(nil))
 				y.write(admin, g.id, g.newMessage(nil))
 				time.Sleep(5 * time.Second)
-				y.must("approve the return to "+name, admin.Group(g.id).Approve(y.patient(), d.owner.id))
+				y.must("approve the return to "+name, admin.Group(g.id).Approve(y.patient(), d.owner.id, 0))
 			})
 		}
 	}

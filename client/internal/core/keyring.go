@@ -24,15 +24,15 @@ type Keyring struct {
 	copied atomic.Bool // another copy of the profile holds this device: see fence
 }
 
-// LoadKeyring reads the secrets of a device. Errors: NotFound (there are none), Damage.
+// LoadKeyring reads the secrets of a device. Errors: NotFound (there are none), Corrupt.
 func LoadKeyring(f *secrets.File) (*Keyring, error) {
 	b, err := f.Load()
 	if err != nil {
-		return nil, DamageOf("secrets", err)
+		return nil, err
 	}
 	s, err := account.UnmarshalState(b)
 	if err != nil {
-		return nil, DamageOf("secrets", err)
+		return nil, err
 	}
 	return &Keyring{state: s, file: f}, nil
 }

@@ -216,7 +216,7 @@ func (c *Manager) create(ctx context.Context, root *account.Root, name string, c
 // beginCreate generates the device's keys and the account's first generation, or loads those of an earlier call.
 func (c *Manager) beginCreate(root *account.Root) error {
 	if err := c.core.Resume(); !errors.Is(err, fault.NotFound) {
-		return err
+		return profile.DamageOf("secrets", err)
 	}
 	state, err := account.Create(rand.Reader, root, c.core.Cluster.ID, c.core.Label, c.core.Net.Now(), nil)
 	if err != nil {

@@ -80,7 +80,7 @@ func (c *Manager) newJoiner() (*account.Joiner, error) {
 		return account.UnmarshalJoiner(b)
 	}
 	if !errors.Is(err, fault.NotFound) {
-		return nil, core.DamageOf("joiner", err)
+		return nil, profile.DamageOf("joiner", err)
 	}
 	j, err := account.NewJoiner(rand.Reader, c.core.Cluster.ID, c.core.Label, time.Now())
 	if err != nil {

@@ -105,7 +105,7 @@ func (c *Manager) findLink(code string) (req *account.LinkRequest, err error) {
 	return req, err
 }
 
-// Approve implements client.Client.Approve.
+// Approve implements client.Client.ApproveDevice.
 func (c *Manager) Approve(ctx context.Context, code string) (id ident.DeviceID, err error) {
 	code, err = account.ParseCode(code)
 	if err != nil {

@@ -120,7 +120,7 @@ func (c *Manager) recoverHistory(ctx context.Context, root *account.Root) error 
 // beginRestore generates the device's keys, or loads those of an earlier call.
 func (c *Manager) beginRestore(resumed bool) error {
 	if resumed {
-		return c.core.Resume()
+		return profile.DamageOf("secrets", c.core.Resume())
 	}
 	state, err := account.NewDevice(rand.Reader, c.core.Me, c.core.Cluster.ID, c.core.Label, c.core.Net.Now())
 	if err != nil {

@@ -173,7 +173,7 @@ func Import(dir string, r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(core.DamageOf("store.db", p.DB.Check()), p.Close()); err != nil {
+	if err := errors.Join(profile.DamageOf("store.db", p.DB.Check()), p.Close()); err != nil {
 		return err
 	}
 	if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) { // dir may exist and be empty

@@ -70,7 +70,7 @@ type knock struct {
 	by      *device
 	in      *groups.Invitation
 	keys    *groups.Keys
-	ticket  *groups.Ticket
+	ticket  *groups.EntryKeys
 	mailbox ident.MailboxID
 	log     []envelope.Envelope
 	slot    []byte // the invitation's newest
@@ -84,7 +84,7 @@ func (d *device) knockAs(ctx context.Context, t testing.TB, invitation []byte, a
 	ok(t, "make keys", err)
 	w, err := d.member.Mailbox(in.Group)
 	ok(t, "find mailbox", err)
-	k := &knock{by: d, in: in, keys: keys, ticket: in.DoorTicket(as, keys), mailbox: w.ID}
+	k := &knock{by: d, in: in, keys: keys, ticket: in.DoorKeys(as, keys), mailbox: w.ID}
 	key := member.SeedKey{Seed: in.ReadKey()}
 	k.log, err = w.FetchLog(ctx, key, 0, 0)
 	ok(t, "read log", err)

@@ -43,7 +43,7 @@ func Derive(master private.Key) FileKeys {
 const keyCheckSize = 8
 
 // Read returns the master key in dir, or false if there is none. If an interrupted change of the password left both files, the
-// unencrypted one takes precedence. Errors: core.Locked, Corrupt, Internal.
+// unencrypted one takes precedence. Errors: Locked, Corrupt, Internal.
 func Read(dir, password string) (key private.Key, found bool, err error) {
 	const op = "open profile"
 	b, err := os.ReadFile(filepath.Join(dir, PlainFile))

@@ -7,7 +7,6 @@ import (
 
 	"golang.org/x/crypto/chacha20poly1305"
 
-	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/grind"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
@@ -49,7 +48,7 @@ func lock(key private.Key, password, entry string) []byte {
 		append([]byte(lockedLabel), head...))
 }
 
-// unlock decrypts the output of lock. Errors: core.Locked, Corrupt.
+// unlock decrypts the output of lock. Errors: Locked, Corrupt.
 func unlock(b []byte, password string) (key private.Key, err error) {
 	bad := fault.New(fault.Corrupt, "open profile", "checksum mismatch")
 	if len(b) < lockedHead || len(b) != lockedHead+int(b[lockedHead-1])+lockedTail || b[0] != lockedVersion {
@@ -63,7 +62,7 @@ func unlock(b []byte, password string) (key private.Key, err error) {
 	head, rest := b[:len(b)-lockedTail], b[len(b)-lockedTail:]
 	entry := string(head[lockedHead:])
 	if password == "" {
-		return key, &core.Locked{Entry: entry}
+		return key, &Locked{Entry: entry}
 	}
 	nonce, sealed := rest[:chacha20poly1305.NonceSizeX], rest[chacha20poly1305.NonceSizeX:]
 	for _, form := range input.Spellings(password) {
@@ -73,7 +72,7 @@ func unlock(b []byte, password string) (key private.Key, err error) {
 			return private.KeyOf([private.Size]byte(master)), nil
 		}
 	}
-	return key, &core.Locked{Wrong: true, Entry: entry}
+	return key, &Locked{Wrong: true, Entry: entry}
 }
 
 func wrapper(password string, salt []byte, c cost) cipher.AEAD {
@@ -83,3 +82,19 @@ func wrapper(password string, salt []byte, c cost) cipher.AEAD {
 	}
 	return aead
 }
+
+// Locked is the error for a profile that needs a password. Its kind is Denied.
+type Locked struct {
+	Wrong bool   // a wrong password was given
+	Entry string // the password's entry in the system keyring; "": the user types it
+}
+
+func (e *Locked) Error() string {
+	if e.Wrong {
+		return "the password is wrong"
+	}
+	return "the profile has a password"
+}
+
+// Unwrap returns fault.Denied.
+func (e *Locked) Unwrap() error { return fault.Denied }

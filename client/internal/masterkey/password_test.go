@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
@@ -18,7 +17,7 @@ func FuzzUnlock(f *testing.F) {
 	f.Add(whole)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, err := unlock(b, "")
-		var locked *core.Locked
+		var locked *Locked
 		if !errors.As(err, &locked) && !errors.Is(err, fault.Corrupt) {
 			t.Fatalf("got %v, want locked or corrupt", err)
 		}

@@ -3,7 +3,6 @@ package profile
 import (
 	"errors"
 
-	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/masterkey"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -11,7 +10,7 @@ import (
 )
 
 // MasterKey reads the master key of the profile in dir, or generates one if the profile has no encrypted files yet. Errors:
-// core.Locked, Corrupt, Internal.
+// masterkey.Locked, Corrupt, Internal.
 func MasterKey(dir, password string) (private.Key, error) {
 	key, found, err := masterkey.Read(dir, password)
 	if found || err != nil {
@@ -27,11 +26,11 @@ func MasterKey(dir, password string) (private.Key, error) {
 	return masterkey.Generate(dir)
 }
 
-// KeysOf returns the keys that derive from MasterKey. Errors: core.Locked, Damage, Internal.
+// KeysOf returns the keys that derive from MasterKey. Errors: masterkey.Locked, Damage, Internal.
 func KeysOf(dir, password string) (k masterkey.FileKeys, err error) {
 	master, err := MasterKey(dir, password)
 	if err != nil {
-		return k, core.DamageOf(masterkey.PlainFile, err)
+		return k, DamageOf(masterkey.PlainFile, err)
 	}
 	return masterkey.Derive(master), nil
 }

@@ -129,14 +129,14 @@ func (p *Profile) open(password string) error {
 		errors.Is(err, fs.ErrNotExist) {
 		had, err := Holds(p.Dir, "secrets", "secrets.new", "joiner", PhraseFile)
 		if had {
-			err = core.MissingFile("store.db")
+			err = MissingFile("store.db")
 		}
 		if err != nil {
 			return err
 		}
 	}
 	p.DB, err = store.Open(filepath.Join(p.Dir, "store.db"), k.Store)
-	return core.DamageOf("store.db", err)
+	return DamageOf("store.db", err)
 }
 
 // NewCore is core.New with the profile's directory, store and secrets in cfg.
@@ -191,7 +191,7 @@ func (p *Profile) Stage() (s string, err error) {
 		s = string(MetaStage.Get(tx))
 		return nil
 	})
-	return s, core.DamageOf("store.db", err)
+	return s, DamageOf("store.db", err)
 }
 
 // Account returns the profile's account ID even if its keys are gone, or zero if it is not recorded.
@@ -209,7 +209,7 @@ func (p *Profile) Account() (id ident.AccountID) {
 func (p *Profile) Damaged() <-chan struct{} { return p.DB.Damaged() }
 
 // Damage returns the damage found since the profile was opened, or nil.
-func (p *Profile) Damage() error { return core.DamageOf("store.db", p.DB.Damage()) }
+func (p *Profile) Damage() error { return DamageOf("store.db", p.DB.Damage()) }
 
 // SetStage records the progress of creating an account or a device. Errors: Internal.
 func (p *Profile) SetStage(s string) error {
@@ -243,9 +243,9 @@ func (p *Profile) Shrink(room func() int64) error { return p.DB.Shrink(room) }
 func (p *Profile) Keyring() (*core.Keyring, error) {
 	k, err := core.LoadKeyring(p.Secrets)
 	if err != nil {
-		return nil, err
+		return nil, DamageOf("secrets", err)
 	}
-	return k, core.DamageOf("store.db", p.DB.View(func(tx *store.Tx) error {
+	return k, DamageOf("store.db", p.DB.View(func(tx *store.Tx) error {
 		k.LoadCopied(tx)
 		return tx.Err()
 	}))
@@ -261,7 +261,7 @@ func (p *Profile) Vacant() (bool, error) {
 	}
 	keys, err := core.LoadKeyring(p.Secrets)
 	if err != nil && !errors.Is(err, fault.NotFound) {
-		return false, err
+		return false, DamageOf("secrets", err)
 	}
 	if err == nil && keys.InUse() {
 		return false, nil
@@ -271,7 +271,7 @@ func (p *Profile) Vacant() (bool, error) {
 		messages = tx.CountMessages()
 		return nil
 	})
-	return messages == 0, core.DamageOf("store.db", err)
+	return messages == 0, DamageOf("store.db", err)
 }
 
 // OutOfStep reports whether the cluster or the contacts may have other keys of the account than this profile.

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/masterkey"
 	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/internal/fault"
 )
@@ -39,7 +39,7 @@ func TestPasswordIsWholeOrNot(t *testing.T) {
 	}
 	wants := func(when string) {
 		t.Helper()
-		var locked *core.Locked
+		var locked *masterkey.Locked
 		if err := opens(""); !errors.As(err, &locked) || locked.Wrong || locked.Entry != "entry" {
 			t.Errorf("%s, no password: got %v, want it to be asked for", when, err)
 		}

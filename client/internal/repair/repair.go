@@ -19,26 +19,35 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 )
 
+// Repaired is the result of a repair of a profile.
+type Repaired struct {
+	Damaged  []string // names of the damaged or missing files; empty: nothing was changed
+	Aside    string   // the directory that they were moved to; "": there was nothing to move
+	Keys     bool     // the device's keys survived; otherwise another device or the phrase is needed
+	Messages int      // number of messages in the store
+	Lost     bool     // part of the store was unreadable
+}
+
 // asidePrefix is the name prefix of the directories that hold damaged files.
 const asidePrefix = "damaged-"
 
 // repair is one call of Profile.
 type repair struct {
 	*profile.Profile
-	core.Repaired
+	Repaired
 }
 
 // Profile makes a profile with damaged or missing files usable again. It moves damaged files to a
 // separate directory and rebuilds the store from all readable rows. Data that the cluster still has is
 // refetched on the next connection. Errors: NotFound (there is no profile), profile.ErrInUse, Locked, those of the
 // disk.
-func Profile(dir, password string) (core.Repaired, error) {
+func Profile(dir, password string) (Repaired, error) {
 	if held, err := profile.Holds(dir, profile.AccountFiles...); err != nil || !held {
-		return core.Repaired{}, errors.Join(err, fault.New(fault.NotFound, "repair profile", "no account in %q", dir))
+		return Repaired{}, errors.Join(err, fault.New(fault.NotFound, "repair profile", "no account in %q", dir))
 	}
 	p, err := profile.Lock(dir)
 	if err != nil {
-		return core.Repaired{}, err
+		return Repaired{}, err
 	}
 	defer p.Unlock()
 	r := &repair{Profile: p}
@@ -55,14 +64,14 @@ func Profile(dir, password string) (core.Repaired, error) {
 	}
 	r.Secrets = secrets.New(filepath.Join(dir, "secrets"), k.Secrets)
 	for _, name := range []string{"joiner", "phrase"} {
-		if _, err := r.File(name).Load(); isDamage(core.DamageOf(name, err)) {
+		if _, err := r.File(name).Load(); isDamage(profile.DamageOf(name, err)) {
 			if err := r.setAside(name, name, name+".new"); err != nil {
 				return r.Repaired, err
 			}
 		}
 	}
 	keys, err := core.LoadKeyring(r.Secrets)
-	if isDamage(err) {
+	if isDamage(profile.DamageOf("secrets", err)) {
 		err = r.setAside("secrets", "secrets", "secrets.new")
 	}
 	if err != nil && !errors.Is(err, fault.NotFound) {
@@ -73,7 +82,7 @@ func Profile(dir, password string) (core.Repaired, error) {
 }
 
 func isDamage(err error) bool {
-	var d *core.Damage
+	var d *profile.Damage
 	return errors.As(err, &d)
 }
 
@@ -138,11 +147,11 @@ func (r *repair) repairStore(k masterkey.FileKeys, keys *core.Keyring) error {
 // checkStore verifies a whole store and returns its number of messages.
 func checkStore(path string, k masterkey.FileKeys) (messages int, err error) {
 	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
-		return 0, core.MissingFile("store.db")
+		return 0, profile.MissingFile("store.db")
 	}
 	db, err := store.Open(path, k.Store)
 	if err != nil {
-		return 0, core.DamageOf("store.db", err)
+		return 0, profile.DamageOf("store.db", err)
 	}
 	if err = db.Check(); err == nil {
 		err = db.View(func(tx *store.Tx) error {
@@ -150,7 +159,7 @@ func checkStore(path string, k masterkey.FileKeys) (messages int, err error) {
 			return nil
 		})
 	}
-	return messages, core.DamageOf("store.db", errors.Join(err, db.Close()))
+	return messages, profile.DamageOf("store.db", errors.Join(err, db.Close()))
 }
 
 // newestStore returns the path of the store to salvage, which this or an interrupted repair set aside, or "".

@@ -36,7 +36,7 @@ func TestEveryTransactionOutlivesTheProcess(t *testing.T) {
 			for range 1 + random.IntN(3)*random.IntN(12) {
 				tx.AddMessage(newMessage(1, strings.Repeat("text ", random.IntN(2_000))))
 				NumberKey("cursor").Set(tx, random.Uint64())
-				tx.MarkHandedOut(newMessage(1, "").ID)
+				tx.MarkHandedOut(newMessage(1, "").Sender, newMessage(1, "").ID)
 			}
 			if giveUp {
 				return enough

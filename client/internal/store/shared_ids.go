@@ -19,13 +19,7 @@ func (tx *Tx) IDReused(m *Message) (reused bool) {
 	return reused
 }
 
-// MarkHandedOut marks the first unmarked received message with this ID as given to the user.
-func (tx *Tx) MarkHandedOut(id ident.MessageID) {
-	tx.Exec("UPDATE messages SET handed_out = 1 WHERE seq = "+
-		"(SELECT min(+seq) FROM messages WHERE id = ? AND +mine = 0 AND +handed_out = 0)", id[:])
-}
-
-// MarkHandedOutOf marks one received message as given to the user.
-func (tx *Tx) MarkHandedOutOf(sender ident.AccountID, id ident.MessageID) {
+// MarkHandedOut marks one received message as given to the user.
+func (tx *Tx) MarkHandedOut(sender ident.AccountID, id ident.MessageID) {
 	tx.Exec("UPDATE messages SET handed_out = 1 WHERE id = ? AND sender = ? AND mine = 0", id[:], sender[:])
 }

@@ -124,8 +124,8 @@ func TestQueriesSelect(t *testing.T) {
 			tx.AddMessage(m)
 			all = append(all, m)
 		}
-		tx.MarkHandedOut(all[0].ID)
-		tx.MarkHandedOut(all[5].ID) // our own: nothing to hand out
+		tx.MarkHandedOut(all[0].Sender, all[0].ID)
+		tx.MarkHandedOut(all[5].Sender, all[5].ID) // our own: nothing to hand out
 		return nil
 	}))
 	for name, tt := range map[string]struct {

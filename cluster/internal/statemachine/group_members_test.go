@@ -129,7 +129,7 @@ func membersCommitsAreTaken(t *testing.T, form groups.Form) {
 	add, err := m.admin.OpenRequest(request)
 	must(err)
 	m.change(add)
-	ticket := joiner.Ticket(g.Group(), bob)
+	ticket := joiner.EntryKeys(g.Group(), bob)
 	at, _ := ticket.Locator(m.log[len(m.log)-1])
 	member, err := groups.Enter(m.now, cluster, ticket, in, m.log, m.slots[at])
 	must(err)
@@ -196,7 +196,7 @@ func (m *memberMailbox) comesIn(serial uint64, seed private.Key, self ident.Acco
 	if err != nil {
 		m.Fatal(err)
 	}
-	ticket, slot := in.DoorTicket(self, k), []byte(nil)
+	ticket, slot := in.DoorKeys(self, k), []byte(nil)
 	for i := len(m.log) - 1; i >= 0 && slot == nil; i-- {
 		at, _ := ticket.Locator(m.log[i])
 		slot = m.slots[at]

@@ -17,7 +17,7 @@ import (
 
 // active returns the devices that are running and belong to their accounts.
 func active(all []*Device) []*Device {
-	return slices.DeleteFunc(slices.Clone(all), func(d *Device) bool { return !d.Running() || d.Out() != nil })
+	return slices.DeleteFunc(slices.Clone(all), func(d *Device) bool { return !d.Running() || d.CheckActive() != nil })
 }
 
 // Converge has the running devices send and fetch, until those that share an account agree. It then requires one more
@@ -90,7 +90,7 @@ func each(ctx context.Context, devices []*Device, verb string, do func(*client.C
 				awaitRemoval(ctx, d)
 				return nil
 			})
-			if err := do(d.Client, ctx); err != nil && d.Out() == nil {
+			if err := do(d.Client, ctx); err != nil && d.CheckActive() == nil {
 				return fmt.Errorf("%s has not %s everything: %w", d, verb, err)
 			}
 			return nil
@@ -101,7 +101,7 @@ func each(ctx context.Context, devices []*Device, verb string, do func(*client.C
 
 // awaitRemoval returns when d has learned that it was removed, or ctx ends. Such a device never sends its last changes.
 func awaitRemoval(ctx context.Context, d *Device) {
-	for d.Out() == nil {
+	for d.CheckActive() == nil {
 		if retry.Sleep(ctx, minPause) != nil {
 			return
 		}
@@ -173,7 +173,7 @@ func describe(this, other *Device, differences []client.Difference) string {
 // withStanding returns the label of d, with the reason if it cannot catch up.
 func withStanding(d *Device) string {
 	switch {
-	case d.Out() != nil:
+	case d.CheckActive() != nil:
 		return d.String() + " (removed from the account)"
 	case !d.Running():
 		return d.String() + " (off)"

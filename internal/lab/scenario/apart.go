@@ -51,7 +51,7 @@ func playBothOffline(s *stage) error {
 	own := []func(*device) error{
 		func(d *device) error { return d.Conversation(bob.id()).Pin(s.ctx) },
 		func(d *device) error { return d.Conversation(bob.id()).MarkUnread(s.ctx) },
-		func(d *device) error { return d.Set(s.ctx, "typing", false) },
+		func(d *device) error { return d.SetSetting(s.ctx, "typing", false) },
 	}
 	for i, d := range s.devices {
 		if err := own[i%len(own)](d); err != nil {
@@ -91,7 +91,7 @@ func (s *stage) changeOften(d *device, bob ident.AccountID, n int) error {
 		if err := d.Contact(bob).SetNick(s.ctx, fmt.Sprintf("bob %d", i)); err != nil {
 			return err
 		}
-		if err := d.Push(s.ctx); err != nil {
+		if err := d.FlushDocuments(s.ctx); err != nil {
 			return err
 		}
 	}
@@ -209,7 +209,7 @@ func playKillInSnapshot(s *stage) error {
 		if err := d.Contact(bob.id()).SetNick(s.ctx, fmt.Sprintf("bobby %d", i)); err != nil {
 			return err
 		}
-		if err := d.Push(s.ctx); err != nil {
+		if err := d.FlushDocuments(s.ctx); err != nil {
 			return err
 		}
 		if err := d.Reopen(); err != nil {

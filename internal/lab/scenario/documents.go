@@ -225,7 +225,7 @@ func playSettings(s *stage) error {
 		name := setting.Name
 		for _, on := range []bool{!setting.On, setting.On} {
 			err := s.change("switch "+name, i%len(s.devices),
-				func(d *device) error { return d.Set(s.ctx, name, on) }, func(d *device) (bool, error) {
+				func(d *device) error { return d.SetSetting(s.ctx, name, on) }, func(d *device) (bool, error) {
 					all, err := d.Settings(s.ctx)
 					for _, o := range all {
 						if o.Name == name {

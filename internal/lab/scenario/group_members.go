@@ -61,7 +61,7 @@ func playGroupRestored(s *stage) error {
 	if err := p.hears(p.bob[0], "before the loss", p.everybody()...); err != nil {
 		return err
 	}
-	if err := p.bob[0].Push(p.ctx); err != nil {
+	if err := p.bob[0].FlushDocuments(p.ctx); err != nil {
 		return err
 	}
 	bob := p.bob.id()
@@ -93,7 +93,7 @@ func playGroupRestored(s *stage) error {
 	if err := p.await("the request to return", asks, p.alice[0]); err != nil {
 		return err
 	}
-	if err := p.alice[0].Group(p.group).Approve(p.ctx, bob); err != nil {
+	if err := p.alice[0].Group(p.group).Approve(p.ctx, bob, 0); err != nil {
 		return fmt.Errorf("approve: %w", err)
 	}
 	back := p.is(func(g client.Group) bool { return g.Status == client.GroupJoined })

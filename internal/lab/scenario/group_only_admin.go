@@ -31,7 +31,7 @@ func playGroupOnlyAdmin(s *stage) error {
 	if err := p.await("bob is the only admin", only, p.everybody()...); err != nil {
 		return err
 	}
-	if err := p.bob[0].Push(p.ctx); err != nil {
+	if err := p.bob[0].FlushDocuments(p.ctx); err != nil {
 		return err
 	}
 	for _, d := range p.bob {

@@ -157,10 +157,10 @@ func (s *stage) linkByPhrase(by *device, label string) (*device, time.Time, erro
 				break
 			}
 		}
-		if _, err := by.Approve(ctx, "AAAA-AAAA"); err == nil {
+		if _, err := by.ApproveDevice(ctx, "AAAA-AAAA"); err == nil {
 			return errors.New("a wrong code was approved")
 		}
-		_, err := by.Approve(ctx, code)
+		_, err := by.ApproveDevice(ctx, code)
 		at = time.Now()
 		return err
 	})
@@ -296,7 +296,7 @@ func (s *stage) outside(d, bob *device) error {
 	_, err := d.Send(s.ctx, bob.id(), client.Outgoing{Text: "x"})
 	err = errors.Join(refused("read", d.SyncToHeads(s.ctx), fault.Denied),
 		refused("write", err, fault.Denied))
-	_, aerr := d.Approve(s.ctx, "ABCD-EFGH")
+	_, aerr := d.ApproveDevice(s.ctx, "ABCD-EFGH")
 	_, lerr := d.Device(d.Account().Device).Rename(s.ctx, "mine")
 	return errors.Join(err, refused("approve", aerr, fault.Denied), refused("rename", lerr, fault.Denied),
 		check(d.Account().Revoked, "%s does not say that it is out", d.Config.Label))

@@ -50,7 +50,7 @@ var verbs = []struct {
 	{"setting", func(s *stage, d, _ *device, n uint64) error {
 		// Quiet mode holds copies back for up to ten minutes, which is longer than a run.
 		names := slices.DeleteFunc(client.SettingNames(), func(name string) bool { return name == "quiet" })
-		return d.Set(s.ctx, names[n%uint64(len(names))], n%2 == 0)
+		return d.SetSetting(s.ctx, names[n%uint64(len(names))], n%2 == 0)
 	}},
 	{"rename", func(s *stage, d, _ *device, n uint64) error {
 		return d.Rename(s.ctx,

@@ -159,7 +159,7 @@ func (s *stage) familyAndFriend() (*device, error) {
 // settle returns once every running device of the account has pushed its changes and synced.
 func (s *stage) settle() error {
 	for _, step := range []func(*device) error{
-		func(d *device) error { return d.Push(s.ctx) },
+		func(d *device) error { return d.FlushDocuments(s.ctx) },
 		func(d *device) error { return d.SyncToHeads(s.ctx) },
 	} {
 		g := new(errgroup.Group)

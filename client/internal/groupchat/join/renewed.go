@@ -78,7 +78,7 @@ func (w *Worker) fetchReplacedKeys(ctx context.Context, k *joinAttempt, s *group
 		if in.HeadIndex < s.Admission().Invited {
 			continue
 		}
-		if err := w.takeSlots(ctx, k, in.DoorTicket(w.c.Core.Me, keys), k.in.Generation, s, log); err != nil {
+		if err := w.takeSlots(ctx, k, in.DoorKeys(w.c.Core.Me, keys), k.in.Generation, s, log); err != nil {
 			return err
 		}
 	}

@@ -186,7 +186,7 @@ func (w *Worker) enterIfGranted(ctx context.Context, a membership.Attempt, log [
 	if err != nil || !a.NeedsAdmin {
 		return false, err
 	}
-	ticket := keys.Ticket(w.Group, w.c.Core.Me)
+	ticket := keys.EntryKeys(w.Group, w.c.Core.Me)
 	slot, err := w.findAdmission(ctx, in, ticket, log, n)
 	if err != nil || slot == nil {
 		return false, member.UnlessUnknownKey(err)
@@ -202,7 +202,7 @@ func (w *Worker) enterIfGranted(ctx context.Context, a membership.Attempt, log [
 }
 
 // findAdmission returns the slot that one of the last n commits of log has for a join request, or nil.
-func (w *Worker) findAdmission(ctx context.Context, in *groups.Invitation, ticket *groups.Ticket,
+func (w *Worker) findAdmission(ctx context.Context, in *groups.Invitation, ticket *groups.EntryKeys,
 	log []envelope.Envelope, n int) ([]byte, error) {
 	var places []groups.Locator
 	for _, e := range log[max(0, len(log)-n):] {

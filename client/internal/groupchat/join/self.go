@@ -36,7 +36,7 @@ type joinAttempt struct {
 	*selfJoin
 	attempt    membership.Attempt
 	in         *groups.Invitation
-	ticket     *groups.Ticket
+	ticket     *groups.EntryKeys
 	credential []byte
 	invited    []byte // the slot that came with the invitation; nil: it was not fetched
 }
@@ -47,7 +47,7 @@ func (w *Worker) newJoinAttempt(ctx context.Context, a membership.Attempt) (*joi
 	if err != nil {
 		return nil, err
 	}
-	k := &joinAttempt{attempt: a, in: in, ticket: in.DoorTicket(w.c.Core.Me, keys)}
+	k := &joinAttempt{attempt: a, in: in, ticket: in.DoorKeys(w.c.Core.Me, keys)}
 	k.credential, err = w.c.Credential(w.Group, keys.SignPublic()) // of the account's newest generation
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ type joinSlot struct {
 }
 
 // slotsOf returns the possible locations of an invitation's slots, newest first.
-func slotsOf(ticket *groups.Ticket, log []envelope.Envelope) (out []joinSlot) {
+func slotsOf(ticket *groups.EntryKeys, log []envelope.Envelope) (out []joinSlot) {
 	for _, e := range slices.Backward(log) {
 		at, ok := ticket.Locator(e.Body)
 		if !ok || slices.ContainsFunc(out, func(s joinSlot) bool { return s.at == at }) {
@@ -192,7 +192,7 @@ func (w *Worker) enterIfCommitted(ctx context.Context, a membership.Attempt, log
 	if err != nil || !in.Door {
 		return false, err
 	}
-	k := &joinAttempt{selfJoin: &selfJoin{log: log}, attempt: a, in: in, ticket: in.DoorTicket(w.c.Core.Me, keys)}
+	k := &joinAttempt{selfJoin: &selfJoin{log: log}, attempt: a, in: in, ticket: in.DoorKeys(w.c.Core.Me, keys)}
 	for left := slotsOf(k.ticket, k.log); ; {
 		slot, _, err := w.nextJoinSlot(ctx, k, &left)
 		if err != nil || slot == nil {

@@ -163,8 +163,8 @@ func (w *Worker) fetchEarlierKeys(ctx context.Context, k *joinAttempt, s *groups
 	return nil
 }
 
-// takeSlots adds to s the keys from the slots that a ticket has in the generations up to last.
-func (w *Worker) takeSlots(ctx context.Context, k *joinAttempt, ticket *groups.Ticket, last ident.GroupGeneration,
+// takeSlots adds to s the keys from the slots that the entry keys have in the generations up to last.
+func (w *Worker) takeSlots(ctx context.Context, k *joinAttempt, ticket *groups.EntryKeys, last ident.GroupGeneration,
 	s *groups.State, log []envelope.Envelope) error {
 	for _, at := range slotsOf(ticket, k.log) {
 		if at.generation > last || at.generation+maxEarlierSlots < s.Generation() {

@@ -74,7 +74,7 @@ func (w *Worker) deniesJoin(ctx context.Context, in *groups.Invitation, log []en
 	if err != nil {
 		return false, err
 	}
-	k := &joinAttempt{selfJoin: &selfJoin{log: log}, in: in, ticket: in.DoorTicket(w.c.Core.Me, keys)}
+	k := &joinAttempt{selfJoin: &selfJoin{log: log}, in: in, ticket: in.DoorKeys(w.c.Core.Me, keys)}
 	at := min(w.c.Core.NowMS(), in.NotAfter).Time() // a later commit may have admitted the account before the expiry
 	for range member.SlotWitnesses {
 		places := slotsOf(k.ticket, k.log)

@@ -94,14 +94,14 @@ func (c *Engine) answerDevice(_ context.Context, e store.GroupTask) error {
 // Handed holds the keys with which this account enters a group.
 type Handed struct {
 	Key    private.Key // seed of a key that reads its log
-	Ticket *groups.Ticket
+	Ticket *groups.EntryKeys
 	index  uint64 // a commit that the log must contain, with this hash; 0: none
 	hash   [32]byte
 }
 
 // applyHandover enters a group with a handover from another device or a welcome from an admin.
 func (c *Engine) applyHandover(ctx context.Context, h store.GroupHandover) error {
-	all, err := c.ticketsOf(h)
+	all, err := c.entryKeysOf(h)
 	if err != nil {
 		return err
 	}
@@ -156,10 +156,10 @@ func (c *Engine) ApplyHandovers(ctx context.Context) map[ident.GroupID]error {
 	return waiting
 }
 
-// ticketsOf returns the keys to try with a handover. There are none if it is unusable.
-func (c *Engine) ticketsOf(h store.GroupHandover) ([]Handed, error) {
+// entryKeysOf returns the keys to try with a handover. There are none if it is unusable.
+func (c *Engine) entryKeysOf(h store.GroupHandover) ([]Handed, error) {
 	if h.Welcome {
-		return c.welcomeTickets(h)
+		return c.welcomeKeys(h)
 	}
 	t, err := groups.DecodeHandover(h.Body)
 	if err != nil || t.Group() != h.Group {
@@ -177,7 +177,7 @@ func (c *Engine) dropHandover(h store.GroupHandover) error {
 
 var errKeyUnknown = fault.New(fault.NotFound, "enter group", "the cluster does not know the group or its key")
 
-// EnterWith builds a state from the group's log and the slot that a ticket decrypts.
+// EnterWith builds a state from the group's log and the slot that the entry keys decrypt.
 func (box *Mailbox) EnterWith(ctx context.Context, given Handed) (*groups.State, Placed, error) {
 	key, t := SeedKey{Seed: given.Key}, given.Ticket
 	log, err := box.FetchLog(ctx, key, 0, 0)

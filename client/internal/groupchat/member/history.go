@@ -11,7 +11,7 @@ import (
 
 // FetchHistoryKeys adds to the newly entered state s the day keys of earlier generations, which are stored
 // with the commit that carried its slot. Missing or unusable keys only reduce the readable history.
-func (box *Mailbox) FetchHistoryKeys(ctx context.Context, key account.Signer, ticket *groups.Ticket,
+func (box *Mailbox) FetchHistoryKeys(ctx context.Context, key account.Signer, ticket *groups.EntryKeys,
 	s *groups.State,
 	log []envelope.Envelope) error {
 	commit := log[s.SlotIndex()-1].Body

@@ -7,8 +7,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// welcomeTickets returns the keys with which an admin's welcome may let the account enter a group.
-func (c *Engine) welcomeTickets(h store.GroupHandover) (all []Handed, err error) {
+// welcomeKeys returns the keys with which an admin's welcome may let the account enter a group.
+func (c *Engine) welcomeKeys(h store.GroupHandover) (all []Handed, err error) {
 	w, err := groups.DecodeWelcome(h.Body)
 	if err != nil || w.Group != h.Group {
 		return nil, nil
@@ -20,7 +20,7 @@ func (c *Engine) welcomeTickets(h store.GroupHandover) (all []Handed, err error)
 		}
 		for _, a := range g.Record.Candidates(true) {
 			if keys, err := groups.UnmarshalKeys(a.Keys); err == nil {
-				all = append(all, Handed{Key: w.ReadKey(), Ticket: keys.Ticket(h.Group, c.Core.Me), index: w.HeadIndex,
+				all = append(all, Handed{Key: w.ReadKey(), Ticket: keys.EntryKeys(h.Group, c.Core.Me), index: w.HeadIndex,
 					hash: w.HeadHash})
 			}
 		}

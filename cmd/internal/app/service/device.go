@@ -52,7 +52,7 @@ func (s *Service) ApproveDevice(ctx context.Context,
 	r sessionapi.DeviceApproveRequest) (DeviceChange, error) {
 	return s.addDevice(ctx, "device approve", r.NoHistory, r.HistoryFiles,
 		func(ctx context.Context, c *client.Client) (client.Device, error) {
-			d, err := c.Approve(ctx, refs.PlainCode(r.Code))
+			d, err := c.ApproveDevice(ctx, refs.PlainCode(r.Code))
 			if errors.Is(err, fault.NotFound) {
 				err = cli.Fail("device approve", fault.New(fault.NotFound, "",
 					"no device is waiting with the code %s", render.Printable(r.Code)).

@@ -172,6 +172,6 @@ func (s *Service) ApproveMember(ctx context.Context, r sessionapi.GroupMemberReq
 			if err != nil {
 				return "", err
 			}
-			return r.Member + " is approved", h.ApproveWithHistory(ctx, id, r.History)
+			return r.Member + " is approved", h.Approve(ctx, id, r.History)
 		})
 }

@@ -54,7 +54,7 @@ func (s *Service) CreateInvite(ctx context.Context, r sessionapi.InviteRequest) 
 		}
 		o.AskPseudonym = standing.Steward // after any other error, the account is no steward
 	}
-	i, err := c.InviteToGroups(ctx, o, groups...)
+	i, err := c.Invite(ctx, o, groups...)
 	if err != nil {
 		return sessionapi.Invite{}, s.sess.WrapError("create invitation", err)
 	}

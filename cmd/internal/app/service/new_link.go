@@ -118,7 +118,7 @@ func (s *Service) presentCluster(ctx context.Context, c *client.Client) string {
 	defer cancel()
 	defer s.ui.Waiting("asking the present cluster")()
 	switch last := c.LastOnline(); {
-	case c.AnyNode(asking) == nil:
+	case c.ProbeNodes(asking) == nil:
 		fetching, cancel := s.sess.Within(ctx, fetchTime)
 		defer cancel()
 		_ = c.SyncToHeads(fetching) // a cluster that is being left may be failing

@@ -95,7 +95,7 @@ func (s *Service) MarkDelivered(ctx context.Context, m client.Message) error {
 func (s *Service) nextMessageEvent(ctx context.Context, c *client.Client,
 	events *client.Subscription) (client.Event, error) {
 	for {
-		if err := c.Out(); err != nil {
+		if err := c.CheckActive(); err != nil {
 			return client.Event{}, cli.Fail("receive", err, s.sess.RemovedHints()...)
 		}
 		e, err := events.Next(ctx)

@@ -157,7 +157,7 @@ func (s *Service) SetSetting(ctx context.Context,
 	if err != nil {
 		return out, err
 	}
-	if err := c.Set(ctx, r.Name, r.Value == "on"); errors.Is(err, fault.NotFound) {
+	if err := c.SetSetting(ctx, r.Name, r.Value == "on"); errors.Is(err, fault.NotFound) {
 		return out, s.noSetting(r.Name)
 	} else if err != nil {
 		return out, wrap("settings set", err)

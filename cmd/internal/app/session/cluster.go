@@ -131,7 +131,7 @@ func (s *Session) TryOpen(cluster ident.ClusterID) *client.Client {
 	if err != nil {
 		return nil
 	}
-	if c.Account().Cluster != cluster || c.Out() != nil {
+	if c.Account().Cluster != cluster || c.CheckActive() != nil {
 		_ = c.Close() // nothing was written
 		return nil
 	}

@@ -12,7 +12,7 @@ const longOutage = 7 * 24 * time.Hour
 // LostSince returns when a client was last online, if that is so long ago that its cluster may be lost, and otherwise zero.
 func LostSince(c *client.Client) time.Time {
 	last := c.LastOnline()
-	if time.Since(last) < longOutage || isOnline(c) || c.Out() != nil {
+	if time.Since(last) < longOutage || isOnline(c) || c.CheckActive() != nil {
 		return time.Time{}
 	}
 	return last

@@ -59,7 +59,7 @@ func (s *Session) IsCurrent() bool {
 		return true
 	}
 	return s.SyncMode == SyncAuto && s.caughtUp != nil && s.caughtUp.Load() && isOnline(s.Client) &&
-		s.Client.Out() == nil
+		s.Client.CheckActive() == nil
 }
 
 // Fetched reports whether this session has fetched from the cluster.
@@ -175,7 +175,7 @@ func (s *Session) ifReachable(ctx context.Context, c *client.Client) (context.Co
 			}
 			probe, stopProbe := context.WithTimeout(ctx, probeTimeout)
 			defer stopProbe()
-			if err := c.AnyNode(probe); errors.Is(err, fault.Unavailable) ||
+			if err := c.ProbeNodes(probe); errors.Is(err, fault.Unavailable) ||
 				errors.Is(err, context.DeadlineExceeded) {
 				cancel(err)
 			}

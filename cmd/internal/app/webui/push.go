@@ -81,7 +81,7 @@ func (k *call) tellPush() error {
 	if err != nil {
 		return err
 	}
-	if k.c.Out() != nil {
+	if k.c.CheckActive() != nil {
 		state.Endpoint = ""
 	}
 	k.tab.tell("push", map[string]any{"key": base64.StdEncoding.EncodeToString(state.Key), "endpoint": state.Endpoint,

@@ -54,7 +54,7 @@ func (s *story) link(name, label string) (*testuser.User, time.Duration, error) 
 	case <-s.ctx.Done():
 		return nil, 0, s.ctx.Err()
 	}
-	if _, err := s.phone.Approve(s.ctx, code); err != nil {
+	if _, err := s.phone.ApproveDevice(s.ctx, code); err != nil {
 		return nil, 0, fmt.Errorf("approve %s: %w", label, err)
 	}
 	o := <-done
