@@ -14,9 +14,9 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// All calls [member.Engine.All].
+// All calls [view.Viewer.All].
 func (c *Groups) All(ctx context.Context) ([]View, error) {
-	return c.member.All(ctx)
+	return c.viewer.All(ctx)
 }
 
 // ApplyHandovers calls [member.Engine.ApplyHandovers].
@@ -79,9 +79,9 @@ func (c *Groups) DeviceRevokedElsewhere(tx *store.Tx) {
 	c.member.DeviceRevokedElsewhere(tx)
 }
 
-// DismissAdvice calls [member.Engine.DismissAdvice].
+// DismissAdvice calls [advice.Advisor.DismissAdvice].
 func (c *Groups) DismissAdvice(ctx context.Context, id ident.GroupID) error {
-	return c.member.DismissAdvice(ctx, id)
+	return c.advisor.DismissAdvice(ctx, id)
 }
 
 // FindCurrent calls [member.Engine.FindCurrent].
@@ -94,22 +94,22 @@ func (c *Groups) HandOver() error {
 	return c.member.HandOver()
 }
 
-// Heading calls [member.Engine.Heading].
+// Heading calls [view.Viewer.Heading].
 func (c *Groups) Heading(tx *store.Tx, id ident.GroupID) (Heading, error) {
-	return c.member.Heading(tx, id)
+	return c.viewer.Heading(tx, id)
 }
 
-// Inviter calls [member.Engine.Inviter].
+// Inviter calls [view.Viewer.Inviter].
 func (c *Groups) Inviter(id ident.GroupID) (ident.AccountID, bool) {
-	return c.member.Inviter(id)
+	return c.viewer.Inviter(id)
 }
 
 // IntroduceSoon calls [member.Engine.IntroduceSoon].
 func (c *Groups) IntroduceSoon(tx *store.Tx) { c.member.IntroduceSoon(tx) }
 
-// IsOpen calls [member.Engine.IsOpen].
+// IsOpen calls [view.Viewer.IsOpen].
 func (c *Groups) IsOpen(tx *store.Tx, id ident.GroupID) bool {
-	return c.member.IsOpen(tx, id)
+	return c.viewer.IsOpen(tx, id)
 }
 
 // Merged calls [member.Engine.Merged].
@@ -142,9 +142,9 @@ func (c *Groups) TryConfirm(ctx context.Context, id ident.GroupID) {
 	c.member.TryConfirm(ctx, id)
 }
 
-// View calls [member.Engine.View].
+// View calls [view.Viewer.View].
 func (c *Groups) View(ctx context.Context, id ident.GroupID) (View, error) {
-	return c.member.View(ctx, id)
+	return c.viewer.View(ctx, id)
 }
 
 // WakeScheduler calls [member.Engine.WakeScheduler].

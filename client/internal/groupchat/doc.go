@@ -3,7 +3,10 @@
 //
 // Each of them imports only earlier ones, and the rest of the client imports only groupchat:
 //
+//	lease      which groups are followed at a time
 //	member     this device's state and keys, its access to the log, workers and tasks
+//	advice     keeping two active admins
+//	view       a group as the user sees it
 //	successor  finding and following the group that continues another
 //	messages   sending and receiving
 //	admin      changing a group, and answering requests

@@ -6,6 +6,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/admin"
+	"github.com/starling-swarm/starling/client/internal/groupchat/advice"
 	"github.com/starling-swarm/starling/client/internal/groupchat/backfill"
 	"github.com/starling-swarm/starling/client/internal/groupchat/join"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
@@ -13,9 +14,11 @@ import (
 	"github.com/starling-swarm/starling/client/internal/groupchat/rebase"
 	"github.com/starling-swarm/starling/client/internal/groupchat/successor"
 	"github.com/starling-swarm/starling/client/internal/groupchat/takeover"
+	"github.com/starling-swarm/starling/client/internal/groupchat/view"
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/people"
+	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/notify"
 )
 
@@ -32,6 +35,8 @@ type Groups struct {
 	in     *inbox.Inbox
 
 	member     *member.Engine
+	advisor    *advice.Advisor
+	viewer     *view.Viewer
 	successors *successor.Successors
 	messages   *messages.Messages
 	admin      *admin.Admin
@@ -44,11 +49,13 @@ type Groups struct {
 // New returns a Groups.
 func New(k *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox, out *outbox.Outbox) *Groups {
 	c := &Groups{core: k, people: p, in: in}
-	c.member = member.New(k, p, r, in, out, &c.Hooks, c.loops)
+	c.member = member.New(k, p, r, in, out, &c.Hooks, c.loops, c.plan)
+	c.advisor = advice.New(c.member)
+	c.viewer = view.New(c.member, c.advisor)
 	c.successors = successor.New(c.member)
 	c.messages = messages.New(c.member, c.successors)
-	c.admin = admin.New(c.member, c.successors)
-	c.join = join.New(c.member, c.messages, c.successors)
+	c.admin = admin.New(c.member, c.advisor, c.viewer, c.successors)
+	c.join = join.New(c.member, c.viewer, c.messages, c.successors)
 	c.backfill = backfill.New(c.member, c.messages, c.admin)
 	c.rebase = rebase.New(c.member, c.admin)
 	c.takeover = takeover.New(c.member, c.successors, c.messages, c.admin, c.join)
@@ -58,6 +65,9 @@ func New(k *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	}
 	return c
 }
+
+// plan schedules the periodic tasks of the packages above member, for a group that has keys.
+func (c *Groups) plan(tx *store.Tx, g *member.Group) { c.advisor.WatchAdmins(tx, g) }
 
 // Run owns every goroutine of the groups until ctx ends or the local store fails.
 func (c *Groups) Run(ctx context.Context) error { return c.member.Run(ctx) }

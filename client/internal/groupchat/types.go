@@ -3,17 +3,18 @@ package groupchat
 import (
 	"github.com/starling-swarm/starling/client/internal/groupchat/admin"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/groupchat/view"
 	"github.com/starling-swarm/starling/client/internal/membership"
 )
 
 // The types of the interface.
 type (
 	Status  = membership.Status
-	View    = member.View
-	Member  = member.Member
-	Pending = member.Pending
-	Link    = member.Link
-	Heading = member.Heading
+	View    = view.View
+	Member  = view.Member
+	Pending = view.Pending
+	Link    = view.Link
+	Heading = view.Heading
 	Info    = member.Info
 	Form    = member.Form
 	Role    = member.Role

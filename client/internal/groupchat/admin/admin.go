@@ -19,20 +19,24 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/groupchat/advice"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/groupchat/successor"
+	"github.com/starling-swarm/starling/client/internal/groupchat/view"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // Admin changes the groups of an account.
 type Admin struct {
 	*member.Engine
+	advisor    *advice.Advisor
+	viewer     *view.Viewer
 	successors *successor.Successors
 }
 
 // New returns an Admin.
-func New(e *member.Engine, s *successor.Successors) *Admin {
-	return &Admin{e, s}
+func New(e *member.Engine, a *advice.Advisor, v *view.Viewer, s *successor.Successors) *Admin {
+	return &Admin{e, a, v, s}
 }
 
 // A Worker is this package's part of one group's worker.

@@ -146,7 +146,7 @@ func (c *Admin) applyAdminNote(tx *store.Tx, fx *core.Effects, g *member.Group, 
 		return err
 	}
 	if word.Leaf != nil {
-		c.NoteLeafSent(tx, fx, g, word.Account, e.StoredAt)
+		c.advisor.NoteLeafSent(tx, fx, g, word.Account, e.StoredAt)
 	}
 	switch {
 	case word.Urgent:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/groupchat/view"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -14,7 +15,7 @@ import (
 
 // Create creates a group with this account as its only admin. It returns when a quorum has the group on disk.
 // It needs Run. Errors: Invalid (limits of Info, the form), Denied (this device was revoked), Unavailable.
-func (c *Admin) Create(ctx context.Context, info member.Info, form member.Form) (out member.View, err error) {
+func (c *Admin) Create(ctx context.Context, info member.Info, form member.Form) (out view.View, err error) {
 	if err := checkInfo(&info); err != nil {
 		return out, err
 	}
@@ -35,11 +36,11 @@ func (c *Admin) Create(ctx context.Context, info member.Info, form member.Form) 
 	defer genesis.Wipe()
 	first := applyInfo(&info, groups.Info{})
 	err = c.Found(ctx, genesis, first, kind, func(tx *store.Tx, _ *core.Effects, g *member.Group) error {
-		out = c.ViewOf(tx, g)
+		out = c.viewer.ViewOf(tx, g)
 		return nil
 	})
 	if err != nil {
-		return member.View{}, err
+		return view.View{}, err
 	}
 	return out, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/groupchat/view"
 	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
@@ -31,7 +32,7 @@ const linkClearTimeout = 5 * time.Second
 // needs Run. Errors: Denied (not an admin), Limited (too many open invitations, or links of a public group),
 // Invalid, Unavailable.
 func (c *Admin) MakeLink(ctx context.Context, id ident.GroupID, expires time.Time, uses int,
-	history int) (out member.Link, err error) {
+	history int) (out view.Link, err error) {
 	now := c.Core.Net.Now()
 	if uses < 1 || uses > groups.MaxMembers || history < 0 || history > member.MaxHistory {
 		return out, fault.New(fault.Invalid, "make group link",
@@ -65,7 +66,7 @@ func (c *Admin) MakeLink(ctx context.Context, id ident.GroupID, expires time.Tim
 	if err := c.publishLink(ctx, id, ch.Invite.Serial, seed); err != nil {
 		return out, err
 	}
-	g, err := c.View(ctx, id)
+	g, err := c.viewer.View(ctx, id)
 	if err != nil {
 		return out, err
 	}

@@ -15,18 +15,20 @@ import (
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/groupchat/messages"
 	"github.com/starling-swarm/starling/client/internal/groupchat/successor"
+	"github.com/starling-swarm/starling/client/internal/groupchat/view"
 )
 
 // A Joiner joins groups for an account.
 type Joiner struct {
 	*member.Engine
+	viewer     *view.Viewer
 	messages   *messages.Messages
 	successors *successor.Successors
 }
 
 // New returns a Joiner.
-func New(e *member.Engine, m *messages.Messages, s *successor.Successors) *Joiner {
-	return &Joiner{e, m, s}
+func New(e *member.Engine, v *view.Viewer, m *messages.Messages, s *successor.Successors) *Joiner {
+	return &Joiner{e, v, m, s}
 }
 
 // A Worker is this package's part of one group's worker. Tasks make one of their own.

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/groupchat/view"
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
@@ -206,7 +207,7 @@ func (w *Worker) enterIfCommitted(ctx context.Context, a membership.Attempt, log
 }
 
 // awaitSelfJoin waits until a self-join completes or falls back to a join request.
-func (c *Joiner) awaitSelfJoin(ctx context.Context, id ident.GroupID) (out member.View, err error) {
+func (c *Joiner) awaitSelfJoin(ctx context.Context, id ident.GroupID) (out view.View, err error) {
 	for {
 		moved, changed := c.Moved.Watch(), c.Core.Link.Changed.Watch()
 		waits := false
@@ -215,7 +216,7 @@ func (c *Joiner) awaitSelfJoin(ctx context.Context, id ident.GroupID) (out membe
 			if err != nil {
 				return err
 			}
-			out, waits = c.ViewOf(tx, g), g.View.Status == membership.Waiting && !g.Asked()
+			out, waits = c.viewer.ViewOf(tx, g), g.View.Status == membership.Waiting && !g.Asked()
 			return nil
 		})
 		switch {

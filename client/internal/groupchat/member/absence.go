@@ -61,8 +61,8 @@ func LastCurrent(tx *store.Tx, id ident.GroupID) unixms.Time {
 	return at
 }
 
-// currentPrecision is the age up to which markerCurrent is kept, so that not every sync writes it.
-const currentPrecision = time.Hour
+// CurrentPrecision is the age up to which markerCurrent is kept, so that not every sync writes it.
+const CurrentPrecision = time.Hour
 
 // caughtUp records that this device has read a group's mailbox to its end. If it had not done so for longer
 // than the nodes keep messages, it notifies the user.
@@ -70,7 +70,7 @@ func (box *Mailbox) caughtUp() error {
 	return box.Update(func(tx *store.Tx, fx *core.Effects, g *Group) {
 		at, ok := markerCurrent.Note(tx, g.ID)
 		last := at.Time()
-		if !ok || !g.Opens() || fx.Now.Sub(last) < currentPrecision {
+		if !ok || !g.Opens() || fx.Now.Sub(last) < CurrentPrecision {
 			return
 		}
 		if oldest := fx.Now.Add(-box.c.Core.LongKeep()); last.Before(oldest) {

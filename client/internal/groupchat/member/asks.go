@@ -32,16 +32,3 @@ func Rank(s *groups.State) (n int) {
 	}
 	return n
 }
-
-// heldRequests returns the number of accounts that wait for this admin's approval.
-func heldRequests(tx *store.Tx, g *Group) (n int) {
-	if !g.Admin() {
-		return 0
-	}
-	for _, ask := range tx.GroupAsks(g.ID) {
-		if ask.Held && (ask.Kind == AskRequest || ask.Kind == AskReturn || ask.Kind == AskUndone) {
-			n++
-		}
-	}
-	return n
-}

@@ -105,7 +105,7 @@ func (box *Mailbox) reachHead(ctx context.Context, plan func(*store.Tx) (Subscri
 	}
 }
 
-// CatchUpAll runs CatchUp and catchUpAsks concurrently for all groups that current does not cover. current
+// CatchUpAll runs CatchUp and CatchUpAsks concurrently for all groups that current does not cover. current
 // may be nil.
 func (c *Engine) CatchUpAll(ctx context.Context, current Current) error {
 	ids, err := c.living()
@@ -125,7 +125,7 @@ func (c *Engine) CatchUpAll(ctx context.Context, current Current) error {
 			}
 			err := c.CatchUp(ctx, id)
 			if err == nil {
-				err = c.catchUpAsks(ctx, id)
+				err = c.CatchUpAsks(ctx, id)
 			}
 			if IsUnreadable(err) {
 				return nil // other conversations must not wait for it
@@ -144,9 +144,9 @@ func catchUpAtOnce(n int) int {
 	return 12
 }
 
-// catchUpAsks waits until the requests to the admins that were stored before the call are applied. It does
+// CatchUpAsks waits until the requests to the admins that were stored before the call are applied. It does
 // nothing unless the account is an admin.
-func (c *Engine) catchUpAsks(ctx context.Context, id ident.GroupID) error {
+func (c *Engine) CatchUpAsks(ctx context.Context, id ident.GroupID) error {
 	box, err := c.awaitWorker(ctx, id)
 	if err != nil {
 		return err

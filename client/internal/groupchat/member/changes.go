@@ -52,39 +52,6 @@ func DecodePending(b []byte) (w PendingChange, err error) {
 	return w, nil
 }
 
-// pending describes a change for display.
-func (w *PendingChange) pending() (out []Pending) {
-	if w.Leave {
-		return []Pending{{Kind: "leave"}}
-	}
-	if w.Info != nil {
-		return []Pending{{Kind: "info"}}
-	}
-	ch, err := groups.DecodeChange(w.Change)
-	if err != nil {
-		return nil
-	}
-	kinds := map[groups.Kind]string{groups.KindAdd: "add", groups.KindRemove: "remove",
-		groups.KindRole: "role", groups.KindInfo: "info", groups.KindRekey: "rekey",
-		groups.KindInvite: "invite", groups.KindRevokeInvite: "invite", groups.KindDisband: "disband"}
-	kind := kinds[ch.Kind]
-	var who []ident.AccountID
-	for _, t := range ch.Targets {
-		who = append(who, t.Account)
-	}
-	who = append(who, ch.Accounts...)
-	if len(ch.Invite.For) > 0 {
-		kind, who = "add", append(who, ch.Invite.Accounts()...)
-	}
-	if len(who) == 0 {
-		return []Pending{{Kind: kind}}
-	}
-	for _, id := range who {
-		out = append(out, Pending{Kind: kind, Account: id})
-	}
-	return out
-}
-
 // WaitChange waits until change n is in the log, or returns the reason why it was abandoned. It returns
 // Unavailable as soon as the cluster is unreachable; the change then stays queued, as it does when ctx ends.
 func (c *Engine) WaitChange(ctx context.Context, id ident.GroupID, n int64) error {

@@ -16,8 +16,8 @@ type Codec[T any] struct {
 // None is the type of an empty note.
 type None struct{}
 
-// numberCodec stores a number in 8 bytes. It reads any other length as 0.
-func numberCodec[T ~uint32 | ~uint64 | ~int64]() Codec[T] {
+// NumberCodec stores a number in 8 bytes. It reads any other length as 0.
+func NumberCodec[T ~uint32 | ~uint64 | ~int64]() Codec[T] {
 	return Codec[T]{
 		Encode: func(n T) []byte { return devicesync.Uint(uint64(n)) },
 		Decode: func(b []byte) (T, bool) { return T(devicesync.AsUint(b)), true },

@@ -16,12 +16,12 @@ import (
 // the newest certificates before admitting the account. Other members fetch the certificates and verify it
 // when the member's first message arrives.
 
-// verifiedAtOnce is the largest group whose members are also verified before they write. The traffic of that grows
+// VerifiedAtOnce is the largest group whose members are also verified before they write. The traffic of that grows
 // with the square of the group's size.
-const verifiedAtOnce = 20
+const VerifiedAtOnce = 20
 
-// isVerified reports whether a member's account is known to vouch for its signing key. It fetches nothing.
-func (c *Engine) isVerified(tx *store.Tx, g *Group, m *groups.Member) bool {
+// IsVerified reports whether a member's account is known to vouch for its signing key. It fetches nothing.
+func (c *Engine) IsVerified(tx *store.Tx, g *Group, m *groups.Member) bool {
 	good, known := tx.GroupVouched(g.ID, m.Account, m.Joined)
 	if !known {
 		chain, _, _ := c.Chain(tx, m.Account) // without a chain nothing is known
@@ -161,8 +161,8 @@ func (c *Engine) VerifyMember(tx *store.Tx, g *Group, id ident.AccountID, silent
 		return false, nil // no longer a member
 	}
 	_, known := tx.GroupVouched(g.ID, id, m.Joined)
-	if silent && !known && len(g.State.Members()) > verifiedAtOnce {
-		return c.isVerified(tx, g, m), nil
+	if silent && !known && len(g.State.Members()) > VerifiedAtOnce {
+		return c.IsVerified(tx, g, m), nil
 	}
 	err = c.CheckCredential(tx, g.ID, m)
 	if errors.Is(err, fault.Denied) {

@@ -1,6 +1,6 @@
 // Package member is the base of closed groups: this device's state and keys of each group, its access to the group's
 // mailbox, and the work that every member does. The other packages below groupchat build on it. It reaches them only
-// through the loops given to [New] and the functions in [Tasks].
+// through the functions given to [New] and those in [Tasks].
 //
 // A [Group] and its state are accessed only inside store transactions. Code that learns a fact about the account's
 // membership adds it to Group.Record and calls [Engine.Settle]; package membership derives the status from it.
@@ -9,7 +9,7 @@
 //
 //	engine.go, group.go, successor.go     the stored groups, and the groups that continue them after a take-over
 //	replaced.go, standing.go              the work of a group that is continued; the invitations to its successor
-//	types.go, view.go, reach.go           a group as the user sees it; the delivery state of invitations
+//	types.go, reach.go                    forms, roles and info; the delivery state of invitations
 //	notices.go, gap.go, warnings.go       rows and events that inform the user
 //	names.go                              when names are read, listed and announced
 //	posting.go                            who can post, now and in earlier parts of the mailbox
@@ -26,7 +26,7 @@
 //
 //	mailbox.go, request.go, control.go    requests to it; direct messages about a group
 //	log.go, commit.go                     reading commits and key slots; storing a commit
-//	subscription.go, pool.go              subscriptions, and the limit on their number
+//	subscription.go                       subscriptions
 //	catchup.go, current.go, absence.go    reaching its end, also after messages have expired
 //
 // This account's membership:
@@ -36,7 +36,6 @@
 //	siblings.go, handover.go, welcome.go  the record and the keys from other devices; the keys from an admin
 //	schedule.go, leaf.go, urgent.go       rotating generations and leaf keys, also after a revocation
 //	spare.go                              the spare keys of a sole admin
-//	coadmins.go, coadmins_log.go          the advice to an admin about the other admins; its facts from the log
 //
 // Facts that this package records and others act on:
 //

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/lease"
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/outbox"
@@ -33,9 +34,10 @@ type Engine struct {
 	Moved  notify.Broadcast // a group's cursor, status or pending changes changed
 
 	loops     func(*Mailbox) []Loop
+	plan      func(*store.Tx, *Group)
 	rules     map[string]taskRule // by kind
 	scheduler scheduler
-	pool      circuitPool
+	pool      *lease.Pool
 
 	known map[ident.GroupID]*Group // cache of the store; cleared when a transaction fails
 
@@ -52,15 +54,17 @@ type Engine struct {
 	failed    chan error // a failure of the local store, which ends Run
 }
 
-// New returns an Engine. loops returns the loops of a new worker.
+// New returns an Engine. loops returns the loops of a new worker. plan schedules the periodic tasks of other packages,
+// at the start and when a group gets keys.
 func New(c *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox, out *outbox.Outbox,
-	hooks *Hooks, loops func(*Mailbox) []Loop) *Engine {
+	hooks *Hooks, loops func(*Mailbox) []Loop, plan func(*store.Tx, *Group)) *Engine {
 	e := &Engine{
 		Hooks: hooks,
 		Core:  c, People: p, Convs: r, Inbox: in, Outbox: out,
 		loops:    loops,
+		plan:     plan,
 		rules:    map[string]taskRule{},
-		pool:     circuitPool{most: c.GroupCapacity, least: c.Tunables.Quiet, held: map[ident.GroupID]*lease{}},
+		pool:     lease.NewPool(c.GroupCapacity, c.Tunables.Quiet),
 		known:    map[ident.GroupID]*Group{},
 		workers:  map[ident.GroupID]*Mailbox{},
 		waiters:  map[int64]int{},

@@ -106,7 +106,7 @@ func (c *Engine) changeLeaf(ctx context.Context, e store.GroupTask) error {
 		}
 		key, generation = SeedKey{Seed: g.State.WriteKey()}, g.State.Generation()
 		seal := g.State.SealLeaf
-		if task == taskUrgent || c.exposed(tx, g) { // the admins may not have got the first note
+		if task == taskUrgent || c.Exposed(tx, g) { // the admins may not have got the first note
 			seal = g.State.SealUrgentLeaf
 		}
 		word, err = seal(rand.Reader, change.update)

@@ -2,12 +2,10 @@ package member
 
 import (
 	"encoding/binary"
-	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // Reach is the delivery state of an invitation.
@@ -64,31 +62,4 @@ func NotedReach(tx *store.Tx, id ident.GroupID, serial uint64, to ident.AccountI
 		return ""
 	}
 	return note.reach
-}
-
-// reach returns the delivery state of an account's open invitation.
-func (c *Engine) reach(tx *store.Tx, g *Group, id ident.AccountID) Reach {
-	in := g.OpenInvite(id)
-	if in == nil {
-		return ""
-	}
-	known := NotedReach(tx, g.ID, in.Serial, id)
-	switch {
-	case known == ReachDeclined, known == ReachFailed:
-		return known
-	case in.NotAfter < c.Core.NowMS():
-		return ReachFailed
-	case known == ReachDelivered:
-		return known
-	case tx.DeliveryPending(id.Key(), InvitationID(g.ID, in.Serial, id)):
-		return ReachQueued
-	case recoveredSince(tx, id, in.NotAfter.Add(-c.Core.Keep())): // the new device cannot decrypt it
-		return ReachFailed
-	}
-	return ReachSent
-}
-
-// recoveredSince reports whether an account is known to have been recovered after t.
-func recoveredSince(tx *store.Tx, id ident.AccountID, t unixms.Time) bool {
-	return slices.ContainsFunc(tx.PeerEvents(id), func(e store.PeerEvent) bool { return e.Kind == "recovered" && e.At > t })
 }

@@ -32,7 +32,7 @@ func (c *Engine) scheduleGroup(tx *store.Tx, g *Group) {
 	if !taskRekey.Has(tx, g.ID) {
 		c.ScheduleRekey(tx, g)
 	}
-	c.watchAdmins(tx, g)
+	c.plan(tx, g)
 	c.scheduleNames(tx, g)
 }
 

@@ -167,7 +167,7 @@ func (c *Engine) MembersContinueFrom() unixms.Time {
 	return c.Core.ContinuedAt().Add(core.RestoreWindow)
 }
 
-func (c *Engine) strandingOf(tx *store.Tx, g *Group) *Stranding {
+func (c *Engine) StrandingOf(tx *store.Tx, g *Group) *Stranding {
 	if !g.Lives() || !c.Stranded(tx, g.ID) {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/groupchat/lease"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -99,11 +100,11 @@ func (box *Mailbox) Subscribe(ctx context.Context, plan func(*store.Tx) (Subscri
 // subscribeLeased acquires a lease from the pool and calls subscribeOnce.
 func (box *Mailbox) subscribeLeased(ctx context.Context, plan func(*store.Tx) (Subscription, error),
 	take func(context.Context, Subscription, []envelope.Envelope) error) (live bool, err error) {
-	h, err := box.c.pool.acquire(ctx, box.Group)
+	h, err := box.c.pool.Acquire(ctx, box.Group)
 	if err != nil {
 		return false, err
 	}
-	defer box.c.pool.release(box.Group, h)
+	defer box.c.pool.Release(box.Group, h)
 	p, err := box.Plan(plan) // the wait for the lease may have been long
 	if err != nil {
 		return false, core.WrapStoreError(err)
@@ -128,7 +129,7 @@ func (box *Mailbox) Plan(plan func(*store.Tx) (Subscription, error)) (p Subscrip
 
 // subscribeOnce runs one subscription until it ends. The error is nil if it ended because plan's result
 // changed or the lease expired. live reports whether any envelope arrived.
-func (box *Mailbox) subscribeOnce(ctx context.Context, h *lease, p Subscription,
+func (box *Mailbox) subscribeOnce(ctx context.Context, h *lease.Lease, p Subscription,
 	plan func(*store.Tx) (Subscription, error),
 	take func(context.Context, Subscription, []envelope.Envelope) error) (live bool, err error) {
 	all := len(p.Namespaces) == len(Namespaces)
@@ -166,7 +167,7 @@ func (box *Mailbox) subscribeOnce(ctx context.Context, h *lease, p Subscription,
 	}
 	err = box.c.Core.Subscribe(ctx, box.ID, build, key, established, func(e envelope.Envelope) error {
 		live = true
-		box.c.pool.touch(h)
+		box.c.pool.Touch(h)
 		select {
 		case queue <- e:
 			return nil
@@ -190,7 +191,7 @@ func (box *Mailbox) subscribeOnce(ctx context.Context, h *lease, p Subscription,
 }
 
 // watchSubscription calls stop when plan's result changes or the lease expires, and reports whether it did.
-func (box *Mailbox) watchSubscription(ctx context.Context, h *lease, p Subscription,
+func (box *Mailbox) watchSubscription(ctx context.Context, h *lease.Lease, p Subscription,
 	plan func(*store.Tx) (Subscription, error), stop func()) bool {
 	for {
 		turned := box.changed.Watch()
@@ -200,7 +201,7 @@ func (box *Mailbox) watchSubscription(ctx context.Context, h *lease, p Subscript
 		}
 		select {
 		case <-turned:
-		case <-h.over:
+		case <-h.Over():
 			stop()
 			return true
 		case <-ctx.Done():
@@ -261,3 +262,6 @@ func (box *Mailbox) AwaitMembership(ctx context.Context) error {
 		}
 	}
 }
+
+// Hurry has a group followed next, because the user is waiting for it.
+func (c *Engine) Hurry(id ident.GroupID) { c.pool.Hurry(id) }

@@ -16,7 +16,7 @@ var taskAnswer = &Task[None]{Kind: "answer", NeedsKeys: true}
 var TaskSpare = &Task[[][]byte]{Kind: "spare", Codec: Codec[[][]byte]{encodeComebacks, decodeComebacks}, Pressing: true}
 
 // TaskReturn asks the admins for readmission. Its note is the membership whose keys are missing.
-var TaskReturn = &Task[uint64]{Kind: "return", Codec: numberCodec[uint64](), Pressing: true}
+var TaskReturn = &Task[uint64]{Kind: "return", Codec: NumberCodec[uint64](), Pressing: true}
 
 // TaskLook withdraws the joins for which nobody waits, and looks for their admission.
 var TaskLook = &Task[None]{Kind: "look"}
@@ -28,7 +28,7 @@ var taskLeaf = &Task[leafChange]{Kind: "leaf", Codec: leafCodec, NeedsKeys: true
 var taskUrgent = &Task[leafChange]{Kind: "urgent", Codec: leafCodec, NeedsKeys: true, Pressing: true}
 
 // taskExposed notes the number of the newest leaf key that a removed device has, and renews itself while that is in use.
-var taskExposed = &Task[uint32]{Kind: "exposed", Codec: numberCodec[uint32]()}
+var taskExposed = &Task[uint32]{Kind: "exposed", Codec: NumberCodec[uint32]()}
 
 // taskRekey starts a generation.
 var taskRekey = &Task[None]{Kind: "rekey", NeedsKeys: true}
@@ -75,16 +75,6 @@ var TaskIntroduce = &Task[None]{Kind: "introduce", NeedsKeys: true}
 // TaskRemind tells the accounts that may know no admin to ask this one for keys.
 var TaskRemind = &Task[None]{Kind: "remind", NeedsKeys: true}
 
-// taskAdmins brings markerAdmins up to date, and tells an admin that the others are inactive.
-var taskAdmins = &Task[None]{Kind: "check-admins", NeedsKeys: true}
-
-// markerAdmins notes, for an admin, the activity of each admin and the roles that rejoins have ended.
-var markerAdmins = &Task[adminHistory]{Kind: "admins", Codec: JSONCodec[adminHistory](), NeedsKeys: true}
-
-// markerLeafSent notes when another admin last sent a leaf key.
-var markerLeafSent = &AccountTask[unixms.Time]{Kind: "leaf-sent/", Codec: numberCodec[unixms.Time](),
-	Stale: NotMember[unixms.Time]}
-
 // markerReplaced means that a successor has taken the group's work.
 var markerReplaced = &Task[exclusions]{Kind: "replaced", Codec: JSONCodec[exclusions]()}
 
@@ -107,7 +97,7 @@ var MarkerQuiet = &Task[None]{Kind: "quiet"}
 var MarkerFull = &Task[None]{Kind: "full"}
 
 // markerCurrent notes the last time at which this device had all of the group's messages.
-var markerCurrent = &Task[unixms.Time]{Kind: "current", Codec: numberCodec[unixms.Time]()}
+var markerCurrent = &Task[unixms.Time]{Kind: "current", Codec: NumberCodec[unixms.Time]()}
 
 // MarkerRead notes the position up to which this device has read the group's messages.
 var MarkerRead = &Task[ReadMark]{Kind: "read", Codec: FixedCodec[ReadMark]()}
@@ -119,14 +109,14 @@ var markerWanted = &AccountTask[forcedRekeys]{Kind: "wanted/", Codec: FixedCodec
 var MarkerBack = &AccountTask[None]{Kind: "back/", Stale: NotRejoining[None]}
 
 // MarkerShut notes the membership whose keys a recovery has left behind.
-var MarkerShut = &AccountTask[uint64]{Kind: "shut/", Codec: numberCodec[uint64](),
+var MarkerShut = &AccountTask[uint64]{Kind: "shut/", Codec: NumberCodec[uint64](),
 	Stale: func(_ *store.Tx, g *Group, who ident.AccountID, joined uint64) bool {
 		m := g.State.Member(who)
 		return m == nil || m.Joined != joined
 	}}
 
 // MarkerChecked notes the generation of a member's last recovery that TaskRecoveries has checked.
-var MarkerChecked = &AccountTask[ident.Generation]{Kind: "checked/", Codec: numberCodec[ident.Generation](),
+var MarkerChecked = &AccountTask[ident.Generation]{Kind: "checked/", Codec: NumberCodec[ident.Generation](),
 	Stale: NotMember[ident.Generation]}
 
 // markerSent notes the delivery state of an account's invitation.
@@ -142,9 +132,6 @@ func (c *Engine) Tasks() Tasks {
 		taskExposed:    c.renewExposed,
 		taskRekey:      c.rekeyGroup,
 		taskGap:        c.noticeGap,
-		taskAdmins:     c.checkAdmins,
-		markerAdmins:   nil,
-		markerLeafSent: nil,
 		MarkerLost:     nil,
 		markerWatch:    nil,
 		markerReplaced: nil,

@@ -51,8 +51,8 @@ func (c *Engine) replaceLeaf(tx *store.Tx, id ident.GroupID, exposed uint32, wai
 	taskExposed.SetNote(tx, id, c.After(core.JournalLife), exposed)
 }
 
-// exposed reports whether a device that was removed from this account still has g's current keys.
-func (c *Engine) exposed(tx *store.Tx, g *Group) bool {
+// Exposed reports whether a device that was removed from this account still has g's current keys.
+func (c *Engine) Exposed(tx *store.Tx, g *Group) bool {
 	number, ok := taskExposed.Note(tx, g.ID)
 	if !ok || !g.Opens() {
 		return false
@@ -64,7 +64,7 @@ func (c *Engine) exposed(tx *store.Tx, g *Group) bool {
 // renewExposed keeps the marker taskExposed until the group has new keys.
 func (c *Engine) renewExposed(_ context.Context, e store.GroupTask) error {
 	return c.UpdateForTask(e, func(tx *store.Tx, g *Group) error {
-		if c.exposed(tx, g) {
+		if c.Exposed(tx, g) {
 			taskExposed.reschedule(tx, g.ID, c.After(core.JournalLife))
 		} else {
 			taskExposed.Drop(tx, g.ID)
@@ -75,7 +75,7 @@ func (c *Engine) renewExposed(_ context.Context, e store.GroupTask) error {
 
 // RepeatUrgentLeaf sends the leaf key that excludes a removed device again, unless the log has it.
 func (c *Engine) RepeatUrgentLeaf(tx *store.Tx, g *Group) {
-	if c.exposed(tx, g) && !taskUrgent.Has(tx, g.ID) {
+	if c.Exposed(tx, g) && !taskUrgent.Has(tx, g.ID) {
 		number, _ := taskExposed.Note(tx, g.ID)
 		taskUrgent.SetNote(tx, g.ID, c.Core.NowMS(), leafChange{known: &number})
 	}

@@ -67,15 +67,15 @@ func (c *Engine) NoteClaim(tx *store.Tx, fx *core.Effects, g *Group, claim succe
 	}
 }
 
-// abandoned reports whether no admin had been active for long when this device last had all of g's messages.
-func (c *Engine) abandoned(tx *store.Tx, g *Group) bool {
+// Abandoned reports whether no admin had been active for long when this device last had all of g's messages.
+func (c *Engine) Abandoned(tx *store.Tx, g *Group) bool {
 	return g.Opens() && !g.Admin() && !c.Stranded(tx, g.ID) && WatchOf(tx, g.ID).Abandoned(LastCurrent(tx, g.ID), c.Core.Keep())
 }
 
 // TellAbandoned notifies the user once that a group's admins are gone.
 func (c *Engine) TellAbandoned(tx *store.Tx, fx *core.Effects, g *Group) {
 	w := WatchOf(tx, g.ID)
-	if w.Told == w.Active || !c.abandoned(tx, g) || c.Replaced(tx, g.ID) {
+	if w.Told == w.Active || !c.Abandoned(tx, g) || c.Replaced(tx, g.ID) {
 		return
 	}
 	w.Told = w.Active

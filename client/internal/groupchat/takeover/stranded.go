@@ -57,7 +57,7 @@ func (s *stranding) knowsNewerKeys(r successor.Record) bool {
 	return s.state != nil && r.Keys.Precede(s.state.Member(r.By))
 }
 
-func (c *TakeOvers) strandingOf(tx *store.Tx, g *member.Group) *stranding {
+func (c *TakeOvers) StrandingOf(tx *store.Tx, g *member.Group) *stranding {
 	s := &stranding{id: g.ID, admins: c.Admins(tx, g.ID), removal: c.Local(tx, g).Removal}
 	s.Continuation, _ = member.TaskContinue.Note(tx, g.ID)
 	if g.Opens() {
@@ -82,7 +82,7 @@ func (c *TakeOvers) continueStranded(ctx context.Context, e store.GroupTask) err
 		case !c.Stranded(tx, g.ID): // the user has returned to the old link
 			member.TaskContinue.Drop(tx, g.ID)
 		case continued && earlier == g.ID, c.Followable(tx, g):
-			s = c.strandingOf(tx, g)
+			s = c.StrandingOf(tx, g)
 		default:
 			member.TaskContinue.Set(tx, g.ID, store.Held)
 			if newest == g.ID && g.State != nil {

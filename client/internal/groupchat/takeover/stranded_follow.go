@@ -32,7 +32,7 @@ func (c *TakeOvers) followStranded(ctx context.Context, id ident.GroupID, in *gr
 	err := c.Core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		g, err := c.Get(tx, id)
 		if err == nil {
-			s = c.strandingOf(tx, g)
+			s = c.StrandingOf(tx, g)
 			// Another device of the inviter may be about to confirm the successor, so the next looks come soon too.
 			if note, ok := member.TaskContinue.Note(tx, id); ok && in != nil && s.isAdmin(in.Inviter) {
 				note.Invited = c.Core.NowMS()

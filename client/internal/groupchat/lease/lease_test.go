@@ -1,4 +1,4 @@
-package member
+package lease
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-func testTurns(most int) *circuitPool {
-	return &circuitPool{most: func() int { return most }, least: 30 * time.Second, held: map[ident.GroupID]*lease{}}
+func testTurns(most int) *Pool {
+	return NewPool(func() int { return most }, 30*time.Second)
 }
 
 func groupNo(n byte) ident.GroupID { return ident.GroupID{ident.GroupType, n} }
@@ -20,17 +20,17 @@ func groupNo(n byte) ident.GroupID { return ident.GroupID{ident.GroupType, n} }
 func TestGroupsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts, ctx := testTurns(2), t.Context()
-		a, _ := ts.acquire(ctx, groupNo(1))
-		b, _ := ts.acquire(ctx, groupNo(2))
-		also, _ := ts.acquire(ctx, groupNo(2))
+		a, _ := ts.Acquire(ctx, groupNo(1))
+		b, _ := ts.Acquire(ctx, groupNo(2))
+		also, _ := ts.Acquire(ctx, groupNo(2))
 		if a == nil || b != also {
 			t.Fatal("two groups have no turns, or one has two")
 		}
 		time.Sleep(20 * time.Second)
-		ts.touch(a)
-		got := make(chan *lease, 1)
+		ts.Touch(a)
+		got := make(chan *Lease, 1)
 		go func() {
-			c, _ := ts.acquire(ctx, groupNo(3))
+			c, _ := ts.Acquire(ctx, groupNo(3))
 			got <- c
 		}()
 		time.Sleep(9 * time.Second)
@@ -42,14 +42,14 @@ func TestGroupsTakeTurns(t *testing.T) {
 		default:
 		}
 		<-b.over
-		ts.release(groupNo(2), b)
+		ts.Release(groupNo(2), b)
 		if len(got) > 0 {
 			t.Fatal("a third group is followed before the last subscription of the second ended")
 		}
-		ts.release(groupNo(2), also)
+		ts.Release(groupNo(2), also)
 		c := <-got
-		ts.release(groupNo(1), a)
-		ts.release(groupNo(3), c)
+		ts.Release(groupNo(1), a)
+		ts.Release(groupNo(3), c)
 		if len(ts.held) != 0 || ts.timer != nil {
 			t.Errorf("%d turns are held at the end", len(ts.held))
 		}
@@ -60,43 +60,43 @@ func TestGroupsTakeTurns(t *testing.T) {
 func TestBusyGroupsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts, ctx := testTurns(1), t.Context()
-		busy, _ := ts.acquire(ctx, groupNo(1))
+		busy, _ := ts.Acquire(ctx, groupNo(1))
 		go func() {
 			for t := time.NewTicker(time.Second); ; {
 				select {
 				case <-t.C:
-					ts.touch(busy)
+					ts.Touch(busy)
 				case <-busy.over:
-					ts.release(groupNo(1), busy)
+					ts.Release(groupNo(1), busy)
 					return
 				}
 			}
 		}()
 		begin := time.Now()
-		h, _ := ts.acquire(ctx, groupNo(2))
+		h, _ := ts.Acquire(ctx, groupNo(2))
 		if waited := time.Since(begin); waited != maxLease*ts.least {
 			t.Errorf("waited for %v, want %v", waited, maxLease*ts.least)
 		}
-		ts.release(groupNo(2), h)
+		ts.Release(groupNo(2), h)
 	})
 }
 
 func TestUrgentGroupHasPriority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts, ctx := testTurns(1), t.Context()
-		a, _ := ts.acquire(ctx, groupNo(1))
+		a, _ := ts.Acquire(ctx, groupNo(1))
 		order := make(chan byte, 2)
 		for n := byte(2); n <= 3; n++ {
 			go func() {
-				h, _ := ts.acquire(ctx, groupNo(n))
+				h, _ := ts.Acquire(ctx, groupNo(n))
 				order <- n
-				ts.release(groupNo(n), h)
+				ts.Release(groupNo(n), h)
 			}()
 			synctest.Wait()
 		}
-		ts.hurry(groupNo(3))
+		ts.Hurry(groupNo(3))
 		<-a.over // at once
-		ts.release(groupNo(1), a)
+		ts.Release(groupNo(1), a)
 		if first := <-order; first != 3 {
 			t.Errorf("group %d came first, want 3", first)
 		}
@@ -107,11 +107,11 @@ func TestUrgentGroupHasPriority(t *testing.T) {
 func TestWaitForATurnEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts := testTurns(1)
-		a, _ := ts.acquire(t.Context(), groupNo(1))
+		a, _ := ts.Acquire(t.Context(), groupNo(1))
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() {
-			_, err := ts.acquire(ctx, groupNo(2))
+			_, err := ts.Acquire(ctx, groupNo(2))
 			done <- err
 		}()
 		synctest.Wait()
@@ -119,6 +119,6 @@ func TestWaitForATurnEndsWithItsContext(t *testing.T) {
 		if err := <-done; err == nil || len(ts.waiting) != 0 || ts.timer != nil {
 			t.Errorf("got %v and %d that wait", err, len(ts.waiting))
 		}
-		ts.release(groupNo(1), a)
+		ts.Release(groupNo(1), a)
 	})
 }

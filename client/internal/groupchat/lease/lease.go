@@ -1,4 +1,9 @@
-package member
+// Package lease decides which groups a device follows at a time.
+//
+// A guard limits the circuits per client, and a circuit the subscriptions. A device with more groups than those allow
+// follows them in rotation: the longest idle group yields to the longest waiting one. If all are busy, the group with
+// the oldest lease yields.
+package lease
 
 import (
 	"context"
@@ -9,26 +14,22 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// A guard limits the circuits per client, and a circuit the subscriptions. A device with more groups than those allow
-// follows them in rotation: the longest idle group yields to the longest waiting one. If all are busy, the group with
-// the oldest lease yields.
-
-// maxLease is the multiple of circuitPool.least after which even a busy group yields.
+// maxLease is the multiple of Pool.least after which even a busy group yields.
 const maxLease = 10
 
-// circuitPool leases circuits to groups.
-type circuitPool struct {
+// A Pool leases circuits to groups. It is safe for concurrent use.
+type Pool struct {
 	most  func() int    // maximum number of groups followed at once
 	least time.Duration // idle time after which a group yields
 
 	mu      sync.Mutex
-	held    map[ident.GroupID]*lease
+	held    map[ident.GroupID]*Lease
 	waiting []*waiter   // in order of service
 	timer   *time.Timer // runs arrange when a lease is due; nil: no waiters
 }
 
-// lease is a group's permission to hold a circuit.
-type lease struct {
+// A Lease is a group's permission to hold a circuit.
+type Lease struct {
 	users int // subscriptions of the group
 	began time.Time
 	moved time.Time     // time of the last activity, initially began
@@ -36,22 +37,30 @@ type lease struct {
 	ended bool
 }
 
+// Over returns a channel that is closed when the group must yield.
+func (h *Lease) Over() <-chan struct{} { return h.over }
+
+// NewPool returns a Pool for as many groups as most returns, which yield after they were idle for least.
+func NewPool(most func() int, least time.Duration) *Pool {
+	return &Pool{most: most, least: least, held: map[ident.GroupID]*Lease{}}
+}
+
 // waiter is a subscription that waits for a lease.
 type waiter struct {
 	id    ident.GroupID
 	hurry bool
-	ready chan *lease // receives one lease
+	ready chan *Lease // receives one lease
 }
 
-// acquire waits for a lease for the group. The caller must release it.
-func (t *circuitPool) acquire(ctx context.Context, id ident.GroupID) (*lease, error) {
+// Acquire waits for a lease for the group. The caller must release it.
+func (t *Pool) Acquire(ctx context.Context, id ident.GroupID) (*Lease, error) {
 	t.mu.Lock()
 	if h := t.held[id]; h != nil && !h.ended {
 		h.users++
 		t.mu.Unlock()
 		return h, nil
 	}
-	w := &waiter{id: id, ready: make(chan *lease, 1)}
+	w := &waiter{id: id, ready: make(chan *Lease, 1)}
 	t.waiting = append(t.waiting, w)
 	t.arrange()
 	t.mu.Unlock()
@@ -72,29 +81,29 @@ func (t *circuitPool) acquire(ctx context.Context, id ident.GroupID) (*lease, er
 	return nil, ctx.Err()
 }
 
-// release returns a lease to the pool.
-func (t *circuitPool) release(id ident.GroupID, h *lease) {
+// Release returns a lease to the pool.
+func (t *Pool) Release(id ident.GroupID, h *Lease) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.leave(id, h)
 }
 
-func (t *circuitPool) leave(id ident.GroupID, h *lease) {
+func (t *Pool) leave(id ident.GroupID, h *Lease) {
 	if h.users--; h.users == 0 {
 		delete(t.held, id)
 	}
 	t.arrange()
 }
 
-// touch records activity on a lease.
-func (t *circuitPool) touch(h *lease) {
+// Touch records activity on a lease.
+func (t *Pool) Touch(h *Lease) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h.moved = time.Now()
 }
 
-// hurry moves a waiting group to the front of the queue because the user is waiting for it.
-func (t *circuitPool) hurry(id ident.GroupID) {
+// Hurry moves a waiting group to the front of the queue because the user is waiting for it.
+func (t *Pool) Hurry(id ident.GroupID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if h := t.held[id]; h != nil && !h.ended {
@@ -114,7 +123,7 @@ func (t *circuitPool) hurry(id ident.GroupID) {
 }
 
 // due returns the time at which a lease must yield to waiters.
-func (t *circuitPool) due(h *lease) time.Time {
+func (t *Pool) due(h *Lease) time.Time {
 	quiet, long := h.moved.Add(t.least), h.began.Add(maxLease*t.least)
 	if long.Before(quiet) {
 		return long
@@ -124,7 +133,7 @@ func (t *circuitPool) due(h *lease) time.Time {
 
 // arrange grants free leases to waiters and, if waiters remain, ends the lease that is due first. t.mu must
 // be held.
-func (t *circuitPool) arrange() {
+func (t *Pool) arrange() {
 	now, most := time.Now(), t.most()
 	var rest []*waiter
 	for _, w := range t.waiting {
@@ -134,7 +143,7 @@ func (t *circuitPool) arrange() {
 			rest = append(rest, w)
 			continue
 		case h == nil:
-			h = &lease{began: now, moved: now, over: make(chan struct{})}
+			h = &Lease{began: now, moved: now, over: make(chan struct{})}
 			t.held[w.id] = h
 		}
 		h.users++
@@ -148,7 +157,7 @@ func (t *circuitPool) arrange() {
 	if len(t.waiting) == 0 {
 		return
 	}
-	var next *lease
+	var next *Lease
 	for _, h := range t.held {
 		if h.ended {
 			return // its release calls arrange again
@@ -168,6 +177,3 @@ func (t *circuitPool) arrange() {
 	next.ended = true
 	close(next.over)
 }
-
-// Hurry has a group followed next, because the user is waiting for it.
-func (c *Engine) Hurry(id ident.GroupID) { c.pool.hurry(id) }

@@ -1,6 +1,7 @@
-package member
+package advice
 
 import (
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -26,7 +27,7 @@ func newAdminHistory() adminHistory {
 // apply adds a commit that was stored at a time, given the members before and after it.
 func (h *adminHistory) apply(d *groups.Described, at unixms.Time, before, after []*groups.Member) {
 	// Admins commit a leaf key with the next generation. If that was overdue, the key's owner was not online to start it.
-	leafSent := min(at, h.Began.Add(GenerationLife+Day))
+	leafSent := min(at, h.Began.Add(member.GenerationLife+member.Day))
 	h.Head = d.Hash
 	if d.Generation != h.Generation {
 		h.Generation = d.Generation

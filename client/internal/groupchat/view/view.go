@@ -1,4 +1,5 @@
-package member
+// Package view describes the groups of an account as its user sees them. It changes nothing.
+package view
 
 import (
 	"context"
@@ -6,6 +7,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/conv"
+	"github.com/starling-swarm/starling/client/internal/groupchat/advice"
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -16,28 +19,26 @@ import (
 	"github.com/starling-swarm/starling/internal/naming"
 )
 
-// RoleOf converts a role from its representation in the log.
-func RoleOf(r groups.Role) Role {
-	switch r {
-	case groups.Admin:
-		return RoleAdmin
-	case groups.Moderator:
-		return RoleModerator
-	}
-	return RoleMember
+// A Viewer describes the groups of an account.
+type Viewer struct {
+	*member.Engine
+	advisor *advice.Advisor
 }
 
+// New returns a Viewer.
+func New(e *member.Engine, a *advice.Advisor) *Viewer { return &Viewer{e, a} }
+
 // ViewOf returns the View of g.
-func (c *Engine) ViewOf(tx *store.Tx, g *Group) View {
+func (c *Viewer) ViewOf(tx *store.Tx, g *member.Group) View {
 	out := View{ID: c.ConversationOf(tx, g.ID), Status: g.View.Status, Name: g.Name, Known: g.Name,
-		Warning: g.Warning, Cause: g.View.Cause, Stranded: c.strandingOf(tx, g)}
+		Warning: g.Warning, Cause: g.View.Cause, Stranded: c.StrandingOf(tx, g)}
 	if known, ok := c.Core.Docs(tx).Get(devicesync.GroupKnown, string(g.ID[:])); ok {
 		out.Known = naming.Clean(string(known))
 	}
 	if in := g.Invitation(); in != nil {
 		out.Invitation = &Invitation{From: in.Inviter, Name: naming.Clean(in.Name), Expires: in.NotAfter.Time()}
 		if in.Door && !in.Bound {
-			out.Form = Public
+			out.Form = member.Public
 		}
 	}
 	if a := g.View.Attempt; a != nil && a.Invitation.Direct {
@@ -55,20 +56,20 @@ func (c *Engine) ViewOf(tx *store.Tx, g *Group) View {
 		c.viewState(tx, g, asks, &out)
 	}
 	for _, ch := range tx.GroupChanges(g.ID) {
-		w, err := DecodePending(ch.Want)
+		w, err := member.DecodePending(ch.Want)
 		if err != nil {
 			continue
 		}
-		for _, p := range w.pending() {
+		for _, p := range pendingOf(&w) {
 			p.Since, p.Cause = ch.Since.Time(), ch.Cause
 			out.Pending = append(out.Pending, p)
 		}
 	}
 	for _, ask := range asks {
-		if ask.Kind == AskUndone { // nothing shows that the account was a member
-			ask.Kind = AskRequest
+		if ask.Kind == member.AskUndone { // nothing shows that the account was a member
+			ask.Kind = member.AskRequest
 		}
-		if ask.Kind == AskRequest || ask.Kind == AskReturn {
+		if ask.Kind == member.AskRequest || ask.Kind == member.AskReturn {
 			out.Pending = append(out.Pending, Pending{Kind: ask.Kind, Account: ask.Account,
 				Since: ask.At.Time(), Held: ask.Held})
 		}
@@ -80,47 +81,47 @@ func (c *Engine) ViewOf(tx *store.Tx, g *Group) View {
 }
 
 // viewState fills in the fields of out that need the group's keys.
-func (c *Engine) viewState(tx *store.Tx, g *Group, asks []store.GroupAsk, out *View) {
+func (c *Viewer) viewState(tx *store.Tx, g *member.Group, asks []store.GroupAsk, out *View) {
 	s := g.State
 	info := s.Info()
 	out.Name, out.Description, out.Picture = naming.Clean(info.Name), info.Description(), info.Picture
 	out.AdminsOnly = info.AdminsOnly()
-	out.Form = forms[s.Form()]
+	out.Form = member.FormOf(s.Form())
 	out.Timer = conv.Timer{After: time.Duration(info.Timer) * time.Second}
 	out.Generation, out.Banned = s.Generation(), s.Banned()
 	out.Commits, _ = s.Head()
-	out.Full, out.Exposed = g.Opens() && MarkerFull.Has(tx, g.ID), c.exposed(tx, g)
-	out.Advice = c.advise(tx, g)
-	watch := WatchOf(tx, g.ID)
-	if c.abandoned(tx, g) {
+	out.Full, out.Exposed = g.Opens() && member.MarkerFull.Has(tx, g.ID), c.Exposed(tx, g)
+	out.Advice = c.advisor.Advise(tx, g)
+	watch := member.WatchOf(tx, g.ID)
+	if c.Abandoned(tx, g) {
 		out.AbandonedSince = watch.Active.Time()
 	}
 	if claim, pending := watch.Pending(c.Core.NowMS()); pending {
 		out.TakeOver = &TakeOver{By: claim.By, At: claim.Due().Time()}
 	}
 	if me := s.Member(c.Core.Me); me != nil && out.Status == membership.Joined {
-		out.Role = RoleOf(me.Role)
+		out.Role = member.RoleOf(me.Role)
 	}
 	leaving := map[ident.AccountID]bool{}
 	for _, ask := range asks {
-		leaving[ask.Account] = leaving[ask.Account] || ask.Kind == AskLeave
+		leaving[ask.Account] = leaving[ask.Account] || ask.Kind == member.AskLeave
 	}
 	members := s.Members()
 	for _, m := range members {
-		v := Member{Account: m.Account, Name: c.People.Name(tx, m.Account), Role: RoleOf(m.Role),
+		v := Member{Account: m.Account, Name: c.People.Name(tx, m.Account), Role: member.RoleOf(m.Role),
 			Status: "member", Joined: m.Joined}
 		peer := tx.Peer(m.Account)
 		v.NameUnconfirmed = people.HasPassedName(peer) && v.Name == peer.Name
 		if m.Joined > 1 {
-			v.Invitation = ReachJoined
+			v.Invitation = member.ReachJoined
 		}
 		if leaving[m.Account] {
 			v.Status = "removing"
 		}
 		switch {
 		case m.Account == c.Core.Me:
-		case len(members) > verifiedAtOnce:
-			v.Unverified = !c.isVerified(tx, g, m)
+		case len(members) > member.VerifiedAtOnce:
+			v.Unverified = !c.IsVerified(tx, g, m)
 		default:
 			v.Unverified = c.CheckCredential(tx, g.ID, m) != nil
 		}
@@ -128,7 +129,7 @@ func (c *Engine) viewState(tx *store.Tx, g *Group, asks []store.GroupAsk, out *V
 	}
 	_, moved := c.StrandedPredecessor(tx, g.ID)
 	for _, id := range s.Invited() {
-		out.Members = append(out.Members, Member{Account: id, Name: c.People.Name(tx, id), Role: RoleMember,
+		out.Members = append(out.Members, Member{Account: id, Name: c.People.Name(tx, id), Role: member.RoleMember,
 			Status: "invited", Invitation: c.reach(tx, g, id),
 			Moving: moved && c.StandingInvite(g, id) != nil && !s.WasMember(id)})
 	}
@@ -146,7 +147,7 @@ func (c *Engine) viewState(tx *store.Tx, g *Group, asks []store.GroupAsk, out *V
 }
 
 // makerOf returns who made a link, or zero. Of links from before release 0.7, a device knows only its own.
-func (c *Engine) makerOf(tx *store.Tx, g *Group, link groups.Invite) ident.AccountID {
+func (c *Viewer) makerOf(tx *store.Tx, g *member.Group, link groups.Invite) ident.AccountID {
 	madeHere := func(l store.GroupLink) bool { return l.Serial == link.Serial }
 	if link.Maker == (ident.AccountID{}) && slices.ContainsFunc(tx.GroupLinks(g.ID), madeHere) {
 		return c.Core.Me
@@ -155,7 +156,7 @@ func (c *Engine) makerOf(tx *store.Tx, g *Group, link groups.Invite) ident.Accou
 }
 
 // View returns the group with the given ID. Errors: NotFound.
-func (c *Engine) View(ctx context.Context, id ident.GroupID) (out View, err error) {
+func (c *Viewer) View(ctx context.Context, id ident.GroupID) (out View, err error) {
 	if err := ctx.Err(); err != nil {
 		return out, err
 	}
@@ -174,7 +175,7 @@ func (c *Engine) View(ctx context.Context, id ident.GroupID) (out View, err erro
 }
 
 // All returns all groups known to this account except declined ones, newest first.
-func (c *Engine) All(ctx context.Context) (out []View, err error) {
+func (c *Viewer) All(ctx context.Context) (out []View, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -191,7 +192,7 @@ func (c *Engine) All(ctx context.Context) (out []View, err error) {
 
 // IsOpen reports whether a group without messages belongs in the list of conversations: it is active or has a
 // pending invitation, and the user has not cleared it.
-func (c *Engine) IsOpen(tx *store.Tx, id ident.GroupID) bool {
+func (c *Viewer) IsOpen(tx *store.Tx, id ident.GroupID) bool {
 	g, err := c.GetNewest(tx, id)
 	if err != nil || c.ConversationOf(tx, id) != id {
 		return false
@@ -212,13 +213,13 @@ type Heading struct {
 }
 
 // Heading returns the summary of a group. Errors: NotFound.
-func (c *Engine) Heading(tx *store.Tx, id ident.GroupID) (h Heading, err error) {
+func (c *Viewer) Heading(tx *store.Tx, id ident.GroupID) (h Heading, err error) {
 	g, err := c.GetNewest(tx, id)
 	if err != nil {
 		return h, err
 	}
 	return Heading{Name: g.Name, Status: g.View.Status, Timer: conv.TimerOfSeconds(c.TimerOf(tx, g)),
-		Since: g.Since.Time(), Requests: heldRequests(tx, g), Stranded: c.strandingOf(tx, g) != nil, ReadOnly: !g.CanPost()}, nil
+		Since: g.Since.Time(), Requests: heldRequests(tx, g), Stranded: c.StrandingOf(tx, g) != nil, ReadOnly: !g.CanPost()}, nil
 }
 
 // linkText returns the text of a link, or "" if its invitation is not published yet.
@@ -232,7 +233,7 @@ func linkText(l store.GroupLink) string {
 // readmissionAt returns the time from which admins readmit this account without approval, or the zero time.
 func readmissionAt(tx *store.Tx) (at time.Time) {
 	for _, e := range tx.DeviceEvents() {
-		if due := e.At.Time().Add(RecoveryDoubt); e.Kind == "recovered" && due.After(at) {
+		if due := e.At.Time().Add(member.RecoveryDoubt); e.Kind == "recovered" && due.After(at) {
 			at = due
 		}
 	}
@@ -240,7 +241,7 @@ func readmissionAt(tx *store.Tx) (at time.Time) {
 }
 
 // Inviter returns the sender of a group's open invitation, if there is one.
-func (c *Engine) Inviter(id ident.GroupID) (from ident.AccountID, ok bool) {
+func (c *Viewer) Inviter(id ident.GroupID) (from ident.AccountID, ok bool) {
 	c.Core.View(func(tx *store.Tx) error {
 		if g, err := c.GetNewest(tx, id); err == nil && g.View.Status == membership.Invited {
 			from, ok = g.View.Offer.From, true

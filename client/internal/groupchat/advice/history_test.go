@@ -1,8 +1,9 @@
-package member
+package advice
 
 import (
 	"testing"
 
+	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -10,7 +11,7 @@ import (
 
 func TestAdminHistoryFollowsTheLog(t *testing.T) {
 	alice, bob := ident.AccountID{5, 1}, ident.AccountID{5, 2}
-	day := func(n int64) unixms.Time { return unixms.Time(n * Day.Milliseconds()) }
+	day := func(n int64) unixms.Time { return unixms.Time(n * member.Day.Milliseconds()) }
 	asAdmin := func(leaf uint32) *groups.Member {
 		return &groups.Member{Account: bob, Role: groups.Admin, LeafNumber: leaf}
 	}
