@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 )
 
 // IsClusterLink reports whether s claims to lead to a cluster: a cluster link, an invitation or a device link.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/directory"
-	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/text/naming"
 )
 
 // currentLink returns the cluster's link with the nodes of the newest known directory.

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/client/internal/profile"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/proxy"
 	"github.com/starling-swarm/starling/internal/transport/machinenet"
+	"github.com/starling-swarm/starling/internal/transport/proxy"
 )
 
 // ProxyOff is the value of Config.Proxy for direct connections.

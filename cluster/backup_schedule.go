@@ -6,8 +6,8 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/clock"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/transport/wire"
 	"github.com/starling-swarm/starling/internal/unixms"
-	"github.com/starling-swarm/starling/internal/wire"
 )
 
 const (

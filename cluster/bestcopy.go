@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/swarm"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/wire"
+	"github.com/starling-swarm/starling/internal/transport/wire"
 )
 
 // bestCopy returns the replica with the most up-to-date log; see swarm.BestLog. Its Last is 0 if no replica that

@@ -8,7 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/wire"
+	"github.com/starling-swarm/starling/internal/transport/wire"
 )
 
 // Two processes with one key would vote twice and overwrite each other's addresses. The one that the directory

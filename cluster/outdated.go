@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/rpc"
-	"github.com/starling-swarm/starling/internal/wire"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
+	"github.com/starling-swarm/starling/internal/transport/wire"
 )
 
 // A node is outdated while the directory lists it below directory.OldestProtocol. The nodes of such a release are all stopped,

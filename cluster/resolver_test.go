@@ -12,10 +12,10 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/gossip"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/lab/memnet"
-	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
-	"github.com/starling-swarm/starling/internal/wire"
+	"github.com/starling-swarm/starling/internal/transport/netfault"
+	"github.com/starling-swarm/starling/internal/transport/wire"
 )
 
 // slowResolver is a host that takes a while to look up a name.

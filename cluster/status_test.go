@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/wire"
+	"github.com/starling-swarm/starling/internal/transport/wire"
 )
 
 func TestStatusNamesReplicasThatDiffer(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 

@@ -20,9 +20,9 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/lab/memnet"
-	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 	"github.com/starling-swarm/starling/internal/transport/cellstream"
+	"github.com/starling-swarm/starling/internal/transport/netfault"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 )
 

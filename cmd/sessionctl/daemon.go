@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
-	"github.com/starling-swarm/starling/internal/proxy"
+	"github.com/starling-swarm/starling/internal/transport/proxy"
 )
 
 func (a *app) daemonCommand() *cobra.Command {

@@ -24,7 +24,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/terminal"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/clictx"
-	"github.com/starling-swarm/starling/internal/proxy"
+	"github.com/starling-swarm/starling/internal/transport/proxy"
 )
 
 // app is one run of a command.

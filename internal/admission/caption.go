@@ -3,7 +3,7 @@ package admission
 import (
 	"strings"
 
-	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/text/naming"
 )
 
 // A link's caption has the inviter's name on its first line, and each group's name in parentheses on a further one.

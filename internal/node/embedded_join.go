@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/netfault"
+	"github.com/starling-swarm/starling/internal/transport/netfault"
 )
 
 // Join adds a node to the running cluster, as an operator does with a join token, and returns its number once

@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/node/webpush"
+	"github.com/starling-swarm/starling/internal/transport/netfault"
 	"github.com/starling-swarm/starling/onionrouter"
 )
 

@@ -19,10 +19,10 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/node/webgate"
 	"github.com/starling-swarm/starling/internal/node/webpush"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/transport/netfault"
 	"github.com/starling-swarm/starling/onionrouter"
 )
 

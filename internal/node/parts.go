@@ -20,7 +20,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/node/webpush"
 	"github.com/starling-swarm/starling/internal/private"
-	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 	"github.com/starling-swarm/starling/onionrouter"
 )
 

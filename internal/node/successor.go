@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
-	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/safefile"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 )
 
 // Refound makes a stopped node continue its cluster under a new link; see cluster.Refound. It calls newKey for the new

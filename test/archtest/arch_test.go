@@ -98,7 +98,7 @@ var (
 		"internal/private", "internal/unixms", "internal/reason", "internal/text/pasted"}
 	pure = []string{"internal/media",
 		"internal/account", "cluster/internal/statemachine", "cluster/internal/dirstate", "onionrouter/onion",
-		"onionrouter/paths", "devicesync", "groups", "client/internal/content", "internal/naming",
+		"onionrouter/paths", "devicesync", "groups", "client/internal/content", "internal/text/naming",
 		"internal/username", "client/internal/callsdp", "client/internal/catalog", "client/internal/membership",
 		"client/internal/succession", "internal/spread",
 		"internal/text/plain", "internal/sealedfile", "internal/calling/callwire", "internal/admission", "internal/pushwire",
@@ -179,7 +179,7 @@ func TestImportsPointDown(t *testing.T) {
 			"a client knows nodes by the wire only"},
 		{[]string{"devicesync", "groups", "internal/account"}, []string{"client", "cluster", "cmd",
 			"internal/node"}, "pure packages lie below everything that does I/O"},
-		{[]string{"internal/node", "internal/rpc", "internal/wire"}, []string{"cmd"}, "commands are the top"},
+		{[]string{"internal/node", "internal/transport/rpc", "internal/transport/wire"}, []string{"cmd"}, "commands are the top"},
 	}
 	for _, p := range load(t) {
 		for _, r := range rules {
@@ -236,14 +236,14 @@ func TestForeignTypesStayBehindTheirAdapters(t *testing.T) {
 			}
 		}
 		eachFile(t, p, p.GoFiles, func(name string, f *ast.File, fset *token.FileSet) {
-			if under(p.rel(), "proto", "internal/wire", "internal/rpc") || name == "grpc.go" {
+			if under(p.rel(), "proto", "internal/transport/wire", "internal/transport/rpc") || name == "grpc.go" {
 				return
 			}
 			for _, imp := range f.Imports {
 				path := strings.Trim(imp.Path.Value, `"`)
 				if rest, ours := strings.CutPrefix(path, module+"/proto/"); ours && !strings.HasPrefix(rest,
 					"starling/body/") {
-					t.Errorf("%s imports %s: generated types stay in internal/wire, internal/rpc and files "+
+					t.Errorf("%s imports %s: generated types stay in internal/transport/wire, internal/transport/rpc and files "+
 						"named grpc.go; everything else speaks the vocabulary", fset.Position(imp.Pos()), path)
 				}
 			}

@@ -20,11 +20,11 @@ var realTimeInGate = map[string][]string{
 		"TestCloseWithoutRunFreesTheAddress"},
 	"cmd/sessionctl/internal/bench": {"TestProcessorTimeOfNodesIsAddedUp"},
 	"cmd/internal/app/webpage":      {"TestPageMetadataIsRead"},
-	"internal/netfault": {"pair", "TestCutListenerClosesIncomingConnections", "TestCutRefusesDialsUntilHealed",
+	"internal/transport/netfault": {"pair", "TestCutListenerClosesIncomingConnections", "TestCutRefusesDialsUntilHealed",
 		"TestDialReportsAnAddressWithoutListener", "TestNilSwitchPassesEverything"},
 	"internal/node": {"TestClusterResumesFromItsDirectory", "TestOpsListenerReportsTheStateOfTheNode",
 		"TestStoppedNodeIsNotReady", "TestTemporaryClusterLeavesNothing"},
-	"internal/rpc": {"startPeer", "TestMethodsThatAreNotListedAreRefused"},
+	"internal/transport/rpc": {"startPeer", "TestMethodsThatAreNotListedAreRefused"},
 
 	// The commands reach nodes and daemons only through sockets.
 	"cmd/sessionctl": {"testCluster", "TestInvitationLeadsIntoAPrivateCluster",

@@ -15,9 +15,9 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/private"
-	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
+	"github.com/starling-swarm/starling/internal/transport/wire"
 	"github.com/starling-swarm/starling/internal/unixms"
-	"github.com/starling-swarm/starling/internal/wire"
 )
 
 // direct stores without relays, into so many mailboxes at random; 0: as many as there are clients. This

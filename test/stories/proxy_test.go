@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/proxy/proxytest"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/transport/proxy/proxytest"
 )
 
 const proxyAddr = "proxy:1080"

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/admission"
-	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 )
 
 // The stranger shares the users' address, as behind carrier NAT.

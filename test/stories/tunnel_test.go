@@ -15,9 +15,9 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/node/webgate"
-	"github.com/starling-swarm/starling/internal/proxy/proxytest"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/transport/proxy/proxytest"
 )
 
 type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)

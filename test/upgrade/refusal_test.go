@@ -22,10 +22,10 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/node"
-	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	"github.com/starling-swarm/starling/internal/transport/netfault"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 	pb "github.com/starling-swarm/starling/proto/starling/v1"
 )
 

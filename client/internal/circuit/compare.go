@@ -6,7 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 )
 
 // Only the whole directory shows whether a cluster was restored (restored.go). Circuits fail far more often from a

@@ -10,8 +10,8 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/transport/machinenet"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 )
 
 // Silence alone proves nothing about a guard: the client's own line may be down or slow. No node is therefore

@@ -1,6 +1,6 @@
 package circuit
 
-import "github.com/starling-swarm/starling/internal/rpc"
+import "github.com/starling-swarm/starling/internal/transport/rpc"
 
 // Recheck tests the connections to guards and replaces dead ones, and ends the pause between two dials.
 func (n *Network) Recheck() {

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/starling-swarm/starling/internal/directory"
-	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 )
 
 // A cluster that is restored from a backup continues from an old directory version, with new onion keys.

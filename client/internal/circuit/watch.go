@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 )
 
 // The route to the guard is looked up every routeTrips round trips, which is less than reconnecting takes.

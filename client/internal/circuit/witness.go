@@ -9,7 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 )
 
 // A cluster that has lost too many signers cannot renew its directory, although its nodes keep working.

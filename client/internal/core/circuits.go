@@ -5,7 +5,7 @@ import (
 	"net"
 
 	"github.com/starling-swarm/starling/client/internal/circuit"
-	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 )
 
 // circuits adapts circuit.Network to the Network interface.

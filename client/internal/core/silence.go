@@ -8,9 +8,9 @@ import (
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/proxy"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/stall"
+	"github.com/starling-swarm/starling/internal/transport/proxy"
 )
 
 // answerTimeout bounds the wait for a response before the cluster counts as unreachable. A new

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/wire"
+	"github.com/starling-swarm/starling/internal/transport/wire"
 )
 
 // fullFor is how long a node is passed over after a replica did not fit on its disk, unless it restarts. Only another copy

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/admission"
-	"github.com/starling-swarm/starling/internal/wire"
+	"github.com/starling-swarm/starling/internal/transport/wire"
 )
 
 const (

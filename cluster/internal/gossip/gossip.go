@@ -26,8 +26,8 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/netfault"
 	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/transport/netfault"
 )
 
 // MaxMeta is the size in bytes of the largest metadata that a node can announce.

@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/netfault"
+	"github.com/starling-swarm/starling/internal/transport/netfault"
 )
 
 // The reply to a probe is no larger than the request, so it cannot be used for amplification.

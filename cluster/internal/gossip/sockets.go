@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/starling-swarm/starling/internal/netfault"
-	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/transport/machinenet"
+	"github.com/starling-swarm/starling/internal/transport/netfault"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 )
 
 const (

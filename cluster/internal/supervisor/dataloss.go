@@ -8,7 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/cluster/internal/peers"
 	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/wire"
+	"github.com/starling-swarm/starling/internal/transport/wire"
 )
 
 // A node with an empty data directory is either new or has lost its data. In the second case it must not

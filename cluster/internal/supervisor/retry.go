@@ -12,7 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/wire"
+	"github.com/starling-swarm/starling/internal/transport/wire"
 )
 
 // An attempt to open a damaged replica may read all its files, which wears out a failing disk. It is therefore repeated only

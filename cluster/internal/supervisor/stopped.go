@@ -9,7 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/wire"
+	"github.com/starling-swarm/starling/internal/transport/wire"
 )
 
 // A replica that cannot be opened gives up its files only if other replicas can rebuild it. Otherwise it is stopped: it

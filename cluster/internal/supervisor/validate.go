@@ -8,8 +8,8 @@ import (
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/transport/wire"
 	"github.com/starling-swarm/starling/internal/unixms"
-	"github.com/starling-swarm/starling/internal/wire"
 )
 
 // CheckMembers rejects a change of members that takes the vote from a listed server. unknown reports that the

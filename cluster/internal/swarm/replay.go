@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/transport/wire"
 	"github.com/starling-swarm/starling/internal/unixms"
-	"github.com/starling-swarm/starling/internal/wire"
 )
 
 // expiryMargin is the least lifetime that a message must have left to be looked up. Closer to its expiry, the

@@ -10,7 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/private"
-	"github.com/starling-swarm/starling/internal/rpc"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 )
 
 // Crowd enters users without accounts into a cluster's roster, with an invitation that has so many uses.

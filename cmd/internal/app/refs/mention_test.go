@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/naming"
 	_ "github.com/starling-swarm/starling/internal/testkit/testenv" // fixes the seed of rapid
+	"github.com/starling-swarm/starling/internal/text/naming"
 )
 
 func people(names ...string) (out []Named) {

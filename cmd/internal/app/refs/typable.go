@@ -2,7 +2,7 @@ package refs
 
 import (
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/text/naming"
 )
 
 // maxCompletions limits the completions, because each one is checked against all names.

@@ -14,9 +14,9 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/proxy"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/text/locale"
+	"github.com/starling-swarm/starling/internal/transport/proxy"
 )
 
 // A preference is a setting of this device only.

@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/text/input"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 )
 
 // LoadCluster loads a cluster file by link, invitation, context name or path; "" is the current context.

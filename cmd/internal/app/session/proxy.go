@@ -7,9 +7,9 @@ import (
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/proxy"
-	"github.com/starling-swarm/starling/internal/rpc"
 	"github.com/starling-swarm/starling/internal/transport/machinenet"
+	"github.com/starling-swarm/starling/internal/transport/proxy"
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 )
 
 // ChooseProxy returns the proxy for all connections of this session, or nil. It need not open the profile, but may

@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/rpc"
 	_ "github.com/starling-swarm/starling/internal/testkit/testenv" // for a temporary directory with room for a socket
+	"github.com/starling-swarm/starling/internal/transport/rpc"
 )
 
 func TestProfilesOfAHome(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/text/naming"
 )
 
 // StewardStatus is the state of the cluster, as one node reports it; kind steward.status.

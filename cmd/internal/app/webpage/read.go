@@ -18,8 +18,8 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/media"
-	"github.com/starling-swarm/starling/internal/proxy"
 	"github.com/starling-swarm/starling/internal/transport/machinenet"
+	"github.com/starling-swarm/starling/internal/transport/proxy"
 )
 
 // Limits of a fetch.

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/internal/fault"
-	proxies "github.com/starling-swarm/starling/internal/proxy"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	proxies "github.com/starling-swarm/starling/internal/transport/proxy"
 )
 
 func TestPageMetadataIsRead(t *testing.T) {

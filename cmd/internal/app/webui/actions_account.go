@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/proxy"
+	"github.com/starling-swarm/starling/internal/transport/proxy"
 )
 
 // set changes a setting. Those that name a program are not for the page.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/text/naming"
 )
 
 // maxNamed is the number of people that a sentence names. It counts the others.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/forPelevin/gomoji"
 
-	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/text/naming"
 )
 
 // emojiGroup is a tab of the emoji picker. Its Name is Unicode's, and the ID of a message.

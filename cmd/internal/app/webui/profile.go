@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/proxy"
 	"github.com/starling-swarm/starling/internal/text/pasted"
+	"github.com/starling-swarm/starling/internal/transport/proxy"
 )
 
 // start is the screen that all tabs show while no profile is open.

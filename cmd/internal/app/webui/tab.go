@@ -15,9 +15,9 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/naming"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/text/locale"
+	"github.com/starling-swarm/starling/internal/text/naming"
 )
 
 // parts is a set of regions of the page.

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/view"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/naming"
+	"github.com/starling-swarm/starling/internal/text/naming"
 )
 
 // accountMenu leads to requests, contacts, devices, settings and the network.

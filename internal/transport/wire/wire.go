@@ -1,7 +1,7 @@
 // Package wire converts between generated protobuf messages and Starling's own types, and validates incoming
 // messages.
 //
-// Only this package, internal/rpc and files named grpc.go use the generated types. Decoders return Invalid
+// Only this package, internal/transport/rpc and files named grpc.go use the generated types. Decoders return Invalid
 // for anything that a correct peer never sends. Sizes are bounded by the transport's message limit, and again
 // by each format's own.
 //

@@ -13,7 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/lab/memnet"
-	"github.com/starling-swarm/starling/internal/proxy/proxytest"
+	"github.com/starling-swarm/starling/internal/transport/proxy/proxytest"
 )
 
 func TestParseTakesWhatPeopleType(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 )
 
 // Peer calls the services of another node's peer listener. Its methods and their streams return the
-// connection's errors, which internal/rpc classifies, or Invalid for a malformed response.
+// connection's errors, which internal/transport/rpc classifies, or Invalid for a malformed response.
 type Peer struct{ Conn grpc.ClientConnInterface }
 
 // Submit sends a directory command to the directory's leader and returns the resulting version.

@@ -8,7 +8,9 @@ import (
 )
 
 func TestReasonSurvivesAForwardedCall(t *testing.T) {
-	forward := func(err error) error { return FromStatus("call guard", ToStatus(FromStatus("call leader", ToStatus(err)))) }
+	forward := func(err error) error {
+		return FromStatus("call guard", ToStatus(FromStatus("call leader", ToStatus(err))))
+	}
 	revoked := forward(fault.New(fault.Denied, "", "any wording").Because(reason.AccessRevokedFor, "rest", "spam"))
 	if !fault.HasReason(revoked, reason.AccessRevokedFor) || fault.ReasonOf(revoked).Quote() != "spam" {
 		t.Errorf("got %v, want AccessRevokedFor with the operator's words", fault.ReasonOf(revoked))

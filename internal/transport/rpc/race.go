@@ -9,8 +9,8 @@ import (
 
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/proxy"
 	"github.com/starling-swarm/starling/internal/transport/machinenet"
+	"github.com/starling-swarm/starling/internal/transport/proxy"
 )
 
 // tunnelAfter is the head start of a node's client port over its web endpoint, which takes three more round trips.
