@@ -62,20 +62,6 @@ list_skipped() {
   ' "$out/$1.json" | sort
 }
 
-# extended_tests NAME: runs the tests that testenv.Extended skipped in the run NAME of "tests". It fails if there are
-# none, or if one of them does not pass.
-extended_tests() {
-  local wanted packages names missing
-  local test='.*"Package":"([^"]+)","Test":"([^"]+)".*'
-  wanted=$(sed -nE "/: extended: select it with -run/s/$test/\1 \2/p" "$out/$1.json" | sort -u)
-  [ -n "$wanted" ] || die "found no extended tests: compare extended_tests with testenv.Extended"
-  mapfile -t packages < <(cut -d' ' -f1 <<<"$wanted" | sort -u)
-  names=$(cut -d' ' -f2 <<<"$wanted" | paste -sd'|')
-  tests extended -vet=off -timeout 20m -run "^($names)\$" "${packages[@]}" || return
-  missing=$(sed -nE "/\"Action\":\"pass\"/s/$test/\1 \2/p" "$out/extended.json" | sort -u | comm -13 - <(echo "$wanted"))
-  [ -z "$missing" ] || die "extended tests that did not run: $missing"
-}
-
 # race_tests NAME ARGUMENT...: like tests, under the race detector, which needs a C compiler.
 race_tests() {
   need "$(go env CC)" gcc libc6-dev && CGO_ENABLED=1 tests "$1" -race -vet=off "${@:2}"
