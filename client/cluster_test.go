@@ -8,7 +8,6 @@ import (
 	"os"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -50,6 +49,8 @@ func TestMain(m *testing.M) {
 			code = 1
 		}
 	}
+	withDefaults.remove()
+	withShortKeep.remove()
 	os.Exit(code)
 }
 
@@ -97,17 +98,13 @@ func alone(t *testing.T) home {
 // inFakeTime plays a story with mailboxes that nobody shares in a synctest bubble, beside other tests.
 func inFakeTime(t *testing.T, story func(t *testing.T, m mailboxes)) {
 	t.Helper()
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { story(t, mailboxes{clustertest.New()}) })
+	withDefaults.play(t, story)
 }
 
 // onCurrent is inFakeTime with nodes of the current protocol.
 func onCurrent(t *testing.T, story func(t *testing.T, m mailboxes)) {
 	t.Helper()
-	inFakeTime(t, func(t *testing.T, m mailboxes) {
-		must(t, m.SetLimit("keep-days", 14))
-		story(t, m)
-	})
+	withShortKeep.play(t, story)
 }
 
 // onNodes runs a story against a cluster of its own, in fake time, beside other tests.
@@ -184,8 +181,13 @@ func (d *device) damage(t testing.TB, how func(*client.Client) error) *device {
 	return d.reopen(t)
 }
 
+// create returns the only device of a new account, and its recovery phrase. Tests of the creation itself use createWith,
+// because this may copy a prepared account.
 func create(t testing.TB, cluster home, name string) (*device, string) {
 	t.Helper()
+	if d, words, ok := copyPrepared(t, cluster, name); ok {
+		return d, words
+	}
 	return createWith(t, config(t, cluster, name+"-1"), name)
 }
 

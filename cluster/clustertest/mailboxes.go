@@ -71,6 +71,18 @@ func New() *Mailboxes {
 	return m
 }
 
+// Clone returns the same cluster with a copy of its mailboxes. Later changes of one do not affect the other.
+func (m *Mailboxes) Clone() *Mailboxes {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	clone := &Mailboxes{file: m.file, state: m.state.Clone(), moved: map[ident.MailboxID]chan struct{}{}, ticked: m.ticked}
+	dir := *m.Directory() // tests change its parameters and nodes in place
+	dir.Nodes = slices.Clone(dir.Nodes)
+	dir.Swarms = slices.Clone(dir.Swarms)
+	clone.dir.Store(&dir)
+	return clone
+}
+
 func stamp() statemachine.Stamp {
 	now := unixms.Of(time.Now())
 	return statemachine.Stamp{Time: now, Clock: now}

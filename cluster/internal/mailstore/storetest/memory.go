@@ -20,6 +20,17 @@ type memoryRow struct{ key, value []byte }
 
 var _ statemachine.Tx = (*Memory)(nil)
 
+// Clone returns a copy that shares nothing with m.
+func (m *Memory) Clone() Memory {
+	clone := Memory{err: m.err}
+	for t, rows := range m.tables {
+		for _, row := range rows {
+			clone.tables[t] = append(clone.tables[t], &memoryRow{bytes.Clone(row.key), bytes.Clone(row.value)})
+		}
+	}
+	return clone
+}
+
 func (m *Memory) find(t statemachine.Table, key []byte) (int, bool) {
 	rows := m.tables[t]
 	i := sort.Search(len(rows), func(i int) bool { return bytes.Compare(rows[i].key, key) >= 0 })
