@@ -114,6 +114,13 @@ func onNodes(t *testing.T, story func(t *testing.T, w *swarmtest.World)) {
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, story)
 }
 
+// onAnyNodes is onNodes for a story that is not about nodes, and usually gets only one.
+func onAnyNodes(t *testing.T, story func(t *testing.T, w *swarmtest.World)) {
+	t.Helper()
+	testenv.Slow(t)
+	swarmtest.Bubble(t, swarmtest.ForClients(t), story)
+}
+
 // device is a client that runs.
 type device struct {
 	*client.Client
@@ -290,7 +297,7 @@ func TestMessageTravelsAndIsAcknowledged(t *testing.T) {
 }
 
 func TestUnknownAccountIsNotFound(t *testing.T) {
-	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
+	onAnyNodes(t, func(t *testing.T, cluster *swarmtest.World) {
 		alice, _ := create(t, cluster, "Alice")
 		stranger := alice.id()
 		for { // a point of the curve that nobody owns

@@ -55,7 +55,7 @@ func TestNodesThatCrashLoseNoMessage(t *testing.T) {
 
 func TestWaitingMailArrivesOnceInOrder(t *testing.T) {
 	testenv.Extended(t)
-	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
+	onAnyNodes(t, func(t *testing.T, cluster *swarmtest.World) {
 		alice, _ := create(t, cluster, "Alice")
 		bob, _ := create(t, cluster, "Bob")
 		bob.stop()
@@ -227,7 +227,7 @@ func TestUnknownSenderIsKeptAndVerifiedOnceApproved(t *testing.T) {
 // TestRecordsArePublishedAhead moves a device's clock: it publishes the days that are missing then.
 func TestRecordsArePublishedAhead(t *testing.T) {
 	testenv.Extended(t)
-	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
+	onAnyNodes(t, func(t *testing.T, cluster *swarmtest.World) {
 		net := &tapped{skew: 3 * 24 * time.Hour}
 		published := make(chan int, 16)
 		net.tap(func(_ string, r *envelope.Request, _ *envelope.Response) error {

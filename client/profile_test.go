@@ -20,7 +20,7 @@ import (
 )
 
 func TestSecondProcessFindsTheStoreBusy(t *testing.T) {
-	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
+	onAnyNodes(t, func(t *testing.T, cluster *swarmtest.World) {
 		alice, _ := create(t, cluster, "Alice")
 		if _, err := client.Open(alice.cfg); !client.IsBusy(err) {
 			t.Errorf("second open: got %v, want busy", err)
@@ -37,7 +37,7 @@ func TestSecondProcessFindsTheStoreBusy(t *testing.T) {
 }
 
 func TestOpenWithoutAProfileIsNotFound(t *testing.T) {
-	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
+	onAnyNodes(t, func(t *testing.T, cluster *swarmtest.World) {
 		cfg := config(t, cluster, "x")
 		if _, err := client.Open(cfg); !errors.Is(err, fault.NotFound) {
 			t.Errorf("open nothing: got %v, want not found", err)
@@ -110,7 +110,7 @@ func TestUnreachableClusterEndsTheWaitAndKeepsTheMessage(t *testing.T) {
 }
 
 func TestProfileOfAnotherClusterIsDenied(t *testing.T) {
-	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
+	onAnyNodes(t, func(t *testing.T, cluster *swarmtest.World) {
 		alice, _ := create(t, cluster, "Alice")
 		alice.stop()
 		cfg := alice.cfg
@@ -130,7 +130,7 @@ func TestProfileOfAnotherClusterIsDenied(t *testing.T) {
 }
 
 func TestWrongPhrasesAreExplained(t *testing.T) {
-	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
+	onAnyNodes(t, func(t *testing.T, cluster *swarmtest.World) {
 		cfg := config(t, cluster, "x")
 		_, words := create(t, cluster, "Alice")
 		list := strings.Fields(words)
@@ -153,7 +153,7 @@ func TestWrongPhrasesAreExplained(t *testing.T) {
 
 func TestRestoreResumesWithTheSameCode(t *testing.T) {
 	testenv.Extended(t)
-	onNodes(t, func(t *testing.T, cluster *swarmtest.World) {
+	onAnyNodes(t, func(t *testing.T, cluster *swarmtest.World) {
 		alice, words := create(t, cluster, "Alice")
 		cfg := config(t, cluster, "alice-2")
 		ctx, stop := context.WithCancel(patient(t))

@@ -318,7 +318,7 @@ func TestCrashAfterTheAnswerResumes(t *testing.T) {
 
 func TestExpiredWaitLeavesNoDeviceLinkBehind(t *testing.T) {
 	testenv.Extended(t)
-	onNodes(t, func(t *testing.T, w *swarmtest.World) {
+	onAnyNodes(t, func(t *testing.T, w *swarmtest.World) {
 		mallory := createIn(t, w, "Mallory")
 		link, err := mallory.NewDeviceLink(patient(t))
 		must(t, err)

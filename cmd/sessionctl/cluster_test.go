@@ -19,61 +19,12 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/session"
-	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // patience bounds every wait of these tests; none of them asserts a time.
 const patience = 5 * time.Minute
-
-// shared is the one cluster of this test binary: started by the first test that needs it, stopped after the
-// last.
-var shared struct {
-	once    sync.Once
-	dir     string
-	file    string
-	cluster *node.Embedded
-	err     error
-}
-
-func startShared() {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	if shared.dir, shared.err = os.MkdirTemp("", "sessionctl-test-"); shared.err != nil {
-		return
-	}
-	shared.cluster, shared.err = node.StartEmbedded(ctx, node.EmbeddedConfig{Name: "test", NoOps: true})
-	if shared.err != nil {
-		return
-	}
-	body, err := shared.cluster.ClusterFile().Encode()
-	if err == nil {
-		shared.file = filepath.Join(shared.dir, "cluster.json")
-		err = os.WriteFile(shared.file, body, 0o644)
-	}
-	shared.err = err
-}
-
-// testCluster returns the path of the shared cluster's file. Tests on it make accounts of their own and run
-// side by side, since most of their time they wait. A test calls it once, first of all.
-func testCluster(t *testing.T) string {
-	t.Helper()
-	swarmtest.Full(t)
-	t.Parallel()
-	shared.once.Do(startShared)
-	if shared.err != nil {
-		t.Fatalf("start cluster: %v", shared.err)
-	}
-	return shared.file
-}
-
-func stopShared() {
-	if shared.cluster != nil {
-		_ = shared.cluster.Close()
-	}
-	_ = os.RemoveAll(shared.dir)
-}
 
 // clusterScripts returns the paths of the scripts that talk to a cluster: those of everyday commands, and the others.
 func clusterScripts(t *testing.T) (everyday, further []string) {
@@ -109,10 +60,14 @@ func TestScriptsPassThroughADaemon(t *testing.T) {
 	runScripts(t, slices.Concat(clusterScripts(t)), "yes", []string{"first", "files", "json"})
 }
 
-// runScripts runs the scripts on the shared cluster. If inGate is not nil, all other scripts are long.
+// scriptsAboutNodes check the paths, replicas and nodes that commands report.
+var scriptsAboutNodes = []string{"first", "json"}
+
+// runScripts runs the scripts on the shared clusters. If inGate is not nil, all other scripts are long.
 func runScripts(t *testing.T, paths []string, beside string, inGate []string) {
 	testenv.NoRace(t)
-	file := testCluster(t)
+	swarmtest.Full(t)
+	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Files:               paths,
 		RequireExplicitExec: true,
@@ -124,20 +79,25 @@ func runScripts(t *testing.T, paths []string, beside string, inGate []string) {
 			return beside == "", nil
 		},
 		Setup: func(env *testscript.Env) error {
+			t := env.T().(testing.TB)
 			if inGate != nil {
-				testenv.LongExcept(env.T().(testing.TB), inGate...)
+				testenv.LongExcept(t, inGate...)
+			}
+			cluster := fiveNodes
+			if !slices.Contains(scriptsAboutNodes, filepath.Base(t.Name())) {
+				cluster = clusterForClients(t)
 			}
 			if err := setup(env); err != nil {
 				return err
 			}
-			env.Setenv("SESSIONCTL_CLUSTER", file)
+			env.Setenv("SESSIONCTL_CLUSTER", cluster.clusterFile(t))
 			env.Setenv(throughDaemon, beside)
 			return nil
 		},
 	})
 }
 
-// shell is a place to type commands: a home with profiles, on the shared cluster.
+// shell is a place to type commands: a home with profiles, on a shared cluster.
 type shell struct {
 	t    *testing.T
 	home string
@@ -145,7 +105,7 @@ type shell struct {
 }
 
 func newShell(t *testing.T) *shell {
-	return &shell{t: t, file: testCluster(t), home: t.TempDir()}
+	return &shell{t: t, file: clusterForClients(t).join(t), home: t.TempDir()}
 }
 
 // try runs a command and returns its exit code and outputs.

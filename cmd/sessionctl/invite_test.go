@@ -67,7 +67,7 @@ func TestInvitationLeadsIntoAPrivateCluster(t *testing.T) {
 
 func TestDeviceLinkIsNotTakenForAnInvitation(t *testing.T) {
 	testCluster(t)
-	pairing, err := account.NewPairing(bytes.NewReader(make([]byte, 16)), shared.cluster.ClusterFile().Link())
+	pairing, err := account.NewPairing(bytes.NewReader(make([]byte, 16)), fiveNodes.cluster.ClusterFile().Link())
 	if err != nil {
 		t.Fatal(err)
 	}

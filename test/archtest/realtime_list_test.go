@@ -27,7 +27,7 @@ var realTimeInGate = map[string][]string{
 	"internal/transport/rpc": {"startPeer", "TestMethodsThatAreNotListedAreRefused"},
 
 	// The commands reach nodes and daemons only through sockets.
-	"cmd/sessionctl": {"testCluster", "TestInvitationLeadsIntoAPrivateCluster",
+	"cmd/sessionctl": {".clusterFile", "TestInvitationLeadsIntoAPrivateCluster",
 		"runScripts", "TestOffline", "TestWebhookIsSignedAndAnswers",
 		"TestMessengerShowsPicturesAsTheTerminalCan", "TestTokensEnforceTheirScopes",
 		"TestWebhookRedirectIsAFailure", "TestCallsSurviveAClosedConnection", "TestGuide",

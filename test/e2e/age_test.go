@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"testing"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 	"github.com/starling-swarm/starling/internal/lab/rig"
 	"github.com/starling-swarm/starling/internal/lab/scenario"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
-	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // An old account has more certificates than a message carries, and was made over a year ago. A group of old accounts
@@ -23,14 +21,6 @@ const (
 	oldCertificates = account.MaxLinks + 4
 	oldWeeks        = 56
 )
-
-// pickOld returns the scenarios that start with old accounts under this seed: half of them in a long run, and
-// otherwise a sixteenth.
-func pickOld(t *testing.T, all []scenario.Scenario) []scenario.Scenario {
-	shuffled := slices.Clone(all)
-	testenv.Rand(t).Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
-	return testenv.Sample(shuffled[:len(shuffled)/2], 8)
-}
 
 // An oldAccount is an account whose only device is closed.
 type oldAccount struct {

@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -73,25 +75,60 @@ const together = 6
 // would leave no processor to the stories in real time, whose nodes cost time for as long as they run.
 var computing sync.Mutex
 
-// playInFakeTime plays scenarios on one cluster, some of them with old accounts. disturb may be nil.
+// playInFakeTime plays scenarios, some of them with old accounts. If disturb is nil, they are not about nodes: a seeded
+// sample runs on five nodes, and the others on one.
 func playInFakeTime(t *testing.T, all []scenario.Scenario, devices int,
 	disturb func(*node.Embedded) scenario.Disturb) {
 	testenv.Slow(t)
-	var results []scenario.Result
-	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: nodes}, func(t *testing.T, w *swarmtest.World) {
-		computing.Lock() // the clock stands still meanwhile
-		defer computing.Unlock()
-		old := pickOld(t, all)
-		accounts := newPool(t, w, old)
-		w.Net.Shape(memnet.Quality{Delay: 2 * time.Millisecond}, "devices") // so that what follows is later
-		cfg := scenario.Config{Cluster: w.ClusterFile(), Dial: w.Dialer("devices"), Devices: devices}
-		atOnce := together
-		if disturb != nil {
-			cfg.Disturb, atOnce = disturb(w.Embedded), 1
+	t.Parallel()
+	random := testenv.Rand(t)
+	old, onFiveNodes := pick(random, all, 16), pick(random, all, 8)
+	bySize := map[int][]scenario.Scenario{}
+	for _, s := range all {
+		size := 1
+		if disturb != nil || includes(onFiveNodes, s) {
+			t.Logf("%s runs on %d nodes", s.Name, nodes)
+			size = nodes
 		}
-		results = play(t, all, atOnce, cfg, old, accounts)
-	})
-	report(t, results)
+		bySize[size] = append(bySize[size], s)
+	}
+	for _, size := range slices.Sorted(maps.Keys(bySize)) {
+		some := bySize[size]
+		var results []scenario.Result
+		swarmtest.SerialBubble(t, node.EmbeddedConfig{Nodes: size}, func(t *testing.T, w *swarmtest.World) {
+			computing.Lock() // the clock stands still meanwhile
+			defer computing.Unlock()
+			// One node asks for the default proof of work for a username, which takes seconds of a processor.
+			if err := w.SetLimit(t.Context(), "name-stamp-bits", 8); err != nil {
+				t.Fatal(err)
+			}
+			accounts := newPool(t, w, among(some, old))
+			w.Net.Shape(memnet.Quality{Delay: 2 * time.Millisecond}, "devices") // so that what follows is later
+			cfg := scenario.Config{Cluster: w.ClusterFile(), Dial: w.Dialer("devices"), Devices: devices}
+			atOnce := together
+			if disturb != nil {
+				cfg.Disturb, atOnce = disturb(w.Embedded), 1
+			}
+			results = play(t, some, atOnce, cfg, old, accounts)
+		})
+		report(t, results)
+	}
+}
+
+// pick returns a random sample of the scenarios: half of them in a long run, and otherwise one in n, which is even.
+func pick(random *rand.Rand, all []scenario.Scenario, n int) []scenario.Scenario {
+	shuffled := slices.Clone(all)
+	random.Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
+	return testenv.Sample(shuffled[:len(shuffled)/2], n/2)
+}
+
+// among returns the scenarios of all that are also in chosen.
+func among(all, chosen []scenario.Scenario) []scenario.Scenario {
+	return slices.DeleteFunc(slices.Clone(all), func(s scenario.Scenario) bool { return !includes(chosen, s) })
+}
+
+func includes(all []scenario.Scenario, s scenario.Scenario) bool {
+	return slices.ContainsFunc(all, func(o scenario.Scenario) bool { return o.Name == s.Name })
 }
 
 // play plays so many scenarios at a time, the heavy ones first. Those in old take their accounts from the pool.
@@ -109,7 +146,7 @@ func play(t *testing.T, all []scenario.Scenario, atOnce int, cfg scenario.Config
 				continue
 			}
 			cfg := cfg
-			if slices.ContainsFunc(old, func(o scenario.Scenario) bool { return o.Name == s.Name }) {
+			if includes(old, s) {
 				t.Logf("%s starts with old accounts", s.Name)
 				cfg.Account = accounts.take
 				cfg.Rekeys = oldWeeks

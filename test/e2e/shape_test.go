@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
-// nodes is the size of every cluster here.
+// nodes is the size of every cluster here, except the single node on which most scenarios run.
 const nodes = 5
 
 // patience bounds every single wait. No test asserts how long something takes.

@@ -14,7 +14,7 @@ import (
 
 func TestLinkedDeviceSeesTheHistory(t *testing.T) {
 	testenv.Slow(t)
-	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+	swarmtest.Bubble(t, swarmtest.ForClients(t), func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		alice.writes(t, bob.id(), "one")
 		bob.gets(t, "one")
@@ -56,7 +56,7 @@ func TestJoinedDeviceSuspectsNoReplica(t *testing.T) {
 // offline, and receipts that overtake the messages that they are for.
 func TestDevicesShowTheSameConversation(t *testing.T) {
 	testenv.Slow(t)
-	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+	swarmtest.Bubble(t, swarmtest.ForClients(t), func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		phone := alice.link(t, w, "alice-phone")
 		alice.knows(t, bob)
@@ -113,7 +113,7 @@ func TestRemovedContactIsGoneOnAllDevices(t *testing.T) {
 	t.Parallel()
 	for _, wrote := range []bool{false, true} {
 		t.Run(fmt.Sprint("written to ", wrote), func(t *testing.T) {
-			swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+			swarmtest.Bubble(t, swarmtest.ForClients(t), func(t *testing.T, w *swarmtest.World) {
 				alice, bob := create(t, w, "alice"), create(t, w, "bob")
 				phone := alice.link(t, w, "alice-phone")
 				alice.knows(t, bob)
@@ -165,7 +165,7 @@ func TestRemovedContactIsGoneOnAllDevices(t *testing.T) {
 // learned of the removal.
 func TestLastMessageOfARemovedContactIsARequestEverywhere(t *testing.T) {
 	testenv.Extended(t)
-	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+	swarmtest.Bubble(t, swarmtest.ForClients(t), func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		phone := alice.link(t, w, "alice-phone")
 		alice.knows(t, bob)

@@ -61,7 +61,7 @@ func (d *device) savesOf(t *testing.T, m client.Message, name string, want []byt
 
 func TestFileReachesEveryDevice(t *testing.T) {
 	testenv.Slow(t)
-	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+	swarmtest.Bubble(t, swarmtest.ForClients(t), func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		phone, laptop := alice.link(t, w, "alice-phone"), bob.link(t, w, "bob-laptop")
 		file := noise(1, 400_000)
@@ -158,7 +158,7 @@ func TestFilesInGroupsAndNotes(t *testing.T) {
 	for _, form := range formsOfGroups {
 		t.Run(string(form), func(t *testing.T) {
 			testenv.LongExcept(t, "shared")
-			swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+			swarmtest.Bubble(t, swarmtest.ForClients(t), func(t *testing.T, w *swarmtest.World) {
 				alice, bob := create(t, w, "alice"), create(t, w, "bob")
 				phone := alice.link(t, w, "alice-phone")
 				bob.knows(t, alice)
@@ -180,7 +180,7 @@ func TestFilesInGroupsAndNotes(t *testing.T) {
 // to open.
 func TestDeletedFileLeavesTheNodes(t *testing.T) {
 	testenv.Extended(t)
-	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+	swarmtest.Bubble(t, swarmtest.ForClients(t), func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		alice.sends(t, bob.id(), "secret.txt", noise(4, 5000))
 		m := bob.gets(t, "secret.txt")
@@ -199,7 +199,7 @@ func TestDeletedFileLeavesTheNodes(t *testing.T) {
 // TestFilesOfRemovedMessagesGo: the disk has room again after a message was removed here alone.
 func TestFilesOfRemovedMessagesGo(t *testing.T) {
 	testenv.Extended(t)
-	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+	swarmtest.Bubble(t, swarmtest.ForClients(t), func(t *testing.T, w *swarmtest.World) {
 		alice := create(t, w, "alice")
 		keep := alice.sends(t, alice.id(), "keep", noise(5, 100))
 		drop := alice.sends(t, alice.id(), "drop", noise(6, 100))

@@ -7,7 +7,6 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
@@ -45,7 +44,7 @@ func (d *device) founds(t *testing.T, with *device) ident.GroupID {
 
 func TestLifeOfAClosedGroup(t *testing.T) {
 	testenv.Slow(t)
-	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+	swarmtest.Bubble(t, swarmtest.ForClients(t), func(t *testing.T, w *swarmtest.World) {
 		alice, bob, carol := create(t, w, "alice"), create(t, w, "bob"), create(t, w, "carol")
 		bob.knows(t, alice)
 		name := "band"
@@ -109,7 +108,7 @@ func TestInvitedFriendSpeaksWithNoAdminOnline(t *testing.T) {
 	for _, form := range formsOfGroups {
 		t.Run(string(form), func(t *testing.T) {
 			testenv.LongExcept(t, "own-keys")
-			swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+			swarmtest.Bubble(t, swarmtest.ForClients(t), func(t *testing.T, w *swarmtest.World) {
 				alice, bob, carol := create(t, w, "alice"), create(t, w, "bob"), create(t, w, "carol")
 				bob.knows(t, alice)
 				bob.stop()
@@ -146,7 +145,7 @@ func TestRemovedAndAddedAgainOnTwoDevices(t *testing.T) {
 			}
 			t.Run(string(form)+" "+first, func(t *testing.T) {
 				testenv.LongExcept(t, "shared_phone")
-				swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+				swarmtest.Bubble(t, swarmtest.ForClients(t), func(t *testing.T, w *swarmtest.World) {
 					alice, laptop := create(t, w, "alice"), create(t, w, "bob")
 					laptop.knows(t, alice)
 					phone := laptop.link(t, w, "bob-phone")
@@ -188,7 +187,7 @@ func TestRemovedAndAddedAgainOnTwoDevices(t *testing.T) {
 // TestAccountThatMissedAnInvitationIsInvitedAgain: who had the admin blocked as it came, and who declined.
 func TestAccountThatMissedAnInvitationIsInvitedAgain(t *testing.T) {
 	testenv.Extended(t)
-	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
+	swarmtest.Bubble(t, swarmtest.ForClients(t), func(t *testing.T, w *swarmtest.World) {
 		alice, bob, carol := create(t, w, "alice"), create(t, w, "bob"), create(t, w, "carol")
 		bob.knows(t, alice)
 		must(t, "block", bob.Contact(alice.id()).Block(patient(t)))

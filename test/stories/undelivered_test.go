@@ -8,14 +8,13 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 func TestExpiredMessageFailsAndCanBeResent(t *testing.T) {
 	testenv.Slow(t)
-	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 3, Swarms: 1}, func(t *testing.T, w *swarmtest.World) {
+	swarmtest.Bubble(t, swarmtest.ForClients(t), func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		a, b := alice.id(), bob.id()
 		request := alice.writes(t, b, "request")
@@ -53,7 +52,7 @@ func TestExpiredMessageFailsAndCanBeResent(t *testing.T) {
 
 func TestEvictedRequestsAreSentAgainOnAcceptance(t *testing.T) {
 	testenv.Extended(t)
-	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 3, Swarms: 1}, func(t *testing.T, w *swarmtest.World) {
+	swarmtest.Bubble(t, swarmtest.ForClients(t), func(t *testing.T, w *swarmtest.World) {
 		alice, bob := create(t, w, "alice"), create(t, w, "bob")
 		b := bob.id()
 		bob.stop()

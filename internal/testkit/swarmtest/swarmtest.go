@@ -24,6 +24,8 @@
 //		w.Net.Heal()
 //	})
 //
+// A story that is not about nodes takes its configuration from ForClients.
+//
 // Create clients, contexts and channels inside the bubble, use the t that it passes (which has no Run), and
 // listen and dial only through w.Net. A story cannot share its cluster.
 //

@@ -30,3 +30,12 @@ func Sample[T any](rows []T, n int) []T {
 	}
 	return some
 }
+
+// Picked reports whether this run's seed picks t: one test in n, and every second in a long run. It is for a costly variant
+// of the test's environment.
+func Picked(t testing.TB, n int) bool {
+	if isLong() {
+		n = 2
+	}
+	return Rand(t).IntN(n) == 0
+}
