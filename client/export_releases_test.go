@@ -10,7 +10,7 @@ import (
 // StatedProtocol returns the protocol that a device has stated in the shared documents, or 0.
 func (c *Client) StatedProtocol(id ident.DeviceID) uint64 {
 	return core.Load(c.core, func(tx *store.Tx) uint64 {
-		raw, _ := c.core.Docs(tx).Get(devicesync.DeviceProtocol, string(id[:]))
+		raw, _ := c.core.Docs(tx).Get(devicesync.DeviceSpeaks, string(id[:]))
 		return devicesync.AsUint(raw)
 	})
 }

@@ -17,8 +17,8 @@ func TestDevicesLearnEachOthersRelease(t *testing.T) {
 		value    []byte
 		outdated bool
 	}{
-		"the last release, which states no protocol": {15 * 24 * time.Hour, devicesync.DeviceProtocol, nil, false},
-		"a protocol that is too low": {time.Hour, devicesync.DeviceProtocol,
+		"the last release, which states no protocol": {15 * 24 * time.Hour, devicesync.DeviceSpeaks, nil, false},
+		"a protocol that is too low": {time.Hour, devicesync.DeviceSpeaks,
 			devicesync.Uint(uint64(directory.OldestProtocol - 1)), true},
 		"no renewals since the day of its link": {time.Hour, devicesync.DeviceRenews, nil, false},
 		"no renewals after two weeks":           {15 * 24 * time.Hour, devicesync.DeviceRenews, nil, true},

@@ -108,11 +108,11 @@ func TestClientsFetchTheDirectoryFromALink(t *testing.T) {
 		for protocol, needs := range map[directory.Protocol]directory.Protocol{
 			0: 0, directory.OldestProtocol - 1: directory.OldestProtocol, directory.CurrentProtocol + 1: 0,
 		} {
-			resp, err := pb.NewClientsClient(conn).Directory(t.Context(), &pb.DirectoryRequest{Protocol: uint32(protocol)})
+			resp, err := pb.NewClientsClient(conn).Directory(t.Context(), &pb.DirectoryRequest{CurrentProtocol: uint32(protocol)})
 			served := len(resp.GetSignedDirectory()) > 0
-			if err != nil || resp.GetNeedsProtocol() != uint32(needs) || served != (needs == 0) {
+			if err != nil || resp.GetOldestProtocol() != uint32(needs) || served != (needs == 0) {
 				t.Errorf("a client of protocol %d: got a need of %d, a directory: %v, %v; want a need of %d", protocol,
-					resp.GetNeedsProtocol(), served, err, needs)
+					resp.GetOldestProtocol(), served, err, needs)
 			}
 		}
 		h, err := grpc_health_v1.NewHealthClient(conn).Check(t.Context(),

@@ -119,7 +119,7 @@ var (
 	// the subject's signed statement that it understands renewals of the data key
 	DeviceRenews = Field{Histories, 3, Latest}
 	// the protocol of the subject's release; absent for release 0.7
-	DeviceProtocol = Field{Histories, 4, Latest}
+	DeviceSpeaks = Field{Histories, 4, Latest}
 
 	DeletedMessage = Field{Deletions, 1, Latest} // Deletion.Pack
 

@@ -147,7 +147,7 @@ func TestSuccessorCountsOnlyWithItsLink(t *testing.T) {
 	}
 }
 
-func TestChartersTravelApartForEarlierClients(t *testing.T) {
+func TestChartersTravelApart(t *testing.T) {
 	f := testFile(t, 3)
 	chain := []Charter{byKey(f, charter(f, nil, []SignerSet{appointed(f, 100, "admin")}, "bob", "xport"), "admin")}
 	signed := issued(t, f, chain, chain, chain[0].Sets...)

@@ -100,8 +100,8 @@ type otherRelease struct {
 
 func (o otherRelease) Directory(_ context.Context, q *pb.DirectoryRequest) (*pb.DirectoryResponse, error) {
 	r := &pb.DirectoryResponse{NodeTimeMs: time.Now().UnixMilli(), Version: 1 << 20}
-	if q.GetProtocol() != 0 && q.GetProtocol() < uint32(o.needs) {
-		return &pb.DirectoryResponse{NeedsProtocol: uint32(o.needs)}, nil
+	if q.GetCurrentProtocol() != 0 && q.GetCurrentProtocol() < uint32(o.needs) {
+		return &pb.DirectoryResponse{OldestProtocol: uint32(o.needs)}, nil
 	}
 	if q.GetNewerThan() < r.Version {
 		r.SignedDirectory = o.signed

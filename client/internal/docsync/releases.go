@@ -26,7 +26,7 @@ func (c *Syncer) StateRelease(context.Context) error {
 		docs, now := c.core.Docs(tx), unixms.Of(fx.Now)
 		return errors.Join(
 			docs.Set(now, devicesync.DeviceRenews, string(me[:]), proof),
-			docs.Set(now, devicesync.DeviceProtocol, string(me[:]), devicesync.Uint(uint64(directory.CurrentProtocol))),
+			docs.Set(now, devicesync.DeviceSpeaks, string(me[:]), devicesync.Uint(uint64(directory.CurrentProtocol))),
 			c.core.SaveDocuments(tx))
 	})
 }
@@ -41,7 +41,7 @@ func (c *Syncer) OutdatedDevices(tx *store.Tx) (outdated []ident.DeviceID) {
 	}
 	renewing := c.core.RenewingDevices(tx)
 	for _, d := range devices {
-		raw, _ := c.core.Docs(tx).Get(devicesync.DeviceProtocol, string(d.ID[:]))
+		raw, _ := c.core.Docs(tx).Get(devicesync.DeviceSpeaks, string(d.ID[:]))
 		stated := devicesync.AsUint(raw)
 		tooLow := stated != 0 && stated < uint64(directory.OldestProtocol)
 		// A device states nothing until it has been online with a sibling.

@@ -174,7 +174,7 @@ func DirectoryVersion(ctx context.Context, conn grpc.ClientConnInterface) (uint6
 }
 
 func directoryRequest(newerThan uint64) *pb.DirectoryRequest {
-	return &pb.DirectoryRequest{NewerThan: newerThan, Protocol: uint32(directory.CurrentProtocol)}
+	return &pb.DirectoryRequest{NewerThan: newerThan, CurrentProtocol: uint32(directory.CurrentProtocol)}
 }
 
 // askDirectory sends a directoryRequest, and converts a refusal of this program's protocol to an error.
@@ -184,7 +184,7 @@ func askDirectory(ctx context.Context, conn grpc.ClientConnInterface, newerThan 
 	if err != nil {
 		return nil, FromStatus(op, err)
 	}
-	if needs := resp.GetNeedsProtocol(); needs != 0 {
+	if needs := resp.GetOldestProtocol(); needs != 0 {
 		return nil, fault.Mismatch(op, "this program has protocol %d, the cluster needs %d: upgrade this device",
 			directory.CurrentProtocol, needs).Because(reason.DeviceTooOld)
 	}

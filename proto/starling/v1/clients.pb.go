@@ -444,9 +444,9 @@ type DirectoryRequest struct {
 	// Version that the caller has; 0: none.
 	NewerThan uint64 `protobuf:"varint,1,opt,name=newer_than,json=newerThan,proto3" json:"newer_than,omitempty"`
 	// The caller's protocol (docs/internals/formats/directory.md); 0: it states none, as release 0.7 does.
-	Protocol      uint32 `protobuf:"varint,2,opt,name=protocol,proto3" json:"protocol,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CurrentProtocol uint32 `protobuf:"varint,2,opt,name=current_protocol,json=currentProtocol,proto3" json:"current_protocol,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *DirectoryRequest) Reset() {
@@ -486,9 +486,9 @@ func (x *DirectoryRequest) GetNewerThan() uint64 {
 	return 0
 }
 
-func (x *DirectoryRequest) GetProtocol() uint32 {
+func (x *DirectoryRequest) GetCurrentProtocol() uint32 {
 	if x != nil {
-		return x.Protocol
+		return x.CurrentProtocol
 	}
 	return 0
 }
@@ -505,9 +505,9 @@ type DirectoryResponse struct {
 	// The changes of the admin keys that belong to signed_directory.
 	Charters []byte `protobuf:"bytes,4,opt,name=charters,proto3" json:"charters,omitempty"`
 	// If not zero, the node refuses the caller, and this is the lowest protocol that it serves.
-	NeedsProtocol uint32 `protobuf:"varint,5,opt,name=needs_protocol,json=needsProtocol,proto3" json:"needs_protocol,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	OldestProtocol uint32 `protobuf:"varint,5,opt,name=oldest_protocol,json=oldestProtocol,proto3" json:"oldest_protocol,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DirectoryResponse) Reset() {
@@ -568,9 +568,9 @@ func (x *DirectoryResponse) GetCharters() []byte {
 	return nil
 }
 
-func (x *DirectoryResponse) GetNeedsProtocol() uint32 {
+func (x *DirectoryResponse) GetOldestProtocol() uint32 {
 	if x != nil {
-		return x.NeedsProtocol
+		return x.OldestProtocol
 	}
 	return 0
 }
@@ -921,18 +921,18 @@ const file_starling_v1_clients_proto_rawDesc = "" +
 	"\asteward\x18\x01 \x01(\v2\x18.starling.v1.StewardPassR\asteward\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\fR\x05after\"#\n" +
 	"\rUsersResponse\x12\x12\n" +
-	"\x04page\x18\x01 \x01(\fR\x04page\"M\n" +
+	"\x04page\x18\x01 \x01(\fR\x04page\"\\\n" +
 	"\x10DirectoryRequest\x12\x1d\n" +
 	"\n" +
-	"newer_than\x18\x01 \x01(\x04R\tnewerThan\x12\x1a\n" +
-	"\bprotocol\x18\x02 \x01(\rR\bprotocol\"\xbd\x01\n" +
+	"newer_than\x18\x01 \x01(\x04R\tnewerThan\x12)\n" +
+	"\x10current_protocol\x18\x02 \x01(\rR\x0fcurrentProtocol\"\xbf\x01\n" +
 	"\x11DirectoryResponse\x12 \n" +
 	"\fnode_time_ms\x18\x01 \x01(\x03R\n" +
 	"nodeTimeMs\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12)\n" +
 	"\x10signed_directory\x18\x03 \x01(\fR\x0fsignedDirectory\x12\x1a\n" +
-	"\bcharters\x18\x04 \x01(\fR\bcharters\x12%\n" +
-	"\x0eneeds_protocol\x18\x05 \x01(\rR\rneedsProtocol\")\n" +
+	"\bcharters\x18\x04 \x01(\fR\bcharters\x12'\n" +
+	"\x0foldest_protocol\x18\x05 \x01(\rR\x0eoldestProtocol\")\n" +
 	"\vJoinRequest\x12\x1a\n" +
 	"\bregister\x18\x01 \x01(\fR\bregister\"&\n" +
 	"\fJoinResponse\x12\x16\n" +
