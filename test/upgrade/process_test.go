@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -246,6 +247,10 @@ func TestOutdatedClusterIsUpgradedWithAStop(t *testing.T) {
 		stdout, _, _ := l.run(l.old, "swarmd", "status", "--config", l.config(5))
 		return strings.Contains(stdout, "start the new swarmd there")
 	})
+	time.Sleep(5 * time.Second) // a leader would have reached it by now
+	if stdout, stderr, _ := l.run(l.old, "swarmd", "health", "--ready", "--config", l.config(5)); !strings.Contains(stdout+stderr, "has no leader") {
+		t.Errorf("the old node takes part in its swarms: %s%s", stdout, stderr)
+	}
 	l.refuses(l.peerAddr(5), "swarmd", "limit", "set", "keep-days=100", "--config", l.config(1), "--admin-key",
 		filepath.Join(l.dir, "admin.key"))
 	l.stop(5, syscall.SIGTERM)

@@ -163,7 +163,8 @@ func (s *Session) WaitCluster(ctx context.Context, cf *directory.ClusterFile) (*
 		if err == nil {
 			return d, nil
 		}
-		if ctx.Err() == nil {
+		// A connection can notice the deadline before ctx does, and its timeout would hide the cause.
+		if deadline, ok := ctx.Deadline(); ctx.Err() == nil && (!ok || time.Now().Before(deadline)) {
 			last = err
 		}
 		select {
