@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -132,14 +133,23 @@ func get(ctx context.Context, c *http.Client, link string,
 	return b, strings.ToLower(resp.Header.Get("Content-Type")), resp.Request.URL, err
 }
 
-// decode returns a page as UTF-8. Package charset looks only at the first 1,024 bytes, and would take the many UTF-8
-// pages that begin with a script for Windows-1252.
+var declaredCharset = regexp.MustCompile(`(?i)<meta\s[^>]*charset\s*=\s*["']?([\w.:-]+)`)
+
+// decode returns a page as UTF-8. Like a browser, it honours a declaration anywhere in the page.
 func decode(body []byte, contentType string) io.Reader {
-	if utf8.Valid(body) {
-		return bytes.NewReader(body)
+	encoding, _, certain := charset.DetermineEncoding(body, contentType)
+	if !certain {
+		label := "windows-1252"
+		if m := declaredCharset.FindSubmatch(body); m != nil && !bytes.HasPrefix(bytes.ToLower(m[1]), []byte("utf-16")) {
+			label = string(m[1])
+		} else if utf8.Valid(body) || len(body) == maxPage { // which may end inside a character
+			label = "utf-8"
+		}
+		if declared, _ := charset.Lookup(label); declared != nil {
+			encoding = declared
+		}
 	}
-	text, _ := charset.NewReader(bytes.NewReader(body), contentType) // it fails only for an empty body, which is valid
-	return text
+	return encoding.NewDecoder().Reader(bytes.NewReader(body))
 }
 
 // parse extracts the preview and the picture's URL from a page. It reads past the head only to find a title.

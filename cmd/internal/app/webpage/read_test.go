@@ -78,7 +78,7 @@ func TestLateTitlesAndCharsets(t *testing.T) {
 	for name, page := range map[string]string{
 		"late UTF-8":       padding + "<meta charset=utf-8><title>café</title>",
 		"undeclared UTF-8": padding + "<title>café</title>",
-		"Mac Roman": `<meta http-equiv=Content-Type content="text/html; charset=macintosh">` + padding +
+		"late Mac Roman": padding + `<meta http-equiv=Content-Type content="text/html; charset=macintosh">` +
 			"<title>caf\x8e</title>",
 		"title in the body": "<body><svg><title>icon</title></svg><title>caf\xe9</title>",
 	} {
