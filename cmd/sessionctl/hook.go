@@ -81,7 +81,7 @@ func (a *app) webhookSecret(r sessionapi.HookAddRequest) (string, error) {
 		return "", err
 	}
 	if r.SecretFile != "" {
-		return process.ReadSecret(a.Process, r.SecretFile)
+		return process.ReadSharedSecret(a.Process, r.SecretFile)
 	}
 	return a.ReadPassword("The webhook's secret", "", "--secret-file")
 }

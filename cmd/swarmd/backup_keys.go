@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/internal/cli"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/text/input"
 )
@@ -52,6 +54,9 @@ func readSmall(path string) ([]byte, error) {
 // readPassphrase returns the passphrase for a new backup.
 func (k *backupKeys) readPassphrase() (string, error) {
 	text, err := input.ReadFile(k.passphrase, maxKeyFile)
+	if errors.Is(err, fault.Invalid) {
+		err = fmt.Errorf("%w; keep a copy of the file as it is, which opens the earlier backups", err)
+	}
 	if err != nil {
 		return "", cli.Fail("read the passphrase", err)
 	}

@@ -6,7 +6,12 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/japanese"
+	"golang.org/x/text/encoding/korean"
+	"golang.org/x/text/encoding/simplifiedchinese"
+	"golang.org/x/text/encoding/traditionalchinese"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/unicode/norm"
 )
@@ -25,6 +30,9 @@ func Spellings(s string) []string {
 	raw := strings.TrimRight(s, "\r\n")
 	powerShell, _ := markedUTF16.NewEncoder().String(p + "\r\n")
 	forms := []string{p, guessedPassword(raw), raw, s, bom + p, norm.NFD.String(p), powerShell}
+	if text, err := Text([]byte(s)); err == nil { // a new key derives from this if the text has U+FFFD
+		forms = append(forms, strings.TrimRight(string(text), "\r\n"))
+	}
 	// A browser has never read a password from a file, and takes seconds for each form.
 	if runtime.GOOS != "js" {
 		for _, file := range unmarkedFiles(s) {
@@ -46,12 +54,24 @@ func FirstLineSpellings(contents string) []string {
 	return distinct(forms)
 }
 
-// unmarkedFiles returns the files in UTF-16 without a byte order mark that hold the same password as s.
+// codePages are the encodings in which Windows saves text as "ANSI".
+var codePages = []encoding.Encoding{
+	charmap.Windows1250, charmap.Windows1251, charmap.Windows1252, charmap.Windows1253, charmap.Windows1254, charmap.Windows1255,
+	charmap.Windows1256, charmap.Windows1257, charmap.Windows1258, charmap.Windows874,
+	japanese.ShiftJIS, korean.EUCKR, simplifiedchinese.GBK, traditionalchinese.Big5,
+}
+
+// unmarkedFiles returns the files that hold the same password as s in a code page, or in UTF-16 without a byte order mark.
 func unmarkedFiles(s string) (files []string) {
 	text, err := Text([]byte(s))
 	password := strings.TrimRight(string(text), "\r\n")
 	if err != nil || password == "" {
 		return nil
+	}
+	for _, page := range codePages {
+		if file, err := page.NewEncoder().String(Password(password)); err == nil {
+			files = append(files, file)
+		}
 	}
 	for _, order := range []unicode.Endianness{unicode.LittleEndian, unicode.BigEndian} {
 		for _, lineEnd := range []string{"\r\n", "\n", ""} {

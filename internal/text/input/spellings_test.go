@@ -40,7 +40,9 @@ func TestPasswordFilesOfRelease07Open(t *testing.T) {
 		{"UTF-16LE with the byte of CR in a letter", "a\x00\r\x01b\x00\n\x00", "ačb\n", "a\x00\r\x01b\x00\n\x00", "a\x00"},
 		{"UTF-16LE with a byte that Windows-1252 lacks", "\x810B0\r\x00\n\x00", "めあ\n", "\x810B0\r\x00\n\x00", "\ufffd0B0"},
 		{"UTF-16BE with a mark", "\xfe\xff\x00p\x00w\x00\n", "", "\xfe\xff\x00p\x00w\x00", "pw"},
-		{"Windows-1250", "za\xbf\xf3\xb3\xe6\n", "", "za\u00bf\u00f3\u00b3\u00e6", "za\u00bf\u00f3\u00b3\u00e6"},
+		{"Windows-1250", "za\xbf\xf3\xb3\xe6\n", "zażółć\n", "za\u00bf\u00f3\u00b3\u00e6", "za\u00bf\u00f3\u00b3\u00e6"},
+		{"Windows-1251", "\xea\xee\xf2\r\n", "кот\n", "\u00ea\u00ee\u00f2", "\u00ea\u00ee\u00f2"},
+		{"Shift JIS", "\x82\xcb\x82\xb1\r\n", "ねこ", "\u201a\u00cb\u201a\u00b1", "\u201a\u00cb\u201a\u00b1"},
 		{"random bytes", "\x9d\x00\xf1\a\n\xc3 \n", "", "\x9d\x00\xf1\a\n\xc3 ", "\ufffd\x00\u00f1\a"},
 	} {
 		for _, given := range []string{test.file, test.asUTF8} {
@@ -53,6 +55,15 @@ func TestPasswordFilesOfRelease07Open(t *testing.T) {
 			if got := FirstLineSpellings(given); !slices.Contains(got, test.backup) {
 				t.Errorf("%s, backup, given %q: got %q, want %q among them", test.name, given, got, test.backup)
 			}
+		}
+	}
+}
+
+func TestFileThatSetsAPasswordOpensIt(t *testing.T) {
+	wide, _ := markedUTF16.NewEncoder().String("p\ufffdss\r\n")
+	for _, file := range []string{bom + "p\ufffdss\r\n", wide, "p\ufffdss\n"} {
+		if set := Password("p\ufffdss"); !slices.Contains(Spellings(file), set) {
+			t.Errorf("%q: got %q, want %q among them", file, Spellings(file), set)
 		}
 	}
 }

@@ -143,7 +143,7 @@ func ReadSecretBytes(p Process, name string) ([]byte, error) {
 	return b, nil
 }
 
-// ReadSecret returns the text of a file with a new password or secret, without the final line break. Errors: Invalid.
+// ReadSecret returns the text of a file with a new password, without the final line break. Errors: Invalid.
 func ReadSecret(p Process, name string) (string, error) {
 	op := "read secret from " + name
 	b, err := ReadSecretBytes(p, name)
@@ -159,4 +159,17 @@ func ReadSecret(p Process, name string) (string, error) {
 		return "", fault.New(fault.Invalid, op, "the file is empty")
 	}
 	return secret, nil
+}
+
+// ReadSharedSecret returns the secret in a file that another program reads too, without the final line break. Text is
+// decoded, and random bytes stay as they are. Errors: Invalid.
+func ReadSharedSecret(p Process, name string) (string, error) {
+	b, err := ReadSecretBytes(p, name)
+	if err != nil {
+		return "", err
+	}
+	if text, err := input.Text(b); err == nil {
+		b = text
+	}
+	return string(bytes.TrimRight(b, "\r\n")), nil
 }

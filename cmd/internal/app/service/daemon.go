@@ -143,7 +143,7 @@ func (s *Service) parseHook(r sessionapi.HookAddRequest) (hook sessionapi.KeptHo
 	case r.SecretFile == "":
 		return hook, s.usage("hook add: a webhook needs {secret_file} FILE")
 	default:
-		if hook.Secret, err = process.ReadSecret(s.cfg.Process, r.SecretFile); err != nil {
+		if hook.Secret, err = process.ReadSharedSecret(s.cfg.Process, r.SecretFile); err != nil {
 			return hook, err
 		}
 	}

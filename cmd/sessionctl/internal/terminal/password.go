@@ -40,7 +40,7 @@ func (t *Terminal) readPasswordFile(file string) (string, error) {
 	}
 	if _, err := input.Text(b); err != nil {
 		t.Warn("%s is not UTF-8 text, so it opens only what release 0.7 or earlier protected with it: "+
-			"save the password with the encoding UTF-8, or set a new one", render.Printable(file))
+			"keep it unchanged for that, and set a new password from a file in UTF-8", render.Printable(file))
 	}
 	return string(b), nil
 }
