@@ -29,7 +29,7 @@ func (d *device) sendAndSettle(t *testing.T, to ident.Peer, text string) client.
 
 func TestContactRemovesOnlyItsGroupMessagesFromBeforeARecovery(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, bob, id, words := groupOfContacts(t, m)
 		remove := func(d *device, what string, ref client.Ref, want bool) {
 			t.Helper()
@@ -56,7 +56,7 @@ func TestContactRemovesOnlyItsGroupMessagesFromBeforeARecovery(t *testing.T) {
 
 func TestDocumentsKeepOnlyRecentDeletionsThatTheAccountMayRepeat(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, bob, id, _ := groupOfContacts(t, m)
 		wantShared := func(who string, d *device, want int) {
 			t.Helper()

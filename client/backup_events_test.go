@@ -15,7 +15,7 @@ import (
 // Release 0.4 deletes the record when it removes a device.
 func TestBackupOutlastsTheLossOfItsRecord(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		alice.note(t, "first")
 		alice.backUp(t)
@@ -34,7 +34,7 @@ func TestBackupOutlastsTheLossOfItsRecord(t *testing.T) {
 
 func TestAbandonedBackupIsContinuedWithThePhrase(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		alice.note(t, "earlier")
 		made := alice.backUp(t).At
@@ -63,7 +63,7 @@ func TestAbandonedBackupIsContinuedWithThePhrase(t *testing.T) {
 // A lost phone that is not revoked writes nothing either.
 func TestDeviceWithoutTheKeyWarnsOfAStaleBackup(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		alice.backUp(t)
 		alice.KeepHistory(true)
@@ -78,7 +78,7 @@ func TestDeviceWithoutTheKeyWarnsOfAStaleBackup(t *testing.T) {
 
 func TestBackupComesEarlyOnlyWhileItIsCheap(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, _ := create(t, m, "Alice")
 		made := alice.backUp(t).At
 		wait := func(when string, want int) {
@@ -100,7 +100,7 @@ func TestBackupComesEarlyOnlyWhileItIsCheap(t *testing.T) {
 
 func TestFreedFileComesFromTheBackup(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, _ := create(t, m, "Alice")
 		film := lost{"film", 1_100_000}
 		alice.sendFile(t, alice.id(), film)

@@ -72,7 +72,7 @@ func (d *device) note(t *testing.T, text string) client.Ref {
 
 func TestBackupBringsBackMessagesAndFilesAfterAYear(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		bob, _ := create(t, m, "Bob")
 		if b := alice.backup(t); b.On {
@@ -113,7 +113,7 @@ func TestBackupBringsBackMessagesAndFilesAfterAYear(t *testing.T) {
 
 func TestBackupFollowsChangesByItself(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		secret, edited := alice.note(t, "secret"), alice.note(t, "draft")
 		film := alice.sendFile(t, alice.id(), lost{"film", 600_000})
@@ -142,7 +142,7 @@ func TestBackupFollowsChangesByItself(t *testing.T) {
 // A device in use renews the backup, and warns when it is stale.
 func TestBackupIsRenewedWithoutUploads(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		must(t, m.SetLimit("mailbox-bytes", 1<<20))
 		alice, words := create(t, m, "Alice")
 		film := lost{"film", 1_500_000}
@@ -175,7 +175,7 @@ func TestBackupIsRenewedWithoutUploads(t *testing.T) {
 
 func TestBackupOffErasesIt(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		alice.note(t, "one")
 		alice.backUp(t)
@@ -199,7 +199,7 @@ func TestBackupOffErasesIt(t *testing.T) {
 
 func TestDeviceWithoutHistoryCannotReadOrShortenTheBackup(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		alice.note(t, "earlier")
 		alice.backUp(t)
@@ -247,7 +247,7 @@ func backupRecord(t *testing.T, m mailboxes, d *device) (record *account.BackupR
 
 func TestRevokedDeviceLosesTheBackup(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		photo := lost{"photo", 3_000}
 		alice.sendFile(t, alice.id(), photo)
@@ -277,7 +277,7 @@ func TestRevokedDeviceLosesTheBackup(t *testing.T) {
 // The only device of a recovery is lost again before it has read the backup, and before it has rewritten it.
 func TestInterruptedBackupAndRecoveryLoseNothing(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		net := &tapped{}
 		tappedConfig := func() client.Config {
 			cfg := config(t, m, "phone")
@@ -331,7 +331,7 @@ func TestInterruptedBackupAndRecoveryLoseNothing(t *testing.T) {
 // Each device writes only what it has read, so one that lacks messages does not remove them.
 func TestDevicesShareOneBackup(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		laptop := link(t, m, alice, words, "laptop")
 		laptop.whole(t)
@@ -357,7 +357,7 @@ func TestDevicesShareOneBackup(t *testing.T) {
 
 func TestBackupKeepsTextsAndNewFilesWithinItsLimit(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		must(t, m.SetLimit("backup-bytes", 1<<20))
 		alice, words := create(t, m, "Alice")
 		old, recent := lost{"old", 600_000}, lost{"recent", 600_000}

@@ -49,8 +49,7 @@ func TestMain(m *testing.M) {
 			code = 1
 		}
 	}
-	withDefaults.remove()
-	withShortKeep.remove()
+	prepared.remove()
 	os.Exit(code)
 }
 
@@ -98,13 +97,7 @@ func alone(t *testing.T) home {
 // inFakeTime plays a story with mailboxes that nobody shares in a synctest bubble, beside other tests.
 func inFakeTime(t *testing.T, story func(t *testing.T, m mailboxes)) {
 	t.Helper()
-	withDefaults.play(t, story)
-}
-
-// onCurrent is inFakeTime with nodes of the current protocol.
-func onCurrent(t *testing.T, story func(t *testing.T, m mailboxes)) {
-	t.Helper()
-	withShortKeep.play(t, story)
+	prepared.play(t, story)
 }
 
 // onNodes runs a story against a cluster of its own, in fake time, beside other tests.

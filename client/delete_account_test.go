@@ -15,7 +15,7 @@ import (
 
 func TestDeletedAccountEndsEverywhere(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		others := friends(t, m, "Bob", "Carol")
 		bob, carol := others[0], others[1]
@@ -95,7 +95,7 @@ func TestDeletedAccountEndsEverywhere(t *testing.T) {
 // Each run is killed after one more request than the run before.
 func TestInterruptedDeletionIsRepeated(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		net := &tapped{}
 		cfg := config(t, m, "Alice")
 		cfg.SetNetwork(func(inner client.Network) client.Network { net.Network = inner; return net })

@@ -12,7 +12,7 @@ import (
 
 func TestNoticeOfAGapStandsWhereTheMessagesAreMissing(t *testing.T) {
 	testenv.Extended(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, _ := create(t, m, "Alice")
 		bob, words := create(t, m, "Bob")
 		befriend(t, alice, bob)

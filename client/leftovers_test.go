@@ -68,7 +68,7 @@ func TestOwnerWhoTakesTheAccountBackIsAsked(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onCurrent(t, func(t *testing.T, m mailboxes) {
+			inFakeTime(t, func(t *testing.T, m mailboxes) {
 				alice, words := create(t, m, "Alice")
 				bob, _ := create(t, m, "Bob")
 				eve, _ := create(t, m, "Eve")
@@ -118,7 +118,7 @@ func TestRestoreOnAFormerDeviceWaitsForTheAnswer(t *testing.T) {
 	testenv.Extended(t)
 	for _, intruder := range []bool{false, true} {
 		t.Run(fmt.Sprint("intruder: ", intruder), func(t *testing.T) {
-			onCurrent(t, func(t *testing.T, m mailboxes) {
+			inFakeTime(t, func(t *testing.T, m mailboxes) {
 				laptop, words := create(t, m, "Alice")
 				bob, _ := create(t, m, "Bob")
 				must(t, laptop.SetSetting(t.Context(), "typing", false))
@@ -201,7 +201,7 @@ func TestRestoreOnAFormerDeviceWaitsForTheAnswer(t *testing.T) {
 
 func TestNodesHaveTheNewAccessKeyWhenARemovalReturns(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		mailbox, err := account.MailboxOf(alice.id(), m.ClusterFile().ID)
 		must(t, err)
@@ -228,7 +228,7 @@ func TestChangesOfAStolenDeviceAreListed(t *testing.T) {
 	testenv.Slow(t)
 	for _, lost := range []bool{false, true} {
 		t.Run(fmt.Sprint("lost: ", lost), func(t *testing.T) {
-			onCurrent(t, func(t *testing.T, m mailboxes) {
+			inFakeTime(t, func(t *testing.T, m mailboxes) {
 				alice, words := create(t, m, "Alice")
 				bob, _ := create(t, m, "Bob")
 				eve, _ := create(t, m, "Eve")
@@ -265,7 +265,7 @@ func TestChangesOfAStolenDeviceAreListed(t *testing.T) {
 // Modified software can name the owner's device as the author of its changes.
 func TestForgedChangesOfAnIntruderAreUndone(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		alice.note(t, "secret")
 		thief := recovered(t, m, words, "thief")

@@ -123,7 +123,7 @@ func TestScheduledPollIsAPoll(t *testing.T) {
 
 func TestVotesThatExceedAChunkReachHistoriesRepairsAndBackups(t *testing.T) {
 	testenv.Extended(t)
-	onCurrent(t, func(t *testing.T, cluster mailboxes) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
 		alice, words := create(t, cluster, "Alice")
 		poll := alice.sendPoll(t, alice.id())
 		wantVotes := func(what string, d *device, n int) {

@@ -21,8 +21,6 @@ var preparedNames = []string{"Alice", "Bob", "Carol"}
 
 // A preparation holds new accounts as of the start of a bubble. Nothing changes it once it is made.
 type preparation struct {
-	keepDays uint64 // 0 leaves the limits alone
-
 	once      sync.Once
 	mailboxes *clustertest.Mailboxes // nil if making it has failed
 	at        time.Time
@@ -30,19 +28,13 @@ type preparation struct {
 	phrases   map[string]string // by name
 }
 
-var (
-	withDefaults  = &preparation{}
-	withShortKeep = &preparation{keepDays: 14}
-)
+var prepared = &preparation{}
 
 func (p *preparation) make(t *testing.T) {
 	var err error
 	p.dir, err = os.MkdirTemp("", "prepared")
 	must(t, err)
 	m := mailboxes{clustertest.New()}
-	if p.keepDays > 0 {
-		must(t, m.SetLimit("keep-days", p.keepDays))
-	}
 	p.at = time.Now()
 	p.phrases = map[string]string{}
 	for _, name := range preparedNames {
@@ -122,14 +114,14 @@ func TestStoriesShareNothingOfThePreparedAccounts(t *testing.T) {
 			inFakeTime(t, func(t *testing.T, m mailboxes) {
 				alice, words := create(t, m, "Alice")
 				bob, _ := create(t, m, "Bob")
-				if words != withDefaults.phrases["Alice"] {
+				if words != prepared.phrases["Alice"] {
 					t.Error("Alice was created instead of copied")
 				}
 				if other, _ := create(t, m, "Alice"); other.id() == alice.id() {
 					t.Error("two people of one name have one account")
 				}
 				m.Directory().Params.QuotaBytes = 1 << 20
-				if _, words := create(t, m, "Carol"); words == withDefaults.phrases["Carol"] {
+				if _, words := create(t, m, "Carol"); words == prepared.phrases["Carol"] {
 					t.Error("Carol was copied although the directory has changed")
 				}
 				alice.send(t, bob.id(), text)

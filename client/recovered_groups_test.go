@@ -44,7 +44,7 @@ func TestRecoveredMemberGetsWhatTheGroupWroteMeanwhile(t *testing.T) {
 		"with earlier days":        {time.Hour, 14, []string{"before the recovery", "just after", "later"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onCurrent(t, func(t *testing.T, m mailboxes) {
+			inFakeTime(t, func(t *testing.T, m mailboxes) {
 				alice, phone, id, _ := lostInGroup(t, m)
 				g := phone.in(t, id, "he waits", status(client.GroupReturning))
 				left := time.Until(g.ReadmissionAt)
@@ -70,7 +70,7 @@ func TestRecoveredMemberGetsWhatTheGroupWroteMeanwhile(t *testing.T) {
 
 func TestAdminRemovesADeletedAccountThatHadLostItsKeys(t *testing.T) {
 	testenv.Extended(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, phone, id, words := lostInGroup(t, m)
 		if got, err := phone.DeleteAccount(patient(t), words); err != nil || len(got.Remaining) != 1 {
 			t.Fatalf("delete: got %+v, %v, want one remaining group", got, err)
@@ -86,7 +86,7 @@ func TestShortCommandsShutOutALostDevice(t *testing.T) {
 	testenv.Extended(t)
 	for _, how := range []string{"recovery", "removal with the phrase"} {
 		t.Run(how, func(t *testing.T) {
-			onCurrent(t, func(t *testing.T, m mailboxes) {
+			inFakeTime(t, func(t *testing.T, m mailboxes) {
 				alice, _ := create(t, m, "Alice")
 				lost, words := create(t, m, "Bob")
 				bob := link(t, m, lost, words, "laptop")

@@ -87,7 +87,7 @@ func (tape vaultTape) extendUnder(s *account.State, g ident.Generation, copied t
 // The figures are those of the table in SECURITY.md.
 func TestReachOfACopyIntoDocumentsAndBackup(t *testing.T) {
 	testenv.Extended(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		const day = 24 * time.Hour
 		alice, words := create(t, m, "Alice")
 		laptop := link(t, m, alice, words, "laptop")
@@ -160,7 +160,7 @@ func (d *device) renew(t *testing.T, n int) (renewals int) {
 
 func TestAbsentDevicesOpenEverythingAfterRenewals(t *testing.T) {
 	testenv.Extended(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		alice.note(t, "earlier")
 		laptop := link(t, m, alice, words, "laptop")
@@ -250,7 +250,7 @@ func TestClusterIsRestoredToDroppedKeys(t *testing.T) {
 
 func TestDevicesThatAreDueTogetherStartOneGeneration(t *testing.T) {
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, words := create(t, m, "Alice")
 		laptop := link(t, m, alice, words, "laptop")
 		laptop.whole(t)

@@ -22,7 +22,7 @@ func TestMessagesToALostPhoneAreSentAgainOnlyWithConsent(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onCurrent(t, func(t *testing.T, m mailboxes) {
+			inFakeTime(t, func(t *testing.T, m mailboxes) {
 				alice, aliceWords := create(t, m, "Alice")
 				bob, words := create(t, m, "Bob")
 				bob.send(t, alice.id(), "hello")

@@ -37,7 +37,7 @@ type theft struct {
 func afterTheft(t *testing.T, story func(s *theft)) {
 	t.Helper()
 	testenv.Slow(t)
-	onCurrent(t, func(t *testing.T, m mailboxes) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		s := &theft{T: t, m: m}
 		s.alice, s.phrase = create(t, m, "Alice")
 		s.bob, _ = create(t, m, "Bob")
