@@ -21,9 +21,6 @@ type TestPush struct{ Key [KeySize]byte }
 func (Fetched) kind() opKind  { return opFetched }
 func (TestPush) kind() opKind { return opTestPush }
 
-// IsPush reports whether ns holds push registrations.
-func (ns Namespace) IsPush() bool { return ns == Push || ns == GroupPush }
-
 // ForLeader reports whether the request has an operation that only the swarm's leader can perform, although it
 // changes nothing in the mailbox.
 func (r *Request) ForLeader() bool {

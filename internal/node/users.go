@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"net/http"
 	"time"
 
@@ -88,7 +89,13 @@ func (a *Admin) ChangeRoster(ctx context.Context, admin private.SigningKey, c ad
 		return err
 	}
 	c.Cluster = i.Cluster
-	return a.ask(ctx, http.MethodPost, "roster", c.Sign(admin), new(struct{}))
+	err = a.ask(ctx, http.MethodPost, "roster", c.Sign(admin), new(struct{}))
+	if errors.Is(err, fault.Invalid) { // an outdated node reports only a verb that it does not know
+		if _, outdated := a.Status(ctx); errors.Is(outdated, fault.ErrVersion) {
+			return outdated
+		}
+	}
+	return err
 }
 
 // InviteUsers creates an invitation and returns its link. verb is Invite, InviteInviters or InviteSteward.

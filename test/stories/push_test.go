@@ -270,25 +270,27 @@ func (i interceptor) Do(ctx context.Context, tag [32]byte, signed []byte) []byte
 	return i.Storage.Do(ctx, tag, signed)
 }
 
+func isPush(ns envelope.Namespace) bool { return ns == envelope.Push || ns == envelope.GroupPush }
+
 // namesPush reports whether op has a mark or a namespace of push notifications.
 func namesPush(op envelope.Op) bool {
 	switch op := op.(type) {
 	case envelope.Store:
-		return op.Namespace.IsPush() || op.Wake != nil || op.Silent
+		return isPush(op.Namespace) || op.Wake != nil || op.Silent
 	case envelope.Retrieve:
-		return slices.ContainsFunc(op.Namespaces, envelope.Namespace.IsPush)
+		return slices.ContainsFunc(op.Namespaces, isPush)
 	case envelope.Digest:
-		return slices.ContainsFunc(op.Namespaces, envelope.Namespace.IsPush)
+		return slices.ContainsFunc(op.Namespaces, isPush)
 	case envelope.Delegate:
-		return slices.ContainsFunc(op.Namespaces, envelope.Namespace.IsPush)
+		return slices.ContainsFunc(op.Namespaces, isPush)
 	case envelope.RetrieveKey:
-		return op.Namespace.IsPush()
+		return isPush(op.Namespace)
 	case envelope.Delete:
-		return op.Namespace.IsPush()
+		return isPush(op.Namespace)
 	case envelope.DeleteBefore:
-		return op.Namespace.IsPush()
+		return isPush(op.Namespace)
 	case envelope.Has:
-		return op.Namespace.IsPush()
+		return isPush(op.Namespace)
 	}
 	return false
 }

@@ -17,7 +17,7 @@ CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
 --   sent_at       by the sender's clock; received_at is by this device's
 --   deleted       it was deleted for everyone, and the row remains as a placeholder
 --   reply_to      the id of the message that it answers
---   handed_out    a program has given it to the user: see Client.MarkHandedOut
+--   handed_out    a program has given it to the user: see MessageHandle.MarkHandedOut
 --   state         a State: received, or how far an own message has come
 --   cause         why an own message failed or is still queued: see conv.EncodeCause
 --   stored_at     when a mailbox stored it; delivered_at and read_at come from receipts
