@@ -26,16 +26,16 @@ func TestNumbersAreFrozen(t *testing.T) {
 
 func TestRefusalsOfRelease07AreIdentifiedIfProgramsActOnThem(t *testing.T) {
 	for detail, want := range map[string]ID{
-		"the mailbox holds 10 bytes of 12": MailboxFull,
-		"the disks of the cluster are full; pending messages are sent when space is free": ClusterFull,
+		"the mailbox holds 10 bytes of 12":                                                                      MailboxFull,
+		"the disks of the cluster are full; pending messages are sent when space is free":                       ClusterFull,
 		"the cluster has no space for more files, only for messages; pending files are sent when space is free": FileSpaceFull,
-		"commits were lost to a damaged disk": GroupLogLost,
-		"only the operator of this cluster may invite; ask them for that right": MayNotInvite,
-		"you may have 3 unused invitations at a time, and have 3": UnusedInvitations,
-		"this account is no steward of the cluster: its admin can run swarmd user set 0a1b --steward": NoSteward,
-		"this device was removed from its account, or needs an upgrade to prove that it was not": DeviceRemoved,
-		"the invitation was already used": "",
-		"the operator has revoked your access: this device was removed from its account": "",
+		"commits were lost to a damaged disk":                                                                   GroupLogLost,
+		"only the operator of this cluster may invite; ask them for that right":                                 MayNotInvite,
+		"you may have 3 unused invitations at a time, and have 3":                                               UnusedInvitations,
+		"this account is no steward of the cluster: its admin can run swarmd user set 0a1b --steward":           NoSteward,
+		"this device was removed from its account, or needs an upgrade to prove that it was not":                DeviceRemoved,
+		"the invitation was already used":                                                                       "",
+		"the operator has revoked your access: this device was removed from its account":                        "",
 	} {
 		var got ID
 		if r := Received(0, "", detail); r != nil {
