@@ -184,6 +184,7 @@ func TestPhoneHasSoundSoonAndKeepsIt(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.browser.host.BlockPackets(true)
 		s.soundWithin(5*time.Second, "the end of UDP", other)
+		time.Sleep(time.Second) // the phone learns the transport from the relay's next report, which sound can overtake
 		if stats := other.Info().Participants[0].Stats; stats.Lost > 500 || phone.Info().Transport != "tls" {
 			t.Errorf("got %+v by %s, want TLS, and no loss for the skipped counters", stats, phone.Info().Transport)
 		}
