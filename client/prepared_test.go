@@ -120,7 +120,7 @@ func TestStoriesShareNothingOfThePreparedAccounts(t *testing.T) {
 				if other, _ := create(t, m, "Alice"); other.id() == alice.id() {
 					t.Error("two people of one name have one account")
 				}
-				m.Directory().Params.QuotaBytes = 1 << 20
+				must(t, m.SetLimit("keep-days", 30))
 				if _, words := create(t, m, "Carol"); words == prepared.phrases["Carol"] {
 					t.Error("Carol was copied although the directory has changed")
 				}
