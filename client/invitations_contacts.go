@@ -47,8 +47,8 @@ func (c *Client) honorsToken(tx *store.Tx, token []byte, at unixms.Time) bool {
 	return metaInvited.For(hex.EncodeToString(token)).Get(tx) < uint64(uses)
 }
 
-// expectsInvited is the inbox.Expectation of the invitations that the account has made.
-func (c *Client) expectsInvited(tx *store.Tx, m *inbox.Claim) bool {
+// presentsToken is the inbox.Credential of the invitations that the account has made.
+func (c *Client) presentsToken(tx *store.Tx, m *inbox.Claim) bool {
 	invited := m.Body.GetInvited()
 	return invited != nil && c.honorsToken(tx, invited.GetToken(), m.StoredAt)
 }

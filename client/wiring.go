@@ -48,7 +48,8 @@ func (c *Client) wire() {
 		Delta:         c.docs.ApplyDelta,
 		LinkRequest:   c.devices.HandleLinkRequest,
 		Profile:       c.names.HandleProfile, // note the username that the sender shows
-		Expected:      []inbox.Expectation{c.groups.Expects, c.expectsInvited},
+		Knows:         c.groups.Lists, // read the certificates of fellow members, as those of contacts
+		Credentials:   []inbox.Credential{c.presentsToken, c.groups.NamesUnlisted},
 		Prepare:       c.prepareGreetings,
 		HiddenReceipt: c.groups.InvitationsDelivered,
 		Accepted:      c.out.RecipientAccepted,
@@ -142,7 +143,7 @@ func (c *Client) kindsOfMail() []inbox.MailKind {
 		{Body: (*bodyv1.Body_GroupInvitation)(nil), Apply: c.groups.HandleInvitation, Summarize: groupchat.SummarizeInvitation},
 		{Body: (*bodyv1.Body_GroupReturn)(nil), Apply: c.groups.ApplyRejoin},
 		{Body: (*bodyv1.Body_NameOffer)(nil), Apply: c.names.HandleOffer, Summarize: usernames.SummarizeOffer},
-		{Body: (*bodyv1.Body_CallSignal)(nil), Apply: c.calls.HandleMail, Summarize: c.calls.Summarize},
+		{Body: (*bodyv1.Body_CallSignal)(nil), Apply: c.calls.HandleMail},
 		{Body: (*bodyv1.Body_Notice)(nil), Apply: c.calls.HandleMail}, // may carry a call's signal
 		{Body: (*bodyv1.Body_Contest)(nil), ApplyUnverified: c.handleContest},
 		{Body: (*bodyv1.Body_RequestResponse)(nil), Apply: inbox.Ignore}, // carries only the profile

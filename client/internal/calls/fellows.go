@@ -14,8 +14,8 @@ import (
 )
 
 // A call from a fellow member of a group who is no contact becomes a missed call in a message request. A device that
-// was offline can read the call before it knows who has joined or left, so the call is held first. It causes no
-// traffic: fetching the groups for it would let any stranger show the nodes which groups an account is in.
+// was offline can read the call before it knows who has joined or left, so the call is held first. The groups
+// are not fetched for it: that would let any stranger show the nodes which groups an account is in.
 
 const (
 	maxHeld = 64
@@ -50,14 +50,6 @@ func (e *Calls) hold(tx *store.Tx, fx *core.Effects, m *inbox.Mail, offer *bodyv
 		Seq: m.Envelope.Seq, StoredAt: m.Envelope.StoredAt, ReceivedAt: unixms.Of(fx.Now)})
 	metaHeld.Set(tx, all[max(0, len(all)-maxHeld):])
 	fx.Then(e.Recheck)
-}
-
-// Summarize is the inbox.Summary of a signal.
-func (e *Calls) Summarize(tx *store.Tx, m *inbox.Claim) string {
-	if signalOf(m.Body).GetKind() == bodyv1.CallSignal_KIND_OFFER && e.groups.Fellows(tx)[m.Sender] {
-		return "(a missed call)"
-	}
-	return ""
 }
 
 // GroupsCaughtUp records the calls of fellow members at once, because the lists of members are current.

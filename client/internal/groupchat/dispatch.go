@@ -3,6 +3,7 @@ package groupchat
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/admin"
@@ -116,10 +117,18 @@ func (c *Groups) fetchLink(ctx context.Context, text string) (*groups.Invitation
 	return in, err
 }
 
-// Expects is the inbox.Expectation of the account's groups. A group's ID alone does not make mail expected, because
-// everybody with its link knows that.
-func (c *Groups) Expects(tx *store.Tx, m *inbox.Claim) bool {
-	if c.takeover.Expects(tx, m.Sender, m.Body) {
+// Lists reports whether an account is or was a member or a guest of a group that this account has joined or asked to join.
+func (c *Groups) Lists(tx *store.Tx, account ident.AccountID) bool {
+	return slices.ContainsFunc(tx.GroupIDs(), func(id ident.GroupID) bool {
+		g, err := c.member.Get(tx, id)
+		return err == nil && c.member.Lists(tx, g, account)
+	})
+}
+
+// NamesUnlisted is the inbox.Credential of the groups whose members this device cannot list. The ID of any other group is none,
+// because everybody with its link knows that.
+func (c *Groups) NamesUnlisted(tx *store.Tx, m *inbox.Claim) bool {
+	if old := c.takeover.NamedPredecessor(tx, m.Body); old != nil && old.AwaitsKeys() {
 		return true
 	}
 	id := m.Body.GetGroupReturn().GetGroupId()
@@ -133,10 +142,10 @@ func (c *Groups) Expects(tx *store.Tx, m *inbox.Claim) bool {
 	if err != nil {
 		return false
 	}
-	if c.member.MayBelong(tx, g, m.Sender) {
+	if g.AwaitsKeys() {
 		return true
 	}
-	return len(m.Body.GetGroupReturn().GetRequest()) > 0 && c.admin.ExpectsUnlisted(tx, g, m.Sender, m.StoredAt)
+	return len(m.Body.GetGroupReturn().GetRequest()) > 0 && c.admin.ExpectsUnlisted(tx, g, m.StoredAt)
 }
 
 // SummarizeInvitation is the inbox.Summary of an invitation.

@@ -26,7 +26,7 @@ func (c *Inbox) HoldUnverified(tx *store.Tx, fx *core.Effects, m *Mail) error {
 		return tx.Err()
 	}
 	claim := &Claim{Sender: m.Sender, Body: m.Body, StoredAt: env.StoredAt}
-	awaited := m.From.Approved || m.From.Named || c.expects(tx, claim)
+	awaited := m.From.Approved || m.From.Named || c.knows(tx, &m.From) || c.hasCredential(tx, claim)
 	held := store.UnverifiedMessage{Seq: env.Seq, Sender: m.Sender, ID: m.ID, Text: m.Body.GetText().GetText(),
 		SentAt: content.Capped(m.SentAt, env.StoredAt), ReceivedAt: unixms.Of(fx.Now), Envelope: env.Encode(),
 		ExpiresAt: expiryOf(m.Body.GetExpire(), env.StoredAt)}

@@ -23,9 +23,11 @@ type Hooks struct {
 	LinkRequest func(*store.Tx, *core.Effects, *account.LinkRequest)
 	// Profile sees a verified message with a profile before the Apply of its kind, unless it is a replay or its sender is blocked.
 	Profile MailHandler
-	// Expected is asked about a stranger's unverified mail, inside a transaction, until one answers true.
-	Expected []Expectation
-	// Prepare runs outside a transaction before a batch is applied, with the mail of strangers in it that is Expected.
+	// Knows reports, inside a transaction, whether an account that is no contact is no stranger either.
+	Knows func(*store.Tx, ident.AccountID) bool
+	// Credentials are asked about a stranger's mail, inside a transaction, until one answers true.
+	Credentials []Credential
+	// Prepare runs outside a transaction before a batch is applied, with its mail that has a credential and is from no contact.
 	Prepare func(context.Context, []*Claim)
 	// HiddenReceipt runs inside the transaction of a receipt, with the IDs that no conversation shows. It returns those that it
 	// does not know either.

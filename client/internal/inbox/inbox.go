@@ -241,7 +241,7 @@ func (c *Inbox) applySegment(ctx context.Context, envs []envelope.Envelope) erro
 	if err := c.checkSenders(ctx, all); err != nil {
 		return err
 	}
-	c.prepareExpected(ctx, all)
+	c.prepareCredentials(ctx, all)
 	c.lookAhead(ctx, all)
 	return c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		if core.Aborted(ctx) {

@@ -106,9 +106,12 @@ func (c *Inbox) awaitsLog(tx *store.Tx, id ident.AccountID, mail []*opened) bool
 		return false
 	}
 	now := c.core.NowMS()
+	known := c.knows(tx, &p)
 	return slices.ContainsFunc(mail, func(o *opened) bool {
-		if !c.people.Follows(tx, &p) && !c.isExpected(tx, o) {
-			return false
+		if !known {
+			if _, ok := c.credentialIn(tx, o); !ok {
+				return false
+			}
 		}
 		if o.in.Verified {
 			return !p.Covers(o.env.StoredAt, now)

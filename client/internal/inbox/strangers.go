@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/content"
+	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -13,11 +14,11 @@ import (
 )
 
 // A message carries no certificates if its sender has more than account.MaxLinks, as any account has after four months. Only
-// the sender's log verifies it then, and reading that shows that this device is online. So mail from an account that is no
-// contact takes one of two ways: if the device expects it, the log is read at once; otherwise it is a request, which the user
-// can open.
+// the sender's log verifies it then, and reading that shows that this device is online. So the sender decides, whatever the kind
+// of mail. The log of a contact or another known account is read at once. A stranger's mail is a request, which the user can open,
+// unless it has a credential.
 
-// maxExamined bounds the held envelopes that are decrypted to find expected mail. An inbox holds as many of strangers.
+// maxExamined bounds the held envelopes that are decrypted to find credentials. An inbox holds as many of strangers.
 const maxExamined = 200
 
 // A Claim is mail whose sender may not be the account that it names.
@@ -27,40 +28,49 @@ type Claim struct {
 	StoredAt unixms.Time
 }
 
-// An Expectation reports whether the device waits for such mail, and so may read its sender's log.
-type Expectation func(*store.Tx, *Claim) bool
+// A Credential reports whether mail presents something that this account has handed out, to a sender whom the device cannot know
+// by its ID.
+type Credential func(*store.Tx, *Claim) bool
 
 // A Summary returns the text that stands for unverified mail in a request, or "" if the user is not to see it.
 type Summary func(*store.Tx, *Claim) string
 
-func (c *Inbox) expects(tx *store.Tx, m *Claim) bool {
-	return !c.people.Blocked(tx, m.Sender) && slices.ContainsFunc(c.Hooks.Expected, func(f Expectation) bool { return f(tx, m) })
+// knows reports whether an account's log is read for any mail in its name.
+func (c *Inbox) knows(tx *store.Tx, p *people.Person) bool {
+	if c.people.Follows(tx, p) {
+		return true
+	}
+	return !c.people.Blocked(tx, p.Account) && c.Hooks.Knows(tx, p.Account)
 }
 
-// prepareExpected runs Hooks.Prepare for a batch.
-func (c *Inbox) prepareExpected(ctx context.Context, batch []opened) {
-	var expected []*Claim
+func (c *Inbox) hasCredential(tx *store.Tx, m *Claim) bool {
+	return !c.people.Blocked(tx, m.Sender) && slices.ContainsFunc(c.Hooks.Credentials, func(f Credential) bool { return f(tx, m) })
+}
+
+// credentialIn returns the claim of opened mail, and whether it has a credential.
+func (c *Inbox) credentialIn(tx *store.Tx, o *opened) (*Claim, bool) {
+	body, ok := content.DecodeBody(o.in.Body)
+	claim := &Claim{Sender: o.in.Sender, Body: body, StoredAt: o.env.StoredAt}
+	return claim, ok && c.hasCredential(tx, claim)
+}
+
+// prepareCredentials runs Hooks.Prepare for a batch.
+func (c *Inbox) prepareCredentials(ctx context.Context, batch []opened) {
+	var claims []*Claim
 	_ = c.core.View(func(tx *store.Tx) error { // the transaction that applies the batch reports a failure
 		for _, o := range batch {
 			if o.in == nil || o.in.Sender == c.core.Me || c.core.IsTrue(tx, devicesync.ContactApproved, string(o.in.Sender[:])) {
 				continue
 			}
-			body, ok := content.DecodeBody(o.in.Body)
-			claim := &Claim{Sender: o.in.Sender, Body: body, StoredAt: o.env.StoredAt}
-			if ok && c.expects(tx, claim) {
-				expected = append(expected, claim)
+			if claim, ok := c.credentialIn(tx, &o); ok {
+				claims = append(claims, claim)
 			}
 		}
 		return nil
 	})
-	if len(expected) > 0 {
-		c.Hooks.Prepare(ctx, expected)
+	if len(claims) > 0 {
+		c.Hooks.Prepare(ctx, claims)
 	}
-}
-
-func (c *Inbox) isExpected(tx *store.Tx, o *opened) bool {
-	body, ok := content.DecodeBody(o.in.Body)
-	return ok && c.expects(tx, &Claim{Sender: o.in.Sender, Body: body, StoredAt: o.env.StoredAt})
 }
 
 // requestText returns the text that a request shows for a stranger's unverified mail, or "".
@@ -80,23 +90,30 @@ func (c *Inbox) requestText(tx *store.Tx, m *Claim) string {
 }
 
 // awaitedSenders returns the claimed senders of held mail whose logs are read without an action of the user. It examines the
-// mail anew, because an expectation can arise after its arrival, as with a sibling's documents.
+// mail anew, because a sender can become known after its arrival, as with a group's commit or a sibling's documents.
 func (c *Inbox) awaitedSenders(tx *store.Tx) []ident.AccountID {
 	senders := tx.UnverifiedSenders()
 	for _, held := range tx.UnverifiedOfStrangers(maxExamined) {
 		if slices.Contains(senders, held.Sender) {
 			continue
 		}
-		if c.lookups.running(held.Sender) || c.isHeldExpected(tx, held) {
+		if c.lookups.running(held.Sender) || c.isHeldAwaited(tx, held) {
 			senders = append(senders, held.Sender)
 		}
 	}
 	return senders
 }
 
-func (c *Inbox) isHeldExpected(tx *store.Tx, held store.UnverifiedMessage) bool {
+func (c *Inbox) isHeldAwaited(tx *store.Tx, held store.UnverifiedMessage) bool {
+	if p, err := c.people.Get(tx, held.Sender); err == nil && c.knows(tx, &p) {
+		return true
+	}
 	o, err := c.openHeld(tx, held)
-	return err == nil && o.err == nil && o.in != nil && c.isExpected(tx, o)
+	if err != nil || o.err != nil || o.in == nil {
+		return false
+	}
+	_, ok := c.credentialIn(tx, o)
+	return ok
 }
 
 func hasText(encoded []byte) bool {

@@ -56,7 +56,7 @@ func (c *Inbox) syncOnce(ctx context.Context) error {
 			}
 		}
 		if h.next == 0 {
-			c.awaitVerified(ctx)
+			c.AwaitVerified(ctx)
 			// A snapshot may contain deltas that were deleted while this device was offline.
 			return c.Hooks.Synced(ctx, h.manifest)
 		}

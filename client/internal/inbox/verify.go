@@ -78,7 +78,7 @@ func (l *lookups) running(id ident.AccountID) bool {
 // retrying reports whether the first lookup of an account has left mail unverified.
 func (l *lookups) retrying(id ident.AccountID) bool { return !l.open(id) }
 
-// Verify wakes the verifier, because the claimed sender of held mail may have become a contact.
+// Verify wakes the verifier, because the claimed sender of held mail may have become known.
 func (c *Inbox) Verify() { c.lookups.moved.Fire() }
 
 // unverifiedSenders is awaitedSenders in a transaction of its own.
@@ -249,11 +249,11 @@ func (c *Inbox) CheckRequest(ctx context.Context, id ident.AccountID) error {
 	return nil
 }
 
-// awaitVerified waits, up to a timeout, for the first lookup of every claimed sender of held mail.
-func (c *Inbox) awaitVerified(ctx context.Context) {
+// AwaitVerified waits, up to a timeout, for the first lookup of every claimed sender of held mail.
+func (c *Inbox) AwaitVerified(ctx context.Context) {
 	ctx, stop := stall.WithTimeout(ctx, people.VerifyTimeout)
 	defer stop()
-	c.Verify() // the mail that was just applied may have made held mail expected
+	c.Verify() // what was just applied may have made a sender known
 	for ctx.Err() == nil {
 		moved := c.lookups.moved.Watch()
 		claimed, err := c.unverifiedSenders()

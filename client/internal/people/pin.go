@@ -9,9 +9,9 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Only an account's certificate log shows that a generation has ended. A contact's log is read before its mail is
-// applied. Reading a stranger's would reveal that this device is online, so that waits for the user, and the mail that
-// then turns out to be late is marked.
+// Only an account's certificate log shows that a generation has ended. The log of a contact or a fellow member is read
+// before its mail is applied. Reading a stranger's would reveal that this device is online, so that waits for the user, and the
+// mail that then turns out to be late is marked.
 
 // clockSlack is the largest backward step of the network's time that leaves earlier reads of logs valid.
 const clockSlack = time.Hour

@@ -84,7 +84,7 @@ func (c *Admin) SettleUndone(tx *store.Tx, g *member.Group) error {
 
 // ExpectsUnlisted reports whether this account is an admin of g, and must judge a rejoin request, stored at a time, of an
 // account that g does not list: a restore may have undone its admission, or it belonged to the predecessor.
-func (c *Admin) ExpectsUnlisted(tx *store.Tx, g *member.Group, from ident.AccountID, at unixms.Time) bool {
+func (c *Admin) ExpectsUnlisted(tx *store.Tx, g *member.Group, at unixms.Time) bool {
 	if !g.Admin() {
 		return false
 	}
@@ -93,7 +93,7 @@ func (c *Admin) ExpectsUnlisted(tx *store.Tx, g *member.Group, from ident.Accoun
 	}
 	if earlier, ok := c.Linked(tx, devicesync.GroupPredecessor, g.ID); ok {
 		if old, err := c.Get(tx, earlier); err == nil && old.State != nil {
-			return c.MayBelong(tx, old, from)
+			return false // the predecessor lists its members
 		}
 	}
 	return len(c.StandingGuests(g.State)) > 0 // this device lacks the predecessor's members, and some have yet to follow

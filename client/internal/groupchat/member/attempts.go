@@ -122,13 +122,13 @@ func (c *Engine) NoteAdmin(tx *store.Tx, id ident.GroupID, admin ident.AccountID
 	return nil
 }
 
-// MayBelong reports whether an account is or was a member or a guest of g, as far as this device can tell.
-func (c *Engine) MayBelong(tx *store.Tx, g *Group, id ident.AccountID) bool {
-	switch {
-	case slices.Contains(c.Admins(tx, g.ID), id):
+// Lists reports whether this device knows that an account is or was a member or a guest of g.
+func (c *Engine) Lists(tx *store.Tx, g *Group, id ident.AccountID) bool {
+	if slices.Contains(c.Admins(tx, g.ID), id) {
 		return true
-	case g.State == nil: // it waits for keys, and cannot tell members from strangers
-		return g.Lives()
+	}
+	if g.State == nil {
+		return false
 	}
 	return g.State.Member(id) != nil || g.OpenInvite(id) != nil || EndedMembership(tx, g, id) != 0
 }

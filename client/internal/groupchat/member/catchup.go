@@ -133,7 +133,11 @@ func (c *Engine) CatchUpAll(ctx context.Context, current Current) error {
 			return err
 		})
 	}
-	return g.Wait()
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	c.Inbox.AwaitVerified(ctx) // the mail of new members
+	return nil
 }
 
 // catchUpAtOnce returns how many of n groups are fetched at a time. One that shares no circuit may need a second.

@@ -53,6 +53,7 @@ func (c *Engine) Enter(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State
 		box.Confirmer.Abort() // it follows an earlier membership
 	}
 	c.SaveState(tx, g)
+	fx.Then(c.Inbox.Verify) // a member's mail may have come first
 	c.groupStarted(tx, fx, g)
 	tx.DropGroupTasks(g.ID)
 	setPeriods(tx, g.ID, at.periods)

@@ -50,6 +50,9 @@ func (g *Group) Opens() bool { return g.State != nil && !g.Leaving }
 // Asked reports whether the account waits for the answer to a join request that the nodes have stored.
 func (g *Group) Asked() bool { return g.View.Attempt != nil && g.View.Attempt.Request.Stored }
 
+// AwaitsKeys reports whether this device waits for the group's keys, and so cannot tell members from strangers.
+func (g *Group) AwaitsKeys() bool { return g.State == nil && g.Lives() }
+
 // AwaitsWelcome reports whether an admin may still grant a rejoin request of the account.
 func (g *Group) AwaitsWelcome() bool { return len(g.Record.Candidates(true)) > 0 }
 

@@ -58,16 +58,14 @@ func (c *TakeOvers) predecessorOf(tx *store.Tx, held HeldInvitation) *member.Gro
 	return nil
 }
 
-// Expects reports whether body claims to be an invitation to a group that continues one of the account's, or a reminder of such a
-// group, and whether its sender can have taken that over.
-func (c *TakeOvers) Expects(tx *store.Tx, from ident.AccountID, body *bodyv1.Body) bool {
+// NamedPredecessor returns the group of this account that an invitation or a reminder claims to continue, or nil.
+func (c *TakeOvers) NamedPredecessor(tx *store.Tx, body *bodyv1.Body) *member.Group {
 	b := body.GetGroupInvitation()
 	held := HeldInvitation{Predecessor: b.GetPredecessor(), Pointer: b.GetSuccession()}
 	if r := body.GetGroupReturn(); r.GetReminder() {
 		held.Pointer = r.GetSuccession()
 	}
-	old := c.predecessorOf(tx, held)
-	return old != nil && c.MayBelong(tx, old, from)
+	return c.predecessorOf(tx, held)
 }
 
 // ReceiveInvitation applies an invitation that came as a message, or holds it until its take-over is checked.

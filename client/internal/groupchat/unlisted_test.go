@@ -10,7 +10,7 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-func TestGroupIDAloneMakesNoMailExpected(t *testing.T) {
+func TestGroupIDAloneIsNoCredential(t *testing.T) {
 	testenv.Slow(t)
 	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
 		alice, bob, mallory := create(t, m), create(t, m), create(t, m)
@@ -29,12 +29,15 @@ func TestGroupIDAloneMakesNoMailExpected(t *testing.T) {
 				"take-over": {Kind: &bodyv1.Body_GroupInvitation{
 					GroupInvitation: &bodyv1.GroupInvitation{Predecessor: g.State.Welcome()}}},
 			} {
-				if alice.Expects(tx, &inbox.Claim{Sender: mallory.id(), Body: body}) {
-					t.Errorf("a stranger's %s is expected", name)
+				if alice.NamesUnlisted(tx, &inbox.Claim{Sender: mallory.id(), Body: body}) {
+					t.Errorf("a stranger's %s has a credential", name)
 				}
-				if !alice.Expects(tx, &inbox.Claim{Sender: bob.id(), Body: body}) {
-					t.Errorf("a member's %s is not expected", name)
-				}
+			}
+			if alice.Lists(tx, mallory.id()) {
+				t.Error("a stranger is listed")
+			}
+			if !alice.Lists(tx, bob.id()) {
+				t.Error("a member is not listed")
 			}
 			return tx.Err()
 		}))
