@@ -42,7 +42,9 @@ var kindsOfFirstMail = []struct {
 		must(t, err)
 		time.Sleep(3 * time.Second)
 		c.Hangup()
-		return func() bool { return to.hasRow(t, from, func(m client.Message) bool { return m.Notice != nil && m.Notice.Call != nil }) }
+		return func() bool {
+			return to.hasRow(t, from, func(m client.Message) bool { return m.Notice != nil && m.Notice.Call != nil })
+		}
 	}},
 	{"invitation", func(t *testing.T, from, to *device) func() bool {
 		g, err := from.CreateGroup(patient(t), client.GroupInfo{Name: new("choir")}, client.GroupShared)

@@ -48,7 +48,7 @@ func (c *Client) wire() {
 		Delta:         c.docs.ApplyDelta,
 		LinkRequest:   c.devices.HandleLinkRequest,
 		Profile:       c.names.HandleProfile, // note the username that the sender shows
-		Knows:         c.groups.Lists, // read the certificates of fellow members, as those of contacts
+		Knows:         c.groups.Lists,        // read the certificates of fellow members, as those of contacts
 		Credentials:   []inbox.Credential{c.presentsToken, c.groups.NamesUnlisted},
 		Prepare:       c.prepareGreetings,
 		HiddenReceipt: c.groups.InvitationsDelivered,
