@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/groupchat"
 	"github.com/starling-swarm/starling/client/internal/histories"
 	"github.com/starling-swarm/starling/client/internal/inbox"
+	"github.com/starling-swarm/starling/client/internal/jobs"
 	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/profile"
@@ -112,28 +113,30 @@ type Account struct {
 
 // Client is one open profile. Its methods may be called concurrently.
 type Client struct {
-	profile   *profile.Profile    // the directory, its lock and its files
-	core      *core.Core          // the store, keys, documents and network
-	people    *people.People      // state of other accounts
-	convs     *conv.Conversations // conversations and their messages
-	in        *inbox.Inbox        // incoming messages
-	out       *outbox.Outbox      // outgoing messages
-	groups    *groupchat.Groups   // closed groups
-	docs      *docsync.Syncer     // documents shared between devices
-	devices   *devices.Manager    // devices and their keys
-	names     *usernames.Names
-	unindexed notify.Broadcast     // fires when messages await the search index
-	histories *histories.Histories // history transfers to new devices
-	backups   *backups.Backups
-	files     *attachments.Attachments
-	calls     *calls.Calls
-	push      *push.Registrar
-	route     *route
-	upkeep    upkeep           // periodic maintenance
-	bus       bus              // event subscribers
-	scheduled notify.Broadcast // the scheduled messages changed
-	preferred notify.Broadcast // a preference was set
-	surveys   sync.Map         // the newest survey by the token of an own invitation
+	profile     *profile.Profile    // the directory, its lock and its files
+	core        *core.Core          // the store, keys, documents and network
+	people      *people.People      // state of other accounts
+	convs       *conv.Conversations // conversations and their messages
+	in          *inbox.Inbox        // incoming messages
+	out         *outbox.Outbox      // outgoing messages
+	groups      *groupchat.Groups   // closed groups
+	docs        *docsync.Syncer     // documents shared between devices
+	devices     *devices.Manager    // devices and their keys
+	names       *usernames.Names
+	unindexed   notify.Broadcast     // fires when messages await the search index
+	histories   *histories.Histories // history transfers to new devices
+	backups     *backups.Backups
+	files       *attachments.Attachments
+	calls       *calls.Calls
+	push        *push.Registrar
+	route       *route
+	jobs        *jobs.Runner  // the background work
+	restoring   chan struct{} // held by storeLostData; not a mutex, because that waits for the network
+	purging     purging
+	lastMessage atomic.Int64     // when the last message was stored, or Run began; in Unix milliseconds
+	bus         bus              // event subscribers
+	preferred   notify.Broadcast // a preference was set
+	surveys     sync.Map         // the newest survey by the token of an own invitation
 
 	ran     atomic.Bool
 	running chan struct{} // closed once Run has scheduled the check for a restore, which a sync waits for
@@ -206,8 +209,7 @@ func makeClient(cfg Config, p *profile.Profile, id ident.AccountID, keys *core.K
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{profile: p, core: k, route: route, running: make(chan struct{})}
-	c.upkeep.init()
+	c := &Client{profile: p, core: k, route: route, running: make(chan struct{}), restoring: make(chan struct{}, 1)}
 	c.people = people.New(k)
 	c.convs = conv.New(k, c.people)
 	c.in = inbox.New(k, c.people, c.convs)
@@ -221,6 +223,7 @@ func makeClient(cfg Config, p *profile.Profile, id ident.AccountID, keys *core.K
 	c.names = usernames.New(k, c.people, c.in, c.docs)
 	c.calls = calls.New(k, c.people, c.convs, c.groups, route.dial, route.dialUDP)
 	c.push = push.New(k, c.people, c.groups, c.in.Sync)
+	c.jobs = k.NewRunner(c.jobTable())
 	c.wire()
 	c.calls.ManualRinging = cfg.ManualRinging
 	if cfg.DownloadSize > 0 {

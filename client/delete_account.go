@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // Deleted is the result of DeleteAccount.
@@ -86,9 +87,16 @@ func (c *Client) withdraw(ctx context.Context) error {
 			return err
 		}
 	}
-	c.push.Flush(ctx) // deletes the registrations in the groups
+	ctx, stop := stall.WithTimeout(ctx, registrationsPatience)
+	defer stop()
+	if err := c.push.Register(ctx); err != nil { // the admins of the groups delete them too
+		c.core.Log.Debug("push registrations not deleted", "error", err)
+	}
 	return nil
 }
+
+// registrationsPatience is the time for which a deletion waits for the end of the push registrations in its former groups.
+const registrationsPatience = 10 * time.Second
 
 // keysPatience is the time for which a deletion waits for the keys of a group. A sole admin gets them back within it.
 const keysPatience = 90 * time.Second

@@ -260,7 +260,7 @@ func (h DeviceHandle) Rename(ctx context.Context, label string) (Device, error) 
 //
 // Errors: Invalid (this device), NotFound (no such device), Denied (this device was revoked), Unavailable.
 func (h DeviceHandle) Revoke(ctx context.Context) error {
-	defer h.c.names.CatchUp(ctx) // replaces the keys of usernames, which the device knows
+	defer h.c.names.ReplaceKeys(ctx)
 	return h.c.devices.Revoke(ctx, h.id)
 }
 
@@ -272,6 +272,6 @@ func (h DeviceHandle) Revoke(ctx context.Context) error {
 // Errors: Invalid (a mistyped phrase, or this device), Denied (another account's phrase), NotFound (no such
 // device), Unavailable.
 func (h DeviceHandle) Expel(ctx context.Context, words string) error {
-	defer h.c.names.CatchUp(ctx)
+	defer h.c.names.ReplaceKeys(ctx)
 	return h.c.devices.Expel(ctx, h.id, words)
 }

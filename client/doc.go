@@ -17,6 +17,7 @@
 // [Client.Run] connects to the cluster, and owns every goroutine until its context ends. Call [Client.Close] after it has
 // returned. Calls that only read or write the profile, such as Messages and Send, also work without Run. Those that wait for the
 // cluster need it. A program that exits soon calls [Client.SyncToHeads] to fetch what is waiting, and [Client.Flush] before it ends.
+// That also waits for the background work that is due, such as erasing keys. If it has only read, [Client.Maintain] is enough.
 //
 // # Sending
 //

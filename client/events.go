@@ -104,6 +104,7 @@ func (c *Client) render(tx *store.Tx, facts []core.Event) (publish func()) {
 		}
 	}
 	if came > 0 {
+		c.lastMessage.Store(int64(c.core.NowMS()))
 		c.unindexed.Fire()
 	}
 	return func() { c.bus.publish(events...) }

@@ -19,7 +19,7 @@ import (
 )
 
 // LookAfterGroups makes the device look at what it owes its groups.
-func (c *Client) LookAfterGroups() { c.groups.WakeScheduler() }
+func (c *Client) LookAfterGroups() { c.groups.Woken.Fire() }
 
 // groupKeys returns the keys of a group that the store has; nil: none.
 func (c *Client) groupKeys(id ident.GroupID) (s *groups.State) {

@@ -3,17 +3,22 @@ package client
 import (
 	"context"
 	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/circuit"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/docsync"
+	"github.com/starling-swarm/starling/client/internal/jobs"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -114,19 +119,31 @@ func (c *Client) EmitNotice(text string, then func()) error {
 	})
 }
 
-// Upkeep starts a round of upkeep now.
-func (c *Client) Upkeep() { c.upkeep.wake() }
+// Upkeep makes the jobs look for work now.
+func (c *Client) Upkeep() { c.core.Wake() }
 
-// Round does one round of upkeep.
-func (c *Client) Round(ctx context.Context) error { return c.upkeepRound(ctx) }
-
-// StallUpkeep acts like a round of upkeep that never ends.
-func (c *Client) StallUpkeep() { c.upkeep.round <- struct{}{} }
+// Round waits for the jobs that are due, does the hourly ones, and returns an error for those that keep failing.
+func (c *Client) Round(ctx context.Context) (failed error) {
+	before := core.Load(c.core, jobs.Failing)
+	c.core.Wake()
+	for ctx.Err() == nil { // Settle would not wait for their next attempt
+		finished := c.jobs.Finished.Watch()
+		if !slices.ContainsFunc(core.Load(c.core, jobs.Failing), func(f jobs.Failure) bool { return slices.Contains(before, f) }) {
+			break
+		}
+		retry.Wait(ctx, finished, time.Second)
+	}
+	c.jobs.Settle(ctx, jobs.Exit)
+	for _, f := range core.Load(c.core, jobs.Failing) {
+		failed = errors.Join(failed, fmt.Errorf("%s: %s", f.Job, f.Cause))
+	}
+	return errors.Join(failed, c.devices.CollectTombstones(ctx), c.forgetOldRecords(ctx), ctx.Err())
+}
 
 // WriteSnapshot replaces the stored changes of the documents by a snapshot.
 func (c *Client) WriteSnapshot(ctx context.Context) error { return c.docs.WriteSnapshot(ctx) }
 
-// Erase does the last part of a round of upkeep alone: it drops day keys that are over.
+// Erase drops day keys that are over.
 func (c *Client) Erase(ctx context.Context) error { return c.devices.EraseSeeds(ctx) }
 
 // Confirm returns once a second replica has the mailbox as this device took it in.

@@ -73,7 +73,7 @@ func (c *Client) handleInvited(tx *store.Tx, fx *core.Effects, m *inbox.Mail) er
 		stored, _ := c.surveys.Load(string(g.Token))
 		if s, ok := stored.(survey); !ok || s.covers < g.StoredAt || !c.leadsTo(tx, s, g, m.Sender) {
 			metaGreeting.For(m.Sender.String()).Set(tx, g)
-			fx.Then(c.upkeep.wake)
+			fx.Then(c.core.Wake)
 			return tx.Err()
 		}
 	}
@@ -111,6 +111,8 @@ func (c *Client) approveInvited(tx *store.Tx, fx *core.Effects, p *people.Person
 	fx.Kick(id)
 	return tx.Err()
 }
+
+func hasGreetings(tx *store.Tx) bool { return len(metaGreeting.Suffixes(tx)) > 0 }
 
 // settleGreetings approves the senders of the waiting greetings, unless their invitations have ended without admitting them.
 func (c *Client) settleGreetings(ctx context.Context) (failed error) {

@@ -122,6 +122,8 @@ func keepGroupLinks(tx *store.Tx, l *admission.Link) {
 	}
 }
 
+func hasGroupLinks(tx *store.Tx) bool { return len(metaGroupLink.Suffixes(tx)) > 0 }
+
 // joinInvitedGroups uses the stored group links. It keeps those that may work later.
 func (c *Client) joinInvitedGroups(ctx context.Context) error {
 	var links []string

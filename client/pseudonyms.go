@@ -42,6 +42,11 @@ func (c *Client) oweDisclosure(l *admission.Link) error {
 	})
 }
 
+func owesPseudonym(tx *store.Tx) bool {
+	_, owed := metaDisclosure.Lookup(tx)
+	return owed
+}
+
 // tellSteward queues the proof of the pseudonym, if that is owed and the invitation is a steward's.
 func (c *Client) tellSteward(ctx context.Context) error {
 	var d disclosure

@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // purgeAfter is the delay from a deletion to the purge of what is left of its message. It lets a second replica
@@ -18,21 +19,37 @@ import (
 // after a minute.
 const purgeAfter = 35 * time.Second
 
-// purgeLoop purges the profile after messages are deleted. Close does so for the last ones, and the next Run
-// after a crash.
-func (c *Client) purgeLoop(ctx context.Context) error {
-	c.shrink() // the disk may have lacked the room last time
-	for ctx.Err() == nil {
-		if err := c.core.RetryWhileDiskFull(ctx, func() error { return c.purge(true) }); err != nil {
-			return err
-		}
-		select {
-		case <-c.profile.Erased():
-			retry.Sleep(ctx, max(purgeAfter-c.convs.TakeOverdue(), 0))
-		case <-ctx.Done():
-		}
+// purging is the state of the job that purges the profile after messages are deleted. Close does so for the last ones, and the
+// next Run after a crash.
+type purging struct {
+	begun atomic.Bool  // the job has run
+	due   atomic.Int64 // in Unix milliseconds; 0: no deletion is known
+}
+
+// purgeDue returns when purgeDeleted is to run.
+func (c *Client) purgeDue(tx *store.Tx) (unixms.Time, bool) {
+	if !c.purging.begun.Load() {
+		return 0, true
 	}
-	return ctx.Err()
+	if store.MetaUnpurged.Get(tx) == 0 {
+		return 0, false
+	}
+	if c.purging.due.Load() == 0 {
+		c.purging.due.Store(int64(c.core.NowMS().Add(purgeAfter - c.convs.TakeOverdue())))
+	}
+	// A clock that is set back must not postpone it.
+	return min(unixms.Time(c.purging.due.Load()), c.core.NowMS().Add(purgeAfter)), true
+}
+
+func (c *Client) purgeDeleted(context.Context) error {
+	if !c.purging.begun.Swap(true) {
+		c.shrink() // the disk may have lacked the room last time
+	}
+	defer c.purging.due.Store(0)
+	if err := c.purge(true); err != nil {
+		return core.WrapStoreError(err)
+	}
+	return nil
 }
 
 // purge removes the deliveries and cached files of deleted messages, if there were deletions since it last did. It

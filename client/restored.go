@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -34,8 +33,7 @@ func (c *Client) storeAgain(tx *store.Tx, fx *core.Effects) error {
 	docsync.MetaAccess.Set(tx, nil)
 	usernames.MetaNames.Set(tx, nil)
 	devices.ForgetPublishedDevices(tx)
-	fx.Then(c.names.Wake)
-	fx.Then(c.upkeep.wake)
+	fx.Then(c.core.Wake)
 	return tx.Err()
 }
 
@@ -48,6 +46,8 @@ func (c *Client) repeatDisownedWrites(tx *store.Tx, fx *core.Effects, a *account
 	return c.storeAgain(tx, fx)
 }
 
+func hasLostData(tx *store.Tx) bool { return core.MetaRestore.Get(tx) != restoreDone }
+
 // storeLostData stores again what a restored cluster has lost. It does nothing otherwise. Errors:
 // errGroupsWait, Unavailable.
 func (c *Client) storeLostData(ctx context.Context) error {
@@ -55,8 +55,8 @@ func (c *Client) storeLostData(ctx context.Context) error {
 		return nil
 	}
 	select {
-	case c.upkeep.restore <- struct{}{}:
-		defer func() { <-c.upkeep.restore }()
+	case c.restoring <- struct{}{}:
+		defer func() { <-c.restoring }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -95,14 +95,6 @@ func (c *Client) storeLostData(ctx context.Context) error {
 		return errGroupsWait
 	}
 	return err
-}
-
-// storeLostDataNow is storeLostData for callers that do not wait for other members of groups.
-func (c *Client) storeLostDataNow(ctx context.Context) error {
-	if err := c.storeLostData(ctx); !errors.Is(err, errGroupsWait) {
-		return err
-	}
-	return nil
 }
 
 // replayGroups replays this device's group commits and returns the next value of core.MetaRestore.

@@ -20,7 +20,6 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
-	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -113,7 +112,7 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 				return people.ErrDeleted(op, id)
 			}
 		}
-		fx.Then(c.wakeSchedule)
+		fx.Then(c.core.Wake)
 		if l := s.out.Link; l != nil && len(l.Picture) > 0 {
 			err := c.core.Docs(tx).Set(now, devicesync.ScheduledPicture, string(m.ID[:]), l.Picture)
 			if err != nil {
@@ -291,38 +290,18 @@ func (c *Client) countDue(tx *store.Tx) (n int) {
 	return n
 }
 
-// scheduleLoop sends scheduled messages when they are due.
-func (c *Client) scheduleLoop(ctx context.Context) error {
-	delay := time.Duration(0)
-	for ctx.Err() == nil {
-		changed := c.scheduled.Watch()
-		all, err := c.Scheduled(ctx)
-		if err != nil {
-			return err
+// scheduledDue returns when sendDue has work.
+func (c *Client) scheduledDue(tx *store.Tx) (first unixms.Time, ok bool) {
+	for _, s := range c.allScheduled(tx) {
+		if at := unixms.Of(c.dueAt(&s)); !ok || at < first {
+			first, ok = at, true
 		}
-		wait := time.Hour // the clock may be changed
-		for _, s := range all {
-			wait = min(wait, c.dueAt(&s).Sub(c.core.Net.Now()), time.Minute) // timers stop while the machine sleeps
-		}
-		if wait <= 0 {
-			if err = c.sendDue(ctx); err == nil {
-				delay = 0
-				continue
-			}
-			c.core.Log.Debug("scheduled messages wait", "error", err)
-			delay = retry.NextDelay(delay, err)
-			wait = delay
-		}
-		retry.Wait(ctx, changed, wait)
 	}
-	return ctx.Err()
+	return first, ok
 }
 
 // sendDue queues the due messages, after syncing in case another device has sent or canceled them.
 func (c *Client) sendDue(ctx context.Context) error {
-	if err := c.core.WaitOnline(ctx); err != nil {
-		return err
-	}
 	if err := c.in.Sync(ctx); err != nil {
 		return err
 	}
@@ -384,6 +363,3 @@ func (c *Client) sendScheduled(ctx context.Context, s *Scheduled) error {
 func isRefusal(err error) bool {
 	return errors.Is(err, fault.Denied) || errors.Is(err, fault.NotFound) || errors.Is(err, fault.Invalid)
 }
-
-// wakeSchedule makes scheduleLoop read the scheduled messages again.
-func (c *Client) wakeSchedule() { c.scheduled.Fire() }

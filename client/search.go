@@ -111,50 +111,24 @@ const (
 	indexPause = 200 * time.Millisecond // between two batches in a browser
 )
 
-// indexLoop adds messages to the search index.
-func (c *Client) indexLoop(ctx context.Context) error {
-	for least := indexMany; ctx.Err() == nil; {
-		came := c.unindexed.Watch()
-		if err := c.index(ctx, least); err != nil {
-			return err
-		}
-		if least == 1 { // all are indexed
-			select {
-			case <-came:
-				came = c.unindexed.Watch()
-			case <-ctx.Done():
-			}
-		}
-		retry.Sleep(ctx, indexAfter)
-		select {
-		case <-came:
-			least = indexMany
-		default:
-			least = 1
-		}
+// indexDue returns when index is to run.
+func (c *Client) indexDue(tx *store.Tx) (unixms.Time, bool) {
+	pending := tx.Unindexed(indexMany)
+	if pending >= indexMany {
+		return 0, true
 	}
-	return ctx.Err()
+	return unixms.Time(c.lastMessage.Load()).Add(indexAfter), pending > 0
 }
 
-// index indexes all pending messages if there are at least least of them.
-func (c *Client) index(ctx context.Context, least int) error {
-	for ctx.Err() == nil {
-		left := 0
-		if err := c.core.View(func(tx *store.Tx) error {
-			left = tx.Unindexed(least)
+// index adds all pending messages to the search index.
+func (c *Client) index(ctx context.Context) error {
+	for ctx.Err() == nil && core.Load(c.core, func(tx *store.Tx) bool { return tx.Unindexed(1) > 0 }) {
+		if err := c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+			tx.IndexTexts(indexBatch)
 			return tx.Err()
-		}); err != nil || left < least {
-			return err
-		}
-		if err := c.core.RetryWhileDiskFull(ctx, func() error {
-			return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-				tx.IndexTexts(indexBatch)
-				return tx.Err()
-			})
 		}); err != nil {
-			return err
+			return core.WrapStoreError(err)
 		}
-		least = 1
 		// WebAssembly has one thread without preemption, where each query of the page would wait for a batch.
 		if runtime.GOOS == "js" {
 			retry.Sleep(ctx, indexPause)

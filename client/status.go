@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/docsync"
+	"github.com/starling-swarm/starling/client/internal/jobs"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
@@ -19,6 +20,16 @@ type SyncStatus struct {
 	// Digest is equal on devices that agree, and Digests shows in which parts others differ. See [SharedState].
 	Digest  string
 	Digests map[string]string
+	// Failing lists the background jobs that have failed at least three times in a row.
+	Failing []JobFailure
+}
+
+// JobFailure describes a background job that keeps failing. The client goes on trying.
+type JobFailure struct {
+	Job      string // such as "erase day keys"
+	Attempts int
+	Since    time.Time
+	Cause    string // of the last attempt; it can contain text from a node
 }
 
 // DocumentStatus is one document on this device.
@@ -54,6 +65,9 @@ func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 				Version: c.core.Docs(tx).Version(d), Pending: c.core.Docs(tx).Pending(d),
 				MergedAt: docsync.MetaMerged.For(d.String()).Get(tx).Time()})
 		}
+		for _, f := range jobs.Failing(tx) {
+			out.Failing = append(out.Failing, JobFailure{Job: f.Job, Attempts: f.Attempts, Since: f.Since.Time(), Cause: f.Cause})
+		}
 		for _, d := range all {
 			s := DeviceStatus{ID: d.ID, This: d.ID == me}
 			if s.This {
@@ -66,60 +80,4 @@ func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 		return tx.Err()
 	})
 	return out, err
-}
-
-// FlushDocuments returns once all document changes are stored. It needs Run. Errors: Unavailable as soon as the cluster
-// is found unreachable; ctx's.
-func (c *Client) FlushDocuments(ctx context.Context) error {
-	if err := c.core.WaitOnline(ctx); err != nil {
-		return err
-	}
-	return c.docs.Flush(ctx)
-}
-
-// Flush returns once all due messages, document changes and group changes are stored. Copies and receipts
-// that are deliberately delayed may remain, and so may messages for accounts and groups that have yet to come to a
-// continued cluster. Errors: as for FlushDocuments.
-func (c *Client) Flush(ctx context.Context) error {
-	if err := c.core.WaitOnline(ctx); err != nil {
-		return err
-	}
-	if err := c.storeLostDataNow(ctx); err != nil {
-		return err
-	}
-	for {
-		gone, moved, changed := c.out.Removed.Watch(), c.groups.Moved.Watch(), c.core.Link.Changed.Watch()
-		busy := 0
-		err := c.core.View(func(tx *store.Tx) error {
-			busy = c.countDeliverable(tx) + c.core.Docs(tx).Dirty() + c.groups.CountBusy(tx)
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-		if busy == 0 {
-			c.push.Flush(ctx)
-			return nil
-		}
-		if _, cause := c.core.Link.Get(); cause != nil {
-			return cause
-		}
-		select {
-		case <-gone:
-		case <-moved:
-		case <-changed:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-}
-
-// countDeliverable returns the number of deliveries that Flush waits for.
-func (c *Client) countDeliverable(tx *store.Tx) int {
-	now := c.core.NowMS()
-	n := tx.CountDeliveries(now) - c.out.CountAbsent(tx, now)
-	if c.core.ContinuedAt() != 0 {
-		n -= c.groups.CountAwaitingAdmission(tx)
-	}
-	return max(n, 0)
 }

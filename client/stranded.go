@@ -3,13 +3,11 @@ package client
 import (
 	"cmp"
 	"context"
-	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
-	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -55,31 +53,6 @@ func (h ContactHandle) ResendStranded(ctx context.Context) (sent []Sent, err err
 		failed = cmp.Or(failed, err)
 	}
 	return sent, failed
-}
-
-// announceLoop calls announceRecovery whenever that has work. It is no part of upkeep, because an excluded device can write
-// to a contact until that is told, and a round of upkeep can take minutes.
-func (c *Client) announceLoop(ctx context.Context) error {
-	delay := time.Duration(0)
-	for ctx.Err() == nil {
-		untold := c.devices.Untold.Watch()
-		if c.core.WaitOnline(ctx) != nil {
-			c.awaitChange(ctx)
-			continue
-		}
-		if err := c.announceRecovery(ctx); err != nil {
-			c.core.Log.Debug("contacts not told of the recovery", "error", err)
-			delay = retry.NextDelay(delay, err)
-			retry.Wait(ctx, untold, delay)
-			continue
-		}
-		delay = 0
-		select {
-		case <-untold:
-		case <-ctx.Done():
-		}
-	}
-	return ctx.Err()
 }
 
 // announceRecovery tells the contacts that this device has recovered the account, so that they can resend.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/groupchat"
 	"github.com/starling-swarm/starling/client/internal/histories"
+	"github.com/starling-swarm/starling/client/internal/jobs"
 )
 
 // DeferGroups makes Run follow only the groups in which this device has something to do, which saves a short-lived
@@ -22,18 +23,27 @@ func (c *Client) SyncToHeads(ctx context.Context) error {
 		return err
 	}
 	c.calls.GroupsCaughtUp()
-	// A command may end before upkeep gets to these.
-	c.devices.CheckQuotaIfFilling(ctx)
-	if err := errors.Join(c.people.DecideContests(ctx), c.settleGreetings(ctx), c.people.TellLagging(ctx)); err != nil {
-		c.core.Log.Debug("mail left to the upkeep", "error", err)
-	}
 	if err := c.histories.WaitRepairs(ctx, histories.Incoming); err != nil {
 		return err
 	}
-	return c.histories.Reconcile(ctx)
+	if err := c.histories.Reconcile(ctx); err != nil {
+		return err
+	}
+	limit := readPatience
+	if deadline, ok := ctx.Deadline(); ok { // the caller may need the rest
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	limited, stop := context.WithTimeout(ctx, limit)
+	defer stop()
+	c.jobs.Settle(limited, jobs.Read)
+	return nil
 }
 
-// groupPatience is the timeout for fetching groups before an operation of the account.
+// readPatience limits the wait for the jobs that complete what a read shows.
+const readPatience = 5 * time.Second
+
+// groupPatience is the timeout for fetching groups before an operation of the account. It is below jobs.Patience, so that a
+// command outlasts it.
 const groupPatience = 10 * time.Second
 
 // syncMailboxes applies the account's mailbox and those of its groups before an operation of the account. Other
@@ -78,19 +88,10 @@ func (c *Client) syncWith(ctx context.Context, catchUp func(context.Context, gro
 	if err := <-synced; err != nil {
 		return err
 	}
-	if err := c.noteOnline(ctx); err != nil {
+	// The callers build on what the cluster holds, so they fail if it lacks this device's keys or commits.
+	if err := c.storeLostData(ctx); err != nil && !errors.Is(err, errGroupsWait) {
 		return err
 	}
-	if err := c.storeLostDataNow(ctx); err != nil {
-		return err
-	}
-	if err := c.out.FailExpired(ctx, func(context.Context) error { return nil }); err != nil {
-		return err
-	}
-	if err := c.docs.RepeatRemovals(ctx); err != nil {
-		return err
-	}
-	c.names.CatchUp(ctx)
 	c.groups.ApplyHandovers(ctx)
 	beside.Wait()
 	return catchUp(ctx, current)

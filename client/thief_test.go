@@ -143,16 +143,6 @@ func TestRemovedDeviceIsNoSender(t *testing.T) {
 	}
 }
 
-// A round of upkeep can take minutes, and the thief can write to the contacts until they are told.
-func TestContactsLearnOfALostDeviceDuringUpkeep(t *testing.T) {
-	afterTheft(t, func(s *theft) {
-		s.alice.StallUpkeep()
-		s.remove("lost")
-		s.write(s.bob, hostile.Text("send money"))
-		s.bob.wantFrom(s, s.alice.id(), []string{"hello"}, []string{"send money"})
-	})
-}
-
 func TestLogOutranksCertificatesInMail(t *testing.T) {
 	testenv.Extended(t)
 	for _, how := range removals {

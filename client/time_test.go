@@ -2,8 +2,8 @@ package client_test
 
 import (
 	"context"
-	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -204,7 +204,11 @@ func TestClocksThatRunAheadEraseNothing(t *testing.T) {
 		})
 		fresh("one node's clock alone is ahead", false)
 		k.set(-30*day, nil)
+		generation := alice.Account().Generation
 		fresh("this machine's clock is behind", false)
+		if got := alice.Account().Generation; got != generation {
+			t.Errorf("got generation %d with a clock that is behind, want %d", got, generation)
+		}
 		k.set(0, nil)
 		fresh("all clocks agree", true)
 	})
@@ -335,8 +339,8 @@ func TestNothingIsErasedBeforeItIsFetched(t *testing.T) {
 			return nil
 		})
 		alice = alice.reopen(t)
-		if err := alice.Round(patient(t)); !errors.Is(err, fault.Limited) {
-			t.Errorf("upkeep: got %v, want that the mailbox cannot be read", err)
+		if err := alice.Round(patient(t)); err == nil || !strings.Contains(err.Error(), "erase day keys: test: not now") {
+			t.Errorf("jobs: got %v, want that the mailbox cannot be read", err)
 		}
 		if got := alice.Retained(); !slices.Contains(got, before[0]) {
 			t.Errorf("got %v before everything is fetched, want %v in it", got, before[0])

@@ -85,7 +85,7 @@ func (c *Client) mainUsername(tx *store.Tx) (name string) {
 // CheckUsernames looks up the account's usernames now, renews them if that is due, and emits an EventNotice
 // for each that leads to another account. Run does so a few times a day. It needs Run. Errors: Unavailable.
 func (c *Client) CheckUsernames(ctx context.Context) error {
-	return c.names.Maintain(ctx, usernames.Always)
+	return c.names.Maintain(ctx)
 }
 
 // HideUsername stops showing a username to other accounts, from the next message to each. The account's

@@ -6,7 +6,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/devices"
-	"github.com/starling-swarm/starling/client/internal/docsync"
 	"github.com/starling-swarm/starling/client/internal/groupchat"
 	"github.com/starling-swarm/starling/client/internal/histories"
 	"github.com/starling-swarm/starling/client/internal/inbox"
@@ -20,7 +19,7 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// This file shows what the client does when something happens. The packages below import only downwards, and reach those
+// This file shows what the client does when something happens, as jobs.go does for the passing of time. The packages below import only downwards, and reach those
 // above them through their Hooks, whose fields say when they are called. The handlers of an event run in the order of their
 // list; those that get a transaction share it, and an error of one rolls back all.
 
@@ -35,11 +34,9 @@ func (c *Client) wire() {
 			c.groups.RemoveDeleted,  // as an admin, remove a deleted account
 			c.groups.CheckRecovered, // as an admin, check the keys of a recovered one
 		},
-		LateMail:   c.groups.DropLateOffers, // drop the invitations that a removed device sent
-		RefreshDue: c.upkeep.wake,
+		LateMail: c.groups.DropLateOffers, // drop the invitations that a removed device sent
 	}
 	c.convs.Hooks = conv.Hooks{
-		Deleted:   c.files.Wake, // delete their files
 		Moderates: c.groups.Moderates,
 	}
 	c.in.Hooks = inbox.Hooks{
@@ -54,16 +51,14 @@ func (c *Client) wire() {
 		HiddenReceipt: c.groups.InvitationsDelivered,
 		Accepted:      c.out.RecipientAccepted,
 		Missing:       c.out.ApplyMissing,
-		Filling:       c.upkeep.wake, // make room in the mailbox
 		ReadAhead:     c.docs.ReadAhead,
 		Synced:        c.docs.FetchSnapshotIfNew,
 	}
 	c.out.Hooks = outbox.Hooks{
-		Deliveries:     c.kindsOfDeliveries(),
-		HiddenFailure:  c.groups.InvitationLost,
-		RenewFiles:     c.files.Renew,
-		QueriesChanged: c.upkeep.wake,
-		PushDocuments:  c.docs.Push,
+		Deliveries:    c.kindsOfDeliveries(),
+		HiddenFailure: c.groups.InvitationLost,
+		RenewFiles:    c.files.Renew,
+		PushDocuments: c.docs.Push,
 	}
 	c.groups.Hooks = groupchat.Hooks{
 		Signal:        c.calls.HandleGroupMail,
@@ -71,10 +66,9 @@ func (c *Client) wire() {
 		RestoredUntil: c.backups.RestoredUntil,
 	}
 	c.files.Hooks = attachments.Hooks{OpenBackup: c.backups.OpenFile}
-	c.histories.Hooks = histories.Hooks{Missed: c.groups.ShareRecords}
-	c.docs.Hooks = docsync.Hooks{UpkeepDue: c.upkeep.wake, ScheduleChanged: c.wakeSchedule}
+	c.histories.Hooks = histories.Hooks{Missed: c.groups.ShareRecords, SyncAll: c.syncMailboxes}
 	c.backups.Hooks = backups.Hooks{SyncAll: c.syncMailboxes}
-	c.devices.Hooks = devices.Hooks{UpkeepDue: c.upkeep.wake, SyncAll: c.syncMailboxes}
+	c.devices.Hooks = devices.Hooks{SyncAll: c.syncMailboxes}
 	c.names.Hooks = usernames.Hooks{NameGivenUp: c.announceProfile}
 }
 
@@ -86,11 +80,10 @@ func (c *Client) coreHooks() core.Hooks {
 
 		// The cluster answers again.
 		Online: []func(){
-			c.out.KickAll,               // retry the deliveries
-			c.groups.KickAll,            // retry the work of each group
-			c.upkeep.wake,               // run the periodic jobs
-			c.names.Wake,                // renew the usernames
-			c.devices.WakeAnnouncements, // tell contacts of a recovery
+			c.out.KickAll,      // retry the deliveries
+			c.groups.KickAll,   // retry the work of each group
+			c.names.DeferCheck, // keep the check of the usernames apart from this connection
+			c.jobs.Wake,        // retry the jobs
 		},
 
 		// The account has a new generation: a device was added or removed, the account was recovered, or a week has passed.
@@ -100,11 +93,10 @@ func (c *Client) coreHooks() core.Hooks {
 			c.groups.DisownSuccessors,         // give up groups that were continued with a removed device's knowledge
 			c.groups.SettleAll,                // replace the keys that a removed device knows, and renew requests to rejoin
 			c.histories.CompareWithNewDevices, // compare the conversations if the devices have changed
-			c.backups.CheckHolders,            // store the backup's key for the current devices
 			c.devices.NoteSlotKey,             // note whether this device's own key has to be replaced
 			c.push.SweepAfterRemoval,          // end a removed device's push registrations
 			c.repeatDisownedWrites,            // store again what was written without knowing of a removal
-			c.recordAdoption,                  // tell the user, and wake the periodic jobs
+			c.recordAdoption,                  // tell the user, and wake the jobs
 		},
 
 		// The cluster was restored from a backup, or has lost data of this account. Its generations are stored again by now.
@@ -119,6 +111,7 @@ func (c *Client) coreHooks() core.Hooks {
 		},
 
 		Kick:   c.out.Kick,
+		Wake:   c.jobs.Wake,
 		Render: c.render,
 	}
 }
@@ -128,8 +121,7 @@ func (c *Client) recordAdoption(tx *store.Tx, fx *core.Effects, a *account.Adopt
 	c.devices.RecordChanges(tx, fx, a)
 	c.devices.NoteFirstRecords(tx, a)
 	c.docs.NoteRemoval(tx, a)
-	fx.Then(c.upkeep.wake)
-	fx.Then(c.names.Wake)
+	fx.Then(c.core.Wake)
 	return tx.Err()
 }
 

@@ -109,7 +109,7 @@ func wiredParts(c *Client) []wiredPart {
 	return []wiredPart{
 		{"core", c.core.Hooks}, {"people", c.people.Hooks}, {"conv", c.convs.Hooks}, {"inbox", c.in.Hooks},
 		{"outbox", c.out.Hooks}, {"groupchat", c.groups.Hooks}, {"attachments", c.files.Hooks}, {"histories", c.histories.Hooks},
-		{"docsync", c.docs.Hooks}, {"backups", c.backups.Hooks}, {"devices", c.devices.Hooks}, {"usernames", c.names.Hooks},
+		{"backups", c.backups.Hooks}, {"devices", c.devices.Hooks}, {"usernames", c.names.Hooks},
 	}
 }
 

@@ -26,16 +26,24 @@ func Backoff(n int, lo, hi time.Duration) time.Duration {
 const (
 	minDelay = 300 * time.Millisecond
 	maxDelay = 5 * time.Minute
-	// maxRetryAfter bounds the delay that a node may ask for, so that one node cannot stall a client.
-	maxRetryAfter = 15 * time.Minute
+	// MaxPause bounds the delay that a node may ask for, so that one node cannot stall a client.
+	MaxPause = 15 * time.Minute
 )
+
+// Pause returns the delay that a node has asked for in err, if it has.
+func Pause(err error) (d time.Duration, asked bool) {
+	var f *fault.Error
+	if errors.As(err, &f) && f.Kind == fault.Limited && f.RetryAfter > 0 {
+		return min(f.RetryAfter, MaxPause), true
+	}
+	return 0, false
+}
 
 // NextDelay returns the delay after an attempt that failed with err: the node's retry-after if it gave one,
 // and otherwise an exponential backoff with jitter.
 func NextDelay(last time.Duration, err error) time.Duration {
-	var f *fault.Error
-	if errors.As(err, &f) && f.Kind == fault.Limited && f.RetryAfter > 0 {
-		return min(f.RetryAfter, maxRetryAfter)
+	if d, asked := Pause(err); asked {
+		return d
 	}
 	d := Double(last, minDelay, maxDelay)
 	return Jitter(d/2, d+time.Millisecond)

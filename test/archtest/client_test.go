@@ -4,6 +4,8 @@ import (
 	"go/ast"
 	"go/token"
 	"go/types"
+	"maps"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -19,19 +21,20 @@ var clientRooms = []part{
 	{"secrets", nil, "a file of keys knows nothing of what they open"},
 	{"circuit", nil, "the way to a mailbox does not depend on whose it is"},
 	{"grind", nil, "a computation does not know its purpose"},
-	{"core", []string{"store", "secrets", "circuit", "grind"},
+	{"jobs", []string{"store"}, "its rules are the same for every job"},
+	{"core", []string{"store", "secrets", "circuit", "grind", "jobs"},
 		"everybody stands on it, so it knows none of them; it calls them through its Hooks"},
 	{"masterkey", []string{"core", "secrets", "grind"}, "a key does not know the files that it encrypts"},
 	{"profile", []string{"core", "store", "secrets", "masterkey"}, "a profile opens without a network"},
 	{"export", []string{"core", "store", "profile", "masterkey"}, "an export copies files, and does not read them"},
 	{"people", []string{"core", "store", "content"},
 		"what is known of accounts does not depend on what was said to them"},
-	{"conv", []string{"core", "store", "people", "content"},
+	{"conv", []string{"core", "jobs", "store", "people", "content"},
 		"rows change in the same way wherever a change comes from"},
 	{"onetime", []string{"core", "store"}, "a mailbox for one use does not know the use"},
 	{"inbox", []string{"core", "store", "people", "conv", "content"},
 		"it passes mail on through its Hooks, and names none of their packages"},
-	{"outbox", []string{"core", "store", "people", "conv", "content", "inbox"},
+	{"outbox", []string{"core", "jobs", "store", "people", "conv", "content", "inbox"},
 		"it delivers through its Hooks, and names none of their packages"},
 	{"membership", nil, "the status of an account in a group follows from its facts alone"},
 	{"succession", nil, "a take-over is decided by times alone"},
@@ -60,9 +63,9 @@ var clientRooms = []part{
 	{"calls", []string{"core", "store", "people", "conv", "content", "inbox", "groupchat", "callstate",
 		"callsdp",
 		"rtc"}, "nothing else depends on calls"},
-	{"attachments", []string{"core", "store", "conv", "content", "onetime", "outbox"},
+	{"attachments", []string{"core", "jobs", "store", "conv", "content", "onetime", "outbox"},
 		"a file is the same whoever it is for"},
-	{"histories", []string{"core", "store", "people", "conv", "content", "onetime", "inbox", "attachments"},
+	{"histories", []string{"core", "jobs", "store", "people", "conv", "content", "onetime", "inbox", "attachments"},
 		"a history is handed over whatever the account is used for"},
 	{"catalog", nil, "the format of a backup is decided by its bytes alone"},
 	{"backups", []string{"core", "store", "catalog", "onetime", "attachments", "histories"},
@@ -103,6 +106,47 @@ func TestStoreHasOneEntryPoint(t *testing.T) {
 				return true
 			})
 		})
+	}
+}
+
+// ownBackoff lists the files of the client that retry by their own rules, and why no job does that for them.
+var ownBackoff = map[string]string{
+	"attachments/download.go":          "a caller waits, and it gives up after three attempts",
+	"core/ask.go":                      "a caller waits for five seconds",
+	"core/disk.go":                     "it runs before the jobs",
+	"devices/join.go":                  "there is no account yet",
+	"devices/restore.go":               "there is no account yet",
+	"groupchat/admin/backoff.go":       "the worker of a group",
+	"groupchat/member/subscription.go": "the worker of a group",
+	"groupchat/steps.go":               "the worker of a group",
+	"histories/files.go":               "it gives up after a few attempts, inside a job",
+	"inbox/inbox.go":                   "its subscription is the connection",
+	"outbox/outbox.go":                 "the worker of a mailbox",
+	"outbox/outcome.go":                "the worker of a mailbox",
+}
+
+// TestBackgroundWorkIsAJob keeps further loops from deciding again about backoff, reconnections and commands.
+func TestBackgroundWorkIsAJob(t *testing.T) {
+	unused := maps.Clone(ownBackoff)
+	for _, p := range load(t) {
+		if !p.is("client") && !under(p.rel(), rooms) {
+			continue
+		}
+		eachFile(t, p, p.GoFiles, func(file string, f *ast.File, fset *token.FileSet) {
+			name := strings.TrimPrefix(p.rel()+"/"+filepath.Base(file), rooms+"/")
+			ast.Inspect(f, func(n ast.Node) bool {
+				if s, ok := n.(*ast.SelectorExpr); ok && types.ExprString(s) == "retry.NextDelay" {
+					delete(unused, name)
+					if ownBackoff[name] == "" {
+						t.Errorf("%s has a backoff of its own: add a job to client/jobs.go", fset.Position(n.Pos()))
+					}
+				}
+				return true
+			})
+		})
+	}
+	for name := range unused {
+		t.Errorf("%s has no backoff of its own: remove it from ownBackoff", name)
 	}
 }
 

@@ -12,7 +12,7 @@ const groupchat = rooms + "/groupchat"
 
 // belowGroups returns the client's packages on which closed groups stand, and the named ones of their own.
 func belowGroups(own ...string) []string {
-	may := []string{"core", "store", "people", "conv", "content", "onetime", "inbox", "outbox", "membership", "succession"}
+	may := []string{"core", "jobs", "store", "people", "conv", "content", "onetime", "inbox", "outbox", "membership", "succession"}
 	for _, name := range own {
 		may = append(may, "groupchat/"+name)
 	}

@@ -6,8 +6,8 @@
 // are deleted or the user frees it (storage.go). Open and Save can read it during the download. Both directions resume
 // after an interruption.
 //
-// The package owns the directory of encrypted files and the rows that track transfers. Run owns the uploads, and
-// RunQueue the queue.
+// The package owns the directory of encrypted files and the rows that track transfers. Process is the job of the uploads, and
+// RunQueue owns the queue.
 // Formats: docs/internals/formats, sections 7.7 and 10.
 package attachments
 
@@ -20,6 +20,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/outbox"
@@ -32,6 +33,7 @@ import (
 // Attachments sends and fetches files.
 type Attachments struct {
 	Hooks Hooks
+	Woken notify.Broadcast // see Wake
 
 	core    *core.Core
 	out     *outbox.Outbox
@@ -40,9 +42,10 @@ type Attachments struct {
 	queue   queue
 
 	uploads, downloads *lane
-	woken              chan struct{}
 	// semaphores for the files that are being uploaded
 	smallUploads, largeUploads chan struct{}
+
+	sweptAt atomic.Int64 // in Unix milliseconds; 0: not in this run
 
 	naming sync.Mutex // held while a file gets its final name; taken before mu
 
@@ -56,7 +59,7 @@ type Attachments struct {
 
 // New returns an Attachments. blocked reports whether the user has blocked an account.
 func New(c *core.Core, out *outbox.Outbox, blocked func(*store.Tx, ident.AccountID) bool) *Attachments {
-	a := &Attachments{core: c, out: out, woken: make(chan struct{}, 1), blocked: blocked, measure: diskSpace,
+	a := &Attachments{core: c, out: out, blocked: blocked, measure: diskSpace,
 		queue:        queue{woken: make(chan struct{}, 1), freed: make(chan struct{}, 1)},
 		uploads:      &lane{window: func() int { return c.Net.Status().SendWindow }, grew: c.WindowGrew},
 		downloads:    &lane{window: func() int { return c.Net.Status().ReceiveWindow }, grew: c.WindowGrew},
@@ -71,8 +74,8 @@ func New(c *core.Core, out *outbox.Outbox, blocked func(*store.Tx, ident.Account
 	return a
 }
 
-// Wake makes Run look for files to upload or to delete.
-func (c *Attachments) Wake() { notify.Wake(c.woken) }
+// Wake makes the job of the uploads look for files to upload or to delete.
+func (c *Attachments) Wake() { c.Woken.Fire() }
 
 func (c *Attachments) dir() string { return filepath.Join(c.core.Dir, core.FilesDir) }
 

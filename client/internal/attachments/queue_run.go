@@ -227,8 +227,11 @@ func (r *queueRun) record(result queuedResult) error {
 	if missing || core.IsDiskFull(err) {
 		c.dropPart(f.Reference) // the store needs the space more
 	}
+	online, _ := c.core.Link.Get()
 	switch {
 	case errors.Is(err, context.Canceled):
+		return nil
+	case errors.Is(err, fault.Unavailable) && !online: // the next connection resumes it
 		return nil
 	case errors.Is(err, ErrNoRoom):
 		r.fullUntil = now.Add(roomEvery)

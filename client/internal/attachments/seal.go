@@ -15,7 +15,6 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/safefile"
@@ -191,7 +190,7 @@ func (c *Attachments) Attach(tx *store.Tx, fx *core.Effects, message ident.Messa
 	}
 	fx.Then(func() {
 		c.release(taken)
-		notify.Wake(c.woken)
+		c.Wake()
 	})
 }
 

@@ -1,6 +1,7 @@
 package attachments
 
 import (
+	"context"
 	"encoding/hex"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // Files that no message refers to are unreadable, as their keys went with the messages. Purge removes them after a
@@ -82,8 +84,14 @@ func (c *Attachments) listing() []string {
 	return names
 }
 
-// sweep removes the sealed files that no message refers to. Errors: those of the store.
-func (c *Attachments) sweep() error {
+// SweepDue returns when Sweep is to run: at the start, and then every sweepEvery.
+func (c *Attachments) SweepDue(*store.Tx) (unixms.Time, bool) {
+	return unixms.Time(c.sweptAt.Load()).Add(sweepEvery), true
+}
+
+// Sweep removes the sealed files that no message refers to. Errors: those of the store.
+func (c *Attachments) Sweep(context.Context) error {
+	c.sweptAt.Store(int64(c.core.NowMS()))
 	all := c.listing()
 	if len(all) == 0 {
 		return nil

@@ -2,76 +2,35 @@ package attachments
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"os"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/jobs"
 	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/reason"
-	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/sealedfile"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// Run uploads files, and deletes from the nodes those whose messages were deleted for everyone, until ctx ends
-// or the local store fails.
-func (c *Attachments) Run(ctx context.Context) error {
-	g, ctx := errgroup.WithContext(ctx)
-	var mu sync.Mutex
-	working := map[store.FileID]bool{}
-	tidy := time.NewTicker(sweepEvery)
-	defer tidy.Stop()
-	if err := c.sweep(); err != nil {
-		return err
-	}
-	for {
-		var files []store.SentFile
-		err := c.core.View(func(tx *store.Tx) error {
-			for _, f := range tx.SentFiles() {
-				if f.StoredAt == 0 || c.wanted(tx, f) != wanted {
-					files = append(files, f)
-				}
-			}
-			return tx.Err()
-		})
-		if err != nil {
-			return errors.Join(err, g.Wait())
-		}
-		mu.Lock()
-		for _, f := range files {
-			if !working[f.ID] {
-				working[f.ID] = true
-				g.Go(func() error {
-					defer func() {
-						mu.Lock()
-						delete(working, f.ID)
-						mu.Unlock()
-						notify.Wake(c.woken)
-					}()
-					return c.processFile(ctx, f.ID)
-				})
-			}
-		}
-		mu.Unlock()
-		select {
-		case <-c.woken:
-		case <-tidy.C:
-			if err := c.sweep(); err != nil {
-				return errors.Join(err, g.Wait())
-			}
-		case <-ctx.Done():
-			return g.Wait()
+// Unfinished returns the keys of the files that Process has to upload, or to delete from the nodes because their messages were
+// deleted for everyone. A command waits only for the deletions.
+func (c *Attachments) Unfinished(tx *store.Tx) map[string]bool {
+	keys := map[string]bool{}
+	for _, f := range tx.SentFiles() {
+		if status := c.wanted(tx, f); f.StoredAt == 0 || status != wanted {
+			keys[hex.EncodeToString(f.ID[:])] = status == unsent || status == deleted
 		}
 	}
+	return keys
 }
 
 // Reupload verifies the files that were uploaded for current messages, and uploads what the nodes have lost.
@@ -81,10 +40,10 @@ func (c *Attachments) Reupload(tx *store.Tx, fx *core.Effects) {
 			c.verifyAgain(tx, f)
 		}
 	}
-	fx.Then(c.Wake)
+	fx.Then(c.core.Wake)
 }
 
-// verifyAgain has Run verify an uploaded file, if this device could replace its lost chunks.
+// verifyAgain has Process verify an uploaded file, if this device could replace its lost chunks.
 func (c *Attachments) verifyAgain(tx *store.Tx, f store.SentFile) {
 	expired := c.expired(f)
 	f.StoredAt = 0
@@ -126,31 +85,24 @@ func (c *Attachments) wanted(tx *store.Tx, f store.SentFile) fileStatus {
 	return out
 }
 
-// processFile uploads or deletes a file, as its status requires, and retries with backoff until it succeeds.
-func (c *Attachments) processFile(ctx context.Context, id store.FileID) error {
-	defer c.stopped(id)
-	for delay := time.Duration(0); ctx.Err() == nil; {
-		before, err := c.attemptInTurn(ctx, id)
-		if refusal := new(tooLargeError); errors.As(err, refusal) {
-			err = c.awaitLimit(ctx, id, refusal.error)
-		}
-		var broken *core.StoreError
-		switch {
-		case errors.As(err, &broken):
-			return broken.Cause
-		case err == nil:
-			return nil
-		case ctx.Err() != nil:
-			return ctx.Err()
-		}
-		c.core.Log.Debug("file waits", "error", err)
-		if now, ok, _ := c.find(id); ok && now.Stored != before {
-			delay = 0
-		}
-		delay = retry.NextDelay(delay, err)
-		retry.Sleep(ctx, delay)
+// Process makes one attempt at the file with one of the keys of Unfinished.
+func (c *Attachments) Process(ctx context.Context, key string) error {
+	var id store.FileID
+	if _, err := hex.Decode(id[:], []byte(key)); err != nil {
+		return err
 	}
-	return ctx.Err()
+	before, err := c.attemptInTurn(ctx, id)
+	if refusal := new(tooLargeError); errors.As(err, refusal) {
+		err = c.awaitLimit(ctx, id, refusal.error)
+	}
+	now, ok, _ := c.find(id)
+	if err == nil || !ok || ctx.Err() != nil {
+		c.stopped(id)
+	}
+	if ok && now.Stored != before {
+		return jobs.AfterProgress(err)
+	}
+	return err
 }
 
 func (c *Attachments) find(id store.FileID) (f store.SentFile, ok bool, what fileStatus) {

@@ -25,7 +25,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
-	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 const (
@@ -43,18 +43,18 @@ const EventText = "backup"
 // Backups maintains and restores the account's backup.
 type Backups struct {
 	Hooks Hooks
+	Woken notify.Broadcast // see Wake
 
 	core      *core.Core
 	histories *histories.Histories
 	files     *attachments.Attachments
 
-	turn  chan struct{}   // held during a round
-	full  map[volume]bool // volumes that have refused an object; guarded by turn
-	woken chan struct{}
+	turn  chan struct{}    // held during a round
+	full  map[volume]bool  // volumes that have refused an object; guarded by turn
 	moved notify.Broadcast // the state changed
 
 	mu        sync.Mutex
-	interrupt context.CancelFunc     // ends the round of Run
+	interrupt context.CancelFunc     // ends the round of RunRound
 	fileBytes map[store.FileID]int64 // of the files in the stored pages; nil: not counted yet
 
 	lending sync.Mutex    // held while lent is used
@@ -64,58 +64,21 @@ type Backups struct {
 // New returns a Backups.
 func New(c *core.Core, h *histories.Histories, f *attachments.Attachments) *Backups {
 	return &Backups{core: c, histories: h, files: f, turn: make(chan struct{}, 1), full: map[volume]bool{},
-		woken: make(chan struct{}, 1), interrupt: func() {}}
+		interrupt: func() {}}
 }
 
 // AuditSoon makes a round with a thorough audit due, because the nodes may have lost parts of the backup.
 func (b *Backups) AuditSoon(tx *store.Tx, fx *core.Effects) error {
-	fx.Then(b.Wake)
+	fx.Then(b.core.Wake)
 	return doubt(tx, fx)
 }
 
-// CheckHolders makes Run check whether the backup's key must be stored again for a new generation of the account.
-func (b *Backups) CheckHolders(_ *store.Tx, fx *core.Effects, _ *account.Adoption) error {
-	fx.Then(b.Wake)
-	return nil
-}
+// Wake makes the job of the backup check whether a round is due.
+func (b *Backups) Wake() { b.Woken.Fire() }
 
-// Wake makes Run check whether a round is due.
-func (b *Backups) Wake() { notify.Wake(b.woken) }
-
-// Run runs the rounds until ctx ends.
-func (b *Backups) Run(ctx context.Context) error {
-	for delay := time.Duration(0); ctx.Err() == nil; {
-		wait := b.untilDue()
-		if wait > 0 {
-			t := time.NewTimer(min(wait, time.Hour)) // timers stop while the machine sleeps
-			select {
-			case <-t.C:
-			case <-b.woken:
-			case <-ctx.Done():
-			}
-			t.Stop()
-			continue
-		}
-		changed := b.core.Link.Changed.Watch()
-		if online, _ := b.core.Link.Get(); !online {
-			retry.Wait(ctx, changed, time.Hour)
-			continue
-		}
-		err := b.runRound(ctx)
-		if err == nil {
-			delay = 0
-			continue
-		}
-		b.core.Log.Debug("backup waits", "error", err)
-		delay = retry.Double(delay, 2*time.Second, time.Hour)
-		retry.Wait(ctx, b.core.Link.Changed.Watch(), retry.Jitter(delay/2, delay))
-	}
-	return ctx.Err()
-}
-
-// runRound runs a round that gives way to the user's commands. It also ends when the next is due, so that a long upload
+// RunRound runs a round that gives way to the user's commands. It also ends when the next is due, so that a long upload
 // of files does not keep new messages out.
-func (b *Backups) runRound(ctx context.Context) error {
+func (b *Backups) RunRound(ctx context.Context) error {
 	ctx, stop := context.WithTimeout(ctx, roundEvery)
 	defer stop()
 	b.mu.Lock()
@@ -129,30 +92,33 @@ func (b *Backups) runRound(ctx context.Context) error {
 	})
 }
 
+// Due returns when RunRound has work.
+func (b *Backups) Due(tx *store.Tx) (unixms.Time, bool) {
+	return b.core.NowMS().Add(max(b.untilDueIn(tx), 0)), true
+}
+
 // untilDue returns the time until the next round.
-func (b *Backups) untilDue() (wait time.Duration) {
-	wait = roundEvery
+func (b *Backups) untilDue() time.Duration { return core.Load(b.core, b.untilDueIn) }
+
+func (b *Backups) untilDueIn(tx *store.Tx) time.Duration {
 	if b.core.Keys.CheckActive("") != nil {
-		return wait
+		return roundEvery
 	}
-	_ = b.core.View(func(tx *store.Tx) error { // a store that fails ends the client
-		s, now := b.load(tx), b.core.NowMS()
-		switch {
-		case s.Hint != b.core.Docs(tx).Number(devicesync.SettingBackup, ""), s.Paused != b.questioned(tx, &s),
-			s.Abandoned != b.abandoned(&s):
-			wait = 0
-		case s.Summary.Switched == 0:
-		case s.Doubts != metaBackupDoubts.Get(tx):
-			wait = 0
-		case !s.Summary.On && len(s.Index.Eras) == 0:
-		case b.needsSlots(tx, &s), s.Next.Sub(now) > roundEvery:
-			wait = 0
-		default:
-			wait = min(s.Next.Sub(now), b.untilEarly(tx, &s))
-		}
-		return nil
-	})
-	return wait
+	s, now := b.load(tx), b.core.NowMS()
+	switch {
+	case s.Hint != b.core.Docs(tx).Number(devicesync.SettingBackup, ""), s.Paused != b.questioned(tx, &s),
+		s.Abandoned != b.abandoned(&s):
+		return 0
+	case s.Summary.Switched == 0:
+		return roundEvery
+	case s.Doubts != metaBackupDoubts.Get(tx):
+		return 0
+	case !s.Summary.On && len(s.Index.Eras) == 0:
+		return roundEvery
+	case b.needsSlots(tx, &s), s.Next.Sub(now) > roundEvery:
+		return 0
+	}
+	return min(s.Next.Sub(now), b.untilEarly(tx, &s))
 }
 
 // withRound waits for its turn and calls f with a round that has loaded the local state.
@@ -170,7 +136,7 @@ func (b *Backups) withRound(ctx context.Context, f func(*round) error) error {
 	return f(r)
 }
 
-// command is withRound for the user, who does not wait for the round of Run.
+// command is withRound for the user, who does not wait for the round of RunRound.
 func (b *Backups) command(ctx context.Context, f func(*round) error) error {
 	if err := b.core.Keys.CheckActive("back up"); err != nil {
 		return err

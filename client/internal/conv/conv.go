@@ -15,8 +15,10 @@ type Conversations struct {
 	core   *core.Core
 	people *people.People
 
-	Timed notify.Broadcast // a disappearing message may have been added or read
+	Timed   notify.Broadcast // a disappearing message may have been added or read
+	Deleted notify.Broadcast // EmitUpdate has reported a deleted message
 
+	expiry  expiry
 	overdue atomic.Int64 // a time.Duration; see TakeOverdue
 }
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/jobs"
 	"github.com/starling-swarm/starling/client/internal/store"
-	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -21,82 +21,72 @@ const (
 	rejectedPoll = 10 * time.Second
 )
 
-// expiry is the state of ExpireLoop.
+// expiry is the state of Expire.
 type expiry struct {
-	*Conversations
 	hidden map[int64]Ref // by Seq: the messages that were announced as gone, and are not erased
 	since  time.Time     // when the first of them was hidden
 }
 
-// ExpireLoop removes messages as they expire.
-func (c *Conversations) ExpireLoop(ctx context.Context) error {
-	e := &expiry{Conversations: c}
-	for ctx.Err() == nil {
-		changed := c.Timed.Watch()
-		doubted := c.core.TimeInDoubt()
-		waits := doubted > 0 && doubted < timePatience
-		next, err := e.sweep(!waits)
-		if err != nil && !core.IsDiskFull(err) {
-			return err
-		}
-		// Timers stop while the machine sleeps, so a long one would fire late.
-		pause := time.Minute
-		switch {
-		case err != nil:
-		case next == 0:
-			select {
-			case <-changed:
-			case <-ctx.Done():
-			}
-			continue
-		case next > c.core.HidingTime():
-			pause = min(pause, next.Sub(c.core.NowMS()))
-		case waits:
-			pause = awaitingPoll
-		default:
-			pause = min(rejectedPoll, next.Sub(c.core.NowMS()))
-		}
-		retry.Wait(ctx, changed, max(pause, time.Millisecond))
+// Expire removes the messages that have expired, and asks to be called again for the next. Calls must not overlap.
+func (c *Conversations) Expire(context.Context) error {
+	doubted := c.core.TimeInDoubt()
+	waits := doubted > 0 && doubted < timePatience
+	next, err := c.sweep(!waits)
+	pause := time.Minute // the limit of the delay, whatever the clock does
+	switch {
+	case core.IsDiskFull(err):
+	case err != nil:
+		return core.WrapStoreError(err)
+	case next == 0:
+		return nil
+	case next > c.core.HidingTime():
+		pause = min(pause, next.Sub(c.core.NowMS()))
+	case waits:
+		pause = awaitingPoll
+	default:
+		pause = min(rejectedPoll, next.Sub(c.core.NowMS()))
 	}
-	if len(e.hidden) > 0 && e.mayEraseAtExit() {
-		_, _ = e.sweep(true) // the next run tries again
-	}
-	return ctx.Err()
+	return jobs.Again(max(pause, time.Millisecond))
+}
+
+// ExpireAtExit erases the expired messages that a run which ends need not leave to the next. Call it after the last Expire.
+func (c *Conversations) ExpireAtExit() {
+	_, _ = c.sweep(c.mayEraseAtExit()) // the next run tries again
 }
 
 // mayEraseAtExit reports whether a run that ends need not leave its hidden messages to the next.
-func (e *expiry) mayEraseAtExit() bool {
-	if e.core.TimeInDoubt() == 0 || !e.core.ClockHasJumped() {
+func (c *Conversations) mayEraseAtExit() bool {
+	if c.core.TimeInDoubt() == 0 || !c.core.ClockHasJumped() {
 		return true
 	}
-	since := core.Load(e.core, metaHiddenSince.Get)
-	return since != 0 && e.core.NowMS().Sub(since) >= timePatience
+	since := core.Load(c.core, metaHiddenSince.Get)
+	return since != 0 && c.core.NowMS().Sub(since) >= timePatience
 }
 
 // sweep hides the expired messages, and with erase removes them. It returns the earliest expiry of the others, or 0.
-func (e *expiry) sweep(erase bool) (next unixms.Time, err error) {
-	now, hideUntil := e.core.NowMS(), e.core.HidingTime()
-	err = e.core.View(func(tx *store.Tx) error {
+func (c *Conversations) sweep(erase bool) (next unixms.Time, err error) {
+	now, hideUntil := c.core.NowMS(), c.core.HidingTime()
+	err = c.core.View(func(tx *store.Tx) error {
 		next = tx.NextExpiry()
 		return nil
 	})
-	if due := next != 0 && next <= hideUntil; err != nil || !due && len(e.hidden) == 0 {
+	if due := next != 0 && next <= hideUntil; err != nil || !due && len(c.expiry.hidden) == 0 {
 		return next, err
 	}
 	hidden := map[int64]Ref{}
-	err = e.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		for _, m := range tx.Expired(hideUntil) {
 			if erase && m.ExpiresAt <= now {
-				e.remove(tx, &m, now)
+				c.remove(tx, &m, now)
 			} else {
 				hidden[m.Seq] = Ref{Author: m.Sender, ID: m.ID}
 			}
-			if _, announced := e.hidden[m.Seq]; !announced {
+			if _, announced := c.expiry.hidden[m.Seq]; !announced {
 				m.Deleted, m.Text, m.Body = true, "", nil
-				e.EmitUpdate(tx, fx, m)
+				c.EmitUpdate(tx, fx, m)
 			}
 		}
-		e.showAgain(tx, fx, hidden)
+		c.showAgain(tx, fx, hidden)
 		if erase {
 			tx.DropEarlyEdits(now)
 			for _, sender := range tx.ExpireUnverified(now) {
@@ -110,16 +100,16 @@ func (e *expiry) sweep(erase bool) (next unixms.Time, err error) {
 	if err != nil {
 		return next, err
 	}
-	if len(e.hidden) == 0 {
-		e.since = time.Now()
+	if len(c.expiry.hidden) == 0 {
+		c.expiry.since = time.Now()
 	}
-	e.hidden = hidden
+	c.expiry.hidden = hidden
 	return next, nil
 }
 
-func (e *expiry) remove(tx *store.Tx, m *store.Message, now unixms.Time) {
-	if _, waited := e.hidden[m.Seq]; waited {
-		e.overdue.Store(int64(time.Since(e.since)))
+func (c *Conversations) remove(tx *store.Tx, m *store.Message, now unixms.Time) {
+	if _, waited := c.expiry.hidden[m.Seq]; waited {
+		c.overdue.Store(int64(time.Since(c.expiry.since)))
 	}
 	if m.ExpireAfter != 0 { // its timer may not have started on another device
 		tx.RemoveForGood(m, now)
@@ -130,14 +120,14 @@ func (e *expiry) remove(tx *store.Tx, m *store.Message, now unixms.Time) {
 }
 
 // showAgain announces the messages that were hidden, and have not expired after all.
-func (e *expiry) showAgain(tx *store.Tx, fx *core.Effects, stillHidden map[int64]Ref) {
-	for seq, ref := range e.hidden {
+func (c *Conversations) showAgain(tx *store.Tx, fx *core.Effects, stillHidden map[int64]Ref) {
+	for seq, ref := range c.expiry.hidden {
 		if _, hidden := stillHidden[seq]; hidden {
 			continue
 		}
 		if m, kept := tx.MessageOf(ref.Author, ref.ID); kept {
-			e.EmitUpdate(tx, fx, m)
-			e.ConversationChanged(fx, m.Conversation)
+			c.EmitUpdate(tx, fx, m)
+			c.ConversationChanged(fx, m.Conversation)
 		}
 	}
 }

@@ -7,8 +7,6 @@ import (
 
 // Hooks are the calls from this package to those above it. client/wiring.go sets all of them before the first transaction.
 type Hooks struct {
-	// Deleted runs after a transaction in which EmitUpdate has reported a deleted message.
-	Deleted func()
 	// Moderates reports whether this account moderates a group. It runs inside a transaction.
 	Moderates func(*store.Tx, ident.GroupID) (bool, error)
 }

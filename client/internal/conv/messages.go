@@ -41,7 +41,7 @@ func (c *Conversations) EmitUpdate(tx *store.Tx, fx *core.Effects, m store.Messa
 	f := core.Event{Kind: core.EventUpdate, Row: &m}
 	if m.Deleted {
 		f.Text = core.UpdateDeletion
-		fx.Then(c.Hooks.Deleted)
+		fx.Then(c.Deleted.Fire)
 	}
 	fx.Emit(f)
 }

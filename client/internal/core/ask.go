@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/jobs"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -21,6 +22,7 @@ func (c *Core) Ask(ctx context.Context, r *envelope.Request, key account.Signer,
 	if resp, err = c.Net.Ask(ctx, r.Mailbox, r.Encode(), Noting(sign, &by), besides...); err != nil {
 		return nil, by, err
 	}
+	jobs.Answered(ctx)
 	resp, err = check(r, resp)
 	return resp, by, err
 }

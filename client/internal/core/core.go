@@ -2,6 +2,7 @@ package core
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/contain"
 	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -140,7 +142,7 @@ type Core struct {
 func New(cfg Config) (*Core, error) {
 	c := &Core{Label: cfg.Label, Cluster: cfg.Cluster, Dir: cfg.Dir, Keys: cfg.Keys, Log: cfg.Logger,
 		Tunables: cfg.Tunables, cfg: cfg, own: make(chan struct{}, 1), fence: newFence(), panics: map[position]int{}}
-	c.restore.turn, c.restore.woken = make(chan struct{}, 1), make(chan struct{}, 1)
+	c.restore.turn = make(chan struct{}, 1)
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
@@ -205,6 +207,10 @@ func (c *Core) SetKeys(state *account.State) error {
 // Kick makes the outbox look for deliveries to an account or a group.
 func (c *Core) Kick(peer ident.Peer) { c.Hooks.Kick(peer.Key()) }
 
+// Wake makes the background jobs look for work, and retry what has failed. It is for rare events, and may be called inside a
+// transaction.
+func (c *Core) Wake() { c.Hooks.Wake() }
+
 // NowMS returns the client time in milliseconds.
 func (c *Core) NowMS() unixms.Time { return unixms.Of(c.Net.Now()) }
 
@@ -217,6 +223,17 @@ func (e *StoreError) Error() string { return e.Cause.Error() }
 
 // Unwrap returns the cause.
 func (e *StoreError) Unwrap() error { return e.Cause }
+
+// StoreFailure returns the cause of err if the local store has failed, which ends Run, and nil otherwise. A
+// transaction can also fail because of one group's data or because the device was revoked. Such errors are
+// retried, so that they do not stop the rest of the client. Package client watches for damage to the store.
+func StoreFailure(err error) error {
+	var broken *StoreError
+	if errors.As(err, &broken) && fault.KindOf(broken.Cause) == fault.Internal {
+		return broken.Cause
+	}
+	return nil
+}
 
 // ApplyIncoming runs a lazy transaction for received data. Its errors go through WrapStoreError.
 func (c *Core) ApplyIncoming(f func(*store.Tx, *Effects) error) error {

@@ -18,6 +18,8 @@ type Hooks struct {
 	Restored []func(*store.Tx, *Effects) error
 	// Kick looks for deliveries to an account or a group. It may run inside a transaction, and must not wait for one.
 	Kick func(peer ident.PeerKey)
+	// Wake makes the jobs of client/jobs.go look for work. It may run inside a transaction, and must not wait for one.
+	Wake func()
 	// Render converts the events of a transaction to the client's, inside it. publish runs after the commit and before the next
 	// transaction, which keeps the events in the order of the changes; it must not block or use the store.
 	Render func(*store.Tx, []Event) (publish func())

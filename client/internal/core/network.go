@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/circuit"
+	"github.com/starling-swarm/starling/client/internal/jobs"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -229,6 +230,7 @@ func (c *Core) Request(ctx context.Context, purpose string, r *envelope.Request,
 	if err != nil {
 		return nil, path, clockError(err)
 	}
+	jobs.Answered(ctx)
 	c.WentOnline()
 	if n, stored := resp.Quorum(r); n > 0 {
 		c.quorums.Store(r.Mailbox, n)

@@ -15,9 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/reason"
-	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -66,7 +64,6 @@ type restoreCheck struct {
 	saving    sync.Mutex    // held until the landmarks of a counted call are readable
 	losses    atomic.Uint32 // the directory's count when noteLosses last ran
 	turn      chan struct{} // held during a check
-	woken     chan struct{}
 }
 
 // landmarkSize is the size of an encoded landmark: namespace u16 | hash 32 | u64 time until which nodes
@@ -102,7 +99,6 @@ func (c *Core) ScheduleRestoreCheck() {
 		c.Log.Debug("landmarks not saved", "error", err)
 	}
 	c.restore.due.Store(true)
-	notify.Wake(c.restore.woken)
 }
 
 // maxUnchecked bounds the landmarks that await a check.
@@ -120,31 +116,10 @@ func saveLandmarks(tx *store.Tx) {
 	metaUnchecked.Set(tx, slices.Concat(saved[:keep], current))
 }
 
-// RunRestoreChecks runs the checks that are due until ctx ends.
-func (c *Core) RunRestoreChecks(ctx context.Context) error {
-	for {
-		fetched := c.DirectoryFetched()
-		c.noteLosses()
-		select {
-		case <-fetched:
-			continue
-		case <-c.restore.woken:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		for delay := time.Duration(0); ctx.Err() == nil; {
-			err := c.WaitOnline(ctx)
-			if err == nil {
-				err = c.CheckRestore(ctx)
-			}
-			if err == nil {
-				break
-			}
-			c.Log.Debug("restore check failed", "error", err)
-			delay = min(retry.NextDelay(delay, err), 30*time.Second)
-			retry.Sleep(ctx, delay)
-		}
-	}
+// RestoreCheckDue reports whether CheckRestore has work.
+func (c *Core) RestoreCheckDue(*store.Tx) bool {
+	c.noteLosses()
+	return c.restore.due.Load()
 }
 
 // DirectoryFetched returns a channel that is closed when the directory may have changed, or nil if the network does
@@ -165,7 +140,6 @@ func (c *Core) noteLosses() {
 	losses := uint32(d.Params.Losses())
 	if c.restore.losses.Swap(losses) != losses {
 		c.restore.due.Store(true)
-		notify.Wake(c.restore.woken)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/circuit"
+	"github.com/starling-swarm/starling/client/internal/jobs"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -111,8 +112,16 @@ func (c *Core) VerifiedTime(ctx context.Context) (time.Time, error) {
 	}
 	return t, c.UpdateLazy(func(tx *store.Tx, _ *Effects) error {
 		metaClock.Advance(tx, unixms.Of(t))
+		metaVerified.Set(tx, unixms.Of(t))
 		return nil
 	})
+}
+
+// LastVerifiedTime returns the last result of VerifiedTime, if there is one and the clock has not been set back since. With it,
+// a job that was interrupted need not ask the nodes again.
+func (c *Core) LastVerifiedTime() (time.Time, bool) {
+	last := Load(c, metaVerified.Get)
+	return last.Time(), last != 0 && last <= unixms.Of(c.EstimatedTime())
 }
 
 // askTime returns nodes' times, and the latest instant that two of them and at least half of them have
@@ -129,6 +138,7 @@ func (c *Core) askTime(ctx context.Context,
 	if err != nil {
 		return nil, time.Time{}, err
 	}
+	jobs.Answered(ctx)
 	if len(times) < max(want, 1) {
 		return nil, time.Time{}, fault.New(fault.Unavailable, "ask time", "%d nodes reported their time, "+
 			"want %d",

@@ -25,13 +25,13 @@ func (c *Manager) scheduleAnnouncements() error {
 		for _, id := range c.people.Contacts(tx) {
 			metaUntold.For(id.String()).Set(tx, true)
 		}
-		fx.Then(c.WakeAnnouncements)
+		fx.Then(c.core.Wake)
 		return tx.Err()
 	})
 }
 
-// WakeAnnouncements fires Untold.
-func (c *Manager) WakeAnnouncements() { c.Untold.Fire() }
+// HasUntold reports whether AnnounceRecovery has work.
+func HasUntold(tx *store.Tx) bool { return len(metaUntold.Suffixes(tx)) > 0 }
 
 // AnnounceRecovery calls greet to queue a message for each contact that has yet to be told of a recovery. It skips those
 // who have no day key, whose message would wait in the outbox for as long as they are away. Errors: Unavailable.

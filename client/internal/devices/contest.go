@@ -38,6 +38,13 @@ func (c *Manager) ownContests(ctx context.Context) ([]people.ContestFound, error
 	return c.people.Upheld(ctx, core.PurposeInbox, c.core.Mailbox, chain, nil, found)
 }
 
+// MayBeContested reports whether the account's chain begins with a recovery, so that CheckOwnContest makes a request.
+func (c *Manager) MayBeContested(*store.Tx) bool {
+	var chain *account.Chain
+	c.core.Keys.Read(func(s *account.State) { chain, _ = s.Chain() })
+	return chain != nil && chain.First().Kind == account.CertRecover
+}
+
 // CheckOwnContest alerts the user if a device that a recovery excluded has contested it, because contacts
 // then stop writing.
 func (c *Manager) CheckOwnContest(ctx context.Context) error {

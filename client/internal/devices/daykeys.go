@@ -1,6 +1,7 @@
 package devices
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -14,19 +15,18 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // A device that stays away for keep-days must have published a day record for each of them, because senders have no
 // other key to encrypt to. A new generation brings only the first account.FirstRecords.
 
-// publishPatience limits how long TryPublishDayKeys delays its caller without progress, and how long a link delays the records.
+// publishPatience limits how long a link delays the records, and how long they delay a recovery without progress.
 const publishPatience = 5 * time.Second
 
 // publishedUntil returns the last day of which this device knows that its generation has a record, or 0.
-func (c *Manager) publishedUntil() uint32 {
+func (c *Manager) publishedUntil(tx *store.Tx) uint32 {
 	_, g, _ := c.core.Keys.Summary()
-	if until := core.Load(c.core, MetaRecordsUntil.Get); until>>32 == uint64(g) {
+	if until := MetaRecordsUntil.Get(tx); until>>32 == uint64(g) {
 		return uint32(until)
 	}
 	return 0
@@ -46,16 +46,9 @@ func (c *Manager) notePublished(tx *store.Tx, days int) {
 	MetaRecordsUntil.Set(tx, uint64(g)<<32|uint64(c.core.LastCertAt().Day()+uint32(days)-1))
 }
 
-// TryPublishDayKeys is PublishDayKeys for a caller that may stop before the periodic call. That call repairs a failure.
-func (c *Manager) TryPublishDayKeys(ctx context.Context) {
-	if account.RecordsAhead(c.core.KeepDays()) <= account.FirstRecords {
-		return
-	}
-	ctx, stop := stall.WithTimeout(ctx, publishPatience)
-	defer stop()
-	if err := c.PublishDayKeys(ctx); err != nil {
-		c.core.Log.Debug("day records not published", "error", err)
-	}
+// DayKeysDue reports whether PublishDayKeys has work.
+func (c *Manager) DayKeysDue(tx *store.Tx) bool {
+	return c.publishedUntil(tx) < account.Day(c.core.Net.Now())+uint32(c.core.KeepDays())
 }
 
 // deferDayKeys makes PublishDayKeys wait until resume is called, or for publishPatience at most.
@@ -83,12 +76,11 @@ func (c *Manager) PublishDayKeys(ctx context.Context) error {
 		return ctx.Err()
 	}
 	for range 4 {
-		today, keep := account.Day(c.core.Net.Now()), c.core.KeepDays()
-		if c.publishedUntil() >= today+uint32(keep) {
+		if !core.Load(c.core, c.DayKeysDue) {
 			return nil
 		}
 		_, before, _ := c.core.Keys.Summary()
-		err := c.publishDays(ctx, account.RecordsAhead(keep))
+		err := c.publishDays(ctx, account.RecordsAhead(c.core.KeepDays()))
 		if errors.Is(err, fault.Stale) { // the device may have read a sibling's certificate, and be about to adopt its keys
 			c.core.TryCatchUpOwn(ctx)
 			if _, after, _ := c.core.Keys.Summary(); after != before {
@@ -107,7 +99,7 @@ func (c *Manager) publishDays(ctx context.Context, days int) error {
 	now := c.core.Net.Now()
 	_, g, _ := c.core.Keys.Summary()
 	noted, lastLoss := core.Load(c.core, MetaRecordsUntil.Get), core.Load(c.core, core.MetaRestoredAt.Get)
-	until := c.publishedUntil()
+	until := core.Load(c.core, c.publishedUntil)
 	var have map[uint32]bool
 	if until == 0 {
 		var err error
@@ -122,9 +114,11 @@ func (c *Manager) publishDays(ctx context.Context, days int) error {
 			missing = append(missing, day)
 		}
 	}
+	batches := slices.Collect(slices.Chunk(missing, account.RecordsPerRequest))
+	stored := make([]bool, len(batches))
 	requests, ctx := errgroup.WithContext(ctx)
 	requests.SetLimit(4)
-	for batch := range slices.Chunk(missing, account.RecordsPerRequest) {
+	for i, batch := range batches {
 		requests.Go(func() error {
 			_, err := c.core.OwnRequestRetry(ctx, func() (r *envelope.Request, err error) {
 				c.core.Keys.Read(func(s *account.State) {
@@ -134,19 +128,22 @@ func (c *Manager) publishDays(ctx context.Context, days int) error {
 				})
 				return r, err
 			})
+			stored[i] = err == nil
 			return err
 		})
 	}
-	if err := requests.Wait(); err != nil {
-		return err
+	failed := requests.Wait()
+	if i := slices.Index(stored, false); i >= 0 { // the next attempt goes on from there
+		last = batches[i][0] - 1
 	}
-	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+	err := c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		// A loss that was noticed meanwhile may include the records that this round has skipped.
 		if MetaRecordsUntil.Get(tx) >= noted && core.MetaRestoredAt.Get(tx) == lastLoss {
 			MetaRecordsUntil.Set(tx, uint64(g)<<32|uint64(last))
 		}
 		return nil
 	})
+	return cmp.Or(failed, err)
 }
 
 // publishedDays returns the days that have a record of this device's generation.

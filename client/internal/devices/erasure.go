@@ -2,6 +2,7 @@ package devices
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -11,30 +12,39 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// RotateIfDue starts the next generation when it is this device's turn or its slot key is old, and removes silent devices.
+// RotationDue reports whether RotateIfDue has work.
+func (c *Manager) RotationDue(tx *store.Tx) bool { return c.rotatesAt(tx, c.core.EstimatedTime()) }
+
+// rotatesAt reports whether it is this device's turn at t, or its slot key is old.
+func (c *Manager) rotatesAt(tx *store.Tx, t time.Time) bool {
+	// The client time dates the generations. By an earlier t, each new one would seem to be from the future, and be replaced.
+	now := c.core.Net.Now()
+	var turn time.Time
+	var current bool
+	c.core.Keys.Read(func(s *account.State) { turn, current = s.RotationDue(now) })
+	if !current || c.awaitsReplay(tx) {
+		return false
+	}
+	return turn.Equal(now) || !t.Before(turn) || slotKeyIsOld(tx, t)
+}
+
+// RotateIfDue starts the next generation when that is due, and removes silent devices.
 func (c *Manager) RotateIfDue(ctx context.Context) error {
 	var was ident.Generation
-	due := func(t time.Time) (is bool) {
-		old := c.slotKeyIsOld(t)
-		c.core.Keys.Read(func(s *account.State) {
-			at, ok := s.RotationDue(t)
-			was, is = s.G(), ok && (old || !t.Before(at))
-		})
-		return is
+	due := func(t time.Time) bool {
+		_, was, _ = c.core.Keys.Summary()
+		return c.holdsAt(c.rotatesAt, t)
 	}
-	if !due(c.core.EstimatedTime()) || c.awaitsReplay() {
-		return nil
-	}
-	t, err := c.core.VerifiedTime(ctx)
-	if err != nil || !due(t) {
-		return err
+	t, known := c.core.LastVerifiedTime()
+	if !known || !due(t) {
+		var err error
+		if t, err = c.core.VerifiedTime(ctx); err != nil || !due(t) {
+			return err
+		}
 	}
 	// Apply the other devices' announcements first; one of them may also have rotated already.
 	if err := c.Hooks.SyncAll(ctx); err != nil || !due(t) {
 		return err
-	}
-	if c.awaitsReplay() {
-		return nil
 	}
 	if err := c.groups.FollowTakeOvers(ctx); err != nil { // no group may delay the new keys
 		c.core.Log.Debug("take-overs not checked before a new generation", "error", err)
@@ -43,85 +53,95 @@ func (c *Manager) RotateIfDue(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := c.Rotate(ctx, account.Rotation{Silent: silent}, func(s *account.State) bool { return s.G() > was }); err != nil {
-		return err
-	}
-	return c.PublishDayKeys(ctx)
+	return c.Rotate(ctx, account.Rotation{Silent: silent}, func(s *account.State) bool { return s.G() > was })
+}
+
+// ErasureDue reports whether EraseSeeds has work.
+func (c *Manager) ErasureDue(tx *store.Tx) bool {
+	t := c.core.EstimatedTime()
+	return c.mustFetch(tx, t) || c.mayErase(tx, t)
 }
 
 // EraseSeeds erases day keys by the rule in docs/internals/formats/accounts.md, section 5.10. It first fetches and
 // stores all mail encrypted to them, then notifies the other devices, and erases the keys that no device needs.
 func (c *Manager) EraseSeeds(ctx context.Context) error {
 	c.core.Advance()
-	over, due, err := c.overDays(c.core.EstimatedTime())
-	if err != nil || !over && !due {
-		return err
+	// An interrupted attempt is finished first, so that runs which are all too short still get on.
+	if t, known := c.core.LastVerifiedTime(); known && unixms.Of(t) >= core.Load(c.core, c.core.RestoreTime) {
+		if err := c.eraseAt(ctx, t); err != nil {
+			return err
+		}
+	}
+	if !core.Load(c.core, c.ErasureDue) {
+		return nil
 	}
 	t, err := c.core.VerifiedTime(ctx)
 	if err != nil {
 		return err
 	}
-	if over, _, err = c.overDays(t); err != nil {
-		return err
-	}
-	if over {
+	return c.eraseAt(ctx, t)
+}
+
+// holdsAt evaluates a condition in a transaction of its own.
+func (c *Manager) holdsAt(condition func(*store.Tx, time.Time) bool, t time.Time) bool {
+	return core.Load(c.core, func(tx *store.Tx) bool { return condition(tx, t) })
+}
+
+// eraseAt is EraseSeeds for a verified time.
+func (c *Manager) eraseAt(ctx context.Context, t time.Time) error {
+	if c.holdsAt(c.mustFetch, t) {
 		if err := c.fetchUpTo(ctx, t); err != nil {
 			return err
 		}
 	}
-	if _, due, err = c.overDays(t); err != nil || !due {
-		return err
+	if !c.holdsAt(c.mayErase, t) {
+		return nil
 	}
 	// Received messages are committed without a sync, but must be on disk before their keys are erased. An
 	// Update syncs the earlier transactions.
 	if err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error { return c.in.KeepHeld(tx) }); err != nil {
 		return err
 	}
-	acked, err := c.ackedTime()
-	if err != nil {
-		return err
-	}
+	acked := core.Load(c.core, c.ackedTime)
 	return c.core.Keys.Change(func(s *account.State) error {
 		s.Erase(t, acked)
 		return nil
 	})
 }
 
-// overDays reports whether, at t, a day has ended or the cluster was restored since this device last fetched,
-// and whether a day key may be erased.
-func (c *Manager) overDays(t time.Time) (over, due bool, err error) {
-	acked, err := c.ackedTime()
-	if err != nil {
-		return false, false, err
+// mustFetch reports whether, at t, a day has ended or the cluster was restored since this device last fetched.
+func (c *Manager) mustFetch(tx *store.Tx, t time.Time) bool {
+	own := metaFetched.Get(tx)
+	if own < c.core.RestoreTime(tx) { // the other devices wait for this one's report
+		return true
 	}
-	var own, ackedMS unixms.Time
-	if !acked.IsZero() {
-		ackedMS = unixms.Of(acked)
+	return c.retains(func(day uint32) bool { return account.Over(day, unixms.Of(t)) && !account.Over(day, own) })
+}
+
+// mayErase reports whether a day key may be erased at t.
+func (c *Manager) mayErase(tx *store.Tx, t time.Time) bool {
+	var acked unixms.Time
+	if at := c.ackedTime(tx); !at.IsZero() {
+		acked = unixms.Of(at)
 	}
-	err = c.core.View(func(tx *store.Tx) error {
-		own = metaFetched.Get(tx)
-		over = own < c.core.RestoreTime(tx) // the other devices wait for this one's report
-		return nil
-	})
+	return c.retains(func(day uint32) bool { return account.MayErase(day, unixms.Of(t), acked) })
+}
+
+// retains reports whether this device has the key of a day that matches.
+func (c *Manager) retains(match func(day uint32) bool) (found bool) {
 	c.core.Keys.Read(func(s *account.State) {
-		for _, v := range s.Retained() {
-			over = over || account.Over(v.Day, unixms.Of(t)) && !account.Over(v.Day, own)
-			due = due || account.MayErase(v.Day, unixms.Of(t), ackedMS)
-		}
+		found = slices.ContainsFunc(s.Retained(), func(v account.DayVersion) bool { return match(v.Day) })
 	})
-	return over, due, err
+	return found
 }
 
 // ackedTime returns the instant up to which all devices have fetched, as far as this one knows.
-func (c *Manager) ackedTime() (t time.Time, err error) {
-	err = c.core.View(func(tx *store.Tx) error {
-		c.core.Keys.Read(func(s *account.State) {
-			t = s.Acked(metaFetched.Get(tx),
-				func(d ident.DeviceID) unixms.Time { return MetaFetchedBy.For(d.String()).Get(tx) })
-		})
-		return nil
+func (c *Manager) ackedTime(tx *store.Tx) (t time.Time) {
+	c.core.Keys.Read(func(s *account.State) {
+		t = s.Acked(metaFetched.Get(tx),
+			func(d ident.DeviceID) unixms.Time { return MetaFetchedBy.For(d.String()).Get(tx) })
 	})
-	return t, err
+	return t
 }
 
 // fetchUpTo fetches and durably stores all mail up to t, and notifies the other devices.
@@ -164,6 +184,6 @@ func (c *Manager) ApplyFetched(tx *store.Tx, fx *core.Effects, body []byte, stor
 		return nil
 	}
 	MetaFetchedBy.For(f.Device.String()).Advance(tx, max(f.UpTo, 0))
-	c.Hooks.UpkeepDue()
+	c.core.Wake()
 	return tx.Err()
 }

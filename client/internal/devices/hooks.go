@@ -4,8 +4,6 @@ import "context"
 
 // Hooks are the calls from this package to those above it. client/wiring.go sets all of them before the first transaction.
 type Hooks struct {
-	// UpkeepDue signals that one of the package's periodic jobs has work. It may run inside a transaction.
-	UpkeepDue func()
 	// SyncAll applies everything that waits in the mailboxes of the account and its groups. It runs outside a transaction, before
 	// a change of the devices or their keys.
 	SyncAll func(context.Context) error

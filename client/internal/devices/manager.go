@@ -9,13 +9,11 @@ import (
 	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/profile"
-	"github.com/starling-swarm/starling/internal/notify"
 )
 
 // Manager acts for one device.
 type Manager struct {
-	Hooks  Hooks
-	Untold notify.Broadcast // fires when AnnounceRecovery should be called
+	Hooks Hooks
 
 	core      *core.Core
 	profile   *profile.Profile

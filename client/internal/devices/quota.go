@@ -30,14 +30,14 @@ const (
 const clockSkew = 5 * time.Minute
 
 // erasableBefore returns the instant before which all devices have fetched the inbox and erased its keys.
-func (c *Manager) erasableBefore() (unixms.Time, error) {
-	acked, err := c.ackedTime()
-	if err != nil || acked.IsZero() {
-		return 0, err
+func (c *Manager) erasableBefore() unixms.Time {
+	acked := core.Load(c.core, c.ackedTime)
+	if acked.IsZero() {
+		return 0
 	}
 	at := unixms.Of(acked)
 	c.core.Keys.Read(func(s *account.State) { at = min(at, s.OpensFrom()) })
-	return at, nil
+	return at
 }
 
 // fetchMail fetches new mail, and returns instants before which this device, and all devices, have all mail.
@@ -56,9 +56,9 @@ func (c *Manager) fetchMail(ctx context.Context) (own, all unixms.Time, err erro
 	if !c.core.Keys.ManyDevices() {
 		return own, own, nil
 	}
-	acked, err := c.ackedTime()
-	if err != nil || acked.IsZero() {
-		return own, 0, err
+	acked := core.Load(c.core, c.ackedTime)
+	if acked.IsZero() {
+		return own, 0, nil
 	}
 	return own, min(own, unixms.Of(acked.Add(-clockSkew))), nil
 }
@@ -87,11 +87,7 @@ func (c *Manager) emptyInbox(ctx context.Context, before unixms.Time) (*envelope
 
 // makeRoom deletes as much of the inbox as its fill level requires, and returns the mailbox's info, which may be nil.
 func (c *Manager) makeRoom(ctx context.Context) (*envelope.MailboxInfo, error) {
-	before, err := c.erasableBefore()
-	if err != nil {
-		return nil, err
-	}
-	info, err := c.emptyInbox(ctx, before)
+	info, err := c.emptyInbox(ctx, c.erasableBefore())
 	if err != nil || info == nil || info.Filled < crowded {
 		return info, err
 	}
@@ -114,19 +110,15 @@ func (c *Manager) makeRoom(ctx context.Context) (*envelope.MailboxInfo, error) {
 	return c.emptyInbox(ctx, own)
 }
 
+// QuotaDue reports whether CheckQuota has work.
+func (c *Manager) QuotaDue(tx *store.Tx) bool {
+	return c.core.NowMS().Sub(metaRoomAt.Get(tx)) >= quotaCheckEvery || c.in.Filling(tx)
+}
+
 // CheckQuota deletes mail from a mailbox that fills up, and warns the user if that does not help. Otherwise
 // only senders would notice a full mailbox.
 func (c *Manager) CheckQuota(ctx context.Context) error {
-	now, due := c.core.NowMS(), false
-	var fetched uint64
-	err := c.core.View(func(tx *store.Tx) error {
-		due = now.Sub(metaRoomAt.Get(tx)) >= quotaCheckEvery || c.in.Filling(tx)
-		fetched = inbox.MetaRoomBytes.Get(tx)
-		return tx.Err()
-	})
-	if err != nil || !due {
-		return err
-	}
+	now, fetched := c.core.NowMS(), core.Load(c.core, inbox.MetaRoomBytes.Get)
 	info, err := c.makeRoom(ctx)
 	if err != nil {
 		return err
@@ -151,19 +143,4 @@ func (c *Manager) CheckQuota(ctx context.Context) error {
 		}
 		return tx.Err()
 	})
-}
-
-// CheckQuotaIfFilling calls CheckQuota if much mail has arrived. Upkeep repeats it after a failure.
-func (c *Manager) CheckQuotaIfFilling(ctx context.Context) {
-	filling := false
-	err := c.core.View(func(tx *store.Tx) error {
-		filling = c.in.Filling(tx)
-		return tx.Err()
-	})
-	if err == nil && filling {
-		err = c.CheckQuota(ctx)
-	}
-	if err != nil {
-		c.core.Log.Debug("quota not checked", "error", err)
-	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 func (c *Manager) restore(ctx context.Context, root *account.Root,
@@ -364,7 +365,11 @@ func (c *Manager) Restore(ctx context.Context, root *account.Root, o RestoreOpti
 		if !recovered {
 			return c.publishKeeper(ctx, root)
 		}
-		c.TryPublishDayKeys(ctx)
+		limited, stop := stall.WithTimeout(ctx, publishPatience)
+		defer stop()
+		if err := c.PublishDayKeys(limited); err != nil { // the first Run repeats it
+			c.core.Log.Debug("day records not published", "error", err)
+		}
 		if err := c.docs.PublishAccess(ctx); err != nil { // the first Run repeats it
 			c.core.Log.Debug("access key not published", "error", err)
 		}

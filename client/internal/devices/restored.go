@@ -16,12 +16,8 @@ import (
 const replayWindow = 16 * core.Day
 
 // awaitsReplay reports whether a restore is so recent that a device with a lost generation may still return.
-func (c *Manager) awaitsReplay() (waits bool) {
-	c.core.View(func(tx *store.Tx) error {
-		waits = c.inReplayWindow(tx) || len(c.Awaited(tx)) > 0
-		return nil
-	})
-	return waits
+func (c *Manager) awaitsReplay(tx *store.Tx) bool {
+	return c.inReplayWindow(tx) || len(c.Awaited(tx)) > 0
 }
 
 func (c *Manager) inReplayWindow(tx *store.Tx) bool {

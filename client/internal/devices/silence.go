@@ -80,15 +80,13 @@ func (c *Manager) unwarned(tx *store.Tx, now unixms.Time) (out []account.Device)
 	return out
 }
 
+// WarningDue reports whether WarnOfSilence has work.
+func (c *Manager) WarningDue(tx *store.Tx) bool {
+	return len(c.unwarned(tx, unixms.Of(c.core.EstimatedTime()))) > 0
+}
+
 // WarnOfSilence tells the user of the devices that will be removed in a week.
 func (c *Manager) WarnOfSilence(ctx context.Context) error {
-	due := false
-	if err := c.core.View(func(tx *store.Tx) error {
-		due = len(c.unwarned(tx, unixms.Of(c.core.EstimatedTime()))) > 0
-		return tx.Err()
-	}); err != nil || !due {
-		return err
-	}
 	t, err := c.core.VerifiedTime(ctx)
 	if err != nil {
 		return err

@@ -36,17 +36,13 @@ func (c *Manager) NoteSlotKey(tx *store.Tx, fx *core.Effects, a *account.Adoptio
 		metaSlotKeyReused.Set(tx, since)
 	}
 	if reused {
-		fx.Then(c.Hooks.UpkeepDue)
+		fx.Then(c.core.Wake)
 	}
 	return tx.Err()
 }
 
 // slotKeyIsOld reports whether this device's slot key opens a generation that began more than maxReuse before t.
-func (c *Manager) slotKeyIsOld(t time.Time) (old bool) {
-	c.core.View(func(tx *store.Tx) error { // the other tasks of upkeep report any error
-		since := metaSlotKeyReused.Get(tx)
-		old = since != 0 && t.Sub(since.Time()) > maxReuse
-		return nil
-	})
-	return old
+func slotKeyIsOld(tx *store.Tx, t time.Time) bool {
+	since := metaSlotKeyReused.Get(tx)
+	return since != 0 && t.Sub(since.Time()) > maxReuse
 }

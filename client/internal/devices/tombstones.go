@@ -15,9 +15,9 @@ const tombLife = 45 * core.Day
 // up to the time that all devices have fetched. A device that returns may store a removal of any age, so the others
 // must also have fetched since.
 func (c *Manager) CollectTombstones(context.Context) error {
-	acked, err := c.ackedTime()
-	if err != nil || acked.IsZero() {
-		return err
+	acked := core.Load(c.core, c.ackedTime)
+	if acked.IsZero() {
+		return nil
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		upTo, after := metaCollectUpTo.Get(tx), metaCollectAfter.Get(tx)

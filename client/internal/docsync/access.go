@@ -21,8 +21,18 @@ func (c *Syncer) RenewAccess(tx *store.Tx, fx *core.Effects) error {
 	if err := c.core.Docs(tx).Set(unixms.Of(fx.Now), devicesync.ProfileAccess, "", seed[:]); err != nil {
 		return err
 	}
-	fx.Then(c.Hooks.UpkeepDue)
+	fx.Then(c.core.Wake)
 	return c.core.SaveDocuments(tx)
+}
+
+// AccessDue reports whether PublishAccess has work.
+func (c *Syncer) AccessDue(tx *store.Tx) bool {
+	seed, _, ok := c.people.OwnAccess(tx)
+	if !ok {
+		return true
+	}
+	want := seed.Signing().Public()
+	return !bytes.Equal(MetaAccess.Get(tx), want[:])
 }
 
 // PublishAccess makes the current access key the only one in the mailbox. It remembers the last published key

@@ -62,9 +62,8 @@ func (c *Syncer) Push(ctx context.Context) (pushed bool, err error) {
 			return err
 		}
 		tx.AddDelta(c.deltaOf(resp.Results[0].Seq, body, resp.Clock))
-		if n, size := tx.CountDeltas(); n >= c.core.Tunables.SnapshotDeltas ||
-			size >= c.core.Tunables.SnapshotBytes {
-			c.Hooks.UpkeepDue()
+		if c.manyDeltas(tx) {
+			c.core.Wake()
 		}
 		return c.core.SaveDocuments(tx)
 	})
@@ -140,7 +139,7 @@ func (c *Syncer) ApplyMerged(tx *store.Tx, fx *core.Effects, touched []devicesyn
 			c.NoteProfile(tx)
 			fx.Emit(core.Event{Kind: core.EventAccount, Text: t.Doc.String()})
 		case t.Doc == devicesync.Scheduled:
-			fx.Then(c.Hooks.ScheduleChanged)
+			fx.Then(c.core.Wake)
 		case t.Doc == devicesync.Settings, t.Doc == devicesync.Names:
 			fx.Emit(core.Event{Kind: core.EventAccount, Text: t.Doc.String()})
 		case t.Doc == devicesync.Conversations && len(t.Subject) == len(ident.AccountID{}):

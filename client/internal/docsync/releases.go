@@ -1,6 +1,7 @@
 package docsync
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -14,14 +15,25 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
+// ReleaseUnstated reports whether StateRelease has work.
+func (c *Syncer) ReleaseUnstated(tx *store.Tx) bool {
+	if !c.core.Keys.ManyDevices() {
+		return false
+	}
+	me := c.core.Keys.Device()
+	stated := c.core.Docs(tx).Number(devicesync.DeviceSpeaks, string(me[:]))
+	proof, _ := c.core.Docs(tx).Get(devicesync.DeviceRenews, string(me[:]))
+	return stated != uint64(directory.CurrentProtocol) || !bytes.Equal(proof, c.renewalProof())
+}
+
+func (c *Syncer) renewalProof() (proof []byte) {
+	c.core.Keys.Read(func(s *account.State) { proof = s.RenewalProof() })
+	return proof
+}
+
 // StateRelease tells the account's other devices the protocol of this one, and that it understands renewals of the data key.
 func (c *Syncer) StateRelease(context.Context) error {
-	if !c.core.Keys.ManyDevices() {
-		return nil
-	}
-	var proof []byte
-	c.core.Keys.Read(func(s *account.State) { proof = s.RenewalProof() })
-	me := c.core.Keys.Device()
+	me, proof := c.core.Keys.Device(), c.renewalProof()
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		docs, now := c.core.Docs(tx), unixms.Of(fx.Now)
 		return errors.Join(

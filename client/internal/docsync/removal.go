@@ -31,7 +31,7 @@ func (c *Syncer) afterRemoval(tx *store.Tx, p *people.Person, now unixms.Time) e
 	}
 	if len(c.revived(tx, id)) > 0 {
 		c.removals = append(c.removals, id)
-		c.Hooks.UpkeepDue()
+		c.core.Wake()
 	}
 	return nil
 }
@@ -57,17 +57,12 @@ func (c *Syncer) revived(tx *store.Tx, id ident.AccountID) (docs []devicesync.Do
 	return docs
 }
 
+// RemovalsDue reports whether RepeatRemovals has work.
+func (c *Syncer) RemovalsDue(*store.Tx) bool { return len(c.removals) > 0 }
+
 // RepeatRemovals drops this device's changes to the contacts that another device had removed. If the process ends
 // first, all devices keep the changes.
 func (c *Syncer) RepeatRemovals(ctx context.Context) error {
-	due := false
-	err := c.core.View(func(*store.Tx) error {
-		due = len(c.removals) > 0
-		return nil
-	})
-	if err != nil || !due {
-		return err
-	}
 	if err := c.in.Sync(ctx); err != nil {
 		return err
 	}

@@ -15,12 +15,25 @@ import (
 // would take a renewal for a removal.
 func (c *Syncer) AllowRenewal() (ok bool, err error) {
 	err = c.core.View(func(tx *store.Tx) error {
-		renewing := c.core.RenewingDevices(tx)
-		stored := ident.Generation(max(metaSnapshotGen.Get(tx), 1))
-		c.core.Keys.Read(func(s *account.State) { ok = stored >= s.VaultGen() && len(renewing) == len(s.Devices()) })
+		ok = c.allowsRenewal(tx)
 		return tx.Err()
 	})
-	return ok && !c.lacksShared() && core.Load(c.core, core.MetaRestore.Get) == 0, err
+	return ok, err
+}
+
+func (c *Syncer) allowsRenewal(tx *store.Tx) (ok bool) {
+	if c.underOldKey(tx) || lacksShared(tx) || core.MetaRestore.Get(tx) != 0 {
+		return false
+	}
+	renewing := c.core.RenewingDevices(tx)
+	c.core.Keys.Read(func(s *account.State) { ok = len(renewing) == len(s.Devices()) })
+	return ok
+}
+
+// HasSpentKeys reports whether DropSpentKeys has work.
+func (c *Syncer) HasSpentKeys(tx *store.Tx) (spent bool) {
+	c.core.Keys.Read(func(s *account.State) { _, spent = s.SpentDataKeys() })
+	return spent && c.allowsRenewal(tx)
 }
 
 // DropSpentKeys erases the data keys that renewals have superseded, once a snapshot under the newest one is confirmed. It

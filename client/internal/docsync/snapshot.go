@@ -21,31 +21,33 @@ import (
 
 // CatchUp applies a snapshot that another device wrote while this one was offline.
 func (c *Syncer) CatchUp(ctx context.Context) error {
-	if !c.core.Keys.ManyDevices() {
-		return nil
-	}
 	_, err := c.mergeSnapshot(ctx, nil, false)
 	return err
 }
 
-// SnapshotIfDue writes a snapshot if there are many deltas, or if documents are encrypted with an old data
-// key.
+// SnapshotDue reports whether there are many deltas, or documents that are encrypted with an old data key.
+func (c *Syncer) SnapshotDue(tx *store.Tx) bool { return c.manyDeltas(tx) || c.underOldKey(tx) }
+
+func (c *Syncer) manyDeltas(tx *store.Tx) bool {
+	n, size := tx.CountDeltas()
+	return n >= c.core.Tunables.SnapshotDeltas || size >= c.core.Tunables.SnapshotBytes
+}
+
+// underOldKey reports whether the last snapshot predates the newest data key.
+func (c *Syncer) underOldKey(tx *store.Tx) (old bool) {
+	stored := ident.Generation(max(metaSnapshotGen.Get(tx), 1))
+	c.core.Keys.Read(func(s *account.State) { old = stored < s.VaultGen() })
+	return old
+}
+
+// SnapshotIfDue writes a snapshot if SnapshotDue says so.
 func (c *Syncer) SnapshotIfDue(ctx context.Context) error {
-	n, size := 0, 0
-	var gen, vaultGen ident.Generation
-	c.core.Keys.Read(func(s *account.State) { vaultGen = s.VaultGen() })
-	err := c.core.View(func(tx *store.Tx) error {
-		n, size = tx.CountDeltas()
-		gen = ident.Generation(metaSnapshotGen.Get(tx))
+	if !core.Load(c.core, c.SnapshotDue) {
 		return nil
-	})
-	if err != nil || n < c.core.Tunables.SnapshotDeltas && size < c.core.Tunables.SnapshotBytes &&
-		max(gen, 1) >= vaultGen {
-		return err
 	}
-	if max(gen, 1) < vaultGen {
+	if core.Load(c.core, c.underOldKey) {
 		// The snapshot must replace every delta under the old key, unless another device's has done so.
-		if err := c.in.Sync(ctx); err != nil || core.Load(c.core, metaSnapshotGen.Get) >= uint64(vaultGen) {
+		if err := c.in.Sync(ctx); err != nil || !core.Load(c.core, c.underOldKey) {
 			return err
 		}
 	}
@@ -93,7 +95,7 @@ func (c *Syncer) writeSnapshot(ctx context.Context) error {
 	}
 	old, was, err := c.readManifest(ctx, nil, false)
 	switch {
-	case unreadable(err) && !c.lacksShared():
+	case unreadable(err) && !core.Load(c.core, lacksShared):
 		old = nil // no device can read it
 	case err != nil:
 		return err
@@ -286,7 +288,7 @@ func (c *Syncer) mergeSnapshot(ctx context.Context, root *account.Root,
 		switch {
 		case errors.Is(err, fault.Stale): // replaced while it was read, or parts are missing
 			last = m
-		case unreadable(err) && !c.lacksShared():
+		case unreadable(err) && !core.Load(c.core, lacksShared):
 			return math.MaxUint32, c.skipSnapshot(m, err)
 		default:
 			return oldest, err

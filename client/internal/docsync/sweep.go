@@ -37,9 +37,7 @@ func (c *Syncer) NoteRemoval(tx *store.Tx, a *account.Adoption) {
 func (c *Syncer) sweepDue() bool { return core.Load(c.core, metaSweep.Get) }
 
 // lacksShared reports whether this device has yet to load the shared documents.
-func (c *Syncer) lacksShared() bool {
-	return core.Load(c.core, MetaUnshared.Get) || core.Load(c.core, MetaMend.Get)
-}
+func lacksShared(tx *store.Tx) bool { return MetaUnshared.Get(tx) || MetaMend.Get(tx) }
 
 // sweepVault makes room for a snapshot. It keeps the previous snapshot, the wrapped data keys and the backup record.
 // It also keeps everything after keyedAt, the certificate of the data key, because another device may be about to store a

@@ -12,8 +12,6 @@ import (
 
 // Syncer synchronizes the documents of one device.
 type Syncer struct {
-	Hooks Hooks
-
 	core   *core.Core
 	people *people.People
 	convs  *conv.Conversations

@@ -147,11 +147,6 @@ func (c *Groups) View(ctx context.Context, id ident.GroupID) (View, error) {
 	return c.viewer.View(ctx, id)
 }
 
-// WakeScheduler calls [member.Engine.WakeScheduler].
-func (c *Groups) WakeScheduler() {
-	c.member.WakeScheduler()
-}
-
 // ApplySentCopy calls [messages.Messages.ApplySentCopy].
 func (c *Groups) ApplySentCopy(tx *store.Tx, fx *core.Effects, cp *account.SentCopy, storedAt unixms.Time) error {
 	return c.messages.ApplySentCopy(tx, fx, cp, storedAt)

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/inbox"
+	"github.com/starling-swarm/starling/client/internal/jobs"
 	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/profile"
@@ -57,6 +58,7 @@ type device struct {
 	cfg     *config
 	profile *profile.Profile
 	inbox   *inbox.Inbox
+	jobs    *jobs.Runner
 	outbox  *outbox.Outbox
 	facts   facts
 	stop    func()
@@ -153,16 +155,18 @@ func (cfg *config) open(t testing.TB) *device {
 	d.inbox = inbox.New(k, known, rows)
 	d.outbox = outbox.New(k, known, rows, d.inbox)
 	d.Groups = New(k, known, rows, d.inbox, d.outbox)
+	d.jobs = k.NewRunner(d.jobTable(rows))
 	d.wire(rows)
 	ctx, cancel := context.WithCancel(t.Context())
 	g, ctx := errgroup.WithContext(ctx)
 	k.Advance()
-	for _, loop := range []func(context.Context) error{k.Net.Run, d.inbox.Run, d.outbox.Run, rows.ExpireLoop} {
+	for _, loop := range []func(context.Context) error{k.Net.Run, d.inbox.Run, d.outbox.Run} {
 		g.Go(func() error { return loop(ctx) })
 	}
 	late := cfg.late
 	g.Go(func() error {
 		time.Sleep(late)
+		g.Go(func() error { return d.jobs.Run(ctx) })
 		return d.Groups.Run(ctx)
 	})
 	d.stop = sync.OnceFunc(func() {

@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // Hooks are the calls from closed groups to the packages above them.
@@ -29,6 +30,8 @@ type Hooks = member.Hooks
 type Groups struct {
 	Hooks Hooks
 	Moved *notify.Broadcast // a group's cursor, status or pending changes changed
+
+	Woken *notify.Broadcast // RunTasks has work other than a stored task
 
 	core   *core.Core
 	people *people.People
@@ -60,6 +63,7 @@ func New(k *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	c.rebase = rebase.New(c.member, c.admin)
 	c.takeover = takeover.New(c.member, c.successors, c.messages, c.admin, c.join)
 	c.Moved = &c.member.Moved
+	c.Woken = &c.member.Woken
 	for _, tasks := range c.tasks() {
 		c.member.Register(tasks)
 	}
@@ -69,5 +73,23 @@ func New(k *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 // plan schedules the periodic tasks of the packages above member, for a group that has keys.
 func (c *Groups) plan(tx *store.Tx, g *member.Group) { c.advisor.WatchAdmins(tx, g) }
 
-// Run owns every goroutine of the groups until ctx ends or the local store fails.
+// Run follows the groups until ctx ends or the local store fails.
 func (c *Groups) Run(ctx context.Context) error { return c.member.Run(ctx) }
+
+// MustResume calls [member.Engine.MustResume].
+func (c *Groups) MustResume(tx *store.Tx) bool { return c.member.MustResume(tx) }
+
+// Resume calls [member.Engine.Resume].
+func (c *Groups) Resume(ctx context.Context) error { return c.member.Resume(ctx) }
+
+// TasksDue calls [member.Engine.TasksDue].
+func (c *Groups) TasksDue(tx *store.Tx) (unixms.Time, bool) { return c.member.TasksDue(tx) }
+
+// RunTasks calls [member.Engine.RunTasks].
+func (c *Groups) RunTasks(ctx context.Context) error { return c.member.RunTasks(ctx) }
+
+// HasWaitingTasks calls [member.Engine.HasWaitingTasks].
+func (c *Groups) HasWaitingTasks(tx *store.Tx) bool { return c.member.HasWaitingTasks(tx) }
+
+// RetryTasks calls [member.Engine.RetryTasks].
+func (c *Groups) RetryTasks(ctx context.Context) error { return c.member.RetryTasks(ctx) }

@@ -55,7 +55,7 @@ func (w *worker) runChanges(ctx context.Context) error {
 		w.c.member.Hurry(w.Group)
 		err = t.run(ctx)
 		switch {
-		case member.StoreFailure(err) != nil:
+		case core.StoreFailure(err) != nil:
 			return err
 		case ctx.Err() != nil:
 		case err != nil:

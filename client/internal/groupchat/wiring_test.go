@@ -6,6 +6,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/inbox"
+	"github.com/starling-swarm/starling/client/internal/jobs"
 	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -22,10 +23,11 @@ func (d *device) wire(convs *conv.Conversations) {
 	k, in, out := d.core, d.inbox, d.outbox
 	k.Hooks = core.Hooks{
 		Rollback: []func(){d.people.ClearCache, d.ClearCache},
-		Online:   []func(){out.KickAll, d.KickAll},
+		Online:   []func(){out.KickAll, d.KickAll, d.jobs.Wake},
 		Adopted:  []func(*store.Tx, *core.Effects, *account.Adoption) error{out.SenderChanged, d.DisownSuccessors, d.SettleAll},
 		Restored: []func(*store.Tx, *core.Effects) error{in.Rewind, d.CompareLogs, d.RepeatTakeOvers},
 		Kick:     out.Kick,
+		Wake:     d.jobs.Wake,
 		Render:   func(_ *store.Tx, all []core.Event) func() { return func() { d.facts.add(all) } },
 	}
 	d.people.Hooks = people.Hooks{
@@ -34,10 +36,9 @@ func (d *device) wire(convs *conv.Conversations) {
 		Replaced: []func(*store.Tx, *core.Effects, ident.AccountID, account.Event){
 			out.RecipientReplaced, d.RemoveDeleted, d.CheckRecovered,
 		},
-		LateMail:   d.DropLateOffers,
-		RefreshDue: func() {},
+		LateMail: d.DropLateOffers,
 	}
-	convs.Hooks = conv.Hooks{Deleted: func() {}, Moderates: d.Moderates}
+	convs.Hooks = conv.Hooks{Moderates: d.Moderates}
 	in.Hooks = inbox.Hooks{
 		Mail: []inbox.MailKind{
 			{Body: (*bodyv1.Body_Receipt)(nil), Apply: in.HandleReceipt},
@@ -61,7 +62,6 @@ func (d *device) wire(convs *conv.Conversations) {
 		HiddenReceipt: d.InvitationsDelivered,
 		Accepted:      out.RecipientAccepted,
 		Missing:       out.ApplyMissing,
-		Filling:       func() {},
 		ReadAhead:     func(context.Context) error { return nil },
 		Synced:        func(context.Context, envelope.Result) error { return nil },
 	}
@@ -83,13 +83,26 @@ func (d *device) wire(convs *conv.Conversations) {
 			store.DeliverySummary:   {Try: out.DeliverOwn},
 			store.DeliveryDraft:     {Try: out.DeliverOwn},
 		},
-		HiddenFailure:  d.InvitationLost,
-		QueriesChanged: func() {},
-		PushDocuments:  func(context.Context) (bool, error) { return false, nil },
+		HiddenFailure: d.InvitationLost,
+		PushDocuments: func(context.Context) (bool, error) { return false, nil },
 	}
 	d.Hooks = Hooks{
 		Signal:        func(*store.Tx, *core.Effects, Signal) {},
 		Departure:     func(*store.Tx, ident.PeerKey) {},
 		RestoredUntil: func(*store.Tx) unixms.Time { return 0 },
+	}
+}
+
+// jobTable returns the jobs of the packages that the device has.
+func (d *device) jobTable(convs *conv.Conversations) []*jobs.Job {
+	tasks := &jobs.Job{Name: "tasks", Due: d.TasksDue, Run: d.RunTasks,
+		Watch: []jobs.Signal{d.core.GroupTaskScheduled, d.Woken.Watch}}
+	resume := &jobs.Job{Name: "resume", Due: jobs.If(d.MustResume), Run: d.Resume}
+	tasks.After = []*jobs.Job{resume}
+	return []*jobs.Job{resume, tasks,
+		{Name: "retry", After: []*jobs.Job{tasks}, Needs: jobs.Online, Due: jobs.If(d.HasWaitingTasks), Run: d.RetryTasks},
+		{Name: "reread", Needs: jobs.Online, Due: jobs.If(d.inbox.WasReread), Run: d.inbox.SyncAfterReread},
+		{Name: "verify", Keys: d.inbox.AwaitedSenders, RunKey: d.inbox.VerifySender, Watch: []jobs.Signal{d.inbox.SendersChanged}},
+		{Name: "expire", Run: convs.Expire, Watch: []jobs.Signal{convs.Timed.Watch}},
 	}
 }

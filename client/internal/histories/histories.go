@@ -10,13 +10,14 @@
 // (repair.go), but none from before a device's limit (limit.go).
 // Formats: docs/internals/formats, sections 7.5, 7.8 and 10.
 //
-// The package owns the rows of transfers. Each has a worker that ends with Run (workers.go).
+// The package owns the rows of transfers. A job has a worker for each (workers.go).
 package histories
 
 import (
 	"context"
 	"math"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -41,7 +42,9 @@ const PurposeHistory = "history"
 
 // Histories sends and applies the histories of devices.
 type Histories struct {
-	Hooks Hooks
+	Hooks      Hooks
+	Added      notify.Broadcast // a history was planned or offered
+	Summarized notify.Broadcast // another device's summary arrived
 
 	core   *core.Core
 	people *people.People
@@ -49,16 +52,18 @@ type Histories struct {
 	files  *attachments.Attachments
 	in     *inbox.Inbox
 
-	added      notify.Broadcast // a history was planned or offered
+	workers    sync.Map         // of *worker, by the key of attempts
 	withhold   atomic.Bool      // do not send a history to newly linked devices automatically
 	filesLimit atomic.Int64     // bytes of files sent with a history
 	moved      notify.Broadcast // a transfer made progress
 	prefetched atomic.Pointer[prefetched]
 
-	summarized  notify.Broadcast // another device's summary arrived
-	reconciling chan struct{}    // held during Reconcile
-	receivedAt  atomic.Int64     // when an incoming transfer last began or made progress, in Unix milliseconds
+	reconciling chan struct{} // held during Reconcile
+	receivedAt  atomic.Int64  // when an incoming transfer last began or made progress, in Unix milliseconds
 }
+
+// Resume counts the incoming transfers as moving, so that no summary asks for their records. Call it when the client starts.
+func (c *Histories) Resume() { c.receivedAt.Store(int64(c.core.NowMS())) }
 
 // New returns a Histories.
 func New(c *core.Core, p *people.People, r *conv.Conversations, f *attachments.Attachments,

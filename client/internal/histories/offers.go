@@ -20,7 +20,7 @@ func (c *Histories) ApplyOffer(tx *store.Tx, fx *core.Effects, body []byte, stor
 		return tx.Err()
 	}
 	c.receivedAt.Store(fx.Now.UnixMilli())
-	fx.Then(c.added.Fire)
+	fx.Then(c.Added.Fire)
 	if !m.Repair {
 		t := inTransfer(m, &store.HistoryIn{})
 		fx.Emit(core.Event{Kind: core.EventHistory, History: &t})
@@ -30,8 +30,8 @@ func (c *Histories) ApplyOffer(tx *store.Tx, fx *core.Effects, body []byte, stor
 	return tx.Err()
 }
 
-// toReceive adds a job for each incoming history that is not done.
-func (c *Histories) toReceive(tx *store.Tx, all jobs) error {
+// toReceive adds an attempt for each incoming history that is not done.
+func (c *Histories) toReceive(tx *store.Tx, all attempts) error {
 	open, err := c.incoming(tx)
 	for _, r := range open {
 		all[r.h.Transfer] = r.run

@@ -113,7 +113,7 @@ func (r *receiving) follow(ctx context.Context) error {
 	latest := began
 	for {
 		if added == nil {
-			added = r.c.added.Watch()
+			added = r.c.Added.Watch()
 			if replaced, err := r.isReplaced(); replaced || err != nil {
 				return err
 			}

@@ -9,7 +9,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync/history"
 	"github.com/starling-swarm/starling/internal/account"
-	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -56,48 +55,14 @@ func loadSchedule(tx *store.Tx, now unixms.Time) schedule {
 	return s
 }
 
-// RunReconciliation compares conversations with the account's other devices until ctx ends or the local store fails.
-// sync applies the mailboxes of the account and its groups.
-func (c *Histories) RunReconciliation(ctx context.Context, sync func(context.Context) error) error {
-	for delay := time.Duration(0); ctx.Err() == nil; {
-		doubted, summarized := c.core.Doubted.Watch(), c.summarized.Watch()
-		var wait time.Duration
-		err := c.reconcile(ctx, false)
-		if errors.Is(err, errSyncFirst) {
-			err = c.syncAndReconcile(ctx, sync)
-		}
-		if err == nil {
-			wait, err = c.untilDue()
-		}
-		if broken, ok := errors.AsType[*core.StoreError](err); ok && !core.IsDiskFull(err) {
-			return broken.Cause
-		}
-		if err != nil {
-			c.core.Log.Debug("conversations not compared", "error", err)
-			delay = retry.NextDelay(delay, err)
-			retry.Sleep(ctx, delay)
-			continue
-		}
-		delay = 0
-		t := time.NewTimer(min(wait, time.Hour)) // timers stop while the machine sleeps
-		select {
-		case <-t.C:
-		case <-doubted:
-		case <-summarized:
-		case <-ctx.Done():
-		}
-		t.Stop()
-	}
-	return ctx.Err()
-}
-
-func (c *Histories) syncAndReconcile(ctx context.Context, sync func(context.Context) error) error {
-	if err := c.core.WaitOnline(ctx); err != nil {
+// SyncAndReconcile is Reconcile, and first applies the mailboxes if there is anything to send.
+func (c *Histories) SyncAndReconcile(ctx context.Context) error {
+	if err := c.reconcile(ctx, false); !errors.Is(err, errSyncFirst) {
 		return err
 	}
 	limited, stop := stall.WithTimeout(ctx, syncTimeout)
 	defer stop()
-	if err := sync(limited); err != nil {
+	if err := c.Hooks.SyncAll(limited); err != nil {
 		// Only the own mailbox is needed: it has the deletions and clearings that this device must not undo.
 		if err := c.in.Sync(ctx); err != nil {
 			return err
@@ -106,23 +71,25 @@ func (c *Histories) syncAndReconcile(ctx context.Context, sync func(context.Cont
 	return c.Reconcile(ctx)
 }
 
-// untilDue returns the time until Reconcile has something to do.
-func (c *Histories) untilDue() (wait time.Duration, err error) {
+// ReconcileDue returns when Reconcile has work.
+func (c *Histories) ReconcileDue(tx *store.Tx) (unixms.Time, bool) {
 	if c.core.Keys.CheckActive("") != nil {
-		return maxInterval, nil
+		return 0, false
 	}
 	now := c.core.NowMS()
-	due := now.Add(maxInterval)
-	err = c.core.View(func(tx *store.Tx) error {
-		if len(c.orphans(tx)) > 0 {
-			due = now
-		}
-		for _, d := range c.siblings() {
-			due = min(due, c.comparisonDue(tx, d.ID), c.summaryDue(tx, now))
-		}
-		return tx.Err()
-	})
-	return due.Sub(now), storeFailure(err)
+	if len(c.orphans(tx)) > 0 {
+		return now, true
+	}
+	siblings, due := c.siblings(), now.Add(maxInterval)
+	for _, d := range siblings {
+		due = min(due, c.comparisonDue(tx, d.ID), c.summaryDue(tx, now))
+	}
+	return due, len(siblings) > 0
+}
+
+func (c *Histories) isReconcileDue(tx *store.Tx) bool {
+	due, ok := c.ReconcileDue(tx)
+	return ok && due <= c.core.NowMS()
 }
 
 func (c *Histories) summaryDue(tx *store.Tx, now unixms.Time) unixms.Time {
@@ -154,8 +121,8 @@ func (c *Histories) reconcile(ctx context.Context, synced bool) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if wait, err := c.untilDue(); err != nil || wait > 0 {
-		return err
+	if !core.Load(c.core, c.isReconcileDue) {
+		return nil
 	}
 	done := true
 	err := c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
@@ -257,7 +224,7 @@ func (c *Histories) ApplySummary(tx *store.Tx, fx *core.Effects, body []byte, st
 		own.Asked = max(own.Asked, summary.At)
 		metaSummary.Set(tx, own)
 	}
-	fx.Then(c.summarized.Fire)
+	fx.Then(c.Summarized.Fire)
 	return tx.Err()
 }
 

@@ -176,7 +176,7 @@ func (c *Histories) planRepairs(tx *store.Tx, fx *core.Effects, to ident.DeviceI
 			tx.AddHistoryOut(m.Transfer, m.Encode(), chunks)
 		}
 	}
-	fx.Then(c.added.Fire)
+	fx.Then(c.Added.Fire)
 	return tx.Err()
 }
 

@@ -65,7 +65,8 @@ func (c *Histories) Send(ctx context.Context, to ident.DeviceID) error {
 	if t != nil {
 		c.transferMoved(*t, false)
 	}
-	c.added.Fire()
+	c.Added.Fire()
+	c.core.Wake() // the device's last history may be in its backoff
 	return nil
 }
 
@@ -101,8 +102,8 @@ func (c *Histories) Share(ctx context.Context) {
 	c.HandOver(ctx, unlimited)
 }
 
-// toSend adds a job for each outgoing history that is not done.
-func (c *Histories) toSend(tx *store.Tx, all jobs) error {
+// toSend adds an attempt for each outgoing history that is not done.
+func (c *Histories) toSend(tx *store.Tx, all attempts) error {
 	for _, h := range tx.HistoriesOut() {
 		if h.Stage == store.HistoryDone {
 			continue

@@ -2,21 +2,20 @@ package histories
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/jobs"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
-// jobs maps each unfinished history to its next attempt. The key is the receiving device of an outgoing history,
+// attempts maps each unfinished history to its next attempt. The key is the receiving device of an outgoing history,
 // and otherwise the transfer ID.
-type jobs map[[16]byte]func(context.Context, *worker) error
+type attempts map[[16]byte]func(context.Context, *worker) error
 
 // worker is the state that the attempts of one history share.
 type worker struct {
@@ -26,71 +25,58 @@ type worker struct {
 	toldFull bool          // the user knows that files wait for space
 }
 
-// Run sends and receives histories until ctx ends or the local store fails. Each history has its own worker, so
-// one that is stuck delays no other.
-func (c *Histories) Run(ctx context.Context) error {
-	c.receivedAt.Store(int64(c.core.NowMS()))
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error {
-		var running sync.Map
-		for {
-			added := c.added.Watch()
-			all, err := c.unfinished()
-			if err != nil {
-				return err
-			}
-			for id := range all {
-				if _, has := running.LoadOrStore(id, true); !has {
-					g.Go(func() error {
-						defer c.added.Fire() // the device may have got a new history meanwhile
-						defer running.Delete(id)
-						return c.work(ctx, id)
-					})
-				}
-			}
-			select {
-			case <-added:
-			case <-ctx.Done():
-			}
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-		}
-	})
-	return g.Wait()
+// Unfinished returns the keys of the histories that Transfer has to send or receive. No command waits for those.
+func (c *Histories) Unfinished(tx *store.Tx) map[string]bool {
+	all, err := c.unfinished(tx)
+	if err != nil {
+		c.core.Log.Error("history not resumed", "error", err)
+	}
+	keys := map[string]bool{}
+	for id := range all {
+		keys[hex.EncodeToString(id[:])] = false
+	}
+	return keys
 }
 
-func (c *Histories) unfinished() (jobs, error) {
-	all := jobs{}
-	return all, c.core.View(func(tx *store.Tx) error {
-		return errors.Join(c.toSend(tx, all), c.toReceive(tx, all))
-	})
+func (c *Histories) unfinished(tx *store.Tx) (attempts, error) {
+	all := attempts{}
+	return all, errors.Join(c.toSend(tx, all), c.toReceive(tx, all))
 }
 
-// work makes attempts at one history until it is done. Errors: those of the store, ctx's.
-func (c *Histories) work(ctx context.Context, id [16]byte) error {
-	w := &worker{patience: firstPatience}
-	for delay := time.Duration(0); ctx.Err() == nil; {
-		added := c.added.Watch()
-		all, err := c.unfinished()
-		if err != nil || all[id] == nil {
+// Transfer works on the history with one of the keys of Unfinished until it is done, or an attempt fails.
+func (c *Histories) Transfer(ctx context.Context, key string) error {
+	var id [16]byte
+	if _, err := hex.Decode(id[:], []byte(key)); err != nil {
+		return err
+	}
+	known, _ := c.workers.LoadOrStore(id, &worker{patience: firstPatience})
+	w := known.(*worker)
+	for ctx.Err() == nil {
+		var all attempts
+		if err := c.core.View(func(tx *store.Tx) (err error) {
+			all, err = c.unfinished(tx)
 			return err
+		}); err != nil {
+			return storeFailure(err)
 		}
-		err = all[id](ctx, w)
-		var broken *core.StoreError
-		if errors.As(err, &broken) {
-			return broken.Cause
+		if all[id] == nil {
+			c.workers.Delete(id)
+			return nil
 		}
-		if w.advanced.Swap(false) {
-			delay = 0
+		if err := all[id](ctx, w); err != nil {
+			return w.failure(err)
 		}
-		if err == nil {
-			continue
-		}
-		c.core.Log.Debug("history waits", "error", err)
-		// A full mailbox asks for a longer pause than its reader needs to empty it, so that is ignored.
-		delay = retry.NextDelay(delay, nil)
-		retry.Wait(ctx, added, delay)
 	}
 	return ctx.Err()
+}
+
+// failure returns the result of Transfer for an attempt that has failed.
+func (w *worker) failure(err error) error {
+	if _, asked := retry.Pause(err); asked { // a full mailbox asks for a longer pause than its reader needs to empty it
+		err = fault.New(fault.Unavailable, "", "%v", err)
+	}
+	if w.advanced.Swap(false) {
+		return jobs.AfterProgress(err)
+	}
+	return err
 }

@@ -17,9 +17,6 @@ import (
 // those of older releases, it makes the devices compare their conversations and calls askDevices. After one that
 // exceeds keep-days, it tells the user, and looks for contacts that were deleted or recovered and could not say so.
 func (c *Inbox) NoteOnline(askDevices func(*store.Tx)) error {
-	if c.markedOnline() {
-		return nil
-	}
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		now, last := unixms.Of(fx.Now), MetaOnlineAt.Get(tx)
 		// Mail lives as long as keep-days said when it was stored.
@@ -52,29 +49,21 @@ func (c *Inbox) MarkOnline(tx *store.Tx, now unixms.Time) {
 	metaOnlineKeep.Set(tx, uint64(c.core.KeepDays()))
 }
 
-// markedOnline reports whether the device was marked as online within the last hour.
-func (c *Inbox) markedOnline() bool {
-	return c.core.NowMS().Sub(core.Load(c.core, MetaOnlineAt.Get)).Abs() < time.Hour
+// MarkedOnline reports whether the device was marked as online within the last hour.
+func (c *Inbox) MarkedOnline(tx *store.Tx) bool {
+	return c.core.NowMS().Sub(MetaOnlineAt.Get(tx)).Abs() < time.Hour
 }
 
-// followKeepDays corrects a recent mark when keep-days is raised, until ctx ends. The mark may have been made with the
-// directory of the last run, and the device may be closed before the next one.
-func (c *Inbox) followKeepDays(ctx context.Context) {
-	for {
-		fetched := c.core.DirectoryFetched()
-		if days := uint64(c.core.KeepDays()); c.markedOnline() && days > core.Load(c.core, metaOnlineKeep.Get) {
-			err := c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
-				metaOnlineKeep.Set(tx, days)
-				return tx.Err()
-			})
-			if err != nil {
-				c.core.Log.Debug("keep-days not recorded", "error", err)
-			}
-		}
-		select {
-		case <-fetched:
-		case <-ctx.Done():
-			return
-		}
-	}
+// KeepDaysRaised reports whether keep-days has grown since a recent mark, which may have been made with the directory of the
+// last run.
+func (c *Inbox) KeepDaysRaised(tx *store.Tx) bool {
+	return c.MarkedOnline(tx) && uint64(c.core.KeepDays()) > metaOnlineKeep.Get(tx)
+}
+
+// NoteKeepDays corrects that mark, because the device may be closed before the next one.
+func (c *Inbox) NoteKeepDays(context.Context) error {
+	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+		metaOnlineKeep.Set(tx, uint64(c.core.KeepDays()))
+		return tx.Err()
+	})
 }

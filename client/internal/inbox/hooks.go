@@ -36,8 +36,6 @@ type Hooks struct {
 	Accepted func(*store.Tx, *core.Effects, ident.PeerKey)
 	// Missing runs inside the transaction of a receipt that reports messages as missing.
 	Missing func(*store.Tx, *core.Effects, ident.AccountID, []ident.MessageID)
-	// Filling runs after a transaction that has applied mail, if Inbox.Filling is true.
-	Filling func()
 	// ReadAhead applies the current documents before mail that is older than their changes. It runs outside a transaction.
 	ReadAhead func(context.Context) error
 	// Synced runs outside a transaction when Sync has reached the head of the mailbox, with the result of reading the manifest

@@ -21,7 +21,6 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/notify"
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
@@ -37,12 +36,14 @@ type Inbox struct {
 	confirmer *core.Confirmer // confirms received envelopes
 	lookups   lookups
 	rewinds   atomic.Int32 // calls of Rewind
+	reread    atomic.Bool  // see SyncAfterReread
 	aheadAt   time.Time    // when Hooks.ReadAhead last succeeded
 }
 
 // New returns an Inbox.
 func New(c *core.Core, p *people.People, r *conv.Conversations) *Inbox {
-	in := &Inbox{core: c, people: p, convs: r, lookups: lookups{over: map[ident.AccountID]bool{}}}
+	in := &Inbox{core: c, people: p, convs: r, lookups: lookups{over: map[ident.AccountID]bool{},
+		idle: map[ident.AccountID]bool{}, room: make(chan struct{}, maxLookups)}}
 	in.confirmer = c.Confirmer(core.Followed{Mailbox: func() ident.MailboxID { return c.Mailbox },
 		Moved: &c.Moved,
 		Reader: func() (core.Reader, error) {
@@ -67,10 +68,6 @@ func (c *Inbox) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	beside.Go(func() { c.confirmer.Run(ctx) })
-	beside.Go(func() { c.runVerifier(ctx) })
-	beside.Go(func() { c.followKeepDays(ctx) })
-	back := make(chan struct{}, 1)
-	beside.Go(func() { c.syncAfter(ctx, back) })
 	beside.Go(func() {
 		for c.core.WaitCopied(ctx, true) {
 			c.confirmer.Abort()
@@ -84,7 +81,8 @@ func (c *Inbox) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		live, err := c.subscribeOnce(ctx)
 		if errors.Is(err, core.ErrReread) {
-			notify.Wake(back)
+			c.reread.Store(true)
+			c.core.Wake()
 			continue
 		}
 		var broken *core.StoreError
@@ -124,25 +122,18 @@ func (c *Inbox) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// syncAfter syncs each time the mailbox is reread: another device may have compacted deltas into a snapshot and
+// WasReread reports whether SyncAfterReread has work.
+func (c *Inbox) WasReread(*store.Tx) bool { return c.reread.Load() }
+
+// SyncAfterReread syncs because the mailbox is being read again: another device may have compacted deltas into a snapshot and
 // deleted them.
-func (c *Inbox) syncAfter(ctx context.Context, back <-chan struct{}) {
-	for {
-		select {
-		case <-back:
-		case <-ctx.Done():
-			return
-		}
-		for delay := time.Duration(0); ctx.Err() == nil && c.core.Keys.CheckActive("") == nil; {
-			err := c.Sync(ctx)
-			if err == nil {
-				break
-			}
-			c.core.Log.Debug("sync after rewind failed", "error", err)
-			delay = retry.NextDelay(delay, err)
-			retry.Sleep(ctx, delay)
-		}
+func (c *Inbox) SyncAfterReread(ctx context.Context) error {
+	c.reread.Store(false)
+	err := c.Sync(ctx)
+	if err != nil {
+		c.reread.Store(true)
 	}
+	return err
 }
 
 // subscribeOnce runs one subscription until it ends, and reports whether it got as far as subscribing.

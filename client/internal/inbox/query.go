@@ -99,6 +99,9 @@ func (c *Inbox) queueOwed(tx *store.Tx, fx *core.Effects, to ident.AccountID) {
 	fx.Kick(to)
 }
 
+// OwesReceipts reports whether any account waits for its turn in SendOwed.
+func OwesReceipts(tx *store.Tx) bool { return len(metaOwed.Suffixes(tx)) > 0 }
+
 // SendOwed queues the receipts of the accounts whose turn has come. It returns only store errors.
 func (c *Inbox) SendOwed(context.Context) error {
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {

@@ -38,6 +38,6 @@ func (c *Inbox) countMail(tx *store.Tx, fx *core.Effects, all []opened) {
 	}
 	MetaRoomBytes.Add(tx, bytes)
 	if c.Filling(tx) {
-		fx.Then(c.Hooks.Filling)
+		fx.Then(c.core.Wake)
 	}
 }

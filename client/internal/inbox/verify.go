@@ -1,6 +1,7 @@
 package inbox
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -31,18 +32,38 @@ const (
 type lookups struct {
 	mu    sync.Mutex
 	over  map[ident.AccountID]bool // whether the first lookup has finished
+	idle  map[ident.AccountID]bool // those of them that wait for their next attempt
+	room  chan struct{}            // a semaphore of maxLookups
 	moved notify.Broadcast         // a lookup is needed, or a first lookup finished
 }
 
-// begin claims the lookup of an account until end is called. It returns false if one is already running.
-func (l *lookups) begin(id ident.AccountID) bool {
+// begin records the start of an attempt.
+func (l *lookups) begin(id ident.AccountID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, under := l.over[id]; under {
-		return false
+	if !l.idle[id] {
+		l.over[id] = false
 	}
-	l.over[id] = false
-	return true
+	delete(l.idle, id)
+}
+
+// pause records the end of an attempt that another has to follow.
+func (l *lookups) pause(id ident.AccountID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.idle[id] = true
+}
+
+// keep ends the paused lookups of all accounts but these.
+func (l *lookups) keep(ids []ident.AccountID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for id := range l.idle {
+		if !slices.Contains(ids, id) {
+			delete(l.idle, id)
+			delete(l.over, id)
+		}
+	}
 }
 
 // first records that the first lookup of an account has finished.
@@ -57,7 +78,7 @@ func (l *lookups) end(id ident.AccountID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.over, id)
-	l.moved.Fire() // mail may have arrived since the last lookup
+	l.moved.Fire()
 }
 
 // open reports whether the first lookup of an account is pending or running.
@@ -78,7 +99,7 @@ func (l *lookups) running(id ident.AccountID) bool {
 // retrying reports whether the first lookup of an account has left mail unverified.
 func (l *lookups) retrying(id ident.AccountID) bool { return !l.open(id) }
 
-// Verify wakes the verifier, because the claimed sender of held mail may have become known.
+// Verify wakes the job of VerifySender, because the claimed sender of held mail may have become known.
 func (c *Inbox) Verify() { c.lookups.moved.Fire() }
 
 // unverifiedSenders is awaitedSenders in a transaction of its own.
@@ -90,54 +111,45 @@ func (c *Inbox) unverifiedSenders() (out []ident.AccountID, err error) {
 	return out, err
 }
 
-// runVerifier looks up the certificates of the claimed senders of held mail until ctx ends.
-func (c *Inbox) runVerifier(ctx context.Context) {
-	var senders sync.WaitGroup
-	defer senders.Wait()
-	room := make(chan struct{}, maxLookups)
-	for ctx.Err() == nil {
-		moved := c.lookups.moved.Watch()
-		claimed, err := c.unverifiedSenders()
-		if err != nil {
-			c.core.Log.Debug("unverified mail not read", "error", err)
-		}
-		for _, id := range claimed {
-			if c.lookups.begin(id) {
-				senders.Go(func() { c.verify(ctx, id, room) })
-			}
-		}
-		select {
-		case <-moved:
-		case <-ctx.Done():
-		}
+// SendersChanged returns a channel that is closed when the result of AwaitedSenders may have changed.
+func (c *Inbox) SendersChanged() <-chan struct{} { return c.lookups.moved.Watch() }
+
+// AwaitedSenders returns the keys of the accounts that VerifySender has to look up.
+func (c *Inbox) AwaitedSenders(tx *store.Tx) map[string]bool {
+	senders := c.awaitedSenders(tx)
+	c.lookups.keep(senders)
+	keys := map[string]bool{}
+	for _, id := range senders {
+		keys[id.String()] = false
 	}
+	return keys
 }
 
-// verify looks up one account's certificates, with backoff, until no mail is held for it. Forged mail cannot
-// raise the lookup rate, because the pause continues even after that mail is dropped.
-func (c *Inbox) verify(ctx context.Context, id ident.AccountID, room chan struct{}) {
-	defer c.lookups.end(id)
-	for pause := time.Duration(0); ctx.Err() == nil; {
-		select {
-		case room <- struct{}{}:
-		case <-ctx.Done():
-			return
-		}
-		proven, left, err := c.fetchCerts(ctx, id)
-		<-room
-		c.lookups.first(id)
-		if err != nil {
-			c.core.Log.Debug("sender not verified", "error", err)
-		}
-		if proven && left == 0 {
-			return
-		}
-		pause = max(retry.NextDelay(pause, err), retryAfter)
-		retry.Sleep(ctx, pause)
-		if claimed, err := c.unverifiedSenders(); err == nil && !slices.Contains(claimed, id) {
-			return
-		}
+var errUnverified = fault.New(fault.Unavailable, "verify sender", "its certificates do not verify its mail yet")
+
+// VerifySender looks up the certificates of the claimed sender of held mail. Forged mail cannot raise the rate of lookups,
+// because an attempt that fails lasts for retryAfter, even if that mail is dropped.
+func (c *Inbox) VerifySender(ctx context.Context, key string) error {
+	id, err := ident.ParseAccountID(key)
+	if err != nil {
+		return err
 	}
+	c.lookups.begin(id)
+	select {
+	case c.lookups.room <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	proven, left, err := c.fetchCerts(ctx, id)
+	<-c.lookups.room
+	c.lookups.first(id)
+	if proven && left == 0 {
+		c.lookups.end(id)
+		return nil
+	}
+	_ = retry.Sleep(ctx, retryAfter) // it is the last step
+	c.lookups.pause(id)
+	return cmp.Or[error](err, errUnverified)
 }
 
 // fetchCerts fetches an account's certificates and applies its held mail. It drops mail as forged only after a second
@@ -224,7 +236,7 @@ func (c *Inbox) applyVerified(tx *store.Tx, fx *core.Effects, id ident.AccountID
 }
 
 // CheckRequest reads the certificate log of a stranger whose mail the user has opened or is about to accept. If that
-// fails, upkeep reads it later. It returns only store errors.
+// fails, a job reads it later. It returns only store errors.
 func (c *Inbox) CheckRequest(ctx context.Context, id ident.AccountID) error {
 	p, err := c.people.Lookup(id)
 	if err != nil || p.Approved && p.UncheckedAt == 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/content"
@@ -28,16 +29,9 @@ const (
 )
 
 // FailExpired marks the texts as failed that expired without a receipt, so that the user can resend them.
-func (o *Outbox) FailExpired(ctx context.Context, sync func(context.Context) error) error {
+func (o *Outbox) FailExpired(ctx context.Context) error {
 	now := o.core.NowMS()
-	due := false
-	if err := o.core.View(func(tx *store.Tx) error {
-		due = len(tx.ExpiredUndelivered(now)) > 0 || len(tx.DueReceiptQueries(now)) > 0
-		return tx.Err()
-	}); err != nil || !due {
-		return err
-	}
-	if err := sync(ctx); err != nil { // receipts may be waiting
+	if err := o.in.Sync(ctx); err != nil { // receipts may be waiting
 		return err
 	}
 	var queries []store.ReceiptQuery
@@ -65,16 +59,17 @@ func (o *Outbox) FailExpired(ctx context.Context, sync func(context.Context) err
 	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error { return o.ask(tx, fx, now, present) })
 }
 
-// UntilQueryDue returns how long until FailExpired must run for a query, at most limit.
-func (o *Outbox) UntilQueryDue(limit time.Duration) time.Duration {
+// ExpiryDue returns when FailExpired has work, if that is within the next hour.
+func (o *Outbox) ExpiryDue(tx *store.Tx) (unixms.Time, bool) {
 	now := o.core.NowMS()
-	o.core.View(func(tx *store.Tx) error { // FailExpired reports any error
-		for _, q := range tx.DueReceiptQueries(now.Add(limit)) {
-			limit = min(limit, max(q.Due.Sub(now), time.Second))
-		}
-		return nil
-	})
-	return limit
+	if len(tx.ExpiredUndelivered(now)) > 0 {
+		return 0, true
+	}
+	queries := tx.DueReceiptQueries(now.Add(time.Hour))
+	if len(queries) == 0 {
+		return 0, false
+	}
+	return slices.MinFunc(queries, func(a, b store.ReceiptQuery) int { return cmp.Compare(a.Due, b.Due) }).Due, true
 }
 
 // failOrQuery stops tracking the expired messages. It fails them, or schedules a query if a receipt may have expired.
@@ -127,7 +122,6 @@ func (o *Outbox) ask(tx *store.Tx, fx *core.Effects, now unixms.Time, present ma
 		}
 	}
 	o.failUndelivered(tx, fx, failed, causeUnconfirmed)
-	fx.Then(o.Hooks.QueriesChanged)
 	for peer, ids := range ask {
 		if err := o.convs.QueueReceipts(tx, peer, bodyv1.Receipt_KIND_QUERY, ids, now); err != nil {
 			return err

@@ -18,8 +18,6 @@ type Hooks struct {
 	// RenewFiles runs inside a transaction before a message that has waited is sent. It schedules a new upload of the files that
 	// would expire too soon, and reports whether there are any.
 	RenewFiles func(*store.Tx, *core.Effects, ident.MessageID) bool
-	// QueriesChanged runs after a transaction that has rescheduled queries, which changes UntilQueryDue.
-	QueriesChanged func()
 	// PushDocuments stores a delta of the documents, and returns false if there was nothing to share. It runs outside a
 	// transaction when no delivery to the own mailbox is due.
 	PushDocuments func(context.Context) (bool, error)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/jobs"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -114,39 +115,32 @@ func (o *Outbox) query(tx *store.Tx, fx *core.Effects, peer ident.PeerKey, ids [
 	fx.Then(func() { o.Kick(peer) })
 }
 
-// PollRecipients reads the certificates of the accounts whose lost generations would make messages unreadable.
-// An account that is absent for longer than it has day keys gets no further messages.
-func (o *Outbox) PollRecipients(ctx context.Context) (failed error) {
-	var peers []ident.PeerKey
-	if err := o.core.View(func(tx *store.Tx) error {
-		if !o.core.SuspectsRestore(tx) {
-			return nil
-		}
-		last := o.core.SuspectedAt(tx).Add(time.Duration(account.RecordsAhead(o.core.KeepDays())) * core.Day)
-		for _, peer := range undeliveredAccounts(tx) {
-			if slices.ContainsFunc(tx.UndeliveredTo(peer, o.core.NowMS()),
-				func(u store.Undelivered) bool { return o.storedAt(u) < last }) {
-				peers = append(peers, peer)
-			}
-		}
-		return tx.Err()
-	}); err != nil {
-		return err
+// recipientsToPoll returns the accounts whose lost generations would make messages unreadable. An account that is absent for
+// longer than it has day keys gets no further messages.
+func (o *Outbox) recipientsToPoll(tx *store.Tx) (peers []ident.PeerKey) {
+	if !o.core.SuspectsRestore(tx) {
+		return nil
 	}
-	for _, peer := range peers {
+	last := o.core.SuspectedAt(tx).Add(time.Duration(account.RecordsAhead(o.core.KeepDays())) * core.Day)
+	for _, peer := range undeliveredAccounts(tx) {
+		if slices.ContainsFunc(tx.UndeliveredTo(peer, o.core.NowMS()),
+			func(u store.Undelivered) bool { return o.storedAt(u) < last }) {
+			peers = append(peers, peer)
+		}
+	}
+	return peers
+}
+
+// PollRecipients reads the certificates of the recipients to poll. Most devices return soon after a restore, so the time until
+// its repetition grows with the time since.
+func (o *Outbox) PollRecipients(ctx context.Context) (failed error) {
+	for _, peer := range core.Load(o.core, o.recipientsToPoll) {
 		if err := o.people.Fetch(ctx, ident.AccountID(peer), 0); !core.IsGone(err) {
 			failed = errors.Join(failed, err)
 		}
 	}
-	return failed
-}
-
-// UntilPollDue returns how long until PollRecipients must run again, at most limit. Most devices return soon
-// after a restore, so the interval grows with the time since.
-func (o *Outbox) UntilPollDue(limit time.Duration) time.Duration {
-	o.core.View(func(tx *store.Tx) error {
-		limit = min(limit, max(firstPoll, o.core.NowMS().Sub(o.core.SuspectedAt(tx))/4))
-		return nil
-	})
-	return limit
+	if failed != nil {
+		return failed
+	}
+	return jobs.Again(max(firstPoll, o.core.NowMS().Sub(core.Load(o.core, o.core.SuspectedAt))/4))
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -38,7 +39,7 @@ func (c *People) SuspectLag(tx *store.Tx, fx *core.Effects, p *Person) {
 	if l := key.Get(tx); !l.Due {
 		l.Due = true
 		key.Set(tx, l)
-		fx.Then(c.Hooks.RefreshDue)
+		fx.Then(c.core.Wake)
 	}
 }
 
@@ -47,6 +48,11 @@ func (c *People) suspectLagDaily(tx *store.Tx, fx *core.Effects, p *Person) {
 	if unixms.Of(fx.Now).Sub(metaLag.For(p.Account.String()).Get(tx).ComparedAt) >= core.Day {
 		c.SuspectLag(tx, fx, p)
 	}
+}
+
+// SuspectsLag reports whether TellLagging has work.
+func SuspectsLag(tx *store.Tx) bool {
+	return slices.ContainsFunc(metaLag.Suffixes(tx), func(text string) bool { return metaLag.For(text).Get(tx).Due })
 }
 
 // TellLagging sends each suspected contact the first pinned certificate that its log lacks, if there is one.

@@ -68,7 +68,7 @@ func (c *People) LearnContest(tx *store.Tx, fx *core.Effects, p *Person, k Conte
 		return
 	}
 	tx.AddCertRefresh(store.CertRefresh{Account: p.Account, Contest: k.Bytes(), StoredAt: k.StoredAt})
-	fx.Then(c.Hooks.RefreshDue)
+	fx.Then(c.core.Wake)
 }
 
 // markContested records a contest that applies to p.
@@ -86,10 +86,21 @@ func (c *People) markContested(tx *store.Tx, fx *core.Effects, p *Person, k Cont
 	fx.Emit(core.Event{Kind: core.EventContact, Contact: &id, Text: "contested"})
 }
 
+// RefreshDue reports whether RefreshCerts has work.
+func RefreshDue(tx *store.Tx) bool { return len(tx.CertRefreshes()) > 0 }
+
+// ContestDue reports whether DecideContests has work.
+func ContestDue(tx *store.Tx) bool { return slices.ContainsFunc(tx.CertRefreshes(), hasContest) }
+
+func hasContest(l store.CertRefresh) bool { return l.Contest != nil }
+
 // RefreshCerts fetches the certificates of the accounts with a pending refresh, and applies pending contests.
 func (c *People) RefreshCerts(ctx context.Context) error {
 	return c.refreshAll(ctx, func(store.CertRefresh) bool { return true })
 }
+
+// DecideContests is RefreshCerts for the accounts with a pending contest.
+func (c *People) DecideContests(ctx context.Context) error { return c.refreshAll(ctx, hasContest) }
 
 func (c *People) refreshAll(ctx context.Context, wanted func(store.CertRefresh) bool) error {
 	var looks []store.CertRefresh
@@ -109,11 +120,6 @@ func (c *People) refreshAll(ctx context.Context, wanted func(store.CertRefresh) 
 		}
 	}
 	return nil
-}
-
-// DecideContests is RefreshCerts for the accounts with a pending contest.
-func (c *People) DecideContests(ctx context.Context) error {
-	return c.refreshAll(ctx, func(l store.CertRefresh) bool { return l.Contest != nil })
 }
 
 // DecideContest is RefreshCerts for one account, if a contest of it is pending. Call it before writing to the account.

@@ -19,6 +19,4 @@ type Hooks struct {
 	// LateMail runs inside the transaction that finds that mail of an account was applied although it was stored after the
 	// deadline of its generation.
 	LateMail func(tx *store.Tx, fx *core.Effects, from ident.AccountID, deadline unixms.Time) error
-	// RefreshDue signals that RefreshCerts has work. It runs inside a transaction.
-	RefreshDue func()
 }

@@ -35,7 +35,7 @@ func (c *People) Recheck(tx *store.Tx, p *Person) bool {
 		return false
 	}
 	tx.AddCertRefresh(store.CertRefresh{Account: p.Account})
-	c.Hooks.RefreshDue()
+	c.core.Wake()
 	return true
 }
 
@@ -46,7 +46,7 @@ func (c *People) RecheckContacts(tx *store.Tx) {
 			tx.AddCertRefresh(store.CertRefresh{Account: p.Account})
 		}
 	}
-	c.Hooks.RefreshDue()
+	c.core.Wake()
 }
 
 // pin replaces p's chain, and applies the changes that lead to it. The caller saves p.
@@ -102,7 +102,7 @@ func (c *People) noteChanges(tx *store.Tx, fx *core.Effects, p *Person, changes 
 		if e.Kind == account.EventRecovered {
 			c.unverify(tx, id)
 			tx.AddCertRefresh(store.CertRefresh{Account: id})
-			c.Hooks.RefreshDue()
+			c.core.Wake()
 		}
 		for _, f := range c.Hooks.Replaced {
 			f(tx, fx, id, e)

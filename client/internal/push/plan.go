@@ -66,15 +66,6 @@ func (r *Registrar) linked(id ident.DeviceID) (ok bool) {
 	return ok
 }
 
-// inUse reports whether any device of the account has, or recently had, notifications on.
-func (r *Registrar) inUse() (used bool) {
-	_ = r.core.View(func(tx *store.Tx) error { // a store that fails ends Run
-		used = len(r.subscriptions(tx)) > 0
-		return nil
-	})
-	return used
-}
-
 // plan returns the work for the mailboxes of the peers that match.
 func (r *Registrar) plan(tx *store.Tx, match func(ident.PeerKey) bool) *plan {
 	p := &plan{writes: map[place]write{}, obsolete: map[place]record{}}

@@ -9,6 +9,7 @@ package push
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -20,27 +21,20 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/stall"
 )
 
-const (
-	// pace is the least time between two rounds, and between two reports.
-	pace = time.Second
-	// recheckEvery bounds how late a change of the directory is noticed, and a registration is renewed.
-	recheckEvery = time.Minute
-	// flushTimeout bounds the wait of a command whose own work is done.
-	flushTimeout = 10 * time.Second
-)
+// Pace is the least time between two rounds, and between two reports.
+const Pace = time.Second
 
 // Registrar maintains the registrations.
 type Registrar struct {
-	core    *core.Core
-	people  *people.People
-	groups  *groupchat.Groups
-	syncOwn func(context.Context) error
-	turn    chan struct{} // held during a round
-	read    readings
+	core     *core.Core
+	people   *people.People
+	groups   *groupchat.Groups
+	syncOwn  func(context.Context) error
+	turn     chan struct{} // held during a round
+	read     readings
+	failedAt atomic.Pointer[uint64] // the revision of the documents before the last call of Register, if that has failed
 }
 
 // New returns a Registrar. syncOwn fetches and applies the account's own mailbox.
@@ -71,77 +65,33 @@ func (r *Registrar) RegisterAgain(tx *store.Tx, _ *core.Effects) error {
 	return tx.Err()
 }
 
-// Run maintains the registrations until ctx ends.
+// Run tells the nodes what this device has fetched and what its user has read, until ctx ends.
 func (r *Registrar) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return r.runRounds(ctx) })
 	g.Go(func() error { return r.runReports(ctx) })
 	g.Go(func() error { return r.runReadReports(ctx) })
 	return g.Wait()
 }
 
-func (r *Registrar) runRounds(ctx context.Context) error {
-	for delay := time.Duration(0); ctx.Err() == nil; {
-		// Every change of the documents comes back through the own mailbox.
-		own, groups, link := r.core.Moved.Watch(), r.groups.Moved.Watch(), r.core.Link.Changed.Watch()
-		var recheck <-chan time.Time
-		if online, _ := r.core.Link.Get(); online {
-			revision := r.revision()
-			if err := r.round(ctx, anywhere); err != nil {
-				r.core.Log.Debug("push registrations not stored", "error", err)
-				delay = retry.NextDelay(delay, err)
-				r.backOff(ctx, delay, revision)
-				continue
-			}
-			delay = 0
-			if r.inUse() {
-				recheck = time.After(recheckEvery)
-			}
-		}
-		retry.Sleep(ctx, pace)
-		select {
-		case <-own:
-		case <-groups:
-		case <-link:
-		case <-recheck:
-		case <-ctx.Done():
-		}
-	}
-	return ctx.Err()
+// Due reports whether Register has work.
+func (r *Registrar) Due(tx *store.Tx) bool { return r.hasWork(tx, anywhere) }
+
+// ChangedSinceFailure reports whether the documents have changed since Register last failed. A mute must not wait for that
+// backoff, which one group's full mailbox can cause.
+func (r *Registrar) ChangedSinceFailure(tx *store.Tx) bool {
+	failed := r.failedAt.Load()
+	return failed != nil && *failed != r.core.Docs(tx).Revision()
 }
 
-// backOff waits for delay, or until the documents change: a mute must not wait because one group's mailbox is full.
-func (r *Registrar) backOff(ctx context.Context, delay time.Duration, revision uint64) {
-	retry.Sleep(ctx, pace)
-	ctx, stop := context.WithTimeout(ctx, delay)
-	defer stop()
-	for ctx.Err() == nil {
-		moved := r.core.Moved.Watch()
-		if r.revision() != revision {
-			return
-		}
-		retry.Wait(ctx, moved, delay)
-	}
-}
-
-func (r *Registrar) revision() (n uint64) {
-	_ = r.core.View(func(tx *store.Tx) error { // a store that fails ends Run
-		n = r.core.Docs(tx).Revision()
-		return nil
-	})
-	return n
-}
-
-// Flush brings the registrations up to date for a program that is about to exit. What fails is left to the next Run.
-func (r *Registrar) Flush(ctx context.Context) {
-	ctx, stop := stall.WithTimeout(ctx, flushTimeout)
-	defer stop()
-	if online, _ := r.core.Link.Get(); !online {
-		return
-	}
+// Register brings all registrations up to date.
+func (r *Registrar) Register(ctx context.Context) error {
+	revision := core.Load(r.core, func(tx *store.Tx) uint64 { return r.core.Docs(tx).Revision() })
 	if err := r.round(ctx, anywhere); err != nil {
-		r.core.Log.Debug("push registrations not stored", "error", err)
+		r.failedAt.Store(&revision)
+		return err
 	}
+	r.failedAt.Store(nil)
+	return nil
 }
 
 func anywhere(ident.PeerKey) bool { return true }

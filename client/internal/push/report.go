@@ -65,7 +65,7 @@ func (r *Registrar) runReports(ctx context.Context) error {
 			}
 		}
 		if pending {
-			retry.Sleep(ctx, pace)
+			retry.Sleep(ctx, Pace)
 			continue
 		}
 		select {
@@ -89,8 +89,9 @@ func (r *Registrar) report(ctx context.Context, at place, cursor envelope.Seq) {
 
 // lost makes the next round store a registration that its mailbox lacks.
 func (r *Registrar) lost(at place) error {
-	return r.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+	return r.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		outdate(tx, func(p place) bool { return p == at })
+		fx.Then(r.core.Wake)
 		return tx.Err()
 	})
 }

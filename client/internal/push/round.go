@@ -38,14 +38,13 @@ func (r *Registrar) round(ctx context.Context, match func(ident.PeerKey) bool) e
 	if r.core.Keys.CheckActive("") != nil {
 		return nil
 	}
-	var p *plan
-	edits := 0
-	replan := func(tx *store.Tx) error {
-		p, edits = r.plan(tx, match), len(r.documentEdits(tx))
-		return tx.Err()
+	if !core.Load(r.core, func(tx *store.Tx) bool { return r.hasWork(tx, match) }) {
+		return nil
 	}
-	if err := r.core.View(replan); err != nil || p.empty() && edits == 0 {
-		return err
+	var p *plan
+	replan := func(tx *store.Tx) error {
+		p = r.plan(tx, match)
+		return tx.Err()
 	}
 	// Another device may have changed the documents, and stored newer registrations.
 	if err := r.syncOwn(ctx); err != nil {
@@ -73,6 +72,10 @@ func (r *Registrar) round(ctx context.Context, match func(ident.PeerKey) bool) e
 		requests.Go(func() error { return r.forget(ctx, at, rec) })
 	}
 	return errors.Join(failed, requests.Wait())
+}
+
+func (r *Registrar) hasWork(tx *store.Tx, match func(ident.PeerKey) bool) bool {
+	return !r.plan(tx, match).empty() || len(r.documentEdits(tx)) > 0
 }
 
 func (r *Registrar) entry(at place) [envelope.KeySize]byte {

@@ -46,8 +46,8 @@ func registerErasure(c *sqlite3.Conn) error {
 		})
 }
 
-// Erased returns a channel that receives a value after a transaction has deleted messages. It has one reader.
-func (db *DB) Erased() <-chan struct{} { return db.erased }
+// Erased returns a channel that is closed after the next transaction that deletes messages.
+func (db *DB) Erased() <-chan struct{} { return db.erased.Watch() }
 
 // NoteGone records that a message was removed, or was already cleared or expired when it arrived. It deletes
 // the message's reactions and its changes other than deletions. Later edits and reactions are ignored.

@@ -30,7 +30,7 @@ func Open(path string, key private.Key) (*DB, error) {
 // openAs is like Open but migrates the schema only up to version.
 func openAs(path string, key private.Key, version int) (*DB, error) {
 	db := &DB{path: path, stmts: map[string]*sqlite3.Stmt{}, survives: powerCut, damaged: make(chan struct{}),
-		erased: make(chan struct{}, 1), mark: markFile{path: path + markEnding, key: key}}
+		mark: markFile{path: path + markEnding, key: key}}
 	var err error
 	if db.least, err = db.mark.load(); err != nil {
 		return nil, classify("open store", err)

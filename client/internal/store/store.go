@@ -46,8 +46,8 @@ type DB struct {
 
 	empty    *time.Timer // runs emptyLog; nil until the first write
 	emptying bool        // empty is armed
-	erased   chan struct{}
 
+	erased    notify.Broadcast // see Erased
 	scheduled notify.Broadcast // see GroupTaskScheduled
 
 	damage  error // the damage found; nil: none
@@ -184,7 +184,7 @@ func (db *DB) update(survives durability, f func(*Tx) error) (err error) {
 		db.emptyLogLater()
 	}
 	if tx.erased {
-		notify.Wake(db.erased)
+		db.erased.Fire()
 	}
 	if err := db.point("committed"); err != nil {
 		return err

@@ -2,6 +2,7 @@ package usernames
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/docsync"
@@ -14,14 +15,16 @@ import (
 // Names is the usernames of one profile.
 type Names struct {
 	Hooks Hooks
+	Shown notify.Broadcast // another account shows a new name
 
 	core   *core.Core
 	people *people.People
 	in     *inbox.Inbox
 	docs   *docsync.Syncer
 
-	busy  chan struct{} // held while own names change; not a mutex, because that waits for the network
-	woken chan struct{}
+	busy      chan struct{} // held while own names change; not a mutex, because that waits for the network
+	checkFrom atomic.Int64  // see DeferCheck; in Unix milliseconds
+	nextBatch atomic.Int64  // the earliest time for further checks of others' names; likewise
 
 	mu   sync.Mutex
 	keys map[username.Name]*username.Keys // cache
@@ -29,9 +32,6 @@ type Names struct {
 
 // New returns a Names.
 func New(k *core.Core, p *people.People, in *inbox.Inbox, docs *docsync.Syncer) *Names {
-	return &Names{core: k, people: p, in: in, docs: docs, busy: make(chan struct{}, 1), woken: make(chan struct{}, 1),
+	return &Names{core: k, people: p, in: in, docs: docs, busy: make(chan struct{}, 1),
 		keys: map[username.Name]*username.Keys{}}
 }
-
-// Wake makes Run look for work now.
-func (n *Names) Wake() { notify.Wake(n.woken) }

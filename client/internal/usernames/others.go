@@ -120,7 +120,7 @@ func (n *Names) Pin(r *username.Record) error {
 	})
 }
 
-// HandleProfile stores the username that a sender shows, for checkShown.
+// HandleProfile stores the username that a sender shows, for CheckNew.
 func (n *Names) HandleProfile(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	profile, u := m.Body.GetProfile(), tx.Username(m.Sender)
 	name, _ := username.Parse(profile.GetUsername()) // an invalid name counts as none
@@ -131,7 +131,7 @@ func (n *Names) HandleProfile(tx *store.Tx, fx *core.Effects, m *inbox.Mail) err
 	u.ShownAt = at
 	if u.Name != string(name) {
 		u.Name, u.CheckedAt, u.Valid = string(name), 0, false
-		fx.Then(n.Wake)
+		fx.Then(n.Shown.Fire)
 	}
 	tx.PutUsername(u)
 	return tx.Err()
@@ -140,28 +140,42 @@ func (n *Names) HandleProfile(tx *store.Tx, fx *core.Effects, m *inbox.Mail) err
 const (
 	recheckAfter = 7 * 24 * time.Hour
 	checkBatch   = 8 // lookups in a row; strangers choose how many names wait
+	batchPause   = time.Minute
 )
 
-// checkShown compares the usernames of other accounts that were last checked before an instant with their
-// records. It reports whether more may be due.
-func (n *Names) checkShown(ctx context.Context, before unixms.Time) (more bool, err error) {
-	var due []store.Username
-	err = n.core.View(func(tx *store.Tx) error {
-		due = tx.UsernamesCheckedBefore(before, checkBatch)
-		return tx.Err()
-	})
+// HasUnchecked reports whether CheckNew has work.
+func HasUnchecked(tx *store.Tx) bool { return len(tx.UsernamesCheckedBefore(1, 1)) > 0 }
+
+// CheckNew checks a batch of the names that other accounts have begun to show.
+func (n *Names) CheckNew(ctx context.Context) error { return n.checkShown(ctx, 1) }
+
+// RecheckDue returns when Recheck has work.
+func (n *Names) RecheckDue(tx *store.Tx) (unixms.Time, bool) {
+	old := tx.UsernamesCheckedBefore(n.core.NowMS().Add(-recheckAfter), 1)
+	return unixms.Time(n.nextBatch.Load()), len(old) > 0
+}
+
+// Recheck checks a batch of the names of other accounts that have no recent check.
+func (n *Names) Recheck(ctx context.Context) error {
+	return n.checkShown(ctx, n.core.NowMS().Add(-recheckAfter))
+}
+
+// checkShown compares a batch of the usernames that were last checked before an instant with their records.
+func (n *Names) checkShown(ctx context.Context, before unixms.Time) error {
+	due := core.Load(n.core, func(tx *store.Tx) []store.Username { return tx.UsernamesCheckedBefore(before, checkBatch) })
 	for _, was := range due {
 		r, err := n.Lookup(ctx, username.Name(was.Name))
 		if err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(err, errOff) {
-			return false, err
+			return err
 		}
 		if err := n.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 			return n.noteCheck(tx, fx, was, r)
 		}); err != nil {
-			return false, err
+			return err
 		}
 	}
-	return len(due) == checkBatch, err
+	n.nextBatch.Store(int64(n.core.NowMS().Add(batchPause)))
+	return nil
 }
 
 // noteCheck records the result of a check. r is nil if the name has no record.

@@ -16,57 +16,54 @@ import (
 // Own names are checked at random times, so that nodes cannot tell the check from a stranger's lookup.
 const (
 	checkMin, checkMax = 2 * time.Hour, 10 * time.Hour
-	// overdue is when a device that never runs for long checks as part of a sync.
+	// overdue is when a device that never runs for long checks as soon as it connects.
 	overdue = 24 * time.Hour
 )
 
-// Run checks own names a few times a day, and the names that other accounts show, until ctx ends.
-func (n *Names) Run(ctx context.Context) error {
-	var backoff time.Duration
-	for slack := overdue; ; {
-		err := n.core.WaitOnline(ctx)
-		more := false
-		if err == nil {
-			err = n.Maintain(ctx, slack)
-		}
-		if err == nil {
-			more, err = n.checkShown(ctx, unixms.Of(n.core.Net.Now().Add(-recheckAfter)))
-		}
-		pause := retry.Jitter(10*time.Minute, time.Hour)
-		switch {
-		case err != nil:
-			n.core.Log.Debug("usernames not checked", "error", err)
-			backoff = retry.NextDelay(backoff, err)
-			pause = backoff
-		case more:
-			backoff, pause = 0, time.Minute
-		default:
-			backoff = 0
-		}
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-			slack = 0
-		case <-n.woken:
-			slack = overdue
-		case <-ctx.Done():
-			timer.Stop()
-			return ctx.Err()
-		}
+// DeferCheck postpones the regular check of own names by a random time. Call it at each connection, whose requests to the
+// account's mailbox the check must not accompany.
+func (n *Names) DeferCheck() {
+	n.checkFrom.Store(int64(n.core.NowMS().Add(retry.Jitter(10*time.Minute, time.Hour))))
+}
+
+// OwnChanged reports whether the records of own names lack a change of their state, or have keys that a removed device knows.
+func (n *Names) OwnChanged(tx *store.Tx) bool {
+	all := n.holdings(tx)
+	return len(all) > 0 && !bytes.Equal(MetaNames.Get(tx), n.fingerprint(all))
+}
+
+// CheckDue returns the time of the next regular check of own names.
+func (n *Names) CheckDue(tx *store.Tx) (unixms.Time, bool) {
+	if len(n.holdings(tx)) == 0 {
+		return 0, false
+	}
+	regular, from := metaNamesDue.Get(tx), unixms.Time(n.checkFrom.Load())
+	if from == 0 { // the client has yet to connect
+		return regular.Add(overdue), true
+	}
+	return min(max(regular, from), regular.Add(overdue)), true
+}
+
+// MaintainIfDue is Maintain if OwnChanged or CheckDue says so.
+func (n *Names) MaintainIfDue(ctx context.Context) error {
+	return n.maintainIf(ctx, func(tx *store.Tx) bool {
+		at, ok := n.CheckDue(tx)
+		return n.OwnChanged(tx) || (ok && at <= n.core.NowMS())
+	})
+}
+
+// ReplaceKeys replaces the keys of own names that a removed device knows. The job repeats it after a failure.
+func (n *Names) ReplaceKeys(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Second) // a name's swarm may be down
+	defer cancel()
+	if err := n.MaintainIfDue(ctx); err != nil {
+		n.core.Log.Debug("keys of usernames not replaced", "error", err)
 	}
 }
 
-// CatchUp does the work that must not wait for Run's next round. Failures are left to Run.
-func (n *Names) CatchUp(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 15*time.Second) // a name's swarm may be down
-	defer cancel()
-	soon, cancel := context.WithTimeout(ctx, 3*time.Second)
-	defer cancel()
-	_, err := n.checkShown(soon, 1)
-	if err = errors.Join(err, n.Maintain(ctx, overdue)); err != nil {
-		n.core.Log.Debug("usernames not checked", "error", err)
-		n.Wake()
-	}
+// Maintain reconciles the own names with their records.
+func (n *Names) Maintain(ctx context.Context) error {
+	return n.maintainIf(ctx, func(tx *store.Tx) bool { return len(n.holdings(tx)) > 0 })
 }
 
 // fingerprint changes whenever the intended state of a name or the set of removed devices does.
@@ -81,21 +78,8 @@ func (n *Names) fingerprint(all []Holding) []byte {
 	return sum.Sum(nil)
 }
 
-// Always is the slack with which Maintain checks in any case.
-const Always = -2 * checkMax
-
-// Maintain reconciles the own names if they have changed, or if their check is late by more than slack.
-func (n *Names) Maintain(ctx context.Context, slack time.Duration) error {
-	var all []Holding
-	due := func() (due bool) {
-		_ = n.core.View(func(tx *store.Tx) error { // a failed store has nothing due
-			all = n.holdings(tx)
-			due = len(all) > 0 && (n.core.NowMS().Sub(metaNamesDue.Get(tx)) > slack ||
-				!bytes.Equal(MetaNames.Get(tx), n.fingerprint(all)))
-			return nil
-		})
-		return due && n.core.Keys.CheckActive("") == nil
-	}
+func (n *Names) maintainIf(ctx context.Context, wanted func(*store.Tx) bool) error {
+	due := func() bool { return core.Load(n.core, wanted) && n.core.Keys.CheckActive("") == nil }
 	if !due() {
 		return nil
 	}
@@ -109,6 +93,7 @@ func (n *Names) Maintain(ctx context.Context, slack time.Duration) error {
 	if !due() {
 		return nil
 	}
+	all := core.Load(n.core, n.holdings)
 	before := n.fingerprint(all)
 	for _, h := range all {
 		err = errors.Join(err, n.maintain(ctx, h))

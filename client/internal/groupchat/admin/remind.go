@@ -139,7 +139,7 @@ func (c *Admin) checkWatched(ctx context.Context, group ident.GroupID, accounts 
 	for _, id := range accounts {
 		reads.Go(func() error {
 			err := c.People.Check(ctx, id)
-			if member.StoreFailure(err) != nil {
+			if core.StoreFailure(err) != nil {
 				return err
 			}
 			if !people.Answered(err) { // it is read again in its next turn

@@ -31,6 +31,7 @@ type Engine struct {
 	Convs  *conv.Conversations
 	Inbox  *inbox.Inbox
 	Outbox *outbox.Outbox
+	Woken  notify.Broadcast // see WakeScheduler
 	Moved  notify.Broadcast // a group's cursor, status or pending changes changed
 
 	loops     func(*Mailbox) []Loop

@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
@@ -16,20 +14,12 @@ import (
 // A Loop is one goroutine of a group's worker. When one returns, the context of the others ends.
 type Loop func(context.Context) error
 
-// Run owns every goroutine of the groups until ctx ends or the local store fails.
-func (c *Engine) Run(ctx context.Context) error {
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return c.runWorkers(ctx) })
-	g.Go(func() error { return c.runScheduler(ctx) })
-	return g.Wait()
-}
-
 // Defer makes Run follow only the groups in which this device has something to do, until others are needed. Call it
 // before Run.
 func (c *Engine) Defer() { c.deferred = true }
 
-// runWorkers starts a worker for each active group. It returns when ctx ends and all workers have stopped.
-func (c *Engine) runWorkers(ctx context.Context) error {
+// Run starts a worker for each active group. It returns when ctx ends and all workers have stopped.
+func (c *Engine) Run(ctx context.Context) error {
 	c.mu.Lock()
 	c.ctx = ctx
 	c.mu.Unlock()
@@ -147,7 +137,7 @@ func (box *Mailbox) run(ctx context.Context) {
 		wg.Go(func() {
 			defer stop()
 			err := loop(all)
-			if cause := StoreFailure(err); cause != nil {
+			if cause := core.StoreFailure(err); cause != nil {
 				box.c.fail(cause)
 			} else if err != nil && all.Err() == nil {
 				box.c.Core.Log.Error("group not followed", "error", err)

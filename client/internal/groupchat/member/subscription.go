@@ -75,7 +75,7 @@ func (box *Mailbox) Subscribe(ctx context.Context, plan func(*store.Tx) (Subscri
 			continue
 		}
 		live, err := box.subscribeLeased(ctx, plan, take)
-		if StoreFailure(err) != nil {
+		if core.StoreFailure(err) != nil {
 			return err
 		}
 		if live {
@@ -83,7 +83,7 @@ func (box *Mailbox) Subscribe(ctx context.Context, plan func(*store.Tx) (Subscri
 		}
 		if errors.Is(err, fault.Stale) || errors.Is(err, fault.Denied) {
 			err = stale(ctx, core.HeadOf(err))
-			if StoreFailure(err) != nil {
+			if core.StoreFailure(err) != nil {
 				return err
 			}
 		}
@@ -180,7 +180,7 @@ func (box *Mailbox) subscribeOnce(ctx context.Context, h *lease.Lease, p Subscri
 	close(queue)
 	terr, changed := <-done, <-other
 	switch {
-	case StoreFailure(terr) != nil:
+	case core.StoreFailure(terr) != nil:
 		return live, terr
 	case changed || core.Aborted(ctx):
 		return live, nil

@@ -61,7 +61,7 @@ func (c *Rebaser) compareLogs(ctx context.Context, e store.GroupTask) error {
 		w := &comparison{box, c}
 		var err error
 		settled, err = w.settleLog(ctx, &l)
-		if member.StoreFailure(err) != nil || ctx.Err() != nil {
+		if core.StoreFailure(err) != nil || ctx.Err() != nil {
 			return err
 		}
 		if err != nil {

@@ -72,7 +72,7 @@ func (c *Successors) Check(ctx context.Context, id ident.GroupID) error {
 // may be forged. Errors: Unavailable, those of the store.
 func (c *Successors) Look(ctx context.Context, id ident.GroupID, hint *groups.SuccessionKey) error {
 	err := c.look(ctx, id, hint)
-	if err == nil || member.StoreFailure(err) != nil {
+	if err == nil || core.StoreFailure(err) != nil {
 		return err
 	}
 	return fault.New(fault.Unavailable, "check group", "cannot tell whether a member has taken over: %v", err).WithReason(fault.ReasonOf(err))

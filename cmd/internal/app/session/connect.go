@@ -14,6 +14,9 @@ import (
 // maxLinger limits how long a command stays after its result to send copies and receipts.
 const maxLinger = 6 * time.Second
 
+// maxUpkeep limits how long it stays for other work that is making progress, if the user has set no timeout.
+const maxUpkeep = time.Minute
+
 // Start connects the open client to its cluster in the background and passes its events to OnEvent. It does
 // nothing if the client already runs.
 func (s *Session) Start(ctx context.Context, c *client.Client) {
@@ -112,8 +115,8 @@ func (s *Session) OnlineToSend(ctx context.Context) (*client.Client, error) {
 	return c, nil
 }
 
-// Linger waits briefly until receipts and copies for the account's other devices have been sent, and the backup
-// is current. The next command does the rest. A forwarded command does not wait, because its client keeps running.
+// Linger waits briefly until receipts and copies for the account's other devices have been sent. The next command does the
+// rest. A forwarded command does not wait, because its client keeps running.
 func (s *Session) Linger(ctx context.Context, c *client.Client) {
 	if s.Forwarded {
 		return
@@ -121,9 +124,23 @@ func (s *Session) Linger(ctx context.Context, c *client.Client) {
 	ctx, cancel := s.Within(ctx, maxLinger)
 	defer cancel()
 	_ = c.Idle(ctx)
-	if isOnline(c) {
-		_ = c.Backup().WaitDue(ctx)
+}
+
+// Maintain ends a command that has connected: it waits for the client's due work, such as erasing keys, and briefly for the
+// backup. A device that only runs commands has no other time for them.
+func (s *Session) Maintain(ctx context.Context) {
+	if s.Forwarded || s.stopRun == nil || !isOnline(s.Client) {
+		return
 	}
+	withRoom, end := s.whileDiskHasRoom(ctx)
+	defer end(nil)
+	limited, cancel := s.Deadline(withRoom, maxUpkeep)
+	defer cancel()
+	defer s.Report.Waiting("syncing")()
+	s.Client.Maintain(limited)
+	limited, cancelBackup := context.WithTimeout(limited, maxLinger)
+	defer cancelBackup()
+	_ = s.Client.Backup().WaitDue(limited)
 }
 
 // WaitOnline returns once the inbox subscription is live. Errors: the client's, with hints.

@@ -10,6 +10,16 @@ type SyncStatus struct {
 
 	Digest  string            `json:"digest,omitempty" jsonschema:"equal on devices of one release that agree"`
 	Digests map[string]string `json:"digests,omitempty" jsonschema:"a digest for each part, such as messages or contacts"`
+
+	Failing []JobFailure `json:"failing,omitempty" jsonschema:"background jobs of this device that have failed at least three times in a row"`
+}
+
+// JobFailure is a background job that keeps failing.
+type JobFailure struct {
+	Job      string `json:"job"`
+	Attempts int    `json:"attempts"`
+	Since    Millis `json:"since"`
+	Cause    string `json:"cause"` // of the last attempt
 }
 
 // Document is a map of settings or contacts that all devices share.
@@ -39,6 +49,9 @@ func SyncStatusOf(s client.SyncStatus) SyncStatus {
 			out.Behind = &d.Behind
 		}
 		doc.Devices = append(doc.Devices, out)
+	}
+	for _, f := range s.Failing {
+		doc.Failing = append(doc.Failing, JobFailure{Job: f.Job, Attempts: f.Attempts, Since: Millis(f.Since), Cause: f.Cause})
 	}
 	return doc
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 )
 
-// WriteSync lists the shared documents and how far behind each device is.
+// WriteSync lists the shared documents, how far behind each device is, and the jobs that keep failing.
 func WriteSync(w io.Writer, s client.SyncStatus, now time.Time) {
 	t := render.NewTable("DOCUMENT", "VERSION", "PENDING", "MERGED")
 	for _, d := range s.Documents {
@@ -39,5 +39,14 @@ func WriteSync(w io.Writer, s client.SyncStatus, now time.Time) {
 		t.Row(part, s.Digests[part])
 	}
 	t.Row("all", s.Digest)
+	t.Write(w)
+	if len(s.Failing) == 0 {
+		return
+	}
+	fmt.Fprintln(w)
+	t = render.NewTable("FAILING JOB", "ATTEMPTS", "FIRST", "CAUSE")
+	for _, f := range s.Failing {
+		t.Row(f.Job, fmt.Sprint(f.Attempts), render.Ago(f.Since, now), f.Cause)
+	}
 	t.Write(w)
 }

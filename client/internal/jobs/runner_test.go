@@ -1,0 +1,396 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/private"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+var (
+	errDown   = fault.New(fault.Unavailable, "test", "no answer")
+	errBroken = errors.New("the store is broken")
+)
+
+// A device is a store, a clock and a connection, on which one runner after another can run.
+type device struct {
+	t       *testing.T
+	db      *store.DB
+	ahead   atomic.Int64 // of the client's clock, as a time.Duration
+	offline atomic.Bool
+	link    notify.Broadcast
+}
+
+func onDevice(t *testing.T, story func(t *testing.T, d *device)) {
+	synctest.Test(t, func(t *testing.T) {
+		db, err := store.Open(filepath.Join(t.TempDir(), "store.db"), private.KeyOf([32]byte{1}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer db.Close()
+		story(t, &device{t: t, db: db})
+	})
+}
+
+func (d *device) now() unixms.Time { return unixms.Of(time.Now().Add(time.Duration(d.ahead.Load()))) }
+
+// run starts a runner. stop ends it and returns its result.
+func (d *device) run(table ...*Job) (r *Runner, stop func() error) {
+	r = New(Device{View: d.db.View, Now: d.now, LinkChanged: d.link.Watch, Log: slog.New(slog.DiscardHandler),
+		Write: func(f func(*store.Tx)) error {
+			return d.db.UpdateLazy(func(tx *store.Tx) error {
+				f(tx)
+				return tx.Err()
+			})
+		},
+		Online: func() (bool, error) {
+			if d.offline.Load() {
+				return false, errDown
+			}
+			return true, nil
+		},
+		Fatal: func(err error) error {
+			if errors.Is(err, errBroken) {
+				return err
+			}
+			return nil
+		}}, table)
+	ctx, cancel := context.WithCancel(d.t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- r.Run(ctx) }()
+	return r, sync.OnceValue(func() error {
+		cancel()
+		return <-ended
+	})
+}
+
+func (d *device) failing() (all []Failure) {
+	if err := d.db.View(func(tx *store.Tx) error {
+		all = Failing(tx)
+		return nil
+	}); err != nil {
+		d.t.Fatal(err)
+	}
+	return all
+}
+
+// A chore has work until an attempt succeeds.
+type chore struct {
+	Job
+	attempts atomic.Int64
+	done     atomic.Bool
+	failure  atomic.Pointer[error]
+}
+
+func newChore(name string, before Moment, takes time.Duration) *chore {
+	c := &chore{}
+	c.Job = Job{Name: name, Needs: Online, Before: before, Due: If(func(*store.Tx) bool { return !c.done.Load() }),
+		Run: func(ctx context.Context) error {
+			c.attempts.Add(1)
+			select {
+			case <-time.After(takes):
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+			if err := c.failure.Load(); err != nil {
+				return *err
+			}
+			c.done.Store(true)
+			return nil
+		}}
+	return c
+}
+
+func (c *chore) failWith(err error) *chore {
+	c.failure.Store(&err)
+	return c
+}
+
+func settle(t *testing.T, r *Runner, m Moment) time.Duration {
+	began := time.Now()
+	r.Settle(t.Context(), m)
+	return time.Since(began)
+}
+
+func pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+func TestSlowAndFailingJobsDelayOnlyTheirFollowers(t *testing.T) {
+	onDevice(t, func(t *testing.T, d *device) {
+		slow, failing := newChore("slow", Never, time.Hour), newChore("failing", Never, 0).failWith(errDown)
+		free, afterSlow, afterFailing := newChore("free", Never, 0), newChore("a", Never, 0), newChore("b", Never, 0)
+		afterSlow.After, afterFailing.After = []*Job{&slow.Job}, []*Job{&failing.Job}
+		_, stop := d.run(&slow.Job, &failing.Job, &free.Job, &afterSlow.Job, &afterFailing.Job)
+		defer stop()
+		pass(time.Millisecond)
+		if !free.done.Load() || !afterFailing.done.Load() || afterSlow.done.Load() {
+			t.Errorf("got done %t, %t, %t, want all but the follower of the slow job",
+				free.done.Load(), afterFailing.done.Load(), afterSlow.done.Load())
+		}
+		pass(time.Hour)
+		if !afterSlow.done.Load() {
+			t.Error("the follower has not run after the slow job")
+		}
+		if got := failing.attempts.Load(); got < 15 || got > 40 {
+			t.Errorf("got %d attempts in an hour, want a backoff of up to five minutes", got)
+		}
+	})
+}
+
+func TestWakeEndsABackoffButNoPause(t *testing.T) {
+	onDevice(t, func(t *testing.T, d *device) {
+		var table []*Job
+		var retried []time.Time
+		var mu sync.Mutex
+		var healed atomic.Bool
+		for _, name := range []string{"a", "b", "c", "d", "e", "f"} {
+			c := newChore(name, Never, 0)
+			c.Run = func(context.Context) error {
+				if !healed.Load() {
+					return errDown
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				retried = append(retried, time.Now())
+				c.done.Store(true)
+				return nil
+			}
+			table = append(table, &c.Job)
+		}
+		r, stop := d.run(table...)
+		pass(30 * time.Minute)
+		healed.Store(true)
+		r.Wake()
+		pass(wakeSpread)
+		if len(retried) != len(table) || len(slices.CompactFunc(retried, time.Time.Equal)) == 1 {
+			t.Errorf("got retries at %v, want %d at different times", retried, len(table))
+		}
+		stop()
+
+		paused := newChore("paused", Exit, 0).failWith(&fault.Error{Kind: fault.Limited, RetryAfter: 10 * time.Minute})
+		for range 3 { // also in later processes
+			r, stop = d.run(&paused.Job)
+			pass(time.Minute)
+			r.Wake()
+			if took := settle(t, r, Exit); took != 0 {
+				t.Errorf("Settle waited %v for a paused job", took)
+			}
+			pass(2 * time.Minute)
+			stop()
+		}
+		if got := paused.attempts.Load(); got != 1 {
+			t.Errorf("got %d attempts during a node's pause, want 1", got)
+		}
+		_, stop = d.run(&paused.Job)
+		defer stop()
+		pass(time.Minute + time.Second)
+		if got := paused.attempts.Load(); got != 2 {
+			t.Errorf("got %d attempts after the pause, want 2", got)
+		}
+	})
+}
+
+func TestDueTimesFollowTheClock(t *testing.T) {
+	onDevice(t, func(t *testing.T, d *device) {
+		c, at := newChore("later", Exit, 0), d.now().Add(30*time.Minute)
+		c.Due = func(*store.Tx) (unixms.Time, bool) { return at, !c.done.Load() }
+		r, stop := d.run(&c.Job)
+		defer stop()
+		if settle(t, r, Exit) != 0 || c.done.Load() {
+			t.Error("Settle has hurried or awaited a job that is not due")
+		}
+		d.ahead.Store(int64(40 * time.Minute)) // the machine has slept
+		pass(clockEvery)
+		if !c.done.Load() {
+			t.Error("the job has not run a minute after the machine woke")
+		}
+	})
+}
+
+func TestOnlyABrokenStoreEndsRun(t *testing.T) {
+	onDevice(t, func(t *testing.T, d *device) {
+		c, other := newChore("write", Never, 0).failWith(fault.New(fault.Limited, "write", "the disk is full")), newChore("other", Never, time.Hour)
+		r, stop := d.run(&c.Job, &other.Job)
+		pass(time.Minute)
+		c.failWith(errBroken)
+		r.Wake()
+		pass(wakeSpread)
+		if err := stop(); !errors.Is(err, errBroken) || c.attempts.Load() < 5 {
+			t.Errorf("got %v after %d attempts, want the store's error after several", err, c.attempts.Load())
+		}
+	})
+}
+
+func TestSettleAwaitsTheJobsOfItsMoment(t *testing.T) {
+	onDevice(t, func(t *testing.T, d *device) {
+		read, exit, never := newChore("read", Read, time.Second), newChore("exit", Exit, 3*time.Second), newChore("never", Never, time.Hour)
+		r, stop := d.run(&read.Job, &exit.Job, &never.Job)
+		defer stop()
+		if got := []time.Duration{settle(t, r, Read), settle(t, r, Exit)}; got[0] != time.Second || got[1] != 2*time.Second {
+			t.Errorf("got waits of %v, want 1s and 2s", got)
+		}
+		if !r.Worked() || settle(t, r, Exit) != 0 || r.Worked() {
+			t.Error("got no work, or more with nothing due")
+		}
+		exit.done.Store(false) // without a wake-up
+		if got := settle(t, r, Exit); got != 3*time.Second {
+			t.Errorf("got a wait of %v for new work, want 3s", got)
+		}
+		exit.done.Store(false)
+		d.offline.Store(true)
+		if got := settle(t, r, Exit); got != 0 {
+			t.Errorf("got a wait of %v without a connection, want none", got)
+		}
+	})
+}
+
+func TestSettleWaitsWhileRequestsAreAnswered(t *testing.T) {
+	onDevice(t, func(t *testing.T, d *device) {
+		slow := &Job{Name: "slow", Before: Exit, Run: func(ctx context.Context) error {
+			for range 5 {
+				time.Sleep(Patience - time.Second)
+				Answered(ctx)
+			}
+			return nil
+		}}
+		r, stop := d.run(slow)
+		defer stop()
+		if got, want := settle(t, r, Exit), 5*(Patience-time.Second); got != want {
+			t.Errorf("got a wait of %v, want %v", got, want)
+		}
+	})
+}
+
+func TestBadJobsDelayOneOfManyCommands(t *testing.T) {
+	for name, c := range map[string]func() *chore{
+		"stuck":   func() *chore { return newChore("bad", Exit, time.Hour) },
+		"failing": func() *chore { return newChore("bad", Exit, time.Second).failWith(errDown) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			onDevice(t, func(t *testing.T, d *device) {
+				command := func(j *Job) time.Duration {
+					r, stop := d.run(j)
+					defer stop()
+					return settle(t, r, Exit)
+				}
+				if first := command(&c().Job); first == 0 || first > Patience {
+					t.Errorf("the first command waited %v, want up to %v", first, Patience)
+				}
+				if got := d.failing(); len(got) != 1 || got[0].Job != "bad" || got[0].Cause == "" {
+					t.Errorf("got failing jobs %v, want the bad one with its cause", got)
+				}
+				if second := command(&c().Job); second != 0 {
+					t.Errorf("the second command waited %v, want not at all", second)
+				}
+				time.Sleep(spareFor)
+				healed := newChore("bad", Exit, time.Second)
+				command(&healed.Job)
+				if !healed.done.Load() || len(d.failing()) != 0 {
+					t.Errorf("got done %t and failing jobs %v later, want a success", healed.done.Load(), d.failing())
+				}
+			})
+		})
+	}
+}
+
+func TestJobThatIsAlwaysCutOffIsShown(t *testing.T) {
+	onDevice(t, func(t *testing.T, d *device) {
+		for range manyFailures {
+			_, stop := d.run(&newChore("long", Exit, 5*time.Second).Job)
+			pass(time.Second)
+			stop()
+		}
+		if got := d.failing(); len(got) != 1 {
+			t.Errorf("got failing jobs %v, want one", got)
+		}
+		r, stop := d.run(&newChore("long", Exit, 5*time.Second).Job)
+		defer stop()
+		if got := settle(t, r, Exit); got != 5*time.Second {
+			t.Errorf("got a wait of %v, want the whole job", got)
+		}
+	})
+}
+
+func TestHourlyJobIsAwaitedOnceAnHour(t *testing.T) {
+	onDevice(t, func(t *testing.T, d *device) {
+		var got []time.Duration
+		for range 4 {
+			c := newChore("look", Exit, time.Second)
+			c.Due, c.Hourly = nil, true
+			r, stop := d.run(&c.Job)
+			got = append(got, settle(t, r, Exit))
+			stop()
+			time.Sleep(25 * time.Minute)
+		}
+		if want := []time.Duration{time.Second, 0, 0, time.Second}; !slices.Equal(got, want) {
+			t.Errorf("got waits of %v, want %v", got, want)
+		}
+	})
+}
+
+func TestJobThatStaysDueRests(t *testing.T) {
+	onDevice(t, func(t *testing.T, d *device) {
+		var changed notify.Broadcast
+		c := newChore("always", Never, 0)
+		c.Due, c.Watch = nil, []Signal{changed.Watch}
+		_, stop := d.run(&c.Job)
+		defer stop()
+		pass(30 * time.Minute)
+		changed.Fire()
+		pass(time.Hour)
+		if got := c.attempts.Load(); got != 3 {
+			t.Errorf("got %d attempts, want one each for the start, the signal and the hour", got)
+		}
+	})
+}
+
+func TestEachItemHasItsOwnWorker(t *testing.T) {
+	onDevice(t, func(t *testing.T, d *device) {
+		var done sync.Map
+		items := &Job{Name: "files", Before: Exit,
+			Keys: func(*store.Tx) map[string]bool {
+				keys := map[string]bool{"stuck": false, "failing": false, "deleted": true}
+				done.Range(func(key, _ any) bool {
+					delete(keys, key.(string))
+					return true
+				})
+				return keys
+			},
+			RunKey: func(ctx context.Context, key string) error {
+				switch key {
+				case "stuck":
+					<-ctx.Done()
+				case "failing":
+					return errDown
+				}
+				time.Sleep(5 * time.Second)
+				done.Store(key, true)
+				return nil
+			}}
+		r, stop := d.run(items)
+		defer stop()
+		if got := settle(t, r, Exit); got != 5*time.Second || len(d.failing()) != 1 {
+			t.Errorf("got a wait of %v and failing jobs %v, want 5s and one", got, d.failing())
+		}
+		done.Store("failing", true)
+		r.Wake()
+		pass(time.Millisecond)
+		if got := d.failing(); len(got) != 0 {
+			t.Errorf("got failing jobs %v after the item has gone, want none", got)
+		}
+	})
+}
