@@ -61,6 +61,9 @@ func (c *Client) addGroupLinks(ctx context.Context, r *invitationRecord, ids []i
 		l.Groups = append(l.Groups, made.Link)
 		l.GroupNames = append(l.GroupNames, g.Name)
 		r.Groups = append(r.Groups, linkedGroup{ID: id, Serial: made.Serial, Commits: g.Commits})
+		if err := c.noteUnfinished(*r); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -80,6 +80,8 @@ func (c *Client) keyJobs(lost, repair *jobs.Job) []*jobs.Job {
 			Due: jobs.If(c.devices.RotationDue), Run: c.devices.RotateIfDue},
 		{Name: "publish day keys", Needs: online, Before: atExit,
 			Due: jobs.If(c.devices.DayKeysDue), Run: c.devices.PublishDayKeys},
+		{Name: "finish a change of devices", Needs: online, Before: atExit,
+			Due: jobs.If(c.devices.ChangeDue), Run: c.devices.FinishChange},
 		{Name: "publish the list of devices", Needs: online, Before: atExit,
 			Due: jobs.If(c.devices.DevicesDue), Run: c.devices.PublishDevices},
 		{Name: "look for a contest", Needs: online, Before: atExit, Hourly: true,
@@ -123,6 +125,8 @@ func (c *Client) contactJobs() []*jobs.Job {
 		Due: jobs.If(people.ContestDue), Run: c.people.DecideContests}
 	greetings := &jobs.Job{Name: "approve invited people", Needs: online, Before: atRead,
 		Due: jobs.If(hasGreetings), Run: c.settleGreetings}
+	withdrawals := &jobs.Job{Name: "withdraw invitations", Needs: online, Before: atExit, After: []*jobs.Job{greetings},
+		Due: jobs.If(c.withdrawalsDue), Run: c.finishWithdrawals}
 	newNames := &jobs.Job{Name: "check new usernames", Needs: online, Before: atRead,
 		Due: jobs.If(usernames.HasUnchecked), Run: c.names.CheckNew, Watch: []jobs.Signal{c.names.Shown.Watch}}
 	return []*jobs.Job{
@@ -137,10 +141,13 @@ func (c *Client) contactJobs() []*jobs.Job {
 			Due: jobs.If(hasGroupLinks), Run: c.joinInvitedGroups},
 		{Name: "tell the steward the pseudonym", Needs: online, Before: atExit,
 			Due: jobs.If(owesPseudonym), Run: c.tellSteward},
-		{Name: "close invitations", Needs: online, Before: atExit, Hourly: true, After: []*jobs.Job{greetings},
+		withdrawals,
+		{Name: "close invitations", Needs: online, Before: atExit, Hourly: true, After: []*jobs.Job{greetings, withdrawals},
 			Due: jobs.If(c.hasInvitations), Run: c.tidyInvitations},
 		{Name: "recheck usernames", Needs: online, Before: atExit, After: []*jobs.Job{newNames},
 			Due: c.names.RecheckDue, Run: c.names.Recheck},
+		{Name: "send offers of usernames", Needs: online, Before: atExit,
+			Due: jobs.If(c.names.OffersDue), Run: c.names.SendOffers},
 		{Name: "update own usernames", Needs: online, Before: atRead,
 			Due: jobs.If(c.names.OwnChanged), Run: c.names.MaintainIfDue},
 		// Its due time keeps the regular check apart from the connection, so that no command hurries it.
@@ -174,7 +181,7 @@ func (c *Client) transferJobs() []*jobs.Job {
 		// It does not need the connection, so that a command builds the circuits of a file beside it.
 		{Name: "store and delete files", Before: atExit,
 			Keys: c.files.Unfinished, RunKey: c.files.Process, Watch: []jobs.Signal{c.files.Woken.Watch, c.convs.Deleted.Watch}},
-		{Name: "transfer histories",
+		{Name: "transfer histories", Before: atExit,
 			Keys: c.histories.Unfinished, RunKey: c.histories.Transfer, Watch: []jobs.Signal{c.histories.Added.Watch}},
 		{Name: "compare conversations", Needs: online, Before: atExit,
 			Due: c.histories.ReconcileDue, Run: c.histories.SyncAndReconcile,

@@ -10,6 +10,8 @@ const (
 	metaPreference = store.Prefix[store.BytesKey]("preference.")
 	// metaAccepted marks each user's invitation that was accepted on this device, by the ID of its key.
 	metaAccepted = store.Prefix[store.BytesKey]("accepted_")
+	// metaUnfinished holds each invitation that is being made, by the ID of its key.
+	metaUnfinished = store.Prefix[store.JSONKey[invitationRecord]]("inviting/")
 	// metaInvited counts the contacts that were made with each token, in hex.
 	metaInvited = store.Prefix[store.NumberKey]("invited_")
 	// metaGreeting holds the token with which each account has accepted an invitation to groups, until it is judged.

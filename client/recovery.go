@@ -101,6 +101,10 @@ func (c *Client) ForgetPhrase() (had bool, err error) {
 	return true, f.Remove()
 }
 
+// RecoveryUnfinished reports whether [DeviceHandle.Expel] was interrupted while it recovered the account for this device. Only
+// another call finishes that, because it needs the phrase. The device that it names does not matter.
+func (c *Client) RecoveryUnfinished() bool { return c.devices.RecoveryUnfinished() }
+
 // ContestResult reports how far a contest was published.
 type ContestResult struct {
 	Recorded bool // it is stored beside the account's certificates, where all contacts find it

@@ -19,6 +19,9 @@ func (c *Client) Run(ctx context.Context) error {
 		return fault.New(fault.Exists, "run client", "a client runs once: open the profile again")
 	}
 	err := c.core.RetryWhileDiskFull(ctx, func() error {
+		if err := errors.Join(c.core.FinishAdoption(), c.abandonInvitations()); err != nil {
+			return err
+		}
 		if err := c.devices.ReportRecovery(); err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/text/naming"
 	"github.com/starling-swarm/starling/internal/username"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // UsernameRecord says which account holds a username.
@@ -215,14 +216,13 @@ func (h UsernameHandle) Transfer(ctx context.Context, to ident.AccountID) error 
 	if err := c.people.Fetch(ctx, to, 0); err != nil {
 		return err
 	}
-	offer, err := c.names.Offer(ctx, h.name, to)
-	if err != nil {
-		return err
-	}
-	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		fx.Kick(to)
-		return c.queueQuiet(tx, to, offer, fx.Now)
-	})
+	return c.names.Offer(ctx, h.name, to)
+}
+
+// queueOffer queues the offer of a username.
+func (c *Client) queueOffer(tx *store.Tx, fx *core.Effects, to ident.AccountID, offer *bodyv1.Body) error {
+	fx.Kick(to)
+	return c.queueQuiet(tx, to, offer, fx.Now)
 }
 
 // resolveUsername resolves s if it begins with @. A contact with exactly that nickname takes precedence.

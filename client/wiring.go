@@ -69,7 +69,7 @@ func (c *Client) wire() {
 	c.histories.Hooks = histories.Hooks{Missed: c.groups.ShareRecords, SyncAll: c.syncMailboxes}
 	c.backups.Hooks = backups.Hooks{SyncAll: c.syncMailboxes}
 	c.devices.Hooks = devices.Hooks{SyncAll: c.syncMailboxes}
-	c.names.Hooks = usernames.Hooks{NameGivenUp: c.announceProfile}
+	c.names.Hooks = usernames.Hooks{NameGivenUp: c.announceProfile, Offered: c.queueOffer}
 }
 
 // coreHooks lists the handlers of the events that concern the whole device.
@@ -94,6 +94,7 @@ func (c *Client) coreHooks() core.Hooks {
 			c.groups.SettleAll,                // replace the keys that a removed device knows, and renew requests to rejoin
 			c.histories.CompareWithNewDevices, // compare the conversations if the devices have changed
 			c.devices.NoteSlotKey,             // note whether this device's own key has to be replaced
+			c.devices.NoteChange,              // make due what must follow a change of this device's making
 			c.push.SweepAfterRemoval,          // end a removed device's push registrations
 			c.repeatDisownedWrites,            // store again what was written without knowing of a removal
 			c.recordAdoption,                  // tell the user, and wake the jobs

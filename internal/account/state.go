@@ -261,11 +261,7 @@ func (s *State) Adopt(rng io.Reader, body []byte) (*Adoption, error) {
 		return nil, err
 	}
 	s.closeGeneration(l.day())
-	a := &Adoption{G: g, By: p.author, Announce: len(p.devices) > 1}
-	a.Added, a.Removed = diffDevices(s.devices, p.devices)
-	a.Renamed = slices.ContainsFunc(p.devices, func(now Device) bool {
-		return slices.ContainsFunc(s.devices, func(was Device) bool { return was.ID == now.ID && was.Label != now.Label })
-	})
+	a := s.adoptionOf(g, p)
 	s.gen, s.seen = &gen, g
 	s.takeVault(l.Cert, p)
 	s.keepLastSeen(p.devices)

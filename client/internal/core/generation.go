@@ -116,6 +116,9 @@ func (c *Core) ReadCerts(ctx context.Context, after, minSeq envelope.Seq) ([]env
 // adoptNext adopts the next known generation, if any. It fails with Denied if the generation's device group
 // has no slot for this device.
 func (c *Core) adoptNext(ctx context.Context) (adopted bool, err error) {
+	if err := c.FinishAdoption(); err != nil {
+		return false, err
+	}
 	var g ident.Generation
 	var ok bool
 	c.Keys.Read(func(s *account.State) { g, ok = s.Next() })
@@ -128,7 +131,7 @@ func (c *Core) adoptNext(ctx context.Context) (adopted bool, err error) {
 	} else if body, err = c.findGroup(ctx, g); err != nil {
 		return false, err
 	}
-	if err := c.journalGeneration(g, body); err != nil {
+	if err := c.prepareAdoption(body); err != nil {
 		return false, err
 	}
 	var a *account.Adoption
@@ -162,7 +165,7 @@ func (c *Core) adoptNext(ctx context.Context) (adopted bool, err error) {
 	if err != nil || a == nil {
 		return err == nil, err
 	}
-	return true, c.afterAdoption(a)
+	return true, c.FinishAdoption()
 }
 
 func (c *Core) fits(g ident.Generation, body []byte) (fits bool) {
@@ -267,23 +270,6 @@ func (c *Core) Begin(ctx context.Context, change *account.Change, key account.Si
 		}
 		doubted, refused = append(doubted, by), err
 	}
-}
-
-// afterAdoption sends the other devices this one's next key and the permit of its recovery, and runs Hooks.Adopted.
-func (c *Core) afterAdoption(a *account.Adoption) error {
-	return c.Update(func(tx *store.Tx, fx *Effects) error {
-		if a.Announce {
-			tx.AddDelivery(&store.Delivery{Kind: store.DeliveryAnnounce, Peer: c.Me.Key(), SentAt: c.NowMS()})
-			c.sharePermit(tx, fx, a.G)
-		}
-		fx.Kick(c.Me)
-		for _, f := range c.Hooks.Adopted {
-			if err := f(tx, fx, a); err != nil {
-				return err
-			}
-		}
-		return tx.Err()
-	})
 }
 
 // NoteOwn records the account's recoveries, which alert every other device, its deletion, and this device's

@@ -17,9 +17,9 @@ import (
 // The entries of the account's chain never expire. The first one, a genesis or recover, has the permit that creates
 // the mailbox, and each later one has the authority of its predecessor, so an empty cluster needs them all.
 
-// journalGeneration records generation g, which this device is about to adopt from its device group. The write is
+// journalGeneration records generation g, which this device is about to adopt from its device group. The write must be
 // durable, because the adoption erases the entry's key.
-func (c *Core) journalGeneration(g ident.Generation, group []byte) (err error) {
+func (c *Core) journalGeneration(tx *store.Tx, g ident.Generation, group []byte) (err error) {
 	var r *envelope.Request
 	var signer []byte
 	c.Keys.Read(func(s *account.State) {
@@ -30,10 +30,8 @@ func (c *Core) journalGeneration(g ident.Generation, group []byte) (err error) {
 	if err != nil || r == nil {
 		return err
 	}
-	return c.Update(func(tx *store.Tx, _ *Effects) error {
-		c.AddJournal(tx, uint64(g), signer, r)
-		return tx.Err()
-	})
+	c.AddJournal(tx, uint64(g), signer, r)
+	return tx.Err()
 }
 
 // sharePermit queues the entry of generation g for the other devices if it has a permit, which they cannot make

@@ -1,6 +1,9 @@
 package core
 
-import "github.com/starling-swarm/starling/client/internal/store"
+import (
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
+)
 
 // The package's keys in the store's table meta.
 const (
@@ -13,6 +16,8 @@ const (
 	MetaCursor = store.NumberKey("cursor")
 	// metaUnconfirmed is the own mailbox's Unconfirmed, which is written with the cursor.
 	metaUnconfirmed = store.BytesKey("tail")
+	// metaAdoption holds the changes of the generation that is being adopted.
+	metaAdoption = store.JSONKey[account.Adoption]("adoption")
 	// metaFence is the fenceRecord, which detects copies of the profile.
 	metaFence = store.BytesKey("fence")
 	// metaClock is the latest time that this device has accepted as past.

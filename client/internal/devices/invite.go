@@ -146,7 +146,12 @@ func (c *Manager) Link(ctx context.Context, invite string) (id ident.DeviceID, e
 	if err != nil {
 		return id, err
 	}
-	if err := c.prepareLink(ctx, offer.Device); err != nil {
+	unlock, err := c.lockLinks(ctx)
+	if err != nil {
+		return id, err
+	}
+	defer unlock()
+	if err := c.prepareLink(ctx, offer.Device, i.String()); err != nil {
 		return id, err
 	}
 	in := func(s *account.State) bool {
@@ -159,7 +164,11 @@ func (c *Manager) Link(ctx context.Context, invite string) (id ident.DeviceID, e
 	if err := c.Rotate(ctx, account.Rotation{Invite: []*account.Offer{offer}}, in); err != nil {
 		return id, err
 	}
+	c.tryProvision(ctx, offer.Device)
 	if err := c.answer(core.Fenced(ctx), i, offer); err != nil {
+		return id, err
+	}
+	if err := c.noteAnswered(offer.Device); err != nil {
 		return id, err
 	}
 	c.flushAfterLink(ctx)

@@ -245,13 +245,16 @@ func (c *Manager) Join(ctx context.Context, old *core.Keyring, o JoinOptions) (s
 		}
 	}
 	if err == nil {
-		err = c.markReady()
+		err = c.core.Update(dropAudit)
 	}
 	if err != nil {
 		return shown, err
 	}
 	if c.core.WasCopied() {
-		c.histories.Share(ctx)
+		c.histories.Share()
+	}
+	if err := c.markReady(); err != nil {
+		return shown, err
 	}
 	return shown, c.profile.Joiner().Remove()
 }

@@ -32,6 +32,10 @@ const (
 	metaAudit = store.JSONKey[audit]("review/audit")
 	// metaReview is the open review.
 	metaReview = store.JSONKey[Review]("review")
+	// metaRecovery describes a recovery from before its generation is sent until its last step.
+	metaRecovery = store.JSONKey[recovery]("recovery")
+	// metaLink does the same for each device that this one links.
+	metaLink = store.Prefix[store.JSONKey[link]]("link/")
 	// metaLinkAnswer is the last answer to a device invitation: mailbox, device ID and encrypted bytes.
 	metaLinkAnswer = store.BytesKey("link_answer")
 	// metaKeeper is the public key of the keeper: see admission.go.

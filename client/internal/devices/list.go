@@ -118,7 +118,12 @@ func (c *Manager) Approve(ctx context.Context, code string) (id ident.DeviceID, 
 	if err != nil {
 		return id, err
 	}
-	if err := c.prepareLink(ctx, req.Device); err != nil {
+	unlock, err := c.lockLinks(ctx)
+	if err != nil {
+		return id, err
+	}
+	defer unlock()
+	if err := c.prepareLink(ctx, req.Device, ""); err != nil {
 		return id, err
 	}
 	if err := c.Rotate(ctx, account.Rotation{Add: []*account.LinkRequest{req}}, func(s *account.State) bool {
@@ -127,6 +132,7 @@ func (c *Manager) Approve(ctx context.Context, code string) (id ident.DeviceID, 
 	}); err != nil {
 		return id, err
 	}
+	c.tryProvision(ctx, req.Device)
 	c.flushAfterLink(ctx)
 	return req.Device, nil
 }

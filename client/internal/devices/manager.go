@@ -1,6 +1,8 @@
 package devices
 
 import (
+	"sync"
+
 	"github.com/starling-swarm/starling/client/internal/backups"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/docsync"
@@ -26,11 +28,13 @@ type Manager struct {
 
 	publishing chan struct{} // held by PublishDayKeys
 	auditing   chan struct{} // held during a removal and its audit
+	linking    chan struct{} // see lockLinks
+	recovering sync.Mutex    // held by finishRecovery
 }
 
 // New returns a Manager.
 func New(c *core.Core, dir *profile.Profile, p *people.People, in *inbox.Inbox, g *groupchat.Groups,
 	h *histories.Histories, b *backups.Backups, docs *docsync.Syncer) *Manager {
 	return &Manager{core: c, profile: dir, people: p, in: in, groups: g, histories: h, backups: b, docs: docs,
-		publishing: make(chan struct{}, 1), auditing: make(chan struct{}, 1)}
+		publishing: make(chan struct{}, 1), auditing: make(chan struct{}, 1), linking: make(chan struct{}, 1)}
 }

@@ -3,7 +3,6 @@ package devices
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -42,10 +41,10 @@ func (c *Manager) reinstate(ctx context.Context, root *account.Root, noWait bool
 	}
 	info := resp.Results[0].Info
 	change.Rebase(resp.CertsHead, info != nil && info.Exists)
-	if err := c.storeChange(ctx, change, key); err != nil {
+	if err := c.storeRecovery(ctx, root, change, key, doubtful, false); err != nil {
 		return err
 	}
-	return errors.Join(c.noteRecovery(), c.core.Update(scheduleBackupNotice))
+	return c.core.Update(scheduleBackupNotice)
 }
 
 // Reinstate makes a running device that is behind the account's current one.

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/docsync"
 	"github.com/starling-swarm/starling/client/internal/histories"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/profile"
@@ -306,6 +307,7 @@ func (c *Manager) loadAccountState(ctx context.Context, root *account.Root, name
 	recovered := c.core.Keys.WasRecovered()
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		MetaUnreadable.Set(tx, early)
+		docsync.MetaUnshared.Drop(tx) // of a recovery that this profile began as another device
 		if name != "" && c.core.ProfileName(tx) == "" {
 			if err := c.docs.SetName(tx, name, c.core.NowMS()); err != nil {
 				return err

@@ -7,14 +7,16 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/docsync"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// The device that removes others puts their changes before the user. It stores an audit before the removal, so that the
-// next start completes it after a crash.
+// The device that removes others puts their changes before the user. It stores an audit before the removal, and
+// keeps it until the outcome is known.
 
 // A Review has the leftovers that the user has not dismissed.
 type Review struct {
@@ -47,11 +49,7 @@ func (c *Manager) audited(ctx context.Context, id ident.DeviceID, phrase bool, r
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	_, g, _ := c.core.Keys.Summary()
-	if err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		metaAudit.Set(tx, audit{After: g, Device: id, Phrase: phrase})
-		return tx.Err()
-	}); err != nil {
+	if err := c.beginAudit(ctx, id, phrase); err != nil {
 		return err
 	}
 	err := remove()
@@ -62,6 +60,51 @@ func (c *Manager) audited(ctx context.Context, id ident.DeviceID, phrase bool, r
 		return reviewErr
 	}
 	return err
+}
+
+// beginAudit stores the audit of a removal, after finishing that of an interrupted one.
+func (c *Manager) beginAudit(ctx context.Context, id ident.DeviceID, phrase bool) error {
+	if core.Load(c.core, metaAudit.Get).After != 0 {
+		c.core.TryCatchUpOwn(ctx)
+		if err := c.finishAudit(); err != nil {
+			return err
+		}
+	}
+	_, g, _ := c.core.Keys.Summary()
+	return c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		if metaAudit.Get(tx).Before == nil { // otherwise that of a recovery continues
+			metaAudit.Set(tx, audit{After: g, Device: id, Phrase: phrase})
+		}
+		return tx.Err()
+	})
+}
+
+// awaitsRemoval reports whether the removal of an audit may yet succeed: the nodes may have its generation, or the user may
+// repeat a recovery that has not loaded the documents.
+func (c *Manager) awaitsRemoval(tx *store.Tx, a audit) bool {
+	if a.Before != nil {
+		return docsync.MetaUnshared.Get(tx)
+	}
+	_, _, revoked := c.core.Keys.Summary()
+	return !revoked && a.Device != c.core.Keys.Device() && c.inAccount(a.Device)
+}
+
+// dropFailedAudit drops the audit of an interrupted removal if another generation has taken its place.
+func (c *Manager) dropFailedAudit(tx *store.Tx, by *account.Adoption) {
+	a, ok := metaAudit.Lookup(tx)
+	if !ok || a.Before != nil || c.Auditing() {
+		return
+	}
+	removedByOther := by.By != c.core.Keys.Device() && slices.Contains(by.Removed, a.Device)
+	if removedByOther || c.inAccount(a.Device) {
+		metaAudit.Drop(tx)
+	}
+}
+
+// dropAudit drops the audit that a profile stored before it was linked as a new device.
+func dropAudit(tx *store.Tx, _ *core.Effects) error {
+	metaAudit.Drop(tx)
+	return tx.Err()
 }
 
 // auditRecovery records the documents before a recovery loads what was written without this profile.
@@ -77,7 +120,7 @@ func (c *Manager) auditRecovery() error {
 	})
 }
 
-// finishAudit turns the stored audit into a review, or drops it if its removal failed.
+// finishAudit turns the stored audit into a review, or drops it if its removal failed. It keeps one whose outcome is open.
 func (c *Manager) finishAudit() error {
 	backup, err := c.backups.Status()
 	if err != nil {
@@ -85,7 +128,7 @@ func (c *Manager) finishAudit() error {
 	}
 	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		a, ok := metaAudit.Lookup(tx)
-		if !ok {
+		if !ok || c.awaitsRemoval(tx, a) {
 			return tx.Err()
 		}
 		metaAudit.Drop(tx)
@@ -151,6 +194,11 @@ func (c *Manager) ReportRecovery() error {
 	if err := c.histories.EmitRecovered(); err != nil {
 		return err
 	}
+	return c.finishIdleAudit()
+}
+
+// finishIdleAudit finishes the stored audit and tells the user, unless a removal is under way.
+func (c *Manager) finishIdleAudit() error {
 	select {
 	case c.auditing <- struct{}{}:
 		defer func() { <-c.auditing }()

@@ -52,13 +52,7 @@ func (c *Manager) tryExpel(ctx context.Context, root *account.Root, id ident.Dev
 	if err != nil {
 		return err
 	}
-	if err := c.storeChange(ctx, change, key); err != nil {
-		return err
-	}
-	if err := c.noteRecovery(); err != nil {
-		return err
-	}
-	return c.scheduleAnnouncements()
+	return c.storeRecovery(ctx, root, change, key, removed, true)
 }
 
 // noteRecovery records a recovery by this device, and replaces the access key that the excluded devices know.
@@ -127,9 +121,6 @@ func (c *Manager) revoke(ctx context.Context, id ident.DeviceID) error {
 	if err != nil {
 		return err
 	}
-	if err := c.core.Update(c.docs.RenewAccess); err != nil { // the device had the old one
-		return err
-	}
 	return errors.Join(c.publishRemoval(ctx), c.endAccess(ctx))
 }
 
@@ -160,10 +151,14 @@ func (c *Manager) Expel(ctx context.Context, id ident.DeviceID, words string) er
 	})
 }
 
+// RecoveryUnfinished implements client.Client.RecoveryUnfinished.
+func (c *Manager) RecoveryUnfinished() bool {
+	return core.Load(c.core, docsync.MetaUnshared.Get) && !c.core.Keys.ManyDevices()
+}
+
 func (c *Manager) expel(ctx context.Context, root *account.Root, id ident.DeviceID) error {
 	err := c.Hooks.SyncAll(ctx)
-	interrupted := core.Load(c.core, docsync.MetaUnshared.Get) && !c.core.Keys.ManyDevices()
-	if _, _, revoked := c.core.Keys.Summary(); revoked || interrupted {
+	if _, _, revoked := c.core.Keys.Summary(); revoked || c.RecoveryUnfinished() {
 		return c.recoverThis(ctx, root)
 	}
 	if err != nil && !core.Superseded(err) { // the phrase also outranks an unknown newer authority

@@ -12,39 +12,6 @@ import (
 	"github.com/starling-swarm/starling/internal/stall"
 )
 
-// prepareLink records the history limit of a new device, and stores the local changes to the documents, which that
-// device loads from the mailbox.
-func (c *Manager) prepareLink(ctx context.Context, d ident.DeviceID) error {
-	if err := c.histories.RecordLimit(d); err != nil {
-		return err
-	}
-	return c.docs.Flush(ctx)
-}
-
-// provision sends newly linked devices the group keys, the journal and the history.
-func (c *Manager) provision(ctx context.Context, r account.Rotation) {
-	var added []ident.DeviceID
-	for _, l := range r.Add {
-		added = append(added, l.Device)
-	}
-	for _, o := range r.Invite {
-		added = append(added, o.Device)
-	}
-	if len(added) == 0 {
-		return
-	}
-	if err := c.PublishDevices(ctx); err != nil {
-		c.core.Log.Warn("new device not listed yet", "error", err)
-	}
-	if err := c.groups.HandOver(); err != nil {
-		c.core.Log.Error("groups not handed over", "error", err)
-	}
-	if err := c.core.Update(c.core.ShareJournal); err != nil {
-		c.core.Log.Error("journal not handed over", "error", err)
-	}
-	c.histories.HandOver(ctx, added)
-}
-
 // flushAfterLink waits until the documents that name the sender of the new device's history are stored, and
 // the device has the key of the backup. The link has succeeded either way, and the outbox keeps retrying.
 func (c *Manager) flushAfterLink(ctx context.Context) {
@@ -60,9 +27,6 @@ func (c *Manager) flushAfterLink(ctx context.Context) {
 func (c *Manager) Rotate(ctx context.Context, r account.Rotation, done func(*account.State) bool) error {
 	for range 8 {
 		change, err := c.tryRotate(ctx, r, done)
-		if err == nil && change != nil {
-			c.provision(ctx, r)
-		}
 		if err == nil || !core.Superseded(err) && !errors.Is(err, fault.Exists) {
 			return err
 		}

@@ -81,11 +81,32 @@ func (c *Groups) ApplyRejoin(tx *store.Tx, fx *core.Effects, m *inbox.Mail) erro
 // (the published invitation was replaced), Unavailable. A join that has started continues after Unavailable
 // and after ctx ends.
 func (c *Groups) JoinLink(ctx context.Context, text string) (out View, err error) {
-	in, err := c.fetchLink(ctx, text)
+	link, err := groups.ParseLink(text)
 	if err != nil {
 		return out, err
 	}
+	in, err := c.fetchLink(ctx, link)
+	if last := core.Load(c.core, metaLastLink.Get); errors.Is(err, fault.NotFound) && last.Mailbox == link.Mailbox() {
+		if v, verr := c.View(ctx, last.Group); verr == nil && (v.Status == Joined || v.Status == Waiting) {
+			return v, nil
+		}
+	}
+	if err != nil {
+		return out, err
+	}
+	if err := c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
+		metaLastLink.Set(tx, usedLink{Mailbox: link.Mailbox(), Group: in.Group})
+		return tx.Err()
+	}); err != nil {
+		return out, err
+	}
 	return c.join.JoinBy(ctx, in)
+}
+
+// A usedLink lets the user repeat an interrupted join, which may have used its link up.
+type usedLink struct {
+	Mailbox ident.MailboxID `json:"mailbox"` // of the link
+	Group   ident.GroupID   `json:"group"`
 }
 
 // CheckLink returns an error if a link has ended. Only its maker's device can empty its mailbox, so it also asks the group's nodes.
@@ -102,11 +123,7 @@ func (c *Groups) CheckLink(ctx context.Context, text string) error {
 	return err
 }
 
-func (c *Groups) fetchLink(ctx context.Context, text string) (*groups.Invitation, error) {
-	link, err := groups.ParseLink(text)
-	if err != nil {
-		return nil, err
-	}
+func (c *Groups) fetchLink(ctx context.Context, link *groups.Link) (*groups.Invitation, error) {
 	if err := c.core.Keys.CheckActive("join group"); err != nil {
 		return nil, err
 	}

@@ -56,6 +56,7 @@ type Histories struct {
 	withhold   atomic.Bool      // do not send a history to newly linked devices automatically
 	filesLimit atomic.Int64     // bytes of files sent with a history
 	moved      notify.Broadcast // a transfer made progress
+	stuck      sync.Map         // has the key of each outgoing transfer whose last attempt has failed
 	prefetched atomic.Pointer[prefetched]
 
 	reconciling chan struct{} // held during Reconcile

@@ -16,20 +16,18 @@ import (
 
 // RecordLimit records the limit of a device that is about to be linked. The caller stores the documents before the
 // link, so that no device ever sees the new one without its limit.
-func (c *Histories) RecordLimit(d ident.DeviceID) error {
-	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		limit, _ := c.limitOf(tx, c.core.Keys.Device())
-		if c.withhold.Load() {
-			limit = unixms.Of(fx.Now).Add(core.LinkMargin)
-		}
-		if limit == 0 { // nothing is withheld, so the link need not wait for a store
-			return nil
-		}
-		if err := c.core.GrantHistory(tx, d, limit); err != nil {
-			return err
-		}
-		return c.core.SaveDocuments(tx)
-	})
+func (c *Histories) RecordLimit(tx *store.Tx, fx *core.Effects, d ident.DeviceID, terms Terms) error {
+	limit, _ := c.limitOf(tx, c.core.Keys.Device())
+	if terms.Withhold {
+		limit = unixms.Of(fx.Now).Add(core.LinkMargin)
+	}
+	if limit == 0 { // nothing is withheld, so the link need not wait for a store
+		return tx.Err()
+	}
+	if err := c.core.GrantHistory(tx, d, limit); err != nil {
+		return err
+	}
+	return c.core.SaveDocuments(tx)
 }
 
 // shareLimit lowers the limit of a device to this one's. The caller saves the documents.

@@ -15,7 +15,7 @@ import (
 )
 
 func (c *Histories) planHistory(tx *store.Tx, to ident.DeviceID,
-	files []attachments.StoredFile) (*core.Transfer, error) {
+	files []attachments.StoredFile, filesLimit int64) (*core.Transfer, error) {
 	refs, messages, conversations, top := tx.PlanHistory()
 	if err := tx.Err(); err != nil {
 		return nil, err
@@ -31,7 +31,7 @@ func (c *Histories) planHistory(tx *store.Tx, to ident.DeviceID,
 		}
 	}
 	chunks := chunksOf(refs)
-	chunks = append(chunks, c.planFiles(m, files)...)
+	chunks = append(chunks, c.planFiles(m, files, filesLimit)...)
 	if len(chunks) > history.MaxChunks/2 {
 		return nil, fault.New(fault.Limited, "send history", "has %d chunks, want at most %d", len(chunks),
 			history.MaxChunks/2)
@@ -65,8 +65,8 @@ func chunksOf(refs []store.Ref) [][]store.Ref {
 }
 
 // planFiles returns the chunks that announce files, in their order, and records in m how much is included and left out.
-func (c *Histories) planFiles(m *history.Manifest, files []attachments.StoredFile) (chunks [][]store.Ref) {
-	limit, share := c.filesLimit.Load(), int64(min(bundleSize, c.files.Share()))
+func (c *Histories) planFiles(m *history.Manifest, files []attachments.StoredFile, limit int64) (chunks [][]store.Ref) {
+	share := int64(min(bundleSize, c.files.Share()))
 	if m.Repair {
 		limit = min(limit, RepairFiles)
 	}

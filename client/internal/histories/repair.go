@@ -172,7 +172,7 @@ func (c *Histories) planRepairs(tx *store.Tx, fx *core.Effects, to ident.DeviceI
 			return err
 		}
 		m.Repair = true
-		if chunks := c.planFiles(m, files); len(chunks) > 0 {
+		if chunks := c.planFiles(m, files, c.filesLimit.Load()); len(chunks) > 0 {
 			tx.AddHistoryOut(m.Transfer, m.Encode(), chunks)
 		}
 	}

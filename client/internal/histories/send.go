@@ -35,6 +35,11 @@ func (c *Histories) Send(ctx context.Context, to ident.DeviceID) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	return c.send(to, c.filesLimit.Load())
+}
+
+// send is Send with at most filesLimit bytes of files.
+func (c *Histories) send(to ident.DeviceID, filesLimit int64) error {
 	if err := c.core.Keys.CheckActive("send history"); err != nil {
 		return err
 	}
@@ -56,7 +61,7 @@ func (c *Histories) Send(ctx context.Context, to ident.DeviceID) error {
 				return nil
 			}
 		}
-		t, err = c.planHistory(tx, to, files)
+		t, err = c.planHistory(tx, to, files, filesLimit)
 		return err
 	})
 	if err != nil {
@@ -70,22 +75,29 @@ func (c *Histories) Send(ctx context.Context, to ident.DeviceID) error {
 	return nil
 }
 
-// HandOver starts sending this device's history to devices that it has linked. A failure does not affect the
-// linking.
-func (c *Histories) HandOver(ctx context.Context, added []ident.DeviceID) {
-	if c.withhold.Load() {
-		return
+// Terms are the user's choices for the history of a device that this one links.
+type Terms struct {
+	Withhold bool  `json:"withhold"`
+	Files    int64 `json:"files"` // the limit, in bytes
+}
+
+// Terms returns the current values of Withhold and LimitFiles.
+func (c *Histories) Terms() Terms {
+	return Terms{Withhold: c.withhold.Load(), Files: c.filesLimit.Load()}
+}
+
+// HandOver starts sending this device's history to a device, unless the terms withhold it. Errors: those of Send, Limited (it
+// is too large).
+func (c *Histories) HandOver(to ident.DeviceID, terms Terms) error {
+	if terms.Withhold {
+		return nil
 	}
-	for _, d := range added {
-		if err := c.Send(ctx, d); err != nil {
-			c.core.Log.Error("history not sent", "device", d.String(), "error", err)
-		}
-	}
+	return c.send(to, terms.Files)
 }
 
 // Share starts sending this device's history to the other devices that may have all of it. The rest get their part
 // by repairs.
-func (c *Histories) Share(ctx context.Context) {
+func (c *Histories) Share() {
 	var unlimited []ident.DeviceID
 	err := c.core.View(func(tx *store.Tx) error {
 		for _, d := range c.siblings() {
@@ -99,7 +111,11 @@ func (c *Histories) Share(ctx context.Context) {
 		c.core.Log.Error("history not sent", "error", err)
 		return
 	}
-	c.HandOver(ctx, unlimited)
+	for _, d := range unlimited {
+		if err := c.HandOver(d, c.Terms()); err != nil {
+			c.core.Log.Error("history not sent", "device", d.String(), "error", err)
+		}
+	}
 }
 
 // toSend adds an attempt for each outgoing history that is not done.
@@ -129,6 +145,16 @@ type sending struct {
 
 func (s *sending) run(ctx context.Context, w *worker) error {
 	s.worker = w
+	err := s.attempt(ctx)
+	if err != nil {
+		s.c.stuck.Store(s.key, true)
+	} else {
+		s.c.stuck.Delete(s.key)
+	}
+	return err
+}
+
+func (s *sending) attempt(ctx context.Context) error {
 	if !s.m.Repair && s.c.overAge(s.m) && s.c.core.Keys.CheckActive("send history") == nil {
 		// The recipient may have been revoked, and messages deleted, while this device was offline.
 		if err := s.c.in.Sync(ctx); err != nil {

@@ -25,7 +25,7 @@ type worker struct {
 	toldFull bool          // the user knows that files wait for space
 }
 
-// Unfinished returns the keys of the histories that Transfer has to send or receive. No command waits for those.
+// Unfinished returns the keys of the histories that Transfer has to send or receive. Commands wait only for outgoing ones.
 func (c *Histories) Unfinished(tx *store.Tx) map[string]bool {
 	all, err := c.unfinished(tx)
 	if err != nil {
@@ -34,6 +34,12 @@ func (c *Histories) Unfinished(tx *store.Tx) map[string]bool {
 	keys := map[string]bool{}
 	for id := range all {
 		keys[hex.EncodeToString(id[:])] = false
+	}
+	// An outgoing history advances with each command, unless its mailbox is full or out of reach.
+	for _, h := range tx.HistoriesOut() {
+		if _, stuck := c.stuck.Load(h.Device); !stuck && all[h.Device] != nil {
+			keys[hex.EncodeToString(h.Device[:])] = true
+		}
 	}
 	return keys
 }

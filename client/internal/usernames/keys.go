@@ -8,4 +8,6 @@ const (
 	MetaNames = store.BytesKey("names")
 	// metaNamesDue is when to check them next.
 	metaNamesDue = store.TimeKey("names_due")
+	// metaUnsent marks each name whose offer may lack its message.
+	metaUnsent = store.Prefix[store.FlagKey]("unsent_offer/")
 )

@@ -17,7 +17,6 @@ import (
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/username"
-	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // Own returns the names that the account holds or has lost, and the one that it shows.
@@ -155,13 +154,8 @@ func (n *Names) Show(name username.Name) error {
 	})
 }
 
-// alter applies f to a name of the account, and reconciles its mailbox.
+// alter applies f to a name of the account, and reconciles its mailbox. The caller holds the lock.
 func (n *Names) alter(ctx context.Context, name username.Name, f func(*Holding)) (Holding, entry, error) {
-	unlock, err := n.lock(ctx)
-	if err != nil {
-		return Holding{}, entry{}, err
-	}
-	defer unlock()
 	h, _, err := n.get(name)
 	if err == nil && (h.Name != name || !h.owned() && h.State != Lost) {
 		err = errNotHeld(name)
@@ -181,7 +175,12 @@ func (n *Names) alter(ctx context.Context, name username.Name, f func(*Holding))
 
 // Release implements client.UsernameHandle.Release.
 func (n *Names) Release(ctx context.Context, name username.Name) error {
-	_, _, err := n.alter(ctx, name, func(h *Holding) { h.State = released })
+	unlock, err := n.lock(ctx)
+	if err != nil {
+		return err
+	}
+	_, _, err = n.alter(ctx, name, func(h *Holding) { h.State = released })
+	unlock()
 	if !errors.Is(err, fault.NotFound) {
 		return err
 	}
@@ -189,22 +188,6 @@ func (n *Names) Release(ctx context.Context, name username.Name) error {
 		return closeErr
 	}
 	return err
-}
-
-// Offer gives a name a key that only this account and peer will know, and returns the message for peer.
-func (n *Names) Offer(ctx context.Context, name username.Name, peer ident.AccountID) (*bodyv1.Body, error) {
-	h, e, err := n.alter(ctx, name, func(h *Holding) {
-		n.addKey(h, nil)
-		h.State, h.Peer = Offered, peer
-	})
-	if err != nil {
-		return nil, err
-	}
-	if h.controls(e.record) != h.newest() {
-		return nil, errNotHeld(name)
-	}
-	return &bodyv1.Body{Kind: &bodyv1.Body_NameOffer{
-		NameOffer: &bodyv1.NameOffer{Name: string(name), Seed: h.newest().seed()}}}, nil
 }
 
 // SummarizeOffer is the inbox.Summary of an offer.

@@ -206,8 +206,9 @@ func (s *Service) RevokeLostDevice(ctx context.Context, r sessionapi.DeviceReque
 		return DeviceChange{}, s.sess.WrapError("device revoke", err)
 	}
 	d, err := s.find(c).Device(ctx, r.Device)
-	// An excluded device does not know the intruder's, and removes all others anyway.
-	unknown := err != nil && c.Account().Revoked
+	// An excluded device does not know the intruder's, and removes all others anyway. If that was interrupted, the named
+	// device is gone, and only the phrase finishes the recovery.
+	unknown := err != nil && (c.Account().Revoked || c.RecoveryUnfinished())
 	if err != nil && !unknown {
 		return DeviceChange{}, err
 	}
