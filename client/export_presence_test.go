@@ -36,3 +36,6 @@ func (c *Client) HasReceipt(id ident.MessageID) (has bool) {
 	})
 	return has
 }
+
+// AnnounceProfile sends each contact the empty message that also announces a recovery.
+func (c *Client) AnnounceProfile() error { return c.core.Update(c.announceProfile) }

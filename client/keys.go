@@ -12,6 +12,8 @@ const (
 	metaAccepted = store.Prefix[store.BytesKey]("accepted_")
 	// metaUnfinished holds each invitation that is being made, by the ID of its key.
 	metaUnfinished = store.Prefix[store.JSONKey[invitationRecord]]("inviting/")
+	// metaAnswered is the generation of each contact's last recovery that was answered with this account's picture.
+	metaAnswered = store.Prefix[store.NumberKey]("answered_recovery/")
 	// metaInvited counts the contacts that were made with each token, in hex.
 	metaInvited = store.Prefix[store.NumberKey]("invited_")
 	// metaGreeting holds the token with which each account has accepted an invitation to groups, until it is judged.

@@ -2,12 +2,18 @@ package client
 
 import (
 	"context"
+	"crypto/rand"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/inbox"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // SetPicture sets the account's picture, a JPEG of at most MaxPreview bytes; an empty one removes it.
@@ -35,11 +41,47 @@ func (h ContactHandle) Picture(ctx context.Context) (picture []byte, err error) 
 		return nil, err
 	}
 	err = h.c.core.View(func(tx *store.Tx) error {
-		picture = tx.Picture(h.id)
+		picture, _ = tx.Picture(h.id)
 		if h.id == h.c.core.Me {
 			picture, _ = h.c.core.Docs(tx).Get(devicesync.ProfilePicture, "")
 		}
 		return tx.Err()
 	})
 	return picture, err
+}
+
+// answerRecovered sends this account's picture to a contact who announces a recovery. Without a backup, the new device has no
+// other source for it.
+func (c *Client) answerRecovered(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
+	p := &m.From
+	picture, _ := c.core.Docs(tx).Get(devicesync.ProfilePicture, "")
+	if len(picture) == 0 || !p.Approved || c.people.Blocked(tx, p.Account) || c.people.Contested(tx, &p.Peer) {
+		return tx.Err()
+	}
+	if p.Certs == nil || p.Certs.First().Kind != account.CertRecover {
+		return tx.Err()
+	}
+	// The user sees a recovery, but not this mail. More answers would let the contact watch when this device is online.
+	answered, recovery := metaAnswered.For(p.Account.String()), uint64(p.Certs.First().G)
+	if answered.Get(tx) == recovery {
+		return tx.Err()
+	}
+	answered.Set(tx, recovery)
+	body := &bodyv1.Body{Kind: &bodyv1.Body_RequestResponse{RequestResponse: &bodyv1.RequestResponse{Accepted: true}}}
+	c.people.AttachProfile(tx, p, body)
+	if body.Profile == nil { // a message has carried it since
+		return tx.Err()
+	}
+	raw, err := proto.Marshal(body)
+	if err != nil {
+		return fault.Wrap(fault.Internal, "encode profile", err)
+	}
+	now := unixms.Of(fx.Now)
+	answer := store.Delivery{Kind: store.DeliveryReceipt, Peer: p.Account.Key(), Body: raw,
+		SentAt: c.core.AnswerTime(tx, now), Due: c.core.CopyDue(tx, now)}
+	rand.Read(answer.Message[:])
+	tx.AddDelivery(&answer)
+	c.people.Save(tx, *p)
+	fx.Kick(p.Account)
+	return tx.Err()
 }

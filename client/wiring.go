@@ -139,8 +139,8 @@ func (c *Client) kindsOfMail() []inbox.MailKind {
 		{Body: (*bodyv1.Body_CallSignal)(nil), Apply: c.calls.HandleMail},
 		{Body: (*bodyv1.Body_Notice)(nil), Apply: c.calls.HandleMail}, // may carry a call's signal
 		{Body: (*bodyv1.Body_Contest)(nil), ApplyUnverified: c.handleContest},
-		{Body: (*bodyv1.Body_RequestResponse)(nil), Apply: inbox.Ignore}, // carries only the profile
-		{Body: (*bodyv1.Body_Draft)(nil), Apply: inbox.Ignore},           // counts only as a copy
+		{Body: (*bodyv1.Body_RequestResponse)(nil), Apply: c.answerRecovered}, // carries only the profile
+		{Body: (*bodyv1.Body_Draft)(nil), Apply: inbox.Ignore},                // counts only as a copy
 	}
 }
 

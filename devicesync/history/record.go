@@ -20,6 +20,7 @@ const (
 	kindUnsent   = 7
 	kindDraft    = 8
 	kindOffer    = 9
+	kindProfile  = 10
 )
 
 // Limits of a record's fields.
@@ -249,7 +250,7 @@ func addText(b *cryptobyte.Builder, s string, most int) {
 	b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(s)) })
 }
 
-// Record is a *Message, *Person, *Change, *Reaction, *Piece, *Files, *Unsent, *Draft or *Offer.
+// Record is a *Message, *Person, *Change, *Reaction, *Piece, *Files, *Unsent, *Draft, *Offer or *Profile.
 type Record interface{ decode(cryptobyte.String) bool }
 
 // Read calls f for each record of a chunk, in order, skipping unknown kinds. Byte slices in them alias
@@ -294,6 +295,8 @@ func newRecord(kind uint8) Record {
 		return new(Draft)
 	case kindOffer:
 		return new(Offer)
+	case kindProfile:
+		return new(Profile)
 	}
 	return nil
 }

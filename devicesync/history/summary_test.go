@@ -75,9 +75,11 @@ func TestStateRecordsSurviveEncoding(t *testing.T) {
 	p.Draft(draft)
 	offer := &history.Offer{From: ident.AccountID{4}, Seed: [32]byte{5}, Name: "kestrel"}
 	p.Offer(offer)
+	profile := &history.Profile{Account: ident.AccountID{6}, PictureAt: 7, Picture: []byte("smile"), UsernameAt: 8, Username: "wren"}
+	p.Profile(profile)
 	var got []history.Record
 	err := history.Read(p.Bytes(), func(r history.Record) { got = append(got, r) })
-	if want := []history.Record{unsent, draft, offer}; err != nil || !reflect.DeepEqual(got, want) {
+	if want := []history.Record{unsent, draft, offer, profile}; err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
 }

@@ -19,6 +19,8 @@ const (
 	partSize = 12 << 10
 	// recordSize is about what a message takes in a part, besides its body.
 	recordSize = 50
+	// profilesSize limits the pictures of other accounts, which are uploaded again whenever a name changes.
+	profilesSize = 1 << 20
 )
 
 func spanOf(e catalog.Entry) (from, to unixms.Time) { return unixms.Time(e.From), unixms.Time(e.To) }
@@ -174,7 +176,7 @@ func (t *texts) pack(e catalog.Entry) (u upload, err error) {
 	err = t.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		u.watch, e.Subject = watch(tx, e), subject(tx, e)
 		if e.Kind == catalog.Names {
-			records = histories.PackNames(tx)
+			records = append(histories.PackNames(tx), histories.PackProfiles(tx, int(min(profilesSize, t.limit()/16)))...)
 			return tx.Err()
 		}
 		from, to := spanOf(e)

@@ -105,7 +105,7 @@ type Kind uint8
 // The kinds of entries.
 const (
 	Part   Kind = 1 // the messages from the time From up to To, as compressed records of a history
-	Names  Kind = 2 // the names of other accounts and the user's removals, likewise
+	Names  Kind = 2 // the profiles of other accounts and the user's removals, likewise
 	Extent Kind = 3 // the bytes of a sealed file from the offset From up to To
 )
 

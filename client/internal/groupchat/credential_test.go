@@ -82,14 +82,14 @@ func TestPictureIsHeldUntilTheMemberIsVerified(t *testing.T) {
 				return err
 			}
 			alice.member.ApplyProfile(tx, fx, g, bob.id(), profile, verified)
-			if got := tx.Picture(bob.id()); len(got) != 0 {
+			if got, _ := tx.Picture(bob.id()); len(got) != 0 {
 				t.Errorf("before the check: got picture %q, want none", got)
 			}
 			return tx.Err()
 		}))
 		time.Sleep(time.Second)
 		ok(t, "read picture", alice.core.View(func(tx *store.Tx) error {
-			if got := string(tx.Picture(bob.id())); got != "smile" {
+			if got, _ := tx.Picture(bob.id()); string(got) != "smile" {
 				t.Errorf("after the check: got picture %q, want smile", got)
 			}
 			return tx.Err()

@@ -77,7 +77,11 @@ func (c *Histories) packRef(tx *store.Tx, p *history.Packer, r store.Ref) bool {
 	case store.RefName:
 		return p.Person(historyName(tx.Peer(r.Account)))
 	case store.RefPeer:
-		return p.Person(historyPerson(tx.Peer(r.Account), tx.PeerEvents(r.Account)))
+		first := p.Len() == 0 // no other chunk would have more room
+		if !p.Person(historyPerson(tx.Peer(r.Account), tx.PeerEvents(r.Account))) {
+			return false
+		}
+		return packProfile(tx, p, r.Account) || first
 	case store.RefChanges, store.RefPart:
 		return packChanges(tx, p, r)
 	}

@@ -63,7 +63,7 @@ func (c *People) LearnProfile(tx *store.Tx, fx *core.Effects, p *Person, pr *bod
 	if pr == nil || p.Account == c.core.Me {
 		return
 	}
-	// A linked device receives names, but no pictures, from the device that linked it.
+	// A sibling of release 0.7 passes on names, but no pictures.
 	seen := tx.SetPicture(p.Account, pr.GetPicture().GetPreview(), unixms.Time(pr.GetChangedAt()))
 	// Profiles from before a recovery all have its date.
 	if at := unixms.Time(pr.GetChangedAt()); at < p.NameAt || at == p.NameAt && naming.Clean(pr.GetName()) == p.Name {

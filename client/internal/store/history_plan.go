@@ -177,7 +177,8 @@ func (tx *Tx) planNames() (refs []Ref) {
 }
 
 func (tx *Tx) planPeers() (refs []Ref) {
-	tx.Query("SELECT account, coalesce(length(chain), 0) + length(name) FROM peers ORDER BY account", nil,
+	tx.Query("SELECT account, coalesce(length(chain), 0) + length(name) + coalesce(length(picture) + 100, 0) "+
+		"FROM peers LEFT JOIN pictures USING (account) ORDER BY account", nil,
 		func(s *sqlite3.Stmt) bool {
 			r := Ref{Kind: RefPeer, Size: s.ColumnInt(1) + 100}
 			copy(r.Account[:], s.ColumnRawBlob(0))

@@ -111,13 +111,13 @@ func (tx *Tx) SavePeer(p *Peer) {
 		access, p.AccessSince, p.LoggedG, p.CheckedAt, p.UncheckedAt)
 }
 
-// Picture returns an account's profile picture, or nil if it has none.
-func (tx *Tx) Picture(a ident.AccountID) (picture []byte) {
-	tx.Query("SELECT picture FROM pictures WHERE account = ?", []any{a[:]}, func(s *sqlite3.Stmt) bool {
-		picture = s.ColumnBlob(0, nil)
+// Picture returns an account's profile picture, or nil if it has none, and when it was set or removed.
+func (tx *Tx) Picture(a ident.AccountID) (picture []byte, at unixms.Time) {
+	tx.Query("SELECT picture, at FROM pictures WHERE account = ?", []any{a[:]}, func(s *sqlite3.Stmt) bool {
+		picture, at = s.ColumnBlob(0, nil), unixms.Time(s.ColumnInt64(1))
 		return false
 	})
-	return picture
+	return picture, at
 }
 
 // SetPicture stores an account's picture as of a time, empty if it has none, and reports whether it was
