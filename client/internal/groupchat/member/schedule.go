@@ -4,8 +4,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
 )
 
@@ -17,6 +19,10 @@ const (
 	// GenerationLife is the age at which a generation is replaced. The admins try in turn, rekeyTurn apart.
 	GenerationLife = 7 * Day
 	rekeyTurn      = 6 * time.Hour
+	// rekeyOverdue is the delay of a generation that shows that this device was not running when it became due.
+	rekeyOverdue = time.Minute
+	// leavesPatience limits the wait for the members' new keys before such a generation.
+	leavesPatience = 10 * time.Second
 )
 
 // scheduleGroup ensures that the group's periodic tasks exist.
@@ -59,6 +65,12 @@ func (c *Engine) rekeyGroup(ctx context.Context, e store.GroupTask) error {
 	if err := c.Core.CheckRestore(ctx); err != nil {
 		return err
 	}
+	if c.Core.NowMS().Sub(e.Due) > rekeyOverdue {
+		c.fetchLeaves(ctx, e.Group)
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	return c.UpdateForTask(e, func(tx *store.Tx, g *Group) error {
 		if g.State == nil {
 			taskRekey.Drop(tx, e.Group)
@@ -77,4 +89,25 @@ func (c *Engine) rekeyGroup(ctx context.Context, e store.GroupTask) error {
 		_, err := c.QueuePending(tx, e.Group, w)
 		return err
 	})
+}
+
+// fetchLeaves reads the leaf keys that members have stored for an admin. A generation that misses one keeps the member's old key
+// for another week. A failure must not delay the generation.
+func (c *Engine) fetchLeaves(ctx context.Context, id ident.GroupID) {
+	isAdmin := core.Load(c.Core, func(tx *store.Tx) bool {
+		g, err := c.Get(tx, id)
+		return err == nil && g.Admin()
+	})
+	if !isAdmin {
+		return
+	}
+	ctx, stop := context.WithTimeout(ctx, leavesPatience)
+	defer stop()
+	err := c.CatchUp(ctx, id)
+	if err == nil {
+		err = c.CatchUpAsks(ctx, id)
+	}
+	if err != nil {
+		c.Core.Log.Debug("leaf keys not fetched before a generation", "error", err)
+	}
 }
