@@ -111,6 +111,14 @@ func (c accountCopy) opens(day accountCopy) bool {
 	return c.opened[g] || derived || slices.Contains(c.retained, day.today)
 }
 
+// slotSeeds returns a device's current and next key for device slots.
+func slotSeeds(s *account.State) [][]byte {
+	const label = 2 + len(ident.AccountID{}) + len(ident.ClusterID{}) + len(ident.DeviceID{})
+	const betweenLabelAndKeys = 8 + 16 + 32
+	state := s.Marshal()
+	return slices.Collect(slices.Chunk(state[label+1+int(state[label])+betweenLabelAndKeys:][:2*32], 32))
+}
+
 // copyAccount copies a device's keys, and records its generation's device slots (docs/internals/formats/accounts.md,
 // 5.6 and 5.7).
 func copyAccount(t *testing.T, d *device) accountCopy {
@@ -118,11 +126,9 @@ func copyAccount(t *testing.T, d *device) accountCopy {
 	c := accountCopy{today: client.DayKey{G: g, Day: account.Day(time.Now())}, retained: d.Retained(),
 		info:   binary.BigEndian.AppendUint32(append([]byte("starling/v1/devgroup-slot\x00"), id[:]...), uint32(g)),
 		opened: map[ident.Generation]bool{}}
-	var state []byte
-	d.Keys(func(s *account.State) { state = s.Marshal() })
-	const label = 2 + len(id) + len(ident.ClusterID{}) + len(ident.DeviceID{})
-	const betweenLabelAndKeys = 8 + 16 + 32
-	for seed := range slices.Chunk(state[label+1+int(state[label])+betweenLabelAndKeys:][:2*32], 32) {
+	var seeds [][]byte
+	d.Keys(func(s *account.State) { seeds = slotSeeds(s) })
+	for _, seed := range seeds {
 		key, err := hpke.MLKEM768X25519().NewPrivateKey(seed)
 		must(t, err)
 		c.keys = append(c.keys, key)
