@@ -54,6 +54,7 @@ const (
 	classMonths   = "months"
 	classAbsence  = "absence"
 	classClocks   = "clocks"
+	classHabits   = "habits"
 	classRestores = "restores" // not in the default set
 )
 
@@ -150,6 +151,7 @@ var actions = []*action{
 	control("off", classOffline, 10, turnOff, onlineDevice),
 	control("cut", classOffline, 3, cutOff, onlineDevice),
 	control("on", classOffline, 16, turnOn, offlineDevice),
+	control("habit", classHabits, 8, setHabit, anyDevice, oneOf(habitCommands, habitCommands, habitGlances, habitGlances, habitRuns)),
 	control("abandon", classAbsence, 1, abandonDevice, spareDevice),
 	control("vanish", classAbsence, 1, abandonAccount, spareAccount),
 	control("clock", classClocks, 3, setClock, anyDevice, duration("3h", "-3h", "365d", "-365d")),

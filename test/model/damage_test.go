@@ -45,7 +45,7 @@ func damageDisk(m *model, c *call) {
 // loseSegments deletes all segments of a node, which then fetches them from the others while the history goes on.
 func loseSegments(m *model, c *call) {
 	m.mend()
-	time.Sleep(time.Minute)       // the other replicas finish their own repairs
+	m.pass(time.Minute)           // the other replicas finish their own repairs
 	m.world.Off(m.t, time.Second) // an orderly stop writes the mail to segments
 	crashNode(m, c)
 	for _, path := range m.mailFiles(c.number, "segments/*") {

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,9 @@ type device struct {
 	account *account
 	model   *model
 	config  client.Config
+
+	habit string
+	visit *visit // the last one since it was turned on, unless it keeps running
 
 	stop  func()         // ends Run; nil while the device is off
 	thief *hostile.Thief // has its keys from before its removal, or is nil
@@ -73,7 +77,7 @@ func (d *device) wrote(key, value string) {
 
 // newDevice returns a device without a profile.
 func (m *model) newDevice(a *account, name string) *device {
-	d := &device{name: name, account: a, removedAt: never, abandonedAt: never, config: client.Config{
+	d := &device{name: name, account: a, habit: habitRuns, removedAt: never, abandonedAt: never, config: client.Config{
 		Dir: m.t.TempDir(), Cluster: m.world.ClusterFile(), Label: name, Logger: m.transcript.logger(name),
 		Dial: m.world.Dialer(name), DialUDP: m.world.UDPDialer(name),
 	}}
@@ -87,6 +91,9 @@ func (m *model) newDevice(a *account, name string) *device {
 // adopt adds a device that has got its profile to the model, and starts it.
 func (m *model) adopt(d *device) {
 	d.born = time.Now()
+	if earlier := d.account.devices; len(earlier) > 0 {
+		d.habit = cmp.Or(d.parent, earlier[len(earlier)-1]).habit
+	}
 	d.account.devices = append(d.account.devices, d)
 	m.manage(d)
 }
@@ -104,6 +111,10 @@ func (m *model) manage(d *device) {
 
 func (m *model) start(d *device) {
 	if d.stop != nil || d.Client == nil || d.abandoned() {
+		return
+	}
+	if d.habit != habitRuns {
+		m.startVisits(d)
 		return
 	}
 	ctx, cancel := context.WithCancel(m.t.Context())

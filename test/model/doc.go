@@ -36,6 +36,10 @@
 // copied, so half of the pairs and of the random histories begin with one; the seed decides which. "abandon A2" and "vanish A"
 // turn a device or a person off for good. "clock A1 365d" makes a clock wrong, and "clock A1 0s" sets it; "node-clock 0 -3h" does so for a node.
 //
+// "habit A1 commands" makes a device one that only runs commands, and "habit A1 glances" one whose app is open for three seconds
+// at a time; "runs" is the default. While it is on, it runs once for each of its operations, and every 20 seconds to see what is
+// new. The oracle expects as much of it as of any other device. Devices that it links, or that replace it, have its habit.
+//
 // "check" ends all faults, sets all clocks, turns on the devices that are not abandoned, and gives them up to twelve minutes to
 // satisfy the oracle. Their users open the requests of strangers.
 // Expectations do not wait. Their patterns are regular expressions:
@@ -79,6 +83,7 @@
 //   - a removed device shows nothing that was written after it lost access, and no device anything from before its
 //     history limit;
 //   - a thief with its keys can neither write in the account's name nor keep the owner's mail from being verified;
+//   - old day keys are erased, an account's keys change each week, and no device in use is reported as offline;
 //   - no operation hangs, Run never fails, and no work remains queued.
 //
 // Its only excuses are in limits_test.go, and docs/internals/guarantees.md lists them. TestOracleFindsSabotages builds

@@ -26,7 +26,7 @@ type clusterFaults struct {
 
 func (f *clusterFaults) none() bool { return len(f.crashed) == 0 && len(f.partitions) == 0 }
 
-func sleep(_ *model, c *call) { time.Sleep(c.duration) }
+func sleep(m *model, c *call) { m.pass(c.duration) }
 
 func turnOff(m *model, c *call) { m.halt(c.device) }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/testkit/habit"
 	"github.com/starling-swarm/starling/internal/testkit/hostile"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
@@ -197,7 +198,7 @@ func (m *model) execute(cmd command) {
 	if act.control != nil {
 		act.control(m, c)
 	} else {
-		err = m.operate(cmd.String(), c.device, func(ctx context.Context) error { return act.operate(ctx, m, c) })
+		err = m.operateAs(useFor(act), cmd.String(), c.device, func(ctx context.Context) error { return act.operate(ctx, m, c) })
 	}
 	if err != nil {
 		m.trace("    failed: %v", err)
@@ -210,7 +211,7 @@ func (m *model) execute(cmd command) {
 	m.noteConnections()
 	m.noteMemberships()
 	m.noteUnblocking()
-	time.Sleep(time.Millisecond) // gives each command its own timestamp
+	m.pass(time.Millisecond) // gives each command its own timestamp
 }
 
 // resolve looks up the action and the arguments of a command.
@@ -238,6 +239,15 @@ func (m *model) resolve(cmd command) (*action, *call, error) {
 
 // operate runs an operation of d, or of a new device if d is nil, and reports it if it hangs or finds a bug.
 func (m *model) operate(what string, d *device, operation func(context.Context) error) error {
+	return m.operateAs(habit.Change, what, d, operation)
+}
+
+// operateAs is operate with the kind of command that carries the operation out if d only runs commands.
+func (m *model) operateAs(use habit.Use, what string, d *device, operation func(context.Context) error) (err error) {
+	if d != nil && d.isVisited() {
+		release := m.holdVisit(d, use)
+		defer func() { release(err) }()
+	}
 	undisturbed := m.faults.none() && (d == nil || d.connected.isOpen())
 	timeout := faultPatience
 	if undisturbed {
@@ -248,7 +258,6 @@ func (m *model) operate(what string, d *device, operation func(context.Context) 
 	done := make(chan error, 1)
 	go func() { done <- operation(ctx) }()
 
-	var err error
 	select {
 	case err = <-done:
 	case <-time.After(timeout + cancelGrace):

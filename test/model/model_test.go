@@ -28,9 +28,12 @@ var fixedHistories = []history{
 	{seed: 14, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 90}, classes: kindClasses},
 	{seed: 2, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 90}, classes: defaultClasses(), old: true},
 	{seed: 29, steps: defaultSteps, setup: setup{nodes: 5, keepDays: 90}, classes: gateClasses},
+	{seed: 1, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: append(slices.Clone(kindClasses), classHabits)},
 }
 
-var kindClasses = filter(defaultClasses(), func(class string) bool { return class != classAbsence && class != classClocks })
+var kindClasses = filter(defaultClasses(), func(class string) bool {
+	return class != classAbsence && class != classClocks && class != classHabits
+})
 
 var gateClasses = []string{classMessages, classChanges, classSettings, classContacts, classTimers, classGroups,
 	classNames, classOffline, classNodes, classDays}

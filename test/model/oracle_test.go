@@ -29,7 +29,7 @@ func check(m *model, _ *call) {
 	var o *oracle
 	var findings []finding
 	for _, pause := range settling {
-		time.Sleep(pause)
+		m.pass(pause)
 		o = m.newOracle()
 		findings = o.judge()
 		if len(unknown(findings)) == 0 {
@@ -110,6 +110,10 @@ func (o *oracle) judge() []finding {
 			o.judgeRemovedDevice(d)
 		}
 	}
+	for _, d := range o.members {
+		o.judgeKeys(d)
+		o.judgeWarnings(d)
+	}
 	for _, a := range o.accounts {
 		o.judgeAccount(a)
 		o.judgeBackup(a)
@@ -138,7 +142,7 @@ func (m *model) probeFiles(o *oracle, reuploaded time.Time) {
 				continue
 			}
 			if errors.Is(err, client.ErrNotFound) && len(m.rollbacks) > 0 {
-				time.Sleep(time.Until(reuploaded))
+				m.pass(time.Until(reuploaded))
 				got, err = m.open(d, x, s.files[0])
 			}
 			if err != nil || got != x.file {
@@ -196,7 +200,8 @@ func (m *model) probeUsernames(o *oracle) {
 // accepted from a lookup that runs only a few times a day, so that lookup is made now.
 func (m *model) usernameState(d *device, v *view, name string) client.UsernameState {
 	if v.facts[factUsername+name] == string(client.UsernameTransferring) {
-		if err := m.operate(d.name+" checks its usernames", d, d.CheckUsernames); err != nil {
+		check := func(ctx context.Context) error { return d.CheckUsernames(ctx) } // a visit replaces d.Client
+		if err := m.operate(d.name+" checks its usernames", d, check); err != nil {
 			m.report("username", "check the usernames of %s: %v", d, err)
 		}
 		v = m.observe(d)

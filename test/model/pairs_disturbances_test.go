@@ -32,6 +32,8 @@ var partyDisturbances = []disturbance{
 		stayAway(w, party, time.Duration(w.keepDays-3)*day)
 	}},
 	{name: "never-returns", apply: func(w *scriptWriter, party string) { w.write("abandon %s; %s", party, settle) }},
+	newHabit(habitCommands),
+	newHabit(habitGlances),
 	wrongClock("hours-ahead", "3h"),
 	wrongClock("year-ahead", "365d"),
 	wrongClock("year-behind", "-365d"),
@@ -78,6 +80,13 @@ func closeEarly(w *scriptWriter, party string) {
 	w.write("on %s; sleep 5s; off %[1]s; %s", party, settle)
 	w.proceed(w.untilNeeded(party))
 	w.write("on %s; %s", party, settle)
+}
+
+// newHabit keeps a device from running for longer than a visit, for the rest of the script.
+func newHabit(name string) disturbance {
+	return disturbance{name: "only-" + name, harmless: true, apply: func(w *scriptWriter, party string) {
+		w.write("habit %s %s; %s", party, name, settle)
+	}}
 }
 
 // wrongClock starts a device with a wrong clock. Its user writes at once, and sets the clock two minutes later.

@@ -13,7 +13,7 @@ import (
 )
 
 // maxPairs bounds the time of a whole run.
-const maxPairs = 2000
+const maxPairs = 2250
 
 // A pair is a procedure with one disturbance. Its name is PROCEDURE.GAP.PARTY.DISTURBANCE.
 type pair struct {
@@ -100,6 +100,7 @@ var sampledPairs = []string{
 	"join.asked.C1.closed",
 	"rejoin.waiting.A1.away-9d",
 	"delete-account.ready.B1.links-old",
+	"join.published.A1.only-commands",
 }
 
 func TestSampledPairs(t *testing.T) {

@@ -129,12 +129,12 @@ func (m *model) gatherDevices() {
 	slices.SortStableFunc(devices, func(d, e *device) int { return lastOnline(e).Compare(lastOnline(d)) })
 	for _, d := range devices {
 		if !d.connected.isOpen() {
-			time.Sleep(opportunity)
+			m.pass(opportunity)
 			m.reconnect(d)
 			m.noteConnections()
 		}
 	}
-	time.Sleep(opportunity)
+	m.pass(opportunity)
 }
 
 // warned reports whether d's user is warned against changing the device list after a restore. The users of
@@ -212,15 +212,15 @@ func (m *model) rebased() bool {
 
 // approveUndone acts as a recovered admin who is asked to approve a member whose admission a restore has undone.
 func (o *oracle) approveUndone() {
-	ctx, cancel := context.WithTimeout(o.t.Context(), patience)
-	defer cancel()
 	for _, g := range o.groups {
 		for a, s := range g.members {
 			asks := func(p client.GroupPending) bool { return p.Held && p.Kind == "request" && p.Account == a.id }
 			for _, d := range o.members {
 				recovered := slices.ContainsFunc(o.rollbacks, func(r rollback) bool { return d.root().born.After(r.lost.from) })
 				if recovered && s.certain.isOpen() && slices.ContainsFunc(o.views[d].groups[g].Pending, asks) {
-					_ = approveMember(ctx, o.model, &call{device: d, group: g, account: a}) // the oracle finds a failure
+					_ = o.operate(d.name+" approves "+a.name, d, func(ctx context.Context) error { // the oracle finds a failure
+						return approveMember(ctx, o.model, &call{device: d, group: g, account: a})
+					})
 				}
 			}
 		}

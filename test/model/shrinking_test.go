@@ -48,7 +48,7 @@ func loseOtherNodes(m *model, _ *call) {
 }
 
 func (m *model) loseMachines(nodes ...int) {
-	time.Sleep(time.Minute) // new replicas catch up, so the remaining nodes have every message
+	m.pass(time.Minute) // new replicas catch up, so the remaining nodes have every message
 	for _, i := range nodes {
 		m.faults.vanished = append(m.faults.vanished, m.world.Net.Partition(m.world.NodeHost(i)))
 		m.world.Crash(m.t, i)

@@ -69,13 +69,16 @@ func (m *model) ageGroup(ctx context.Context, g *group) error {
 
 // openRequests has the users open the unverified requests that strangers have made. Only that verifies an old account.
 func (o *oracle) openRequests() {
-	ctx, cancel := context.WithTimeout(o.t.Context(), patience)
-	defer cancel()
 	for _, d := range o.members {
 		for _, from := range o.accounts {
 			_, claimed := o.views[d].claimed[from.name]
 			if claimed && o.views[d].facts["contact "+from.name] == "" && o.hasApproached(from, d.account) {
-				o.must("open a request", d.Contact(from.id).CheckRequest(ctx))
+				o.must("open a request", o.operate(d.name+" opens a request", d, func(ctx context.Context) error {
+					if d.isVisited() {
+						_ = d.WaitOnline(ctx) // a device that stays offline leaves the check to its next visit
+					}
+					return d.Contact(from.id).CheckRequest(ctx)
+				}))
 			}
 		}
 	}
