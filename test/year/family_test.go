@@ -11,29 +11,39 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
+	uses "github.com/starling-swarm/starling/internal/testkit/habit"
 )
 
 // habit is how a device is used.
 type habit struct {
-	rest   int // days after a visit in which it is not opened
-	visits int // on a day on which it is
-	length time.Duration
+	rest   int           // days after a visit in which it is not opened
+	visits int           // on a day on which it is
+	length time.Duration // 0: a visit consists of two commands
 }
+
+func (h habit) runsCommands() bool { return h.length == 0 }
+
+// commandTime is the time online for which a command counts, however soon it ends.
+const commandTime = 10 * time.Second
 
 var (
 	daily    = habit{0, 1, time.Minute}
 	glances  = habit{0, 3, 8 * time.Second}
+	moments  = habit{0, 3, uses.GlanceTime}
+	commands = habit{0, 1, 0}
 	weekly   = habit{7, 1, time.Minute}
 	monthly  = habit{28, 1, 2 * time.Minute}
 	inDrawer = habit{directory.DefaultKeepDays, 1, 2 * time.Minute}
 )
 
-// family lists each person's devices and holidays.
-var family = []struct {
+// A relative is a person's devices and holidays.
+type relative struct {
 	name     string
 	habits   []habit
 	holidays []span
-}{
+}
+
+var family = []relative{
 	{"mother", []habit{daily, weekly}, []span{{190, 212}}},
 	{"father", []habit{glances}, []span{{190, 212}}},
 	{"daughter", []habit{daily}, []span{{95, 170}}},
@@ -42,6 +52,12 @@ var family = []struct {
 	{"aunt", []habit{weekly}, []span{{40, 62}, {300, 335}}},
 	{"uncle", []habit{inDrawer}, nil},
 	{"cousin", []habit{daily}, nil},
+}
+
+// hurried are the relatives whose devices never keep running. Their many starts cost as much as all the others.
+var hurried = []relative{
+	{"nephew", []habit{commands, commands}, nil},
+	{"niece", []habit{moments}, nil},
 }
 
 // span is the days from first to before end.
@@ -92,7 +108,7 @@ func (y *year) patient() context.Context {
 
 // found creates the accounts and the family's group, on the only day on which everyone is online.
 func (y *year) found() {
-	for _, row := range family {
+	for _, row := range slices.Concat(family, y.further) {
 		p := &person{name: row.name, holidays: row.holidays}
 		y.people = append(y.people, p)
 		first := y.addDevice(p, row.habits[0])
@@ -113,7 +129,11 @@ func (y *year) found() {
 		}
 	}
 	time.Sleep(time.Minute)
-	y.createGroup(y.people[0].devices[0], "family", "father", "daughter", "son", "grandmother", "aunt", "uncle")
+	members := []string{"father", "daughter", "son", "grandmother", "aunt", "uncle"}
+	for _, row := range y.further {
+		members = append(members, row.name)
+	}
+	y.createGroup(y.people[0].devices[0], "family", members...)
 	y.foundStreet("mother", "son", "grandmother", "uncle")
 	y.must("turn the backup on", y.person("cousin").devices[0].Backup().TurnOn(y.patient()))
 	time.Sleep(time.Minute)
@@ -191,10 +211,28 @@ func (d *device) visitsToday(y *year, next int) bool {
 
 // visit opens the device for as long as its habit says, and calls use after a look at the screen.
 func (d *device) visit(y *year, use func()) {
+	if d.habit.runsCommands() {
+		d.command(y, uses.Read, func() {})
+		d.command(y, []uses.Use{uses.Send, uses.Change}[y.rng.IntN(2)], use)
+		return
+	}
 	d.open(y)
 	time.Sleep(d.habit.length / 4)
 	use()
 	time.Sleep(d.habit.length * 3 / 4)
+	d.close(y)
+}
+
+// command opens the device for one command.
+func (d *device) command(y *year, kind uses.Use, operation func()) {
+	c, err := client.Open(d.cfg)
+	y.must("open "+d.cfg.Label, err)
+	d.watch(y, c, func() error { return nil })
+	y.must("run a command on "+d.cfg.Label, kind.Run(y.t.Context(), c, func() error {
+		operation()
+		return nil
+	}))
+	d.online += max(commandTime-time.Since(d.opened), 0)
 	d.close(y)
 }
 
@@ -206,11 +244,21 @@ func (d *device) open(y *year) {
 	}
 }
 
-// run runs a client until close, and fails the test for each warning that it shows.
+// run runs a client until close.
 func (d *device) run(y *year, c *client.Client) {
 	ctx, cancel := context.WithCancel(y.t.Context())
-	events, ended, watched := c.Events(), make(chan error, 1), make(chan struct{})
+	ended := make(chan error, 1)
+	d.watch(y, c, func() error {
+		cancel()
+		return <-ended
+	})
 	go func() { ended <- c.Run(ctx) }()
+}
+
+// watch fails the test for each warning that a client shows until close, which calls end to stop it.
+func (d *device) watch(y *year, c *client.Client, end func() error) {
+	ctx, cancel := context.WithCancel(y.t.Context())
+	events, watched := c.Events(), make(chan struct{})
 	var notices []string
 	go func() {
 		defer close(watched)
@@ -230,7 +278,7 @@ func (d *device) run(y *year, c *client.Client) {
 				y.t.Errorf("day %d: %s shows a notice: %s", y.today(), d.cfg.Label, text)
 			}
 		}
-		if err := <-ended; err != nil {
+		if err := end(); err != nil {
 			y.t.Errorf("day %d: %s: %v", y.today(), d.cfg.Label, err)
 		}
 		if err := c.Close(); err != nil {

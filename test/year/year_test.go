@@ -23,18 +23,25 @@ const (
 type scale struct {
 	nodes      int
 	activeDays int
-	photoBytes int // on average
+	photoBytes int        // on average
+	further    []relative // besides the family
 }
 
 func TestFamilysYear(t *testing.T) {
 	testenv.Long(t)
 	testenv.NoRace(t)
-	simulate(t, scale{nodes: 3, activeDays: 60, photoBytes: 100_000}, func(y *year) { y.costs.mustLevelOff(y.t) })
+	simulate(t, scale{nodes: 3, activeDays: 60, photoBytes: 100_000, further: hurried}, func(y *year) { y.costs.mustLevelOff(y.t) })
 }
 
 func TestFamilysYearInBrief(t *testing.T) {
 	testenv.Extended(t)
 	simulate(t, scale{nodes: 1, activeDays: 9, photoBytes: 5_000}, func(*year) {})
+}
+
+func TestHurriedRelativesYearInBrief(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
+	simulate(t, scale{nodes: 1, activeDays: 9, photoBytes: 5_000, further: hurried}, func(*year) {})
 }
 
 // year is the state of a simulation.
@@ -129,7 +136,7 @@ func (y *year) liveDay(next int) {
 	y.rng.Shuffle(len(visitors), func(i, j int) { visitors[i], visitors[j] = visitors[j], visitors[i] })
 	for i, d := range visitors {
 		// Now and then the next one comes early.
-		if i+1 < len(visitors) && visitors[i+1] != d && y.rng.IntN(10) == 0 {
+		if i+1 < len(visitors) && visitors[i+1] != d && !visitors[i+1].habit.runsCommands() && y.rng.IntN(10) == 0 {
 			visitors[i+1].open(y)
 		}
 		d.visit(y, func() {
