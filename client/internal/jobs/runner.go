@@ -298,7 +298,7 @@ func (r *Runner) finish(ctx context.Context, o outcome) error {
 	case ctx.Err() == nil:
 		r.dev.Log.Debug("job failed", "job", t.job.Name, "error", o.err)
 		t.fail(now, o.err, online)
-	case t.isPromised():
+	case t.isPromised() && online:
 		t.countFailure(now, "the program ended before the job was done")
 	}
 	return nil
