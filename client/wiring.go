@@ -95,6 +95,7 @@ func (c *Client) coreHooks() core.Hooks {
 			c.histories.CompareWithNewDevices, // compare the conversations if the devices have changed
 			c.devices.NoteSlotKey,             // note whether this device's own key has to be replaced
 			c.devices.NoteChange,              // make due what must follow a change of this device's making
+			c.devices.RepeatReport,            // tell the other devices again how far this one has fetched
 			c.push.SweepAfterRemoval,          // end a removed device's push registrations
 			c.repeatDisownedWrites,            // store again what was written without knowing of a removal
 			c.recordAdoption,                  // tell the user, and wake the jobs

@@ -168,6 +168,21 @@ func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
 	return nil
 }
 
+// RepeatReport queues this device's last report again if it is newer than the generation that was just adopted, as after a restore
+// of the cluster. It was then encrypted to a key that the other devices lack, and they would wait for the next day's.
+func (c *Manager) RepeatReport(tx *store.Tx, fx *core.Effects, _ *account.Adoption) error {
+	reported, outdated := metaFetched.Get(tx), false
+	c.core.Keys.Read(func(s *account.State) {
+		cert, ok := s.Cert()
+		outdated = ok && cert.Created < reported
+	})
+	if outdated && c.core.RestoreTime(tx) != 0 && c.core.Keys.ManyDevices() {
+		tx.AddDelivery(&store.Delivery{Kind: store.DeliveryFetched, Peer: c.core.Me.Key(), SentAt: reported})
+		fx.Kick(c.core.Me)
+	}
+	return tx.Err()
+}
+
 // ApplyFetched records how far another device has fetched.
 func (c *Manager) ApplyFetched(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
 	var f account.Fetched
