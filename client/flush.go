@@ -17,9 +17,9 @@ const idleRetry = 30 * time.Second
 // maxUpkeep limits one wait for background jobs that are making progress. The next run goes on with them.
 const maxUpkeep = time.Minute
 
-// Idle returns once all deliveries are acknowledged, all document changes are stored, no group change is
-// pending, and the messages that other devices of the account lack are stored for them. It includes [Client.Maintain]. It does
-// not wait for the next round of quiet mode, or for an admin to admit this account to a group. It needs Run.
+// Idle returns once all deliveries are acknowledged, all document changes are stored, no group change is pending, and the
+// messages that other devices of the account lack are stored for them. It also waits for the background work that Flush does.
+// It does not wait for the next round of quiet mode, or for an admin to admit this account to a group. It needs Run.
 func (c *Client) Idle(ctx context.Context) error {
 	// Jobs queue deliveries, and a delivery can make a job due.
 	for range 2 {
@@ -44,9 +44,10 @@ func (c *Client) awaitPending(ctx context.Context) error {
 	}
 }
 
-// Flush returns once all due messages, document changes and group changes are stored. Copies and receipts
-// that are deliberately delayed may remain, and so may messages for accounts and groups that have yet to come to a
-// continued cluster. It then calls [Client.Maintain]. Errors: as for FlushDocuments.
+// Flush returns once all due messages, document changes and group changes are stored. Copies and receipts that are deliberately
+// delayed may remain, and so may messages for accounts and groups that have yet to come to a continued cluster. It then waits
+// for the due work of [Client.Maintain], except histories and the backup, which never makes it fail. Errors: as for
+// FlushDocuments.
 func (c *Client) Flush(ctx context.Context) error {
 	if err := c.core.WaitOnline(ctx); err != nil {
 		return err
@@ -54,7 +55,7 @@ func (c *Client) Flush(ctx context.Context) error {
 	if err := c.awaitNone(ctx, c.countChanges, c.outage); err != nil {
 		return err
 	}
-	c.Maintain(ctx)
+	c.finishJobs(ctx)
 	return nil
 }
 
@@ -68,20 +69,29 @@ func (c *Client) FlushDocuments(ctx context.Context) error {
 }
 
 // Maintain waits for the background work that is due, such as erasing and changing keys, and for the messages that it has queued.
-// A program that runs only for moments must call it, Flush or Idle before it ends. It returns at once if nothing is due, and
-// gives up on work that fails or stands still; [SyncStatus] lists that. The next Run does the rest. It needs Run.
+// Histories and the backup, which can take hours, get a few seconds. A program that runs only for moments must call it, Flush or
+// Idle before it ends. It returns at once if nothing is due, and gives up on work that fails or stands still; [SyncStatus] lists
+// that. The next Run does the rest. It needs Run.
 func (c *Client) Maintain(ctx context.Context) {
+	c.finishJobs(ctx)
+	ctx, stop := context.WithTimeout(ctx, spareTime)
+	defer stop()
+	c.jobs.Settle(ctx, jobs.Spare)
+}
+
+// finishJobs waits for the due jobs, and briefly for the deliveries if a job may have queued one.
+func (c *Client) finishJobs(ctx context.Context) {
 	c.settleJobs(ctx)
 	if !c.jobs.Worked() {
 		return
 	}
-	ctx, stop := context.WithTimeout(ctx, queuedPatience)
+	ctx, stop := context.WithTimeout(ctx, spareTime)
 	defer stop()
-	_ = c.awaitNone(ctx, c.countDeliverable, c.outage) // it stays queued
+	_ = c.awaitNone(ctx, c.countDeliverable, c.outage) // they stay queued
 }
 
-// queuedPatience limits the wait of Maintain for deliveries.
-const queuedPatience = 6 * time.Second
+// spareTime limits a wait for what the next run can do as well.
+const spareTime = 6 * time.Second
 
 func (c *Client) settleJobs(ctx context.Context) {
 	ctx, stop := context.WithTimeout(ctx, maxUpkeep)

@@ -15,14 +15,15 @@ import (
 )
 
 // This file shows what the client does when time passes, as wiring.go does for events. Each job says when it is due, what it
-// needs, and who waits for it: a read (SyncToHeads), the end of a program (Flush, Idle, Maintain), or nobody. Package jobs has
-// the rules that apply to all. Jobs run concurrently, except as After says.
+// needs, and who waits for it: a read (SyncToHeads), the end of a program (Flush, Idle, Maintain), Maintain for a few seconds,
+// or nobody. Package jobs has the rules that apply to all. Jobs run concurrently, except as After says.
 
 // The rows below use these names.
 const (
-	online = jobs.Online
-	atExit = jobs.Exit
-	atRead = jobs.Read
+	online  = jobs.Online
+	ifSpare = jobs.Spare
+	atExit  = jobs.Exit
+	atRead  = jobs.Read
 )
 
 // jobTable returns all jobs.
@@ -181,13 +182,12 @@ func (c *Client) transferJobs() []*jobs.Job {
 		// It does not need the connection, so that a command builds the circuits of a file beside it.
 		{Name: "store and delete files", Before: atExit,
 			Keys: c.files.Unfinished, RunKey: c.files.Process, Watch: []jobs.Signal{c.files.Woken.Watch, c.convs.Deleted.Watch}},
-		{Name: "transfer histories", Before: atExit,
+		{Name: "transfer histories", Before: ifSpare,
 			Keys: c.histories.Unfinished, RunKey: c.histories.Transfer, Watch: []jobs.Signal{c.histories.Added.Watch}},
 		{Name: "compare conversations", Needs: online, Before: atExit,
 			Due: c.histories.ReconcileDue, Run: c.histories.SyncAndReconcile,
 			Watch: []jobs.Signal{c.core.Doubted.Watch, c.histories.Summarized.Watch}},
-		// A round can take hours, so Flush must not await it. Commands call BackupHandle.WaitDue.
-		{Name: "back up the history", Needs: online, MaxDelay: time.Hour,
+		{Name: "back up the history", Needs: online, Before: ifSpare, MaxDelay: time.Hour,
 			Due: c.backups.Due, Run: c.backups.RunRound, Watch: []jobs.Signal{c.backups.Woken.Watch}},
 	}
 }

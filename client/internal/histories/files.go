@@ -78,6 +78,7 @@ func (s *sending) awaitReceiver(ctx context.Context, n int) error {
 	if refs, err := s.filesOf(behind); refs == nil || err != nil {
 		return err
 	}
+	defer s.c.stuck.Delete(s.key)
 	for !s.obsolete() {
 		unsent, _, err := s.unsent()
 		if err != nil {
@@ -89,6 +90,9 @@ func (s *sending) awaitReceiver(ctx context.Context, n int) error {
 			if err != nil || !exists {
 				return err
 			}
+		}
+		if _, known := s.c.stuck.Swap(s.key, true); !known {
+			s.c.Added.Fire() // no command is to wait for the receiver
 		}
 		if err := retry.Sleep(ctx, takenEvery); err != nil {
 			return err

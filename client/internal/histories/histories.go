@@ -43,7 +43,7 @@ const PurposeHistory = "history"
 // Histories sends and applies the histories of devices.
 type Histories struct {
 	Hooks      Hooks
-	Added      notify.Broadcast // a history was planned or offered
+	Added      notify.Broadcast // a history was planned or offered, or has begun to wait
 	Summarized notify.Broadcast // another device's summary arrived
 
 	core   *core.Core
@@ -56,7 +56,7 @@ type Histories struct {
 	withhold   atomic.Bool      // do not send a history to newly linked devices automatically
 	filesLimit atomic.Int64     // bytes of files sent with a history
 	moved      notify.Broadcast // a transfer made progress
-	stuck      sync.Map         // has the key of each outgoing transfer whose last attempt has failed
+	stuck      sync.Map         // has the key of each outgoing transfer that waits for its receiver, or whose last attempt has failed
 	prefetched atomic.Pointer[prefetched]
 
 	reconciling chan struct{} // held during Reconcile

@@ -67,7 +67,8 @@ type Moment int
 
 const (
 	Never Moment = iota
-	Exit         // a program that is about to end
+	Spare        // a program that has a few seconds to spare before it ends: the job can take hours
+	Exit         // any program that is about to end
 	Read         // also one that is about to show what it has fetched
 )
 

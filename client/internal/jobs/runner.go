@@ -267,7 +267,7 @@ func (r *Runner) startDue(ctx context.Context, online bool) time.Duration {
 
 func (r *Runner) start(ctx context.Context, t *task, now unixms.Time) {
 	t.begin(now)
-	if t.awaited && t.job.Before != Never {
+	if t.awaited && t.job.Before >= Exit {
 		ctx = context.WithValue(ctx, answeredKey{}, func() { r.answered.Store(new(time.Now())) })
 	}
 	go func() { r.ended <- outcome{t, t.run(ctx)} }()
@@ -305,7 +305,7 @@ func (r *Runner) finish(ctx context.Context, o outcome) error {
 }
 
 // isPromised reports whether the task has work that a program is to finish before it ends.
-func (t *task) isPromised() bool { return t.awaited && t.job.Before != Never && !t.job.Hourly }
+func (t *task) isPromised() bool { return t.awaited && t.job.Before >= Exit && !t.job.Hourly }
 
 // drain waits for the attempts that are still running. Their context has ended.
 func (r *Runner) drain() {

@@ -100,7 +100,6 @@ func maintain(ctx context.Context, c *client.Client) {
 	ctx, cancel := context.WithTimeout(ctx, maxUpkeep)
 	defer cancel()
 	c.Maintain(ctx)
-	_ = within(ctx, maxLinger, c.Backup().WaitDue) // the next command continues it
 }
 
 func within(ctx context.Context, limit time.Duration, wait func(context.Context) error) error {

@@ -126,8 +126,8 @@ func (s *Session) Linger(ctx context.Context, c *client.Client) {
 	_ = c.Idle(ctx)
 }
 
-// Maintain ends a command that has connected: it waits for the client's due work, such as erasing keys, and briefly for the
-// backup. A device that only runs commands has no other time for them.
+// Maintain ends a command that has connected: it waits for the client's due work, such as erasing keys. A device that only
+// runs commands has no other time for it.
 func (s *Session) Maintain(ctx context.Context) {
 	if s.Forwarded || s.stopRun == nil || !isOnline(s.Client) {
 		return
@@ -138,9 +138,6 @@ func (s *Session) Maintain(ctx context.Context) {
 	defer cancel()
 	defer s.Report.Waiting("syncing")()
 	s.Client.Maintain(limited)
-	limited, cancelBackup := context.WithTimeout(limited, maxLinger)
-	defer cancelBackup()
-	_ = s.Client.Backup().WaitDue(limited)
 }
 
 // WaitOnline returns once the inbox subscription is live. Errors: the client's, with hints.
