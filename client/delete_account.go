@@ -87,6 +87,10 @@ func (c *Client) withdraw(ctx context.Context) error {
 			return err
 		}
 	}
+	// An interrupted release is no longer listed, and no device could finish it after the deletion.
+	if err := c.names.MaintainIfDue(ctx); err != nil && !core.IsGone(err) && !errors.Is(err, fault.Denied) {
+		return err
+	}
 	ctx, stop := stall.WithTimeout(ctx, registrationsPatience)
 	defer stop()
 	if err := c.push.Register(ctx); err != nil { // the admins of the groups delete them too

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -15,6 +16,8 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	"github.com/starling-swarm/starling/internal/username"
 )
 
 // groupOperations are those that change a group.
@@ -244,4 +247,32 @@ func checkOneInvitation(tr *trial) {
 			tr.Errorf("the roster has the invitation %s, which Alice cannot see", i.Key.ID())
 		}
 	}
+}
+
+// TestDeletionFinishesAnInterruptedRelease deletes an account whose username is released only in its profile. No device could
+// free the name afterwards.
+func TestDeletionFinishesAnInterruptedRelease(t *testing.T) {
+	testenv.Extended(t)
+	s := &scene{dir: t.TempDir()}
+	s.set(t)
+	s.resume(t, func(tr *trial) {
+		carol := tr.start("carol")
+		must(tr, carol.Username("carol").Claim(patient(tr), nil))
+		must(tr, carol.Idle(patient(tr)))
+		carol.stop()
+		release := operation{by: "carol", pivot: envelope.Sync,
+			command: func(ctx context.Context, _ *trial, c *client.Client) error { return c.Username("carol").Release(ctx) }}
+		tr.interrupt(release, interruption{killed: true})
+		deletion := operation{by: "carol", command: func(ctx context.Context, tr *trial, c *client.Client) error {
+			if hasUsername(client.UsernameHeld)(tr, c) {
+				tr.Error("the release was interrupted before it began")
+			}
+			_, err := c.DeleteAccount(ctx, tr.phrases["carol"])
+			return err
+		}}
+		// The background job would otherwise often finish the release in time.
+		slow := &line{slow: username.Name("carol").Keys(tr.home.ClusterFile().ID).Mailbox}
+		must(tr, tr.perform(deletion, slow))
+		wantHolder(tr, tr.start("bob"), "carol", ident.AccountID{})
+	})
 }

@@ -109,7 +109,7 @@ func TestOperationsSurviveEveryInterruption(t *testing.T) {
 }
 
 // maxRequests is more than any operation needs. It ends the trials of one that fails without an interruption.
-const maxRequests = 150
+const maxRequests = 250
 
 func forOperations(t *testing.T, f func(*testing.T, *scene, operation)) {
 	onMailboxes := &scene{dir: t.TempDir()}
@@ -235,6 +235,7 @@ type line struct {
 	interruption
 	armed     bool
 	pivot     envelope.Namespace
+	slow      ident.MailboxID // its requests take a second more
 	onFailure func()
 	abort     func() // ends the command at once
 
@@ -290,6 +291,9 @@ type lineNetwork struct {
 
 func (n lineNetwork) Do(ctx context.Context, purpose string, mailbox ident.MailboxID, request []byte,
 	sign client.SignFunc) (resp *envelope.Response, path ident.Path, err error) {
+	if mailbox == n.line.slow {
+		_ = retry.Sleep(ctx, time.Second) // carry reports the end of ctx
+	}
 	err = n.line.carry(ctx, request, func() (err error) {
 		resp, path, err = n.Network.Do(ctx, purpose, mailbox, request, sign)
 		return err
