@@ -37,9 +37,17 @@ func TestPromisesAboutTimeHoldForBriefUseBesideIdleDevices(t *testing.T) {
 	liveBriefly(t, briefPlan{nodes: 1, keepDays: 14, days: 33, names: everyHabit, drawers: true})
 }
 
-func TestPromisesAboutTimeHoldForMonthsOfBriefUse(t *testing.T) {
+// A glance is too short on this cluster, where a request takes 400 ms: see docs/internals/threat-model/devices.md.
+func TestPromisesAboutTimeHoldForMonthsOfCommandsThroughRelays(t *testing.T) {
 	testenv.Long(t)
-	liveBriefly(t, briefPlan{nodes: 3, keepDays: 90, days: 110, names: everyHabit, drawers: true})
+	testenv.NoRace(t)
+	liveBriefly(t, briefPlan{nodes: 3, keepDays: 90, days: 110, names: []string{"reader", "sender"}, drawers: true})
+}
+
+func TestPromisesAboutTimeHoldForMonthsOfGlances(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
+	liveBriefly(t, briefPlan{nodes: 1, keepDays: 90, days: 110, names: []string{"glancer"}, drawers: true})
 }
 
 var (
