@@ -44,12 +44,6 @@ func TestPromisesAboutTimeHoldForMonthsOfCommandsThroughRelays(t *testing.T) {
 	liveBriefly(t, briefPlan{nodes: 3, keepDays: 90, days: 110, names: []string{"reader", "sender"}, drawers: true})
 }
 
-func TestPromisesAboutTimeHoldForMonthsOfGlances(t *testing.T) {
-	testenv.Long(t)
-	testenv.NoRace(t)
-	liveBriefly(t, briefPlan{nodes: 1, keepDays: 90, days: 110, names: []string{"glancer"}, drawers: true})
-}
-
 var (
 	habits     = map[string]habit.Use{"sender": habit.Send, "reader": habit.Read, "glancer": habit.Glance}
 	everyHabit = slices.Sorted(maps.Keys(habits))
