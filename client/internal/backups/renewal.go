@@ -4,6 +4,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
 )
@@ -20,6 +23,12 @@ func (b *Backups) behind(s *state) (is bool) {
 // AllowRenewal reports whether every holder, however long it is away, could still open the record after a renewal of the
 // data key. Errors: Denied, Unavailable.
 func (b *Backups) AllowRenewal(ctx context.Context) (bool, error) {
+	unused := core.Load(b.core, func(tx *store.Tx) bool {
+		return b.load(tx).Summary.Switched == 0 && b.core.Docs(tx).Number(devicesync.SettingBackup, "") == 0
+	})
+	if unused {
+		return true, nil
+	}
 	read, err := b.read(ctx, 0)
 	if err != nil {
 		return false, err

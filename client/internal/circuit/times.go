@@ -3,10 +3,8 @@ package circuit
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/onionrouter/onion"
 	"github.com/starling-swarm/starling/onionrouter/paths"
@@ -54,9 +52,6 @@ func (n *Network) Times(ctx context.Context, count int,
 		if others := n.times(since, besides); len(others) >= count {
 			return others, nil
 		}
-		if fresh := n.times(since, nil); len(fresh) >= count && n.coversCluster(fresh, besides) {
-			return fresh, nil
-		}
 		// Use a new purpose for each attempt, to force a new circuit.
 		if err := n.ask(ctx, key{purpose: fmt.Sprint("clock-", try), mailbox: n.cfg.Mailbox}); err != nil {
 			return nil, err
@@ -87,15 +82,4 @@ func (n *Network) times(since time.Time, besides map[ident.NodeID]time.Time) map
 		}
 	}
 	return out
-}
-
-// coversCluster reports whether each member of the cluster is in one of two sets of samples, so that further circuits cannot
-// bring another opinion.
-func (n *Network) coversCluster(fresh, earlier map[ident.NodeID]time.Time) bool {
-	d := n.Directory()
-	return d != nil && !slices.ContainsFunc(d.Nodes, func(node directory.Node) bool {
-		_, isFresh := fresh[node.ID]
-		_, wasAsked := earlier[node.ID]
-		return node.State != directory.Removed && !isFresh && !wasAsked
-	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -41,8 +42,16 @@ type Confirmer struct {
 	node  ident.NodeID            // storage node of the current subscription
 	leave context.CancelCauseFunc // cancels it; nil: there is none
 
-	comparing chan struct{} // serializes comparisons
-	returning sync.Mutex    // held during a rewind, so that no subscription starts
+	comparing chan struct{}             // serializes comparisons
+	begun     atomic.Uint64             // counts the comparisons
+	agreed    atomic.Pointer[agreement] // the last one, if it has agreed
+	returning sync.Mutex                // held during a rewind, so that no subscription starts
+}
+
+// An agreement is a comparison that has found no difference. It serves all callers who were waiting when it began.
+type agreement struct {
+	number uint64
+	cursor envelope.Seq
 }
 
 // Confirmer returns the Confirmer of a mailbox.
@@ -71,6 +80,7 @@ func (f *Confirmer) Begin(ctx context.Context) (context.Context, context.CancelC
 // Abort cancels the current subscription, so that none of its remaining envelopes are applied. Call it in any
 // transaction that repositions the cursor.
 func (f *Confirmer) Abort() {
+	f.agreed.Store(nil)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.leave != nil {
@@ -156,12 +166,30 @@ func (f *Confirmer) unconfirmed() (n envelope.Seq) {
 //
 // Errors: Unavailable (no other replica could be asked), Stale, Denied and Unauthenticated (the key is not
 // the newest), ctx's, those of the store.
-func (f *Confirmer) Confirm(ctx context.Context) error {
+func (f *Confirmer) Confirm(ctx context.Context) error { return f.ConfirmSince(ctx, f.Mark()) }
+
+// Mark returns a mark of the present for ConfirmSince.
+func (f *Confirmer) Mark() uint64 { return f.begun.Load() }
+
+// agreedSince returns the cursor of a comparison that began after a mark and agreed, if nothing was applied since.
+func (f *Confirmer) agreedSince(mark uint64) (envelope.Seq, bool) {
+	a := f.agreed.Load()
+	if a == nil || a.number <= mark || f.unconfirmed() > 0 {
+		return 0, false
+	}
+	return a.cursor, true
+}
+
+// ConfirmSince is Confirm, but accepts a comparison that began after a mark.
+func (f *Confirmer) ConfirmSince(ctx context.Context, mark uint64) error {
 	select {
 	case f.comparing <- struct{}{}:
 		defer func() { <-f.comparing }()
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+	if _, ok := f.agreedSince(mark); ok {
+		return nil
 	}
 	for range rounds {
 		giver := f.source()
@@ -204,6 +232,7 @@ func (f *Confirmer) DeliveryTime() time.Duration {
 // AgreesAt compares once and reports whether a replica other than the followed one has exactly the envelopes
 // applied up to cursor. Unlike Confirm, it does not act on a mismatch.
 func (f *Confirmer) AgreesAt(ctx context.Context, cursor envelope.Seq) bool {
+	mark := f.Mark()
 	select {
 	case f.comparing <- struct{}{}:
 		defer func() { <-f.comparing }()
@@ -212,6 +241,9 @@ func (f *Confirmer) AgreesAt(ctx context.Context, cursor envelope.Seq) bool {
 	}
 	if f.source().IsZero() {
 		return false // any replica could be the one that will be followed
+	}
+	if at, ok := f.agreedSince(mark); ok {
+		return at == cursor
 	}
 	verdict, at, err := f.compare(ctx)
 	return err == nil && verdict == Agrees && at == cursor
@@ -232,6 +264,13 @@ func (f *Confirmer) compare(ctx context.Context) (v Verdict, cursor envelope.Seq
 	if err != nil || len(r.Namespaces) == 0 {
 		return Agrees, 0, err
 	}
+	number := f.begun.Add(1)
+	f.agreed.Store(nil)
+	defer func() {
+		if err == nil && v == Agrees {
+			f.agreed.Store(&agreement{number, cursor})
+		}
+	}()
 	var t Unconfirmed
 	if err := f.core.UpdateLazy(func(tx *store.Tx, _ *Effects) (err error) {
 		if t, cursor, err = f.of.Load(tx); err == nil && t.From < cursor {

@@ -2,6 +2,7 @@ package core
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -105,7 +106,7 @@ func (c *Core) VerifiedTime(ctx context.Context) (time.Time, error) {
 		return t, err
 	}
 	if mark != 0 && t.Sub(mark.Time()) > maxStep {
-		if _, at, err = c.askTime(ctx, asked); err != nil {
+		if at, err = c.confirmJump(ctx, asked, t); err != nil {
 			return t, err
 		}
 		t = earlier(t, at)
@@ -124,16 +125,34 @@ func (c *Core) LastVerifiedTime() (time.Time, bool) {
 	return last.Time(), last != 0 && last <= unixms.Of(c.EstimatedTime())
 }
 
+// confirmJump returns a time that twice as many nodes as usual have reached, or all of a small cluster. The circuits of a
+// connection mostly have that many already. Asking further nodes takes longer than a brief run lasts.
+func (c *Core) confirmJump(ctx context.Context, asked map[ident.NodeID]time.Time, t time.Time) (time.Time, error) {
+	all, want := slices.SortedFunc(maps.Values(asked), time.Time.Compare), c.atMostMembers(2*askClocks)
+	if want > 0 && len(all) >= want {
+		if reached := all[len(all)-want]; t.Sub(reached) < time.Minute {
+			return reached, nil
+		}
+	}
+	_, at, err := c.askTime(ctx, asked)
+	return at, err
+}
+
+// atMostMembers limits a number of nodes to those that the cluster has.
+func (c *Core) atMostMembers(n int) int {
+	d := c.Net.Directory()
+	if d == nil {
+		return n
+	}
+	members := slices.DeleteFunc(slices.Clone(d.Nodes), func(n directory.Node) bool { return n.State == directory.Removed })
+	return min(n, len(members))
+}
+
 // askTime returns nodes' times, and the latest instant that two of them and at least half of them have
 // reached.
 func (c *Core) askTime(ctx context.Context,
 	besides map[ident.NodeID]time.Time) (map[ident.NodeID]time.Time, time.Time, error) {
-	want := askClocks
-	if d := c.Net.Directory(); d != nil {
-		members := slices.DeleteFunc(slices.Clone(d.Nodes),
-			func(n directory.Node) bool { return n.State == directory.Removed })
-		want = min(want, len(members)) // a cluster of one node has no second opinion
-	}
+	want := c.atMostMembers(askClocks) // a cluster of one node has no second opinion
 	times, err := c.Net.Times(ctx, want, besides)
 	if err != nil {
 		return nil, time.Time{}, err
@@ -144,11 +163,7 @@ func (c *Core) askTime(ctx context.Context,
 			"want %d",
 			len(times), want)
 	}
-	var all []time.Time
-	for _, t := range times {
-		all = append(all, t)
-	}
-	slices.SortFunc(all, time.Time.Compare)
+	all := slices.SortedFunc(maps.Values(times), time.Time.Compare)
 	return times, all[(len(all)-1)/2], nil
 }
 

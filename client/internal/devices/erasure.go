@@ -30,21 +30,14 @@ func (c *Manager) rotatesAt(tx *store.Tx, t time.Time) bool {
 
 // RotateIfDue starts the next generation when that is due, and removes silent devices.
 func (c *Manager) RotateIfDue(ctx context.Context) error {
-	var was ident.Generation
-	due := func(t time.Time) bool {
-		_, was, _ = c.core.Keys.Summary()
-		return c.holdsAt(c.rotatesAt, t)
-	}
-	t, known := c.core.LastVerifiedTime()
-	if !known || !due(t) {
-		var err error
-		if t, err = c.core.VerifiedTime(ctx); err != nil || !due(t) {
-			return err
-		}
-	}
-	// Apply the other devices' announcements first; one of them may also have rotated already.
-	if err := c.Hooks.SyncAll(ctx); err != nil || !due(t) {
+	c.core.RenewFenceSoon() // beside the reads
+	t, err := c.prepareRotation(ctx)
+	if err != nil {
 		return err
+	}
+	_, was, _ := c.core.Keys.Summary()
+	if !c.holdsAt(c.rotatesAt, t) {
+		return nil
 	}
 	if err := c.groups.FollowTakeOvers(ctx); err != nil { // no group may delay the new keys
 		c.core.Log.Debug("take-overs not checked before a new generation", "error", err)
@@ -54,6 +47,23 @@ func (c *Manager) RotateIfDue(ctx context.Context) error {
 		return err
 	}
 	return c.Rotate(ctx, account.Rotation{Silent: silent}, func(s *account.State) bool { return s.G() > was })
+}
+
+// prepareRotation returns a verified time. If a rotation is due then, this device has applied the other devices' announcements
+// and generations up to it.
+func (c *Manager) prepareRotation(ctx context.Context) (time.Time, error) {
+	// A run that was too short for the rotation has fetched for the erasure. Only a removal needs newer reports than that.
+	fetched := core.Load(c.core, metaFetched.Get).Time()
+	if age := c.core.EstimatedTime().Sub(fetched); age >= 0 && age < maxReuse && c.holdsAt(c.rotatesAt, fetched) {
+		if silent, err := c.removable(c.core.EstimatedTime()); err == nil && len(silent) == 0 {
+			return fetched, c.core.CheckRestore(ctx)
+		}
+	}
+	t, err := c.core.VerifiedTime(ctx)
+	if err != nil || !c.holdsAt(c.rotatesAt, t) {
+		return t, err
+	}
+	return t, c.Hooks.SyncAll(ctx)
 }
 
 // ErasureDue reports whether EraseSeeds has work.
@@ -146,12 +156,9 @@ func (c *Manager) ackedTime(tx *store.Tx) (t time.Time) {
 
 // fetchUpTo fetches and durably stores all mail up to t, and notifies the other devices.
 func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
-	if err := c.Hooks.SyncAll(ctx); err != nil {
-		return err
-	}
 	// A second replica must confirm that there is no more mail. Otherwise keys are erased only at their hard
 	// limit (account.MayErase).
-	if err := c.in.Confirm(ctx); err != nil {
+	if err := c.in.ConfirmAfter(ctx, c.Hooks.SyncAll); err != nil {
 		return err
 	}
 	if err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"math"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
@@ -47,20 +49,36 @@ func (c *Syncer) SnapshotIfDue(ctx context.Context) error {
 	}
 	if core.Load(c.core, c.underOldKey) {
 		// The snapshot must replace every delta under the old key, unless another device's has done so.
-		if err := c.in.Sync(ctx); err != nil || !core.Load(c.core, c.underOldKey) {
+		if err := c.readOldDeltas(ctx); err != nil || !core.Load(c.core, c.underOldKey) {
 			return err
 		}
 	}
-	return c.WriteSnapshot(ctx)
+	return ignoreOvertaken(c.writeSnapshot(ctx, c.SnapshotDue))
+}
+
+// readOldDeltas applies the deltas from before the newest data key. They precede its certificate in the mailbox.
+func (c *Syncer) readOldDeltas(ctx context.Context) error {
+	var keyedAt envelope.Seq
+	c.core.Keys.Read(func(s *account.State) { keyedAt = s.VaultCert() })
+	if keyedAt != 0 && c.core.Cursor() >= keyedAt {
+		return nil
+	}
+	return c.in.Sync(ctx)
 }
 
 // WriteSnapshot writes a snapshot of all acknowledged state. It merges the newest snapshot first, which may
 // hold entries that this device lacks.
 func (c *Syncer) WriteSnapshot(ctx context.Context) error {
-	if err := c.writeSnapshot(ctx); !errors.Is(err, errOvertaken) {
-		return err
+	return ignoreOvertaken(c.writeSnapshot(ctx, always))
+}
+
+func always(*store.Tx) bool { return true }
+
+func ignoreOvertaken(err error) error {
+	if errors.Is(err, errOvertaken) {
+		return nil // the other snapshot is equivalent, or the job decides again
 	}
-	return nil // the other snapshot is equivalent, or the next round decides again
+	return err
 }
 
 var (
@@ -75,25 +93,31 @@ func (c *Syncer) StoreAgain(ctx context.Context) (err error) {
 		return err
 	}
 	for range account.MaxDevices {
-		if err = c.writeSnapshot(ctx); !errors.Is(err, errOvertaken) {
+		if err = c.writeSnapshot(ctx, always); !errors.Is(err, errOvertaken) {
 			break
 		}
 	}
 	return err
 }
 
-func (c *Syncer) writeSnapshot(ctx context.Context) error {
+// writeSnapshot writes a snapshot, unless it finds a new one after which needed reports false.
+func (c *Syncer) writeSnapshot(ctx context.Context, needed func(*store.Tx) bool) error {
 	var vaultGen ident.Generation
 	var keyedAt envelope.Seq
 	c.core.Keys.Read(func(s *account.State) { vaultGen, keyedAt = s.VaultGen(), s.VaultCert() })
 	// A snapshot covers only confirmed deltas, and the next one may not be due for a long time.
-	if err := core.RetryAsking(ctx, c.in.Confirm); err != nil {
-		return err
-	}
-	if _, err := c.mergeSnapshot(ctx, nil, false); err != nil {
-		return err
-	}
+	var confirming errgroup.Group
+	confirming.Go(func() error { return core.RetryAsking(ctx, c.in.Confirm) })
 	old, was, err := c.readManifest(ctx, nil, false)
+	if err := confirming.Wait(); err != nil {
+		return err
+	}
+	if unreadable(err) || (old != nil && !c.hasSnapshot(old)) {
+		if _, err := c.mergeSnapshot(ctx, nil, false); err != nil || !core.Load(c.core, needed) {
+			return err
+		}
+		old, was, err = c.readManifest(ctx, nil, false)
+	}
 	switch {
 	case unreadable(err) && !core.Load(c.core, lacksShared):
 		old = nil // no device can read it

@@ -276,6 +276,15 @@ func (c *Inbox) advanceCursor(tx *store.Tx, envs []envelope.Envelope) {
 	core.SetUnconfirmed(tx, t, cursor)
 }
 
+// ConfirmAfter calls sync, and then Confirm unless a comparison during sync has made that unnecessary.
+func (c *Inbox) ConfirmAfter(ctx context.Context, sync func(context.Context) error) error {
+	mark := c.confirmer.Mark()
+	if err := sync(ctx); err != nil {
+		return err
+	}
+	return c.core.WithNewest(ctx, func() error { return c.confirmer.ConfirmSince(ctx, mark) })
+}
+
 // Confirm returns once a second replica has exactly the envelopes that were applied. Errors: those of
 // core.Confirmer.
 func (c *Inbox) Confirm(ctx context.Context) error {

@@ -3,6 +3,7 @@ package wan
 import (
 	"bytes"
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -76,6 +77,40 @@ func TestCommandsEraseAndChangeKeys(t *testing.T) {
 					t.Errorf("day %d, %s: got generation %d and a key that is %d days old", day, u.Name, generation, oldest)
 				}
 			}
+		}
+	})
+}
+
+// The work that follows a rotation takes about 150 link delays, and each command has 60.
+func TestDueWorkGetsOnWithinShortTimeouts(t *testing.T) {
+	testenv.Extended(t)
+	const delay, limit = 50 * time.Millisecond, 3 * time.Second
+	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 5}, func(t *testing.T, w *swarmtest.World) {
+		ctx := t.Context()
+		w.Net.Shape(memnet.Quality{Delay: delay})
+		alice := accountOn(t, w, "alice")
+		for day := 1; day <= 13; day++ {
+			nextDay(t, w)
+			c, err := client.Open(alice.Config)
+			must(t, err)
+			sess, svc := alice.serve(c)
+			sess.Timeout = limit
+			began := time.Now()
+			err = errors.Join(listing(ctx)(svc), svc.Finish(ctx))
+			sess.Close()
+			must(t, err)
+			if took := time.Since(began); took > limit+500*time.Millisecond { // each wait has a floor
+				t.Errorf("day %d: the command took %v with a timeout of %v", day, took, limit)
+			}
+			if generation, oldest := alice.keys(t); oldest > 3 || (day >= 9 && generation < 2) {
+				t.Errorf("day %d: got generation %d and a key that is %d days old", day, generation, oldest)
+			}
+		}
+		c, err := client.Open(alice.Config)
+		must(t, err)
+		defer c.Close()
+		if status, err := c.SyncStatus(ctx); err != nil || len(status.Failing) > 0 {
+			t.Errorf("got failing jobs %+v, %v, want none that is always cut off", status.Failing, err)
 		}
 	})
 }
