@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -44,6 +45,18 @@ func TestPromisesAboutTimeHoldForMonthsOfCommandsThroughRelays(t *testing.T) {
 	liveBriefly(t, briefPlan{nodes: 3, keepDays: 90, days: 110, names: []string{"reader", "sender"}, drawers: true})
 }
 
+func TestPromisesAboutTimeHoldForMonthsOfGlances(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
+	liveBriefly(t, briefPlan{nodes: 1, keepDays: 90, days: 110, names: []string{"glancer"}, drawers: true})
+}
+
+func TestPromisesAboutTimeHoldForGlancesThroughRelays(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
+	liveBriefly(t, briefPlan{nodes: 3, delay: 10 * time.Millisecond, keepDays: 90, days: 36, names: []string{"glancer"}})
+}
+
 var (
 	habits     = map[string]habit.Use{"sender": habit.Send, "reader": habit.Read, "glancer": habit.Glance}
 	everyHabit = slices.Sorted(maps.Keys(habits))
@@ -52,8 +65,9 @@ var (
 // A briefPlan must have enough days for a username's renewal, the expiry of a push registration, and an idle device's removal.
 type briefPlan struct {
 	nodes, keepDays, days int
-	names                 []string // keys of habits
-	drawers               bool     // each person has a second account, one of whose two devices is never used
+	delay                 time.Duration // of every link; 0: 50 ms
+	names                 []string      // keys of habits
+	drawers               bool          // each person has a second account, one of whose two devices is never used
 }
 
 // A briefWorld has people who use their devices briefly, and a friend of theirs whose app runs for long enough.
@@ -134,7 +148,7 @@ func (w *briefWorld) found() {
 	web.Host, web.BehindProxy, web.Listen, web.NoApp = "chat.example.net", true, ":7780", true
 	must(t, w.SetWeb(patient(t), 0, web))
 	must(t, w.SetLimit(t.Context(), "name-stamp-bits", 1))
-	w.Net.Shape(memnet.Quality{Delay: 50 * time.Millisecond})
+	w.Net.Shape(memnet.Quality{Delay: cmp.Or(w.delay, 50*time.Millisecond)})
 
 	w.friend, _ = createWith(t, w.config("friend"), "friend")
 	running := []*device{w.friend}

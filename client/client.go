@@ -131,6 +131,7 @@ type Client struct {
 	push        *push.Registrar
 	route       *route
 	jobs        *jobs.Runner  // the background work
+	syncs       jobs.Shared   // see syncWith
 	restoring   chan struct{} // held by storeLostData; not a mutex, because that waits for the network
 	purging     purging
 	lastMessage atomic.Int64     // when the last message was stored, or Run began; in Unix milliseconds

@@ -71,12 +71,13 @@ func (c *Client) documentJobs(lost, repair, catchUp *jobs.Job) []*jobs.Job {
 func (c *Client) keyJobs(lost, repair *jobs.Job) []*jobs.Job {
 	warning := &jobs.Job{Name: "warn of silent devices", Needs: online, Before: atExit,
 		Due: jobs.If(c.devices.WarningDue), Run: c.devices.WarnOfSilence}
-	// It also sends the report by which the other devices know that this one is in use.
 	erasure := &jobs.Job{Name: "erase day keys", Needs: online, Before: atExit,
 		Due: jobs.If(c.devices.ErasureDue), Run: c.devices.EraseSeeds}
 	return []*jobs.Job{
 		warning,
 		erasure,
+		{Name: "report to the other devices", Needs: online, Before: atExit,
+			Due: jobs.If(c.devices.PresenceDue), Run: c.devices.ReportPresence},
 		{Name: "change the account's keys", Needs: online, Before: atExit, After: []*jobs.Job{lost, repair, warning},
 			Due: jobs.If(c.devices.RotationDue), Run: c.devices.RotateIfDue},
 		{Name: "publish day keys", Needs: online, Before: atExit,

@@ -90,3 +90,36 @@ func TestFailingJobIsListedAndFailsNoCommand(t *testing.T) {
 		}
 	})
 }
+
+func TestDeviceThatNeverFinishesTheErasureStillReports(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		k := &clock{}
+		laptop, words := createWith(t, k.config(t, cluster, "laptop"), "Alice")
+		phone := linkWith(t, k.config(t, cluster, "phone"), laptop, words)
+		settle(t, laptop, phone)
+		phone.stop()
+		k.pass(8 * day)
+		net := &tapped{}
+		net.tap(func(_ string, r *envelope.Request, _ *envelope.Response) error {
+			if _, asksForHead := r.Ops[0].(envelope.DeleteBefore); asksForHead {
+				return fault.New(fault.Limited, "test", "not now")
+			}
+			return nil
+		})
+		phone.cfg.SetNetwork(func(inner client.Network) client.Network {
+			net.Network = timed{inner, k}
+			return net
+		})
+		phone = phone.reopen(t)
+		time.Sleep(3 * time.Second)
+		phone.stop()
+		must(t, laptop.SyncToHeads(patient(t)))
+		all, err := laptop.Devices(patient(t))
+		must(t, err)
+		for _, d := range all.Devices {
+			if age := k.local().Sub(d.LastSeen); d.Label == "phone" && age > day {
+				t.Errorf("the phone was last seen %v ago, want today", age)
+			}
+		}
+	})
+}

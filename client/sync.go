@@ -61,6 +61,10 @@ func (c *Client) syncMailboxes(ctx context.Context) error {
 
 // syncWith applies the account's mailbox, and then calls catchUp for the groups.
 func (c *Client) syncWith(ctx context.Context, catchUp func(context.Context, groupchat.Current) error) error {
+	return c.syncs.Do(ctx, func(ctx context.Context) error { return c.fetchAll(ctx, catchUp) })
+}
+
+func (c *Client) fetchAll(ctx context.Context, catchUp func(context.Context, groupchat.Current) error) error {
 	c.core.WarmSync()
 	var current groupchat.Current
 	var beside sync.WaitGroup

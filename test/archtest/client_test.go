@@ -32,7 +32,7 @@ var clientRooms = []part{
 	{"conv", []string{"core", "jobs", "store", "people", "content"},
 		"rows change in the same way wherever a change comes from"},
 	{"onetime", []string{"core", "store"}, "a mailbox for one use does not know the use"},
-	{"inbox", []string{"core", "store", "people", "conv", "content"},
+	{"inbox", []string{"core", "jobs", "store", "people", "conv", "content"},
 		"it passes mail on through its Hooks, and names none of their packages"},
 	{"outbox", []string{"core", "jobs", "store", "people", "conv", "content", "inbox"},
 		"it delivers through its Hooks, and names none of their packages"},

@@ -161,18 +161,21 @@ func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
 	if err := c.in.ConfirmAfter(ctx, c.Hooks.SyncAll); err != nil {
 		return err
 	}
-	if err := c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		metaFetched.Advance(tx, unixms.Of(t))
-		if c.core.Keys.ManyDevices() {
-			tx.AddDelivery(&store.Delivery{Kind: store.DeliveryFetched, Peer: c.core.Me.Key(),
-				SentAt: unixms.Of(t)})
-		}
-		return nil
-	}); err != nil {
-		return err
+		c.queueReport(tx, fx)
+		return tx.Err()
+	})
+}
+
+// queueReport tells the other devices, if there are any, how far this one has fetched.
+func (c *Manager) queueReport(tx *store.Tx, fx *core.Effects) {
+	if !c.core.Keys.ManyDevices() {
+		return
 	}
-	c.core.Kick(c.core.Me)
-	return nil
+	metaReported.Set(tx, unixms.Of(fx.Now))
+	tx.AddDelivery(&store.Delivery{Kind: store.DeliveryFetched, Peer: c.core.Me.Key(), SentAt: metaFetched.Get(tx)})
+	fx.Kick(c.core.Me)
 }
 
 // RepeatReport queues this device's last report again if it is newer than the generation that was just adopted, as after a restore
@@ -183,9 +186,8 @@ func (c *Manager) RepeatReport(tx *store.Tx, fx *core.Effects, _ *account.Adopti
 		cert, ok := s.Cert()
 		outdated = ok && cert.Created < reported
 	})
-	if outdated && c.core.RestoreTime(tx) != 0 && c.core.Keys.ManyDevices() {
-		tx.AddDelivery(&store.Delivery{Kind: store.DeliveryFetched, Peer: c.core.Me.Key(), SentAt: reported})
-		fx.Kick(c.core.Me)
+	if outdated && c.core.RestoreTime(tx) != 0 {
+		c.queueReport(tx, fx)
 	}
 	return tx.Err()
 }

@@ -10,7 +10,9 @@ const (
 	MetaRecordsUntil = store.NumberKey("records_until")
 	// metaFetched is the time up to which this device has fetched and opened everything.
 	metaFetched = store.TimeKey("fetched")
-	// MetaFetchedBy holds the same for each other device.
+	// metaReported is when it last queued a report of that time for the other devices.
+	metaReported = store.TimeKey("reported")
+	// MetaFetchedBy holds the reported time of each other device.
 	MetaFetchedBy = store.Prefix[store.TimeKey]("fetched/")
 	// metaWarned holds when the user was warned about each silent device.
 	metaWarned = store.Prefix[store.TimeKey]("silent/")

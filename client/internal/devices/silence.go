@@ -107,3 +107,26 @@ func (c *Manager) WarnOfSilence(ctx context.Context) error {
 		return tx.Err()
 	})
 }
+
+// reportAfter is how long the erasure may send no report before ReportPresence does.
+const reportAfter = 7 * core.Day
+
+// PresenceDue reports whether ReportPresence has work.
+func (c *Manager) PresenceDue(tx *store.Tx) bool {
+	last := metaReported.Get(tx)
+	c.core.Keys.Read(func(s *account.State) {
+		if me, ok := core.FindDevice(s, s.Device()); ok {
+			last = max(last, me.AddedAt)
+		}
+	})
+	return c.core.Keys.ManyDevices() && c.core.NowMS().Sub(max(last, metaFetched.Get(tx))) > reportAfter
+}
+
+// ReportPresence repeats this device's last report, which tells the others that it is in use. That takes one request, so a
+// device whose runs are too short for the erasure is not removed.
+func (c *Manager) ReportPresence(context.Context) error {
+	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		c.queueReport(tx, fx)
+		return tx.Err()
+	})
+}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/jobs"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
@@ -35,6 +36,7 @@ type Inbox struct {
 	convs     *conv.Conversations
 	confirmer *core.Confirmer // confirms received envelopes
 	lookups   lookups
+	syncs     jobs.Shared
 	rewinds   atomic.Int32 // calls of Rewind
 	reread    atomic.Bool  // see SyncAfterReread
 	aheadAt   time.Time    // when Hooks.ReadAhead last succeeded

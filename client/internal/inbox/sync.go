@@ -14,7 +14,9 @@ import (
 const pushTimeout = 10 * time.Second
 
 // Sync returns once the account's own mailbox has been applied up to its head.
-func (c *Inbox) Sync(ctx context.Context) error {
+func (c *Inbox) Sync(ctx context.Context) error { return c.syncs.Do(ctx, c.sync) }
+
+func (c *Inbox) sync(ctx context.Context) error {
 	// The check for a restore runs in the background, so waiting for it last costs no round trip.
 	rewinds := c.rewinds.Load()
 	err := c.syncOnce(ctx)

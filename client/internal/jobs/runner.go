@@ -267,7 +267,8 @@ func (r *Runner) startDue(ctx context.Context, online bool) time.Duration {
 
 func (r *Runner) start(ctx context.Context, t *task, now unixms.Time) {
 	t.begin(now)
-	if t.awaited && t.job.Before >= Exit {
+	ctx = context.WithValue(ctx, inJobKey{}, true)
+	if t.awaited && t.job.Before != Never {
 		ctx = context.WithValue(ctx, answeredKey{}, func() { r.answered.Store(new(time.Now())) })
 	}
 	go func() { r.ended <- outcome{t, t.run(ctx)} }()

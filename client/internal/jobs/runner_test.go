@@ -394,3 +394,33 @@ func TestEachItemHasItsOwnWorker(t *testing.T) {
 		}
 	})
 }
+
+func TestJobsShareAFetchThatIsUnderWay(t *testing.T) {
+	onDevice(t, func(t *testing.T, d *device) {
+		var shared Shared
+		var fetches atomic.Int64
+		fetch := func(ctx context.Context) error {
+			return shared.Do(ctx, func(context.Context) error {
+				n := fetches.Add(1)
+				time.Sleep(time.Second)
+				if n == 1 {
+					return errDown
+				}
+				return nil
+			})
+		}
+		var table []*Job
+		for _, name := range []string{"a", "b", "c", "d"} {
+			table = append(table, &Job{Name: name, Run: fetch})
+		}
+		_, stop := d.run(table...)
+		defer stop()
+		pass(1900 * time.Millisecond)
+		if got := fetches.Load(); got != 2 {
+			t.Errorf("got %d fetches, want one more after the one that failed", got)
+		}
+		if err := fetch(t.Context()); err != nil || fetches.Load() != 3 {
+			t.Errorf("got %v after %d fetches, want a third for a caller that is no job", err, fetches.Load())
+		}
+	})
+}
