@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"time"
+
+	"github.com/starling-swarm/starling/client/internal/jobs"
 )
 
 // BackupHandle controls the account's history backup: an encrypted copy of its messages and files on the cluster.
@@ -91,6 +93,9 @@ func (h BackupHandle) TurnOff(ctx context.Context) error { return h.c.backups.Tu
 // Unavailable.
 func (h BackupHandle) Now(ctx context.Context) error { return h.c.backups.Now(ctx) }
 
-// WaitDue returns once Run has done the work that is due, or has failed at it. A program that runs only for moments
-// calls it before it exits. Errors: ctx's.
-func (h BackupHandle) WaitDue(ctx context.Context) error { return h.c.backups.WaitDue(ctx) }
+// WaitDue returns once Run has done the work that is due, or has failed at it. It is [Client.Maintain] without a limit on the
+// backup's time. Errors: ctx's.
+func (h BackupHandle) WaitDue(ctx context.Context) error {
+	h.c.jobs.Settle(ctx, jobs.Spare)
+	return ctx.Err()
+}

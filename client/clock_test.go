@@ -137,6 +137,10 @@ func (n timed) Times(ctx context.Context, count int,
 	n.mu.Unlock()
 	i := 0
 	for id, t := range times {
+		if i == count { // a client must not count on more
+			delete(times, id)
+			continue
+		}
 		times[id] = n.at(t)
 		if off != nil {
 			times[id] = times[id].Add(off(i))

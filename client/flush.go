@@ -44,19 +44,24 @@ func (c *Client) awaitPending(ctx context.Context) error {
 	}
 }
 
-// Flush returns once all due messages, document changes and group changes are stored. Copies and receipts that are deliberately
-// delayed may remain, and so may messages for accounts and groups that have yet to come to a continued cluster. It then waits
-// for the due work of [Client.Maintain], except histories and the backup, which never makes it fail. Errors: as for
-// FlushDocuments.
+// Flush is [Client.FlushChanges], and then waits for the due work of [Client.Maintain], except histories and the backup. That
+// work never makes it fail, but can use up ctx.
 func (c *Client) Flush(ctx context.Context) error {
-	if err := c.core.WaitOnline(ctx); err != nil {
-		return err
-	}
-	if err := c.awaitNone(ctx, c.countChanges, c.outage); err != nil {
+	if err := c.FlushChanges(ctx); err != nil {
 		return err
 	}
 	c.finishJobs(ctx)
 	return nil
+}
+
+// FlushChanges returns once all due messages, document changes and group changes are stored. Copies and receipts that are
+// deliberately delayed may remain, and so may messages for accounts and groups that have yet to come to a continued cluster.
+// Errors: as for FlushDocuments.
+func (c *Client) FlushChanges(ctx context.Context) error {
+	if err := c.core.WaitOnline(ctx); err != nil {
+		return err
+	}
+	return c.awaitNone(ctx, c.countChanges, c.outage)
 }
 
 // FlushDocuments returns once all document changes are stored. It needs Run. Errors: Unavailable as soon as the cluster

@@ -207,7 +207,7 @@ func (tr *trial) perform(op operation, l *line) error {
 		}
 	}
 	if c.CheckActive() == nil && c.Idle(ctx) == nil {
-		_ = c.Backup().WaitDue(ctx) // like Idle, it cannot make a command fail
+		c.Maintain(ctx)
 	}
 	return nil
 }

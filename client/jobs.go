@@ -169,7 +169,7 @@ func (c *Client) groupJobs() []*jobs.Job {
 		resume,
 		tasks,
 		{Name: "retry tasks of groups", Needs: online, Before: atExit, After: []*jobs.Job{tasks},
-			Due: jobs.If(c.groups.HasWaitingTasks), Run: c.groups.RetryTasks},
+			Due: jobs.If(c.groups.HasWaitingTasks), Run: c.groups.RetryTasks, Watch: []jobs.Signal{c.groups.Woken.Watch}},
 		{Name: "register for notifications", Needs: online, Before: atExit,
 			Due: jobs.If(c.push.Due), Run: c.push.Register, Watch: changes, Pace: push.Pace},
 		{Name: "change notifications", Needs: online, Before: atExit,

@@ -3,6 +3,7 @@ package client_test
 import (
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -119,6 +120,49 @@ func TestDeviceThatNeverFinishesTheErasureStillReports(t *testing.T) {
 		for _, d := range all.Devices {
 			if age := k.local().Sub(d.LastSeen); d.Label == "phone" && age > day {
 				t.Errorf("the phone was last seen %v ago, want today", age)
+			}
+		}
+	})
+}
+
+func TestRecheckOfAContactsNameKeepsAwayFromOtherRequests(t *testing.T) {
+	testenv.Long(t)
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		must(t, m.SetLimit("name-stamp-bits", 1))
+		alice, _ := create(t, m, "alice")
+		bob, _ := create(t, m, "bob")
+		approve(t, alice, bob)
+		must(t, bob.Username("bobby").Claim(patient(t), nil))
+		must(t, bob.Username("bobby").Show(patient(t)))
+		bob.send(t, alice.id(), "hi")
+		alice.message(t, "hi")
+		time.Sleep(time.Minute)
+		bob.stop()
+		time.Sleep(17 * time.Minute)
+		var mu sync.Mutex
+		var names, own []time.Time
+		box := alice.Mailbox()
+		alice = alice.reopenTapped(t, func(r *envelope.Request) error {
+			mu.Lock()
+			defer mu.Unlock()
+			if read, ok := r.Ops[0].(envelope.Retrieve); ok && slices.Contains(read.Namespaces, envelope.Name) {
+				if len(names) == 0 || time.Since(names[len(names)-1]) > time.Minute {
+					names = append(names, time.Now())
+				}
+			} else if r.Mailbox == box {
+				own = append(own, time.Now())
+			}
+			return nil
+		})
+		time.Sleep(29 * day)
+		mu.Lock()
+		defer mu.Unlock()
+		if len(names) != 4 {
+			t.Errorf("got rechecks at %v, want one each week", names)
+		}
+		for _, at := range names {
+			if slices.ContainsFunc(own, func(o time.Time) bool { return o.Sub(at).Abs() < 10*time.Millisecond }) {
+				t.Errorf("the recheck at %v came with a request to the own mailbox", at)
 			}
 		}
 	})

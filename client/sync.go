@@ -92,11 +92,28 @@ func (c *Client) fetchAll(ctx context.Context, catchUp func(context.Context, gro
 	if err := <-synced; err != nil {
 		return err
 	}
-	// The callers build on what the cluster holds, so they fail if it lacks this device's keys or commits.
-	if err := c.storeLostData(ctx); err != nil && !errors.Is(err, errGroupsWait) {
+	if err := c.completeOwn(ctx); err != nil {
 		return err
 	}
 	c.groups.ApplyHandovers(ctx)
 	beside.Wait()
 	return catchUp(ctx, current)
+}
+
+// syncOwn applies the account's mailbox.
+func (c *Client) syncOwn(ctx context.Context) error {
+	c.core.WarmSync()
+	if err := c.in.Sync(ctx); err != nil {
+		return err
+	}
+	return c.completeOwn(ctx)
+}
+
+// completeOwn follows a sync of the account's mailbox. Its callers build on what the cluster holds, so they fail if that lacks
+// this device's keys or commits.
+func (c *Client) completeOwn(ctx context.Context) error {
+	if err := c.storeLostData(ctx); !errors.Is(err, errGroupsWait) {
+		return err
+	}
+	return nil
 }

@@ -240,7 +240,7 @@ func TestClockJumpIsCheckedWithMoreNodes(t *testing.T) {
 		n := 0
 		k.set(0, func(int) time.Duration {
 			n++
-			if n > 4 {
+			if n > 2 {
 				return -30 * day
 			}
 			return 0

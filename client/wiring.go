@@ -68,7 +68,7 @@ func (c *Client) wire() {
 	c.files.Hooks = attachments.Hooks{OpenBackup: c.backups.OpenFile}
 	c.histories.Hooks = histories.Hooks{Missed: c.groups.ShareRecords, SyncAll: c.syncMailboxes}
 	c.backups.Hooks = backups.Hooks{SyncAll: c.syncMailboxes}
-	c.devices.Hooks = devices.Hooks{SyncAll: c.syncMailboxes}
+	c.devices.Hooks = devices.Hooks{SyncAll: c.syncMailboxes, SyncOwn: c.syncOwn}
 	c.names.Hooks = usernames.Hooks{NameGivenUp: c.announceProfile, Offered: c.queueOffer}
 }
 

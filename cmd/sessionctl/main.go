@@ -58,6 +58,7 @@ func (a *app) run(ctx context.Context, args []string) (code int) {
 		defer a.Close()
 		defer func() { a.stopNotes() }()
 		code = cli.Main(ctx, a.rootCommand(), args, a.In, a.Out, a.Err)
+		a.Maintain(ctx) // the result or the error is printed by now
 		return nil
 	})
 	if err != nil { // Go exits with code 2 after a panic, which would look like a usage error

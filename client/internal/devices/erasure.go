@@ -158,7 +158,7 @@ func (c *Manager) ackedTime(tx *store.Tx) (t time.Time) {
 func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
 	// A second replica must confirm that there is no more mail. Otherwise keys are erased only at their hard
 	// limit (account.MayErase).
-	if err := c.in.ConfirmAfter(ctx, c.Hooks.SyncAll); err != nil {
+	if err := c.in.ConfirmAfter(ctx, c.Hooks.SyncOwn); err != nil {
 		return err
 	}
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {

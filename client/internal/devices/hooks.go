@@ -7,4 +7,6 @@ type Hooks struct {
 	// SyncAll applies everything that waits in the mailboxes of the account and its groups. It runs outside a transaction, before
 	// a change of the devices or their keys.
 	SyncAll func(context.Context) error
+	// SyncOwn is SyncAll without the groups, whose mail needs no key of the account.
+	SyncOwn func(context.Context) error
 }

@@ -31,7 +31,7 @@ type Groups struct {
 	Hooks Hooks
 	Moved *notify.Broadcast // a group's cursor, status or pending changes changed
 
-	Woken *notify.Broadcast // RunTasks has work other than a stored task
+	Woken *notify.Broadcast // RunTasks or RetryTasks has work other than a stored task
 
 	core   *core.Core
 	people *people.People

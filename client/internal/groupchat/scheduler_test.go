@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/cluster/clustertest"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
@@ -120,5 +121,49 @@ func TestFailedTaskThatIsStoredAgainDoesNotWait(t *testing.T) {
 		}))
 		time.Sleep(time.Minute)
 		a.hasRun(t, 2)
+	})
+}
+
+// Task a fails once; its retry succeeds and stores b; b fails once.
+func TestFollowUpOfARetriedTaskIsRetried(t *testing.T) {
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		alice := create(t, m)
+		id := alice.group(t, "walkers").ID
+		time.Sleep(time.Hour + 2*time.Minute)
+		a, b := &countedTask{}, &countedTask{}
+		a.Kind, b.Kind = "a", "b"
+		down := fault.New(fault.Unavailable, "test", "no quorum")
+		ok(t, "store", alice.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+			alice.member.Register(member.Tasks{
+				&a.Task: func(_ context.Context, e store.GroupTask) error {
+					if a.runs.Add(1) == 1 {
+						return down
+					}
+					return alice.member.UpdateForTask(e, func(tx *store.Tx, _ *member.Group) error {
+						a.Drop(tx, id)
+						b.Set(tx, id, alice.core.NowMS())
+						return tx.Err()
+					})
+				},
+				&b.Task: func(_ context.Context, e store.GroupTask) error {
+					time.Sleep(100 * time.Millisecond)
+					if b.runs.Add(1) == 1 {
+						return down
+					}
+					return alice.member.UpdateForTask(e, func(tx *store.Tx, _ *member.Group) error {
+						b.Drop(tx, id)
+						return tx.Err()
+					})
+				}})
+			a.Set(tx, id, alice.core.NowMS())
+			return tx.Err()
+		}))
+		began := time.Now()
+		for b.runs.Load() < 2 && time.Since(began) < 3*time.Hour {
+			time.Sleep(time.Second)
+		}
+		if d := time.Since(began); d > 10*time.Second {
+			t.Errorf("b was retried after %v (runs: a %d, b %d)", d, a.runs.Load(), b.runs.Load())
+		}
 	})
 }

@@ -100,7 +100,8 @@ func (d *device) jobTable(convs *conv.Conversations) []*jobs.Job {
 	resume := &jobs.Job{Name: "resume", Due: jobs.If(d.MustResume), Run: d.Resume}
 	tasks.After = []*jobs.Job{resume}
 	return []*jobs.Job{resume, tasks,
-		{Name: "retry", After: []*jobs.Job{tasks}, Needs: jobs.Online, Due: jobs.If(d.HasWaitingTasks), Run: d.RetryTasks},
+		{Name: "retry", After: []*jobs.Job{tasks}, Needs: jobs.Online, Due: jobs.If(d.HasWaitingTasks), Run: d.RetryTasks,
+			Watch: []jobs.Signal{d.Woken.Watch}},
 		{Name: "reread", Needs: jobs.Online, Due: jobs.If(d.inbox.WasReread), Run: d.inbox.SyncAfterReread},
 		{Name: "verify", Keys: d.inbox.AwaitedSenders, RunKey: d.inbox.VerifySender, Watch: []jobs.Signal{d.inbox.SendersChanged}},
 		{Name: "expire", Run: convs.Expire, Watch: []jobs.Signal{convs.Timed.Watch}},

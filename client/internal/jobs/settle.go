@@ -117,7 +117,10 @@ func (t *task) isOpen(now unixms.Time, unreachable bool) bool {
 	if !t.awaited || t.PausedUntil > now || t.job.Hourly && !t.lapsed(now) {
 		return false
 	}
-	if t.Failures >= manyFailures && now.Sub(t.FailedAt).Abs() < spareFor {
+	if t.isSpared(now) {
+		return false
+	}
+	if !t.running && t.job.isHeldUp(now) {
 		return false
 	}
 	if t.running || t.retryAt != 0 {
@@ -127,12 +130,39 @@ func (t *task) isOpen(now unixms.Time, unreachable bool) bool {
 	return ok && at <= now
 }
 
-// noteStuck makes a running task count as failing.
+// isSpared reports whether the task keeps failing, and has done so recently.
+func (t *task) isSpared(now unixms.Time) bool {
+	return t.Failures >= manyFailures && now.Sub(t.FailedAt).Abs() < spareFor
+}
+
+// isHeldUp reports whether j waits for a job that Settle would not wait for, because it keeps failing.
+func (j *job) isHeldUp(now unixms.Time) bool {
+	for _, earlier := range j.after {
+		for _, t := range earlier.tasks {
+			if t.running && t.isSpared(now) {
+				return true
+			}
+		}
+		if earlier.busy && earlier.isHeldUp(now) {
+			return true
+		}
+	}
+	return false
+}
+
+// noteStuck makes a running task count as failing, or else those that it waits for.
 func (t *task) noteStuck(now unixms.Time) {
-	if !t.running {
+	if t.running {
+		t.countFailure(now, "its requests get no response")
+		t.Failures = max(t.Failures, manyFailures)
+		t.FailedAt = now
 		return
 	}
-	t.countFailure(now, "its requests get no response")
-	t.Failures = max(t.Failures, manyFailures)
-	t.FailedAt = now
+	for _, earlier := range t.job.after {
+		for _, other := range earlier.tasks {
+			if earlier.busy {
+				other.noteStuck(now)
+			}
+		}
+	}
 }

@@ -149,10 +149,14 @@ func HasUnchecked(tx *store.Tx) bool { return len(tx.UsernamesCheckedBefore(1, 1
 // CheckNew checks a batch of the names that other accounts have begun to show.
 func (n *Names) CheckNew(ctx context.Context) error { return n.checkShown(ctx, 1) }
 
-// RecheckDue returns when Recheck has work.
+// RecheckDue returns when Recheck has work. Like the check of own names, it keeps away from other requests.
 func (n *Names) RecheckDue(tx *store.Tx) (unixms.Time, bool) {
-	old := tx.UsernamesCheckedBefore(n.core.NowMS().Add(-recheckAfter), 1)
-	return unixms.Time(n.nextBatch.Load()), len(old) > 0
+	oldest := tx.UsernamesCheckedBefore(store.Held, 1)
+	if len(oldest) == 0 {
+		return 0, false
+	}
+	regular := oldest[0].CheckedAt.Add(recheckAfter + n.recheckOffset)
+	return max(n.awayFromConnection(regular), unixms.Time(n.nextBatch.Load())), true
 }
 
 // Recheck checks a batch of the names of other accounts that have no recent check.

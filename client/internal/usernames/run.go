@@ -20,8 +20,8 @@ const (
 	overdue = 24 * time.Hour
 )
 
-// DeferCheck postpones the regular check of own names by a random time. Call it at each connection, whose requests to the
-// account's mailbox the check must not accompany.
+// DeferCheck postpones the regular checks of names by a random time. Call it at each connection, whose requests to the
+// account's mailbox they must not accompany.
 func (n *Names) DeferCheck() {
 	n.checkFrom.Store(int64(n.core.NowMS().Add(retry.Jitter(10*time.Minute, time.Hour))))
 }
@@ -37,11 +37,16 @@ func (n *Names) CheckDue(tx *store.Tx) (unixms.Time, bool) {
 	if len(n.holdings(tx)) == 0 {
 		return 0, false
 	}
-	regular, from := metaNamesDue.Get(tx), unixms.Time(n.checkFrom.Load())
+	return n.awayFromConnection(metaNamesDue.Get(tx)), true
+}
+
+// awayFromConnection postpones the time of a regular check as DeferCheck says, until it is overdue.
+func (n *Names) awayFromConnection(regular unixms.Time) unixms.Time {
+	from := unixms.Time(n.checkFrom.Load())
 	if from == 0 { // the client has yet to connect
-		return regular.Add(overdue), true
+		return regular.Add(overdue)
 	}
-	return min(max(regular, from), regular.Add(overdue)), true
+	return min(max(regular, from), regular.Add(overdue))
 }
 
 // MaintainIfDue is Maintain if OwnChanged or CheckDue says so.

@@ -84,7 +84,7 @@ func (u Use) command(ctx context.Context, c *client.Client, operation func() err
 		return err
 	}
 	if u != Read {
-		if err := within(ctx, timeout, c.Flush); err != nil {
+		if err := within(ctx, timeout, c.FlushChanges); err != nil {
 			return err
 		}
 	}

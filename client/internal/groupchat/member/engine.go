@@ -31,7 +31,7 @@ type Engine struct {
 	Convs  *conv.Conversations
 	Inbox  *inbox.Inbox
 	Outbox *outbox.Outbox
-	Woken  notify.Broadcast // see WakeScheduler
+	Woken  notify.Broadcast // WakeScheduler was called, or a task has failed
 	Moved  notify.Broadcast // a group's cursor, status or pending changes changed
 
 	loops     func(*Mailbox) []Loop

@@ -124,7 +124,7 @@ func (s *Service) Push(ctx context.Context, _ sessionapi.NoParams) (client.SyncS
 	limited, cancel := s.deadline(ctx)
 	defer cancel()
 	defer s.ui.Waiting("syncing")()
-	if err := c.Flush(limited); err != nil {
+	if err := c.FlushChanges(limited); err != nil {
 		return client.SyncStatus{}, s.sess.WrapError("sync push", err)
 	}
 	return c.SyncStatus(ctx)

@@ -183,7 +183,7 @@ func (s *Service) Typing(ctx context.Context,
 		send = client.ConversationHandle.StoppedTyping
 	}
 	if err = send(c.Conversation(id), ctx); err == nil && !s.interactive {
-		err = c.Flush(ctx)
+		err = c.FlushChanges(ctx)
 	}
 	if err != nil {
 		return out, s.sess.WrapError("typing", err)

@@ -69,7 +69,7 @@ func (s *Service) joinOnce(ctx context.Context, c *client.Client, ref string,
 	what := "group join " + refs.SayGroup(g)
 	if g.Status != client.GroupJoined {
 		stop := s.ui.Waiting("asking the group's admins")
-		err = c.Flush(ctx)
+		err = c.FlushChanges(ctx)
 		stop()
 		if err != nil {
 			return g, s.sess.WrapError(what+": the request is queued, and the next command sends it", err)

@@ -153,7 +153,7 @@ func (s *Service) With(p process.Process, zone *time.Location) *Service {
 }
 
 // Finish completes the last operation after its result was shown. For most changes it waits until the cluster
-// has stored them. It ends with the work that is due in the background.
+// has stored them.
 func (s *Service) Finish(ctx context.Context) error {
 	steps := s.deferred
 	s.deferred = nil
@@ -162,7 +162,6 @@ func (s *Service) Finish(ctx context.Context) error {
 			return err
 		}
 	}
-	s.sess.Maintain(ctx)
 	return nil
 }
 

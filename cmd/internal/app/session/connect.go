@@ -154,7 +154,7 @@ func (s *Session) Flush(ctx context.Context, c *client.Client, what string) erro
 	limited, cancel := s.Deadline(withRoom, DefaultTimeout)
 	defer cancel()
 	stop := s.Report.Waiting("syncing")
-	err := c.Flush(limited)
+	err := c.FlushChanges(limited)
 	stop()
 	switch {
 	case err == nil:

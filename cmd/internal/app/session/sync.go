@@ -227,7 +227,7 @@ func (s *Session) processGroups(ctx context.Context, c *client.Client) {
 	defer s.Report.Waiting("updating groups")()
 	for _, g := range all {
 		if g.Status == client.GroupWaiting || g.Stranded != nil {
-			_ = c.Flush(ctx) // sends the join request, or looks for the successor
+			_ = c.FlushChanges(ctx) // sends the join request, or looks for the successor
 		}
 		if !groupIdle(g) {
 			_, _ = c.Group(g.ID).Wait(ctx, groupIdle)

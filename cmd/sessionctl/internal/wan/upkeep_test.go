@@ -97,6 +97,7 @@ func TestDueWorkGetsOnWithinShortTimeouts(t *testing.T) {
 			sess.Timeout = limit
 			began := time.Now()
 			err = errors.Join(listing(ctx)(svc), svc.Finish(ctx))
+			sess.Maintain(ctx)
 			sess.Close()
 			must(t, err)
 			if took := time.Since(began); took > limit+500*time.Millisecond { // each wait has a floor

@@ -132,7 +132,9 @@ func (u *User) Command(ctx context.Context, op func(*service.Service) error) (ti
 		return 0, err
 	}
 	took := time.Since(start)
-	return took, svc.Finish(ctx)
+	err = svc.Finish(ctx)
+	sess.Maintain(ctx)
+	return took, err
 }
 
 // Start runs a daemon until Stop or the end of the scenario, and waits until it is online.
