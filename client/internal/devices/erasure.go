@@ -125,7 +125,24 @@ func (c *Manager) mustFetch(tx *store.Tx, t time.Time) bool {
 	if own < c.core.RestoreTime(tx) { // the other devices wait for this one's report
 		return true
 	}
-	return c.retains(func(day uint32) bool { return account.Over(day, unixms.Of(t)) && !account.Over(day, own) })
+	endedSince := func(since unixms.Time) func(uint32) bool {
+		return func(day uint32) bool { return account.Over(day, unixms.Of(t)) && !account.Over(day, since) }
+	}
+	// The other devices also wait for a new one's report on the days just before it was linked, whose keys it lacks.
+	linked := c.linkedAt()
+	if c.core.Keys.ManyDevices() && slices.ContainsFunc([]uint32{linked.Day() - 2, linked.Day() - 1}, endedSince(max(own, linked))) {
+		return true
+	}
+	return c.retains(endedSince(own))
+}
+
+// linkedAt returns when this device joined its account, or 0 if it has left.
+func (c *Manager) linkedAt() (at unixms.Time) {
+	c.core.Keys.Read(func(s *account.State) {
+		me, _ := core.FindDevice(s, s.Device())
+		at = me.AddedAt
+	})
+	return at
 }
 
 // mayErase reports whether a day key may be erased at t.
@@ -148,8 +165,11 @@ func (c *Manager) retains(match func(day uint32) bool) (found bool) {
 // ackedTime returns the instant up to which all devices have fetched, as far as this one knows.
 func (c *Manager) ackedTime(tx *store.Tx) (t time.Time) {
 	c.core.Keys.Read(func(s *account.State) {
-		t = s.Acked(metaFetched.Get(tx),
-			func(d ident.DeviceID) unixms.Time { return MetaFetchedBy.For(d.String()).Get(tx) })
+		t = s.Acked(metaFetched.Get(tx), func(id ident.DeviceID) unixms.Time {
+			// A new device cannot open mail from before it was linked.
+			d, _ := core.FindDevice(s, id)
+			return max(MetaFetchedBy.For(id.String()).Get(tx), d.AddedAt)
+		})
 	})
 	return t
 }

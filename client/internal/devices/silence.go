@@ -113,13 +113,8 @@ const reportAfter = 7 * core.Day
 
 // PresenceDue reports whether ReportPresence has work.
 func (c *Manager) PresenceDue(tx *store.Tx) bool {
-	last := metaReported.Get(tx)
-	c.core.Keys.Read(func(s *account.State) {
-		if me, ok := core.FindDevice(s, s.Device()); ok {
-			last = max(last, me.AddedAt)
-		}
-	})
-	return c.core.Keys.ManyDevices() && c.core.NowMS().Sub(max(last, metaFetched.Get(tx))) > reportAfter
+	last := max(metaReported.Get(tx), metaFetched.Get(tx), c.linkedAt())
+	return c.core.Keys.ManyDevices() && c.core.NowMS().Sub(last) > reportAfter
 }
 
 // ReportPresence repeats this device's last report, which tells the others that it is in use. That takes one request, so a

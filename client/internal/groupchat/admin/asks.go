@@ -163,13 +163,10 @@ func (c *Admin) applyAdminNote(tx *store.Tx, fx *core.Effects, g *member.Group, 
 
 // waiting reports whether any request can be granted without approval. Leaf keys do not count: they wait for
 // the next generation.
-func waiting(asks []store.GroupAsk) bool {
-	for _, ask := range asks {
-		if !ask.Held && !member.OfLeaf(&ask) && ask.Kind != member.AskDone {
-			return true
-		}
-	}
-	return false
+func waiting(asks []store.GroupAsk) bool { return slices.ContainsFunc(asks, isWaiting) }
+
+func isWaiting(ask store.GroupAsk) bool {
+	return !ask.Held && !member.OfLeaf(&ask) && ask.Kind != member.AskDone
 }
 
 // NextDuty returns the next work on requests and links, or nil, and the delay that lets another admin do it first.
@@ -178,6 +175,11 @@ func (w *Worker) NextDuty(tx *store.Tx, g *member.Group) (run func(context.Conte
 		asks := tx.GroupAsks(w.Group)
 		turn := time.Duration(member.Rank(g.State)) * w.c.Core.Tunables.AdminDelay
 		if waiting(asks) {
+			// The others have had their turn at an old request, and a brief run would end before its own.
+			old := func(ask store.GroupAsk) bool { return isWaiting(ask) && w.c.Core.NowMS().Sub(ask.At) > turn }
+			if slices.ContainsFunc(asks, old) {
+				turn = 0
+			}
 			return w.answer, turn
 		}
 		if done := answeredAsks(asks); len(done) > 0 {

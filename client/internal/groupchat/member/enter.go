@@ -49,6 +49,7 @@ func (c *Engine) Enters(tx *store.Tx, g *Group, s *groups.State) bool {
 func (c *Engine) Enter(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State, at Placed) error {
 	g.State, g.Cursor, g.HeadSeq, g.AdminCursor, g.Tail = s, at.Cursor, at.HeadSeq, 0, nil
 	g.Leaving, g.Warning, g.RemovalStands = false, "", false
+	MarkerRemoved.Drop(tx, g.ID)
 	if box := c.Running(g.ID); box != nil && !box.followsEarly(g) {
 		box.Confirmer.Abort() // it follows an earlier membership
 	}

@@ -99,6 +99,9 @@ var MarkerFull = &Task[None]{Kind: "full"}
 // markerCurrent notes the last time at which this device had all of the group's messages.
 var markerCurrent = &Task[unixms.Time]{Kind: "current", Codec: NumberCodec[unixms.Time]()}
 
+// MarkerRemoved notes since when a message has waited for a rejoin to undo the account's removal.
+var MarkerRemoved = &Task[unixms.Time]{Kind: "removed", Codec: NumberCodec[unixms.Time]()}
+
 // MarkerRead notes the position up to which this device has read the group's messages.
 var MarkerRead = &Task[ReadMark]{Kind: "read", Codec: FixedCodec[ReadMark]()}
 
@@ -141,6 +144,7 @@ func (c *Engine) Tasks() Tasks {
 		MarkerQuiet:    nil,
 		MarkerFull:     nil,
 		markerCurrent:  nil,
+		MarkerRemoved:  nil,
 		MarkerRead:     nil,
 		markerWanted:   nil,
 		MarkerBack:     nil,

@@ -252,7 +252,7 @@ const rejoinWait = 10 * time.Second
 // awaitRejoin gives a rejoin time to undo the account's removal, which would otherwise fail the queued messages. A
 // device cannot read the commit that removes it, and does not know whether a sibling has asked to rejoin.
 func (c *Messages) awaitRejoin(ctx context.Context, id ident.GroupID) error {
-	timeout := time.After(rejoinWait)
+	var timeout <-chan time.Time
 	for waited := false; ; {
 		moved := c.Moved.Watch()
 		possible := false
@@ -270,6 +270,13 @@ func (c *Messages) awaitRejoin(ctx context.Context, id ident.GroupID) error {
 		if err != nil || !possible {
 			return err
 		}
+		if timeout == nil {
+			left, err := c.rejoinWaitLeft(id)
+			if err != nil {
+				return err
+			}
+			timeout = time.After(left)
+		}
 		select {
 		case <-moved:
 		case <-timeout:
@@ -285,6 +292,20 @@ func (c *Messages) awaitRejoin(ctx context.Context, id ident.GroupID) error {
 			return fault.Wrap(fault.Unavailable, "send to group", ctx.Err())
 		}
 	}
+}
+
+// rejoinWaitLeft returns the rest of rejoinWait. Its start is stored, because a device may never run for that long.
+func (c *Messages) rejoinWaitLeft(id ident.GroupID) (left time.Duration, err error) {
+	err = c.Core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+		since, ok := member.MarkerRemoved.Note(tx, id)
+		if !ok {
+			since = unixms.Of(fx.Now)
+			member.MarkerRemoved.SetNote(tx, id, store.Held, since)
+		}
+		left = rejoinWait - unixms.Of(fx.Now).Sub(since).Abs()
+		return tx.Err()
+	})
+	return left, err
 }
 
 func (c *Messages) buildForGroup(tx *store.Tx, id ident.GroupID, build func(*store.Tx, *member.Group) (envelope.Op,
