@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,6 +42,8 @@ type Confirmer struct {
 	mu    sync.Mutex
 	node  ident.NodeID            // storage node of the current subscription
 	leave context.CancelCauseFunc // cancels it; nil: there is none
+
+	resumedAt atomic.Pointer[envelope.Seq] // the cursor before the first envelope of this run
 
 	comparing chan struct{}             // serializes comparisons
 	begun     atomic.Uint64             // counts the comparisons
@@ -104,6 +107,7 @@ func (f *Confirmer) source() ident.NodeID {
 // Advance moves t and cursor past an envelope from the subscription.
 func (f *Confirmer) Advance(t *Unconfirmed, cursor *envelope.Seq, e envelope.Envelope) {
 	if e.Seq > *cursor {
+		f.resumedAt.CompareAndSwap(nil, new(*cursor))
 		t.Add(f.of.Mailbox(), f.source(), e)
 		*cursor = e.Seq
 	}
@@ -208,7 +212,11 @@ func (f *Confirmer) ConfirmSince(ctx context.Context, mark uint64) error {
 		if ctx.Err() != nil {
 			break
 		}
-		f.core.Log.Warn("a storage node disagrees with the other replicas; reading again from another",
+		level := slog.LevelWarn
+		if verdict == Differs && f.hasOldTail() { // another device may have deleted a part of it since
+			level = slog.LevelDebug
+		}
+		f.core.Log.Log(ctx, level, "a storage node disagrees with the other replicas; reading again from another",
 			"node", f.source().Short())
 		if err := f.rewind(verdict); err != nil {
 			return err
@@ -219,6 +227,17 @@ func (f *Confirmer) ConfirmSince(ctx context.Context, mark uint64) error {
 	}
 	return fault.New(fault.Unavailable, "compare mailbox", "the replicas disagree, or mail arrives faster "+
 		"than %d comparisons can follow", rounds)
+}
+
+// hasOldTail reports whether envelopes from an earlier run are unconfirmed.
+func (f *Confirmer) hasOldTail() bool {
+	return Load(f.core, func(tx *store.Tx) bool {
+		t, cursor, err := f.of.Load(tx)
+		if at := f.resumedAt.Load(); at != nil {
+			cursor = *at
+		}
+		return err == nil && t.From < cursor
+	})
 }
 
 // DeliveryTime returns the timeout for a push, after which its replica counts as withholding it.
