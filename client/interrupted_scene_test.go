@@ -38,7 +38,7 @@ func clubConfig() node.EmbeddedConfig {
 	return node.EmbeddedConfig{Nodes: 1, Swarms: 1, InviteOnly: true}
 }
 
-// set plays the scene, unless another test has.
+// set builds the scene, unless another test has.
 func (s *scene) set(t *testing.T) {
 	s.once.Do(func() {
 		if s.club {
@@ -101,7 +101,7 @@ func (s *scene) play(tr *trial) {
 	}
 }
 
-// resume plays a story in a bubble, with a copy of the scene.
+// resume runs a story in a bubble, with a copy of the scene.
 func (s *scene) resume(t *testing.T, story func(*trial)) {
 	if s.club {
 		swarmtest.ResumeBubble(t, s.snapshot, clubConfig(), func(t *testing.T, w *swarmtest.World) {

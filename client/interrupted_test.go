@@ -27,7 +27,7 @@ import (
 // An operation is a command of several steps.
 type operation struct {
 	name string
-	club bool   // it is played on a node that requires invitations, and otherwise on mailboxes
+	club bool   // it runs on a node that requires invitations, and otherwise on mailboxes
 	by   string // the profile that runs it
 	// pivot is the namespace of the store after which the operation cannot be taken back.
 	pivot envelope.Namespace
@@ -127,7 +127,7 @@ func forOperations(t *testing.T, f func(*testing.T, *scene, operation)) {
 	}
 }
 
-// try plays an operation with an interruption, and reports whether the command got that far.
+// try runs an operation with an interruption, and reports whether the command got that far.
 func (s *scene) try(t *testing.T, op operation, i interruption) (reached bool) {
 	s.resume(t, func(tr *trial) {
 		if op.prepare != nil {

@@ -60,7 +60,7 @@ func (c *Manager) FinishChange(ctx context.Context) error {
 	return errors.Join(c.finishRecovery(), c.finishIdleAudit(), c.finishLinks(ctx))
 }
 
-// A recovery is what must follow a generation in which the phrase keeps this device in the account.
+// A recovery holds the steps that must follow a generation in which the phrase keeps this device in the account.
 type recovery struct {
 	G        ident.Generation `json:"g"`
 	Cert     [32]byte         `json:"cert"`     // the hash of its certificate

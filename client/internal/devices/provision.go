@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// A link is what this device owes a device that it links. It is stored before the generation is sent.
+// A link holds the steps that remain for a device that this one links. It is stored before the generation is sent.
 type link struct {
 	Device  ident.DeviceID  `json:"device"`
 	At      unixms.Time     `json:"at"`

@@ -62,7 +62,7 @@ const (
 	Online        // the cluster answers, and the device belongs to its account
 )
 
-// A Moment says who waits for a job that is due.
+// A Moment names the callers that wait for a job that is due.
 type Moment int
 
 const (
