@@ -142,7 +142,7 @@ func TestRecheckOfAContactsNameKeepsAwayFromOtherRequests(t *testing.T) {
 		var mu sync.Mutex
 		var names, own []time.Time
 		box := alice.Mailbox()
-		alice = alice.reopenTapped(t, func(r *envelope.Request) error {
+		alice.reopenTapped(t, func(r *envelope.Request) error {
 			mu.Lock()
 			defer mu.Unlock()
 			if read, ok := r.Ops[0].(envelope.Retrieve); ok && slices.Contains(read.Namespaces, envelope.Name) {
