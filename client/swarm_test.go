@@ -51,6 +51,9 @@ func (s *swarm) Do(_ context.Context, _ string, m ident.MailboxID, b []byte,
 			s.seq++
 			res.Seq = 1<<40 + s.seq
 		}
+		if _, ok := op.(envelope.RetrieveKey); ok && r.Mode == envelope.Each {
+			res.Err = fault.New(fault.NotFound, "retrieve key", "there is none")
+		}
 		resp.Results = append(resp.Results, res)
 	}
 	return resp, ident.Path{}, nil

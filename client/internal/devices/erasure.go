@@ -228,6 +228,8 @@ func (c *Manager) ApplyFetched(tx *store.Tx, fx *core.Effects, body []byte, stor
 		return nil
 	}
 	MetaFetchedBy.For(f.Device.String()).Advance(tx, max(f.UpTo, 0))
-	c.core.Wake()
+	if f.Device != c.core.Keys.Device() {
+		c.core.Wake()
+	}
 	return tx.Err()
 }
