@@ -59,16 +59,20 @@ func (n *Names) nextAction(h *Holding, e entry) action {
 // reconcile makes the mailbox of h match it and returns the resulting entry. It believes no answer to a
 // write: only a verified read ends it. progress, if not nil, is told about the stamp of a claim.
 func (n *Names) reconcile(ctx context.Context, h *Holding, progress func(done, total int)) (entry, error) {
+	e, err := n.read(ctx, h.Name, 0)
+	if err != nil {
+		return e, err
+	}
+	return n.reconcileFrom(ctx, h, e, progress)
+}
+
+// reconcileFrom is reconcile for a caller that has just read the entry.
+func (n *Names) reconcileFrom(ctx context.Context, h *Holding, e entry, progress func(done, total int)) (entry, error) {
 	mailbox := n.keysOf(h.Name).Mailbox
 	var claim *envelope.Request // kept between attempts, because its stamp is expensive
 	var claimBits uint8
-	var written envelope.Seq
 	var refusal error
 	for attempt := 0; ; attempt++ {
-		e, err := n.read(ctx, h.Name, written)
-		if err != nil {
-			return e, err
-		}
 		act := n.nextAction(h, e)
 		if act == nothing {
 			return e, nil
@@ -83,6 +87,7 @@ func (n *Names) reconcile(ctx context.Context, h *Holding, progress func(done, t
 		}
 		var r *envelope.Request
 		var key account.Signer
+		var err error
 		switch bits := n.core.Net.Directory().Params.NameStampBits(); act {
 		case create:
 			if claim == nil || bits != claimBits {
@@ -108,9 +113,13 @@ func (n *Names) reconcile(ctx context.Context, h *Holding, progress func(done, t
 		if ctx.Err() != nil {
 			return e, ctx.Err()
 		}
-		written, refusal = 0, err
+		refusal = err
+		var written envelope.Seq
 		if err == nil {
 			written = resp.Results[len(resp.Results)-1].Seq
+		}
+		if e, err = n.read(ctx, h.Name, written); err != nil {
+			return e, err
 		}
 	}
 }
@@ -213,7 +222,7 @@ func (n *Names) maintain(ctx context.Context, h Holding) (err error) {
 			err = n.docs.WriteSnapshot(ctx)
 		}
 		if err == nil {
-			e, err = n.reconcile(ctx, &h, nil)
+			e, err = n.reconcileFrom(ctx, &h, e, nil)
 		}
 	}
 	if err != nil {
