@@ -3,12 +3,14 @@ package member
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
@@ -70,13 +72,17 @@ const stuckPatience = 2 * time.Second
 func (box *Mailbox) reachHead(ctx context.Context, plan func(*store.Tx) (Subscription, error),
 	namespaces int) error {
 	began := time.Now()
+	last := envelope.Seq(math.MaxUint64) // the leader's last envelope, once it is known
 	for unknown := 0; ; {
 		moved := box.c.Moved.Watch()
 		p, err := box.Plan(plan)
-		if err != nil || len(p.Namespaces) < namespaces {
+		if err != nil || len(p.Namespaces) < namespaces || p.Cursor >= last {
 			return err
 		}
 		res, err := box.ReadLinearizable(ctx, p, p.Namespaces, 1)
+		if err == nil && len(res.Envelopes) > 0 && !res.More {
+			last = res.Envelopes[0].Seq
+		}
 		switch {
 		case err == nil && len(res.Envelopes) == 0:
 			return nil

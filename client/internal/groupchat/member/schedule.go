@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
@@ -103,11 +105,10 @@ func (c *Engine) fetchLeaves(ctx context.Context, id ident.GroupID) {
 	}
 	ctx, stop := context.WithTimeout(ctx, leavesPatience)
 	defer stop()
-	err := c.CatchUp(ctx, id)
-	if err == nil {
-		err = c.CatchUpAsks(ctx, id)
-	}
-	if err != nil {
+	var both errgroup.Group
+	both.Go(func() error { return c.CatchUp(ctx, id) })
+	both.Go(func() error { return c.CatchUpAsks(ctx, id) })
+	if err := both.Wait(); err != nil {
 		c.Core.Log.Debug("leaf keys not fetched before a generation", "error", err)
 	}
 }
