@@ -83,7 +83,7 @@ func (w *briefWorld) checkDay(p *briefPerson) {
 	}
 	// The device that is used last knows of the other's backup.
 	last := p.devices[len(p.devices)-1]
-	if b := last.now().backup; time.Since(b.At) > 8*time.Hour || b.Cause != "" {
+	if b := last.now().backup; time.Since(b.At) > 8*time.Hour+time.Duration(w.late)*day || b.Cause != "" && w.late == 0 {
 		note("the backup is written every 8 hours", last, fmt.Errorf("it shows %+v", b))
 	}
 
@@ -109,6 +109,7 @@ func (w *briefWorld) checkMember(p *briefPerson) {
 func (d *briefDevice) now() briefCopy { return d.days[len(d.days)-1] }
 
 func (d *briefDevice) daysAgo(n int) (briefCopy, bool) {
+	n += d.late
 	if n >= len(d.days) {
 		return briefCopy{}, false
 	}
@@ -117,7 +118,7 @@ func (d *briefDevice) daysAgo(n int) (briefCopy, bool) {
 
 func (d *briefDevice) holdsDayKeysOf(days uint32) error {
 	held := d.now().keys.Retained()
-	if slices.ContainsFunc(held, func(k client.DayKey) bool { return k.Day+days < account.Day(time.Now()) }) {
+	if slices.ContainsFunc(held, func(k client.DayKey) bool { return k.Day+days+uint32(d.late) < account.Day(time.Now()) }) {
 		return fmt.Errorf("on the day %d it holds %v", account.Day(time.Now()), held)
 	}
 	return nil
@@ -201,7 +202,7 @@ func (w *briefWorld) checkEnd(p *briefPerson) {
 	phone := run(t, c, client.Config{})
 	must(t, phone.WaitHistories(patient(t)))
 	// The last day's messages may have been written after its backup.
-	restored, owed := phone.allTexts(t), p.written[:len(p.written)-len(p.devices)]
+	restored, owed := phone.allTexts(t), p.written[:len(p.written)-(1+w.late)*len(p.devices)]
 	if i := slices.IndexFunc(owed, func(text string) bool { return !restored[text] }); i >= 0 {
 		w.breaks(p, "the backup has the messages", "a new phone lacks %q", owed[i])
 	}

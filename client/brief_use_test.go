@@ -38,7 +38,6 @@ func TestPromisesAboutTimeHoldForBriefUseBesideIdleDevices(t *testing.T) {
 	liveBriefly(t, briefPlan{nodes: 1, keepDays: 14, days: 33, names: everyHabit, drawers: true})
 }
 
-// A glance is too short on this cluster, where a request takes 400 ms: see docs/internals/threat-model/devices.md.
 func TestPromisesAboutTimeHoldForMonthsOfCommandsThroughRelays(t *testing.T) {
 	testenv.Long(t)
 	testenv.NoRace(t)
@@ -57,6 +56,13 @@ func TestPromisesAboutTimeHoldForGlancesThroughRelays(t *testing.T) {
 	liveBriefly(t, briefPlan{nodes: 3, delay: 10 * time.Millisecond, keepDays: 90, days: 36, names: []string{"glancer"}})
 }
 
+// A request takes 400 ms on this cluster, so a glance has time for six in a row. Longer chains continue with the next one.
+func TestUpkeepKeepsPaceWithGlancesOnSlowLine(t *testing.T) {
+	testenv.Long(t)
+	testenv.NoRace(t)
+	liveBriefly(t, briefPlan{nodes: 3, keepDays: 90, days: 60, late: 7, names: []string{"glancer"}})
+}
+
 var (
 	habits     = map[string]habit.Use{"sender": habit.Send, "reader": habit.Read, "glancer": habit.Glance}
 	everyHabit = slices.Sorted(maps.Keys(habits))
@@ -66,6 +72,7 @@ var (
 type briefPlan struct {
 	nodes, keepDays, days int
 	delay                 time.Duration // of every link; 0: 50 ms
+	late                  int           // days by which the figures of the documents may be exceeded
 	names                 []string      // keys of habits
 	drawers               bool          // each person has a second account, one of whose two devices is never used
 }
@@ -105,6 +112,7 @@ type briefDevice struct {
 	cfg    client.Config
 	groups map[string]ident.GroupID
 	days   []briefCopy
+	late   int // as in briefPlan
 }
 
 // A briefCopy is what a device holds after a day's use.
@@ -172,7 +180,8 @@ func (w *briefWorld) equip(p *briefPerson) []*device {
 	approve(t, first, w.friend)
 
 	p.groups = map[string]ident.GroupID{"own": first.group(t, "own").ID, "friend's": w.friend.group(t, "friend's").ID}
-	p.devices = []*briefDevice{{cfg: first.cfg, groups: p.groups}, {cfg: second.cfg, groups: p.groups}}
+	p.devices = []*briefDevice{{cfg: first.cfg, groups: p.groups, late: w.late}, {cfg: second.cfg, groups: p.groups, late: w.late}}
+	p.member.late = w.late
 	first.let(t, p.groups["own"], w.friend)
 	w.friend.let(t, p.groups["friend's"], first)
 	must(t, first.Username(p.name).Claim(patient(t), nil))

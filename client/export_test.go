@@ -349,3 +349,18 @@ func (c *Client) KeepTransaction() (read func(), err error) {
 	})
 	return read, err
 }
+
+// InflateDocuments adds fields of a later release, so that a snapshot has two parts.
+func (c *Client) InflateDocuments() error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		for i := range uint16(devicesync.MaxDelta/devicesync.MaxValue + 2) {
+			noise := make([]byte, devicesync.MaxValue)
+			rand.Read(noise)
+			field := devicesync.Field{Doc: devicesync.Profile, No: 1000 + i, Shape: devicesync.Latest}
+			if err := c.core.Docs(tx).Set(unixms.Of(fx.Now), field, "", noise); err != nil {
+				return err
+			}
+		}
+		return c.core.SaveDocuments(tx)
+	})
+}

@@ -67,7 +67,8 @@ func TestFailingJobIsListedAndFailsNoCommand(t *testing.T) {
 		refused.Store(true)
 		command := func() []client.JobFailure {
 			alice = alice.reopenTapped(t, func(r *envelope.Request) error {
-				if _, asksForRoom := r.Ops[len(r.Ops)-1].(envelope.Info); asksForRoom && refused.Load() {
+				_, info := r.Ops[len(r.Ops)-1].(envelope.Info)
+				if asksForRoom := info && r.Mode == envelope.All; asksForRoom && refused.Load() {
 					return fault.New(fault.Invalid, "test", "not this one")
 				}
 				return nil

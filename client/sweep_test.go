@@ -35,7 +35,7 @@ func TestSweepLeavesAGenerationThatBegins(t *testing.T) {
 	})
 }
 
-// pausing is a network that calls before with the first operation of each request.
+// pausing is a network that calls before with each operation of each request.
 type pausing struct {
 	client.Network
 	before func(context.Context, envelope.Op)
@@ -44,7 +44,9 @@ type pausing struct {
 func (n pausing) Do(ctx context.Context, purpose string, m ident.MailboxID, request []byte,
 	sign client.SignFunc) (*envelope.Response, ident.Path, error) {
 	if r, err := envelope.DecodeRequest(request); err == nil {
-		n.before(ctx, r.Ops[0])
+		for _, op := range r.Ops {
+			n.before(ctx, op)
+		}
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, ident.Path{}, err
@@ -63,10 +65,7 @@ func TestSweepLeavesASiblingsSnapshot(t *testing.T) {
 		alice, words := create(t, m, "Alice")
 		phone := link(t, m, alice, words, "phone")
 		tablet := link(t, m, alice, words, "tablet")
-		for range 12 { // the snapshot must be larger than a wrapped key
-			_, err := alice.CreateGroup(patient(t), client.GroupInfo{Name: new("club")}, client.GroupShared)
-			must(t, err)
-		}
+		must(t, alice.InflateDocuments()) // a sole part is stored with its manifest
 		time.Sleep(time.Minute)
 		tablet.stop()
 

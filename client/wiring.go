@@ -175,14 +175,14 @@ func (c *Client) kindsOfDeliveries() map[store.DeliveryKind]outbox.Deliverer {
 		store.DeliveryErase: {Try: c.groups.DeliverErase},
 
 		// To the account's other devices.
-		store.DeliveryCopy:      {Try: c.out.DeliverOwn, Namespace: envelope.Sync},
-		store.DeliveryAnnounce:  {Try: c.out.DeliverOwn, Namespace: envelope.Sync},
-		store.DeliveryFetched:   {Try: c.out.DeliverOwn, Namespace: envelope.Sync},
+		store.DeliveryCopy:      {Try: c.out.DeliverOwn, TryAll: c.out.DeliverCopies, Namespace: envelope.Sync},
+		store.DeliveryAnnounce:  {Try: c.out.DeliverOwn, TryAll: c.out.DeliverCopies, Namespace: envelope.Sync},
+		store.DeliveryFetched:   {Try: c.out.DeliverOwn, TryAll: c.out.DeliverCopies, Namespace: envelope.Sync},
 		store.DeliveryCall:      {Try: c.out.DeliverOwn, Namespace: envelope.Sync},
-		store.DeliveryJournal:   {Try: c.out.DeliverOwn, TryAll: c.out.DeliverJournal, Namespace: envelope.Sync},
-		store.DeliveryGroupCopy: {Try: c.out.DeliverOwn, Done: c.groups.CopyStored, Namespace: envelope.Sync},
+		store.DeliveryJournal:   {Try: c.out.DeliverOwn, TryAll: c.out.DeliverCopies, Namespace: envelope.Sync},
+		store.DeliveryGroupCopy: {Try: c.out.DeliverOwn, TryAll: c.out.DeliverCopies, Done: c.groups.CopyStored, Namespace: envelope.Sync},
 		store.DeliveryDraft:     {Try: c.out.DeliverOwn},
-		store.DeliverySummary:   {Try: c.out.DeliverOwn},
+		store.DeliverySummary:   {Try: c.out.DeliverOwn, TryAll: c.out.DeliverCopies},
 		store.DeliveryQueued:    {Try: c.deliverQueued},
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/starling-swarm/starling/client/internal/catalog"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
@@ -19,11 +21,6 @@ import (
 //
 // Release 0.5 changes only the vault, so a copy counts only if the vault has no record, and no later choice is known.
 
-// readRecord returns the envelope of the record in the vault as two replicas have it, or nil.
-func (b *Backups) readRecord(ctx context.Context) (*envelope.Envelope, error) {
-	return b.core.OwnKey(ctx, envelope.Vault, account.BackupKey(), func(*envelope.Envelope) bool { return false })
-}
-
 // A reading is the record as the nodes have it.
 type reading struct {
 	found state // zero if there is none
@@ -35,29 +32,40 @@ type reading struct {
 	copies   []envelope.Hash // of all copies
 }
 
-// read reads the record and its copies. switched is the time of the user's last choice. Errors: Denied, Unavailable; Invalid
-// with fault.ErrVersion.
-func (b *Backups) read(ctx context.Context, switched unixms.Time) (out reading, err error) {
-	e, err := b.readRecord(ctx)
-	if err != nil {
+// read reads the record and its copies, as two replicas have them. switched is the time of the user's last choice. Errors:
+// Denied, Unavailable; Invalid with fault.ErrVersion.
+func (b *Backups) read(ctx context.Context, switched unixms.Time) (reading, error) {
+	var e *envelope.Envelope
+	var out reading
+	both, ctx := errgroup.WithContext(ctx)
+	both.Go(func() (err error) {
+		e, err = b.core.OwnKey(ctx, envelope.Vault, account.BackupKey(), nil)
+		return err
+	})
+	both.Go(func() (err error) {
+		out, err = b.readCopies(ctx, switched)
+		return err
+	})
+	if err := both.Wait(); err != nil || e == nil {
 		return out, err
 	}
-	if e != nil {
-		out.head = e.Seq
-		if out.found, err = b.decode(e.Body, nil); err == nil {
-			out.body, out.storedAt = e.Body, e.StoredAt
-		} else if !errors.Is(err, fault.Corrupt) {
-			return out, err
-		}
+	out.head = e.Seq
+	found, err := b.decode(e.Body, nil)
+	switch {
+	case errors.Is(err, fault.Corrupt):
+		return out, nil
+	case err != nil:
+		return out, err
 	}
-	inVault := out.body != nil
+	return reading{found: found, body: e.Body, head: e.Seq, storedAt: e.StoredAt, copies: out.copies}, nil
+}
+
+// readCopies returns the reading of a vault that has no record.
+func (b *Backups) readCopies(ctx context.Context, switched unixms.Time) (out reading, err error) {
 	err = b.core.OwnRead(ctx, func(page []envelope.Envelope) error {
 		for _, e := range page {
 			if len(out.copies) < envelope.MaxDeleteHashes {
 				out.copies = append(out.copies, b.hashOfCopy(e.Body))
-			}
-			if inVault {
-				continue
 			}
 			found, err := b.decode(e.Body, nil)
 			if err == nil && found.Summary.Switched >= switched && found.Summary.Saved > out.found.Summary.Saved {

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/starling-swarm/starling/client/internal/catalog"
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -28,6 +29,8 @@ type round struct {
 	copies []envelope.Hash                    // of its copies
 	pages  map[catalog.Object][]catalog.Entry // the contents of Index.Pages
 	floor  int64                              // this device's history limit, if the backup has earlier messages; otherwise 0
+
+	ahead *readingAhead // nil: the record has to be read
 
 	// seen has the parts that this device has merged or written, by their IDs: see round.see.
 	seen        map[uint64]uint64
@@ -130,7 +133,16 @@ func (r *round) syncFirst(ctx context.Context) error {
 	if r.restoring() && !r.core.Keys.ManyDevices() && r.Restore.Messages == 0 {
 		return nil
 	}
-	return r.Hooks.SyncAll(ctx)
+	var beside sync.WaitGroup
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	beside.Go(func() { r.readAhead(ctx) })
+	err := r.Hooks.SyncAll(ctx)
+	if err != nil {
+		stop()
+	}
+	beside.Wait()
+	return err
 }
 
 // update is the work of a holder, most urgent first.
@@ -192,7 +204,7 @@ func (r *round) open(ctx context.Context, root *account.Root) error {
 	}); err != nil {
 		return err
 	}
-	read, err := r.read(ctx, unixms.Time(r.Hint))
+	read, err := r.readUnlessAhead(ctx)
 	if err != nil {
 		return err
 	}

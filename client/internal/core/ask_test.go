@@ -61,7 +61,7 @@ func TestComparisonDoesNotWaitForUnreachableReplicas(t *testing.T) {
 		var tail Unconfirmed
 		tail.Add(box, ident.NodeID{1}, mail(1)[0])
 		r := Reader{Mailbox: box, Namespaces: []envelope.Namespace{envelope.Inbox}}
-		_, err := core.Compare(t.Context(), r, tail, 1, ident.NodeID{1})
+		_, _, err := core.Compare(t.Context(), r, tail, 1, ident.NodeID{1})
 		if took := time.Since(began); !errors.Is(err, fault.Unavailable) || took > 0 {
 			t.Errorf("got %v after %s, want Unavailable at once", err, took)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,18 +44,13 @@ type Confirmer struct {
 	node  ident.NodeID            // storage node of the current subscription
 	leave context.CancelCauseFunc // cancels it; nil: there is none
 
+	sourced   notify.Broadcast             // fires when node is set
 	resumedAt atomic.Pointer[envelope.Seq] // the cursor before the first envelope of this run
 
 	comparing chan struct{}             // serializes comparisons
 	begun     atomic.Uint64             // counts the comparisons
-	agreed    atomic.Pointer[agreement] // the last one, if it has agreed
+	agreed    atomic.Pointer[agreement] // nil if the last one has failed or found a difference
 	returning sync.Mutex                // held during a rewind, so that no subscription starts
-}
-
-// An agreement is a comparison that has found no difference. It serves all callers who were waiting when it began.
-type agreement struct {
-	number uint64
-	cursor envelope.Seq
 }
 
 // Confirmer returns the Confirmer of a mailbox.
@@ -96,6 +92,22 @@ func (f *Confirmer) NoteSource(node ident.NodeID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.node = node
+	f.sourced.Fire()
+}
+
+// WaitSource returns once the subscription's storage node is known. Errors: ctx's.
+func (f *Confirmer) WaitSource(ctx context.Context) error {
+	for {
+		sourced := f.sourced.Watch()
+		if !f.source().IsZero() {
+			return nil
+		}
+		select {
+		case <-sourced:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
 
 func (f *Confirmer) source() ident.NodeID {
@@ -165,41 +177,50 @@ func (f *Confirmer) unconfirmed() (n envelope.Seq) {
 	return n
 }
 
-// Confirm returns once a replica other than the followed one has exactly the applied envelopes. On a
-// mismatch, the unconfirmed part is read again from another replica; duplicates have no effect.
+// Confirm returns once a replica other than the followed one has confirmed the envelopes applied so far, and those that
+// it holds now are applied. On a mismatch, the unconfirmed part is read again from another replica; duplicates have no effect.
 //
 // Errors: Unavailable (no other replica could be asked), Stale, Denied and Unauthenticated (the key is not
 // the newest), ctx's, those of the store.
-func (f *Confirmer) Confirm(ctx context.Context) error { return f.ConfirmSince(ctx, f.Mark()) }
+func (f *Confirmer) Confirm(ctx context.Context) error {
+	return f.ConfirmSince(ctx, f.Mark(), math.MaxUint64)
+}
 
 // Mark returns a mark of the present for ConfirmSince.
 func (f *Confirmer) Mark() uint64 { return f.begun.Load() }
 
-// agreedSince returns the cursor of a comparison that began after a mark and agreed, if nothing was applied since.
-func (f *Confirmer) agreedSince(mark uint64) (envelope.Seq, bool) {
+// agreedSince reports whether the envelopes up to cursor are confirmed, and so are all that another replica held after a mark.
+func (f *Confirmer) agreedSince(mark uint64, cursor envelope.Seq) bool {
 	a := f.agreed.Load()
-	if a == nil || a.number <= mark || f.unconfirmed() > 0 {
-		return 0, false
-	}
-	return a.cursor, true
+	return a != nil && a.complete > mark && a.cursor >= cursor
 }
 
-// ConfirmSince is Confirm, but accepts a comparison that began after a mark.
-func (f *Confirmer) ConfirmSince(ctx context.Context, mark uint64) error {
+// cursor returns the sequence number up to which the mailbox has been applied.
+func (f *Confirmer) cursor() envelope.Seq {
+	return Load(f.core, func(tx *store.Tx) envelope.Seq {
+		_, cursor, _ := f.of.Load(tx) // a comparison reports the failure
+		return cursor
+	})
+}
+
+// ConfirmSince is Confirm, but accepts a comparison that began after a mark. end is the last sequence number of the mailbox
+// at that time or later, according to its leader. The envelopes that were applied after it may stay unconfirmed.
+func (f *Confirmer) ConfirmSince(ctx context.Context, mark uint64, end envelope.Seq) error {
+	applied := min(f.cursor(), end)
 	select {
 	case f.comparing <- struct{}{}:
 		defer func() { <-f.comparing }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if _, ok := f.agreedSince(mark); ok {
+	if f.agreedSince(mark, applied) {
 		return nil
 	}
 	for range rounds {
 		giver := f.source()
 		verdict, cursor, err := f.compare(ctx)
 		switch {
-		case err != nil || verdict == Agrees:
+		case err != nil || verdict == Agrees || f.agreedSince(mark, applied):
 			return err
 		case verdict == Beyond:
 			wait, stop := context.WithTimeout(ctx, f.DeliveryTime())
@@ -248,32 +269,27 @@ func (f *Confirmer) DeliveryTime() time.Duration {
 	return deliveryTimeout
 }
 
-// AgreesAt compares once and reports whether a replica other than the followed one has exactly the envelopes
-// applied up to cursor. Unlike Confirm, it does not act on a mismatch.
-func (f *Confirmer) AgreesAt(ctx context.Context, cursor envelope.Seq) bool {
-	mark := f.Mark()
+// CompareOnce does the first comparison of a later ConfirmSince. It does not act on a mismatch.
+func (f *Confirmer) CompareOnce(ctx context.Context, mark uint64) {
+	applied := f.cursor()
 	select {
 	case f.comparing <- struct{}{}:
 		defer func() { <-f.comparing }()
 	case <-ctx.Done():
-		return false
+		return
 	}
-	if f.source().IsZero() {
-		return false // any replica could be the one that will be followed
+	// Without a source, any replica could be the one that will be followed.
+	if !f.source().IsZero() && !f.agreedSince(mark, applied) {
+		_, _, _ = f.compare(ctx) // ConfirmSince repeats it
 	}
-	if at, ok := f.agreedSince(mark); ok {
-		return at == cursor
-	}
-	verdict, at, err := f.compare(ctx)
-	return err == nil && verdict == Agrees && at == cursor
 }
 
-// ConfirmEarly is TryConfirm that, like AgreesAt, does not act on a mismatch.
+// ConfirmEarly is TryConfirm that, like CompareOnce, does not act on a mismatch.
 func (f *Confirmer) ConfirmEarly(ctx context.Context) {
 	if f.unconfirmed() > 0 {
 		ctx, stop := context.WithTimeout(ctx, deliveryTimeout)
 		defer stop()
-		f.AgreesAt(ctx, 0)
+		f.CompareOnce(ctx, f.Mark())
 	}
 }
 
@@ -284,10 +300,11 @@ func (f *Confirmer) compare(ctx context.Context) (v Verdict, cursor envelope.Seq
 		return Agrees, 0, err
 	}
 	number := f.begun.Add(1)
-	f.agreed.Store(nil)
+	before := f.agreed.Swap(nil)
+	var end envelope.Seq
 	defer func() {
-		if err == nil && v == Agrees {
-			f.agreed.Store(&agreement{number, cursor})
+		if err == nil {
+			f.agreed.Store(before.after(number, v, cursor, end))
 		}
 	}()
 	var t Unconfirmed
@@ -300,7 +317,7 @@ func (f *Confirmer) compare(ctx context.Context) (v Verdict, cursor envelope.Seq
 	}); err != nil {
 		return v, cursor, err
 	}
-	v, err = f.core.Compare(ctx, r, t, cursor, f.source())
+	v, end, err = f.core.Compare(ctx, r, t, cursor, f.source())
 	if err != nil || v != Agrees && v != Beyond || t.From >= cursor {
 		return v, cursor, err
 	}

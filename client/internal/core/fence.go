@@ -312,8 +312,7 @@ func (c *Core) storeToken(ctx context.Context, p fenceRecord) (*envelope.Respons
 // resolveTokenConflict examines the token that is stored instead of the expected one. Unless it is one of
 // this profile's or older than those, another copy holds the device. Errors: Denied.
 func (c *Core) resolveTokenConflict(ctx context.Context, p fenceRecord, challenged bool) error {
-	e, err := c.OwnKey(ctx, envelope.Vault, account.FenceKey(p.device),
-		func(*envelope.Envelope) bool { return false })
+	e, err := c.OwnKey(ctx, envelope.Vault, account.FenceKey(p.device), nil)
 	if err != nil {
 		return err
 	}

@@ -22,8 +22,6 @@ const (
 	metaFence = store.BytesKey("fence")
 	// metaClock is the latest time that this device has accepted as past.
 	metaClock = store.TimeKey("clock")
-	// metaVerified is the last result of VerifiedTime.
-	metaVerified = store.TimeKey("verified")
 	// metaLastTime is the client time at which the device was last online. Unlike metaClock, it follows a cluster whose clock is
 	// set back.
 	metaLastTime = store.TimeKey("last_time")

@@ -38,7 +38,7 @@ func (c *Core) OwnRequestRetry(ctx context.Context, build func() (*envelope.Requ
 }
 
 // OwnKey returns the newest envelope under a key of the own mailbox, or nil. A second replica must confirm
-// the result, which may be nil, unless enough returns true for it.
+// the result, which may be nil, unless enough returns true for it. If enough is nil, both are asked at once.
 func (c *Core) OwnKey(ctx context.Context, ns envelope.Namespace, key [envelope.KeySize]byte,
 	enough func(*envelope.Envelope) bool) (*envelope.Envelope, error) {
 	only := func(resp *envelope.Response) *envelope.Envelope {
@@ -47,15 +47,24 @@ func (c *Core) OwnKey(ctx context.Context, ns envelope.Namespace, key [envelope.
 		}
 		return nil
 	}
-	resp, err := c.ownRequestVerified(ctx, func() (*envelope.Request, error) {
-		return &envelope.Request{Mode: envelope.Each,
-			Ops: []envelope.Op{envelope.RetrieveKey{Namespace: ns, Key: key}}}, nil
-	}, func(r *envelope.Request, resp *envelope.Response) *proof {
-		if err := resp.Results[0].Err; (err == nil || err.Kind == fault.NotFound) && enough(only(resp)) {
+	build := func() *envelope.Request {
+		return &envelope.Request{Mailbox: c.Mailbox, Mode: envelope.Each,
+			Ops: []envelope.Op{envelope.RetrieveKey{Namespace: ns, Key: key}}}
+	}
+	var early *SecondOpinion
+	if authority, err := c.Keys.Authority(); err == nil && enough == nil {
+		ctx, early = c.AskAlongside(ctx, PurposeInbox, build(), authority)
+		defer early.Close()
+	}
+	proofOf := func(r *envelope.Request, resp *envelope.Response) *proof {
+		if err := resp.Results[0].Err; (err == nil || err.Kind == fault.NotFound) && enough != nil && enough(only(resp)) {
 			return nil
 		}
-		return sameAnswer(r, resp)
-	})
+		p := sameAnswer(r, resp)
+		p.early, early = early, nil
+		return p
+	}
+	resp, err := c.ownRequestVerified(ctx, func() (*envelope.Request, error) { return build(), nil }, proofOf)
 	if err == nil {
 		err = resp.Err()
 	}
@@ -122,8 +131,13 @@ func (c *Core) ownRequestVerified(ctx context.Context, build func() (*envelope.R
 			return nil, err
 		}
 		r.Mailbox = c.Mailbox
-		resp, by, err := c.requestVerified(ctx, PurposeInbox, r, key, doubted,
-			func(resp *envelope.Response) (*proof, error) { return proofOf(r, resp), nil })
+		resp, by, err := c.requestVerified(ctx, PurposeInbox, r, key, doubted, func(resp *envelope.Response) (*proof, error) {
+			p := proofOf(r, resp)
+			if p != nil && p.read {
+				p.futile = func() bool { return c.generation() != g }
+			}
+			return p, nil
+		})
 		if err == nil {
 			err = refusalIn(r, resp)
 		}

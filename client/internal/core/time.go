@@ -113,16 +113,8 @@ func (c *Core) VerifiedTime(ctx context.Context) (time.Time, error) {
 	}
 	return t, c.UpdateLazy(func(tx *store.Tx, _ *Effects) error {
 		metaClock.Advance(tx, unixms.Of(t))
-		metaVerified.Set(tx, unixms.Of(t))
 		return nil
 	})
-}
-
-// LastVerifiedTime returns the last result of VerifiedTime, if there is one and the clock has not been set back since. With it,
-// a job that was interrupted need not ask the nodes again.
-func (c *Core) LastVerifiedTime() (time.Time, bool) {
-	last := Load(c, metaVerified.Get)
-	return last.Time(), last != 0 && last <= unixms.Of(c.EstimatedTime())
 }
 
 // confirmJump returns a time that twice as many nodes as usual have reached, or all of a small cluster. The circuits of a

@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -136,10 +137,10 @@ const (
 )
 
 // Compare checks t, up to cursor, against replicas other than its sources and giver. One that agrees is
-// enough. Errors: Unavailable (none could be asked), Stale, Denied and Unauthenticated (all that were asked
-// rejected the key), ctx's.
+// enough. With Beyond, end is the last sequence number of its mailbox. Errors: Unavailable (none could be asked), Stale,
+// Denied and Unauthenticated (all that were asked rejected the key), ctx's.
 func (c *Core) Compare(ctx context.Context, r Reader, t Unconfirmed, cursor envelope.Seq,
-	giver ident.NodeID) (Verdict, error) {
+	giver ident.NodeID) (v Verdict, end envelope.Seq, err error) {
 	asked := slices.Clone(t.by)
 	if !slices.Contains(asked, giver) {
 		asked = append(asked, giver)
@@ -149,27 +150,27 @@ func (c *Core) Compare(ctx context.Context, r Reader, t Unconfirmed, cursor enve
 		res, by, err := c.digest(ctx, r, t, cursor, asked)
 		switch {
 		case errors.Is(err, errNoOtherReplica) && refused != nil:
-			return Differs, refused // the key may be outdated
+			return Differs, 0, refused // the key may be outdated
 		case errors.Is(err, errNoOtherReplica) && odd && t.From == cursor:
-			return Ahead, nil
+			return Ahead, 0, nil
 		case err != nil && odd:
-			return Differs, nil
+			return Differs, 0, nil
 		case errors.Is(err, errNoOtherReplica) && len(asked) == 1:
-			return Agrees, nil // the swarm has one replica
+			return Agrees, 0, nil // the swarm has one replica
 		case errors.Is(err, errNoOtherReplica) && len(asked) == givers:
 			return c.compareParts(ctx, r, t, cursor) // every replica sent a part
 		case errors.Is(err, errNoOtherReplica):
-			return Differs, nil
+			return Differs, 0, nil
 		case err != nil:
-			return Differs, err
+			return Differs, 0, err
 		case res.Err != nil:
 			refused = res.Err
 		case res.Seq < cursor || res.Running != t.sum:
 			odd = true
 		case res.More:
-			return Beyond, nil
+			return Beyond, EndOf(res), nil
 		default:
-			return Agrees, nil
+			return Agrees, 0, nil
 		}
 		asked = append(asked, by)
 	}
@@ -177,25 +178,26 @@ func (c *Core) Compare(ctx context.Context, r Reader, t Unconfirmed, cursor enve
 
 // compareParts is Compare for a tail of which every replica sent a part. Two replicas must confirm all of it.
 func (c *Core) compareParts(ctx context.Context, r Reader, t Unconfirmed, cursor envelope.Seq) (Verdict,
-	error) {
-	verdict := Agrees
+	envelope.Seq, error) {
+	verdict, end := Agrees, envelope.Seq(0)
 	var asked []ident.NodeID
 	for agree := 0; agree < 2; {
 		res, by, err := c.digest(ctx, r, t, cursor, asked)
 		switch {
 		case errors.Is(err, errNoOtherReplica):
-			return Differs, nil
+			return Differs, 0, nil
 		case err != nil:
-			return Differs, err
+			return Differs, 0, err
 		case res.Err == nil && res.Seq >= cursor && res.Running == t.sum:
 			agree++
 			if res.More {
 				verdict = Beyond
+				end = max(end, EndOf(res))
 			}
 		}
 		asked = append(asked, by)
 	}
-	return verdict, nil
+	return verdict, end, nil
 }
 
 // waitForLag sleeps with exponential backoff before a lagging replica is polled again.
@@ -205,14 +207,14 @@ func (c *Core) waitForLag(ctx context.Context, tries int) {
 
 var errNoOtherReplica = fault.New(fault.NotFound, "ask another replica", "there is none")
 
-// digest returns the digest of the range from t.From to cursor from a replica not in asked.
+// digest returns the digest of the range from t.From to cursor from a replica not in asked, with the Info of its mailbox.
 func (c *Core) digest(ctx context.Context, r Reader, t Unconfirmed, cursor envelope.Seq,
 	asked []ident.NodeID) (res envelope.Result, by ident.NodeID, err error) {
 	op := envelope.Digest{Namespaces: r.Namespaces, After: t.From, UpTo: cursor,
 		Lasting: minComparedLife.Milliseconds()}
 	for tries := 0; ; {
 		resp, by, err := c.Ask(ctx, &envelope.Request{Mailbox: r.Mailbox, Mode: envelope.Each,
-			Ops: []envelope.Op{op}}, r.Key, asked...)
+			Ops: []envelope.Op{op, envelope.Info{}}}, r.Key, asked...)
 		if errors.Is(err, fault.NotFound) {
 			return res, by, errNoOtherReplica
 		}
@@ -220,6 +222,7 @@ func (c *Core) digest(ctx context.Context, r Reader, t Unconfirmed, cursor envel
 			return res, by, err
 		}
 		res = resp.Results[0]
+		res.Info = resp.Results[1].Info
 		switch {
 		case res.Err == nil && res.More && res.Seq < cursor && res.Seq > op.After: // partial digest: continue
 			op.After, op.Sum = res.Seq, res.Running
@@ -233,4 +236,13 @@ func (c *Core) digest(ctx context.Context, r Reader, t Unconfirmed, cursor envel
 			return res, by, nil
 		}
 	}
+}
+
+// EndOf returns the last sequence number that a mailbox had given out, according to a result of Info. If the result does not
+// tell, no cursor reaches it.
+func EndOf(res envelope.Result) envelope.Seq {
+	if res.Info == nil || res.Info.NextSeq == 0 {
+		return math.MaxUint64
+	}
+	return res.Info.NextSeq - 1
 }

@@ -53,7 +53,9 @@ func (n replicas) Ask(_ context.Context, _ ident.MailboxID, b []byte, sign SignF
 				res.Seq, res.Running = e.Seq, envelope.Fold(res.Running, box, &e)
 			}
 		}
-		return &envelope.Response{Failed: -1, Results: []envelope.Result{res}}, nil
+		results := make([]envelope.Result, len(q.Ops))
+		results[0] = res
+		return &envelope.Response{Failed: -1, Results: results}, nil
 	}
 	return nil, fault.New(fault.NotFound, "ask another replica", "there is none")
 }
@@ -78,7 +80,7 @@ func TestReplicasThatGavePartsBearEachOtherOut(t *testing.T) {
 				}
 				tail.Add(box, by, e)
 			}
-			got, err := core.Compare(t.Context(), Reader{Mailbox: box,
+			got, _, err := core.Compare(t.Context(), Reader{Mailbox: box,
 				Namespaces: []envelope.Namespace{envelope.Inbox}},
 				tail, 3, b)
 			if err != nil || got != row.want {
@@ -112,7 +114,7 @@ func TestOneOtherReplicaConfirmsReceivedEnvelopes(t *testing.T) {
 				tail.Add(box, a, e)
 			}
 			tail = DecodeUnconfirmed(tail.Encode(), 0)
-			got, err := core.Compare(t.Context(), Reader{Mailbox: box, Namespaces: []envelope.Namespace{
+			got, _, err := core.Compare(t.Context(), Reader{Mailbox: box, Namespaces: []envelope.Namespace{
 				envelope.Inbox}}, tail, 3, a)
 			if err != nil || got != row.want {
 				t.Errorf("%s: got %v, %v, want %v", name, got, err, row.want)

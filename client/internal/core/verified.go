@@ -19,6 +19,8 @@ type proof struct {
 	agree func([]envelope.Result) bool
 	early *SecondOpinion // sent before the response was known; may be nil
 	read  bool           // the response is that of a read, which a write may have outdated
+	// futile, if not nil, reports that the key of the request has been replaced, so that no replica will confirm it.
+	futile func() bool
 }
 
 // rereadEvery is the number of second opinions after which an unconfirmed read is repeated.
@@ -120,6 +122,8 @@ func (c *Core) pollReplicas(ctx context.Context, p *proof, key account.Signer, b
 			return true, nil
 		case ctx.Err() != nil:
 			return false, fault.Wrap(fault.Unavailable, "ask another replica", ctx.Err())
+		case p.futile != nil && p.futile():
+			return false, fault.New(fault.Unavailable, "ask another replica", "the account's keys have changed")
 		case errors.Is(err, fault.Unavailable) && alone:
 			retry.Sleep(ctx, maxLagPause)
 			continue

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
@@ -76,36 +78,12 @@ func (c *Manager) ErasureDue(tx *store.Tx) bool {
 // stores all mail encrypted to them, then notifies the other devices, and erases the keys that no device needs.
 func (c *Manager) EraseSeeds(ctx context.Context) error {
 	c.core.Advance()
-	// An interrupted attempt is finished first, so that runs which are all too short still get on.
-	if t, known := c.core.LastVerifiedTime(); known && unixms.Of(t) >= core.Load(c.core, c.core.RestoreTime) {
-		if err := c.eraseAt(ctx, t); err != nil {
-			return err
-		}
-	}
 	if !core.Load(c.core, c.ErasureDue) {
 		return nil
 	}
-	t, err := c.core.VerifiedTime(ctx)
-	if err != nil {
+	t, err := c.fetchIfDue(ctx)
+	if err != nil || !c.holdsAt(c.mayErase, t) {
 		return err
-	}
-	return c.eraseAt(ctx, t)
-}
-
-// holdsAt evaluates a condition in a transaction of its own.
-func (c *Manager) holdsAt(condition func(*store.Tx, time.Time) bool, t time.Time) bool {
-	return core.Load(c.core, func(tx *store.Tx) bool { return condition(tx, t) })
-}
-
-// eraseAt is EraseSeeds for a verified time.
-func (c *Manager) eraseAt(ctx context.Context, t time.Time) error {
-	if c.holdsAt(c.mustFetch, t) {
-		if err := c.fetchUpTo(ctx, t); err != nil {
-			return err
-		}
-	}
-	if !c.holdsAt(c.mayErase, t) {
-		return nil
 	}
 	// Received messages are committed without a sync, but must be on disk before their keys are erased. An
 	// Update syncs the earlier transactions.
@@ -117,6 +95,11 @@ func (c *Manager) eraseAt(ctx context.Context, t time.Time) error {
 		s.Erase(t, acked)
 		return nil
 	})
+}
+
+// holdsAt evaluates a condition in a transaction of its own.
+func (c *Manager) holdsAt(condition func(*store.Tx, time.Time) bool, t time.Time) bool {
+	return core.Load(c.core, func(tx *store.Tx) bool { return condition(tx, t) })
 }
 
 // mustFetch reports whether, at t, a day has ended or the cluster was restored since this device last fetched.
@@ -174,13 +157,38 @@ func (c *Manager) ackedTime(tx *store.Tx) (t time.Time) {
 	return t
 }
 
-// fetchUpTo fetches and durably stores all mail up to t, and notifies the other devices.
-func (c *Manager) fetchUpTo(ctx context.Context, t time.Time) error {
-	// A second replica must confirm that there is no more mail. Otherwise keys are erased only at their hard
-	// limit (account.MayErase).
-	if err := c.in.ConfirmAfter(ctx, c.Hooks.SyncOwn); err != nil {
+// fetchIfDue returns a verified time. If mustFetch holds then, it has durably stored all mail up to it, and notified the other
+// devices.
+func (c *Manager) fetchIfDue(ctx context.Context) (t time.Time, err error) {
+	began := c.core.EstimatedTime()
+	fetches := c.holdsAt(c.mustFetch, began)
+	// A brief run has no time for one after the other.
+	both, ctx := errgroup.WithContext(ctx)
+	both.Go(func() (err error) {
+		t, err = c.core.VerifiedTime(ctx)
 		return err
+	})
+	if fetches {
+		both.Go(func() error { return c.fetch(ctx) })
 	}
+	if err := both.Wait(); err != nil {
+		return t, err
+	}
+	if began.Before(t) {
+		t = began
+	}
+	if !fetches || !c.holdsAt(c.mustFetch, t) {
+		return t, nil
+	}
+	return t, c.noteFetched(t)
+}
+
+// fetch applies all mail. A second replica must confirm that there is no more. Otherwise keys are erased only at their hard
+// limit (account.MayErase).
+func (c *Manager) fetch(ctx context.Context) error { return c.in.ConfirmAfter(ctx, c.Hooks.SyncOwn) }
+
+// noteFetched puts the fetched mail on disk, and notifies the other devices that this one has all mail up to t.
+func (c *Manager) noteFetched(t time.Time) error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		metaFetched.Advance(tx, unixms.Of(t))
 		c.queueReport(tx, fx)

@@ -46,10 +46,13 @@ func (c *Manager) fetchMail(ctx context.Context) (own, all unixms.Time, err erro
 	if err != nil {
 		return 0, 0, err
 	}
-	// Unseen mail is newer than seen mail, whatever the clocks say. fetchUpTo confirms what was seen before it, or
-	// reads it again, and puts it on disk.
+	// Unseen mail is newer than seen mail, whatever the clocks say. fetch confirms what was seen before it, or
+	// reads it again.
 	own = core.Load(c.core, inbox.MetaNewestMail.Get)
-	if err := c.fetchUpTo(ctx, t); err != nil {
+	if err := c.fetch(ctx); err != nil {
+		return 0, 0, err
+	}
+	if err := c.noteFetched(t); err != nil {
 		return 0, 0, err
 	}
 	own = min(own, core.Load(c.core, inbox.MetaNewestMail.Get), unixms.Of(t.Add(clockSkew)))

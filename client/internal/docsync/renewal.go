@@ -49,7 +49,7 @@ func (c *Syncer) DropSpentKeys(ctx context.Context) error {
 		return err
 	}
 	// The nodes may have lost the snapshot that this device remembers.
-	manifest, err := c.core.OwnKey(ctx, envelope.Vault, devicesync.ManifestKey(), func(*envelope.Envelope) bool { return false })
+	manifest, err := c.core.OwnKey(ctx, envelope.Vault, devicesync.ManifestKey(), nil)
 	if err != nil {
 		return err
 	}

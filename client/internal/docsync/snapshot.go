@@ -4,7 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"math"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -17,15 +17,9 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// A snapshot replaces accumulated deltas. Its parts are first stored in the vault; one atomic request then
-// replaces the manifest and deletes those deltas and the previous parts. Manifest.Parts holds the parts'
+// A snapshot replaces accumulated deltas. All its parts but the last are first stored in the vault; one atomic request then
+// stores that one, replaces the manifest, and deletes those deltas and the previous parts. Manifest.Parts holds the parts'
 // envelope hashes, which serve to verify and to delete them.
-
-// CatchUp applies a snapshot that another device wrote while this one was offline.
-func (c *Syncer) CatchUp(ctx context.Context) error {
-	_, err := c.mergeSnapshot(ctx, nil, false)
-	return err
-}
 
 // SnapshotDue reports whether there are many deltas, or documents that are encrypted with an old data key.
 func (c *Syncer) SnapshotDue(tx *store.Tx) bool { return c.manyDeltas(tx) || c.underOldKey(tx) }
@@ -151,33 +145,19 @@ func (c *Syncer) writeSnapshot(ctx context.Context, needed func(*store.Tx) bool)
 		return fault.New(fault.Limited, "write snapshot", "%d parts, want at most %d: remove contacts",
 			len(parts), devicesync.MaxParts)
 	}
-	for i, part := range parts {
-		hash, err := c.stagePart(ctx, devicesync.PartKey(m.ID, i), part)
-		if errors.Is(err, fault.Limited) && c.sweepDue() {
-			// A removed device has filled the vault with its snapshot.
-			if err = c.sweepVault(ctx, m, keyedAt); err == nil {
-				hash, err = c.stagePart(ctx, devicesync.PartKey(m.ID, i), part)
-			}
-		}
-		if err != nil {
-			return err
-		}
-		m.Parts = append(m.Parts, hash)
-	}
-	_, err = c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
-		var body []byte
+	finish := func(whole *devicesync.Manifest) ([]envelope.Op, error) {
+		put := envelope.Store{Namespace: envelope.Vault, Key: devicesync.ManifestKey(), IfHead: &head}
 		var err error
 		c.core.Keys.Read(func(s *account.State) {
 			if s.VaultGen() != vaultGen { // the device that changed it may have swept the parts
 				err = errRekeyed
 				return
 			}
-			body, err = s.SealDocument(rand.Reader, m.Encode())
+			put.Body, err = s.SealDocument(rand.Reader, whole.Encode())
 		})
-		ops := []envelope.Op{envelope.Store{Namespace: envelope.Vault, Key: devicesync.ManifestKey(),
-			IfHead: &head, Body: body}}
-		return &envelope.Request{Ops: append(ops, deletes(deltas, old)...)}, err
-	})
+		return append([]envelope.Op{put}, deletes(deltas, old)...), err
+	}
+	err = c.storeParts(ctx, m, parts, keyedAt, finish)
 	if errors.Is(err, fault.Stale) {
 		return errOvertaken
 	}
@@ -219,165 +199,46 @@ func deletes(deltas []store.Delta, old *devicesync.Manifest) (ops []envelope.Op)
 	return ops
 }
 
-func (c *Syncer) stagePart(ctx context.Context, key [envelope.KeySize]byte,
-	part []byte) (hash [32]byte, err error) {
-	_, err = c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
-		var body []byte
+// A finisher returns the operations that make a manifest the current one.
+type finisher func(*devicesync.Manifest) ([]envelope.Op, error)
+
+// storeParts stores the parts of m, and the operations of finish with the last one. Most snapshots thus take one request.
+func (c *Syncer) storeParts(ctx context.Context, m *devicesync.Manifest, parts [][]byte, keyedAt envelope.Seq, finish finisher) error {
+	for i, part := range parts {
+		var with finisher
+		if i == len(parts)-1 {
+			with = finish
+		}
+		err := c.storePart(ctx, m, part, with)
+		if errors.Is(err, fault.Limited) && c.sweepDue() {
+			// A removed device has filled the vault with its snapshot.
+			if err = c.sweepVault(ctx, m, keyedAt); err == nil {
+				err = c.storePart(ctx, m, part, with)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// storePart stores the next part of m and adds its hash. finish may be nil.
+func (c *Syncer) storePart(ctx context.Context, m *devicesync.Manifest, part []byte, finish finisher) error {
+	next := *m
+	_, err := c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
+		put := envelope.Store{Namespace: envelope.Vault, Key: devicesync.PartKey(m.ID, len(m.Parts))}
 		var err error
-		c.core.Keys.Read(func(s *account.State) { body, err = s.SealDocument(rand.Reader, part) })
-		hash = envelope.HashOf(c.core.Mailbox, envelope.Vault, key, body)
-		return &envelope.Request{Ops: []envelope.Op{envelope.Store{Namespace: envelope.Vault, Key: key,
-			Body: body}}}, err
+		c.core.Keys.Read(func(s *account.State) { put.Body, err = s.SealDocument(rand.Reader, part) })
+		next.Parts = append(slices.Clone(m.Parts), envelope.HashOf(c.core.Mailbox, envelope.Vault, put.Key, put.Body))
+		var rest []envelope.Op
+		if err == nil && finish != nil {
+			rest, err = finish(&next)
+		}
+		return &envelope.Request{Ops: append([]envelope.Op{put}, rest...)}, err
 	})
-	return hash, err
-}
-
-// readManifest returns the current manifest and its envelope, or nil. root, if not nil, decrypts data keys
-// from before a recovery. Two replicas must confirm a new manifest, because its time dates all its entries.
-// After a recovery they must also confirm its absence, because a sole device never looks again. If a new one is
-// expected, they must confirm any answer, because a replica may lag behind the one that has shown it.
-func (c *Syncer) readManifest(ctx context.Context, root *account.Root,
-	expected bool) (*devicesync.Manifest, *envelope.Envelope, error) {
-	read := func(e *envelope.Envelope) (*devicesync.Manifest, error) {
-		if c.core.Disowns(e.Body, e.StoredAt) {
-			return nil, fault.New(fault.Corrupt, "read snapshot", "a removed device may have written it")
-		}
-		plain, err := c.openDocument(ctx, root, e.Body)
-		if err != nil {
-			return nil, err
-		}
-		return devicesync.DecodeManifest(plain)
+	if err == nil {
+		m.Parts = next.Parts
 	}
-	e, err := c.core.OwnKey(ctx, envelope.Vault, devicesync.ManifestKey(), func(e *envelope.Envelope) bool {
-		if root != nil || expected {
-			return false
-		}
-		if e == nil {
-			return true
-		}
-		m, err := read(e)
-		return err == nil && c.hasSnapshot(m)
-	})
-	if err != nil || e == nil {
-		return nil, nil, err
-	}
-	m, err := read(e)
-	return m, e, err
-}
-
-// openDocument decrypts a document. With root it also unwraps data keys from the vault.
-func (c *Syncer) openDocument(ctx context.Context, root *account.Root,
-	blob []byte) (plain []byte, err error) {
-	c.core.Keys.Read(func(s *account.State) { plain, err = s.OpenDocument(blob) })
-	if !errors.Is(err, fault.NotFound) || root == nil {
-		return plain, err
-	}
-	gen, gerr := account.DocumentGen(blob)
-	if gerr != nil {
-		return nil, gerr
-	}
-	wrap, werr := c.core.OwnKey(ctx, envelope.Vault, account.WrapKey(gen),
-		func(e *envelope.Envelope) bool { return e != nil })
-	if werr != nil || wrap == nil {
-		return nil, errors.Join(err, werr)
-	}
-	err = c.core.Keys.Change(func(s *account.State) (err error) {
-		if err = s.LearnVault(root, wrap.Body); err == nil {
-			plain, err = s.OpenDocument(blob)
-		}
-		return err
-	})
-	return plain, err
-}
-
-// mergeSnapshot applies the newest snapshot unless it is already applied. It returns the generation of the
-// oldest data key that a part uses. root and expected are as for readManifest.
-func (c *Syncer) mergeSnapshot(ctx context.Context, root *account.Root,
-	expected bool) (oldest ident.Generation, err error) {
-	var last *devicesync.Manifest
-	for range 4 {
-		m, e, rerr := c.readManifest(ctx, root, expected)
-		if unreadable(rerr) {
-			// From before a recovery, or written by a malicious device.
-			c.core.Log.Debug("snapshot not opened", "error", rerr)
-			return math.MaxUint32, nil
-		}
-		if rerr != nil || m == nil {
-			return math.MaxUint32, rerr
-		}
-		if c.hasSnapshot(m) {
-			return math.MaxUint32, nil
-		}
-		oldest, err = c.mergeParts(ctx, root, m, e)
-		switch {
-		case errors.Is(err, fault.Stale): // replaced while it was read, or parts are missing
-			last = m
-		case unreadable(err) && !core.Load(c.core, lacksShared):
-			return math.MaxUint32, c.skipSnapshot(m, err)
-		default:
-			return oldest, err
-		}
-	}
-	return math.MaxUint32, c.skipSnapshot(last, err)
-}
-
-// hasSnapshot reports whether the snapshot that m names was applied.
-func (c *Syncer) hasSnapshot(m *devicesync.Manifest) (has bool) {
-	c.core.View(func(tx *store.Tx) error {
-		has = string(MetaSnapshot.Get(tx)) == string(m.ID[:])
-		return nil
-	})
-	return has
-}
-
-func (c *Syncer) mergeParts(ctx context.Context, root *account.Root, m *devicesync.Manifest,
-	e *envelope.Envelope) (ident.Generation, error) {
-	oldest := ident.Generation(math.MaxUint32)
-	var parts [][]byte
-	for i, want := range m.Parts {
-		key := devicesync.PartKey(m.ID, i)
-		named := func(e *envelope.Envelope) bool {
-			return e != nil && envelope.HashOf(c.core.Mailbox, envelope.Vault, key, e.Body) == want
-		}
-		part, err := c.core.OwnKey(ctx, envelope.Vault, key, named)
-		if err != nil {
-			return oldest, err
-		}
-		if !named(part) {
-			return oldest, fault.New(fault.Stale, "read snapshot",
-				"part %d is not the one that the manifest names", i)
-		}
-		oldest = olderGen(oldest, part.Body)
-		plain, err := c.openDocument(ctx, root, part.Body)
-		if err != nil {
-			return oldest, err
-		}
-		parts = append(parts, plain)
-	}
-	err := c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		for _, part := range parts {
-			touched, err := c.core.Docs(tx).MergeSnapshot(part, e.StoredAt)
-			if err != nil {
-				return err
-			}
-			if err := c.ApplyMerged(tx, fx, touched); err != nil {
-				return err
-			}
-		}
-		MetaSnapshot.Set(tx, m.ID[:])
-		tx.DropDeltas(min(m.UpTo, e.Seq))
-		if oldest != math.MaxUint32 {
-			metaSnapshotGen.Advance(tx, uint64(oldest)) // another device wrote it under the newer data key
-		}
-		return nil
-	})
-	return oldest, err
-}
-
-// olderGen returns the lower of g and the generation of a document's data key.
-func olderGen(g ident.Generation, blob []byte) ident.Generation {
-	if gen, err := account.DocumentGen(blob); err == nil {
-		return min(g, gen)
-	}
-	return g
+	return err
 }

@@ -66,7 +66,7 @@ func (d *device) wire(convs *conv.Conversations) {
 		Synced:        func(context.Context, envelope.Result) error { return nil },
 	}
 	mail := outbox.Deliverer{Try: out.DeliverInbox, DeniedForGood: true, Namespace: envelope.Inbox}
-	own := outbox.Deliverer{Try: out.DeliverOwn, Namespace: envelope.Sync}
+	own := outbox.Deliverer{Try: out.DeliverOwn, TryAll: out.DeliverCopies, Namespace: envelope.Sync}
 	out.Hooks = outbox.Hooks{
 		Deliveries: map[store.DeliveryKind]outbox.Deliverer{
 			store.DeliveryMessage:   mail,
@@ -76,11 +76,11 @@ func (d *device) wire(convs *conv.Conversations) {
 			store.DeliveryErase:     {Try: d.DeliverErase},
 			store.DeliveryCopy:      own,
 			store.DeliveryAnnounce:  own,
-			store.DeliveryJournal:   {Try: out.DeliverOwn, TryAll: out.DeliverJournal, Namespace: envelope.Sync},
-			store.DeliveryGroupCopy: {Try: out.DeliverOwn, Done: d.CopyStored, Namespace: envelope.Sync},
+			store.DeliveryJournal:   own,
+			store.DeliveryGroupCopy: {Try: out.DeliverOwn, TryAll: out.DeliverCopies, Done: d.CopyStored, Namespace: envelope.Sync},
 			store.DeliveryFetched:   own,
-			store.DeliveryCall:      own,
-			store.DeliverySummary:   {Try: out.DeliverOwn},
+			store.DeliveryCall:      {Try: out.DeliverOwn, Namespace: envelope.Sync},
+			store.DeliverySummary:   {Try: out.DeliverOwn, TryAll: out.DeliverCopies},
 			store.DeliveryDraft:     {Try: out.DeliverOwn},
 		},
 		HiddenFailure: d.InvitationLost,

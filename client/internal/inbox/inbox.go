@@ -37,9 +37,10 @@ type Inbox struct {
 	confirmer *core.Confirmer // confirms received envelopes
 	lookups   lookups
 	syncs     jobs.Shared
-	rewinds   atomic.Int32 // calls of Rewind
-	reread    atomic.Bool  // see SyncAfterReread
-	aheadAt   time.Time    // when Hooks.ReadAhead last succeeded
+	rewinds   atomic.Int32  // calls of Rewind
+	syncedTo  atomic.Uint64 // the last sequence number that the mailbox had at the start of the last Sync
+	reread    atomic.Bool   // see SyncAfterReread
+	aheadAt   time.Time     // when Hooks.ReadAhead last succeeded
 }
 
 // New returns an Inbox.
@@ -284,7 +285,11 @@ func (c *Inbox) ConfirmAfter(ctx context.Context, sync func(context.Context) err
 	if err := sync(ctx); err != nil {
 		return err
 	}
-	return c.core.WithNewest(ctx, func() error { return c.confirmer.ConfirmSince(ctx, mark) })
+	return c.confirmSince(ctx, mark, envelope.Seq(c.syncedTo.Load()))
+}
+
+func (c *Inbox) confirmSince(ctx context.Context, mark uint64, end envelope.Seq) error {
+	return c.core.WithNewest(ctx, func() error { return c.confirmer.ConfirmSince(ctx, mark, end) })
 }
 
 // Confirm returns once a second replica has exactly the envelopes that were applied. Errors: those of

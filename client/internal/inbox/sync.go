@@ -3,8 +3,11 @@ package inbox
 import (
 	"context"
 	"errors"
+	"math"
+	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -13,7 +16,7 @@ import (
 // pushTimeout is how long the subscription may take to push an envelope that a node is known to have.
 const pushTimeout = 10 * time.Second
 
-// Sync returns once the account's own mailbox has been applied up to its head.
+// Sync returns once everything that the account's own mailbox held at the time of the call has been applied.
 func (c *Inbox) Sync(ctx context.Context) error { return c.syncs.Do(ctx, c.sync) }
 
 func (c *Inbox) sync(ctx context.Context) error {
@@ -33,31 +36,38 @@ func (c *Inbox) sync(ctx context.Context) error {
 }
 
 func (c *Inbox) syncOnce(ctx context.Context) error {
+	mark := c.confirmer.Mark()
+	// Later envelopes are not awaited: this device may be storing one copy after another.
+	end := envelope.Seq(math.MaxUint64)
 	for {
-		h, err := c.readHead(ctx)
+		h, err := c.readHead(ctx, mark, end)
 		if err != nil {
 			return err
 		}
-		if h.next != 0 {
+		end = min(end, h.end)
+		reached := h.next == 0
+		if !reached {
 			within, stop := context.WithTimeout(ctx, max(pushTimeout, c.confirmer.DeliveryTime()))
 			err := c.confirmer.WaitCursor(within, h.next)
 			stop()
-			if err == nil {
+			switch {
+			case err == nil && h.last && c.core.Cursor() == h.next:
+				reached = true
+			case err == nil: // a snapshot may have replaced some envelopes before they were pushed
 				continue
-			}
-			if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
+			case !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil:
 				return err
+			default: // the envelope is forged, or the subscribed node is withholding it
+				c.core.Net.Elsewhere(c.core.Mailbox)
+				mark, end = c.confirmer.Mark(), math.MaxUint64
 			}
-			// The envelope is forged, or the subscribed node is withholding it.
-			c.core.Net.Elsewhere(c.core.Mailbox)
 		}
 		// One replica's claim that there is nothing more is not enough, unless no other replica answers.
-		if !h.confirmed {
-			if err := c.Confirm(ctx); err != nil {
-				c.core.Log.Debug("mailbox not compared", "error", err)
-			}
+		if err := c.confirmSince(ctx, mark, end); err != nil {
+			c.core.Log.Debug("mailbox not compared", "error", err)
 		}
-		if h.next == 0 {
+		if reached {
+			c.syncedTo.Store(uint64(end))
 			c.AwaitVerified(ctx)
 			// A snapshot may contain deltas that were deleted while this device was offline.
 			return c.Hooks.Synced(ctx, h.manifest)
@@ -67,21 +77,26 @@ func (c *Inbox) syncOnce(ctx context.Context) error {
 
 // head is the end of the mailbox according to its leader.
 type head struct {
-	next      envelope.Seq    // first envelope after the cursor, or 0
-	confirmed bool            // next is 0, and a second replica agrees
-	manifest  envelope.Result // result of reading the snapshot manifest
+	next     envelope.Seq    // first envelope after the cursor that is awaited, or 0
+	last     bool            // no envelope follows next
+	end      envelope.Seq    // last sequence number of any namespace
+	manifest envelope.Result // result of reading the snapshot manifest
 }
 
-// readHead asks the leader and a second replica at the same time, so that an empty mailbox costs one round trip.
-func (c *Inbox) readHead(ctx context.Context) (h head, err error) {
-	agrees := make(chan bool, 1)
+// readHead asks the leader for the envelopes up to end. It compares with a second replica at the same time, so that an empty
+// mailbox costs one round trip.
+func (c *Inbox) readHead(ctx context.Context, mark uint64, end envelope.Seq) (head, error) {
+	var compared sync.WaitGroup
 	comparing, stop := context.WithCancel(ctx)
+	defer compared.Wait()
 	defer stop()
-	cursor := c.core.Cursor()
-	go func() {
-		// The second replica must differ from the subscription's, which is known once the client is online.
-		agrees <- c.core.WaitOnline(comparing) == nil && c.confirmer.AgreesAt(comparing, cursor)
-	}()
+	asking, answered := context.WithCancel(comparing)
+	compared.Go(func() {
+		// The second replica must differ from the subscription's.
+		if c.confirmer.WaitSource(asking) == nil {
+			c.confirmer.CompareOnce(comparing, mark)
+		}
+	})
 	resp, err := c.core.OwnRequestRetry(ctx, func() (*envelope.Request, error) {
 		// The delete removes nothing, but as a write it goes through the leader: a lagging replica does not
 		// know the head.
@@ -89,15 +104,19 @@ func (c *Inbox) readHead(ctx context.Context) (h head, err error) {
 			envelope.DeleteBefore{Namespace: envelope.Sync, Before: 0},
 			envelope.Retrieve{Namespaces: ownNamespaces, After: c.core.Cursor(), MaxCount: 1},
 			envelope.RetrieveKey{Namespace: envelope.Vault, Key: devicesync.ManifestKey()},
+			envelope.Info{},
 		}}, nil
 	})
-	if err != nil || len(resp.Results[1].Envelopes) > 0 {
-		stop()
-		<-agrees
-		if err == nil {
-			h.next = max(resp.Results[1].Envelopes[0].Seq, 1)
-		}
-		return h, err
+	answered()
+	if err != nil {
+		return head{}, err
 	}
-	return head{confirmed: <-agrees && c.core.Cursor() == cursor, manifest: resp.Results[2]}, nil
+	page := resp.Results[1]
+	h := head{last: !page.More, end: core.EndOf(resp.Results[3]), manifest: resp.Results[2]}
+	if len(page.Envelopes) > 0 && page.Envelopes[0].Seq <= end {
+		h.next = max(page.Envelopes[0].Seq, 1)
+	} else {
+		compared.Wait()
+	}
+	return h, nil
 }

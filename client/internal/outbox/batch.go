@@ -18,14 +18,16 @@ import (
 // Messages queued for one mailbox, for example after an hour offline, are sent in one request: the nodes store
 // all of them in order, or none. Special cases are left to deliver.
 
-// batchable reports whether a delivery can be sent in a batch: it is sealed mail with no failed attempt, or a journal
-// entry that was never tried.
+// batchable reports whether a delivery can be sent in a batch: it has no failed attempt, and is sealed mail or for the other devices.
 func batchable(delivery store.Delivery, now time.Time) bool {
-	if isJournal(delivery) {
-		return delivery.Sealed == nil
+	if delivery.Attempts > 0 || delivery.Sealed != nil && core.SealExpired(delivery, now) {
+		return false
+	}
+	if isOwnCopy(delivery) {
+		return true
 	}
 	mail := delivery.Kind == store.DeliveryMessage || delivery.Kind == store.DeliveryReceipt || delivery.Kind == store.DeliveryGroup
-	return mail && delivery.Sealed != nil && delivery.Attempts <= 0 && !core.SealExpired(delivery, now)
+	return mail && delivery.Sealed != nil
 }
 
 // fitBatch returns the longest prefix of deliveries that can be sent together. A batch is no larger than the largest
@@ -34,10 +36,10 @@ func fitBatch(deliveries []store.Delivery, now time.Time) []store.Delivery {
 	size := 0
 	for i, delivery := range deliveries {
 		size += len(delivery.Sealed)
-		if isJournal(delivery) {
+		if delivery.Sealed == nil {
 			size += len(delivery.Body)*5/4 + 1024 // the most that sealing pads it to
 		}
-		if i > 0 && (size > account.MaxBlob || !batchable(delivery, now) || isJournal(delivery) != isJournal(deliveries[0])) {
+		if i > 0 && (size > account.MaxBlob || !batchable(delivery, now) || isOwnCopy(delivery) != isOwnCopy(deliveries[0])) {
 			return deliveries[:i]
 		}
 	}
@@ -133,15 +135,25 @@ func (o *Outbox) senderOf(first store.Delivery,
 	}, nil
 }
 
-func isJournal(delivery store.Delivery) bool { return delivery.Kind == store.DeliveryJournal }
+// isOwnCopy reports whether DeliverCopies can store a delivery.
+func isOwnCopy(delivery store.Delivery) bool {
+	switch delivery.Kind {
+	case store.DeliveryCopy, store.DeliveryAnnounce, store.DeliveryFetched, store.DeliveryJournal, store.DeliveryGroupCopy,
+		store.DeliverySummary:
+		return true
+	}
+	return false
+}
 
-// DeliverJournal seals journal entries and stores them with one request. A new device gets one for each week of the
-// account's life, and linking waits for what is queued behind them.
-func (o *Outbox) DeliverJournal(ctx context.Context, deliveries []store.Delivery) (ident.Path, error) {
+// DeliverCopies is DeliverOwn for a batch. A new device gets a journal entry for each week of the account's life, and a brief run
+// queues more copies than it could store one by one.
+func (o *Outbox) DeliverCopies(ctx context.Context, deliveries []store.Delivery) (ident.Path, error) {
 	var puts []envelope.Op
 	for _, delivery := range deliveries {
-		if err := o.sealOwn(&delivery); err != nil {
-			return ident.Path{}, err
+		if delivery.Sealed == nil {
+			if err := o.sealOwn(&delivery); err != nil {
+				return ident.Path{}, err
+			}
 		}
 		puts = append(puts, envelope.Store{Namespace: envelope.Sync, TTL: o.life(delivery), Body: delivery.Sealed})
 	}

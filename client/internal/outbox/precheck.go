@@ -42,9 +42,7 @@ func (o *Outbox) checkSendable(ctx context.Context, delivery store.Delivery) (bo
 			return false, err
 		}
 	}
-	if delivery.Peer == o.core.Me.Key() {
-		o.yieldToCatchUp(ctx)
-	} else if o.core.Keys.CheckActive("") == nil {
+	if delivery.Peer != o.core.Me.Key() && o.core.Keys.CheckActive("") == nil {
 		if err := o.catchUp(ctx, delivery); err != nil {
 			return false, o.markDelayed(delivery, err)
 		}
@@ -149,21 +147,6 @@ func isGreeting(raw []byte) bool {
 func isText(raw []byte) bool {
 	body, _ := content.DecodeBody(raw)
 	return body.GetText() != nil
-}
-
-// maxYield limits the delay of a copy by yieldToCatchUp.
-const maxYield = 3 * time.Second
-
-// yieldToCatchUp waits while catchUp syncs. Each copy that is stored meanwhile prolongs that by a round trip, and a brief run
-// would end before its messages are sent.
-func (o *Outbox) yieldToCatchUp(ctx context.Context) {
-	ctx, stop := context.WithTimeout(ctx, maxYield)
-	defer stop()
-	select {
-	case o.synced <- struct{}{}:
-		<-o.synced
-	case <-ctx.Done():
-	}
 }
 
 // catchUp applies the changes of the account's other devices if a delivery has been queued for long, for example

@@ -81,10 +81,10 @@ func TestCommandsEraseAndChangeKeys(t *testing.T) {
 	})
 }
 
-// The work that follows a rotation takes about 150 link delays, and its longest chain of requests 65. Each command has 80.
+// The work that follows a rotation takes longer than the 60 link delays that each command has.
 func TestDueWorkGetsOnWithinShortTimeouts(t *testing.T) {
 	testenv.Extended(t)
-	const delay, limit = 50 * time.Millisecond, 4 * time.Second
+	const delay, limit = 50 * time.Millisecond, 3 * time.Second
 	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 5}, func(t *testing.T, w *swarmtest.World) {
 		ctx := t.Context()
 		w.Net.Shape(memnet.Quality{Delay: delay})
