@@ -1,8 +1,12 @@
 package upgrade
 
 import (
+	"bytes"
 	"fmt"
+	"image"
+	"image/png"
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -127,8 +131,19 @@ func TestDevicesOfTwoReleasesShareAnAccount(t *testing.T) {
 	l.ok(current, "sessionctl", "-p", "first", "contact", "add", bob, "--nick", "bob")
 	l.ok(current, "sessionctl", "-p", "first", "group", "create", "team", "bob")
 	l.ok(current, "sessionctl", "-p", "bob", "sync", "pull")
+	// A history also carries the pictures of contacts.
+	var avatar bytes.Buffer
+	if err := png.Encode(&avatar, image.NewGray(image.Rect(0, 0, 64, 64))); err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(l.dir, "avatar.png")
+	if err := os.WriteFile(file, avatar.Bytes(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	l.ok(current, "sessionctl", "-p", "bob", "account", "avatar", file)
+	l.ok(current, "sessionctl", "-p", "bob", "send", "alice", "with a picture")
 
-	var texts []string
+	texts := []string{"with a picture"}
 	write := func(r release, profile string, peers ...string) {
 		l.hasOnce(r, profile, texts)
 		for _, peer := range peers {
