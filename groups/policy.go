@@ -314,14 +314,19 @@ func (c *core) revoke(ch *Change) error {
 	return nil
 }
 
+// accepts reports whether u is newer than its member's leaf key, and signed in the present membership.
+func (c *core) accepts(u *LeafUpdate) bool {
+	m := c.member(u.Account)
+	return m != nil && u.Number > m.LeafNumber && verify(m.Sign, u.Signature, labelLeaf, u.signed(c.group))
+}
+
 func (c *core) takeLeaves(all []LeafUpdate) error {
 	for i := range all {
 		u := &all[i]
-		k, ok := c.find(u.Account)
-		if !ok || u.Number <= c.members[k].LeafNumber || !verify(c.members[k].Sign, u.Signature, labelLeaf,
-			u.signed(c.group)) {
+		if !c.accepts(u) {
 			return denied("a leaf key is stale or not signed by its member")
 		}
+		k, _ := c.find(u.Account)
 		m := *c.members[k]
 		m.Leaf, m.LeafNumber = u.Leaf, u.Number
 		c.members[k] = m.seal()
@@ -370,23 +375,20 @@ func (c *core) prune(ch Change, at unixms.Time) (*Change, error) {
 	return &ch, first
 }
 
-// pruneLeaves keeps each remaining member's newest update if it is valid and unapplied, up to leafRoom.
+// pruneLeaves keeps each remaining member's newest update that is valid and unapplied, up to leafRoom.
 func (c *core) pruneLeaves(ch *Change) []LeafUpdate {
-	newest := map[ident.AccountID]uint32{}
-	for _, u := range ch.Leaves {
-		newest[u.Account] = max(newest[u.Account], u.Number)
-	}
 	out := slices.DeleteFunc(slices.Clone(ch.Leaves), func(u LeafUpdate) bool {
-		m := c.member(u.Account)
 		gone := slices.ContainsFunc(ch.Targets, func(t Target) bool {
 			return ch.Kind == KindRemove &&
 				t.Account == u.Account
 		})
-		if m == nil || gone || u.Number <= m.LeafNumber || u.Number != newest[u.Account] {
-			return true
-		}
-		return !verify(m.Sign, u.Signature, labelLeaf, u.signed(c.group))
+		return gone || !c.accepts(&u)
 	})
+	newest := map[ident.AccountID]uint32{}
+	for _, u := range out {
+		newest[u.Account] = max(newest[u.Account], u.Number)
+	}
+	out = slices.DeleteFunc(out, func(u LeafUpdate) bool { return u.Number != newest[u.Account] })
 	return out[:min(len(out), c.leafRoom(len(ch.Targets)))]
 }
 

@@ -225,6 +225,10 @@ func (s *State) HasLeaf(u *LeafUpdate) bool {
 	})
 }
 
+// AcceptsLeaf reports whether a commit could include u. Numbers start again when a member rejoins, so they do not tell whether
+// u is from an earlier membership.
+func (s *State) AcceptsLeaf(u *LeafUpdate) bool { return s.core.accepts(u) }
+
 // NewestLeaf returns the number of the account's newest leaf key, which the log may not have yet.
 func (s *State) NewestLeaf() uint32 { return s.leaves[len(s.leaves)-1].number }
 

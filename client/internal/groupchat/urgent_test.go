@@ -120,3 +120,39 @@ func TestOwnLeafKeyThatTheDeviceLacksIsNotCommitted(t *testing.T) {
 		}
 	})
 }
+
+// The admin keeps a member's weekly leaf key until the next generation, and the numbers start again with a new membership.
+func TestLeafKeyOfAnEarlierMembershipHidesNoUrgentOne(t *testing.T) {
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		all, id := band(t, m, 2)
+		alice, bob := all[0], all[1]
+		earlier := bob.state(t, id).Clone()
+		var weekly *groups.LeafUpdate
+		for range 5 {
+			var err error
+			weekly, err = earlier.NewLeaf(rand.Reader)
+			ok(t, "make leaf key", err)
+		}
+		note, err := earlier.SealLeaf(rand.Reader, weekly)
+		ok(t, "seal note", err)
+		_, _, err = bob.member.Request(patient(t), id, member.SeedKey{Seed: earlier.WriteKey()},
+			envelope.Store{Namespace: envelope.GroupLeaves, TTL: 30 * 24 * 3600, Body: note})
+		ok(t, "store note", err)
+		time.Sleep(time.Minute)
+		ok(t, "leave", bob.Leave(patient(t), id))
+		alice.in(t, id, "bob has left", members(1))
+		alice.add(t, id, bob)
+		bob.in(t, id, "bob is back", status(Joined))
+		time.Sleep(time.Minute)
+
+		exposed := bob.state(t, id).NewestLeaf()
+		ok(t, "remove a device", bob.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+			bob.DeviceRevoked(tx)
+			return tx.Err()
+		}))
+		time.Sleep(10 * time.Minute)
+		if got := alice.state(t, id).Member(bob.id()).LeafNumber; got <= exposed {
+			t.Errorf("the log has leaf key %d, want a later one than %d, which the removed device has", got, exposed)
+		}
+	})
+}

@@ -70,8 +70,7 @@ func waitingLeaves(tx *store.Tx, g *member.Group) (all []waitingLeaf) {
 			continue
 		}
 		u, err := groups.DecodeLeafUpdate(ask.Body)
-		m := g.State.Member(ask.Account)
-		if err != nil || m == nil || u.Number <= m.LeafNumber {
+		if err != nil || !g.State.AcceptsLeaf(u) {
 			tx.DropGroupAsk(ask.N)
 			continue
 		}
@@ -87,7 +86,7 @@ func waitingLeaves(tx *store.Tx, g *member.Group) (all []waitingLeaf) {
 		// Two devices may have generated keys with one number. The urgent one is unknown to a revoked device.
 		urgent := ask.Kind == member.AskUrgent
 		if u.Number > all[i].Number || u.Number == all[i].Number && urgent && !all[i].urgent {
-			all[i].LeafUpdate, all[i].behind = *u, u.Number-m.LeafNumber
+			all[i].LeafUpdate, all[i].behind = *u, u.Number-g.State.Member(u.Account).LeafNumber
 		}
 		all[i].urgent = all[i].urgent || urgent
 	}

@@ -177,9 +177,8 @@ func urgentAsks(tx *store.Tx, g *Group) []store.GroupAsk {
 		return nil
 	}
 	return slices.DeleteFunc(tx.GroupAsks(g.ID), func(ask store.GroupAsk) bool {
-		m := g.State.Member(ask.Account)
 		u, err := groups.DecodeLeafUpdate(ask.Body)
-		return ask.Kind != AskUrgent || m == nil || err != nil || u.Number <= m.LeafNumber || g.LocksOut(u)
+		return ask.Kind != AskUrgent || err != nil || !g.State.AcceptsLeaf(u) || g.LocksOut(u)
 	})
 }
 
