@@ -364,3 +364,9 @@ func (c *Client) InflateDocuments() error {
 		return c.core.SaveDocuments(tx)
 	})
 }
+
+// CheckRestore checks for a restore, as every change of keys does first.
+func (c *Client) CheckRestore(ctx context.Context) error {
+	c.core.ScheduleRestoreCheck()
+	return c.core.CheckRestore(ctx)
+}

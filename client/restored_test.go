@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
 
 // startingNodes is a network whose first replica reports a lost mailbox to the restore check, and whose other
@@ -61,4 +63,24 @@ func TestRestoreCheckRetriesFailedCircuits(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRestoreCheckOutlastsAChangeOfKeys(t *testing.T) {
+	onOneNode(t, func(t *testing.T, w *swarmtest.World) {
+		alice, words := create(t, w, "alice")
+		phone := link(t, w, alice, words, "phone")
+		var held atomic.Bool
+		alice.cfg.SetNetwork(func(n client.Network) client.Network { return heldChecks{Network: n, active: &held} })
+		alice = alice.reopen(t)
+		time.Sleep(time.Minute)
+
+		held.Store(true)
+		checked := make(chan error)
+		go func() { checked <- alice.CheckRestore(patient(t)) }()
+		time.Sleep(time.Second)
+		must(t, phone.Rotate(patient(t)))
+		time.Sleep(time.Second)
+		held.Store(false)
+		must(t, <-checked)
+	})
 }

@@ -25,9 +25,20 @@ const (
 	lostKeys // the mailbox does not exist, or does not know this device's authority
 )
 
-// findLoss returns the least loss that any replica reports. The first query is a plain read, so an intact
-// mailbox costs no Raft entry.
+// findLoss returns the least loss that any replica reports.
 func (c *Core) findLoss(ctx context.Context) (loss, error) {
+	for {
+		g := c.generation()
+		found, err := c.askForLoss(ctx)
+		// Replicas refuse a key that this device has replaced meanwhile.
+		if found == lostNothing && err == nil || c.generation() == g {
+			return found, err
+		}
+	}
+}
+
+// askForLoss is findLoss with the present authority. The first query is a plain read, so an intact mailbox costs no Raft entry.
+func (c *Core) askForLoss(ctx context.Context) (loss, error) {
 	key, err := c.Keys.Authority()
 	if err != nil {
 		return lostNothing, err
