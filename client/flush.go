@@ -84,10 +84,10 @@ func (c *Client) Maintain(ctx context.Context) {
 	c.jobs.Settle(ctx, jobs.Spare)
 }
 
-// finishJobs waits for the due jobs, and briefly for the deliveries if a job may have queued one.
+// finishJobs waits for the due jobs, and briefly for the deliveries and changes of groups if a job may have queued one.
 func (c *Client) finishJobs(ctx context.Context) {
 	c.settleJobs(ctx)
-	if !c.jobs.Worked() {
+	if !c.jobs.Worked() && core.Load(c.core, c.groups.CountRoutine) == 0 {
 		return
 	}
 	ctx, stop := context.WithTimeout(ctx, spareTime)
@@ -152,7 +152,8 @@ func (c *Client) countDeliverable(tx *store.Tx) int {
 	return c.countDueDeliveries(tx) + c.countUnstored(tx)
 }
 
-// countChanges is countDeliverable without the reports that jobs send to the other devices, for which no command may fail.
+// countChanges is countDeliverable without the work of jobs, for which no command may fail: reports to the other devices, and
+// the weekly keys of groups.
 func (c *Client) countChanges(tx *store.Tx) int {
 	n := c.countDueDeliveries(tx)
 	for _, kind := range []store.DeliveryKind{store.DeliveryFetched, store.DeliverySummary} {
@@ -162,7 +163,7 @@ func (c *Client) countChanges(tx *store.Tx) int {
 			}
 		}
 	}
-	return max(n, 0) + c.countUnstored(tx)
+	return max(n, 0) + c.countUnstored(tx) - c.groups.CountRoutine(tx)
 }
 
 func (c *Client) countDueDeliveries(tx *store.Tx) int {

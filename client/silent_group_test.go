@@ -76,6 +76,11 @@ func TestUpkeepOfASilentGroupFailsNoCommand(t *testing.T) {
 			for _, d := range []*device{alice, phone, bob} {
 				cfg := d.cfg
 				cfg.SetNetwork(func(n client.Network) client.Network { return withoutMailbox{n, mailbox} })
+				if today == 9 { // the app runs for long enough to queue the group's weekly keys
+					app := start(t, cfg)
+					time.Sleep(2 * time.Minute)
+					app.stop()
+				}
 				c, err := client.Open(cfg)
 				must(t, err)
 				if err := habit.Send.Run(t.Context(), c, func() error {

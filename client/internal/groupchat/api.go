@@ -59,6 +59,11 @@ func (c *Groups) CountBusy(tx *store.Tx) int {
 	return c.member.CountBusy(tx)
 }
 
+// CountRoutine calls [member.Engine.CountRoutine].
+func (c *Groups) CountRoutine(tx *store.Tx) int {
+	return c.member.CountRoutine(tx)
+}
+
 // Defer calls [member.Engine.Defer].
 func (c *Groups) Defer() {
 	c.member.Defer()

@@ -192,3 +192,21 @@ func HasPendingChange(tx *store.Tx, id ident.GroupID, who ident.AccountID) bool 
 
 // FailureText returns the text of cause without the operation, for display next to the change.
 func FailureText(cause error) string { return strings.TrimPrefix(cause.Error(), "change group: ") }
+
+// CountRoutine returns how many of the changes that CountBusy counts are weekly generations, which nobody is waiting for.
+func (c *Engine) CountRoutine(tx *store.Tx) (n int) {
+	if tx.CountGroupChanges() == 0 {
+		return 0
+	}
+	for g := range c.Stored(tx) {
+		rows := tx.GroupChanges(g.ID)
+		if len(rows) != 1 || len(urgentAsks(tx, g)) > 0 {
+			continue
+		}
+		// Only a plain new generation has a Generation. A user who has asked for one waits for it with WaitChange.
+		if w, err := DecodePending(rows[0].Want); err == nil && w.Generation != 0 {
+			n++
+		}
+	}
+	return n
+}
