@@ -9,7 +9,7 @@ import (
 )
 
 // schemaVersion is the version of the tables, kept in user_version. A newer one is refused.
-const schemaVersion = 33
+const schemaVersion = 34
 
 // schema creates and documents the tables of a new profile. Every change to it needs an equivalent migration.
 //
@@ -20,7 +20,7 @@ var schema string
 var migrations = []string{schema1, schema2, schema3, schema4, schema5, schema6, schema7, schema8,
 	schema9, schema10, schema11, schema12, schema13, schema14, schema15, schema16, schema17, schema18,
 	schema19, countsTable, messageTimes, schema22, schema23, schema24 + recordSums, schema25, schema26,
-	schema27, schema28, schema29, schema30, schema31, schema32, schema33 + addFolded}
+	schema27, schema28, schema29, schema30, schema31, schema32, schema33 + addFolded, schema34}
 
 const schema1 = `
 CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
@@ -339,6 +339,9 @@ CREATE TABLE receipt_queries (
 
 // schema28 changes no table. The shared documents have history limits, which earlier releases would not enforce.
 const schema28 = ""
+
+// schema34 changes no table. The meta table holds the unfinished steps of commands, which earlier releases would never do.
+const schema34 = ""
 
 // timerWaits selects the unread messages whose timers start when they are read.
 const timerWaits = "mine = 0 AND expire_after > 0 AND expires_at = 0"
