@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
@@ -73,8 +74,9 @@ func TestRejectedClockHidesDisappearingMessagesAndKeepsThem(t *testing.T) {
 
 func TestClockThatIsHoursAheadErasesNothing(t *testing.T) {
 	testenv.Extended(t)
-	withTwoContacts(t, func(t *testing.T, _ *swarmtest.World, alice, bob *device) {
+	withTwoContacts(t, func(t *testing.T, w *swarmtest.World, alice, bob *device) {
 		sendDisappearing(t, bob, alice, "door code", time.Hour)
+		w.Net.Shape(memnet.Quality{Delay: time.Millisecond}) // or the cluster may tell the time before anything is hidden
 		alice = alice.restartWithClock(t, 3*time.Hour)
 		alice.next(t, "the message's return", func(e client.Event) bool {
 			return e.Kind == client.EventUpdate && e.Message.Text == "door code"
