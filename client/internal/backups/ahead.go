@@ -22,7 +22,7 @@ type readingAhead struct {
 	basis basis
 }
 
-// A basis is what the meaning of a reading depends on, besides the record.
+// A basis holds the local state under which a reading is valid.
 type basis struct {
 	hint, doubts uint64
 	generation   uint64

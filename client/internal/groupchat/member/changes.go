@@ -203,7 +203,7 @@ func (c *Engine) CountRoutine(tx *store.Tx) (n int) {
 		if len(rows) != 1 || len(urgentAsks(tx, g)) > 0 {
 			continue
 		}
-		// Only a plain new generation has a Generation. A user who has asked for one waits for it with WaitChange.
+		// Only a plain new generation has a Generation. A command that requests one uses WaitChange.
 		if w, err := DecodePending(rows[0].Want); err == nil && w.Generation != 0 {
 			n++
 		}
