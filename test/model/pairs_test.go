@@ -101,6 +101,7 @@ var sampledPairs = []string{
 	"rejoin.waiting.A1.away-9d",
 	"delete-account.ready.B1.links-old",
 	"join.published.A1.only-commands",
+	"restore.restored.B1.only-commands",
 }
 
 func TestSampledPairs(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
-	"github.com/starling-swarm/starling/internal/retry"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // Each message names the head of its sender's group log. If that differs from this device's log, either the
@@ -134,35 +134,54 @@ func (w *worker) doubted(id ident.AccountID) (yes bool) {
 	return yes
 }
 
-// A recheck is the time of the next check of a warning, and the interval that led to it.
-type recheck struct {
-	until time.Time
-	delay time.Duration
-}
-
-// recheckIn returns the time until the warning is rechecked. The interval grows exponentially.
-func (w *worker) recheckIn() time.Duration {
-	if w.recheck.delay == 0 {
-		w.postponeRecheck()
-	}
-	return time.Until(w.recheck.until)
-}
-
-func (w *worker) postponeRecheck() {
-	delay := retry.Double(w.recheck.delay, 6*w.c.core.Tunables.AdminDelay, time.Hour)
-	w.recheck = recheck{time.Now().Add(delay), delay}
-}
-
-// recheckWarning clears the warning if the replicas have exactly this device's log.
-func (w *worker) recheckWarning(ctx context.Context) error {
-	w.postponeRecheck()
-	missing, odd, err := w.compareLog(ctx, math.MaxUint64)
-	if err != nil || odd != nil || len(missing) > 0 {
+// recheckWarning runs member.TaskWarning. It clears the warning if the replicas have exactly this device's log. A failure only
+// postpones the task, so that it delays no other.
+func (c *Groups) recheckWarning(ctx context.Context, e store.GroupTask) error {
+	agreed, err := c.replicasAgree(ctx, e.Group)
+	if core.StoreFailure(err) != nil || ctx.Err() != nil {
 		return err
 	}
-	w.recheck = recheck{}
-	w.Stuck.Store(false)
-	return w.Update(func(tx *store.Tx, fx *core.Effects, g *member.Group) { w.c.unwarn(tx, fx, g) })
+	if err != nil {
+		c.core.Log.Debug("group's warning not checked", "error", err)
+	}
+	return c.member.RunIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *member.Group) error {
+		if warned(g) && !agreed {
+			last, _ := member.TaskWarning.Codec.Decode(e.Note)
+			c.member.RecheckWarning(tx, g, last)
+			return tx.Err()
+		}
+		member.TaskWarning.Drop(tx, g.ID)
+		if warned(g) {
+			c.unwarn(tx, fx, g)
+		}
+		return tx.Err()
+	})
+}
+
+// replicasAgree reports whether a group has a warning although the replicas have exactly this device's log.
+func (c *Groups) replicasAgree(ctx context.Context, id ident.GroupID) (bool, error) {
+	if !core.Load(c.core, func(tx *store.Tx) bool {
+		g, err := c.member.Get(tx, id)
+		return err == nil && warned(g)
+	}) {
+		return false, nil
+	}
+	if err := c.core.WaitOnline(ctx); err != nil {
+		return false, err
+	}
+	ctx, stop := stall.WithTimeout(ctx, member.RequestTimeout)
+	defer stop()
+	box, err := c.member.AwaitWorker(ctx, id)
+	if err != nil {
+		return false, err
+	}
+	w := &worker{Mailbox: box, c: c}
+	missing, odd, err := w.compareLog(ctx, math.MaxUint64)
+	if err != nil || odd != nil || len(missing) > 0 {
+		return false, err
+	}
+	box.Stuck.Store(false)
+	return true, nil
 }
 
 // unwarn clears the group's warning.

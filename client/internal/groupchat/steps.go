@@ -19,7 +19,7 @@ type step struct {
 	over bool // the group was deleted; nothing else is set
 	run  func(context.Context) error
 	wait time.Duration
-	// time until a change in backoff, a join request or a warning is due; 0: none
+	// time until a change in backoff or a join request is due; 0: none
 	again time.Duration
 }
 
@@ -109,16 +109,6 @@ func (w *worker) nextStep() (t step, err error) {
 			t.run, t.wait = w.admin.NextDuty(tx, g)
 		}
 		t.again = again
-		switch {
-		case !warned(g):
-			w.recheck = recheck{}
-		case t.run == nil:
-			if left := w.recheckIn(); left <= 0 {
-				t.run = w.recheckWarning
-			} else if again == 0 || left < again {
-				t.again = left
-			}
-		}
 		return nil
 	})
 	return t, err

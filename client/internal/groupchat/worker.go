@@ -19,8 +19,6 @@ type worker struct {
 	// The follow loop owns these two fields.
 	unopenedSlot envelope.Seq // commit whose slot failed to decrypt; the own mailbox was synced since
 	noise        time.Time    // last log read for an undecryptable message
-
-	recheck recheck // runChanges owns it
 }
 
 // loops returns the loops of a new worker: one follows the mailbox, two read the requests to the admins, and one commits.

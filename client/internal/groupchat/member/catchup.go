@@ -30,7 +30,7 @@ func IsUnreadable(err error) bool { return errors.Is(err, errBehind) || errors.I
 // CatchUp waits until the group has applied everything that its swarm's leader had at the time of the call,
 // or until the account is no longer a member. It needs Run.
 func (c *Engine) CatchUp(ctx context.Context, id ident.GroupID) error {
-	box, err := c.awaitWorker(ctx, id)
+	box, err := c.AwaitWorker(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (c *Engine) TryCatchUp(ctx context.Context, id ident.GroupID) {
 	if c.Core.WaitOnline(ctx) != nil {
 		return
 	}
-	box, err := c.awaitWorker(ctx, id)
+	box, err := c.AwaitWorker(ctx, id)
 	if err == nil {
 		err = box.reachHead(ctx, box.MemberSubscription, len(Namespaces))
 	}
@@ -157,7 +157,7 @@ func catchUpAtOnce(n int) int {
 // CatchUpAsks waits until the requests to the admins that were stored before the call are applied. It does
 // nothing unless the account is an admin.
 func (c *Engine) CatchUpAsks(ctx context.Context, id ident.GroupID) error {
-	box, err := c.awaitWorker(ctx, id)
+	box, err := c.AwaitWorker(ctx, id)
 	if err != nil {
 		return err
 	}

@@ -79,8 +79,8 @@ func (c *Engine) followed() int {
 // Kick wakes the worker of a group, starting one if necessary.
 func (c *Engine) Kick(id ident.GroupID) { c.wakeWorker(id) }
 
-// awaitWorker is like Kick, but first waits for Run, which can start after the client is online. It returns the worker.
-func (c *Engine) awaitWorker(ctx context.Context, id ident.GroupID) (*Mailbox, error) {
+// AwaitWorker is like Kick, but first waits for Run, which can start after the client is online. It returns the worker.
+func (c *Engine) AwaitWorker(ctx context.Context, id ident.GroupID) (*Mailbox, error) {
 	select {
 	case <-c.started:
 	case <-ctx.Done():

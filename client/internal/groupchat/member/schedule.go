@@ -40,6 +40,9 @@ func (c *Engine) scheduleGroup(tx *store.Tx, g *Group) {
 	if !taskRekey.Has(tx, g.ID) {
 		c.ScheduleRekey(tx, g)
 	}
+	if g.Warning != "" && !TaskWarning.Has(tx, g.ID) {
+		c.RecheckWarning(tx, g, 0)
+	}
 	c.plan(tx, g)
 	c.scheduleNames(tx, g)
 }

@@ -1,6 +1,8 @@
 package member
 
 import (
+	"time"
+
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -47,6 +49,9 @@ var TaskReinvite = &Task[None]{Kind: "reinvite", NeedsKeys: true}
 
 // TaskCompare compares the log with that of a restored cluster. It has a note once a comparison has failed.
 var TaskCompare = &Task[Lag]{Kind: "compare", Codec: FixedCodec[Lag](), NeedsKeys: true}
+
+// TaskWarning checks whether the group's warning still holds. Its note is the interval that led to the check.
+var TaskWarning = &Task[time.Duration]{Kind: "warning", Codec: NumberCodec[time.Duration](), NeedsKeys: true}
 
 // TaskRedo repeats the changes in MarkerLost.
 var TaskRedo = &Task[None]{Kind: "redo", NeedsKeys: true}

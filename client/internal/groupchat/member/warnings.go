@@ -1,11 +1,14 @@
 package member
 
 import (
+	"time"
+
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/retry"
 )
 
 // Warn sets the group's warning and notifies the user, unless it already has a warning.
@@ -16,7 +19,16 @@ func (c *Engine) Warn(tx *store.Tx, fx *core.Effects, g *Group, text string) {
 	}
 	g.Warning = text
 	c.Save(tx, g)
+	c.RecheckWarning(tx, g, 0)
 	c.EmitNotice(tx, fx, g, text, reason.InStored(text))
+}
+
+// RecheckWarning schedules the next check of a group's warning. last is the previous interval, or 0; the intervals double.
+func (c *Engine) RecheckWarning(tx *store.Tx, g *Group, last time.Duration) {
+	if g.Opens() {
+		interval := retry.Double(last, 6*c.Core.Tunables.AdminDelay, time.Hour)
+		TaskWarning.SetNote(tx, g.ID, c.After(interval), interval)
+	}
 }
 
 // EmitNotice emits a one-time notice about a group. why can be nil.
