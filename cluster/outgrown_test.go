@@ -44,7 +44,7 @@ func restoreFounder(t *testing.T, nodesInImage, nodes int) (*testCluster, *mailb
 // startFounder starts a cluster of one node that grows, with one mailbox.
 func startFounder(t *testing.T) (*testCluster, *mailbox) {
 	c := prepareCluster(t, 1, 1, func(_ int, cfg *Config) {
-		cfg.Swarms, cfg.Params.Options = 1, directory.GrowingOptions(false)
+		cfg.Swarms, cfg.Params.Options = 1, directory.GrowingOptions()
 	})
 	m := newMailbox("alice")
 	c.nodes[0].start()

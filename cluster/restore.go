@@ -48,7 +48,7 @@ func RestoreSwarm(cfg Config, id ident.SwarmID, state io.Reader) error {
 
 // RestoreDirectory completes a restore after RestoreSwarm was called for each swarm of the backup.
 // The node of cfg becomes the cluster's only node and signer, and the cluster grows again as nodes
-// join. The admin key may be newer than the backup. If it is, sponsor adds it, and must be one of the backup's.
+// join. All invitations end. The admin key may be newer than the backup. If it is, sponsor adds it, and must be one of the backup's.
 // Errors: those of directory.ClusterFile.Verify, Invalid (cfg), and those of the disk.
 func RestoreDirectory(cfg Config, admin, sponsor private.SigningKey, backup *directory.Signed,
 	roster *admission.Roster) error {
@@ -96,6 +96,7 @@ func RestoreDirectory(cfg Config, admin, sponsor private.SigningKey, backup *dir
 	if err != nil {
 		return err
 	}
+	roster = roster.Restored(unixms.Of(now))
 	return errors.Join(safefile.Replace(filepath.Join(cfg.Dir, rosterFile), dirservice.EncodeRoster(roster)),
 		safefile.Replace(filepath.Join(cfg.Dir, viewFile), dirview.Encode(signed)))
 }

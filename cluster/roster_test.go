@@ -79,7 +79,7 @@ func userKey(i int) admission.Key { return admission.Key{1, byte(i >> 8), byte(i
 // startWithUsers restores a cluster with a roster, which is cheaper than enrolling. The guard is not started.
 func startWithUsers(t *testing.T, users int) *rosterCluster {
 	c := &rosterCluster{testCluster: startForPhotos(t, 1, func(_ int, cfg *Config) {
-		cfg.Params.Options = directory.GrowingOptions(true)
+		cfg.Params.Options = directory.GrowingOptions().InviteOnlyFromTheStart()
 	})}
 	first, admin := c.nodes[0], signingKeyOf("admin")
 	b, err := first.node.OpenBackup(t.Context(), SignPermit(admin, c.file.ID, first.cfg.id(), time.Now()))

@@ -42,7 +42,7 @@ func TestThirdReplicaDoesNotWaitForASmallDisk(t *testing.T) {
 		t.Run(remedy, func(t *testing.T) {
 			t.Parallel()
 			testenv.Bubble(t, func(t *testing.T) {
-				c := startForPhotos(t, 1, func(_ int, cfg *Config) { cfg.Params.Options = directory.GrowingOptions(false) })
+				c := startForPhotos(t, 1, func(_ int, cfg *Config) { cfg.Params.Options = directory.GrowingOptions() })
 				c.growTo(2)
 				uploadPhotos(t, c.nodes[0].node, 0, 8, time.Hour)
 				c.snapshot(t)

@@ -67,6 +67,10 @@ func New() *Mailboxes {
 		swarm.Replicas = append(swarm.Replicas, id)
 	}
 	dir.Swarms = []directory.Swarm{swarm}
+	// Tests that outlast keep-days are fastest with the lowest value.
+	if err := directory.FindLimit("keep-days").Set(&dir.Params, directory.MinKeepDays); err != nil {
+		panic(err)
+	}
 	m.configure(dir, statemachine.Config{DirectoryVersion: dir.Version, Replicas: replicas, Slots: statemachine.AllSlots()})
 	return m
 }
@@ -298,7 +302,7 @@ func (m *Mailboxes) SetLimit(name string, value uint64) error {
 		return err
 	}
 	dir.IssuedAt = unixms.Of(time.Now())
-	dir.Params = dir.Params.Replacing(old, dir.IssuedAt)
+	dir.Params = dir.Params.Replacing(old, dir.Protocol(), dir.IssuedAt)
 	m.configure(&dir, statemachine.NewView(&m.state).Config())
 	return nil
 }

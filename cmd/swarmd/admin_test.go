@@ -28,7 +28,9 @@ func TestOperatorSharesAndRevokesAdminKeys(t *testing.T) {
 		t.Errorf("status still suggests a second key: %s", status)
 	}
 
+	o.wants("starling:invite/", "invite", "create", "--label", "choir", "--steward")
 	o.wants("revoked", "admin", "revoke", "founder", "--admin-key", bob)
+	o.wants("revoked, for a steward", "invite", "list")
 	stolen := filepath.Join(o.home, "stolen.key")
 	for _, command := range [][]string{{"invite", "create"}, {"node", "drain", "node-3"}, {"signer", "renew"},
 		{"admin", "add", "eve", "--out", stolen}, {"join-token", "create"}, {"node", "remove", "node-3", "--yes"}} {

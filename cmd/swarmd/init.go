@@ -28,12 +28,16 @@ const (
 func (a *app) initCommand() *cobra.Command {
 	plan := node.Plan{Limits: node.Defaults().Limits}
 	var shape, owner, clientFile string
+	var open bool
 	cmd := &cobra.Command{
 		Use:   "init --cluster NAME --nodes N --out DIR",
 		Short: "Create the keys and configuration of a new cluster",
 		Long: `Writes DIR/cluster.json for clients, DIR/admin.key for the operator (keep it off the nodes),
 and a directory for each node (DIR/node-1, ...) with swarmd.yaml and its secrets. An
-existing cluster is left unchanged.`,
+existing cluster is left unchanged.
+
+A cluster for systemd admits only invited users, unless you pass --open. Those for procs and
+compose are for tests, and are always open.`,
 		Example: `  swarmd init --cluster home --nodes 5 --out ./home
   swarmd run --config ./home/node-1/swarmd.yaml
 
@@ -42,6 +46,7 @@ existing cluster is left unchanged.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			plan.Shape = node.Shape(shape)
+			plan.Limits.InviteOnly = plan.Shape == node.Systemd && !open
 			if plan.BasePort == 0 {
 				plan.BasePort = procsBasePort
 				if plan.Shape == node.Compose {
@@ -56,6 +61,7 @@ existing cluster is left unchanged.`,
 	f.IntVar(&plan.Nodes, "nodes", 5, "number of nodes, at least 3")
 	f.StringVar(&plan.Out, "out", "", "output `DIR`ectory")
 	f.StringVar(&shape, "for", string(node.Procs), "how the nodes will run: procs, compose or systemd")
+	f.BoolVar(&open, "open", false, "for systemd: anyone who has the cluster link can create an account")
 	f.IntVar(&plan.BasePort, "base-port", 0, "first `PORT` on loopback (default 17700)")
 	f.StringSliceVar(&plan.Hosts, "hosts", nil,
 		"for systemd: names or addresses of the machines (default node-1,node-2,...)")
@@ -151,6 +157,9 @@ func (a *app) reportInit(cmd *cobra.Command, plan node.Plan, cf *directory.Clust
 	case node.Systemd:
 		fmt.Fprintf(hints, "next: copy each node's directory to its machine, then swarmd run --config "+
 			"DIR/swarmd.yaml\n")
+	}
+	if plan.Limits.InviteOnly {
+		fmt.Fprintf(hints, "users need an invitation; once the nodes run: swarmd invite create --steward --admin-key admin.key\n")
 	}
 	return nil
 }

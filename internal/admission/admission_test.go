@@ -34,7 +34,7 @@ type club struct {
 func newClub(t testing.TB) *club {
 	c := &club{Roster: new(Roster), t: t, protocol: directory.DevicesProtocol, now: 1_800_000_000_000,
 		rng:    rand.NewChaCha8([32]byte{}),
-		params: directory.Params{Options: directory.GrowingOptions(true)},
+		params: directory.Params{Options: directory.GrowingOptions().InviteOnlyFromTheStart()},
 		file: &directory.ClusterFile{ID: ident.ClusterID{9}, AdminKey: admin.Public(),
 			Bootstrap: []directory.Bootstrap{{ClientAddrs: []string{"a.test:7700"}}}}}
 	c.set("user-invites", 2)

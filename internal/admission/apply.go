@@ -76,7 +76,7 @@ func (r *Roster) Apply(c *Change, admins directory.Admins, p directory.Params, p
 	var err error
 	switch c.Verb {
 	case Invite, InviteInviters, InviteSteward, InviteAsking:
-		changed, err = next.invite(c, admin, p, now)
+		changed, err = next.invite(c, admin, p, protocol, now)
 	case Withdraw:
 		changed, err = next.withdraw(c, admin)
 	case Ask:
@@ -132,12 +132,16 @@ func (r *Roster) Closed(p directory.Params, now unixms.Time) *Roster {
 
 // The methods below replace a slice before they change it, because earlier rosters share it.
 
-func (r *Roster) invite(c *Change, admin bool, p directory.Params, now unixms.Time) (bool, error) {
+func (r *Roster) invite(c *Change, admin bool, p directory.Params, protocol directory.Protocol, now unixms.Time) (bool, error) {
 	i := Invitation{Key: c.Subject, Label: c.Text, CreatedAt: now, Until: c.Time, Uses: c.Uses,
 		CanInvite: c.Verb == InviteInviters || c.Verb == InviteSteward, Steward: c.Verb == InviteSteward, Commitment: c.Digest}
 	life := MaxLife
 	if !admin {
 		i.By, life = r.owner(c.Actor), MaxUserLife
+	} else if protocol >= directory.AttributionProtocol {
+		i.Admin = c.Actor
+		r.Stewarded = true
+		r.attributed = true
 	}
 	if at := r.invitation(i.Key); at >= 0 && r.Invitations[at].By == i.By {
 		return false, nil
@@ -339,12 +343,7 @@ func (r *Roster) exclude(u *User, now unixms.Time) {
 
 // withdrawAll ends the invitations of a user.
 func (r *Roster) withdrawAll(user Key) {
-	r.Invitations = slices.Clone(r.Invitations)
-	for i := range r.Invitations {
-		if r.Invitations[i].By == user {
-			r.Invitations[i].Withdrawn = true
-		}
-	}
+	r.withdrawIf(func(i Invitation) bool { return i.By == user })
 }
 
 func (r *Roster) leave(c *Change, protocol directory.Protocol, now unixms.Time) (bool, error) {

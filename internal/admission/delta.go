@@ -96,7 +96,7 @@ func (r *Roster) Patch(delta []byte) (*Roster, error) {
 	in, next := cryptobyte.String(delta), *r
 	var version uint8
 	var base uint64
-	ok := in.ReadUint8(&version) && version >= r.deltaVersion() && version <= stewardsVersion &&
+	ok := in.ReadUint8(&version) && version >= r.deltaVersion() && version <= adminsVersion &&
 		in.ReadUint64(&base) && base == r.Serial && in.ReadUint64(&next.Serial) && next.Serial > base &&
 		readTime(&in, &next.GraceUntil) && readEdits(&in, version, &next.Users, MaxUsers) &&
 		readEdits(&in, version, &next.Invitations, MaxInvitations) && readEdits(&in, version, &next.guests, maxGuests) &&
@@ -105,6 +105,7 @@ func (r *Roster) Patch(delta []byte) (*Roster, error) {
 		next.Stewarded = true
 		ok = ok && readEdits(&in, version, &next.Orders, maxOrders)
 	}
+	next.attributed = version >= adminsVersion
 	if !ok || !in.Empty() {
 		return nil, fault.New(fault.Invalid, "patch roster", "the delta is malformed, or for another roster")
 	}

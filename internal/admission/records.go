@@ -58,6 +58,9 @@ func (i *Invitation) append(b *cryptobyte.Builder, version uint8) {
 		appendFlag(b, i.Steward)
 		b.AddBytes(i.Commitment[:])
 	}
+	if version >= adminsVersion {
+		b.AddBytes(i.Admin[:])
+	}
 }
 
 func (i *Invitation) read(in *cryptobyte.String, version uint8) bool {
@@ -65,7 +68,8 @@ func (i *Invitation) read(in *cryptobyte.String, version uint8) bool {
 		readTime(in, &i.Until) && in.ReadUint16(&i.Uses) && in.ReadUint16(&i.Used) &&
 		readFlag(in, &i.Withdrawn) && readText(in, &i.Label) &&
 		(version < invitersVersion || readFlag(in, &i.CanInvite)) &&
-		(version < stewardsVersion || readFlag(in, &i.Steward) && in.CopyBytes(i.Commitment[:]))
+		(version < stewardsVersion || readFlag(in, &i.Steward) && in.CopyBytes(i.Commitment[:])) &&
+		(version < adminsVersion || in.CopyBytes(i.Admin[:]))
 }
 
 func (o *Order) append(b *cryptobyte.Builder, _ uint8) {

@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/crypto/cryptobyte"
 
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -26,6 +27,8 @@ const (
 	invitersVersion = 3
 	// stewardsVersion is the format of a roster that has ever named a steward.
 	stewardsVersion = 4
+	// adminsVersion is the format of a roster in which an invitation has ever named its admin key.
+	adminsVersion = 5
 )
 
 // A Roster lists a cluster's users and invitations. It is never modified: Apply returns a new one. The zero
@@ -38,8 +41,10 @@ type Roster struct {
 	Orders      []Order      // oldest first
 	// Stewarded is set by the first verb of directory.StewardProtocol, and stays: earlier nodes cannot replay that verb.
 	Stewarded bool
-	guests    []guest
-	devices   []deviceKey // sorted
+	// attributed is set by the first invitation that has an Admin, and stays too. It implies Stewarded.
+	attributed bool
+	guests     []guest
+	devices    []deviceKey // sorted
 }
 
 // A User is an admitted or revoked key.
@@ -68,6 +73,7 @@ func (u *User) Left() bool { return u.RevokedAt != 0 && u.Reason == reason.TextI
 type Invitation struct {
 	Key              Key
 	By               Key // a user; zero: the admin
+	Admin            Key // the key that made it; zero: a user did, or it precedes directory.AttributionProtocol
 	Label            string
 	CreatedAt, Until unixms.Time
 	Uses, Used       uint16
@@ -209,6 +215,8 @@ func (r *Roster) Encode() []byte {
 // version returns the lowest format that can hold r, which the most nodes can read.
 func (r *Roster) version() uint8 {
 	switch {
+	case r.attributed:
+		return adminsVersion
 	case r.Stewarded:
 		return stewardsVersion
 	case slices.ContainsFunc(r.Users, func(u User) bool { return u.CanInvite || u.SetAt != 0 }),
@@ -218,6 +226,17 @@ func (r *Roster) version() uint8 {
 		return devicesVersion
 	}
 	return formatVersion
+}
+
+// Protocol returns the lowest protocol that a node which joins must have to follow r, or 0.
+func (r *Roster) Protocol() directory.Protocol {
+	switch {
+	case r.attributed:
+		return directory.AttributionProtocol
+	case r.Stewarded:
+		return directory.StewardProtocol
+	}
+	return 0
 }
 
 func (r *Roster) hasDevices() bool {
@@ -277,7 +296,7 @@ func DecodeRoster(p []byte) (*Roster, error) {
 		r.Orders = append(r.Orders, o)
 		return ok
 	}
-	ok := in.ReadUint8(&version) && version <= stewardsVersion && in.ReadUint64(&r.Serial) && readTime(&in, &r.GraceUntil) &&
+	ok := in.ReadUint8(&version) && version <= adminsVersion && in.ReadUint64(&r.Serial) && readTime(&in, &r.GraceUntil) &&
 		each(MaxUsers, user) && each(MaxInvitations, invitation) && each(maxGuests, device)
 	if version >= devicesVersion {
 		ok = ok && r.readDevices(&in)
@@ -286,6 +305,7 @@ func DecodeRoster(p []byte) (*Roster, error) {
 		r.Stewarded = true
 		ok = ok && each(maxOrders, order)
 	}
+	r.attributed = version >= adminsVersion
 	if !ok || !in.Empty() || version != r.version() {
 		return nil, fault.New(fault.Invalid, "decode roster", "is malformed")
 	}

@@ -2,7 +2,7 @@ package directory
 
 import "github.com/starling-swarm/starling/internal/unixms"
 
-// The range and the default of keep-days. A cluster that was founded without the limit has MinKeepDays.
+// The range and the default of keep-days.
 const (
 	MinKeepDays     = 14
 	MaxKeepDays     = 365
@@ -59,15 +59,30 @@ func (d *Directory) MailboxBytes() uint64 {
 }
 
 func (p Params) keepDays() uint64 {
-	return min(max(p.value(optionKeepDays, MinKeepDays), MinKeepDays), MaxKeepDays)
+	return min(max(p.value(optionKeepDays, DefaultKeepDays), MinKeepDays), MaxKeepDays)
 }
+
+// setKeepDays also writes out the default, which releases before LongKeepProtocol would read as MinKeepDays.
+func (p *Params) setKeepDays(n uint64) { p.Options[optionKeepDays] = uint16(n + 1) }
+
+// Under returns p with the keep-days written out that a cluster of the given protocol has while none is set.
+func (p Params) Under(protocol Protocol) Params {
+	if p.Options[optionKeepDays] == 0 && protocol < LongKeepProtocol {
+		p.setKeepDays(MinKeepDays)
+	}
+	p.setKeepDays(p.keepDays())
+	return p
+}
+
+// enforced returns the limits that the nodes enforce.
+func (d *Directory) enforced() *Params { return new(d.Params.Under(d.Protocol())) }
 
 // KeepDays returns for how many days the nodes keep new mail. d may be nil.
 func (d *Directory) KeepDays() int {
 	if d == nil || d.Protocol() < KeepProtocol {
 		return MinKeepDays
 	}
-	return int(d.Params.keepDays())
+	return int(d.enforced().keepDays())
 }
 
 // AwayDays returns for how many days a device that was last online on the given day may stay away. That is
@@ -99,15 +114,15 @@ func (p Params) formerKeepDays(now unixms.Time) uint64 {
 
 // Replacing returns p, which an operator has ordered at now, with the elements of old that are not limits. It
 // records whether keep-days is lowered.
-func (p Params) Replacing(old Params, now unixms.Time) Params {
+func (p Params) Replacing(old Params, protocol Protocol, now unixms.Time) Params {
 	p.SetRestoredAt(old.RestoredAt())
 	p.SetLosses(old.Losses())
 	p.SetBeganEmpty(old.BeganEmpty())
 	p.Options[optionLoweredOn] = old.Options[optionLoweredOn]
 	p.Options[optionLoweredFrom] = old.Options[optionLoweredFrom]
-	if p.keepDays() < old.keepDays() {
+	if before := old.Under(protocol).keepDays(); p.Under(protocol).keepDays() < before {
 		p.Options[optionLoweredOn] = uint16(now.Day())
-		p.Options[optionLoweredFrom] = uint16(max(old.keepDays(), old.formerKeepDays(now)))
+		p.Options[optionLoweredFrom] = uint16(max(before, old.formerKeepDays(now)))
 	}
 	return p
 }
@@ -136,9 +151,9 @@ func (d *Directory) FileDays() int {
 	case d == nil:
 		return FormerFileDays
 	case d.Protocol() < KeepProtocol:
-		return int(min(d.Params.fileDays(), FormerFileDays))
+		return int(min(d.enforced().fileDays(), FormerFileDays))
 	}
-	return int(d.Params.fileDays())
+	return int(d.enforced().fileDays())
 }
 
 // UploadDays returns the longest TTL of a file's chunks in days. If file-days follows a raised keep-days, that includes

@@ -27,7 +27,7 @@ func order(t *testing.T, d *Directory, name string, value uint64) {
 	if err := FindLimit(name).Set(&p, value); err != nil {
 		t.Fatal(err)
 	}
-	d.Params = p.Replacing(d.Params, d.IssuedAt)
+	d.Params = p.Replacing(d.Params, d.Protocol(), d.IssuedAt)
 }
 
 func TestUpgradedClusterGetsTheNewQuotaUnlessItHasItsOwn(t *testing.T) {
@@ -54,7 +54,7 @@ func TestFileDaysFollowsKeepDaysUnlessItWasSet(t *testing.T) {
 		value uint64
 		want  int
 	}{
-		{"stamp-bits", 9, 30}, {"keep-days", 90, 90}, {"keep-days", 365, 365}, {"keep-days", 14, 30},
+		{"keep-days", 14, 30}, {"stamp-bits", 9, 30}, {"keep-days", 90, 90}, {"keep-days", 365, 365}, {"keep-days", 14, 30},
 		{"keep-days", 90, 90}, {"file-days", 30, 30}, {"stamp-bits", 8, 30}, {"keep-days", 180, 30},
 		{"file-days", 7, 7}, {"file-days", 180, 180}, {"keep-days", 60, 60},
 	} {
@@ -89,5 +89,19 @@ func TestLoweringKeepDaysKeepsWhatWasPromised(t *testing.T) {
 	}
 	if got := d.Params.RestoredAt(); got != 77 {
 		t.Errorf("the time of the last restore is %d after a change of limits, want 77", got)
+	}
+}
+
+func TestKeepDaysThatWasNeverSetIsTheDefault(t *testing.T) {
+	for protocol, want := range map[Protocol][2]int{LongKeepProtocol - 1: {14, 30}, LongKeepProtocol: {90, 90}} {
+		d := clusterOf(protocol, Params{})
+		if got := [2]int{d.KeepDays(), d.FileDays()}; got != want {
+			t.Errorf("under protocol %d: got %v days of mail and files, want %v", protocol, got, want)
+		}
+		order(t, d, "keep-days", 14)
+		order(t, d, "stamp-bits", 9)
+		if got := clusterOf(LongKeepProtocol, d.Params).KeepDays(); got != 14 {
+			t.Errorf("14 days, chosen under protocol %d: got %d", protocol, got)
+		}
 	}
 }

@@ -26,7 +26,7 @@ func TestOptionsTravelInTheFormatOfProtocol2(t *testing.T) {
 		len(got.Nodes[0].Rebuilt) != 2 || got.Protocol() != 3 {
 		t.Errorf("got %+v, %v; want %+v", got, err, d.Params)
 	}
-	if p := (Params{StampDifficulty: 8}).Full(); p.Options != (Options{}) || p.NameStampBits() != 25 {
+	if p := (Params{StampDifficulty: 8}).Full(); p.Options != (Options{optionKeepDays: DefaultKeepDays + 1}) || p.NameStampBits() != 25 {
 		t.Errorf("defaults: got options %v and %d bits", p.Options, p.NameStampBits())
 	}
 }

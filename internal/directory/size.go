@@ -32,12 +32,15 @@ func (p Params) value(index int, def uint64) uint64 {
 }
 
 // GrowingOptions returns the options of a cluster that begins with one node.
-func GrowingOptions(inviteOnly bool) (o Options) {
+func GrowingOptions() (o Options) {
 	// All its accounts register when they are created, so none needs a grace period.
 	o[optionGrows], o[optionGraceDays] = 1+1, 0+1
-	if inviteOnly {
-		o[optionInviteOnly] = 1 + 1
-	}
+	return o
+}
+
+// InviteOnlyFromTheStart returns o for a new cluster that requires invitations. It has no accounts that need a grace period.
+func (o Options) InviteOnlyFromTheStart() Options {
+	o[optionInviteOnly], o[optionGraceDays] = 1+1, 0+1
 	return o
 }
 

@@ -65,7 +65,7 @@ type Limits struct {
 	StampDifficulty int  `koanf:"stamp_difficulty" doc:"bits of the proof-of-work stamp on unsigned requests, 0 to 32"`
 	ClientCircuits  int  `koanf:"client_circuits" doc:"circuits of one client connection; 0 is 64"`
 	MaxFile         Size `koanf:"max_file" doc:"bytes of the largest file; 0 is 104857600"`
-	InviteOnly      bool `koanf:"invite_only" doc:"a cluster that this node founds alone requires invitations; later, use swarmd admission"`
+	InviteOnly      bool `koanf:"invite_only" doc:"a cluster that this node founds requires invitations; later, use swarmd admission"`
 }
 
 // Log configures logging, which always goes to stderr.

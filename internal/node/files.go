@@ -35,8 +35,8 @@ import (
 // Version 1 is ambiguous: it was written for both the first layout and the second. Version 3 has the files of version 2,
 // which may hold the commands and records of protocol 4. Version 4 adds the record of the last backup, and gossip
 // addresses to the record of the peers. Version 5 adds spares, parity and unfinished transfers to the mailbox stores.
-// Version 6 adds the spares of headers, and the commands and records of protocol 7.
-const DataVersion = 6
+// Version 6 adds the spares of headers, and the commands and records of protocol 7. Version 7 adds those of protocol 8.
+const DataVersion = 7
 
 // ErrNewerData is in the chain of the error for a data directory that a newer swarmd has written.
 var ErrNewerData = fault.ErrNewer

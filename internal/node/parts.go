@@ -130,7 +130,10 @@ func (n *Node) clusterConfig(data *dataDir, end *end, onHung func(error)) cluste
 	c := &n.cfg
 	var options directory.Options
 	if c.BootstrapExpect == 1 {
-		options = directory.GrowingOptions(c.Limits.InviteOnly)
+		options = directory.GrowingOptions()
+	}
+	if c.Limits.InviteOnly {
+		options = options.InviteOnlyFromTheStart()
 	}
 	return cluster.Config{
 		Name:            n.cfg.Name,

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -282,24 +280,6 @@ func (s *Status) add(c cluster.Status) {
 	}
 	s.addPlacement(c.Placement)
 	s.countRelays(c.ShortestPath)
-	s.suggestKeepDays()
-}
-
-// suggestKeepDays proposes the default of new clusters to an upgraded one. The estimate assumes that all data is
-// mail and files of the last keep-days, and so errs on the high side.
-func (s *Status) suggestKeepDays() {
-	if s.DirectoryVersion == 0 || s.Limits["keep-days"] != directory.MinKeepDays {
-		return
-	}
-	fullest := s.DiskBytes
-	for _, n := range s.Nodes {
-		fullest = max(fullest, n.DiskBytes)
-	}
-	s.Suggestions = append(s.Suggestions, StatusProblem{
-		What: fmt.Sprintf("people who are away for more than %d days miss messages and files; to keep them for %d "+
-			"days, a node needs up to %s of disk instead of %s", directory.MinKeepDays, directory.DefaultKeepDays,
-			humanize.IBytes(fullest*directory.DefaultKeepDays/directory.MinKeepDays), humanize.IBytes(fullest)),
-		Try: fmt.Sprintf("swarmd limit set keep-days=%d", directory.DefaultKeepDays)})
 }
 
 // NodeByID returns a node's entry. A node that is not listed is named by its ID.

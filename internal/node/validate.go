@@ -67,8 +67,8 @@ func (c *Config) Validate() Problems {
 		bad("bootstrap_expect", "is %d, want 3 to 1000, 1 for swarmd create, or 0 for a cluster that exists",
 			n)
 	}
-	if c.Limits.InviteOnly && c.BootstrapExpect != 1 {
-		bad("limits.invite_only", "is only for swarmd create; run swarmd admission invite-only")
+	if c.Limits.InviteOnly && c.BootstrapExpect == 0 {
+		bad("limits.invite_only", "is only for a new cluster; run swarmd admission invite-only")
 	}
 	if len(c.Roles) == 0 {
 		bad("roles", "is empty, want some of directory, storage, relay")

@@ -35,7 +35,7 @@ func TestPathIsOnlyAsShortAsTheDirectoryPermits(t *testing.T) {
 			}
 		})
 		if tt.grows {
-			d.Params.Options = directory.GrowingOptions(false)
+			d.Params.Options = directory.GrowingOptions()
 		}
 		q := Query{Directory: d, Period: period, Guard: d.Nodes[0].ID, Swarm: swarm}
 		p, err := Choose(generator(1), q)
@@ -53,7 +53,7 @@ func TestPathIsOnlyAsShortAsTheDirectoryPermits(t *testing.T) {
 // A client that cannot reach the second of two nodes blames it as a relay, which is its first place in the path.
 func TestShortPathAvoidsARelayThatFailed(t *testing.T) {
 	d, swarm := cluster(2, 2, func(int, *directory.Node) {})
-	d.Params.Options = directory.GrowingOptions(false)
+	d.Params.Options = directory.GrowingOptions()
 	guard, failed := d.Nodes[0].ID, d.Nodes[1].ID
 	p, err := Choose(generator(1), Query{Directory: d, Period: period, Guard: guard, Swarm: swarm,
 		Avoid: func(id ident.NodeID, as directory.Role) bool { return id == failed && as == directory.RoleRelay }})

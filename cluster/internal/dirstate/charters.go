@@ -54,6 +54,9 @@ func (s *State) amend(c *Amend) Result {
 	}) { // the state does not record which key these came from
 		s.tickets, s.signers.proposed = nil, nil
 	}
+	if s.roster != nil && s.listing().Protocol() >= directory.AttributionProtocol {
+		s.roster = s.roster.AfterCharter(admins, s.Admins(), s.clock)
+	}
 	return s.commit(s.clock)
 }
 

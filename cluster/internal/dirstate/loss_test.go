@@ -39,7 +39,7 @@ func TestLossCountsOnceAndIsARestoreOnlyOfAWholeCluster(t *testing.T) {
 		if r := s.Apply(Encode(loss)); r.Err == nil || r.Err.Kind != fault.Stale {
 			t.Errorf("%s: replay: got %v, want Stale", name, r.Err)
 		}
-		p := directory.Params{}.Replacing(current(t, s).Params, loss.Now) // as a change of limits does
+		p := directory.Params{}.Replacing(current(t, s).Params, directory.CurrentProtocol, loss.Now) // as a change of limits does
 		if p.Losses() != 1 || (p.RestoredAt() == loss.Now) != c.restored {
 			t.Errorf("%s: got %d losses, restored at %d, want 1, restored %v", name, p.Losses(), p.RestoredAt(), c.restored)
 		}

@@ -272,8 +272,8 @@ func (s *State) operate(c *Operate) Result {
 			if o.Params.InviteOnly() && (!s.params.InviteOnly() || o.Params.GraceDays() != s.params.GraceDays()) {
 				s.roster = s.Roster().Closed(o.Params, c.Now)
 			}
-			if s.listing().Protocol() >= directory.KeepProtocol { // earlier replicas take the order as it is
-				o.Params = o.Params.Replacing(s.params, c.Now)
+			if protocol := s.listing().Protocol(); protocol >= directory.KeepProtocol { // earlier replicas take the order as it is
+				o.Params = o.Params.Replacing(s.params, protocol, c.Now)
 			}
 			s.params = o.Params
 			s.applyOrder(o, c)

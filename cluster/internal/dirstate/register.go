@@ -78,7 +78,7 @@ func (s *State) addNode(op string, c *Register, d *Descriptor) Result {
 		return s.refuse(fault.New(fault.Denied, op, "its release cannot follow the cluster's admin keys: upgrade swarmd"))
 	case s.hasConfirmations() && protocol < directory.PlacementProtocol:
 		return s.refuse(fault.New(fault.Denied, op, "its release cannot read the cluster's directory: upgrade swarmd"))
-	case s.Roster().Stewarded && protocol < directory.StewardProtocol:
+	case protocol < s.Roster().Protocol():
 		return s.refuse(fault.New(fault.Denied, op, "its release cannot read the cluster's list of users: upgrade swarmd"))
 	}
 	founds := s.Open()

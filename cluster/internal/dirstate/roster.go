@@ -41,7 +41,7 @@ func (s *State) RosterAfter(c *Enroll) (*admission.Roster, error) {
 	}
 	protocol := directory.RosterProtocol
 	for _, later := range []directory.Protocol{directory.DevicesProtocol, directory.InvitersProtocol,
-		directory.OwnInvitationsProtocol, directory.StewardProtocol} {
+		directory.OwnInvitationsProtocol, directory.StewardProtocol, directory.AttributionProtocol} {
 		if s.require("", later) == nil {
 			protocol = later
 		}

@@ -248,6 +248,9 @@ func (s *State) sign(c *Sign) Result {
 // was wrong; only the version number orders directories.
 func (s *State) commit(now unixms.Time) Result {
 	s.clock = now
+	if protocol := s.listing().Protocol(); protocol >= directory.LongKeepProtocol {
+		s.params = s.params.Under(protocol) // for devices of an earlier release
+	}
 	d := directory.Directory{
 		Cluster: s.cluster, Version: s.nextVersion(), IssuedAt: s.clock,
 		ValidUntil: s.clock.Add(directory.Validity), Expired: s.expired,

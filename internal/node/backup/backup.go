@@ -20,7 +20,7 @@ import (
 
 const (
 	magic     = "starling/backup\n"
-	version   = 5 // laid out as earlier ones; its states, not its directory, say which slots they have
+	version   = 6 // laid out as earlier ones; its states, not its directory, say which slots they have
 	maxHeader = 64 << 20
 	op        = "read backup"
 )

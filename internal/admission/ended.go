@@ -1,0 +1,55 @@
+package admission
+
+import (
+	"slices"
+
+	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/unixms"
+)
+
+// withdrawIf ends the selected invitations, and reports whether there were any.
+func (r *Roster) withdrawIf(selected func(Invitation) bool) (changed bool) {
+	r.Invitations = slices.Clone(r.Invitations)
+	for at, i := range r.Invitations {
+		if !i.Withdrawn && selected(i) {
+			r.Invitations[at].Withdrawn = true
+			changed = true
+		}
+	}
+	return changed
+}
+
+// without returns the roster in which the selected invitations have ended, or r if there are none.
+func (r *Roster) without(selected func(Invitation) bool, now unixms.Time) *Roster {
+	next := *r
+	if !next.withdrawIf(selected) {
+		return r
+	}
+	return next.Renewed(now)
+}
+
+// Restored returns the roster with which a backup of r continues. No invitation is valid in it, because any may have been used or
+// withdrawn since the backup.
+func (r *Roster) Restored(now unixms.Time) *Roster {
+	return r.without(func(Invitation) bool { return true }, now)
+}
+
+// AfterCharter returns the roster without the invitations of admin keys that have ended. Those of an unknown key end if none of the
+// former keys is left.
+func (r *Roster) AfterCharter(former, admins directory.Admins, now unixms.Time) *Roster {
+	anyLeft := slices.ContainsFunc(former.Keys, func(k directory.AdminKey) bool { return admins.Operates(k.Key) })
+	return r.without(func(i Invitation) bool {
+		if i.OfUnknownKey() {
+			return !anyLeft
+		}
+		return i.By == Key{} && !admins.Operates(directory.HexKey(i.Admin))
+	}, now)
+}
+
+// OfUnknownKey reports whether an admin has made i before the roster recorded the key.
+func (i *Invitation) OfUnknownKey() bool { return i.By == Key{} && i.Admin == Key{} }
+
+// Valid returns the invitations that can admit somebody.
+func (r *Roster) Valid(now unixms.Time) []Invitation {
+	return slices.DeleteFunc(slices.Clone(r.Invitations), func(i Invitation) bool { return i.State(now) != "valid" })
+}
