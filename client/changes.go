@@ -76,9 +76,23 @@ func (h MessageHandle) react(ctx context.Context, r *bodyv1.Reaction) (Message, 
 	})
 }
 
-// Edit replaces the text of an own message for everyone. Errors: NotFound, Invalid (limits, a poll, or a deleted
-// message), Denied (another author's message, or the peer is blocked).
+// Edit replaces the text of an own message for everyone, and keeps its mentions. Errors: NotFound, Invalid (limits, a poll,
+// or a deleted message), Denied (another author's message, or the peer is blocked).
 func (h MessageHandle) Edit(ctx context.Context, text string) (Message, error) {
+	return h.edit(ctx, text, content.Mentioned)
+}
+
+// EditWithMentions is like Edit, but also replaces the accounts that the message mentions.
+func (h MessageHandle) EditWithMentions(ctx context.Context, text string, mentions []ident.AccountID) (Message, error) {
+	m := Outgoing{Mentions: mentions}
+	if err := checkMentions(&m); err != nil {
+		return Message{}, err
+	}
+	return h.edit(ctx, text, func(*bodyv1.Text) []ident.AccountID { return m.Mentions })
+}
+
+// edit implements Edit. mentions returns those of the new text, given the old one.
+func (h MessageHandle) edit(ctx context.Context, text string, mentions func(*bodyv1.Text) []ident.AccountID) (Message, error) {
 	if plain.Blank(text) || len(text) > content.MaxText || !utf8.ValidString(text) {
 		return Message{}, fault.New(fault.Invalid, "edit message", "want a text of at most %d bytes of UTF-8",
 			content.MaxText).Because(reason.TextTooLong)
@@ -107,7 +121,10 @@ func (h MessageHandle) Edit(ctx context.Context, text string) (Message, error) {
 		if _, isPoll := content.PollOf(old); isPoll {
 			return nil, fault.New(fault.Invalid, "edit "+m.ID.Short(), "a poll cannot be edited")
 		}
-		old.Text = text
+		old.Text, old.Mentions = text, content.MentionBytes(mentions(old))
+		if !content.ValidLink(old.GetLinkPreview(), text) { // the edit has withdrawn the address
+			old.LinkPreview = nil
+		}
 		edited, err := content.Fit(old)
 		if err != nil {
 			return nil, err

@@ -162,6 +162,9 @@ func Open(cfg Config) (*Client, error) {
 	if err := p.KeepUpgrade(); err != nil {
 		c.core.Log.Warn("pre-migration copy of the store not deleted", "error", err)
 	}
+	if err := p.EnsureRescue(cfg.Password, c.core.Keys); err != nil { // a full disk must not keep the profile closed
+		c.core.Log.Warn("profile's key not sealed to the recovery phrase", "error", err)
+	}
 	return c, nil
 }
 
@@ -237,6 +240,9 @@ func makeClient(cfg Config, p *profile.Profile, id ident.AccountID, keys *core.K
 func (c *Client) Close() error {
 	if err := c.purge(false); err != nil {
 		c.core.Log.Debug("deleted messages are left to the next run", "error", err)
+	}
+	if err := c.eraseCopies(context.Background()); err != nil {
+		c.core.Log.Debug("opened files are left to the next run", "error", err)
 	}
 	c.bus.close()
 	return c.profile.Close()

@@ -167,9 +167,7 @@ func TestRepairKeepsReadableDataAndFetchesTheRest(t *testing.T) {
 			if err != nil || !r.Keys || len(r.Damaged) != 1 {
 				t.Fatalf("repair: got %+v, %v", r, err)
 			}
-			if kept := written(t, r.Aside)["store.db"]; !bytes.Equal(kept, damaged) {
-				t.Error("the damaged file was not kept as it was")
-			}
+			wantKeptIfLost(t, cfg.Dir, r, damaged)
 			if again, err := client.Repair(cfg.Dir, ""); err != nil || len(again.Damaged) > 0 {
 				t.Errorf("second repair: got %+v, %v, want that nothing is damaged", again, err)
 			}

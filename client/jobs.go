@@ -143,6 +143,8 @@ func (c *Client) contactJobs() []*jobs.Job {
 			Due: jobs.If(hasGroupLinks), Run: c.joinInvitedGroups},
 		{Name: "tell the steward the pseudonym", Needs: online, Before: atExit,
 			Due: jobs.If(owesPseudonym), Run: c.tellSteward},
+		{Name: "check invitations after a restore", Needs: online, Before: atRead,
+			Due: jobs.If(metaInvitationsDoubted.Get), Run: c.checkInvitations},
 		withdrawals,
 		{Name: "close invitations", Needs: online, Before: atExit, Hourly: true, After: []*jobs.Job{greetings, withdrawals},
 			Due: jobs.If(c.hasInvitations), Run: c.tidyInvitations},
@@ -198,6 +200,7 @@ func (c *Client) localJobs() []*jobs.Job {
 	return []*jobs.Job{
 		{Name: "erase disappearing messages", Run: c.convs.Expire, Watch: []jobs.Signal{c.convs.Timed.Watch}},
 		{Name: "purge deleted messages", Due: c.purgeDue, Run: c.purgeDeleted, Watch: []jobs.Signal{c.profile.Erased}},
+		{Name: "erase opened files", Due: copiesDue, Run: c.eraseCopies, Watch: []jobs.Signal{c.profile.Erased, c.convs.Timed.Watch}},
 		{Name: "index messages", Due: c.indexDue, Run: c.index, Watch: []jobs.Signal{c.unindexed.Watch}, Pace: indexAfter},
 		{Name: "delete unused files", Due: c.files.SweepDue, Run: c.files.Sweep},
 		// Only a time that the cluster has confirmed may say what is old.

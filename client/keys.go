@@ -16,6 +16,10 @@ const (
 	metaAnswered = store.Prefix[store.NumberKey]("answered_recovery/")
 	// metaInvited counts the contacts that were made with each token, in hex.
 	metaInvited = store.Prefix[store.NumberKey]("invited_")
+	// metaInvitationsDoubted is set after a restore, until the cluster has been asked about the account's invitations.
+	metaInvitationsDoubted = store.FlagKey("invitations_doubted")
+	// metaCopy holds each temporary copy of a file, by the name of its directory.
+	metaCopy = store.Prefix[store.JSONKey[temporaryCopy]]("copy/")
 	// metaGreeting holds the token with which each account has accepted an invitation to groups, until it is judged.
 	metaGreeting = store.Prefix[store.JSONKey[greeting]]("greeting/")
 	// metaDisclosure holds the answer to a steward's invitation until nodes have confirmed that it is one.

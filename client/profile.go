@@ -24,8 +24,8 @@ type Locked = masterkey.Locked
 
 // SetPassword sets or replaces the password of the profile in a directory; "" removes it. A forgotten
 // password cannot be recovered. entry names the entry of the system keyring that stores it, in at most 255
-// bytes, and is reported in Locked; "" means that the user types it. Errors: NotFound (no account), an error
-// for which IsBusy is true, *Locked, *Damage, Invalid.
+// bytes, and is reported in Locked; "" means that the user types it. With an entry, the recovery phrase also serves
+// as the password. Errors: NotFound (no account), an error for which IsBusy is true, *Locked, *Damage, Invalid.
 func SetPassword(dir, old, password, entry string) error {
 	if err := checkEntry(entry); err != nil {
 		return err
@@ -38,7 +38,7 @@ func (c *Client) SetPassword(old, password, entry string) error {
 	if err := checkEntry(entry); err != nil {
 		return err
 	}
-	return c.profile.SetPassword(old, password, entry)
+	return c.profile.SetPassword(old, password, entry, c.core.Keys)
 }
 
 func checkEntry(entry string) error {
@@ -47,6 +47,9 @@ func checkEntry(entry string) error {
 	}
 	return nil
 }
+
+// LockOf returns the error with which the profile in a directory opens without a password, or nil if it needs none.
+func LockOf(dir string) *Locked { return masterkey.LockOf(dir) }
 
 // CheckPassword returns nil if password opens the profile, or if the profile has none. Errors: *Locked.
 func (c *Client) CheckPassword(password string) error { return c.profile.CheckPassword(password) }
@@ -72,7 +75,20 @@ func (c *Client) Export(password string, w io.Writer) error {
 	return export.WriteOpen(c.profile, password, w)
 }
 
-// Import creates a profile without a password from the output of Export. It is the same device as the
-// original, so only one of them may run afterwards. Errors: Exists (the directory holds an account), Corrupt,
-// r's.
-func Import(dir string, r io.Reader) error { return export.Import(dir, r) }
+// Import creates a profile from the output of Export. It has the password of the original, unless release 0.7 or earlier made the
+// export. It is the same device as the original, so only one of them may run afterwards. Errors: Exists (the directory holds an
+// account), Corrupt, r's.
+func Import(dir string, r io.Reader) error { return ImportWith(dir, r, ImportOptions{}) }
+
+// ImportOptions configures ImportWith.
+type ImportOptions struct {
+	// Password, if set, replaces that of the original, which then need not be known.
+	Password string
+	// ForKeyring, if set, replaces a password that was in the system keyring, which another machine lacks.
+	ForKeyring string
+}
+
+// ImportWith is Import with options.
+func ImportWith(dir string, r io.Reader, o ImportOptions) error {
+	return export.Import(dir, r, o.Password, o.ForKeyring)
+}

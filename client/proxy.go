@@ -42,7 +42,8 @@ func proxyOf(url string, getenv func(string) string) (*proxy.Proxy, error) {
 	return nil, nil
 }
 
-// makeNewDevice is makeClient for a device without keys. It stores cfg.Proxy in the profile.
+// makeNewDevice is makeClient for a device without keys. It stores the proxy in the profile, so that a program that is started
+// without it does not connect directly.
 func makeNewDevice(cfg Config, p *profile.Profile, id ident.AccountID) (*Client, error) {
 	chosen, err := proxyOf(cfg.Proxy, nil)
 	if chosen != nil {
@@ -51,7 +52,27 @@ func makeNewDevice(cfg Config, p *profile.Profile, id ident.AccountID) (*Client,
 	if err != nil {
 		return nil, err
 	}
-	return makeClient(cfg, p, id, nil)
+	c, err := makeClient(cfg, p, id, nil)
+	if err != nil {
+		return nil, err
+	}
+	return c, c.KeepProxy(c.Proxy())
+}
+
+// KeepProxy stores a proxy of the environment in the profile, and uses it, unless the profile has one or the cluster is exempt from it.
+// through can be nil. Errors: Invalid (it is malformed), Corrupt.
+func (c *Client) KeepProxy(through *proxy.Proxy) error {
+	if kept, err := c.profile.Proxy(); err != nil || kept != "" || !c.ProxyCoversCluster(through) {
+		return err
+	}
+	url, err := through.URL()
+	if err != nil {
+		return err
+	}
+	if through == c.Proxy() { // its connections can stay
+		return c.profile.SetProxy(url)
+	}
+	return c.SetProxy(context.Background(), url)
 }
 
 // Proxy returns the proxy in use, or nil if connections are direct.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -35,9 +36,7 @@ func TestRepairOfATruncatedStore(t *testing.T) {
 			if err != nil || !r.Keys || len(r.Damaged) != 1 || r.Messages < 40 && !r.Lost {
 				t.Fatalf("%s: got %+v, %v, want a repair that reports any loss", what, r, err)
 			}
-			if !bytes.Equal(written(t, r.Aside)["store.db"], store) {
-				t.Errorf("%s: the damaged file was not kept as it was", what)
-			}
+			wantKeptIfLost(t, cfg.Dir, r, store)
 			if again, err := client.Repair(cfg.Dir, ""); err != nil || len(again.Damaged) > 0 {
 				t.Errorf("%s: second repair: got %+v, %v, want no damage", what, again, err)
 			}
@@ -53,4 +52,16 @@ func TestRepairOfATruncatedStore(t *testing.T) {
 		}
 		repair("empty, with nothing beside it", []byte{}, "store.db-schema", "store.db-mark")
 	})
+}
+
+// wantKeptIfLost checks that a repair has kept the damaged store as it was if, and only if, part of it was unreadable.
+func wantKeptIfLost(t *testing.T, dir string, r client.Repaired, damaged []byte) {
+	t.Helper()
+	aside, _ := filepath.Glob(filepath.Join(dir, "damaged-*"))
+	if !r.Lost && (len(aside) > 0 || r.Aside != "") {
+		t.Errorf("got %q after a repair that lost nothing, want no copy", aside)
+	}
+	if r.Lost && !bytes.Equal(written(t, r.Aside)["store.db"], damaged) {
+		t.Error("the damaged file was not kept as it was")
+	}
 }

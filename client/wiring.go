@@ -109,6 +109,7 @@ func (c *Client) coreHooks() core.Hooks {
 			c.histories.RepairAgain,  // compare the conversations with the other devices
 			c.backups.AuditSoon,      // check that the nodes have the whole history backup
 			c.push.RegisterAgain,     // store the push registrations again
+			c.doubtInvitations,       // tell the user of invitations that have ended
 			c.storeAgain,             // store the documents, keys, usernames and undelivered messages again
 		},
 

@@ -69,7 +69,7 @@ func (a *app) runBot(ctx context.Context, r sessionapi.HookAddRequest) error {
 			return err
 		}
 	} else {
-		running, stop, err := a.startDaemon(ctx, false)
+		running, stop, err := a.startDaemon(ctx, false, 0) // a bot accepts strangers, who could fill its disk
 		if err != nil {
 			return err
 		}

@@ -88,7 +88,7 @@ func (a *app) convExportCommand() *cobra.Command {
 		(*service.Service).Export, withArgs(&r, &r.Peer), writeSummary)
 	c.Long = `export writes the messages that this device has of a conversation: as a web page that
 loads nothing from the network, as Markdown, or as one line of JSON per message. The
-export is not encrypted.`
+export is not encrypted, and leaves out disappearing messages.`
 	c.Flags().StringVar(&r.Format, "format", "html", "`FORMAT`: html, md or jsonl")
 	c.Flags().BoolVar(&r.Files, "files", false, "include attachments, downloading them if needed")
 	c.Flags().StringVar(&r.Out, "out", "", "write into `DIR`, which is created if needed")

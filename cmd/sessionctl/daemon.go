@@ -15,7 +15,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
-	"github.com/starling-swarm/starling/internal/transport/proxy"
 )
 
 func (a *app) daemonCommand() *cobra.Command {
@@ -74,18 +73,15 @@ func (a *app) daemonInstallCommand() *cobra.Command {
 		Long: `install writes a unit for the profile and prints how to start it: a systemd user unit on
 Linux, a launch agent on macOS, and a script in the Startup folder on Windows. The unit
 runs this program from its current path. A profile with a password needs --password-file,
-because the unit cannot prompt.`,
+because the unit cannot prompt. A proxy in the environment is stored in the profile.`,
 		Example: "  sessionctl -p bot daemon install",
 		Args:    exactly(),
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			if _, err := os.Stat(a.ProfileDir()); errors.Is(err, os.ErrNotExist) {
 				return a.NoProfile()
 			}
-			if a.Proxy != "" {
-				return cli.Usage("daemon install: the unit does not keep --proxy; set the setting \"proxy\" instead")
-			}
-			if through := proxy.FromEnv(a.getenv); through != nil {
-				a.Warn("the unit does not inherit the proxy %s; it uses only the setting \"proxy\"", through)
+			if err := a.keepProxy(cmd.Context(), "daemon install"); err != nil {
+				return err
 			}
 			program, err := os.Executable()
 			if err != nil {

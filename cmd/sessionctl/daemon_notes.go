@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/render"
 )
 
 // notes holds the daemon's alerts until the user runs a command at a terminal.
@@ -66,11 +68,22 @@ func (n *notes) stream(warn func(format string, args ...any)) (stop func()) {
 // noteEvents makes the daemon queue alerts, and also print them on its own stderr.
 func (a *app) noteEvents() {
 	a.OnEvent = func(ctx context.Context, c *client.Client, e client.Event) {
-		if text := a.alerts.Text(ctx, c, e); text != "" {
-			a.daemon.notes.add(text)
-			a.Warn("%s", text)
+		text := a.alerts.Text(ctx, c, e)
+		if text == "" {
+			return
 		}
+		a.daemon.notes.add(text)
+		// A log is outside the protection of a password.
+		if mayNameOthers(e) && !render.IsTerminal(a.Err) && c.CheckPassword("") != nil {
+			text = "there is a notice, which the next command at a terminal shows: " + a.Self() + " daemon status"
+		}
+		a.Warn("%s", text)
 	}
+}
+
+// mayNameOthers reports whether the alert for an event can have the name or ID of a contact or a group.
+func mayNameOthers(e client.Event) bool {
+	return !slices.Contains([]client.EventKind{client.EventDisk, client.EventMailbox, client.EventDevice, client.EventLink}, e.Kind)
 }
 
 // showNotes passes the daemon's notes to a forwarded command until stop. Full-screen chat starts with the

@@ -17,6 +17,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/bot"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/service"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/daemon"
 	"github.com/starling-swarm/starling/internal/cli"
@@ -64,7 +65,7 @@ func (a *app) runDaemons(ctx context.Context, stdio bool, httpAddr string) error
 
 // runDaemon serves the profile until ctx ends, the daemon is stopped, or with stdio the input ends.
 func (a *app) runDaemon(ctx context.Context, stdio bool, httpAddr string) error {
-	ctx, stop, err := a.startDaemon(ctx, !stdio && httpAddr == "")
+	ctx, stop, err := a.startDaemon(ctx, !stdio && httpAddr == "", service.MessengerDownloadSize())
 	if err != nil {
 		return err
 	}
@@ -92,9 +93,9 @@ func (a *app) runDaemon(ctx context.Context, stdio bool, httpAddr string) error 
 
 // startDaemon opens and connects the profile, runs its hooks and serves its socket until stop. The returned
 // context ends when the daemon is asked to stop. Without needsSocket, a socket that cannot be created is only
-// a warning.
-func (a *app) startDaemon(ctx context.Context,
-	needsSocket bool) (running context.Context, stop func(), err error) {
+// a warning. downloadSize applies while the setting download-size is not set.
+func (a *app) startDaemon(ctx context.Context, needsSocket bool,
+	downloadSize int64) (running context.Context, stop func(), err error) {
 	c, err := a.Open(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -106,7 +107,7 @@ func (a *app) startDaemon(ctx context.Context,
 	a.svc = a.newService(a.daemonProcess())
 	a.noteEvents()
 	a.Start(ctx, c)
-	stopDownloads := c.StartDownloads(0) // the setting download-size opts in
+	stopDownloads := c.StartDownloads(downloadSize)
 	hooks, hooksErr := a.svc.Hooks(ctx)
 	stopHost, err := a.host()
 	stop = func() {

@@ -97,6 +97,24 @@ func TestNextCommandShowsTheDaemonsAlerts(t *testing.T) {
 	}
 }
 
+func TestDaemonLogsNoNamesBesideAPassword(t *testing.T) {
+	testenv.Extended(t)
+	term := newShell(t)
+	term.introduce("alice", "bob")
+	mockKeyring(t)
+	term.do("-p", "bob", "password", "set", "--keyring")
+	said := make(chan string, 8)
+	defer term.daemonSaying("bob", writerFunc(func(b []byte) (int, error) {
+		said <- string(b)
+		return len(b), nil
+	}))()
+	term.do("-p", "alice", "group", "create", "Lunch", "bob")
+	if got := await(t, "the note of the daemon", said); strings.Contains(got, "Lunch") || strings.Contains(got, "alice") {
+		t.Errorf("got %q in the log, want no names", got)
+	}
+	term.sit(100, 24, "-p", "bob", "daemon", "status").sees("alice invit")
+}
+
 func TestDaemonSendsAnIDOnce(t *testing.T) {
 	term := newShell(t)
 	term.do("-p", "alice", "init", "--name", "Alice")

@@ -51,7 +51,7 @@ func (a *app) printOverview(cmd *cobra.Command, c *client.Client) error {
 		acc, self := c.Account(), a.Self()
 		fmt.Fprintf(w, "%s  %s  in cluster %s\n", st.Bold(refs.Say(acc.Name)), acc.Link,
 			render.Printable(acc.ClusterName))
-		fmt.Fprintln(w, unreadSummary(list, len(requests), time.Now()))
+		fmt.Fprintln(w, unreadSummary(list, len(requests), a.now()))
 		a.printStartHint(cmd.Context(), w, acc)
 		fmt.Fprintln(w)
 		peer := "me"

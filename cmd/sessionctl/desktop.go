@@ -59,9 +59,14 @@ The launcher runs "desktop open". Packages install one; otherwise "desktop insta
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.quitDesktop(cmd.Context()) },
 	}, &cobra.Command{
 		Use: "install", Short: "Add a launcher, an icon and a handler for starling: links", Args: exactly(),
-		Long:    "install adds them for this user. They run this program from its current path.",
+		Long:    "install adds them for this user. They run this program from its current path.\nA proxy in the environment is stored in the profile.",
 		Example: "  sessionctl desktop install\n  sessionctl -p work desktop install",
-		RunE:    func(*cobra.Command, []string) error { return a.changeLauncher("install", desktop.App.Install) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := a.keepProxy(cmd.Context(), "desktop install"); err != nil {
+				return err
+			}
+			return a.changeLauncher("install", desktop.App.Install)
+		},
 	}, &cobra.Command{
 		Use: "uninstall", Short: "Remove the launcher, its icon and the handler for starling: links", Args: exactly(),
 		Long:    "uninstall also stops starting at login. The profile stays.",

@@ -32,7 +32,7 @@ func (a *app) refuseDeviceLink(text string) error {
 // join runs on the new device of "device link". link is the device link that it has scanned, or "".
 func (a *app) join(cmd *cobra.Command, link string) error {
 	if link != "" {
-		if err := a.Agree(deviceLinkEffect + " Did you make it yourself, on another device of yours?"); err != nil {
+		if err := a.Permit(deviceLinkEffect + " Did you make it yourself, on another device of yours?"); err != nil {
 			return err
 		}
 	}

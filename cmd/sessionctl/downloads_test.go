@@ -31,17 +31,12 @@ func TestChatDownloadsFilesAndShowsWhenOthersExpire(t *testing.T) {
 	bob.until("the file as downloaded", func(screen string) bool { return !strings.Contains(screen, "not downloaded") })
 }
 
-func TestDaemonDownloadsFilesOnceTheSizeIsSet(t *testing.T) {
+func TestDaemonDownloadsFiles(t *testing.T) {
 	testenv.Extended(t)
 	term := newShell(t)
 	term.introduce("alice", "bob")
 	defer term.daemon("bob")()
 	term.sendFile("minutes.txt")
-	term.do("-p", "bob", "receive")
-	if s := term.do("-p", "bob", "storage", "show"); s["queued"] != 0.0 || s["file_bytes"] != 0.0 {
-		t.Errorf("without the setting: got %v, want nothing queued or downloaded", s)
-	}
-	term.do("-p", "bob", "settings", "set", "download-size", "1MB")
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		if term.do("-p", "bob", "storage", "show")["file_bytes"] != 0.0 {
 			return

@@ -67,11 +67,10 @@ func (a *app) groupRemoveCommand() *cobra.Command {
 removed members cannot write or rejoin by that link, but they can still read. To stop
 that, also run "group link revoke G --all".
 
-If they have made links that are still open, remove asks whether to revoke those. Where it
-cannot ask, they stay open unless you pass --revoke-links or --yes.`
+The open links that they made are revoked too, unless you pass --keep-links.`
 	c.Aliases = []string{"rm"}
 	c.Flags().BoolVar(&r.Ban, "ban", false, "they cannot rejoin until an admin adds them")
-	c.Flags().BoolVar(&r.RevokeLinks, "revoke-links", false, "revoke the open links that they made")
+	c.Flags().BoolVar(&r.RevokeLinks, "revoke-links", false, "revoke the open links that they made (the default)")
 	c.Flags().BoolVar(&r.KeepLinks, "keep-links", false, "leave the links that they made open")
 	return c
 }

@@ -38,10 +38,7 @@ account.`,
 			if err != nil {
 				return err
 			}
-			tell, err := a.agreeToTell(cfg.Invitation)
-			if err != nil {
-				return err
-			}
+			tell := a.agreeToTell(cfg.Invitation)
 			ctx, cancel := a.UntilStalled(cmd.Context(), 30*time.Second)
 			defer cancel()
 			phrase, err := a.svc.CreateAccount(ctx, cfg, client.CreateOptions{Name: name, TellPseudonym: tell})
@@ -112,6 +109,8 @@ const greetTimeout = 5 * time.Second
 // finishInit runs after an account is created. It warns about the limits of a small cluster, and sends the
 // queued greeting to the inviter.
 func (a *app) finishInit(ctx context.Context, cfg client.Config) {
+	kept, _ := a.Client.KeptProxy() // it has just been written
+	a.sayKeptProxy(kept)
 	for _, caveat := range a.Client.Net().Caveats {
 		a.Say("Note: %s.", caveat)
 	}

@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	_ "time/tzdata" // containers and Windows have no zone files
 
 	"github.com/spf13/cobra"
 

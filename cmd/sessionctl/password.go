@@ -2,23 +2,18 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/zalando/go-keyring"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
 )
-
-// keyringService is this program's name in the system keyring.
-const keyringService = "starling"
 
 // givenPassword reads the password from --password-file or the environment.
 func (a *app) givenPassword() (err error) {
@@ -31,19 +26,6 @@ func (a *app) givenPassword() (err error) {
 		a.Password, err = a.NewPassword("The password", a.passwordFile, "--password-file")
 	}
 	return err
-}
-
-// askPassword gets the profile's password from the system keyring or from the user.
-func (a *app) askPassword(locked *client.Locked) (string, error) {
-	if locked.Entry == "" {
-		return a.ReadPassword("Password of profile "+a.Profile, "", "--password-file")
-	}
-	password, err := keyring.Get(keyringService, locked.Entry)
-	if err != nil {
-		return "", &cli.Error{What: "open profile " + a.Profile + ": cannot get its password from the " +
-			"system keyring", Cause: err, Code: "STO-107", Exit: cli.ExitDenied}
-	}
-	return password, nil
 }
 
 func (a *app) passwordCommand() *cobra.Command {
@@ -63,7 +45,8 @@ asks for the password; scripts pass it with --password-file. The profile cannot 
 without it: the recovery phrase restores the account, but not the messages.
 
 With --keyring, a random password is generated and stored in the system keyring, which
-your login unlocks.`,
+your login unlocks. The recovery phrase then serves as the password too, in case the keyring
+is reset or out of reach, as under cron or SSH.`,
 		Example: `  sessionctl password set
   sessionctl password set --keyring
   sessionctl password set --new-file password.txt`,
@@ -78,8 +61,7 @@ your login unlocks.`,
 			}
 			password, entry := "", ""
 			if system {
-				password, entry = rand.Text(), a.Profile+"-"+rand.Text()[:8]
-				if err := keyring.Set(keyringService, entry, password); err != nil {
+				if password, entry, err = (systemKeyring{a.Profile}).Add(); err != nil {
 					return cli.Fail("password set: cannot store the password in the system keyring", err,
 						a.Self()+" password set")
 				}

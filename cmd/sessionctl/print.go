@@ -15,7 +15,7 @@ import (
 )
 
 // now returns the current time in the user's time zone.
-func (a *app) now() time.Time { return time.Now().In(a.zone) }
+func (a *app) now() time.Time { return a.Now().In(a.zone) }
 
 func (a *app) writeMessage(w io.Writer, st render.Style, m client.Message) {
 	if m.Notice != nil {

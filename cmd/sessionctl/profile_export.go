@@ -174,8 +174,8 @@ func (a *app) importCommand() *cobra.Command {
 		Long: `import creates the profile that -p names. It is the exported device as it was at the time
 of the export, so the original must no longer run anywhere.
 
-An export does not include the profile's password. With --password-file, the new profile
-gets that password. Otherwise import offers to set one, or warns that there is none.`,
+The new profile has the password of the original, or the one in --password-file. If the
+original's was in the system keyring, the passphrase of the file becomes the password.`,
 		Example: `  sessionctl -p alice profile import alice.age
   sessionctl -p alice profile import alice.age --identity key.txt`,
 		Args: exactly("FILE"),
@@ -186,14 +186,14 @@ gets that password. Otherwise import offers to set one, or warns that there is n
 				return cli.Fail(what, err)
 			}
 			defer f.Close()
-			ids, err := a.exportIdentities(passphrase, identity)
+			ids, typed, err := a.exportIdentities(passphrase, identity)
 			if err != nil {
 				return err
 			}
 			stop := a.Waiting("reading " + args[0])
 			r, err := openExport(f, ids)
 			if err == nil {
-				err = client.Import(a.ProfileDir(), r)
+				err = client.ImportWith(a.ProfileDir(), r, client.ImportOptions{Password: a.Password, ForKeyring: typed})
 			}
 			stop()
 			if err != nil {
@@ -216,42 +216,46 @@ gets that password. Otherwise import offers to set one, or warns that there is n
 	return c
 }
 
-// protectImport gives an imported profile the password that the command was given, or offers to set one.
-func (a *app) protectImport() (err error) {
-	password := a.Password
-	if password == "" && !a.JSON && !a.NoInput && !a.Yes && render.IsTerminal(a.In) &&
-		a.Agree("The imported profile has no password. Set one now?") == nil {
-		if password, err = a.NewPassword("The new password", "", ""); err != nil {
+// protectImport says how an imported profile opens. If it needs no password, it offers to set one, because an export of release 0.7
+// does not tell whether the original had one.
+func (a *app) protectImport() error {
+	switch locked := client.LockOf(a.ProfileDir()); {
+	case a.Password != "":
+	case locked != nil && locked.Entry != "":
+		a.Say("Its password is in the system keyring of the original's machine. Elsewhere, the recovery phrase opens it.")
+	case locked != nil:
+		a.Say("It has the password of the original or, if that was in the system keyring, the passphrase of the file.")
+	case !a.Yes && a.Permit("The imported profile has no password. Set one now?") == nil:
+		password, err := a.NewPassword("The new password", "", "")
+		if err != nil {
 			return err
 		}
+		return client.SetPassword(a.ProfileDir(), "", password, "")
+	default:
+		a.Say("It has no password. To set one: %s password set", a.Self())
 	}
-	if password == "" {
-		a.Warn("the imported profile has no password, even if the original had one. To set one: %s password set",
-			a.Self())
-		return nil
-	}
-	return client.SetPassword(a.ProfileDir(), "", password, "")
+	return nil
 }
 
-// exportIdentities returns the identities that decrypt a profile export.
-func (a *app) exportIdentities(passphrase, identity string) ([]age.Identity, error) {
+// exportIdentities returns the identities that decrypt a profile export, and its passphrase if it has one.
+func (a *app) exportIdentities(passphrase, identity string) (ids []age.Identity, secret string, err error) {
 	if identity != "" {
 		b, err := input.ReadFile(identity, 64<<10)
 		if err != nil {
-			return nil, cli.Fail("read identity", err)
+			return nil, "", cli.Fail("read identity", err)
 		}
 		ids, err := age.ParseIdentities(bytes.NewReader(input.Lines(b)))
 		if err != nil {
-			return nil, cli.Fail("read identity", fault.New(fault.Invalid, "", "%s contains no age "+
+			return nil, "", cli.Fail("read identity", fault.New(fault.Invalid, "", "%s contains no age "+
 				"identity", identity))
 		}
-		return ids, nil
+		return ids, "", nil
 	}
-	secret, err := a.ReadPassword("Passphrase of the file", passphrase, "--passphrase-file")
-	if err != nil {
-		return nil, err
+	if secret, err = a.ReadPassword("Passphrase of the file", passphrase, "--passphrase-file"); err != nil {
+		return nil, "", err
 	}
-	return passphraseIdentities(secret)
+	ids, err = passphraseIdentities(secret)
+	return ids, secret, err
 }
 
 func passphraseIdentities(secret string) (ids []age.Identity, err error) {

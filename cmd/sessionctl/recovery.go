@@ -36,7 +36,7 @@ copy is then the only one.`,
 				return err
 			}
 			if all, err := c.Devices(cmd.Context()); err == nil && all.PhraseUnsaved && isKept(c) {
-				if err := a.Agree("You have never confirmed a copy of the recovery phrase. Erase it here anyway?"); err != nil {
+				if err := a.Permit("You have never confirmed a copy of the recovery phrase. Erase it here anyway?"); err != nil {
 					return err
 				}
 			}

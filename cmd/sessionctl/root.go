@@ -74,7 +74,7 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
 func (a *app) newService(p process.Process) *service.Service {
 	cfg := service.Config{Session: a.Session, UI: a.Terminal, Process: p, Stdin: a.In, Zone: a.zone,
 		TempDir: a.getenv("TMPDIR"), Prompt: !a.NoInput && !a.inChat, ShowPicture: a.drawWithoutDesktop,
-		Spell: flagOf}
+		Spell: flagOf, CheckZone: func() error { return process.CheckZone(a.getenv("TZ")) }}
 	if cfg.TempDir != "" {
 		cfg.TempDir = a.Path(cfg.TempDir)
 	}
@@ -144,7 +144,7 @@ Without a command it shows what is unread, or helps you create an account.`,
 	root.SetHelpCommand(a.helpCommand())
 	root.SetHelpCommandGroupID("help")
 	root.SetCompletionCommandGroupID("help")
-	for _, c := range []*cobra.Command{cli.ManCommand("1"), cli.VersionCommand(), a.licensesCommand()} {
+	for _, c := range []*cobra.Command{cli.ManCommand("1"), cli.VersionCommand(), a.licensesCommand(), a.keepProxyCommand()} {
 		c.GroupID = "help"
 		root.AddCommand(c)
 	}

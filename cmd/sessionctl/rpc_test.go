@@ -33,7 +33,7 @@ func TestCommandsAndMethodsMatch(t *testing.T) {
 		// Commands that take the phrase or the password are not offered to programs.
 		takesSecret := strings.HasPrefix(commandName(c), "recovery ") || commandName(c) == "backup continue" ||
 			slices.Contains(keyCommands, commandName(c))
-		if isForwardable(c) && !isEndless(c) && !takesSecret && methodOf(c) == nil {
+		if isForwardable(c) && !isEndless(c) && !takesSecret && !c.Hidden && methodOf(c) == nil {
 			t.Errorf("%s is not a method", commandName(c))
 		}
 		if c.Short == "" {

@@ -100,7 +100,7 @@ func (s script) startDaemon(args []string) (stop func()) {
 		return func() {}
 	}
 	a.Timeout = 0
-	_, leave, err := a.startDaemon(ctx, true)
+	_, leave, err := a.startDaemon(ctx, true, 0)
 	if err != nil {
 		a.Close()
 		return func() {}

@@ -88,21 +88,24 @@ func (a *app) writeUsers(w io.Writer, _ render.Style, list sessionapi.StewardUse
 	t.Write(w)
 }
 
-// pseudonymWarning is what a person reads before accepting an invitation that asks for the pseudonym.
-const pseudonymWarning = "the person who invites you will learn your pseudonym, which tells them which of the cluster's users you are. " +
-	"If they run a node, they can then tie your account to your IP address"
+// What a person reads and is asked before accepting an invitation that asks for the pseudonym.
+const (
+	pseudonymWarning = "the person who invites you asks for your pseudonym, which tells them which of the cluster's users you are. " +
+		"If they run a node, they can then tie your account to your IP address. The account is created either way"
+	pseudonymQuestion = "Tell them your pseudonym"
+)
 
 // agreeToTell reports whether the user lets a new account tell its pseudonym. Only an answer or --yes counts, because the
-// user must have been able to read the warning first. Errors: cancelled.
-func (a *app) agreeToTell(invitation string) (bool, error) {
+// user must have been able to read the warning first.
+func (a *app) agreeToTell(invitation string) bool {
 	if !client.AsksPseudonym(invitation) {
-		return false, nil
+		return false
 	}
 	if !a.Yes && (a.JSON || a.NoInput || !render.IsTerminal(a.In)) {
 		a.Warn("the invitation asks for your pseudonym, with which its maker could tie your account to your IP address. " +
 			"Without a terminal or --yes it is not told, so they see a label instead of your name")
-		return false, nil
+		return false
 	}
 	a.Warn(pseudonymWarning)
-	return true, a.Agree("Create the account?")
+	return a.Permit(pseudonymQuestion+"?") == nil
 }

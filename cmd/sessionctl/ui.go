@@ -82,14 +82,16 @@ func (a *app) servePage(ctx context.Context, listeners []net.Listener, onDesktop
 	if err != nil {
 		return err
 	}
-	askPassword := a.Unlock
+	system := systemKeyring{a.Profile}
 	a.Unlock = func(locked *client.Locked) (string, error) {
-		if locked.Entry == "" {
-			return "", locked // the page asks
+		if locked.Entry != "" {
+			if password, err := system.Get(locked.Entry); err == nil {
+				return password, nil
+			}
 		}
-		return askPassword(locked)
+		return "", locked // the page asks
 	}
-	cfg := webui.Config{Session: a.Session, Service: a.svc, Host: a.hostOrWarn, Exports: exportKeys{},
+	cfg := webui.Config{Session: a.Session, Service: a.svc, Host: a.hostOrWarn, Exports: exportKeys{}, Keyring: system,
 		Name: a.uiName(), ForgetName: func() error { return os.RemoveAll(a.uiFile(".name")) }}
 	if onDesktop {
 		cfg.Desktop = w

@@ -235,17 +235,14 @@ func (a *app) guidedCreate(ctx context.Context, ask *asker, name string) error {
 			return err
 		}
 		cfg.Invitation = ask.invitation
+		tell := false
 		if client.AsksPseudonym(cfg.Invitation) {
 			a.Warn(pseudonymWarning)
-			agreed, err := ask.yes(ctx, "Create the account")
-			if err != nil {
+			if tell, err = ask.yes(ctx, pseudonymQuestion); err != nil {
 				return err
 			}
-			if !agreed {
-				return &cli.Error{What: "no account was created", Exit: cli.ExitCancelled}
-			}
 		}
-		phrase, err := a.svc.CreateAccount(ctx, cfg, client.CreateOptions{Name: name, TellPseudonym: true})
+		phrase, err := a.svc.CreateAccount(ctx, cfg, client.CreateOptions{Name: name, TellPseudonym: tell})
 		if err == nil {
 			if err := a.confirmPhrase(ctx, ask, phrase); err != nil {
 				return a.discardAccount(err)

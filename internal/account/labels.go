@@ -32,6 +32,7 @@ const (
 	labelRecordWrap  = "starling/v1/rec\x00"
 	labelGroup       = "starling/v1/devgroup\x00"
 	labelGroupSlot   = "starling/v1/devgroup-slot\x00"
+	labelProfileWrap = "starling/v1/profile-wrap\x00"
 	labelVaultWrap   = "starling/v1/vault-wrap\x00"
 
 	labelMessage       = "starling/v1/dm\x00"
@@ -71,6 +72,7 @@ var labels = []string{
 	labelMailboxBlind, labelBlindNonce,
 	labelAsk, labelSx, labelAuth, labelChain, labelEpochSeed, labelNext, labelKem, labelAx, labelSync,
 	labelGenCert, labelEpochRecord, labelRecordWrap, labelGroup, labelGroupSlot, labelVaultWrap,
+	labelProfileWrap,
 	labelMessage, labelMessageExport, labelMessageAuth, labelMessageLink, labelLink, labelLinkCode,
 	labelLinkText, labelLinkOffer, labelLinkMailbox, labelLinkAuthority, labelLinkWrap, labelLinkAnswer,
 	labelContest, labelVouch, labelDeposit, labelSafetyHead,

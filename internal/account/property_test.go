@@ -463,7 +463,7 @@ func TestNothingIsSealedWithoutAValidRecord(t *testing.T) {
 	}
 	for typ, want := range map[reflect.Type][]string{
 		reflect.TypeFor[*Root](): {"AdmissionKey", "Format", "ID", "KeeperKey", "LastAuthority", "MailboxKey",
-			"MarshalText", "Wipe"},
+			"MarshalText", "OpenProfileKey", "Wipe"},
 		reflect.TypeFor[*MailboxKey](): {"Format", "MarshalText", "Public", "Sign"},
 	} {
 		var got []string

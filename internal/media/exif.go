@@ -12,6 +12,7 @@ const (
 	tagOrientation, tagWhitePoint, tagPrimaries, tagYCbCr = 0x0112, 0x013e, 0x013f, 0x0211
 	tagMake, tagModel, tagTime, tagExif, tagGPS           = 0x010f, 0x0110, 0x0132, 0x8769, 0x8825
 	tagMakerNote, tagColorSpace, tagInterop, tagGamma     = 0x927c, 0xa001, 0xa005, 0xa500
+	tagLatitude, tagLongitude                             = 0x0002, 0x0004
 	tagAppleHeadroom, tagAppleGain                        = 0x0021, 0x0030
 
 	typeASCII, typeShort, typeLong, typeRational, typeBytes, typeSignedRational = 2, 3, 4, 5, 7, 10
@@ -102,6 +103,46 @@ func only(fields []field, kind uint16, tags ...uint16) (out []field) {
 	return out
 }
 
+// maxFields is far more than a camera writes into one directory.
+const maxFields = 256
+
+// exifHasPosition reports whether b begins with a block of EXIF that has a latitude or a longitude. A phone that may not use its
+// location writes them as zeros.
+func exifHasPosition(b []byte) bool {
+	if len(b) < 8 {
+		return false
+	}
+	order := orderOf(b)
+	directory := func(offset uint32) []field {
+		at := uint64(offset)
+		if at+2 > uint64(len(b)) || order.Uint16(b[at:]) > maxFields {
+			return nil
+		}
+		return readDirectory(b, order, at)
+	}
+	first := directory(order.Uint32(b[4:]))
+	at := slices.IndexFunc(first, func(f field) bool { return f.tag == tagGPS && len(f.value) == 4 })
+	if at < 0 {
+		return false
+	}
+	for _, angle := range only(directory(be.Uint32(first[at].value)), typeRational, tagLatitude, tagLongitude) {
+		for fraction := range slices.Chunk(angle.value, 8) {
+			if be.Uint32(fraction) != 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// orderOf returns the byte order of a block of EXIF.
+func orderOf(b []byte) binary.ByteOrder {
+	if b[0] == 'M' {
+		return be
+	}
+	return le
+}
+
 // look holds the EXIF fields that affect a picture's appearance.
 type look struct {
 	orientation uint16  // 1 to 8; 0: not set
@@ -116,10 +157,7 @@ func (l *look) readExif(b []byte, found *findings) {
 	if len(b) < 8 {
 		return
 	}
-	var order binary.ByteOrder = le
-	if b[0] == 'M' {
-		order = be
-	}
+	order := orderOf(b)
 	follow := func(fields []field, tag uint16) []field {
 		if f := only(fields, typeLong, tag); f != nil {
 			return readDirectory(b, order, uint64(be.Uint32(f[0].value)))

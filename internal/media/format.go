@@ -2,8 +2,6 @@ package media
 
 import (
 	"bytes"
-	"path"
-	"slices"
 	"strings"
 )
 
@@ -89,17 +87,4 @@ func Unsupported(head []byte) string {
 		}
 	}
 	return ""
-}
-
-// officeEndings are those of documents that are ZIP or compound files.
-var officeEndings = []string{".doc", ".docx", ".xls", ".xlsx", ".ppt", ".pptx", ".odt", ".ods", ".odp", ".odg", ".pages", ".numbers", ".key"}
-
-// IsDocument reports whether a file that begins with head is a PDF or an office document. Those can hold pictures with
-// their metadata.
-func IsDocument(head []byte, name string) bool {
-	isArchive := has(head, 0, "PK\x03\x04") || has(head, 0, "\xd0\xcf\x11\xe0")
-	if isArchive {
-		return slices.Contains(officeEndings, strings.ToLower(path.Ext(name)))
-	}
-	return bytes.HasPrefix(bytes.TrimLeft(head, "\ufeff \r\n"), []byte("%PDF-"))
 }

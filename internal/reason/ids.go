@@ -45,22 +45,23 @@ const (
 
 // Messages and files.
 const (
-	TextTooLong        ID = "text-too-long"
-	MessageTooLong     ID = "message-too-long"
-	MessageGone        ID = "message-gone"
-	PollClosed         ID = "poll-closed"
-	PollVotesMissing   ID = "poll-votes-missing" // until
-	PollInvalid        ID = "poll-invalid"
-	OnlyTextsResent    ID = "only-texts-resent"
-	TimePassed         ID = "time-passed"
-	FilesScheduledLate ID = "files-scheduled-late"
-	AlreadySent        ID = "already-sent"
-	FileTooLarge       ID = "file-too-large"
-	FileExpired        ID = "file-expired"
-	DocumentNotCleaned ID = "document-not-cleaned"
-	KeepsMetadata      ID = "keeps-metadata"
-	DiskFull           ID = "disk-full"
-	BadPicture         ID = "bad-picture"
+	TextTooLong         ID = "text-too-long"
+	MessageTooLong      ID = "message-too-long"
+	MessageGone         ID = "message-gone"
+	PollClosed          ID = "poll-closed"
+	PollVotesMissing    ID = "poll-votes-missing" // until
+	PollInvalid         ID = "poll-invalid"
+	OnlyTextsResent     ID = "only-texts-resent"
+	TimePassed          ID = "time-passed"
+	FilesScheduledLate  ID = "files-scheduled-late"
+	AlreadySent         ID = "already-sent"
+	FileTooLarge        ID = "file-too-large"
+	FileExpired         ID = "file-expired"
+	NicknameAmbiguous   ID = "nickname-ambiguous"
+	DisappearingOmitted ID = "disappearing-omitted"
+	KeepsMetadata       ID = "keeps-metadata"
+	DiskFull            ID = "disk-full"
+	BadPicture          ID = "bad-picture"
 )
 
 // Groups.
@@ -92,6 +93,7 @@ const (
 
 // Notices.
 const (
+	InvitationRestored  ID = "invitation-restored"
 	HistoryMissing      ID = "history-missing"
 	HistoryExpired      ID = "history-expired"
 	HistoryLost         ID = "history-lost"

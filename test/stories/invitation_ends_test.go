@@ -2,6 +2,7 @@ package stories
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -176,4 +177,45 @@ func TestLinkThatWasValidMakesAContact(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRestoreEndsAllInvitationsAndTellsTheirMakers(t *testing.T) {
+	club(t, func(t *testing.T, w *swarmtest.World) {
+		alice, _ := inviter(t, w)
+		links := map[string]string{"used": invite(t, w, "bob"), "unused": invite(t, w, "carol")}
+		var withdrawn string
+		for _, label := range []string{"flyer", "withdrawn"} {
+			i, err := alice.Invite(patient(t), client.InviteOptions{Label: label, Uses: 2})
+			must(t, "invite", err)
+			links[label], withdrawn = i.Link, i.ID
+		}
+		backup, err := w.SaveBackup(patient(t))
+		must(t, "save backup", err)
+		bob, err := accept(t, w, "bob", links["used"])
+		must(t, "accept", err)
+		must(t, "withdraw", alice.WithdrawInvitation(patient(t), withdrawn))
+		later, err := alice.Invite(patient(t), client.InviteOptions{Label: "later"})
+		must(t, "invite", err)
+		links["later"] = later.Link
+
+		quit(t, alice, bob)
+		w.Restore(t, backup, w.NodeHost(0))
+		for label, link := range links {
+			if _, err := accept(t, w, "stranger-"+label, link); !errors.Is(err, client.ErrNotAdmitted) {
+				t.Errorf("the invitation %q: got %v, want a refusal", label, err)
+			}
+		}
+		notices, err := alice.pull(t)
+		must(t, "pull", err)
+		told := strings.Join(notices, "\n")
+		if strings.Count(told, "ended your invitation") != 2 || !strings.Contains(told, `"flyer"`) || !strings.Contains(told, `"later"`) {
+			t.Errorf("Alice was told %q, want a notice for each open invitation", notices)
+		}
+		alice.reopen(t)
+		alice.invitations(t, 0)
+		fresh, err := alice.Invite(patient(t), client.InviteOptions{})
+		must(t, "invite again", err)
+		_, err = accept(t, w, "dave", fresh.Link)
+		must(t, "accept a new invitation", err)
+	})
 }

@@ -88,6 +88,7 @@ type Status struct {
 	Circuits      []Info        // live circuits, the oldest first
 	Skew          time.Duration // client time minus this machine's clock
 	TimeInDoubt   time.Duration // for how long no node has confirmed the client time; 0: one has
+	TimeKnown     bool          // a node has told the time since the start
 	Loopback      bool          // every node is on a loopback address: path rules do not apply
 	Notes         []reason.Note // relaxed path rules, clock and validity warnings, the last error
 	Caveats       []reason.Note // what the cluster is too small to provide

@@ -121,6 +121,7 @@ type Core struct {
 	stale     bool                      // the caches may differ from the store, because a transaction failed; guarded like docs
 	lastDay   atomic.Uint64             // generation<<32 | day of the last Advance
 	timeSaved atomic.Pointer[time.Time] // see renewLastTime
+	lastSkew  atomic.Int64              // metaSkew when the network was made
 	full      atomic.Bool               // the last transaction found the disk full
 	own       chan struct{}             // serializes catch-ups of the account's certificates
 	fence     fence
@@ -189,6 +190,7 @@ func (c *Core) Resume() (err error) {
 
 // Reconnect replaces the network with a new one that has not been started.
 func (c *Core) Reconnect() (err error) {
+	c.lastSkew.Store(int64(Load(c, metaSkew.Get)))
 	c.Net, err = c.cfg.Network(NetworkConfig{Cluster: c.Cluster, Dir: c.Dir, Mailbox: c.Mailbox,
 		NotBefore: c.lastTime(), ProxyTime: c.ProxyTime, OnBusy: c.onBusy, OnOutage: c.onOutage,
 		Logger: c.Log, Clock: c.cfg.Clock, Dial: c.cfg.Dial, DialUDP: c.cfg.DialUDP, Identity: c.Identity})

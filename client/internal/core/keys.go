@@ -25,6 +25,8 @@ const (
 	// metaLastTime is the client time at which the device was last online. Unlike metaClock, it follows a cluster whose clock is
 	// set back.
 	metaLastTime = store.TimeKey("last_time")
+	// metaSkew is the client time minus the local clock at metaLastTime, in nanoseconds as a signed number.
+	metaSkew = store.NumberKey("skew")
 	// metaNoFloor is the ID of this device, if it is to have messages from before it joined.
 	metaNoFloor = store.BytesKey("no_floor")
 	// MetaDoubtAt is when the devices last had a reason to differ.

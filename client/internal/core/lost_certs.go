@@ -3,7 +3,6 @@ package core
 import (
 	"context"
 	"crypto/rand"
-	"math"
 	"slices"
 
 	"github.com/starling-swarm/starling/internal/account"
@@ -41,7 +40,7 @@ func (c *Core) repairKeys(ctx context.Context) error {
 	}
 	// Groups come first: a device that finds a certificate without its group concludes that it is revoked.
 	if err = c.repairDeviceGroups(ctx, resp.CertsHead); err == nil {
-		err = c.appendCerts(ctx, missing, resp.CertsHead)
+		err = c.appendCerts(ctx, missing, resp)
 	}
 	if refuses(err) { // another device may be doing the same
 		return fault.New(fault.Unavailable, "store keys again", "%v", err).WithReason(fault.ReasonOf(err))
@@ -49,20 +48,19 @@ func (c *Core) repairKeys(ctx context.Context) error {
 	return err
 }
 
-// appendCerts appends certificates to the log that ends at head.
-func (c *Core) appendCerts(ctx context.Context, certs []envelope.Store, head envelope.Seq) error {
+// appendCerts appends certificates to the log whose head the response last has.
+func (c *Core) appendCerts(ctx context.Context, certs []envelope.Store, last *envelope.Response) (err error) {
 	for i, put := range certs {
-		put.IfHead = &head
+		put.IfHead = &last.CertsHead
 		ops := []envelope.Op{put}
 		if i < len(certs)-1 {
-			// The log ends in a superseded generation for now, of which senders must find no day key.
-			ops = append(ops, envelope.DeleteBefore{Namespace: envelope.Days, Before: math.MaxInt64})
+			// The log ends in a superseded generation for now, of which senders must find no day key. The bound spares
+			// later ones if the request arrives a second time.
+			ops = append(ops, envelope.DeleteBefore{Namespace: envelope.Days, Before: last.Clock + 1})
 		}
-		resp, _, err := c.OwnRequest(ctx, &envelope.Request{Ops: ops})
-		if err != nil {
+		if last, _, err = c.OwnRequest(ctx, &envelope.Request{Ops: ops}); err != nil {
 			return err
 		}
-		head = resp.CertsHead
 	}
 	return nil
 }

@@ -24,6 +24,16 @@ const askClocks = 2
 // EstimatedTime returns the earlier of the local time and the network's time, without contacting any node.
 func (c *Core) EstimatedTime() time.Time { return earlier(c.localTime(), c.Net.Now()) }
 
+// ClusterTime returns the client time. While no node has told it, it assumes that the local clock is as wrong as it was last time.
+// Nothing is erased by it, because the clock may have been set since.
+func (c *Core) ClusterTime() time.Time {
+	skew := time.Duration(c.lastSkew.Load())
+	if skew == 0 || c.Net.Status().TimeKnown {
+		return c.Net.Now()
+	}
+	return c.localTime().Add(skew)
+}
+
 func (c *Core) localTime() time.Time {
 	switch {
 	case c.cfg.Wall != nil:
@@ -75,8 +85,10 @@ func (c *Core) SaveLastTime() error {
 	if c.TimeInDoubt() > 0 {
 		return nil
 	}
+	skew := c.Net.Status().Skew
 	return c.UpdateLazy(func(tx *store.Tx, fx *Effects) error {
 		metaLastTime.Set(tx, unixms.Of(fx.Now))
+		metaSkew.Set(tx, uint64(skew))
 		return tx.Err()
 	})
 }

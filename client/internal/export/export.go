@@ -22,9 +22,9 @@ import (
 )
 
 // An export's format is the PAX record exportRecord of its first file. Format 1 had no record, and has the
-// same files; its readers ignore the record.
+// same files; its readers ignore the record. Format 3 adds the files of the password.
 const (
-	exportFormat = 2
+	exportFormat = 3
 	exportRecord = "STARLING.format"
 )
 
@@ -71,7 +71,7 @@ func WriteOpen(p *profile.Profile, password string, w io.Writer) error {
 // copyStore copies the files of a profile that must be of one moment.
 func copyStore(to, from string) error {
 	for _, name := range profile.AccountFiles {
-		if name == masterkey.PlainFile || name == masterkey.LockedFile || name == core.FilesDir {
+		if name == masterkey.PlainFile || name == core.FilesDir {
 			continue
 		}
 		if err := copyFile(filepath.Join(to, name), filepath.Join(from, name)); err != nil {
@@ -108,8 +108,9 @@ func writeExport(w io.Writer, key private.Key, dir, attachmentsIn string) error 
 	if _, err := archive.Write(b); err != nil {
 		return err
 	}
+	hasPassword := masterkey.LockOf(attachmentsIn) != nil // an interrupted change leaves the file of one that does not count
 	for _, name := range profile.AccountFiles {
-		if name == masterkey.PlainFile || name == masterkey.LockedFile {
+		if name == masterkey.PlainFile || name == masterkey.LockedFile && !hasPassword {
 			continue
 		}
 		from := dir
@@ -151,9 +152,9 @@ func addFile(archive *tar.Writer, dir, name string) error {
 }
 
 // Import creates a profile at dir, which must not hold one, from the output of Write. The
-// profile appears only after it was fully read and verified. Errors: Exists, Corrupt, Invalid
-// (fault.ErrNewer), those of r and of the disk.
-func Import(dir string, r io.Reader) error {
+// profile appears only after it was fully read, verified and protected; see client.ImportOptions for the passwords. Errors: Exists,
+// Corrupt, Invalid (fault.ErrNewer), those of r and of the disk.
+func Import(dir string, r io.Reader, password, forKeyring string) error {
 	const op = "import profile"
 	if held, err := profile.Holds(dir, profile.AccountFiles...); err != nil || held {
 		return errors.Join(err, fault.New(fault.Exists, op, "%q holds an account already", dir))
@@ -176,10 +177,31 @@ func Import(dir string, r io.Reader) error {
 	if err := errors.Join(profile.DamageOf("store.db", p.DB.Check()), p.Close()); err != nil {
 		return err
 	}
+	if err := protect(fresh, password, forKeyring); err != nil {
+		return err
+	}
 	if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) { // dir may exist and be empty
 		return fault.Wrap(fault.Exists, op, err)
 	}
 	return safefile.Rename(fresh, dir)
+}
+
+// protect gives an extracted profile a password, or else puts that of its original in force.
+func protect(dir, password, forKeyring string) error {
+	original, err := masterkey.ReadLock(dir)
+	if err != nil {
+		return err
+	}
+	if password == "" && original != nil && original.Entry != "" {
+		password = forKeyring
+	}
+	switch {
+	case password != "":
+		return profile.SetPassword(dir, "", password, "")
+	case original != nil:
+		return masterkey.RemovePlain(dir)
+	}
+	return nil
 }
 
 func extract(dir string, r io.Reader) error {

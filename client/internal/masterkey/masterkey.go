@@ -24,6 +24,8 @@ import (
 const (
 	PlainFile  = "key"
 	LockedFile = "key.locked" // encrypted with a password
+	// RescueFile has it sealed to the recovery phrase while the password is in the system keyring, which can be reset.
+	RescueFile = "key.rescue"
 )
 
 const (
@@ -94,7 +96,28 @@ func Protect(dir string, key private.Key, password, entry string) error {
 	if err := safefile.Replace(locked, lock(key, password, entry)); err != nil {
 		return fault.Wrap(fault.Internal, "set password", err)
 	}
+	return RemovePlain(dir)
+}
+
+// RemovePlain removes the unencrypted key, so that only LockedFile is left. Errors: Internal.
+func RemovePlain(dir string) error {
 	return secrets.New(filepath.Join(dir, PlainFile), private.Key{}).Remove() // overwritten first
+}
+
+// ReadLock describes LockedFile, even if PlainFile takes precedence. It returns nil if there is none. Errors: Corrupt, Internal.
+func ReadLock(dir string) (*Locked, error) {
+	b, err := os.ReadFile(filepath.Join(dir, LockedFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fault.Wrap(fault.Internal, "open profile", err)
+	}
+	_, err = unlock(b, "")
+	if locked, ok := errors.AsType[*Locked](err); ok {
+		return locked, nil
+	}
+	return nil, err
 }
 
 // writeKey stores the master key without a password.
@@ -134,4 +157,12 @@ func derive(master private.Key, label string) private.Key {
 	}
 	copy(out[:], b)
 	return private.KeyOf(out)
+}
+
+// LockOf returns how the master key in dir is locked, or nil if it is not.
+func LockOf(dir string) *Locked {
+	key, _, err := Read(dir, "")
+	key.Wipe()
+	locked, _ := errors.AsType[*Locked](err)
+	return locked
 }

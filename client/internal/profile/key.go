@@ -3,16 +3,22 @@ package profile
 import (
 	"errors"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/masterkey"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
 )
 
-// MasterKey reads the master key of the profile in dir, or generates one if the profile has no encrypted files yet. Errors:
-// masterkey.Locked, Corrupt, Internal.
+// MasterKey reads the master key of the profile in dir, or generates one if the profile has no encrypted files yet. The
+// recovery phrase stands in for a password that is in the system keyring. Errors: masterkey.Locked, Corrupt, Internal.
 func MasterKey(dir, password string) (private.Key, error) {
 	key, found, err := masterkey.Read(dir, password)
+	if locked, ok := errors.AsType[*masterkey.Locked](err); ok && locked.Wrong && locked.Entry != "" {
+		if rescued, ok := rescueKey(dir, password); ok {
+			return rescued, nil
+		}
+	}
 	if found || err != nil {
 		return key, err
 	}
@@ -41,14 +47,27 @@ func SetPassword(dir, old, password, entry string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(p.SetPassword(old, password, entry), p.Close())
+	keys, err := core.LoadKeyring(p.Secrets)
+	if err == nil || errors.Is(err, fault.NotFound) {
+		err = p.SetPassword(old, password, entry, keys)
+	}
+	return errors.Join(err, p.Close())
 }
 
-// SetPassword is the function SetPassword for a profile that is open.
-func (p *Profile) SetPassword(old, password, entry string) error {
+// SetPassword is the function SetPassword for a profile that is open. keys is nil if it has no account yet.
+func (p *Profile) SetPassword(old, password, entry string, keys *core.Keyring) error {
 	// The store's lock keeps two changes from removing each other's key file.
 	return p.DB.View(func(*store.Tx) error {
 		key, err := MasterKey(p.Dir, old)
+		if err != nil {
+			return err
+		}
+		// Until the phrase can open the profile, it must not depend on the keyring. Once it has a typed password, the phrase must not.
+		if password != "" && entry != "" {
+			err = p.writeRescue(key, keys)
+		} else {
+			err = removeRescue(p.Dir)
+		}
 		if err != nil {
 			return err
 		}

@@ -166,7 +166,7 @@ func (p *Profile) release(err error) error {
 // opens after a crash: the mark precedes its store, and the key is last.
 var AccountFiles = []string{"secrets", "secrets.new", "joiner", "joiner.new", PhraseFile, PhraseFile + ".new",
 	"store.db-mark", "store.db", "store.db-wal", "store.db-schema", "network", proxyFile, proxyFile + ".new", core.FilesDir,
-	masterkey.PlainFile, masterkey.LockedFile}
+	masterkey.RescueFile, masterkey.PlainFile, masterkey.LockedFile}
 
 // PhraseFile is the profile's file for the recovery phrase, if it is kept.
 const PhraseFile = "phrase"

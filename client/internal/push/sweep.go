@@ -3,7 +3,6 @@ package push
 import (
 	"context"
 	"encoding/hex"
-	"math"
 	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -45,8 +44,7 @@ func dueSweeps(tx *store.Tx) (peers []ident.PeerKey) {
 func (r *Registrar) sweep(ctx context.Context, peer ident.PeerKey) (err error) {
 	reasons, own := core.Load(r.core, sweepReasons(peer).Get), peer == r.core.Me.Key()
 	if own {
-		// A removed device could write under any key, so all go, and those of the others are stored again.
-		_, _, err = r.request(ctx, peer, envelope.DeleteBefore{Namespace: envelope.Push, Before: math.MaxInt64})
+		err = r.sweepOwn(ctx)
 	} else {
 		err = r.asMember(ctx, ident.GroupID(peer), func(m groupchat.Membership) error { return r.sweepGroup(ctx, m) })
 	}
@@ -62,6 +60,43 @@ func (r *Registrar) sweep(ctx context.Context, peer ident.PeerKey) (err error) {
 		}
 		return tx.Err()
 	})
+}
+
+// sweepOwn deletes all registrations, because a removed device could write under any key. It names them, so that a request that
+// arrives late spares those that are stored again.
+func (r *Registrar) sweepOwn(ctx context.Context) error {
+	var hashes []envelope.Hash
+	stored := envelope.Retrieve{Namespaces: []envelope.Namespace{envelope.Push}}
+	for more := true; more && len(hashes) < sweepBatch; {
+		page, err := r.readOwnThroughLeader(ctx, stored)
+		if err != nil {
+			return err
+		}
+		for _, e := range page.Envelopes {
+			hashes = append(hashes, envelope.HashOf(r.core.Mailbox, e.Namespace, e.Key, e.Body))
+		}
+		stored.After = page.Seq
+		more = page.More && len(page.Envelopes) > 0
+	}
+	if len(hashes) == 0 {
+		return nil
+	}
+	_, _, err := r.request(ctx, r.core.Me.Key(), envelope.Delete{Namespace: envelope.Push, Hashes: hashes})
+	return err
+}
+
+// readOwnThroughLeader reads a page that no lagging replica can have shortened. The deletion deletes nothing.
+func (r *Registrar) readOwnThroughLeader(ctx context.Context, read envelope.Retrieve) (page envelope.Result, err error) {
+	ctx, stop := stall.WithTimeout(ctx, requestTimeout)
+	defer stop()
+	err = r.core.WithNewest(ctx, func() error {
+		resp, _, err := r.core.OwnRequest(ctx, &envelope.Request{Ops: []envelope.Op{envelope.DeleteBefore{Namespace: envelope.Push}, read}})
+		if err == nil {
+			page = resp.Results[1]
+		}
+		return err
+	})
+	return page, err
 }
 
 func (r *Registrar) sweepGroup(ctx context.Context, m groupchat.Membership) error {

@@ -22,7 +22,7 @@ import (
 // Repaired is the result of a repair of a profile.
 type Repaired struct {
 	Damaged  []string // names of the damaged or missing files; empty: nothing was changed
-	Aside    string   // the directory that they were moved to; "": there was nothing to move
+	Aside    string   // the directory that they were moved to; "": none is kept
 	Keys     bool     // the device's keys survived; otherwise another device or the phrase is needed
 	Messages int      // number of messages in the store
 	Lost     bool     // part of the store was unreadable
@@ -121,9 +121,9 @@ func (r *repair) repairStore(k masterkey.FileKeys, keys *core.Keyring) error {
 	if err := r.setAside("store.db", storeFiles...); err != nil {
 		return err
 	}
-	fresh := path + ".new"
+	fresh, from := path+".new", r.newestStore()
 	err = fault.New(fault.Corrupt, "", "") // nothing can be read
-	if from := r.newestStore(); from != "" {
+	if from != "" {
 		var s store.Salvaged
 		s, err = store.Salvage(from, fresh, k.Store)
 		r.Messages, r.Lost = s.Messages, len(s.Gaps) > 0
@@ -141,7 +141,24 @@ func (r *repair) repairStore(k masterkey.FileKeys, keys *core.Keyring) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(db.Update(func(tx *store.Tx) error { return scheduleRefetch(tx, keys) }), db.Close())
+	err = errors.Join(db.Update(func(tx *store.Tx) error { return scheduleRefetch(tx, keys) }), db.Close())
+	if err != nil || r.Lost {
+		return err
+	}
+	return r.discardStore(filepath.Dir(from))
+}
+
+// discardStore removes a damaged store that was salvaged whole. It would keep the messages that are deleted or disappear later.
+func (r *repair) discardStore(aside string) error {
+	for _, name := range storeFiles {
+		if err := os.RemoveAll(filepath.Join(aside, name)); err != nil {
+			return fault.Wrap(fault.Internal, "remove damaged store", err)
+		}
+	}
+	if os.Remove(aside) == nil && aside == r.Aside { // it fails if there are other damaged files
+		r.Aside = ""
+	}
+	return nil
 }
 
 // checkStore verifies a whole store and returns its number of messages.

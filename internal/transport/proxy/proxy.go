@@ -135,6 +135,14 @@ func (p *Proxy) For(addr string) (*url.URL, error) {
 	return p.url, p.err
 }
 
+// URL returns the text from which Parse makes the same proxy, without exemptions. It includes the password. Errors: as For.
+func (p *Proxy) URL() (string, error) {
+	if p.err != nil {
+		return "", p.err
+	}
+	return p.url.String(), nil
+}
+
 // String returns the URL with its password masked, and the variable that named it; "" for nil.
 func (p *Proxy) String() string {
 	if p == nil {

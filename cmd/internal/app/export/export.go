@@ -37,6 +37,7 @@ import (
 type Conversation struct {
 	Name     string
 	Messages []client.Message // in display order
+	Omitted  int              // disappearing messages that are not among them
 	Zone     *time.Location   // nil: time.Local
 	Called   func(ident.AccountID) string
 	Picture  func(ident.AccountID) []byte // an account's avatar; empty if it has none

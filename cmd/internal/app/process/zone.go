@@ -1,9 +1,12 @@
 package process
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
+	"strings"
 	"time"
 )
 
@@ -55,4 +58,27 @@ func readZone(name, path string) (*time.Location, error) {
 		return nil, err
 	}
 	return time.LoadLocationFromTZData(name, data)
+}
+
+// CheckZone returns an error if the user's zone cannot be read, in which case package time silently uses UTC. tz is the value of
+// the variable TZ.
+func CheckZone(tz string) error {
+	name := strings.TrimPrefix(tz, ":")
+	if runtime.GOOS == "windows" || name == "UTC0" {
+		return nil
+	}
+	if name == "" {
+		_, missing := os.Lstat(systemZoneFile)
+		if _, err := readZone(systemZone, systemZoneFile); err != nil && missing == nil {
+			return fmt.Errorf("the time zone in %s cannot be read", systemZoneFile)
+		}
+		return nil
+	}
+	if _, err := readZone(name, name); err == nil {
+		return nil
+	}
+	if _, err := time.LoadLocation(name); err != nil {
+		return fmt.Errorf("the time zone TZ=%q is unknown", tz)
+	}
+	return nil
 }

@@ -2,7 +2,6 @@ package refs
 
 import (
 	"math"
-	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
@@ -19,34 +18,27 @@ func pairPatterns(number, separator string) []*regexp.Regexp {
 	}
 }
 
-// knownMap matches the addresses that have the latitude first. Some other maps begin with the longitude.
-const knownMap = `^(?:geo:|https?://(?:www\.|maps\.)?(?:google|apple)\.)`
-
 var (
 	// With decimal commas, the numbers need another separator, or a space after theirs.
 	pairs = append(pairPatterns(`\d{1,3}(?:\.\d{1,20})?`, `(?:\s*[,;/]\s*|\s+)`),
 		pairPatterns(`\d{1,3}(?:,\d{1,20})?`, `(?:\s*[;/]\s*|,?\s+)`)...)
 	plainSigns = strings.NewReplacer("−", "-", "–", "-", "º", "°", "˚", "°", "′", "'", "’", "'", "″", `"`, "”", `"`, "''", `"`,
 		"\u00a0", " ", "\u202f", " ", "，", ",")
-
-	// The places of a position in the address of a map, with those of a marker first.
-	inAddress = []*regexp.Regexp{
-		regexp.MustCompile(`!3d(-?[\d.]+)!4d(-?[\d.]+)`),
-		regexp.MustCompile(`[?&]mlat=(-?[\d.]+)&mlon=(-?[\d.]+)`),
-		regexp.MustCompile(knownMap + `.*[?&](?:q|query|coordinate|ll)=(-?[\d.]+),[ +]*(-?[\d.]+)(?:[&(#]|$)`),
-		regexp.MustCompile(knownMap + `.*/@(-?[\d.]+),(-?[\d.]+)`),
-		regexp.MustCompile(`#map=\d+/(-?[\d.]+)/(-?[\d.]+)`),
-		regexp.MustCompile(`^geo:(-?[\d.]+), ?(-?[\d.]+)(?:,-?[\d.]+)?(?:;|\?z=|$)`),
-	}
 )
 
 // Coordinates reads a latitude and a longitude as people and maps write them, also in a geo: link or a map's address. It
 // returns them as a geo: link has them (RFC 5870), rounded to six decimals, which is about 10 cm.
 func Coordinates(text string) (canonical string, ok bool) {
 	text = strings.Trim(plainSigns.Replace(text), " \t\r\n()[]<>")
-	if strings.Contains(text, ":") {
-		text = positionIn(text)
+	if IsAddress(text) {
+		text = plainSigns.Replace(positionIn(text))
 	}
+	return parsePair(text)
+}
+
+// parsePair is Coordinates for two angles with plain signs.
+func parsePair(text string) (canonical string, ok bool) {
+	text = strings.TrimSpace(text)
 	if strings.Count(text, "°") == 1 {
 		return "", false // one angle with minutes
 	}
@@ -68,22 +60,6 @@ func Coordinates(text string) (canonical string, ok bool) {
 		return formatDegrees(latitude) + "," + formatDegrees(longitude), true
 	}
 	return "", false
-}
-
-// positionIn returns the latitude and the longitude in an address, or "".
-func positionIn(address string) string {
-	if decoded, err := url.PathUnescape(address); err == nil {
-		address = decoded
-	}
-	if strings.Contains(address, "/dir/") || strings.Count(address, "!3d") > 1 {
-		return "" // it shows several places
-	}
-	for _, place := range inAddress {
-		if found := place.FindStringSubmatch(strings.ToLower(address)); found != nil {
-			return found[1] + "," + found[2]
-		}
-	}
-	return ""
 }
 
 // An axis is what the letter of a hemisphere says about an angle. Without a letter it is zero.

@@ -22,3 +22,29 @@ func TestCoordinatesAreValidatedAndRounded(t *testing.T) {
 		}
 	}
 }
+
+func TestAddressOfAMapGivesItsPinAndNotItsCentre(t *testing.T) {
+	const pin = "48.85,2.29"
+	for address, want := range map[string]string{
+		"https://www.google.com/maps/place/48.85,2.29/@47,3,8z":                          pin,
+		"https://www.google.de/maps/search/48.85,+2.29/@47,3,8z?entry=tts":               pin,
+		"https://www.google.com/maps/place/48%C2%B051'00.0%22N+2%C2%B017'24.0%22E/@47,3": pin,
+		"https://maps.google.com/?q=48.85,2.29&ll=47,3":                                  pin,
+		"https://maps.google.com/?ll=47,3&q=loc:48.85,2.29+(Tower)":                      pin,
+		"https://www.google.com/maps/search/?api=1&query=48.85%2C2.29":                   pin,
+		"maps.apple.com/?q=48.85,2.29&ll=47,3":                                           pin,
+		"https://maps.apple.com/place?coordinate=48.85,2.29&name=Tower":                  pin,
+		"https://www.openstreetmap.org/?mlon=2.29&mlat=48.85#map=8/47/3":                 pin,
+		"https://www.google.com/maps/@48.85,2.29,17z":                                    pin,
+		"https://www.google.com/maps/place/Eiffel+Tower/@47,3,8z":                        "",
+		"https://maps.google.com/?q=Eiffel+Tower&ll=47,3":                                "",
+		"https://maps.google.com/?cid=123&ll=47,3":                                       "",
+		"https://maps.apple.com/?daddr=Lyon&ll=47,3":                                     "",
+		"https://www.openstreetmap.org/way/5013364#map=8/47/3":                           "",
+		"geo:47,3?q=Eiffel+Tower":                                                        "",
+	} {
+		if got, _ := Coordinates(address); got != want || !IsAddress(address) {
+			t.Errorf("%s: got %q, want %q", address, got, want)
+		}
+	}
+}

@@ -22,6 +22,9 @@ type mention struct {
 // maxMentionSigns bounds the work for a text that consists of @ signs.
 const maxMentionSigns = 1000
 
+// maxMarkup is the number of bytes around a mention in which a run of underscores must end.
+const maxMarkup = 16
+
 // findMentions finds the mentions in a text. After an @ it takes the longest whole name, or else a first
 // name, ignoring case. Nicknames take precedence. An @ inside a word, as in a mail address, is not a mention.
 // The own names of chosen, a part of people, take precedence over all but longer nicknames.
@@ -31,7 +34,8 @@ func findMentions(text string, people, chosen []Named) (out []mention) {
 		if i < done || r != '@' && r != '＠' {
 			continue
 		}
-		before, _ := utf8.DecodeLastRuneInString(text[:i])
+		// Underscores at the edge of a word are italics.
+		before, _ := utf8.DecodeLastRuneInString(strings.TrimRight(text[max(i-maxMarkup, 0):i], "_"))
 		if inWord(before) || plain.JoinsWords(before) && mailDomain.MatchString(text[i:]) {
 			continue
 		}
@@ -106,7 +110,8 @@ func (m mention) longest(text string, people []Named, name func(*Named) string) 
 		p, name := &people[i], name(&people[i])
 		_, sign := utf8.DecodeRuneInString(text[m.from:])
 		rest, ok := cutFold(text[m.from+sign:], name)
-		if next, _ := utf8.DecodeRuneInString(rest); !ok || name == "" || rest != "" && inWord(next) {
+		next, _ := utf8.DecodeRuneInString(strings.TrimLeft(rest[:min(len(rest), maxMarkup)], "_"))
+		if !ok || name == "" || inWord(next) {
 			continue
 		}
 		switch to := len(text) - len(rest); {
@@ -121,7 +126,7 @@ func (m mention) longest(text string, people []Named, name func(*Named) string) 
 
 // inWord reports whether r continues a word. In scripts without spaces any letter can begin the next.
 func inWord(r rune) bool {
-	return (unicode.IsLetter(r) || unicode.IsDigit(r) || r == '_') && !plain.JoinsWords(r)
+	return (unicode.IsLetter(r) || unicode.IsDigit(r)) && !plain.JoinsWords(r)
 }
 
 // cutFold is strings.CutPrefix, ignoring case.
@@ -150,6 +155,7 @@ type Mentions struct {
 	Text    string            // with own names in the place of the user's nicknames
 	Who     []ident.AccountID // each once
 	Unclear []string          // the mentions that match several people
+	Private []string          // those of Unclear that are nicknames, and so are still in Text
 }
 
 // ResolveMentions finds the people whom a text mentions. chosen lists those that the user has picked from a list, which
@@ -161,6 +167,9 @@ func ResolveMentions(text string, people []Named, chosen []ident.AccountID) (out
 	for _, m := range findMentions(text, people, picked) {
 		if len(m.who) > 1 && !m.chosen {
 			out.Unclear = append(out.Unclear, text[m.from:m.to])
+			if !slices.ContainsFunc(people, func(p Named) bool { return slices.Contains(m.who, p.ID) && !m.isNickname(text, p) }) {
+				out.Private = append(out.Private, text[m.from:m.to])
+			}
 			continue
 		}
 		for _, id := range m.who {

@@ -37,6 +37,8 @@ func TestMentions(t *testing.T) {
 		{"in a script without spaces", "ねえ@Bobさん、@carol님", "Bob carol", ""},
 		{"not in a Japanese mail address", "太郎@bob.example", "", ""},
 		{"at the end", "@", "", ""},
+		{"in italics", "_ask @bob_ or __@carol__", "Bob carol", ""},
+		{"not in a word with underscores", "x_@bob.example @carol_two", "", ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			found := ResolveMentions(tc.text, crowd, nil)
@@ -114,6 +116,7 @@ func TestMentionsKeepNicknamesPrivate(t *testing.T) {
 		{"nobody after all", "nobody after all", []byte{2}, nil},
 		{"@Karl Otto, hi", "@Karl Otto, hi", []byte{3}, []byte{3}},
 		{"@grumpy neighbor, @Grumpy!", "@Karl Otto, @Karl Otto!", nil, []byte{3}},
+		{"_ask @Grumpy_, *_@grumpy_*", "_ask @Karl Otto_, *_@Karl Otto_*", nil, []byte{3}},
 		{"@Bob hi", "@Bob hi", nil, []byte{4}},
 		{"@Landlord hi", "@0505000000… hi", nil, []byte{5}},
 		{"@0505000000… hi", "@0505000000… hi", []byte{5}, []byte{5}},

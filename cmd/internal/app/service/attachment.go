@@ -87,20 +87,29 @@ func (s *Service) SaveAllAttachments(ctx context.Context,
 	return s.save(ctx, files, r.Out, "attachment save-all "+render.Quote(r.Peer))
 }
 
-// save downloads files into dir. A file that is gone does not stop the others. command resumes the download.
+// save downloads files into dir. command resumes the download.
 func (s *Service) save(ctx context.Context, files []client.Attachment, dir, command string) ([]Saved, error) {
 	c, dir := s.sess.Client, cmp.Or(dir, ".")
 	if err := os.MkdirAll(s.sess.Path(dir), 0o755); err != nil {
 		return nil, cli.Fail("create directory "+render.Printable(dir), err)
 	}
+	return s.download(ctx, files, command+" --out "+render.Quote(dir), func(ctx context.Context, f client.Attachment) (string, error) {
+		path, err := c.SaveAttachment(ctx, f, s.sess.Path(dir))
+		return filepath.Join(dir, filepath.Base(path)), err
+	})
+}
+
+// download calls write for each file, which returns its path. A file that is gone does not stop the others.
+func (s *Service) download(ctx context.Context, files []client.Attachment, command string,
+	write func(context.Context, client.Attachment) (string, error)) ([]Saved, error) {
 	ctx, cancel := s.sess.Deadline(ctx, fileTimeout)
 	defer cancel()
-	resume := s.hint(command + " --out " + render.Quote(dir) + "   # resumes the download")
+	resume := s.hint(command + "   # resumes the download")
 	var saved []Saved
 	var failed []error
 	for _, f := range files {
-		stop := s.transferProgress(c, "downloading", f.Message(), false)
-		path, err := c.SaveAttachment(ctx, f, s.sess.Path(dir))
+		stop := s.transferProgress(s.sess.Client, "downloading", f.Message(), false)
+		path, err := write(ctx, f)
 		stop()
 		switch what := "download " + render.Quote(f.Name); {
 		case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
@@ -110,7 +119,7 @@ func (s *Service) save(ctx context.Context, files []client.Attachment, dir, comm
 		case err != nil:
 			failed = append(failed, cli.Fail(what, err))
 		default:
-			saved = append(saved, Saved{f, filepath.Join(dir, filepath.Base(path))})
+			saved = append(saved, Saved{f, path})
 		}
 	}
 	return saved, combine(failed, len(files))
@@ -129,19 +138,21 @@ func (s *Service) transferProgress(c *client.Client, what string, id ident.Messa
 	})
 }
 
-// OpenAttachment downloads attachments into a new temporary directory. Finish then opens each with the
+// OpenAttachment makes temporary copies of attachments; see client.CopyAttachment.
+// Finish then opens each with the
 // configured player or the desktop's default program. A program or a launcher needs the user's permission.
 func (s *Service) OpenAttachment(ctx context.Context, r sessionapi.AttachmentRequest) ([]Saved, error) {
 	files, err := s.findAttachments(ctx, r.ID)
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp(s.cfg.TempDir, "starling-")
-	if err != nil {
+	if _, err := os.Stat(cmp.Or(s.cfg.TempDir, os.TempDir())); err != nil {
 		return nil, cli.Fail("attachment open: create a temporary directory; set TMPDIR to one that exists", err,
 			s.sess.Self()+" attachment get "+render.Quote(r.ID))
 	}
-	saved, err := s.save(ctx, files, dir, "attachment get "+render.Quote(r.ID))
+	saved, err := s.download(ctx, files, "attachment open "+render.Quote(r.ID), func(ctx context.Context, f client.Attachment) (string, error) {
+		return s.sess.Client.CopyAttachment(ctx, f, s.cfg.TempDir)
+	})
 	if err != nil {
 		return saved, err
 	}

@@ -57,7 +57,7 @@ func (s *Service) BackupOff(ctx context.Context, _ sessionapi.NoParams) (out Cha
 	if err != nil {
 		return out, err
 	}
-	if err := s.ui.Agree("Erase the backup? Your devices keep the messages that they have."); err != nil {
+	if err := s.ui.Permit("Erase the backup? Your devices keep the messages that they have."); err != nil {
 		return out, err
 	}
 	if err := s.turnBackup(ctx, "backup off", c.Backup().TurnOff); err != nil {
@@ -82,7 +82,7 @@ func (s *Service) ContinueBackup(ctx context.Context, phrase string) (out Change
 		return out, err
 	}
 	b, err := c.Backup().Get(ctx)
-	return Change[client.Backup]{b, "this device continues the backup of " + render.Minute(b.RestoredFrom, time.Local)}, err
+	return Change[client.Backup]{b, "this device continues the backup of " + render.Minute(b.RestoredFrom, s.cfg.Zone)}, err
 }
 
 func (s *Service) turnBackup(ctx context.Context, what string, turn func(context.Context) error) error {

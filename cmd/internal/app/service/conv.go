@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -116,6 +117,11 @@ func (s *Service) Mute(ctx context.Context, r sessionapi.ConvMuteRequest) (ConvC
 		if err != nil {
 			return ConvChange{}, err
 		}
+		c, err := s.sess.Online(ctx)
+		if err != nil {
+			return ConvChange{}, err
+		}
+		s.awaitTime(ctx, c)
 		until = s.now().Add(d)
 		summary = "muted until " + render.Minute(until, s.cfg.Zone)
 	}
@@ -230,11 +236,12 @@ func (s *Service) Export(ctx context.Context,
 		return out, wrap("conv export", err)
 	}
 	path = filepath.Join(r.Out, filepath.Base(path))
-	return changed(sessionapi.Export{File: path, Messages: len(v.Messages)}, "%s in %s",
+	return changed(sessionapi.Export{File: path, Messages: len(v.Messages), Omitted: v.Omitted}, "%s in %s",
 		render.Count(len(v.Messages), "message"), path)
 }
 
-// exportable returns a conversation's messages, with the names and pictures of their authors.
+// exportable returns a conversation's messages, with the names and pictures of their authors. It omits those that
+// disappear, because an export would outlast them.
 func (s *Service) exportable(ctx context.Context, c *client.Client, id ident.Peer) (v export.Conversation, err error) {
 	v = export.Conversation{Name: refs.PeerLabel(ctx, c, id), Called: refs.Names(ctx, c), Zone: s.cfg.Zone,
 		Failures: s.sess.Failures(),
@@ -242,7 +249,13 @@ func (s *Service) exportable(ctx context.Context, c *client.Client, id ident.Pee
 			b, _ := c.Contact(id).Picture(ctx) // the page works without it
 			return b
 		}}
-	v.Messages, err = c.Messages(ctx, client.Filter{Conversation: id.String()})
+	all, err := c.Messages(ctx, client.Filter{Conversation: id.String()})
+	v.Messages = slices.DeleteFunc(all, func(m client.Message) bool { return m.Disappears })
+	v.Omitted = len(all) - len(v.Messages)
+	if v.Omitted > 0 {
+		s.warn(reason.Of(reason.DisappearingOmitted, "count", v.Omitted), "the export leaves out %s",
+			render.Count(v.Omitted, "disappearing message"))
+	}
 	return v, err
 }
 

@@ -54,5 +54,5 @@ func (s *Service) agreeAfterRestore(ctx context.Context, c *client.Client) error
 	if !warned {
 		return err
 	}
-	return s.ui.Agree("Continue?")
+	return s.ui.Permit("Change the devices anyway?")
 }

@@ -18,7 +18,7 @@ type declining struct{ Unattended }
 
 var errDeclined = errors.New("declined")
 
-func (declining) Agree(string) error { return errDeclined }
+func (declining) Permit(string) error { return errDeclined }
 
 func TestDeviceChangeAfterARestoreNeedsAgreement(t *testing.T) {
 	withUsers(t, func(t *testing.T, w *swarmtest.World, alice, _, _ user) {

@@ -275,7 +275,7 @@ func (s *Service) ClearGroupMailbox(ctx context.Context, r sessionapi.GroupReque
 	}
 	if g.Role == client.RoleAdmin { // others are refused without a question
 		question := "Clear the mailbox of " + refs.SayGroup(g) + "? Members lose the messages that they have not fetched."
-		if err := s.ui.Agree(question); err != nil {
+		if err := s.ui.Permit(question); err != nil {
 			return GroupChange{}, err
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
@@ -45,7 +44,8 @@ func (s *Service) CreateLink(ctx context.Context, r sessionapi.GroupLinkRequest)
 	ctx, cancel := s.deadline(ctx)
 	defer cancel()
 	defer s.ui.Waiting("creating the link")()
-	out.Link, err = c.Group(out.Group.ID).CreateLink(ctx, time.Now().Add(life), cmp.Or(r.Uses, 1), r.History)
+	s.awaitTime(ctx, c)
+	out.Link, err = c.Group(out.Group.ID).CreateLink(ctx, s.now().Add(life), cmp.Or(r.Uses, 1), r.History)
 	switch {
 	case errors.Is(err, fault.Limited):
 		return out, cli.Fail("group link", err, s.groupHint("link list", out.Group, "   # then revoke one"))

@@ -58,7 +58,8 @@ func hasMembers(g client.Group, ids []ident.AccountID) bool {
 	return !slices.ContainsFunc(ids, func(id ident.AccountID) bool { return !joined[id] })
 }
 
-// RemoveMembers removes members or withdraws invitations. The remaining members get new keys.
+// RemoveMembers removes members or withdraws invitations. The remaining members get new keys. The links that the removed
+// members made are revoked, because they could return by them.
 func (s *Service) RemoveMembers(ctx context.Context, r sessionapi.GroupRemoveRequest) (GroupChange, error) {
 	if r.RevokeLinks && r.KeepLinks {
 		return GroupChange{}, s.usage("group remove: want either {revoke_links} or {keep_links}")
@@ -66,10 +67,6 @@ func (s *Service) RemoveMembers(ctx context.Context, r sessionapi.GroupRemoveReq
 	links, err := s.linksOf(ctx, r.Group, r.Members...)
 	if err != nil {
 		return GroupChange{}, err
-	}
-	revoke := r.RevokeLinks
-	if !r.RevokeLinks && !r.KeepLinks && len(links) > 0 {
-		revoke = s.ui.Permit("Whoever has a link that they made can still join. Revoke "+render.Count(len(links), "link")+" too?") == nil
 	}
 	return s.changeGroup(ctx, "group remove", r.Group,
 		func(ctx context.Context, h client.GroupHandle, g client.Group) (string, error) {
@@ -91,7 +88,7 @@ func (s *Service) RemoveMembers(ctx context.Context, r sessionapi.GroupRemoveReq
 			kept := len(g.Links)
 			switch {
 			case len(links) == 0:
-			case revoke:
+			case !r.KeepLinks:
 				if err := s.revokeLinks(ctx, h, links); err != nil {
 					return "", fmt.Errorf("%s, but their links are not revoked: %w", summary, err)
 				}

@@ -3,7 +3,6 @@ package service
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
@@ -30,7 +29,7 @@ func (s *Service) TakeOverGroup(ctx context.Context, r sessionapi.GroupRequest) 
 			if err != nil || now.TakeOver == nil {
 				return "the members of " + refs.SayGroup(g) + " are told that you take over", err
 			}
-			return "you take over " + refs.SayGroup(g) + " on " + render.Day(now.TakeOver.At, time.Now()) +
+			return "you take over " + refs.SayGroup(g) + " on " + render.Day(now.TakeOver.At, s.now()) +
 				", unless an admin returns. Go online with this device in the week after that", nil
 		})
 }

@@ -61,21 +61,6 @@ func TestDeletedAccountIsNotCountedAsInvited(t *testing.T) {
 	})
 }
 
-func TestSenderOfADocumentIsToldThatItIsNotCleaned(t *testing.T) {
-	withUsers(t, func(t *testing.T, _ *swarmtest.World, alice, _, _ user) {
-		for name, head := range map[string]string{"scan": "%PDF-1.7\n", "letter.DOCX": "PK\x03\x04", "code.zip": "PK\x03\x04"} {
-			path := filepath.Join(t.TempDir(), name)
-			if err := os.WriteFile(path, []byte(head), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			got := alice.must("send", `{"to": "bob", "files": %q}`, path)
-			if told := strings.Contains(got, "documents are not cleaned"); told != (name != "code.zip") {
-				t.Errorf("%s: got %s", name, got)
-			}
-		}
-	})
-}
-
 func TestPhotoIsSentWithoutATemporaryDirectory(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", filepath.Join(dir, "missing"))

@@ -44,7 +44,7 @@ func IsStdin(name string) bool {
 
 // openFiles opens and prepares the files of a request. The caller must close the result, even after an error.
 func (s *Service) openFiles(ctx context.Context, r sessionapi.SendRequest) (*fileSet, error) {
-	set := &fileSet{s: s}
+	set := &fileSet{s: s, named: r.Name != ""}
 	switch first := slices.IndexFunc(r.Files, IsStdin); {
 	case first >= 0 && slices.ContainsFunc(r.Files[first+1:], IsStdin):
 		return set, cli.Usage("send: stdin can be only one of the files")
@@ -55,7 +55,7 @@ func (s *Service) openFiles(ctx context.Context, r sessionapi.SendRequest) (*fil
 		if err != nil {
 			return set, err
 		}
-		set.add(client.File{Name: s.now().Format("voice 2006-01-02 15.04.05.ogg")}, in)
+		set.add(client.File{Name: "voice.ogg"}, in)
 	}
 	for _, path := range r.Files {
 		what, name := "send "+render.Printable(path), cmp.Or(r.Name, filepath.Base(path))

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
 )
@@ -24,10 +25,10 @@ func (s *Service) Mentionable(ctx context.Context, r sessionapi.GroupRequest) ([
 	return slices.DeleteFunc(people, func(p refs.Named) bool { return p.ID == c.Account().ID }), nil
 }
 
-// resolveMentions finds the members that a text of the user's mentions. chosen names those that the user means among
-// namesakes. The result is nil unless to is a group.
+// resolveMentions finds the members that a text of the user's mentions. chosen and known are those that the user means
+// among namesakes. The result is nil unless to is a group.
 func (s *Service) resolveMentions(ctx context.Context, c *client.Client, to ident.Peer, text string,
-	chosen []string) (*refs.Mentions, error) {
+	chosen []string, known ...ident.AccountID) (*refs.Mentions, error) {
 	id, ok := to.(ident.GroupID)
 	if !ok || !strings.ContainsAny(text, "@＠") {
 		return nil, nil
@@ -40,7 +41,10 @@ func (s *Service) resolveMentions(ctx context.Context, c *client.Client, to iden
 	if err != nil {
 		return nil, err
 	}
-	found := refs.ResolveMentions(text, refs.PeopleOf(ctx, c, g), picked)
+	found := refs.ResolveMentions(text, refs.PeopleOf(ctx, c, g), append(picked, known...))
+	if err := checkPrivate(found); err != nil {
+		return nil, err
+	}
 	for _, name := range found.Unclear {
 		s.warn(reason.Of(reason.MentionAmbiguous, "name", name),
 			"%s matches several members, so it mentions nobody", render.Printable(name))
@@ -56,24 +60,33 @@ func (to recipient) withMentions(out client.Outgoing) client.Outgoing {
 	return out
 }
 
-// withoutNicknames puts the members' own names into the mentions of texts that notify nobody, if conversation is a group.
-func withoutNicknames(ctx context.Context, c *client.Client, conversation string, chosen []ident.AccountID, texts ...*string) {
-	id, err := ident.ParseGroupID(conversation)
-	if err != nil {
-		return
+// checkPrivate returns an error if a text would show a nickname to the group.
+func checkPrivate(found refs.Mentions) error {
+	if len(found.Private) == 0 {
+		return nil
+	}
+	return fault.New(fault.Invalid, "mention", "%q is your nickname for several members, and would be shown to the group: "+
+		"type more of it, or the member's own name", found.Private[0]).Because(reason.NicknameAmbiguous, "name", found.Private[0])
+}
+
+// pollWithoutNicknames puts the members' own names into the mentions of a poll, which notify nobody.
+func pollWithoutNicknames(ctx context.Context, c *client.Client, to ident.Peer, poll *client.OutgoingPoll) error {
+	id, ok := to.(ident.GroupID)
+	if !ok {
+		return nil
 	}
 	g, _ := c.Group(id).Get(ctx) // a group that is gone has no members
 	people := refs.PeopleOf(ctx, c, g)
-	for _, text := range texts {
-		*text = refs.ResolveMentions(*text, people, chosen).Text
-	}
-}
-
-// pollWithoutNicknames is withoutNicknames for a poll.
-func pollWithoutNicknames(ctx context.Context, c *client.Client, to ident.Peer, poll *client.OutgoingPoll) {
 	texts := []*string{&poll.Question}
 	for i := range poll.Options {
 		texts = append(texts, &poll.Options[i])
 	}
-	withoutNicknames(ctx, c, to.String(), nil, texts...)
+	for _, text := range texts {
+		found := refs.ResolveMentions(*text, people, nil)
+		if err := checkPrivate(found); err != nil {
+			return err
+		}
+		*text = found.Text
+	}
+	return nil
 }

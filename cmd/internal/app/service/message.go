@@ -197,8 +197,16 @@ func (s *Service) Edit(ctx context.Context, r sessionapi.EditRequest) (client.Me
 			if err != nil {
 				return m, err
 			}
-			withoutNicknames(ctx, c, m.Conversation, append(m.Mentions, r.Chosen...), &r.Text)
-			return h.Edit(ctx, r.Text)
+			group, err := ident.ParseGroupID(m.Conversation)
+			if err != nil { // only groups have mentions
+				return h.Edit(ctx, r.Text)
+			}
+			found, err := s.resolveMentions(ctx, c, group, r.Text, nil, append(m.Mentions, r.Chosen...)...)
+			if err != nil {
+				return m, err
+			}
+			found = cmp.Or(found, &refs.Mentions{Text: r.Text})
+			return h.EditWithMentions(ctx, found.Text, found.Who)
 		})
 }
 

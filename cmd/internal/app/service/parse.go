@@ -28,17 +28,42 @@ func (s *Service) parseSince(since string) (time.Time, error) {
 	return s.parseTime(s.param("since"), since, input.Past)
 }
 
-// parseTime parses a time in the user's zone, and says how it was understood unless that is obvious.
-func (s *Service) parseTime(flag, typed string,
-	parse func(string, time.Time) (time.Time, error)) (time.Time, error) {
+// readTime parses a time in the user's zone.
+func (s *Service) readTime(flag, typed string, parse func(string, time.Time) (time.Time, error)) (time.Time, error) {
 	t, err := parse(typed, s.now())
 	if err != nil {
 		return t, cli.Usage("%s %s: %v", flag, typed, err)
+	}
+	if err := s.checkZoneOf(typed, parse); err != nil {
+		return t, cli.Usage("%s %s: %v; set TZ to a name such as Asia/Tokyo, or add an offset such as +09:00", flag, typed, err)
+	}
+	return t, nil
+}
+
+// parseTime is like readTime, but says how the time was understood unless that is obvious.
+func (s *Service) parseTime(flag, typed string, parse func(string, time.Time) (time.Time, error)) (time.Time, error) {
+	t, err := s.readTime(flag, typed, parse)
+	if err != nil {
+		return t, err
 	}
 	if _, err := input.Duration(typed); err != nil && typed != render.Minute(t, s.cfg.Zone) {
 		s.ui.Say("%s %s is %s", flag, render.Quote(typed), t.Format("Monday 2006-01-02 15:04:05 MST"))
 	}
 	return t, nil
+}
+
+// checkZoneOf returns an error if the meaning of a typed time depends on a zone that cannot be read.
+func (s *Service) checkZoneOf(typed string, parse func(string, time.Time) (time.Time, error)) error {
+	if s.cfg.CheckZone == nil {
+		return nil
+	}
+	now := s.now()
+	here, _ := parse(typed, now)
+	elsewhere, _ := parse(typed, now.In(time.FixedZone("", 3600)))
+	if here.Equal(elsewhere) {
+		return nil
+	}
+	return s.cfg.CheckZone()
 }
 
 // parseTimer parses "off", or a duration with an optional suffix ":read" or ":send".

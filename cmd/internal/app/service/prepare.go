@@ -46,10 +46,13 @@ func WithThumbnails(ctx context.Context, pictures [][]byte) context.Context {
 type fileSet struct {
 	s       *Service
 	limit   int64 // bytes of the largest file that can be sent
+	named   bool  // the user has typed the file's name
 	files   []client.File
 	closers []io.Closer
-	unclean []string         // why files keep their metadata
-	asked   []*reason.Reason // the same for the graphical client
+
+	unclean      []string         // why files keep their metadata
+	asked        []*reason.Reason // the same for the graphical client
+	uncleanNames []string         // the names of those files, quoted
 }
 
 // add appends a file. The result is valid until the next call.
@@ -95,7 +98,7 @@ func (s *Service) readWhole(r io.Reader, size, limit int64) ([]byte, error) {
 	return input.ReadAll(r, size, limit)
 }
 
-// consent asks the user before files with metadata are sent. A program gets a warning instead.
+// consent asks the user before files with metadata are sent.
 func (set *fileSet) consent(ctx context.Context) error {
 	reasons := strings.Join(set.unclean, "\n")
 	switch {
@@ -107,11 +110,11 @@ func (set *fileSet) consent(ctx context.Context) error {
 	for _, reason := range set.unclean {
 		set.s.ui.Warn("%s", reason)
 	}
-	return set.s.ui.Agree("Send with metadata?")
+	return set.s.ui.Permit("Send " + strings.Join(set.uncleanNames, ", ") + " with metadata that can include a location?")
 }
 
 // prepare removes a file's metadata unless original is set, and adds the preview of a picture. It reports
-// whether the contents changed.
+// whether the contents or the name changed.
 func (set *fileSet) prepare(file *client.File, original bool) (changed bool, err error) {
 	in := bufio.NewReader(file.Data)
 	head, err := in.Peek(media.HeadSize)
@@ -120,12 +123,10 @@ func (set *fileSet) prepare(file *client.File, original bool) (changed bool, err
 		return false, err
 	}
 	isPicture, unsupported := media.IsPicture(head), media.Unsupported(head)
-	if !isPicture && !media.IsContainer(head) {
+	isDocument := media.IsDocument(head) && !original
+	if !isPicture && !isDocument && !media.IsContainer(head) {
 		if unsupported != "" && !original {
 			set.keepsMetadata(file, "it is "+unsupported)
-		} else if media.IsDocument(head, file.Name) && !original {
-			set.s.warn(reason.Of(reason.DocumentNotCleaned, "file", file.Name),
-				"documents are not cleaned: %s may hold its author, and the location of photos in it", render.Printable(file.Name))
 		}
 		return false, nil
 	}
@@ -144,9 +145,12 @@ func (set *fileSet) prepare(file *client.File, original bool) (changed bool, err
 		return false, tooLarge
 	}
 	var found []string
-	if isPicture {
+	switch {
+	case isPicture:
 		found, err = set.cleanPicture(file, spool, original)
-	} else {
+	case isDocument:
+		err = media.CheckDocument(spool, file.Size)
+	default:
 		found, err = set.scrub(file, spool, original)
 	}
 	switch f, invalid := errors.AsType[*fault.Error](err); {
@@ -161,12 +165,27 @@ func (set *fileSet) prepare(file *client.File, original bool) (changed bool, err
 	case original && found != nil:
 		set.s.ui.Warn("%s is sent with its metadata: %s", render.Printable(file.Name), strings.Join(found, ", "))
 	}
-	return !original && found != nil, nil
+	if original || isDocument {
+		return false, nil
+	}
+	renamed := set.dropTimeFromName(file)
+	return renamed || found != nil, nil
+}
+
+// dropTimeFromName replaces a name that a camera or recorder has made of the time, and reports whether it did.
+func (set *fileSet) dropTimeFromName(file *client.File) bool {
+	name := media.NameWithoutTime(file.Name)
+	if set.named || name == file.Name {
+		return false
+	}
+	file.Name = name
+	return true
 }
 
 func (set *fileSet) keepsMetadata(file *client.File, why string) {
 	set.unclean = append(set.unclean, render.Printable(file.Name)+
 		": its metadata (location, time, camera) cannot be removed: "+why)
+	set.uncleanNames = append(set.uncleanNames, render.Quote(file.Name))
 	set.asked = append(set.asked, reason.Of(reason.KeepsMetadata, "file", file.Name))
 }
 
@@ -216,6 +235,9 @@ func (set *fileSet) prepareVoice(file *client.File, original bool) (err error) {
 			"ffmpeg -i "+render.Quote(file.Name)+" -c:a libopus voice.ogg   # converts it")
 	}
 	file.Type = "audio/ogg"
+	if !original {
+		set.dropTimeFromName(file)
+	}
 	spool, err := set.spool(file, bytes.NewReader(b), media.MaxVoice)
 	if err == nil {
 		_, err = set.scrub(file, spool, original)

@@ -3,8 +3,8 @@ package service
 import (
 	"cmp"
 	"context"
-	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -54,7 +54,7 @@ func (s *Service) Forward(ctx context.Context, r sessionapi.ForwardRequest) ([]S
 	defer set.close()
 	// A file stays unchanged within the account.
 	original := r.Original || len(to) == 1 && to[0].id == ident.Peer(c.Account().ID)
-	reusable := time.Since(m.SentAt) < reuseFor && m.ExpiresAt.IsZero()
+	reusable := s.now().Sub(m.SentAt) < reuseFor && m.ExpiresAt.IsZero()
 	for _, f := range m.Attachments {
 		if reusable && (original || !c.HasAttachment(ctx, f) && !mayBeMedia(f)) {
 			out.Forward = append(out.Forward, f)
@@ -80,10 +80,13 @@ func (s *Service) Forward(ctx context.Context, r sessionapi.ForwardRequest) ([]S
 	return s.deliver(ctx, c, to, out, s.defaultWait())
 }
 
+// typesWithMetadata are the beginnings of the media types of files that can have a location.
+var typesWithMetadata = []string{"image/", "video/", "audio/", "application/octet-stream", "application/ogg", "application/pdf",
+	"application/zip", "application/x-zip", "application/epub", "application/msword", "application/vnd.", "application/rtf", "text/rtf"}
+
 // mayBeMedia reports whether a file that is not on this device is worth downloading to look for metadata.
 func mayBeMedia(f client.Attachment) bool {
-	return f.Type == "" || f.Type == "application/octet-stream" || f.Type == "application/ogg" ||
-		slices.Contains([]string{"image", "video", "audio"}, path.Dir(f.Type))
+	return f.Type == "" || slices.ContainsFunc(typesWithMetadata, func(prefix string) bool { return strings.HasPrefix(f.Type, prefix) })
 }
 
 // defaultWait is the state that operations without a wait parameter wait for.

@@ -4,19 +4,24 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/session"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/text/input"
 	"github.com/starling-swarm/starling/internal/text/pasted"
 )
 
-// schedule stores a message for each recipient, to be sent at the given time.
+// schedule stores a message for each recipient, to be sent at the time that the user has typed.
 func (s *Service) schedule(ctx context.Context, c *client.Client, to []recipient, out client.Outgoing,
-	at time.Time) (results []Sent, err error) {
+	typed string) (results []Sent, err error) {
+	s.awaitTime(ctx, c)
+	at, err := s.parseTime(s.param("at"), typed, input.Future)
+	if err != nil {
+		return nil, err
+	}
 	for _, p := range to {
 		m, err := c.Schedule(ctx, p.id, p.withMentions(out), at)
 		if err != nil {

@@ -60,6 +60,10 @@ func (s *Service) Reply(ctx context.Context, r sessionapi.ReplyRequest) ([]Sent,
 func (s *Service) Send(ctx context.Context, r sessionapi.SendRequest) ([]Sent, error) {
 	if r.Location != "" {
 		at, ok := refs.Coordinates(r.Location)
+		if !ok && refs.IsAddress(r.Location) {
+			return nil, s.usage("{location} %q: the address does not give the coordinates of one place; "+
+				"copy them from the map, such as 52.52,13.405", r.Location)
+		}
 		if !ok {
 			return nil, s.usage("{location} %q: want a latitude from -90 to 90 and a longitude from -180 to 180, "+
 				"such as 52.52,13.405", r.Location)
@@ -78,9 +82,8 @@ func (s *Service) send(ctx context.Context, r sessionapi.SendRequest, poll *clie
 	if err != nil {
 		return nil, err
 	}
-	var at time.Time
-	if r.At != "" {
-		if at, err = s.parseTime(s.param("at"), r.At, input.Future); err != nil {
+	if r.At != "" { // a mistake is reported before any wait
+		if _, err := s.readTime(s.param("at"), r.At, input.Future); err != nil {
 			return nil, err
 		}
 	}
@@ -124,12 +127,14 @@ func (s *Service) send(ctx context.Context, r sessionapi.SendRequest, poll *clie
 			return nil, err
 		}
 		if poll != nil {
-			pollWithoutNicknames(ctx, c, to[i].id, poll)
+			if err := pollWithoutNicknames(ctx, c, to[i].id, poll); err != nil {
+				return nil, err
+			}
 		}
 	}
 	out.Link = s.previewLink(ctx, r.Text)
 	if r.At != "" {
-		return s.schedule(ctx, c, to, out, at)
+		return s.schedule(ctx, c, to, out, r.At)
 	}
 	ctx, cancel := s.sendDeadline(ctx, len(out.Files))
 	defer cancel()

@@ -28,9 +28,11 @@ type UI interface {
 	ProgressOfBytes(what string, count func() (done, total int64)) (stop func())
 	// Confirm asks the user to type word before data is lost. It returns an error unless they do.
 	Confirm(question, word string) error
-	// Agree asks a yes-or-no question, and returns an error if the answer is no.
+	// Agree asks a yes-or-no question, and returns an error if the answer is no. Without a user to ask the answer is
+	// yes, so it suits only a step that the request names, such as removing a device.
 	Agree(question string) error
-	// Permit is like Agree, but without a user to ask it needs an explicit yes.
+	// Permit is like Agree, but without a user to ask it needs an explicit yes. It precedes a step that erases data
+	// for good or discloses something.
 	Permit(question string) error
 }
 
@@ -102,6 +104,8 @@ type Config struct {
 	TempDir string         // for opened attachments; "": os.TempDir
 	Prompt  bool           // the user can end a recording with Enter
 
+	// CheckZone, if set, returns an error if Zone only stands in for one that cannot be read.
+	CheckZone func() error
 	// Spell returns how the caller writes a parameter, for error messages; nil: as its JSON name.
 	Spell func(param string) string
 	// ShowPicture, if set, is offered each opened picture first, and reports whether it has shown it.
@@ -148,7 +152,7 @@ func (s *Service) Interactive(ui UI) *Service {
 // With returns a Service like s, whose files and programs are those of p and whose times are in zone.
 func (s *Service) With(p process.Process, zone *time.Location) *Service {
 	f := *s
-	f.cfg.Process, f.cfg.Zone = p, zone
+	f.cfg.Process, f.cfg.Zone, f.cfg.CheckZone = p, zone, nil
 	return &f
 }
 
@@ -203,7 +207,20 @@ func (s *Service) find(c *client.Client) refs.Finder {
 	return f
 }
 
-func (s *Service) now() time.Time { return time.Now().In(s.cfg.Zone) }
+func (s *Service) now() time.Time { return s.sess.Now().In(s.cfg.Zone) }
+
+// timePatience bounds the wait for the cluster's time.
+const timePatience = 10 * time.Second
+
+// awaitTime lets a client that has just started learn the cluster's time, before a time is computed from now.
+func (s *Service) awaitTime(ctx context.Context, c *client.Client) {
+	if s.interactive {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, min(timePatience, cmp.Or(s.sess.Timeout, timePatience)))
+	defer cancel()
+	_ = c.WaitOnline(ctx) // offline, the client goes by the last difference that it saw
+}
 
 // hint returns a command of this profile, for an error's suggestions.
 func (s *Service) hint(command string) string { return s.sess.Self() + " " + command }

@@ -127,8 +127,10 @@ func TestInterfacesGetTheSameWarningsAndPreviews(t *testing.T) {
 			return webpage.Page{Title: "A page"}, nil
 		}
 		alice.must("settings.set", `{"name": "links", "value": "on"}`)
-		alice.must("contact.nick", `{"peer": %q, "name": "Sam Bob"}`, bob.id)
-		alice.must("contact.nick", `{"peer": %q, "name": "Sam Carol"}`, carol.id)
+		for name, namesake := range map[string]user{"Sam Bob": bob, "Sam Carol": carol} {
+			namesake.must("account.rename", `{"name": %q}`, name)
+			namesake.must("send", `{"to": "alice", "text": "my new name", "wait": "delivered"}`)
+		}
 		alice.must("group.create", `{"name": "team", "member": [%q, %q]}`, bob.id, carol.id)
 		heic := filepath.Join(t.TempDir(), "a.heic")
 		if err := os.WriteFile(heic, []byte("\x00\x00\x00\x18ftypheic\x00\x00\x00\x00"), 0o600); err != nil {
@@ -148,7 +150,7 @@ func TestInterfacesGetTheSameWarningsAndPreviews(t *testing.T) {
 			t.Fatal(err)
 		}
 		var called struct{ Warnings []string }
-		result := alice.must("send", `{"to": "team", "text": %q, "files": %q}`, text, heic)
+		result := alice.must("send", `{"to": "team", "text": %q, "files": %q, "yes": true}`, text, heic)
 		if err := json.Unmarshal([]byte(result), &called); err != nil || len(warnings) != 2 ||
 			!slices.Equal(called.Warnings, warnings) {
 			t.Errorf("got %q in a user interface and %s in a call, want the same two warnings", warnings, result)

@@ -50,7 +50,7 @@ var preferences = []preference{
 	{"links", "off", "add link previews to your messages; the site learns your IP address and when you " +
 		"write: on, off", []string{"on", "off"}},
 	{proxySetting, "off", "connect only through this socks5, socks5h, http or https proxy: a URL, off", nil},
-	{downloadSetting, "", `largest file that "chat" and "ui" download unasked, and a daemon or bot once this is set: ` +
+	{downloadSetting, "", `largest file that the app, "chat" and a daemon download unasked, and "bot run" once this is set: ` +
 		"a size, off, default", nil},
 	{LanguageSetting, "auto", "language of the graphical client; auto follows the browser: " + languageValues(), nil},
 	{"recorder", "", `command for "record" and calls; it writes Ogg Opus to stdout until interrupted`,
@@ -207,6 +207,18 @@ func (s *Service) setPreference(ctx context.Context, p preference,
 			"the environment still names the proxy %s", inUse)
 	}
 	return changed(v, "%s is %s on this device", p.name, SettingText(v))
+}
+
+// KeepProxy stores a proxy of the environment in the profile, as client.KeepProxy does. It returns the profile's proxy, or "".
+func (s *Service) KeepProxy(ctx context.Context, through *proxy.Proxy) (string, error) {
+	c, err := s.sess.Open(ctx)
+	if err != nil {
+		return "", err
+	}
+	if err := c.KeepProxy(through); err != nil {
+		return "", wrap("keep the proxy", err)
+	}
+	return c.KeptProxy()
 }
 
 func (s *Service) noSetting(name string) error {

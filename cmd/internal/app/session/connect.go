@@ -140,6 +140,14 @@ func (s *Session) Maintain(ctx context.Context) {
 	s.Client.Maintain(limited)
 }
 
+// Now returns the cluster's time as far as it is known, which is this machine's until the profile is open.
+func (s *Session) Now() time.Time {
+	if s == nil || s.Client == nil {
+		return time.Now()
+	}
+	return s.Client.Now()
+}
+
 // WaitOnline returns once the inbox subscription is live. Errors: the client's, with hints.
 func (s *Session) WaitOnline(ctx context.Context, c *client.Client) error {
 	defer s.Report.Waiting("connecting")()

@@ -61,4 +61,5 @@ func FormatTimer(t client.Timer) string {
 type Export struct {
 	File     string `json:"file"`
 	Messages int    `json:"messages"`
+	Omitted  int    `json:"omitted"` // disappearing messages
 }

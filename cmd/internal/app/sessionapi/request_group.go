@@ -35,7 +35,7 @@ type GroupRemoveRequest struct {
 	Members []string `json:"member" required:"true"`
 	Ban     bool     `json:"ban" help:"they cannot rejoin until an admin adds them"`
 	// Without either, the user is asked about the members' links.
-	RevokeLinks bool `json:"revoke_links" help:"revoke the open links that they made"`
+	RevokeLinks bool `json:"revoke_links" help:"revoke the open links that they made (the default)"`
 	KeepLinks   bool `json:"keep_links" help:"leave the links that they made open"`
 }
 

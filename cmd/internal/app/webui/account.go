@@ -31,12 +31,14 @@ const (
 	prefHelpKey  = "ui-help-key" // off: the key ? does not open the list of shortcuts
 	prefTone     = "ui-tone"     // one of skinTones; "": none
 	prefLock     = "ui-lock"     // minutes without use until the profile is locked; "": never
+	prefKeyring  = "ui-keyring"  // see keyringNew
 	prefSteward  = "ui-steward"  // the account is a steward
 	prefProblems = "ui-problems" // the problems of the server that the user has seen
 )
 
 // account is an open profile, with the state that only its events carry.
 type account struct {
+	keyring  keyringState
 	srv      *Server
 	c        *client.Client
 	me       ident.AccountID
@@ -96,6 +98,7 @@ func (a *account) run() {
 	a.users.Go(a.lockWhenIdle)
 	a.users.Go(a.watchServer)
 	a.users.Go(a.followPreferences)
+	go a.watchKeyring() // a keyring can wait for its user, which must not keep the profile open
 	a.users.Go(func() {
 		for e := range a.events {
 			a.srv.failures.Try("announce an event", func() { a.apply(e) })

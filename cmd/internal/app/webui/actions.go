@@ -82,6 +82,7 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"backup.continue": (*call).continueBackup,
 		"backup":          withPassword((*call).prepareExport),
 		"password":        (*call).setPassword, "phrase.forget": (*call).forgetPhrase,
+		"keyring": (*call).useKeyring,
 	}
 	if inBrowser {
 		maps.Copy(actions, pushActions)
@@ -127,7 +128,7 @@ func (k *call) leave() error {
 }
 
 func withPassword(action func(*call) error) func(*call) error {
-	return all(func(k *call) error { return k.c.CheckPassword(k.args.Get("password")) }, action)
+	return all(func(k *call) error { return k.c.CheckPassword(k.typedPassword()) }, action)
 }
 
 // withMembers adds the people that were typed to those that were ticked.

@@ -19,7 +19,7 @@ func (k *call) set() error {
 	name, value := k.args.Get("name"), k.args.Get("value")
 	switch {
 	case slices.Contains([]string{prefTheme, prefNotify, prefOffered, prefEvict, prefSpelling, prefHelpKey, prefTone, prefLock,
-		prefBackup}, name):
+		prefBackup, prefKeyring}, name):
 		defer k.srv.redraw()
 		return k.c.SetPreference(k.ctx, name, value)
 	case name == "links" || name == "download-size" || name == service.LanguageSetting ||
@@ -84,11 +84,14 @@ func (k *call) showPhrase() error {
 }
 
 func (k *call) checkPhrase() error {
-	err := k.c.NotePhraseSaved(k.args.Get("phrase"))
-	if err == nil {
-		k.toast(k.T("These words restore this account"))
+	if err := k.c.NotePhraseSaved(k.args.Get("phrase")); err != nil {
+		return err
 	}
-	return err
+	k.toast(k.T("These words restore this account"))
+	if k.preference(prefKeyring) == keyringNew {
+		return k.c.SetPreference(k.ctx, prefKeyring, keyringDue)
+	}
+	return nil
 }
 
 func (k *call) forgetPhrase() error {
@@ -139,7 +142,13 @@ func (k *call) setPassword() error {
 	if password != k.args.Get("again") {
 		return problem("The two new passwords differ")
 	}
-	if err := k.c.SetPassword(k.args.Get("password"), password, ""); err != nil {
+	k.keyring.moving.Lock()
+	defer k.keyring.moving.Unlock()
+	if err := k.c.SetPassword(k.typedPassword(), password, ""); err != nil {
+		return err
+	}
+	k.keyring.rescue.Store(nil)
+	if err := k.c.SetPreference(k.ctx, prefKeyring, keyringSettled); err != nil {
 		return err
 	}
 	k.srv.redraw()

@@ -47,7 +47,7 @@ func must(t *testing.T, err error) {
 }
 
 // newBrowser opens the page of a new profile, which has an account unless name is "".
-func newBrowser(t *testing.T, w *swarmtest.World, name string) *browser {
+func newBrowser(t *testing.T, w *swarmtest.World, name string, options ...func(*Config)) *browser {
 	ctx, cancel := context.WithCancel(t.Context())
 	b := &browser{t: t, requests: make(chan []byte, 1), closed: ctx.Done(), containers: map[string]sessionapi.PagePatch{}}
 	b.sess = &session.Session{Home: t.TempDir(), Profile: "default", Report: service.Unattended{}, Dial: w.Dialer("of" + name),
@@ -61,7 +61,11 @@ func newBrowser(t *testing.T, w *swarmtest.World, name string) *browser {
 		_, err := svc.CreateAccount(ctx, b.sess.ConfigIn(w.ClusterFile()), client.CreateOptions{Name: name})
 		must(t, err)
 	}
-	b.srv = New(Config{Session: b.sess, Service: svc, Host: func() func() { return func() {} }})
+	cfg := Config{Session: b.sess, Service: svc, Host: func() func() { return func() {} }}
+	for _, apply := range options {
+		apply(&cfg)
+	}
+	b.srv = New(cfg)
 	_, err := b.srv.Start(ctx)
 	must(t, err)
 	var serving sync.WaitGroup

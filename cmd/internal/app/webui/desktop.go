@@ -154,7 +154,13 @@ func (k *call) setStartAtLogin() error {
 		return errNoDesktop
 	}
 	defer k.srv.redraw()
-	return k.srv.cfg.Desktop.SetStartAtLogin(k.args.Get("value") == "on")
+	on := k.args.Get("value") == "on"
+	if on { // a login lacks the variables of the shell that has started the app
+		if err := k.c.KeepProxy(k.c.Proxy()); err != nil {
+			return err
+		}
+	}
+	return k.srv.cfg.Desktop.SetStartAtLogin(on)
 }
 
 func (s *Server) quit(*call) error {

@@ -31,7 +31,7 @@ func (a *account) lockWhenIdle() {
 		a.mu.Lock()
 		idle := time.Since(a.usedAt.Round(0)) // by the wall clock, which also counts the machine's sleep
 		a.mu.Unlock()
-		if minutes > 0 && idle >= time.Duration(minutes)*time.Minute && a.c.CheckPassword("") != nil {
+		if minutes > 0 && idle >= time.Duration(minutes)*time.Minute && a.hasPassword() {
 			// Locking waits for this goroutine. It fails only in a daemon, where the page does not offer it.
 			a.srv.sockets.Go(func() { _ = a.srv.runProfileAction(nil, (*Server).lock) })
 			return

@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
@@ -53,7 +52,7 @@ func (k *call) legend() (l sessionapi.PageLegend, err error) {
 	if err != nil {
 		return l, err
 	}
-	now, unread, muted := time.Now(), map[string]int{}, map[string]bool{}
+	now, unread, muted := k.c.Now(), map[string]int{}, map[string]bool{}
 	for _, c := range all {
 		if !c.MutedUntil.After(now) && !c.Hidden {
 			l.Unread += c.Unread

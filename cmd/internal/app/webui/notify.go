@@ -146,7 +146,7 @@ func (k *call) announcementOf(m *client.Message) (announcement, bool) {
 	case c != nil && c.Missed():
 		missed := k.T("Missed call")
 		return announcement{missed, missed, attributed(missed)}, true
-	case c != nil && c.Group && time.Since(m.SentAt) < recentCall:
+	case c != nil && c.Group && k.c.Now().Sub(m.SentAt) < recentCall:
 		started := k.T("{name} started a call", "name", from)
 		return announcement{k.T("A group call has started"), started, started}, true
 	}
@@ -161,7 +161,7 @@ func (k *call) announce(m *client.Message, inBurst bool) {
 		return
 	}
 	v, _ := k.c.Conversation(peer).Get(k.ctx)
-	muted := v.MutedUntil.After(time.Now()) && !m.MentionsMe
+	muted := v.MutedUntil.After(k.c.Now()) && !m.MentionsMe
 	if reader != nil && (!muted || reader.showing() == m.Conversation) {
 		(&call{account: k.account, tab: reader, ctx: k.ctx}).readAloud(m, v.Type == "group")
 	}

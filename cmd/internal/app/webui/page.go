@@ -77,7 +77,11 @@ func (c *chat) Recovered() bool {
 }
 
 func (p *page) load() {
-	p.Now, p.called = time.Now().In(p.tab.zone.Load()), map[ident.AccountID]string{}
+	now := time.Now()
+	if p.account != nil {
+		now = p.c.Now()
+	}
+	p.Now, p.called = now.In(p.tab.zone.Load()), map[ident.AccountID]string{}
 	if p.account == nil {
 		p.tab.srv.mu.Lock()
 		defer p.tab.srv.mu.Unlock()
@@ -207,10 +211,8 @@ func (p *page) Pref(name string) string {
 	return p.preference(name)
 }
 
-// HasPassword reports whether the profile has a password.
+// HasPassword reports whether the profile has a password that the user types.
 func (p *page) HasPassword() bool { return p.hasPassword() }
-
-func (a *account) hasPassword() bool { return a.c.CheckPassword("") != nil }
 
 // Setting reports whether a setting is on.
 func (p *page) Setting(name string) (bool, error) {

@@ -20,14 +20,15 @@ import (
 
 // start is the screen that all tabs show while no profile is open.
 type start struct {
-	Step    string // the template's name after "start-"
-	Cluster string // name of the chosen cluster
-	Proxy   string // chosen on the first screen, with its password masked
-	Code    string // what the user must enter on another device
-	Offer   string // a device link that waits for the user's consent
-	Back    string // the step to which declining the Offer leads
-	Words   string // the recovery phrase as it was typed, so that going back loses nothing
-	Refusal error  // why, by one node's word, the cluster would not admit a new account
+	Step      string // the template's name after "start-"
+	Cluster   string // name of the chosen cluster
+	Proxy     string // chosen on the first screen, with its password masked
+	Code      string // what the user must enter on another device
+	Offer     string // a device link that waits for the user's consent
+	Back      string // the step to which declining the Offer leads
+	Words     string // the recovery phrase as it was typed, so that going back loses nothing
+	InKeyring bool   // the system keyring has not given the password of the locked profile
+	Refusal   error  // why, by one node's word, the cluster would not admit a new account
 
 	config client.Config
 	cancel context.CancelFunc // ends a wait for another device
@@ -51,8 +52,8 @@ func (s *Server) openAtStart() error {
 func (s *Server) openOrAsk() error {
 	sess := s.cfg.Session
 	_, err := sess.Open(s.ctx)
-	if _, locked := errors.AsType[*client.Locked](err); locked {
-		s.setStart(func(st *start) { *st = start{Step: "locked"} })
+	if locked, ok := errors.AsType[*client.Locked](err); ok {
+		s.setStart(func(st *start) { *st = start{Step: "locked", InKeyring: locked.Entry != ""} })
 		return nil
 	}
 	if errors.Is(err, fault.NotFound) {
@@ -243,16 +244,16 @@ func (s *Server) makeAccount(setUp func(context.Context, client.Config) error) e
 }
 
 func (s *Server) create(k *call) error {
-	return s.makeAccount(func(ctx context.Context, cfg client.Config) error {
+	return s.makeProfile(func(ctx context.Context, cfg client.Config) error {
 		// The profile keeps the phrase until the user has saved it, so a closed tab cannot lose it.
 		_, err := s.cfg.Service.CreateAccount(ctx, cfg, client.CreateOptions{Name: k.args.Get("name"), KeepPhrase: true,
-			TellPseudonym: true, // the form has said so
+			TellPseudonym: k.args.Has("tell"),
 			Preferences:   map[string]string{prefSetup: "phrase", prefUnsaved: "yes"}})
 		return err
 	})
 }
 
-func (s *Server) link(*call) error { return s.makeAccount(s.join) }
+func (s *Server) link(*call) error { return s.makeProfile(s.join) }
 
 func (s *Server) join(ctx context.Context, cfg client.Config) error {
 	return s.cfg.Service.JoinAccount(ctx, cfg, client.JoinOptions{OnInvite: func(invite string, _ ident.DeviceID) {
@@ -268,10 +269,10 @@ func (s *Server) join(ctx context.Context, cfg client.Config) error {
 // relink makes a removed device, or a copy of one, a device of the account again. It keeps its messages. With a
 // recovery phrase it needs no other device, and also repairs an account whose keys the cluster has lost.
 func (s *Server) relink(k *call) error {
-	sess, password, words := s.cfg.Session, k.args.Get("password"), k.args.Get("phrase")
 	if err := s.checkOwned(); err != nil {
 		return err
 	}
+	sess, password, words := s.cfg.Session, s.account.password(k.args.Get("password")), k.args.Get("phrase")
 	if err := sess.Client.CheckPassword(password); err != nil {
 		return err
 	}
@@ -314,7 +315,26 @@ func (s *Server) unlock(k *call) error {
 	if s.cfg.Session.Client != nil {
 		return nil
 	}
-	return s.reopen(k.args.Get("password"))
+	words := k.args.Get("phrase")
+	if err := s.reopen(cmp.Or(words, k.args.Get("password"))); err != nil {
+		return explainLocked(err, k.args.Has("phrase"))
+	}
+	if words != "" && s.cfg.Keyring != nil {
+		go s.account.replaceLostEntry(words)
+	}
+	return nil
+}
+
+// explainLocked replaces the error about a password that the user has never had.
+func explainLocked(err error, inKeyring bool) error {
+	locked, ok := errors.AsType[*client.Locked](err)
+	switch {
+	case !ok || !inKeyring:
+		return err
+	case locked.Wrong:
+		return problem("That is not the recovery phrase of this account")
+	}
+	return problem("The system keyring does not give the password")
 }
 
 func (s *Server) reopen(password string) error {
@@ -343,7 +363,7 @@ func (s *Server) lock(*call) error {
 	if err := s.checkOwned(); err != nil {
 		return err
 	}
-	if s.cfg.Session.Client.CheckPassword("") == nil {
+	if !s.account.hasPassword() {
 		return problem("Set a password first")
 	}
 	s.closeProfile(start{Step: "locked"})

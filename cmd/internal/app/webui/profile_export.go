@@ -26,7 +26,7 @@ type pendingExport struct{ id, password, passphrase string }
 
 // prepareExport takes the secrets, which must not be in a URL, and starts the download.
 func (k *call) prepareExport() error {
-	b := &pendingExport{rand.Text(), k.args.Get("password"), k.args.Get("passphrase")}
+	b := &pendingExport{rand.Text(), k.typedPassword(), k.args.Get("passphrase")}
 	if b.passphrase == "" || b.passphrase != k.args.Get("again") {
 		return problem("Enter the same passphrase twice")
 	}
@@ -116,7 +116,8 @@ func (s *Server) importProfile(r *http.Request) error {
 	case err != nil:
 		return errNoExport
 	}
-	if err := client.Import(s.cfg.Session.ProfileDir(), opened); errors.Is(err, fault.Corrupt) {
+	err = client.ImportWith(s.cfg.Session.ProfileDir(), opened, client.ImportOptions{ForKeyring: string(passphrase)})
+	if errors.Is(err, fault.Corrupt) {
 		return errNoExport
 	} else if err != nil {
 		return err
@@ -129,7 +130,7 @@ func (s *Server) resume(k *call) error {
 	if err := s.checkOwned(); err != nil {
 		return err
 	}
-	c, password := s.cfg.Session.Client, k.args.Get("password")
+	c, password := s.cfg.Session.Client, s.account.password(k.args.Get("password"))
 	if err := c.CheckPassword(password); err != nil {
 		return err
 	}

@@ -146,7 +146,7 @@ func (k *call) showUnread() error {
 		retry.Sleep(ctx, time.Second)
 	}
 	all, err := k.c.Conversations(k.ctx)
-	if newest := newestUnread(all, before, time.Now()); newest != "" && k.tab.showing() == before {
+	if newest := newestUnread(all, before, k.c.Now()); newest != "" && k.tab.showing() == before {
 		k.show(newest)
 	}
 	return err

@@ -65,10 +65,11 @@ var reasonMessages = map[reason.ID]string{
 	reason.FileTooLarge:       msg("{file} is larger than {limit} MiB"),
 	reason.FileExpired: msg("The servers no longer have the file. Ask for it again, or send the history from " +
 		"another of your devices that has it"),
-	reason.DocumentNotCleaned: msg("Documents are not cleaned: {file} may hold its author, and the location of photos in it"),
-	reason.KeepsMetadata:      msg("{file}: its metadata (location, time, camera) cannot be removed"),
-	reason.DiskFull:           msg("The disk is full"),
-	reason.BadPicture:         msg("That picture is damaged, too large, or not a JPEG, PNG, GIF or WebP file"),
+	reason.NicknameAmbiguous:   msg("{name} is your nickname for several members, and the group would see it. Pick a member from the list"),
+	reason.DisappearingOmitted: msg("Disappearing messages that were left out: {count}"),
+	reason.KeepsMetadata:       msg("{file}: its metadata (location, time, camera) cannot be removed"),
+	reason.DiskFull:            msg("The disk is full"),
+	reason.BadPicture:          msg("That picture is damaged, too large, or not a JPEG, PNG, GIF or WebP file"),
 
 	reason.NotAdmin:        msg("Only an admin of the group can do that"),
 	reason.NotMember:       msg("You are not a member of this group, or this device lacks its keys"),
@@ -94,6 +95,7 @@ var reasonMessages = map[reason.ID]string{
 	reason.PushRegistration:       msg("The registration is no longer valid; turn notifications off and on again"),
 	reason.TooOften:               msg("That was done too often; try again later"),
 
+	reason.InvitationRestored: msg("The server was restored, which has ended your invitation “{name}”. Make a new one"),
 	reason.HistoryMissing: msg("Messages from before this device was linked are available only if another " +
 		"device sends its history"),
 	reason.HistoryExpired: msg("The history that another device sent has expired: send it again from Settings › " +

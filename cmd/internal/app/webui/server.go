@@ -43,6 +43,7 @@ type Config struct {
 	ForgetName func() error
 	Exports    ExportKeys
 	Desktop    Desktop // can be nil
+	Keyring    Keyring // can be nil
 	Origin     string  // of the web app; "" on a desktop
 }
 

@@ -155,7 +155,7 @@ func (m *Model) memberRow(g view.Group, p client.GroupMember) row {
 // removalMenu removes a member who may have made links.
 func (m *Model) removalMenu(id, who, name string) *menu {
 	remove := func(revoke bool) task {
-		r := sessionapi.GroupRemoveRequest{Group: id, Members: []string{who}, RevokeLinks: revoke, KeepLinks: !revoke}
+		r := sessionapi.GroupRemoveRequest{Group: id, Members: []string{who}, KeepLinks: !revoke}
 		return change(m.svc.RemoveMembers, r)
 	}
 	return &menu{title: "Remove " + name + "?", fill: func(string) ([]row, error) {

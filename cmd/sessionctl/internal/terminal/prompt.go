@@ -30,7 +30,8 @@ func (t *Terminal) Confirm(question, word string) error {
 	return nil
 }
 
-// Permit is like Agree, but without a terminal it needs Yes. Errors: those of Agree; a usage error.
+// Permit is like Agree, but without a terminal it needs Yes. It precedes a step that erases data for good or discloses
+// something. Errors: those of Agree; a usage error.
 func (t *Terminal) Permit(question string) error {
 	if !t.Yes && (t.JSON || t.NoInput || !render.IsTerminal(t.In)) {
 		e := cli.Usage("%s Add --yes to confirm", question)
@@ -40,8 +41,8 @@ func (t *Terminal) Permit(question string) error {
 	return t.Agree(question)
 }
 
-// Agree asks a yes-or-no question. With Yes, or without a terminal, running the command counts as agreement.
-// Errors: cancelled (exit code 11) unless the answer is yes.
+// Agree asks a yes-or-no question that the command's arguments have already answered. With Yes, or without a terminal,
+// running the command counts as agreement. Errors: cancelled (exit code 11) unless the answer is yes.
 func (t *Terminal) Agree(question string) error {
 	if t.Yes || t.JSON || t.NoInput || !t.CannotPrompt && !render.IsTerminal(t.In) {
 		return nil

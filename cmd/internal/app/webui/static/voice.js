@@ -181,9 +181,8 @@ local['send-voice'] = async () => {
   const {peer = '', reply} = tab.state;
   const take = remove();
   if (!take) return;
-  const name = `voice ${new Date().toISOString().slice(0, 19).replace('T', ' ').replace(/:/g, '.')}.ogg`;
   const sound = await take.sound;
-  const unsent = {id: take.id, args: {peer, reply, voice: '1', id: take.id}, files: [new File([sound], name)]};
+  const unsent = {id: take.id, args: {peer, reply, voice: '1', id: take.id}, files: [new File([sound], 'voice.ogg')]};
   await transport.keep(unsent);
   const error = await upload(unsent.args, unsent.files);
   if (!error) return transport.drop(take.id);

@@ -1,0 +1,178 @@
+package media
+
+import (
+	"archive/zip"
+	"bufio"
+	"bytes"
+	"compress/zlib"
+	"encoding/ascii85"
+	"encoding/hex"
+	"io"
+	"regexp"
+
+	"github.com/starling-swarm/starling/internal/fault"
+)
+
+// Documents embed photos as they came from the camera. They are not cleaned, because that would need a writer for each format,
+// and would break signatures. They are searched for the positions of photos instead.
+
+const zipSignature = "PK\x03\x04"
+
+// IsDocument reports whether CheckDocument accepts the format of a file that begins with head: PDF, RTF, or the ZIP and
+// compound files that office programs write.
+func IsDocument(head []byte) bool {
+	text := bytes.TrimLeft(head, "\ufeff \r\n")
+	return has(head, 0, zipSignature) || has(head, 0, "\xd0\xcf\x11\xe0") || has(text, 0, "%PDF-") || has(text, 0, `{\rtf`)
+}
+
+// CheckDocument looks for an embedded photo with a position. It cannot see into encrypted parts. Its work is proportional to
+// size. Errors: Invalid (there is one, or the document needs more work); those of r.
+func CheckDocument(r io.ReaderAt, size int64) error {
+	s := documentSearch{budget: 4*size + 64<<20}
+	if archive, _ := zip.NewReader(r, size); archive != nil { // unsafe names are an error, but do not matter here
+		s.searchArchive(archive)
+	} else if err := s.searchBytes(io.NewSectionReader(r, 0, size), 0); err != nil {
+		return err
+	}
+	switch {
+	case s.found:
+		return fault.New(fault.Invalid, "check document", "it contains a photo with its location")
+	case s.budget < 0:
+		return fault.New(fault.Invalid, "check document", "it has too many parts to look for photos in them")
+	}
+	return nil
+}
+
+// A documentSearch is the state of CheckDocument.
+type documentSearch struct {
+	budget  int64 // bytes that may still be examined
+	found   bool
+	buffers [2][]byte // by depth
+}
+
+func (s *documentSearch) done() bool { return s.found || s.budget < 0 }
+
+const (
+	// searchStep is how far searchBytes advances at a time, and lookahead how much more it sees. An EXIF segment has at
+	// most 64 KiB, and twice that in hexadecimal.
+	searchStep = 1 << 20
+	lookahead  = 256 << 10
+	// decoderCost is the work of starting to decompress, in bytes.
+	decoderCost = 32 << 10
+)
+
+// searchArchive searches the pictures and documents in a ZIP file. A damaged entry is searched as far as it can be read.
+func (s *documentSearch) searchArchive(archive *zip.Reader) {
+	for _, entry := range archive.File {
+		s.budget -= 1024 + int64(min(entry.UncompressedSize64, decoderCost))
+		if s.done() {
+			return
+		}
+		contents, err := entry.Open()
+		if err != nil {
+			continue
+		}
+		in := bufio.NewReader(contents)
+		head, _ := in.Peek(HeadSize)
+		if IsPicture(head) || isISO(head) || Unsupported(head) == rawPicture || IsDocument(head) {
+			_ = s.searchBytes(in, 0)
+		}
+		_ = contents.Close()
+	}
+}
+
+// searchBytes searches a stream. At depth 0 it also searches the encoded pictures in it.
+func (s *documentSearch) searchBytes(r io.Reader, depth int) error {
+	if s.buffers[depth] == nil {
+		s.buffers[depth] = make([]byte, searchStep+lookahead)
+	}
+	window, kept := s.buffers[depth], 0
+	for !s.done() {
+		n, err := io.ReadFull(r, window[kept:])
+		s.budget -= int64(n)
+		starts := searchStep
+		if err != nil {
+			starts = kept + n
+		}
+		s.searchWindow(window[:kept+n], starts, depth)
+		if err == io.EOF || err == io.ErrUnexpectedEOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		kept = copy(window, window[searchStep:])
+	}
+	return nil
+}
+
+// positionSigns maps the beginnings of metadata to the function that looks for a position in it.
+var positionSigns = map[string]func([]byte) bool{"II*\x00": exifHasPosition, "MM\x00*": exifHasPosition, "GPSLatitude": xmpPosition.Match}
+
+var xmpPosition = regexp.MustCompile(`^GPSLatitude(?:=["']|>)[0,.-]{0,20}[1-9]`)
+
+// encodingSigns maps the words that can precede an encoded picture to the function that decodes it, or returns nil.
+var encodingSigns = map[string]func([]byte) io.Reader{"/DCTDecode": decodePDFStream, "/EmbeddedFile": decodePDFStream,
+	`\jpegblip`: decodeRTFPicture}
+
+// signCost is the work of examining one occurrence of a sign, in bytes.
+const signCost = 4 << 10
+
+// searchWindow examines the signs that begin in the first starts bytes of window.
+func (s *documentSearch) searchWindow(window []byte, starts, depth int) {
+	each := func(sign string, examine func(rest []byte)) {
+		for at := 0; !s.done(); at += len(sign) {
+			skipped := bytes.Index(window[at:], []byte(sign))
+			at += skipped
+			if skipped < 0 || at >= starts {
+				return
+			}
+			s.budget -= signCost
+			examine(window[at:])
+		}
+	}
+	for sign, hasPosition := range positionSigns {
+		each(sign, func(rest []byte) { s.found = hasPosition(rest) })
+	}
+	if depth > 0 {
+		return
+	}
+	for sign, decode := range encodingSigns {
+		each(sign, func(rest []byte) {
+			if picture := decode(rest[:min(len(rest), lookahead)]); picture != nil {
+				s.budget -= decoderCost
+				_ = s.searchBytes(io.LimitReader(picture, lookahead/2), depth+1) // it ends with an error where rest does
+			}
+		})
+	}
+}
+
+// decodePDFStream decodes the next stream in b if it is compressed, or a JPEG file in ASCII85.
+func decodePDFStream(b []byte) io.Reader {
+	at := bytes.Index(b[:min(len(b), signCost)], []byte("stream"))
+	if at < 0 {
+		return nil
+	}
+	data := bytes.TrimLeft(b[at+len("stream"):], "\r\n")
+	if has(data, 0, "s4I") {
+		data, _, _ = bytes.Cut(data, []byte("~>"))
+		return ascii85.NewDecoder(bytes.NewReader(data))
+	}
+	inflated, err := zlib.NewReader(bytes.NewReader(data))
+	if err != nil {
+		return nil
+	}
+	return inflated
+}
+
+var hexJPEG = regexp.MustCompile(`ffd8ff|FFD8FF`)
+
+// decodeRTFPicture decodes the next JPEG file in b, which has it in lines of hexadecimal digits.
+func decodeRTFPicture(b []byte) io.Reader {
+	start := hexJPEG.FindIndex(b[:min(len(b), signCost)])
+	if start == nil {
+		return nil
+	}
+	digits, _, _ := bytes.Cut(b[start[0]:], []byte("}"))
+	return hex.NewDecoder(bytes.NewReader(bytes.Join(bytes.Fields(digits), nil)))
+}

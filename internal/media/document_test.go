@@ -1,0 +1,121 @@
+package media
+
+import (
+	"archive/zip"
+	"bytes"
+	"compress/zlib"
+	"encoding/ascii85"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/starling-swarm/starling/internal/fault"
+)
+
+// photoAt returns a JPEG file whose latitude has the given degrees.
+func photoAt(t testing.TB, degrees byte) []byte {
+	angle := []byte{0, 0, 0, degrees, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1}
+	exif := appendDirectory([]byte(tiffHeader), []field{
+		{tag: tagGPS, kind: typeLong, sub: []field{{tag: tagLatitude, kind: typeRational, value: angle}}}})
+	return slices.Insert(plainJPEG(t, photo()), 2, segment(app1, exifSignature, exif)...)
+}
+
+func pdfWith(padding int, dictionary string, stream []byte) []byte {
+	return fmt.Appendf(nil, "%%PDF-1.7\n%s1 0 obj\n<<%s>>\nstream\r\n%s\nendstream\n", strings.Repeat(" ", padding), dictionary, stream)
+}
+
+func deflated(b []byte) []byte {
+	var out bytes.Buffer
+	w := zlib.NewWriter(&out)
+	w.Write(b)
+	w.Close()
+	return out.Bytes()
+}
+
+func zipWith(t testing.TB, copies int, contents []byte) []byte {
+	var out bytes.Buffer
+	archive := zip.NewWriter(&out)
+	for i := range copies {
+		w, err := archive.Create(fmt.Sprintf("../word/media/image%d.tmp", i))
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.Write(contents)
+	}
+	archive.Close()
+	return out.Bytes()
+}
+
+func documentsWith(t testing.TB, picture []byte) map[string][]byte {
+	var text bytes.Buffer
+	encoder := ascii85.NewEncoder(&text)
+	encoder.Write(picture)
+	encoder.Close()
+	lines := bytes.Join(slices.Collect(slices.Chunk([]byte(hex.EncodeToString(picture)), 78)), []byte("\r\n"))
+	all := map[string][]byte{
+		"PDF":            pdfWith(0, "/Filter /DCTDecode", picture),
+		"PDF, deflated":  pdfWith(0, "/Filter [/FlateDecode /DCTDecode]", deflated(picture)),
+		"PDF, ASCII85":   pdfWith(0, "/Filter [/ASCII85Decode /DCTDecode]", append(text.Bytes(), "~>"...)),
+		"PDF, attached":  pdfWith(0, "/Type /EmbeddedFile /Filter /FlateDecode", deflated(picture)),
+		"ZIP":            zipWith(t, 1, picture),
+		"PDF in ZIP":     zipWith(t, 1, pdfWith(0, "/Filter [/FlateDecode /DCTDecode]", deflated(picture))),
+		"compound file":  append([]byte("\xd0\xcf\x11\xe0 and more"), picture...),
+		"RTF":            fmt.Appendf(nil, "{\\rtf1 {\\pict\\jpegblip\\picw10\r\n%s}}", lines),
+		"ZIP, cut short": append([]byte(zipSignature), picture...),
+	}
+	for before := 0; before < 100; before += 7 {
+		all[fmt.Sprint("PDF, across two windows, ", before)] = pdfWith(searchStep-before, "/Filter /DCTDecode", picture)
+	}
+	return all
+}
+
+func TestPositionsInDocumentsAreFound(t *testing.T) {
+	xmp := segment(app1, xmpSignature, []byte(`<rdf:Description exif:GPSLatitude="48,51.0N"/>`))
+	for kind, c := range map[string]struct {
+		picture []byte
+		found   bool
+	}{
+		"EXIF":            {photoAt(t, 48), true},
+		"XMP":             {slices.Insert(plainJPEG(t, photo()), 2, xmp...), true},
+		"no metadata":     {plainJPEG(t, photo()), false},
+		"location is off": {photoAt(t, 0), false},
+	} {
+		for name, b := range documentsWith(t, c.picture) {
+			err := CheckDocument(bytes.NewReader(b), int64(len(b)))
+			if !IsDocument(b[:HeadSize]) || errors.Is(err, fault.Invalid) != c.found {
+				t.Errorf("%s in %s: got %v, want a position: %v", kind, name, err, c.found)
+			}
+		}
+	}
+}
+
+func TestDocumentThatNeedsTooMuchWorkIsNotCalledClean(t *testing.T) {
+	for name, b := range map[string][]byte{
+		"a bomb":     zipWith(t, 5, append([]byte("\xff\xd8\xff"), make([]byte, 16<<20)...)),
+		"many signs": pdfWith(0, "", bytes.Repeat([]byte("II*\x00"), 50_000)),
+	} {
+		if err := CheckDocument(bytes.NewReader(b), int64(len(b))); err == nil || !strings.Contains(err.Error(), "too many parts") {
+			t.Errorf("%s: got %v, want too many parts", name, err)
+		}
+	}
+	logs := zipWith(t, 5, bytes.Repeat([]byte("a line of a log\n"), 1<<20))
+	if err := CheckDocument(bytes.NewReader(logs), int64(len(logs))); err != nil {
+		t.Errorf("large texts: got %v, want no error", err)
+	}
+}
+
+func FuzzCheckDocument(f *testing.F) {
+	for _, b := range documentsWith(f, photoAt(f, 48)) {
+		if len(b) < searchStep/2 {
+			f.Add(b)
+		}
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if err := CheckDocument(bytes.NewReader(b), int64(len(b))); err != nil && !errors.Is(err, fault.Invalid) {
+			t.Errorf("got %v, want Invalid or no error", err)
+		}
+	})
+}
