@@ -93,14 +93,19 @@ func copiesDue(tx *store.Tx) (first unixms.Time, ok bool) {
 }
 
 // eraseCopies erases the temporary copies that are due.
-func (c *Client) eraseCopies(context.Context) (failed error) {
+func (c *Client) eraseCopies(context.Context) error { return c.eraseCopiesDueBy(c.core.NowMS()) }
+
+// EraseCopies erases all copies that CopyAttachment has made. Call it before the profile is removed.
+func (c *Client) EraseCopies() error { return c.eraseCopiesDueBy(store.Held) }
+
+func (c *Client) eraseCopiesDueBy(by unixms.Time) (failed error) {
 	if len(core.Load(c.core, metaCopy.Suffixes)) == 0 {
 		return nil
 	}
-	err := c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+	err := c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		for _, name := range metaCopy.Suffixes(tx) {
 			made := metaCopy.For(name).Get(tx)
-			if made.due(tx) > unixms.Of(fx.Now) {
+			if made.due(tx) > by {
 				continue
 			}
 			if err := made.erase(); err != nil { // Windows keeps a file that is open

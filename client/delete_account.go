@@ -51,6 +51,9 @@ func (c *Client) DeleteAccount(ctx context.Context, words string) (out Deleted, 
 			out.Remaining, admins = append(out.Remaining, g), append(admins, g.Admins...)
 		}
 	}
+	if err := c.EraseCopies(); err != nil { // an open file must not prevent the deletion
+		c.core.Log.Warn("opened files not erased", "error", err)
+	}
 	return out, c.devices.Delete(ctx, root, admins)
 }
 

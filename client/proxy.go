@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/starling-swarm/starling/client/internal/profile"
@@ -31,15 +32,21 @@ func (cfg Config) ChooseProxy() (*proxy.Proxy, error) {
 	return proxyOf(url, cfg.Getenv)
 }
 
+// fromEnvironment precedes a stored URL that KeepProxy has taken from the environment. It counts only where that names no proxy.
+const fromEnvironment = "environment:"
+
 // proxyOf returns the proxy of a URL or, if that is "", of the environment.
 func proxyOf(url string, getenv func(string) string) (*proxy.Proxy, error) {
-	switch {
-	case url != "":
-		return proxy.Parse(url)
-	case getenv != nil:
-		return proxy.FromEnv(getenv), nil
+	url, yields := strings.CutPrefix(url, fromEnvironment)
+	if getenv != nil && (url == "" || yields) {
+		if named := proxy.FromEnv(getenv); named != nil {
+			return named, nil
+		}
 	}
-	return nil, nil
+	if url == "" {
+		return nil, nil
+	}
+	return proxy.Parse(url)
 }
 
 // makeNewDevice is makeClient for a device without keys. It stores the proxy in the profile, so that a program that is started
@@ -59,20 +66,25 @@ func makeNewDevice(cfg Config, p *profile.Profile, id ident.AccountID) (*Client,
 	return c, c.KeepProxy(c.Proxy())
 }
 
-// KeepProxy stores a proxy of the environment in the profile, and uses it, unless the profile has one or the cluster is exempt from it.
-// through can be nil. Errors: Invalid (it is malformed), Corrupt.
+// KeepProxy stores a proxy of the environment in the profile, for programs whose environment names none. It does nothing if SetProxy has
+// stored one, or if the cluster is exempt from it. through can be nil. Errors: Invalid (it is malformed), Corrupt.
 func (c *Client) KeepProxy(through *proxy.Proxy) error {
-	if kept, err := c.profile.Proxy(); err != nil || kept != "" || !c.ProxyCoversCluster(through) {
+	kept, err := c.profile.Proxy()
+	isChosen := kept != "" && !strings.HasPrefix(kept, fromEnvironment)
+	if err != nil || isChosen || !c.ProxyCoversCluster(through) {
 		return err
 	}
 	url, err := through.URL()
 	if err != nil {
 		return err
 	}
-	if through == c.Proxy() { // its connections can stay
-		return c.profile.SetProxy(url)
+	if err := c.profile.SetProxy(fromEnvironment + url); err != nil {
+		return err
 	}
-	return c.SetProxy(context.Background(), url)
+	if !through.Equal(c.Proxy()) {
+		c.route.change(through)
+	}
+	return nil
 }
 
 // Proxy returns the proxy in use, or nil if connections are direct.

@@ -2,14 +2,17 @@ package cluster
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/starling-swarm/starling/cluster/internal/dirservice"
 	"github.com/starling-swarm/starling/cluster/internal/dirview"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/safefile"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // Admins returns the keys that operate the cluster. On a signer it also returns the charters that lack votes.
@@ -50,7 +53,20 @@ func Refound(cfg Config, successor private.SigningKey) (*directory.ClusterFile, 
 	if _, listed := d.Node(cfg.id()); !listed || isRemoved(d, cfg.id()) {
 		return nil, fault.New(fault.Denied, op, "this node is not in the cluster: run the command on one that is")
 	}
+	if err := endInvitations(filepath.Join(cfg.Dir, rosterFile)); err != nil {
+		return nil, err
+	}
 	return file.Current(d, cfg.id()), safefile.Replace(path, dirview.Encode(signed))
+}
+
+// endInvitations withdraws all invitations in a stored roster. Their links lead to the former admin keys.
+func endInvitations(path string) error {
+	stored, _ := os.ReadFile(path)
+	r, intact := dirservice.DecodeRoster(stored)
+	if !intact { // there is none, or the node fetches it again
+		return nil
+	}
+	return safefile.Replace(path, dirservice.EncodeRoster(r.WithoutInvitations(unixms.Of(time.Now()))))
 }
 
 // Resign returns the directory of last under the root key of file, which must be admin. It drops all charters, and makes

@@ -96,7 +96,7 @@ func RestoreDirectory(cfg Config, admin, sponsor private.SigningKey, backup *dir
 	if err != nil {
 		return err
 	}
-	roster = roster.Restored(unixms.Of(now))
+	roster = roster.WithoutInvitations(unixms.Of(now)) // any may have been used or withdrawn since the backup
 	return errors.Join(safefile.Replace(filepath.Join(cfg.Dir, rosterFile), dirservice.EncodeRoster(roster)),
 		safefile.Replace(filepath.Join(cfg.Dir, viewFile), dirview.Encode(signed)))
 }

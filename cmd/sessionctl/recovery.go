@@ -35,7 +35,7 @@ copy is then the only one.`,
 			if err != nil {
 				return err
 			}
-			if all, err := c.Devices(cmd.Context()); err == nil && all.PhraseUnsaved && isKept(c) {
+			if isKept(c) && !service.PhraseIsSaved(cmd.Context(), c) {
 				if err := a.Permit("You have never confirmed a copy of the recovery phrase. Erase it here anyway?"); err != nil {
 					return err
 				}

@@ -89,6 +89,8 @@ func TestSurvivorContinuesUnderANewLink(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	o := newOperator(t)
+	o.wants("starling:invite/", "invite", "create", "--steward")
+	o.wants("valid, for a steward", "invite", "list")
 	o.stops(2)
 	o.stops(3)
 	o.refuses(cli.ExitFailed, "--new-link", "admin", "recover", "--yes")
@@ -103,6 +105,7 @@ func TestSurvivorContinuesUnderANewLink(t *testing.T) {
 	o.wants(leftCluster, "node", "remove", "node-3", "--lost", "--yes")
 	o.until(func(s string) bool { return strings.Contains(s, "no problems") })
 	o.wants("successor", "admin", "list", "--config", o.config(2))
+	o.wants("revoked, for a steward", "invite", "list")
 	o.wants("starling:invite/", "invite", "create")
 }
 

@@ -159,7 +159,8 @@ func (a *app) reportInit(cmd *cobra.Command, plan node.Plan, cf *directory.Clust
 			"DIR/swarmd.yaml\n")
 	}
 	if plan.Limits.InviteOnly {
-		fmt.Fprintf(hints, "users need an invitation; once the nodes run: swarmd invite create --steward --admin-key admin.key\n")
+		fmt.Fprintf(hints, "users need an invitation; once the nodes run, on one of them: "+
+			"swarmd invite create --steward --config DIR/swarmd.yaml --admin-key admin.key\n")
 	}
 	return nil
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
@@ -233,7 +232,7 @@ func (v *orderVerb) setAdmission(cmd *cobra.Command, set []string) error {
 		}
 	}
 	if len(set) > 0 && !v.dryRun {
-		if err := v.order(ctx, cluster.Order{Verb: cluster.Limit, Params: p}); err != nil {
+		if err := v.order(ctx, limitOrder(s, set, p)); err != nil {
 			return err
 		}
 		// The rules apply once the signers have signed them.

@@ -28,9 +28,8 @@ func (r *Roster) without(selected func(Invitation) bool, now unixms.Time) *Roste
 	return next.Renewed(now)
 }
 
-// Restored returns the roster with which a backup of r continues. No invitation is valid in it, because any may have been used or
-// withdrawn since the backup.
-func (r *Roster) Restored(now unixms.Time) *Roster {
+// WithoutInvitations returns the roster in which all invitations have ended.
+func (r *Roster) WithoutInvitations(now unixms.Time) *Roster {
 	return r.without(func(Invitation) bool { return true }, now)
 }
 

@@ -65,9 +65,15 @@ func (p Params) keepDays() uint64 {
 // setKeepDays also writes out the default, which releases before LongKeepProtocol would read as MinKeepDays.
 func (p *Params) setKeepDays(n uint64) { p.Options[optionKeepDays] = uint16(n + 1) }
 
+// HasKeepDays reports whether keep-days is set.
+func (p Params) HasKeepDays() bool { return p.Options[optionKeepDays] != 0 }
+
+// UnsetKeepDays leaves keep-days to the cluster's protocol.
+func (p *Params) UnsetKeepDays() { p.Options[optionKeepDays] = 0 }
+
 // Under returns p with the keep-days written out that a cluster of the given protocol has while none is set.
 func (p Params) Under(protocol Protocol) Params {
-	if p.Options[optionKeepDays] == 0 && protocol < LongKeepProtocol {
+	if !p.HasKeepDays() && protocol < LongKeepProtocol {
 		p.setKeepDays(MinKeepDays)
 	}
 	p.setKeepDays(p.keepDays())

@@ -27,27 +27,32 @@ func IsDocument(head []byte) bool {
 
 // CheckDocument looks for an embedded photo with a position. It cannot see into encrypted parts. Its work is proportional to
 // size. Errors: Invalid (there is one, or the document needs more work); those of r.
-func CheckDocument(r io.ReaderAt, size int64) error {
-	s := documentSearch{budget: 4*size + 64<<20}
+func CheckDocument(r io.ReaderAt, size int64) error { return checkDocument(r, size, 4*size+512<<20) }
+
+func checkDocument(r io.ReaderAt, size, budget int64) error {
+	s := documentSearch{budget: budget}
 	if archive, _ := zip.NewReader(r, size); archive != nil { // unsafe names are an error, but do not matter here
-		s.searchArchive(archive)
+		s.searchArchive(archive, true)
 	} else if err := s.searchBytes(io.NewSectionReader(r, 0, size), 0); err != nil {
 		return err
 	}
 	switch {
 	case s.found:
-		return fault.New(fault.Invalid, "check document", "it contains a photo with its location")
+		return fault.New(fault.Invalid, "check document", "it contains a photo or video with its location")
 	case s.budget < 0:
 		return fault.New(fault.Invalid, "check document", "it has too many parts to look for photos in them")
+	case s.unreadable:
+		return fault.New(fault.Invalid, "check document", "it has a part that cannot be searched for a location")
 	}
 	return nil
 }
 
 // A documentSearch is the state of CheckDocument.
 type documentSearch struct {
-	budget  int64 // bytes that may still be examined
-	found   bool
-	buffers [2][]byte // by depth
+	budget     int64 // bytes that may still be examined
+	found      bool
+	unreadable bool      // a part that may be a photo or a document was not searched
+	buffers    [2][]byte // by depth
 }
 
 func (s *documentSearch) done() bool { return s.found || s.budget < 0 }
@@ -61,23 +66,43 @@ const (
 	decoderCost = 32 << 10
 )
 
-// searchArchive searches the pictures and documents in a ZIP file. A damaged entry is searched as far as it can be read.
-func (s *documentSearch) searchArchive(archive *zip.Reader) {
+// maxInnerArchive limits a ZIP file in another one, which is read into memory.
+const maxInnerArchive = 32 << 20
+
+// mayHavePosition matches the names of entries that count as unreadable if they are encrypted, or compressed in a rare way.
+var mayHavePosition = regexp.MustCompile(`(?i)\.(jpe?g|png|webp|hei[cf]|tiff?|dng|mp4|mov|pdf|docx|xlsx|pptx|od[tspg])$`)
+
+// searchArchive searches the pictures, videos and documents in a ZIP file. A damaged entry is searched as far as it can be read.
+func (s *documentSearch) searchArchive(archive *zip.Reader, outermost bool) {
 	for _, entry := range archive.File {
 		s.budget -= 1024 + int64(min(entry.UncompressedSize64, decoderCost))
 		if s.done() {
 			return
 		}
 		contents, err := entry.Open()
-		if err != nil {
+		if isEncrypted := entry.Flags&1 != 0; err != nil || isEncrypted {
+			s.unreadable = s.unreadable || mayHavePosition.MatchString(entry.Name)
 			continue
 		}
 		in := bufio.NewReader(contents)
-		head, _ := in.Peek(HeadSize)
-		if IsPicture(head) || isISO(head) || Unsupported(head) == rawPicture || IsDocument(head) {
+		switch head, _ := in.Peek(HeadSize); {
+		case has(head, 0, zipSignature) && outermost && entry.UncompressedSize64 <= maxInnerArchive:
+			s.searchInnerArchive(in)
+		case has(head, 0, zipSignature):
+			s.unreadable = s.unreadable || mayHavePosition.MatchString(entry.Name)
+			_ = s.searchBytes(in, 0) // it finds the entries that are not compressed
+		case IsPicture(head) || isISO(head) || Unsupported(head) == rawPicture || IsDocument(head):
 			_ = s.searchBytes(in, 0)
 		}
 		_ = contents.Close()
+	}
+}
+
+func (s *documentSearch) searchInnerArchive(r io.Reader) {
+	b, _ := io.ReadAll(r) // package zip stops at the declared size
+	s.budget -= int64(len(b))
+	if archive, _ := zip.NewReader(bytes.NewReader(b), int64(len(b))); archive != nil {
+		s.searchArchive(archive, false)
 	}
 }
 
@@ -107,9 +132,14 @@ func (s *documentSearch) searchBytes(r io.Reader, depth int) error {
 }
 
 // positionSigns maps the beginnings of metadata to the function that looks for a position in it.
-var positionSigns = map[string]func([]byte) bool{"II*\x00": exifHasPosition, "MM\x00*": exifHasPosition, "GPSLatitude": xmpPosition.Match}
+var positionSigns = map[string]func([]byte) bool{"II*\x00": exifHasPosition, "MM\x00*": exifHasPosition, "GPSLatitude": xmpPosition.Match,
+	"\xa9xyz\x00": videoHasPosition, "quicktime.location.ISO6709": videoHasPosition, "loci\x00\x00\x00\x00": videoHasPosition}
 
 var xmpPosition = regexp.MustCompile(`^GPSLatitude(?:=["']|>)[0,.-]{0,20}[1-9]`)
+
+// videoHasPosition examines a box of MP4 that exists only to hold a position. Its sign can also occur by chance in compressed data, so
+// the shortest needs the sign of a latitude behind it.
+func videoHasPosition(b []byte) bool { return b[0] != 0xa9 || has(b, 8, "+") || has(b, 8, "-") }
 
 // encodingSigns maps the words that can precede an encoded picture to the function that decodes it, or returns nil.
 var encodingSigns = map[string]func([]byte) io.Reader{"/DCTDecode": decodePDFStream, "/EmbeddedFile": decodePDFStream,

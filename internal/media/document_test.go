@@ -62,6 +62,7 @@ func documentsWith(t testing.TB, picture []byte) map[string][]byte {
 		"PDF, attached":  pdfWith(0, "/Type /EmbeddedFile /Filter /FlateDecode", deflated(picture)),
 		"ZIP":            zipWith(t, 1, picture),
 		"PDF in ZIP":     zipWith(t, 1, pdfWith(0, "/Filter [/FlateDecode /DCTDecode]", deflated(picture))),
+		"ZIP in ZIP":     zipWith(t, 1, zipWith(t, 1, picture)),
 		"compound file":  append([]byte("\xd0\xcf\x11\xe0 and more"), picture...),
 		"RTF":            fmt.Appendf(nil, "{\\rtf1 {\\pict\\jpegblip\\picw10\r\n%s}}", lines),
 		"ZIP, cut short": append([]byte(zipSignature), picture...),
@@ -92,17 +93,30 @@ func TestPositionsInDocumentsAreFound(t *testing.T) {
 	}
 }
 
+func TestPositionOfAVideoInADocumentIsFound(t *testing.T) {
+	for _, name := range []string{"video.mp4", "video.mov"} {
+		clean, _ := scrub(t, sample(t, name))
+		for found, video := range map[bool][]byte{true: sample(t, name), false: clean} {
+			b := zipWith(t, 1, video)
+			if err := CheckDocument(bytes.NewReader(b), int64(len(b))); (err != nil) != found {
+				t.Errorf("%s: got %v, want a position: %v", name, err, found)
+			}
+		}
+	}
+}
+
 func TestDocumentThatNeedsTooMuchWorkIsNotCalledClean(t *testing.T) {
+	const budget = 64 << 20
 	for name, b := range map[string][]byte{
 		"a bomb":     zipWith(t, 5, append([]byte("\xff\xd8\xff"), make([]byte, 16<<20)...)),
 		"many signs": pdfWith(0, "", bytes.Repeat([]byte("II*\x00"), 50_000)),
 	} {
-		if err := CheckDocument(bytes.NewReader(b), int64(len(b))); err == nil || !strings.Contains(err.Error(), "too many parts") {
+		if err := checkDocument(bytes.NewReader(b), int64(len(b)), budget); err == nil || !strings.Contains(err.Error(), "too many parts") {
 			t.Errorf("%s: got %v, want too many parts", name, err)
 		}
 	}
 	logs := zipWith(t, 5, bytes.Repeat([]byte("a line of a log\n"), 1<<20))
-	if err := CheckDocument(bytes.NewReader(logs), int64(len(logs))); err != nil {
+	if err := checkDocument(bytes.NewReader(logs), int64(len(logs)), budget); err != nil {
 		t.Errorf("large texts: got %v, want no error", err)
 	}
 }

@@ -37,6 +37,8 @@ type Status struct {
 	Placement Placement `json:"placement"`
 
 	Limits map[string]uint64 `json:"limits"` // directory.Limits, by their names
+	// KeepDaysSet is false while keep-days has the default of release 0.7, which rises when all nodes are upgraded.
+	KeepDaysSet bool `json:"keep_days_set"`
 
 	Users       int             `json:"users"`       // known to the cluster, and not revoked
 	Caveats     []string        `json:"caveats"`     // what the cluster is too small to provide
@@ -222,6 +224,7 @@ func (s *Status) add(c cluster.Status) {
 		s.Ports = append(s.Ports, PortCheck{idText(p.Node), idText(p.From), p.Addr, p.Protocol, p.Purpose,
 			p.Open})
 	}
+	s.KeepDaysSet = c.KeepDaysSet
 	for _, l := range directory.Limits {
 		s.Limits[l.Name] = l.Of(c.Params)
 	}

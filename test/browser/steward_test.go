@@ -73,6 +73,10 @@ func TestHostRunsTheClubFromHerPhone(t *testing.T) {
 	newcomer.sees("tie your account to your IP address")
 	newcomer.phoneScreen("steward-warning")
 	newcomer.fill("Your name", "Maria")
+	if eval[bool](newcomer, `document.querySelector('[name="tell"]').checked`) {
+		t.Error("the steward's question is answered before the user has read it")
+	}
+	newcomer.click("checkbox", "Tell the person who invited me")
 	newcomer.press("Create account")
 	newcomer.awaits("Save your recovery phrase")
 	newcomer.press("Remind me later")

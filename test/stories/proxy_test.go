@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
+	"github.com/starling-swarm/starling/internal/transport/proxy"
 	"github.com/starling-swarm/starling/internal/transport/proxy/proxytest"
 )
 
@@ -80,7 +81,7 @@ func TestWithAProxyNothingLeavesByAnotherWay(t *testing.T) {
 				c, _, err := client.Create(patient(t), cfg, "alice")
 				must(t, "create", err)
 				must(t, "close", c.Close())
-				cfg.Proxy = "" // the profile has kept it
+				cfg.Proxy, cfg.Getenv = "", nil // the profile has kept it
 				alice := &device{cfg: cfg}
 				alice.reopen(t)
 				alice.knows(t, bob)
@@ -140,5 +141,29 @@ func TestSettingAProxyEndsDirectConnections(t *testing.T) {
 		alice.reopen(t)
 		must(t, "remove proxy", alice.SetProxy(t.Context(), client.ProxyOff))
 		talk(t, alice, bob, "direct again")
+	})
+}
+
+func TestKeptProxyYieldsOnlyToAnotherVariable(t *testing.T) {
+	club(t, func(t *testing.T, w *swarmtest.World) {
+		alice := invited(t, w, "alice")
+		variable := func(url string) func(string) string {
+			return func(name string) string { return map[string]string{"ALL_PROXY": url}[name] }
+		}
+		want := func(when, host string, getenv func(string) string) {
+			cfg := alice.cfg
+			cfg.Getenv = getenv
+			if got, err := cfg.ChooseProxy(); err != nil || !strings.Contains(got.String(), host) {
+				t.Errorf("%s: got %s, %v, want %s", when, got, err, host)
+			}
+		}
+		must(t, "keep", alice.KeepProxy(proxy.FromEnv(variable("http://office:3128"))))
+		want("in a unit", "office", variable(""))
+		want("with another variable", "tor", variable("socks5://tor:9050"))
+		must(t, "keep", alice.KeepProxy(proxy.FromEnv(variable("socks5://tor:9050"))))
+		want("in a new unit", "tor", variable(""))
+		must(t, "set", alice.SetProxy(t.Context(), "socks5://chosen:1080"))
+		must(t, "keep", alice.KeepProxy(proxy.FromEnv(variable("http://office:3128"))))
+		want("with the setting", "chosen", variable("http://office:3128"))
 	})
 }

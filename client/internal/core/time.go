@@ -24,11 +24,11 @@ const askClocks = 2
 // EstimatedTime returns the earlier of the local time and the network's time, without contacting any node.
 func (c *Core) EstimatedTime() time.Time { return earlier(c.localTime(), c.Net.Now()) }
 
-// ClusterTime returns the client time. While no node has told it, it assumes that the local clock is as wrong as it was last time.
-// Nothing is erased by it, because the clock may have been set since.
+// ClusterTime returns the client time. While no node has told it, it assumes that the local clock is as far behind as it was last
+// time. The clock may have been set since, so nothing is erased by it, and one that was ahead is not corrected: a message would leave early.
 func (c *Core) ClusterTime() time.Time {
 	skew := time.Duration(c.lastSkew.Load())
-	if skew == 0 || c.Net.Status().TimeKnown {
+	if skew <= 0 || c.Net.Status().TimeKnown {
 		return c.Net.Now()
 	}
 	return c.localTime().Add(skew)

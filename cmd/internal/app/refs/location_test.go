@@ -41,6 +41,12 @@ func TestAddressOfAMapGivesItsPinAndNotItsCentre(t *testing.T) {
 		"https://maps.google.com/?cid=123&ll=47,3":                                       "",
 		"https://maps.apple.com/?daddr=Lyon&ll=47,3":                                     "",
 		"https://www.openstreetmap.org/way/5013364#map=8/47/3":                           "",
+		"geo:0,0?q=48.85,2.29(100% Cafe; bar)":                                           pin,
+		"https://maps.apple.com/?ll=48.85,2.29&q=24/7":                                   pin,
+		"https://www.google.com/maps/place/dirty+dick/@47,3/data=!3d48.85!4d2.29":        pin,
+		"https://osmand.net/map/?pin=48.85,2.29#map=8/47/3":                              "",
+		"https://www.google.com/maps/place//@47,3,8z/data=!1s0x1:0x2":                    "",
+		"https://maps.google.com/?ll=47,3&ftid=0x1":                                      "",
 		"geo:47,3?q=Eiffel+Tower":                                                        "",
 	} {
 		if got, _ := Coordinates(address); got != want || !IsAddress(address) {

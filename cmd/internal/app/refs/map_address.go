@@ -3,6 +3,7 @@ package refs
 import (
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -21,6 +22,8 @@ var (
 	googlePlace  = regexp.MustCompile(`/(?:place|search)/([^/@][^/]*)`)
 	googleCentre = regexp.MustCompile(`/@(-?[\d.]+,-?[\d.]+)`)
 	osmCentre    = regexp.MustCompile(`(?:^|&)map=\d+/(-?[\d.]+)/(-?[\d.]+)`)
+	pinLabel     = regexp.MustCompile(`\([^&]*`)
+	route        = regexp.MustCompile(`/(?:dir|directions)(?:/|$)`)
 	osmPlace     = regexp.MustCompile(`^/(?:node|way|relation|note|search|directions)`)
 	geoPosition  = regexp.MustCompile(`^(-?[\d.]+, ?-?[\d.]+)(?:,-?[\d.]+)?(?:;|$)`)
 	// labelled matches a position with the label of its pin.
@@ -36,7 +39,11 @@ func positionIn(text string) string {
 	if err != nil {
 		return ""
 	}
-	query := u.Query()
+	// A label can have characters that a query must escape, and without its pin the address would give another place.
+	query, err := url.ParseQuery(pinLabel.ReplaceAllString(u.RawQuery, ""))
+	if err != nil {
+		return ""
+	}
 	if query.Has("mlat") {
 		return query.Get("mlat") + "," + query.Get("mlon")
 	}
@@ -46,7 +53,7 @@ func positionIn(text string) string {
 	if host := knownHost.FindStringSubmatch(strings.ToLower(u.Host)); host != nil {
 		return positionInKnownMap(u.Path, query, host[1] == "apple")
 	}
-	if centre := osmCentre.FindStringSubmatch(u.Fragment); centre != nil && !osmPlace.MatchString(u.Path) {
+	if centre := osmCentre.FindStringSubmatch(u.Fragment); centre != nil && !osmPlace.MatchString(u.Path) && onlyView(query) {
 		return centre[1] + "," + centre[2]
 	}
 	return ""
@@ -65,7 +72,7 @@ func positionInGeo(position string, query url.Values) string {
 
 func positionInKnownMap(path string, query url.Values, apple bool) string {
 	pins := googlePin.FindAllStringSubmatch(path+query.Get("data"), 2)
-	isRoute := strings.Contains(path, "/dir") || query.Has("daddr")
+	isRoute := route.MatchString(path) || query.Has("daddr")
 	switch {
 	case isRoute || len(pins) > 1:
 		return ""
@@ -79,17 +86,30 @@ func positionInKnownMap(path string, query url.Values, apple bool) string {
 		pin := withoutLabel(query.Get(name))
 		_, isPosition := parsePair(plainSigns.Replace(pin))
 		// For Apple, a name beside ll is the label of a pin there.
-		if isPosition || pin != "" && !apple {
+		if isPosition && strings.Contains(pin, ",") || pin != "" && !apple {
 			return pin
 		}
 	}
-	if query.Has("cid") { // a place by its number
+	if !apple && (!onlyView(query) || strings.Contains(path, "/place/")) { // it may name a place by its number
 		return ""
 	}
 	if centre := googleCentre.FindStringSubmatch(path); centre != nil {
 		return centre[1]
 	}
 	return query.Get("ll")
+}
+
+// viewParameters are those that place no pin.
+var viewParameters = []string{"ll", "z", "zoom", "t", "spn", "hl", "gl", "layers", "entry", "g_ep", "authuser"}
+
+// onlyView reports whether a query is known to leave the map without a pin.
+func onlyView(query url.Values) bool {
+	for name := range query {
+		if !slices.Contains(viewParameters, name) {
+			return false
+		}
+	}
+	return true
 }
 
 func withoutLabel(pin string) string {

@@ -36,7 +36,7 @@ func findMentions(text string, people, chosen []Named) (out []mention) {
 		}
 		// Underscores at the edge of a word are italics.
 		before, _ := utf8.DecodeLastRuneInString(strings.TrimRight(text[max(i-maxMarkup, 0):i], "_"))
-		if inWord(before) || plain.JoinsWords(before) && mailDomain.MatchString(text[i:]) {
+		if inWord(before) && i != done || plain.JoinsWords(before) && mailDomain.MatchString(text[i:]) {
 			continue
 		}
 		if signs++; signs > maxMentionSigns {

@@ -117,6 +117,7 @@ func TestMentionsKeepNicknamesPrivate(t *testing.T) {
 		{"@Karl Otto, hi", "@Karl Otto, hi", []byte{3}, []byte{3}},
 		{"@grumpy neighbor, @Grumpy!", "@Karl Otto, @Karl Otto!", nil, []byte{3}},
 		{"_ask @Grumpy_, *_@grumpy_*", "_ask @Karl Otto_, *_@Karl Otto_*", nil, []byte{3}},
+		{"@Grumpy@Grumpy", "@Karl Otto@Karl Otto", nil, []byte{3}},
 		{"@Bob hi", "@Bob hi", nil, []byte{4}},
 		{"@Landlord hi", "@0505000000… hi", nil, []byte{5}},
 		{"@0505000000… hi", "@0505000000… hi", []byte{5}, []byte{5}},

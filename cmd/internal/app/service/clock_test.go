@@ -64,8 +64,10 @@ func TestDurationsCountFromTheClustersTime(t *testing.T) {
 				l, err := s.CreateLink(ctx, sessionapi.GroupLinkRequest{Group: "club", Expires: "2h"})
 				return l.Link.Expires, err
 			})
-			cfg.Dial = unreachable
-			command("schedule offline", schedule)
+			if skew < 0 {
+				cfg.Dial = unreachable
+				command("schedule offline", schedule)
+			}
 		}
 	})
 }

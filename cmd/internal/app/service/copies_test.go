@@ -44,6 +44,12 @@ func TestOpenedFilesGoWithTheirMessages(t *testing.T) {
 		if got := strings.Join(left, " "); len(left) != 2 || !strings.Contains(got, "kept.txt") || !strings.Contains(got, "edited.txt") {
 			t.Errorf("got %q, want the file whose message stays, and the one that Bob has changed", left)
 		}
+		if _, err := bob.sess.Client.DeleteAccount(t.Context(), bob.phrase); err != nil {
+			t.Fatal(err)
+		}
+		if left, _ = filepath.Glob(filepath.Join(bob.cfg.TempDir, "*", "kept.txt")); len(left) > 0 {
+			t.Errorf("got %q after the account's deletion, want none", left)
+		}
 	})
 }
 

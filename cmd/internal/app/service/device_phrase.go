@@ -15,6 +15,20 @@ func (s *Service) warnInText(format string, args ...any) {
 	}
 }
 
+// PhraseUnconfirmed is the preference with which the app marks an account that it has created, until the user has confirmed the phrase.
+const PhraseUnconfirmed = "ui-unsaved"
+
+// PhraseIsSaved reports whether the user is taken to have a copy of the recovery phrase.
+func PhraseIsSaved(ctx context.Context, c *client.Client) bool {
+	all, err := c.Devices(ctx)
+	if err != nil || all.PhraseUnsaved {
+		return false
+	}
+	// The documents say nothing while the app's setup lasts.
+	unconfirmed, err := c.Preference(ctx, PhraseUnconfirmed)
+	return err == nil && (unconfirmed == "" || all.PhraseKeeper() != nil)
+}
+
 // warnOfUnsavedPhrase asks the user to save the recovery phrase, if a device has its only copy.
 func (s *Service) warnOfUnsavedPhrase(ctx context.Context, c *client.Client) {
 	if all, err := c.Devices(ctx); err == nil && all.PhraseUnsaved && all.PhraseKeeper() != nil {

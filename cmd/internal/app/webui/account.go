@@ -17,8 +17,8 @@ import (
 
 // Preferences of this device.
 const (
-	prefSetup    = "ui-setup"    // the remaining step after creating the account: phrase or confirm
-	prefUnsaved  = "ui-unsaved"  // the user has not confirmed the recovery phrase
+	prefSetup    = "ui-setup" // the remaining step after creating the account: phrase or confirm
+	prefUnsaved  = service.PhraseUnconfirmed
 	prefSeen     = "ui-seen"     // Unix milliseconds of the newest dismissed device event
 	prefTheme    = "ui-theme"    // light or dark; "": the system's
 	prefNotify   = "ui-notify"   // off, none, name or text; "": see notifyDetail

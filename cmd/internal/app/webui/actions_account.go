@@ -147,7 +147,7 @@ func (k *call) setPassword() error {
 	if err := k.c.SetPassword(k.typedPassword(), password, ""); err != nil {
 		return err
 	}
-	k.keyring.rescue.Store(nil)
+	k.keyring.known.Store(nil)
 	if err := k.c.SetPreference(k.ctx, prefKeyring, keyringSettled); err != nil {
 		return err
 	}

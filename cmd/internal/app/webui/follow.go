@@ -94,7 +94,7 @@ func (s *Server) acceptOffer(k *call) error {
 	plain := paired
 	plain.DeviceLink = ""
 	s.setStart(func(st *start) { st.config, st.Cluster, st.Back = plain, plain.Cluster.Name, "cluster" })
-	return s.makeProfile(func(ctx context.Context, _ client.Config) error { return s.join(ctx, paired) })
+	return s.makeAccount(func(ctx context.Context, _ client.Config) error { return s.join(ctx, paired) })
 }
 
 // Invitation returns the link with which the account is to be created, or "".

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/service"
 )
 
 // Without a password, a copy of the disk opens a profile. So the desktop app keeps a random one in the system keyring. The recovery
@@ -20,9 +21,9 @@ type Keyring interface {
 	Get(entry string) (password string, err error)
 }
 
-// The values of prefKeyring. It is "" in a profile that commands may be using, whose user is asked first.
+// The values of prefKeyring. It is "" in a profile that commands may be using, or that has never seen the phrase. Its user is asked.
 const (
-	keyringNew     = "new"     // the app has made the profile, and moves it once the phrase is saved
+	keyringNew     = "new"     // the app has made the account, and moves it once the phrase is confirmed
 	keyringDue     = "due"     // the user has shown a copy of the phrase
 	keyringSettled = "settled" // the user has chosen, or the profile has moved
 )
@@ -30,9 +31,13 @@ const (
 // keyringState is an account's part of the above.
 type keyringState struct {
 	moving sync.Mutex
-	works  atomic.Bool            // known only while there is something to offer
-	rescue atomic.Pointer[string] // the phrase that opened the profile, while the keyring cannot take a new password
+	works  atomic.Bool // known only while there is something to offer
+	known  atomic.Pointer[keyringEntry]
 }
+
+// A keyringEntry is remembered in case the keyring is locked or reset while the app runs. Its password is the phrase until a lost
+// entry is replaced.
+type keyringEntry struct{ name, password string }
 
 // lock returns how the profile is locked, or nil.
 func (a *account) lock() *client.Locked {
@@ -55,11 +60,18 @@ func (a *account) password(typed string) string {
 	if locked == nil || locked.Entry == "" || a.srv.cfg.Keyring == nil {
 		return typed
 	}
-	if phrase := a.keyring.rescue.Load(); phrase != nil {
-		return *phrase
+	if known := a.keyring.known.Load(); known != nil && known.name == locked.Entry {
+		return known.password
 	}
-	stored, _ := a.srv.cfg.Keyring.Get(locked.Entry) // without it, the action fails for lack of a password
+	stored, _ := a.srv.cfg.Keyring.Get(locked.Entry) // a command has replaced the entry
 	return stored
+}
+
+// rememberPassword notes the password that has opened the profile, if it stands for an entry of the keyring.
+func (a *account) rememberPassword(password string) {
+	if locked := a.lock(); locked != nil && locked.Entry != "" && password != "" {
+		a.keyring.known.Store(&keyringEntry{locked.Entry, password})
+	}
 }
 
 // typedPassword is password for a form.
@@ -74,15 +86,18 @@ func (a *account) moveToKeyring(old string) error {
 	if err := a.c.SetPassword(old, password, entry); err != nil {
 		return err
 	}
-	a.keyring.rescue.Store(nil)
+	a.rememberPassword(password)
 	defer a.srv.redraw()
 	return a.c.SetPreference(a.ctx, prefKeyring, keyringSettled)
 }
 
-// useKeyring is the user's choice of the keyring.
+// useKeyring is the user's choice of the keyring. It takes the phrase, without which a reset of the keyring would lose the profile.
 func (k *call) useKeyring() error {
 	if k.srv.cfg.Keyring == nil {
 		return errNoDesktop
+	}
+	if err := k.c.CheckPhrase(k.args.Get("phrase")); err != nil {
+		return err
 	}
 	k.keyring.moving.Lock()
 	defer k.keyring.moving.Unlock()
@@ -97,7 +112,6 @@ func (k *call) useKeyring() error {
 func (a *account) replaceLostEntry(phrase string) {
 	a.keyring.moving.Lock()
 	defer a.keyring.moving.Unlock()
-	a.keyring.rescue.Store(&phrase)
 	_ = a.moveToKeyring(phrase) // otherwise the next start asks for the phrase again
 }
 
@@ -107,19 +121,13 @@ func (a *account) mayUseKeyring() bool {
 	return cfg.Keyring != nil && cfg.Desktop != nil && !cfg.Session.Forwarded && a.lock() == nil
 }
 
-// phraseIsSaved reports whether the user is taken to have a copy of the phrase.
-func (a *account) phraseIsSaved() bool {
-	all, err := a.c.Devices(a.ctx)
-	return err == nil && !all.PhraseUnsaved && a.preference(prefUnsaved) == ""
-}
-
 // watchKeyring moves a profile that the app has made when its phrase is saved, and finds out whether to offer that for another.
 func (a *account) watchKeyring() {
 	for probed := false; ; {
 		changed := a.c.PreferencesChanged()
 		switch state := a.preference(prefKeyring); {
 		case state == keyringSettled || !a.mayUseKeyring():
-		case state == keyringDue || state == keyringNew && a.phraseIsSaved():
+		case state == keyringDue || state == keyringNew && a.preference(prefUnsaved) == "":
 			a.moveOnce()
 		case state == "" && !probed:
 			probed = true
@@ -146,22 +154,22 @@ func (a *account) moveOnce() {
 
 // OffersKeyring reports whether to ask the user about the keyring.
 func (p *page) OffersKeyring() bool {
-	return p.keyring.works.Load() && p.Pref(prefKeyring) == "" && p.mayUseKeyring() && p.phraseIsSaved()
+	return p.keyring.works.Load() && p.Pref(prefKeyring) == "" && p.mayUseKeyring() && service.PhraseIsSaved(p.ctx, p.c)
 }
 
 // CanUseKeyring reports whether the settings offer the keyring.
 func (p *page) CanUseKeyring() bool {
-	return p.srv.cfg.Keyring != nil && p.srv.cfg.Desktop != nil && !p.InKeyring() && p.phraseIsSaved()
+	return p.srv.cfg.Keyring != nil && p.srv.cfg.Desktop != nil && !p.InKeyring() && service.PhraseIsSaved(p.ctx, p.c)
 }
 
-// makeProfile is makeAccount for a profile that has had none.
-func (s *Server) makeProfile(setUp func(context.Context, client.Config) error) error {
+// makeProfile is makeAccount for a profile that has had none, and that moves to the keyring by itself. state is its prefKeyring.
+func (s *Server) makeProfile(state string, setUp func(context.Context, client.Config) error) error {
 	return s.makeAccount(func(ctx context.Context, cfg client.Config) error {
 		if err := setUp(ctx, cfg); err != nil {
 			return err
 		}
 		if s.cfg.Keyring != nil && s.cfg.Desktop != nil {
-			_ = s.cfg.Session.Client.SetPreference(s.ctx, prefKeyring, keyringNew) // without it, the keyring is offered
+			_ = s.cfg.Session.Client.SetPreference(s.ctx, prefKeyring, state) // without it, the keyring is offered
 		}
 		return nil
 	})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/service"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
 
@@ -82,6 +83,9 @@ func TestNewProfileMovesToTheKeyringOnceItsPhraseIsConfirmed(t *testing.T) {
 		keyring := &memoryKeyring{}
 		b := newBrowser(t, w, "", keyring.install)
 		words := b.creates(w)
+		if service.PhraseIsSaved(t.Context(), b.sess.Client) {
+			t.Error("the phrase counts as saved during the setup")
+		}
 		b.do("setup", "step", "")
 		b.restart()
 		b.wantKeyring("with the phrase put off", false)
@@ -118,13 +122,25 @@ func TestNewProfileMovesToTheKeyringOnceItsPhraseIsConfirmed(t *testing.T) {
 func TestKeyringIsOnlyOfferedForOtherProfiles(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, w *swarmtest.World) {
 		const offer = `data-name="keyring"`
-		accepts, declines := newBrowser(t, w, "Alice", new(memoryKeyring).install), newBrowser(t, w, "Bob", new(memoryKeyring).install)
+		keyring := new(memoryKeyring)
+		accepts, declines := newBrowser(t, w, "", keyring.install), newBrowser(t, w, "Bob", new(memoryKeyring).install)
+		words, err := accepts.srv.cfg.Service.CreateAccount(t.Context(), accepts.sess.ConfigIn(w.ClusterFile()), client.CreateOptions{Name: "Alice"})
+		must(t, err)
+		must(t, accepts.srv.openAtStart())
 		accepts.sees("banners", offer)
 		accepts.wantKeyring("before the answer", false)
 		accepts.do("dialog", "name", "keyring")
 		accepts.sees("dialog", "cron or SSH")
 		accepts.do("keyring")
+		accepts.wantKeyring("without the phrase", false)
+		accepts.do("keyring", "phrase", words)
 		accepts.wantKeyring("after the answer", true)
+		accepts.restart()
+		keyring.entries.Clear()
+		accepts.do("password", "new", "typed", "again", "typed")
+		if err := accepts.sess.Client.CheckPassword("typed"); err != nil {
+			t.Errorf("a password that is set while the keyring fails: %v", err)
+		}
 
 		declines.do("setting", "name", prefKeyring, "value", keyringSettled)
 		declines.restart()

@@ -75,6 +75,7 @@ func (s *Server) runProfile() {
 	sess := s.cfg.Session
 	sess.LongRunning, sess.OnEvent = true, nil
 	a := newAccount(s, sess.Client) // subscribes before the client runs, so that no notice is missed
+	a.rememberPassword(sess.Password)
 	sess.Start(s.ctx, sess.Client)
 	a.stopHost = s.cfg.Host()
 	a.run()
@@ -244,7 +245,7 @@ func (s *Server) makeAccount(setUp func(context.Context, client.Config) error) e
 }
 
 func (s *Server) create(k *call) error {
-	return s.makeProfile(func(ctx context.Context, cfg client.Config) error {
+	return s.makeProfile(keyringNew, func(ctx context.Context, cfg client.Config) error {
 		// The profile keeps the phrase until the user has saved it, so a closed tab cannot lose it.
 		_, err := s.cfg.Service.CreateAccount(ctx, cfg, client.CreateOptions{Name: k.args.Get("name"), KeepPhrase: true,
 			TellPseudonym: k.args.Has("tell"),
@@ -253,7 +254,7 @@ func (s *Server) create(k *call) error {
 	})
 }
 
-func (s *Server) link(*call) error { return s.makeProfile(s.join) }
+func (s *Server) link(*call) error { return s.makeAccount(s.join) }
 
 func (s *Server) join(ctx context.Context, cfg client.Config) error {
 	return s.cfg.Service.JoinAccount(ctx, cfg, client.JoinOptions{OnInvite: func(invite string, _ ident.DeviceID) {
@@ -340,8 +341,8 @@ func explainLocked(err error, inKeyring bool) error {
 func (s *Server) reopen(password string) error {
 	sess := s.cfg.Session
 	sess.Password = password
+	defer func() { sess.Password = "" }()
 	_, err := sess.Open(s.ctx)
-	sess.Password = ""
 	if err == nil {
 		s.runProfile()
 	} else if locked, ok := errors.AsType[*client.Locked](err); ok {

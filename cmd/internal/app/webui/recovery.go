@@ -32,7 +32,7 @@ func (s *Server) restore(k *call) error {
 	o := client.RestoreOptions{NoWait: k.args.Has("alone"), OnPending: func(code string, _ ident.DeviceID) {
 		s.setStart(func(st *start) { st.Step, st.Code = "approve", refs.SplitCode(code) })
 	}}
-	return s.makeProfile(func(ctx context.Context, cfg client.Config) error {
+	return s.makeProfile(keyringDue, func(ctx context.Context, cfg client.Config) error {
 		if k.args.Has("phrase") {
 			words = k.args.Get("phrase")
 		} else {
