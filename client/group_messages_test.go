@@ -202,8 +202,8 @@ func TestNoticesAreTheSameOnAllDevices(t *testing.T) {
 		all, id := band(t, cluster, "Alice", "Bob")
 		alice, bob := all[0], all[1]
 		ctx := patient(t)
-		must(t, alice.Group(id).SetInfo(ctx, client.GroupInfo{Name: ptr("trio"),
-			Description: ptr("three of us")}))
+		must(t, alice.Group(id).SetInfo(ctx, client.GroupInfo{Name: new("trio"),
+			Description: new("three of us")}))
 		must(t, alice.Group(id).Rekey(ctx))
 		must(t, alice.Group(id).SetRole(ctx, bob.id(), client.RoleAdmin))
 		bob.in(t, id, "Bob is an admin", func(g client.Group) bool { return g.Role == client.RoleAdmin })

@@ -115,7 +115,7 @@ func TestOnlyAdminComesBackAfterGenerationsAndLeafKeys(t *testing.T) {
 			begun = alice.wakes(t, id, "a generation begins",
 				func(g client.Group) bool { return g.Generation > begun }).Generation
 		}
-		ok(t, "rename", alice.Group(id).SetInfo(patient(t), client.GroupInfo{Name: ptr("runners")}))
+		ok(t, "rename", alice.Group(id).SetInfo(patient(t), client.GroupInfo{Name: new("runners")}))
 		bob.in(t, id, "all that", func(g client.Group) bool {
 			return g.Name == "runners" &&
 				g.Generation == begun
@@ -203,7 +203,7 @@ func TestDevicesAgreeAboutSpareKeys(t *testing.T) {
 		}
 		one[166] ^= 1 // as of a commit that never was in the log
 		ok(t, "spoil", alice2.SetSpare(id, one))
-		ok(t, "rename", alice.Group(id).SetInfo(patient(t), client.GroupInfo{Name: ptr("runners")}))
+		ok(t, "rename", alice.Group(id).SetInfo(patient(t), client.GroupInfo{Name: new("runners")}))
 		alice2.in(t, id, "the name", func(g client.Group) bool { return g.Name == "runners" })
 		one[166] ^= 1
 		if two, _ := alice2.Spare(id); !bytes.Equal(one, two) {

@@ -8,8 +8,6 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-func ptr[T any](v T) *T { return &v }
-
 // friends makes accounts that have approved each other.
 func friends(t testing.TB, cluster home, names ...string) (out []*device) {
 	t.Helper()

@@ -25,7 +25,7 @@ func groupOperations() []operation {
 	return []operation{
 		{name: "create group", by: "alice", pivot: envelope.GroupLog,
 			command: func(ctx context.Context, _ *trial, c *client.Client) error {
-				_, err := c.CreateGroup(ctx, client.GroupInfo{Name: ptr("choir")}, client.GroupShared)
+				_, err := c.CreateGroup(ctx, client.GroupInfo{Name: new("choir")}, client.GroupShared)
 				return err
 			},
 			begun: func(tr *trial, c *client.Client) bool { return len(groupsOf(tr, c)) > 1 },

@@ -363,8 +363,7 @@ func (st *stage) spawn(t *testing.T, dir string, n int, now time.Time) (killed b
 	if err == nil {
 		return false
 	}
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		if ws, ok := exit.Sys().(syscall.WaitStatus); ok && ws.Signaled() && ws.Signal() == syscall.SIGKILL {
 			return true
 		}

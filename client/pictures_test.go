@@ -96,7 +96,7 @@ func TestNewDeviceHasProfilesBeforeAnybodyWrites(t *testing.T) {
 				alice.send(t, bob.id(), "hello")
 				bob.message(t, "hello")
 				group, link := bob.open(t, "band", 1)
-				must(t, bob.Group(group).SetInfo(patient(t), client.GroupInfo{Picture: ptr([]byte("logo"))}))
+				must(t, bob.Group(group).SetInfo(patient(t), client.GroupInfo{Picture: new([]byte("logo"))}))
 				carol.walkIn(t, link)
 				carol.send(t, group, "I am Carol")
 				bob.message(t, "I am Carol")

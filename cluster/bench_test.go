@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"encoding/binary"
 	"sync/atomic"
 	"testing"
@@ -45,8 +44,7 @@ func BenchmarkPush(b *testing.B) {
 			got := make(chan envelope.Seq, 100)
 			sub := &envelope.Subscribe{Mailbox: m.id, Authority: publicOf(m.own),
 				Namespaces: []envelope.Namespace{envelope.Inbox}, Cursor: 0}
-			ctx, cancel := context.WithCancel(context.Background())
-			defer cancel()
+			ctx := b.Context()
 			signed := m.sign(n.node.ID(), m.own, envelope.LabelSubscribe, sub.Encode())
 			last := m.storeB(b, replicas[2].node, &counter)
 			go func() {

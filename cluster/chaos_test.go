@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -122,10 +123,8 @@ func TestHistoryUnderFaultsIsLinearizable(t *testing.T) {
 // host returns a stable node with a replica of the mailbox.
 func host(c *testCluster, m *mailbox, stable []*testNode) *testNode {
 	for _, n := range c.replicasOf(m) {
-		for _, s := range stable {
-			if n == s {
-				return n
-			}
+		if slices.Contains(stable, n) {
+			return n
 		}
 	}
 	return nil

@@ -77,7 +77,7 @@ build() {
 
 # The files that all platforms share. The programs write their own man pages and completions.
 build "$(go env GOHOSTOS)/$(go env GOHOSTARCH)" "$work/tools"
-GOBIN=$work/tools go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+GOBIN=$work/tools go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 go build -o "$work/tools/" ./deploy/licenses
 mkdir -p "$work/shared/completions"
 cp -r LICENSE README.md SECURITY.md CHANGELOG.md ARCHITECTURE.md CONTRIBUTING.md docs "$work/shared"

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"slices"
 	"time"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -266,8 +267,8 @@ func (t *EntryKeys) find(at *place, log []*commit, slot []byte) (*opened, int, e
 	if t.byDoor() {
 		leaves = leaves[:1]
 	}
-	for i := len(log) - 1; i >= 0; i-- {
-		c := log[i]
+	for i, c := range slices.Backward(log) {
+
 		if !t.candidate(c) || len(slot) < 32 || [32]byte(slot[:32]) != c.SlotsRoot {
 			continue
 		}
@@ -392,12 +393,12 @@ func (s *State) walkBack(log []*commit, all *secret) map[ident.GroupGeneration]*
 		reads[c.Generation] = c.Read
 	}
 	keys := map[ident.GroupGeneration]*secret{log[len(log)-1].Generation: all}
-	for i := len(log) - 1; i >= 0; i-- {
-		g := log[i].Generation
+	for _, l := range slices.Backward(log) {
+		g := l.Generation
 		if keys[g] == nil {
 			continue
 		}
-		p, err := s.open(log[i], keys[g])
+		p, err := s.open(l, keys[g])
 		if err != nil {
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"flag"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -176,8 +177,8 @@ func request(t fataler, by *user, in *Invitation, u *user) Change {
 
 // slotFor finds the slot of a ticket, the newest that there is.
 func (b *mailbox) slotFor(t *EntryKeys) []byte {
-	for i := len(b.log) - 1; i >= 0; i-- {
-		at, ok := t.Locator(b.log[i])
+	for i, v := range slices.Backward(b.log) {
+		at, ok := t.Locator(v)
 		if slot := b.slots[i].Find(at); ok && slot != nil {
 			return slot
 		}

@@ -59,9 +59,7 @@ func (r *Router) serve(ctx context.Context, s cellstream.Stream, from entry) err
 
 	first := make(chan cellstream.Frame, 1)
 	forward := make(chan func(cellstream.Frame) bool, 1)
-	r.running.Add(1)
-	go func() {
-		defer r.running.Done()
+	r.running.Go(func() {
 		defer cancel()
 		f, err := s.Recv()
 		if err != nil {
@@ -73,7 +71,7 @@ func (r *Router) serve(ctx context.Context, s cellstream.Stream, from entry) err
 			c.read(handle)
 		case <-ctx.Done():
 		}
-	}()
+	})
 
 	timer := time.NewTimer(firstFrame)
 	defer timer.Stop()

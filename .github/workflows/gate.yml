@@ -8,7 +8,7 @@ permissions:
 jobs:
   gate:
     runs-on: ubuntu-24.04
-    container: golang:1.26.8-bookworm # the gate installs Debian's Chromium, tsc and eslint
+    container: golang:1.27.5-bookworm # the gate installs Debian's Chromium, tsc and eslint
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v6

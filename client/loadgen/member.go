@@ -167,8 +167,7 @@ func (m *member) take(e envelope.Envelope, got func(n uint64)) error {
 
 // headOf returns the log head that a Stale error reports.
 func headOf(err error) envelope.Seq {
-	var f *fault.Error
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*fault.Error](err); ok {
 		return envelope.Seq(f.Head)
 	}
 	return 0

@@ -73,7 +73,7 @@ func verbNames(cmd *cobra.Command) []string {
 
 func describe(cmd *cobra.Command) sessionapi.Command {
 	d := sessionapi.Command{Name: cmd.Name(), Path: cmd.CommandPath(), Short: cmd.Short, Usage: cmd.UseLine()}
-	for _, l := range strings.Split(cmd.Example, "\n") {
+	for l := range strings.SplitSeq(cmd.Example, "\n") {
 		if l = strings.TrimSpace(l); l != "" {
 			d.Examples = append(d.Examples, l)
 		}

@@ -133,7 +133,7 @@ func cmdHeld(ts *testscript.TestScript, _ bool, args []string) {
 
 func cmdTyped(ts *testscript.TestScript, neg bool, args []string) {
 	tried := 0
-	for _, l := range strings.Split(ts.ReadFile("stderr"), "\n") {
+	for l := range strings.SplitSeq(ts.ReadFile("stderr"), "\n") {
 		if try, ok := strings.CutPrefix(l, "try: "); ok {
 			tried++
 			ts.Check(ts.Exec("sh", "-c", try))
@@ -146,7 +146,7 @@ func cmdTyped(ts *testscript.TestScript, neg bool, args []string) {
 
 func lines(ts *testscript.TestScript, name string) []map[string]any {
 	var docs []map[string]any
-	for _, l := range strings.Split(strings.TrimSpace(ts.ReadFile(name)), "\n") {
+	for l := range strings.SplitSeq(strings.TrimSpace(ts.ReadFile(name)), "\n") {
 		var doc map[string]any
 		if err := json.Unmarshal([]byte(l), &doc); err != nil {
 			ts.Fatalf("%s: %v in %q", name, err, l)
@@ -158,7 +158,7 @@ func lines(ts *testscript.TestScript, name string) []map[string]any {
 
 // lookup follows a path of keys and indexes; nil if it leads nowhere.
 func lookup(v any, path string) any {
-	for _, key := range strings.Split(path, ".") {
+	for key := range strings.SplitSeq(path, ".") {
 		switch at := v.(type) {
 		case map[string]any:
 			v = at[key]

@@ -83,8 +83,7 @@ func (a *app) explainNoAnswer(c *cobra.Command) {
 			return ""
 		}
 		e := &cli.Error{Cause: err, Code: "NET-100", Exit: cli.ExitNetwork}
-		var described *cli.Error
-		if errors.As(err, &described) {
+		if described, ok := errors.AsType[*cli.Error](err); ok {
 			e.What, e.Cause = described.What, described.Cause
 		}
 		config := "--config DIR/swarmd.yaml"
@@ -164,8 +163,7 @@ func (a *app) load(file string, flags map[string]string) (*node.Loaded, error) {
 	if err == nil {
 		return loaded, nil
 	}
-	var problems node.Problems
-	if errors.As(err, &problems) {
+	if problems, ok := errors.AsType[node.Problems](err); ok {
 		e := &cli.Error{What: "configuration has " + count(len(problems), "problem"), Code: "CFG-100",
 			Exit: cli.ExitFailed, List: problems}
 		if file == "" {

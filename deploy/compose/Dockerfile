@@ -3,7 +3,7 @@
 # GO_IMAGE is where they are built: any image with Go at /usr/local/go/bin or on PATH, a shell, and root
 # certificates in /etc/ssl/certs/ca-certificates.crt, which the final image then trusts. GOPROXY is passed on to go.
 # COMPRESS=false leaves out the web app's Brotli files, which take minutes and help only over a real network.
-ARG GO_IMAGE=golang:1.26.8
+ARG GO_IMAGE=golang:1.27.5
 
 FROM ${GO_IMAGE} AS build
 ARG GOPROXY

@@ -53,7 +53,7 @@ services:
       context: ../..
       dockerfile: deploy/compose/Dockerfile
       args:
-        GO_IMAGE: ${GO_IMAGE:-golang:1.26.8}
+        GO_IMAGE: ${GO_IMAGE:-golang:1.27.5}
         GOPROXY: ${GOPROXY:-}
         COMPRESS: "false"
     command:

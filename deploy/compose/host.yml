@@ -9,7 +9,7 @@ x-swarmd: &swarmd
     context: ../..
     dockerfile: deploy/compose/Dockerfile
     args:
-      GO_IMAGE: ${GO_IMAGE:-golang:1.26.8}
+      GO_IMAGE: ${GO_IMAGE:-golang:1.27.5}
       GOPROXY: ${GOPROXY:-}
   network_mode: host
   environment:

@@ -78,7 +78,7 @@ func (c *cluster) nodeVolumes(ctx context.Context) ([]int, error) {
 		return nil, err
 	}
 	var numbers []int
-	for _, name := range strings.Fields(names) {
+	for name := range strings.FieldsSeq(names) {
 		name, own := strings.CutPrefix(name, c.dockerName(""))
 		if number := nodeNumber(name); own && number > 0 {
 			numbers = append(numbers, number)

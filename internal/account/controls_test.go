@@ -56,7 +56,7 @@ func TestOtherDaysAndGenerationsDiffer(t *testing.T) {
 	s := alice.devices[0]
 	seen := map[[32]byte]DayVersion{}
 	for g := ident.Generation(1); g <= 3; g++ {
-		for d := uint32(0); d < 5; d++ {
+		for d := range uint32(5) {
 			v := DayVersion{g, Day(testStart) + d}
 			k, ok := s.dayKeys(v)
 			if !ok {

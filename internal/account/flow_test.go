@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -108,9 +109,9 @@ func (b *box) in(ns envelope.Namespace) (out []envelope.Envelope) {
 
 func (b *box) keyed(ns envelope.Namespace, key [16]byte) envelope.Envelope {
 	b.t.Helper()
-	for i := len(b.envs) - 1; i >= 0; i-- {
-		if b.envs[i].Namespace == ns && b.envs[i].Key == key {
-			return b.envs[i]
+	for _, v := range slices.Backward(b.envs) {
+		if v.Namespace == ns && v.Key == key {
+			return v
 		}
 	}
 	b.t.Fatalf("nothing under key %x of namespace %d", key, ns)

@@ -467,8 +467,8 @@ func TestNothingIsSealedWithoutAValidRecord(t *testing.T) {
 		reflect.TypeFor[*MailboxKey](): {"Format", "MarshalText", "Public", "Sign"},
 	} {
 		var got []string
-		for i := range typ.NumMethod() {
-			got = append(got, typ.Method(i).Name)
+		for method := range typ.Methods() {
+			got = append(got, method.Name)
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("%s can %v, want only %v", typ, got, want)

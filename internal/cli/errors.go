@@ -106,7 +106,7 @@ func withoutRepetition(what string, cause error) string {
 func repeats(what, op string) bool {
 	words := strings.Fields(strings.ReplaceAll(what, ":", " "))
 	shared := false
-	for _, word := range strings.Fields(op) {
+	for word := range strings.FieldsSeq(op) {
 		switch {
 		case slices.Contains(words, word):
 			shared = shared || len(word) > 3
@@ -166,8 +166,7 @@ func Describe(err error) *Error {
 		return nil
 	}
 	var out Error
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		out = *e
 	} else {
 		out.Cause = err

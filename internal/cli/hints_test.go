@@ -44,7 +44,7 @@ func TestHintsAreWholeCommands(t *testing.T) {
 			var out, errs bytes.Buffer
 			Main(t.Context(), root, tc.args, nil, &out, &errs)
 			var got []string
-			for _, l := range strings.Split(errs.String(), "\n") {
+			for l := range strings.SplitSeq(errs.String(), "\n") {
 				if try, ok := strings.CutPrefix(l, "try: "); ok {
 					got = append(got, try)
 				}

@@ -1,6 +1,7 @@
 package envelope
 
 import (
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
@@ -144,10 +145,8 @@ func CheckNamespaces(ns []Namespace) *fault.Error {
 		if _, ok := RulesOf(n); !ok {
 			return fault.New(fault.Invalid, "check namespaces", "namespace %d is unknown", n)
 		}
-		for _, o := range ns[:i] {
-			if o == n {
-				return fault.New(fault.Invalid, "check namespaces", "namespace %d is named twice", n)
-			}
+		if slices.Contains(ns[:i], n) {
+			return fault.New(fault.Invalid, "check namespaces", "namespace %d is named twice", n)
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -292,9 +293,9 @@ func (n *Node) serve(end *end, p *parts) {
 		p.client.Close()
 	})
 	defer grace.Stop()
-	for i := len(stages) - 1; i >= 0; i-- {
-		stages[i].cancel()
-		_ = stages[i].group.Wait()
+	for _, stage := range slices.Backward(stages) {
+		stage.cancel()
+		_ = stage.group.Wait()
 	}
 }
 

@@ -45,7 +45,7 @@ func TestEveryPromiseNamesTestsThatExist(t *testing.T) {
 			t.Errorf("row %q has %d cells, want 3: source, claim, tests", row, len(row))
 			continue
 		}
-		for _, source := range strings.Fields(row[0]) {
+		for source := range strings.FieldsSeq(row[0]) {
 			held[source+". "] = true
 		}
 		checkTests(t, row[1], row[2], tests, strs)

@@ -68,7 +68,7 @@ func (d *device) try(args ...string) (code int, docs []document, stderr string) 
 
 func documents(t *testing.T, out []byte) (docs []document) {
 	t.Helper()
-	for _, l := range bytes.Split(bytes.TrimSpace(out), []byte("\n")) {
+	for l := range bytes.SplitSeq(bytes.TrimSpace(out), []byte("\n")) {
 		if len(l) == 0 {
 			continue
 		}

@@ -52,7 +52,7 @@ func allPairs() (pairs []pair) {
 			if s.parties == "" {
 				continue
 			}
-			for _, party := range strings.Fields(s.parties) {
+			for party := range strings.FieldsSeq(s.parties) {
 				for _, d := range partyDisturbances {
 					add(strings.Join([]string{p.name, s.name, party, d.name}, "."), p.disturbed(gap, party, d))
 				}

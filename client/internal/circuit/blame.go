@@ -68,8 +68,7 @@ func rolesAfterGuard(p paths.Path) []nodeRole {
 // serving a request in between. A single neighbour, such as a storage node, cannot cause that.
 func (n *Network) createFailed(p *plan, began time.Time, err error) {
 	missing := 1
-	var e *onion.ExtendError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*onion.ExtendError](err); ok {
 		missing = e.Missing()
 	}
 	if missing == 1 {

@@ -184,8 +184,7 @@ func (c *openCircuit) giveUp(stream uint16, cl *call) {
 
 // versionOf returns the directory version that a WrongSwarm names.
 func versionOf(err error) uint64 {
-	var e *fault.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*fault.Error](err); ok {
 		return e.Version
 	}
 	return 0

@@ -28,7 +28,7 @@ func TestAcceptedContactJoinsAtOnce(t *testing.T) {
 		if g.Name != "band" || g.Role != RoleMember || len(g.Members) != 3 {
 			t.Errorf("Bob has %+v, want the band with three members", g)
 		}
-		ok(t, "rename", alice.SetInfo(patient(t), id, Info{Name: ptr("orchestra")}))
+		ok(t, "rename", alice.SetInfo(patient(t), id, Info{Name: new("orchestra")}))
 		for _, d := range all {
 			d.in(t, id, "it is renamed", func(g View) bool { return g.Name == "orchestra" })
 		}
@@ -91,7 +91,7 @@ func TestTwoAdminsAtOnceConverge(t *testing.T) {
 		go func() { done <- bob.Rekey(patient(t), id) }()
 		go func() {
 			done <- bob.SetInfo(patient(t), id,
-				Info{Description: ptr("two admins")})
+				Info{Description: new("two admins")})
 		}()
 		for range 3 {
 			ok(t, "change", <-done)

@@ -18,8 +18,6 @@ import (
 
 // What people do in groups, in the words of the tests.
 
-func ptr[T any](v T) *T { return &v }
-
 // friends makes accounts that have approved each other.
 func friends(t testing.TB, m *clustertest.Mailboxes, n int) (out []*device) {
 	t.Helper()

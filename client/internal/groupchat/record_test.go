@@ -56,7 +56,7 @@ func (a *abandoned) write(t *testing.T, successor ident.GroupID) {
 func (a *abandoned) aliceCommits(t *testing.T) {
 	t.Helper()
 	a.alice = a.alice.reopen(t)
-	ok(t, "rename", a.alice.SetInfo(patient(t), a.id, Info{Name: ptr("ours")}))
+	ok(t, "rename", a.alice.SetInfo(patient(t), a.id, Info{Name: new("ours")}))
 	a.alice.stop()
 }
 

@@ -88,8 +88,7 @@ func (c *Inbox) Run(ctx context.Context) error {
 			c.core.Wake()
 			continue
 		}
-		var broken *core.StoreError
-		if errors.As(err, &broken) {
+		if broken, ok := errors.AsType[*core.StoreError](err); ok {
 			return broken.Cause
 		}
 		if ctx.Err() != nil {

@@ -89,8 +89,7 @@ func Open(cfg Config) (*Group, error) {
 	g.RequireEntry(cfg.Required)
 	if err := g.open(); err != nil {
 		g.cancel()
-		var f *fault.Error
-		if errors.As(err, &f) {
+		if _, ok := errors.AsType[*fault.Error](err); ok {
 			return nil, err
 		}
 		return nil, fault.Wrap(fault.Internal, g.op("open"), err)

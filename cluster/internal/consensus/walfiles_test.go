@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -278,9 +279,7 @@ func liveAndCrash(t *rapid.T, dir, next string, m *logModel, round int) {
 // have left it.
 func changeLog(t *rapid.T, w *walFiles, m *logModel, round int) *logModel {
 	then := &logModel{m.first, m.last, make(map[uint64]int)}
-	for i, r := range m.round {
-		then.round[i] = r
-	}
+	maps.Copy(then.round, m.round)
 	var err error
 	switch op := rapid.SampledFrom([]string{"append", "append", "append", "suffix", "prefix"}).Draw(t,
 		"change"); {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -93,9 +94,7 @@ func (t *walMeta) change(f func(*walMetaContent)) error {
 	defer t.mu.Unlock()
 	next := t.now
 	next.Votes = make(map[string][]byte, len(t.now.Votes)+1)
-	for k, v := range t.now.Votes {
-		next.Votes[k] = v
-	}
+	maps.Copy(next.Votes, t.now.Votes)
 	f(&next)
 	b, err := encodeWALMeta(next)
 	if err == nil {

@@ -2,6 +2,7 @@ package statemachine
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"golang.org/x/crypto/cryptobyte"
 
@@ -244,10 +245,8 @@ func (x *run) checkKeys(c *envelope.Commit) string {
 	keys := [][32]byte{c.Read, c.Write, c.Mod, c.Admin}
 	stays := []bool{!rises, !rises, !x.born && c.Mod == g.mod, x.born || c.Admin == x.box.authority}
 	for i, k := range keys {
-		for _, o := range keys[:i] {
-			if k == o {
-				return "one key serves two purposes"
-			}
+		if slices.Contains(keys[:i], k) {
+			return "one key serves two purposes"
 		}
 		if !validKey(k) {
 			return "a key is not a point of prime order"

@@ -2,6 +2,7 @@ package statemachine_test
 
 import (
 	"crypto/ed25519"
+	"maps"
 	"slices"
 
 	"github.com/starling-swarm/starling/cluster/internal/statemachine"
@@ -56,9 +57,7 @@ func (b *box) copy() *box {
 	c.group = b.group.copy()
 	c.past, c.mail, c.memory = slices.Clone(b.past), slices.Clone(b.mail), slices.Clone(b.memory)
 	c.heads = map[envelope.Namespace]envelope.Seq{}
-	for k, v := range b.heads {
-		c.heads[k] = v
-	}
+	maps.Copy(c.heads, b.heads)
 	return &c
 }
 

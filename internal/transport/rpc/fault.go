@@ -81,8 +81,7 @@ func FromStatus(op string, err error) error {
 	if err == nil || errors.Is(err, io.EOF) {
 		return err
 	}
-	var e *fault.Error
-	if errors.As(err, &e) {
+	if _, ok := errors.AsType[*fault.Error](err); ok {
 		return err
 	}
 	st, _ := status.FromError(err)

@@ -45,7 +45,7 @@ func TestOverlayOfTheKnownReleaseParses(t *testing.T) {
 
 func TestUnknownToolchainsAreRefused(t *testing.T) {
 	for want, change := range map[string]func(*Toolchain){
-		"got go1.27.0":           func(c *Toolchain) { c.GOVERSION = "go1.27.0" },
+		"got go1.28.0":           func(c *Toolchain) { c.GOVERSION = "go1.28.0" },
 		"got linux/arm64":        func(c *Toolchain) { c.GOARCH = "arm64" },
 		"got GOEXPERIMENT=simd":  func(c *Toolchain) { c.GOEXPERIMENT = "simd" },
 		"is in the module cache": func(c *Toolchain) { c.GOMODCACHE = filepath.Dir(c.GOROOT) },

@@ -83,10 +83,9 @@ var randomPatches = []patch{
 // mapPatches keep addresses out of the order of maps; see _added/internal/runtime/maps/replay.go.
 var mapPatches = []patch{
 	replaceHasher("map.go", 5),
-	replaceHasher("runtime.go", 3),
-	replaceHasher("runtime_fast32.go", 4),
-	replaceHasher("runtime_fast64.go", 4),
-	replaceHasher("runtime_faststr.go", 4),
+	replaceHasher("runtime.go", 2),
+	overrideHash("hash = memHash64Fallback(key, m.seed)\n\t}", 2),
+	overrideHash("hash = memHash64Fallback(uint64((uintptr)(key)), m.seed)\n\t}", 1),
 	replaceHasher("table.go", 4),
 	replaceHasher("table_debug.go", 1),
 	// A table whose keys all have one hash cannot be split.
@@ -99,6 +98,16 @@ var mapPatches = []patch{
 
 func replaceHasher(file string, count int) patch {
 	return patch{file: "internal/runtime/maps/" + file, old: "typ.Hasher(", new: "replayHash(typ, ", count: count}
+}
+
+// overrideHash makes the fast path for keys of 64 bits, which has its hash function inline, agree with replayHash.
+func overrideHash(anchor string, count int) patch {
+	p := after("internal/runtime/maps/runtime_fast64.go", anchor, `
+		if replayHasAddress(typ.Key) {
+			hash = m.seed
+		}`)
+	p.count = count
+	return p
 }
 
 // upsetPatches add the points at which a goroutine can be overtaken; see _added/runtime/replay_upsets.go.
@@ -122,7 +131,7 @@ func pointAfter(file, anchor string) patch {
 
 // boundaryPatches end a test that depends on the world outside its process; see _added/runtime/replay_boundary.go.
 var boundaryPatches = []patch{
-	before("runtime/proc.go", "close(main_init_done)", "replayInitialized = true"),
+	before("runtime/proc.go", "close(mainInitDoneChan)", "replayInitialized = true"),
 	before("net/sock_posix.go", "s, err := sysSocket(family, sotype, proto)", `replayUncovered("opens a socket")`),
 	before("os/exec.go", "return startProcess(name, argv, attr)", `replayUncovered("starts a process")`),
 }

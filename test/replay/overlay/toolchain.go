@@ -9,8 +9,8 @@ import (
 
 // The patches were written for knownRelease. Other releases of its series are accepted if all patches match.
 const (
-	knownSeries   = "go1.26."
-	knownRelease  = knownSeries + "8"
+	knownSeries   = "go1.27."
+	knownRelease  = knownSeries + "5"
 	knownPlatform = "linux/amd64"
 )
 

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/membership"
@@ -62,10 +63,8 @@ func (g *Group) OpenInvite(id ident.AccountID) *groups.Invite {
 		return nil
 	}
 	for _, in := range g.State.Invites() {
-		for _, a := range in.Accounts() {
-			if a == id {
-				return &in
-			}
+		if slices.Contains(in.Accounts(), id) {
+			return &in
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/membership"
@@ -197,8 +198,8 @@ func (box *Mailbox) EnterWith(ctx context.Context, given Handed) (*groups.State,
 	bodies := Bodies(log)
 	refused := error(fault.New(fault.NotFound, "enter group",
 		"no commit has a key slot for this account"))
-	for i := len(log) - 1; i >= 0; i-- {
-		at, ok := t.Locator(log[i].Body)
+	for _, l := range slices.Backward(log) {
+		at, ok := t.Locator(l.Body)
 		if !ok {
 			continue
 		}

@@ -138,9 +138,9 @@ func (f Finder) lastMessage(ctx context.Context, ref string) (client.Message, er
 		if err != nil {
 			return client.Message{}, err
 		}
-		for i := len(found) - 1; i >= 0; i-- {
-			if found[i].Notice == nil {
-				return found[i], nil
+		for _, f := range slices.Backward(found) {
+			if f.Notice == nil {
+				return f, nil
 			}
 		}
 	}

@@ -54,9 +54,9 @@ func Fold(text string, width, before int, indent string) string {
 // Wrap breaks text into lines of at most width cells, between words. Unlike ansi.Wordwrap it does not break at
 // hyphens, which would split flags and links.
 func Wrap(text string, width int) (lines []string) {
-	for _, paragraph := range strings.Split(text, "\n") {
+	for paragraph := range strings.SplitSeq(text, "\n") {
 		line := ""
-		for _, word := range strings.Fields(paragraph) {
+		for word := range strings.FieldsSeq(paragraph) {
 			if line != "" && Width(line)+1+Width(word) > width {
 				lines, line = append(lines, line), ""
 			}

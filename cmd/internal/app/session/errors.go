@@ -41,8 +41,7 @@ func (s *Session) OpenError(err error) error {
 		errors.Is(serr, fs.ErrNotExist) {
 		return s.NoProfile()
 	}
-	var said *cli.Error
-	if errors.As(err, &said) {
+	if _, ok := errors.AsType[*cli.Error](err); ok {
 		return err
 	}
 	return cli.Fail("open profile "+s.Profile, err)

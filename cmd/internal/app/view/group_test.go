@@ -79,7 +79,7 @@ func TestGroupForPeople(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var out bytes.Buffer
 			view(g).Write(&out, render.Style{}, noon)
-			for _, l := range strings.Split(out.String(), "\n") {
+			for l := range strings.SplitSeq(out.String(), "\n") {
 				if utf8.RuneCountInString(l) > 80 {
 					t.Errorf("line of %d characters: %s", utf8.RuneCountInString(l), l)
 				}

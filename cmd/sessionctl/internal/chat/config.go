@@ -113,7 +113,7 @@ var colourNumber = regexp.MustCompile(`^(#[0-9a-fA-F]{6}|[01]?[0-9]{1,2}|2[0-4][
 
 // styleOf parses a colour and text attributes.
 func styleOf(words string) (s lipgloss.Style, ok bool) {
-	for _, w := range strings.Fields(words) {
+	for w := range strings.FieldsSeq(words) {
 		switch i := slices.Index(colours, w); {
 		case i >= 0:
 			s = s.Foreground(lipgloss.Color(strconv.Itoa(i)))

@@ -243,7 +243,7 @@ func (d *tester) shows(golden string) {
 	if lines := strings.Split(strings.TrimSuffix(got, "\n"), "\n"); len(lines) != d.height {
 		d.t.Errorf("%s: %d lines, want %d", golden, len(lines), d.height)
 	}
-	for _, line := range strings.Split(got, "\n") {
+	for line := range strings.SplitSeq(got, "\n") {
 		if n := d.screen.width(line); n > d.width {
 			d.t.Errorf("%s: a line of %d cells, want at most %d: %s", golden, n, d.width, line)
 		}

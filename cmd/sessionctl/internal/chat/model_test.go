@@ -97,7 +97,7 @@ func TestLongConversationsAreReadInPieces(t *testing.T) {
 	f.read = 0
 	seen := map[int]bool{}
 	look := func() {
-		for _, line := range strings.Split(d.frame(), "\n") {
+		for line := range strings.SplitSeq(d.frame(), "\n") {
 			var n int
 			if _, text, ok := strings.Cut(line, "│    "); ok {
 				if _, err := fmt.Sscanf(text, "message %d.", &n); err == nil {

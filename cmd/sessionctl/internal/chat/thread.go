@@ -252,8 +252,8 @@ func (t *thread) message() (client.Message, bool) {
 
 // ownLast is the newest message of this account that can be edited.
 func (t *thread) ownLast() (client.Message, bool) {
-	for i := len(t.messages) - 1; i >= 0; i-- {
-		if m := t.messages[i]; m.Mine && !m.Deleted && m.Notice == nil && m.Text != "" {
+	for _, m := range slices.Backward(t.messages) {
+		if m.Mine && !m.Deleted && m.Notice == nil && m.Text != "" {
 			return m, true
 		}
 	}
