@@ -83,15 +83,12 @@ machines, use "device link" instead.`,
 func (a *app) exportRecipients(passphrase,
 	recipient string) (to []age.Recipient, back age.Identity, err error) {
 	if recipient != "" {
-		r, err := age.ParseX25519Recipient(strings.TrimSpace(recipient))
+		to, err := cli.ParseRecipients(strings.TrimSpace(recipient))
 		if err != nil {
 			return nil, nil, cli.Usage("--recipient %s: want an age recipient, age1...", recipient)
 		}
-		once, err := age.GenerateX25519Identity()
-		if err != nil {
-			return nil, nil, err
-		}
-		return []age.Recipient{r, once.Recipient()}, once, nil
+		once, spare, err := cli.SpareIdentity(to[0])
+		return append(to, spare), once, err
 	}
 	secret, err := a.NewPassword("Passphrase for the file", passphrase, "--passphrase-file")
 	if err != nil {

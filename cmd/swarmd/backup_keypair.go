@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -103,7 +102,7 @@ func (p backupKeyPair) readBoth() ([]age.Recipient, error) {
 			fmt.Fprintf(p.notes, "warning: backups need %s until %s can be written: %v\n", backupKeyFile,
 				backupPublicFile, err)
 		}
-		return age.ParseRecipients(strings.NewReader(strings.Join(own, "\n")))
+		return cli.ParseRecipients(own...)
 	}
 	to, err := p.readPublic()
 	if err != nil {
@@ -121,7 +120,7 @@ func (p backupKeyPair) readPublic() ([]age.Recipient, error) {
 	if err != nil {
 		return nil, cli.Fail("read the public backup key", err)
 	}
-	to, err := age.ParseRecipients(bytes.NewReader(b))
+	to, err := cli.ParseRecipients(string(b))
 	if err != nil { // its text may quote a secret
 		return nil, cli.Fail("read the public backup key "+p.public(), fault.New(fault.Invalid, "",
 			"it is not a file of age public keys: delete it, and put %s back for one backup", backupKeyFile))

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"filippo.io/age"
 	"github.com/spf13/cobra"
@@ -109,7 +108,7 @@ func readIdentities(path string) ([]age.Identity, error) {
 // chosenRecipients returns the recipients that the flags name, or none.
 func (k *backupKeys) chosenRecipients() (to []age.Recipient, err error) {
 	if len(k.recipients) > 0 {
-		if to, err = age.ParseRecipients(strings.NewReader(strings.Join(k.recipients, "\n"))); err != nil {
+		if to, err = cli.ParseRecipients(k.recipients...); err != nil {
 			return nil, cli.Usage("--recipient: want an age public key, which begins with age1")
 		}
 		return to, nil
