@@ -95,6 +95,16 @@ func (f *logFile) WriteAt(b []byte, off int64) (int, error) {
 }
 
 func (f *logFile) write(b []byte, off int64) error {
+	// SQLite writes the page of a new frame before its header, which gets a place in the buffer meanwhile.
+	if len(b) == pageSize && off == f.end+frameHeadSize && f.atFrameEnd() {
+		f.buffer(make([]byte, frameHeadSize))
+		f.buffer(b)
+		return nil
+	}
+	if len(b) == frameHeadSize && off == f.end-frameSize && f.waits >= frameSize {
+		copy(f.last[len(f.last)-frameSize:], b)
+		return f.flushIfDue()
+	}
 	if off != f.end || off == 0 {
 		if err := f.flush(); err != nil {
 			return err
@@ -108,17 +118,30 @@ func (f *logFile) write(b []byte, off int64) error {
 		_, err := f.File.WriteAt(b, off)
 		return err
 	}
-	f.last, f.end, f.waits = append(f.last, b...), off+int64(len(b)), f.waits+len(b)
+	f.end = off
+	f.buffer(b)
+	return f.flushIfDue()
+}
+
+func (f *logFile) buffer(b []byte) {
+	f.last = append(f.last, b...)
+	f.end += int64(len(b))
+	f.waits += len(b)
+}
+
+func (f *logFile) flushIfDue() error {
 	if f.waits > maxWaits || f.endsTransaction() {
 		return f.flush()
 	}
 	return nil
 }
 
+func (f *logFile) atFrameEnd() bool { return (f.end-logHeadSize)%frameSize == 0 }
+
 // endsTransaction reports whether a commit frame is complete, so that SQLite may consider its transaction
 // written. SQLite repeats that frame up to a sector boundary, and splits the write there.
 func (f *logFile) endsTransaction() bool {
-	if (f.end-logHeadSize)%frameSize != 0 {
+	if !f.atFrameEnd() {
 		return false
 	}
 	return len(f.last) < frameSize || binary.BigEndian.Uint32(f.last[len(f.last)-frameSize+sizeAt:]) != 0
