@@ -115,3 +115,18 @@ func TestLaterTermBeatsALongerLog(t *testing.T) {
 		c.wantShape(t, m, 1, 2, 2, 1)
 	})
 }
+
+// A replica that is closing, in order to restart the swarm, cannot read the term of its last entry.
+func TestUnknownTermDoesNotLoseToALongerLog(t *testing.T) {
+	testenv.Extended(t)
+	t.Parallel()
+	testenv.Bubble(t, func(t *testing.T) {
+		c, m, _, current, lost := loseMajorityAfterADeposal(t)
+		current.crash()
+		current.editStatus(func(g *pb.GroupStatus) { g.LastTerm = 0 })
+		current.start()
+		time.Sleep(10 * time.Second)
+		c.remove(lost, time.Minute)
+		c.wantShape(t, m, 1, 2, 2, 1)
+	})
+}

@@ -99,6 +99,9 @@ func (r *Replica) hasBestCopy(w *directory.Swarm) bool {
 		if !g.Leader.IsZero() {
 			return false
 		}
+		if g.Last > 0 && g.LastTerm == 0 && !g.Stopped {
+			return false // it cannot read its log while it closes, which it does if it has the best copy
+		}
 		logs[id] = consensus.Position{Term: g.LastTerm, Index: g.Last}
 	}
 	return w.HasMember(self) && len(logs) == len(w.Members()) && BestLog(logs) == self
