@@ -127,6 +127,7 @@ func TestRunningProfileIsExportedWithItsPassword(t *testing.T) {
 		cfg := alice.cfg
 		cfg.Dir = filepath.Join(t.TempDir(), "copy")
 		must(t, client.Import(cfg.Dir, &file))
+		cfg.Password = "secret"
 		c, err := client.Open(cfg)
 		must(t, err)
 		defer c.Close()
