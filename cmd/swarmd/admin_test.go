@@ -101,7 +101,7 @@ func TestSurvivorContinuesUnderANewLink(t *testing.T) {
 	o.until(func(string) bool { return true })
 	o.wants("follows the new link", "admin", "recover", "--link", link, "--yes", "--config", o.config(2))
 	o.starts(2)
-	o.until(regexp.MustCompile("`swarmd node remove \\w+ --lost`").MatchString) // only node-3 is missing
+	o.until(regexp.MustCompile(`node-2 \w+ +alive .*\nnode-3 \w+ +unreachable `).MatchString)
 	o.wants(leftCluster, "node", "remove", "node-3", "--lost", "--yes")
 	o.until(func(s string) bool { return strings.Contains(s, "no problems") })
 	o.wants("successor", "admin", "list", "--config", o.config(2))
