@@ -137,9 +137,9 @@ func (h MessageHandle) edit(ctx context.Context, text string, mentions func(*bod
 // Delete removes the message from all devices of this account. A message that is still queued is not sent.
 // Errors: NotFound.
 func (h MessageHandle) Delete(ctx context.Context) (Message, error) {
-	removal := func(*conv.Origin, store.Message) (*bodyv1.Body, error) {
-		return &bodyv1.Body{Kind: &bodyv1.Body_Removal{Removal: &bodyv1.Removal{Messages: conv.Refs(
-			conv.Ref(h.ref))}}}, nil
+	removal := func(_ *conv.Origin, m store.Message) (*bodyv1.Body, error) {
+		r := &bodyv1.Removal{Messages: conv.Refs(conv.Ref(h.ref)), Withdraws: m.State == store.StateQueued}
+		return &bodyv1.Body{Kind: &bodyv1.Body_Removal{Removal: r}}, nil
 	}
 	m, err := h.change(ctx, "delete", removal)
 	if core.IsDiskFull(err) {

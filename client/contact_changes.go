@@ -5,11 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // A ContactChange is a change of a person's name, or of the timer of a direct conversation. Each device records
@@ -35,7 +33,7 @@ func (h ConversationHandle) ContactChanges(ctx context.Context, members ...ident
 		members = []ident.AccountID{peer}
 	}
 	err = h.c.core.View(func(tx *store.Tx) error {
-		since := unixms.Time(h.c.core.Docs(tx).Number(devicesync.ConvClearedAt, conv.SubjectOfPeer(h.peer)))
+		since := h.c.convs.ClearedWhen(tx, h.peer.String())
 		if id, ok := h.peer.(ident.GroupID); ok {
 			g, _ := tx.Group(id)
 			since = max(since, g.Since)

@@ -201,7 +201,7 @@ func (h ConversationHandle) Clear(ctx context.Context) error {
 		if err := c.keepGroupListed(tx, peer, now); err != nil {
 			return err
 		}
-		return c.clear(tx, peer, now)
+		return c.clear(tx, fx, peer)
 	}
 	return c.clearing(peer, func() error { return c.changeDocuments(ctx, "clear conversation", peer, change) })
 }
@@ -212,7 +212,7 @@ func (h ConversationHandle) Delete(ctx context.Context) error {
 	c.tryConfirm(ctx, peer)
 	change := func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
 		fx.Kick(peer)
-		if err := c.clear(tx, peer, now); err != nil {
+		if err := c.clear(tx, fx, peer); err != nil {
 			return err
 		}
 		return c.core.Docs(tx).Remove(now, devicesync.Conversations, conv.SubjectOfPeer(peer))

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/hex"
 	"math"
 	"slices"
@@ -43,6 +44,7 @@ type Conversation struct {
 	Draft      string
 	Status     GroupStatus // of a group
 	Stranded   bool        // see Group.Stranded
+	Held       bool        // messages wait because of Group.Revived
 	ReadOnly   bool        // only admins can post in the group, and this account cannot: see Group.CanPost
 	// JoinRequests counts the people who wait for this account, as an admin, to let them into the group.
 	JoinRequests int
@@ -204,7 +206,7 @@ func (c *Client) inGroup(tx *store.Tx, v *Conversation) {
 	v.Name, v.Status, v.Request, v.Timer = h.Name, GroupStatus(h.Status), h.Status == groupchat.Invited,
 		Timer(h.Timer)
 	v.JoinRequests, v.Stranded = h.Requests, h.Stranded
-	v.ReadOnly = h.ReadOnly
+	v.ReadOnly, v.Held = h.ReadOnly, h.Held
 	if v.StartedAt.IsZero() {
 		v.StartedAt = h.Since
 	}
@@ -317,22 +319,22 @@ func (c *Client) keepGroupListed(tx *store.Tx, peer ident.Peer, now unixms.Time)
 	return c.core.Docs(tx).Set(now, devicesync.ConvStartedAt, conv.SubjectOfPeer(peer), started)
 }
 
-// clear removes a conversation's messages. The cutoff is a mailbox position rather than a time, so that a
-// message that was sent earlier but arrives later is kept.
-func (c *Client) clear(tx *store.Tx, peer ident.Peer, now unixms.Time) error {
-	subject := conv.SubjectOfPeer(peer)
-	_, sentAt := tx.NewestOf(peer.String())
-	if err := c.core.Docs(tx).Raise(devicesync.ConvClearedSeq, subject,
-		uint64(c.cursorOf(tx, peer))); err != nil {
-		return err
+// clear removes the messages of a conversation that this device has had the chance to show.
+func (c *Client) clear(tx *store.Tx, fx *core.Effects, peer ident.Peer) error {
+	now, shown := unixms.Of(fx.Now), tx.NewestShown(peer.String())
+	seq := c.cursorOf(tx, peer)
+	for _, removal := range c.convs.RemovalsOfClearing(tx, peer.String()) {
+		s := conv.Origin{By: c.core.Me, Conversation: peer.String(), Stamp: store.Stamp{At: now}}
+		rand.Read(s.Stamp.Change[:])
+		body := &bodyv1.Body{Kind: &bodyv1.Body_Removal{Removal: removal}}
+		raw, err := c.queueChange(tx, "clear conversation", peer, s.Stamp, body)
+		if err != nil {
+			return err
+		}
+		c.convs.ApplyChange(tx, fx, s, body, raw)
+		fx.Kick(c.core.Me)
 	}
-	if err := c.core.Docs(tx).Raise(devicesync.ConvClearedAt, subject, uint64(max(now, sentAt))); err != nil {
-		return err
-	}
-	_, draftAt := tx.Draft(peer.String())
-	tx.SetDraft(peer.String(), "", max(now, sentAt, draftAt+1))
-	c.convs.ApplyClearing(tx, peer.String())
-	return tx.Err()
+	return c.convs.Clear(tx, peer.String(), seq, shown, now)
 }
 
 // sendAccepted queues the acceptance of a request, with this account's profile.

@@ -96,6 +96,10 @@ type Group struct {
 	// queued meanwhile.
 	Stranded *GroupStranding
 	Advice   GroupAdvice // zero unless this account is an admin
+	// Revived lists the accounts whose removal this device has seen, and a restore of the cluster has undone. Its messages stay
+	// queued until an admin removes or keeps them, or the user calls [GroupHandle.SendAnyway].
+	Revived []ident.AccountID
+	Claims  []GroupClaim // empty unless this account is an admin
 }
 
 // CanPost reports whether AdminsOnly lets this account post. It does not consider Status.
@@ -199,7 +203,10 @@ func (c *Client) groupOf(v groupchat.View) Group {
 		Invitation: (*GroupInvitation)(v.Invitation), Cause: v.Cause, Warning: v.Warning, Full: v.Full,
 		Exposed: v.Exposed, Admins: v.Admins, ReadmissionAt: v.ReadmissionAt,
 		AbandonedSince: v.AbandonedSince, TakeOver: (*GroupTakeOver)(v.TakeOver), Stranded: (*GroupStranding)(v.Stranded),
-		Advice: GroupAdvice(v.Advice)}
+		Advice: GroupAdvice(v.Advice), Revived: v.Revived}
+	for _, claim := range v.Claims {
+		g.Claims = append(g.Claims, GroupClaim(claim))
+	}
 	for _, m := range v.Members {
 		g.Members = append(g.Members, GroupMember{Account: m.Account, Name: m.Name, Role: GroupRole(m.Role),
 			Status: m.Status, NameUnconfirmed: m.NameUnconfirmed, Moving: m.Moving,

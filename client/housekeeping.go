@@ -25,6 +25,7 @@ func (c *Client) forgetOldRecords(context.Context) error {
 		horizon := min(history.WindowStart(c.core.NowMS()).Add(-core.Day), c.core.NowMS().Add(-c.core.Memory()))
 		tx.ForgetChanges(horizon, backup.On)
 		tx.ForgetUnverified(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
+		tx.ForgetAudiences()
 		c.core.PruneJournal(tx)
 		return c.convs.ForgetSharedDeletions(tx, fx, horizon)
 	})

@@ -125,7 +125,7 @@ func (h ContactHandle) Remove(ctx context.Context) error {
 	return h.change(ctx, "remove contact", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
 		fx.Kick(id) // cancel the queued messages
 		block := c.people.Block(tx, id)
-		if err := c.clear(tx, id, now); err != nil {
+		if err := c.clear(tx, fx, id); err != nil {
 			return err
 		}
 		if err := c.convs.EndTimer(tx, id, now); err != nil {
@@ -264,8 +264,8 @@ func (h ContactHandle) Accept(ctx context.Context) (out Contact, err error) {
 // Decline deletes the messages of a request without notifying the sender. Errors: NotFound (no request).
 func (h ContactHandle) Decline(ctx context.Context) error {
 	h.c.tryConfirm(ctx, h.id)
-	return h.change(ctx, "decline request", func(tx *store.Tx, _ *core.Effects, now unixms.Time) error {
-		return h.c.decline(tx, h.id, now)
+	return h.change(ctx, "decline request", func(tx *store.Tx, fx *core.Effects, _ unixms.Time) error {
+		return h.c.decline(tx, fx, h.id)
 	})
 }
 
@@ -273,7 +273,7 @@ func (h ContactHandle) Decline(ctx context.Context) error {
 func (h ContactHandle) DeclineAndBlock(ctx context.Context) error {
 	h.c.tryConfirm(ctx, h.id)
 	return h.change(ctx, "decline request", func(tx *store.Tx, fx *core.Effects, now unixms.Time) error {
-		if err := h.c.decline(tx, h.id, now); err != nil {
+		if err := h.c.decline(tx, fx, h.id); err != nil {
 			return err
 		}
 		fx.Kick(h.id) // as for Block
@@ -281,7 +281,7 @@ func (h ContactHandle) DeclineAndBlock(ctx context.Context) error {
 	})
 }
 
-func (c *Client) decline(tx *store.Tx, id ident.AccountID, now unixms.Time) error {
+func (c *Client) decline(tx *store.Tx, fx *core.Effects, id ident.AccountID) error {
 	p, err := c.people.Get(tx, id)
 	if err == nil && p.Approved && tx.HideUnverified(id) {
 		return nil // keep the conversation with a contact
@@ -289,7 +289,7 @@ func (c *Client) decline(tx *store.Tx, id ident.AccountID, now unixms.Time) erro
 	if _, err := c.requester(tx, id); err != nil {
 		return err
 	}
-	return c.clear(tx, id, now)
+	return c.clear(tx, fx, id)
 }
 
 // requester returns the person with an open request, which may be unverified.

@@ -122,8 +122,8 @@ func (h MessageHandle) Cancel(ctx context.Context) (Message, error) {
 		if err := checkUnsent("cancel "+m.ID.Short(), &m); err != nil {
 			return nil, err
 		}
-		return &bodyv1.Body{Kind: &bodyv1.Body_Removal{Removal: &bodyv1.Removal{Messages: conv.Refs(
-			conv.Ref(h.ref))}}}, nil
+		r := &bodyv1.Removal{Messages: conv.Refs(conv.Ref(h.ref)), Withdraws: true}
+		return &bodyv1.Body{Kind: &bodyv1.Body_Removal{Removal: r}}, nil
 	})
 }
 

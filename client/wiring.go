@@ -101,6 +101,9 @@ func (c *Client) coreHooks() core.Hooks {
 			c.recordAdoption,                  // tell the user, and wake the jobs
 		},
 
+		// This device was revoked, or excluded by a recovery.
+		Excluded: c.out.FailLate, // fail what it has stored since, which recipients reject
+
 		// The cluster was restored from a backup, or has lost data of this account. Its generations are stored again by now.
 		Restored: []func(*store.Tx, *core.Effects) error{
 			c.in.Rewind,              // read the own mailbox from its start

@@ -101,9 +101,9 @@ func TestMessageDeletedWhileQueuedLeavesNoMarkOnOtherDevices(t *testing.T) {
 	})
 }
 
-// TestMessageClearedOnAnotherDeviceIsNotSent clears a conversation, and blocks somebody, while another device
+// TestClearingKeepsWhatItsDeviceNeverShowed clears a conversation, and blocks somebody, while another device
 // has messages queued for them.
-func TestMessageClearedOnAnotherDeviceIsNotSent(t *testing.T) {
+func TestClearingKeepsWhatItsDeviceNeverShowed(t *testing.T) {
 	testenv.Slow(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		var gate atomic.Bool
@@ -129,10 +129,10 @@ func TestMessageClearedOnAnotherDeviceIsNotSent(t *testing.T) {
 			t.Errorf("queued before the block: got %v, want denied", err)
 		}
 		must(t, phone.Idle(patient(t)))
-		bob.has(t, phone.id(), "hello", "hi", "after the clearing")
+		bob.has(t, phone.id(), "hello", "hi", "before the clearing", "after the clearing")
 		carol.has(t, phone.id(), "hello", "hi")
-		phone.has(t, bob.id(), "after the clearing")
-		tablet.has(t, bob.id(), "after the clearing")
+		phone.has(t, bob.id(), "before the clearing", "after the clearing")
+		tablet.has(t, bob.id(), "before the clearing", "after the clearing")
 	})
 }
 

@@ -267,7 +267,8 @@ func (r *Replica) raisedAfter(k subjectKey, removed unixms.Time) bool {
 	case Contacts:
 		return UnpackTimer(r.Number(ContactTimer, k.name)).Mode != TimerOff // a removal turns it off
 	case Conversations:
-		return max(r.Number(ConvReadAt, k.name), r.Number(ConvClearedAt, k.name)) > uint64(removed)
+		cleared := max(r.Number(ConvClearedAt, k.name), r.Number(ConvClearedWhen, k.name))
+		return max(r.Number(ConvReadAt, k.name), cleared) > uint64(removed)
 	}
 	return false
 }

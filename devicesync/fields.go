@@ -69,10 +69,12 @@ var (
 	ConvMuted    = Field{Conversations, 6, Latest} // until, Unix milliseconds
 	// mailbox sequence number of the newest cleared message of others
 	ConvClearedSeq = Field{Conversations, 7, Highest}
-	ConvClearedAt  = Field{Conversations, 8, Highest} // sent_at of the newest cleared own message
+	ConvClearedAt  = Field{Conversations, 8, Highest} // date of the newest cleared message
 	ConvStartedAt  = Field{Conversations, 9, Latest}
 	ConvReadMarks  = Field{Conversations, 10, Latest}  // PackReadMarks
 	ConvReadAt     = Field{Conversations, 11, Highest} // when it was read last, Unix milliseconds
+	// when it was cleared last, Unix milliseconds; if absent, ConvClearedAt
+	ConvClearedWhen = Field{Conversations, 12, Highest}
 
 	GroupStanding = Field{Groups, 1, Latest} // Standing.Pack
 	GroupName     = Field{Groups, 2, Latest}

@@ -31,7 +31,7 @@ func (r *Replica) Redate(correct func(doc Doc, subject string, t unixms.Time) un
 func (e *entry) redate(correct func(unixms.Time) unixms.Time) bool {
 	number, value := e.number, e.value
 	switch e.key.field {
-	case ConvClearedAt, ConvReadAt:
+	case ConvClearedAt, ConvClearedWhen, ConvReadAt:
 		e.number = uint64(correct(unixms.Time(number)))
 	case ContactVerified, ContactAddedAt, ConvStartedAt:
 		if t := AsUint(value); t != 0 {

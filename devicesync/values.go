@@ -82,6 +82,9 @@ func UnpackHidden(b []byte) (h Hidden, hidden bool) {
 // blockedEver is the From of a block that is stored as a flag. It deletes no existing messages.
 const blockedEver = 1
 
+// NotYet is the From of a block that begins when the cluster next answers. Replica.Redate replaces it.
+const NotYet unixms.Time = maxWall
+
 // Block records when an account was blocked, in the nodes' time. Every device drops the messages stored in
 // that interval, whenever it learns of the block.
 type Block struct {
@@ -186,7 +189,7 @@ func UnpackStanding(b []byte) (s Standing, ok bool) {
 // in the future would otherwise override all later changes.
 func (f Field) by(t unixms.Time, n uint64) uint64 {
 	switch f {
-	case ConvClearedAt, ConvReadAt:
+	case ConvClearedAt, ConvClearedWhen, ConvReadAt:
 		return min(n, uint64(t))
 	case ContactTimer:
 		if last := uint64(t) / 1000; n>>32 > last {

@@ -29,7 +29,16 @@ func (a *app) groupMemberCommands() []*cobra.Command {
 lost the group's keys. First make sure that it was really them, with "contact verify
 MEMBER". They get what the group wrote from the day of their recovery on.`
 	historyFlag(approve, &r.History)
-	return []*cobra.Command{a.groupAddCommand(), a.groupRemoveCommand(), promote, demote, approve}
+	var kept sessionapi.GroupKeepRequest
+	keep := bind(a, a.groupVerb("keep G MEMBER", exactly("G", "MEMBER"), "keep team bob"),
+		(*service.Service).KeepMember, withArgs(&kept, &kept.Group, &kept.Member), writeSummary)
+	keep.Long = `keep answers a member who says that MEMBER was removed before a restore of the cluster. MEMBER
+stays, and everybody sends the messages that they held back. The other answer is "group remove".`
+	anyway := bind(a, a.groupVerb("send-anyway G", exactly("G"), "send-anyway team"),
+		(*service.Service).SendToGroupAnyway, groupArg, writeSummary)
+	anyway.Long = `send-anyway sends the messages that wait on this device because a restore of the cluster has undone
+somebody's removal. That person can read them, and all later ones. "group show" names them.`
+	return []*cobra.Command{a.groupAddCommand(), a.groupRemoveCommand(), promote, demote, approve, keep, anyway}
 }
 
 func (a *app) groupAddCommand() *cobra.Command {

@@ -143,6 +143,8 @@ const (
 	GroupTakenOver      ID = "group-taken-over"
 	GroupStranded       ID = "group-stranded"
 	RemovedIsBack       ID = "removed-is-back"
+	AudienceGrown       ID = "audience-grown"
+	RemovalUndone       ID = "removal-undone"
 	AdminsLackKeys      ID = "admins-lack-keys"
 )
 

@@ -29,6 +29,8 @@ const (
 	TextKeysBehind         = "this device has missed a change of the account's keys, so contacts reject its mail"
 	TextGroupStranded      = "the group has yet to move to the new server"
 	TextRemovedIsBack      = "the group was taken over, and now includes an account that you had removed"
+	TextAudienceGrown      = "the message may not have reached everybody"
+	TextRemovalUndone      = "a restore of the cluster has undone the removal of"
 	TextLogDiffers         = "the nodes return a group log that differs"
 	TextLogDiffersFromPeer = "the nodes return a different group log"
 	TextGroupKeysUnknown   = "the cluster does not know the group's current keys"
@@ -65,6 +67,8 @@ var phrases = []struct {
 	{TextKeysBehind, KeysBehind},
 	{TextGroupStranded, GroupStranded},
 	{TextRemovedIsBack, RemovedIsBack},
+	{TextAudienceGrown, AudienceGrown},
+	{TextRemovalUndone, RemovalUndone},
 	{TextLogDiffers, GroupForked},
 	{TextLogDiffersFromPeer, GroupForked},
 	{TextGroupKeysUnknown, GroupKeysUnknown},

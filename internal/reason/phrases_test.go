@@ -31,6 +31,8 @@ func TestPhrasesAreFrozen(t *testing.T) {
 		{TextNoLongerMember, "this account is no longer a member", NotMember},
 		{TextGroupTakenOver, "a member has taken over the group", GroupTakenOver},
 		{TextRemovedIsBack, "the group was taken over, and now includes an account that you had removed", RemovedIsBack},
+		{TextAudienceGrown, "the message may not have reached everybody", AudienceGrown},
+		{TextRemovalUndone, "a restore of the cluster has undone the removal of", RemovalUndone},
 		{TextLogDiffers, "the nodes return a group log that differs", GroupForked},
 		{TextLogDiffersFromPeer, "the nodes return a different group log", GroupForked},
 		{TextGroupKeysUnknown, "the cluster does not know the group's current keys", GroupKeysUnknown},

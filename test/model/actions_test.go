@@ -180,6 +180,8 @@ var actions = []*action{
 	control("backup", classRestores, 4, takeBackup, backupKind),
 	control("restore", classRestores, 3, restoreBackup, savedBackup),
 	control("destroy", classRestores, 2, destroySegments, singleNode),
+	operation("send-anyway", classRestores, 4, sendAnyway, anyDevice, heldGroup),
+	operation("keep-claimed", classRestores, 4, keepClaimed, onlineDevice, ownedGroup, claimedAccount),
 	control("continue", scriptsOnly, 0, continueCluster, singleNode),
 	control("reckless", scriptsOnly, 0, ignoreWarnings, anyDevice),
 	operation("reinstate", scriptsOnly, 0, reinstateAccount, anyDevice),

@@ -79,6 +79,17 @@ func block(ctx context.Context, _ *model, c *call) error {
 	return nil
 }
 
+// blockHasBegun reports whether the device that last blocked other has reached the cluster since, or had just before.
+func (a *account) blockHasBegun(other *account) bool {
+	const connecting = 5 * time.Second
+	for _, w := range slices.Backward(a.blockings) {
+		if w.key == other.name {
+			return w.by.online.heldFor(connecting, w.at.Add(-connecting)).Before(time.Now())
+		}
+	}
+	return false
+}
+
 // unblock leaves the block's span open: it ends in noteUnblocking, once all devices know.
 func unblock(ctx context.Context, m *model, c *call) error {
 	if err := c.contact().Unblock(ctx); err != nil {

@@ -11,6 +11,7 @@ import (
 // continueCluster loses all nodes, and continues the cluster empty. For mail and files, that is a restore to the beginning of the
 // history. The users of all devices, also of removed ones, accept the new link as soon as they are online.
 func continueCluster(m *model, _ *call) {
+	m.noteWitnesses()
 	m.withDevicesOff(func() {
 		m.world.Continue(m.t, m.world.NodeHost(0), false)
 		m.reconnectVanished()

@@ -48,7 +48,6 @@ type device struct {
 	skew          atomic.Int64  // a time.Duration: the error of its clock
 	clockAhead    spans         // that error was positive
 	furthestAhead time.Duration // its maximum
-	clockBehind   spans         // it was negative
 }
 
 func (d *device) String() string { return d.name }

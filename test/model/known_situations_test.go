@@ -286,19 +286,6 @@ func writtenBeforeComeback(m *model, f finding) bool {
 	return f.message.queued.Before(recovered.online.heldFor(5*time.Second, recovered.born))
 }
 
-// writtenBehindClearing applies to a message that was written with a clock behind, on a device that had not been online since a
-// sibling cleared the conversation.
-func writtenBehindClearing(_ *model, f finding) bool {
-	x := f.message
-	if !x.from.clockBehind.overlaps(span{x.queued, x.queued}) {
-		return false
-	}
-	return slices.ContainsFunc(x.from.account.clearings, func(w write) bool {
-		unseen := x.from.online.heldFor(opportunity, w.at).After(x.queued)
-		return w.by != x.from && w.key == x.to.String() && w.at.Before(x.queued) && unseen
-	})
-}
-
 // storedAgainAfterRestore applies to a message that was written in a period that the cluster has lost.
 func storedAgainAfterRestore(m *model, f finding) bool {
 	return slices.ContainsFunc(m.rollbacks, func(r rollback) bool {

@@ -39,7 +39,6 @@ var knownFailures = []knownFailure{
 	{"stranded-admin-recovers", []string{"stuck"}, recoveredWhileStranded},
 	{"behind-never-returns", []string{"stuck"}, queuedForDeviceBehind},
 	{"latecomer-without-invitation", []string{"lost"}, invitationLostWithFounder},
-	{"cleared-while-clock-behind", []string{"lost", "vanished"}, writtenBehindClearing},
 	{"folded-after-restore", []string{"folding-differs"}, storedAgainAfterRestore},
 }
 

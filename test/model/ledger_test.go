@@ -23,7 +23,6 @@ type account struct {
 	// reckless is set if its user changes devices although a restore is not settled.
 	reckless  bool
 	drafts    []write // with the text as the value
-	clearings []write // with the conversation's name as the key
 	blockings []write // with the blocked account's name as the key
 
 	misledBy []*account // whose stolen devices have sent it a certificate that is in no log
@@ -197,6 +196,8 @@ type membership struct {
 	demoted time.Time
 	// removed is when an admin last removed it.
 	removed time.Time
+	// witnesses has the devices that had seen a removal which a restore has undone, until a user decides to write anyway.
+	witnesses map[*device]time.Time // since when
 }
 
 // A journal collects what devices report in the background.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // This file holds the excuses about the standing of devices and the membership of groups.
@@ -189,4 +190,31 @@ func (o *oracle) admissionLimit(d *device, g *group) limit {
 		return limitAbsence
 	}
 	return noLimit
+}
+
+// holdLimit returns the limit by which x stays queued: its device knows of an undone removal, and no admin has been asked.
+func (o *oracle) holdLimit(x *message) limit {
+	g := x.to.group
+	holds := func(d *device) bool { return len(o.views[d].groups[g].Revived) > 0 }
+	if g == nil || !slices.ContainsFunc(o.devicesOf(x.from.account), holds) {
+		return noLimit
+	}
+	canAnswer := func(d *device) bool {
+		return o.views[d].groups[g].Role == client.RoleAdmin && g.member(d.account).certain.isOpen()
+	}
+	if slices.ContainsFunc(o.members, canAnswer) {
+		return noLimit
+	}
+	return limitRestore
+}
+
+// audienceLimit returns the limit by which x, shown as s, has failed: it had to be stored again after its group had grown.
+func (o *oracle) audienceLimit(x *message, t transfer, s *shown) limit {
+	if x.to.group == nil || !strings.Contains(fmt.Sprint(s.cause), reason.TextAudienceGrown) {
+		return noLimit
+	}
+	if time.Since(x.queued) >= o.retention(x.to) {
+		return limitExpiry
+	}
+	return o.resentLimit(t)
 }

@@ -31,7 +31,7 @@ func (m *model) compose(ctx context.Context, c *call) *message {
 	x.unseenTimer = cmp.Or(x.unseenTimer, x.agreedTimer)
 	if to := c.peer.account; to != nil {
 		unaware := filter(to.current(), func(d *device) bool { return !m.hasBlocked(d, c.device.account) })
-		x.blocked = len(unaware) == 0 && to.blockedSince(c.device.account, x.queued)
+		x.blocked = len(unaware) == 0 && to.blockedSince(c.device.account, x.queued) && to.blockHasBegun(c.device.account)
 	}
 	return x
 }
@@ -198,9 +198,8 @@ func (m *model) noteDeletion(x *message, d *device) {
 }
 
 // clearing runs an operation that clears a conversation. The messages that d shows must be gone afterwards,
-// and those that are still on their way may be.
+// and those that are still on their way may be. It withdraws no other, and removes none that waits on an offline sibling.
 func (m *model) clearing(ctx context.Context, d *device, p peer, operation func(context.Context) error) error {
-	d.account.clearings = append(d.account.clearings, write{by: d, at: time.Now(), key: p.String()})
 	shown, err := d.Messages(ctx, client.Filter{Conversation: p.id().String()})
 	if err != nil {
 		return err
@@ -209,9 +208,9 @@ func (m *model) clearing(ctx context.Context, d *device, p peer, operation func(
 		return err
 	}
 	for _, x := range m.messages {
-		if x.involves(d.account) && x.conversation(d.account) == p {
+		waits := x.from.account == d.account && !x.scheduled && !x.from.connected.overlaps(span{x.queued, time.Now()})
+		if x.involves(d.account) && x.conversation(d.account) == p && !waits {
 			x.cleared[d.account] = true
-			m.noteWithdrawal(x, d.account)
 		}
 	}
 	m.noteScheduledWithdrawals(shown)

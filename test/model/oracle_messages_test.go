@@ -30,12 +30,22 @@ func (o *oracle) judgeMessage(x *message) {
 	o.judgeFolding(x, t)
 }
 
-func (o *oracle) transferOf(x *message) transfer {
+// firstTransferOf returns the transfer that fixed the audience of x. Only the user may send it to a later one.
+func (o *oracle) firstTransferOf(x *message) transfer {
 	stored := span{x.from.connected.heldFor(0, x.queued), o.journal.storedBy(x)}
 	if x.scheduled {
 		stored.from = x.queued // any device of the account may send it
 	}
 	stored.from = earlier(stored.from, stored.until)
+	if x.resentBy != nil {
+		stored.until = later(stored.until, time.Now())
+	}
+	return transfer{x.from, x.to, stored}
+}
+
+// transferOf returns the transfer of x with its automatic repetitions.
+func (o *oracle) transferOf(x *message) transfer {
+	stored := span{o.firstTransferOf(x).stored.from, o.journal.storedBy(x)}
 	if at := o.journal.acknowledgedAt(x); repetitionLimit(x, stored.until, at) != noLimit {
 		stored.until = at
 	}
@@ -92,7 +102,9 @@ func (o *oracle) judgeAccess(x *message, t transfer, d *device) {
 	case !x.scheduled && t.stored.from.After(x.from.removedAt) && o.undoneLimit(x.from.removedAt, t) == noLimit &&
 		attemptLimit(x, t) == noLimit:
 		o.fail("sent-by-removed-device", "%s shows %v", d, x)
-	case g != nil && !o.mayBeMember(g.member(d.account), t):
+	case g != nil && g.member(d.account).knewOfRemoval(x):
+		o.fail("leak-removed", "%s shows %v, although its device had seen the removal", d, x)
+	case g != nil && !o.mayBeMember(g.member(d.account), o.firstTransferOf(x)):
 		o.fail("leak-group", "%s shows %v from outside its membership and granted history", d, x)
 	case g != nil && !o.mayBeMember(g.member(x.from.account), t):
 		o.fail("sent-by-former-member", "%s shows %v", d, x)
@@ -226,9 +238,11 @@ func (o *oracle) judgeState(x *message, t transfer) {
 		case s.state == client.StateQueued && o.recipientLimit(x.to.account) != noLimit:
 		case s.state == client.StateQueued && abandonedSenderLimit(x) != noLimit:
 		case s.state == client.StateQueued && o.admissionLimit(d, x.to.group) != noLimit:
+		case s.state == client.StateQueued && o.holdLimit(x) != noLimit:
 		case s.state == client.StateQueued && !o.awaitsRejoin(d, x.to.group):
 			o.fail("stuck", "%v is still queued on %s: %v", x, d, s.cause)
 		case s.state == client.StateFailed && scheduleLimit(x, t, d) != noLimit:
+		case s.state == client.StateFailed && o.audienceLimit(x, t, s) != noLimit:
 		case s.state == client.StateFailed && missedResendLimit(x, d) != noLimit:
 		case s.state == client.StateFailed && arrived && receiptLimit(x) == noLimit && o.resentLimit(t) == noLimit:
 			o.fail("false-failure", "%v arrived and is failed on %s: %v", x, d, s.cause)

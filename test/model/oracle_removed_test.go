@@ -14,7 +14,11 @@ const rekeyTime = 5 * time.Minute
 func (o *oracle) judgeRemovedDevice(d *device) {
 	o.judgeListing(d)
 	for _, x := range o.messages {
-		if !o.views[d].readable(x) || x.from == d {
+		if !o.views[d].readable(x) {
+			continue
+		}
+		if x.from == d {
+			o.judgeLateMessage(x)
 			continue
 		}
 		t := o.transferOf(x)
@@ -36,6 +40,18 @@ func (o *oracle) judgeRemovedDevice(d *device) {
 		case g != nil && t.stored.from.After(o.rekeyedBy(g, d)):
 			o.fail("removed-device-reads-group", "%s shows %v", d, x)
 		}
+	}
+}
+
+// judgeLateMessage requires that the removed device which wrote x does not show it as sent if its recipient rejects it.
+func (o *oracle) judgeLateMessage(x *message) {
+	d, to := x.from, x.to.account
+	if to == nil || to == d.account || x.scheduled || !x.queued.After(d.removedAt) || o.views[d].out == nil {
+		return
+	}
+	sent := o.views[d].messages[x].state == client.StateStored
+	if sent && !o.journal.everShown(x, to.devices) && o.undoneLimit(d.removedAt, o.transferOf(x)) == noLimit {
+		o.fail("false-sent", "%v is stored on %s, which had been removed", x, d)
 	}
 }
 

@@ -36,6 +36,7 @@ func check(m *model, _ *call) {
 			break
 		}
 		o.approveUndone()
+		o.answerClaims()
 		o.openRequests()
 	}
 	for _, f := range findings {

@@ -114,6 +114,7 @@ func (m *model) replaceTreeOfFirstNode(to, from string) {
 
 func restoreBackup(m *model, _ *call) {
 	m.mend()
+	m.noteWitnesses()
 	m.faults.restore()
 	m.faults.restore = nil
 }

@@ -138,7 +138,6 @@ func setClock(m *model, c *call) {
 	d := c.device
 	changed := d.skew.Swap(int64(c.duration)) != int64(c.duration)
 	d.clockAhead.set(c.duration > 0)
-	d.clockBehind.set(c.duration < 0)
 	d.furthestAhead = max(d.furthestAhead, c.duration)
 	if changed && d.stop == nil && d.Client != nil { // an open profile follows the monotonic clock
 		m.reopen(d)

@@ -44,6 +44,7 @@ func (n *Network) recordClocks(p paths.Path, answers []onion.Answer) {
 // fresh samples of the others as well.
 func (n *Network) Times(ctx context.Context, count int,
 	besides map[ident.NodeID]time.Time) (map[ident.NodeID]time.Time, error) {
+	n.recoverFromJump()
 	var since time.Time // earlier samples are ignored; zero: any valid sample counts
 	if len(besides) > 0 {
 		since = time.Now()

@@ -2,6 +2,7 @@ package content
 
 import (
 	"cmp"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -98,7 +99,11 @@ func validDeletion(d *bodyv1.Deletion) bool {
 func validReturn(r *bodyv1.GroupReturn) bool {
 	return len(r.GetGroupId()) == 33 && r.GetGroupId()[0] == ident.GroupType &&
 		len(r.GetRequest()) <= account.MaxGroupCopy && len(r.GetWelcome()) <= account.MaxGroupCopy &&
-		len(r.GetDayKeys()) <= account.MaxGroupCopy
+		len(r.GetDayKeys()) <= account.MaxGroupCopy && validAccounts(r.GetRevived()) && validAccounts(r.GetKept())
+}
+
+func validAccounts(ids [][]byte) bool {
+	return len(ids) <= MaxReceiptIDs && !slices.ContainsFunc(ids, func(id []byte) bool { return len(id) != len(ident.AccountID{}) })
 }
 
 func validRefs(refs []*bodyv1.MessageRef) bool {

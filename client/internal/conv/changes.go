@@ -2,6 +2,7 @@ package conv
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -87,10 +88,24 @@ func (c *Conversations) deleteMessage(tx *store.Tx, fx *core.Effects, s Origin, 
 
 // removal applies a deletion that affects only this account.
 func (c *Conversations) removal(tx *store.Tx, fx *core.Effects, s Origin, r *bodyv1.Removal) {
+	var mark []byte
+	if r.GetWithdraws() {
+		mark = withdrawal
+	}
 	for _, m := range r.GetMessages() {
 		c.change(tx, fx, s, store.ChangeRemoval, Ref{ident.AccountID(m.GetAuthor()),
-			ident.MessageID(m.GetMessageId())}, nil)
+			ident.MessageID(m.GetMessageId())}, mark)
 	}
+}
+
+// withdrawal is the body of the removal of a message that its device showed as not sent.
+var withdrawal = []byte{1}
+
+// IsWithdrawn reports whether the user has removed an own message in order to keep it from being sent.
+func (c *Conversations) IsWithdrawn(tx *store.Tx, id ident.MessageID) bool {
+	return slices.ContainsFunc(tx.Changes(id, c.core.Me), func(ch store.Change) bool {
+		return ch.Kind == store.ChangeRemoval && bytes.Equal(ch.Body, withdrawal)
+	})
 }
 
 // played marks voice messages as played by this account.

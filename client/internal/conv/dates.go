@@ -23,8 +23,7 @@ func IsAhead(date, now unixms.Time) bool { return date > now.Add(dateSlack) }
 
 // EarliestDate returns the date for a message that is written at now. An earlier one would count as cleared.
 func (c *Conversations) EarliestDate(tx *store.Tx, conversation string, now unixms.Time) unixms.Time {
-	_, clearedAt := c.cleared(tx, conversation)
-	return max(now, clearedAt+1)
+	return max(now, c.clearingOf(tx, conversation).upTo+1)
 }
 
 // nowIn returns now, or the later time at which the cluster stored a message of a conversation before its clock was set back.

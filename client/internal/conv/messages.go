@@ -90,43 +90,11 @@ func SubjectOf(conversation string) string {
 	return string(b)
 }
 
-// ApplyClearing removes the messages that the conversation's document marks as cleared, and the renames among them.
-func (c *Conversations) ApplyClearing(tx *store.Tx, conversation string) {
-	seq, at := c.cleared(tx, conversation)
-	if seq == 0 && at == 0 {
-		return
-	}
-	seq = tx.Reached(conversation, seq, latest(at))
-	if id, err := ident.ParseAccountID(conversation); err == nil {
-		tx.NoteCleared(conversation, seq, at)
-		tx.Clear(conversation, seq, at)
-		tx.DropContactChanges(id, at)
-	} else if tx.Clear(conversation, seq, at) > 0 {
-		tx.DropChangesOfAbsent(at) // other conversations may still show those of other members
-	}
-}
-
-// cleared returns how far a conversation was cleared: seq for incoming messages, sentAt for outgoing ones.
-func (c *Conversations) cleared(tx *store.Tx, conversation string) (seq envelope.Seq, sentAt unixms.Time) {
-	subject := SubjectOf(conversation)
-	return envelope.Seq(c.core.Docs(tx).Number(devicesync.ConvClearedSeq, subject)),
-		unixms.Time(c.core.Docs(tx).Number(devicesync.ConvClearedAt, subject))
-}
-
-// IsCleared reports whether a message is in the cleared part of its conversation.
-func (c *Conversations) IsCleared(tx *store.Tx, m *store.Message) bool {
-	seq, sentAt := c.cleared(tx, m.Conversation)
-	if m.Mine {
-		return m.SentAt <= sentAt
-	}
-	return m.MailboxSeq != 0 && m.MailboxSeq <= seq && m.StoredAt <= latest(sentAt)
-}
-
 // ConversationMerged updates a conversation's messages after another device changed its document.
 func (c *Conversations) ConversationMerged(tx *store.Tx, fx *core.Effects, conversation string) {
+	c.keepUnseen(tx, conversation)
 	c.ApplyClearing(tx, conversation)
-	_, clearedAt := c.cleared(tx, conversation)
-	c.EndDraft(tx, conversation, clearedAt)
+	c.EndDraft(tx, conversation, c.ClearedWhen(tx, conversation))
 	c.startTimers(tx, fx, conversation)
 	c.ConversationChanged(fx, conversation)
 }
@@ -249,25 +217,4 @@ func (c *Conversations) Duplicate(tx *store.Tx, fx *core.Effects, m *store.Messa
 			c.core.Doubt(tx, fx)
 		}
 	}
-}
-
-// KeepCleared records the removal of m if this device has cleared it at another position, and reports whether it
-// has.
-func (c *Conversations) KeepCleared(tx *store.Tx, fx *core.Effects, m *store.Message) bool {
-	_, clearedAt := c.cleared(tx, m.Conversation)
-	if m.Sender == c.core.Me || clearedAt == 0 || c.IsCleared(tx, m) || !tx.IsGone(m.ID, m.Sender, m.Conversation) {
-		return false
-	}
-	// A message that its sender has resent has a new time.
-	if m.SentAt > latest(clearedAt) && !tx.GoneArrivedBy(m, latest(clearedAt)) {
-		return false
-	}
-	if _, shown := tx.MessageOf(m.Sender, m.ID); shown { // a mark of its deletion
-		return false
-	}
-	if tx.AddChange(store.Change{Message: m.ID, Author: m.Sender, Kind: store.ChangeRemoval,
-		Conversation: m.Conversation, Stamp: store.Stamp{At: m.StoredAt}}, unixms.Of(fx.Now)) {
-		c.core.Doubt(tx, fx)
-	}
-	return true
 }

@@ -289,6 +289,7 @@ func (c *Core) NoteOwn(changes []account.Event) error {
 		if _, _, revoked := c.Keys.Summary(); revoked {
 			NoteDevice(tx, fx, store.DeviceEvent{Kind: "revoked", Device: c.Keys.Device(),
 				At: c.LastCertAt()})
+			c.Hooks.Excluded(tx, fx)
 		}
 		return nil
 	})

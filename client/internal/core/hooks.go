@@ -14,6 +14,8 @@ type Hooks struct {
 	Online []func()
 	// Adopted runs inside the transaction that records a new generation of the account.
 	Adopted []func(*store.Tx, *Effects, *account.Adoption) error
+	// Excluded runs inside the transaction that records the removal of this device from its account.
+	Excluded func(*store.Tx, *Effects)
 	// Restored runs inside the transaction that follows a restore of the cluster, once the mailbox accepts this device's keys.
 	Restored []func(*store.Tx, *Effects) error
 	// Kick looks for deliveries to an account or a group. It may run inside a transaction, and must not wait for one.

@@ -71,6 +71,23 @@ func (c *Core) lastTime() time.Time {
 	return time.Time{}
 }
 
+// LastConfirmedTime returns the latest recorded time that a node has confirmed, or 0.
+func LastConfirmedTime(tx *store.Tx) unixms.Time { return metaLastTime.Get(tx) }
+
+// ConfirmTime returns once the client time does not depend on the local clock alone. Errors: Unavailable.
+func (c *Core) ConfirmTime(ctx context.Context) error {
+	if c.TimeInDoubt() == 0 {
+		return nil
+	}
+	if _, err := c.Net.Times(ctx, 1, nil); err != nil {
+		return err
+	}
+	if c.TimeInDoubt() > 0 {
+		return fault.New(fault.Unavailable, "ask time", "no node has answered since this machine's clock jumped")
+	}
+	return nil
+}
+
 // renewLastTime calls SaveLastTime once a minute, for a process that is killed.
 func (c *Core) renewLastTime() {
 	now := time.Now()

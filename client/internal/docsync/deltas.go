@@ -79,6 +79,9 @@ func (c *Syncer) nextDelta(ctx context.Context) (delta []byte, err error) {
 	if err := c.core.EnsureExclusive(ctx); err != nil {
 		return nil, err
 	}
+	if err := c.core.ConfirmTime(ctx); err != nil {
+		return nil, err
+	}
 	err = c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		if err := c.convs.CorrectDocuments(tx, fx); err != nil {
 			return err

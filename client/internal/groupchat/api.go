@@ -84,6 +84,16 @@ func (c *Groups) DeviceRevokedElsewhere(tx *store.Tx) {
 	c.member.DeviceRevokedElsewhere(tx)
 }
 
+// SendAnyway calls [messages.Messages.SendAnyway].
+func (c *Groups) SendAnyway(ctx context.Context, id ident.GroupID) error {
+	return c.messages.SendAnyway(ctx, id)
+}
+
+// Keep calls [messages.Messages.Keep].
+func (c *Groups) Keep(ctx context.Context, id ident.GroupID, who ident.AccountID) error {
+	return c.messages.Keep(ctx, id, who)
+}
+
 // DismissAdvice calls [advice.Advisor.DismissAdvice].
 func (c *Groups) DismissAdvice(ctx context.Context, id ident.GroupID) error {
 	return c.advisor.DismissAdvice(ctx, id)

@@ -54,7 +54,7 @@ func (c *Groups) statusIn(tx *store.Tx, id ident.GroupID) Status {
 	return g.View.Status
 }
 
-// ApplyRejoin applies a member's rejoin request, or an admin's answer or reminder.
+// ApplyRejoin applies a member's rejoin request or claim, or an admin's answer or reminder.
 func (c *Groups) ApplyRejoin(tx *store.Tx, fx *core.Effects, m *inbox.Mail) error {
 	from, r := m.Sender, m.Body.GetGroupReturn()
 	g, err := c.member.Get(tx, ident.GroupID(r.GetGroupId()))
@@ -63,6 +63,10 @@ func (c *Groups) ApplyRejoin(tx *store.Tx, fx *core.Effects, m *inbox.Mail) erro
 	}
 	if err != nil {
 		return member.OrNoGroup(err)
+	}
+	if revived := r.GetRevived(); len(revived) > 0 {
+		c.member.ApplyClaim(tx, fx, g, from, revived)
+		return tx.Err()
 	}
 	if c.backfill.Receive(tx, g, from, r) {
 		return tx.Err()

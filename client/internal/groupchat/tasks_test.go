@@ -61,7 +61,7 @@ func TestFrozenTasks(t *testing.T) {
 	for _, line := range strings.Split(strings.TrimSpace(string(golden)), "\n")[1:] {
 		row := append(strings.Split(strings.TrimSpace(line), "\t"), "", "")
 		kind, behavior, stored, value := row[0], row[1], []byte(row[2]), row[3]
-		if !strings.HasPrefix(row[2], "{") {
+		if !strings.HasPrefix(row[2], "{") && !strings.HasPrefix(row[2], "[") {
 			stored, err = hex.DecodeString(row[2])
 			ok(t, "parse "+kind, err)
 		}

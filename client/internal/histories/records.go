@@ -84,6 +84,9 @@ func (im *importer) message(rec *history.Message) {
 	}
 	m := im.rowOf(rec)
 	if old, ok := im.tx.MessageOf(m.Sender, m.ID); ok {
+		if im.isOwnAttempt(&m) {
+			return
+		}
 		if im.c.convs.Merge(im.tx, im.fx, old, &m) {
 			im.changed = true
 			im.noteQueued(&m)
@@ -111,6 +114,12 @@ func (im *importer) message(rec *history.Message) {
 		im.changed = true
 		im.noteQueued(&m)
 	}
+}
+
+// isOwnAttempt reports whether m is shown as queued on this device, which knows the outcome better. Its date may have been
+// corrected since, so the record would pass for a later attempt.
+func (im *importer) isOwnAttempt(m *store.Message) bool {
+	return m.Mine && m.State == store.StateQueued && im.unsent.Message == m.ID && im.unsent.Device == im.c.core.Keys.Device()
 }
 
 func (im *importer) rowOf(rec *history.Message) store.Message {

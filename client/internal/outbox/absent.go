@@ -17,6 +17,10 @@ var errAbsent = errors.New("the cluster has lost the recipient's mailbox; the me
 var errKeyless = errors.New("its devices have been offline for longer than the cluster keeps mail, or have yet to move to it; " +
 	"the message stays queued")
 
+// ErrHeld is the cause of the error for a group whose messages wait for a user's decision. Those that content.PassesHold
+// accepts are still tried.
+var ErrHeld = errors.New("the message stays queued until an admin answers, or you send anyway")
+
 // An absence is the reason why only a peer can end the delay of its deliveries.
 type absence int
 
@@ -25,6 +29,7 @@ const (
 	keylessOnce                // one replica has no day key of it, and may be withholding that
 	keyless                    // the next attempt has found none either
 	unwilling                  // it would reject the mail of this device, which is behind
+	held                       // it is a group with a member who was removed
 )
 
 // noteAbsence records whether the last attempt found that a peer is absent.
@@ -35,6 +40,8 @@ func (o *Outbox) noteAbsence(peer ident.PeerKey, outcome error) {
 		o.absent.Store(peer, notArrived)
 	case errors.Is(outcome, core.ErrBehind), errors.Is(outcome, core.ErrBranched):
 		o.absent.Store(peer, unwilling)
+	case errors.Is(outcome, ErrHeld):
+		o.absent.Store(peer, held)
 	case errors.Is(outcome, errKeyless) && before:
 		o.absent.Store(peer, keyless)
 	case errors.Is(outcome, errKeyless):

@@ -10,7 +10,6 @@ package outbox
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -139,6 +138,7 @@ func (o *Outbox) RetryNow(tx *store.Tx, id ident.MessageID, now unixms.Time) {
 // RetryAll is RetryNow for all messages to a mailbox.
 func (o *Outbox) RetryAll(tx *store.Tx, peer ident.PeerKey, now unixms.Time) {
 	tx.HurryPeer(peer, now)
+	o.absent.CompareAndDelete(peer, held)
 	o.retries.Add(1)
 }
 
@@ -223,12 +223,9 @@ func (o *Outbox) work(ctx context.Context, peer ident.PeerKey, wake chan struct{
 func (o *Outbox) next(peer ident.PeerKey, more bool) (deliveries []store.Delivery, at unixms.Time, err error) {
 	now := o.core.Net.Now()
 	err = o.core.View(func(tx *store.Tx) error {
-		if o.core.BehindFor(tx, peer) != nil { // only greetings are sent, so they must not wait behind the rest
-			queued := tx.DeliveriesTo(peer, store.DeliveryReceipt)
-			if i := slices.IndexFunc(queued, func(d store.Delivery) bool { return isGreeting(d.Body) }); i >= 0 {
-				deliveries = queued[i : i+1]
-				return tx.Err()
-			}
+		if delivery, ok := o.passing(tx, peer); ok {
+			deliveries = append(deliveries, delivery)
+			return tx.Err()
 		}
 		delivery, ok, next := tx.NextDelivery(peer, unixms.Of(now))
 		at = next

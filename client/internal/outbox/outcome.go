@@ -42,6 +42,7 @@ func (o *Outbox) markAllStored(a attempt, deliveries ...store.Delivery) error {
 				return err
 			}
 		}
+		o.FailLate(tx, fx) // the device may have learned of its removal during the attempt
 		return nil
 	})
 }
@@ -49,7 +50,8 @@ func (o *Outbox) markAllStored(a attempt, deliveries ...store.Delivery) error {
 func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, delivery store.Delivery, a attempt, replicas int) error {
 	m, ok := tx.MessageOf(o.core.Me, delivery.Message)
 	delivered := ok && m.DeliveredAt != 0 && delivery.Kind == store.DeliveryMessage // the receipt arrived first
-	withdrawn := !ok && isUnsent(delivery) && tx.NeverAcked(delivery.ID)            // it was deleted during the attempt
+	// The user may have withdrawn it during the attempt.
+	withdrawn := !ok && isUnsent(delivery) && tx.NeverAcked(delivery.ID) && o.convs.IsWithdrawn(tx, delivery.Message)
 	if !delivered {
 		o.track(tx, delivery, a, fx.Now)
 	}
@@ -92,6 +94,10 @@ func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, delivery store.Deliv
 	}
 	return nil
 }
+
+// ErrAudienceGrown fails a message to a group that must be stored again, which later members could then read.
+var ErrAudienceGrown = fault.New(fault.Denied, "send to group", reason.TextAudienceGrown+
+	", and the group has new members: resend it if they may read it").Because(reason.AudienceGrown)
 
 // markFailed drops a delivery that has failed permanently.
 func (o *Outbox) markFailed(delivery store.Delivery, cause error) error {
@@ -174,8 +180,10 @@ func (o *Outbox) noteAttempt(tx *store.Tx, fx *core.Effects, delivery store.Deli
 	case state != store.StateFailed || !readBack:
 	case delivery.AckedBy == (ident.NodeID{}): // only the acknowledgement was lost
 		m.State, m.StoredAt, m.Cause = store.StateStored, unixms.Of(fx.Now), ""
-	default:
+	case errors.Is(cause, ErrAudienceGrown):
 		m.StoredAt = unixms.Of(fx.Now) // see conv.Merge
+	default:
+		m.StoredAt = unixms.Of(fx.Now)
 		m.Cause = conv.EncodeCause(fault.New(fault.KindOf(cause), "send message "+m.ID.Short(),
 			reason.TextLostByCluster+", so members who were offline lack it, and it cannot be sent again: %v", cause))
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // isReceipt reports whether a delivery only acknowledges messages. Its kind also covers invitations and signals.
@@ -54,4 +55,20 @@ func (o *Outbox) deliverOvertakable(ctx context.Context, first store.Delivery, w
 		case <-wake:
 		}
 	}
+}
+
+// passing returns the oldest delivery to a peer that can be sent while all others wait.
+func (o *Outbox) passing(tx *store.Tx, peer ident.PeerKey) (store.Delivery, bool) {
+	kind, passes := store.DeliveryReceipt, isGreeting
+	if why, _ := o.absent.Load(peer); why == held {
+		kind, passes = store.DeliveryGroup, content.PassesHold
+	} else if o.core.BehindFor(tx, peer) == nil {
+		return store.Delivery{}, false
+	}
+	for _, delivery := range tx.DeliveriesTo(peer, kind) {
+		if passes(delivery.Body) {
+			return delivery, true
+		}
+	}
+	return store.Delivery{}, false
 }

@@ -37,6 +37,9 @@ func (o *Outbox) checkSendable(ctx context.Context, delivery store.Delivery) (bo
 	if err := o.core.EnsureExclusive(ctx); err != nil {
 		return false, o.markDelayed(delivery, err)
 	}
+	if err := o.core.ConfirmTime(ctx); err != nil {
+		return false, o.markDelayed(delivery, err)
+	}
 	if conv.IsAhead(delivery.SentAt, o.core.NowMS()) {
 		if kept, err := o.keepsDate(ctx, delivery); !kept {
 			return false, err
@@ -94,8 +97,11 @@ func (o *Outbox) checkSendable(ctx context.Context, delivery store.Delivery) (bo
 	return !held && err == nil, err
 }
 
-// CorrectDates repairs what a clock that was ahead has left. Call it only while online.
-func (o *Outbox) CorrectDates(context.Context) error {
+// CorrectDates repairs what a clock that was ahead has left. Errors: Unavailable.
+func (o *Outbox) CorrectDates(ctx context.Context) error {
+	if err := o.core.ConfirmTime(ctx); err != nil {
+		return err
+	}
 	return o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		if err := o.convs.CorrectDocuments(tx, fx); err != nil {
 			return err
@@ -186,8 +192,8 @@ func isUnsent(delivery store.Delivery) bool {
 	return isText(delivery.Body)
 }
 
-// withdraw drops the delivery of a message that was deleted before it was stored, and the queued changes to it.
-// If an earlier attempt may have stored it, the recipients are sent a deletion.
+// withdraw drops the delivery of a message that is gone from its conversation, and the queued changes to it. If the user
+// has withdrawn it and an earlier attempt may have stored it, the recipients are sent a deletion.
 func (o *Outbox) withdraw(delivery store.Delivery) error {
 	return o.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		if !tx.NeverAcked(delivery.ID) { // a receipt has arrived since delivery was read
@@ -209,7 +215,7 @@ func (o *Outbox) withdraw(delivery store.Delivery) error {
 		case marked:
 			tx.RemoveForGood(&m, unixms.Of(fx.Now))
 			o.core.Doubt(tx, fx) // the other devices may show it as queued
-		case tried:
+		case tried && o.convs.IsWithdrawn(tx, delivery.Message):
 			return o.retract(tx, fx, delivery)
 		}
 		return tx.Err()

@@ -45,6 +45,7 @@ func (o *Outbox) track(tx *store.Tx, delivery store.Delivery, a attempt, now tim
 	u := store.Undelivered{Delivery: delivery, Expires: unixms.Of(now).Add(time.Duration(life) * time.Second)}
 	if u.Body, err = proto.Marshal(body); err == nil {
 		u.Hash = envelope.HashOf(mailbox, ns, [envelope.KeySize]byte{}, tx.DeliverySealed(delivery.ID))
+		u.Audience = tx.DeliveryAudience(delivery.ID)
 		tx.PutUndelivered(u)
 	}
 }

@@ -202,13 +202,20 @@ func (c *People) Block(tx *store.Tx, id ident.AccountID) devicesync.Block {
 
 // SetBlocked blocks or unblocks an account. A block starts after all messages already received from it. Mail
 // that nodes store in the same millisecond counts as later than the change.
+//
+// A block erases messages, so no clock may extend it that the cluster has not confirmed. It then begins with the cluster's
+// next answer, and ends with its last.
 func (c *People) SetBlocked(tx *store.Tx, id ident.AccountID, on bool, now unixms.Time) error {
-	b := c.Block(tx, id)
+	b, doubted := c.Block(tx, id), c.core.TimeInDoubt() > 0
 	switch {
 	case b.Holds() == on:
 		return nil
+	case on && doubted:
+		b = devicesync.Block{From: devicesync.NotYet}
 	case on:
 		b = devicesync.Block{From: max(now-1, tx.NewestFrom(id))}
+	case doubted:
+		b.Until = max(core.LastConfirmedTime(tx), b.From)
 	default:
 		b.Until = max(now-1, b.From)
 	}

@@ -188,16 +188,6 @@ func (tx *Tx) Reached(conversation string, upTo envelope.Seq, at unixms.Time) (s
 	return seq
 }
 
-// Clear deletes a conversation's received and unverified messages up to a mailbox sequence number, and its
-// own messages up to a sending time. It returns the number of messages deleted.
-func (tx *Tx) Clear(conversation string, seq envelope.Seq, sentAt unixms.Time) int64 {
-	tx.clearUnverified(conversation, seq)
-	tx.Exec("DELETE FROM changes WHERE kind = 1 AND conversation = ? AND at <= ? AND "+withoutMessage,
-		conversation, sentAt)
-	return tx.forget("conversation = ? AND (mine = 0 AND mailbox_seq <= ? OR mine = 1 AND sent_at <= ?)",
-		conversation, seq, sentAt)
-}
-
 // forget deletes the selected messages with their reactions and their changes other than deletions.
 func (tx *Tx) forget(which string, args ...any) int64 {
 	n := tx.Exec("INSERT OR REPLACE INTO gone (message, author, at) "+

@@ -88,10 +88,10 @@ func TestClearingRemovesOnlyExistingMessages(t *testing.T) {
 		if seq, at := tx.NewestOf(early.Conversation); seq != 9 || at != 100 {
 			t.Errorf("newest: got %d, %d, want 9, 100", seq, at)
 		}
-		if n := tx.Clear(early.Conversation, 5, 99); n != 1 {
+		if n := tx.Clear(early.Conversation, 5, 99, 99); n != 1 {
 			t.Errorf("cleared %d messages, want 1", n)
 		}
-		if n := tx.Clear(early.Conversation, 5, 100); n != 1 {
+		if n := tx.Clear(early.Conversation, 5, 100, 100); n != 1 {
 			t.Errorf("cleared %d more messages, want our own", n)
 		}
 		tx.Reactions(early.ID, early.Sender, early.Conversation,

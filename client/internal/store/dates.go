@@ -37,7 +37,7 @@ func (tx *Tx) CapTimerStarts(conversation string, by unixms.Time) bool {
 		conversation, by) > 0
 }
 
-// RedateMessage gives an own message an earlier date.
+// RedateMessage gives an own message another date.
 func (tx *Tx) RedateMessage(m *Message, to unixms.Time) {
 	tx.Exec("UPDATE messages SET sent_at = ?1, received_at = min(received_at, ?1), stored_at = min(stored_at, ?1) WHERE seq = ?2",
 		to, m.Seq)

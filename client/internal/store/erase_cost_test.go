@@ -45,7 +45,7 @@ func (e erasure) prepare(t testing.TB, db *DB, round int) string {
 func (e erasure) run(t testing.TB, db *DB, conversation string) int64 {
 	before := written.Load()
 	must(t, db.Update(func(tx *Tx) error {
-		if n := tx.Clear(conversation, 1, 1); n != int64(e.messages) {
+		if n := tx.Clear(conversation, 1, 1, 1); n != int64(e.messages) {
 			t.Fatalf("%s: deleted %d messages, want %d", e.name, n, e.messages)
 		}
 		return tx.Err()

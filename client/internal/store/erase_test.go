@@ -108,7 +108,7 @@ func TestIndexKeepsNoPieceOfADeletedText(t *testing.T) {
 	for name, erase := range map[string]func(*Tx, *Message){
 		"edit":    func(tx *Tx, m *Message) { tx.SetText(m.Seq, "", nil) },
 		"removal": (*Tx).RemoveMessage,
-		"clear":   func(tx *Tx, m *Message) { tx.Clear(m.Conversation, 1, 1) },
+		"clear":   func(tx *Tx, m *Message) { tx.Clear(m.Conversation, 1, 1, 1) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			indexed := func(m *Message) *DB {

@@ -58,6 +58,7 @@ type Delivery struct {
 	Due      unixms.Time
 	Attempts int          // that failed; -1: none did, but it was sent in a batch
 	AckedBy  ident.NodeID // the storage node that acknowledged it last, or see NoteReceipt; zero: nobody did
+	Audience Audience     // of a text to a group: the accounts that it was last encrypted for
 }
 
 // AddDelivery appends l to the outbox and sets its ID.
@@ -69,14 +70,14 @@ func (tx *Tx) AddDelivery(l *Delivery) {
 	if l.Body == nil {
 		l.Body = []byte{}
 	}
-	tx.Exec("INSERT INTO outbox (kind, peer, message, sent_at, body, sealed, certs, due, sender_g) "+
-		"VALUES (?,?,?,?,?,?,?,?,?)",
-		int(l.Kind), l.Peer[:], l.Message[:], l.SentAt, l.Body, sealed, l.Certs, l.Due, l.SenderG)
+	tx.Exec("INSERT INTO outbox (kind, peer, message, sent_at, body, sealed, certs, due, sender_g, audience) "+
+		"VALUES (?,?,?,?,?,?,?,?,?,?)",
+		int(l.Kind), l.Peer[:], l.Message[:], l.SentAt, l.Body, sealed, l.Certs, l.Due, l.SenderG, int64(l.Audience))
 	l.ID = tx.db.conn.LastInsertRowID()
 }
 
 // deliveryColumns are those of a Delivery. The column leg is its ID.
-const deliveryColumns = "leg, kind, peer, message, sent_at, body, sealed, certs, due, attempts, acked_by, sender_g"
+const deliveryColumns = "leg, kind, peer, message, sent_at, body, sealed, certs, due, attempts, acked_by, sender_g, audience"
 
 func scanDelivery(s *sqlite3.Stmt) (l Delivery) {
 	l.ID, l.Kind = s.ColumnInt64(0), DeliveryKind(s.ColumnInt(1))
@@ -89,6 +90,7 @@ func scanDelivery(s *sqlite3.Stmt) (l Delivery) {
 	l.Certs, l.Due, l.Attempts = uint64(s.ColumnInt64(7)), timeOf(s, 8), s.ColumnInt(9)
 	copy(l.AckedBy[:], s.ColumnRawBlob(10))
 	l.SenderG = ident.Generation(s.ColumnInt64(11))
+	l.Audience = Audience(s.ColumnInt64(12))
 	return l
 }
 

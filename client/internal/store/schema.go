@@ -9,7 +9,7 @@ import (
 )
 
 // schemaVersion is the version of the tables, kept in user_version. A newer one is refused.
-const schemaVersion = 34
+const schemaVersion = 35
 
 // schema creates and documents the tables of a new profile. Every change to it needs an equivalent migration.
 //
@@ -20,7 +20,7 @@ var schema string
 var migrations = []string{schema1, schema2, schema3, schema4, schema5, schema6, schema7, schema8,
 	schema9, schema10, schema11, schema12, schema13, schema14, schema15, schema16, schema17, schema18,
 	schema19, countsTable, messageTimes, schema22, schema23, schema24 + recordSums, schema25, schema26,
-	schema27, schema28, schema29, schema30, schema31, schema32, schema33 + addFolded, schema34}
+	schema27, schema28, schema29, schema30, schema31, schema32, schema33 + addFolded, schema34, schema35}
 
 const schema1 = `
 CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
@@ -342,6 +342,18 @@ const schema28 = ""
 
 // schema34 changes no table. The meta table holds the unfinished steps of commands, which earlier releases would never do.
 const schema34 = ""
+
+// schema35 adds the audiences of messages to groups, and keeps the removals that a restore has undone beyond 14 days.
+const schema35 = `
+CREATE TABLE audiences (id INTEGER PRIMARY KEY AUTOINCREMENT, accounts BLOB NOT NULL);
+ALTER TABLE outbox ADD COLUMN audience INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE undelivered ADD COLUMN audience INTEGER NOT NULL DEFAULT 0;
+INSERT INTO group_errands (grp, kind, due, note)
+  SELECT t.grp, 'revived', 0, CAST(json_group_array(iif(t.kind = 'lost', j.value ->> 'Account', j.value)) AS BLOB)
+  FROM group_errands t, json_each(iif(json_valid(CAST(t.note AS TEXT)), CAST(t.note AS TEXT), '{}'),
+    iif(t.kind = 'lost', '$.Removed', '$.Excluded')) j
+  WHERE t.kind IN ('lost', 'continue') GROUP BY t.grp;
+`
 
 // timerWaits selects the unread messages whose timers start when they are read.
 const timerWaits = "mine = 0 AND expire_after > 0 AND expires_at = 0"

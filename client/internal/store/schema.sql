@@ -153,6 +153,7 @@ CREATE INDEX claims_expiring ON claims (expires_at) WHERE expires_at > 0;
 --   attempts  how many attempts have failed; -1: none, but it was sent in a batch
 --   acked_by  the storage node that acknowledged it, or the recipient if a receipt came first
 --   sender_g  the generation of this account that authenticates sealed, if that is mail for an inbox
+--   audience  of a text to a group: the row of audiences that it was last encrypted for; 0: not known
 CREATE TABLE outbox (
   leg       INTEGER PRIMARY KEY AUTOINCREMENT,
   kind      INTEGER NOT NULL,
@@ -165,7 +166,8 @@ CREATE TABLE outbox (
   due       INTEGER NOT NULL,
   attempts  INTEGER NOT NULL DEFAULT 0,
   acked_by  BLOB,
-  sender_g  INTEGER NOT NULL DEFAULT 0
+  sender_g  INTEGER NOT NULL DEFAULT 0,
+  audience  INTEGER NOT NULL DEFAULT 0
 );
 -- This finds the unacknowledged deliveries without reading their large rows. The condition is unacked.
 CREATE INDEX outbox_to_leave ON outbox (peer, leg, due) WHERE due <= 4611686018427387904;
@@ -399,8 +401,11 @@ CREATE TABLE proposals (
 -- them. hash is that of the envelope, and expires is when the nodes delete it.
 CREATE TABLE undelivered (
   message BLOB PRIMARY KEY, kind INTEGER NOT NULL, peer BLOB NOT NULL, sent_at INTEGER NOT NULL,
-  body BLOB NOT NULL, hash BLOB NOT NULL, expires INTEGER NOT NULL
+  body BLOB NOT NULL, hash BLOB NOT NULL, expires INTEGER NOT NULL, audience INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID;
+
+-- The members and guests that a group had when a text in outbox or undelivered was encrypted: their IDs, sorted and joined.
+CREATE TABLE audiences (id INTEGER PRIMARY KEY AUTOINCREMENT, accounts BLOB NOT NULL);
 
 -- The username that another account shows, or under which the user found it.
 --   shown_at    the time of the profile that showed it; 0: the user typed it

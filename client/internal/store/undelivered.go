@@ -10,16 +10,16 @@ import (
 
 // Undelivered is a message that the cluster has stored and for which no receipt has arrived.
 type Undelivered struct {
-	Delivery // Kind, Peer, Message, SentAt and Body; the body holds no text
+	Delivery // Kind, Peer, Message, SentAt, Audience and Body; the body holds no text
 	Hash     envelope.Hash
 	Expires  unixms.Time // on the nodes
 }
 
 // PutUndelivered adds u, or replaces the row of the same message.
 func (tx *Tx) PutUndelivered(u Undelivered) {
-	tx.Exec("INSERT OR REPLACE INTO undelivered (message, kind, peer, sent_at, body, hash, expires) "+
-		"VALUES (?,?,?,?,?,?,?)", u.Message[:], int(u.Kind), u.Peer[:], u.SentAt, u.Body, u.Hash[:],
-		u.Expires)
+	tx.Exec("INSERT OR REPLACE INTO undelivered (message, kind, peer, sent_at, body, hash, expires, audience) "+
+		"VALUES (?,?,?,?,?,?,?,?)", u.Message[:], int(u.Kind), u.Peer[:], u.SentAt, u.Body, u.Hash[:],
+		u.Expires, int64(u.Audience))
 }
 
 // DropUndelivered deletes the row of a message to peer, and reports whether there was one.
@@ -47,10 +47,10 @@ func (tx *Tx) UndeliveredPeers() (out []ident.PeerKey) {
 }
 
 func (tx *Tx) undelivered(where string, args ...any) (out []Undelivered) {
-	tx.Query("SELECT message, kind, peer, sent_at, body, hash, expires FROM undelivered WHERE "+where+
+	tx.Query("SELECT message, kind, peer, sent_at, body, hash, expires, audience FROM undelivered WHERE "+where+
 		" ORDER BY sent_at, expires", args, func(s *sqlite3.Stmt) bool {
 		u := Undelivered{Delivery: Delivery{Kind: DeliveryKind(s.ColumnInt(1)), SentAt: timeOf(s, 3),
-			Body: s.ColumnBlob(4, nil)},
+			Body: s.ColumnBlob(4, nil), Audience: Audience(s.ColumnInt64(7))},
 			Expires: timeOf(s, 6)}
 		copy(u.Message[:], s.ColumnRawBlob(0))
 		copy(u.Peer[:], s.ColumnRawBlob(2))

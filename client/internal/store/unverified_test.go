@@ -72,12 +72,13 @@ func TestOldConversationsLoseUnverifiedMessages(t *testing.T) {
 			"TRIGGER record_sums_message_delete", "TRIGGER record_sums_change_insert",
 			"TRIGGER record_sums_change_update", "TRIGGER record_sums_change_delete",
 			"TRIGGER record_sums_reaction_insert", "TRIGGER record_sums_reaction_update", "TABLE record_sums",
-			"INDEX changes_deletions", "TABLE gone", "TABLE early_edits", "TABLE proposals"} {
+			"INDEX changes_deletions", "TABLE gone", "TABLE early_edits", "TABLE proposals", "TABLE audiences"} {
 			tx.Exec("DROP " + later)
 		}
 		for _, later := range []string{"messages DROP COLUMN placed", "history_chunks DROP COLUMN files",
 			"history_in DROP COLUMN files", "peers DROP COLUMN logged_g", "peers DROP COLUMN checked_at",
-			"peers DROP COLUMN unchecked_at", "outbox DROP COLUMN sender_g", "messages DROP COLUMN folded"} {
+			"peers DROP COLUMN unchecked_at", "outbox DROP COLUMN sender_g", "outbox DROP COLUMN audience",
+			"messages DROP COLUMN folded"} {
 			tx.Exec("ALTER TABLE " + later)
 		}
 		for _, earlier := range []string{"status", "invitation", "keys", "request", "asked", "past", "cause"} {

@@ -51,6 +51,9 @@ func (w *Worker) Ask(ctx context.Context, a membership.Attempt) error {
 	if errors.Is(err, fault.Denied) && w.isDisbanded(ctx, in) {
 		return w.failJoin(a, causeDisbanded)
 	}
+	if (errors.Is(err, fault.Denied) || errors.Is(err, fault.NotFound)) && w.c.MayBeLost(ctx) {
+		return errors.Join(err, w.awaitInvitation(a))
+	}
 	if err != nil {
 		return err
 	}

@@ -79,9 +79,13 @@ func (w *Worker) finishSelfJoin(ctx context.Context, k *joinAttempt, s *groups.S
 // single replica could lie or lag, so several must agree.
 func (w *Worker) joinLogMissing(ctx context.Context, k *joinAttempt, cause error) error {
 	k.denied++
-	if k.denied < member.SlotWitnesses || w.c.Core.NowMS() < k.in.NotAfter && w.c.MayBeLost(ctx) {
+	if k.denied < member.SlotWitnesses {
 		w.c.Core.Net.Elsewhere(w.ID)
 		return cause
+	}
+	if w.c.Core.NowMS() < k.in.NotAfter && w.c.MayBeLost(ctx) {
+		w.c.Core.Net.Elsewhere(w.ID)
+		return errors.Join(cause, w.awaitInvitation(k.attempt))
 	}
 	w.selfJoin = nil
 	return w.failJoin(k.attempt, "the cluster has no such group, or does not accept this invitation: "+reasonOf(cause))
@@ -195,5 +199,13 @@ func carrierOf(log []envelope.Envelope, slot []byte) int {
 	return slices.IndexFunc(log, func(e envelope.Envelope) bool {
 		c, err := envelope.DecodeCommit(e.Body)
 		return err == nil && bytes.HasPrefix(slot, c.SlotsRoot[:]) && c.SlotsRoot != [32]byte{}
+	})
+}
+
+// awaitInvitation records that a restore has undone the invitation of an attempt.
+func (w *Worker) awaitInvitation(a membership.Attempt) error {
+	return w.updateJoin(a.ID, func(tx *store.Tx, g *member.Group) error {
+		w.c.NoteUnknownInvitation(tx, g.ID, a.ID)
+		return tx.Err()
 	})
 }

@@ -63,23 +63,11 @@ func (c *Engine) CheckRepaired(tx *store.Tx, g *Group) error {
 		return err
 	}
 	l := LostOf(tx, g.ID)
-	if l == nil {
-		return nil
-	}
-	if TaskRedo.Has(tx, g.ID) || len(l.Added) > 0 && len(tx.GroupChanges(g.ID)) > 0 {
+	if l != nil && (TaskRedo.Has(tx, g.ID) || len(l.Added) > 0 && len(tx.GroupChanges(g.ID)) > 0) {
 		return fault.New(fault.Unavailable, "send to group", "this device first repeats the changes that a restore "+
 			"of the cluster has undone; the message stays queued")
 	}
-	intruders := l.Intruders(g.State)
-	if len(intruders) == 0 {
-		return nil
-	}
-	return c.errRemovalUndone(tx, intruders[0].Account)
-}
-
-func (c *Engine) errRemovalUndone(tx *store.Tx, id ident.AccountID) error {
-	return fault.New(fault.Unavailable, "send to group", "a restore of the cluster has undone the removal of %s; "+
-		"the message stays queued until an admin removes them again", c.NameOf(tx, id))
+	return c.checkRevived(tx, g)
 }
 
 // EndedMembership returns the commit up to which the memberships of a former member have ended, or 0 for a stranger.

@@ -117,13 +117,7 @@ func (c *Engine) CancelChanges(tx *store.Tx, fx *core.Effects, g *Group) {
 // CheckAudience fails if a message that was written for a predecessor of g would reach an account that its sender had
 // removed from that. Errors: Denied.
 func (c *Engine) CheckAudience(tx *store.Tx, g *Group, delivery store.Delivery) error {
-	id := g.ID
-	for range maxSuccessors {
-		earlier, ok := c.Linked(tx, devicesync.GroupPredecessor, id)
-		if !ok {
-			break
-		}
-		id = earlier
+	for _, id := range c.lineage(tx, g.ID)[1:] {
 		excluded, _ := markerReplaced.Note(tx, id)
 		if !excluded.covers(delivery) {
 			break

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -43,6 +44,25 @@ func (c *Engine) MayBeLost(ctx context.Context) (lost bool) {
 		return nil
 	})
 	return lost
+}
+
+// CauseUnknownInvitation is why a join waits while AwaitsInvitation holds.
+const CauseUnknownInvitation = "the cluster was restored and does not know this invitation: wait for its maker to come online, " +
+	"or ask for a new one"
+
+// NoteUnknownInvitation records that an attempt to join waits for lost commits. Each try renews the note.
+func (c *Engine) NoteUnknownInvitation(tx *store.Tx, id ident.GroupID, attempt membership.ID) {
+	markerUnknown.SetNote(tx, id, c.After(time.Hour), attempt)
+}
+
+// AwaitsInvitation reports whether the account cannot join g until an admin's device has stored the invitation again. That may
+// never happen, so nothing waits for it.
+func AwaitsInvitation(tx *store.Tx, g *Group) bool {
+	if g.View.Attempt == nil {
+		return false
+	}
+	attempt, ok := markerUnknown.Note(tx, g.ID)
+	return ok && attempt == g.View.Attempt.ID
 }
 
 // A Lag is the note of TaskCompare: since when the nodes' log has ended at Head.

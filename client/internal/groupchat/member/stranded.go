@@ -2,7 +2,6 @@ package member
 
 import (
 	"bytes"
-	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -183,18 +182,14 @@ func (g *Group) Includes(id ident.AccountID) bool {
 	return g.State.Member(id) != nil || g.OpenInvite(id) != nil
 }
 
-// checkContinued fails while the successor of a stranded group may have a member who was removed from that.
+// checkContinued fails until this device knows whether the successor of a stranded group has a member who was removed from that.
 func (c *Engine) checkContinued(tx *store.Tx, g *Group) error {
 	earlier, ok := c.StrandedPredecessor(tx, g.ID)
 	if !ok {
 		return nil
 	}
-	note, ok := TaskContinue.Note(tx, earlier)
-	if ok && note.Compared == 0 {
+	if note, ok := TaskContinue.Note(tx, earlier); ok && note.Compared == 0 {
 		return ErrStranded
-	}
-	if i := slices.IndexFunc(note.Excluded, g.Includes); i >= 0 {
-		return c.errRemovalUndone(tx, note.Excluded[i])
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package member
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -86,6 +87,13 @@ var markerReplaced = &Task[exclusions]{Kind: "replaced", Codec: JSONCodec[exclus
 // MarkerLost notes the changes that a restore of the cluster has undone.
 var MarkerLost = &Task[*LostChanges]{Kind: "lost", Codec: JSONCodec[*LostChanges](), NeedsKeys: true}
 
+// taskRevived notes the revived accounts, and tells the admins. It also applies to the group's successors.
+var taskRevived = &Task[[]ident.AccountID]{Kind: "revived", Codec: JSONCodec[[]ident.AccountID](), WhileStranded: true}
+
+// markerClaim notes, on an admin's device, the accounts that a member claims to be revived.
+var markerClaim = &AccountTask[[]ident.AccountID]{Kind: "claim/", Codec: JSONCodec[[]ident.AccountID](),
+	Stale: NotMember[[]ident.AccountID]}
+
 // markerWatch notes the activity of the admins, and the claims to take over.
 var markerWatch = &Task[watchNote]{Kind: "watch", Codec: JSONCodec[watchNote](), NeedsKeys: true}
 
@@ -106,6 +114,9 @@ var markerCurrent = &Task[unixms.Time]{Kind: "current", Codec: NumberCodec[unixm
 
 // MarkerRemoved notes since when a message has waited for a rejoin to undo the account's removal.
 var MarkerRemoved = &Task[unixms.Time]{Kind: "removed", Codec: NumberCodec[unixms.Time]()}
+
+// markerUnknown notes the attempt to join whose invitation the nodes do not know since a restore.
+var markerUnknown = &Task[membership.ID]{Kind: "unknown", Codec: FixedCodec[membership.ID]()}
 
 // MarkerRead notes the position up to which this device has read the group's messages.
 var MarkerRead = &Task[ReadMark]{Kind: "read", Codec: FixedCodec[ReadMark]()}
@@ -140,6 +151,8 @@ func (c *Engine) Tasks() Tasks {
 		taskExposed:    c.renewExposed,
 		taskRekey:      c.rekeyGroup,
 		taskGap:        c.noticeGap,
+		taskRevived:    c.claimRevived,
+		markerClaim:    nil,
 		MarkerLost:     nil,
 		markerWatch:    nil,
 		markerReplaced: nil,
@@ -150,6 +163,7 @@ func (c *Engine) Tasks() Tasks {
 		MarkerFull:     nil,
 		markerCurrent:  nil,
 		MarkerRemoved:  nil,
+		markerUnknown:  nil,
 		MarkerRead:     nil,
 		markerWanted:   nil,
 		MarkerBack:     nil,

@@ -8,9 +8,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/membership"
+	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -39,7 +41,8 @@ func (c *Messages) storeMessage(ctx context.Context, delivery store.Delivery) (p
 	}
 	checked, restored := false, false
 	build := func(tx *store.Tx, g *member.Group) (envelope.Op, account.Signer, error) {
-		if err := c.CheckRepaired(tx, g); err != nil {
+		err := c.CheckRepaired(tx, g)
+		if passes := errors.Is(err, outbox.ErrHeld) && content.PassesHold(delivery.Body); err != nil && !passes {
 			return nil, nil, err
 		}
 		if err := c.CheckRole(tx, g); err != nil && !IsIntroduction(delivery.Body) {
@@ -82,7 +85,7 @@ func (c *Messages) storeMessage(ctx context.Context, delivery store.Delivery) (p
 }
 
 // reseal encrypts a message again unless its ciphertext is current. Errors: errMayBeStored, unless checked is set,
-// and those of sealGroup.
+// and those of fixAudience and sealGroup.
 func (c *Messages) reseal(tx *store.Tx, g *member.Group, delivery *store.Delivery, checked bool) error {
 	delivery.Sealed = tx.DeliverySealed(delivery.ID) // a rebase discards it
 	if delivery.Sealed != nil && delivery.Certs == uint64(g.State.Generation()) && !core.SealExpired(*delivery, c.Core.Net.Now()) {
@@ -90,6 +93,9 @@ func (c *Messages) reseal(tx *store.Tx, g *member.Group, delivery *store.Deliver
 	}
 	if !checked && c.mayBeStored(tx, g, *delivery) {
 		return errMayBeStored
+	}
+	if err := c.fixAudience(tx, g, delivery); err != nil {
+		return err
 	}
 	s, err := c.sealGroup(tx, g.ID, outgoing{ID: delivery.Message, SentAt: delivery.SentAt,
 		Body: c.withTimer(tx, g, delivery.Body)})

@@ -55,7 +55,7 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 		c.Core.Log.Debug("group message dropped", "error", err)
 		return tx.Err()
 	}
-	moderation := body.GetDeletion() != nil || body.GetPin() != nil
+	moderation := body.GetDeletion() != nil || body.GetPin() != nil || content.PassesBlock(body)
 	if c.People.Block(tx, m.Sender).Covers(env.StoredAt) && !moderation {
 		return tx.Err()
 	}
@@ -85,9 +85,13 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 			c.repeatDeletions(tx, fx, g)
 			c.repeatVotes(tx, fx, g, s.By)
 		}
+	case *bodyv1.Body_GroupReturn:
+		if !replaced {
+			c.ApplyKept(tx, fx, g, s.By, body.GetGroupReturn().GetKept())
+		}
 	case *bodyv1.Body_Typing, *bodyv1.Body_RequestResponse, *bodyv1.Body_Draft,
 		*bodyv1.Body_CallSignal, *bodyv1.Body_Contest, *bodyv1.Body_Invited,
-		*bodyv1.Body_GroupInvitation, *bodyv1.Body_GroupReturn:
+		*bodyv1.Body_GroupInvitation:
 		// These have no meaning in a group.
 	case nil:
 		if content.IsPlaceholder(body) { // otherwise it has only a new member's profile

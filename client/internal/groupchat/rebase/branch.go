@@ -138,7 +138,9 @@ func (w *comparison) abandonBranch(tx *store.Tx, fx *core.Effects, g *member.Gro
 
 // enterBranch installs s, the account's state on the nodes' log.
 func (c *Rebaser) enterBranch(tx *store.Tx, fx *core.Effects, g *member.Group, f *fork, s *groups.State) error {
-	if err := c.noteLost(tx, g.ID, lostSince(s, g.State, f)); err != nil {
+	changes := lostSince(s, g.State, f)
+	c.NoteRevived(tx, g.ID, revivedBy(changes))
+	if err := c.noteLost(tx, g.ID, changes); err != nil {
 		return err
 	}
 	lost := g.Joined()

@@ -47,6 +47,19 @@ func lostSince(base, lost *groups.State, f *fork) *member.LostChanges {
 	return l
 }
 
+// revivedBy returns the accounts whose removal or withdrawn invitation is among the lost changes.
+func revivedBy(l *member.LostChanges) (accounts []ident.AccountID) {
+	for _, t := range l.Removed {
+		accounts = append(accounts, t.Account)
+	}
+	for _, in := range l.Withdrawn {
+		if in.Account != nil {
+			accounts = append(accounts, *in.Account)
+		}
+	}
+	return accounts
+}
+
 func isOpen(s *groups.State, serial uint64) bool {
 	return slices.ContainsFunc(s.Invites(), func(in groups.Invite) bool { return in.Serial == serial })
 }

@@ -198,10 +198,11 @@ func (c *TakeOvers) carryOver(tx *store.Tx, g *member.Group, f founding) error {
 		}
 	}
 	invited, banned := g.State.Invited(), g.State.Banned()
+	revived := c.RevivedBefore(tx, g.ID)
 	var trusted, asking []ident.AccountID
 	for _, id := range c.guestsOf(f.old) {
 		switch {
-		case slices.Contains(invited, id), slices.Contains(f.without, id):
+		case slices.Contains(invited, id), slices.Contains(f.without, id), slices.Contains(revived, id):
 		case slices.Contains(f.doubted, id):
 			asking = append(asking, id)
 		default:

@@ -17,8 +17,8 @@ import (
 )
 
 // Once a stranded group has a successor, the founder's account gives each member its role back when it joins. The founder may
-// have missed the group's last changes. A device that knows them repeats them if it is an admin's, and otherwise holds its
-// messages while a removed member could read them, for at most core.RestoreWindow.
+// have missed the group's last changes. A device that knows them repeats them if it is an admin's, and holds its
+// messages while a removed member could read them (member.Engine.Revived).
 
 // completeSuccessor is the part of member.TaskContinue that follows the choice of a successor.
 func (c *TakeOvers) completeSuccessor(ctx context.Context, e store.GroupTask, s *stranding) error {
@@ -40,6 +40,7 @@ func (c *TakeOvers) completeSuccessor(ctx context.Context, e store.GroupTask, s 
 		}
 		if first {
 			c.NoticeMoved(tx, fx, g)
+			c.NoteRevived(tx, s.id, s.Excluded)
 			if err := c.releaseHeld(tx, fx, s.id, g); err != nil {
 				return err
 			}

@@ -43,6 +43,8 @@ type View struct {
 	TakeOver       *TakeOver         // nil: none is pending
 	Stranded       *member.Stranding // nil: it is not
 	Advice         advice.Advice
+	Revived        []ident.AccountID // for whom this device holds its messages
+	Claims         []member.Claim    // that wait for this account's answer
 }
 
 // TakeOver is a member's announcement that it becomes the admin of an abandoned group.

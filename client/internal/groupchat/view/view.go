@@ -41,7 +41,10 @@ func (c *Viewer) ViewOf(tx *store.Tx, g *member.Group) View {
 			out.Form = member.Public
 		}
 	}
-	if a := g.View.Attempt; a != nil && a.Invitation.Direct {
+	if member.AwaitsInvitation(tx, g) {
+		out.Pending = append(out.Pending, Pending{Kind: "join", Account: c.Core.Me, Since: g.Since.Time(),
+			Cause: member.CauseUnknownInvitation, Held: true})
+	} else if a := g.View.Attempt; a != nil && a.Invitation.Direct {
 		out.Pending = append(out.Pending, Pending{Kind: "join", Account: c.Core.Me, Since: g.Since.Time(),
 			Cause: a.Delay, Held: a.NeedsAdmin})
 	}
@@ -92,6 +95,7 @@ func (c *Viewer) viewState(tx *store.Tx, g *member.Group, asks []store.GroupAsk,
 	out.Commits, _ = s.Head()
 	out.Full, out.Exposed = g.Opens() && member.MarkerFull.Has(tx, g.ID), c.Exposed(tx, g)
 	out.Advice = c.advisor.Advise(tx, g)
+	out.Revived, out.Claims = c.Revived(tx, g), c.Claims(tx, g)
 	watch := member.WatchOf(tx, g.ID)
 	if c.Abandoned(tx, g) {
 		out.AbandonedSince = watch.Active.Time()
@@ -209,6 +213,7 @@ type Heading struct {
 	Since    time.Time
 	Requests int // that wait for this account's approval
 	Stranded bool
+	Held     bool // messages wait because a member is revived
 	ReadOnly bool // only admins and moderators can post, and this account is neither
 }
 
@@ -219,7 +224,8 @@ func (c *Viewer) Heading(tx *store.Tx, id ident.GroupID) (h Heading, err error) 
 		return h, err
 	}
 	return Heading{Name: g.Name, Status: g.View.Status, Timer: conv.TimerOfSeconds(c.TimerOf(tx, g)),
-		Since: g.Since.Time(), Requests: heldRequests(tx, g), Stranded: c.StrandingOf(tx, g) != nil, ReadOnly: !g.CanPost()}, nil
+		Since: g.Since.Time(), Requests: heldRequests(tx, g), Stranded: c.StrandingOf(tx, g) != nil, ReadOnly: !g.CanPost(),
+		Held: len(c.Revived(tx, g)) > 0}, nil
 }
 
 // linkText returns the text of a link, or "" if its invitation is not published yet.

@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/session"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
-	"github.com/starling-swarm/starling/cmd/internal/app/view"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -324,40 +323,6 @@ func (s *Service) awaitSent(ctx context.Context, c *client.Client, to recipient,
 		r = latest
 	}
 	return r, err
-}
-
-// checkAdmitted fails if peer is a group that an admin must first admit this account to, or move.
-func (s *Service) checkAdmitted(ctx context.Context, c *client.Client, peer ident.Peer) error {
-	id, ok := peer.(ident.GroupID)
-	if !ok {
-		return nil
-	}
-	if _, waits := awaitsAdmin(ctx, c, id); !waits {
-		return nil
-	}
-	if err := s.sess.SyncWithGroups(ctx, c); err != nil { // an admin may have answered since the last command
-		return err
-	}
-	g, waits := awaitsAdmin(ctx, c, id)
-	if !waits {
-		return nil
-	}
-	if g.Stranded != nil {
-		return cli.Fail("send to "+refs.SayGroup(g)+": queued until the group is on the new cluster",
-			fault.New(fault.Unavailable, "", "%s", view.StrandedText(g)), s.groupHint("show", g, ""))
-	}
-	return cli.Fail("send to "+refs.SayGroup(g)+": queued until an admin lets this account in",
-		fault.New(fault.Unavailable, "", "%s", view.StatusText(g.Status)),
-		s.groupHint("join", g, " --wait joined --timeout 10m"))
-}
-
-func awaitsAdmin(ctx context.Context, c *client.Client, id ident.GroupID) (client.Group, bool) {
-	g, err := c.Group(id).Get(ctx)
-	if g.Stranded != nil {
-		return g, true
-	}
-	_, held := view.JoinCause(g)
-	return g, err == nil && held && (g.Status == client.GroupWaiting || g.Status == client.GroupReturning)
 }
 
 func (s *Service) sendError(to recipient, state client.State, r client.Receipt, err error) error {

@@ -178,6 +178,8 @@ func groupMethods() []*Method {
 		method("group.demote", (*Service).Demote, group, "Lower the role of another admin or a moderator"),
 		method("group.dismiss", (*Service).DismissGroupAdvice, group, "Decline the suggestion to make a member an admin"),
 		method("group.approve", (*Service).ApproveMember, group, "Admit a member who needs an admin's approval"),
+		method("group.keep", (*Service).KeepMember, group, "Keep a member who is said to have been removed"),
+		method("group.send-anyway", (*Service).SendToGroupAnyway, group, "Send although a removed member can read it"),
 		method("group.rename", (*Service).RenameGroup, group, "Rename a group"),
 		method("group.describe", (*Service).DescribeGroup, group, "Set or remove a group's description"),
 		method("group.picture", (*Service).SetGroupPicture, group, "Set or remove a group's picture"),

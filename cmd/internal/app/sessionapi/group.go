@@ -39,12 +39,21 @@ type Group struct {
 	AbandonedSince int64           `json:"abandoned_since,omitempty"`
 	TakeOver       *GroupTakeOver  `json:"take_over,omitempty"`
 	Stranded       *GroupStranding `json:"stranded,omitempty"`
+	// accounts whose removal a restore has undone; messages wait for an admin or group.send-anyway
+	Revived []string     `json:"revived,omitempty"`
+	Claims  []GroupClaim `json:"claims,omitempty"` // for an admin to answer with group.remove or group.keep
 	// The following fields advise an admin, so that the group keeps two active ones.
 	WantsSecondAdmin bool `json:"wants_second_admin,omitempty"` // this account is the only admin of a larger group
 	// the other admins, if none has been active for 30 days, and since when
 	InactiveAdmins []string `json:"inactive_admins,omitempty"`
 	InactiveSince  *Millis  `json:"inactive_since,omitempty"`
 	FormerAdmins   []string `json:"former_admins,omitempty"` // they were readmitted as ordinary members
+}
+
+// GroupClaim is a member's statement that an account was removed before a restore of the cluster.
+type GroupClaim struct {
+	By        string `json:"by"`
+	AccountID string `json:"account_id"`
 }
 
 // GroupStranding describes a group that has yet to move from a lost cluster.
@@ -140,6 +149,12 @@ func GroupOf(g client.Group, name func(ident.AccountID) string) Group {
 	}
 	for _, id := range g.Admins {
 		d.Admins = append(d.Admins, id.String())
+	}
+	for _, id := range g.Revived {
+		d.Revived = append(d.Revived, id.String())
+	}
+	for _, claim := range g.Claims {
+		d.Claims = append(d.Claims, GroupClaim{By: claim.By.String(), AccountID: claim.Account.String()})
 	}
 	d.WantsSecondAdmin = g.Advice.SecondAdmin
 	for _, id := range g.Advice.Inactive {

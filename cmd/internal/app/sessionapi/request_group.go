@@ -46,6 +46,12 @@ type GroupMemberRequest struct {
 	History int    `json:"history" help:"days of history that they can read (about 16 at most)"`
 }
 
+// GroupKeepRequest keeps a member whom another says to have been removed.
+type GroupKeepRequest struct {
+	Group  string `json:"group" required:"true"`
+	Member string `json:"member" required:"true"`
+}
+
 // GroupPromoteRequest makes a member an admin or a moderator.
 type GroupPromoteRequest struct {
 	Group     string `json:"group" required:"true"`

@@ -45,6 +45,7 @@ func (v Group) Write(w io.Writer, st render.Style, now time.Time) {
 		fmt.Fprintln(w, st.Red("! no admin has been active since "+render.Day(v.AbandonedSince, now)+". A member can take over:"))
 		fmt.Fprintln(w, "  "+v.Command+" take-over "+render.Quote(refs.GroupArg(v.Group)))
 	}
+	v.writeRevived(w, st)
 	v.writeAdvice(w, st, now)
 	if v.Exposed {
 		fmt.Fprintln(w, st.Red("! a removed device of yours can read this group until an admin is online"))
@@ -303,42 +304,6 @@ func WriteGroupLinks(w io.Writer, g client.Group, now time.Time) {
 
 // ShortSerial returns the prefix of a link's serial number that commands accept.
 func ShortSerial(n uint64) string { s := fmt.Sprint(n); return s[:min(len(s), 8)] }
-
-// WriteGroups lists groups. known is their number including former groups.
-func WriteGroups(w io.Writer, all []client.Group, known int) {
-	switch {
-	case len(all) == 0 && known == 0:
-		fmt.Fprintln(w, "no groups yet")
-		return
-	case len(all) == 0:
-		fmt.Fprintln(w, "no active groups; to see past ones: group list --all")
-		return
-	}
-	t := render.NewTable("NAME", "YOU", "FORM", "MEMBERS", "PENDING", "ID")
-	for _, g := range all {
-		you, members, pending := MembershipText(g), "", ""
-		if g.Status == client.GroupJoined {
-			you = string(g.Role)
-		}
-		if n := CountMembers(g.Members); n > 0 {
-			members = fmt.Sprint(n)
-		}
-		if n := len(g.Pending); n > 0 {
-			pending = fmt.Sprint(n)
-		}
-		name := refs.Cell(refs.GroupLabel(g))
-		if g.Warning != "" || g.Stranded != nil || len(g.Advice.Inactive) > 0 {
-			name += " (!)"
-		}
-		t.Row(name, you, string(g.Form), members, pending, g.ID.Short()+"…")
-	}
-	t.Write(w)
-	for _, g := range all {
-		if g.Stranded != nil {
-			fmt.Fprintf(w, "! %s is %s\n", refs.SayGroup(g), StrandedText(g))
-		}
-	}
-}
 
 // formText explains a group's form. It returns "" for the default form and an unknown one.
 func formText(f client.GroupForm) string {

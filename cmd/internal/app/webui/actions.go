@@ -54,7 +54,8 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"group.dismiss": op((*svc).DismissGroupAdvice),
 		"group.posting": (*call).setPosting,
 		"group.approve": op((*svc).ApproveMember),
-		"group.unlink":  op((*svc).RevokeLink), "group.leave": op((*svc).LeaveGroup),
+		"group.keep":    op((*svc).KeepMember), "group.send-anyway": op((*svc).SendToGroupAnyway),
+		"group.unlink": op((*svc).RevokeLink), "group.leave": op((*svc).LeaveGroup),
 		"group.disband": op((*svc).DisbandGroup), "group.clear-mailbox": (*call).clearMailbox,
 		"group.take-over": op((*svc).TakeOverGroup), "group.contacts": (*call).addMembersAsContacts,
 

@@ -160,6 +160,8 @@ var reasonMessages = map[reason.ID]string{
 	reason.GroupTakenOver:  msg("A member has taken over this group, because no admin was active"),
 	reason.RemovedIsBack: msg("The group was taken over, and now includes somebody whom you had removed; send the " +
 		"message again if they may read it"),
+	reason.AudienceGrown:  msg("It may not have reached everybody, and the group has new members; send it again if they may read it"),
+	reason.RemovalUndone:  msg("It waits because a restore of the server has undone the removal of a member"),
 	reason.AdminsLackKeys: msg("The other admins have lost the keys or are leaving; first make another member an admin"),
 	reason.TakeOverEnded:  msg("An admin has returned, so nobody takes over"),
 	reason.TakeOverLapsed: msg("Your take-over has lapsed, because this device was offline in its second week; " +

@@ -30,7 +30,7 @@ func (m *Model) groupRows(id string) (out []row, err error) {
 		return []row{m.closes("Join", "accept the invitation", m.join(id)),
 			m.closes("Decline", "", change(m.svc.DeclineInvitation, group)), {}}, nil
 	}
-	out = m.strandedRows(g)
+	out = append(m.strandedRows(g), m.revivedRows(g)...)
 	members := func() tea.Cmd { return m.show(m.membersMenu(id)) }
 	if len(g.Members) > 0 { // they are unknown without the group's keys
 		out = append(out, row{left: "Members", right: render.Count(len(g.Members), "member"), choose: members})
@@ -85,6 +85,27 @@ func (m *Model) strandedRows(g view.Group) []row {
 		return []row{{left: "Messages stay queued", right: view.StrandedText(g.Group)}}
 	}
 	return nil
+}
+
+// revivedRows returns the answers to a removal that a restore has undone.
+func (m *Model) revivedRows(g view.Group) (out []row) {
+	id := g.ID.String()
+	if len(g.Revived) > 0 {
+		var names []string
+		for _, who := range g.Revived {
+			names = append(names, refs.Say(g.Called(who)))
+		}
+		out = append(out, m.confirms("Send anyway", view.RevivedText(g.Called(g.Revived[0])),
+			"Let "+strings.Join(names, ", ")+" read your messages?", change(m.svc.SendToGroupAnyway, sessionapi.GroupRequest{Group: id})))
+	}
+	for _, claim := range g.Claims {
+		name, why := refs.Say(g.Called(claim.Account)), view.ClaimText(g.Called(claim.By), g.Called(claim.Account))
+		remove := sessionapi.GroupRemoveRequest{Group: id, Members: []string{claim.Account.String()}}
+		out = append(out,
+			m.confirms("Remove "+name, why, "Remove "+name+" from the group?", change(m.svc.RemoveMembers, remove)),
+			m.does("Keep "+name, "", change(m.svc.KeepMember, sessionapi.GroupKeepRequest{Group: id, Member: claim.Account.String()})))
+	}
+	return out
 }
 
 func (m *Model) join(link string) task {

@@ -82,6 +82,8 @@ type groups interface {
 	JoinGroup(context.Context, sessionapi.GroupJoinRequest) (view.Group, error)
 	DeclineInvitation(context.Context, sessionapi.GroupRequest) (service.Change[sessionapi.GroupDeclined], error)
 	ClearGroupMailbox(context.Context, sessionapi.GroupRequest) (service.GroupChange, error)
+	SendToGroupAnyway(context.Context, sessionapi.GroupRequest) (service.GroupChange, error)
+	KeepMember(context.Context, sessionapi.GroupKeepRequest) (service.GroupChange, error)
 	TakeOverGroup(context.Context, sessionapi.GroupRequest) (service.GroupChange, error)
 	LeaveGroup(context.Context, sessionapi.GroupRequest) (service.GroupChange, error)
 	RenameGroup(context.Context, sessionapi.GroupRenameRequest) (service.GroupChange, error)

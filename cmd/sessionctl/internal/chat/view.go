@@ -261,6 +261,8 @@ func (m *Model) heading(width int) string {
 		about = append(about, "message request: replying accepts it")
 	case v.Stranded:
 		about = append(about, "waiting to move to the new cluster: see /group show")
+	case v.Held:
+		about = append(about, "messages wait, because a removed member is back: see /group show")
 	}
 	if v.MutedUntil.After(m.now()) {
 		about = append(about, "muted")

@@ -1893,8 +1893,10 @@ func (x *Notice) GetUntil() int64 {
 // Removal removes messages for their account alone. It travels between own devices, in a copy
 // (docs/internals/formats/devices.md, section 7), and from a former member of a group to a contact that was recovered.
 type Removal struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Messages      []*MessageRef          `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Messages []*MessageRef          `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
+	// The device showed the messages as not sent. A device that may have stored one meanwhile deletes it for everyone.
+	Withdraws     bool `protobuf:"varint,2,opt,name=withdraws,proto3" json:"withdraws,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1934,6 +1936,13 @@ func (x *Removal) GetMessages() []*MessageRef {
 		return x.Messages
 	}
 	return nil
+}
+
+func (x *Removal) GetWithdraws() bool {
+	if x != nil {
+		return x.Withdraws
+	}
+	return false
 }
 
 // Played says that the account has heard voice messages. It travels as Removal does.
@@ -2554,7 +2563,11 @@ type GroupReturn struct {
 	// From a readmitted member to another: asks for the day keys since its recovery, which the admin did not have.
 	WantsDayKeys bool `protobuf:"varint,7,opt,name=wants_day_keys,json=wantsDayKeys,proto3" json:"wants_day_keys,omitempty"`
 	// The answer.
-	DayKeys       []byte `protobuf:"bytes,8,opt,name=day_keys,json=dayKeys,proto3" json:"day_keys,omitempty"`
+	DayKeys []byte `protobuf:"bytes,8,opt,name=day_keys,json=dayKeys,proto3" json:"day_keys,omitempty"`
+	// From a member to an admin: the accounts whose removal it has seen, and the cluster has lost. 33 bytes each.
+	Revived [][]byte `protobuf:"bytes,9,rep,name=revived,proto3" json:"revived,omitempty"`
+	// The answer, from an admin to the group: the accounts that stay.
+	Kept          [][]byte `protobuf:"bytes,10,rep,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2641,6 +2654,20 @@ func (x *GroupReturn) GetWantsDayKeys() bool {
 func (x *GroupReturn) GetDayKeys() []byte {
 	if x != nil {
 		return x.DayKeys
+	}
+	return nil
+}
+
+func (x *GroupReturn) GetRevived() [][]byte {
+	if x != nil {
+		return x.Revived
+	}
+	return nil
+}
+
+func (x *GroupReturn) GetKept() [][]byte {
+	if x != nil {
+		return x.Kept
 	}
 	return nil
 }
@@ -3285,9 +3312,10 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\rKIND_RETURNED\x10\x0e\x12\r\n" +
 	"\tKIND_CALL\x10\x0f\x12\f\n" +
 	"\bKIND_GAP\x10\x10\x12\x10\n" +
-	"\fKIND_POSTING\x10\x11\"C\n" +
+	"\fKIND_POSTING\x10\x11\"a\n" +
 	"\aRemoval\x128\n" +
-	"\bmessages\x18\x01 \x03(\v2\x1c.starling.body.v1.MessageRefR\bmessages\"B\n" +
+	"\bmessages\x18\x01 \x03(\v2\x1c.starling.body.v1.MessageRefR\bmessages\x12\x1c\n" +
+	"\twithdraws\x18\x02 \x01(\bR\twithdraws\"B\n" +
 	"\x06Played\x128\n" +
 	"\bmessages\x18\x01 \x03(\v2\x1c.starling.body.v1.MessageRefR\bmessages\"C\n" +
 	"\n" +
@@ -3347,7 +3375,7 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\vpredecessor\x18\a \x01(\fR\vpredecessor\x12\x1e\n" +
 	"\n" +
 	"succession\x18\b \x01(\fR\n" +
-	"succession\"\xef\x01\n" +
+	"succession\"\x9d\x02\n" +
 	"\vGroupReturn\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\fR\agroupId\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\fR\arequest\x12\x18\n" +
@@ -3358,7 +3386,10 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"succession\x18\x06 \x01(\fR\n" +
 	"succession\x12$\n" +
 	"\x0ewants_day_keys\x18\a \x01(\bR\fwantsDayKeys\x12\x19\n" +
-	"\bday_keys\x18\b \x01(\fR\adayKeys\"\xbd\x04\n" +
+	"\bday_keys\x18\b \x01(\fR\adayKeys\x12\x18\n" +
+	"\arevived\x18\t \x03(\fR\arevived\x12\x12\n" +
+	"\x04kept\x18\n" +
+	" \x03(\fR\x04kept\"\xbd\x04\n" +
 	"\n" +
 	"CallSignal\x125\n" +
 	"\x04kind\x18\x01 \x01(\x0e2!.starling.body.v1.CallSignal.KindR\x04kind\x12\x17\n" +

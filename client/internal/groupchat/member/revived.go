@@ -1,0 +1,210 @@
+package member
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/client/internal/content"
+	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/outbox"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
+)
+
+// An account is revived if this device has seen its removal, and the group has it again because the cluster lost that. The
+// device holds its messages, however long it takes, until an admin removes or keeps the account or the user sends anyway. The
+// admins may have missed the removal, so the device tells them. They cannot verify that, and see it as this member's claim.
+
+const (
+	firstClaim = time.Minute // lets an admin who has seen the removal repeat it
+	nextClaim  = 7 * Day     // less than nodes keep mail
+)
+
+// A Claim is a member's statement that an account was removed before the cluster lost data.
+type Claim struct {
+	By, Account ident.AccountID
+}
+
+// lineage returns a group and its predecessors.
+func (c *Engine) lineage(tx *store.Tx, id ident.GroupID) []ident.GroupID {
+	all := []ident.GroupID{id}
+	for range maxSuccessors {
+		earlier, ok := c.Linked(tx, devicesync.GroupPredecessor, all[len(all)-1])
+		if !ok {
+			break
+		}
+		all = append(all, earlier)
+	}
+	return all
+}
+
+// NoteRevived records accounts that were removed, and that a group may have again.
+func (c *Engine) NoteRevived(tx *store.Tx, id ident.GroupID, accounts []ident.AccountID) {
+	if len(accounts) > 0 {
+		earlier, _ := taskRevived.Note(tx, id)
+		taskRevived.SetNote(tx, id, c.After(firstClaim), append(earlier, accounts...))
+	}
+}
+
+// Revived returns the revived members and guests of g.
+func (c *Engine) Revived(tx *store.Tx, g *Group) (revived []ident.AccountID) {
+	if g.State == nil {
+		return nil
+	}
+	for _, id := range c.lineage(tx, g.ID) {
+		noted, _ := taskRevived.Note(tx, id)
+		for _, who := range noted {
+			if who != c.Core.Me && g.Includes(who) && !slices.Contains(revived, who) {
+				revived = append(revived, who)
+			}
+		}
+	}
+	return revived
+}
+
+// checkRevived fails while a revived account could read new messages. Errors: Unavailable (outbox.ErrHeld).
+func (c *Engine) checkRevived(tx *store.Tx, g *Group) error {
+	revived := c.Revived(tx, g)
+	if len(revived) == 0 {
+		return nil
+	}
+	return &fault.Error{Kind: fault.Unavailable, Op: "send to group", Cause: outbox.ErrHeld,
+		Detail: reason.TextRemovalUndone + " " + c.NameOf(tx, revived[0]), Reason: reason.Of(reason.RemovalUndone)}
+}
+
+// EndHold forgets that the accounts which ended accepts are revived, or are claimed to be.
+func (c *Engine) EndHold(tx *store.Tx, fx *core.Effects, g *Group, ended func(ident.AccountID) bool) {
+	forget := func(task *Task[[]ident.AccountID], id ident.GroupID) {
+		noted, _ := task.Note(tx, id)
+		if !slices.ContainsFunc(noted, ended) {
+			return
+		}
+		if left := slices.DeleteFunc(noted, ended); len(left) == 0 {
+			task.Drop(tx, id)
+		} else {
+			due, _ := task.Due(tx, id)
+			task.SetNote(tx, id, due, left)
+		}
+		c.Outbox.RetryAll(tx, g.ID.Key(), c.Core.NowMS())
+		c.Changed(tx, fx, g.ID)
+	}
+	for _, id := range c.lineage(tx, g.ID) {
+		forget(taskRevived, id)
+	}
+	if g.Admin() {
+		for _, by := range markerClaim.Accounts(tx, g.ID) {
+			forget(markerClaim.For(by), g.ID)
+		}
+	}
+}
+
+// RevivedBefore returns the accounts that were revived in the predecessors of a group.
+func (c *Engine) RevivedBefore(tx *store.Tx, id ident.GroupID) (all []ident.AccountID) {
+	for _, earlier := range c.lineage(tx, id)[1:] {
+		noted, _ := taskRevived.Note(tx, earlier)
+		all = append(all, noted...)
+	}
+	return all
+}
+
+// PruneRevived is EndHold for the accounts that g no longer has, so that an admin can invite them again.
+func (c *Engine) PruneRevived(tx *store.Tx, fx *core.Effects, g *Group) {
+	if !g.Opens() {
+		return
+	}
+	inherited := c.RevivedBefore(tx, g.ID)
+	c.EndHold(tx, fx, g, func(who ident.AccountID) bool {
+		mayFollow := slices.Contains(inherited, who) && !g.State.WasMember(who) // a successor's founder invites in steps
+		return !g.Includes(who) && !mayFollow
+	})
+}
+
+// claimRevived runs taskRevived.
+func (c *Engine) claimRevived(_ context.Context, e store.GroupTask) error {
+	return c.RunIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, _ *Group) error {
+		g, err := c.GetNewest(tx, e.Group)
+		if err != nil {
+			return err
+		}
+		if !g.Opens() || c.Stranded(tx, g.ID) {
+			taskRevived.reschedule(tx, e.Group, c.After(time.Hour))
+			return tx.Err()
+		}
+		taskRevived.reschedule(tx, e.Group, c.After(nextClaim))
+		c.PruneRevived(tx, fx, g)
+		return c.tellAdmins(tx, g, c.Revived(tx, g))
+	})
+}
+
+// tellAdmins queues a claim for each other admin, in place of any that still waits for one who is away.
+func (c *Engine) tellAdmins(tx *store.Tx, g *Group, revived []ident.AccountID) error {
+	admins := slices.DeleteFunc(c.Admins(tx, g.ID), func(id ident.AccountID) bool { return slices.Contains(revived, id) })
+	dropControls(tx, admins, func(b *bodyv1.Body) bool {
+		return len(b.GetGroupReturn().GetRevived()) > 0 && bytes.Equal(b.GetGroupReturn().GetGroupId(), g.ID[:])
+	})
+	if len(revived) == 0 {
+		return tx.Err()
+	}
+	claim := &bodyv1.GroupReturn{GroupId: g.ID[:], Revived: content.MentionBytes(revived[:min(len(revived), content.MaxReceiptIDs)])}
+	for _, admin := range admins {
+		if err := c.SendGroupControl(tx, admin, claim); err != nil {
+			return err
+		}
+	}
+	return tx.Err()
+}
+
+// ApplyClaim stores a member's claim in place of its last one, if this account is an admin.
+func (c *Engine) ApplyClaim(tx *store.Tx, fx *core.Effects, g *Group, from ident.AccountID, revived [][]byte) {
+	if !g.Admin() || g.State.Member(from) == nil {
+		return
+	}
+	var accounts []ident.AccountID
+	for _, id := range revived {
+		if who := ident.AccountID(id); who != c.Core.Me && g.Includes(who) && !slices.Contains(accounts, who) {
+			accounts = append(accounts, who)
+		}
+	}
+	if len(accounts) > 0 {
+		markerClaim.For(from).SetNote(tx, g.ID, store.Held, accounts)
+		c.Changed(tx, fx, g.ID)
+	}
+}
+
+// Claims returns the claims that wait for this account's answer, one for each account that they name.
+func (c *Engine) Claims(tx *store.Tx, g *Group) (claims []Claim) {
+	if !g.Admin() {
+		return nil
+	}
+	named := map[ident.AccountID]bool{}
+	for _, by := range markerClaim.Accounts(tx, g.ID) {
+		accounts, _ := markerClaim.For(by).Note(tx, g.ID)
+		for _, who := range accounts {
+			if !named[who] && g.Includes(who) && g.State.Member(by) != nil {
+				named[who] = true
+				claims = append(claims, Claim{By: by, Account: who})
+			}
+		}
+	}
+	return claims
+}
+
+// ApplyKept applies an admin's answer that accounts stay. An admin who is revived has no say.
+func (c *Engine) ApplyKept(tx *store.Tx, fx *core.Effects, g *Group, from ident.AccountID, kept [][]byte) {
+	if g.State == nil {
+		return
+	}
+	if m := g.State.Member(from); m == nil || m.Role != groups.Admin || slices.Contains(c.Revived(tx, g), from) {
+		return
+	}
+	c.EndHold(tx, fx, g, func(who ident.AccountID) bool {
+		return slices.ContainsFunc(kept, func(id []byte) bool { return bytes.Equal(id, who[:]) })
+	})
+}
