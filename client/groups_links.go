@@ -48,8 +48,8 @@ func (g GroupHandle) RevokeLink(ctx context.Context, serial uint64) error {
 }
 
 // Leave leaves the group. An admin then starts a new generation. The links that this account has made to the group end, so tell
-// the user first: see LinksOf. If it is no admin any more, they end when an admin is next online. It needs Run. Errors: Denied
-// for the last admin.
+// the user first: see LinksOf. If it is no admin any more, they end when an admin is next online. If the other admins leave at the
+// same time, a member becomes an admin. It needs Run. Errors: Denied for the last admin.
 func (g GroupHandle) Leave(ctx context.Context) error {
 	links, err := g.LinksOf(ctx, g.c.core.Me)
 	if err != nil {

@@ -63,6 +63,7 @@ func (s *membership) admit(from time.Time, err error) {
 func (m *model) noteMemberships() {
 	for _, g := range m.groups {
 		m.noteTakeOver(g)
+		m.noteHeirs(g)
 		for a, s := range g.members {
 			switch {
 			case s.unknown || !s.possible.isOpen():
@@ -75,6 +76,23 @@ func (m *model) noteMemberships() {
 					v := m.groupOn(d, g)
 					return v.Status == client.GroupJoined && v.Commits > s.commits
 				}))
+			}
+		}
+	}
+}
+
+// noteHeirs records the promotions by admins who found that the others had left too.
+func (m *model) noteHeirs(g *group) {
+	left := filter(m.admins(g), func(a *account) bool { return g.member(a).left.by != nil })
+	if len(left) == 0 {
+		return
+	}
+	for _, d := range filter(m.devices(), func(d *device) bool { return !d.gone() }) {
+		for _, member := range m.groupOn(d, g).Members {
+			a := find(m.accounts, func(a *account) bool { return a.id == member.Account })
+			if a != nil && member.Role == client.RoleAdmin && !slices.Contains(m.admins(g), a) {
+				g.member(a).promoted = time.Now()
+				g.member(a).succeeds = true
 			}
 		}
 	}

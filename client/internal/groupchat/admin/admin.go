@@ -10,7 +10,8 @@
 //	asks.go, answers.go, requests.go    reading and granting requests to join or leave
 //	void_joins.go                       self-joins that violate the policy
 //	readmit.go, recovered*.go           members' rejoins and recoveries
-//	missed.go, heir.go                  the keys that a rejoin grants; the admin that remains when this one leaves
+//	missed.go                           the keys that a rejoin grants
+//	departure.go, heir.go               leaving as an admin; the admin that remains
 //	undone.go                           requests of accounts whose admission a restore has undone
 //	guests.go, remind.go                the members that a successor awaits; accounts that may know no admin
 package admin

@@ -75,6 +75,7 @@ func (w *Worker) answer(ctx context.Context) error {
 // leavers returns the change that removes the members who asked to leave, or first one that revokes a link of theirs.
 func (a *answers) leavers(tx *store.Tx, g *member.Group) (*groups.Change, error) {
 	out := groups.Change{Kind: groups.KindRemove, Left: true}
+	leaving := leavingAccounts(tx, g)[a.w.c.Core.Me]
 	for _, ask := range tx.GroupAsks(g.ID) {
 		if ask.Kind != member.AskLeave {
 			continue
@@ -84,18 +85,15 @@ func (a *answers) leavers(tx *store.Tx, g *member.Group) (*groups.Change, error)
 			return nil, err
 		}
 		m := g.State.Member(ask.Account)
-		if len(ch.Targets) != 1 || m == nil || m.Joined != ch.Targets[0].Joined ||
-			ask.Account == a.w.c.Core.Me {
-			// Already removed, or this account itself, which only another admin can remove.
-			if ask.Account != a.w.c.Core.Me {
-				tx.DropGroupAsk(ask.N)
-			} else {
-				ask.Held = true
-				tx.SaveGroupAsk(&ask)
-			}
-			continue
+		switch {
+		case len(ch.Targets) != 1 || m == nil || m.Joined != ch.Targets[0].Joined: // already removed
+			tx.DropGroupAsk(ask.N)
+		case leaving && m.Role == groups.Admin: // left to an admin who stays, like this account itself
+			ask.Held = true
+			tx.SaveGroupAsk(&ask)
+		default:
+			out.Targets = append(out.Targets, ch.Targets...)
 		}
-		out.Targets = append(out.Targets, ch.Targets...)
 	}
 	if len(out.Targets) == 0 {
 		return nil, tx.Err()

@@ -191,15 +191,15 @@ func (c *Admin) Approve(ctx context.Context, id ident.GroupID, account ident.Acc
 	})
 }
 
-// Leave leaves a group, after revoking the given links if this account is an admin. An admin then starts a new generation. It
-// needs Run. Errors: Denied (the last admin that has keys).
+// Leave leaves a group, after revoking the given links if this account is an admin. An admin then starts a new generation. If
+// the other admins turn out to have left too, it names an heir. It needs Run. Errors: Denied (the last admin that has keys).
 func (c *Admin) Leave(ctx context.Context, id ident.GroupID, links ...uint64) error {
 	return c.changeGroup(ctx, id, byMember, func(tx *store.Tx, g *member.Group) ([]member.PendingChange, error) {
 		if _, err := g.State.Leave(rand.Reader); err != nil {
 			return nil, err
 		}
-		if err := c.checkAdminRemains(tx, g); err != nil {
-			return nil, err
+		if g.Admin() && c.otherAdmin(tx, g) == nil {
+			return nil, errNoAdminRemains
 		}
 		var out []member.PendingChange
 		if g.Admin() && !c.Stranded(tx, g.ID) {

@@ -66,17 +66,18 @@ func (c *Admin) heirOf(tx *store.Tx, g *member.Group) (*groups.Member, fitness) 
 	return heir, best
 }
 
-// checkAdminRemains fails if this account is the only admin that is not known to lack the keys. Errors: Denied.
-func (c *Admin) checkAdminRemains(tx *store.Tx, g *member.Group) error {
-	works := func(m *groups.Member) bool {
-		return m.Account != c.Core.Me && m.Role == groups.Admin && c.fitnessOf(tx, g, m) <= mayHaveKeys
+// otherAdmin returns another admin that is not known to lack the keys or to be leaving, or nil.
+func (c *Admin) otherAdmin(tx *store.Tx, g *member.Group) *groups.Member {
+	for _, m := range g.State.Members() {
+		if m.Account != c.Core.Me && m.Role == groups.Admin && c.fitnessOf(tx, g, m) <= mayHaveKeys {
+			return m
+		}
 	}
-	if !g.Admin() || slices.ContainsFunc(g.State.Members(), works) {
-		return nil
-	}
-	return fault.New(fault.Denied, "leave group", "the other admins have lost the group's keys or are leaving: "+
-		"first make another member an admin").Because(reason.AdminsLackKeys)
+	return nil
 }
+
+var errNoAdminRemains = fault.New(fault.Denied, "leave group", "the other admins have lost the group's keys or are leaving: "+
+	"first make another member an admin").Because(reason.AdminsLackKeys)
 
 // Bequeath ensures that a group of which this account is an admin has another one with keys. It reports false if no
 // member can be that. If only members that wait for readmission are left, it approves one. It needs Run. Errors: those

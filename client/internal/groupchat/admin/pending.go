@@ -22,7 +22,7 @@ func (w *Worker) Change(ctx context.Context, ch store.GroupChange) error {
 		return core.WrapStoreError(err)
 	}
 	if want.Leave {
-		return w.recordAttempt(ctx, ch, w.SendLeave(ctx, ch))
+		return w.recordAttempt(ctx, ch, w.depart(ctx, ch, want))
 	}
 	if want.Revoke != 0 {
 		return w.recordAttempt(ctx, ch, w.revoke(ctx))
@@ -31,6 +31,7 @@ func (w *Worker) Change(ctx context.Context, ch store.GroupChange) error {
 		return w.recordAttempt(ctx, ch, err)
 	}
 	var t *member.Commit
+	deposes := false
 	err = w.c.Core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := w.c.Get(tx, w.Group)
 		if err != nil || g.State == nil {
@@ -45,6 +46,7 @@ func (w *Worker) Change(ctx context.Context, ch store.GroupChange) error {
 			if err = w.addLeaves(tx, g, &change); err != nil {
 				return err
 			}
+			deposes = deposesAdmin(g.State, &change)
 			t, err = w.c.propose(tx, g, change)
 		}
 		switch {
@@ -65,6 +67,9 @@ func (w *Worker) Change(ctx context.Context, ch store.GroupChange) error {
 	}
 	if t == nil {
 		return nil
+	}
+	if deposes {
+		return w.recordAttempt(ctx, ch, w.commitUnlessLeaving(ctx, ch, t))
 	}
 	return w.recordAttempt(ctx, ch, w.commitChange(ctx, t))
 }

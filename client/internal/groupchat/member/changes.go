@@ -21,6 +21,7 @@ type PendingChange struct {
 	Seed       []byte                `json:",omitempty"` // seed of the invitation that Change opens
 	Generation ident.GroupGeneration `json:",omitempty"` // done once the group is past this generation
 	Leave      bool                  `json:",omitempty"` // instead of Change: ask the admins for removal
+	LeftIn     ident.GroupGeneration `json:",omitempty"` // the generation in which an admin has stored that request
 	Revoke     uint64                `json:",omitempty"` // instead of Change: capability serial to revoke
 	Refused    int                   `json:",omitempty"` // number of rejections by the nodes
 	KeepBans   bool                  `json:",omitempty"` // the invitation repeats a lost one, and lifts no ban

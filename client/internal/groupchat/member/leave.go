@@ -12,8 +12,19 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// SendLeave notifies the admins that this account leaves; any of them ends its membership.
-func (box *Mailbox) SendLeave(ctx context.Context, ch store.GroupChange) error {
+// Leave notifies the admins that this account leaves, and stops its work in the group. An admin must check in between that
+// another remains: see package admin.
+func (box *Mailbox) Leave(ctx context.Context, ch store.GroupChange) error {
+	generation, err := box.SendLeave(ctx, ch)
+	if err != nil || generation == 0 {
+		return err
+	}
+	return box.FinishLeave(ch)
+}
+
+// SendLeave notifies the admins that this account leaves; any of them ends its membership. It returns the generation in which
+// the note was stored, or 0 if ch is obsolete or was given up.
+func (box *Mailbox) SendLeave(ctx context.Context, ch store.GroupChange) (ident.GroupGeneration, error) {
 	var word []byte
 	var key SeedKey
 	var generation ident.GroupGeneration
@@ -31,17 +42,22 @@ func (box *Mailbox) SendLeave(ctx context.Context, ch store.GroupChange) error {
 		return nil
 	})
 	if err != nil {
-		return core.WrapStoreError(err)
+		return 0, core.WrapStoreError(err)
 	}
 	if word == nil {
-		return nil
+		return 0, nil
 	}
 	put := envelope.Store{Namespace: envelope.GroupLeaves, TTL: box.c.Core.LongTTL(), IfGeneration: &generation,
 		Body: word}
 	if _, _, err := box.c.Request(ctx, box.Group, key, put); err != nil {
-		return err
+		return 0, err
 	}
-	err = box.c.Core.Update(func(tx *store.Tx, fx *core.Effects) error {
+	return generation, nil
+}
+
+// FinishLeave completes ch after SendLeave. The device keeps the keys only to repeat the note.
+func (box *Mailbox) FinishLeave(ch store.GroupChange) error {
+	err := box.c.Core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		tx.DropGroupChange(ch.N)
 		g, err := box.c.Get(tx, box.Group)
 		if err != nil || g.State == nil {

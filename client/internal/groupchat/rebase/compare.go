@@ -164,7 +164,7 @@ func (w *comparison) repeatNotes(ctx context.Context) error {
 	if err != nil || !leaving {
 		return err
 	}
-	return w.SendLeave(ctx, store.GroupChange{})
+	return w.Leave(ctx, store.GroupChange{})
 }
 
 // ResendAfterReplay sends again this device's messages that the nodes accepted while they lacked the generation
