@@ -138,11 +138,12 @@ const votePatience = 7 * 24 * time.Hour
 // votesAwaitedUntil returns until when the own poll m must stay open, or 0. A result replaces the votes for everyone, and a
 // recovered account lacks those between its backup and its return.
 func (c *Client) votesAwaitedUntil(tx *store.Tx, m *store.Message, p content.Poll) unixms.Time {
-	var back unixms.Time // since when the account gets all votes again
-	c.core.Keys.Read(func(s *account.State) { back = s.RecoveredAt() })
-	if back <= m.SentAt {
+	var recovered unixms.Time
+	c.core.Keys.Read(func(s *account.State) { recovered = s.RecoveredAt() })
+	if recovered <= m.SentAt {
 		return 0
 	}
+	back := recovered // since when the account gets all votes again
 	var voters []ident.AccountID
 	switch peer, _ := ident.ParsePeer(m.Conversation); peer := peer.(type) {
 	case ident.AccountID:
@@ -156,7 +157,10 @@ func (c *Client) votesAwaitedUntil(tx *store.Tx, m *store.Message, p content.Pol
 	}
 	votes := conv.NewestVotes(tx, m, p)
 	for _, id := range voters {
-		if _, voted := votes[id]; !voted && id != c.core.Me {
+		// A vote that only the backup had may have been changed since. Its voter repeats the current one.
+		v, voted := votes[id]
+		current := voted && (v.At >= recovered || tx.WasSeen(id, v.Change))
+		if !current && id != c.core.Me {
 			return back.Add(votePatience)
 		}
 	}

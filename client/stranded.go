@@ -61,6 +61,7 @@ func (c *Client) announceRecovery(ctx context.Context) error {
 		// The contact may have been recovered while this account had no device to notice it.
 		if p.Certs.First().Kind == account.CertRecover {
 			c.convs.RepeatDeletionsTo(tx, p.Account)
+			c.convs.RepeatVotesTo(tx, p.Account)
 		}
 		return c.sendAccepted(tx, p, now)
 	})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -60,14 +61,19 @@ func (o *oracle) senderOf(x *message) *device {
 	return cmp.Or(o.journal.firstToSeeStored(x, x.from.account.devices), x.from)
 }
 
+// includes reports whether a and the author of t were members for certain while t was stored.
+func (g *group) includes(t transfer, a *account) bool {
+	_, authorIn := g.member(t.from.account).certain.covering(t.stored)
+	_, readerIn := g.member(a).certain.covering(t.stored)
+	return authorIn && readerIn
+}
+
 // entitled reports whether the users' own actions leave a in the audience of t for certain. Blocking
 // an account drops its messages in groups too.
 func entitled(t transfer, a *account) bool {
 	author := t.from.account
 	if g := t.to.group; g != nil {
-		_, authorIn := g.member(author).certain.covering(t.stored)
-		_, readerIn := g.member(a).certain.covering(t.stored)
-		return authorIn && readerIn && !a.blockedSince(author, t.stored.from)
+		return g.includes(t, a) && !a.blockedSince(author, t.stored.from)
 	}
 	other := t.to.account
 	return (a == author || a == other) &&
@@ -273,8 +279,11 @@ func (o *oracle) changeIsDue(x *message, w write, a *account) bool {
 		return false
 	}
 	sinceWritten := transfer{t.from, t.to, span{w.at, t.stored.until}}
-	return ageLimit(a, x) == noLimit && entitled(sinceWritten, a) && transferLimit(t, a) == noLimit &&
-		o.readmissionLimit(t, a) == noLimit
+	owed := entitled(sinceWritten, a)
+	if x.to.group != nil && strings.HasPrefix(w.key, fieldVote) { // it passes a block
+		owed = x.to.group.includes(sinceWritten, a)
+	}
+	return ageLimit(a, x) == noLimit && owed && transferLimit(t, a) == noLimit && o.readmissionLimit(t, a) == noLimit
 }
 
 // racesDemotion reports whether a change of x may have been stored after a demotion that its device did not know of.
@@ -288,6 +297,7 @@ func racesDemotion(x *message, w write) bool {
 
 // judgeContent requires that accounts that are owed all changes of x show it alike, and as it was written.
 func (o *oracle) judgeContent(x *message) {
+	o.judgeClosings(x)
 	want := map[string]string{fieldText: x.firstText(), fieldPoll: x.poll, fieldReply: x.replyTo, fieldFiles: ""}
 	if x.file != "" {
 		want[fieldFiles] = "1"

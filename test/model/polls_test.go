@@ -107,3 +107,35 @@ func (o *oracle) judgeResult(x *message, d *device) {
 		o.fail("false-result", "%s shows %v as %q", d, x, result)
 	}
 }
+
+// judgeClosings requires that each result of x has the last vote of every account, if the closing device could fetch it.
+func (o *oracle) judgeClosings(x *message) {
+	for _, closing := range filter(x.changes, func(w write) bool { return w.key == fieldResult }) {
+		for key, w := range settledValues(x.changes) {
+			voter, isVote := strings.CutPrefix(key, fieldVote)
+			if !isVote || !o.voteWasDue(x, w, closing) {
+				continue
+			}
+			got := ""
+			for _, entry := range strings.Fields(closing.value) {
+				if numbers, ok := strings.CutPrefix(entry, voter+"="); ok {
+					got = numbers
+				}
+			}
+			if got != w.value {
+				o.fail("vote-dropped", "%s closed %v as %q, but %s had voted %q", closing.by, x, closing.value, voter, w.value)
+			}
+		}
+	}
+}
+
+// voteWasDue reports whether the device that closed x must have had the vote w by then.
+func (o *oracle) voteWasDue(x *message, w, closing write) bool {
+	d := closing.by
+	if len(o.rollbacks) > 0 || d.born.After(x.queued) || !o.changeIsDue(x, w, d.account) {
+		return false
+	}
+	t := transfer{w.by, x.conversation(w.by.account), sendingSpan(w.by, w.at)}
+	t.stored.until = later(t.stored.until, o.journal.storedBy(x))
+	return couldFetch(d, t, earlier(closing.at, earlier(t.stored.from.Add(o.keep), clearedAt(t))))
+}

@@ -43,6 +43,11 @@ const (
 	maxRepeatedVotes    = 16
 )
 
+// RepeatVotesTo is RepeatVotes for the direct conversation with the author.
+func (c *Conversations) RepeatVotesTo(tx *store.Tx, author ident.AccountID) {
+	c.RepeatVotes(tx, store.Delivery{Kind: store.DeliveryMessage, Peer: author.Key()}, author.String(), author)
+}
+
 // RepeatVotes queues deliveries like template with this account's votes in an author's newest open polls, and reports whether there
 // are any. It is for an author that was recovered, whose result would omit the votes that it has missed. Each keeps its time
 // and ID, so that it cannot replace a later vote from another device.

@@ -52,6 +52,7 @@ func (o *Outbox) RecipientReplaced(tx *store.Tx, fx *core.Effects, id ident.Acco
 	o.queryAll(tx, fx, id, stranded)
 	// A backup may bring back a message that was deleted meanwhile, and a deletion reveals nothing.
 	o.convs.RepeatDeletionsTo(tx, id)
+	o.convs.RepeatVotesTo(tx, id)
 }
 
 // RecipientAccepted deals with the messages to an account that has begun to send receipts.
