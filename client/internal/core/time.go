@@ -63,6 +63,15 @@ func (c *Core) ClockHasJumped() bool {
 	return mark == 0 || c.NowMS().Sub(mark) > maxStep
 }
 
+// CappedTime returns the client time, but at most maxStep after the last that was confirmed. It is for erasing in a transaction,
+// which cannot wait for VerifiedTime.
+func (c *Core) CappedTime(tx *store.Tx) unixms.Time {
+	if mark := metaClock.Get(tx); mark != 0 {
+		return min(c.NowMS(), mark.Add(maxStep))
+	}
+	return c.NowMS()
+}
+
 // lastTime returns the time before which the client time is not taken to be, or the zero time.
 func (c *Core) lastTime() time.Time {
 	if ms := Load(c, metaLastTime.Get); ms != 0 {
