@@ -16,7 +16,22 @@ func (s *State) LendDays(to ident.AccountID, since uint32) []byte {
 	if stay == nil || s.core.member(to) == nil {
 		return nil
 	}
-	days := slices.DeleteFunc(s.pastDays(since), func(d pastDay) bool { return d.g < stay.joinedGen || d.g >= stay.removedGen })
+	return s.lend(since, stay.joinedGen, stay.removedGen)
+}
+
+// LendCurrentDays is LendDays for the past generations of a member's current membership. An only admin keeps that when it
+// returns with its spare keys.
+func (s *State) LendCurrentDays(to ident.AccountID, since uint32) []byte {
+	m := s.core.member(to)
+	if m == nil {
+		return nil
+	}
+	return s.lend(since, m.JoinedGen, s.core.gen)
+}
+
+// lend encodes the day keys from day since on, of the generations from first up to but not including end.
+func (s *State) lend(since uint32, first, end ident.GroupGeneration) []byte {
+	days := slices.DeleteFunc(s.pastDays(since), func(d pastDay) bool { return d.g < first || d.g >= end })
 	if len(days) == 0 {
 		return nil
 	}

@@ -127,3 +127,10 @@ func FuzzBorrowDays(f *testing.F) {
 		}
 	})
 }
+
+func TestLoanOfTheCurrentMembershipOpensNoEarlierOne(t *testing.T) {
+	l := newLoan(t)
+	if got := l.lender.LendCurrentDays(l.borrower.id, 0); got != nil {
+		t.Errorf("got %d bytes for a member that joined in this generation, want none", len(got))
+	}
+}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // adminsOnlyMark in Info.About lets only admins and moderators post. Signed logs hold it, and the setting has no other
@@ -60,9 +61,15 @@ func (c *core) posters() (out Posters) {
 	return out
 }
 
+// A Posting says who could post after a commit.
+type Posting struct {
+	Posters Posters
+	At      unixms.Time // the commit's date, as claimed by its author; 0 if it is void
+}
+
 // PastPosters returns who could post after each commit of log, up to the head. It returns nil if all members always could.
 // Errors: Invalid (log lacks the head), Corrupt, Denied and Unavailable (as for Enter).
-func (s *State) PastPosters(log [][]byte) ([]Posters, error) {
+func (s *State) PastPosters(log [][]byte) ([]Posting, error) {
 	index, sum := s.Head()
 	var commits []*commit
 	for _, b := range log[:min(uint64(len(log)), index)] {
@@ -80,14 +87,14 @@ func (s *State) PastPosters(log [][]byte) ([]Posters, error) {
 	if !slices.ContainsFunc(commits, func(c *commit) bool { return s.marks(c, keys[c.Generation]) }) {
 		return nil, nil
 	}
-	out := make([]Posters, len(commits))
+	out := make([]Posting, len(commits))
 	t := &taken{core: &core{group: s.group}}
 	for i, c := range commits {
 		var err error
 		if t, err = s.replayCommit(t, c, keys); err != nil {
 			return nil, err
 		}
-		out[i] = t.core.posters()
+		out[i] = Posting{Posters: t.core.posters(), At: t.at}
 	}
 	return out, nil
 }

@@ -141,6 +141,7 @@ const (
 	TakeOverEnded       ID = "take-over-ended"
 	TakeOverLapsed      ID = "take-over-lapsed"
 	GroupTakenOver      ID = "group-taken-over"
+	GroupMovedByRevoked ID = "group-moved-by-revoked" // name
 	GroupStranded       ID = "group-stranded"
 	RemovedIsBack       ID = "removed-is-back"
 	AudienceGrown       ID = "audience-grown"
@@ -197,6 +198,8 @@ const (
 	GroupLogLost       ID = "group-log-lost"
 	GroupKeysLost      ID = "group-keys-lost"
 	GroupKeysRequested ID = "group-keys-requested"
+
+	GroupRemovalClaimed ID = "group-removal-claimed"
 )
 
 // The state of the network.

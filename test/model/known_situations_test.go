@@ -139,15 +139,6 @@ func lostHeir(m *model, f finding) bool {
 	return false
 }
 
-// removedByUnknownHeir applies to an account without keys that was removed, if every admin but an heir is deleted.
-func removedByUnknownHeir(m *model, f finding) bool {
-	a, g := f.device.account, f.group
-	known := func(admin *account) bool { return admin != a && !admin.isDeleted && !g.member(admin).succeeds }
-	deleted := func(admin *account) bool { return admin.isDeleted }
-	return strings.Contains(f.detail, reason.TextGroupKeysRequested) && g.member(a).removed.After(g.member(a).admitted) &&
-		slices.ContainsFunc(m.admins(g), deleted) && !slices.ContainsFunc(m.admins(g), known)
-}
-
 // founderOf returns the account that has taken over g, or nil.
 func (m *model) founderOf(g *group) *account {
 	for _, a := range m.accounts {
@@ -198,27 +189,6 @@ func deletedByAbsentAuthor(m *model, f finding) bool {
 		}
 	}
 	return true
-}
-
-// followedRevokedFounder applies if an admin's revoked device has come to a continued cluster, and so has a member's that was
-// offline from the revocation until the loss.
-func followedRevokedFounder(m *model, f finding) bool {
-	g := f.concernedGroup()
-	for _, r := range m.rollbacks {
-		if g == nil || !r.continued {
-			continue
-		}
-		for _, revoked := range m.devices() {
-			came := revoked.removedAt.Before(r.lost.until) && revoked.connected.overlaps(span{r.lost.until, time.Now()})
-			unaware := func(d *device) bool {
-				return !d.removed() && d.born.Before(revoked.removedAt) && d.online.heldFor(opportunity, revoked.removedAt).After(r.lost.until)
-			}
-			if came && slices.Contains(m.admins(g), revoked.account) && slices.ContainsFunc(m.devices(), unaware) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // recoveredWhileStranded applies if a group is still stranded, and its only admin has lost all devices that had its keys since
@@ -276,19 +246,5 @@ func invitationLostWithFounder(m *model, f finding) bool {
 	return false
 }
 
-// writtenBeforeComeback applies to a message from before the only admin's recovered device was first online for a moment.
-func writtenBeforeComeback(m *model, f finding) bool {
-	g := f.concernedGroup()
-	if g == nil || f.message == nil || f.device == nil || !slices.Equal(m.admins(g), []*account{f.device.account}) {
-		return false
-	}
-	recovered := f.device.root()
-	return f.message.queued.Before(recovered.online.heldFor(5*time.Second, recovered.born))
-}
-
-// storedAgainAfterRestore applies to a message that was written in a period that the cluster has lost.
-func storedAgainAfterRestore(m *model, f finding) bool {
-	return slices.ContainsFunc(m.rollbacks, func(r rollback) bool {
-		return f.message != nil && spans{r.lost}.overlaps(span{f.message.queued, f.message.queued})
 	})
 }

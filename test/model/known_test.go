@@ -32,14 +32,10 @@ var knownFailures = []knownFailure{
 	{"request-after-stolen-rotation", []string{"lost", "lost-silently"}, heldByMisledStranger},
 	{"deletion-without-author", []string{"undeleted-by-backup"}, deletedByAbsentAuthor},
 	{"heir-loses-phone", []string{"group-without-admin"}, lostHeir},
-	{"removed-by-unknown-heir", []string{"group-warning"}, removedByUnknownHeir},
 	{"successor-without-admin", []string{"group-without-admin"}, deletedFounder},
-	{"before-sole-admin-returns", []string{"lost-in-return"}, writtenBeforeComeback},
-	{"revoked-founder", []string{"group-fork"}, followedRevokedFounder},
 	{"stranded-admin-recovers", []string{"stuck"}, recoveredWhileStranded},
 	{"behind-never-returns", []string{"stuck"}, queuedForDeviceBehind},
 	{"latecomer-without-invitation", []string{"lost"}, invitationLostWithFounder},
-	{"folded-after-restore", []string{"folding-differs"}, storedAgainAfterRestore},
 }
 
 // explain returns the name of the known failure that causes f, or "".

@@ -2,9 +2,11 @@ package model
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // judgeGroup requires that the members of g agree on its state, and that its changes have completed.
@@ -43,7 +45,9 @@ func (o *oracle) judgeGroupWork(g *group, d *device) {
 	if o.awaitsRejoin(d, g) {
 		return
 	}
-	if v.Warning != "" {
+	s := g.member(d.account)
+	toldOfRemoval := strings.Contains(v.Warning, reason.TextRemovalClaimed) && s.removed.After(s.admitted)
+	if v.Warning != "" && !toldOfRemoval {
 		o.fail("group-warning", "%s on %s: %s", g, d, v.Warning)
 	}
 	if v.Status != client.GroupJoined {
@@ -80,7 +84,10 @@ func (o *oracle) judgeAdmission(g *group, d *device) {
 		invited := slices.ContainsFunc(v.Members, func(m client.GroupMember) bool {
 			return m.Account == a.id && m.Status == "invited" && (m.Invitation == "sent" || m.Invitation == "delivered")
 		})
-		if invited && own.Status == "" && !a.blockedSince(g.member(a).inviter, g.member(a).admitted) {
+		// Admins look for an invitee's recovery at intervals that double, up to a day.
+		sinceInvitation := a.recoveredAt.Sub(g.member(a).admitted)
+		unseen := sinceInvitation > 5*time.Minute && time.Since(a.recoveredAt) < min(sinceInvitation, day)
+		if invited && !unseen && own.Status == "" && !a.blockedSince(g.member(a).inviter, g.member(a).admitted) {
 			o.fail("invitation-lost", "%s does not know %v, although %s shows its invitation as sent", d, g, e)
 		}
 		if own.Status == client.GroupWaiting && !holds(v, a) {

@@ -128,7 +128,7 @@ func (w *worker) resume(ctx context.Context, key account.Signer) error {
 		was, start := member.BeforeOf(g.State), member.GenerationStart(log, s.Generation())
 		g.State, g.HeadSeq = s, start.Seq
 		w.c.member.SaveState(tx, g)
-		member.NotePosters(tx, g)
+		member.NotePosters(tx, g, start.Body)
 		w.c.member.NoteActive(tx, fx, g, start.StoredAt)
 		w.c.member.Changed(tx, fx, g.ID)
 		skipped := member.GenerationStart(log, was.Generation+1)

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -23,13 +24,16 @@ import (
 // An account without keys can ask only the admins that it knew when it last had them, who may all be gone. An admin's
 // device therefore watches the accounts that may not know it: standing guests, and the members that have not been heard
 // from since it became an admin. Each gets a reminder when it is recovered, and a guest also before its mail expires.
+// Such a member stays on the list for a while after its removal, of which only an answer to its request can tell it.
+//
+// It also watches the other guests until they answer. A recovery loses their invitation, and only contacts are told of one.
 
 const (
 	// watchAtOnce is the number of accounts whose certificates one run reads.
 	watchAtOnce = 16
-	// watchPause is the time between two runs while there are accounts that were never checked.
+	// watchPause is the time between two runs while accounts are due.
 	watchPause = time.Minute
-	// watchAgain is the least time between two checks of an account. Runs are a day apart.
+	// watchAgain is the least time between two checks of an account, unless it was invited recently. Runs are then a day apart.
 	watchAgain = member.Day / 2
 )
 
@@ -50,6 +54,44 @@ func (c *Admin) WatchMembers(tx *store.Tx, g *member.Group) {
 	}
 }
 
+// WatchChanges keeps watching the members that a commit has removed, and begins to watch those that it has invited.
+func (c *Admin) WatchChanges(tx *store.Tx, g *member.Group, b member.Before) {
+	if !g.Admin() {
+		return
+	}
+	for _, m := range b.Members {
+		if g.State.Member(m.Account) != nil {
+			continue
+		}
+		marker := markerWatched.For(m.Account)
+		if note, ok := marker.Note(tx, g.ID); ok && note.Joined == m.Joined && note.Leaf == m.LeafNumber {
+			marker.SetNote(tx, g.ID, c.After(c.Core.LongKeep()), watched{Joined: m.Joined, Leaf: m.LeafNumber})
+			c.remindBy(tx, g.ID, c.Core.NowMS())
+		}
+	}
+	index, _ := g.State.Head()
+	isNew := func(in groups.Invite) bool { return in.Commit == index && len(in.For) > 0 && !c.Standing(in.NotAfter) }
+	if slices.ContainsFunc(g.State.Invites(), isNew) {
+		c.remindBy(tx, g.ID, c.After(watchPause))
+	}
+}
+
+// remindBy makes member.TaskRemind due by a time at the latest.
+func (c *Admin) remindBy(tx *store.Tx, id ident.GroupID, by unixms.Time) {
+	if due, ok := member.TaskRemind.Due(tx, id); !ok || by < due {
+		member.TaskRemind.Set(tx, id, by)
+	}
+}
+
+// pauseAfter returns the time between the last check of a watched account and the next. For an ordinary guest, it doubles from its
+// invitation on.
+func (c *Admin) pauseAfter(g *member.Group, id ident.AccountID, note watched) time.Duration {
+	if in := g.OpenInvite(id); in != nil && !c.Standing(in.NotAfter) {
+		return min(max(note.Checked.Sub(c.SentFrom(in)), watchPause), watchAgain)
+	}
+	return watchAgain
+}
+
 // watchList returns the accounts that this device watches, those first that it has not checked for longest.
 func (c *Admin) watchList(tx *store.Tx, g *member.Group) (all []ident.AccountID, notes map[ident.AccountID]watched) {
 	notes = map[ident.AccountID]watched{}
@@ -57,12 +99,15 @@ func (c *Admin) watchList(tx *store.Tx, g *member.Group) (all []ident.AccountID,
 		return nil, notes
 	}
 	for _, in := range g.State.Invites() {
-		if !c.Standing(in.NotAfter) {
-			continue
-		}
 		for _, id := range in.Accounts() {
 			note, _ := markerWatched.For(id).Note(tx, g.ID)
-			if in.By == c.Core.Me { // the invitation has the effect of a reminder
+			switch {
+			case !c.Standing(in.NotAfter):
+				if reach := c.KnownReach(tx, g, id); reach != member.ReachSent && reach != member.ReachQueued {
+					continue
+				}
+				note = watched{Checked: max(note.Checked, min(c.SentFrom(&in), c.Core.NowMS()))}
+			case in.By == c.Core.Me: // the invitation has the effect of a reminder
 				invited := unixms.Of(member.InvitedAt(&in))
 				note.Checked, note.Reminded = max(note.Checked, invited), max(note.Reminded, invited)
 			}
@@ -78,6 +123,12 @@ func (c *Admin) watchList(tx *store.Tx, g *member.Group) (all []ident.AccountID,
 			all, notes[m.Account] = append(all, m.Account), note
 		}
 	}
+	for _, id := range g.State.Former() {
+		note, ok := markerWatched.For(id).Note(tx, g.ID)
+		if _, listed := notes[id]; ok && !listed && !g.Includes(id) && note.Joined == g.State.LastMembership(id) {
+			all, notes[id] = append(all, id), note
+		}
+	}
 	slices.SortStableFunc(all, func(a, b ident.AccountID) int { return cmp.Compare(notes[a].Checked, notes[b].Checked) })
 	return all, notes
 }
@@ -91,7 +142,9 @@ func (c *Admin) remind(ctx context.Context, e store.GroupTask) error {
 		if err == nil {
 			all, notes := c.watchList(tx, g)
 			watches = len(all) > 0
-			due = slices.DeleteFunc(all, func(id ident.AccountID) bool { return c.Core.NowMS().Sub(notes[id].Checked) < watchAgain })
+			due = slices.DeleteFunc(all, func(id ident.AccountID) bool {
+				return c.Core.NowMS().Sub(notes[id].Checked) < c.pauseAfter(g, id, notes[id])
+			})
 		}
 		if !watches {
 			member.TaskRemind.Drop(tx, e.Group)
@@ -116,8 +169,8 @@ func (c *Admin) remind(ctx context.Context, e store.GroupTask) error {
 			if slices.Contains(due, id) {
 				note.Checked = c.Core.NowMS()
 			}
-			if note.Checked == 0 {
-				member.TaskRemind.Set(tx, g.ID, c.After(watchPause))
+			if pause := c.pauseAfter(g, id, note); note.Checked == 0 || pause < watchAgain {
+				c.remindBy(tx, g.ID, max(note.Checked.Add(pause), c.After(watchPause)))
 			}
 			if err := c.remindAccount(tx, g, id, note); err != nil {
 				return err
@@ -160,10 +213,17 @@ func (c *Admin) remindAccount(tx *store.Tx, g *member.Group, id ident.AccountID,
 	}
 	recovered := c.knownRecovery(tx, id)
 	needed := recovered.After(note.Reminded.Time()) && recovered.Before(now.Time())
-	if in == nil {
-		needed = needed && !chain.Deleted() && c.predatesRecovery(tx, g, g.State.Member(id))
-	} else {
+	until := store.Held
+	switch m := g.State.Member(id); {
+	case in != nil:
 		needed = needed || now.Sub(note.Reminded) >= c.Core.Keep()/2
+	case m != nil:
+		needed = needed && !chain.Deleted() && c.predatesRecovery(tx, g, m)
+	case g.OpenInvite(id) != nil: // the new device may be a thief's, so only a user invites it again
+		needed = false
+	default: // it was removed
+		needed = needed && !chain.Deleted()
+		until, _ = markerWatched.For(id).Due(tx, g.ID)
 	}
 	if needed {
 		note.Reminded = now
@@ -171,7 +231,7 @@ func (c *Admin) remindAccount(tx *store.Tx, g *member.Group, id ident.AccountID,
 			return err
 		}
 	}
-	markerWatched.For(id).SetNote(tx, g.ID, store.Held, note)
+	markerWatched.For(id).SetNote(tx, g.ID, until, note)
 	return c.shutOutGuest(tx, g, id, recovered)
 }
 

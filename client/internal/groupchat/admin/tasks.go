@@ -16,10 +16,11 @@ var markerSince = &member.AccountTask[historyGrant]{Kind: "since/", Codec: membe
 // markerAway keeps the day keys after a long absence, until the requests to rejoin have been repeated.
 var markerAway = &member.Task[member.None]{Kind: "away"}
 
-// markerWatched notes when this device last checked and reminded an account that may know no admin.
+// markerWatched notes when this device last checked and reminded an account of watchList.
 var markerWatched = &member.AccountTask[watched]{Kind: "watched/", Codec: member.FixedCodec[watched](),
-	Stale: func(_ *store.Tx, g *member.Group, who ident.AccountID, _ watched) bool {
-		return g.State.Member(who) == nil && g.OpenInvite(who) == nil
+	Stale: func(_ *store.Tx, g *member.Group, who ident.AccountID, note watched) bool {
+		removed := note.Joined != 0 && note.Joined == g.State.LastMembership(who) // that marker has a due time
+		return !g.Includes(who) && !removed
 	}}
 
 // markerNames notes this device's last proposal that lets accounts in.

@@ -1,7 +1,7 @@
 // Package backfill gets a recovered member the messages that the group wrote while it waited for readmission, if the admin
-// that readmitted it lacks their keys.
+// that readmitted it lacks their keys. So it does for an only admin, whose spare keys open no messages.
 //
-// The member asks a few others (borrow.go). They check its recovery and readmission, and send the day keys (lend.go), with
+// The member asks a few others (borrow.go). They check its recovery and return, and send the day keys (lend.go), with
 // which it reads that period once.
 package backfill
 

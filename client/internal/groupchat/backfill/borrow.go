@@ -28,6 +28,7 @@ func (c *Backfiller) ask(ctx context.Context, e store.GroupTask) error {
 	return c.UpdateForTask(e, func(tx *store.Tx, g *member.Group) error {
 		member.TaskBorrow.Drop(tx, g.ID)
 		if !written {
+			c.NoticeGapSoon(tx, g.ID)
 			return tx.Err()
 		}
 		for _, m := range lenders(g.State) {

@@ -79,14 +79,16 @@ func (c *Joiner) addressees(tx *store.Tx, id ident.GroupID) []ident.AccountID {
 }
 
 // ApplyReminder makes an account that lacks a group's keys ask the sender of a reminder for them. Any former member can
-// send one, so the sender gets a request and can answer with a welcome, which the log confirms, but not with a refusal.
+// send one, so the sender gets a request and can answer with a welcome, which the log confirms. Its refusal is only
+// reported, because a device without keys cannot read the log.
 func (c *Joiner) ApplyReminder(tx *store.Tx, g *member.Group, from ident.AccountID) {
 	if g.State != nil || !g.Lives() || slices.Contains(c.addressees(tx, g.ID), from) || !c.Inbox.MayAnswer(tx, from) {
 		return
 	}
 	noted, _ := markerReminders.Note(tx, g.ID)
 	earlier := noted.From[:min(len(noted.From), maxReminders-1)]
-	markerReminders.SetNote(tx, g.ID, store.Held, reminders{append([]ident.AccountID{from}, earlier...)})
+	noted.From = append([]ident.AccountID{from}, earlier...)
+	markerReminders.SetNote(tx, g.ID, store.Held, noted)
 	if _, seeks := g.Due(membership.SeekKeys); seeks && g.AwaitsWelcome() { // otherwise the first request is still to come
 		c.scheduleReturn(tx, g, 0)
 	}
@@ -94,6 +96,10 @@ func (c *Joiner) ApplyReminder(tx *store.Tx, g *member.Group, from ident.Account
 
 // askAdmins sends a rejoin request to every known admin.
 func (c *Joiner) askAdmins(ctx context.Context, e store.GroupTask) error {
+	// A clock that is ahead would replace the keys of the last request, and postpone the next.
+	if err := c.Core.WaitOnline(ctx); err != nil {
+		return err
+	}
 	// Another device may have rejoined while this one was offline, or an admin may have granted a join. The request
 	// would replace those keys.
 	if err := c.HearFromDevices(ctx); err != nil {
@@ -122,8 +128,7 @@ func (c *Joiner) askAdmins(ctx context.Context, e store.GroupTask) error {
 		if err := errors.Join(c.ShareGap(tx, g), c.Core.SaveDocuments(tx)); err != nil {
 			return err
 		}
-		admins := c.addressees(tx, e.Group)
-		for _, id := range admins {
+		for _, id := range c.addressees(tx, e.Group) {
 			if err := c.askAdmin(tx, id, e.Group, keys); err != nil {
 				return err
 			}
@@ -132,14 +137,23 @@ func (c *Joiner) askAdmins(ctx context.Context, e store.GroupTask) error {
 			c.addKeyRequest(tx, e.Group)
 		}
 		c.scheduleRejoin(tx, g, returnAgain+retry.Jitter(0, time.Hour))
-		g.Warning = "no reachable device of this account has the group's keys: " + reason.TextGroupKeysRequested
-		if len(admins) == 0 {
-			g.Warning = "no reachable device of this account has the group's keys, " +
-				reason.TextNoOtherAdmin + ": only a device that still has the keys can restore access"
-		}
+		g.Warning = c.waitingWarning(tx, g.ID)
 		c.Save(tx, g)
 		return c.SettleAndShare(tx, fx, g)
 	})
+}
+
+// waitingWarning returns the warning of a group whose admins have been asked for its keys.
+func (c *Joiner) waitingWarning(tx *store.Tx, id ident.GroupID) string {
+	if noted, _ := markerReminders.Note(tx, id); noted.Refuser != (ident.AccountID{}) {
+		return reason.TextRemovalClaimed + " (" + c.NameOf(tx, noted.Refuser) + "): ask another member, and if it is true, " +
+			"ask an admin for a new link to the group"
+	}
+	if len(c.addressees(tx, id)) == 0 {
+		return "no reachable device of this account has the group's keys, " + reason.TextNoOtherAdmin +
+			": only a device that still has the keys can restore access"
+	}
+	return "no reachable device of this account has the group's keys: " + reason.TextGroupKeysRequested
 }
 
 // scheduleRejoin schedules member.TaskSpare if the account has spare keys, and otherwise member.TaskReturn.
@@ -174,6 +188,8 @@ func (c *Joiner) ApplyAnswer(tx *store.Tx, fx *core.Effects, g *member.Group, fr
 	case !g.AwaitsWelcome() || !slices.Contains(c.addressees(tx, g.ID), from):
 	case r.GetEnded() != 0 && slices.Contains(c.Admins(tx, g.ID), from):
 		return c.applyRefusal(tx, fx, g, r.GetEnded())
+	case r.GetEnded() != 0:
+		c.reportRefusal(tx, fx, g, from, r.GetEnded())
 	case len(r.GetWelcome()) > 0:
 		waiting := 0
 		for _, h := range tx.GroupHandovers() {
@@ -187,6 +203,20 @@ func (c *Joiner) ApplyAnswer(tx *store.Tx, fx *core.Effects, g *member.Group, fr
 		}
 	}
 	return tx.Err()
+}
+
+// reportRefusal tells the user of a refusal by the sender of a reminder. The account goes on asking, since it may be false.
+func (c *Joiner) reportRefusal(tx *store.Tx, fx *core.Effects, g *member.Group, from ident.AccountID, joined uint64) {
+	noted, _ := markerReminders.Note(tx, g.ID)
+	_, seeks := g.Due(membership.SeekKeys)
+	if !seeks || joined < g.Record.Term.Index() || noted.Refuser != (ident.AccountID{}) {
+		return
+	}
+	noted.Refuser = from
+	markerReminders.SetNote(tx, g.ID, store.Held, noted)
+	g.Warning = c.waitingWarning(tx, g.ID)
+	c.Save(tx, g)
+	c.EmitNotice(tx, fx, g, g.Warning, reason.Of(reason.GroupRemovalClaimed))
 }
 
 // applyRefusal applies an admin's answer that the membership which began with commit joined has ended. The request's

@@ -12,7 +12,8 @@ var markerDrawn = &member.AccountTask[member.None]{Kind: "drawn/"}
 var markerReminders = &member.Task[reminders]{Kind: "reminders", Codec: member.JSONCodec[reminders]()}
 
 type reminders struct {
-	From []ident.AccountID // newest first
+	From    []ident.AccountID // newest first
+	Refuser ident.AccountID   `json:",omitzero"` // the first of them to answer that this account was removed
 }
 
 // Tasks returns the tasks that this package runs, and the markers that it declares.

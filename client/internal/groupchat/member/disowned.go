@@ -4,13 +4,14 @@ import (
 	"errors"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Disowned reports whether the account has given up a successor that it founded. It must run inside a transaction.
+// Disowned reports whether the account has given up a successor. It must run inside a transaction.
 func (c *Engine) Disowned(tx *store.Tx, id ident.GroupID) bool {
 	return c.Core.IsTrue(tx, devicesync.GroupDisowned, string(id[:]))
 }
@@ -45,7 +46,9 @@ func (c *Engine) disown(tx *store.Tx, fx *core.Effects, g *Group, stranded ident
 	if err := c.Core.Docs(tx).Set(c.Core.NowMS(), devicesync.GroupDisowned, string(g.ID[:]), devicesync.Bool(true)); err != nil {
 		return err
 	}
-	dropInvitations(tx, g)
+	if g.State != nil {
+		dropInvitations(tx, g)
+	}
 	c.Outbox.ResendSince(tx, fx, g.ID.Key(), 0)
 	tx.RedirectGroupDeliveries(g.ID, stranded)
 	markerReplaced.Drop(tx, stranded)
@@ -54,4 +57,18 @@ func (c *Engine) disown(tx *store.Tx, fx *core.Effects, g *Group, stranded ident
 	TaskContinue.SetNote(tx, stranded, c.Core.NowMS(), note)
 	c.Changed(tx, fx, stranded)
 	return errors.Join(c.Settle(tx, fx, old), c.Core.SaveDocuments(tx))
+}
+
+// DisownFollowed gives up a successor that another account's removed device has founded. Unlike a departure, that sends nothing to it.
+func (c *Engine) DisownFollowed(tx *store.Tx, fx *core.Effects, g *Group, stranded ident.GroupID) error {
+	if err := c.disown(tx, fx, g, stranded); err != nil {
+		return err
+	}
+	if g.State == nil {
+		g.Record.Decline(c.Local(tx, g), c.Core.NowMS())
+		g.Record.End(g.Record.Term.Joined, membership.TermLeft, 0)
+		return c.Settle(tx, fx, g)
+	}
+	g.EndTerm(membership.TermLeft)
+	return errors.Join(c.EraseKeys(tx, g), c.Settle(tx, fx, g))
 }

@@ -60,17 +60,23 @@ func (at *Placed) FindGuestGap(s *groups.State) {
 // lenderPatience is the time that other members get to shorten a gap before the conversation shows it.
 const lenderPatience = time.Minute
 
-// scheduleGap schedules the notice of a gap. A readmitted member first tries to get the messages since its recovery.
+// scheduleGap schedules the notice of a gap. A member that has returned first tries to get the messages since its recovery.
 func (c *Engine) scheduleGap(tx *store.Tx, g *Group, missed Gap) {
 	var recovered unixms.Time
 	c.Core.Keys.Read(func(s *account.State) { recovered = s.RecoveredAt() })
-	if recovered == 0 || recovered >= missed.Until || g.Admin() || !g.State.WasMember(c.Core.Me) {
+	returned := g.State.WasMember(c.Core.Me) || g.Admin() // an only admin keeps its membership
+	if recovered == 0 || recovered >= missed.Until || !returned {
 		taskGap.SetNote(tx, g.ID, c.Core.NowMS(), missed)
 		return
 	}
 	taskGap.SetNote(tx, g.ID, c.After(lenderPatience), missed)
 	missed.From = max(missed.From, recovered)
 	TaskBorrow.SetNote(tx, g.ID, c.Core.NowMS(), missed)
+}
+
+// NoticeGapSoon lets the conversation show a gap without waiting for other members.
+func (c *Engine) NoticeGapSoon(tx *store.Tx, id ident.GroupID) {
+	taskGap.Hasten(tx, id, c.Core.NowMS())
 }
 
 // ShortenGap ends a gap that the conversation does not show yet at a time.

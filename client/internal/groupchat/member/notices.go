@@ -36,6 +36,9 @@ func (c *Engine) groupStarted(tx *store.Tx, fx *core.Effects, g *Group) {
 
 // NoticeEnded adds a notice that this account is no longer a member, once per membership, on all devices.
 func (c *Engine) NoticeEnded(tx *store.Tx, fx *core.Effects, g *Group, how membership.Phase, env envelope.Envelope) {
+	if c.Disowned(tx, g.ID) { // the conversation continues in another successor
+		return
+	}
 	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_REMOVED, Members: [][]byte{c.Core.Me[:]}}
 	if how == membership.TermLeft {
 		n.Kind = bodyv1.Notice_KIND_LEFT

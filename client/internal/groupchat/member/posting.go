@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/client/internal/succession"
 	"github.com/starling-swarm/starling/groups"
@@ -14,12 +15,15 @@ import (
 )
 
 // A message is folded if its author could not post at its position in the mailbox. That follows from the log, so devices
-// agree unless a restore of the cluster has moved the message. A device that enters a group reads messages that precede its
-// state, and judges them by markerPosting.
+// agree. A device that enters a group reads messages that precede its state, and judges them by markerPosting.
+//
+// After a restore of the cluster, messages and commits are stored again in any order. A message from before the restore is
+// therefore judged by its date. Its author chooses that, so the rule applies only within core.JournalLife of a restore.
 
 // A period is a part of the mailbox, from a commit to the next period, in which the same members could post.
 type period struct {
 	After   envelope.Seq
+	At      unixms.Time    `json:",omitempty"` // the date of that commit, which a restore does not change; 0: unknown
 	Posters groups.Posters `json:",omitempty"`
 	// Active is the time of the last commit of an admin. It may be 0 unless none followed for succession.LeastAbsence.
 	Active unixms.Time `json:",omitempty"`
@@ -49,7 +53,7 @@ func periodsOf(log []envelope.Envelope, s *groups.State) (all []period) {
 		for next < len(posters) && LastActive(log[next]) == 0 { // a join changes neither
 			next++
 		}
-		p := period{After: log[i].Seq, Posters: posters[i]}
+		p := period{After: log[i].Seq, At: posters[i].At, Posters: posters[i].Posters}
 		if next == len(posters) || log[next].StoredAt.Sub(log[i].StoredAt) >= succession.LeastAbsence {
 			p.Active = log[i].StoredAt
 		}
@@ -59,10 +63,16 @@ func periodsOf(log []envelope.Envelope, s *groups.State) (all []period) {
 	return all
 }
 
-// NotePosters records who can post after the head of g.
-func NotePosters(tx *store.Tx, g *Group) {
+// NotePosters records who can post after commit, the head of g.
+func NotePosters(tx *store.Tx, g *Group, commit []byte) {
 	all, _ := markerPosting.Note(tx, g.ID)
-	setPeriods(tx, g.ID, withPeriod(all, period{After: g.HeadSeq, Posters: g.State.Posters()}))
+	p := period{After: g.HeadSeq, Posters: g.State.Posters()}
+	if len(all) > 0 || len(p.Posters) > 0 {
+		if d, err := g.State.Describe(commit); err == nil {
+			p.At = d.At
+		}
+	}
+	setPeriods(tx, g.ID, withPeriod(all, p))
 }
 
 func setPeriods(tx *store.Tx, id ident.GroupID, all []period) {
@@ -73,14 +83,57 @@ func setPeriods(tx *store.Tx, id ident.GroupID, all []period) {
 	markerPosting.SetNote(tx, id, store.Held, all)
 }
 
-// Folds reports whether a message of sender in the envelope e is folded. One about a take-over is not, if the admins are gone.
-func Folds(tx *store.Tx, g *Group, sender ident.AccountID, e envelope.Envelope, takeOver bool) bool {
+// Folds reports whether the message m in the envelope e is folded. One about a take-over is not, if the admins are gone.
+func (c *Engine) Folds(tx *store.Tx, g *Group, m *groups.Message, e envelope.Envelope, takeOver bool) bool {
 	p := periodAt(tx, g, e.Seq)
-	if p.Posters.Include(sender) {
+	if spansRestore(m.SentAt, e.StoredAt, c.Core.RestoreTime(tx)) {
+		all, _ := markerPosting.Note(tx, g.ID)
+		earlier := slices.DeleteFunc(all, func(q period) bool { return q.After >= e.Seq })
+		p.Posters = postersOn(earlier, m.SentAt)
+	}
+	if p.Posters.Include(m.Sender) {
 		return false
 	}
 	abandoned := g.State.Form() != groups.FormPublic && p.Active != 0 && e.StoredAt.Sub(p.Active) >= succession.LeastAbsence
 	return !takeOver || !abandoned
+}
+
+// spansRestore reports whether a message may be one that a restore of the cluster has moved.
+func spansRestore(sentAt, storedAt, restoredAt unixms.Time) bool {
+	if sentAt >= restoredAt || restoredAt > storedAt {
+		return false
+	}
+	return restoredAt.Sub(sentAt) < core.JournalLife && storedAt.Sub(restoredAt) < core.JournalLife
+}
+
+// postersOn returns who could post on a date.
+func postersOn(all []period, date unixms.Time) groups.Posters {
+	for _, p := range slices.Backward(all) {
+		if p.At <= date {
+			return p.Posters
+		}
+	}
+	return nil
+}
+
+// DateOf returns the date with which to encrypt a delivery. A message may have been stored under another setting than that of its
+// date. It is then repeated with the date of that setting, so that it is folded for all members or for none.
+func (c *Engine) DateOf(tx *store.Tx, g *Group, delivery store.Delivery) unixms.Time {
+	all, _ := markerPosting.Note(tx, g.ID)
+	if len(all) == 0 {
+		return delivery.SentAt
+	}
+	row, ok := tx.MessageOf(c.Core.Me, delivery.Message)
+	agrees := func(p groups.Posters) bool { return p.Include(c.Core.Me) != row.Folded }
+	if !ok || row.MailboxSeq == 0 || agrees(postersOn(all, delivery.SentAt)) {
+		return delivery.SentAt
+	}
+	for _, p := range all {
+		if p.At > delivery.SentAt && agrees(p.Posters) {
+			return p.At
+		}
+	}
+	return delivery.SentAt
 }
 
 func periodAt(tx *store.Tx, g *Group, seq envelope.Seq) period {

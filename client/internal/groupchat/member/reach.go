@@ -5,7 +5,10 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // Reach is the delivery state of an invitation.
@@ -62,4 +65,35 @@ func NotedReach(tx *store.Tx, id ident.GroupID, serial uint64, to ident.AccountI
 		return ""
 	}
 	return note.reach
+}
+
+// SentFrom returns when an invitation that is not a standing one was made.
+func (c *Engine) SentFrom(in *groups.Invite) unixms.Time { return in.NotAfter.Add(-c.Core.Keep()) }
+
+// KnownReach returns the delivery state of an account's open invitation.
+func (c *Engine) KnownReach(tx *store.Tx, g *Group, id ident.AccountID) Reach {
+	in := g.OpenInvite(id)
+	if in == nil {
+		return ""
+	}
+	switch noted := NotedReach(tx, g.ID, in.Serial, id); {
+	case noted == ReachDeclined, noted == ReachFailed:
+		return noted
+	case in.NotAfter < c.Core.NowMS():
+		return ReachFailed
+	case noted == ReachDelivered:
+		return noted
+	case tx.DeliveryPending(id.Key(), InvitationID(g.ID, in.Serial, id)):
+		return ReachQueued
+	case c.recoveredSince(tx, id, c.SentFrom(in)): // the new device cannot decrypt it
+		return ReachFailed
+	}
+	return ReachSent
+}
+
+// recoveredSince reports whether an account is known to have been recovered after t. It goes by the certificates, because the first
+// that a device sees of an account cause no event.
+func (c *Engine) recoveredSince(tx *store.Tx, id ident.AccountID, t unixms.Time) bool {
+	chain, _, _ := c.Chain(tx, id) // without a chain nothing is known
+	return chain != nil && chain.First().Kind == account.CertRecover && chain.First().Created > t
 }

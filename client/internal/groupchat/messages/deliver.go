@@ -97,7 +97,7 @@ func (c *Messages) reseal(tx *store.Tx, g *member.Group, delivery *store.Deliver
 	if err := c.fixAudience(tx, g, delivery); err != nil {
 		return err
 	}
-	s, err := c.sealGroup(tx, g.ID, outgoing{ID: delivery.Message, SentAt: delivery.SentAt,
+	s, err := c.sealGroup(tx, g.ID, outgoing{ID: delivery.Message, SentAt: c.DateOf(tx, g, *delivery),
 		Body: c.withTimer(tx, g, delivery.Body)})
 	if err != nil {
 		return err

@@ -41,7 +41,7 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	if c.Core.Withheld(tx, env.StoredAt) {
 		return tx.Err() // it comes with the history, unless that was withheld
 	}
-	folded := member.Folds(tx, g, m.Sender, env, body.GetTakeOver())
+	folded := c.Folds(tx, g, m, env, body.GetTakeOver())
 	if !tx.Seen(m.Sender, m.ID, unixms.Of(fx.Now)) { // stored twice, replayed, or reread from another replica
 		c.Convs.Duplicate(tx, fx, &store.Message{ID: m.ID, Sender: m.Sender, Conversation: conversation.String(),
 			MailboxSeq: position, StoredAt: env.StoredAt, SentAt: content.Capped(m.SentAt, env.StoredAt), Folded: folded})
@@ -55,8 +55,9 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 		c.Core.Log.Debug("group message dropped", "error", err)
 		return tx.Err()
 	}
-	moderation := body.GetDeletion() != nil || body.GetPin() != nil || content.PassesBlock(body)
-	if c.People.Block(tx, m.Sender).Covers(env.StoredAt) && !moderation {
+	// These change what the whole group sees. A poll's result, for one, is the votes that its author has.
+	shared := body.GetDeletion() != nil || body.GetPin() != nil || content.IsVote(body.GetReaction()) || content.PassesBlock(body)
+	if c.People.Block(tx, m.Sender).Covers(env.StoredAt) && !shared {
 		return tx.Err()
 	}
 	c.ApplyProfile(tx, fx, g, m.Sender, body.GetProfile(), verified)

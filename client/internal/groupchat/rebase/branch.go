@@ -148,7 +148,7 @@ func (c *Rebaser) enterBranch(tx *store.Tx, fx *core.Effects, g *member.Group, f
 	at := f.log[index-1].Seq
 	g.State, g.Cursor, g.HeadSeq, g.AdminCursor, g.Tail, g.Warning = s, at, at, 0, nil, ""
 	c.SaveState(tx, g)
-	member.NotePosters(tx, g)
+	member.NotePosters(tx, g, f.log[index-1].Body)
 	member.MarkerQuiet.Drop(tx, g.ID)
 	member.TaskCompare.Set(tx, g.ID, c.After(member.CompareAfter)) // to repeat the notes to the admins
 	if g.Leaving {

@@ -37,6 +37,26 @@ type Record struct {
 	Unproven bool
 }
 
+// Repudiator returns the account that has repudiated a successor in favor of another, or false. All its records of the first are
+// outdated, and it has made a current one of the other. An account whose device was only behind repeats the record instead.
+func (l *ContinuationLog) Repudiator(id, other ident.GroupID) (founder ident.AccountID, ok bool) {
+	first := slices.IndexFunc(l.Records, func(r Record) bool { return r.Successor == id })
+	if first < 0 || id == other {
+		return founder, false
+	}
+	founder = l.Records[first].By
+	for _, r := range l.Records {
+		switch {
+		case r.By != founder:
+		case r.Successor == id && (r.EndedAt == 0 || r.Unproven):
+			return founder, false
+		case r.Successor == other && r.EndedAt == 0:
+			ok = true
+		}
+	}
+	return founder, ok
+}
+
 // ReadContinuations returns a stranded group's log, with the records of the accounts that counts accepts. pinned is
 // member.Continuation.Pinned.
 func (c *Successors) ReadContinuations(ctx context.Context, id ident.GroupID, pinned map[ident.AccountID][]byte,

@@ -8,8 +8,10 @@ import (
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/groupchat/successor"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // A verdict is the action to take on a held invitation that does not lead to the successor which the account follows.
@@ -49,6 +51,11 @@ func (c *TakeOvers) followStranded(ctx context.Context, id ident.GroupID, in *gr
 	if err != nil {
 		return void, err
 	}
+	if in != nil {
+		if err := c.leaveRepudiated(id, l, in.Group); err != nil {
+			return void, err
+		}
+	}
 	if _, err := c.followRecords(s, l); err != nil || in == nil {
 		return ordinary, err
 	}
@@ -63,6 +70,26 @@ func (c *TakeOvers) followStranded(ctx context.Context, id ident.GroupID, in *gr
 		return void, err
 	}
 	return rival, err
+}
+
+// leaveRepudiated makes a group stranded again if its successor was founded by a removed device, whose account has since founded
+// another. A member that has missed the removal cannot tell before then.
+func (c *TakeOvers) leaveRepudiated(stranded ident.GroupID, l *successor.ContinuationLog, other ident.GroupID) error {
+	return c.Core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
+		id, linked := c.Linked(tx, devicesync.GroupSuccessor, stranded)
+		founder, repudiated := l.Repudiator(id, other)
+		if !linked || !repudiated || founder == c.Core.Me { // for that, see DisownSuccessors
+			return tx.Err()
+		}
+		g, err := c.Get(tx, id)
+		if err != nil {
+			return member.OrNoGroup(err)
+		}
+		name := c.NameOf(tx, founder)
+		c.EmitNotice(tx, fx, g, "a removed device of "+name+" had moved it to the new server, and could read what was written there, "+
+			"and write as "+name+": this account now continues in the real group", reason.Of(reason.GroupMovedByRevoked, "name", name))
+		return c.DisownFollowed(tx, fx, g, stranded)
+	})
 }
 
 // strandedOf returns the stranded group that an invitation with a pointer would continue, or false. id is the group for which

@@ -134,7 +134,7 @@ func (c *Viewer) viewState(tx *store.Tx, g *member.Group, asks []store.GroupAsk,
 	_, moved := c.StrandedPredecessor(tx, g.ID)
 	for _, id := range s.Invited() {
 		out.Members = append(out.Members, Member{Account: id, Name: c.People.Name(tx, id), Role: member.RoleMember,
-			Status: "invited", Invitation: c.reach(tx, g, id),
+			Status: "invited", Invitation: c.KnownReach(tx, g, id),
 			Moving: moved && c.StandingInvite(g, id) != nil && !s.WasMember(id)})
 	}
 	texts := map[uint64]string{}

@@ -158,6 +158,8 @@ var reasonMessages = map[reason.ID]string{
 	reason.GroupJoinFailed: msg("You cannot join: {cause}"),
 	reason.GroupAbandoned:  msg("No admin has been active for a long time, so a member can take over"),
 	reason.GroupTakenOver:  msg("A member has taken over this group, because no admin was active"),
+	reason.GroupMovedByRevoked: msg("A removed device of {name} had moved this group to the new server. It could read what was " +
+		"written there, and write as {name}. You now continue in the real group"),
 	reason.RemovedIsBack: msg("The group was taken over, and now includes somebody whom you had removed; send the " +
 		"message again if they may read it"),
 	reason.AudienceGrown:  msg("It may not have reached everybody, and the group has new members; send it again if they may read it"),
@@ -216,6 +218,8 @@ var reasonMessages = map[reason.ID]string{
 		"admin. Only a device that still has them can restore access"),
 	reason.GroupKeysRequested: msg("None of your reachable devices has the keys of this group. The admins were " +
 		"asked to admit you again"),
+	reason.GroupRemovalClaimed: msg("A member who cannot be verified as an admin says that you were removed. Ask another " +
+		"member. If it is true, ask an admin for a new link to the group"),
 
 	reason.OneCopy: msg("This server keeps one copy of its data: if that disk fails, everything since " +
 		"the last backup is lost"),
