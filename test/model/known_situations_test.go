@@ -245,6 +245,3 @@ func invitationLostWithFounder(m *model, f finding) bool {
 	}
 	return false
 }
-
-	})
-}
