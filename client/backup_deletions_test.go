@@ -54,7 +54,7 @@ func TestContactRemovesOnlyItsGroupMessagesFromBeforeARecovery(t *testing.T) {
 	})
 }
 
-func TestDocumentsKeepOnlyRecentDeletionsThatTheAccountMayRepeat(t *testing.T) {
+func TestDocumentsKeepOnlyDeletionsThatTheAccountMayRepeat(t *testing.T) {
 	testenv.Slow(t)
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		alice, bob, id, _ := groupOfContacts(t, m)
@@ -77,6 +77,6 @@ func TestDocumentsKeepOnlyRecentDeletionsThatTheAccountMayRepeat(t *testing.T) {
 		time.Sleep(125 * 24 * time.Hour)
 		alice = alice.reopen(t)
 		time.Sleep(time.Minute)
-		wantShared("the admin after four months", alice, 0)
+		wantShared("the admin after four months", alice, 2)
 	})
 }

@@ -165,6 +165,17 @@ func (c *Client) AskForEverything() error {
 	})
 }
 
+// WatchSummaries calls f with each summary that arrives. Call it before Run.
+func (c *Client) WatchSummaries(f func(*history.Summary)) {
+	apply := c.in.Hooks.Copies[account.CopySummary]
+	c.in.Hooks.Copies[account.CopySummary] = func(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
+		if s, err := history.DecodeSummary(body); err == nil {
+			f(s)
+		}
+		return apply(tx, fx, body, storedAt)
+	}
+}
+
 // BackupMailboxes returns the volumes of the backup that this device knows.
 func (c *Client) BackupMailboxes() (all []ident.MailboxID, err error) {
 	var s struct{ Index catalog.Index }

@@ -14,20 +14,16 @@ import (
 // forgetOldRecords advances the day keys and the clock's mark, and drops the records that no device needs any longer.
 func (c *Client) forgetOldRecords(context.Context) error {
 	c.core.Advance()
-	backup, err := c.backups.Status()
-	if err != nil {
-		return err
-	}
-	return c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
+	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		c.core.NoteTime(tx, c.core.EstimatedTime())
 		tx.ForgetSeen(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
-		// Deletions must outlast the window in which devices compare their records, and any absence.
+		// The removals of timers must outlast the window in which devices compare their records, and any absence.
 		horizon := min(history.WindowStart(c.core.NowMS()).Add(-core.Day), c.core.NowMS().Add(-c.core.Memory()))
-		tx.ForgetChanges(horizon, backup.On)
+		tx.ForgetChanges(horizon)
 		tx.ForgetUnverified(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
 		tx.ForgetAudiences()
 		c.core.PruneJournal(tx)
-		return c.convs.ForgetSharedDeletions(tx, fx, horizon)
+		return tx.Err()
 	})
 }
 

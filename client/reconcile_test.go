@@ -76,3 +76,38 @@ func TestDevicesThatAgreeSendOnlyADailySummary(t *testing.T) {
 		}
 	})
 }
+
+// Release 0.7 sends and reads only the first version.
+func TestSummaryHasItsFirstVersionOnlyForASiblingThatNeedsIt(t *testing.T) {
+	testenv.Slow(t)
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		phone, words := create(t, m, "Alice")
+		laptop := link(t, m, phone, words, "laptop")
+		time.Sleep(10 * time.Minute)
+		laptop.stop()
+		c, err := client.Open(laptop.cfg)
+		must(t, err)
+		var first, second atomic.Int64
+		from := phone.Account().Device
+		c.WatchSummaries(func(s *history.Summary) {
+			switch {
+			case s.Device != from:
+			case s.Earlier == nil:
+				first.Add(1)
+			default:
+				second.Add(1)
+			}
+		})
+		laptop = run(t, c, laptop.cfg)
+		phone.send(t, phone.id(), "a change")
+		time.Sleep(time.Hour)
+		if first.Load() != 0 || second.Load() == 0 {
+			t.Errorf("got %d summaries of version 1 and %d of version 2, want only the latter", first.Load(), second.Load())
+		}
+		must(t, laptop.AskForEverything())
+		time.Sleep(10 * time.Second)
+		if first.Load() == 0 {
+			t.Error("got no summary of version 1 in answer to one")
+		}
+	})
+}

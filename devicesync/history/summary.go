@@ -17,10 +17,13 @@ const (
 	Window unixms.Time = 90 * day
 )
 
+// The versions of a summary. Release 0.7 reads and writes only the first.
 const (
-	summaryVersion = 1
-	flagAnswer     = 1
+	summaryOfWindow = 1
+	summaryOfAll    = 2
 )
+
+const flagAnswer = 1
 
 // Span is the time from From up to, but not including, To.
 type Span struct{ From, To unixms.Time }
@@ -28,12 +31,15 @@ type Span struct{ From, To unixms.Time }
 // WindowStart returns the start of the oldest day that is compared at now.
 func WindowStart(now unixms.Time) unixms.Time { return max(now-Window, 0) / day * day }
 
-// Spans divides the time from floor, or the start of the window if that is later, up to end. It uses hours for the
+// SpansStart returns floor, or the start of the window at end if that is later.
+func SpansStart(floor, end unixms.Time) unixms.Time { return max(floor, WindowStart(end)) }
+
+// Spans divides the time from SpansStart up to end. It uses hours for the
 // day of end and the day before, where most changes are, and days otherwise.
 func Spans(floor, end unixms.Time) []Span {
 	var spans []Span
 	hoursFrom := end/day*day - day
-	for from := max(floor, WindowStart(end)); from < end; {
+	for from := SpansStart(floor, end); from < end; {
 		length := unixms.Time(day)
 		if from >= hoursFrom {
 			length = hour
@@ -53,12 +59,25 @@ type Summary struct {
 	At     unixms.Time
 	Extras uint64   // the sum of the fingerprints of drafts and of other accounts' names
 	Sums   []uint64 // for each of Spans(Floor, At), the sum of the fingerprints of its records
+
+	Earlier *Earlier // nil in version 1
+}
+
+// Earlier has the sums of fingerprints that show whether a device has missed a deletion or the end of a draft, outside
+// the other sums of its summary.
+type Earlier struct {
+	Deletions uint64 // of those before SpansStart
+	Drafts    uint64 // of those before the floor that are not empty
 }
 
 // Encode returns the bytes of s (docs/internals/formats/devices.md, section 7.8).
 func (s *Summary) Encode() []byte {
 	var b cryptobyte.Builder
-	b.AddUint8(summaryVersion)
+	if s.Earlier == nil {
+		b.AddUint8(summaryOfWindow)
+	} else {
+		b.AddUint8(summaryOfAll)
+	}
 	b.AddBytes(s.Device[:])
 	var flags uint8
 	if s.Answer {
@@ -68,6 +87,10 @@ func (s *Summary) Encode() []byte {
 	b.AddUint64(uint64(s.Floor))
 	b.AddUint64(uint64(s.At))
 	b.AddUint64(s.Extras)
+	if s.Earlier != nil {
+		b.AddUint64(s.Earlier.Deletions)
+		b.AddUint64(s.Earlier.Drafts)
+	}
 	for i, sum := range s.Sums {
 		if sum != 0 {
 			b.AddUint8(uint8(i)) // there are at most 89 days and 48 hours
@@ -83,10 +106,16 @@ func DecodeSummary(p []byte) (*Summary, error) {
 	in := cryptobyte.String(p)
 	s := new(Summary)
 	var version, flags uint8
-	if !in.ReadUint8(&version) || version != summaryVersion || !in.CopyBytes(s.Device[:]) ||
+	if !in.ReadUint8(&version) || version < summaryOfWindow || version > summaryOfAll || !in.CopyBytes(s.Device[:]) ||
 		!in.ReadUint8(&flags) || flags > flagAnswer || !readTime(&in, &s.Floor) || !readTime(&in, &s.At) ||
 		!in.ReadUint64(&s.Extras) {
 		return nil, malformed
+	}
+	if version == summaryOfAll {
+		s.Earlier = new(Earlier)
+		if !in.ReadUint64(&s.Earlier.Deletions) || !in.ReadUint64(&s.Earlier.Drafts) {
+			return nil, malformed
+		}
 	}
 	s.Answer = flags == flagAnswer
 	s.Sums = make([]uint64, len(Spans(s.Floor, s.At)))

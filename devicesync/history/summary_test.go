@@ -2,6 +2,7 @@ package history_test
 
 import (
 	"bytes"
+	"encoding/hex"
 	"errors"
 	"reflect"
 	"testing"
@@ -59,6 +60,32 @@ func TestSummarySurvivesEncoding(t *testing.T) {
 	}
 }
 
+// Release 0.7 reads only the first version, so its bytes must not change.
+func TestSummaryHasTwoVersions(t *testing.T) {
+	const common = "01000000000000000000000000000000" + "01" + "0000000000000002" + "0000000000000003" + "0000000000000004"
+	const span = "00" + "0000000000000005"
+	for want, earlier := range map[string]*history.Earlier{
+		"01" + common + span: nil,
+		"02" + common + "0000000000000006" + "0000000000000007" + span: {Deletions: 6, Drafts: 7},
+		"02" + common + "0000000000000000" + "0000000000000000" + span: {},
+	} {
+		s := &history.Summary{Device: ident.DeviceID{1}, Answer: true, Floor: 2, At: 3, Extras: 4, Sums: []uint64{5}, Earlier: earlier}
+		b := s.Encode()
+		if got := hex.EncodeToString(b); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		if got, err := history.DecodeSummary(b); err != nil || !reflect.DeepEqual(got, s) {
+			t.Errorf("got %+v, %v, want %+v", got, err, s)
+		}
+		for _, version := range []byte{0, 3} {
+			b[0] = version
+			if _, err := history.DecodeSummary(b); !errors.Is(err, fault.Corrupt) {
+				t.Errorf("version %d: got %v, want corrupt", version, err)
+			}
+		}
+	}
+}
+
 func TestRepairManifestSurvivesEncoding(t *testing.T) {
 	m := manifest()
 	m.Repair = true
@@ -86,6 +113,7 @@ func TestStateRecordsSurviveEncoding(t *testing.T) {
 
 func FuzzDecodeSummary(f *testing.F) {
 	f.Add(fullSummary(199*dayMS, 200*dayMS).Encode())
+	f.Add((&history.Summary{Earlier: &history.Earlier{Deletions: 1, Drafts: 2}}).Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := history.DecodeSummary(b)
 		if err == nil && !bytes.Equal(s.Encode(), b) {

@@ -2,7 +2,6 @@ package model
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -84,21 +83,6 @@ func writtenBeforeLateRepair(m *model, f finding) bool {
 	return slices.ContainsFunc(m.rollbacks, func(r rollback) bool {
 		back := x.from.online.heldFor(opportunity, r.lost.until)
 		return back.Sub(r.lost.until) > restoreWindow && x.queued.Sub(back) < replayTime
-	})
-}
-
-// keptByLimitedProfile applies to a deleted message on a profile that had it, and was linked again without history.
-func keptByLimitedProfile(m *model, f finding) bool {
-	d, x := f.device, f.message
-	return d.formerly != nil && x.queued.Before(d.floor()) && len(x.deletions) > 0 &&
-		m.journal.everShown(x, []*device{d.formerly})
-}
-
-// draftedBelowOwnFloor applies to a draft that is too old for a repair, on the device that wrote it before its own floor.
-func draftedBelowOwnFloor(_ *model, f finding) bool {
-	return slices.ContainsFunc(f.device.account.drafts, func(w write) bool {
-		return w.at.Before(w.by.floor()) && time.Since(w.at) >= window &&
-			strings.Contains(f.detail, fmt.Sprintf("%q on %s", w.value, w.by))
 	})
 }
 

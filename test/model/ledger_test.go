@@ -107,7 +107,7 @@ type message struct {
 	original  *message // the message whose file it forwards, or nil
 	blocked   bool     // all devices of the recipient had blocked the author when it was written
 	changes   []write
-	deletions []write           // of the message in one account; only by and at are set
+	deletions []write           // of the message in one account; key is byClearing or empty
 	cleared   map[*account]bool // the account may have removed it with others
 	readBy    map[*account]bool // the account has read the conversation since it was written
 	underWay  bool              // its device was running when it was queued, and so began to send it

@@ -352,10 +352,9 @@ func missedResendLimit(x *message, d *device) limit {
 	return noLimit
 }
 
-// resendLimit returns the limit by which x may return after a deletion.
-func (m *model) resendLimit(x *message, t transfer) limit {
-	afterRestore := m.resentLimit(t) != noLimit && sendingSpan(x.from, x.queued).until.Sub(x.queued) >= window
-	if x.resent.Sub(x.queued) >= window || afterRestore {
+// repeatedLimit returns the limit by which x may return after a clearing: a restore has made its sender store it again, long after.
+func (m *model) repeatedLimit(x *message, t transfer) limit {
+	if m.resentLimit(t) != noLimit && sendingSpan(x.from, x.queued).until.Sub(x.queued) >= window {
 		return limitOldMessage
 	}
 	return noLimit

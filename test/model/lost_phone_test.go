@@ -91,7 +91,8 @@ func (o *oracle) judgeBackup(a *account) {
 				}
 			}
 			for _, x := range b.deleted {
-				if o.views[d].readable(x) && o.resendLimit(x, o.transferOf(x)) == noLimit {
+				final := func(w write) bool { return w.by.account == a && !o.mayReturn(x, o.transferOf(x), w) }
+				if o.views[d].readable(x) && slices.ContainsFunc(x.deletions, final) {
 					o.fail("undeleted-by-backup", "%s shows %v, which was deleted before a backup", d, x)
 				}
 			}

@@ -170,7 +170,7 @@ func deleteMessage(ctx context.Context, m *model, c *call) error {
 		return err
 	}
 	m.noteScheduledWithdrawals(shown)
-	m.noteDeletion(c.message, c.device)
+	m.noteDeletion(c.message, c.device, "")
 	return nil
 }
 
@@ -191,8 +191,11 @@ func (m *model) noteScheduledWithdrawals(removed []client.Message) {
 	}
 }
 
-func (m *model) noteDeletion(x *message, d *device) {
-	x.deletions = append(x.deletions, write{by: d, at: time.Now()})
+// byClearing is the key of a deletion that was part of a clearing.
+const byClearing = "clearing"
+
+func (m *model) noteDeletion(x *message, d *device, key string) {
+	x.deletions = append(x.deletions, write{by: d, at: time.Now(), key: key})
 	x.cleared[d.account] = true
 	m.noteWithdrawal(x, d.account)
 }
@@ -216,7 +219,7 @@ func (m *model) clearing(ctx context.Context, d *device, p peer, operation func(
 	m.noteScheduledWithdrawals(shown)
 	for _, msg := range shown {
 		if x := m.messageWithID(msg.ID); x != nil {
-			m.noteDeletion(x, d)
+			m.noteDeletion(x, d, byClearing)
 		}
 	}
 	return nil

@@ -124,12 +124,11 @@ func (o *oracle) mayBeMember(s *membership, t transfer) bool {
 // judgeRemoval requires that x, which d shows, was not deleted and has not expired.
 func (o *oracle) judgeRemoval(x *message, t transfer, d *device) {
 	for _, w := range x.deletions {
-		if x.cleared[d.account] && x.resent.After(w.at) { // a clearing covers nothing that the user sends afterwards
+		if o.mayReturn(x, t, w) {
 			continue
 		}
 		copied := transfer{w.by, peer{account: w.by.account}, sendingSpan(w.by, w.at)}
-		if w.by.account == d.account && transferLimit(copied, d.account) == noLimit &&
-			(w.by == d || ageLimit(d.account, x) == noLimit) && o.resendLimit(x, t) == noLimit {
+		if w.by.account == d.account && transferLimit(copied, d.account) == noLimit {
 			o.fail("undeleted", "%s shows %v, which %s deleted", d, x, w.by)
 			break
 		}
@@ -144,6 +143,11 @@ func (o *oracle) judgeRemoval(x *message, t transfer, d *device) {
 	if timed && time.Since(t.stored.until) > x.timer.After+opportunity {
 		o.fail("unexpired", "%s shows %v after its timer of %v", d, x, x.timer.After)
 	}
+}
+
+// mayReturn reports whether x may be shown after the deletion w. A clearing covers nothing that is sent afterwards.
+func (o *oracle) mayReturn(x *message, t transfer, w write) bool {
+	return w.key == byClearing && (x.resent.After(w.at) || o.repeatedLimit(x, t) != noLimit)
 }
 
 // mayBeGone reports whether a user's action or a timer may have removed x from a.
@@ -283,7 +287,8 @@ func (o *oracle) changeIsDue(x *message, w write, a *account) bool {
 	if x.to.group != nil && strings.HasPrefix(w.key, fieldVote) { // it passes a block
 		owed = x.to.group.includes(sinceWritten, a)
 	}
-	return ageLimit(a, x) == noLimit && owed && transferLimit(t, a) == noLimit && o.readmissionLimit(t, a) == noLimit
+	compared := w.key == fieldDeleted || ageLimit(a, x) == noLimit
+	return compared && owed && transferLimit(t, a) == noLimit && o.readmissionLimit(t, a) == noLimit
 }
 
 // racesDemotion reports whether a change of x may have been stored after a demotion that its device did not know of.

@@ -57,13 +57,12 @@ func (o *oracle) judgeRestoredDeletion(x *message, d *device) {
 // repetitionIsDue reports whether the recovered device d must have learned of the deletion w, which t has stored.
 func (o *oracle) repetitionIsDue(w write, t transfer, d *device) bool {
 	author, g := w.by.account, t.to.group
-	recent := time.Since(w.at) < window
-	if d.account == author && recent {
+	if d.account == author {
 		return true
 	}
 	if g == nil {
 		contacts := author.trusts[d.account] && d.account.trusts[author] && !author.blockedSince(d.account, w.at)
-		return contacts && recent && d.root().born.After(w.at)
+		return contacts && d.root().born.After(w.at)
 	}
 	_, authorIn := g.member(author).certain.covering(t.stored)
 	return authorIn && o.views[d].groups[g].Status == client.GroupJoined && g.member(d.account).stays(w.at) &&

@@ -112,16 +112,3 @@ func (c *Conversations) RestoreDeletions(tx *store.Tx, fx *core.Effects) error {
 	}
 	return tx.Err()
 }
-
-// ForgetSharedDeletions removes the deletions from before a time from the documents.
-func (c *Conversations) ForgetSharedDeletions(tx *store.Tx, fx *core.Effects, before unixms.Time) error {
-	for _, d := range c.sharedDeletions(tx) {
-		if d.At >= before {
-			break
-		}
-		if err := c.core.Docs(tx).Remove(unixms.Of(fx.Now), devicesync.Deletions, d.subject); err != nil {
-			return err
-		}
-	}
-	return c.core.SaveDocuments(tx)
-}

@@ -7,7 +7,7 @@
 //
 // A device can also miss messages later: they expire, or the account leaves their group. The devices therefore
 // exchange summaries (reconcile.go), and send each other the records that differ in the same way as a history
-// (repair.go), but none from before a device's limit (limit.go).
+// (repair.go), but none from before a device's limit (limit.go). Deletions pass that limit, at any age (deletions.go).
 // Formats: docs/internals/formats, sections 7.5, 7.8 and 10.
 //
 // The package owns the rows of transfers. A job has a worker for each (workers.go).

@@ -12,7 +12,7 @@ import (
 
 // Each device has a history limit: the time from which it may have the account's messages. A device that is linked
 // without history is limited to its link. Any other gets the limit of the device that sends it a history, so nobody
-// passes on more than they have. No repair contains records from before the limit, whatever its recipient asks for.
+// passes on more than they have. No repair contains content from before the limit, whatever its recipient asks for.
 
 // RecordLimit records the limit of a device that is about to be linked. The caller stores the documents before the
 // link, so that no device ever sees the new one without its limit.

@@ -66,6 +66,10 @@ func (c *Histories) packRef(tx *store.Tx, p *history.Packer, r store.Ref) bool {
 		conversation := hex.EncodeToString(r.Account[:])
 		text, at := tx.Draft(conversation)
 		return p.Draft(&history.Draft{Conversation: conversation, At: at, Text: text})
+	case store.RefDraftEnd:
+		return packDraftEnd(tx, p, r)
+	case store.RefDeletions:
+		return packDeletions(tx, p, r)
 	case store.RefOffers:
 		for _, o := range tx.NameOffers() {
 			offer := history.Offer{From: o.Sender, Name: o.Name}

@@ -168,7 +168,8 @@ func (c *Histories) summarize(tx *store.Tx, fx *core.Effects, maySend bool) (don
 	summary := history.Summary{Device: c.core.Keys.Device(), Floor: c.core.Floor(tx), At: now}
 	tx.RefreshSums(history.WindowStart(now))
 	summary.Extras = tx.SumExtras(summary.Floor)
-	root := summary.Extras
+	summary.Earlier = sumEarlier(tx, &summary)
+	root := summary.Extras + summary.Earlier.Deletions + summary.Earlier.Drafts
 	for _, span := range history.Spans(summary.Floor, now) {
 		sum := tx.Sum(span.From, span.To)
 		summary.Sums = append(summary.Sums, sum)
@@ -180,8 +181,9 @@ func (c *Histories) summarize(tx *store.Tx, fx *core.Effects, maySend bool) (don
 			return false
 		}
 		summary.Answer = !scheduled && now.Sub(s.Asked) < promptAnswer
-		tx.AddDelivery(&store.Delivery{Kind: store.DeliverySummary, Peer: c.core.Me.Key(), SentAt: now,
-			Body: summary.Encode()})
+		for _, body := range c.versionsOf(tx, summary) {
+			tx.AddDelivery(&store.Delivery{Kind: store.DeliverySummary, Peer: c.core.Me.Key(), SentAt: now, Body: body})
+		}
 		fx.Kick(c.core.Me)
 		s.SentAt, s.Root = now, root
 	}
@@ -207,8 +209,9 @@ func (c *Histories) ApplySummary(tx *store.Tx, fx *core.Effects, body []byte, st
 		return nil
 	}
 	s := loadSibling(tx, summary.Device)
-	if summary.At <= s.SummaryAt && s.SummaryAt <= storedAt {
-		return nil // the mailbox is being read again
+	fuller := summary.At == s.SummaryAt && summary.Earlier != nil && !s.sumsEarlier()
+	if summary.At <= s.SummaryAt && s.SummaryAt <= storedAt && !fuller {
+		return nil // the mailbox is being read again, or this is the first version of the same summary
 	}
 	if dropped := core.MetaDroppedAt.Get(tx); s.SummaryAt < dropped {
 		s.Sent = nil // the offers of earlier repairs may have given way

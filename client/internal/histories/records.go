@@ -172,7 +172,7 @@ func (im *importer) addEarlier(m *store.Message, order uint64) bool {
 func (im *importer) addMissed(m *store.Message) bool {
 	c, now := im.c, unixms.Of(im.fx.Now)
 	at := max(m.SentAt, m.StoredAt)
-	if at < history.WindowStart(now) { // its deletion may be forgotten
+	if at < history.WindowStart(now) { // its expiry may be forgotten
 		return false
 	}
 	if m.Mine && m.State == store.StateQueued && at < c.core.Floor(im.tx) { // no repair would report its failure

@@ -113,7 +113,7 @@ func (c *Histories) compare(d ident.DeviceID, maySend bool) (done bool, err erro
 	})
 }
 
-// differences returns the spans and records from limit on to send to the sibling, and marks them as sent.
+// differences returns the spans and records to send to the sibling, with no content from before limit, and marks them as sent.
 // Transfers last for keep.
 func (s *sibling) differences(tx *store.Tx, limit, now unixms.Time, keep time.Duration) (spans []history.Span,
 	refs []store.Ref) {
@@ -149,7 +149,7 @@ func (s *sibling) differences(tx *store.Tx, limit, now unixms.Time, keep time.Du
 	if own := tx.SumExtras(floor); own != summary.Extras && s.markSent(0, own, summary.Extras, now) {
 		refs = append(refs, tx.PlanExtras(floor)...)
 	}
-	return spans, refs
+	return spans, append(s.earlierDifferences(tx, summary, now), refs...)
 }
 
 // planRepairs stores the transfers of records and files to another device.

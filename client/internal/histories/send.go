@@ -86,11 +86,11 @@ func (c *Histories) Terms() Terms {
 	return Terms{Withhold: c.withhold.Load(), Files: c.filesLimit.Load()}
 }
 
-// HandOver starts sending this device's history to a device, unless the terms withhold it. Errors: those of Send, Limited (it
-// is too large).
+// HandOver starts sending this device's history to a device, or only its deletions if the terms withhold it. Errors: those of
+// Send, Limited (it is too large).
 func (c *Histories) HandOver(to ident.DeviceID, terms Terms) error {
 	if terms.Withhold {
-		return nil
+		return c.sendDeletions(to)
 	}
 	return c.send(to, terms.Files)
 }

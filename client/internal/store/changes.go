@@ -121,10 +121,11 @@ func (tx *Tx) Pinned(conversation string) (out []Message) {
 	return out
 }
 
-// ForgetChanges deletes the changes and reactions from before a time whose messages do not exist. If backedUp is set, the
-// removals that a user caused stay: an old device that is linked again would put their messages back into the backup.
-func (tx *Tx) ForgetChanges(before unixms.Time, backedUp bool) {
-	tx.Exec("DELETE FROM changes WHERE noted < ? AND NOT (? AND "+byUser+") AND "+withoutMessage, before, backedUp)
+// ForgetChanges deletes the changes and reactions from before a time whose messages do not exist, except the permanent
+// deletions.
+func (tx *Tx) ForgetChanges(before unixms.Time) {
+	tx.Exec("DELETE FROM changes WHERE noted < ? AND NOT ("+byUser+" OR kind = 2) AND "+withoutMessage, before)
+	tx.forgetSurplusDeletions(before)
 	tx.Exec("DELETE FROM reactions WHERE at < ? AND "+withoutMessage, before)
 	tx.Exec("DELETE FROM gone WHERE at < ?", before)
 }

@@ -144,12 +144,12 @@ func TestNewestDraftCounts(t *testing.T) {
 			t.Errorf("got %q at %d, want new at 20", text, at)
 		}
 		tx.React(Reaction{Message: ident.MessageID{1}, Emoji: "+", Conversation: "c", Stamp: Stamp{At: 100}})
-		tx.AddChange(Change{Message: ident.MessageID{1}, Kind: ChangeDelete, Stamp: Stamp{At: 5}}, 100)
-		tx.ForgetChanges(100, false)
+		tx.AddChange(Change{Message: ident.MessageID{1}, Kind: ChangePin, Stamp: Stamp{At: 5}}, 100)
+		tx.ForgetChanges(100)
 		if len(tx.Changes(ident.MessageID{1}, ident.AccountID{})) != 1 {
 			t.Error("a change that is new was forgotten")
 		}
-		tx.ForgetChanges(101, true)
+		tx.ForgetChanges(101)
 		if len(tx.Changes(ident.MessageID{1}, ident.AccountID{})) != 0 {
 			t.Error("an old change without its message was kept")
 		}

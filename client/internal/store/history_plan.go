@@ -26,6 +26,10 @@ const (
 	RefOffers  RefKind = 6 // the usernames that Account offers
 	RefPart    RefKind = 7 // like RefChanges, but only Part of Parts
 	RefName    RefKind = 8 // the name of Account, without the rest of RefPeer
+
+	// These refer to no content, so a device may get them whatever its history limit.
+	RefDeletions RefKind = 9  // the deletions of message ID by Account
+	RefDraftEnd  RefKind = 10 // the end of the drafts that the one of RefDraft has replaced
 )
 
 // Ref identifies an item of the store to include in a history.
@@ -48,9 +52,9 @@ func encodeRefs(refs []Ref) (out []byte) {
 		switch r.Kind {
 		case RefMessage:
 			out = binary.BigEndian.AppendUint64(out, uint64(r.Seq))
-		case RefPeer, RefDraft, RefOffers, RefName:
+		case RefPeer, RefDraft, RefOffers, RefName, RefDraftEnd:
 			out = append(out, r.Account[:]...)
-		case RefChanges:
+		case RefChanges, RefDeletions:
 			out = append(append(out, r.ID[:]...), r.Account[:]...)
 		case RefPart:
 			out = append(append(out, r.ID[:]...), r.Account[:]...)
@@ -65,7 +69,7 @@ func encodeRefs(refs []Ref) (out []byte) {
 }
 
 var refSizes = map[RefKind]int{RefMessage: 8, RefPeer: 33, RefChanges: 16 + 33, RefFile: 16 + 8 + 4, RefDraft: 33,
-	RefOffers: 33, RefPart: 16 + 33 + 2 + 2, RefName: 33}
+	RefOffers: 33, RefPart: 16 + 33 + 2 + 2, RefName: 33, RefDeletions: 16 + 33, RefDraftEnd: 33}
 
 func decodeRefs(b []byte) (out []Ref, err error) {
 	bad := fault.New(fault.Corrupt, "read history plan", "malformed")
@@ -79,9 +83,9 @@ func decodeRefs(b []byte) (out []Ref, err error) {
 		switch r.Kind {
 		case RefMessage:
 			r.Seq = int64(binary.BigEndian.Uint64(p))
-		case RefPeer, RefDraft, RefOffers, RefName:
+		case RefPeer, RefDraft, RefOffers, RefName, RefDraftEnd:
 			copy(r.Account[:], p)
-		case RefChanges:
+		case RefChanges, RefDeletions:
 			copy(r.ID[:], p)
 			copy(r.Account[:], p[16:])
 		case RefPart:

@@ -151,14 +151,7 @@ func (tx *Tx) SumExtras(floor unixms.Time) uint64 {
 
 // PlanSpan returns the records of a span: first the deletions, then each message with its changes.
 func (tx *Tx) PlanSpan(from, to unixms.Time) (refs []Ref) {
-	tx.Query("SELECT DISTINCT message, author FROM changes WHERE "+deletionInSpan, []any{from, to},
-		func(s *sqlite3.Stmt) bool {
-			r := Ref{Kind: RefChanges, Size: 400}
-			copy(r.ID[:], s.ColumnRawBlob(0))
-			copy(r.Account[:], s.ColumnRawBlob(1))
-			refs = append(refs, r)
-			return true
-		})
+	refs = tx.planDeletions("changes WHERE "+deletionInSpan, from, to)
 	tx.Query("SELECT seq, id, sender, length(body), "+
 		"(SELECT total(length(body) + 200) FROM changes WHERE message = m.id AND author = m.sender) + "+
 		"(SELECT count(*) * 260 FROM reactions WHERE message = m.id AND author = m.sender) "+

@@ -47,7 +47,11 @@ func TestSumsFollowEveryChangeAndReadOnlyItsHour(t *testing.T) {
 		}},
 		{"delete", 2, func(tx *Tx) { tx.AddChange(change(ChangeDelete, end-1), end) }},
 		{"remove", 1, func(tx *Tx) { tx.RemoveMessage(m) }},
-		{"forget", 1, func(tx *Tx) { tx.ForgetChanges(end+1, false) }},
+		{"expire", 1, func(tx *Tx) {
+			m.Placed = m.SentAt
+			tx.RemoveForGood(m, end)
+		}},
+		{"forget", 1, func(tx *Tx) { tx.ForgetChanges(end + 1) }},
 	}
 	db := fresh(t)
 	var last uint64
