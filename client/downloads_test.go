@@ -265,17 +265,19 @@ func TestFileExpiresWhenItSays(t *testing.T) {
 			alice.sendFile(t, bob.id(), f, func(o *client.Outgoing) { o.Keep = keep })
 			time.Sleep(time.Hour)
 			original := bob.attachment(t, f)
-			_, err := bob.Send(patient(t), carol.id(), client.Outgoing{Text: "look", Forward: []client.Attachment{original}})
+			_, err := bob.Send(patient(t), carol.id(), client.Outgoing{Text: "look", Forward: []client.Attachment{original}, Keep: keep})
 			must(t, err)
 			forwarded := carol.message(t, "look").Attachments[0]
-			if d := forwarded.ExpiresAt.Sub(original.ExpiresAt).Abs(); d > time.Minute {
-				t.Errorf("keep %v: the forwarded file expires %v apart from its original", keep, d)
+			if d := forwarded.ExpiresAt.Sub(original.ExpiresAt) - time.Hour; d.Abs() > time.Minute {
+				t.Errorf("keep %v: the life of the forwarded file differs by %v from that of its original", keep, d)
 			}
+			alice.sendFile(t, bob.id(), lost{"unread", 10}, func(o *client.Outgoing) { o.Keep = keep })
+			unread := bob.attachment(t, lost{"unread", 10})
 			for _, d := range all {
 				d.stop()
 			}
-			time.Sleep(time.Until(original.ExpiresAt) - 5*time.Minute)
-			_, err = bob.reopen(t).SaveAttachment(patient(t), original, t.TempDir())
+			time.Sleep(time.Until(unread.ExpiresAt) - 5*time.Minute)
+			_, err = bob.reopen(t).SaveAttachment(patient(t), unread, t.TempDir())
 			must(t, err)
 			time.Sleep(10 * time.Minute)
 			if keep == 0 {

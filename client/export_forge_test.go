@@ -14,7 +14,7 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// ForgeFile stores data under the key of another file, and returns an attachment to forward. With falseDigest
+// ForgeFile stores data under the key of another file, and returns an attachment for Sharing. With falseDigest
 // it also claims the other file's digest.
 func (c *Client) ForgeFile(ctx context.Context, of Attachment, data []byte, falseDigest bool) (Attachment, error) {
 	var sealed bytes.Buffer
@@ -37,4 +37,10 @@ func (c *Client) ForgeFile(ctx context.Context, of Attachment, data []byte, fals
 		f.Digest = of.file.GetDigest()
 	}
 	return Attachment{file: f}, err
+}
+
+// Sharing returns m with a reference to another message's upload, as release 0.7 forwards a file.
+func (m Outgoing) Sharing(a Attachment) Outgoing {
+	m.files = append(m.files, a.file)
+	return m
 }

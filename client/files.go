@@ -126,41 +126,53 @@ func (c *Client) checkFiles(m *Outgoing) error {
 var mediaTypes = map[string]string{".webm": "video/webm", ".mov": "video/quicktime", ".heic": "image/heic",
 	".m4a": "audio/mp4"}
 
-// sealFiles encrypts a message's files and stores them in the profile.
+// sealFiles encrypts a message's files and stores them in the profile. Forwarded ones get an upload of their own, because an
+// upload ends with its message.
 func (c *Client) sealFiles(ctx context.Context, m *Outgoing) (taken []attachments.SealedFile, err error) {
-	for _, f := range m.Files {
-		extension := strings.ToLower(filepath.Ext(f.Name))
-		kind := cmp.Or(f.Type, mediaTypes[extension], mime.TypeByExtension(extension))
-		t, err := c.files.Seal(ctx, f.Data, &bodyv1.Attachment{Name: content.SafeName(f.Name),
-			MediaType: kind,
-			Width:     uint32(f.Width), Height: uint32(f.Height),
-			DurationMs: uint32(f.Duration.Milliseconds()),
-			Preview:    f.Preview, Waveform: f.Waveform})
-		if err == nil {
-			t.SetLife(m.Keep)
-			if m.Keep == 0 && m.wait > 0 {
-				c.files.Prolong(&t, m.wait)
-			}
-			taken = append(taken, t)
-			if f.Size != 0 && t.File.GetSize() != uint64(f.Size) {
-				err = fault.New(fault.Invalid, "send file", "%q changed while it was read: it had %d bytes, then %d",
-					f.Name, f.Size, t.File.GetSize())
-			}
+	take := func(t attachments.SealedFile) {
+		t.SetLife(m.Keep)
+		if m.Keep == 0 && m.wait > 0 {
+			c.files.Prolong(&t, m.wait)
 		}
+		taken = append(taken, t)
+		m.files = append(m.files, t.File)
+	}
+	for _, f := range m.Files {
+		t, err := c.sealFile(ctx, f)
 		if err != nil {
 			c.files.Forget(taken)
 			return nil, err
 		}
-		m.files = append(m.files, t.File)
+		take(t)
 	}
 	for _, a := range m.Forward {
-		m.files = append(m.files, c.forwarded(a))
+		t, err := c.files.Reseal(ctx, a.message.ID, a.file)
+		if err != nil {
+			c.files.Forget(taken)
+			return nil, err
+		}
+		take(t)
 	}
 	return taken, nil
 }
 
-// forwarded returns the reference to a file for a new message, which states the life that the file has left.
-func (c *Client) forwarded(a Attachment) *bodyv1.Attachment {
+func (c *Client) sealFile(ctx context.Context, f File) (attachments.SealedFile, error) {
+	extension := strings.ToLower(filepath.Ext(f.Name))
+	kind := cmp.Or(f.Type, mediaTypes[extension], mime.TypeByExtension(extension))
+	t, err := c.files.Seal(ctx, f.Data, &bodyv1.Attachment{Name: content.SafeName(f.Name), MediaType: kind,
+		Width: uint32(f.Width), Height: uint32(f.Height), DurationMs: uint32(f.Duration.Milliseconds()),
+		Preview: f.Preview, Waveform: f.Waveform})
+	if err == nil && f.Size != 0 && t.File.GetSize() != uint64(f.Size) {
+		c.files.Forget([]attachments.SealedFile{t})
+		return t, fault.New(fault.Invalid, "send file", "%q changed while it was read: it had %d bytes, then %d",
+			f.Name, f.Size, t.File.GetSize())
+	}
+	return t, err
+}
+
+// scheduledFile returns the reference with which a scheduled message takes over a file of its note. It states the life that the
+// file has left.
+func (c *Client) scheduledFile(a Attachment) *bodyv1.Attachment {
 	f := proto.CloneOf(a.file)
 	f.KeepSeconds = uint32(max(1, a.ExpiresAt.Sub(c.core.Net.Now())/time.Second))
 	return f

@@ -32,16 +32,14 @@ func TestOtherBytesUnderTheKeyOfAFileDoNotSpoilIt(t *testing.T) {
 					Files: []client.File{{Name: genuine.name, Data: bytes.NewReader(genuine.data())}}})
 				must(t, err)
 				file := mallory.message(t, genuine.name).Attachments[0]
-				_, err = bob.Send(patient(t), alice.id(), client.Outgoing{Text: genuine.name,
-					Forward: []client.Attachment{file}})
+				_, err = bob.Send(patient(t), alice.id(), client.Outgoing{Text: genuine.name}.Sharing(file))
 				must(t, err)
 				alice.message(t, genuine.name)
 
 				forged := lost{"forged", c.size}
 				fake, err := mallory.ForgeFile(patient(t), file, forged.data(), c.falseDigest)
 				must(t, err)
-				_, err = mallory.Send(patient(t), alice.id(), client.Outgoing{Text: forged.name,
-					Forward: []client.Attachment{fake}})
+				_, err = mallory.Send(patient(t), alice.id(), client.Outgoing{Text: forged.name}.Sharing(fake))
 				must(t, err)
 				alice.message(t, forged.name)
 

@@ -185,7 +185,7 @@ func (c *Client) findFiles(tx *store.Tx, s *Scheduled) {
 		s.Files = c.attachmentsOf(&Message{ID: s.note, From: c.core.Me}, m.SentAt, content.Attachments(body))
 		s.out.files = nil
 		for _, f := range s.Files {
-			s.out.files = append(s.out.files, c.forwarded(f))
+			s.out.files = append(s.out.files, c.scheduledFile(f))
 		}
 	}
 	s.lost = len(s.Files) == 0

@@ -38,8 +38,8 @@ type Outgoing struct {
 	Mentions []ident.AccountID
 
 	Files   []File       // uploaded before the message is sent
-	Forward []Attachment // files of other messages; at most MaxFiles in all, whose previews are shrunk to fit
-	// Keep is how long nodes keep Files, from a minute to the cluster's limit. 0 means as long as the
+	Forward []Attachment // files of other messages, uploaded anew; at most MaxFiles in all, whose previews are shrunk to fit
+	// Keep is how long nodes keep the files, from a minute to the cluster's limit. 0 means as long as the
 	// message: see Client.KeepDays.
 	Keep time.Duration
 
@@ -81,7 +81,8 @@ type Receipt struct {
 }
 
 // Send stores m in the durable outbox, approves the peer, and returns. A message to the own account is a note
-// to self. Files are read to their end and stored, encrypted, in the profile. Errors: Invalid (limits,
+// to self. Files are read to their end and stored, encrypted, in the profile. A forwarded one that is not on this device is
+// downloaded first, as by OpenAttachment. Errors: Invalid (limits,
 // including the cluster's for files), NotFound (an invalid or deleted account, or an unknown group), Denied (this
 // device was revoked, or the account is not a member of the group or cannot post in it), errors from reading a file.
 func (c *Client) Send(ctx context.Context, peer ident.Peer, m Outgoing) (Sent, error) {

@@ -16,7 +16,7 @@ func TestFreedFilesStayAwayUntilTheyAreOpened(t *testing.T) {
 		bob.sendFile(t, alice.id(), photo)
 		bob.sendFile(t, alice.id(), shared)
 		time.Sleep(time.Hour)
-		_, err := alice.Send(patient(t), alice.id(), client.Outgoing{Forward: []client.Attachment{alice.attachment(t, shared)}})
+		_, err := alice.Send(patient(t), alice.id(), client.Outgoing{}.Sharing(alice.attachment(t, shared)))
 		must(t, err)
 
 		before, err := alice.Storage(patient(t))

@@ -134,8 +134,7 @@ func (a *app) forwardCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "forward MESSAGE PEER...",
 		Long: `forward sends a message's text and files as a message of your own, without naming its
-author. Metadata is removed as by send. Files without any are not uploaded again if the
-nodes will store them long enough.`,
+author. Metadata is removed as by send. Files are uploaded again for each peer.`,
 		Example: "  sessionctl forward last:bob carol",
 		GroupID: "talk",
 		Args:    atLeast("MESSAGE", "PEER"),

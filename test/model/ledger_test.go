@@ -104,8 +104,7 @@ type message struct {
 	replyTo     string // a label
 	file        string // the contents of its file, or ""
 
-	original  *message // the message whose file it forwards, or nil
-	blocked   bool     // all devices of the recipient had blocked the author when it was written
+	blocked   bool // all devices of the recipient had blocked the author when it was written
 	changes   []write
 	deletions []write           // of the message in one account; key is byClearing or empty
 	cleared   map[*account]bool // the account may have removed it with others

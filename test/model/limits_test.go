@@ -25,14 +25,13 @@ const (
 	limitNoHistory     limit = "No history"
 	limitOldMessage    limit = "Old message"
 	limitRejoin        limit = "Rejoin"
-	limitForwardedFile limit = "Forwarded file"
 	limitRestore       limit = "Restore"
 	limitAbsence       limit = "Absence"
 	limitWrongClock    limit = "Wrong clock"
 )
 
 var limits = []limit{limitExpiry, limitFullMailbox, limitRemovedSender, limitWithdrawn, limitLostDevices,
-	limitFormerMember, limitNoHistory, limitOldMessage, limitRejoin, limitForwardedFile,
+	limitFormerMember, limitNoHistory, limitOldMessage, limitRejoin,
 	limitRestore, limitAbsence, limitWrongClock}
 
 const (
@@ -371,19 +370,12 @@ func draftLimit(d *device, text string) limit {
 
 // fileLimit returns the limit by which the file of x may be gone from the nodes.
 func fileLimit(x *message) limit {
-	upload := x
-	for upload.original != nil {
-		upload = upload.original
-		if upload.deletedForEveryone() || upload.mayHaveExpired(time.Now()) {
-			return limitForwardedFile
-		}
-	}
-	if time.Since(sendingSpan(upload.from, upload.queued).from) >= x.from.model.keep {
+	uploaded := sendingSpan(x.from, x.queued)
+	if time.Since(uploaded.from) >= x.from.model.keep {
 		return limitExpiry
 	}
 	for _, r := range x.from.model.rollbacks {
-		lost := (spans{sendingSpan(upload.from, upload.queued)}).overlaps(r.lost)
-		if lost && (upload.from.gone() || mayBeGone(upload, upload.from.account)) {
+		if (spans{uploaded}).overlaps(r.lost) && (x.from.gone() || mayBeGone(x, x.from.account)) {
 			return limitRestore
 		}
 	}

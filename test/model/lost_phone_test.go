@@ -102,7 +102,7 @@ func (o *oracle) judgeBackup(a *account) {
 
 // hasBackedUpFile reports whether d can get the file of x from its account's backup, into which its sender put it.
 func (m *model) hasBackedUpFile(d *device, x *message) bool {
-	return d.limitedBy == nil && x.original == nil && slices.ContainsFunc(d.account.backups, func(b historyBackup) bool {
+	return d.limitedBy == nil && slices.ContainsFunc(d.account.backups, func(b historyBackup) bool {
 		return b.by == x.from && slices.Contains(b.shown, x) && m.undoneBackupLimit(b, d) == noLimit
 	})
 }

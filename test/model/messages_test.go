@@ -83,9 +83,14 @@ func forward(ctx context.Context, m *model, c *call) error {
 	if len(found) == 0 || len(found[0].Attachments) == 0 {
 		return client.ErrNotFound
 	}
+	// The download comes first, so that the message's time is that of its queueing.
+	in, err := c.device.SeekAttachment(ctx, found[0].Attachments[0])
+	if err != nil {
+		return err
+	}
+	defer in.Close()
 	x := m.compose(ctx, c)
 	x.file = c.message.file
-	x.original = c.message
 	return m.send(ctx, x, client.Outgoing{Forward: found[0].Attachments})
 }
 

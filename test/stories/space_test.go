@@ -193,10 +193,12 @@ func TestExpiredFilesStayDeletedAfterARestore(t *testing.T) {
 		restore(backup)
 		restore(save(t, w))
 		bob.reopen(t)
-		if _, err := bob.OpenAttachment(patient(t), bob.gets(t, "flood.bin").Attachments[0]); !errors.Is(err, client.ErrNotFound) {
-			t.Errorf("the deleted file: got %v, want NotFound", err)
+		for _, name := range []string{"flood.bin", "forwarded.bin"} {
+			if _, err := bob.OpenAttachment(patient(t), bob.gets(t, name).Attachments[0]); !errors.Is(err, client.ErrNotFound) {
+				t.Errorf("the deleted %s: got %v, want NotFound", name, err)
+			}
 		}
-		bob.saves(t, "forwarded.bin", file)
+		bob.savesOf(t, bob.gets(t, "again"), "forwarded.bin", file)
 		bob.saves(t, "later.bin", file)
 	})
 }

@@ -172,7 +172,7 @@ func (r reader) Read(p []byte) (int, error) {
 }
 
 // Attach holds an outgoing message until its files are uploaded: both the newly sealed ones in taken and those
-// that were sent before.
+// that were uploaded for its first attempt, or with its note if it was scheduled.
 func (c *Attachments) Attach(tx *store.Tx, fx *core.Effects, message ident.MessageID, taken []SealedFile,
 	files []*bodyv1.Attachment) {
 	for _, t := range taken {
@@ -183,7 +183,7 @@ func (c *Attachments) Attach(tx *store.Tx, fx *core.Effects, message ident.Messa
 		if !ok {
 			continue
 		}
-		if sent.StoredAt != 0 { // it is forwarded, and an admin may have deleted it
+		if sent.StoredAt != 0 { // an admin may have deleted it since
 			c.verifyAgain(tx, sent)
 		}
 		tx.UseSentFile(sent.ID, message)

@@ -87,7 +87,7 @@ func (s *Service) openFiles(ctx context.Context, r sessionapi.SendRequest) (*fil
 		if r.Voice || r.Record {
 			err = set.prepareVoice(&set.files[i], r.Original)
 		} else {
-			_, err = set.prepare(&set.files[i], r.Original)
+			err = set.prepare(&set.files[i], r.Original)
 		}
 		if err != nil {
 			return set, wrap("send "+render.Printable(set.files[i].Name), err)

@@ -57,8 +57,7 @@ func TestPicturesLoseTheirMetadata(t *testing.T) {
 func prepare(t *testing.T, s *Service, f *client.File, original bool) error {
 	set := &fileSet{s: s, limit: 1 << 20}
 	t.Cleanup(set.close)
-	_, err := set.prepare(f, original)
-	return err
+	return set.prepare(f, original)
 }
 
 func TestInterfacesAskBeforeMetadataIsSent(t *testing.T) {
@@ -67,7 +66,7 @@ func TestInterfacesAskBeforeMetadataIsSent(t *testing.T) {
 	for _, content := range []string{"II*\x00 a raw picture", "\x00\x00\x00\x18ftypheic, cut short", dashcam} {
 		set := &fileSet{s: &Service{interactive: true}, limit: 1 << 20}
 		f := client.File{Name: "a", Data: strings.NewReader(content)}
-		if _, err := set.prepare(&f, false); err != nil {
+		if err := set.prepare(&f, false); err != nil {
 			t.Fatal(err)
 		}
 		if err := set.consent(t.Context()); !errors.As(err, new(ConsentError)) {
@@ -86,7 +85,7 @@ func TestMediaThatIsTooLargeToCleanIsRefused(t *testing.T) {
 		set := &fileSet{s: &Service{}, limit: 20}
 		defer set.close()
 		f := client.File{Name: "a.png", Data: bytes.NewReader(photo()), Size: size}
-		if _, err := set.prepare(&f, false); !errors.Is(err, client.ErrInvalid) {
+		if err := set.prepare(&f, false); !errors.Is(err, client.ErrInvalid) {
 			t.Errorf("size %d: got %v, want it refused", size, err)
 		}
 	}

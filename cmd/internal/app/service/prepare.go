@@ -113,14 +113,13 @@ func (set *fileSet) consent(ctx context.Context) error {
 	return set.s.ui.Permit("Send " + strings.Join(set.uncleanNames, ", ") + " with metadata that can include a location?")
 }
 
-// prepare removes a file's metadata unless original is set, and adds the preview of a picture. It reports
-// whether the contents or the name changed.
-func (set *fileSet) prepare(file *client.File, original bool) (changed bool, err error) {
+// prepare removes a file's metadata unless original is set, and adds the preview of a picture.
+func (set *fileSet) prepare(file *client.File, original bool) error {
 	in := bufio.NewReader(file.Data)
 	head, err := in.Peek(media.HeadSize)
 	file.Data = in
 	if err != nil && err != io.EOF {
-		return false, err
+		return err
 	}
 	isPicture, unsupported := media.IsPicture(head), media.Unsupported(head)
 	isDocument := media.IsDocument(head) && !original
@@ -128,21 +127,21 @@ func (set *fileSet) prepare(file *client.File, original bool) (changed bool, err
 		if unsupported != "" && !original {
 			set.keepsMetadata(file, "it is "+unsupported)
 		}
-		return false, nil
+		return nil
 	}
 	// The client may learn of a higher limit before it sends, and would then accept the file uncleaned.
 	tooLarge := fault.New(fault.Invalid, "send file", "%q is larger than %d bytes (%s), the limit of this cluster",
 		file.Name, set.limit, humanize.IBytes(uint64(set.limit))).
 		Because(reason.FileTooLarge, "file", file.Name, "limit", set.limit>>20)
 	if file.Size > set.limit {
-		return false, tooLarge
+		return tooLarge
 	}
 	spool, err := set.spool(file, io.LimitReader(in, set.limit+1), set.limit+1)
 	if err != nil {
-		return false, err
+		return err
 	}
 	if file.Size > set.limit {
-		return false, tooLarge
+		return tooLarge
 	}
 	var found []string
 	switch {
@@ -156,30 +155,26 @@ func (set *fileSet) prepare(file *client.File, original bool) (changed bool, err
 	switch f, invalid := errors.AsType[*fault.Error](err); {
 	case invalid && f.Kind == fault.Invalid && original:
 	case invalid && f.Kind == fault.Invalid && isPicture:
-		return false, cli.Fail("send "+render.Printable(file.Name)+
+		return cli.Fail("send "+render.Printable(file.Name)+
 			": cannot remove its metadata ("+set.s.param("original")+" sends it unchanged)", err)
 	case invalid && f.Kind == fault.Invalid:
 		set.keepsMetadata(file, f.Detail)
 	case err != nil:
-		return false, err
+		return err
 	case original && found != nil:
 		set.s.ui.Warn("%s is sent with its metadata: %s", render.Printable(file.Name), strings.Join(found, ", "))
 	}
-	if original || isDocument {
-		return false, nil
+	if !original && !isDocument {
+		set.dropTimeFromName(file)
 	}
-	renamed := set.dropTimeFromName(file)
-	return renamed || found != nil, nil
+	return nil
 }
 
-// dropTimeFromName replaces a name that a camera or recorder has made of the time, and reports whether it did.
-func (set *fileSet) dropTimeFromName(file *client.File) bool {
-	name := media.NameWithoutTime(file.Name)
-	if set.named || name == file.Name {
-		return false
+// dropTimeFromName replaces a name that a camera or recorder has made of the time.
+func (set *fileSet) dropTimeFromName(file *client.File) {
+	if !set.named {
+		file.Name = media.NameWithoutTime(file.Name)
 	}
-	file.Name = name
-	return true
 }
 
 func (set *fileSet) keepsMetadata(file *client.File, why string) {

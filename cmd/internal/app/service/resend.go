@@ -3,9 +3,6 @@ package service
 import (
 	"cmp"
 	"context"
-	"slices"
-	"strings"
-	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
@@ -16,10 +13,6 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/reason"
 )
-
-// reuseFor is the maximum age of a message whose files are forwarded without a new upload. An upload has that
-// much time to spare, so the new recipients have as long to download them as the first.
-const reuseFor = 24 * time.Hour
 
 // Forward sends the text and the files of a message to other conversations, without naming its author.
 // It removes the metadata of files as Send does.
@@ -41,7 +34,7 @@ func (s *Service) Forward(ctx context.Context, r sessionapi.ForwardRequest) ([]S
 			Because(reason.FileGone))
 	}
 	if r.File > 0 && len(m.Attachments) > 1 {
-		m = client.Message{SentAt: m.SentAt, ExpiresAt: m.ExpiresAt, Attachments: m.Attachments[r.File-1 : r.File]}
+		m = client.Message{Attachments: m.Attachments[r.File-1 : r.File]}
 	}
 	to, err := s.findRecipients(ctx, c, r.To)
 	if err != nil {
@@ -54,39 +47,21 @@ func (s *Service) Forward(ctx context.Context, r sessionapi.ForwardRequest) ([]S
 	defer set.close()
 	// A file stays unchanged within the account.
 	original := r.Original || len(to) == 1 && to[0].id == ident.Peer(c.Account().ID)
-	reusable := s.now().Sub(m.SentAt) < reuseFor && m.ExpiresAt.IsZero()
 	for _, f := range m.Attachments {
-		if reusable && (original || !c.HasAttachment(ctx, f) && !mayBeMedia(f)) {
-			out.Forward = append(out.Forward, f)
-			continue
-		}
 		in, err := c.OpenAttachment(ctx, f)
 		if err != nil {
 			return nil, s.sess.WrapError("forward", err)
 		}
 		file := set.add(client.File{Name: f.Name, Type: f.Type, Size: int64(f.Size), Media: f.Media}, in)
-		switch changed, err := set.prepare(file, original); {
-		case err != nil:
+		if err := set.prepare(file, original); err != nil {
 			return nil, s.sess.WrapError("forward "+render.Printable(f.Name), err)
-		case reusable && !changed:
-			out.Forward = append(out.Forward, f)
-		default:
-			out.Files = append(out.Files, *file)
 		}
+		out.Files = append(out.Files, *file)
 	}
 	if err := set.consent(ctx); err != nil {
 		return nil, err
 	}
 	return s.deliver(ctx, c, to, out, s.defaultWait())
-}
-
-// typesWithMetadata are the beginnings of the media types of files that can have a location.
-var typesWithMetadata = []string{"image/", "video/", "audio/", "application/octet-stream", "application/ogg", "application/pdf",
-	"application/zip", "application/x-zip", "application/epub", "application/msword", "application/vnd.", "application/rtf", "text/rtf"}
-
-// mayBeMedia reports whether a file that is not on this device is worth downloading to look for metadata.
-func mayBeMedia(f client.Attachment) bool {
-	return f.Type == "" || slices.ContainsFunc(typesWithMetadata, func(prefix string) bool { return strings.HasPrefix(f.Type, prefix) })
 }
 
 // defaultWait is the state that operations without a wait parameter wait for.

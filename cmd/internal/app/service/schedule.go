@@ -29,7 +29,7 @@ func (s *Service) schedule(ctx context.Context, c *client.Client, to []recipient
 		}
 		results = append(results, Sent{To: p.name, Scheduled: &m})
 		if len(m.Files) > 0 {
-			out.Files, out.Forward = nil, m.Files // further recipients share the upload
+			out.Files, out.Forward = nil, m.Files // these can be read again for further recipients
 			if err := s.awaitUpload(ctx, c, m.Files[0].Message()); err != nil {
 				return results, err
 			}

@@ -272,8 +272,8 @@ func isContact(ctx context.Context, c *client.Client, peer ident.Peer) bool {
 	return err == nil && contact.Approved
 }
 
-// queue adds a message to the outbox. It replaces out's files with the stored attachments, so that further
-// recipients share one upload.
+// queue adds a message to the outbox. It replaces out's files with the stored attachments, which can be read
+// again for further recipients.
 func (s *Service) queue(ctx context.Context, c *client.Client, to recipient,
 	out *client.Outgoing) (ident.MessageID, error) {
 	sent, err := c.Send(ctx, to.id, to.withMentions(*out))
