@@ -96,15 +96,6 @@ func lostAllAdmins(m *model, f finding) bool {
 	return len(admins) > 1 && !slices.ContainsFunc(admins, keptDevices)
 }
 
-// heldByMisledStranger applies to a request whose recipient has pinned a certificate from the sender's stolen device.
-func heldByMisledStranger(_ *model, f finding) bool {
-	from, to := f.message.from.account, f.message.to.account
-	if to == nil || f.kind == "lost" && !strings.HasSuffix(f.detail, " of "+to.name) {
-		return false
-	}
-	return !to.trusts[from] && slices.Contains(to.misledBy, from)
-}
-
 // lostHeir applies if an heir's devices were lost before they could confirm the departure of the deleted admin.
 func lostHeir(m *model, f finding) bool {
 	for _, a := range m.admins(f.group) {

@@ -27,7 +27,6 @@ var knownFailures = []knownFailure{
 	{"restore-admin-never-returns", []string{"group-warning", "stuck"}, absentAdminInRestore},
 	{"restore-admin-returns-late", []string{"lost"}, writtenBeforeLateRepair},
 	{"all-admins-lose-keys", []string{"group-without-admin"}, lostAllAdmins},
-	{"request-after-stolen-rotation", []string{"lost", "lost-silently"}, heldByMisledStranger},
 	{"deletion-without-author", []string{"undeleted-by-backup"}, deletedByAbsentAuthor},
 	{"heir-loses-phone", []string{"group-without-admin"}, lostHeir},
 	{"successor-without-admin", []string{"group-without-admin"}, deletedFounder},

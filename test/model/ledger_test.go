@@ -25,8 +25,6 @@ type account struct {
 	drafts    []write // with the text as the value
 	blockings []write // with the blocked account's name as the key
 
-	misledBy []*account // whose stolen devices have sent it a certificate that is in no log
-
 	recoveredAt time.Time // the end of the last attempt to remove devices with the phrase
 
 	backups   []historyBackup // since the backup was last turned off

@@ -67,7 +67,6 @@ func rotateAsThief(ctx context.Context, m *model, c *call) error {
 	if err := c.device.thief.Rotate(); err != nil {
 		return err
 	}
-	c.account.misledBy = append(c.account.misledBy, c.device.account)
 	return c.device.thief.Send(ctx, c.account.id, &bodyv1.Body{Kind: &bodyv1.Body_RequestResponse{}})
 }
 

@@ -43,7 +43,7 @@ func (c *Inbox) HoldUnverified(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	if held.ExpiresAt != 0 {
 		fx.Then(c.convs.Timed.Fire)
 	}
-	if awaited {
+	if awaited || c.doubtsPin(tx, &m.From) {
 		fx.Then(c.Verify)
 	}
 	return tx.Err()

@@ -16,7 +16,7 @@ import (
 // A message carries no certificates if its sender has more than account.MaxLinks, as any account has after four months. Only
 // the sender's log verifies it then, and reading that shows that this device is online. So the sender decides, whatever the kind
 // of mail. The log of a contact or another known account is read at once. A stranger's mail is a request, which the user can open,
-// unless it has a credential.
+// unless it has a credential or contradicts earlier mail.
 
 // maxExamined bounds the held envelopes that are decrypted to find credentials. An inbox holds as many of strangers.
 const maxExamined = 200
@@ -41,6 +41,12 @@ func (c *Inbox) knows(tx *store.Tx, p *people.Person) bool {
 		return true
 	}
 	return !c.people.Blocked(tx, p.Account) && c.Hooks.Knows(tx, p.Account)
+}
+
+// doubtsPin reports whether an account's log is read because its chain came only with mail, and does not verify other mail. A
+// removed device may have made that chain. Only the first such mail shows that this device is online.
+func (c *Inbox) doubtsPin(tx *store.Tx, p *people.Person) bool {
+	return p.Certs != nil && p.CheckedAt == 0 && !c.people.Blocked(tx, p.Account)
 }
 
 func (c *Inbox) hasCredential(tx *store.Tx, m *Claim) bool {
@@ -105,7 +111,7 @@ func (c *Inbox) awaitedSenders(tx *store.Tx) []ident.AccountID {
 }
 
 func (c *Inbox) isHeldAwaited(tx *store.Tx, held store.UnverifiedMessage) bool {
-	if p, err := c.people.Get(tx, held.Sender); err == nil && c.knows(tx, &p) {
+	if p, err := c.people.Get(tx, held.Sender); err == nil && (c.knows(tx, &p) || c.doubtsPin(tx, &p)) {
 		return true
 	}
 	o, err := c.openHeld(tx, held)
