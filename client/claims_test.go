@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -105,8 +106,8 @@ func TestForgedMailIsInNoConversation(t *testing.T) {
 		began := time.Now()
 		bob.send(t, alice.id(), "it is me")
 		alice.message(t, "it is me")
-		if d := time.Since(began); d > time.Second {
-			t.Errorf("forged mail held a true message up for %s", d)
+		if d := time.Since(began); d > people.VerifyTimeout+time.Second {
+			t.Errorf("forged mail held a true message up for %s, want at most one lookup", d)
 		}
 		texts, claimed := alice.talk(t, bob.id())
 		if want := []string{"hello", "hi", "it is me"}; !slices.Equal(texts, want) || claimed != 4 {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -98,8 +97,9 @@ func (c *Inbox) checkSenders(ctx context.Context, batch []opened) error {
 	return context.Cause(ctx)
 }
 
-// awaitsLog reports whether mail should wait for its sender's log. Forged mail cannot cause that, nor can a sender whose
-// log is known to be unavailable.
+// awaitsLog reports whether mail should wait for its sender's log. Verified mail also waits behind earlier mail that only the log
+// can verify, so that both are applied in order. Forged mail alone cannot cause a wait, nor can a sender whose first lookup has
+// failed.
 func (c *Inbox) awaitsLog(tx *store.Tx, id ident.AccountID, mail []*opened) bool {
 	p, err := c.people.Get(tx, id)
 	if err != nil || id == c.core.Me || c.lookups.retrying(id) {
@@ -107,24 +107,35 @@ func (c *Inbox) awaitsLog(tx *store.Tx, id ident.AccountID, mail []*opened) bool
 	}
 	now := c.core.NowMS()
 	known := c.knows(tx, &p)
-	return slices.ContainsFunc(mail, func(o *opened) bool {
+	behindHeld := tx.HasVerifiable(id)
+	for _, o := range mail {
 		if !known {
 			if _, ok := c.credentialIn(tx, o); !ok {
-				return false
+				continue
 			}
 		}
-		if o.in.Verified {
-			return !p.Covers(o.env.StoredAt, now)
+		switch {
+		case o.in.Verified && (behindHeld || !p.Covers(o.env.StoredAt, now)):
+			return true
+		case o.in.Verified:
+		case recoveredSince(&p, o.env.StoredAt):
+			return true
+		default:
+			behindHeld = true
 		}
-		return recoveredSince(&p, o.env.StoredAt)
-	})
+	}
+	return false
 }
 
 func (c *Inbox) checkSender(ctx context.Context, id ident.AccountID, mail []*opened) error {
 	if err := c.people.Check(ctx, id); !people.Answered(err) {
 		return err
 	}
-	replaced, err := c.fetchReplaced(ctx, id, mail[0].env.StoredAt)
+	since := mail[0].env.StoredAt
+	if core.Load(c.core, func(tx *store.Tx) bool { return tx.HasVerifiable(id) }) {
+		since = 0 // the held mail is applied first, and may be older than a recovery
+	}
+	replaced, err := c.fetchReplaced(ctx, id, since)
 	for _, o := range mail {
 		o.replaced = replaced
 	}

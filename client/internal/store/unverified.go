@@ -71,6 +71,11 @@ func (tx *Tx) UnverifiedFrom(sender ident.AccountID) []UnverifiedMessage {
 	return tx.verifiable("sender = ? ORDER BY seq", sender[:])
 }
 
+// HasVerifiable reports whether UnverifiedFrom would return any message.
+func (tx *Tx) HasVerifiable(sender ident.AccountID) bool {
+	return len(tx.verifiable("sender = ? LIMIT 1", sender[:])) > 0
+}
+
 // UnverifiedOfStrangers returns the newest messages that can still be verified, except those of UnverifiedSenders.
 func (tx *Tx) UnverifiedOfStrangers(limit int) []UnverifiedMessage {
 	return tx.verifiable("NOT EXISTS (SELECT 1 FROM peers WHERE account = sender AND (approved = 1 OR named = 1)) "+
