@@ -125,6 +125,7 @@ func (a *app) restore(cmd *cobra.Command, cfg client.Config, words string, o cli
 			fmt.Fprintf(w, "  Contacts and settings were restored. The backup has %s.\n", view.BackupContents(backup))
 			fmt.Fprintf(w, "  It is from %s (%s): later messages are not in it.\n",
 				render.Minute(backup.RestoredFrom, a.now().Location()), render.Ago(backup.RestoredFrom, a.now()))
+			fmt.Fprintln(w, "  Messages that were deleted since then may be shown again; you can delete them here.")
 		} else if recovered {
 			fmt.Fprintln(w, "  Contacts and settings were restored. Earlier messages were not: only the "+
 				"devices that received them could decrypt them.")

@@ -190,6 +190,7 @@ const (
 	MessageUnconfirmed ID = "message-unconfirmed"
 	RecipientRestored  ID = "recipient-restored"
 	RecipientDeleted   ID = "recipient-deleted"
+	RecipientAway      ID = "recipient-away"
 	QueuedOnRemoved    ID = "queued-on-removed"
 	LostByCluster      ID = "lost-by-cluster"
 	FileGone           ID = "file-gone"

@@ -17,6 +17,8 @@ const (
 	TextMessageUnconfirmed = "the message expired while this device was offline"
 	TextRecipientRestored  = "the recipient has a new device"
 	TextRecipientDeleted   = "was deleted by its owner"
+	TextRecipientKeyless   = "its devices have been offline for longer than the cluster keeps mail, or have yet to move to it"
+	TextRecipientAbsent    = "the cluster has lost the recipient's mailbox"
 	TextQueuedOnRemoved    = "it was queued on a device that was removed"
 	TextLostByCluster      = "the cluster lost it"
 	TextFileGone           = "the file is gone from the profile"
@@ -56,6 +58,8 @@ var phrases = []struct {
 	{TextMessageUnconfirmed, MessageUnconfirmed},
 	{TextRecipientRestored, RecipientRestored},
 	{TextRecipientDeleted, RecipientDeleted},
+	{TextRecipientKeyless, RecipientAway},
+	{TextRecipientAbsent, RecipientAway},
 	{TextQueuedOnRemoved, QueuedOnRemoved},
 	{TextLostByCluster, LostByCluster},
 	{TextFileGone, FileGone},

@@ -21,6 +21,8 @@ func TestPhrasesAreFrozen(t *testing.T) {
 		{TextMessageUnconfirmed, "the message expired while this device was offline", MessageUnconfirmed},
 		{TextRecipientRestored, "the recipient has a new device", RecipientRestored},
 		{TextRecipientDeleted, "was deleted by its owner", RecipientDeleted},
+		{TextRecipientKeyless, "its devices have been offline for longer than the cluster keeps mail, or have yet to move to it", RecipientAway},
+		{TextRecipientAbsent, "the cluster has lost the recipient's mailbox", RecipientAway},
 		{TextQueuedOnRemoved, "it was queued on a device that was removed", QueuedOnRemoved},
 		{TextLostByCluster, "the cluster lost it", LostByCluster},
 		{TextFileGone, "the file is gone from the profile", FileGone},

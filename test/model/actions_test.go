@@ -194,6 +194,7 @@ var actions = []*action{
 	control("expect lacks", scriptsOnly, 0, expectLacks, anyDevice, shownMessage),
 	control("expect folded", scriptsOnly, 0, expectFolded, anyDevice, shownMessage, onOrOff),
 	control("expect state", scriptsOnly, 0, expectState, anyDevice, shownMessage, pattern),
+	control("expect cause", scriptsOnly, 0, expectCause, anyDevice, shownMessage, pattern),
 	control("expect field", scriptsOnly, 0, expectField, anyDevice, shownMessage, anyText, pattern),
 	control("expect fact", scriptsOnly, 0, expectFact, anyDevice, anyText, pattern),
 	control("expect order", scriptsOnly, 0, expectOrder, anyDevice, anyPeer, pattern),

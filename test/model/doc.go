@@ -49,6 +49,7 @@
 //	expect A1 lacks x                   it does not, or shows only a deletion mark
 //	expect A1 folded x on               it shows x folded; "off" if it does not fold it
 //	expect A1 state x "stored|read"     the delivery state matches
+//	expect A1 cause x recipient-away    the reason why it is queued or has failed matches; "" if it has none
 //	expect A1 field x "reaction B" 👍   a field of the message matches; "" if it is absent
 //	expect A1 fact "unread B" 2         a fact of the device matches; "" if it is absent
 //	expect A1 order B "x y"             the labels of the conversation's messages match

@@ -5,6 +5,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/starling-swarm/starling/internal/fault"
 )
 
 // expect reports a finding unless a script's expectation holds.
@@ -63,6 +65,14 @@ func expectOrder(m *model, c *call) {
 		labels = append(labels, x.label)
 	}
 	m.expectValue(c, "messages of "+c.peer.String(), strings.Join(labels, " "))
+}
+
+func expectCause(m *model, c *call) {
+	got := ""
+	if s := m.observe(c.device).messages[c.message]; s != nil && fault.ReasonOf(s.cause) != nil {
+		got = string(fault.ReasonOf(s.cause).ID)
+	}
+	m.expectValue(c, "cause of "+c.message.label, got)
 }
 
 func expectNotice(m *model, c *call) {

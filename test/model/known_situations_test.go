@@ -4,9 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // This file holds the situations in which the known failures arise.
@@ -141,31 +138,6 @@ func deletedFounder(m *model, f finding) bool {
 	return true
 }
 
-// deletedByAbsentAuthor applies to a deletion that neither its author nor an admin can repeat for a recovered account.
-func deletedByAbsentAuthor(m *model, f finding) bool {
-	author, reader, g := f.message.from.account, f.device.account, f.message.to.group
-	if g == nil {
-		return author.isDeleted
-	}
-	contacts := author.trusts[reader] && reader.trusts[author]
-	if !author.isDeleted && (contacts || g.member(author).certain.isOpen()) {
-		return false
-	}
-	for _, w := range f.message.changes {
-		witnessed := func(a *account) bool {
-			saw := func(d *device) bool {
-				keeps := !d.removed() || g.member(a).promoted.Before(w.at)
-				return keeps && d.root().born.Before(w.at) && d.online.heldFor(opportunity, w.at).Before(never)
-			}
-			return a != author && a != reader && !a.isDeleted && slices.ContainsFunc(a.devices, saw)
-		}
-		if w.key == fieldDeleted && slices.ContainsFunc(m.admins(g), witnessed) {
-			return false
-		}
-	}
-	return true
-}
-
 // recoveredWhileStranded applies if a group is still stranded, and its only admin has lost all devices that had its keys since
 // the cluster was continued.
 func recoveredWhileStranded(m *model, f finding) bool {
@@ -179,19 +151,6 @@ func recoveredWhileStranded(m *model, f finding) bool {
 		return err == nil && seen.Stranded != nil
 	}
 	return !slices.ContainsFunc(m.admins(g)[0].devices, func(d *device) bool { return !recovered(d) }) && stranded(f.message.from)
-}
-
-// queuedForDeviceBehind applies if the recipient has come to a continued cluster only with devices that are behind, and has
-// abandoned them without applying a remedy.
-func queuedForDeviceBehind(m *model, f finding) bool {
-	if f.message == nil || f.message.to.account == nil {
-		return false
-	}
-	a := f.message.to.account
-	told := func(notice string) bool { return strings.Contains(notice, reason.TextKeysBehind) }
-	came := filter(a.devices, func(d *device) bool { return !d.removed() && d.lastUse().After(m.continuedAt()) })
-	usable := func(d *device) bool { return !d.abandoned() || !slices.ContainsFunc(m.journal.noticesOf(d), told) }
-	return len(came) > 0 && !slices.ContainsFunc(came, usable) && a.recoveredAt.Before(m.continuedAt())
 }
 
 // groupKeysLife is the time for which members keep the keys of a group's messages.

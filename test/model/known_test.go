@@ -27,11 +27,9 @@ var knownFailures = []knownFailure{
 	{"restore-admin-never-returns", []string{"group-warning", "stuck"}, absentAdminInRestore},
 	{"restore-admin-returns-late", []string{"lost"}, writtenBeforeLateRepair},
 	{"all-admins-lose-keys", []string{"group-without-admin"}, lostAllAdmins},
-	{"deletion-without-author", []string{"undeleted-by-backup"}, deletedByAbsentAuthor},
 	{"heir-loses-phone", []string{"group-without-admin"}, lostHeir},
 	{"successor-without-admin", []string{"group-without-admin"}, deletedFounder},
 	{"stranded-admin-recovers", []string{"stuck"}, recoveredWhileStranded},
-	{"behind-never-returns", []string{"stuck"}, queuedForDeviceBehind},
 	{"latecomer-without-invitation", []string{"lost"}, invitationLostWithFounder},
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// This file and limits_groups_test.go hold every excuse that the oracle accepts. LIMITS.md states them in words.
+// The files limits*_test.go hold every excuse that the oracle accepts. LIMITS.md states them in words.
 
 // A limit is a documented exception to the promises.
 type limit string

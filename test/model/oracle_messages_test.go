@@ -246,6 +246,7 @@ func (o *oracle) judgeState(x *message, t transfer) {
 			o.fail("false-read", "%v is read on %s, but its recipient has not read it", x, d)
 		case s.state == client.StateQueued && ageLimit(author, x) != noLimit && o.missedOutcome(x, d):
 		case s.state == client.StateQueued && o.recipientLimit(x.to.account) != noLimit:
+		case s.state == client.StateQueued && o.behindLimit(x) != noLimit:
 		case s.state == client.StateQueued && abandonedSenderLimit(x) != noLimit:
 		case s.state == client.StateQueued && o.admissionLimit(d, x.to.group) != noLimit:
 		case s.state == client.StateQueued && o.holdLimit(x) != noLimit:

@@ -48,7 +48,7 @@ func (o *oracle) judgeRestoredDeletion(x *message, d *device) {
 		}
 		t := transfer{w.by, x.to, sendingSpan(w.by, w.at)}
 		sent := !t.stored.until.Equal(never) && !x.cleared[w.by.account] && !x.withdrawn
-		if sent && !d.account.blockedSince(w.by.account, w.at) && o.repetitionIsDue(w, t, d) {
+		if sent && !d.account.blockedSince(w.by.account, w.at) && o.repetitionIsDue(w, t, d) && o.restoredDeletionLimit(x, d) == noLimit {
 			o.fail("undeleted-by-backup", "%s shows %v, which %s deleted for everyone", d, x, w.by)
 		}
 	}

@@ -255,7 +255,8 @@ func (d *download) finish(ctx context.Context) error {
 	defer d.announceRestore(*t)
 	return d.save(func(_ *store.Tx, fx *core.Effects) error {
 		fx.Emit(core.Event{Kind: core.EventNotice, Reason: reason.Of(reason.BackupRestored, "moment", t.MadeAt),
-			Text: "restored the backup of " + t.MadeAt.Local().Format("2006-01-02 15:04 MST") + ": later messages are not in it"})
+			Text: "restored the backup of " + t.MadeAt.Local().Format("2006-01-02 15:04 MST") + ": later messages are not in it, " +
+				"and messages that were deleted since then may be shown again; you can delete them here"})
 		if lost := max(t.Total-t.Messages, 0); lost+d.lost > 0 {
 			fx.Emit(core.Event{Kind: core.EventNotice, Text: fmt.Sprintf("the backup is restored, but the cluster no "+
 				"longer had %d of its messages and %d of its files", lost, d.lost),

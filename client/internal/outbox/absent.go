@@ -3,19 +3,21 @@ package outbox
 import (
 	"errors"
 
+	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // errAbsent is the cause of a delay that only the recipient can end.
-var errAbsent = errors.New("the cluster has lost the recipient's mailbox; the message stays queued until they come online")
+var errAbsent = errors.New(reason.TextRecipientAbsent + "; the message stays queued until they come online")
 
 // errKeyless is the cause of the error for a recipient without a valid day key.
-var errKeyless = errors.New("its devices have been offline for longer than the cluster keeps mail, or have yet to move to it; " +
-	"the message stays queued")
+var errKeyless = errors.New(reason.TextRecipientKeyless +
+	"; the message stays queued: ask them to open Starling on the device that they used last")
 
 // ErrHeld is the cause of the error for a group whose messages wait for a user's decision. Those that content.PassesHold
 // accepts are still tried.
@@ -51,6 +53,21 @@ func (o *Outbox) noteAbsence(peer ident.PeerKey, outcome error) {
 		return
 	}
 	o.Removed.Fire()
+}
+
+// explainAbsence gives all messages that wait for an absent peer the cause of an attempt. Only the oldest delivery has attempts, and
+// that may be one which the user does not see.
+func (o *Outbox) explainAbsence(tx *store.Tx, fx *core.Effects, peer ident.PeerKey, cause error) {
+	if !errors.Is(cause, errKeyless) && !errors.Is(cause, errAbsent) {
+		return
+	}
+	encoded := conv.EncodeCause(cause)
+	for _, m := range tx.OwnInState(ident.AccountID(peer).String(), store.StateQueued, 0) {
+		if m.Cause != encoded && tx.Sending(&m) {
+			m.Cause = encoded
+			o.convs.SaveState(tx, fx, &m)
+		}
+	}
 }
 
 // CountAbsent returns how many of the deliveries that are due by a time wait for absent peers. They can take weeks, or for ever.

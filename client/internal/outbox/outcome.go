@@ -154,6 +154,7 @@ func (o *Outbox) markDelayed(delivery store.Delivery, cause error) error {
 	}
 	err := o.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
 		tx.DelayDelivery(delivery.ID, due)
+		o.explainAbsence(tx, fx, delivery.Peer, cause)
 		if delivery.Kind != store.DeliveryMessage && delivery.Kind != store.DeliveryGroup {
 			return nil
 		}

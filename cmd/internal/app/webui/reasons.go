@@ -111,8 +111,9 @@ var reasonMessages = map[reason.ID]string{
 	reason.BackupPaused:       msg("A former device turned the backup on. Nothing is uploaded until you say whether that was you."),
 	reason.Leftovers:          msg("A former device has changed your account."),
 	reason.BackupAbandoned:    msg("New messages are not backed up, because none of your devices has the backup’s key."),
-	reason.BackupRestored:     msg("Restored the backup of {moment}. Later messages are not in it."),
-	reason.BackupStale:        msg("Your backup is more than two days old."),
+	reason.BackupRestored: msg("Restored the backup of {moment}. Later messages are not in it. Messages that were deleted " +
+		"since then may be shown again; you can delete them here."),
+	reason.BackupStale: msg("Your backup is more than two days old."),
 	reason.BackupFull: msg("The backup has no more space, so some of your history is left out; ask the " +
 		"host for more"),
 	reason.BackupDamaged: msg("The backup is restored, but some of it was no longer on the servers (messages: " +
@@ -206,9 +207,11 @@ var reasonMessages = map[reason.ID]string{
 		"sending it again shows no duplicate"),
 	reason.RecipientRestored: msg("The recipient has a new device, which cannot read messages from before"),
 	reason.RecipientDeleted:  msg("The owner has deleted this account"),
-	reason.QueuedOnRemoved:   msg("It waited on a device that was removed, and may not have been sent"),
-	reason.LostByCluster:     msg("The server lost it, so members who were offline do not have it"),
-	reason.FileGone:          msg("The file is gone"),
+	reason.RecipientAway: msg("The recipient has been offline for a long time, or has not finished moving to this server. Ask " +
+		"them to open Starling on the device that they used last."),
+	reason.QueuedOnRemoved: msg("It waited on a device that was removed, and may not have been sent"),
+	reason.LostByCluster:   msg("The server lost it, so members who were offline do not have it"),
+	reason.FileGone:        msg("The file is gone"),
 	reason.GroupForked: msg("The servers show this device another history of the group than they should. " +
 		"Changes may be hidden from you; ask other members what they see"),
 	reason.GroupKeysUnknown: msg("The server does not know the current keys of the group. Messages wait until an " +

@@ -9,7 +9,9 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // sameBurst is the longest pause between messages that share one heading.
@@ -208,7 +210,7 @@ func (p *page) fullBubble(m *client.Message, transfers []client.FileTransfer) *b
 	b.Spans = spans(text, mentioned, !m.Request)
 	p.addCards(b.Spans)
 	b.Large = len(m.Attachments) == 0 && m.ReplyTo == nil && isFewEmoji(m.Text)
-	if m.Mine && m.State == client.StateFailed {
+	if m.Mine && (m.State == client.StateFailed || awaitsRecipient(m.Cause)) {
 		b.Problem = p.tab.describe(m.Cause)
 	}
 	b.Stuck = m.QueuedElsewhere && p.Now.Sub(m.SentAt) >= stuckAfter
@@ -286,4 +288,10 @@ func (p *page) Pinned() (out []*bubble) {
 		}
 	}
 	return out
+}
+
+// awaitsRecipient reports whether a message stays queued for a cause that only its recipient can end.
+func awaitsRecipient(cause error) bool {
+	r := fault.ReasonOf(cause)
+	return r != nil && r.ID == reason.RecipientAway
 }
