@@ -86,8 +86,8 @@ func (c *Core) NoteLandmark(tx *store.Tx, key store.BytesKey, e *envelope.Envelo
 	return true
 }
 
-// ScheduleRestoreCheck makes a check due. Call it before every new connection: it saves a copy of the
-// landmarks, so that mail which arrives before the check does not replace them.
+// ScheduleRestoreCheck makes a check due. Call it when a connection ends, and again before the next delivers mail: it saves a
+// copy of the landmarks, so that mail which arrives before the check does not replace them.
 func (c *Core) ScheduleRestoreCheck() {
 	c.restore.saving.Lock()
 	defer c.restore.saving.Unlock()

@@ -81,9 +81,11 @@ func (c *Inbox) Run(ctx context.Context) error {
 	})
 	delay := time.Duration(0)
 	c.core.WentOffline(nil)
+	interrupted := false
 	for ctx.Err() == nil {
-		live, err := c.subscribeOnce(ctx)
+		live, err := c.subscribeOnce(ctx, interrupted)
 		if errors.Is(err, core.ErrReread) {
+			interrupted = interrupted && !live
 			c.reread.Store(true)
 			c.core.Wake()
 			continue
@@ -94,6 +96,7 @@ func (c *Inbox) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			break
 		}
+		interrupted = true
 		if live {
 			delay = 0
 			c.core.ScheduleRestoreCheck()
@@ -138,8 +141,9 @@ func (c *Inbox) SyncAfterReread(ctx context.Context) error {
 	return err
 }
 
-// subscribeOnce runs one subscription until it ends, and reports whether it got as far as subscribing.
-func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
+// subscribeOnce runs one subscription until it ends, and reports whether it got as far as subscribing. interrupted
+// is set if the cluster has ended or refused the last one.
+func (c *Inbox) subscribeOnce(ctx context.Context, interrupted bool) (bool, error) {
 	var live atomic.Bool
 	ctx, stop := c.confirmer.Begin(ctx)
 	defer stop(nil)
@@ -168,7 +172,10 @@ func (c *Inbox) subscribeOnce(ctx context.Context) (bool, error) {
 		}
 	}
 	established := func(replica ident.NodeID) {
-		live.Store(true)
+		if !live.Swap(true) && interrupted {
+			// A check since the last connection may have been answered by the cluster as it was before a restore.
+			c.core.ScheduleRestoreCheck()
+		}
 		c.confirmer.NoteSource(replica) // before the client is reported online
 		c.core.WentOnline()
 	}
