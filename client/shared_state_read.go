@@ -193,7 +193,8 @@ func (c *Client) describeMessagesOf(tx *store.Tx, s SharedState, conversation st
 	count := 0
 	for _, row := range rows {
 		m := c.message(tx, row)
-		if m.Notice != nil {
+		// A device that has only the repetition of a message places it later than its siblings do.
+		if m.Notice != nil || row.SentAt < since {
 			continue
 		}
 		subject := m.Ref().String()

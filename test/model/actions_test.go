@@ -55,7 +55,7 @@ const (
 	classAbsence  = "absence"
 	classClocks   = "clocks"
 	classHabits   = "habits"
-	classRestores = "restores" // not in the default set
+	classRestores = "restores"
 )
 
 var actions = []*action{
@@ -182,7 +182,7 @@ var actions = []*action{
 	control("destroy", classRestores, 2, destroySegments, singleNode),
 	operation("send-anyway", classRestores, 4, sendAnyway, anyDevice, heldGroup),
 	operation("keep-claimed", classRestores, 4, keepClaimed, onlineDevice, ownedGroup, claimedAccount),
-	control("continue", scriptsOnly, 0, continueCluster, singleNode),
+	control("continue", classRestores, 1, continueCluster, singleNode),
 	control("reckless", scriptsOnly, 0, ignoreWarnings, anyDevice),
 	operation("reinstate", scriptsOnly, 0, reinstateAccount, anyDevice),
 	operation("heed", scriptsOnly, 0, reinstateIfBehind, anyDevice),

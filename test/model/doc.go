@@ -110,7 +110,7 @@
 //	MODEL_KEEP      its keep-days (14 for every third seed, otherwise 90)
 //	MODEL_OLD       1 begins histories and pairs with old accounts, and 0 with new ones
 //	MODEL_CLASSES   classes of actions, such as messages,link; or changes to the default, such as
-//	                +restores,-months (all but restores)
+//	                -restores,-months (all)
 //	MODEL_SHRINK    runs to spend on shrinking a failing history (40); 0 turns shrinking off
 //	MODEL_OUT       a directory in which to save failing histories as scripts, with their logs
 //	MODEL_TRACE     1 prints each command, error and notice

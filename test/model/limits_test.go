@@ -163,6 +163,18 @@ func (m *model) undoneDeletionLimit(a *account) limit {
 	return noLimit
 }
 
+// undoneStandingLimit returns the limit by which a removed device is in its account again: a restore has undone its removal, and
+// no device that knows of that has come since.
+func (m *model) undoneStandingLimit(d *device) limit {
+	for _, r := range m.rollbacks {
+		returned := func(e *device) bool { return !e.removed() && e.online.heldFor(opportunity, r.lost.until).Before(never) }
+		if (spans{r.lost}).overlaps(span{d.removedAt, d.removedAt}) && !slices.ContainsFunc(d.account.devices, returned) {
+			return limitRestore
+		}
+	}
+	return noLimit
+}
+
 // writeLimit returns the limit by which an account may lose what one of its devices wrote at a time.
 func writeLimit(d *device, at time.Time) limit {
 	if sendingSpan(d, at).until.Equal(never) {
@@ -390,6 +402,11 @@ func (m *model) recipientLimit(a *account) limit {
 	}
 	if time.Since(a.absentSince()) >= m.keep || a.absentSince().Before(m.continuedAt()) {
 		return limitAbsence
+	}
+	for _, r := range m.rollbacks {
+		if (spans{{r.lost.from, r.lost.until.Add(opportunity)}}).overlaps(span{a.absentSince(), a.absentSince()}) {
+			return limitAbsence // the cluster has lost its day keys, and nobody else can make them
+		}
 	}
 	return noLimit
 }

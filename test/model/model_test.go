@@ -26,12 +26,12 @@ var fixedHistories = []history{
 	{seed: 21, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: gateClasses},
 	{seed: 8, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: kindClasses},
 	{seed: 14, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 90}, classes: kindClasses},
-	{seed: 2, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 90}, classes: defaultClasses(), old: true},
+	{seed: 2, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 90}, classes: classes(), old: true},
 	{seed: 29, steps: defaultSteps, setup: setup{nodes: 5, keepDays: 90}, classes: gateClasses},
 	{seed: 1, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: append(slices.Clone(kindClasses), classHabits)},
 }
 
-var kindClasses = filter(defaultClasses(), func(class string) bool {
+var kindClasses = filter(classes(), func(class string) bool {
 	return class != classAbsence && class != classClocks && class != classHabits
 })
 
@@ -231,15 +231,11 @@ func chosenSeeds(t *testing.T) (seeds []uint64) {
 	return seeds
 }
 
-func defaultClasses() []string {
-	return filter(classes(), func(class string) bool { return class != classRestores })
-}
-
 func chosenClasses(t *testing.T) []string {
 	var selected []string
 	items := list("MODEL_CLASSES")
 	if len(items) == 0 || strings.HasPrefix(items[0], "-") || strings.HasPrefix(items[0], "+") {
-		selected = defaultClasses()
+		selected = classes()
 	}
 	for _, item := range items {
 		class := strings.TrimLeft(item, "+-")

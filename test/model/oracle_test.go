@@ -104,7 +104,7 @@ func (o *oracle) judge() []finding {
 		if v == nil {
 			continue
 		}
-		if d.removed() != (v.out != nil) {
+		if d.removed() != (v.out != nil) && o.undoneStandingLimit(d) == noLimit {
 			o.fail("standing", "%s: removed is %v, but it reports %v", d, d.removed(), v.out)
 		}
 		if d.removed() {

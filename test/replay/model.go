@@ -23,9 +23,6 @@ var scriptDirs = map[string]string{"TestScripts": "testdata", "TestScriptVariant
 
 var briefSleep = regexp.MustCompile(`sleep [0-9.]+(ms|us|ns)`)
 
-// One random history in so many has backups and restores, as in ".ci/long model".
-const restoreOdds = 11
-
 func modelSuites(ctx context.Context, p program) ([]*suite, error) {
 	scripts, err := modelScripts(p)
 	if err != nil {
@@ -94,9 +91,6 @@ func modelEnvironment(seed uint64) []string {
 		"MODEL_PAIRS=.", // -test.run selects one
 		fmt.Sprint("MODEL_SEEDS=", seed),
 		"MODEL_SHRINK=0", // a shorter script has another schedule
-	}
-	if seed%restoreOdds == 0 {
-		env = append(env, "MODEL_CLASSES=+restores")
 	}
 	for _, logging := range []string{"MODEL_TRACE", "MODEL_LOG", "MODEL_OUT"} {
 		env = append(env, logging+"="+os.Getenv(logging))

@@ -134,6 +134,7 @@ const (
 	lagPause    = 10 * time.Millisecond
 	maxLagPause = time.Second
 	lagTries    = 11
+	quickTries  = 4 // for what no replica can still lack because of its lag
 )
 
 // Compare checks t, up to cursor, against replicas other than its sources and giver. One that agrees is

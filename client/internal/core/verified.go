@@ -146,6 +146,9 @@ func (c *Core) OthersHave(ctx context.Context, mailbox ident.MailboxID, ns envel
 	for _, h := range hashes {
 		p.ask.Ops = append(p.ask.Ops, envelope.Has{Namespace: ns, Hash: h})
 	}
+	if by.IsZero() { // they were stored long ago, and the wait for a lagging replica would outlast a brief run
+		return c.pollReplicas(ctx, p, nil, by, 0, quickTries)
+	}
 	return c.confirmedByReplica(ctx, p, nil, by)
 }
 
