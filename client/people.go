@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
@@ -86,8 +87,10 @@ func (h ContactHandle) Block(ctx context.Context) error {
 	return h.setBlocked(ctx, true)
 }
 
-// Unblock undoes Block. Messages dropped meanwhile are not recovered. Errors: Invalid (the own account).
+// Unblock undoes Block. Messages dropped meanwhile are not recovered. If the cluster has not answered since Open and does not
+// now, the block ends at its last answer. Errors: Invalid (the own account).
 func (h ContactHandle) Unblock(ctx context.Context) error {
+	h.c.awaitTime(ctx)
 	return h.setBlocked(ctx, false)
 }
 
@@ -307,4 +310,22 @@ func (c *Client) requester(tx *store.Tx, id ident.AccountID) (people.Person, err
 	}
 	return p, fault.New(fault.NotFound, "find request", "%s has no open request", core.Short(id)).
 		Because(reason.NoRequest)
+}
+
+// awaitTime gives a client that is starting the time to learn the cluster's clock.
+func (c *Client) awaitTime(ctx context.Context) {
+	const starting, connecting = time.Second, 10 * time.Second
+	if c.core.TimeInDoubt() == 0 {
+		return
+	}
+	ctx, stop := context.WithTimeout(ctx, connecting)
+	defer stop()
+	select {
+	case <-c.running:
+		if c.core.WaitOnline(ctx) == nil {
+			_ = c.core.ConfirmTime(ctx) // the caller goes on without it
+		}
+	case <-time.After(starting):
+	case <-ctx.Done():
+	}
 }

@@ -100,6 +100,7 @@ var (
 	GroupAdminsChosen = Field{Groups, 21, Latest} // the account has decided whether it wants a second admin
 	// former admins who were readmitted up to this time, in Unix milliseconds, are not offered their role
 	GroupRolesDeclined = Field{Groups, 22, Highest}
+	GroupRevived       = Field{Groups, 23, Set} // account IDs whose removal a device has seen, and the cluster has lost
 
 	// the account's state of its own username, encoded by package client
 	NameHolding = Field{Names, 1, Latest}

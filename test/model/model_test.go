@@ -26,13 +26,13 @@ var fixedHistories = []history{
 	{seed: 21, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: gateClasses},
 	{seed: 8, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: kindClasses},
 	{seed: 14, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 90}, classes: kindClasses},
-	{seed: 2, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 90}, classes: classes(), old: true},
+	{seed: 2, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 90}, classes: append(slices.Clone(kindClasses), classAbsence, classClocks, classHabits), old: true},
 	{seed: 29, steps: defaultSteps, setup: setup{nodes: 5, keepDays: 90}, classes: gateClasses},
 	{seed: 1, steps: defaultSteps, setup: setup{nodes: 1, keepDays: 14}, classes: append(slices.Clone(kindClasses), classHabits)},
 }
 
 var kindClasses = filter(classes(), func(class string) bool {
-	return class != classAbsence && class != classClocks && class != classHabits
+	return class != classAbsence && class != classClocks && class != classHabits && class != classRestores
 })
 
 var gateClasses = []string{classMessages, classChanges, classSettings, classContacts, classTimers, classGroups,

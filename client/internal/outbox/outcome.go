@@ -97,7 +97,7 @@ func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, delivery store.Deliv
 
 // ErrAudienceGrown fails a message to a group that must be stored again, which later members could then read.
 var ErrAudienceGrown = fault.New(fault.Denied, "send to group", reason.TextAudienceGrown+
-	", and the group has new members: resend it if they may read it").Because(reason.AudienceGrown)
+	", and a repetition could reach later members: resend it if they may read it").Because(reason.AudienceGrown)
 
 // markFailed drops a delivery that has failed permanently.
 func (o *Outbox) markFailed(delivery store.Delivery, cause error) error {

@@ -21,7 +21,7 @@ func (tx *Tx) Clear(conversation string, seq envelope.Seq, upTo, when unixms.Tim
 // others were stored. It returns 0 if there are none.
 func (tx *Tx) NewestShown(conversation string) (at unixms.Time) {
 	tx.Query("SELECT coalesce(max(iif(mine, sent_at, stored_at)), 0) FROM messages "+
-		"WHERE conversation = ? AND (mine = 0 OR notice = 0 AND (state != ? OR deleted))", []any{conversation, int(StateQueued)},
+		"WHERE conversation = ? AND (mine = 0 OR state != ?)", []any{conversation, int(StateQueued)},
 		func(s *sqlite3.Stmt) bool {
 			at = timeOf(s, 0)
 			return false

@@ -17,6 +17,7 @@ type LostChanges struct {
 	Generation ident.GroupGeneration // the last lost one
 
 	Removed   []groups.Target   `json:",omitempty"`
+	Rejoined  []ident.AccountID `json:",omitempty"` // those of Removed that were admitted or invited again
 	Banned    []ident.AccountID `json:",omitempty"`
 	Roles     []LostRole        `json:",omitempty"`
 	Added     []LostGuest       `json:",omitempty"` // members and invitees
@@ -67,7 +68,16 @@ func (c *Engine) CheckRepaired(tx *store.Tx, g *Group) error {
 		return fault.New(fault.Unavailable, "send to group", "this device first repeats the changes that a restore "+
 			"of the cluster has undone; the message stays queued")
 	}
-	return c.checkRevived(tx, g)
+	if err := c.checkRevived(tx, g); err != nil || l == nil {
+		return err
+	}
+	for _, t := range l.Intruders(g.State) {
+		if slices.Contains(l.Rejoined, t.Account) {
+			return fault.New(fault.Unavailable, "send to group", "a restore of the cluster has brought back the former keys of %s; "+
+				"the message stays queued until an admin replaces them, for at most 14 days", c.NameOf(tx, t.Account))
+		}
+	}
+	return nil
 }
 
 // EndedMembership returns the commit up to which the memberships of a former member have ended, or 0 for a stranger.

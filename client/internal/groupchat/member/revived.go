@@ -21,6 +21,7 @@ import (
 // An account is revived if this device has seen its removal, and the group has it again because the cluster lost that. The
 // device holds its messages, however long it takes, until an admin removes or keeps the account or the user sends anyway. The
 // admins may have missed the removal, so the device tells them. They cannot verify that, and see it as this member's claim.
+// The account's other devices learn of it from the documents, and hold their messages too.
 
 const (
 	firstClaim = time.Minute // lets an admin who has seen the removal repeat it
@@ -46,11 +47,32 @@ func (c *Engine) lineage(tx *store.Tx, id ident.GroupID) []ident.GroupID {
 }
 
 // NoteRevived records accounts that were removed, and that a group may have again.
-func (c *Engine) NoteRevived(tx *store.Tx, id ident.GroupID, accounts []ident.AccountID) {
-	if len(accounts) > 0 {
-		earlier, _ := taskRevived.Note(tx, id)
-		taskRevived.SetNote(tx, id, c.After(firstClaim), append(earlier, accounts...))
+func (c *Engine) NoteRevived(tx *store.Tx, id ident.GroupID, accounts []ident.AccountID) error {
+	if len(accounts) == 0 {
+		return nil
 	}
+	earlier, _ := taskRevived.Note(tx, id)
+	taskRevived.SetNote(tx, id, c.After(firstClaim), append(earlier, accounts...))
+	for _, who := range accounts {
+		if err := c.Core.Docs(tx).Add(devicesync.GroupRevived, string(id[:]), who[:]); err != nil {
+			return err
+		}
+	}
+	return c.Core.SaveDocuments(tx)
+}
+
+// notedRevived returns the accounts that this device or a sibling has given to NoteRevived for any of the groups.
+func (c *Engine) notedRevived(tx *store.Tx, ids []ident.GroupID) (all []ident.AccountID) {
+	for _, id := range ids {
+		own, _ := taskRevived.Note(tx, id)
+		all = append(all, own...)
+		for _, who := range c.Core.Docs(tx).Elements(devicesync.GroupRevived, string(id[:])) {
+			if len(who) == len(ident.AccountID{}) {
+				all = append(all, ident.AccountID(who))
+			}
+		}
+	}
+	return all
 }
 
 // Revived returns the revived members and guests of g.
@@ -58,12 +80,9 @@ func (c *Engine) Revived(tx *store.Tx, g *Group) (revived []ident.AccountID) {
 	if g.State == nil {
 		return nil
 	}
-	for _, id := range c.lineage(tx, g.ID) {
-		noted, _ := taskRevived.Note(tx, id)
-		for _, who := range noted {
-			if who != c.Core.Me && g.Includes(who) && !slices.Contains(revived, who) {
-				revived = append(revived, who)
-			}
+	for _, who := range c.notedRevived(tx, c.lineage(tx, g.ID)) {
+		if who != c.Core.Me && g.Includes(who) && !slices.Contains(revived, who) {
+			revived = append(revived, who)
 		}
 	}
 	return revived
@@ -80,7 +99,7 @@ func (c *Engine) checkRevived(tx *store.Tx, g *Group) error {
 }
 
 // EndHold forgets that the accounts which ended accepts are revived, or are claimed to be.
-func (c *Engine) EndHold(tx *store.Tx, fx *core.Effects, g *Group, ended func(ident.AccountID) bool) {
+func (c *Engine) EndHold(tx *store.Tx, fx *core.Effects, g *Group, ended func(ident.AccountID) bool) error {
 	forget := func(task *Task[[]ident.AccountID], id ident.GroupID) {
 		noted, _ := task.Note(tx, id)
 		if !slices.ContainsFunc(noted, ended) {
@@ -92,38 +111,46 @@ func (c *Engine) EndHold(tx *store.Tx, fx *core.Effects, g *Group, ended func(id
 			due, _ := task.Due(tx, id)
 			task.SetNote(tx, id, due, left)
 		}
-		c.Outbox.RetryAll(tx, g.ID.Key(), c.Core.NowMS())
 		c.Changed(tx, fx, g.ID)
-	}
-	for _, id := range c.lineage(tx, g.ID) {
-		forget(taskRevived, id)
 	}
 	if g.Admin() {
 		for _, by := range markerClaim.Accounts(tx, g.ID) {
 			forget(markerClaim.For(by), g.ID)
 		}
 	}
+	for _, id := range c.lineage(tx, g.ID) {
+		for _, who := range c.notedRevived(tx, []ident.GroupID{id}) {
+			if !ended(who) {
+				continue
+			}
+			if err := c.Core.Docs(tx).Discard(devicesync.GroupRevived, string(id[:]), who[:]); err != nil {
+				return err
+			}
+			c.Outbox.RetryAll(tx, g.ID.Key(), c.Core.NowMS())
+			c.Changed(tx, fx, g.ID)
+		}
+		forget(taskRevived, id)
+	}
+	return c.Core.SaveDocuments(tx)
 }
 
 // RevivedBefore returns the accounts that were revived in the predecessors of a group.
-func (c *Engine) RevivedBefore(tx *store.Tx, id ident.GroupID) (all []ident.AccountID) {
-	for _, earlier := range c.lineage(tx, id)[1:] {
-		noted, _ := taskRevived.Note(tx, earlier)
-		all = append(all, noted...)
-	}
-	return all
+func (c *Engine) RevivedBefore(tx *store.Tx, id ident.GroupID) []ident.AccountID {
+	return c.notedRevived(tx, c.lineage(tx, id)[1:])
 }
 
-// PruneRevived is EndHold for the accounts that g no longer has, so that an admin can invite them again.
-func (c *Engine) PruneRevived(tx *store.Tx, fx *core.Effects, g *Group) {
+// ForgetRemoved is EndHold for the accounts that g has had and no longer has, so that an admin can invite them again.
+func (c *Engine) ForgetRemoved(tx *store.Tx, fx *core.Effects, g *Group) error {
 	if !g.Opens() {
-		return
+		return nil
 	}
-	inherited := c.RevivedBefore(tx, g.ID)
-	c.EndHold(tx, fx, g, func(who ident.AccountID) bool {
-		mayFollow := slices.Contains(inherited, who) && !g.State.WasMember(who) // a successor's founder invites in steps
-		return !g.Includes(who) && !mayFollow
-	})
+	return c.EndHold(tx, fx, g, func(who ident.AccountID) bool { return !g.Includes(who) && g.State.WasMember(who) })
+}
+
+// ClaimSoon has the admins told that a message waits: soon if they never were, and otherwise within a day.
+func (c *Engine) ClaimSoon(tx *store.Tx, id ident.GroupID) {
+	taskRevived.add(tx, id, c.After(firstClaim))
+	taskRevived.Hasten(tx, id, c.After(Day))
 }
 
 // claimRevived runs taskRevived.
@@ -137,9 +164,21 @@ func (c *Engine) claimRevived(_ context.Context, e store.GroupTask) error {
 			taskRevived.reschedule(tx, e.Group, c.After(time.Hour))
 			return tx.Err()
 		}
-		taskRevived.reschedule(tx, e.Group, c.After(nextClaim))
-		c.PruneRevived(tx, fx, g)
-		return c.tellAdmins(tx, g, c.Revived(tx, g))
+		revived := c.Revived(tx, g)
+		own, _ := taskRevived.Note(tx, e.Group)
+		if len(own) == 0 && len(revived) == 0 {
+			taskRevived.Drop(tx, e.Group)
+		} else {
+			taskRevived.reschedule(tx, e.Group, c.After(nextClaim))
+		}
+		if e.Group == g.ID { // the founder of a successor invites in steps, so it may yet get the accounts of its predecessors
+			// A withdrawn invitation leaves no trace for ForgetRemoved.
+			gone := func(who ident.AccountID) bool { return slices.Contains(own, who) && !g.Includes(who) }
+			if err := c.EndHold(tx, fx, g, gone); err != nil {
+				return err
+			}
+		}
+		return c.tellAdmins(tx, g, revived)
 	})
 }
 
@@ -197,14 +236,14 @@ func (c *Engine) Claims(tx *store.Tx, g *Group) (claims []Claim) {
 }
 
 // ApplyKept applies an admin's answer that accounts stay. An admin who is revived has no say.
-func (c *Engine) ApplyKept(tx *store.Tx, fx *core.Effects, g *Group, from ident.AccountID, kept [][]byte) {
+func (c *Engine) ApplyKept(tx *store.Tx, fx *core.Effects, g *Group, from ident.AccountID, kept [][]byte) error {
 	if g.State == nil {
-		return
+		return nil
 	}
 	if m := g.State.Member(from); m == nil || m.Role != groups.Admin || slices.Contains(c.Revived(tx, g), from) {
-		return
+		return nil
 	}
-	c.EndHold(tx, fx, g, func(who ident.AccountID) bool {
+	return c.EndHold(tx, fx, g, func(who ident.AccountID) bool {
 		return slices.ContainsFunc(kept, func(id []byte) bool { return bytes.Equal(id, who[:]) })
 	})
 }

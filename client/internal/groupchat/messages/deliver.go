@@ -8,11 +8,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/membership"
-	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -41,8 +39,7 @@ func (c *Messages) storeMessage(ctx context.Context, delivery store.Delivery) (p
 	}
 	checked, restored := false, false
 	build := func(tx *store.Tx, g *member.Group) (envelope.Op, account.Signer, error) {
-		err := c.CheckRepaired(tx, g)
-		if passes := errors.Is(err, outbox.ErrHeld) && content.PassesHold(delivery.Body); err != nil && !passes {
+		if err := c.checkHold(tx, g, delivery); err != nil {
 			return nil, nil, err
 		}
 		if err := c.CheckRole(tx, g); err != nil && !IsIntroduction(delivery.Body) {

@@ -88,7 +88,7 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 		}
 	case *bodyv1.Body_GroupReturn:
 		if !replaced {
-			c.ApplyKept(tx, fx, g, s.By, body.GetGroupReturn().GetKept())
+			return c.ApplyKept(tx, fx, g, s.By, body.GetGroupReturn().GetKept())
 		}
 	case *bodyv1.Body_Typing, *bodyv1.Body_RequestResponse, *bodyv1.Body_Draft,
 		*bodyv1.Body_CallSignal, *bodyv1.Body_Contest, *bodyv1.Body_Invited,

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/outbox"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -16,7 +17,21 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// SendAnyway ends this device's hold for a group's revived accounts. Errors: NotFound, Invalid (there are none), Denied (this
+// checkHold is member.Engine.CheckRepaired for a delivery, which may pass the hold for a revived account.
+func (c *Messages) checkHold(tx *store.Tx, g *member.Group, delivery store.Delivery) error {
+	err := c.CheckRepaired(tx, g)
+	if !errors.Is(err, outbox.ErrHeld) {
+		return err
+	}
+	if content.PassesHold(delivery.Body) {
+		return nil
+	}
+	c.ClaimSoon(tx, g.ID)
+	return err
+}
+
+// SendAnyway ends the hold for a group's revived accounts, except on siblings that have seen their removal themselves.
+// Errors: NotFound, Invalid (there are none), Denied (this
 // device was revoked).
 func (c *Messages) SendAnyway(ctx context.Context, id ident.GroupID) error {
 	const op = "send anyway"
@@ -25,8 +40,7 @@ func (c *Messages) SendAnyway(ctx context.Context, id ident.GroupID) error {
 		if len(revived) == 0 {
 			return fault.New(fault.Invalid, op, "no removed member holds back the messages to this group")
 		}
-		c.EndHold(tx, fx, g, func(who ident.AccountID) bool { return slices.Contains(revived, who) })
-		return tx.Err()
+		return c.EndHold(tx, fx, g, func(who ident.AccountID) bool { return slices.Contains(revived, who) })
 	})
 }
 
@@ -44,7 +58,9 @@ func (c *Messages) Keep(ctx context.Context, id ident.GroupID, who ident.Account
 		answer := &bodyv1.GroupReturn{GroupId: g.ID[:], Kept: content.MentionBytes([]ident.AccountID{who})}
 		stamp := store.Stamp{At: c.Core.NowMS()}
 		rand.Read(stamp.Change[:])
-		c.ApplyKept(tx, fx, g, c.Core.Me, answer.Kept)
+		if err := c.ApplyKept(tx, fx, g, c.Core.Me, answer.Kept); err != nil {
+			return err
+		}
 		_, err := c.QueueChange(tx, g.ID, stamp, &bodyv1.Body{Kind: &bodyv1.Body_GroupReturn{GroupReturn: answer}})
 		return err
 	})

@@ -139,8 +139,7 @@ func (w *comparison) abandonBranch(tx *store.Tx, fx *core.Effects, g *member.Gro
 // enterBranch installs s, the account's state on the nodes' log.
 func (c *Rebaser) enterBranch(tx *store.Tx, fx *core.Effects, g *member.Group, f *fork, s *groups.State) error {
 	changes := lostSince(s, g.State, f)
-	c.NoteRevived(tx, g.ID, revivedBy(changes))
-	if err := c.noteLost(tx, g.ID, changes); err != nil {
+	if err := errors.Join(c.NoteRevived(tx, g.ID, revivedBy(changes)), c.noteLost(tx, g.ID, changes)); err != nil {
 		return err
 	}
 	lost := g.Joined()

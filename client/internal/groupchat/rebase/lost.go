@@ -36,6 +36,9 @@ func lostSince(base, lost *groups.State, f *fork) *member.LostChanges {
 		case m.Joined > f.common:
 		case now == nil || now.Joined != m.Joined:
 			l.Removed = append(l.Removed, target)
+			if now != nil || slices.Contains(lost.Invited(), m.Account) {
+				l.Rejoined = append(l.Rejoined, m.Account)
+			}
 		case now.Role < m.Role || now.Role > m.Role && promote:
 			l.Roles = append(l.Roles, member.LostRole{Target: target, From: m.Role, To: now.Role})
 		}
@@ -50,7 +53,9 @@ func lostSince(base, lost *groups.State, f *fork) *member.LostChanges {
 // revivedBy returns the accounts whose removal or withdrawn invitation is among the lost changes.
 func revivedBy(l *member.LostChanges) (accounts []ident.AccountID) {
 	for _, t := range l.Removed {
-		accounts = append(accounts, t.Account)
+		if !slices.Contains(l.Rejoined, t.Account) {
+			accounts = append(accounts, t.Account)
+		}
 	}
 	for _, in := range l.Withdrawn {
 		if in.Account != nil {
@@ -68,6 +73,7 @@ func isOpen(s *groups.State, serial uint64) bool {
 func (c *Rebaser) noteLost(tx *store.Tx, id ident.GroupID, l *member.LostChanges) error {
 	if earlier := member.LostOf(tx, id); earlier != nil {
 		l.Removed = append(l.Removed, earlier.Removed...)
+		l.Rejoined = append(l.Rejoined, earlier.Rejoined...)
 	}
 	member.MarkerLost.SetNote(tx, id, c.After(core.RestoreWindow), l)
 	member.TaskRedo.Set(tx, id, c.Core.NowMS())

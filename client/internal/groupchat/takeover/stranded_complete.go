@@ -40,8 +40,7 @@ func (c *TakeOvers) completeSuccessor(ctx context.Context, e store.GroupTask, s 
 		}
 		if first {
 			c.NoticeMoved(tx, fx, g)
-			c.NoteRevived(tx, s.id, s.Excluded)
-			if err := c.releaseHeld(tx, fx, s.id, g); err != nil {
+			if err := errors.Join(c.NoteRevived(tx, s.id, s.Excluded), c.releaseHeld(tx, fx, s.id, g)); err != nil {
 				return err
 			}
 		}

@@ -163,7 +163,7 @@ var reasonMessages = map[reason.ID]string{
 		"written there, and write as {name}. You now continue in the real group"),
 	reason.RemovedIsBack: msg("The group was taken over, and now includes somebody whom you had removed; send the " +
 		"message again if they may read it"),
-	reason.AudienceGrown:  msg("It may not have reached everybody, and the group has new members; send it again if they may read it"),
+	reason.AudienceGrown:  msg("It may not have reached everybody, and the group may have new members; send it again if they may read it"),
 	reason.RemovalUndone:  msg("It waits because a restore of the server has undone the removal of a member"),
 	reason.AdminsLackKeys: msg("The other admins have lost the keys or are leaving; first make another member an admin"),
 	reason.TakeOverEnded:  msg("An admin has returned, so nobody takes over"),
