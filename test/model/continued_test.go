@@ -2,8 +2,10 @@ package model
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/retry"
 )
@@ -27,4 +29,42 @@ func (d *device) acceptLink(ctx context.Context, file *directory.ClusterFile) {
 			_ = retry.Sleep(ctx, 5*time.Second) // the loop checks ctx
 		}
 	}
+}
+
+// idIn returns the ID by which an account knows g.
+func (g *group) idIn(a *account) client.GroupID {
+	if id, ok := g.laterIDs[a]; ok {
+		return id
+	}
+	return g.id
+}
+
+func (g *group) hasID(id string) bool {
+	for _, later := range g.laterIDs {
+		if later.String() == id {
+			return true
+		}
+	}
+	return g.id.String() == id
+}
+
+// findSuccessor reports whether d knows g by the ID of a successor, and records that. A newcomer never learns the first ID.
+func (m *model) findSuccessor(d *device, g *group) bool {
+	moved := m.continuedAt().After(g.created.at) || m.founderOf(g) != nil
+	if _, found := g.laterIDs[d.account]; found || !moved || g.member(d.account).admitted.IsZero() {
+		return false
+	}
+	all, err := d.Groups(m.t.Context())
+	m.must("list groups of "+d.name, err)
+	for _, v := range all {
+		isFirstID := slices.ContainsFunc(m.groups, func(other *group) bool { return other.id == v.ID })
+		if !isFirstID && (v.Name == g.name || slices.Contains(g.titles, v.Name)) {
+			if g.laterIDs == nil {
+				g.laterIDs = map[*account]client.GroupID{}
+			}
+			g.laterIDs[d.account] = v.ID
+			return true
+		}
+	}
+	return false
 }

@@ -22,7 +22,10 @@ var forms = map[string]client.GroupForm{
 
 // groupOn returns g as d shows it, or the zero Group if d does not know it.
 func (m *model) groupOn(d *device, g *group) client.Group {
-	v, err := d.Group(g.id).Get(m.t.Context())
+	v, err := d.Group(g.idIn(d.account)).Get(m.t.Context())
+	if errors.Is(err, client.ErrNotFound) && m.findSuccessor(d, g) {
+		v, err = d.Group(g.idIn(d.account)).Get(m.t.Context())
+	}
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		m.report("internal-error", "read %s on %s: %v", g.name, d, err)
 	}
@@ -111,7 +114,9 @@ func (m *model) noteDeparture(g *group, a *account) {
 	}
 }
 
-func (c *call) groupHandle() client.GroupHandle { return c.device.Group(c.group.id) }
+func (c *call) groupHandle() client.GroupHandle {
+	return c.device.Group(c.group.idIn(c.device.account))
+}
 
 func createGroup(ctx context.Context, m *model, c *call) error {
 	v, err := c.device.CreateGroup(ctx, client.GroupInfo{Name: &c.name}, forms[c.choice])
@@ -263,7 +268,7 @@ func takeOver(ctx context.Context, _ *model, c *call) error {
 func (m *model) announcesTakeOver(msg client.Message) bool {
 	for _, g := range m.groups {
 		for a, s := range g.members {
-			if s.claimed && msg.Automatic && msg.From == a.id && msg.Conversation == g.id.String() {
+			if s.claimed && msg.Automatic && msg.From == a.id && m.nameOf(msg.Conversation) == g.name {
 				return true
 			}
 		}
@@ -300,5 +305,6 @@ func clearMailbox(ctx context.Context, _ *model, c *call) error {
 }
 
 func renameGroup(ctx context.Context, _ *model, c *call) error {
+	c.group.titles = append(c.group.titles, c.text)
 	return c.groupHandle().SetInfo(ctx, client.GroupInfo{Name: &c.text})
 }

@@ -147,7 +147,7 @@ func recoveredWhileStranded(m *model, f finding) bool {
 	}
 	recovered := func(d *device) bool { return d.removed() || d.root().born.After(m.continuedAt()) }
 	stranded := func(d *device) bool {
-		seen, err := d.Group(g.id).Get(context.Background())
+		seen, err := d.Group(g.idIn(d.account)).Get(context.Background())
 		return err == nil && seen.Stranded != nil
 	}
 	return !slices.ContainsFunc(m.admins(g)[0].devices, func(d *device) bool { return !recovered(d) }) && stranded(f.message.from)

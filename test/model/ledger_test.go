@@ -71,9 +71,10 @@ type peer struct {
 	group   *group
 }
 
-func (p peer) id() client.Peer {
+// idIn returns the ID by which an account knows p.
+func (p peer) idIn(a *account) client.Peer {
 	if p.group != nil {
-		return p.group.id
+		return p.group.idIn(a)
 	}
 	return p.account.id
 }
@@ -142,6 +143,9 @@ type timerSetting struct {
 }
 
 type group struct {
+	titles []string // that admins have given it
+	// laterIDs has the ID of a successor for each account that first came to the group after it had moved.
+	laterIDs   map[*account]client.GroupID
 	claimant   *device // of a take-over that has yet to take effect
 	name       string
 	id         client.GroupID

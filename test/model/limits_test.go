@@ -403,6 +403,9 @@ func (m *model) recipientLimit(a *account) limit {
 	if time.Since(a.absentSince()) >= m.keep || a.absentSince().Before(m.continuedAt()) {
 		return limitAbsence
 	}
+	if a.isDeleted && a.deletion.from.Before(m.continuedAt()) {
+		return limitAbsence
+	}
 	for _, r := range m.rollbacks {
 		if (spans{{r.lost.from, r.lost.until.Add(opportunity)}}).overlaps(span{a.absentSince(), a.absentSince()}) {
 			return limitAbsence // the cluster has lost its day keys, and nobody else can make them

@@ -19,7 +19,7 @@ func (m *model) messageWithID(id client.MessageID) *message {
 func (m *model) compose(ctx context.Context, c *call) *message {
 	x := &message{label: c.name, from: c.device, to: c.peer, queued: time.Now(), cleared: map[*account]bool{}, readBy: map[*account]bool{}}
 	x.underWay = c.device.stop != nil
-	if row, err := c.device.Conversation(c.peer.id()).Get(ctx); err == nil {
+	if row, err := c.device.Conversation(c.peer.idIn(c.device.account)).Get(ctx); err == nil {
 		x.timer = row.Timer
 	} else { // a conversation that was deleted is not listed
 		x.unseenTimer = c.device.account.timers[c.peer.account]
@@ -40,7 +40,7 @@ func (m *model) send(ctx context.Context, x *message, out client.Outgoing) error
 	if out.Poll == nil {
 		out.Text = x.label
 	}
-	sent, err := x.from.Send(ctx, x.to.id(), out)
+	sent, err := x.from.Send(ctx, x.to.idIn(x.from.account), out)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func sendFile(ctx context.Context, m *model, c *call) error {
 
 // freeFiles removes the files that can be downloaded again, so that the oracle must still be able to open them.
 func freeFiles(ctx context.Context, _ *model, c *call) error {
-	freed, err := c.device.Conversation(c.peer.id()).FreeFiles(ctx, client.Freeing{})
+	freed, err := c.device.Conversation(c.peer.idIn(c.device.account)).FreeFiles(ctx, client.Freeing{})
 	if err == nil && freed.Files == 0 {
 		return client.ErrNotFound
 	}
@@ -99,7 +99,7 @@ func schedule(ctx context.Context, m *model, c *call) error {
 	x.queued = x.queued.Add(c.duration)
 	x.scheduled = true
 	x.agreedTimer = 0 // it gets the timer of a later time
-	planned, err := c.device.Schedule(ctx, c.peer.id(), client.Outgoing{Text: x.label}, x.queued)
+	planned, err := c.device.Schedule(ctx, c.peer.idIn(c.device.account), client.Outgoing{Text: x.label}, x.queued)
 	if err != nil {
 		return err
 	}
@@ -208,7 +208,7 @@ func (m *model) noteDeletion(x *message, d *device, key string) {
 // clearing runs an operation that clears a conversation. The messages that d shows must be gone afterwards,
 // and those that are still on their way may be. It withdraws no other, and removes none that waits on an offline sibling.
 func (m *model) clearing(ctx context.Context, d *device, p peer, operation func(context.Context) error) error {
-	shown, err := d.Messages(ctx, client.Filter{Conversation: p.id().String()})
+	shown, err := d.Messages(ctx, client.Filter{Conversation: p.idIn(d.account).String()})
 	if err != nil {
 		return err
 	}
@@ -230,7 +230,9 @@ func (m *model) clearing(ctx context.Context, d *device, p peer, operation func(
 	return nil
 }
 
-func (c *call) conversation() client.ConversationHandle { return c.device.Conversation(c.peer.id()) }
+func (c *call) conversation() client.ConversationHandle {
+	return c.device.Conversation(c.peer.idIn(c.device.account))
+}
 
 func clearConversation(ctx context.Context, m *model, c *call) error {
 	return m.clearing(ctx, c.device, c.peer, c.conversation().Clear)

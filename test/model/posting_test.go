@@ -98,7 +98,7 @@ func (o *oracle) judgeFoldedUnread(g *group, d *device) {
 			most++
 		}
 	}
-	for _, msg := range o.messagesOn(d, client.Filter{Conversation: g.id.String()}) {
+	for _, msg := range o.messagesOn(d, client.Filter{Conversation: g.idIn(d.account).String()}) {
 		if o.announcesTakeOver(msg) {
 			most++
 		}

@@ -77,7 +77,7 @@ func (o *oracle) answerClaims() {
 			for _, claim := range o.views[d].groups[g].Claims {
 				a := find(o.accounts, func(a *account) bool { return a.id == claim.Account })
 				_ = o.operate(d.name+" removes "+a.name+" again", d, func(ctx context.Context) error { // the oracle finds a failure
-					return d.Group(g.id).Remove(ctx, a.id)
+					return d.Group(g.idIn(d.account)).Remove(ctx, a.id)
 				})
 			}
 		}

@@ -76,7 +76,7 @@ func (m *model) nameOf(id string) string {
 	if a := find(m.accounts, func(a *account) bool { return a.id.String() == id }); a != nil {
 		return a.name
 	}
-	if g := find(m.groups, func(g *group) bool { return g.id.String() == id }); g != nil {
+	if g := find(m.groups, func(g *group) bool { return g.hasID(id) }); g != nil {
 		return g.name
 	}
 	return fmt.Sprintf("%.8s", id) // a group whose creation timed out
@@ -105,6 +105,9 @@ func (m *model) observe(d *device) *view {
 		groups:   map[*group]client.Group{},
 		lastAt:   map[string]time.Time{},
 		claimed:  m.unverifiedRequests(d),
+	}
+	for _, g := range m.groups {
+		m.groupOn(d, g) // it finds the ID that the conversations need
 	}
 	var err error
 	v.shared, err = d.SharedState(m.t.Context())

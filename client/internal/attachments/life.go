@@ -93,7 +93,7 @@ func (c *Attachments) Renew(tx *store.Tx, fx *core.Effects, id ident.MessageID) 
 		if content.Life(m.Body, seconds(life+time.Minute)) < seconds(life+time.Minute) || !aged(f, life, now) {
 			continue // the timer of a disappearing message has run during the wait
 		}
-		if _, err := os.Stat(c.path(f.ID)); err != nil && !c.expired(f) {
+		if _, err := os.Stat(c.path(f.ID)); err != nil && !expired(f, c.core.NowMS()) {
 			continue // a shorter life is better than no file
 		}
 		spare := min(2*now.Sub(f.BegunAt), mostSpare)
@@ -117,8 +117,8 @@ func aged(f store.SentFile, life time.Duration, now unixms.Time) bool {
 }
 
 // expired reports whether a file has expired on the nodes.
-func (c *Attachments) expired(f store.SentFile) bool {
-	return f.StoredAt != 0 && c.core.NowMS() > f.StoredAt+1000*unixms.Time(f.TTL)
+func expired(f store.SentFile, now unixms.Time) bool {
+	return f.StoredAt != 0 && now > f.StoredAt+1000*unixms.Time(f.TTL)
 }
 
 // expiredByOrder reports whether an admin has deleted an uploaded file, and no message has needed it since.
@@ -145,7 +145,7 @@ func (c *Attachments) expiredByOrder(tx *store.Tx, f store.SentFile) bool {
 
 // over reports whether a file has expired, and no message that may yet be sent needs it uploaded again.
 func (c *Attachments) over(tx *store.Tx, f store.SentFile) bool {
-	if !c.expired(f) {
+	if !expired(f, c.core.CappedTime(tx)) { // a clock that is ahead must not make the device forget an upload
 		return false
 	}
 	for _, id := range tx.SentFileUses(f.ID) {

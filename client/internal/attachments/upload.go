@@ -45,9 +45,9 @@ func (c *Attachments) Reupload(tx *store.Tx, fx *core.Effects) {
 
 // verifyAgain has Process verify an uploaded file, if this device could replace its lost chunks.
 func (c *Attachments) verifyAgain(tx *store.Tx, f store.SentFile) {
-	expired := c.expired(f)
+	gone := expired(f, c.core.NowMS())
 	f.StoredAt = 0
-	if _, err := os.Stat(c.path(f.ID)); err == nil && !expired && c.wanted(tx, f) == wanted {
+	if _, err := os.Stat(c.path(f.ID)); err == nil && !gone && c.wanted(tx, f) == wanted {
 		tx.SaveSentFile(f)
 	}
 }

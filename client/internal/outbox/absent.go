@@ -61,11 +61,29 @@ func (o *Outbox) explainAbsence(tx *store.Tx, fx *core.Effects, peer ident.PeerK
 	if !errors.Is(cause, errKeyless) && !errors.Is(cause, errAbsent) {
 		return
 	}
+	o.dateRepetitions(tx, fx, peer)
 	encoded := conv.EncodeCause(cause)
 	for _, m := range tx.OwnInState(ident.AccountID(peer).String(), store.StateQueued, 0) {
 		if m.Cause != encoded && tx.Sending(&m) {
 			m.Cause = encoded
 			o.convs.SaveState(tx, fx, &m)
+		}
+	}
+}
+
+// dateRepetitions gives the messages that wait to be stored again the date of that attempt. The other devices would otherwise
+// keep showing them as stored: see conv.Merge.
+func (o *Outbox) dateRepetitions(tx *store.Tx, fx *core.Effects, peer ident.PeerKey) {
+	if !o.core.Keys.ManyDevices() {
+		return
+	}
+	for _, delivery := range tx.DeliveriesTo(peer, store.DeliveryMessage) {
+		if delivery.AckedBy.IsZero() {
+			continue
+		}
+		if m, ok := tx.MessageOf(o.core.Me, delivery.Message); ok && m.State == store.StateQueued && m.SentAt < delivery.SentAt {
+			tx.RedateMessage(&m, delivery.SentAt)
+			o.core.Doubt(tx, fx)
 		}
 	}
 }
