@@ -318,7 +318,11 @@ func (c *Client) awaitTime(ctx context.Context) {
 	if c.core.TimeInDoubt() == 0 {
 		return
 	}
-	ctx, stop := context.WithTimeout(ctx, connecting)
+	limit := connecting
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2) // the caller still needs ctx
+	}
+	ctx, stop := context.WithTimeout(ctx, limit)
 	defer stop()
 	select {
 	case <-c.running:

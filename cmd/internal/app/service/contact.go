@@ -118,7 +118,11 @@ func (s *Service) Block(ctx context.Context, r sessionapi.PeerRequest) (Change[c
 
 // Unblock accepts an account's messages again.
 func (s *Service) Unblock(ctx context.Context, r sessionapi.PeerRequest) (Change[client.Contact], error) {
-	return s.changeContact(ctx, "unblock", r.Peer, "%s is unblocked", client.ContactHandle.Unblock)
+	return s.changeContact(ctx, "unblock", r.Peer, "%s is unblocked", func(h client.ContactHandle, ctx context.Context) error {
+		ctx, cancel := s.deadline(ctx) // it may wait for the cluster's time
+		defer cancel()
+		return h.Unblock(ctx)
+	})
 }
 
 // RemoveContact removes a contact and clears the conversation.
