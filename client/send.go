@@ -39,7 +39,7 @@ type Outgoing struct {
 
 	Files   []File       // uploaded before the message is sent
 	Forward []Attachment // files of other messages, uploaded anew; at most MaxFiles in all, whose previews are shrunk to fit
-	// Keep is how long nodes keep the files, from a minute to the cluster's limit. 0 means as long as the
+	// Keep is the lifetime of the files on the nodes, from a minute to the cluster's limit. 0 means as long as the
 	// message: see Client.KeepDays.
 	Keep time.Duration
 

@@ -61,7 +61,7 @@ func (c *core) posters() (out Posters) {
 	return out
 }
 
-// A Posting says who could post after a commit.
+// A Posting records the accounts that could post after a commit.
 type Posting struct {
 	Posters Posters
 	At      unixms.Time // the commit's date, as claimed by its author; 0 if it is void

@@ -17,7 +17,7 @@ import (
 // A clearing ends at the newest message that its device had, so no clock decides what it covers. It stops no message that
 // waits in an outbox, unless a removal names that.
 
-// A clearing is how far a conversation was cleared. The zero value covers nothing.
+// A clearing holds the bounds of the cleared part of a conversation. The zero value covers nothing.
 type clearing struct {
 	seq  envelope.Seq // the mailbox position up to which it covers the messages of others
 	upTo unixms.Time  // the date up to which it covers own messages
@@ -39,7 +39,7 @@ func (c *Conversations) ClearedWhen(tx *store.Tx, conversation string) unixms.Ti
 	return c.clearingOf(tx, conversation).when
 }
 
-// maxUnacknowledged is how many of the newest messages that are shown as stored may still be in the outbox of another device.
+// maxUnacknowledged limits the stored messages that a clearing names. The newest may still be in another device's outbox.
 const maxUnacknowledged = 64
 
 // RemovalsOfClearing returns the removals that must precede Clear. They name the own messages that an outbox may still have.

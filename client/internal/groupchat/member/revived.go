@@ -24,7 +24,7 @@ import (
 // The account's other devices learn of it from the documents, and hold their messages too.
 
 const (
-	firstClaim = time.Minute // lets an admin who has seen the removal repeat it
+	firstClaim = time.Minute // leaves an informed admin time to repeat the removal
 	nextClaim  = 7 * Day     // less than nodes keep mail
 )
 
