@@ -93,14 +93,17 @@ func (d *device) invites(t *testing.T, form client.GroupForm, others ...*device)
 }
 
 // getsAll waits for messages in any order.
-func (d *device) getsAll(t *testing.T, texts ...string) {
+func (d *device) getsAll(t *testing.T, texts ...string) map[string]client.Message {
 	t.Helper()
+	all := map[string]client.Message{}
 	for len(texts) > 0 {
 		got := d.next(t, "messages", func(e client.Event) bool {
 			return e.Kind == client.EventMessage && slices.Contains(texts, e.Message.Text)
-		}).Message.Text
-		texts = slices.DeleteFunc(texts, func(s string) bool { return s == got })
+		}).Message
+		all[got.Text] = *got
+		texts = slices.DeleteFunc(texts, func(s string) bool { return s == got.Text })
 	}
+	return all
 }
 
 func TestInvitedFriendSpeaksWithNoAdminOnline(t *testing.T) {

@@ -193,13 +193,15 @@ func TestExpiredFilesStayDeletedAfterARestore(t *testing.T) {
 		restore(backup)
 		restore(save(t, w))
 		bob.reopen(t)
+		// Each lost message waits for its own upload, so they arrive in any order.
+		got := bob.getsAll(t, "flood.bin", "forwarded.bin", "again", "later.bin")
 		for _, name := range []string{"flood.bin", "forwarded.bin"} {
-			if _, err := bob.OpenAttachment(patient(t), bob.gets(t, name).Attachments[0]); !errors.Is(err, client.ErrNotFound) {
+			if _, err := bob.OpenAttachment(patient(t), got[name].Attachments[0]); !errors.Is(err, client.ErrNotFound) {
 				t.Errorf("the deleted %s: got %v, want NotFound", name, err)
 			}
 		}
-		bob.savesOf(t, bob.gets(t, "again"), "forwarded.bin", file)
-		bob.saves(t, "later.bin", file)
+		bob.savesOf(t, got["again"], "forwarded.bin", file)
+		bob.savesOf(t, got["later.bin"], "later.bin", file)
 	})
 }
 
