@@ -68,7 +68,11 @@ func (c *Admin) checkRecovery(ctx context.Context, e store.GroupTask, id ident.A
 	}
 	returned := false
 	if replacement != nil {
-		if returned, err = c.committedAloneSince(ctx, e.Group, id, at); err != nil {
+		log, err := c.AppliedLog(ctx, e.Group, (*member.Group).Admin)
+		if err != nil {
+			return err
+		}
+		if returned, err = c.CommittedAloneSince(e.Group, log, id, at); err != nil {
 			return err
 		}
 	}
@@ -106,17 +110,17 @@ func (c *Admin) lastReplacement(ctx context.Context, id ident.AccountID,
 	return last.Cert, at, nil
 }
 
-// committedAloneSince reports whether an account has committed as a group's only admin after a time.
-func (c *Admin) committedAloneSince(ctx context.Context, group ident.GroupID, id ident.AccountID,
+// CommittedAloneSince reports whether a member has committed as a group's only admin after a time. log is from AppliedLog.
+// Errors: Stale (a commit has followed log), and those of groups.State.LastSoleCommit.
+func (c *Admin) CommittedAloneSince(group ident.GroupID, log []envelope.Envelope, id ident.AccountID,
 	since unixms.Time) (bool, error) {
-	log, err := c.AppliedLog(ctx, group, (*member.Group).Admin)
-	if err != nil || len(log) == 0 || log[len(log)-1].StoredAt <= since {
-		return false, err
+	if len(log) == 0 || log[len(log)-1].StoredAt <= since {
+		return false, nil
 	}
 	var state *groups.State
-	err = c.Core.View(func(tx *store.Tx) error {
+	err := c.Core.View(func(tx *store.Tx) error {
 		g, err := c.Get(tx, group)
-		if err == nil && g.Admin() {
+		if err == nil && g.Opens() && g.State.Member(id) != nil {
 			state = g.State.Clone() // replaying a long log must not block other transactions
 		}
 		return member.OrNoGroup(err)

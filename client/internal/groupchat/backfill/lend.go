@@ -2,17 +2,15 @@ package backfill
 
 import (
 	"context"
-	"errors"
 	"time"
 
-	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
-	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -38,7 +36,8 @@ func (c *Backfiller) lend(ctx context.Context, e store.GroupTask) error {
 	if err := c.People.FetchCurrent(ctx, to); !people.Answered(err) {
 		return err
 	}
-	cameBack, err := c.hasComeBack(e.Group, log, to, recovered)
+	// Such an account has the group's current keys, and no other admin could have doubted it.
+	cameBack, err := c.admin.CommittedAloneSince(e.Group, log, to, unixms.Of(recovered))
 	if err != nil {
 		return err
 	}
@@ -77,28 +76,4 @@ func (c *Backfiller) isReadmitted(tx *store.Tx, g *member.Group, log []envelope.
 // joinedBefore reports whether m, which may be nil, has been a member since before a time.
 func joinedBefore(m *groups.Member, log []envelope.Envelope, t time.Time) bool {
 	return m != nil && m.Joined <= uint64(len(log)) && log[m.Joined-1].StoredAt.Time().Before(t)
-}
-
-// hasComeBack reports whether an account has been a member since before its last recovery, and has committed as the only admin
-// since. It then has the group's current keys, and no other admin could have doubted it.
-func (c *Backfiller) hasComeBack(group ident.GroupID, log []envelope.Envelope, id ident.AccountID, recovered time.Time) (bool, error) {
-	var state *groups.State
-	err := c.Core.View(func(tx *store.Tx) error {
-		g, err := c.Get(tx, group)
-		if err == nil && g.Opens() && joinedBefore(g.State.Member(id), log, recovered) {
-			state = g.State.Clone() // replaying a long log must not block other transactions
-		}
-		return member.OrNoGroup(err)
-	})
-	if err != nil {
-		return false, core.WrapStoreError(err)
-	}
-	if state == nil {
-		return false, nil
-	}
-	index, err := state.LastSoleCommit(member.Bodies(log), id)
-	if errors.Is(err, fault.Stale) { // a commit has followed log
-		return false, err
-	}
-	return index > 0 && log[index-1].StoredAt.Time().After(recovered), nil
 }
