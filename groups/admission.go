@@ -19,6 +19,11 @@ type Admission struct {
 	// Invited is the index of the commit since which a guest had been invited without a break, or 0. That precedes the
 	// invitation that it used if an admin has renewed an earlier one. Shared.Enter may miss such a renewal.
 	Invited uint64
+	// Listed is Invited for a guest, and otherwise the index of the commit that admitted the account. It is 0 for the
+	// group's creator and after a rejoin.
+	Listed uint64
+	// ShareDays is the history that the admission granted.
+	ShareDays uint16
 	// LostRole is the role that a rejoin took from the account, or 0.
 	LostRole Role
 	// Replaces is Member.Joined of the membership that a rejoin replaced, or 0.
@@ -55,6 +60,10 @@ func (s *State) noteAdmission(r *replayed, c *commit, all *secret) {
 	in, err := r.before.findInvite(ch.Adds[i].Serial)
 	if err == nil && in.bound() {
 		r.admission.Invited = cmp.Or(r.invited, in.Commit)
+	}
+	if err == nil {
+		r.admission.Listed = cmp.Or(r.admission.Invited, c.Index)
+		r.admission.ShareDays = in.ShareDays
 	}
 	switch {
 	case err != nil: // a rejoin uses no invitation

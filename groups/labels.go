@@ -44,6 +44,7 @@ const (
 	labelJoin     = "starling/v1/group-join\x00"
 	labelWithdraw = "starling/v1/group-withdraw\x00"
 	labelReturn   = "starling/v1/group-return\x00"
+	labelRefusal  = "starling/v1/group-refusal\x00"
 
 	labelDoor       = "starling/v1/group-door\x00"
 	labelDoorSlot   = "starling/v1/group-door-slot\x00"
@@ -80,7 +81,7 @@ var labels = []string{
 	labelCommitBody, labelAuthor, labelLeaf, labelCredential, labelState, labelMember,
 	labelSlot, labelSlotSign, labelLocator, labelHistory, labelHistorySlot, labelHistorySign, labelMessage,
 	labelMessageSign, labelNames, labelNamesSign, labelRequestName,
-	labelLeave, labelInvite, labelIntake, labelRequest, labelJoin, labelWithdraw, labelReturn,
+	labelLeave, labelInvite, labelIntake, labelRequest, labelJoin, labelWithdraw, labelReturn, labelRefusal,
 	labelDoor, labelDoorSlot, labelDoorSecret,
 	labelGuest, labelGuestLeaf, labelEntry,
 	labelLinkMailbox, labelLinkAuthority, labelLinkKey, labelLinkBlob, labelLinkPin, labelLinkText,

@@ -199,8 +199,6 @@ const (
 	GroupLogLost       ID = "group-log-lost"
 	GroupKeysLost      ID = "group-keys-lost"
 	GroupKeysRequested ID = "group-keys-requested"
-
-	GroupRemovalClaimed ID = "group-removal-claimed"
 )
 
 // The state of the network.

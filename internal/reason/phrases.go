@@ -39,7 +39,6 @@ const (
 	TextGroupLogLost       = "has lost a part of the group's log"
 	TextNoOtherAdmin       = "and the group has no other admin"
 	TextGroupKeysRequested = "the admins were asked to admit the account again"
-	TextRemovalClaimed     = "a member who cannot be verified as an admin says that this account was removed"
 )
 
 // phrases gives the ID of each text. The first match counts.
@@ -80,7 +79,6 @@ var phrases = []struct {
 	{TextGroupLogLost, GroupLogLost},
 	{TextNoOtherAdmin, GroupKeysLost},
 	{TextGroupKeysRequested, GroupKeysRequested},
-	{TextRemovalClaimed, GroupRemovalClaimed},
 }
 
 // InStored returns the reason that a stored text states, or nil. Its value "rest" is the text after the phrase.

@@ -41,7 +41,6 @@ func TestPhrasesAreFrozen(t *testing.T) {
 		{TextGroupLogLost, "has lost a part of the group's log", GroupLogLost},
 		{TextNoOtherAdmin, "and the group has no other admin", GroupKeysLost},
 		{TextGroupKeysRequested, "the admins were asked to admit the account again", GroupKeysRequested},
-		{TextRemovalClaimed, "a member who cannot be verified as an admin says that this account was removed", GroupRemovalClaimed},
 	}
 	if len(frozen) != len(phrases) {
 		t.Errorf("got %d phrases, of which %d are frozen", len(phrases), len(frozen))

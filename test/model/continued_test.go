@@ -33,36 +33,38 @@ func (d *device) acceptLink(ctx context.Context, file *directory.ClusterFile) {
 
 // idIn returns the ID by which an account knows g.
 func (g *group) idIn(a *account) client.GroupID {
-	if id, ok := g.laterIDs[a]; ok {
-		return id
+	if ids := g.laterIDs[a]; len(ids) > 0 {
+		return ids[len(ids)-1]
 	}
 	return g.id
 }
 
 func (g *group) hasID(id string) bool {
-	for _, later := range g.laterIDs {
-		if later.String() == id {
+	for _, ids := range g.laterIDs {
+		if slices.ContainsFunc(ids, func(later client.GroupID) bool { return later.String() == id }) {
 			return true
 		}
 	}
 	return g.id.String() == id
 }
 
-// findSuccessor reports whether d knows g by the ID of a successor, and records that. A newcomer never learns the first ID.
+// findSuccessor reports whether d has come to know g by the ID of a successor, and records that. To an account that was no
+// member when g moved, the successor is a new conversation.
 func (m *model) findSuccessor(d *device, g *group) bool {
 	moved := m.continuedAt().After(g.created.at) || m.founderOf(g) != nil
-	if _, found := g.laterIDs[d.account]; found || !moved || g.member(d.account).admitted.IsZero() {
+	if !moved || g.member(d.account).admitted.IsZero() {
 		return false
 	}
 	all, err := d.Groups(m.t.Context())
 	m.must("list groups of "+d.name, err)
 	for _, v := range all {
 		isFirstID := slices.ContainsFunc(m.groups, func(other *group) bool { return other.id == v.ID })
-		if !isFirstID && (v.Name == g.name || slices.Contains(g.titles, v.Name)) {
+		known := isFirstID || slices.Contains(g.laterIDs[d.account], v.ID)
+		if !known && (v.Name == g.name || slices.Contains(g.titles, v.Name)) {
 			if g.laterIDs == nil {
-				g.laterIDs = map[*account]client.GroupID{}
+				g.laterIDs = map[*account][]client.GroupID{}
 			}
-			g.laterIDs[d.account] = v.ID
+			g.laterIDs[d.account] = append(g.laterIDs[d.account], v.ID)
 			return true
 		}
 	}

@@ -144,8 +144,8 @@ type timerSetting struct {
 
 type group struct {
 	titles []string // that admins have given it
-	// laterIDs has the ID of a successor for each account that first came to the group after it had moved.
-	laterIDs   map[*account]client.GroupID
+	// laterIDs has for each account the successors to which it came without having been a member of their predecessor.
+	laterIDs   map[*account][]client.GroupID
 	claimant   *device // of a take-over that has yet to take effect
 	name       string
 	id         client.GroupID

@@ -208,13 +208,18 @@ func (o *oracle) holdLimit(x *message) limit {
 	return limitRestore
 }
 
-// audienceLimit returns the limit by which x, shown as s, has failed: it had to be stored again after its group had grown.
+// audienceLimit returns the limit by which x, shown as s, has failed: it or an edit had to be stored again after its group had grown.
 func (o *oracle) audienceLimit(x *message, t transfer, s *shown) limit {
 	if x.to.group == nil || !strings.Contains(fmt.Sprint(s.cause), reason.TextAudienceGrown) {
 		return noLimit
 	}
 	if time.Since(x.queued) >= o.retention(x.to) {
 		return limitExpiry
+	}
+	for _, w := range x.changes {
+		if w.key == fieldText && o.resentLimit(transfer{w.by, x.to, sendingSpan(w.by, w.at)}) != noLimit {
+			return limitRestore
+		}
 	}
 	return o.resentLimit(t)
 }

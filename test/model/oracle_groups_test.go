@@ -2,11 +2,9 @@ package model
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
-	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // judgeGroup requires that the members of g agree on its state, and that its changes have completed.
@@ -45,9 +43,7 @@ func (o *oracle) judgeGroupWork(g *group, d *device) {
 	if o.awaitsRejoin(d, g) {
 		return
 	}
-	s := g.member(d.account)
-	toldOfRemoval := strings.Contains(v.Warning, reason.TextRemovalClaimed) && s.removed.After(s.admitted)
-	if v.Warning != "" && !toldOfRemoval {
+	if v.Warning != "" {
 		o.fail("group-warning", "%s on %s: %s", g, d, v.Warning)
 	}
 	if v.Status != client.GroupJoined {

@@ -283,6 +283,9 @@ func (o *oracle) changeIsDue(x *message, w write, a *account) bool {
 	if w.key == fieldPinned && x.to.group == nil && a != changer && !a.trusts[changer] {
 		return false
 	}
+	if w.key == fieldText && x.to.group != nil && a != changer && o.senderIsTold(x) {
+		return false
+	}
 	sinceWritten := transfer{t.from, t.to, span{w.at, t.stored.until}}
 	owed := entitled(sinceWritten, a)
 	if x.to.group != nil && strings.HasPrefix(w.key, fieldVote) { // it passes a block

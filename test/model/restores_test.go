@@ -211,14 +211,24 @@ func (m *model) rebased() bool {
 	})
 }
 
-// approveUndone acts as a recovered admin who is asked to approve a member whose admission a restore has undone.
+// approveUndone acts as an admin who is asked to approve a member, because the evidence for that member is lost: the admission
+// that the admin's device never saw, or the time of a recovery.
 func (o *oracle) approveUndone() {
 	for _, g := range o.groups {
 		for a, s := range g.members {
-			asks := func(p client.GroupPending) bool { return p.Held && p.Kind == "request" && p.Account == a.id }
+			redated := slices.ContainsFunc(o.rollbacks, func(r rollback) bool {
+				return spans{r.lost}.overlaps(span{a.recoveredAt, a.recoveredAt})
+			})
 			for _, d := range o.members {
 				recovered := slices.ContainsFunc(o.rollbacks, func(r rollback) bool { return d.root().born.After(r.lost.from) })
-				if recovered && s.certain.isOpen() && slices.ContainsFunc(o.views[d].groups[g].Pending, asks) {
+				unseen := recovered || o.continuedAt().After(s.admitted)
+				asks := func(p client.GroupPending) bool {
+					if !p.Held || p.Account != a.id {
+						return false
+					}
+					return p.Kind == "request" && unseen && s.certain.isOpen() || p.Kind == "return" && redated
+				}
+				if slices.ContainsFunc(o.views[d].groups[g].Pending, asks) {
 					_ = o.operate(d.name+" approves "+a.name, d, func(ctx context.Context) error { // the oracle finds a failure
 						return approveMember(ctx, o.model, &call{device: d, group: g, account: a})
 					})

@@ -147,6 +147,7 @@ func describeTimer(t client.Timer) string {
 func (m *model) observeConversations(d *device, v *view) {
 	rows, err := d.ListConversations(m.t.Context(), client.ConversationFilter{Hidden: true})
 	m.must("list conversations of "+d.name, err)
+	unread := map[string]int{} // a group can have a second conversation: see findSuccessor
 	for _, row := range rows {
 		name := m.nameOf(row.ID)
 		v.lastAt[name] = row.LastAt
@@ -157,8 +158,9 @@ func (m *model) observeConversations(d *device, v *view) {
 		setFact(v.facts, "hidden "+name, flag(row.Hidden))
 		setFact(v.facts, "marked "+name, flag(row.Marked))
 		setFact(v.facts, "muted "+name, flag(!row.MutedUntil.IsZero()))
-		if row.Unread > 0 {
-			v.facts[factUnread+name] = fmt.Sprint(row.Unread)
+		unread[name] += row.Unread
+		if unread[name] > 0 {
+			v.facts[factUnread+name] = fmt.Sprint(unread[name])
 		}
 		if row.Status == "" {
 			setFact(v.facts, "timer "+name, describeTimer(row.Timer))

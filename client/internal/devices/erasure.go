@@ -220,6 +220,15 @@ func (c *Manager) RepeatReport(tx *store.Tx, fx *core.Effects, _ *account.Adopti
 	return tx.Err()
 }
 
+// ReportAgain queues this device's last report again after the cluster has lost data. The other devices would keep their day
+// keys until the next.
+func (c *Manager) ReportAgain(tx *store.Tx, fx *core.Effects) error {
+	if metaFetched.Get(tx) != 0 {
+		c.queueReport(tx, fx)
+	}
+	return tx.Err()
+}
+
 // ApplyFetched records how far another device has fetched.
 func (c *Manager) ApplyFetched(tx *store.Tx, fx *core.Effects, body []byte, storedAt unixms.Time) error {
 	var f account.Fetched

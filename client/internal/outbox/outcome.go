@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -110,6 +111,7 @@ func (o *Outbox) markFailed(delivery store.Delivery, cause error) error {
 		}
 		if delivery.Kind == store.DeliveryMessage || delivery.Kind == store.DeliveryGroup || delivery.Kind == store.DeliveryCopy {
 			o.noteAttempt(tx, fx, delivery, store.StateFailed, cause)
+			o.failEdited(tx, fx, delivery, cause)
 			o.core.Doubt(tx, fx)
 			if _, isText := tx.MessageOf(o.core.Me, delivery.Message); isText {
 				tx.DropHeld(delivery.Message)
@@ -120,6 +122,22 @@ func (o *Outbox) markFailed(delivery store.Delivery, cause error) error {
 		}
 		return nil
 	})
+}
+
+// failEdited fails the message of an edit that cannot be repeated, because some members may show its former text.
+func (o *Outbox) failEdited(tx *store.Tx, fx *core.Effects, delivery store.Delivery, cause error) {
+	body, _ := content.DecodeBody(delivery.Body)
+	if body.GetEdit() == nil || !errors.Is(cause, ErrAudienceGrown) {
+		return
+	}
+	m, ok := tx.MessageOf(o.core.Me, ident.MessageID(body.GetEdit().GetMessageId()))
+	if !ok || m.Deleted || m.State != store.StateStored {
+		return
+	}
+	m.State = store.StateFailed
+	m.Cause = conv.EncodeCause(cause)
+	m.StoredAt = unixms.Of(fx.Now) // see conv.Merge
+	o.convs.SaveState(tx, fx, &m)
 }
 
 // mailboxFull is the error of a full mailbox. A smaller message may still fit.

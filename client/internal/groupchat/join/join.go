@@ -9,6 +9,7 @@
 //	request.go, unanswered.go          AskAdmins
 //	look.go                            Withdraw and Look
 //	rejoin.go, comeback.go             SeekKeys: from siblings, from admins, or with spare keys
+//	refusal.go                         the answer that the account was removed meanwhile
 package join
 
 import (

@@ -79,8 +79,8 @@ func (c *Joiner) addressees(tx *store.Tx, id ident.GroupID) []ident.AccountID {
 }
 
 // ApplyReminder makes an account that lacks a group's keys ask the sender of a reminder for them. Any former member can
-// send one, so the sender gets a request and can answer with a welcome, which the log confirms. Its refusal is only
-// reported, because a device without keys cannot read the log.
+// send one, so the sender gets a request and can answer with a welcome, which the log confirms, or with a refusal
+// that it proves.
 func (c *Joiner) ApplyReminder(tx *store.Tx, g *member.Group, from ident.AccountID) {
 	if g.State != nil || !g.Lives() || slices.Contains(c.addressees(tx, g.ID), from) || !c.Inbox.MayAnswer(tx, from) {
 		return
@@ -145,10 +145,6 @@ func (c *Joiner) askAdmins(ctx context.Context, e store.GroupTask) error {
 
 // waitingWarning returns the warning of a group whose admins have been asked for its keys.
 func (c *Joiner) waitingWarning(tx *store.Tx, id ident.GroupID) string {
-	if noted, _ := markerReminders.Note(tx, id); noted.Refuser != (ident.AccountID{}) {
-		return reason.TextRemovalClaimed + " (" + c.NameOf(tx, noted.Refuser) + "): ask another member, and if it is true, " +
-			"ask an admin for a new link to the group"
-	}
 	if len(c.addressees(tx, id)) == 0 {
 		return "no reachable device of this account has the group's keys, " + reason.TextNoOtherAdmin +
 			": only a device that still has the keys can restore access"
@@ -189,7 +185,7 @@ func (c *Joiner) ApplyAnswer(tx *store.Tx, fx *core.Effects, g *member.Group, fr
 	case r.GetEnded() != 0 && slices.Contains(c.Admins(tx, g.ID), from):
 		return c.applyRefusal(tx, fx, g, r.GetEnded())
 	case r.GetEnded() != 0:
-		c.reportRefusal(tx, fx, g, from, r.GetEnded())
+		c.holdRefusal(tx, g, from, r)
 	case len(r.GetWelcome()) > 0:
 		waiting := 0
 		for _, h := range tx.GroupHandovers() {
@@ -201,38 +197,6 @@ func (c *Joiner) ApplyAnswer(tx *store.Tx, fx *core.Effects, g *member.Group, fr
 			tx.AddGroupHandover(store.GroupHandover{Group: g.ID, Welcome: true, Body: r.GetWelcome()})
 			c.WakeScheduler()
 		}
-	}
-	return tx.Err()
-}
-
-// reportRefusal tells the user of a refusal by the sender of a reminder. The account goes on asking, since it may be false.
-func (c *Joiner) reportRefusal(tx *store.Tx, fx *core.Effects, g *member.Group, from ident.AccountID, joined uint64) {
-	noted, _ := markerReminders.Note(tx, g.ID)
-	_, seeks := g.Due(membership.SeekKeys)
-	if !seeks || joined < g.Record.Term.Index() || noted.Refuser != (ident.AccountID{}) {
-		return
-	}
-	noted.Refuser = from
-	markerReminders.SetNote(tx, g.ID, store.Held, noted)
-	g.Warning = c.waitingWarning(tx, g.ID)
-	c.Save(tx, g)
-	c.EmitNotice(tx, fx, g, g.Warning, reason.Of(reason.GroupRemovalClaimed))
-}
-
-// applyRefusal applies an admin's answer that the membership which began with commit joined has ended. The request's
-// keys stay, because the admin may have seen only the removal with which another began the rejoin.
-func (c *Joiner) applyRefusal(tx *store.Tx, fx *core.Effects, g *member.Group, joined uint64) error {
-	if g.State != nil {
-		return nil // the log will show it
-	}
-	_, sought := g.Due(membership.SeekKeys)
-	g.Record.Refuse(joined)
-	if err := c.SettleAndShare(tx, fx, g); err != nil {
-		return err
-	}
-	if _, seeks := g.Due(membership.SeekKeys); sought && !seeks {
-		n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_REMOVED, Members: [][]byte{c.Core.Me[:]}}
-		c.AddNotice(tx, fx, g, member.NoticeID("end", g.ID, joined), n, c.Core.NowMS(), g.Cursor)
 	}
 	return tx.Err()
 }

@@ -13,8 +13,11 @@ var markerReminders = &member.Task[reminders]{Kind: "reminders", Codec: member.J
 
 type reminders struct {
 	From    []ident.AccountID // newest first
-	Refuser ident.AccountID   `json:",omitzero"` // the first of them to answer that this account was removed
+	AskedAt int               `json:",omitempty"` // the length of the log when an outdated refusal last caused a request
 }
+
+// taskRefusal checks the answer of such an account that this one was removed.
+var taskRefusal = &member.AccountTask[refusal]{Kind: "refusal/", Codec: member.JSONCodec[refusal](), Pressing: true}
 
 // Tasks returns the tasks that this package runs, and the markers that it declares.
 func (c *Joiner) Tasks() member.Tasks {
@@ -23,6 +26,7 @@ func (c *Joiner) Tasks() member.Tasks {
 		member.TaskSpare:  c.comeBack,
 		member.TaskReturn: c.askAdmins,
 		member.TaskLook:   c.review,
+		taskRefusal:       c.checkRefusal,
 		markerDrawn:       nil,
 		markerReminders:   nil,
 	}

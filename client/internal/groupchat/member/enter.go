@@ -24,9 +24,10 @@ type Placed struct {
 	Created  unixms.Time // when the group was
 	Readable unixms.Time // from when the state decrypts its messages
 
-	log     []envelope.Envelope
-	periods []period
-	gap     *Gap // see FindGap
+	log         []envelope.Envelope
+	periods     []period
+	entitlement entitlement
+	gap         *Gap // see FindGap
 }
 
 // PlaceIn returns the position of a state that was entered with log.
@@ -34,8 +35,8 @@ func PlaceIn(log []envelope.Envelope, s *groups.State) Placed {
 	index, _ := s.Head()
 	firstDay := unixms.Time(0).Add(time.Duration(s.Since()) * Day)
 	return Placed{Cursor: readFrom(log, s), HeadSeq: log[index-1].Seq, Active: LastActive(log[:index]...),
-		periods: periodsOf(log, s),
-		log:     log, Created: log[0].StoredAt, Readable: max(firstDay, GenerationStart(log, s.FirstGeneration()).StoredAt)}
+		periods: periodsOf(log, s), entitlement: entitlementOf(log, s),
+		log: log, Created: log[0].StoredAt, Readable: max(firstDay, GenerationStart(log, s.FirstGeneration()).StoredAt)}
 }
 
 // Enters reports whether s belongs to a membership that has not ended and whose keys this device lacks.
@@ -58,6 +59,7 @@ func (c *Engine) Enter(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State
 	c.groupStarted(tx, fx, g)
 	tx.DropGroupTasks(g.ID)
 	setPeriods(tx, g.ID, at.periods)
+	c.setEntitlement(tx, g, at.entitlement)
 	c.takeHandovers(tx, g)
 	c.dropRequests(tx, g.ID)
 	c.NoteActive(tx, fx, g, at.Active)

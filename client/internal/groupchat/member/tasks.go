@@ -100,6 +100,9 @@ var markerWatch = &Task[watchNote]{Kind: "watch", Codec: JSONCodec[watchNote](),
 // markerPosting notes who could post in each part of the mailbox.
 var markerPosting = &Task[[]period]{Kind: "posting", Codec: JSONCodec[[]period](), NeedsKeys: true}
 
+// markerEntitled notes which of the repeated messages are for this account.
+var markerEntitled = &Task[entitlement]{Kind: "entitled", Codec: JSONCodec[entitlement](), NeedsKeys: true}
+
 // markerRest keeps other members' urgent leaf keys from starting a generation until it is due.
 var markerRest = &Task[None]{Kind: "rest", NeedsKeys: true}
 
@@ -158,6 +161,7 @@ func (c *Engine) Tasks() Tasks {
 		markerReplaced: nil,
 		MarkerListed:   nil,
 		markerPosting:  nil,
+		markerEntitled: nil,
 		markerRest:     nil,
 		MarkerQuiet:    nil,
 		MarkerFull:     nil,

@@ -22,6 +22,9 @@ func (c *Messages) DeliverAll(ctx context.Context, deliveries []store.Delivery) 
 	if err := c.successors.Check(ctx, id); err != nil {
 		return path, err
 	}
+	if err := c.catchUpToRepeat(ctx, deliveries...); err != nil {
+		return path, err
+	}
 	build := func(tx *store.Tx, g *member.Group) (envelope.Op, account.Signer, error) {
 		if err := c.CheckRepaired(tx, g); err != nil {
 			return nil, nil, err
@@ -30,7 +33,7 @@ func (c *Messages) DeliverAll(ctx context.Context, deliveries []store.Delivery) 
 			return nil, nil, errRedirected
 		}
 		for _, delivery := range deliveries {
-			if err := c.CheckAudience(tx, g, delivery); err != nil {
+			if err := c.checkExcluded(tx, g, delivery); err != nil {
 				return nil, nil, err
 			}
 			if err := c.reseal(tx, g, &delivery, false); err != nil {

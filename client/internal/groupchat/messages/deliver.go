@@ -37,6 +37,9 @@ func (c *Messages) storeMessage(ctx context.Context, delivery store.Delivery) (p
 	if err := c.successors.Check(ctx, ident.GroupID(delivery.Peer)); err != nil {
 		return path, err
 	}
+	if err := c.catchUpToRepeat(ctx, delivery); err != nil {
+		return path, err
+	}
 	checked, restored := false, false
 	build := func(tx *store.Tx, g *member.Group) (envelope.Op, account.Signer, error) {
 		if err := c.checkHold(tx, g, delivery); err != nil {
@@ -45,7 +48,7 @@ func (c *Messages) storeMessage(ctx context.Context, delivery store.Delivery) (p
 		if err := c.CheckRole(tx, g); err != nil && !IsIntroduction(delivery.Body) {
 			return nil, nil, err
 		}
-		if err := c.CheckAudience(tx, g, delivery); err != nil {
+		if err := c.checkExcluded(tx, g, delivery); err != nil {
 			return nil, nil, err
 		}
 		if err := c.reseal(tx, g, &delivery, checked); err != nil {
@@ -91,11 +94,12 @@ func (c *Messages) reseal(tx *store.Tx, g *member.Group, delivery *store.Deliver
 	if !checked && c.mayBeStored(tx, g, *delivery) {
 		return errMayBeStored
 	}
-	if err := c.fixAudience(tx, g, delivery); err != nil {
+	repeated, err := c.fixAudience(tx, g, *delivery)
+	if err != nil {
 		return err
 	}
 	s, err := c.sealGroup(tx, g.ID, outgoing{ID: delivery.Message, SentAt: c.DateOf(tx, g, *delivery),
-		Body: c.withTimer(tx, g, delivery.Body)})
+		Body: c.bodyToSeal(tx, g, delivery.Body, repeated)})
 	if err != nil {
 		return err
 	}
@@ -104,19 +108,21 @@ func (c *Messages) reseal(tx *store.Tx, g *member.Group, delivery *store.Deliver
 	return nil
 }
 
-// withTimer caps the timer of an encoded text by the group's, which may have been set while the text was queued. A member
-// that reads it as history cannot tell which timer the group had.
-func (c *Messages) withTimer(tx *store.Tx, g *member.Group, raw []byte) []byte {
+// bodyToSeal marks an encoded text if it is repeated, and caps its timer by the group's, which may have been set while the text
+// was queued. A member that reads it as history cannot tell which timer the group had.
+func (c *Messages) bodyToSeal(tx *store.Tx, g *member.Group, raw []byte, repeated bool) []byte {
 	body := new(bodyv1.Body)
-	if c.TimerOf(tx, g) == 0 || proto.Unmarshal(raw, body) != nil || body.GetText() == nil {
+	unchanged := !repeated && c.TimerOf(tx, g) == 0
+	if unchanged || proto.Unmarshal(raw, body) != nil || body.GetText() == nil {
 		return raw
 	}
+	body.Repeated = repeated
 	body.Expire = c.effectiveTimer(tx, g, body.GetExpire())
-	capped, err := proto.Marshal(body)
+	changed, err := proto.Marshal(body)
 	if err != nil {
 		return raw
 	}
-	return capped
+	return changed
 }
 
 // storeOf returns the operation that stores a sealed message.

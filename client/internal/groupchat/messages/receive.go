@@ -41,6 +41,9 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	if c.Core.Withheld(tx, env.StoredAt) {
 		return tx.Err() // it comes with the history, unless that was withheld
 	}
+	if body.GetRepeated() && m.Sender != c.Core.Me && member.Predates(tx, g, m) {
+		return tx.Err() // it does not count as seen, because its author can still resend it to this account
+	}
 	folded := c.Folds(tx, g, m, env, body.GetTakeOver())
 	if !tx.Seen(m.Sender, m.ID, unixms.Of(fx.Now)) { // stored twice, replayed, or reread from another replica
 		c.Convs.Duplicate(tx, fx, &store.Message{ID: m.ID, Sender: m.Sender, Conversation: conversation.String(),

@@ -221,8 +221,6 @@ var reasonMessages = map[reason.ID]string{
 		"admin. Only a device that still has them can restore access"),
 	reason.GroupKeysRequested: msg("None of your reachable devices has the keys of this group. The admins were " +
 		"asked to admit you again"),
-	reason.GroupRemovalClaimed: msg("A member who cannot be verified as an admin says that you were removed. Ask another " +
-		"member. If it is true, ask an admin for a new link to the group"),
 
 	reason.OneCopy: msg("This server keeps one copy of its data: if that disk fails, everything since " +
 		"the last backup is lost"),

@@ -468,7 +468,10 @@ type Body struct {
 	TagKey []byte `protobuf:"bytes,31,opt,name=tag_key,json=tagKey,proto3" json:"tag_key,omitempty"`
 	// With a text to a group: the sender announces that it takes over from absent admins
 	// (docs/internals/formats/groups.md, section 11.9).
-	TakeOver      bool `protobuf:"varint,40,opt,name=take_over,json=takeOver,proto3" json:"take_over,omitempty"`
+	TakeOver bool `protobuf:"varint,40,opt,name=take_over,json=takeOver,proto3" json:"take_over,omitempty"`
+	// With a text to a group: it was stored before, and is only for the readers of that time (section 11.6). It is added
+	// when the body is sealed.
+	Repeated      bool `protobuf:"varint,41,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -731,6 +734,13 @@ func (x *Body) GetTagKey() []byte {
 func (x *Body) GetTakeOver() bool {
 	if x != nil {
 		return x.TakeOver
+	}
+	return false
+}
+
+func (x *Body) GetRepeated() bool {
+	if x != nil {
+		return x.Repeated
 	}
 	return false
 }
@@ -2567,7 +2577,9 @@ type GroupReturn struct {
 	// From a member to an admin: the accounts whose removal it has seen, and the cluster has lost. 33 bytes each.
 	Revived [][]byte `protobuf:"bytes,9,rep,name=revived,proto3" json:"revived,omitempty"`
 	// The answer, from an admin to the group: the accounts that stay.
-	Kept          [][]byte `protobuf:"bytes,10,rep,name=kept,proto3" json:"kept,omitempty"`
+	Kept [][]byte `protobuf:"bytes,10,rep,name=kept,proto3" json:"kept,omitempty"`
+	// With ended: what shows a recipient without keys that the sender is an admin (section 11.6).
+	Proof         []byte `protobuf:"bytes,11,opt,name=proof,proto3" json:"proof,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2668,6 +2680,13 @@ func (x *GroupReturn) GetRevived() [][]byte {
 func (x *GroupReturn) GetKept() [][]byte {
 	if x != nil {
 		return x.Kept
+	}
+	return nil
+}
+
+func (x *GroupReturn) GetProof() []byte {
+	if x != nil {
+		return x.Proof
 	}
 	return nil
 }
@@ -3178,7 +3197,7 @@ var File_starling_body_v1_body_proto protoreflect.FileDescriptor
 
 const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\n" +
-	"\x1bstarling/body/v1/body.proto\x12\x10starling.body.v1\"\x8d\v\n" +
+	"\x1bstarling/body/v1/body.proto\x12\x10starling.body.v1\"\xa9\v\n" +
 	"\x04Body\x12,\n" +
 	"\x04text\x18\x01 \x01(\v2\x16.starling.body.v1.TextH\x00R\x04text\x128\n" +
 	"\breaction\x18\x02 \x01(\v2\x1a.starling.body.v1.ReactionH\x00R\breaction\x12,\n" +
@@ -3208,7 +3227,8 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\x06expire\x18\x0f \x01(\v2\x17.starling.body.v1.TimerR\x06expire\x120\n" +
 	"\x06access\x18\x17 \x01(\v2\x18.starling.body.v1.AccessR\x06access\x12\x17\n" +
 	"\atag_key\x18\x1f \x01(\fR\x06tagKey\x12\x1b\n" +
-	"\ttake_over\x18( \x01(\bR\btakeOverB\x06\n" +
+	"\ttake_over\x18( \x01(\bR\btakeOver\x12\x1a\n" +
+	"\brepeated\x18) \x01(\bR\brepeatedB\x06\n" +
 	"\x04kind\"2\n" +
 	"\x06Access\x12\x12\n" +
 	"\x04seed\x18\x01 \x01(\fR\x04seed\x12\x14\n" +
@@ -3375,7 +3395,7 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\vpredecessor\x18\a \x01(\fR\vpredecessor\x12\x1e\n" +
 	"\n" +
 	"succession\x18\b \x01(\fR\n" +
-	"succession\"\x9d\x02\n" +
+	"succession\"\xb3\x02\n" +
 	"\vGroupReturn\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\fR\agroupId\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\fR\arequest\x12\x18\n" +
@@ -3389,7 +3409,8 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\bday_keys\x18\b \x01(\fR\adayKeys\x12\x18\n" +
 	"\arevived\x18\t \x03(\fR\arevived\x12\x12\n" +
 	"\x04kept\x18\n" +
-	" \x03(\fR\x04kept\"\xbd\x04\n" +
+	" \x03(\fR\x04kept\x12\x14\n" +
+	"\x05proof\x18\v \x01(\fR\x05proof\"\xbd\x04\n" +
 	"\n" +
 	"CallSignal\x125\n" +
 	"\x04kind\x18\x01 \x01(\x0e2!.starling.body.v1.CallSignal.KindR\x04kind\x12\x17\n" +
