@@ -20,7 +20,7 @@ func (c *Conversations) Merge(tx *store.Tx, fx *core.Effects, m store.Message, o
 		mergeState(tx, &m, other, unixms.Of(fx.Now))
 	}
 	mergePosition(&m, other)
-	lostAfterStore := m.State == store.StateFailed && m.StoredAt != 0
+	lostAfterStore := (m.State == store.StateFailed || m.State == store.StateQueued) && m.StoredAt != 0
 	if m.Mine && m.MailboxSeq != 0 && !lostAfterStore && !tx.Sending(&m) { // the group's mailbox has it
 		m.State, m.Cause = store.StateStored, ""
 		m.StoredAt = cmp.Or(m.StoredAt, other.StoredAt, unixms.Of(fx.Now))

@@ -203,9 +203,16 @@ func (c *Conversations) ShowQueued(tx *store.Tx, m *store.Message) {
 // a restore of the cluster, which puts it behind the position up to which its conversation was cleared. Devices
 // that see only the repetition must learn that it is gone.
 func (c *Conversations) Duplicate(tx *store.Tx, fx *core.Effects, m *store.Message) {
-	if row, ok := tx.MessageOf(m.Sender, m.ID); ok && !row.Mine && row.Folded != m.Folded && m.MailboxSeq < row.MailboxSeq {
+	row, ok := tx.MessageOf(m.Sender, m.ID)
+	if ok && !row.Mine && row.Folded != m.Folded && m.MailboxSeq < row.MailboxSeq {
 		row.Folded = m.Folded
 		tx.SetFolded(&row)
+	}
+	if ok && row.Mine && row.State == store.StateQueued && m.SentAt >= row.SentAt && !tx.Sending(&row) {
+		row.State = store.StateStored // another device has repeated it
+		row.Cause = ""
+		row.StoredAt = m.StoredAt
+		c.SaveState(tx, fx, &row)
 	}
 	tx.CorrectPosition(m.Sender, m.ID, m.MailboxSeq, m.StoredAt, m.SentAt)
 	c.KeepCleared(tx, fx, m)

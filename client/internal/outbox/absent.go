@@ -61,7 +61,7 @@ func (o *Outbox) explainAbsence(tx *store.Tx, fx *core.Effects, peer ident.PeerK
 	if !errors.Is(cause, errKeyless) && !errors.Is(cause, errAbsent) {
 		return
 	}
-	o.dateRepetitions(tx, fx, peer)
+	o.dateRepetitions(tx, fx, peer, store.DeliveryMessage)
 	encoded := conv.EncodeCause(cause)
 	for _, m := range tx.OwnInState(ident.AccountID(peer).String(), store.StateQueued, 0) {
 		if m.Cause != encoded && tx.Sending(&m) {
@@ -73,15 +73,19 @@ func (o *Outbox) explainAbsence(tx *store.Tx, fx *core.Effects, peer ident.PeerK
 
 // dateRepetitions gives the messages that wait to be stored again the date of that attempt. The other devices would otherwise
 // keep showing them as stored: see conv.Merge.
-func (o *Outbox) dateRepetitions(tx *store.Tx, fx *core.Effects, peer ident.PeerKey) {
+func (o *Outbox) dateRepetitions(tx *store.Tx, fx *core.Effects, peer ident.PeerKey, kind store.DeliveryKind) {
 	if !o.core.Keys.ManyDevices() {
 		return
 	}
-	for _, delivery := range tx.DeliveriesTo(peer, store.DeliveryMessage) {
+	for _, delivery := range tx.DeliveriesTo(peer, kind) {
 		if delivery.AckedBy.IsZero() {
 			continue
 		}
 		if m, ok := tx.MessageOf(o.core.Me, delivery.Message); ok && m.State == store.StateQueued && m.SentAt < delivery.SentAt {
+			if kind == store.DeliveryGroup { // this outweighs its position in the mailbox
+				m.StoredAt = delivery.SentAt
+				tx.SaveMessage(&m)
+			}
 			tx.RedateMessage(&m, delivery.SentAt)
 			o.core.Doubt(tx, fx)
 		}

@@ -180,6 +180,9 @@ func (o *Outbox) markDelayed(delivery store.Delivery, cause error) error {
 		if delivery.Attempts == stuckAttempts {
 			o.core.Doubt(tx, fx)
 		}
+		if delivery.Kind == store.DeliveryGroup && delivery.Attempts >= stuckAttempts {
+			o.dateRepetitions(tx, fx, delivery.Peer, store.DeliveryGroup)
+		}
 		return nil
 	})
 	if err != nil {
