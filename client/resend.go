@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/attachments"
 	"github.com/starling-swarm/starling/client/internal/content"
@@ -67,7 +66,7 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 			again.files = append(again.files, t.File)
 		}
 		c.files.Attach(tx, fx, m.ID, taken, again.files)
-		changes := tx.Changes(m.ID, m.Sender)
+		lastEdit, edited := tx.LastEdit(m.ID, m.Sender)
 		tx.RemoveMessage(&m)
 		sent, err = c.queue(tx, fx, peer, again)
 		if again.ReplyTo != nil && errors.Is(err, fault.NotFound) { // the quoted message is gone
@@ -78,8 +77,8 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 			row.Edited = true
 			tx.SaveMessage(&row)
 		}
-		if id, inGroup := peer.(ident.GroupID); inGroup && m.StoredAt != 0 && err == nil {
-			return c.repeatEdit(tx, id, m.ID, changes)
+		if id, inGroup := peer.(ident.GroupID); inGroup && edited && m.StoredAt != 0 && err == nil {
+			return c.repeatEdit(tx, fx, id, m.ID, lastEdit)
 		}
 		return err
 	})
@@ -87,22 +86,23 @@ func (h MessageHandle) Resend(ctx context.Context) (sent Sent, err error) {
 }
 
 // repeatEdit queues the text of a group message that was just resent as an edit too. Members that have the message drop it as a
-// duplicate, and may lack its last edit. changes are those that it had; keeping the edit's date lets any later one win.
-func (c *Client) repeatEdit(tx *store.Tx, group ident.GroupID, id ident.MessageID, changes []store.Change) error {
-	i := slices.IndexFunc(changes, func(ch store.Change) bool { return ch.Kind == store.ChangeEdit })
-	m, queued := tx.MessageOf(c.core.Me, id)
-	if i < 0 || !queued {
-		return tx.Err()
-	}
+// duplicate, and may lack the edit with the stamp last. The new one follows that directly, so that any later edit wins.
+func (c *Client) repeatEdit(tx *store.Tx, fx *core.Effects, group ident.GroupID, id ident.MessageID, last store.Stamp) error {
+	m, _ := tx.MessageOf(c.core.Me, id)
 	resent, _ := content.DecodeBody(m.Body)
 	if resent.GetText() == nil {
-		return nil
+		return tx.Err()
 	}
-	stamp := store.Stamp{At: changes[i].At}
-	rand.Read(stamp.Change[:])
+	s := conv.Origin{By: c.core.Me, Conversation: m.Conversation, InGroup: true, Stamp: store.Stamp{At: last.At + 1}}
+	rand.Read(s.Stamp.Change[:])
 	edit := &bodyv1.Edit{MessageId: id[:], Text: resent.GetText()}
-	_, err := c.groups.QueueChange(tx, group, stamp, &bodyv1.Body{Kind: &bodyv1.Body_Edit{Edit: edit}, Expire: resent.GetExpire()})
-	return err
+	body := &bodyv1.Body{Kind: &bodyv1.Body_Edit{Edit: edit}, Expire: resent.GetExpire()}
+	raw, err := c.groups.QueueChange(tx, group, s.Stamp, body)
+	if err != nil {
+		return err
+	}
+	c.convs.ApplyChange(tx, fx, s, body, raw)
+	return tx.Err()
 }
 
 // queuedElsewhere reports whether m is an own message that only another device's outbox has.

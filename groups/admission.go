@@ -20,7 +20,7 @@ type Admission struct {
 	// invitation that it used if an admin has renewed an earlier one. Shared.Enter may miss such a renewal.
 	Invited uint64
 	// Listed is Invited for a guest, and otherwise the index of the commit that admitted the account. It is 0 for the
-	// group's creator and after a rejoin.
+	// group's creator. A rejoin changes neither it nor ShareDays.
 	Listed uint64
 	// ShareDays is the history that the admission granted.
 	ShareDays uint16
@@ -44,7 +44,7 @@ func (s *State) noteAdmission(r *replayed, c *commit, all *secret) {
 		r.noteInvitation(s.self, c.Index)
 		return
 	}
-	r.admission = Admission{Since: c.Index}
+	r.admission = Admission{Since: c.Index, Listed: r.admission.Listed, ShareDays: r.admission.ShareDays}
 	p, err := s.open(c, all)
 	if err != nil {
 		return

@@ -217,7 +217,7 @@ func (o *oracle) audienceLimit(x *message, t transfer, s *shown) limit {
 		return limitExpiry
 	}
 	for _, w := range x.changes {
-		if w.key == fieldText && o.resentLimit(transfer{w.by, x.to, sendingSpan(w.by, w.at)}) != noLimit {
+		if w.isEdit() && o.resentLimit(transfer{w.by, x.to, sendingSpan(w.by, w.at)}) != noLimit {
 			return limitRestore
 		}
 	}

@@ -112,9 +112,33 @@ func (o *oracle) judgeAccess(x *message, t transfer, d *device) {
 		o.fail("leak-removed", "%s shows %v, although its device had seen the removal", d, x)
 	case g != nil && !o.mayBeMember(g.member(d.account), o.firstTransferOf(x)):
 		o.fail("leak-group", "%s shows %v from outside its membership and granted history", d, x)
+	case g != nil && o.showsForeignEdit(x, d):
+		o.fail("leak-edit", "%s shows an edit of %v from outside its membership and granted history", d, x)
 	case g != nil && !o.mayBeMember(g.member(x.from.account), t):
 		o.fail("sent-by-former-member", "%s shows %v", d, x)
 	}
+}
+
+// showsForeignEdit reports whether d shows the group message x with a text that was not for its account.
+func (o *oracle) showsForeignEdit(x *message, d *device) bool {
+	shown := o.views[d].messages[x].fields[fieldText]
+	i := slices.IndexFunc(x.changes, func(w write) bool { return w.key == fieldText && w.value == shown })
+	if i < 0 || x.resentBy != nil {
+		return false
+	}
+	w := x.changes[i]
+	until := later(w.by.online.heldFor(opportunity, w.at), o.journal.storedBy(x))
+	if o.hasWaited(w, x.to.group) {
+		until = never
+	}
+	return !o.mayBeMember(x.to.group.member(d.account), transfer{w.by, x.to, span{w.at, until}})
+}
+
+// hasWaited reports whether w may have stayed queued while its device was online: for keys, or for the end of a restore.
+func (m *model) hasWaited(w write, g *group) bool {
+	sending := span{w.at, w.by.online.heldFor(opportunity, w.at)}
+	_, hadKeys := g.member(w.by.account).certain.covering(sending)
+	return !hadKeys || slices.ContainsFunc(m.rollbacks, func(r rollback) bool { return r.lost.until.Before(sending.until) })
 }
 
 func (o *oracle) mayBeMember(s *membership, t transfer) bool {
@@ -271,6 +295,9 @@ func (o *oracle) missedOutcome(x *message, d *device) bool {
 	})
 }
 
+// isEdit reports whether a change travels as an edit, which has the message's whole text.
+func (w write) isEdit() bool { return w.key == fieldText || w.key == fieldResult }
+
 // changeIsDue reports whether a must have applied a change of x.
 func (o *oracle) changeIsDue(x *message, w write, a *account) bool {
 	changer := w.by.account
@@ -283,7 +310,7 @@ func (o *oracle) changeIsDue(x *message, w write, a *account) bool {
 	if w.key == fieldPinned && x.to.group == nil && a != changer && !a.trusts[changer] {
 		return false
 	}
-	if w.key == fieldText && x.to.group != nil && a != changer && o.senderIsTold(x) {
+	if w.isEdit() && x.to.group != nil && a != changer && o.senderIsTold(x) {
 		return false
 	}
 	sinceWritten := transfer{t.from, t.to, span{w.at, t.stored.until}}

@@ -214,6 +214,13 @@ func (c *Conversations) Duplicate(tx *store.Tx, fx *core.Effects, m *store.Messa
 		row.StoredAt = m.StoredAt
 		c.SaveState(tx, fx, &row)
 	}
+	if ok && row.Mine && row.MailboxSeq == 0 { // this device has resent it
+		row.MailboxSeq = m.MailboxSeq
+		tx.SetPosition(&row)
+		c.core.Doubt(tx, fx)
+	} else if ok && row.Mine && row.State == store.StateFailed && m.SentAt > row.SentAt { // another device has
+		c.core.Doubt(tx, fx)
+	}
 	tx.CorrectPosition(m.Sender, m.ID, m.MailboxSeq, m.StoredAt, m.SentAt)
 	c.KeepCleared(tx, fx, m)
 	for _, ch := range tx.Changes(m.ID, m.Sender) {

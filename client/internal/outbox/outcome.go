@@ -124,10 +124,11 @@ func (o *Outbox) markFailed(delivery store.Delivery, cause error) error {
 	})
 }
 
-// failEdited fails the message of an edit that cannot be repeated, because some members may show its former text.
+// failEdited fails the message of an edit that the present members must not read, because some may show its former text.
 func (o *Outbox) failEdited(tx *store.Tx, fx *core.Effects, delivery store.Delivery, cause error) {
 	body, _ := content.DecodeBody(delivery.Body)
-	if body.GetEdit() == nil || !errors.Is(cause, ErrAudienceGrown) {
+	withheld := errors.Is(cause, ErrAudienceGrown) || fault.HasReason(cause, reason.RemovedIsBack)
+	if body.GetEdit() == nil || !withheld {
 		return
 	}
 	m, ok := tx.MessageOf(o.core.Me, ident.MessageID(body.GetEdit().GetMessageId()))

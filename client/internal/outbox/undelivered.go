@@ -99,24 +99,43 @@ func (o *Outbox) Recheck(ctx context.Context, delivery store.Delivery) (path ide
 // earlierNode stands for the node that acknowledged a tracked message, which is not recorded.
 var earlierNode = ident.NodeID{1}
 
-// requeue queues a tracked message again under its ID, by which recipients drop duplicates. It skips a text
-// or an edit whose message is gone from the conversation.
-func (o *Outbox) requeue(tx *store.Tx, fx *core.Effects, delivery store.Delivery) {
+// fillInText gives a tracked text or edit the present text of its message, and reports whether it is still to be sent.
+func (o *Outbox) fillInText(tx *store.Tx, delivery *store.Delivery) bool {
 	body, _ := content.DecodeBody(delivery.Body)
 	id := delivery.Message
 	if edit := body.GetEdit(); edit != nil {
 		id = ident.MessageID(edit.GetMessageId())
+	} else if body.GetText() == nil {
+		return true
 	}
-	if body.GetText() != nil || body.GetEdit() != nil {
-		m, ok := tx.MessageOf(o.core.Me, id)
-		if !ok || m.Deleted {
-			return
+	m, ok := tx.MessageOf(o.core.Me, id)
+	if !ok || m.Deleted {
+		return false
+	}
+	if last, edited := tx.LastEdit(id, o.core.Me); edited && delivery.Kind == store.DeliveryGroup && last.Change != delivery.Message {
+		if body.GetEdit() != nil { // the last edit is repeated by itself
+			return false
 		}
+		delivery.Audience = tx.NarrowAudience(delivery.Audience, last.Change)
+	}
+	switch current, _ := content.DecodeBody(m.Body); {
+	case body.GetText() != nil && current.GetEdit() != nil:
+		body.Kind = &bodyv1.Body_Text{Text: current.GetEdit().GetText()}
+	case body.GetEdit() != nil && current.GetText() != nil: // the message was resent since
+		body.GetEdit().Text = current.GetText()
+	default:
 		delivery.Body = m.Body
-		if current, _ := content.DecodeBody(m.Body); body.GetText() != nil && current.GetEdit() != nil {
-			body.Kind = &bodyv1.Body_Text{Text: current.GetEdit().GetText()}
-			delivery.Body, _ = proto.Marshal(body) // it was decoded, so it encodes
-		}
+		return true
+	}
+	delivery.Body, _ = proto.Marshal(body) // it was decoded, so it encodes
+	return true
+}
+
+// requeue queues a tracked message again under its ID, by which recipients drop duplicates. It skips a text
+// or an edit whose message is gone from the conversation.
+func (o *Outbox) requeue(tx *store.Tx, fx *core.Effects, delivery store.Delivery) {
+	if !o.fillInText(tx, &delivery) {
+		return
 	}
 	delivery.SentAt++ // asks a recipient that has the message for another receipt
 	delivery.Due = conv.Due(tx, delivery.Message)

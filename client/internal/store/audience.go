@@ -31,16 +31,44 @@ func (tx *Tx) AudienceOf(accounts []ident.AccountID) (a Audience) {
 	return Audience(tx.db.conn.LastInsertRowID())
 }
 
-// InAudience reports whether a has all of the accounts.
-func (tx *Tx) InAudience(a Audience, accounts []ident.AccountID) bool {
-	has := map[string]bool{}
+func (tx *Tx) accountsOf(a Audience) map[ident.AccountID]bool {
+	has := map[ident.AccountID]bool{}
 	tx.Query("SELECT accounts FROM audiences WHERE id = ?", []any{int64(a)}, func(s *sqlite3.Stmt) bool {
 		for id := range slices.Chunk(s.ColumnRawBlob(0), len(ident.AccountID{})) {
-			has[string(id)] = true
+			has[ident.AccountID(id)] = true
 		}
 		return false
 	})
-	return !slices.ContainsFunc(accounts, func(id ident.AccountID) bool { return !has[string(id[:])] })
+	return has
+}
+
+// InAudience reports whether a has all of the accounts.
+func (tx *Tx) InAudience(a Audience, accounts []ident.AccountID) bool {
+	has := tx.accountsOf(a)
+	return !slices.ContainsFunc(accounts, func(id ident.AccountID) bool { return !has[id] })
+}
+
+// NarrowAudience returns the part of a that may also read another message to the group. That is all of it if this device has
+// yet to store that message, and none if it does not know its readers.
+func (tx *Tx) NarrowAudience(a Audience, message ident.MessageID) Audience {
+	var other Audience
+	tx.Query("SELECT audience FROM undelivered WHERE message = ?1 UNION ALL "+
+		"SELECT iif(acked_by IS NULL, ?2, audience) FROM outbox WHERE message = ?1 AND kind = ?3",
+		[]any{message[:], int64(a), int(DeliveryGroup)}, func(s *sqlite3.Stmt) bool {
+			other = Audience(s.ColumnInt64(0))
+			return false
+		})
+	var common []ident.AccountID
+	readers := tx.accountsOf(other)
+	for id := range tx.accountsOf(a) {
+		if readers[id] {
+			common = append(common, id)
+		}
+	}
+	if len(common) == 0 {
+		return 0
+	}
+	return tx.AudienceOf(common)
 }
 
 // SetAudience records the audience of a delivery.

@@ -100,6 +100,16 @@ func (tx *Tx) Changes(message ident.MessageID, author ident.AccountID) (out []Ch
 	return out
 }
 
+// LastEdit returns the stamp of the edit that a message shows, or false.
+func (tx *Tx) LastEdit(message ident.MessageID, author ident.AccountID) (Stamp, bool) {
+	for _, c := range tx.Changes(message, author) {
+		if c.Kind == ChangeEdit {
+			return c.Stamp, true
+		}
+	}
+	return Stamp{}, false
+}
+
 // Played reports whether a voice message has been played.
 func (tx *Tx) Played(message ident.MessageID, author ident.AccountID) bool {
 	all := tx.Changes(message, author)

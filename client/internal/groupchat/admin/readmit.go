@@ -144,12 +144,12 @@ func (c *Admin) refuseReturns(tx *store.Tx, g *member.Group, removed []ident.Acc
 
 // refusalOf returns the answer that tells an account that it was removed. Without keys it cannot find that out.
 func refusalOf(tx *store.Tx, g *member.Group, id ident.AccountID) *bodyv1.GroupReturn {
-	return refusalUpTo(g, id, member.EndedMembership(tx, g, id))
-}
-
-// refusalUpTo returns the answer that the memberships of an account that began up to a commit have ended.
-func refusalUpTo(g *member.Group, id ident.AccountID, commit uint64) *bodyv1.GroupReturn {
-	return &bodyv1.GroupReturn{GroupId: g.ID[:], Ended: commit, Proof: g.State.ProveRefusal(id, commit)}
+	ended := member.EndedMembership(tx, g, id)
+	refusal := &bodyv1.GroupReturn{GroupId: g.ID[:], Ended: ended}
+	if g.State.WasMember(id) { // the proof has a key to the log, which only a former member has had before
+		refusal.Proof = g.State.ProveRefusal(id, ended)
+	}
+	return refusal
 }
 
 // welcomeOf returns the answer with which a readmitted account locates its slot.
@@ -345,7 +345,8 @@ func (c *Admin) dropOutdatedReturns(ctx context.Context, id ident.GroupID) error
 			if stranger && c.mayBeUndone(tx, ask.At) && !isListed(g, ask.Account) && !c.leftPredecessor(tx, g, ask.Account) {
 				c.noteUndone(tx, g, ask, 0)
 			} else if stranger && c.isSuccessor(tx, g) { // a member of the predecessor whose invitation was withdrawn
-				if err := c.answerUnseen(tx, ask.Account, refusalUpTo(g, ask.Account, uint64(len(log)))); err != nil {
+				refusal := &bodyv1.GroupReturn{GroupId: id[:], Ended: uint64(len(log))}
+				if err := c.answerUnseen(tx, ask.Account, refusal); err != nil {
 					return err
 				}
 			}

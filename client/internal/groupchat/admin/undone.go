@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // A restore of the cluster can undo an admission of which no admin's device knows any more. The account then asks to
@@ -74,7 +75,7 @@ func (c *Admin) SettleUndone(tx *store.Tx, g *member.Group) error {
 			continue
 		}
 		head, _ := g.State.Head()
-		if err := c.SendGroupControl(tx, ask.Account, refusalUpTo(g, ask.Account, head)); err != nil {
+		if err := c.SendGroupControl(tx, ask.Account, &bodyv1.GroupReturn{GroupId: g.ID[:], Ended: head}); err != nil {
 			return err
 		}
 	}

@@ -19,7 +19,7 @@ type entitlement struct {
 	From   unixms.Time // the beginning of its history
 }
 
-// entitlementOf returns the entitlement of s, which was entered with log. It is zero for the creator and after a rejoin.
+// entitlementOf returns the entitlement of s, which was entered with log. It is zero for the creator.
 func entitlementOf(log []envelope.Envelope, s *groups.State) entitlement {
 	a := s.Admission()
 	if a.Listed == 0 {

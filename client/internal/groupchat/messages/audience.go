@@ -62,6 +62,10 @@ func (c *Messages) checkExcluded(tx *store.Tx, g *member.Group, delivery store.D
 	if c.isRepetition(tx, delivery) {
 		return nil
 	}
+	if body, _ := content.DecodeBody(delivery.Body); body.GetEdit() != nil { // resending a message is consent for its edit too
+		m, _ := tx.MessageOf(c.Core.Me, ident.MessageID(body.GetEdit().GetMessageId()))
+		delivery.SentAt = max(delivery.SentAt, m.SentAt)
+	}
 	return c.CheckAudience(tx, g, delivery)
 }
 
