@@ -49,8 +49,8 @@ func (g *group) hasID(id string) bool {
 }
 
 // findSuccessor reports whether d has come to know g by the ID of a successor, and records that. To an account that was no
-// member when g moved, the successor is a new conversation.
-func (m *model) findSuccessor(d *device, g *group) bool {
+// member when g moved, the successor is a new conversation. That replaces one that it has only once it accepts the invitation.
+func (m *model) findSuccessor(d *device, g *group, hasEarlier bool) bool {
 	moved := m.continuedAt().After(g.created.at) || m.founderOf(g) != nil
 	if !moved || g.member(d.account).admitted.IsZero() {
 		return false
@@ -60,7 +60,10 @@ func (m *model) findSuccessor(d *device, g *group) bool {
 	for _, v := range all {
 		isFirstID := slices.ContainsFunc(m.groups, func(other *group) bool { return other.id == v.ID })
 		known := isFirstID || slices.Contains(g.laterIDs[d.account], v.ID)
-		if !known && (v.Name == g.name || slices.Contains(g.titles, v.Name)) {
+		if known || hasEarlier && v.Status == client.GroupInvited {
+			continue
+		}
+		if v.Name == g.name || slices.Contains(g.titles, v.Name) {
 			if g.laterIDs == nil {
 				g.laterIDs = map[*account][]client.GroupID{}
 			}

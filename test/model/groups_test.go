@@ -23,7 +23,7 @@ var forms = map[string]client.GroupForm{
 // groupOn returns g as d shows it, or the zero Group if d does not know it.
 func (m *model) groupOn(d *device, g *group) client.Group {
 	v, err := d.Group(g.idIn(d.account)).Get(m.t.Context())
-	if v.Status != client.GroupJoined && v.Status != client.GroupReturning && m.findSuccessor(d, g) {
+	if v.Status != client.GroupJoined && v.Status != client.GroupReturning && m.findSuccessor(d, g, err == nil) {
 		v, err = d.Group(g.idIn(d.account)).Get(m.t.Context())
 	}
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
