@@ -3,6 +3,7 @@ package conv
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -14,8 +15,8 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
-// A clearing ends at the newest message that its device had, so no clock decides what it covers. It stops no message that
-// waits in an outbox, unless a removal names that.
+// A clearing ends at the newest message that its device had, so no clock decides what it covers. It spares a message that
+// was still in an outbox then, unless a removal names that.
 
 // A clearing holds the bounds of the cleared part of a conversation. The zero value covers nothing.
 type clearing struct {
@@ -81,11 +82,26 @@ func (c *Conversations) Clear(tx *store.Tx, conversation string, seq envelope.Se
 	return tx.Err()
 }
 
-// keepUnseen dates the messages that this device has yet to send after the end of another device's clearing.
-func (c *Conversations) keepUnseen(tx *store.Tx, conversation string) {
+// storingSlack is by how much the devices of an account may differ about the time at which a message was stored.
+const storingSlack = 2 * time.Second
+
+// keepUnseen dates the messages that another device cannot have shown as sent after the end of its clearing: those that this
+// device has stored since then, or has yet to store.
+func (c *Conversations) keepUnseen(tx *store.Tx, fx *core.Effects, conversation string) {
 	date := c.clearingOf(tx, conversation).upTo
 	if date == 0 {
 		return
+	}
+	loss := c.core.SuspectedAt(tx)
+	for _, m := range tx.StoredLate(conversation, date, date.Add(storingSlack)) {
+		if m.SentAt < loss && loss <= m.StoredAt { // it may have been shown, and stored again
+			continue
+		}
+		date++
+		redateDeliveries(tx, m.ID, m.SentAt, date)
+		m.SentAt = date
+		tx.SetPosition(&m)
+		c.core.Doubt(tx, fx) // the other devices have dropped its copy
 	}
 	for _, m := range tx.NeverStored(conversation) {
 		if m.SentAt <= date { // a later one may have to make room for its predecessor

@@ -92,7 +92,7 @@ func SubjectOf(conversation string) string {
 
 // ConversationMerged updates a conversation's messages after another device changed its document.
 func (c *Conversations) ConversationMerged(tx *store.Tx, fx *core.Effects, conversation string) {
-	c.keepUnseen(tx, conversation)
+	c.keepUnseen(tx, fx, conversation)
 	c.ApplyClearing(tx, conversation)
 	c.EndDraft(tx, conversation, c.ClearedWhen(tx, conversation))
 	c.startTimers(tx, fx, conversation)
@@ -208,8 +208,9 @@ func (c *Conversations) Duplicate(tx *store.Tx, fx *core.Effects, m *store.Messa
 		row.Folded = m.Folded
 		tx.SetFolded(&row)
 	}
-	if ok && row.Mine && row.State == store.StateQueued && m.SentAt >= row.SentAt && !tx.Sending(&row) {
-		row.State = store.StateStored // another device has repeated it
+	// Another device has repeated it. While that waited, its row was dated 1 ms after its delivery.
+	if ok && row.Mine && row.State == store.StateQueued && m.SentAt+1 >= row.SentAt && !tx.Sending(&row) {
+		row.State = store.StateStored
 		row.Cause = ""
 		row.StoredAt = m.StoredAt
 		c.SaveState(tx, fx, &row)

@@ -71,8 +71,8 @@ func (o *Outbox) explainAbsence(tx *store.Tx, fx *core.Effects, peer ident.PeerK
 	}
 }
 
-// dateRepetitions gives the messages that wait to be stored again the date of that attempt. The other devices would otherwise
-// keep showing them as stored: see conv.Merge.
+// dateRepetitions gives the messages that wait to be stored again a later date than that of their delivery. The other devices would
+// otherwise keep showing them as stored: see conv.Merge.
 func (o *Outbox) dateRepetitions(tx *store.Tx, fx *core.Effects, peer ident.PeerKey, kind store.DeliveryKind) {
 	if !o.core.Keys.ManyDevices() {
 		return
@@ -81,12 +81,12 @@ func (o *Outbox) dateRepetitions(tx *store.Tx, fx *core.Effects, peer ident.Peer
 		if delivery.AckedBy.IsZero() {
 			continue
 		}
-		if m, ok := tx.MessageOf(o.core.Me, delivery.Message); ok && m.State == store.StateQueued && m.SentAt < delivery.SentAt {
+		if m, ok := tx.MessageOf(o.core.Me, delivery.Message); ok && m.State == store.StateQueued && m.SentAt <= delivery.SentAt {
 			if kind == store.DeliveryGroup { // this outweighs its position in the mailbox
 				m.StoredAt = delivery.SentAt
 				tx.SaveMessage(&m)
 			}
-			tx.RedateMessage(&m, delivery.SentAt)
+			tx.RedateMessage(&m, delivery.SentAt+1)
 			o.core.Doubt(tx, fx)
 		}
 	}

@@ -17,10 +17,10 @@ func (tx *Tx) Clear(conversation string, seq envelope.Seq, upTo, when unixms.Tim
 		conversation, seq, when, upTo)
 }
 
-// NewestShown returns the latest date among a conversation's own messages that are not queued, and the times at which the
-// others were stored. It returns 0 if there are none.
+// NewestShown returns the latest of the times at which a conversation's messages were stored, and of the dates of the own ones.
+// It ignores those that are queued, and returns 0 if there are none.
 func (tx *Tx) NewestShown(conversation string) (at unixms.Time) {
-	tx.Query("SELECT coalesce(max(iif(mine, sent_at, stored_at)), 0) FROM messages "+
+	tx.Query("SELECT coalesce(max(iif(mine, max(sent_at, stored_at), stored_at)), 0) FROM messages "+
 		"WHERE conversation = ? AND (mine = 0 OR state != ?)", []any{conversation, int(StateQueued)},
 		func(s *sqlite3.Stmt) bool {
 			at = timeOf(s, 0)
@@ -34,6 +34,18 @@ func (tx *Tx) NeverStored(conversation string) (out []Message) {
 	tx.Query("SELECT "+messageColumns+" FROM messages WHERE id IN (SELECT message FROM outbox WHERE acked_by IS NULL) "+
 		"AND +conversation = ? AND mine = 1 AND +state = ? AND mailbox_seq = 0 AND deleted = 0 ORDER BY sent_at",
 		[]any{conversation, int(StateQueued)}, func(s *sqlite3.Stmt) bool {
+			out = append(out, scanMessage(s))
+			return true
+		})
+	return out
+}
+
+// StoredLate returns the messages of a conversation that are dated up to one time, and that this device has stored after another,
+// oldest first.
+func (tx *Tx) StoredLate(conversation string, datedBy, storedAfter unixms.Time) (out []Message) {
+	tx.Query("SELECT "+messageColumns+" FROM messages WHERE conversation = ? AND mine = 1 AND replicas > 0 AND deleted = 0 "+
+		"AND notice = 0 AND sent_at <= ? AND stored_at > ? ORDER BY sent_at", []any{conversation, datedBy, storedAfter},
+		func(s *sqlite3.Stmt) bool {
 			out = append(out, scanMessage(s))
 			return true
 		})
