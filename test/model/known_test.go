@@ -24,7 +24,7 @@ var knownFailures = []knownFailure{
 		deletedAdminInRestore},
 	{"restore-undoes-admins-recovery", []string{"group-limbo", "group-warning", "group-pending", "group-without-admin", "stuck"},
 		recoveredAdminInRestore},
-	{"restore-admin-never-returns", []string{"group-warning", "stuck"}, absentAdminInRestore},
+	{"restore-admin-never-returns", []string{"group-warning", "stuck", "diverged-group"}, absentAdminInRestore},
 	{"restore-admin-returns-late", []string{"lost"}, writtenBeforeLateRepair},
 	{"all-admins-lose-keys", []string{"group-without-admin"}, lostAllAdmins},
 	{"heir-loses-phone", []string{"group-without-admin"}, lostHeir},

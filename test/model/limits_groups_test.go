@@ -192,6 +192,18 @@ func (o *oracle) admissionLimit(d *device, g *group) limit {
 	return noLimit
 }
 
+// companyLimit returns the limit by which d has not moved g, which may be nil, to a continued cluster: no other member has come.
+func (o *oracle) companyLimit(d *device, g *group) limit {
+	if g == nil || o.views[d].groups[g].Stranded == nil {
+		return noLimit
+	}
+	hasCome := func(a *account) bool { return a != d.account && lists(o.views[d].groups[g], a) && !o.stayedAway(a) }
+	if slices.ContainsFunc(o.accounts, hasCome) {
+		return noLimit
+	}
+	return limitAbsence
+}
+
 // holdLimit returns the limit by which x stays queued: its device knows of an undone removal, and no admin has been asked.
 func (o *oracle) holdLimit(x *message) limit {
 	g := x.to.group

@@ -400,10 +400,7 @@ func (m *model) recipientLimit(a *account) limit {
 	if a == nil {
 		return noLimit
 	}
-	if time.Since(a.absentSince()) >= m.keep || a.absentSince().Before(m.continuedAt()) {
-		return limitAbsence
-	}
-	if a.isDeleted && a.deletion.from.Before(m.continuedAt()) {
+	if time.Since(a.absentSince()) >= m.keep || m.stayedAway(a) {
 		return limitAbsence
 	}
 	for _, r := range m.rollbacks {
@@ -412,6 +409,15 @@ func (m *model) recipientLimit(a *account) limit {
 		}
 	}
 	return noLimit
+}
+
+// stayedAway reports whether a, which may be nil, has never come to a continued cluster.
+func (m *model) stayedAway(a *account) bool {
+	if a == nil {
+		return false
+	}
+	deleted := a.isDeleted && a.deletion.from.Before(m.continuedAt())
+	return deleted || a.absentSince().Before(m.continuedAt())
 }
 
 // continuedAt returns when the cluster was last continued, or the zero time.

@@ -110,7 +110,11 @@ func (o *oracle) compareViews(d, e *device) {
 			continue
 		}
 		if v.facts[key] != w.facts[key] && !unequal[key] {
-			o.fail("diverged-"+firstWord(key), "%s is %q on %s and %q on %s", key, v.facts[key], d, w.facts[key], e)
+			var subject any = key
+			if g := find(o.groups, func(g *group) bool { return key == "group "+g.name }); g != nil {
+				subject = g
+			}
+			o.fail("diverged-"+firstWord(key), "%s is %q on %s and %q on %s", subject, v.facts[key], d, w.facts[key], e)
 		}
 	}
 

@@ -102,9 +102,9 @@ func (o *oracle) joinedViews(g *group) (views []client.Group) {
 	return views
 }
 
-// countsAsMember reports whether any device lists a as a full member of g.
+// countsAsMember reports whether any device that can read the log of g lists a as a full member.
 func (o *oracle) countsAsMember(g *group, a *account) bool {
-	for _, v := range o.joinedViews(g) {
+	for _, v := range filter(o.joinedViews(g), func(v client.Group) bool { return v.Stranded == nil }) {
 		for _, member := range v.Members {
 			if member.Account == a.id && member.Status == "member" {
 				return true

@@ -273,6 +273,7 @@ func (o *oracle) judgeState(x *message, t transfer) {
 		case s.state == client.StateQueued && o.behindLimit(x) != noLimit:
 		case s.state == client.StateQueued && abandonedSenderLimit(x) != noLimit:
 		case s.state == client.StateQueued && o.admissionLimit(d, x.to.group) != noLimit:
+		case s.state == client.StateQueued && o.companyLimit(d, x.to.group) != noLimit:
 		case s.state == client.StateQueued && o.holdLimit(x) != noLimit:
 		case s.state == client.StateQueued && !o.awaitsRejoin(d, x.to.group):
 			o.fail("stuck", "%v is still queued on %s: %v", x, d, s.cause)
@@ -281,6 +282,7 @@ func (o *oracle) judgeState(x *message, t transfer) {
 		case s.state == client.StateFailed && missedResendLimit(x, d) != noLimit:
 		case s.state == client.StateFailed && arrived && receiptLimit(x) == noLimit && o.resentLimit(t) == noLimit:
 			o.fail("false-failure", "%v arrived and is failed on %s: %v", x, d, s.cause)
+		case s.state == client.StateFailed && o.stayedAway(x.to.account) && time.Since(o.continuedAt()) >= o.keep:
 		case s.state == client.StateFailed && !mayFail:
 			o.fail("needless-failure", "%v is failed on %s: %v", x, d, s.cause)
 		}
