@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -22,15 +23,24 @@ import (
 )
 
 // Unfinished returns the keys of the files that Process has to upload, or to delete from the nodes because their messages were
-// deleted for everyone. A command waits only for the deletions.
+// deleted for everyone. A command waits only for the deletions, and for what the cluster may have lost: no user repeats that.
 func (c *Attachments) Unfinished(tx *store.Tx) map[string]bool {
 	keys := map[string]bool{}
 	for _, f := range tx.SentFiles() {
 		if status := c.wanted(tx, f); f.StoredAt == 0 || status != wanted {
-			keys[hex.EncodeToString(f.ID[:])] = status == unsent || status == deleted
+			mayBeLost := status == wanted && c.predatesLoss(tx, f)
+			keys[hex.EncodeToString(f.ID[:])] = status == unsent || status == deleted || mayBeLost
 		}
 	}
 	return keys
+}
+
+// predatesLoss reports whether a message with a file was written before the last loss of data that this device has noticed.
+func (c *Attachments) predatesLoss(tx *store.Tx, f store.SentFile) bool {
+	return slices.ContainsFunc(tx.SentFileUses(f.ID), func(id ident.MessageID) bool {
+		m, ok := tx.MessageOf(c.core.Me, id)
+		return ok && m.SentAt < core.MetaRestoredAt.Get(tx)
+	})
 }
 
 // Reupload verifies the files that were uploaded for current messages, and uploads what the nodes have lost.
