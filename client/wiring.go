@@ -111,6 +111,7 @@ func (c *Client) coreHooks() core.Hooks {
 			c.groups.RepeatTakeOvers, // continue the groups of a lost cluster, and store records of take-overs again
 			c.histories.RepairAgain,  // compare the conversations with the other devices
 			c.devices.ReportAgain,    // tell them again how far this one has fetched
+			c.people.ShareMarks,      // and which contacts have deleted their accounts
 			c.backups.AuditSoon,      // check that the nodes have the whole history backup
 			c.push.RegisterAgain,     // store the push registrations again
 			c.doubtInvitations,       // tell the user of invitations that have ended

@@ -60,6 +60,7 @@ var (
 	ContactNotify   = Field{Contacts, 7, Latest}
 	ContactMuted    = Field{Contacts, 8, Latest} // until, Unix milliseconds
 	ContactAddedAt  = Field{Contacts, 9, Latest}
+	ContactMark     = Field{Contacts, 10, Latest} // the mark of its deletion, once the cluster may have lost that
 
 	ConvReadUpTo = Field{Conversations, 1, Highest} // mailbox sequence number of the newest message read
 	ConvPinned   = Field{Conversations, 2, Latest}

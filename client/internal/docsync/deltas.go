@@ -165,6 +165,9 @@ func (c *Syncer) ApplyMerged(tx *store.Tx, fx *core.Effects, touched []devicesyn
 				c.people.Save(tx, p)
 				fx.Then(c.in.Verify)
 			}
+			if err := c.people.LearnSharedMark(tx, fx, id); err != nil {
+				return err
+			}
 			if c.people.Blocked(tx, id) {
 				fx.Kick(id) // fails the deliveries that are queued for them
 			}
