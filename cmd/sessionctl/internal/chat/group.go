@@ -95,14 +95,14 @@ func (m *Model) revivedRows(g view.Group) (out []row) {
 		for _, who := range g.Revived {
 			names = append(names, refs.Say(g.Called(who)))
 		}
-		out = append(out, m.confirms("Send anyway", view.RevivedText(g.Called(g.Revived[0])),
+		out = append(out, row{left: view.RevivedText(g.Called(g.Revived[0])), head: true}, m.confirms("Send anyway", "",
 			"Let "+strings.Join(names, ", ")+" read your messages?", change(m.svc.SendToGroupAnyway, sessionapi.GroupRequest{Group: id})))
 	}
 	for _, claim := range g.Claims {
 		name, why := refs.Say(g.Called(claim.Account)), view.ClaimText(g.Called(claim.By), g.Called(claim.Account))
 		remove := sessionapi.GroupRemoveRequest{Group: id, Members: []string{claim.Account.String()}}
-		out = append(out,
-			m.confirms("Remove "+name, why, "Remove "+name+" from the group?", change(m.svc.RemoveMembers, remove)),
+		out = append(out, row{left: why, head: true},
+			m.confirms("Remove "+name, "", "Remove "+name+" from the group?", change(m.svc.RemoveMembers, remove)),
 			m.does("Keep "+name, "", change(m.svc.KeepMember, sessionapi.GroupKeepRequest{Group: id, Member: claim.Account.String()})))
 	}
 	return out

@@ -260,9 +260,9 @@ func (m *Model) heading(width int) string {
 	case v.Request:
 		about = append(about, "message request: replying accepts it")
 	case v.Stranded:
-		about = append(about, "waiting to move to the new cluster: see /group show")
+		about = append(about, "waiting to move to the new cluster: "+m.keys.first(everywhere, actAbout))
 	case v.Held:
-		about = append(about, "messages wait, because a removed member is back: see /group show")
+		about = append(about, "a removed member is back, so messages wait: "+m.keys.first(everywhere, actAbout))
 	}
 	if v.MutedUntil.After(m.now()) {
 		about = append(about, "muted")
