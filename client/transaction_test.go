@@ -30,7 +30,7 @@ func TestFailedChangeIsNeverVisible(t *testing.T) {
 		var done atomic.Bool
 		var reader sync.WaitGroup
 		reader.Go(func() {
-			for !done.Load() {
+			for i := 0; i < 20_000 && !done.Load(); i++ { // a scheduler may run it until it blocks
 				if name := c.Account().Name; name != "Alice" {
 					t.Errorf("got name %q, want Alice", name)
 					return

@@ -49,6 +49,9 @@ func (o *Outbox) markAllStored(a attempt, deliveries ...store.Delivery) error {
 }
 
 func (o *Outbox) markStored(tx *store.Tx, fx *core.Effects, delivery store.Delivery, a attempt, replicas int) error {
+	if tx.Redirected(delivery) { // the members may not read the group that has it
+		return nil
+	}
 	m, ok := tx.MessageOf(o.core.Me, delivery.Message)
 	delivered := ok && m.DeliveredAt != 0 && delivery.Kind == store.DeliveryMessage // the receipt arrived first
 	// The user may have withdrawn it during the attempt.

@@ -29,6 +29,29 @@ func TestAudienceIsKeptWhileAMessageMayBeRepeated(t *testing.T) {
 	}))
 }
 
+func TestAttemptNoticesThatItsDeliveryWasRedirected(t *testing.T) {
+	db, err := Open(filepath.Join(t.TempDir(), "store.db"), testKey)
+	must(t, err)
+	defer db.Close()
+	disowned, stranded := ident.GroupID{ident.GroupType, 1}, ident.GroupID{ident.GroupType, 2}
+	must(t, db.Update(func(tx *Tx) error {
+		attempt := Delivery{Kind: DeliveryGroup, Peer: disowned.Key(), Body: []byte{}}
+		tx.AddDelivery(&attempt)
+		if tx.Redirected(attempt) {
+			t.Error("a new delivery counts as redirected")
+		}
+		tx.RedirectGroupDeliveries(disowned, stranded)
+		if !tx.Redirected(attempt) {
+			t.Error("the attempt at the former group does not count as redirected")
+		}
+		tx.DropDelivery(attempt.ID)
+		if tx.Redirected(attempt) {
+			t.Error("a delivery that is gone counts as redirected")
+		}
+		return tx.Err()
+	}))
+}
+
 func TestMigrationKeepsTheHoldsOfGroups(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "store.db")
 	old, err := openAs(path, testKey, 33)

@@ -190,6 +190,18 @@ func (tx *Tx) RedirectGroupDelivery(id int64, to ident.GroupID) {
 	tx.Exec(redirect+" AND leg = ?", to[:], id)
 }
 
+// Redirected reports whether a delivery was addressed to another group after it was read.
+func (tx *Tx) Redirected(delivery Delivery) (redirected bool) {
+	if delivery.Kind != DeliveryGroup {
+		return false
+	}
+	tx.Query("SELECT 1 FROM outbox WHERE leg = ? AND peer != ?", []any{delivery.ID, delivery.Peer[:]}, func(*sqlite3.Stmt) bool {
+		redirected = true
+		return false
+	})
+	return redirected
+}
+
 // GroupAsk is a request to a group's admins. Package groupchat defines the kinds.
 type GroupAsk struct {
 	N       int64

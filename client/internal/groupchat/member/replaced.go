@@ -118,6 +118,9 @@ func (c *Engine) CancelChanges(tx *store.Tx, fx *core.Effects, g *Group) {
 // removed from that. Errors: Denied.
 func (c *Engine) CheckAudience(tx *store.Tx, g *Group, delivery store.Delivery) error {
 	for _, id := range c.lineage(tx, g.ID)[1:] {
+		if note, _ := TaskContinue.Note(tx, id); note.Agrees { // an admin who knew of the removal has invited the account again
+			continue
+		}
 		excluded, _ := markerReplaced.Note(tx, id)
 		if !excluded.covers(delivery) {
 			break

@@ -2,6 +2,7 @@ package messages
 
 import (
 	"context"
+	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
@@ -29,7 +30,7 @@ func (c *Messages) DeliverAll(ctx context.Context, deliveries []store.Delivery) 
 		if err := c.CheckRepaired(tx, g); err != nil {
 			return nil, nil, err
 		}
-		if c.Replaced(tx, id) {
+		if c.Replaced(tx, id) || slices.ContainsFunc(deliveries, tx.Redirected) {
 			return nil, nil, errRedirected
 		}
 		for _, delivery := range deliveries {

@@ -241,8 +241,11 @@ func (c *Messages) toGroup(ctx context.Context, delivery *store.Delivery, build 
 var errRedirected = fault.New(fault.Unavailable, "send to group", reason.TextGroupTakenOver+"; the message stays queued").
 	Because(reason.GroupTakenOver)
 
-// redirect addresses a message to the successor of its group, and reports whether there is one.
+// redirect addresses a message to the successor of its group, and reports whether it now goes to another group.
 func (c *Messages) redirect(tx *store.Tx, fx *core.Effects, delivery store.Delivery) bool {
+	if tx.Redirected(delivery) { // its group may have been disowned
+		return true
+	}
 	successor := c.Newest(tx, ident.GroupID(delivery.Peer))
 	if delivery.Kind != store.DeliveryGroup || successor.Key() == delivery.Peer {
 		return false

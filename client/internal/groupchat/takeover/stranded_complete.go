@@ -91,7 +91,8 @@ func (c *TakeOvers) compare(ctx context.Context, s *stranding, id ident.GroupID)
 	if s.state == nil {
 		return nil
 	}
-	if head, _ := s.state.Head(); head > record.Head && s.state.Roster() != record.Roster {
+	s.Agrees = s.state.Roster() == record.Roster
+	if head, _ := s.state.Head(); head > record.Head && !s.Agrees {
 		s.Ahead = record.Head != 0 // without a record this device may be behind, so it only keeps accounts out
 		s.Missed = c.admittedAfter(s, record.Head)
 		s.Bans = append(s.Bans, s.state.Banned()...)
