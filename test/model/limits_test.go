@@ -411,11 +411,8 @@ func (m *model) recipientLimit(a *account) limit {
 	return noLimit
 }
 
-// stayedAway reports whether a, which may be nil, has never come to a continued cluster.
+// stayedAway reports whether a has never connected to a continued cluster.
 func (m *model) stayedAway(a *account) bool {
-	if a == nil {
-		return false
-	}
 	deleted := a.isDeleted && a.deletion.from.Before(m.continuedAt())
 	return deleted || a.absentSince().Before(m.continuedAt())
 }

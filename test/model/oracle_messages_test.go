@@ -282,7 +282,6 @@ func (o *oracle) judgeState(x *message, t transfer) {
 		case s.state == client.StateFailed && missedResendLimit(x, d) != noLimit:
 		case s.state == client.StateFailed && arrived && receiptLimit(x) == noLimit && o.resentLimit(t) == noLimit:
 			o.fail("false-failure", "%v arrived and is failed on %s: %v", x, d, s.cause)
-		case s.state == client.StateFailed && o.stayedAway(x.to.account) && time.Since(o.continuedAt()) >= o.keep:
 		case s.state == client.StateFailed && !mayFail:
 			o.fail("needless-failure", "%v is failed on %s: %v", x, d, s.cause)
 		}

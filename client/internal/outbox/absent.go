@@ -38,7 +38,7 @@ const (
 func (o *Outbox) noteAbsence(peer ident.PeerKey, outcome error) {
 	_, before := o.absent.Load(peer)
 	switch {
-	case errors.Is(outcome, errAbsent) && o.core.AwaitsLatecomers():
+	case errors.Is(outcome, errAbsent) && o.core.ContinuedAt() != 0:
 		o.absent.Store(peer, notArrived)
 	case errors.Is(outcome, core.ErrBehind), errors.Is(outcome, core.ErrBranched):
 		o.absent.Store(peer, unwilling)

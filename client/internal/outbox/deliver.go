@@ -11,11 +11,13 @@ import (
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/stall"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // deliver makes one attempt at a delivery and records the outcome.
@@ -53,11 +55,19 @@ func (o *Outbox) deliver(ctx context.Context, delivery store.Delivery) error {
 	return o.markDelayed(delivery, err)
 }
 
-// awaitsRestore reports whether peer is a known account whose missing mailbox a restore explains.
+// awaitsRestore reports whether peer is a known account whose missing mailbox a restore or a continued cluster explains.
 func (o *Outbox) awaitsRestore(ctx context.Context, peer ident.PeerKey) bool {
 	p, err := o.people.Lookup(ident.AccountID(peer))
-	return err == nil && p.Certs != nil && (o.core.CheckRestore(ctx) != nil || o.core.RecentlyRestored() ||
-		o.core.AwaitsLatecomers())
+	if err != nil {
+		return false
+	}
+	if p.Certs == nil { // a recovered device knows its contacts only from the documents
+		added := core.Load(o.core, func(tx *store.Tx) unixms.Time {
+			return o.core.Millis(tx, devicesync.ContactAddedAt, string(peer[:]))
+		})
+		return added != 0 && added < o.core.ContinuedAt()
+	}
+	return o.core.CheckRestore(ctx) != nil || o.core.RecentlyRestored() || o.core.ContinuedAt() != 0
 }
 
 // refused reports whether err is a permanent failure.
