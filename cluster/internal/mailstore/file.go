@@ -7,8 +7,10 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"reflect"
 	"runtime"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -80,15 +82,29 @@ type database struct {
 	tails    map[uint8]uint32 // see appender
 }
 
-// begin starts a transaction. It checks the file size first, because bbolt reads the first two pages while
-// holding locks that a memory fault would never release.
-func (d *database) begin(writable bool) (*bbolt.Tx, error) {
-	if st, err := d.file.Stat(); err == nil && st.Size() < int64(2*d.page) {
-		return nil, fault.New(fault.Corrupt, "read mailbox store", "%s was truncated to %d bytes",
-			d.file.Name(),
-			st.Size())
+// begin starts a transaction. Errors: Corrupt if the file has lost its two meta pages.
+func (d *database) begin(writable bool) (tx *bbolt.Tx, err error) {
+	panicked := guard("read mailbox store", func() error {
+		tx, err = d.Begin(writable)
+		return nil
+	})
+	if panicked == nil {
+		return tx, err
 	}
-	return d.Begin(writable)
+	// bbolt reads the meta pages under locks that it does not release on a panic, and every later call would wait
+	// for them forever, Close included. Checking the file first is not enough: the damage can follow the check.
+	if writable {
+		privateField[sync.Mutex](d.DB, "rwlock").Unlock()
+	} else {
+		privateField[sync.RWMutex](d.DB, "mmaplock").RUnlock()
+		privateField[sync.Mutex](d.DB, "metalock").Unlock()
+	}
+	return nil, panicked
+}
+
+// privateField returns an unexported field of db. TestLostMetaPagesLeaveNoLockHeld fails if bbolt changes its locks.
+func privateField[T any](db *bbolt.DB, name string) *T {
+	return (*T)(reflect.ValueOf(db).Elem().FieldByName(name).Addr().UnsafePointer())
 }
 
 func (d *database) view(fn func(*bbolt.Tx) error) error {
