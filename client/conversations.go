@@ -334,6 +334,10 @@ func (c *Client) clear(tx *store.Tx, fx *core.Effects, peer ident.Peer) error {
 		c.convs.ApplyChange(tx, fx, s, body, raw)
 		fx.Kick(c.core.Me)
 	}
+	// The end of the draft is not dated by the clock, so it spares a later one that this device has not shown.
+	if err := c.convs.SetDraft(tx, fx, peer, "", 0); err != nil {
+		return err
+	}
 	return c.convs.Clear(tx, peer.String(), seq, shown, now)
 }
 

@@ -103,10 +103,9 @@ func (c *core) inviteOf(id ident.AccountID) *Invite {
 	return nil
 }
 
-// OpensToday reports whether committing ch would give an account that was granted no history the current
-// generation's key of today, and with it the messages already written under that key. To prevent that, commit
-// a KindRekey first. A rejoin does not count: it follows the removal that started the generation.
-func (s *State) OpensToday(ch *Change) bool {
+// admitsWithoutHistory reports whether ch gives keys to an account that was granted no history. A rejoin does not count: it
+// follows the removal that started the generation.
+func (s *State) admitsWithoutHistory(ch *Change) bool {
 	switch ch.Kind {
 	case KindAdd:
 		return slices.ContainsFunc(ch.Adds, func(a Addition) bool { return a.Serial != 0 && a.ShareDays == 0 })

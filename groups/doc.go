@@ -12,7 +12,7 @@
 // A removal starts a generation: fresh keys, encrypted to all remaining members. A removed member can decrypt
 // nothing newer. An added member can decrypt the days that its slot grants and, with TakeHistory, those of
 // earlier generations; it also learns who was a member before. A slot grants whole days, so an admin should
-// start a generation before a change for which OpensToday is true.
+// start a generation instead of storing a Proposal that has OpensToday set.
 //
 // A self-join invitation, called a door in this API, admits its holder without an admin: the holder makes a
 // commit with Join and then enters. Invitations bound to an account are of this kind, and so are the links of

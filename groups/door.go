@@ -59,17 +59,18 @@ type entrance struct {
 	leaf []byte
 	slot secret
 	days uint16 // of history
+	in   *Invite
 }
 
 // entrances returns an invitation's entrances: one for a public link, or one for each guest.
 func (c *core) entrances(in *Invite) (out []entrance) {
 	if c.door(in) {
 		key := in.intake()
-		return []entrance{{leaf: key.box().PublicKey().Bytes(), slot: doorSlots(secretOf(in.Intake))}}
+		return []entrance{{leaf: key.box().PublicKey().Bytes(), slot: doorSlots(secretOf(in.Intake)), in: in}}
 	}
 	for i := range in.keyedGuests() {
 		g := &in.For[i]
-		out = append(out, entrance{leaf: g.Leaf, slot: guestSlots(g.Leaf), days: in.ShareDays})
+		out = append(out, entrance{leaf: g.Leaf, slot: guestSlots(g.Leaf), days: in.ShareDays, in: in})
 	}
 	return out
 }

@@ -195,6 +195,24 @@ func TestPlaceIsKeptForGuests(t *testing.T) {
 	}
 }
 
+// takeGuestHistory gives a guest that has entered the history slots of its invitation.
+func (b *mailbox) takeGuestHistory(t *testing.T, u *user, in *Invitation) {
+	t.Helper()
+	ticket := in.DoorKeys(u.id, u.keys)
+	i := u.SlotIndex() - 1
+	var slots [][]byte
+	for _, at := range u.HistorySlots(ticket, b.log[i]) {
+		if slot := b.slots[i].Find(at); slot != nil {
+			slots = append(slots, slot)
+		}
+	}
+	if len(slots) > 0 {
+		if err := u.TakeHistory(ticket, b.log[i], slots); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestGuestReadsTheHistoryOfItsInvitation(t *testing.T) {
 	for name, rekey := range map[string]bool{"of its generation": false, "after another generation": true} {
 		t.Run(name, func(t *testing.T) {
@@ -221,19 +239,7 @@ func TestGuestReadsTheHistoryOfItsInvitation(t *testing.T) {
 			for days, in := range ins {
 				u := newUser(t, 10+int(days))
 				b.comeIn(t, u, in)
-				ticket := in.DoorKeys(u.id, u.keys)
-				i := u.SlotIndex() - 1
-				var slots [][]byte
-				for _, at := range u.HistorySlots(ticket, b.log[i]) {
-					if slot := b.slots[i].Find(at); slot != nil {
-						slots = append(slots, slot)
-					}
-				}
-				if len(slots) > 0 {
-					if err := u.TakeHistory(ticket, b.log[i], slots); err != nil {
-						t.Fatal(err)
-					}
-				}
+				b.takeGuestHistory(t, u, in)
 				_, err1 := u.Open(first)
 				_, err2 := u.Open(second)
 				if (err1 == nil) != (days == 7) || (err2 == nil) != (days >= 1) {

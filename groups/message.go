@@ -30,6 +30,7 @@ type Message struct {
 	Body   []byte
 
 	Generation ident.GroupGeneration
+	Day        uint32 // of its key
 	HeadIndex  uint64 // the sender's head of the log
 	HeadHash   [32]byte
 	Behind     bool // the sender knows commits that the reader does not: fetch the log
@@ -154,7 +155,7 @@ func (s *State) Open(blob []byte) (*Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.Generation = g
+	m.Generation, m.Day = g, day
 	signer, ok := s.core.signer(m.Sender, g)
 	signed := len(plain) - 64
 	if !ok || !verify(signer, plain[signed:], labelMessageSign, s.core.group[:], prefix, plain[:signed]) {

@@ -25,6 +25,9 @@ type Proposal struct {
 	Root   [32]byte
 	Admin  [32]byte      // public half of the admin key from this commit on
 	Ops    []envelope.Op // follow the commit in its request
+	// OpensToday means that a newcomer gets today's key, and with it messages that its history does not include. To prevent
+	// that, commit a KindRekey first.
+	OpensToday bool
 }
 
 // Body returns the stored form of slot i.
@@ -90,7 +93,7 @@ func Create(rng io.Reader, now time.Time, gen *Genesis, cluster ident.ClusterID,
 	m := &Member{Account: self, Sign: k.sign.public(), Leaf: k.leaf.box().PublicKey().Bytes(),
 		Credential: credential}
 	ch := Change{Kind: KindCreate, Info: info, Adds: []Addition{{Member: m, slot: k.slot}}}
-	p, err := s.propose(rng, now, ch, nil, key.Sign)
+	p, err := s.propose(rng, now, ch, Withheld{}, key.Sign)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -102,14 +105,13 @@ func Create(rng io.Reader, now time.Time, gen *Genesis, cluster ident.ClusterID,
 // Errors: Exists (nothing is left to do: drop the change), Denied (this account lacks the right), Limited
 // (too many members or invitations), Invalid.
 func (s *State) Propose(rng io.Reader, now time.Time, ch Change) (*Proposal, error) {
-	return s.ProposeWithout(rng, now, ch, nil)
+	return s.ProposeWithout(rng, now, ch, Withheld{})
 }
 
-// ProposeWithout is Propose, except that the members of some memberships cannot decrypt their slots. They stay
-// members, and other members notice nothing. Since a slot locates the next one, they have to rejoin.
+// ProposeWithout is Propose, except that it withholds some keys.
 //
 // Errors: Exists, Denied, Limited and Invalid, as for Propose.
-func (s *State) ProposeWithout(rng io.Reader, now time.Time, ch Change, shutOut []Target) (*Proposal, error) {
+func (s *State) ProposeWithout(rng io.Reader, now time.Time, ch Change, w Withheld) (*Proposal, error) {
 	if !s.Admin() {
 		return nil, fault.New(fault.Denied, "change group",
 			"this account is not an admin, or has not received the admin keys")
@@ -119,10 +121,10 @@ func (s *State) ProposeWithout(rng io.Reader, now time.Time, ch Change, shutOut 
 	}
 	admin := s.grant.admin()
 	defer admin.wipe()
-	return s.propose(rng, now, ch, shutOut, func(b []byte) [64]byte { return [64]byte(admin.sign("", b)) })
+	return s.propose(rng, now, ch, w, func(b []byte) [64]byte { return [64]byte(admin.sign("", b)) })
 }
 
-func (s *State) propose(rng io.Reader, now time.Time, ch Change, shutOut []Target,
+func (s *State) propose(rng io.Reader, now time.Time, ch Change, w Withheld,
 	outer func([]byte) [64]byte) (*Proposal, error) {
 	if err := ch.check(); err != nil {
 		return nil, err
@@ -140,7 +142,7 @@ func (s *State) propose(rng io.Reader, now time.Time, ch Change, shutOut []Targe
 		Form: next.form}
 	p := &content{author: s.self, at: unixms.Of(now), change: c.encode(), state: next.digest()}
 	seal := s.sealer(h.Generation, h.Index, h.PrevHash, &s.sign)
-	if err := seal.withhold(rng, shutOut); err != nil {
+	if err := seal.withhold(rng, w); err != nil {
 		return nil, err
 	}
 	g, past := s.grant, s.past
@@ -161,6 +163,7 @@ func (s *State) propose(rng io.Reader, now time.Time, ch Change, shutOut []Targe
 	} else if out.Slots, err = s.sealSome(now, seal, next, c); err != nil {
 		return nil, err
 	}
+	out.OpensToday = seal.opensToday || s.admitsWithoutHistory(c)
 	p.earlier = s.core.owed(fresh, past)
 	out.Root = envelope.SlotsRoot(out.Slots)
 	pks := g.publics()
@@ -230,7 +233,7 @@ func (s *State) sealAll(rng io.Reader, now time.Time, seal *sealer, next *core, 
 		if d.days == 0 {
 			continue
 		}
-		more, err := seal.history(d.leaf, &d.slot, next.gen, s.daysThrough(now, d.days))
+		more, err := seal.history(d.leaf, &d.slot, next.gen, s.daysThrough(now, &seal.withheld, d))
 		if err != nil {
 			return nil, err
 		}
@@ -239,13 +242,14 @@ func (s *State) sealAll(rng io.Reader, now time.Time, seal *sealer, next *core, 
 	return seal.fill(rng, out)
 }
 
-// daysThrough returns the keys of the last days, including those of the generation that is about to end.
-func (s *State) daysThrough(now time.Time, days uint16) []pastDay {
+// daysThrough returns the keys of an entrance's history, including those of the generation that is about to end.
+func (s *State) daysThrough(now time.Time, w *Withheld, d *entrance) []pastDay {
 	over := s.Clone()
 	for i := range over.chains {
 		over.chains[i].retire(Day(now))
 	}
-	return over.pastDays(Day(now) - min(uint32(days), Day(now)))
+	since := Day(now) - min(uint32(d.days), Day(now))
+	return over.shareable(w, d.in, since).pastDays(since)
 }
 
 // sealSome builds the slots for additions, promotions and self-join invitations. Other changes within a
@@ -264,19 +268,26 @@ func (s *State) sealSome(now time.Time, seal *sealer, next *core, c *Change) (ou
 		out = append(out, slot)
 		return err
 	}
+	// firstDay returns the day with which a history from day since on begins in the current generation.
+	firstDay := func(shared *State, since uint32) uint32 {
+		day := max(since, shared.chains[len(shared.chains)-1].day)
+		seal.opensToday = seal.opensToday || day > today
+		return min(day, today)
+	}
 	switch c.Kind {
 	case KindAdd:
 		for i := range c.Adds {
 			a := &c.Adds[i]
 			days := min(uint32(a.ShareDays), maxAhead-1, today) // a slot's limit, less a day for skew
-			if err := one(a.Member.Account, locate(&a.slot, next.gen, 0),
-				today-min(days, today-chain.day)); err != nil {
+			in, _ := s.core.findInvite(a.Serial)                // a return has none
+			shared := s.shareable(&seal.withheld, in, today-days)
+			if err := one(a.Member.Account, locate(&a.slot, next.gen, 0), firstDay(shared, today-days)); err != nil {
 				return nil, err
 			}
 			if days == 0 {
 				continue
 			}
-			more, err := seal.history(a.Member.Leaf, &a.slot, next.gen, s.sharedDays(a, today-days))
+			more, err := seal.history(a.Member.Leaf, &a.slot, next.gen, shared.sharedDays(a, today-days))
 			if err != nil {
 				return nil, err
 			}
@@ -296,7 +307,8 @@ func (s *State) sealSome(now time.Time, seal *sealer, next *core, c *Change) (ou
 		g := s.grant.forDoor(next.index)
 		for _, d := range next.entrances(in) {
 			since := today - min(uint32(d.days), maxAhead-1, today)
-			g.day = max(since, chain.day)
+			shared := s.shareable(&seal.withheld, in, since)
+			g.day = firstDay(shared, since)
 			if g.ck, err = chain.at(g.day); err != nil {
 				return nil, err
 			}
@@ -308,7 +320,7 @@ func (s *State) sealSome(now time.Time, seal *sealer, next *core, c *Change) (ou
 			if d.days == 0 {
 				continue
 			}
-			more, err := seal.history(d.leaf, &d.slot, next.gen, s.pastDays(since))
+			more, err := seal.history(d.leaf, &d.slot, next.gen, shared.pastDays(since))
 			if err != nil {
 				return nil, err
 			}

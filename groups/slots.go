@@ -81,18 +81,19 @@ type sealer struct {
 	info   []byte
 	author ed25519.PrivateKey // expanded once, since it may sign a thousand slots
 
-	shutOut []Target
-	nobody  []byte // the leaf key that their slots are encrypted to
+	withheld   Withheld
+	nobody     []byte // the leaf key of the slots of those who are shut out
+	opensToday bool   // see Proposal
 }
 
 func (at *place) sealer(g ident.GroupGeneration, index uint64, prev [32]byte, author *secret) *sealer {
 	return &sealer{info: at.slotContext(g, index, prev), author: ed25519.NewKeyFromSeed(author.b[:])}
 }
 
-// withhold makes leafOf return a throwaway key for some memberships.
-func (s *sealer) withhold(rng io.Reader, shutOut []Target) (err error) {
-	s.shutOut = shutOut
-	if len(shutOut) > 0 {
+// withhold applies w to the slots. leafOf then returns a throwaway key for those who are shut out.
+func (s *sealer) withhold(rng io.Reader, w Withheld) (err error) {
+	s.withheld = w
+	if len(w.ShutOut) > 0 {
 		s.nobody, err = throwawayLeaf(rng)
 	}
 	return err
@@ -100,7 +101,7 @@ func (s *sealer) withhold(rng io.Reader, shutOut []Target) (err error) {
 
 // leafOf returns the key that a member's slot is encrypted to.
 func (s *sealer) leafOf(m *Member) []byte {
-	if slices.Contains(s.shutOut, Target{Account: m.Account, Joined: m.Joined}) {
+	if slices.Contains(s.withheld.ShutOut, Target{Account: m.Account, Joined: m.Joined}) {
 		return s.nobody
 	}
 	return m.Leaf

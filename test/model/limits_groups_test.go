@@ -220,9 +220,25 @@ func (o *oracle) holdLimit(x *message) limit {
 	return limitRestore
 }
 
+// audienceMayHaveGrown reports whether the group of x may have a reader that its device did not know of when it was written.
+func audienceMayHaveGrown(x *message) bool {
+	since := span{from: x.queued, until: time.Now()}
+	for _, s := range x.to.group.members {
+		_, stayed := s.certain.covering(since)
+		unknown := !s.admitted.IsZero() && x.from.online.heldFor(opportunity, s.admitted).After(x.queued)
+		if unknown || !stayed && s.possible.overlaps(since) {
+			return true
+		}
+	}
+	return false
+}
+
 // audienceLimit returns the limit by which x, shown as s, has failed: it or an edit had to be stored again after its group had grown.
 func (o *oracle) audienceLimit(x *message, t transfer, s *shown) limit {
 	if x.to.group == nil || !strings.Contains(fmt.Sprint(s.cause), reason.TextAudienceGrown) {
+		return noLimit
+	}
+	if !audienceMayHaveGrown(x) {
 		return noLimit
 	}
 	if time.Since(x.queued) >= o.retention(x.to) {

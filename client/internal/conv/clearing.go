@@ -22,7 +22,7 @@ import (
 type clearing struct {
 	seq  envelope.Seq // the mailbox position up to which it covers the messages of others
 	upTo unixms.Time  // the date up to which it covers own messages
-	when unixms.Time  // its own time, which ends drafts and notices, and bounds what a false seq can cover
+	when unixms.Time  // its own time, which ends notices, and bounds what a false seq can cover
 }
 
 func (c *Conversations) clearingOf(tx *store.Tx, conversation string) clearing {
@@ -76,8 +76,6 @@ func (c *Conversations) Clear(tx *store.Tx, conversation string, seq envelope.Se
 	if err != nil {
 		return err
 	}
-	_, draftAt := tx.Draft(conversation)
-	tx.SetDraft(conversation, "", max(when, draftAt+1))
 	c.ApplyClearing(tx, conversation)
 	return tx.Err()
 }

@@ -1,12 +1,45 @@
 package conv
 
 import (
+	"google.golang.org/protobuf/proto"
+
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
+	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
+
+// SetDraft replaces a conversation's draft, and shares the new one with the account's other devices. It is dated at, or right after
+// the one that it replaces.
+func (c *Conversations) SetDraft(tx *store.Tx, fx *core.Effects, peer ident.Peer, text string, at unixms.Time) error {
+	old, oldAt := tx.Draft(peer.String())
+	if old == text {
+		return nil
+	}
+	at = max(oldAt+1, at)
+	tx.SetDraft(peer.String(), text, at)
+	if !c.core.Keys.ManyDevices() {
+		return nil
+	}
+	draft := &bodyv1.Draft{Conversation: peer.String(), Text: text, ChangedAt: int64(at)}
+	raw, err := proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Draft{Draft: draft}})
+	if err != nil {
+		return fault.Wrap(fault.Internal, "encode draft", err)
+	}
+	key := peer.Key()
+	delivery := store.Delivery{Kind: store.DeliveryDraft, Peer: c.core.Me.Key(), Message: ident.MessageID(key[1:17]),
+		SentAt: at, Body: raw}
+	if c.core.Quiet(tx) {
+		delivery.Due = core.NextRound(c.core.NowMS())
+	}
+	tx.DropDraftDeliveries(delivery.Message)
+	tx.AddDelivery(&delivery)
+	fx.Kick(c.core.Me)
+	return nil
+}
 
 // ApplyDraft applies a draft from another device of the account.
 func (c *Conversations) ApplyDraft(tx *store.Tx, fx *core.Effects, b []byte, storedAt unixms.Time) error {

@@ -94,7 +94,11 @@ func SubjectOf(conversation string) string {
 func (c *Conversations) ConversationMerged(tx *store.Tx, fx *core.Effects, conversation string) {
 	c.keepUnseen(tx, fx, conversation)
 	c.ApplyClearing(tx, conversation)
-	c.EndDraft(tx, conversation, c.ClearedWhen(tx, conversation))
+	// A device of release 0.7 records no time for its clearing, and does not send the end of the draft.
+	docs, subject := c.core.Docs(tx), SubjectOf(conversation)
+	if docs.Number(devicesync.ConvClearedWhen, subject) < docs.Number(devicesync.ConvClearedAt, subject) {
+		c.EndDraft(tx, conversation, c.ClearedWhen(tx, conversation))
+	}
 	c.startTimers(tx, fx, conversation)
 	c.ConversationChanged(fx, conversation)
 }

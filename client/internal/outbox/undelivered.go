@@ -116,7 +116,9 @@ func (o *Outbox) fillInText(tx *store.Tx, delivery *store.Delivery) bool {
 		if body.GetEdit() != nil { // the last edit is repeated by itself
 			return false
 		}
-		delivery.Audience = tx.NarrowAudience(delivery.Audience, last.Change)
+		if !tx.WasSeen(o.core.Me, last.Change) { // reading an edit from the mailbox has narrowed it already
+			delivery.Audience = tx.NarrowAudience(delivery.Audience, last.Change)
+		}
 	}
 	switch current, _ := content.DecodeBody(m.Body); {
 	case body.GetText() != nil && current.GetEdit() != nil:

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 
 	"github.com/ncruces/go-sqlite3"
@@ -58,17 +59,32 @@ func (tx *Tx) NarrowAudience(a Audience, message ident.MessageID) Audience {
 			other = Audience(s.ColumnInt64(0))
 			return false
 		})
-	var common []ident.AccountID
-	readers := tx.accountsOf(other)
-	for id := range tx.accountsOf(a) {
-		if readers[id] {
-			common = append(common, id)
-		}
-	}
+	return tx.commonAudience(a, slices.Collect(maps.Keys(tx.accountsOf(other))))
+}
+
+// commonAudience returns those of the accounts that are in a.
+func (tx *Tx) commonAudience(a Audience, accounts []ident.AccountID) Audience {
+	has := tx.accountsOf(a)
+	common := slices.DeleteFunc(slices.Clone(accounts), func(id ident.AccountID) bool { return !has[id] })
 	if len(common) == 0 {
 		return 0
 	}
 	return tx.AudienceOf(common)
+}
+
+// LimitAudience removes all but the given accounts from the audience of a stored message.
+func (tx *Tx) LimitAudience(message ident.MessageID, accounts []ident.AccountID) {
+	for _, table := range []string{"undelivered", "outbox"} {
+		var a Audience
+		tx.Query("SELECT audience FROM "+table+" WHERE message = ? AND audience != 0", []any{message[:]}, func(s *sqlite3.Stmt) bool {
+			a = Audience(s.ColumnInt64(0))
+			return false
+		})
+		if a != 0 {
+			tx.Exec("UPDATE "+table+" SET audience = ? WHERE message = ? AND audience != 0",
+				int64(tx.commonAudience(a, accounts)), message[:])
+		}
+	}
 }
 
 // SetAudience records the audience of a delivery.

@@ -12,8 +12,8 @@ import (
 )
 
 // Message keys change daily, so the key that admits an account also decrypts what was written earlier that
-// day. An admission without history is therefore preceded by a new generation, unless the current one has no
-// messages.
+// day. An admission whose history does not include all of that is therefore preceded by a new generation,
+// unless the current one has no messages.
 
 // commitChange is commitAndWait, except that it commits a new generation instead of an admission that would
 // expose earlier messages. The admission then remains to be done.
@@ -22,7 +22,7 @@ func (w *Worker) commitChange(ctx context.Context, t *member.Commit) error {
 	// failure, the next attempt may come much later.
 	renewed := w.renewal == t.Prev
 	w.renewal = [32]byte{}
-	if !t.OpensToday || renewed {
+	if !t.Proposal.OpensToday || renewed {
 		return w.commitAndWait(ctx, t)
 	}
 	quiet, err := w.confirmQuiet(ctx)

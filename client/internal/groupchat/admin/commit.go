@@ -25,7 +25,8 @@ func (c *Admin) propose(tx *store.Tx, g *member.Group, ch groups.Change) (*membe
 		return nil, fault.New(fault.Denied, "change group", "this account is not an admin").Because(reason.NotAdmin)
 	}
 	now := c.Core.Net.Now()
-	p, err := g.State.ProposeWithout(rand.Reader, now, withMissedDays(tx, g, ch, now), shutOut(tx, g))
+	withheld := groups.Withheld{ShutOut: shutOut(tx, g), Repetitions: member.Repetitions(tx, g.ID), StandingAfter: c.StandingAfter()}
+	p, err := g.State.ProposeWithout(rand.Reader, now, withMissedDays(tx, g, ch, now), withheld)
 	if err != nil {
 		return nil, err
 	}
@@ -34,8 +35,7 @@ func (c *Admin) propose(tx *store.Tx, g *member.Group, ch groups.Change) (*membe
 	}
 	noteNewcomers(tx, g, ch, p.Commit)
 	index, prev := g.State.Head()
-	return &member.Commit{Proposal: p, Admin: key, Head: g.HeadSeq, Index: index + 1, Prev: prev,
-		OpensToday: g.State.OpensToday(&ch)}, nil
+	return &member.Commit{Proposal: p, Admin: key, Head: g.HeadSeq, Index: index + 1, Prev: prev}, nil
 }
 
 // commitAndWait submits a commit and waits until the group has applied the commit at that index, which may be

@@ -1,17 +1,35 @@
 package member
 
 import (
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // A message that is stored again is encrypted with the key of that day, which the history of a later member may include. Its
-// sender therefore marks it, and such a member goes by the day on which it was written.
+// sender therefore marks it, and admins withhold that key. A public link has the key from the start, so its holder goes by the day
+// on which the message was written.
+
+// NoteRepetition records the key of a message that its sender has marked as repeated.
+func NoteRepetition(tx *store.Tx, g *Group, m *groups.Message) {
+	all, changed := groups.NoteRepetition(Repetitions(tx, g.ID), m)
+	if changed {
+		erased := func(r groups.Repetition) bool { return r.Day < g.State.Since() }
+		markerRepeated.SetNote(tx, g.ID, store.Held, slices.DeleteFunc(all, erased))
+	}
+}
+
+// Repetitions returns what NoteRepetition has recorded.
+func Repetitions(tx *store.Tx, id ident.GroupID) []groups.Repetition {
+	all, _ := markerRepeated.Note(tx, id)
+	return all
+}
 
 // An entitlement is the note of markerEntitled.
 type entitlement struct {

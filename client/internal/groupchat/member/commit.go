@@ -30,8 +30,7 @@ type Commit struct {
 	Head     envelope.Seq // sequence number of the previous commit
 	Index    uint64
 
-	Prev       [32]byte // hash of the previous commit
-	OpensToday bool     // see groups.State.OpensToday
+	Prev [32]byte // hash of the previous commit
 }
 
 // Submit stages a commit's slots and stores the commit if the log's head is unchanged. Errors: Stale (another

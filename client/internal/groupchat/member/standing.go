@@ -17,10 +17,11 @@ const StandingLife = 100 * 365 * Day
 // leastStanding is the remaining lifetime that tells a standing invitation from any other.
 const leastStanding = 10 * 365 * Day
 
+// StandingAfter returns the time after which only standing invitations expire.
+func (c *Engine) StandingAfter() unixms.Time { return c.Core.NowMS().Add(leastStanding) }
+
 // Standing reports whether an invitation is a standing one.
-func (c *Engine) Standing(notAfter unixms.Time) bool {
-	return notAfter > c.Core.NowMS().Add(leastStanding)
-}
+func (c *Engine) Standing(notAfter unixms.Time) bool { return notAfter > c.StandingAfter() }
 
 // StandingInvite returns the standing invitation of an account, or nil.
 func (c *Engine) StandingInvite(g *Group, id ident.AccountID) *groups.Invite {

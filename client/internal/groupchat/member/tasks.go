@@ -5,6 +5,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -103,6 +104,9 @@ var markerPosting = &Task[[]period]{Kind: "posting", Codec: JSONCodec[[]period](
 // markerEntitled notes which of the repeated messages are for this account.
 var markerEntitled = &Task[entitlement]{Kind: "entitled", Codec: JSONCodec[entitlement](), NeedsKeys: true}
 
+// markerRepeated notes the day keys that also decrypt older messages.
+var markerRepeated = &Task[[]groups.Repetition]{Kind: "repeated", Codec: JSONCodec[[]groups.Repetition](), NeedsKeys: true}
+
 // markerRest keeps other members' urgent leaf keys from starting a generation until it is due.
 var markerRest = &Task[None]{Kind: "rest", NeedsKeys: true}
 
@@ -162,6 +166,7 @@ func (c *Engine) Tasks() Tasks {
 		MarkerListed:   nil,
 		markerPosting:  nil,
 		markerEntitled: nil,
+		markerRepeated: nil,
 		markerRest:     nil,
 		MarkerQuiet:    nil,
 		MarkerFull:     nil,

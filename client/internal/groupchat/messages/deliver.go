@@ -108,16 +108,18 @@ func (c *Messages) reseal(tx *store.Tx, g *member.Group, delivery *store.Deliver
 	return nil
 }
 
-// bodyToSeal marks an encoded text if it is repeated, and caps its timer by the group's, which may have been set while the text
-// was queued. A member that reads it as history cannot tell which timer the group had.
+// bodyToSeal marks an encoded text or edit if it is repeated, and caps a text's timer by the group's, which may have been set
+// while it was queued. A member that reads it as history cannot tell which timer the group had.
 func (c *Messages) bodyToSeal(tx *store.Tx, g *member.Group, raw []byte, repeated bool) []byte {
 	body := new(bodyv1.Body)
 	unchanged := !repeated && c.TimerOf(tx, g) == 0
-	if unchanged || proto.Unmarshal(raw, body) != nil || body.GetText() == nil {
+	if unchanged || proto.Unmarshal(raw, body) != nil || body.GetText() == nil && !repeated {
 		return raw
 	}
 	body.Repeated = repeated
-	body.Expire = c.effectiveTimer(tx, g, body.GetExpire())
+	if body.GetText() != nil {
+		body.Expire = c.effectiveTimer(tx, g, body.GetExpire())
+	}
 	changed, err := proto.Marshal(body)
 	if err != nil {
 		return raw

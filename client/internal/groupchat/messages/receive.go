@@ -29,6 +29,9 @@ func (c *Messages) Receive(tx *store.Tx, fx *core.Effects, g *member.Group, m *g
 // groupBody is Receive with the decoded body, which is nil if it is to be dropped.
 func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m *groups.Message, body *bodyv1.Body,
 	env envelope.Envelope) error {
+	if body.GetRepeated() {
+		member.NoteRepetition(tx, g, m)
+	}
 	replaced := c.Replaced(tx, g.ID)
 	if replaced && !c.mayWriteToReplaced(tx, g.ID, m.Sender) {
 		return tx.Err()
@@ -52,6 +55,9 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	}
 	if body == nil {
 		return tx.Err()
+	}
+	if edit := body.GetEdit(); edit != nil && m.Sender == c.Core.Me { // a repetition of the message would carry this text
+		tx.LimitAudience(ident.MessageID(edit.GetMessageId()), readers(g))
 	}
 	verified, err := c.VerifyMember(tx, g, m.Sender, isSilent(tx, m.Sender, body))
 	if err != nil {
