@@ -21,7 +21,7 @@ func (c *Client) forgetOldRecords(context.Context) error {
 		horizon := min(history.WindowStart(c.core.NowMS()).Add(-core.Day), c.core.NowMS().Add(-c.core.Memory()))
 		tx.ForgetChanges(horizon)
 		tx.ForgetUnverified(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
-		tx.ForgetAudiences()
+		tx.ForgetAudiences(horizon)
 		c.core.PruneJournal(tx)
 		return tx.Err()
 	})

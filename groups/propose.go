@@ -28,6 +28,8 @@ type Proposal struct {
 	// OpensToday means that a newcomer gets today's key, and with it messages that its history does not include. To prevent
 	// that, commit a KindRekey first.
 	OpensToday bool
+	// Admits means that a newcomer gets day keys. Withheld.Repetitions must then cover all stored messages.
+	Admits bool
 }
 
 // Body returns the stored form of slot i.
@@ -164,6 +166,7 @@ func (s *State) propose(rng io.Reader, now time.Time, ch Change, w Withheld,
 		return nil, err
 	}
 	out.OpensToday = seal.opensToday || s.admitsWithoutHistory(c)
+	out.Admits = len(out.Slots) > 0 && (c.Kind == KindAdd || c.Kind == KindInvite)
 	p.earlier = s.core.owed(fresh, past)
 	out.Root = envelope.SlotsRoot(out.Slots)
 	pks := g.publics()
@@ -249,7 +252,7 @@ func (s *State) daysThrough(now time.Time, w *Withheld, d *entrance) []pastDay {
 		over.chains[i].retire(Day(now))
 	}
 	since := Day(now) - min(uint32(d.days), Day(now))
-	return over.shareable(w, d.in, since).pastDays(since)
+	return over.shareable(w, w.listedBy(d.in), since).pastDays(since)
 }
 
 // sealSome builds the slots for additions, promotions and self-join invitations. Other changes within a
@@ -279,8 +282,7 @@ func (s *State) sealSome(now time.Time, seal *sealer, next *core, c *Change) (ou
 		for i := range c.Adds {
 			a := &c.Adds[i]
 			days := min(uint32(a.ShareDays), maxAhead-1, today) // a slot's limit, less a day for skew
-			in, _ := s.core.findInvite(a.Serial)                // a return has none
-			shared := s.shareable(&seal.withheld, in, today-days)
+			shared := s.shareable(&seal.withheld, s.listedFor(&seal.withheld, a), today-days)
 			if err := one(a.Member.Account, locate(&a.slot, next.gen, 0), firstDay(shared, today-days)); err != nil {
 				return nil, err
 			}
@@ -307,7 +309,7 @@ func (s *State) sealSome(now time.Time, seal *sealer, next *core, c *Change) (ou
 		g := s.grant.forDoor(next.index)
 		for _, d := range next.entrances(in) {
 			since := today - min(uint32(d.days), maxAhead-1, today)
-			shared := s.shareable(&seal.withheld, in, since)
+			shared := s.shareable(&seal.withheld, seal.withheld.listedBy(in), since)
 			g.day = firstDay(shared, since)
 			if g.ck, err = chain.at(g.day); err != nil {
 				return nil, err

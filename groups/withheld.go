@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"math"
 	"slices"
 
 	"github.com/starling-swarm/starling/internal/ident"
@@ -18,7 +19,7 @@ type Withheld struct {
 	StandingAfter unixms.Time
 }
 
-// A Repetition records that a day key decrypts messages that were first stored on an earlier day.
+// A Repetition records that a day key decrypts messages that were written on an earlier day.
 type Repetition struct {
 	Generation ident.GroupGeneration
 	Day        uint32 // of the key
@@ -43,24 +44,35 @@ func NoteRepetition(all []Repetition, m *Message) ([]Repetition, bool) {
 	return all, changed
 }
 
-// exposes reports whether the key of r would give the holders of an invitation a message from before day since.
-func (w *Withheld) exposes(r Repetition, in *Invite, since uint32) bool {
-	if in.bound() && (in.Commit <= r.Head || in.NotAfter > w.StandingAfter) { // the message is for them
-		return false
+// listedBy returns the commit since which senders count the holders of an invitation among their readers.
+func (w *Withheld) listedBy(in *Invite) uint64 {
+	switch {
+	case !in.bound():
+		return math.MaxUint64
+	case in.NotAfter > w.StandingAfter:
+		return 0
 	}
-	return r.Written < since && since <= r.Day
+	return in.Commit
 }
 
-// shareable returns the state from which the holders of an invitation get their history from day since on. in is nil for a
-// member that returns. A key also yields the later ones of its generation, so the earlier ones are withheld with it.
-func (s *State) shareable(w *Withheld, in *Invite, since uint32) *State {
-	if in == nil || len(w.Repetitions) == 0 {
+// listedFor is listedBy for the account of an addition.
+func (s *State) listedFor(w *Withheld, a *Addition) uint64 {
+	if in, err := s.core.findInvite(a.Serial); err == nil {
+		return w.listedBy(in)
+	}
+	return a.Replaces // a return; 0 for a standing guest
+}
+
+// shareable returns the state from which an account gets its history from day since on, if it has been a reader since the commit
+// listed. A key also yields the later ones of its generation, so the earlier ones are withheld with it.
+func (s *State) shareable(w *Withheld, listed uint64, since uint32) *State {
+	if len(w.Repetitions) == 0 {
 		return s
 	}
 	out := s.Clone()
 	for _, r := range w.Repetitions {
 		i := slices.IndexFunc(out.chains, func(c chain) bool { return c.g == r.Generation })
-		if i >= 0 && w.exposes(r, in, since) {
+		if i >= 0 && r.Head < listed && r.Written < since && since <= r.Day {
 			out.chains[i].erase(r.Day + 1)
 		}
 	}

@@ -220,8 +220,15 @@ func (o *oracle) holdLimit(x *message) limit {
 	return limitRestore
 }
 
-// audienceMayHaveGrown reports whether the group of x may have a reader that its device did not know of when it was written.
+// audienceMayHaveGrown reports whether the group of x may have a reader that its device did not know of when it was written, or
+// the device cannot know the readers of a sibling's edit.
 func audienceMayHaveGrown(x *message) bool {
+	for _, w := range x.changes {
+		stored := sendingSpan(w.by, w.at)
+		if _, watched := x.from.online.covering(span{stored.from, stored.until.Add(opportunity)}); w.isEdit() && w.by != x.from && !watched {
+			return true
+		}
+	}
 	since := span{from: x.queued, until: time.Now()}
 	for _, s := range x.to.group.members {
 		_, stayed := s.certain.covering(since)

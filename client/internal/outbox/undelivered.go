@@ -113,12 +113,10 @@ func (o *Outbox) fillInText(tx *store.Tx, delivery *store.Delivery) bool {
 		return false
 	}
 	if last, edited := tx.LastEdit(id, o.core.Me); edited && delivery.Kind == store.DeliveryGroup && last.Change != delivery.Message {
-		if body.GetEdit() != nil { // the last edit is repeated by itself
+		if body.GetEdit() != nil && tx.Repeats(last.Change) { // another device might never repeat its own
 			return false
 		}
-		if !tx.WasSeen(o.core.Me, last.Change) { // reading an edit from the mailbox has narrowed it already
-			delivery.Audience = tx.NarrowAudience(delivery.Audience, last.Change)
-		}
+		delivery.Audience = tx.NarrowAudience(delivery.Audience, last.Change)
 	}
 	switch current, _ := content.DecodeBody(m.Body); {
 	case body.GetText() != nil && current.GetEdit() != nil:

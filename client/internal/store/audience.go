@@ -2,12 +2,12 @@ package store
 
 import (
 	"bytes"
-	"maps"
 	"slices"
 
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // An Audience stands for a set of accounts. Messages with the same readers share one. 0 is the empty set.
@@ -49,42 +49,43 @@ func (tx *Tx) InAudience(a Audience, accounts []ident.AccountID) bool {
 	return !slices.ContainsFunc(accounts, func(id ident.AccountID) bool { return !has[id] })
 }
 
-// NarrowAudience returns the part of a that may also read another message to the group. That is all of it if this device has
-// yet to store that message, and none if it does not know its readers.
-func (tx *Tx) NarrowAudience(a Audience, message ident.MessageID) Audience {
+// NarrowAudience returns the part of a that may also read an edit. That is all of it if this device has yet to store the edit,
+// and none if it does not know its readers.
+func (tx *Tx) NarrowAudience(a Audience, edit ident.MessageID) Audience {
 	var other Audience
 	tx.Query("SELECT audience FROM undelivered WHERE message = ?1 UNION ALL "+
-		"SELECT iif(acked_by IS NULL, ?2, audience) FROM outbox WHERE message = ?1 AND kind = ?3",
-		[]any{message[:], int64(a), int(DeliveryGroup)}, func(s *sqlite3.Stmt) bool {
+		"SELECT iif(acked_by IS NULL, ?2, audience) FROM outbox WHERE message = ?1 AND kind = ?3 UNION ALL "+
+		"SELECT audience FROM edit_audiences WHERE edit = ?1",
+		[]any{edit[:], int64(a), int(DeliveryGroup)}, func(s *sqlite3.Stmt) bool {
 			other = Audience(s.ColumnInt64(0))
 			return false
 		})
-	return tx.commonAudience(a, slices.Collect(maps.Keys(tx.accountsOf(other))))
-}
-
-// commonAudience returns those of the accounts that are in a.
-func (tx *Tx) commonAudience(a Audience, accounts []ident.AccountID) Audience {
-	has := tx.accountsOf(a)
-	common := slices.DeleteFunc(slices.Clone(accounts), func(id ident.AccountID) bool { return !has[id] })
+	var common []ident.AccountID
+	readers := tx.accountsOf(other)
+	for id := range tx.accountsOf(a) {
+		if readers[id] {
+			common = append(common, id)
+		}
+	}
 	if len(common) == 0 {
 		return 0
 	}
 	return tx.AudienceOf(common)
 }
 
-// LimitAudience removes all but the given accounts from the audience of a stored message.
-func (tx *Tx) LimitAudience(message ident.MessageID, accounts []ident.AccountID) {
-	for _, table := range []string{"undelivered", "outbox"} {
-		var a Audience
-		tx.Query("SELECT audience FROM "+table+" WHERE message = ? AND audience != 0", []any{message[:]}, func(s *sqlite3.Stmt) bool {
-			a = Audience(s.ColumnInt64(0))
+// SetEditAudience records the audience of an own edit that was read from a group's mailbox at a time.
+func (tx *Tx) SetEditAudience(edit ident.MessageID, a Audience, at unixms.Time) {
+	tx.Exec("INSERT OR IGNORE INTO edit_audiences (edit, audience, at) VALUES (?, ?, ?)", edit[:], int64(a), at)
+}
+
+// Repeats reports whether this device sends a message to a group again if it is lost.
+func (tx *Tx) Repeats(message ident.MessageID) (found bool) {
+	tx.Query("SELECT 1 FROM undelivered WHERE message = ?1 UNION ALL SELECT 1 FROM outbox WHERE message = ?1 AND kind = ?2",
+		[]any{message[:], int(DeliveryGroup)}, func(*sqlite3.Stmt) bool {
+			found = true
 			return false
 		})
-		if a != 0 {
-			tx.Exec("UPDATE "+table+" SET audience = ? WHERE message = ? AND audience != 0",
-				int64(tx.commonAudience(a, accounts)), message[:])
-		}
-	}
+	return found
 }
 
 // SetAudience records the audience of a delivery.
@@ -101,7 +102,9 @@ func (tx *Tx) DeliveryAudience(delivery int64) (a Audience) {
 	return a
 }
 
-// ForgetAudiences deletes the audiences of the messages that are no longer repeated.
-func (tx *Tx) ForgetAudiences() {
-	tx.Exec("DELETE FROM audiences WHERE id NOT IN (SELECT audience FROM outbox UNION SELECT audience FROM undelivered)")
+// ForgetAudiences deletes the audiences of the edits from before a time, and of the messages that are no longer repeated.
+func (tx *Tx) ForgetAudiences(before unixms.Time) {
+	tx.Exec("DELETE FROM edit_audiences WHERE at < ?", before)
+	tx.Exec("DELETE FROM audiences WHERE id NOT IN " +
+		"(SELECT audience FROM outbox UNION SELECT audience FROM undelivered UNION SELECT audience FROM edit_audiences)")
 }

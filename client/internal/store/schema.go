@@ -9,7 +9,7 @@ import (
 )
 
 // schemaVersion is the version of the tables, kept in user_version. A newer one is refused.
-const schemaVersion = 35
+const schemaVersion = 36
 
 // schema creates and documents the tables of a new profile. Every change to it needs an equivalent migration.
 //
@@ -20,7 +20,7 @@ var schema string
 var migrations = []string{schema1, schema2, schema3, schema4, schema5, schema6, schema7, schema8,
 	schema9, schema10, schema11, schema12, schema13, schema14, schema15, schema16, schema17, schema18,
 	schema19, countsTable, messageTimes, schema22, schema23, schema24 + recordSums, schema25, schema26,
-	schema27, schema28, schema29, schema30, schema31, schema32, schema33 + addFolded, schema34, schema35}
+	schema27, schema28, schema29, schema30, schema31, schema32, schema33 + addFolded, schema34, schema35, schema36}
 
 const schema1 = `
 CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
@@ -353,6 +353,11 @@ INSERT INTO group_errands (grp, kind, due, note)
   FROM group_errands t, json_each(iif(json_valid(CAST(t.note AS TEXT)), CAST(t.note AS TEXT), '{}'),
     iif(t.kind = 'lost', '$.Removed', '$.Excluded')) j
   WHERE t.kind IN ('lost', 'continue') GROUP BY t.grp;
+`
+
+// schema36 adds the audiences of other devices' edits.
+const schema36 = `
+CREATE TABLE edit_audiences (edit BLOB PRIMARY KEY, audience INTEGER NOT NULL, at INTEGER NOT NULL) WITHOUT ROWID;
 `
 
 // timerWaits selects the unread messages whose timers start when they are read.

@@ -407,6 +407,9 @@ CREATE TABLE undelivered (
 -- The members and guests that a group had when a text in outbox or undelivered was encrypted: their IDs, sorted and joined.
 CREATE TABLE audiences (id INTEGER PRIMARY KEY AUTOINCREMENT, accounts BLOB NOT NULL);
 
+-- The audience of each edit of this account that was read from a group's mailbox, and when that was.
+CREATE TABLE edit_audiences (edit BLOB PRIMARY KEY, audience INTEGER NOT NULL, at INTEGER NOT NULL) WITHOUT ROWID;
+
 -- The username that another account shows, or under which the user found it.
 --   shown_at    the time of the profile that showed it; 0: the user typed it
 --   checked_at  when it was last compared with the name's record; 0: never

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
@@ -22,6 +23,11 @@ func (w *Worker) commitChange(ctx context.Context, t *member.Commit) error {
 	// failure, the next attempt may come much later.
 	renewed := w.renewal == t.Prev
 	w.renewal = [32]byte{}
+	if t.Proposal.Admits && !t.Proposal.OpensToday {
+		if outdated, err := w.missesRepetitions(ctx, t); outdated || err != nil {
+			return err
+		}
+	}
 	if !t.Proposal.OpensToday || renewed {
 		return w.commitAndWait(ctx, t)
 	}
@@ -56,6 +62,17 @@ func (w *Worker) commitChange(ctx context.Context, t *member.Commit) error {
 	}
 	w.renewal = envelope.CommitHash(rekey.Proposal.Commit)
 	return nil
+}
+
+// missesRepetitions reads the group's messages, and reports whether t has to be proposed again to withhold more keys.
+func (w *Worker) missesRepetitions(ctx context.Context, t *member.Commit) (bool, error) {
+	ctx, stop := stall.WithTimeout(ctx, member.RequestTimeout)
+	defer stop()
+	if err := w.c.CatchUp(ctx, w.Group); err != nil {
+		return false, err
+	}
+	known := core.Load(w.c.Core, func(tx *store.Tx) []groups.Repetition { return member.Repetitions(tx, w.Group) })
+	return !slices.Equal(known, t.Repetitions), nil
 }
 
 // confirmQuiet reports whether the current generation has no messages, including any that the nodes have not

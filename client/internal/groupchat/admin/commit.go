@@ -35,7 +35,8 @@ func (c *Admin) propose(tx *store.Tx, g *member.Group, ch groups.Change) (*membe
 	}
 	noteNewcomers(tx, g, ch, p.Commit)
 	index, prev := g.State.Head()
-	return &member.Commit{Proposal: p, Admin: key, Head: g.HeadSeq, Index: index + 1, Prev: prev}, nil
+	return &member.Commit{Proposal: p, Admin: key, Head: g.HeadSeq, Index: index + 1, Prev: prev,
+		Repetitions: withheld.Repetitions}, nil
 }
 
 // commitAndWait submits a commit and waits until the group has applied the commit at that index, which may be

@@ -30,7 +30,8 @@ type Commit struct {
 	Head     envelope.Seq // sequence number of the previous commit
 	Index    uint64
 
-	Prev [32]byte // hash of the previous commit
+	Prev        [32]byte            // hash of the previous commit
+	Repetitions []groups.Repetition // those that the proposal takes into account
 }
 
 // Submit stages a commit's slots and stores the commit if the log's head is unchanged. Errors: Stale (another

@@ -56,8 +56,8 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	if body == nil {
 		return tx.Err()
 	}
-	if edit := body.GetEdit(); edit != nil && m.Sender == c.Core.Me { // a repetition of the message would carry this text
-		tx.LimitAudience(ident.MessageID(edit.GetMessageId()), readers(g))
+	if body.GetEdit() != nil && m.Sender == c.Core.Me { // a repetition of the message would carry this text
+		tx.SetEditAudience(m.ID, tx.AudienceOf(readers(g)), unixms.Of(fx.Now))
 	}
 	verified, err := c.VerifyMember(tx, g, m.Sender, isSilent(tx, m.Sender, body))
 	if err != nil {
