@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync/history"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
@@ -23,6 +24,9 @@ func (c *Client) forgetOldRecords(context.Context) error {
 		tx.ForgetUnverified(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
 		tx.ForgetAudiences(horizon)
 		c.core.PruneJournal(tx)
+		if !c.core.SuspectsRestore(tx) { // nobody may have stored them again yet
+			tx.ForgetKeptCommits(c.core.CappedTime(tx).Add(-envelope.RepairWindow))
+		}
 		return tx.Err()
 	})
 }

@@ -65,6 +65,11 @@ func (c *Client) storeLostData(ctx context.Context) error {
 		return nil
 	}
 	detected := core.Load(c.core, core.MetaRestoredAt.Get)
+	if stage == restoreAll {
+		if err := c.groups.ReplayAll(ctx); err != nil {
+			return err
+		}
+	}
 	next, err := c.replayGroups(ctx)
 	if err != nil {
 		return err
@@ -97,7 +102,8 @@ func (c *Client) storeLostData(ctx context.Context) error {
 	return err
 }
 
-// replayGroups replays this device's group commits and returns the next value of core.MetaRestore.
+// replayGroups replays the group commits in this device's journal, one by one, and returns the next value of core.MetaRestore. The
+// nodes take those without a stated loss, and from an account that has left.
 func (c *Client) replayGroups(ctx context.Context) (next uint64, err error) {
 	var mailboxes []ident.MailboxID
 	if err := c.core.View(func(tx *store.Tx) error {

@@ -313,7 +313,7 @@ func (m *Mailboxes) configure(dir *directory.Directory, config statemachine.Conf
 	config.Stamp, config.Number, config.QuotaBytes = stamp(), config.Number+1, dir.MailboxBytes()
 	config.MemoryDays, config.IdleYears = uint16(dir.MemoryDays()), uint8(dir.Params.IdleYears())
 	config.Files = statemachine.FileLimitsOf(dir)
-	config.Contests = true
+	config.Contests, config.Repairs, config.Loss = true, true, statemachine.LossOf(dir)
 	config.Names, config.NameStampBits = dir.Params.Names(), dir.Params.NameStampBits()
 	m.state.Apply(statemachine.EncodeCommand(&config))
 }

@@ -122,7 +122,9 @@ func CheckOp(op Op) *fault.Error {
 		}
 	case Delegate:
 		return checkDelegate(op)
-	case Revoke:
+	case Regrant:
+		return checkRegrant(op)
+	case Revoke, Repair:
 	case RevokeKeys:
 		if len(op.Keys) == 0 || len(op.Keys) > MaxRevokeKeys {
 			return refuse("%d keys, want 1 to %d", len(op.Keys), MaxRevokeKeys)

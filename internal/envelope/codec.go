@@ -107,6 +107,10 @@ func encodeOp(b *cryptobyte.Builder, op Op) {
 		encodeRevoke(b, op)
 	case RevokeKeys:
 		encodeRevokeKeys(b, op)
+	case Repair:
+		b.AddBytes(op.Source[:])
+	case Regrant:
+		encodeRegrant(b, op)
 	case Info:
 	case Digest:
 		addNamespaces(b, op.Namespaces)
@@ -285,6 +289,12 @@ func decodeOp(k opKind, p *cryptobyte.String) (Op, bool) {
 		return op, true
 	case opCapability:
 		return decodeCapability(p)
+	case opRepair:
+		var op Repair
+		ok := p.CopyBytes(op.Source[:])
+		return op, ok
+	case opRegrant:
+		return decodeRegrant(p)
 	case opInfo:
 		return Info{}, true
 	case opDigest:

@@ -24,6 +24,7 @@ const (
 	Access      Namespace = 9      // access keys, which identify contacts
 	Name        Namespace = 10     // the record of a username, in a mailbox of its own
 	Push        Namespace = 11     // push registrations of the account's devices
+	Staged      Namespace = 12     // commits for the repair of a group, in a one-time mailbox
 	GroupLog    Namespace = 16     // group commits
 	GroupSlots  Namespace = 17     // staged slots, keyed by locator
 	GroupMail   Namespace = 18     // group messages
@@ -120,6 +121,8 @@ var rules = map[Namespace]Rules{
 		MinTTL: 10 * second, MaxTTL: MaxNameLife, MaxBody: 512, MaxEntries: 1},
 	Push: {Name: "push", Store: Authority, Read: Authority, Keyed: true, MinTTL: 10 * second, MaxTTL: MaxLife, FormerTTL: 30 * day,
 		MaxBody: MaxRegistration, MaxEntries: 64},
+	Staged: {Name: "staged commits", Store: Authority, Read: Authority, Keyed: true, MinTTL: 10 * second, MaxTTL: day,
+		MaxBody: MaxBody, MaxBytes: MaxRepairBytes + MaxBody},
 
 	GroupLog: {Name: "group log", Store: AdminKey | MailboxKey, Read: ReadKey | AdminKey,
 		Conditional: true, Permanent: true, TTLOnly0: true, MaxBody: 96 << 10},

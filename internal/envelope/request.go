@@ -56,6 +56,8 @@ const (
 	opHas          opKind = 12
 	opFetched      opKind = 13
 	opTestPush     opKind = 14
+	opRepair       opKind = 15
+	opRegrant      opKind = 16
 )
 
 // Store puts one envelope into the mailbox.

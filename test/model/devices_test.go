@@ -355,7 +355,7 @@ func (m *model) recover(ctx context.Context, c *call, d *device) (err error) {
 	for _, g := range m.groups {
 		g.member(c.account).certain.set(false) // the new device has to rejoin
 	}
-	if m.isAdmin(c.account) {
+	if m.isAdmin(c.account) && !m.faults.stated {
 		m.faults.backedUp = time.Time{} // no device may be left that can repeat the group's changes
 	}
 	for _, old := range c.account.current() {

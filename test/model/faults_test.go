@@ -20,6 +20,7 @@ type clusterFaults struct {
 	crashed    []int
 	partitions []func() // each heals one
 	vanished   []func() // each reconnects the host of a lost machine, whose name a restored cluster uses again
+	stated     bool     // the directory will state the restore, so that members can repair their groups
 	restore    func()   // returns the cluster to its backup; nil without one
 	backedUp   time.Time
 }

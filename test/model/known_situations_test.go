@@ -21,68 +21,6 @@ func (m *model) admins(g *group) []*account {
 	return filter(m.accounts, func(a *account) bool { return a == g.created.by.account || !g.member(a).promoted.IsZero() })
 }
 
-// deletedAdminInRestore applies if an admin's account was deleted after a backup, before it could repair the restored group.
-func deletedAdminInRestore(m *model, f finding) bool {
-	g := f.concernedGroup()
-	if g == nil {
-		return false
-	}
-	for _, r := range m.rollbacks {
-		for _, a := range m.admins(g) {
-			hadKeys := func(d *device) bool { return d.root().born.Before(r.lost.from) && d.removedAt.After(r.lost.from) }
-			canRepair := func(d *device) bool { return !d.removed() || d.online.heldFor(opportunity, r.lost.until).Before(never) }
-			if devices := filter(a.devices, hadKeys); a.isDeleted && len(devices) > 0 && !slices.ContainsFunc(devices, canRepair) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// absentAdminInRestore applies if all admins of a group stopped opening the app before they could repair it after a restore.
-func absentAdminInRestore(m *model, f finding) bool {
-	g := f.concernedGroup()
-	if g == nil {
-		return false
-	}
-	return slices.ContainsFunc(m.rollbacks, func(r rollback) bool {
-		couldRepair := func(a *account) bool { return a.absentSince().After(r.lost.until.Add(opportunity)) }
-		return !r.continued && !slices.ContainsFunc(m.admins(g), couldRepair)
-	})
-}
-
-// recoveredAdminInRestore applies if a group's only admin was recovered between a backup and its restore.
-func recoveredAdminInRestore(m *model, f finding) bool {
-	g := f.concernedGroup()
-	if g == nil || len(m.admins(g)) != 1 {
-		return false
-	}
-	for _, r := range m.rollbacks {
-		undone := func(d *device) bool {
-			return d.excluded && d.removedAt.After(r.lost.from) && d.removedAt.Before(r.lost.until)
-		}
-		if !r.continued && slices.ContainsFunc(m.admins(g)[0].devices, undone) {
-			return true
-		}
-	}
-	return false
-}
-
-// restoreWindow is the time for which the members of a restored group wait for its lost changes.
-const restoreWindow = 14 * day
-
-// writtenBeforeLateRepair applies to a group message from the first minutes of an admin who returns after restoreWindow.
-func writtenBeforeLateRepair(m *model, f finding) bool {
-	x := f.message
-	if x.to.group == nil || !slices.Contains(m.admins(x.to.group), x.from.account) || !m.rebased() {
-		return false
-	}
-	return slices.ContainsFunc(m.rollbacks, func(r rollback) bool {
-		back := x.from.online.heldFor(opportunity, r.lost.until)
-		return back.Sub(r.lost.until) > restoreWindow && x.queued.Sub(back) < replayTime
-	})
-}
-
 // lostAllAdmins applies if a group has several admins, and each has lost a device. Only a sole admin keeps spare keys.
 func lostAllAdmins(m *model, f finding) bool {
 	admins := filter(m.admins(f.group), func(a *account) bool {

@@ -20,12 +20,6 @@ type knownFailure struct {
 const knownDir = "testdata/known"
 
 var knownFailures = []knownFailure{
-	{"restore-without-admin", []string{"group-limbo", "group-warning", "group-pending", "group-without-admin", "stuck"},
-		deletedAdminInRestore},
-	{"restore-undoes-admins-recovery", []string{"group-limbo", "group-warning", "group-pending", "group-without-admin", "stuck"},
-		recoveredAdminInRestore},
-	{"restore-admin-never-returns", []string{"group-warning", "stuck", "diverged-group"}, absentAdminInRestore},
-	{"restore-admin-returns-late", []string{"lost"}, writtenBeforeLateRepair},
 	{"all-admins-lose-keys", []string{"group-without-admin"}, lostAllAdmins},
 	{"heir-loses-phone", []string{"group-without-admin"}, lostHeir},
 	{"successor-without-admin", []string{"group-without-admin"}, deletedFounder},

@@ -46,7 +46,7 @@ func hasBackup(m *model) bool { return m.faults.restore != nil }
 func takeBackup(m *model, c *call) {
 	m.mend()
 	taken := time.Now()
-	m.faults.backedUp = taken
+	m.faults.backedUp, m.faults.stated = taken, c.choice == backupLive
 	switch c.choice {
 	case backupLive:
 		ctx, cancel := context.WithTimeout(m.t.Context(), patience)

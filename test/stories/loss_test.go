@@ -146,6 +146,33 @@ func TestPhraseRecoversAnAccountWithoutCertificates(t *testing.T) {
 	})
 }
 
+func TestMemberRefillsADamagedLog(t *testing.T) {
+	testenv.Long(t)
+	doubleFaultStory(t, func(t *testing.T, w *swarmtest.World, lose func()) {
+		alice, bob, absent := create(t, w, "alice"), create(t, w, "bob"), create(t, w, "absent")
+		bob.knows(t, alice)
+		absent.knows(t, alice)
+		g := alice.founds(t, bob)
+		must(t, "add", alice.Group(g).Add(patient(t), 0, absent.id()))
+		absent.sees(t, g, "in", joined(3))
+		quit(t, absent)
+		must(t, "rekey", alice.Group(g).Rekey(patient(t)))
+		time.Sleep(time.Minute)
+		quit(t, alice)
+		lose()
+		absent.reopen(t)
+		time.Sleep(8 * time.Minute)
+		bob.writes(t, g, "after the damage")
+		absent.gets(t, "after the damage")
+
+		alice.reopen(t)
+		dave := create(t, w, "dave")
+		dave.knows(t, alice)
+		must(t, "add", alice.Group(g).Add(patient(t), 0, dave.id()))
+		dave.sees(t, g, "in", joined(4))
+	})
+}
+
 func TestGroupWithALostLogKeepsItsMembersAndAdmitsNone(t *testing.T) {
 	testenv.Long(t)
 	doubleFaultStory(t, func(t *testing.T, w *swarmtest.World, lose func()) {
@@ -158,6 +185,8 @@ func TestGroupWithALostLogKeepsItsMembersAndAdmitsNone(t *testing.T) {
 		quit(t, removed)
 		must(t, "remove", alice.Group(g).Remove(patient(t), removed.id()))
 		bob.sees(t, g, "two are left", joined(2))
+		w.Off(t, 46*24*time.Hour) // members keep no older commits
+		time.Sleep(10 * time.Minute)
 		lose()
 		removed.reopen(t)
 		time.Sleep(8 * time.Minute)

@@ -322,6 +322,9 @@ func (c *Groups) TakeOver(ctx context.Context, id ident.GroupID) error {
 // NoteRoot calls [member.Engine.NoteRoot].
 func (c *Groups) NoteRoot(tx *store.Tx, fx *core.Effects) error { return c.member.NoteRoot(tx, fx) }
 
+// ReplayAll calls [rebase.Rebaser.ReplayAll].
+func (c *Groups) ReplayAll(ctx context.Context) error { return c.rebase.ReplayAll(ctx) }
+
 // StrandedMailboxes calls [member.Engine.StrandedMailboxes].
 func (c *Groups) StrandedMailboxes(tx *store.Tx) []ident.MailboxID {
 	return c.member.StrandedMailboxes(tx)

@@ -36,6 +36,9 @@ func (w *worker) leftOut(ctx context.Context, e envelope.Envelope, wish member.S
 		return err
 	}
 	never, err := w.neverHad(ctx, e, wish, key)
+	if never {
+		never, err = w.undamaged(ctx, e, key)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -85,6 +88,35 @@ func (w *worker) neverHad(ctx context.Context, e envelope.Envelope, wish member.
 		newest = max(newest, c.Generation)
 	}
 	return newest-first < slotGenerations, nil
+}
+
+// refillTime is how long a device waits for other members to store lost slots again, before it asks for keys.
+const refillTime = time.Hour
+
+// undamaged reports whether the nodes have all slots of commit e, if a disk may have lost one. Errors: Unavailable while members
+// may store it again.
+func (w *worker) undamaged(ctx context.Context, e envelope.Envelope, key account.Signer) (whole bool, err error) {
+	if d := w.c.core.Net.Directory(); d == nil || d.Params.Losses() == 0 {
+		return true, nil
+	}
+	after := core.Load(w.c.core, func(tx *store.Tx) envelope.Seq {
+		g, _ := tx.Group(w.Group)
+		return g.HeadSeq
+	})
+	err = w.FetchSlotSets(ctx, key, [][]byte{e.Body}, after, e.Seq, func(int, []envelope.Slot) error {
+		whole = true
+		return nil
+	})
+	if err != nil || whole {
+		return whole, err
+	}
+	if err := w.c.core.CheckRestore(ctx); err != nil {
+		return false, err
+	}
+	if w.c.core.NowMS().Sub(core.Load(w.c.core, w.c.core.SuspectedAt)) < refillTime {
+		return false, fault.New(fault.Unavailable, "follow group", "a damaged disk has lost keys, which another member has to store again")
+	}
+	return false, nil
 }
 
 // resume skips to the oldest generation of which the nodes still have a slot for this account. Errors: those

@@ -71,6 +71,12 @@ func (b Box) PutBehindOpen(ctx context.Context, c *core.Core, key Key, blob []by
 	return by, err
 }
 
+// Stage stores part n of the commits for the repair of a group. Errors: those of Put.
+func (b Box) Stage(ctx context.Context, c *core.Core, n uint8, part []byte) error {
+	_, err := b.write(ctx, c, b.Authority, envelope.Store{Namespace: envelope.Staged, Key: envelope.StagedKey(n), TTL: b.TTL, Body: part})
+	return err
+}
+
 // PutFirst is like Put but fails with Stale if the key already has a blob.
 func (b Box) PutFirst(ctx context.Context, c *core.Core, key Key, blob []byte) error {
 	none := envelope.Seq(0)

@@ -18,7 +18,7 @@ func TestAudienceIsKeptWhileAMessageMayBeRepeated(t *testing.T) {
 			t.Errorf("the same accounts in another order: got the audience %d, want %d", again, pair)
 		}
 		tx.PutUndelivered(Undelivered{Delivery: Delivery{Body: []byte{}, Audience: pair}})
-		tx.ForgetAudiences()
+		tx.ForgetAudiences(0)
 		if !tx.InAudience(pair, []ident.AccountID{b}) || tx.InAudience(pair, []ident.AccountID{a, c}) {
 			t.Error("the audience of a tracked message has changed")
 		}

@@ -248,6 +248,7 @@ func (tx *Tx) DropGroupAsk(n int64) { tx.Exec("DELETE FROM group_asks WHERE n = 
 func (tx *Tx) DropGroupWork(id ident.GroupID) {
 	tx.Exec("DELETE FROM group_asks WHERE grp = ?", id[:])
 	tx.Exec("DELETE FROM group_links WHERE grp = ?", id[:])
+	tx.DropKeptCommits(id, 0)
 }
 
 // GroupLink is the secret of an invitation that this device made.

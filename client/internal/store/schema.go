@@ -355,9 +355,13 @@ INSERT INTO group_errands (grp, kind, due, note)
   WHERE t.kind IN ('lost', 'continue') GROUP BY t.grp;
 `
 
-// schema36 adds the audiences of other devices' edits.
+// schema36 adds the audiences of other devices' edits, and the recent commits of groups.
 const schema36 = `
 CREATE TABLE edit_audiences (edit BLOB PRIMARY KEY, audience INTEGER NOT NULL, at INTEGER NOT NULL) WITHOUT ROWID;
+CREATE TABLE kept_commits (
+  grp BLOB NOT NULL, n INTEGER NOT NULL, seq INTEGER NOT NULL, after INTEGER NOT NULL, at INTEGER NOT NULL, admin BLOB NOT NULL,
+  complete INTEGER NOT NULL, slots INTEGER NOT NULL, data BLOB NOT NULL, PRIMARY KEY (grp, n)
+);
 `
 
 // timerWaits selects the unread messages whose timers start when they are read.

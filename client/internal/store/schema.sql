@@ -410,6 +410,17 @@ CREATE TABLE audiences (id INTEGER PRIMARY KEY AUTOINCREMENT, accounts BLOB NOT 
 -- The audience of each edit of this account that was read from a group's mailbox, and when that was.
 CREATE TABLE edit_audiences (edit BLOB PRIMARY KEY, audience INTEGER NOT NULL, at INTEGER NOT NULL) WITHOUT ROWID;
 
+-- The recent commits of groups, which this device stores again after a loss.
+--   n         the commit's index
+--   seq       its number in the mailbox, and after that of its predecessor
+--   admin     the seed of the admin key before it; empty if this device did not have that
+--   complete  whether data has all of its slots, and slots how many
+--   data      the commit and its slots, as they are staged for a repair
+CREATE TABLE kept_commits (
+  grp BLOB NOT NULL, n INTEGER NOT NULL, seq INTEGER NOT NULL, after INTEGER NOT NULL, at INTEGER NOT NULL, admin BLOB NOT NULL,
+  complete INTEGER NOT NULL, slots INTEGER NOT NULL, data BLOB NOT NULL, PRIMARY KEY (grp, n)
+);
+
 -- The username that another account shows, or under which the user found it.
 --   shown_at    the time of the profile that showed it; 0: the user typed it
 --   checked_at  when it was last compared with the name's record; 0: never

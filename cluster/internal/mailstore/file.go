@@ -25,9 +25,9 @@ const (
 	fileName = "mailboxes.db"
 
 	// schema is the version of the row format. A store with a higher version is refused. Versions from
-	// oldestSchema on are read unchanged; schema 3 has all envelopes in the tree, 5 no spares, and 6 only vital ones.
-	// An older store counts as damaged and is rebuilt from a snapshot and the log.
-	schema       = 7
+	// oldestSchema on are read unchanged; schema 3 has all envelopes in the tree, 5 no spares, 6 only vital ones, and 7
+	// nothing for the repair of groups. An older store counts as damaged and is rebuilt from a snapshot and the log.
+	schema       = 8
 	oldestSchema = 3
 
 	// growBy is the increment of the file size. The file is sparse until its pages are written.

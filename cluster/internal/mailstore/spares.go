@@ -29,7 +29,7 @@ func isVital(key []byte, class uint8) bool {
 		return false
 	case envelope.Devices, envelope.GroupSlots:
 		return true // also once they are superseded: a device that was away takes a missing one for its removal
-	case envelope.Name, envelope.Contest:
+	case envelope.Name, envelope.Contest, envelope.Staged:
 		return true
 	}
 	return class == permanentClass

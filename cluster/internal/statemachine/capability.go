@@ -207,3 +207,49 @@ func (x *run) eachCapability(fn func(key []byte, c capability) bool) {
 		}
 	}
 }
+
+// regrant replaces the capabilities, which a repair of the log does not bring back. One that was revoked stays so.
+func (x *run) regrant(op envelope.Regrant) (envelope.Result, *fault.Error) {
+	if err := x.mayDelegate(); err != nil {
+		return envelope.Result{}, err
+	}
+	g := x.box.group
+	if op.Head != g.last {
+		return envelope.Result{}, stale(x.box.certsHead(), "the log has another head")
+	}
+	wanted := make(map[[32]byte]capability, len(op.Grants))
+	for _, d := range op.Grants {
+		if d.Serial>>8 > g.index {
+			return envelope.Result{}, fault.New(fault.Invalid, "regrant", "serial %d is of a later commit", d.Serial)
+		}
+		wanted[d.Key] = capabilityOf(d)
+	}
+	x.eachCapability(func(row []byte, c capability) bool {
+		want, listed := wanted[[32]byte(row[ownerSize:])]
+		if !listed || c.isRevoked(g) {
+			want = c
+			want.revoked = true
+		}
+		if want.revoked != c.revoked || !want.equal(&c) {
+			x.m.tx.Put(TableGroupKey, row, (&groupKey{use: useDelegate, cap: want}).encode())
+		}
+		return true
+	})
+	missing := slices.DeleteFunc(slices.Clone(op.Grants), func(d envelope.Delegate) bool { return !x.unused(d.Key) || !validKey(d.Key) })
+	if int(g.caps)+len(missing) > maxCapabilities {
+		x.forgetCapabilities()
+	}
+	for _, d := range missing {
+		if x.unused(d.Key) && g.caps < maxCapabilities { // the list may have a key twice
+			x.m.tx.Put(TableGroupKey, pastKey(x.box.owner, d.Key), (&groupKey{use: useDelegate, cap: wanted[d.Key]}).encode())
+			g.serial = max(g.serial, d.Serial)
+			g.caps++
+		}
+	}
+	// An admin who is behind must not prevent the repair, which may have yet to begin.
+	if head, _ := x.header(x.box.owner, envelope.GroupLog, x.box.certsHead()); head.storedAt > x.config.Loss.Restored {
+		x.repairState().confirmed = true
+	}
+	x.revoked()
+	return envelope.Result{}, nil
+}

@@ -25,7 +25,7 @@ func (c *Config) Equivalent(o *Config) bool {
 	return c.Slots == o.Slots && c.QuotaBytes == o.QuotaBytes && c.StampDifficulty == o.StampDifficulty &&
 		c.Replicas == o.Replicas && c.Move == o.Move && c.Names == o.Names &&
 		c.NameStampBits == o.NameStampBits && c.MemoryDays == o.MemoryDays && c.IdleYears == o.IdleYears &&
-		c.Files == o.Files && c.Contests == o.Contests
+		c.Files == o.Files && c.Contests == o.Contests && c.Repairs == o.Repairs && c.Loss == o.Loss
 }
 
 // CheckTime checks that an honest leader could have given a command its stamp. now is the replica's clock and

@@ -3,6 +3,7 @@ package statemachine
 import (
 	"golang.org/x/crypto/cryptobyte"
 
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -28,6 +29,7 @@ const (
 	kindExpireFiles     commandKind = 11
 
 	kindConfigWithContests commandKind = 12
+	kindConfigWithRepairs  commandKind = 13
 )
 
 // Stamp is the timestamp that a swarm's leader puts on a command.
@@ -92,6 +94,44 @@ type Config struct {
 	Files FileLimits
 	// Contests turns on the rules of contest.go. It needs protocol 7 on all nodes, and Files.
 	Contests bool
+	// Repairs turns on the operations of repair.go. It needs protocol 8 on all nodes, and Contests.
+	Repairs bool
+	Loss    Loss // zero unless Repairs is set
+}
+
+// A Loss is what the directory states about lost data.
+type Loss struct {
+	Restored unixms.Time // the last restore; 0: none
+	Damaged  bool        // a swarm has given up data
+}
+
+// LossOf returns the loss that a directory states.
+func LossOf(d *directory.Directory) Loss {
+	return Loss{Restored: d.Params.RestoredAt(), Damaged: d.Params.Losses() != 0}
+}
+
+func (l *Loss) append(b *cryptobyte.Builder) {
+	b.AddUint64(uint64(l.Restored))
+	addBool(b, l.Damaged)
+}
+
+func (l *Loss) read(s *cryptobyte.String) bool {
+	return readTime(s, &l.Restored) && readBool(s, &l.Damaged)
+}
+
+func addBool(b *cryptobyte.Builder, v bool) {
+	if v {
+		b.AddUint8(1)
+	} else {
+		b.AddUint8(0)
+	}
+}
+
+func readBool(s *cryptobyte.String, v *bool) bool {
+	var n uint8
+	ok := s.ReadUint8(&n) && n <= 1
+	*v = n == 1
+	return ok
 }
 
 // protocol5 reports whether the rules of protocol 5 apply: long TTLs, the quotas of pools.go, and dormant accounts.
@@ -125,6 +165,9 @@ func (c *Request) command() (commandKind, Stamp) {
 }
 
 func (c *Config) command() (commandKind, Stamp) {
+	if c.Repairs {
+		return kindConfigWithRepairs, c.Stamp
+	}
 	if c.Contests {
 		return kindConfigWithContests, c.Stamp
 	}
@@ -165,15 +208,14 @@ func (c *Config) body(b *cryptobyte.Builder) {
 	if c.MemoryDays != 0 {
 		b.AddUint16(c.MemoryDays)
 		b.AddUint8(c.IdleYears)
-		names := uint8(0)
-		if c.Names {
-			names = 1
-		}
-		b.AddUint8(names)
+		addBool(b, c.Names)
 	}
 	if c.Files != (FileLimits{}) {
 		b.AddUint16(c.Files.Days)
 		b.AddUint64(c.Files.Bytes)
+	}
+	if c.Repairs {
+		c.Loss.append(b)
 	}
 	if c.Names {
 		b.AddUint8(c.NameStampBits)
@@ -223,9 +265,9 @@ func DecodeCommand(p []byte) (Command, error) {
 		e := &Expire{Stamp: stamp}
 		ok = readTime(&s, &e.UpTo) && s.ReadUint32(&e.Max)
 		c = e
-	case kindConfig, kindConfigWithNames, kindConfigWithDays, kindConfigWithFiles, kindConfigWithContests:
+	case kindConfig, kindConfigWithNames, kindConfigWithDays, kindConfigWithFiles, kindConfigWithContests, kindConfigWithRepairs:
 		f := &Config{Stamp: stamp, Names: commandKind(kind) == kindConfigWithNames,
-			Contests: commandKind(kind) == kindConfigWithContests}
+			Contests: commandKind(kind) >= kindConfigWithContests, Repairs: commandKind(kind) == kindConfigWithRepairs}
 		ok = f.read(&s, commandKind(kind))
 		c = f
 	case kindExpireFiles:
@@ -261,6 +303,8 @@ func (f *Config) read(s *cryptobyte.String, kind commandKind) bool {
 		ok = ok && f.readDays(s)
 	case kindConfigWithFiles, kindConfigWithContests:
 		ok = ok && f.readDays(s) && f.Files.read(s)
+	case kindConfigWithRepairs:
+		ok = ok && f.readDays(s) && f.Files.read(s) && f.Loss.read(s)
 	}
 	if f.Names {
 		ok = ok && s.ReadUint8(&f.NameStampBits)
@@ -270,10 +314,7 @@ func (f *Config) read(s *cryptobyte.String, kind commandKind) bool {
 
 // readDays reads the fields that kindConfigWithDays adds.
 func (c *Config) readDays(s *cryptobyte.String) bool {
-	var names uint8
-	ok := s.ReadUint16(&c.MemoryDays) && s.ReadUint8(&c.IdleYears) && s.ReadUint8(&names)
-	c.Names = names == 1
-	return ok && c.MemoryDays != 0 && names <= 1
+	return s.ReadUint16(&c.MemoryDays) && s.ReadUint8(&c.IdleYears) && readBool(s, &c.Names) && c.MemoryDays != 0
 }
 
 func decodeRequestCommand(s *cryptobyte.String, stamp Stamp, replay bool) (Command, bool) {

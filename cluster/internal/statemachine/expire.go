@@ -125,7 +125,8 @@ func (m *Machine) empty(box *mailbox, limit int) (n int, done bool) {
 // spent reports whether box is empty and can be dropped: it is a username's mailbox, or a one-time mailbox,
 // which held file chunks and has no account certificate.
 func (m *Machine) spent(box *mailbox) bool {
-	return box.count == 0 && (box.isName() || box.head(envelope.Blobs).seq != 0 && box.certsHead() == 0)
+	oneTime := box.head(envelope.Blobs).seq != 0 || box.head(envelope.Staged).seq != 0
+	return box.count == 0 && (box.isName() || oneTime && box.certsHead() == 0)
 }
 
 // drop removes the remaining rows of a mailbox that has no envelopes.

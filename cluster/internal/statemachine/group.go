@@ -40,6 +40,8 @@ type group struct {
 	// The newest message that gave way or was cleared, and when it had been stored; 0: none.
 	dropped   envelope.Seq
 	droppedAt unixms.Time
+
+	repair repairState // zero before protocol 8
 }
 
 func (g *group) encode() []byte {
@@ -52,16 +54,15 @@ func (g *group) encode() []byte {
 	b.AddUint64(g.serial)
 	b.AddUint64(g.floor)
 	b.AddUint32(g.caps)
-	ended := uint8(0)
-	if g.ended {
-		ended = 1
-	}
-	b.AddUint8(ended)
+	addBool(&b, g.ended)
 	b.AddUint8(uint8(g.form))
 	b.AddUint32(g.joins)
-	if g.dropped != 0 {
+	if g.dropped != 0 || g.repair != (repairState{}) {
 		b.AddUint64(uint64(g.dropped))
 		b.AddUint64(uint64(g.droppedAt))
+	}
+	if g.repair != (repairState{}) {
+		g.repair.append(&b)
 	}
 	return b.BytesOrPanic()
 }
@@ -69,18 +70,21 @@ func (g *group) encode() []byte {
 func decodeGroup(p []byte) (*group, bool) {
 	s := cryptobyte.String(p)
 	g := new(group)
-	var ended, form uint8
+	var form uint8
 	ok := s.ReadUint64(&g.index) && s.ReadUint32((*uint32)(&g.generation)) && s.CopyBytes(g.last[:]) &&
 		s.CopyBytes(g.read[:]) &&
 		s.CopyBytes(g.write[:]) && s.CopyBytes(g.mod[:]) && s.CopyBytes(g.running[:]) &&
 		s.ReadUint64(&g.serial) &&
-		s.ReadUint64(&g.floor) && s.ReadUint32(&g.caps) && s.ReadUint8(&ended) && ended <= 1 &&
+		s.ReadUint64(&g.floor) && s.ReadUint32(&g.caps) && readBool(&s, &g.ended) &&
 		s.ReadUint8(&form) &&
 		form <= uint8(envelope.FormPublic) && s.ReadUint32(&g.joins)
 	if ok && !s.Empty() {
-		ok = s.ReadUint64((*uint64)(&g.dropped)) && g.dropped != 0 && readTime(&s, &g.droppedAt) && s.Empty()
+		ok = s.ReadUint64((*uint64)(&g.dropped)) && readTime(&s, &g.droppedAt) && (g.dropped != 0 || !s.Empty())
 	}
-	g.ended, g.form = ended == 1, envelope.GroupForm(form)
+	if ok && !s.Empty() {
+		ok = g.repair.read(&s) && s.Empty()
+	}
+	g.form = envelope.GroupForm(form)
 	return g, ok
 }
 
@@ -285,6 +289,9 @@ func (x *run) install(c *envelope.Commit, slots []staged, body []byte) {
 	}
 	if c.Kind == envelope.CommitJoin {
 		g.joins++
+	}
+	if x.config.Repairs {
+		x.noteForRepair(c)
 	}
 	if c.Mod != g.mod {
 		put(c.Mod, useMod)

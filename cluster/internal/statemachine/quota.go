@@ -2,6 +2,7 @@ package statemachine
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -76,6 +77,8 @@ func (x *run) share(ns envelope.Namespace) (held, quota uint64) {
 	switch {
 	case ns == envelope.Inbox:
 		return inbox - x.box.strangers.bytes, quota / 2 // strangers' messages can be evicted
+	case ns == envelope.Staged: // it has a limit of its own, so that a small quota prevents no repair
+		return 0, math.MaxUint64
 	case !ns.IsGroup() && ns != envelope.Blobs: // a one-time mailbox holds blobs and nothing else
 		held -= inbox
 		if x.protocol5() {

@@ -43,12 +43,16 @@ const (
 	ordinary         purpose = iota
 	genesisOrRecover         // the only uses of the mailbox key
 	claim                    // of a username; see envelope.Request.Claim
+	repair                   // of a group, whose mailbox may not know the key yet
 )
 
 // purposeOf returns the purpose of the key that signs r. change is r's change of authority, or nil.
 func purposeOf(r *envelope.Request, change *envelope.SetAuthority) purpose {
 	if _, ok := r.Claim(); ok {
 		return claim
+	}
+	if _, ok := r.Ops[0].(envelope.Repair); ok && len(r.Ops) == 1 {
+		return repair
 	}
 	if change != nil && change.Change != envelope.Rotate {
 		return genesisOrRecover
@@ -78,6 +82,8 @@ func (v *View) identify(id ident.MailboxID, box *mailbox, key [32]byte, use purp
 		return party{}, fault.New(fault.Denied, "authenticate request", format, args...)
 	}
 	switch {
+	case use == repair:
+		return party{who: stranger}, nil
 	case ident.MailboxID(key) == id && use == ordinary:
 		return refuse("the mailbox key signs genesis and recover, nothing else")
 	case ident.MailboxID(key) == id, use == claim:
@@ -194,6 +200,7 @@ type run struct {
 	certsSeen  bool     // the request's certificate is in the log already: this is a retry
 	whole      bool     // mode all
 	readOnly   bool
+	repairs    bool                     // the stores are those of a Repair, which has checked its signer
 	change     envelope.AuthorityChange // the request's change to an account's authority; 0: none
 	appended   appended                 // the previous operation's effect on the log
 	dirty      bool                     // box changed
@@ -236,8 +243,14 @@ func (m *Machine) request(c *Request) Result {
 	if ferr == nil && change != nil && change.Permit != nil {
 		p, ferr = party{who: mailboxKey}, checkPermit(r, change.Permit, box)
 	}
+	if ferr == nil && r.Repairs() {
+		ferr = m.config.CheckRepairs()
+	}
 	if ferr != nil {
 		return m.refuse(box, ferr)
+	}
+	if p.who != nobody && purposeOf(r, change) == repair {
+		return m.repairRequest(r, r.Ops[0].(envelope.Repair))
 	}
 	x := &run{View: &m.View, m: m, id: r.Mailbox, box: box, party: p, space: envelope.MaxPage}
 	// One operation checks everything before it writes; several, or a genesis, may have to be undone.
@@ -365,6 +378,10 @@ func (x *run) op(op envelope.Op) (envelope.Result, *fault.Error) {
 		return x.revoke(op)
 	case envelope.RevokeKeys:
 		return x.revokeKeys(op)
+	case envelope.Regrant:
+		return x.regrant(op)
+	case envelope.Repair:
+		return envelope.Result{}, refuseRepair(fault.Invalid, "want a signed request without other operations")
 	}
 	return envelope.Result{}, fault.New(fault.Internal, "apply operation", "%T has no code", op)
 }

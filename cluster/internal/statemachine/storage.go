@@ -38,8 +38,8 @@ const (
 // Reader is a consistent view of the tables. What it returns stays unchanged until the transaction ends.
 //
 // A damaged disk may have lost the bodies of envelopes, and commands must not wait until they are fetched again. So a command
-// reads TableMail with NextKey, Header and Answer. The exceptions are access keys, device groups and key slots, which a
-// store keeps with its other tables.
+// reads TableMail with NextKey, Header and Answer. The exceptions are access keys, device groups, key slots and staged
+// commits, which a store keeps with its other tables.
 type Reader interface {
 	// Get returns the value under key, nil if there is none.
 	Get(t Table, key []byte) []byte

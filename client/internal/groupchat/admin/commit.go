@@ -46,7 +46,7 @@ func (w *Worker) commitAndWait(ctx context.Context, t *member.Commit) error {
 	switch {
 	case err == nil, errors.Is(err, fault.Stale):
 		if werr := w.WaitIndex(ctx, t.Index); werr != nil {
-			return werr
+			return errors.Join(werr, w.compareSoon())
 		}
 		if err != nil {
 			w.Jitter(ctx)
@@ -57,8 +57,15 @@ func (w *Worker) commitAndWait(ctx context.Context, t *member.Commit) error {
 	case errors.Is(err, fault.NotFound):
 		w.Jitter(ctx)
 		return fault.Wrap(fault.Unavailable, "change group", err)
+	case errors.Is(err, fault.Denied):
+		return errors.Join(err, w.compareSoon())
 	}
 	return err
+}
+
+// compareSoon schedules a comparison of the logs, because the nodes may have lost the head or the key that they refuse.
+func (w *Worker) compareSoon() error {
+	return w.Update(func(tx *store.Tx, _ *core.Effects, g *member.Group) { w.c.CompareSoon(tx, g) })
 }
 
 // burst is the number of own commits per second before a pause.

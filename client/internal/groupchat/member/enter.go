@@ -59,6 +59,7 @@ func (c *Engine) Enter(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State
 	c.groupStarted(tx, fx, g)
 	tx.DropGroupTasks(g.ID)
 	setPeriods(tx, g.ID, at.periods)
+	c.keepEntered(tx, g, at.log)
 	c.setEntitlement(tx, g, at.entitlement)
 	c.takeHandovers(tx, g)
 	c.dropRequests(tx, g.ID)

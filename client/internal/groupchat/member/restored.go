@@ -13,12 +13,13 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// CompareAfter lets this device replay its own commits first.
+// CompareAfter lets this device finish the replays that follow its discovery of a restore.
 const CompareAfter = 5 * time.Second
 
-// CompareSoon schedules a comparison if a restore can explain why the nodes' log differs.
+// CompareSoon schedules a comparison if a restore can explain why the nodes' log differs. An admin can also repair a loss
+// that nobody has stated.
 func (c *Engine) CompareSoon(tx *store.Tx, g *Group) {
-	if g.State == nil || !c.Core.SuspectsRestore(tx) {
+	if g.State == nil || !g.Admin() && !c.Core.SuspectsRestore(tx) {
 		return
 	}
 	due, ok := TaskCompare.Due(tx, g.ID)

@@ -52,6 +52,9 @@ var TaskReinvite = &Task[None]{Kind: "reinvite", NeedsKeys: true}
 // TaskCompare compares the log with that of a restored cluster. It has a note once a comparison has failed.
 var TaskCompare = &Task[Lag]{Kind: "compare", Codec: FixedCodec[Lag](), NeedsKeys: true}
 
+// taskKeep fetches the slots of the commits that this device keeps.
+var taskKeep = &Task[None]{Kind: "keep", NeedsKeys: true}
+
 // TaskWarning checks whether the group's warning still holds. Its note is the interval that led to the check.
 var TaskWarning = &Task[time.Duration]{Kind: "warning", Codec: NumberCodec[time.Duration](), NeedsKeys: true}
 
@@ -167,6 +170,7 @@ func (c *Engine) Tasks() Tasks {
 		markerPosting:  nil,
 		markerEntitled: nil,
 		markerRepeated: nil,
+		taskKeep:       c.keepSlots,
 		markerRest:     nil,
 		MarkerQuiet:    nil,
 		MarkerFull:     nil,

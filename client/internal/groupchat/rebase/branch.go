@@ -121,6 +121,7 @@ func (w *comparison) abandonBranch(tx *store.Tx, fx *core.Effects, g *member.Gro
 	w.ForgetAhead()
 	w.Stuck.Store(false)
 	tx.TruncateJournal(w.ID, f.common)
+	tx.DropKeptCommits(g.ID, f.common)
 	tx.DropGroupVouches(g.ID, f.common)
 	if f.diverges() { // members drop messages that name a commit which their log has replaced
 		w.c.Outbox.ResendSince(tx, fx, g.ID.Key(), f.log[f.common].StoredAt)

@@ -3,6 +3,7 @@ package rebase
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -17,7 +18,7 @@ import (
 )
 
 const (
-	// replayPatience bounds the wait of an admin's device for the next lost commit.
+	// replayPatience bounds the wait of an admin's device for lost commits that it does not have.
 	replayPatience = 5 * time.Minute
 	// rarestCompare bounds the interval of comparisons, which grows with the wait.
 	rarestCompare = 2 * time.Minute
@@ -58,7 +59,7 @@ func (c *Rebaser) compareLogs(ctx context.Context, e store.GroupTask) error {
 	}
 	settled := true
 	if box := c.Running(e.Group); box != nil {
-		w := &comparison{box, c}
+		w := &comparison{Mailbox: box, c: c}
 		var err error
 		settled, err = w.settleLog(ctx, &l)
 		if core.StoreFailure(err) != nil || ctx.Err() != nil {
@@ -85,28 +86,22 @@ func (c *Rebaser) compareLogs(ctx context.Context, e store.GroupTask) error {
 
 // settleLog compares the nodes' log with this device's once, and reports whether they have it now.
 func (w *comparison) settleLog(ctx context.Context, l *member.Lag) (settled bool, err error) {
-	var own *groups.State
-	var head envelope.Seq
-	if err := w.c.Core.View(func(tx *store.Tx) error {
-		g, err := w.c.Get(tx, w.Group)
-		if err == nil && g.State != nil {
-			own, head = g.State.Clone(), g.HeadSeq
-		}
-		return member.OrNoGroup(err)
-	}); err != nil || own == nil {
+	own, head, err := w.ownState()
+	if err != nil || own == nil {
 		return err == nil, err
 	}
 	if err := w.c.Core.WaitOnline(ctx); err != nil {
 		return false, err
 	}
-	index, sum := own.Head()
-	tail, err := w.FetchLog(ctx, member.SeedKey{Seed: own.ReadKey()}, max(head, 1)-1, 0)
-	if err == nil && len(tail) > 0 && envelope.CommitHash(tail[0].Body) == sum {
-		return true, w.repeatNotes(ctx)
+	patient := w.c.Core.NowMS().Sub(l.Since) < replayPatience // several replicas have yet to have their turn
+	if err := w.refill(ctx, own); err != nil && !isRefusal(err) || errors.Is(err, fault.Stale) && patient {
+		return false, err
 	}
-	key, log, err := w.fetchWithAnyKey(ctx, own)
-	if errors.Is(err, member.ErrLostCommits) && w.c.Core.NowMS().Sub(l.Since) >= replayPatience {
-		// Several replicas have had their turn.
+	if w.hasHead(ctx, own, head) {
+		return true, w.finish(ctx, own)
+	}
+	f, err := w.findFork(ctx, own)
+	if errors.Is(err, member.ErrLostCommits) && !patient {
 		if err := w.repeatNotes(ctx); err != nil {
 			return false, err
 		}
@@ -114,27 +109,81 @@ func (w *comparison) settleLog(ctx context.Context, l *member.Lag) (settled bool
 			w.c.EmitNotice(tx, fx, g, member.ErrLostCommits.Detail, reason.Of(reason.GroupLogLost))
 		})
 	}
-	if err != nil {
+	if err == nil && f != nil {
+		w.replayed, err = w.replay(ctx, f)
+	}
+	switch {
+	case err != nil:
 		return false, err
+	case f == nil || w.replayed:
+		return true, w.finish(ctx, own)
+	case !core.Load(w.c.Core, w.c.Core.SuspectsRestore) && l.Head == 0: // nodes must not take a device back by their word alone
+		return true, nil
+	case len(f.log) == 0: // its creator's journal has the group
+		return false, nil
+	}
+	return false, w.awaitOrRebase(ctx, f, l)
+}
+
+// awaitOrRebase handles a log that this device cannot repair. Another device may have the commits, so it takes its time unless
+// the log has continued without them.
+func (w *comparison) awaitOrRebase(ctx context.Context, f *fork, l *member.Lag) error {
+	if last := f.log[len(f.log)-1].Seq; last != l.Head {
+		*l = member.Lag{Since: w.c.Core.NowMS(), Head: last}
+	}
+	waited := w.c.Core.NowMS().Sub(l.Since)
+	forced := f.diverges() || waited >= core.RestoreWindow
+	if !forced && (!f.own.Admin() || waited < replayPatience) {
+		return nil
+	}
+	return w.rebase(ctx, f, forced)
+}
+
+// finish does what is left once the nodes have the head of own.
+func (w *comparison) finish(ctx context.Context, own *groups.State) error {
+	if err := w.repeatNotes(ctx); err != nil {
+		return err
+	}
+	return w.confirm(ctx, own)
+}
+
+// ownState returns a copy of the group's state, or nil, and the number of its head.
+func (w *comparison) ownState() (own *groups.State, head envelope.Seq, err error) {
+	err = w.c.Core.View(func(tx *store.Tx) error {
+		g, err := w.c.Get(tx, w.Group)
+		if err == nil && g.State != nil {
+			own, head = g.State.Clone(), g.HeadSeq
+		}
+		return member.OrNoGroup(err)
+	})
+	return own, head, err
+}
+
+// hasHead reports whether the nodes have the head of own, at or after a number.
+func (w *comparison) hasHead(ctx context.Context, own *groups.State, head envelope.Seq) bool {
+	_, sum := own.Head()
+	tail, err := w.FetchLog(ctx, member.SeedKey{Seed: own.ReadKey()}, max(head, 1)-1, 0)
+	return err == nil && slices.ContainsFunc(tail, func(e envelope.Envelope) bool { return envelope.CommitHash(e.Body) == sum })
+}
+
+// findFork returns how the nodes' log differs from that of own, or nil if it includes it.
+func (w *comparison) findFork(ctx context.Context, own *groups.State) (*fork, error) {
+	key, log, err := w.fetchWithAnyKey(ctx, own)
+	if errors.Is(err, fault.NotFound) { // the group is newer than the backup
+		return &fork{own: own}, nil
+	}
+	if err != nil {
+		return nil, err
 	}
 	common, err := own.Common(member.Bodies(log))
 	if err != nil {
 		w.c.Core.Net.Elsewhere(w.ID)
-		return false, err
+		return nil, err
 	}
-	if common == index {
-		return true, w.repeatNotes(ctx)
+	if index, _ := own.Head(); common == index {
+		return nil, nil
 	}
-	if last := log[len(log)-1].Seq; last != l.Head {
-		*l = member.Lag{Since: w.c.Core.NowMS(), Head: last}
-	}
-	f := &fork{own: own, key: key, log: log, common: common}
-	waited := w.c.Core.NowMS().Sub(l.Since)
-	forced := f.diverges() || waited >= core.RestoreWindow
-	if !forced && (!own.Admin() || waited < replayPatience) {
-		return false, nil
-	}
-	return false, w.rebase(ctx, f, forced)
+	return &fork{own: own, key: key, log: log, common: common}, nil
 }
 
 // fetchWithAnyKey returns the nodes' whole log, and the newest key of s that they know.

@@ -1,8 +1,8 @@
-// Package rebase repairs closed groups after a restore of the cluster, which shortens their logs.
+// Package rebase repairs closed groups after a restore of the cluster or a damaged disk, which take commits from their logs.
 //
-// Normally the authors of the lost commits store them again (core.Core.Replay), and automatic changes wait for that. Each
-// device compares its log with the nodes' until they have it (compare.go). If the nodes' log continues differently, or
-// the authors do not come, the device moves to the nodes' log (branch.go), and admins repeat the lost changes (lost.go,
+// Each device compares its log with the nodes' until they have it (compare.go). The first one that keeps the lost commits stores
+// them again (replay.go, refill.go), and an admin's device confirms that (confirm.go). If the nodes' log continues differently,
+// or nobody has the commits, the device moves to the nodes' log (branch.go), and admins repeat the lost changes (lost.go,
 // lost_guests.go).
 package rebase
 
@@ -25,5 +25,6 @@ func New(e *member.Engine, a *admin.Admin) *Rebaser {
 // A comparison is one attempt to bring this device's log of a group in line with the nodes'.
 type comparison struct {
 	*member.Mailbox
-	c *Rebaser
+	c        *Rebaser
+	replayed bool // this attempt has stored commits again
 }

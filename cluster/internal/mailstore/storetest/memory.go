@@ -139,7 +139,7 @@ func (m *Memory) Apply(command []byte) statemachine.Result {
 type bodiless struct{ *Memory }
 
 func (b bodiless) Get(t statemachine.Table, key []byte) []byte {
-	kept := []envelope.Namespace{envelope.Access, envelope.Devices, envelope.GroupSlots}
+	kept := []envelope.Namespace{envelope.Access, envelope.Devices, envelope.GroupSlots, envelope.Staged}
 	if t == statemachine.TableMail && key != nil && !slices.Contains(kept, statemachine.NamespaceOf(key)) {
 		panic(fmt.Sprintf("a command reads the body of row %x", key))
 	}
