@@ -47,7 +47,7 @@ var clientRooms = []part{
 	{"groupchat/admin", belowGroups("member", "advice", "view", "successor"), "an admin knows other devices only by their requests"},
 	{"groupchat/join", belowGroups("member", "view", "successor", "messages"), "a guest knows admins only by their commits"},
 	{"groupchat/backfill", belowGroups("member", "messages", "admin"), "members judge a recovery as admins do"},
-	{"groupchat/rebase", belowGroups("member", "admin"), "a repair repeats the changes of admins"},
+	{"groupchat/rebase", append(belowGroups("member", "admin"), "grind"), "a repair repeats the changes of admins"},
 	{"groupchat/takeover", belowGroups("member", "successor", "messages", "admin", "join"),
 		"a take-over consists of a message, a new group and its invitations"},
 	{"groupchat", belowGroups("member", "advice", "view", "successor", "messages", "admin", "join", "backfill", "rebase", "takeover"),

@@ -185,7 +185,10 @@ func TestGroupWithALostLogKeepsItsMembersAndAdmitsNone(t *testing.T) {
 		quit(t, removed)
 		must(t, "remove", alice.Group(g).Remove(patient(t), removed.id()))
 		bob.sees(t, g, "two are left", joined(2))
+		quit(t, alice, bob)
 		w.Off(t, 46*24*time.Hour) // members keep no older commits
+		alice.reopen(t)
+		bob.reopen(t)
 		time.Sleep(10 * time.Minute)
 		lose()
 		removed.reopen(t)

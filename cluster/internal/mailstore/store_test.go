@@ -213,12 +213,12 @@ func TestNewerSchemaIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
 	_ = s.Close()
-	mailstore.SetSchema(t, filepath.Join(dir, mailstore.FileName), 8)
+	mailstore.SetSchema(t, filepath.Join(dir, mailstore.FileName), 9)
 	_, err := mailstore.Open(dir, mailstore.Options{})
 	if !errors.Is(err, fault.Invalid) || !errors.Is(err, mailstore.ErrNewer) {
 		t.Fatalf("got %v, want invalid: made by a newer version", err)
 	}
-	want := "open mailbox store: format 8 is from a newer release, this program reads up to 7: upgrade it"
+	want := "open mailbox store: format 9 is from a newer release, this program reads up to 8: upgrade it"
 	if err.Error() != want {
 		t.Errorf("got %q, want %q", err, want)
 	}

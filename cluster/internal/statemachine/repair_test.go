@@ -125,7 +125,8 @@ func (d *damagedGroup) wantLog(b branch) {
 	for _, k := range b.commits {
 		for _, s := range k.Slots {
 			resp := d.send(d.g.Read(1), envelope.RetrieveKey{Namespace: envelope.GroupSlots, Key: s.Locator})
-			if d.want(resp, 0); !slices.Equal(resp.Results[0].Envelopes[0].Body[32:], s.Sealed) {
+			d.want(resp, 0)
+			if !slices.Equal(resp.Results[0].Envelopes[0].Body[32:], s.Sealed) {
 				d.t.Fatalf("slot %x is of another commit", s.Locator)
 			}
 		}
