@@ -1,6 +1,7 @@
 package envelope
 
 import (
+	"slices"
 	"time"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -40,13 +41,32 @@ func (Regrant) kind() opKind { return opRegrant }
 
 // Repairs reports whether the request has an operation or a namespace that is only for repairs.
 func (r *Request) Repairs() bool {
-	for _, op := range r.Ops {
-		put, _ := op.(Store)
-		if op.kind() == opRepair || op.kind() == opRegrant || put.Namespace == Staged {
-			return true
-		}
+	return slices.ContainsFunc(r.Ops, func(op Op) bool {
+		return op.kind() == opRepair || op.kind() == opRegrant || slices.Contains(namespacesOf(op), Staged)
+	})
+}
+
+// namespacesOf returns the namespaces that op names.
+func namespacesOf(op Op) []Namespace {
+	switch op := op.(type) {
+	case Store:
+		return []Namespace{op.Namespace}
+	case RetrieveKey:
+		return []Namespace{op.Namespace}
+	case Has:
+		return []Namespace{op.Namespace}
+	case Delete:
+		return []Namespace{op.Namespace}
+	case DeleteBefore:
+		return []Namespace{op.Namespace}
+	case Retrieve:
+		return op.Namespaces
+	case Digest:
+		return op.Namespaces
+	case Delegate:
+		return op.Namespaces
 	}
-	return false
+	return nil
 }
 
 // StagedKey returns the key of part n of the commits in namespace Staged.

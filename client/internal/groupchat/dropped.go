@@ -57,6 +57,7 @@ func (w *worker) checkDropped(ctx context.Context, key member.SeedKey, batch []e
 	return w.Update(func(tx *store.Tx, fx *core.Effects, g *member.Group) {
 		if g.Opens() {
 			member.MarkerRead.SetNote(tx, g.ID, store.Held, dropped)
+			w.c.core.Doubt(tx, fx) // another device of the account may have them
 			w.c.member.EmitNotice(tx, fx, g, "its mailbox was full: messages sent "+core.Period(last.At.Time(), dropped.At.Time())+
 				" were dropped before this device fetched them, and may be missing",
 				reason.Of(reason.GroupMessagesMissed, "from", last.At.Time(), "to", dropped.At.Time()))

@@ -217,7 +217,7 @@ func (x *run) repairState() *repairState {
 func (x *run) mayRepair(key [32]byte, links, lost []link) *fault.Error {
 	last := &links[len(links)-1]
 	switch {
-	case x.box != nil && (key == x.box.authority || key == x.repairState().anchor):
+	case x.box != nil && (key == x.box.authority || x.afterRestore() && key == x.repairState().anchor):
 		return nil // it could store the commits one by one, or others in their place
 	case key != last.Write:
 		return refuseRepair(fault.Denied, "it is not signed by the write key of the last commit")
@@ -255,7 +255,7 @@ func (x *run) appendLost(lost []link, key [32]byte) *fault.Error {
 
 // recreate creates the mailbox of a group that is newer than the backup. The mailbox key has signed its first commit.
 func (x *run) recreate(first *link) *fault.Error {
-	if first.Index != 1 {
+	if first.Index != 1 || !x.afterRestore() { // otherwise the group may have expired
 		return noMailbox()
 	}
 	genesis := envelope.SetAuthority{Change: envelope.Genesis, Key: first.Admin, Flags: envelope.NoRecover}

@@ -170,6 +170,19 @@ func TestMemberStoresAGroupThatIsNewerThanTheBackup(t *testing.T) {
 	d.wantLog(whole)
 }
 
+func TestDamageRevivesNoGroupAndNoFormerAdminKey(t *testing.T) {
+	d := emptyGroup(t, envelope.FormShared)
+	d.rep.Configure(repairConfig(statemachine.Loss{Damaged: true}))
+	created := d.backup.then("", envelope.CommitCreate)
+	d.replay(created, created.write(), fault.NotFound)
+
+	d = backedUp(t, envelope.FormShared)
+	d.rep.Configure(repairConfig(statemachine.Loss{Damaged: true}))
+	whole := d.backup.then("", envelope.CommitRemove)
+	d.replay(whole, whole.write(), 0)
+	d.replay(whole.then("", envelope.CommitJoin), d.g.Admin(1), fault.Denied)
+}
+
 func TestReplayNeedsAStatedLoss(t *testing.T) {
 	d := backedUp(t, envelope.FormShared)
 	whole := d.backup.then("", envelope.CommitRemove)
@@ -186,7 +199,8 @@ func TestRepairsWaitForAllNodes(t *testing.T) {
 	config := repairConfig(statemachine.Loss{})
 	config.Repairs = false
 	d.rep.Configure(config)
-	for _, op := range []envelope.Op{envelope.Repair{}, envelope.Regrant{}, envelope.Store{Namespace: envelope.Staged, TTL: 60}} {
+	for _, op := range []envelope.Op{envelope.Repair{}, envelope.Regrant{}, envelope.Store{Namespace: envelope.Staged, TTL: 60},
+		envelope.DeleteBefore{Namespace: envelope.Staged}} {
 		d.want(d.send(d.g.Admin(1), op), fault.Unavailable)
 	}
 }
