@@ -32,7 +32,13 @@ func (d *pastDay) before(o *pastDay) bool { return d.day > o.day || d.day == o.d
 
 // pastDays returns the day keys of past generations from day since on, sorted, up to the limit of an
 // addition.
-func (s *State) pastDays(since uint32) (out []pastDay) {
+func (s *State) pastDays(since uint32) []pastDay {
+	all := s.allPastDays(since)
+	return all[:min(len(all), maxHistory*historyKeys)]
+}
+
+// allPastDays is pastDays without a limit.
+func (s *State) allPastDays(since uint32) (out []pastDay) {
 	for i := range s.chains {
 		c := &s.chains[i]
 		for j := range c.days { // a live chain has none
@@ -47,7 +53,7 @@ func (s *State) pastDays(since uint32) (out []pastDay) {
 		}
 		return 1
 	})
-	return out[:min(len(out), maxHistory*historyKeys)]
+	return out
 }
 
 // sharedDays returns the keys of past generations that an addition grants. since is ShareDays before today.

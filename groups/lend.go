@@ -1,7 +1,9 @@
 package groups
 
 import (
+	"math"
 	"slices"
+	"time"
 
 	"golang.org/x/crypto/cryptobyte"
 
@@ -29,9 +31,28 @@ func (s *State) LendCurrentDays(to ident.AccountID, since uint32) []byte {
 	return s.lend(since, m.JoinedGen, s.core.gen)
 }
 
+// LendAllDays returns the keys of all days from since to now, for a member who was entitled to them before it joined. since may
+// be zero.
+func (s *State) LendAllDays(now, since time.Time) []byte {
+	over := s.Clone()
+	for i := range over.chains {
+		over.chains[i].retire(Day(now))
+	}
+	var first uint32
+	if !since.IsZero() {
+		first = Day(since)
+	}
+	days := over.allPastDays(first)
+	return encodeLoan(days[:min(len(days), math.MaxUint8)])
+}
+
 // lend encodes the day keys from day since on, of the generations from first up to but not including end.
 func (s *State) lend(since uint32, first, end ident.GroupGeneration) []byte {
 	days := slices.DeleteFunc(s.pastDays(since), func(d pastDay) bool { return d.g < first || d.g >= end })
+	return encodeLoan(days)
+}
+
+func encodeLoan(days []pastDay) []byte {
 	if len(days) == 0 {
 		return nil
 	}
@@ -63,7 +84,7 @@ func (s *State) Readmits(commit []byte, id ident.AccountID) bool {
 // forge a message, because authors sign theirs. Errors: Corrupt.
 func (s *State) BorrowDays(lent []byte) (open func(blob []byte) (*Message, error), err error) {
 	in := cryptobyte.String(lent)
-	days, ok := readDays(&in, maxHistory*historyKeys)
+	days, ok := readDays(&in, math.MaxUint8)
 	if !ok || !in.Empty() {
 		return nil, fault.New(fault.Corrupt, "read day keys", "malformed")
 	}

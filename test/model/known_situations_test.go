@@ -3,7 +3,6 @@ package model
 import (
 	"context"
 	"slices"
-	"strings"
 )
 
 // This file holds the situations in which the known failures arise.
@@ -89,31 +88,4 @@ func recoveredWhileStranded(m *model, f finding) bool {
 		return err == nil && seen.Stranded != nil
 	}
 	return !slices.ContainsFunc(m.admins(g)[0].devices, func(d *device) bool { return !recovered(d) }) && stranded(f.message.from)
-}
-
-// groupKeysLife is the time for which members keep the keys of a group's messages.
-const groupKeysLife = 16 * day
-
-// invitationLostWithFounder applies to a message of a continued group whose keys the members had erased before a latecomer
-// arrived, if an admin's device was lost in between, or the latecomer has blocked an admin.
-func invitationLostWithFounder(m *model, f finding) bool {
-	g := f.concernedGroup()
-	for _, r := range m.rollbacks {
-		if g == nil || f.message == nil || !r.continued {
-			continue
-		}
-		for _, late := range m.devices() {
-			arrived := late.online.heldFor(opportunity, r.lost.until)
-			lostMeanwhile := func(d *device) bool {
-				return slices.Contains(m.admins(g), d.account) && d.removedAt.After(r.lost.until) && d.removedAt.Before(arrived.Add(day))
-			}
-			blocked := func(a *account) bool { return late.account.blocks[a] != nil && late.account.blocks[a].isOpen() }
-			uninvited := slices.ContainsFunc(m.devices(), lostMeanwhile) || slices.ContainsFunc(m.admins(g), blocked)
-			concerned := strings.HasSuffix(f.detail, " of "+late.account.name) && late.born.Before(r.lost.until)
-			if concerned && arrived.Sub(f.message.queued) > groupKeysLife && uninvited {
-				return true
-			}
-		}
-	}
-	return false
 }

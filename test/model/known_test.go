@@ -24,7 +24,6 @@ var knownFailures = []knownFailure{
 	{"heir-loses-phone", []string{"group-without-admin"}, lostHeir},
 	{"successor-without-admin", []string{"group-without-admin"}, deletedFounder},
 	{"stranded-admin-recovers", []string{"stuck"}, recoveredWhileStranded},
-	{"latecomer-without-invitation", []string{"lost"}, invitationLostWithFounder},
 }
 
 // explain returns the name of the known failure that causes f, or "".

@@ -44,7 +44,7 @@ func (c *Groups) eraseGroup(ctx context.Context, e store.GroupTask) error {
 				next = time.Minute
 			}
 		}
-		g.State.Erase(first, t)
+		g.State.Erase(min(first, c.backfill.FirstAwaitedDay(tx, g, t)), t)
 		c.member.SaveState(tx, g)
 		member.TaskErase.Set(tx, e.Group, c.member.After(next))
 		c.member.CheckRecoveriesSoon(tx, g) // the first certificates that are seen of an account cause no event

@@ -16,7 +16,7 @@ import (
 
 func (c *Backfiller) applyRequest(tx *store.Tx, g *member.Group, from ident.AccountID) {
 	// This device may be between the two commits of the readmission.
-	known := g.Opens() && (g.State.Member(from) != nil || g.State.WasMember(from))
+	known := g.Opens() && (g.State.Member(from) != nil || g.State.WasMember(from) || c.StandingInvite(g, from) != nil)
 	if known && c.Inbox.MayAnswer(tx, from) {
 		taskLend.For(from).SetNote(tx, g.ID, c.Core.CopyDue(tx, c.Core.NowMS()), from)
 	}
@@ -48,6 +48,8 @@ func (c *Backfiller) lend(ctx context.Context, e store.GroupTask) error {
 		case !g.Opens():
 		case c.isReadmitted(tx, g, log, to, recovered):
 			keys = g.State.LendDays(to, groups.Day(recovered))
+		case c.isLatecomer(tx, g, to) && !g.State.WasMember(to):
+			keys = g.State.LendAllDays(c.Core.Net.Now(), recovered)
 		case cameBack && joinedBefore(g.State.Member(to), log, recovered):
 			keys = g.State.LendCurrentDays(to, groups.Day(recovered))
 		}
@@ -69,8 +71,13 @@ func (c *Backfiller) isReadmitted(tx *store.Tx, g *member.Group, log []envelope.
 	if !log[previous-1].StoredAt.Time().Before(recovered) || !g.State.Readmits(log[m.Joined-1].Body, id) {
 		return false
 	}
-	chain, _, _ := c.Chain(tx, id) // without a chain nothing is known
-	return chain != nil && chain.CheckVouch(groups.CredentialBytes(g.ID, id, m.Sign), m.Credential) == nil
+	return c.isVouched(tx, g, m)
+}
+
+// isVouched reports whether the present certificates of m's account vouch for its keys.
+func (c *Backfiller) isVouched(tx *store.Tx, g *member.Group, m *groups.Member) bool {
+	chain, _, _ := c.Chain(tx, m.Account) // without a chain nothing is known
+	return chain != nil && chain.CheckVouch(groups.CredentialBytes(g.ID, m.Account, m.Sign), m.Credential) == nil
 }
 
 // joinedBefore reports whether m, which may be nil, has been a member since before a time.

@@ -60,12 +60,14 @@ func (at *Placed) FindGuestGap(s *groups.State) {
 // lenderPatience is the time that other members get to shorten a gap before the conversation shows it.
 const lenderPatience = time.Minute
 
-// scheduleGap schedules the notice of a gap. A member that has returned first tries to get the messages since its recovery.
+// scheduleGap schedules the notice of a gap. A member that has returned first tries to get the messages since its recovery,
+// and one that has come late to a continued cluster all of them.
 func (c *Engine) scheduleGap(tx *store.Tx, g *Group, missed Gap) {
 	var recovered unixms.Time
 	c.Core.Keys.Read(func(s *account.State) { recovered = s.RecoveredAt() })
 	returned := g.State.WasMember(c.Core.Me) || g.Admin() // an only admin keeps its membership
-	if recovered == 0 || recovered >= missed.Until || !returned {
+	_, late := c.StrandedPredecessor(tx, g.ID)
+	if recovered >= missed.Until || !late && (recovered == 0 || !returned) {
 		taskGap.SetNote(tx, g.ID, c.Core.NowMS(), missed)
 		return
 	}
