@@ -43,16 +43,16 @@ func (s *State) LendAllDays(now, since time.Time) []byte {
 		first = Day(since)
 	}
 	days := over.allPastDays(first)
-	return encodeLoan(days[:min(len(days), math.MaxUint8)])
+	return loanOf(days[:min(len(days), math.MaxUint8)])
 }
 
 // lend encodes the day keys from day since on, of the generations from first up to but not including end.
 func (s *State) lend(since uint32, first, end ident.GroupGeneration) []byte {
 	days := slices.DeleteFunc(s.pastDays(since), func(d pastDay) bool { return d.g < first || d.g >= end })
-	return encodeLoan(days)
+	return loanOf(days)
 }
 
-func encodeLoan(days []pastDay) []byte {
+func loanOf(days []pastDay) []byte {
 	if len(days) == 0 {
 		return nil
 	}

@@ -91,8 +91,7 @@
 // clients with faults, and requires the oracle to find each.
 //
 // A fault that is not fixed yet is a known failure, with a script in testdata/known and a row in known_test.go that
-// describes its situation. Random histories and pairs log the findings in that situation, and pass. The scripts in
-// testdata/known/intermittent fail only in some runs; they excuse nothing, and are played with MODEL_SCRIPTS.
+// describes its situation. Random histories and pairs log the findings in that situation, and pass.
 //
 // After its check, a random history gets an epilogue and a second check: removed devices listen to the groups, and
 // mail expires while one device of each account is off, so that only a repair can deliver it.
