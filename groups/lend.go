@@ -1,7 +1,6 @@
 package groups
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -10,6 +9,9 @@ import (
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 )
+
+// maxLoan bounds the keys of a loan. It covers the default keep-days with a generation a day.
+const maxLoan = 200
 
 // LendDays returns the day keys of a member's previous membership from day since on, or nil if s has none. The caller must
 // check that the member is entitled to those days.
@@ -43,7 +45,7 @@ func (s *State) LendAllDays(now, since time.Time) []byte {
 		first = Day(since)
 	}
 	days := over.allPastDays(first)
-	return loanOf(days[:min(len(days), math.MaxUint8)])
+	return loanOf(days[:min(len(days), maxLoan)])
 }
 
 // lend encodes the day keys from day since on, of the generations from first up to but not including end.
@@ -84,7 +86,7 @@ func (s *State) Readmits(commit []byte, id ident.AccountID) bool {
 // forge a message, because authors sign theirs. Errors: Corrupt.
 func (s *State) BorrowDays(lent []byte) (open func(blob []byte) (*Message, error), err error) {
 	in := cryptobyte.String(lent)
-	days, ok := readDays(&in, math.MaxUint8)
+	days, ok := readDays(&in, maxLoan)
 	if !ok || !in.Empty() {
 		return nil, fault.New(fault.Corrupt, "read day keys", "malformed")
 	}

@@ -83,7 +83,7 @@ func TestNothingIsLentWithoutAPreviousAndACurrentMembership(t *testing.T) {
 func TestMalformedLoanIsRefused(t *testing.T) {
 	_, alice := found(t, 1)
 	var many []pastDay
-	for day := uint32(maxHistory*historyKeys + 1); day > 0; day-- {
+	for day := uint32(maxLoan + 1); day > 0; day-- {
 		many = append(many, pastDay{g: 1, day: day})
 	}
 	valid := encodeLoan(many[1:]...)

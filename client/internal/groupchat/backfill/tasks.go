@@ -9,7 +9,7 @@ import (
 var markerAsked = &member.AccountTask[member.Gap]{Kind: "asked/", Codec: member.JSONCodec[member.Gap]()}
 
 // markerLatecomer notes the day on which a member was invited who has recently come to a continued group.
-var markerLatecomer = &member.AccountTask[uint32]{Kind: "latecomer/", Codec: member.JSONCodec[uint32]()}
+var markerLatecomer = &member.AccountTask[uint32]{Kind: "latecomer/", Codec: member.FixedCodec[uint32]()}
 
 // taskLend answers an account's request for day keys. Its note is that account.
 var taskLend = &member.AccountTask[ident.AccountID]{Kind: "lend/", Codec: member.FixedCodec[ident.AccountID](), Pressing: true}
