@@ -91,7 +91,8 @@ type Group struct {
 	// AbandonedSince is the time at which an admin was last active, if that is so long ago that a member can take over,
 	// and otherwise zero. See GroupHandle.TakeOver.
 	AbandonedSince time.Time
-	TakeOver       *GroupTakeOver // nil: none is pending
+	AdminWait      *GroupAdminWait // nil: an admin is active, or a member can take over
+	TakeOver       *GroupTakeOver  // nil: none is pending
 	// Stranded is set while a group of a lost cluster waits for an admin to come to the cluster that continues it. Messages stay
 	// queued meanwhile.
 	Stranded *GroupStranding
@@ -202,6 +203,7 @@ func (c *Client) groupOf(v groupchat.View) Group {
 		Banned:     v.Banned,
 		Invitation: (*GroupInvitation)(v.Invitation), Cause: v.Cause, Warning: v.Warning, Full: v.Full,
 		Exposed: v.Exposed, Admins: v.Admins, ReadmissionAt: v.ReadmissionAt,
+		AdminWait:      (*GroupAdminWait)(v.AdminWait),
 		AbandonedSince: v.AbandonedSince, TakeOver: (*GroupTakeOver)(v.TakeOver), Stranded: (*GroupStranding)(v.Stranded),
 		Advice: GroupAdvice(v.Advice), Revived: v.Revived}
 	for _, claim := range v.Claims {
@@ -378,4 +380,10 @@ func (g GroupHandle) Wait(ctx context.Context, f func(Group) bool) (Group, error
 			return now, err
 		}
 	}
+}
+
+// GroupAdminWait describes a group whose changes and admissions wait, because it seems to have no working admin.
+type GroupAdminWait struct {
+	KeysLost     bool      // every admin has deleted the account or lost the group's keys; otherwise they are only away
+	TakeOverFrom time.Time // from when a member can take over, unless an admin returns
 }

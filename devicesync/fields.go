@@ -102,6 +102,7 @@ var (
 	// former admins who were readmitted up to this time, in Unix milliseconds, are not offered their role
 	GroupRolesDeclined = Field{Groups, 22, Highest}
 	GroupRevived       = Field{Groups, 23, Set} // account IDs whose removal a device has seen, and the cluster has lost
+	GroupCensus        = Field{Groups, 24, Set} // the parts of the census of a stranded group whose only admin the account is
 
 	// the account's state of its own username, encoded by package client
 	NameHolding = Field{Names, 1, Latest}

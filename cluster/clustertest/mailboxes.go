@@ -87,6 +87,17 @@ func (m *Mailboxes) Clone() *Mailboxes {
 	return clone
 }
 
+// Restore returns the mailboxes to a result of Clone, and states that in the directory. No client may be running.
+func (m *Mailboxes) Restore(backup *Mailboxes) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.state = backup.state.Clone()
+	m.state.Apply(statemachine.EncodeCommand(&statemachine.Floor{Stamp: stamp()}))
+	dir := *m.Directory()
+	dir.Params.SetRestoredAt(unixms.Of(time.Now()))
+	m.configure(&dir, statemachine.NewView(&m.state).Config())
+}
+
 func stamp() statemachine.Stamp {
 	now := unixms.Of(time.Now())
 	return statemachine.Stamp{Time: now, Clock: now}

@@ -200,5 +200,6 @@ var actions = []*action{
 	control("expect order", scriptsOnly, 0, expectOrder, anyDevice, anyPeer, pattern),
 	control("expect notice", scriptsOnly, 0, expectNotice, anyDevice, pattern),
 	control("expect no-notice", scriptsOnly, 0, expectNoNotice, anyDevice, pattern),
+	control("expect wait", scriptsOnly, 0, expectWait, anyDevice, abandonedGroup, pattern),
 	control("expect out", scriptsOnly, 0, expectOut, anyDevice, pattern),
 }

@@ -55,6 +55,7 @@
 //	expect A1 order B "x y"             the labels of the conversation's messages match
 //	expect A1 notice expired            some notice so far contains the pattern
 //	expect A1 no-notice expired         none does
+//	expect A1 wait G1 "away 60d"        why the group waits for an admin, and until a take-over; "" if it does not
 //	expect A1 out revoked               the device is out of its account, and the reason contains the pattern
 //
 // "show A1" prints a device's facts and the fields of its messages.

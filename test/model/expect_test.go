@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
 )
@@ -58,6 +59,18 @@ func expectField(m *model, c *call) {
 }
 
 func expectFact(m *model, c *call) { m.expectValue(c, c.text, m.observe(c.device).facts[c.text]) }
+
+func expectWait(m *model, c *call) {
+	got := ""
+	if w := m.groupOn(c.device, c.group).AdminWait; w != nil {
+		why := "away"
+		if w.KeysLost {
+			why = "keys-lost"
+		}
+		got = fmt.Sprintf("%s %dd", why, time.Until(w.TakeOverFrom).Round(day)/day)
+	}
+	m.expectValue(c, "wait of "+c.group.name, got)
+}
 
 func expectOrder(m *model, c *call) {
 	var labels []string

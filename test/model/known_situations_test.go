@@ -1,7 +1,6 @@
 package model
 
 import (
-	"context"
 	"slices"
 )
 
@@ -73,19 +72,4 @@ func deletedFounder(m *model, f finding) bool {
 		}
 	}
 	return true
-}
-
-// recoveredWhileStranded applies if a group is still stranded, and its only admin has lost all devices that had its keys since
-// the cluster was continued.
-func recoveredWhileStranded(m *model, f finding) bool {
-	g := f.concernedGroup()
-	if g == nil || len(m.admins(g)) != 1 || m.continuedAt().IsZero() {
-		return false
-	}
-	recovered := func(d *device) bool { return d.removed() || d.root().born.After(m.continuedAt()) }
-	stranded := func(d *device) bool {
-		seen, err := d.Group(g.idIn(d.account)).Get(context.Background())
-		return err == nil && seen.Stranded != nil
-	}
-	return !slices.ContainsFunc(m.admins(g)[0].devices, func(d *device) bool { return !recovered(d) }) && stranded(f.message.from)
 }

@@ -93,11 +93,17 @@ func (x *run) delegate(op envelope.Delegate, before appended) (envelope.Result, 
 		err.RetryAfter = limitedFor
 		return envelope.Result{}, err
 	}
-	x.m.tx.Put(TableGroupKey, pastKey(x.box.owner, op.Key), (&groupKey{use: useDelegate, cap: want}).encode())
-	g.serial = op.Serial
+	x.addCapability(op.Key, want)
+	return envelope.Result{}, nil
+}
+
+// addCapability makes an unused key a delegate.
+func (x *run) addCapability(key [32]byte, c capability) {
+	g := x.box.group
+	x.m.tx.Put(TableGroupKey, pastKey(x.box.owner, key), (&groupKey{use: useDelegate, cap: c}).encode())
+	g.serial = max(g.serial, c.serial)
 	g.caps++
 	x.dirty = true
-	return envelope.Result{}, nil
 }
 
 // spend revokes the capability of a delegate that has stored its join.
@@ -241,9 +247,7 @@ func (x *run) regrant(op envelope.Regrant) (envelope.Result, *fault.Error) {
 	}
 	for _, d := range missing {
 		if x.unused(d.Key) && g.caps < maxCapabilities { // the list may have a key twice
-			x.m.tx.Put(TableGroupKey, pastKey(x.box.owner, d.Key), (&groupKey{use: useDelegate, cap: wanted[d.Key]}).encode())
-			g.serial = max(g.serial, d.Serial)
-			g.caps++
+			x.addCapability(d.Key, wanted[d.Key])
 		}
 	}
 	// An admin who is behind must not prevent the repair, which may have yet to begin.

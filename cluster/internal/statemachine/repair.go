@@ -193,10 +193,21 @@ func (x *run) repair(stream []byte, key [32]byte) *fault.Error {
 			err = x.refill(had)
 		}
 	}
-	if err != nil || len(lost) == 0 {
+	if err != nil {
 		return err
 	}
-	return x.appendLost(lost, key)
+	if len(lost) > 0 {
+		return x.appendLost(lost, key)
+	}
+	// The member who stored these commits may have left out keys. The signer has the write key in force, or is an admin.
+	if s := x.repairState(); x.afterRestore() && !s.confirmed && s.anchor != [32]byte{} {
+		for i := range had {
+			if e, _ := x.header(x.box.owner, envelope.GroupLog, had[i].stored); e.storedAt > s.restored {
+				x.admit(&had[i])
+			}
+		}
+	}
+	return nil
 }
 
 // afterRestore reports whether the directory states a restore that members may still repair.
@@ -286,12 +297,19 @@ func (x *run) appendLink(l *link) *fault.Error {
 	if x.box.group.last != l.hash {
 		return refuseRepair(fault.Stale, "commit %d was stored before", l.Index)
 	}
-	for place, key := range l.admitted() {
-		// A refusal must not stop the repair: an admin's Regrant corrects the capabilities.
-		_, _ = x.delegate(envelope.Delegate{Serial: envelope.Serial(l.Index, uint8(place)), Key: key, Rights: envelope.MayWrite,
-			Namespaces: []envelope.Namespace{envelope.GroupMail, envelope.GroupLeaves}, Generation: l.Generation}, nothing)
-	}
+	x.admit(l)
 	return nil
+}
+
+// admit delegates the own keys that come with a commit. It skips those that it cannot, which must not stop the repair.
+func (x *run) admit(l *link) {
+	for place, key := range l.admitted() {
+		if x.box.group.caps >= maxCapabilities || !x.unused(key) || !validKey(key) {
+			continue
+		}
+		x.addCapability(key, capability{serial: envelope.Serial(l.Index, uint8(place)), rights: envelope.MayWrite,
+			generation: l.Generation, namespaces: []envelope.Namespace{envelope.GroupMail, envelope.GroupLeaves}})
+	}
 }
 
 // admitted returns as many of l's writers as a commit of its kind can admit.

@@ -144,7 +144,10 @@ func (w *comparison) finish(ctx context.Context, own *groups.State) error {
 	if err := w.repeatNotes(ctx); err != nil {
 		return err
 	}
-	return w.confirm(ctx, own)
+	if err := w.confirm(ctx, own); err != nil {
+		return err
+	}
+	return w.restoreOwnKey(ctx, own)
 }
 
 // ownState returns a copy of the group's state, or nil, and the number of its head.

@@ -54,7 +54,7 @@ func (c *TakeOvers) completeTakeOver(ctx context.Context, e store.GroupTask) err
 	if due := max(claim.Due(), announced.Due()).Add(succession.Margin); now < due {
 		return c.postpone(e, due)
 	}
-	id, err := c.prepare(ctx, founding{old: s, key: s.SuccessionKey()})
+	id, err := c.prepare(ctx, founding{old: c.censusOf(s), key: s.SuccessionKey()})
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (c *TakeOvers) allFounded(tx *store.Tx, old ident.GroupID) (all []*member.G
 
 // A founding describes the successor that this device is to create.
 type founding struct {
-	old     *groups.State
+	old     *groups.Census
 	key     *groups.SuccessionKey // of the log that will record it
 	without []ident.AccountID     // members of old who are not invited
 	doubted []ident.AccountID     // set by prepare
@@ -133,7 +133,7 @@ func (c *TakeOvers) prepare(ctx context.Context, f founding) (id ident.GroupID, 
 	}
 	exists := false
 	err = c.Core.Update(func(tx *store.Tx, _ *core.Effects) error {
-		g := c.founded(tx, f.old.Group())
+		g := c.founded(tx, f.old.Group)
 		if g == nil {
 			return tx.Err()
 		}
@@ -182,7 +182,7 @@ func (c *TakeOvers) found(ctx context.Context, f founding) (id ident.GroupID, er
 	if err := c.successors.AwaitDocuments(ctx); err != nil {
 		return id, err
 	}
-	return id, c.admin.Found(ctx, genesis, f.old.Info(), f.old.Form(), func(tx *store.Tx, _ *core.Effects, g *member.Group) error {
+	return id, c.admin.Found(ctx, genesis, f.old.Info, f.old.Form, func(tx *store.Tx, _ *core.Effects, g *member.Group) error {
 		return c.carryOver(tx, g, f)
 	})
 }
@@ -192,7 +192,7 @@ func (c *TakeOvers) carryOver(tx *store.Tx, g *member.Group, f founding) error {
 	if len(tx.GroupChanges(g.ID)) > 0 {
 		return tx.Err()
 	}
-	if c.Stranded(tx, f.old.Group()) {
+	if c.Stranded(tx, f.old.Group) {
 		if err := errors.Join(c.oweRoles(tx, g, f.old, groups.Moderator), c.Core.SaveDocuments(tx)); err != nil {
 			return err
 		}
@@ -221,7 +221,7 @@ func (c *TakeOvers) carryOver(tx *store.Tx, g *member.Group, f founding) error {
 		change.Seed = nil
 		all = append(all, change)
 	}
-	bans := slices.DeleteFunc(f.old.Banned(), func(id ident.AccountID) bool { return slices.Contains(banned, id) })
+	bans := slices.DeleteFunc(slices.Clone(f.old.Banned), func(id ident.AccountID) bool { return slices.Contains(banned, id) })
 	for some := range slices.Chunk(bans, groups.MaxGuests) {
 		all = append(all, member.WantChange(groups.Change{Kind: groups.KindRevokeInvite, Ban: true, Accounts: some}))
 	}

@@ -17,9 +17,8 @@ import (
 const certReaders = 16
 
 // guestsOf returns the accounts that a successor of old invites.
-func (c *TakeOvers) guestsOf(old *groups.State) []ident.AccountID {
-	accounts := c.StandingGuests(old)
-	for _, m := range old.Members() {
+func (c *TakeOvers) guestsOf(old *groups.Census) (accounts []ident.AccountID) {
+	for _, m := range old.Members {
 		if m.Account != c.Core.Me {
 			accounts = append(accounts, m.Account)
 		}
@@ -29,7 +28,7 @@ func (c *TakeOvers) guestsOf(old *groups.State) []ident.AccountID {
 
 // doubted returns the guests that were recovered within member.RecoveryDoubt. They may be thieves with the phrase, so their
 // invitations are sent to nobody, and they ask like any recovered member.
-func (c *TakeOvers) doubted(ctx context.Context, old *groups.State) (all []ident.AccountID, err error) {
+func (c *TakeOvers) doubted(ctx context.Context, old *groups.Census) (all []ident.AccountID, err error) {
 	guests := c.guestsOf(old)
 	recovered := make([]time.Time, len(guests))
 	reads, ctx := errgroup.WithContext(ctx)

@@ -99,7 +99,7 @@ func (c *TakeOvers) restoreContinuation(ctx context.Context, old *groups.State, 
 	if err != nil || slices.ContainsFunc(l.Records, func(r successor.Record) bool { return r.Successor == id }) {
 		return 0, err
 	}
-	err = c.successors.AppendContinuation(ctx, l, continuationOf(old, id))
+	err = c.successors.AppendContinuation(ctx, l, c.censusOf(old).Continuation(id))
 	switch {
 	case errors.Is(err, fault.Unavailable), ctx.Err() != nil:
 		return 0, err

@@ -30,6 +30,7 @@ type stranding struct {
 	id      ident.GroupID
 	state   *groups.State     // a copy; nil without keys
 	admins  []ident.AccountID // without keys, as the groups document has them
+	census  *groups.Census    // for a successor; nil without keys, unless the account is the only admin
 	removal unixms.Time       // when the account last removed a device
 }
 
@@ -62,6 +63,9 @@ func (c *TakeOvers) StrandingOf(tx *store.Tx, g *member.Group) *stranding {
 	s.Continuation, _ = member.TaskContinue.Note(tx, g.ID)
 	if g.Opens() {
 		s.state = g.State.Clone()
+		s.census = c.censusOf(s.state)
+	} else if len(c.Spares(tx, g.ID)) > 0 {
+		s.census = c.sharedCensus(tx, g.ID)
 	}
 	return s
 }
@@ -83,6 +87,9 @@ func (c *TakeOvers) continueStranded(ctx context.Context, e store.GroupTask) err
 			member.TaskContinue.Drop(tx, g.ID)
 		case continued && earlier == g.ID, c.Followable(tx, g):
 			s = c.StrandingOf(tx, g)
+			if newest == g.ID {
+				return c.shareCensus(tx, s)
+			}
 		default:
 			member.TaskContinue.Set(tx, g.ID, store.Held)
 			if newest == g.ID && g.State != nil {
@@ -132,7 +139,7 @@ func (c *TakeOvers) findSuccessor(ctx context.Context, s *stranding) error {
 			return err
 		}
 		awaited, err := c.followRecords(s, l)
-		if err != nil || c.Resolve(s.id) != s.id || s.state == nil {
+		if err != nil || c.Resolve(s.id) != s.id || s.census == nil {
 			return err
 		}
 		if !c.shouldFound(ctx, s, awaited) {
@@ -145,13 +152,16 @@ func (c *TakeOvers) findSuccessor(ctx context.Context, s *stranding) error {
 	return nil
 }
 
-// shouldFound reports whether this device founds the successor of a group whose keys it has. awaited is the result of
+// shouldFound reports whether this device founds the successor of a group whose census it has. awaited is the result of
 // followRecords.
 func (c *TakeOvers) shouldFound(ctx context.Context, s *stranding, awaited bool) bool {
 	if s.Insists { // the user has decided
 		return true
 	}
-	if !s.state.Admin() { // a member waits for an admin, or for the user's command
+	if s.state == nil && c.Core.Keys.ManyDevices() && c.Core.NowMS().Sub(s.Since) < c.Core.Tunables.GroupPatience {
+		return false // another device may have the keys, and know more
+	}
+	if s.state != nil && !s.state.Admin() { // a member waits for an admin, or for the user's command
 		return false
 	}
 	if awaited { // another admin may yet confirm an existing successor
@@ -163,7 +173,7 @@ func (c *TakeOvers) shouldFound(ctx context.Context, s *stranding, awaited bool)
 	if s.Linked { // the new device cannot get the old group's keys, so it needs the successor even without other members
 		return true
 	}
-	return !c.mayBeBehind(s.Since) && c.hasCompany(ctx, s.state)
+	return !c.mayBeBehind(s.Since) && c.hasCompany(ctx, s.census)
 }
 
 // answerTime is the time allowed for an online contact to report that this device is behind.
@@ -209,7 +219,7 @@ const maxAskedFor = 32
 
 // hasCompany reports whether another member has come to this cluster, or none is left. A group moves for good, which it should
 // not because one admin has accepted a stranger's link.
-func (c *TakeOvers) hasCompany(ctx context.Context, old *groups.State) bool {
+func (c *TakeOvers) hasCompany(ctx context.Context, old *groups.Census) bool {
 	ctx, stop := stall.WithTimeout(ctx, member.RequestTimeout)
 	defer stop()
 	others := c.guestsOf(old)
@@ -224,18 +234,13 @@ func (c *TakeOvers) hasCompany(ctx context.Context, old *groups.State) bool {
 	})
 }
 
-func continuationOf(old *groups.State, id ident.GroupID) groups.Continuation {
-	head, _ := old.Head()
-	return groups.Continuation{Successor: id, Head: head, Roster: old.Roster(), Keys: old.OwnKeys()}
-}
-
 // foundForStranded prepares a successor, and records it unless the log has grown meanwhile.
 func (c *TakeOvers) foundForStranded(ctx context.Context, s *stranding, l *successor.ContinuationLog) error {
-	id, err := c.prepare(ctx, founding{old: s.state, key: l.Key, without: s.Excluded})
+	id, err := c.prepare(ctx, founding{old: s.census, key: l.Key, without: s.Excluded})
 	if err != nil {
 		return err
 	}
-	entry := continuationOf(s.state, id)
+	entry := s.census.Continuation(id)
 	for range member.LogWitnesses {
 		err := c.successors.AppendContinuation(ctx, l, entry)
 		if err == nil || errors.Is(err, fault.Unavailable) || ctx.Err() != nil {

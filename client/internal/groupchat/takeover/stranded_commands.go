@@ -16,12 +16,12 @@ const opContinue = "continue group"
 
 // insist founds the successor of a stranded group without waiting for others, unless an admin's is recorded.
 func (c *TakeOvers) insist(ctx context.Context, id ident.GroupID) error {
-	err := c.decide(id, func(g *member.Group, note *member.Continuation) error {
-		if !g.Opens() {
+	err := c.decide(id, func(tx *store.Tx, g *member.Group, note *member.Continuation) error {
+		if c.StrandingOf(tx, g).census == nil {
 			return fault.New(fault.Denied, opContinue, "this account is not a member, or this device lacks the group's keys").
 				Because(reason.NotMember)
 		}
-		if from := c.MembersContinueFrom(); !g.Admin() && c.Core.NowMS() < from {
+		if from := c.MembersContinueFrom(); g.Opens() && !g.Admin() && c.Core.NowMS() < from {
 			return fault.New(fault.Denied, opContinue, "only an admin can until %s: ask one to open the new invitation",
 				from.Time().UTC().Format(time.DateOnly)).Because(reason.GroupStranded)
 		}
@@ -47,7 +47,7 @@ func (c *TakeOvers) HasOffer(id ident.GroupID) (has bool) {
 // Answer accepts or declines the successor that a member has founded for a stranded group. It needs Run. Errors: NotFound (there
 // is none), Unavailable.
 func (c *TakeOvers) Answer(ctx context.Context, id ident.GroupID, accept bool) error {
-	err := c.decide(id, func(_ *member.Group, note *member.Continuation) error {
+	err := c.decide(id, func(_ *store.Tx, _ *member.Group, note *member.Continuation) error {
 		switch {
 		case note.Offer == nil:
 			return fault.New(fault.NotFound, opContinue, "no member has continued it").Because(reason.NoRequest)
@@ -66,7 +66,7 @@ func (c *TakeOvers) Answer(ctx context.Context, id ident.GroupID, accept bool) e
 }
 
 // decide stores the user's decision about a stranded group, for member.TaskContinue to carry out.
-func (c *TakeOvers) decide(id ident.GroupID, change func(*member.Group, *member.Continuation) error) error {
+func (c *TakeOvers) decide(id ident.GroupID, change func(*store.Tx, *member.Group, *member.Continuation) error) error {
 	return c.Core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		g, err := c.Get(tx, id)
 		if err != nil {
@@ -74,7 +74,7 @@ func (c *TakeOvers) decide(id ident.GroupID, change func(*member.Group, *member.
 		}
 		c.Strand(tx, fx, g)
 		note, _ := member.TaskContinue.Note(tx, id)
-		if err := change(g, &note); err != nil {
+		if err := change(tx, g, &note); err != nil {
 			return err
 		}
 		member.TaskContinue.SetNote(tx, id, c.Core.NowMS(), note)

@@ -40,7 +40,7 @@ func (c *TakeOvers) completeSuccessor(ctx context.Context, e store.GroupTask, s 
 		}
 		if first {
 			c.NoticeMoved(tx, fx, g)
-			if err := errors.Join(c.NoteRevived(tx, s.id, s.Excluded), c.releaseHeld(tx, fx, s.id, g)); err != nil {
+			if err := errors.Join(c.NoteRevived(tx, s.id, s.Excluded), c.releaseHeld(tx, fx, s.id, g), c.dropCensus(tx, s.id)); err != nil {
 				return err
 			}
 		}
@@ -114,7 +114,7 @@ func (c *TakeOvers) admittedAfter(s *stranding, commit uint64) []ident.AccountID
 			invited = append(invited, in.Accounts()...)
 		}
 	}
-	return slices.DeleteFunc(c.guestsOf(s.state), func(who ident.AccountID) bool {
+	return slices.DeleteFunc(c.guestsOf(c.censusOf(s.state)), func(who ident.AccountID) bool {
 		m := s.state.Member(who)
 		gained := m != nil && m.Joined > commit || slices.Contains(invited, who)
 		return !gained || slices.Contains(s.Excluded, who)
@@ -162,7 +162,7 @@ func (c *TakeOvers) repeatMissed(tx *store.Tx, s *stranding, g *member.Group) er
 			return g.Includes(who) || g.State.WasMember(who) || slices.Contains(g.State.Banned(), who)
 		})
 		invitations, err := c.admin.WantStanding(member.MaxHistory, missing)
-		if err := errors.Join(err, c.oweRoles(tx, g, s.state, groups.Plain)); err != nil {
+		if err := errors.Join(err, c.oweRoles(tx, g, c.censusOf(s.state), groups.Plain)); err != nil {
 			return err
 		}
 		all = append(all, invitations...)
@@ -177,12 +177,12 @@ func (c *TakeOvers) repeatMissed(tx *store.Tx, s *stranding, g *member.Group) er
 }
 
 // oweRoles notes the roles in old from least upward, for restoreRoles on any device of the account.
-func (c *TakeOvers) oweRoles(tx *store.Tx, g *member.Group, old *groups.State, least groups.Role) (failed error) {
+func (c *TakeOvers) oweRoles(tx *store.Tx, g *member.Group, old *groups.Census, least groups.Role) (failed error) {
 	subject := string(g.ID[:])
 	for _, owed := range c.Core.Docs(tx).Elements(devicesync.GroupOwedRoles, subject) {
 		failed = errors.Join(failed, c.Core.Docs(tx).Discard(devicesync.GroupOwedRoles, subject, owed))
 	}
-	for _, m := range old.Members() {
+	for _, m := range old.Members {
 		if m.Account != c.Core.Me && m.Role >= least {
 			owed := append([]byte{byte(m.Role)}, m.Account[:]...)
 			failed = errors.Join(failed, c.Core.Docs(tx).Add(devicesync.GroupOwedRoles, subject, owed))

@@ -40,6 +40,7 @@ type View struct {
 	ReadmissionAt time.Time // from when no approval is needed; zero: none is
 	// AbandonedSince is the time of the last activity of an admin if a member can take over, and otherwise zero.
 	AbandonedSince time.Time
+	AdminWait      *AdminWait        // nil: an admin is active, or a member can take over
 	TakeOver       *TakeOver         // nil: none is pending
 	Stranded       *member.Stranding // nil: it is not
 	Advice         advice.Advice

@@ -31,7 +31,7 @@ func New(e *member.Engine, a *advice.Advisor) *Viewer { return &Viewer{e, a} }
 // ViewOf returns the View of g.
 func (c *Viewer) ViewOf(tx *store.Tx, g *member.Group) View {
 	out := View{ID: c.ConversationOf(tx, g.ID), Status: g.View.Status, Name: g.Name, Known: g.Name,
-		Warning: g.Warning, Cause: g.View.Cause, Stranded: c.StrandingOf(tx, g)}
+		Warning: g.Warning, Cause: g.View.Cause, Stranded: c.StrandingOf(tx, g), AdminWait: c.adminWait(tx, g)}
 	if known, ok := c.Core.Docs(tx).Get(devicesync.GroupKnown, string(g.ID[:])); ok {
 		out.Known = naming.Clean(string(known))
 	}

@@ -37,6 +37,7 @@ type Group struct {
 	ReadmissionAt *Millis  `json:"readmission_at,omitempty"`
 	// when an admin was last active, if a member can take over
 	AbandonedSince int64           `json:"abandoned_since,omitempty"`
+	AdminWait      *GroupAdminWait `json:"admin_wait,omitempty"`
 	TakeOver       *GroupTakeOver  `json:"take_over,omitempty"`
 	Stranded       *GroupStranding `json:"stranded,omitempty"`
 	// accounts whose removal a restore has undone; messages wait for an admin or group.send-anyway
@@ -172,6 +173,9 @@ func GroupOf(g client.Group, name func(ident.AccountID) string) Group {
 	if !g.AbandonedSince.IsZero() {
 		d.AbandonedSince = g.AbandonedSince.UnixMilli()
 	}
+	if w := g.AdminWait; w != nil {
+		d.AdminWait = &GroupAdminWait{KeysLost: w.KeysLost, TakeOverFrom: Millis(w.TakeOverFrom)}
+	}
 	if s := g.Stranded; s != nil {
 		d.Stranded = &GroupStranding{MembersFrom: Millis(s.MembersFrom)}
 		if g.Offered() {
@@ -265,4 +269,10 @@ type GroupLinks struct {
 type GroupLinkMade struct {
 	GroupID string `json:"group_id"`
 	GroupLink
+}
+
+// GroupAdminWait is set while a group seems to have no working admin, and no member can take over yet.
+type GroupAdminWait struct {
+	KeysLost     bool   `json:"keys_lost,omitempty"` // otherwise the admins are only away
+	TakeOverFrom Millis `json:"take_over_from"`
 }

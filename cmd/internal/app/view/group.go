@@ -44,6 +44,13 @@ func (v Group) Write(w io.Writer, st render.Style, now time.Time) {
 	} else if !v.AbandonedSince.IsZero() {
 		fmt.Fprintln(w, st.Red("! no admin has been active since "+render.Day(v.AbandonedSince, now)+". A member can take over:"))
 		fmt.Fprintln(w, "  "+v.Command+" take-over "+render.Quote(refs.GroupArg(v.Group)))
+	} else if wait := v.AdminWait; wait != nil {
+		why := "! changes and admissions wait for an admin."
+		if wait.KeysLost {
+			why = "! changes and admissions wait, because no admin has the group's keys."
+		}
+		fmt.Fprintln(w, st.Red(why))
+		fmt.Fprintln(w, "  Unless one returns, a member can take over from "+render.Day(wait.TakeOverFrom, now)+".")
 	}
 	v.writeRevived(w, st)
 	v.writeAdvice(w, st, now)
