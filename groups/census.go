@@ -14,7 +14,8 @@ type Census struct {
 	Info    Info
 	Members []Listed
 	Banned  []ident.AccountID
-	// Head, Roster and Keys are those of a Continuation.
+	// Head, Roster and Keys are those of a Continuation. A revoked device may have written a census that was decoded, so its Keys
+	// are zero, and its Roster is that of the accounts that it lists.
 	Head   uint64
 	Roster [32]byte
 	Keys   OwnKeys
@@ -32,9 +33,7 @@ func (s *State) Census(guests []ident.AccountID) *Census {
 	for _, id := range guests {
 		c.Members = append(c.Members, Listed{Account: id})
 	}
-	for _, m := range s.core.members {
-		c.Members = append(c.Members, Listed{m.Account, m.Role})
-	}
+	c.Members = append(c.Members, s.listed()...)
 	return c
 }
 
@@ -51,9 +50,6 @@ func (c *Census) Encode() []byte {
 	b.AddUint8(uint8(c.Form))
 	c.Info.add(&b)
 	b.AddUint64(c.Head)
-	b.AddBytes(c.Roster[:])
-	b.AddUint64(c.Keys.logged)
-	b.AddBytes(c.Keys.leaves[:])
 	b.AddUint16(uint16(len(c.Members)))
 	for _, m := range c.Members {
 		b.AddBytes(m.Account[:])
@@ -71,8 +67,7 @@ func DecodeCensus(b []byte) (*Census, error) {
 	var version uint8
 	var members uint16
 	ok := s.ReadUint8(&version) && version == formatVersion && s.CopyBytes(c.Group[:]) && s.ReadUint8((*uint8)(&c.Form)) &&
-		c.Form <= FormPublic && c.Info.read(&s) && s.ReadUint64(&c.Head) && s.CopyBytes(c.Roster[:]) &&
-		s.ReadUint64(&c.Keys.logged) && s.CopyBytes(c.Keys.leaves[:]) && s.ReadUint16(&members)
+		c.Form <= FormPublic && c.Info.read(&s) && s.ReadUint64(&c.Head) && s.ReadUint16(&members)
 	for ok && len(c.Members) < int(members) {
 		var m Listed
 		ok = s.CopyBytes(m.Account[:]) && s.ReadUint8((*uint8)(&m.Role)) && m.Role <= Admin
@@ -86,5 +81,6 @@ func DecodeCensus(b []byte) (*Census, error) {
 	if !ok {
 		return nil, fault.New(fault.Corrupt, "decode census", "malformed")
 	}
+	c.Roster = rosterOf(c.Members, c.Banned)
 	return c, nil
 }

@@ -26,8 +26,23 @@ func TestCensusKeepsRolesGuestsAndBans(t *testing.T) {
 	if !reflect.DeepEqual(got.Members, want) || !reflect.DeepEqual(got.Banned, []ident.AccountID{accountOf(3)}) {
 		t.Errorf("got %v and the bans %v, want %v and account 3", got.Members, got.Banned, want)
 	}
-	if !got.Info.Equal(&c.Info) || !reflect.DeepEqual(got.Continuation(c.Group), c.Continuation(c.Group)) {
-		t.Errorf("got %+v, want %+v", got, c)
+	if record := got.Continuation(c.Group); !got.Info.Equal(&c.Info) || record.Head != c.Head || !record.FromCensus() {
+		t.Errorf("got %+v, want %+v without keys", got, c)
+	}
+}
+
+// Members follow a census whose roster is their own, so it must cover every account that gets an invitation.
+func TestRosterOfACensusCoversItsGuests(t *testing.T) {
+	c := censusOfThree(t)
+	for _, same := range []bool{false, true} {
+		got, err := DecodeCensus(c.Encode())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if (got.Roster == c.Roster) != same {
+			t.Errorf("with %d accounts: got the group's roster %t, want %t", len(c.Members), !same, same)
+		}
+		c.Members = c.Members[1:]
 	}
 }
 

@@ -29,6 +29,9 @@ type Continuation struct {
 	Vouch     []byte   // of the account By for Statement; the reader must verify it
 }
 
+// FromCensus reports whether the founder had only a census of the group, which another device had written.
+func (c *Continuation) FromCensus() bool { return c.Keys == OwnKeys{} }
+
 func (c *Continuation) fields() []byte {
 	return slices.Concat(c.By[:], c.Successor[:], binary.BigEndian.AppendUint64(nil, c.Head), c.Roster[:],
 		binary.BigEndian.AppendUint64(nil, c.Keys.logged), c.Keys.leaves[:])
@@ -69,12 +72,21 @@ func (k *SuccessionKey) OpenContinuation(b []byte) (*Continuation, error) {
 }
 
 // Roster returns a hash of the members, their roles and the bans.
-func (s *State) Roster() [32]byte {
-	var b []byte
+func (s *State) Roster() [32]byte { return rosterOf(s.listed(), s.Banned()) }
+
+func (s *State) listed() (all []Listed) {
 	for _, m := range s.Members() {
+		all = append(all, Listed{m.Account, m.Role})
+	}
+	return all
+}
+
+func rosterOf(members []Listed, banned []ident.AccountID) [32]byte {
+	var b []byte
+	for _, m := range members {
 		b = append(append(b, byte(m.Role)), m.Account[:]...)
 	}
-	for _, id := range s.Banned() {
+	for _, id := range banned {
 		b = append(append(b, 0xff), id[:]...)
 	}
 	return hash(labelRoster, b)

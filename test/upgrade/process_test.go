@@ -119,12 +119,13 @@ func TestRollingUpgradeUnderLoadLosesNothing(t *testing.T) {
 	}
 }
 
+var accountID = regexp.MustCompile(`05[0-9a-f]{64}`)
+
 // People upgrade their devices one at a time. Each release links a device of the other here.
 func TestDevicesOfTwoReleasesShareAnAccount(t *testing.T) {
 	testenv.Long(t)
 	old, current := build(t, lastRelease().commit), build(t, "")
 	l := newLab(t, current)
-	accountID := regexp.MustCompile(`05[0-9a-f]{64}`)
 	bob := accountID.FindString(l.ok(current, "sessionctl", "--json", "-p", "bob", "init", "--name", "bob"))
 	created, words := l.createAlice(current)
 	l.ok(current, "sessionctl", "-p", "bob", "contact", "add", accountID.FindString(created), "--nick", "alice")

@@ -90,7 +90,11 @@ func (box *Mailbox) Subscribe(ctx context.Context, plan func(*store.Tx) (Subscri
 		if err == nil {
 			continue // resubscribe immediately
 		}
-		delay = min(retry.NextDelay(delay, err), 10*time.Second)
+		if errors.Is(err, fault.NotFound) && !box.c.Core.RecentlyRestored() && delay >= time.Second {
+			delay = retry.Double(delay, time.Second, 10*time.Minute) // nobody is likely to store the group again
+		} else {
+			delay = min(retry.NextDelay(delay, err), 10*time.Second)
+		}
 		box.c.Core.Log.Debug("group subscription ended", "error", err)
 		retry.Wait(ctx, turned, box.c.RetryAfter(delay))
 	}

@@ -79,6 +79,9 @@ func (c *Rebaser) compareLogs(ctx context.Context, e store.GroupTask) error {
 			return c.Settle(tx, fx, g)
 		}
 		wait := min(max(c.Core.NowMS().Sub(l.Since)/8, 2*member.CompareAfter), rarestCompare)
+		if c.Core.NowMS().Sub(l.Since) >= core.RestoreWindow { // those who could repair it have had their time
+			wait = time.Hour
+		}
 		member.TaskCompare.SetNote(tx, g.ID, c.After(retry.Jitter(wait/2, wait)), l)
 		return tx.Err()
 	})

@@ -25,7 +25,7 @@ func (w *comparison) confirm(ctx context.Context, own *groups.State) error {
 	}
 	_, _, err := w.c.Request(ctx, w.Group, member.SeedKey{Seed: admin}, own.Regrant(w.c.Core.Net.Now()))
 	if err != nil || !loss.recent {
-		return err
+		return unlessRefused(err)
 	}
 	kept := core.Load(w.c.Core, func(tx *store.Tx) []store.KeptCommit { return tx.KeptCommits(w.Group, 0) })
 	if len(kept) == 0 {

@@ -35,6 +35,9 @@ type Record struct {
 	EndedAt unixms.Time
 	// Unproven means that it is from before the account's last recovery, so that its vouch cannot be checked.
 	Unproven bool
+	// Unforked is set for a record from a census if the author's certificates include the newest that this device knew on the lost
+	// cluster. No device that it knows to be revoked has then written the census.
+	Unforked bool
 }
 
 // Repudiator returns the account that has repudiated a successor in favor of another, or false. All its records of the first are
@@ -83,13 +86,17 @@ func (c *Successors) ReadContinuations(ctx context.Context, id ident.GroupID, pi
 		if !ok {
 			continue
 		}
-		if r.Unproven && r.EndedAt > stored.StoredAt && entry.By != c.Core.Me {
+		unproven := r.Unproven && r.EndedAt > stored.StoredAt
+		if (unproven || entry.FromCensus()) && entry.By != c.Core.Me {
 			if _, fetched := earlier[entry.By]; !fetched {
 				if earlier[entry.By], err = c.loggedChains(ctx, entry.By, pinned[entry.By]); err != nil {
 					return nil, err
 				}
 			}
-			r = r.proven(l.Key, earlier[entry.By], stored.StoredAt)
+			if unproven {
+				r = r.proven(l.Key, earlier[entry.By], stored.StoredAt)
+			}
+			r.Unforked = len(earlier[entry.By]) > 0
 		}
 		l.Records = append(l.Records, r)
 	}

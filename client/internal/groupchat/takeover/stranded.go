@@ -58,6 +58,16 @@ func (s *stranding) knowsNewerKeys(r successor.Record) bool {
 	return s.state != nil && r.Keys.Precede(s.state.Member(r.By))
 }
 
+// trustsCensus reports whether the census behind a record is safe to follow. The author's recovery must not make that of a
+// revoked device valid.
+func (s *stranding) trustsCensus(r successor.Record) bool {
+	if s.state == nil || r.Roster == s.state.Roster() {
+		return true
+	}
+	head, _ := s.state.Head()
+	return r.Unforked && r.Head >= head
+}
+
 func (c *TakeOvers) StrandingOf(tx *store.Tx, g *member.Group) *stranding {
 	s := &stranding{id: g.ID, admins: c.Admins(tx, g.ID), removal: c.Local(tx, g).Removal}
 	s.Continuation, _ = member.TaskContinue.Note(tx, g.ID)
@@ -198,12 +208,13 @@ func (c *TakeOvers) followRecords(s *stranding, l *successor.ContinuationLog) (a
 	s.Offer = nil
 	early := c.Core.NowMS() < c.MembersContinueFrom()
 	for _, r := range l.Records {
-		own := r.By == c.Core.Me
+		own, outdated := r.By == c.Core.Me, !r.FromCensus() && s.knowsNewerKeys(r)
+		doubted := outdated || r.FromCensus() && !s.trustsCensus(r)
 		switch {
 		case own && s.disowns(r):
-		case !own && (r.EndedAt != 0 || early && s.knowsNewerKeys(r)):
+		case !own && (r.EndedAt != 0 || early && outdated):
 			awaited = awaited || early && s.isAdmin(r.By)
-		case own, r.Successor == s.Accepted, s.isAdmin(r.By) && !s.knowsNewerKeys(r):
+		case own, r.Successor == s.Accepted, s.isAdmin(r.By) && !doubted:
 			if err := c.successors.Adopt(l.Key, r.By, r.Successor, nil); err != nil {
 				return false, err
 			}

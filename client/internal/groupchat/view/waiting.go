@@ -39,7 +39,7 @@ func (c *Viewer) adminWait(tx *store.Tx, g *member.Group) *AdminWait {
 		return nil
 	}
 	lost := c.adminsLostKeys(tx, g, active)
-	if !lost && member.LastCurrent(tx, g.ID).Sub(active) < silentFor {
+	if !lost && member.LastCurrent(tx, g.ID).Sub(max(active, c.Core.RestoreTime(tx))) < silentFor {
 		return nil
 	}
 	return waitUntil(active.Add(absence), now, lost)
