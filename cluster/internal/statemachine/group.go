@@ -299,6 +299,9 @@ func (x *run) install(c *envelope.Commit, slots []staged, body []byte) {
 	for _, s := range slots {
 		s.e.ttl = takenIn | uint32(c.Generation)
 		x.m.setExpiry(box, envelope.GroupSlots, s.seq, s.e, 0)
+		if x.repairs != nil {
+			x.repairs.current = append(x.repairs.current, s.seq)
+		}
 	}
 	g.index, g.generation, g.last = c.Index, c.Generation, envelope.CommitHash(body)
 	g.read, g.write, g.mod, g.form = c.Read, c.Write, c.Mod, c.Form

@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"bytes"
 	"math"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -47,7 +48,14 @@ func (x *run) noteForRepair(c *envelope.Commit) {
 	}
 	s.joins = 0
 	// A device of release 0.7 sends no Regrant.
-	s.confirmed = s.confirmed || !x.repairs && x.afterRestore()
+	s.confirmed = s.confirmed || x.repairs == nil && x.afterRestore()
+}
+
+// A repairRun spares each commit of a repair two searches through all slots, which would hold up the swarm for seconds.
+type repairRun struct {
+	slots   []envelope.Slot // of the commit that is being stored
+	current []envelope.Seq  // the slots of the generation in force, if the repair has begun that
+	begun   bool
 }
 
 // A link is one commit of a repair.
@@ -74,7 +82,7 @@ func (c *Config) CheckRepairs() *fault.Error {
 
 // repairRequest applies a request whose only operation is a Repair. Its signer may be unknown to the mailbox.
 func (m *Machine) repairRequest(r *envelope.Request, op envelope.Repair) Result {
-	x := &run{View: &m.View, m: m, id: r.Mailbox, box: m.mailbox(r.Mailbox), whole: true, repairs: true}
+	x := &run{View: &m.View, m: m, id: r.Mailbox, box: m.mailbox(r.Mailbox), whole: true, repairs: new(repairRun)}
 	// The source is spent even if the repair fails, so that a small request cannot repeat much work.
 	stream, err := x.takeStaged(op.Source)
 	emptied := len(x.events)
@@ -143,6 +151,11 @@ func (x *run) linksOf(stream []byte) ([]link, *fault.Error) {
 		bare := i == 0 && links[i].stored != 0 && len(k.Slots) == 0
 		if !bare && envelope.SlotsRoot(k.Slots) != c.SlotsRoot {
 			return nil, refuseRepair(fault.Invalid, "commit %d lacks key slots", c.Index)
+		}
+		for j := 1; j < len(k.Slots); j++ {
+			if bytes.Compare(k.Slots[j-1].Locator[:], k.Slots[j].Locator[:]) >= 0 {
+				return nil, refuseRepair(fault.Invalid, "the key slots of commit %d are out of order", c.Index)
+			}
 		}
 		if len(k.Slots) > 0 {
 			sets++
@@ -290,6 +303,7 @@ func (x *run) appendLink(l *link) *fault.Error {
 			return err
 		}
 	}
+	x.repairs.slots = l.Slots
 	head := x.box.certsHead()
 	if _, err := x.op(envelope.Store{Namespace: envelope.GroupLog, IfHead: &head, Body: l.Commit}); err != nil {
 		return err

@@ -200,7 +200,7 @@ type run struct {
 	certsSeen  bool     // the request's certificate is in the log already: this is a retry
 	whole      bool     // mode all
 	readOnly   bool
-	repairs    bool                     // the stores are those of a Repair, which has checked its signer
+	repairs    *repairRun               // set if the stores are those of a Repair, which has checked its signer
 	change     envelope.AuthorityChange // the request's change to an account's authority; 0: none
 	appended   appended                 // the previous operation's effect on the log
 	dirty      bool                     // box changed

@@ -21,19 +21,25 @@ type staged struct {
 
 // stagedSlots returns the live staged slots of a root in the order of their locators.
 func (x *run) stagedSlots(root [32]byte) (out []staged) {
+	add := func(seq envelope.Seq) {
+		e, ok := x.mail(x.box.owner, envelope.GroupSlots, seq)
+		if _, taken := e.committedIn(); ok && !taken && !x.expired(e.expiry) && bytes.HasPrefix(e.body, root[:]) {
+			out = append(out, staged{seq, e})
+		}
+	}
+	if x.repairs != nil {
+		for _, s := range x.repairs.slots {
+			add(x.keyed(x.box.owner, envelope.GroupSlots, s.Locator))
+		}
+		return out
+	}
 	prefix := keyKey(x.box.owner, envelope.GroupSlots, [envelope.KeySize]byte{})[:ownerSize+2]
 	for from := prefix; ; {
 		k, p := x.r.Next(TableKey, from)
 		if !bytes.HasPrefix(k, prefix) || len(p) != 8 {
 			return out
 		}
-		seq := envelope.Seq(binary.BigEndian.Uint64(p))
-		if e, ok := x.mail(x.box.owner, envelope.GroupSlots, seq); ok && !x.expired(e.expiry) &&
-			bytes.HasPrefix(e.body, root[:]) {
-			if _, taken := e.committedIn(); !taken {
-				out = append(out, staged{seq, e})
-			}
-		}
+		add(envelope.Seq(binary.BigEndian.Uint64(p)))
 		from = append(append(make([]byte, 0, len(k)+1), k...), 0)
 	}
 }
@@ -62,12 +68,25 @@ func (x *run) eachSlot(fn func(staged) bool) {
 
 // retireSlots sets the committed slots of earlier generations to expire after keyLife.
 func (x *run) retireSlots() {
-	x.eachSlot(func(s staged) bool {
+	retire := func(s staged) bool {
 		if s.e.expiry == 0 {
 			x.m.setExpiry(x.box, envelope.GroupSlots, s.seq, s.e, x.after(x.keyLife()))
 		}
 		return true
-	})
+	}
+	r := x.repairs
+	if r == nil || !r.begun {
+		x.eachSlot(retire)
+	} else {
+		for _, seq := range r.current {
+			if e, ok := x.mail(x.box.owner, envelope.GroupSlots, seq); ok {
+				retire(staged{seq, e})
+			}
+		}
+	}
+	if r != nil {
+		r.current, r.begun = nil, true
+	}
 }
 
 // dropRetired drops slots older than the kept generations, oldest first, until at least count slots and bytes

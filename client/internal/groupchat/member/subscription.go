@@ -90,10 +90,9 @@ func (box *Mailbox) Subscribe(ctx context.Context, plan func(*store.Tx) (Subscri
 		if err == nil {
 			continue // resubscribe immediately
 		}
-		if errors.Is(err, fault.NotFound) && !box.c.Core.RecentlyRestored() && delay >= time.Second {
-			delay = retry.Double(delay, time.Second, 10*time.Minute) // nobody is likely to store the group again
-		} else {
-			delay = min(retry.NextDelay(delay, err), 10*time.Second)
+		delay = retry.NextDelay(delay, err)
+		if !errors.Is(err, fault.NotFound) || core.Load(box.c.Core, box.c.Core.SuspectsRestore) { // otherwise nobody is likely to store the group again
+			delay = min(delay, 10*time.Second)
 		}
 		box.c.Core.Log.Debug("group subscription ended", "error", err)
 		retry.Wait(ctx, turned, box.c.RetryAfter(delay))

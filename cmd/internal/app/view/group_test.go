@@ -133,3 +133,16 @@ func TestGroupTextCannotDriveTheTerminal(t *testing.T) {
 		t.Errorf("control characters reach the terminal: %q", s)
 	}
 }
+
+func TestGroupWithoutAWorkingAdminSaysWhyAndUntilWhen(t *testing.T) {
+	for lost, why := range map[bool]string{false: "wait for an admin", true: "no admin has the group's keys"} {
+		g := busyGroup()
+		g.AdminWait = &client.GroupAdminWait{KeysLost: lost, TakeOverFrom: noon.AddDate(0, 2, 0)}
+		var out strings.Builder
+		view(g).Write(&out, render.Style{}, noon)
+		if until := "take over from " + render.Day(g.AdminWait.TakeOverFrom, noon); !strings.Contains(out.String(), why) ||
+			!strings.Contains(out.String(), until) {
+			t.Errorf("got\n%s\nwant %q and %q", &out, why, until)
+		}
+	}
+}
