@@ -2,6 +2,7 @@ package histories
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -70,4 +71,17 @@ func (c *Histories) failOrphans(tx *store.Tx, fx *core.Effects) {
 			Reason: reason.Of(reason.QueuedElsewhere)})
 	}
 	tx.PruneQueuedElsewhere()
+}
+
+// adoptOrphan undoes failOrphans for m if other is the same attempt in the outbox of a device of the account, and reports whether
+// it has. Several devices can queue a scheduled message, and this one may have known only of the removed one.
+func (c *Histories) adoptOrphan(tx *store.Tx, fx *core.Effects, m, other *store.Message, sender ident.DeviceID) bool {
+	orphan := m.State == store.StateFailed && strings.Contains(m.Cause, reason.TextQueuedOnRemoved)
+	active := slices.ContainsFunc(c.siblings(), func(d account.Device) bool { return d.ID == sender })
+	if !orphan || !active || other.State != store.StateQueued || other.SentAt != m.SentAt {
+		return false
+	}
+	m.State, m.Cause, m.ExpiresAt = other.State, other.Cause, other.ExpiresAt
+	c.convs.SaveState(tx, fx, m)
+	return true
 }

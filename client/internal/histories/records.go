@@ -87,7 +87,8 @@ func (im *importer) message(rec *history.Message) {
 		if im.isOwnAttempt(&m) {
 			return
 		}
-		if im.c.convs.Merge(im.tx, im.fx, old, &m) {
+		adopted := im.unsent.Message == m.ID && im.c.adoptOrphan(im.tx, im.fx, &old, &m, im.unsent.Device)
+		if im.c.convs.Merge(im.tx, im.fx, old, &m) || adopted {
 			im.changed = true
 			im.noteQueued(&m)
 		}
