@@ -173,17 +173,23 @@ func readmissionLateLimit(t transfer, d *device) limit {
 func (m *model) adminLimit(g *group, v client.Group) limit {
 	for _, member := range v.Members {
 		a := find(m.accounts, func(a *account) bool { return a.id == member.Account })
-		if member.Role == client.RoleAdmin && a != nil && a.absentSince().Before(never) {
+		if member.Role == client.RoleAdmin && a != nil && (a.absentSince().Before(never) || v.Stranded != nil && g.isGone(a)) {
 			return limitAbsence
 		}
 	}
 	return writeLimit(g.created.by, g.created.at)
 }
 
+// isGone reports whether an account has stopped opening the app, or has left g.
+func (g *group) isGone(a *account) bool {
+	s := g.member(a)
+	return a.absentSince().Before(never) || s.left.by != nil && s.left.at.After(s.admitted) && !s.certain.isOpen()
+}
+
 // admissionLimit returns the limit by which d waits to enter g, which may be nil, or to move it to a continued cluster: all its
-// admins have stopped opening the app.
+// admins have stopped opening the app, or have left.
 func (o *oracle) admissionLimit(d *device, g *group) limit {
-	if g == nil || slices.ContainsFunc(o.admins(g), func(a *account) bool { return a.absentSince().Equal(never) }) {
+	if g == nil || slices.ContainsFunc(o.admins(g), func(a *account) bool { return !g.isGone(a) }) {
 		return noLimit
 	}
 	if v := o.views[d].groups[g]; v.Status == client.GroupWaiting || v.Status == client.GroupReturning || v.Stranded != nil {
