@@ -338,7 +338,9 @@ func (c *Admin) dropOutdatedReturns(ctx context.Context, id ident.GroupID) error
 			}
 			m := g.State.Member(ask.Account)
 			stranger := m == nil && !g.State.WasMember(ask.Account) && c.StandingInvite(g, ask.Account) == nil // see keepReturn
-			if stranger || m != nil && m.Joined <= uint64(len(log)) && ask.At < log[m.Joined-1].StoredAt.Add(c.crossing(tx, g, m)) {
+			earlier := m != nil && m.Joined <= uint64(len(log)) && ask.At < log[m.Joined-1].StoredAt.Add(c.crossing(tx, g, m))
+			// A repair gives the join a later time. Keys that a recovery has left behind are not in use, whatever the time.
+			if stranger || earlier && !c.predatesRecovery(tx, g, m) {
 				tx.DropGroupAsk(ask.N)
 				c.Changed(tx, fx, id)
 			}
