@@ -19,14 +19,29 @@ func (m *model) admins(g *group) []*account {
 	return filter(m.accounts, func(a *account) bool { return a == g.created.by.account || !g.member(a).promoted.IsZero() })
 }
 
-// lostAllAdmins applies if a group has several admins, and each has lost a device. Only a sole admin keeps spare keys.
+// lostAllAdmins applies if a group has several admins, and each has lost a device. Only a sole admin keeps spare keys,
+// so it also applies if she has lost those too.
 func lostAllAdmins(m *model, f finding) bool {
 	admins := filter(m.admins(f.group), func(a *account) bool {
 		s := f.group.member(a)
 		return !a.isDeleted && s.possible.isOpen() && !s.demoted.After(s.promoted)
 	})
 	keptDevices := func(a *account) bool { return !slices.ContainsFunc(a.devices, (*device).removed) }
+	if len(admins) == 1 {
+		return m.lostSpareKeys(admins[0])
+	}
 	return len(admins) > 1 && !slices.ContainsFunc(admins, keptDevices)
+}
+
+// lostSpareKeys reports whether all devices of a were lost before one could store again what a restore had undone.
+func (m *model) lostSpareKeys(a *account) bool {
+	return slices.ContainsFunc(m.rollbacks, func(r rollback) bool {
+		had := filter(a.devices, func(d *device) bool { return d.born.Before(r.lost.until) })
+		storedAgain := func(d *device) bool {
+			return !d.removed() || d.connected.heldFor(opportunity, r.lost.until).Before(d.removedAt)
+		}
+		return !r.continued && len(had) > 0 && !slices.ContainsFunc(had, storedAgain)
+	})
 }
 
 // lostHeir applies if an heir's devices were lost before they could confirm the departure of the deleted admin.
