@@ -86,6 +86,9 @@ func (n *Network) refetch() {
 	notify.Wake(n.wake)
 }
 
+// Refresh fetches the directory now. Errors: Unavailable.
+func (n *Network) Refresh(ctx context.Context) error { return n.fetch(ctx, fetchTimeout) }
+
 // wantVersion triggers a fetch if the directory is older than the version that a node reported.
 func (n *Network) wantVersion(version uint64) {
 	if d := n.Directory(); d == nil || d.Version < version || version == 0 {

@@ -1,6 +1,9 @@
 package core
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // The cluster's limit keep-days sets every lifetime that matters to a device that is away: one that returns within
 // it has missed nothing.
@@ -16,6 +19,14 @@ const leastSeenFor = 60 * Day
 
 // KeepDays returns the cluster's limit keep-days.
 func (c *Core) KeepDays() int { return c.Net.Directory().KeepDays() }
+
+// RefreshLimits makes KeepDays current. Otherwise it can be a quarter of an hour old.
+func (c *Core) RefreshLimits(ctx context.Context) error {
+	if n, ok := c.Net.(interface{ Refresh(context.Context) error }); ok {
+		return n.Refresh(ctx)
+	}
+	return nil
+}
 
 // Keep returns how long nodes keep direct mail, invitations, requests and histories.
 func (c *Core) Keep() time.Duration { return time.Duration(c.KeepDays()) * Day }

@@ -60,6 +60,9 @@ func (c *TakeOvers) TakeOver(ctx context.Context, id ident.GroupID) error {
 	if err := c.CatchUp(ctx, id); err != nil {
 		return err
 	}
+	if err := c.Core.RefreshLimits(ctx); err != nil { // an announcement cannot be taken back
+		return err
+	}
 	s, watch := c.stateOf(id)
 	now, absence := c.Core.NowMS(), succession.Absence(c.Core.Keep())
 	switch _, pending := watch.Pending(now); {
