@@ -6,7 +6,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/forPelevin/gomoji"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/client/internal/content"
@@ -51,7 +50,7 @@ func (c *Client) Message(ref Ref) MessageHandle { return MessageHandle{c, ref} }
 // React adds an emoji reaction to the message. Errors: NotFound, Invalid, Denied (this device was revoked,
 // the peer is blocked, or the account is not a member of the group).
 func (h MessageHandle) React(ctx context.Context, emoji string) (Message, error) {
-	if _, err := gomoji.GetInfo(emoji); err != nil {
+	if !content.IsEmoji(emoji) {
 		return Message{}, fault.New(fault.Invalid, "react", "%q is not an emoji: want one, such as 👍", emoji)
 	}
 	return h.react(ctx, &bodyv1.Reaction{Emoji: emoji})

@@ -22,7 +22,7 @@ type ContactChange struct {
 }
 
 // ContactChanges returns what has changed since the conversation was last cleared, oldest first. For a group it
-// returns the renames of the given members.
+// returns the renames of those of the given members who may post, because a name could carry a message.
 func (h ConversationHandle) ContactChanges(ctx context.Context, members ...ident.AccountID) (out []ContactChange,
 	err error) {
 	if err := ctx.Err(); err != nil {
@@ -37,6 +37,7 @@ func (h ConversationHandle) ContactChanges(ctx context.Context, members ...ident
 		if id, ok := h.peer.(ident.GroupID); ok {
 			g, _ := tx.Group(id)
 			since = max(since, g.Since)
+			members = slices.DeleteFunc(slices.Clone(members), func(m ident.AccountID) bool { return !h.c.groups.MayPost(tx, id, m) })
 		}
 		for _, id := range members {
 			for _, r := range tx.ContactChanges(id) {

@@ -36,6 +36,9 @@ type Contact struct {
 	Events    []PeerEvent
 	// NameUnconfirmed reports that Name is only the word of a group's admin.
 	NameUnconfirmed bool
+	// Namesake reports that Name looks like that of the user, of another contact or, in a group, of another member. Show it
+	// with the account's ID.
+	Namesake bool
 }
 
 // PeerEvent is a security-relevant change of a contact's account.
@@ -103,7 +106,7 @@ func (c *Client) contact(tx *store.Tx, id ident.AccountID) Contact {
 	if p.Name != "" {
 		out.Name = p.Name
 	}
-	out.NameUnconfirmed = people.HasPassedName(p)
+	out.NameUnconfirmed, out.Namesake = people.HasPassedName(p), c.people.Direct(tx, id).Namesake
 	out.Contested = c.people.Contested(tx, &p)
 	for _, e := range tx.PeerEvents(id) {
 		out.Events = append(out.Events, PeerEvent{Kind: e.Kind, At: e.At.Time()})

@@ -34,6 +34,7 @@ type Conversation struct {
 	Marked     bool // marked unread by the user
 	LastAt     time.Time
 	LastText   string
+	Namesake   bool // see Contact.Namesake
 	Request    bool
 	Pinned     bool
 	Archived   bool
@@ -188,7 +189,8 @@ func (c *Client) conversation(tx *store.Tx, r store.ConversationRow) Conversatio
 	if id == c.core.Me {
 		out.Type = "self"
 	}
-	out.Name, out.Timer = c.people.Name(tx, id), Timer(c.convs.TimerOf(tx, id))
+	shown := c.people.Direct(tx, id)
+	out.Name, out.Namesake, out.Timer = shown.Name, shown.Namesake, Timer(c.convs.TimerOf(tx, id))
 	return out
 }
 

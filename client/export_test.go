@@ -243,7 +243,7 @@ func inviteText(cluster ident.ClusterID) string {
 func (c *Client) ChangeEarly(peer ident.AccountID, edited, deleted, removed Ref, text string) error {
 	for _, body := range []*bodyv1.Body{
 		{Kind: &bodyv1.Body_Reaction{Reaction: &bodyv1.Reaction{MessageId: edited.ID[:],
-			Author: edited.Author[:], Emoji: "+"}}},
+			Author: edited.Author[:], Emoji: "👍"}}},
 		{Kind: &bodyv1.Body_Edit{Edit: &bodyv1.Edit{MessageId: edited.ID[:],
 			Text: &bodyv1.Text{Text: text}}}},
 		{Kind: &bodyv1.Body_Deletion{Deletion: &bodyv1.Deletion{MessageIds: [][]byte{deleted.ID[:]}}}},

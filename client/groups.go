@@ -63,7 +63,7 @@ type Group struct {
 	Picture     []byte // as it was set: a small image; empty: none
 	Timer       Timer
 	// AdminsOnly means that only admins and moderators can post and start calls. The others can react, vote, and change their
-	// earlier messages. Clients enforce it: see Message.Folded.
+	// earlier messages, which an edit folds. Clients enforce it: see Message.Folded.
 	AdminsOnly bool
 	Role       GroupRole // of this account; "" if it is not a member
 	Generation ident.GroupGeneration
@@ -134,6 +134,7 @@ type GroupMember struct {
 	Invitation string
 	// NameUnconfirmed reports that Name is only an admin's word. The member's next message replaces it.
 	NameUnconfirmed bool
+	Namesake        bool // see Contact.Namesake
 	// Moving is set for a member whose Status is "invited" only because they have yet to come to a continued cluster.
 	Moving bool
 }
@@ -166,9 +167,10 @@ type GroupPending struct {
 	Account ident.AccountID
 	// Name is Account's nickname or the name that it gave itself, which anyone can choose. A request has none until this device
 	// has checked its key, nor if the request has none.
-	Name  string
-	Since time.Time
-	Cause string // the error of the last attempt, or ""
+	Name     string
+	Namesake bool // see Contact.Namesake
+	Since    time.Time
+	Cause    string // the error of the last attempt, or ""
 	// Held reports that an admin must approve the request, the return, or this account's join; Cause says
 	// why.
 	Held bool
@@ -211,7 +213,7 @@ func (c *Client) groupOf(v groupchat.View) Group {
 	}
 	for _, m := range v.Members {
 		g.Members = append(g.Members, GroupMember{Account: m.Account, Name: m.Name, Role: GroupRole(m.Role),
-			Status: m.Status, NameUnconfirmed: m.NameUnconfirmed, Moving: m.Moving,
+			Status: m.Status, NameUnconfirmed: m.NameUnconfirmed, Namesake: m.Namesake, Moving: m.Moving,
 			Unverified: m.Unverified, Joined: m.Joined, Invitation: string(m.Invitation)})
 	}
 	for _, l := range v.Links {

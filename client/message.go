@@ -55,6 +55,7 @@ type Message struct {
 	Conversation  string // the peer's account ID (our own: note to self) or the group ID
 	From          ident.AccountID
 	FromName      string // the sender's nickname or profile name; may be empty
+	FromNamesake  bool   // see Contact.Namesake
 	Mine          bool
 	Request       bool // the sender is not approved
 	Unverified    bool // the sender's key is not verified yet, or may be a removed device's
@@ -83,7 +84,7 @@ type Message struct {
 	Mentions    []ident.AccountID
 	MentionsMe  bool
 	Automatic   bool // the sender marked it as a reply written by a program
-	// Folded is set if its author wrote it while only admins could post: see Group.AdminsOnly. Show it only on request. It is
+	// Folded is set if its author wrote or edited it while only admins could post: see Group.AdminsOnly. Show it only on request. It is
 	// neither unread nor a mention, is not handed out, and arrives as an EventUpdate.
 	Folded bool
 	// QueuedElsewhere is set if it is queued on another device of the account. If that stays off, Resend sends it from this one.
@@ -187,8 +188,9 @@ func (h MessageHandle) MarkHandedOut(ctx context.Context) error {
 
 // message builds a Message from a row and its related data.
 func (c *Client) message(tx *store.Tx, r store.Message) Message {
+	from := c.sender(tx, &r)
 	m := Message{Seq: r.Seq, ID: r.ID, Conversation: r.Conversation, From: r.Sender,
-		FromName: c.people.Name(tx, r.Sender), Mine: r.Mine,
+		FromName: from.Name, FromNamesake: from.Namesake, Mine: r.Mine,
 		Request: r.Request, Unverified: r.Unverified, Text: r.Text, SentAt: r.SentAt.Time(),
 		ReceivedAt: r.ReceivedAt.Time(), Edited: r.Edited,
 		Deleted: r.Deleted, ReplyTo: r.ReplyTo, State: State(r.State), Cause: causeOf(&r),
@@ -202,7 +204,9 @@ func (c *Client) message(tx *store.Tx, r store.Message) Message {
 		return m
 	}
 	tx.Reactions(r.ID, r.Sender, r.Conversation, func(sender ident.AccountID, emoji string) {
-		m.Reactions = append(m.Reactions, Reaction{Emoji: emoji, From: sender})
+		if content.IsEmoji(emoji) {
+			m.Reactions = append(m.Reactions, Reaction{Emoji: emoji, From: sender})
+		}
 	})
 	if !c.core.Failures.Try("read message "+r.ID.Short(), func() { c.addBody(tx, &m, &r) }) {
 		return m.Placeholder()
@@ -238,7 +242,7 @@ func (c *Client) addBody(tx *store.Tx, m *Message, r *store.Message) {
 		n := conv.NoticeOf(k.Notice)
 		m.Notice = &Notice{Kind: NoticeKind(n.Kind), By: n.By, Members: n.Members, Text: n.Text, Call: n.Call,
 			From: n.From, Until: n.Until}
-		m.Text = c.convs.NoticeText(tx, n)
+		m.Text = c.convs.NoticeText(tx, r.Conversation, n)
 	default:
 		m.Unsupported = true
 	}

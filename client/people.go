@@ -206,7 +206,8 @@ func (c *Client) Requests(ctx context.Context) (out []Request, err error) {
 }
 
 func (c *Client) claimedMessage(tx *store.Tx, m store.UnverifiedMessage) Message {
-	return Message{ID: m.ID, Conversation: m.Sender.String(), From: m.Sender, FromName: c.people.Name(tx, m.Sender),
+	from := c.people.Direct(tx, m.Sender)
+	return Message{ID: m.ID, Conversation: m.Sender.String(), From: m.Sender, FromName: from.Name, FromNamesake: from.Namesake,
 		Request: true, Unverified: true, Text: m.Text, SentAt: m.SentAt.Time(), ReceivedAt: m.ReceivedAt.Time()}
 }
 

@@ -34,6 +34,8 @@ func (c *Client) wire() {
 			c.groups.RemoveDeleted,  // as an admin, remove a deleted account
 			c.groups.CheckRecovered, // as an admin, check the keys of a recovered one
 		},
+		InGroup:  c.groups.InGroup,
+		MayPost:  c.groups.MayPost,
 		LateMail: c.groups.DropLateOffers, // drop the invitations that a removed device sent
 	}
 	c.convs.Hooks = conv.Hooks{

@@ -24,8 +24,8 @@ func (a *app) writeMessage(w io.Writer, st render.Style, m client.Message) {
 	a.tryWriting(w, st, m, func() {
 		view.WriteMessage(w, st, m, a.placeOf(m), a.now())
 		view.WriteAttachments(w, st, m, a.now(), a.drawPreviews(m))
-		view.WritePoll(w, st, m, a.displayName)
-		view.WriteReactions(w, st, m, a.displayName)
+		view.WritePoll(w, st, m, a.namesIn(&m))
+		view.WriteReactions(w, st, m, a.namesIn(&m))
 	})
 }
 
@@ -37,7 +37,7 @@ func (a *app) tryWriting(w io.Writer, st render.Style, m client.Message, write f
 }
 
 func (a *app) writeChange(w io.Writer, st render.Style, e client.Event) {
-	a.tryWriting(w, st, *e.Message, func() { view.WriteChange(w, st, e, a.placeOf(*e.Message), a.displayName, a.now()) })
+	a.tryWriting(w, st, *e.Message, func() { view.WriteChange(w, st, e, a.placeOf(*e.Message), a.namesIn(e.Message), a.now()) })
 }
 
 func (a *app) writeMessages(w io.Writer, st render.Style, all []client.Message) {
@@ -77,21 +77,19 @@ func (a *app) writeEvent(w io.Writer, st render.Style, e client.Event) {
 	}
 }
 
-// displayName returns the name that is printed for an account.
-func (a *app) displayName(id ident.AccountID) string {
-	if a.Client == nil || a.Client.Account().ID == id {
-		return "me"
+// namesIn returns the names that are printed with the reactions and votes of m.
+func (a *app) namesIn(m *client.Message) func(ident.AccountID) string {
+	return func(id ident.AccountID) string {
+		if a.Client == nil || a.Client.Account().ID == id {
+			return "me"
+		}
+		peer, _ := ident.ParsePeer(m.Conversation) // nil stands for a direct one
+		return refs.NamesInNotices(context.Background(), a.Client, peer)(id)
 	}
-	return refs.Called(context.Background(), a.Client, id)
 }
 
 func (a *app) peerLabel(id ident.Peer) string {
 	return refs.PeerLabel(context.Background(), a.Client, id)
-}
-
-// isNamesake reports whether an account has chosen the name of another contact.
-func (a *app) isNamesake(id ident.AccountID, name string) bool {
-	return a.groups.IsNamesake(context.Background(), a.Client, id, name)
 }
 
 // placeOf returns the context in which a message is printed.
@@ -103,6 +101,5 @@ func (a *app) placeOf(m client.Message) (p view.Place) {
 		p = a.groups.Of(context.Background(), a.Client, id)
 		p.Hidden = a.oneConversation
 	}
-	p.Namesake = !m.Mine && !m.Request && a.isNamesake(m.From, m.FromName)
 	return p
 }

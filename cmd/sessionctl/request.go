@@ -24,7 +24,7 @@ func (a *app) requestCommand() *cobra.Command {
 	}
 	list := bind(a, listCommand("request"), (*service.Service).ListRequests, noParams,
 		func(w io.Writer, _ render.Style, all []client.Request) {
-			view.WriteRequests(w, all, func(p client.Contact) bool { return a.isNamesake(p.ID, p.Name) }, a.now())
+			view.WriteRequests(w, all, a.now())
 		})
 	list.Long = `list shows who has written to you without being a contact. "claims to be NAME" marks a
 message whose sender is not verified. It moves to that conversation once it is verified,

@@ -85,7 +85,7 @@ func (e *Calls) saveRow(tx *store.Tx, fx *core.Effects, r row, share bool) {
 		before.Outcome, before.Seconds = max(outcome, before.Outcome), max(seconds, before.Seconds)
 		r.record = before
 		notice, raw := r.notice()
-		old.Text, old.Body = e.convs.NoticeText(tx, conv.NoticeOf(notice)), raw
+		old.Text, old.Body = e.convs.NoticeText(tx, old.Conversation, conv.NoticeOf(notice)), raw
 		tx.SetText(old.Seq, old.Text, old.Body)
 		e.convs.EmitUpdate(tx, fx, old)
 	}
@@ -95,7 +95,7 @@ func (e *Calls) addRow(tx *store.Tx, fx *core.Effects, r row) {
 	n, body := r.notice()
 	notice, at := conv.NoticeOf(n), unixms.Time(r.record.GetStartedAt())
 	m := store.Message{ID: r.id, Sender: r.caller, Conversation: r.peer.String(), Body: body,
-		Text: e.convs.NoticeText(tx, notice), SentAt: at, StoredAt: at, ReceivedAt: unixms.Of(fx.Now),
+		Text: e.convs.NoticeText(tx, r.peer.String(), notice), SentAt: at, StoredAt: at, ReceivedAt: unixms.Of(fx.Now),
 		HandedOut: true, Notice: true, Request: r.request, MailboxSeq: max(r.seq, 1)}
 	if peer, direct := r.peer.(ident.AccountID); direct {
 		// Nobody reads a notice, so its timer begins with the call.

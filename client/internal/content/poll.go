@@ -2,6 +2,7 @@ package content
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"math/bits"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -137,4 +140,15 @@ func ParseVote(p *bodyv1.Poll, emoji string) (choices uint32, ok bool) {
 // passed on to siblings like a reaction, but never shown as one.
 func IsVote(r *bodyv1.Reaction) bool {
 	return r.GetRemove() && strings.HasPrefix(r.GetEmoji(), votePrefix)
+}
+
+// ClosesPoll reports whether edited differs from the text in an encoded body only in the state of its poll.
+func ClosesPoll(raw []byte, edited *bodyv1.Text) bool {
+	body, _ := DecodeBody(raw) // nil has no poll
+	before := cmp.Or(body.GetText(), body.GetEdit().GetText())
+	if _, ok := PollOf(before); !ok {
+		return false
+	}
+	before.Poll = edited.GetPoll()
+	return proto.Equal(before, edited)
 }

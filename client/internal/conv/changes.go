@@ -42,6 +42,8 @@ func (c *Conversations) reaction(tx *store.Tx, fx *core.Effects, s Origin, r *bo
 	update := core.UpdateReaction
 	if content.IsVote(r) {
 		update = core.UpdateVote
+	} else if !content.IsEmoji(r.GetEmoji()) {
+		return
 	}
 	if m, ok := tx.MessageOf(ref.Author, ref.ID); ok && m.Conversation == s.Conversation && !m.Deleted {
 		fx.Emit(core.Event{Kind: core.EventUpdate, Row: &m, Contact: &s.By, Text: update})
@@ -160,7 +162,7 @@ func (c *Conversations) Reconcile(tx *store.Tx, fx *core.Effects, ref Ref) {
 	tx.SaveMessage(&m)
 	tx.SetText(m.Seq, m.Text, m.Body)
 	tx.SetMentioned(m.Seq, m.Mentioned)
-	if m.Deleted {
+	if m.Deleted || m.Folded { // the event of an edit has its text
 		c.EmitUpdate(tx, fx, m)
 		return
 	}

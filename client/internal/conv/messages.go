@@ -36,6 +36,14 @@ func (c *Conversations) Fold(tx *store.Tx, fx *core.Effects, m *store.Message) {
 	c.EmitUpdate(tx, fx, row)
 }
 
+// FoldEdited folds the message of an edit whose author may not post. Closing a poll shows no new text.
+func (c *Conversations) FoldEdited(tx *store.Tx, fx *core.Effects, s Origin, edit *bodyv1.Edit) {
+	row, ok := tx.MessageOf(s.By, ident.MessageID(edit.GetMessageId()))
+	if ok && row.Conversation == s.Conversation && !content.ClosesPoll(row.Body, edit.GetText()) {
+		c.Fold(tx, fx, &row)
+	}
+}
+
 // EmitUpdate emits the event for a changed message.
 func (c *Conversations) EmitUpdate(tx *store.Tx, fx *core.Effects, m store.Message) {
 	f := core.Event{Kind: core.EventUpdate, Row: &m}

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/client/call"
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/text/naming"
@@ -99,27 +100,23 @@ func (c *Conversations) TextOf(tx *store.Tx, m *store.Message) string {
 		return m.Text
 	}
 	text := ""
-	c.core.Failures.Try("read message "+m.ID.Short(), func() { text = c.NoticeText(tx, NoticeOf(body.GetNotice())) })
+	c.core.Failures.Try("read message "+m.ID.Short(), func() { text = c.NoticeText(tx, m.Conversation, NoticeOf(body.GetNotice())) })
 	return text
 }
 
 // NoticeText renders a notice as a sentence.
-func (c *Conversations) NoticeText(tx *store.Tx, n *Notice) string {
-	return NoticeSentence(n, c.core.Me, func(id ident.AccountID) string {
-		if name := c.people.Name(tx, id); name != "" {
-			return name
-		}
-		return core.Short(id) + "…"
-	})
+func (c *Conversations) NoticeText(tx *store.Tx, conversation string, n *Notice) string {
+	group := people.GroupOf(conversation)
+	return NoticeSentence(n, c.core.Me, func(id ident.AccountID) string { return c.people.Announced(tx, group, id).Spoken(id) })
 }
 
-// NoticeSentence renders a notice as a sentence in which the account me is "you".
+// NoticeSentence renders a notice as a sentence in which the account me is "you". name returns what to call the others.
 func NoticeSentence(n *Notice, me ident.AccountID, name func(ident.AccountID) string) string {
 	spoken := func(id ident.AccountID) string {
 		if id == me {
 			return "you"
 		}
-		return naming.Spoken(name(id))
+		return name(id)
 	}
 	by, known := spoken(n.By), n.By != ident.AccountID{}
 	if n.Call != nil {

@@ -146,6 +146,18 @@ func (c *Groups) Lists(tx *store.Tx, account ident.AccountID) bool {
 	})
 }
 
+// InGroup is people.Hooks.InGroup.
+func (c *Groups) InGroup(tx *store.Tx, id ident.GroupID, account ident.AccountID) bool {
+	g, err := c.member.GetNewest(tx, id)
+	return err == nil && g.State != nil && (g.State.Member(account) != nil || g.OpenInvite(account) != nil)
+}
+
+// MayPost is people.Hooks.MayPost.
+func (c *Groups) MayPost(tx *store.Tx, id ident.GroupID, account ident.AccountID) bool {
+	g, err := c.member.GetNewest(tx, id)
+	return err != nil || g.State == nil || g.State.Posters().Include(account)
+}
+
 // NamesUnlisted is the inbox.Credential of the groups whose members this device cannot list. The ID of any other group is none,
 // because everybody with its link knows that.
 func (c *Groups) NamesUnlisted(tx *store.Tx, m *inbox.Claim) bool {

@@ -107,7 +107,7 @@ func (w *worker) checkFork(ctx context.Context, e envelope.Envelope,
 		return false, nil
 	case odd != nil:
 		return false, w.Update(func(tx *store.Tx, fx *core.Effects, g *member.Group) {
-			w.c.member.Warn(tx, fx, g, reason.TextLogDiffersFromPeer+" to this device than "+w.c.people.Name(tx,
+			w.c.member.Warn(tx, fx, g, reason.TextLogDiffersFromPeer+" to this device than "+w.c.member.NameOf(tx, g.ID,
 				m.Sender)+" has: group changes may be hidden from one of you. "+
 				"Ask other members what they see")
 		})
@@ -118,10 +118,10 @@ func (w *worker) checkFork(ctx context.Context, e envelope.Envelope,
 			return
 		}
 		markerDoubted.For(m.Sender).Set(tx, g.ID, store.Held)
-		w.c.member.EmitNotice(tx, fx, g, w.c.people.Name(tx, m.Sender)+
+		w.c.member.EmitNotice(tx, fx, g, w.c.member.NameOf(tx, g.ID, m.Sender)+
 			" writes with a different group log, but the nodes agree with this device: either the cluster was "+
 			"restored from a copy, or one of that member's devices has a fault. Its further claims about the "+
-			"log are ignored", reason.Of(reason.GroupMemberFaulty, "name", w.c.people.Name(tx, m.Sender)))
+			"log are ignored", reason.Of(reason.GroupMemberFaulty, "name", w.c.member.NameOf(tx, g.ID, m.Sender)))
 	})
 }
 

@@ -36,6 +36,8 @@ func (d *device) wire(convs *conv.Conversations) {
 		Replaced: []func(*store.Tx, *core.Effects, ident.AccountID, account.Event){
 			out.RecipientReplaced, d.RemoveDeleted, d.CheckRecovered,
 		},
+		InGroup:  d.InGroup,
+		MayPost:  d.MayPost,
 		LateMail: d.DropLateOffers,
 	}
 	convs.Hooks = conv.Hooks{Moderates: d.Moderates}

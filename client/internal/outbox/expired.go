@@ -174,7 +174,7 @@ func (o *Outbox) failUndelivered(tx *store.Tx, fx *core.Effects, ids []ident.Mes
 		failed[peer]++
 	}
 	for peer, n := range failed {
-		name := cmp.Or(o.people.Name(tx, peer), core.Short(peer))
+		name := o.people.Direct(tx, peer).Spoken(peer)
 		fx.Emit(core.Event{Kind: core.EventNotice, Contact: &peer, Text: expiredNotice(n, name),
 			Reason: reason.Of(reason.Unconfirmed, "name", name)})
 	}

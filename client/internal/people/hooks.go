@@ -16,6 +16,10 @@ type Hooks struct {
 	NewGeneration func(*store.Tx, *core.Effects, *account.Cert)
 	// Replaced runs inside the transaction that learns that a recovery or a deletion has ended an account's devices.
 	Replaced []func(*store.Tx, *core.Effects, ident.AccountID, account.Event)
+	// InGroup reports whether an account is a member of a group's conversation, or is invited to it.
+	InGroup func(*store.Tx, ident.GroupID, ident.AccountID) bool
+	// MayPost reports whether a group's setting lets an account post, as far as this device knows it.
+	MayPost func(*store.Tx, ident.GroupID, ident.AccountID) bool
 	// LateMail runs inside the transaction that finds that mail of an account was applied although it was stored after the
 	// deadline of its generation.
 	LateMail func(tx *store.Tx, fx *core.Effects, from ident.AccountID, deadline unixms.Time) error

@@ -7,46 +7,58 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// The times of names that come without a verified profile. Any profile is newer, and the mark travels with the name to other
-// devices and into backups.
+// A name that comes without a verified profile counts only in the group that it came from, because any admin can invent
+// names and members.
+
+// The times of such names. Any profile is newer.
 const (
 	// ProvisionalNameAt is that of a name which the account has stated itself.
 	ProvisionalNameAt unixms.Time = 1
-	// passedNameAt is that of a name which a third party has passed on.
+	// passedNameAt is that of a name which a third party has passed on. A peer has one if the user made it a contact under
+	// that name, or if release 0.7 has stored it.
 	passedNameAt unixms.Time = 2
 )
 
 // HasPassedName reports whether the account itself has yet to confirm its name.
 func HasPassedName(p store.Peer) bool { return p.NameAt == passedNameAt }
 
-// SetPassedName stores the name of an account as another has stated it, or the account itself outside a profile. It reports
-// whether it did. That replaces no name from a verified profile, and none of a contact, who gets one only from itself.
-func (c *People) SetPassedName(tx *store.Tx, id ident.AccountID, name string, by ident.AccountID) bool {
-	name = naming.Clean(name)
-	known := tx.Peer(id)
-	if name == "" || name == known.Name || id == c.core.Me || known.NameAt > passedNameAt {
+// SetGroupName stores the name of an account as by has stated it in a group's conversation, and reports whether it did.
+// Another's word does not replace the account's own.
+func (c *People) SetGroupName(tx *store.Tx, conversation ident.GroupID, id ident.AccountID, name string, by ident.AccountID) bool {
+	old, stated := tx.GroupName(conversation, id), store.GroupName{Name: naming.Clean(name), Passed: by != id}
+	if stated.Name == "" || stated == old || id == c.core.Me {
 		return false
 	}
-	p, err := c.Get(tx, id)
-	if err != nil {
+	if stated.Passed && old.Name != "" && !old.Passed {
 		return false
 	}
-	if p.Approved && (by != id || c.Name(tx, id) != "") {
-		return false
-	}
-	p.Name, p.NameAt = name, max(p.NameAt, ProvisionalNameAt)
-	if by != id {
-		p.NameAt = passedNameAt
-	}
-	c.Save(tx, p)
+	tx.SetGroupName(conversation, id, stated)
+	c.looks.add(id, stated.Name)
 	return true
 }
 
-// ChosenName returns the name that an account has given itself, which may be this one, and when it did.
-func (c *People) ChosenName(tx *store.Tx, id ident.AccountID) (string, unixms.Time) {
+// ChosenName returns the name that an account, which may be this one, has given itself as far as a group's conversation
+// knows, and when it did.
+func (c *People) ChosenName(tx *store.Tx, conversation ident.GroupID, id ident.AccountID) (string, unixms.Time) {
 	if id == c.core.Me {
 		return naming.Clean(c.core.ProfileName(tx)), MetaProfileChanged.Get(tx)
 	}
-	p := tx.Peer(id)
-	return naming.Clean(p.Name), p.NameAt
+	if p := tx.Peer(id); p.NameAt > passedNameAt || p.Name != "" && !HasPassedName(p) {
+		return naming.Clean(p.Name), p.NameAt
+	}
+	stated := tx.GroupName(conversation, id)
+	if stated.Passed {
+		return stated.Name, passedNameAt
+	}
+	return stated.Name, ProvisionalNameAt
+}
+
+// adoptGroupName gives a new contact without a name the one that the user has seen in groups, unless those disagree.
+func adoptGroupName(tx *store.Tx, p *Person) {
+	if p.Name != "" || p.NameAt > passedNameAt {
+		return
+	}
+	if names := tx.GroupNames(p.Account); len(names) == 1 {
+		p.Name, p.NameAt = names[0], passedNameAt
+	}
 }

@@ -23,7 +23,8 @@ import (
 type People struct {
 	Hooks Hooks
 
-	core *core.Core
+	core  *core.Core
+	looks looks
 
 	mu       sync.Mutex
 	known    map[ident.AccountID]Person
@@ -157,6 +158,7 @@ func (c *People) ApproveUnlisted(tx *store.Tx, p *Person, now unixms.Time) (dirt
 		return false, nil
 	}
 	p.Approved = true
+	adoptGroupName(tx, p)
 	if err := c.Hooks.Approved(tx, p.Account, now); err != nil {
 		return false, err
 	}
@@ -242,19 +244,4 @@ func ErrContested(id ident.AccountID) error {
 	return fault.New(fault.Denied, "send to "+core.Short(id),
 		reason.TextContested+": one of its devices reports that somebody else has restored it; compare "+
 			"safety numbers first (contact verify)").Because(reason.Contested)
-}
-
-// Name returns an account's display name: the user's nickname for it, or else its own name.
-func (c *People) Name(tx *store.Tx, id ident.AccountID) string {
-	if id == c.core.Me {
-		return c.core.ProfileName(tx)
-	}
-	if nick, ok := c.core.Docs(tx).Get(devicesync.ContactNick, string(id[:])); ok && len(nick) > 0 {
-		return naming.Clean(string(nick))
-	}
-	if p := tx.Peer(id); p.Name != "" { // Get would derive the mailbox and check the certificates
-		return p.Name
-	}
-	name, _ := c.core.Docs(tx).Get(devicesync.ContactName, string(id[:]))
-	return naming.Clean(string(name))
 }

@@ -84,6 +84,7 @@ func (c *People) Save(tx *store.Tx, p Person) {
 		p.Record = p.DayKey.Bytes()
 	}
 	tx.SavePeer(&p.Peer)
+	c.looks.add(p.Account, p.Name)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.known[p.Account] = p

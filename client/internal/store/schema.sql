@@ -421,6 +421,12 @@ CREATE TABLE kept_commits (
   complete INTEGER NOT NULL, slots INTEGER NOT NULL, data BLOB NOT NULL, PRIMARY KEY (grp, n)
 );
 
+-- The name of an account in a group's conversation, if it has no verified profile. It counts nowhere else.
+--   passed  an admin has stated it; otherwise the member has
+CREATE TABLE group_names (
+  account BLOB NOT NULL, grp BLOB NOT NULL, name TEXT NOT NULL, passed INTEGER NOT NULL, PRIMARY KEY (account, grp)
+) WITHOUT ROWID;
+
 -- The username that another account shows, or under which the user found it.
 --   shown_at    the time of the profile that showed it; 0: the user typed it
 --   checked_at  when it was last compared with the name's record; 0: never

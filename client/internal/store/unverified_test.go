@@ -73,7 +73,7 @@ func TestOldConversationsLoseUnverifiedMessages(t *testing.T) {
 			"TRIGGER record_sums_change_update", "TRIGGER record_sums_change_delete",
 			"TRIGGER record_sums_reaction_insert", "TRIGGER record_sums_reaction_update", "TABLE record_sums",
 			"INDEX changes_deletions", "TABLE gone", "TABLE early_edits", "TABLE proposals", "TABLE audiences",
-			"TABLE edit_audiences", "TABLE kept_commits"} {
+			"TABLE edit_audiences", "TABLE kept_commits", "TABLE group_names"} {
 			tx.Exec("DROP " + later)
 		}
 		for _, later := range []string{"messages DROP COLUMN placed", "history_chunks DROP COLUMN files",

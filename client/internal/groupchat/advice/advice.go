@@ -178,7 +178,7 @@ func (c *Advisor) NoteAdmins(tx *store.Tx, fx *core.Effects, g *member.Group, b 
 	}
 	for _, id := range c.Advise(tx, g).Former {
 		if g.State.Member(id).Joined == d.Index {
-			name := c.NameOf(tx, id)
+			name := c.NameOf(tx, g.ID, id)
 			c.EmitNotice(tx, fx, g, name+" was an admin, and was readmitted as an ordinary member: promote them if you are sure "+
 				"that it is them", reason.Of(reason.GroupAdminReturned, "name", name))
 		}

@@ -75,7 +75,7 @@ func (w *Worker) Ask(ctx context.Context, a membership.Attempt) error {
 func (w *Worker) requestName(in *groups.Invitation, keys *groups.Keys) ([][]byte, error) {
 	var name string
 	if err := w.c.Core.View(func(tx *store.Tx) error {
-		name, _ = w.c.People.ChosenName(tx, w.c.Core.Me)
+		name, _ = w.c.People.ChosenName(tx, w.Group, w.c.Core.Me)
 		return tx.Err()
 	}); err != nil {
 		return nil, core.WrapStoreError(err)

@@ -74,7 +74,7 @@ func (c *Engine) CheckRepaired(tx *store.Tx, g *Group) error {
 	for _, t := range l.Intruders(g.State) {
 		if slices.Contains(l.Rejoined, t.Account) {
 			return fault.New(fault.Unavailable, "send to group", "a restore of the cluster has brought back the former keys of %s; "+
-				"the message stays queued until an admin replaces them, for at most 14 days", c.NameOf(tx, t.Account))
+				"the message stays queued until an admin replaces them, for at most 14 days", c.NameOf(tx, g.ID, t.Account))
 		}
 	}
 	return nil

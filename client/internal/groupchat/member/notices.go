@@ -79,7 +79,7 @@ func (c *Engine) AddNotice(tx *store.Tx, fx *core.Effects, g *Group, id ident.Me
 		c.Core.Log.Debug("notice dropped", "error", err) // the log ensures that names are UTF-8
 		return
 	}
-	m := store.Message{ID: id, Conversation: conversation.String(), Text: c.Convs.NoticeText(tx, conv.NoticeOf(n)),
+	m := store.Message{ID: id, Conversation: conversation.String(), Text: c.Convs.NoticeText(tx, conversation.String(), conv.NoticeOf(n)),
 		Body: body, SentAt: at, ReceivedAt: unixms.Of(fx.Now),
 		HandedOut: true, Notice: true, MailboxSeq: c.Position(tx, g.ID, max(seq, 1))} // 0 would mean unsent
 	switch {

@@ -128,7 +128,7 @@ func (c *Engine) CheckAudience(tx *store.Tx, g *Group, delivery store.Delivery) 
 		for _, who := range excluded.Accounts {
 			if g.Includes(who) {
 				return fault.New(fault.Denied, "send to group", reason.TextRemovedIsBack+" (%s): send the message again "+
-					"if they may read it", c.NameOf(tx, who)).Because(reason.RemovedIsBack)
+					"if they may read it", c.NameOf(tx, g.ID, who)).Because(reason.RemovedIsBack)
 			}
 		}
 	}

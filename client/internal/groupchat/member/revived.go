@@ -95,7 +95,7 @@ func (c *Engine) checkRevived(tx *store.Tx, g *Group) error {
 		return nil
 	}
 	return &fault.Error{Kind: fault.Unavailable, Op: "send to group", Cause: outbox.ErrHeld,
-		Detail: reason.TextRemovalUndone + " " + c.NameOf(tx, revived[0]), Reason: reason.Of(reason.RemovalUndone)}
+		Detail: reason.TextRemovalUndone + " " + c.NameOf(tx, g.ID, revived[0]), Reason: reason.Of(reason.RemovalUndone)}
 }
 
 // EndHold forgets that the accounts which ended accepts are revived, or are claimed to be.

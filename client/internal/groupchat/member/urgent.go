@@ -115,7 +115,7 @@ func (c *Engine) CountWanted(tx *store.Tx, fx *core.Effects, g *Group, who ident
 	if more := n - wantedAtOnce; more > 0 {
 		pause = retry.Backoff(more-1, wantedPause, GenerationLife)
 		if more == 1 {
-			name := c.NameOf(tx, who)
+			name := c.NameOf(tx, g.ID, who)
 			fx.Emit(core.Event{Kind: core.EventNotice, Group: new(c.ConversationOf(tx, g.ID)),
 				Text: "group " + g.State.Info().Name + ": " +
 					name + " keeps forcing key changes in the group. They are now delayed more and more " +

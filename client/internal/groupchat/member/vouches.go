@@ -233,10 +233,10 @@ func (c *Engine) ApplyProfile(tx *store.Tx, fx *core.Effects, g *Group, id ident
 	if m := g.State.Member(id); m != nil {
 		c.scheduler.holdProfile(vouchKey{g.ID, id, m.Joined}, profile)
 	}
-	if name := profile.GetName(); p.Name == "" && name != "" {
-		p.Name, p.NameAt = naming.Clean(name), people.ProvisionalNameAt
+	conversation := c.ConversationOf(tx, g.ID)
+	if known, _ := c.People.ChosenName(tx, conversation, id); known == "" &&
+		c.People.SetGroupName(tx, conversation, id, profile.GetName(), id) {
 		tx.SetPicture(id, profile.GetPicture().GetPreview(), people.ProvisionalNameAt) // the held profile ends with the process
-		c.People.Save(tx, p)
 		c.NamesInTurn(tx, g)
 		c.Changed(tx, fx, g.ID)
 	}

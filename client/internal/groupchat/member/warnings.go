@@ -63,10 +63,7 @@ func (box *Mailbox) Refuse(cause error) error {
 var ErrOtherLog = fault.New(fault.Unavailable, "follow group",
 	reason.TextLogDiffers+" from this device's").Because(reason.GroupForked)
 
-// NameOf returns an account's name for a notice, or its short ID.
-func (c *Engine) NameOf(tx *store.Tx, id ident.AccountID) string {
-	if name := c.People.Name(tx, id); name != "" {
-		return name
-	}
-	return core.Short(id)
+// NameOf returns an account's name for a notice about a group, or its short ID.
+func (c *Engine) NameOf(tx *store.Tx, group ident.GroupID, id ident.AccountID) string {
+	return c.People.Announced(tx, c.ConversationOf(tx, group), id).Spoken(id)
 }

@@ -53,7 +53,7 @@ func (c *Engine) NoteActive(tx *store.Tx, fx *core.Effects, g *Group, at unixms.
 	markerWatch.SetNote(tx, g.ID, store.Held, w)
 	c.moveLookout(tx, g, at)
 	if _, is := w.Pending(at); was && !is && at <= claim.Due() {
-		c.EmitNotice(tx, fx, g, "an admin has returned, so "+c.NameOf(tx, claim.By)+" does not take over",
+		c.EmitNotice(tx, fx, g, "an admin has returned, so "+c.NameOf(tx, g.ID, claim.By)+" does not take over",
 			reason.Of(reason.TakeOverEnded))
 	}
 }

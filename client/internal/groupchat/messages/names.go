@@ -60,10 +60,10 @@ func (c *Messages) reintroduce(_ context.Context, e store.GroupTask) error {
 }
 
 // isSilent reports whether a body needs no check of its sender's key: it is an introduction that changes no known name.
-func isSilent(tx *store.Tx, from ident.AccountID, body *bodyv1.Body) bool {
+func (c *Messages) isSilent(tx *store.Tx, conversation ident.GroupID, from ident.AccountID, body *bodyv1.Body) bool {
 	if body.GetKind() != nil || content.IsPlaceholder(body) {
 		return false
 	}
-	known := tx.Peer(from).Name
+	known, _ := c.People.ChosenName(tx, conversation, from)
 	return known == "" || known == naming.Clean(body.GetProfile().GetName())
 }

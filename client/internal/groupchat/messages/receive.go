@@ -47,7 +47,7 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	if body.GetRepeated() && m.Sender != c.Core.Me && member.Predates(tx, g, m) {
 		return tx.Err() // it does not count as seen, because its author can still resend it to this account
 	}
-	folded := c.Folds(tx, g, m, env, body.GetTakeOver())
+	folded := c.Folds(tx, g, m, env, content.IsTakeOverText(body) && !c.anotherTookOver(tx, g.ID, m.Sender))
 	if !tx.Seen(m.Sender, m.ID, unixms.Of(fx.Now)) { // stored twice, replayed, or reread from another replica
 		c.Convs.Duplicate(tx, fx, &store.Message{ID: m.ID, Sender: m.Sender, Conversation: conversation.String(),
 			MailboxSeq: position, StoredAt: env.StoredAt, SentAt: content.Capped(m.SentAt, env.StoredAt), Folded: folded})
@@ -59,7 +59,7 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	if body.GetEdit() != nil && m.Sender == c.Core.Me { // a repetition of the message would carry this text
 		tx.SetEditAudience(m.ID, tx.AudienceOf(readers(g)), unixms.Of(fx.Now))
 	}
-	verified, err := c.VerifyMember(tx, g, m.Sender, isSilent(tx, m.Sender, body))
+	verified, err := c.VerifyMember(tx, g, m.Sender, c.isSilent(tx, conversation, m.Sender, body))
 	if err != nil {
 		c.Core.Log.Debug("group message dropped", "error", err)
 		return tx.Err()
@@ -79,6 +79,9 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 			c.EmitNotice(tx, fx, g, "a change to the pinned messages was undone: this account is no longer a moderator",
 				reason.Of(reason.GroupPinUndone))
 		}
+	}
+	if edit := body.GetEdit(); edit != nil && folded {
+		c.Convs.FoldEdited(tx, fx, s, edit)
 	}
 	if c.Convs.ApplyChange(tx, fx, s, body, m.Body) {
 		return tx.Err()
@@ -175,4 +178,10 @@ func (c *Messages) mayWriteToReplaced(tx *store.Tx, id ident.GroupID, sender ide
 		return err == nil && g.Lives()
 	}
 	return g.State.Member(sender) != nil || g.OpenInvite(sender) != nil
+}
+
+// anotherTookOver reports whether a group has a successor in which an account may not post.
+func (c *Messages) anotherTookOver(tx *store.Tx, id ident.GroupID, sender ident.AccountID) bool {
+	g, err := c.GetNewest(tx, id)
+	return err == nil && g.ID != id && g.State != nil && !g.State.Posters().Include(sender)
 }

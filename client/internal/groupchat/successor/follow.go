@@ -88,7 +88,7 @@ func (c *Successors) Adopt(key *groups.SuccessionKey, founder ident.AccountID, i
 			g.Unshared = true
 		}
 		if founder != c.Core.Me && !c.Stranded(tx, old.ID) {
-			c.EmitNotice(tx, fx, old, c.NameOf(tx, founder)+" has taken over, because no admin was active",
+			c.EmitNotice(tx, fx, old, c.NameOf(tx, old.ID, founder)+" has taken over, because no admin was active",
 				reason.Of(reason.GroupTakenOver))
 		}
 		fx.Kick(c.Core.Me)

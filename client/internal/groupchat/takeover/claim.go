@@ -3,9 +3,9 @@ package takeover
 import (
 	"context"
 	"crypto/rand"
-	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
@@ -86,8 +86,7 @@ func (c *TakeOvers) TakeOver(ctx context.Context, id ident.GroupID) error {
 	}
 	err = c.Core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		taskTakeOver.Set(tx, id, c.After(announceAgain))
-		return c.say(tx, fx, id, fmt.Sprintf("No admin has been active for %d days, so I am taking over this group. "+
-			"That takes effect in 7 days, unless an admin returns.", absence/member.Day))
+		return c.say(tx, fx, id, content.ClaimText(uint16(absence/member.Day)))
 	})
 	if err != nil {
 		return err
@@ -126,7 +125,7 @@ func (c *TakeOvers) awaitClaim(ctx context.Context, id ident.GroupID) error {
 			claim, pending := w.Pending(now)
 			switch {
 			case pending && claim.By != c.Core.Me:
-				return fault.New(fault.Exists, op, "%s is taking it over already", c.NameOf(tx, claim.By)).
+				return fault.New(fault.Exists, op, "%s is taking it over already", c.NameOf(tx, id, claim.By)).
 					Because(reason.TakenOver)
 			case !pending && w.Active != 0 && !w.Abandoned(now, c.Core.Keep()):
 				return fault.New(fault.Denied, op, "an admin has just returned").Because(reason.AdminActive)

@@ -251,8 +251,7 @@ func (c *TakeOvers) finish(e store.GroupTask, id reason.ID, why string) error {
 		if err := c.admin.ReleaseInvitations(tx, fx, g); err != nil {
 			return err
 		}
-		return c.say(tx, fx, old.ID, "I have taken over this group. If you now see a second group of this name, "+
-			"the conversation continues there.")
+		return c.say(tx, fx, old.ID, content.TakenOverText)
 	})
 }
 

@@ -85,7 +85,7 @@ func (c *TakeOvers) leaveRepudiated(stranded ident.GroupID, l *successor.Continu
 		if err != nil {
 			return member.OrNoGroup(err)
 		}
-		name := c.NameOf(tx, founder)
+		name := c.NameOf(tx, id, founder)
 		c.EmitNotice(tx, fx, g, "a removed device of "+name+" had moved it to the new server, and could read what was written there, "+
 			"and write as "+name+": this account now continues in the real group", reason.Of(reason.GroupMovedByRevoked, "name", name))
 		return c.DisownFollowed(tx, fx, g, stranded)

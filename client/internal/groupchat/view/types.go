@@ -65,6 +65,7 @@ type Member struct {
 	Invitation member.Reach // delivery state of their invitation; "" for the group's creator
 
 	NameUnconfirmed bool // Name was passed on by an admin
+	Namesake        bool
 	Moving          bool // an invitee who was in the stranded group that this one continues
 }
 
@@ -81,11 +82,12 @@ type Link struct {
 type Pending struct {
 	// Kind is "add", "remove", "role", "info", "rekey", "invite", "disband" or "leave" for a change by this
 	// device, "request" or "return" for another account's request, or "join" for this account's self-join.
-	Kind    string
-	Account ident.AccountID
-	Name    string // of Account
-	Since   time.Time
-	Cause   string // why the last attempt failed, or ""
+	Kind     string
+	Account  ident.AccountID
+	Name     string // of Account
+	Namesake bool
+	Since    time.Time
+	Cause    string // why the last attempt failed, or ""
 	// Held means that an admin must approve the request, return or join. For a join, Cause gives the reason.
 	Held bool
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/starling-swarm/starling/client/internal/groupchat/advice"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/membership"
-	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
@@ -78,7 +77,8 @@ func (c *Viewer) ViewOf(tx *store.Tx, g *member.Group) View {
 		}
 	}
 	for i, p := range out.Pending {
-		out.Pending[i].Name = c.People.Name(tx, p.Account)
+		shown := c.People.Shown(tx, out.ID, p.Account)
+		out.Pending[i].Name, out.Pending[i].Namesake = shown.Name, shown.Namesake
 	}
 	return out
 }
@@ -112,10 +112,8 @@ func (c *Viewer) viewState(tx *store.Tx, g *member.Group, asks []store.GroupAsk,
 	}
 	members := s.Members()
 	for _, m := range members {
-		v := Member{Account: m.Account, Name: c.People.Name(tx, m.Account), Role: member.RoleOf(m.Role),
-			Status: "member", Joined: m.Joined}
-		peer := tx.Peer(m.Account)
-		v.NameUnconfirmed = people.HasPassedName(peer) && v.Name == peer.Name
+		v := c.named(tx, out.ID, m.Account)
+		v.Role, v.Status, v.Joined = member.RoleOf(m.Role), "member", m.Joined
 		if m.Joined > 1 {
 			v.Invitation = member.ReachJoined
 		}
@@ -133,9 +131,10 @@ func (c *Viewer) viewState(tx *store.Tx, g *member.Group, asks []store.GroupAsk,
 	}
 	_, moved := c.StrandedPredecessor(tx, g.ID)
 	for _, id := range s.Invited() {
-		out.Members = append(out.Members, Member{Account: id, Name: c.People.Name(tx, id), Role: member.RoleMember,
-			Status: "invited", Invitation: c.KnownReach(tx, g, id),
-			Moving: moved && c.StandingInvite(g, id) != nil && !s.WasMember(id)})
+		v := c.named(tx, out.ID, id)
+		v.Role, v.Status, v.Invitation = member.RoleMember, "invited", c.KnownReach(tx, g, id)
+		v.Moving = moved && c.StandingInvite(g, id) != nil && !s.WasMember(id)
+		out.Members = append(out.Members, v)
 	}
 	texts := map[uint64]string{}
 	for _, l := range tx.GroupLinks(g.ID) {
@@ -148,6 +147,12 @@ func (c *Viewer) viewState(tx *store.Tx, g *member.Group, asks []store.GroupAsk,
 		out.Links = append(out.Links, Link{Serial: i.Serial, Expires: i.NotAfter.Time(),
 			Uses: int(i.Uses), Link: texts[i.Serial], Maker: c.makerOf(tx, g, i)})
 	}
+}
+
+// named returns a Member with the name that an account has in a conversation.
+func (c *Viewer) named(tx *store.Tx, conversation ident.GroupID, id ident.AccountID) Member {
+	shown := c.People.Shown(tx, conversation, id)
+	return Member{Account: id, Name: shown.Name, NameUnconfirmed: shown.Unconfirmed, Namesake: shown.Namesake}
 }
 
 // makerOf returns who made a link, or zero. Of links from before release 0.7, a device knows only its own.

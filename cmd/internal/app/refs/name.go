@@ -3,6 +3,7 @@ package refs
 import (
 	"context"
 	"strings"
+	"sync"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
@@ -11,11 +12,13 @@ import (
 	"github.com/starling-swarm/starling/internal/username"
 )
 
-// ContactName returns a contact's nickname, their own name, their username or their short ID.
+// ContactName returns a contact's nickname, their own name, their username or their short ID. A namesake is marked.
 func ContactName(p client.Contact) string {
 	switch {
 	case p.Nick != "":
 		return p.Nick
+	case p.Namesake:
+		return Shown(p.Name, true, p.ID)
 	case username.HasMark(p.Name) && p.Name != "@"+p.Username: // it would pass for a verified username
 		return `"` + p.Name + `"`
 	case p.Name != "":
@@ -24,6 +27,33 @@ func ContactName(p client.Contact) string {
 		return "@" + p.Username
 	}
 	return ShortAccount(p.ID)
+}
+
+// MarkedCells is the width to which a marked name is cut, so that its mark stays visible.
+const MarkedCells = 16
+
+// Shown returns the name that the client has given for an account, with its short ID if it is a namesake or has no name.
+func Shown(name string, namesake bool, id ident.AccountID) string {
+	switch {
+	case name == "":
+		return ShortAccount(id)
+	case namesake:
+		return naming.Marked(render.Shorten(render.Printable(name), MarkedCells), ShortAccount(id))
+	}
+	return name
+}
+
+// Author formats the name of a message's author for use in a sentence.
+func Author(m *client.Message) string {
+	switch {
+	case m.Mine:
+		return "me"
+	case m.FromName == "":
+		return ShortAccount(m.From)
+	case m.FromNamesake:
+		return naming.Marked(Say(m.FromName), ShortAccount(m.From))
+	}
+	return Say(m.FromName)
 }
 
 // NameCells is the maximum width of a name in lines and tables.
@@ -104,6 +134,29 @@ type Named struct {
 // Names returns Called as a function of the account alone.
 func Names(ctx context.Context, c *client.Client) func(ident.AccountID) string {
 	return func(id ident.AccountID) string { return Called(ctx, c, id) }
+}
+
+// NamesIn is Names for the people of a conversation. It looks each account up once.
+func NamesIn(ctx context.Context, c *client.Client, peer ident.Peer) func(ident.AccountID) string {
+	return namesBy(ctx, c.Conversation(peer).Person)
+}
+
+// NamesInNotices is NamesIn for lines that the user has not asked for.
+func NamesInNotices(ctx context.Context, c *client.Client, peer ident.Peer) func(ident.AccountID) string {
+	return namesBy(ctx, c.Conversation(peer).PersonInNotice)
+}
+
+func namesBy(ctx context.Context, person func(context.Context, ident.AccountID) (client.Contact, error)) func(ident.AccountID) string {
+	var known sync.Map
+	return func(id ident.AccountID) string {
+		name, ok := known.Load(id)
+		if !ok {
+			p, _ := person(ctx, id) // on failure it has only the ID
+			name = ContactName(p)
+			known.Store(id, name)
+		}
+		return name.(string)
+	}
 }
 
 // PeopleOf returns a group's members, and its pending and banned accounts, with their names.

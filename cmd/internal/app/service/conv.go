@@ -243,7 +243,7 @@ func (s *Service) Export(ctx context.Context,
 // exportable returns a conversation's messages, with the names and pictures of their authors. It omits those that
 // disappear, because an export would outlast them.
 func (s *Service) exportable(ctx context.Context, c *client.Client, id ident.Peer) (v export.Conversation, err error) {
-	v = export.Conversation{Name: refs.PeerLabel(ctx, c, id), Called: refs.Names(ctx, c), Zone: s.cfg.Zone,
+	v = export.Conversation{Name: refs.PeerLabel(ctx, c, id), Called: refs.NamesIn(ctx, c, id), Zone: s.cfg.Zone,
 		Failures: s.sess.Failures(),
 		Picture: func(id ident.AccountID) []byte {
 			b, _ := c.Contact(id).Picture(ctx) // the page works without it

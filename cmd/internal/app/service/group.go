@@ -66,7 +66,7 @@ func (s *Service) hideLinks(g client.Group) {
 
 func (s *Service) groupView(ctx context.Context, c *client.Client, g client.Group) view.Group {
 	return view.Group{Group: g, Me: c.Account().ID, Command: s.hint("group"),
-		Called: refs.Names(context.WithoutCancel(ctx), c)}
+		Called: refs.NamesIn(context.WithoutCancel(ctx), c, g.ID)}
 }
 
 // groupHint returns the command "group VERB NAME", followed by rest.
@@ -311,7 +311,7 @@ func (s *Service) LeaveGroup(ctx context.Context, r sessionapi.GroupRequest) (Gr
 			var try []string
 			for _, m := range g.Members {
 				if m.Account != c.Account().ID && m.Status == "member" {
-					name := render.Printable(refs.Called(ctx, c, m.Account))
+					name := render.Printable(refs.Shown(m.Name, m.Namesake, m.Account))
 					try = append(try, s.groupHint("promote", g, " "+m.Account.String()+"   # "+name))
 					break
 				}

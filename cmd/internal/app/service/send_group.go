@@ -29,7 +29,7 @@ func (s *Service) checkAdmitted(ctx context.Context, c *client.Client, peer iden
 	}
 	if len(g.Revived) > 0 && g.Stranded == nil {
 		return cli.Fail("send to "+refs.SayGroup(g)+": queued until an admin answers",
-			fault.New(fault.Unavailable, "", "%s", view.RevivedText(refs.Called(ctx, c, g.Revived[0]))),
+			fault.New(fault.Unavailable, "", "%s", view.RevivedText(refs.NamesIn(ctx, c, g.ID)(g.Revived[0]))),
 			s.groupHint("send-anyway", g, ""))
 	}
 	if g.Stranded != nil {

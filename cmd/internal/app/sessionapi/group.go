@@ -87,6 +87,8 @@ type GroupMember struct {
 	Invitation string `json:"invitation,omitempty"`
 	// an admin has passed the name on
 	NameUnconfirmed bool `json:"name_unconfirmed,omitempty"`
+	// the name looks like that of a contact or another member
+	Namesake bool `json:"namesake,omitempty"`
 	// a member who is invited only because they have yet to come to a continued cluster
 	Moving bool `json:"moving,omitempty"`
 }
@@ -199,7 +201,8 @@ func GroupOf(g client.Group, name func(ident.AccountID) string) Group {
 	for _, m := range SortedMembers(g.Members) {
 		d.Members = append(d.Members,
 			GroupMember{AccountID: m.Account.String(), Name: m.Name, Role: string(m.Role), Status: m.Status,
-				Unverified: m.Unverified, Invitation: m.Invitation, NameUnconfirmed: m.NameUnconfirmed, Moving: m.Moving})
+				Unverified: m.Unverified, Invitation: m.Invitation, NameUnconfirmed: m.NameUnconfirmed,
+				Namesake: m.Namesake, Moving: m.Moving})
 	}
 	for _, p := range g.Pending {
 		e := GroupPending{Kind: p.Kind, Since: Millis(p.Since), WaitsFor: WaitsFor(p), Cause: p.Cause}

@@ -12,6 +12,7 @@ type Message struct {
 	Conversation    string       `json:"conversation" jsonschema:"account ID or group ID"`
 	From            string       `json:"from" jsonschema:"the author's account ID"`
 	FromName        string       `json:"from_name"`
+	FromNamesake    bool         `json:"from_namesake,omitempty" jsonschema:"from_name looks like that of a contact or another member: show it with from"`
 	Request         bool         `json:"request" jsonschema:"the author is not a contact"`
 	Unverified      bool         `json:"unverified,omitempty" jsonschema:"the author's key is not checked yet, or was replaced"`
 	Unsupported     bool         `json:"unsupported,omitempty" jsonschema:"this version cannot show its content"`
@@ -114,7 +115,7 @@ func ShortRef(m client.Message) string {
 func MessageOf(m client.Message) Message {
 	d := Message{
 		ID: m.ID.String(), Short: ShortRef(m), Conversation: m.Conversation,
-		From: m.From.String(), FromName: m.FromName, Request: m.Request, Unverified: m.Unverified,
+		From: m.From.String(), FromName: m.FromName, FromNamesake: m.FromNamesake, Request: m.Request, Unverified: m.Unverified,
 		Played: m.Played, Text: m.Text, SentAt: Millis(m.SentAt), ReceivedAt: Millis(m.ReceivedAt),
 		Edited:  m.Edited,
 		Deleted: m.Deleted, Folded: m.Folded,

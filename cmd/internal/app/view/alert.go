@@ -42,30 +42,31 @@ func (a *Alerts) groupWarning(ctx context.Context, c *client.Client, id ident.Gr
 		return !told
 	}
 	group, name := a.Self+" group ", render.Quote(refs.GroupArg(g))
+	called := refs.NamesIn(ctx, c, g.ID)
 	if g.Status == client.GroupInvited && g.Invitation != nil && once("invited", g.Invitation.From) {
 		return fmt.Sprintf("%s invites you to %s: %sjoin %s, or %sdecline %s",
-			refs.Say(refs.Called(ctx, c, g.Invitation.From)), refs.SayGroup(g),
+			refs.Say(called(g.Invitation.From)), refs.SayGroup(g),
 			group, name, group, name)
 	}
 	if g.Offered() && once("offered", g.Stranded.OfferedBy) {
 		return fmt.Sprintf("%s has continued %s on the new cluster, and is its admin if you join: %sjoin %s, or %sdecline %s",
-			refs.Say(refs.Called(ctx, c, g.Stranded.OfferedBy)), refs.SayGroup(g), group, name, group, name)
+			refs.Say(called(g.Stranded.OfferedBy)), refs.SayGroup(g), group, name, group, name)
 	}
 	for _, who := range g.Revived {
 		if g.Role != client.RoleAdmin && once("revived", who) {
 			return fmt.Sprintf("%s. Your messages to %s wait for an admin, or for: %ssend-anyway %s",
-				RevivedText(refs.Called(ctx, c, who)), refs.SayGroup(g), group, name)
+				RevivedText(called(who)), refs.SayGroup(g), group, name)
 		}
 	}
 	for _, claim := range g.Claims {
 		if once("claim", claim.Account) {
 			return fmt.Sprintf("%s, and holds their messages to %s. To answer: %sshow %s",
-				ClaimText(refs.Called(ctx, c, claim.By), refs.Called(ctx, c, claim.Account)), refs.SayGroup(g), group, name)
+				ClaimText(called(claim.By), called(claim.Account)), refs.SayGroup(g), group, name)
 		}
 	}
 	for _, p := range g.Pending {
 		if p.Held && p.Kind != "join" && once(p.Kind, p.Account) {
-			who := refs.Say(refs.Called(ctx, c, p.Account))
+			who := refs.Say(called(p.Account))
 			return fmt.Sprintf("%s restored their account and asks to rejoin %s. If it was really them: "+
 				"%sapprove %s %s",
 				who, refs.SayGroup(g), group, name, p.Account)

@@ -84,7 +84,7 @@ func waveform(values []byte) string {
 func WriteAttachmentTable(w io.Writer, of []client.Message, now time.Time) {
 	t := render.NewTable("ID", "SENT", "FROM", "SIZE", "NAME", "STATE")
 	for _, m := range of {
-		from := refs.Cell(m.FromName)
+		from := nameCell(m.FromName, m.FromNamesake, m.From.String())
 		switch {
 		case m.Mine:
 			from = "me"

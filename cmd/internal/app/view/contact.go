@@ -19,13 +19,14 @@ func WriteContacts(w io.Writer, contacts []client.Contact, zone *time.Location) 
 		fmt.Fprintln(w, "no contacts yet")
 		return
 	}
-	names, ids := make([]string, len(contacts)), make([]string, len(contacts))
-	for i, p := range contacts {
-		names[i], ids[i] = refs.ContactName(p), p.ID.String()
-	}
-	names = disambiguate(names, ids)
 	t := render.NewTable("NAME", "THEIR NAME", "STATUS", "ACCOUNT", "")
+	names := nameCells(len(contacts), func(i int) (string, bool, string) {
+		unmarked := contacts[i]
+		unmarked.Namesake = false
+		return refs.ContactName(unmarked), contacts[i].Namesake, unmarked.ID.String()
+	})
 	for i, p := range contacts {
+		name := names[i]
 		var status []string
 		if !p.Approved && !p.Blocked {
 			status = append(status, "request")
@@ -45,7 +46,7 @@ func WriteContacts(w io.Writer, contacts []client.Contact, zone *time.Location) 
 		if status == nil {
 			status = []string{"contact"}
 		}
-		t.Row(names[i], refs.Cell(p.Name), strings.Join(status, ", "), ids[i], handle(p))
+		t.Row(name, refs.Cell(p.Name), strings.Join(status, ", "), p.ID.String(), handle(p))
 	}
 	t.Write(w)
 }
@@ -58,9 +59,8 @@ func handle(p client.Contact) string {
 	return "@" + p.Username
 }
 
-// WriteRequests lists message requests. namesake reports whether a sender uses a contact's name.
-func WriteRequests(w io.Writer, requests []client.Request, namesake func(client.Contact) bool,
-	now time.Time) {
+// WriteRequests lists message requests.
+func WriteRequests(w io.Writer, requests []client.Request, now time.Time) {
 	if len(requests) == 0 {
 		fmt.Fprintln(w, "no requests")
 		return
@@ -69,7 +69,7 @@ func WriteRequests(w io.Writer, requests []client.Request, namesake func(client.
 	for _, r := range requests {
 		name := refs.Cell(r.Contact.Name)
 		switch {
-		case !r.Claimed && namesake(r.Contact):
+		case !r.Claimed && r.Contact.Namesake:
 			name += " (not your contact)"
 		case r.Claimed:
 			name = "claims to be " + refs.Cell(refs.ContactName(r.Contact)) + " (unproven)"

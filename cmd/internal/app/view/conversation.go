@@ -17,11 +17,7 @@ func WriteConversations(w io.Writer, convs []client.Conversation, now time.Time)
 		return
 	}
 	t := render.NewTable("NAME", "UNREAD", "LAST", "", "ID")
-	names, ids := make([]string, len(convs)), make([]string, len(convs))
-	for i, v := range convs {
-		names[i], ids[i] = v.Name, v.ID
-	}
-	names = disambiguate(names, ids)
+	names := nameCells(len(convs), func(i int) (string, bool, string) { return convs[i].Name, convs[i].Namesake, convs[i].ID })
 	for i, v := range convs {
 		name := names[i]
 		switch {

@@ -1,7 +1,6 @@
 package view
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -199,7 +198,7 @@ func (v Group) writeMembers(w io.Writer, st render.Style) {
 	t := render.NewTable("MEMBER", "ROLE", "STATUS", "ACCOUNT")
 	unverified := false
 	for _, m := range sessionapi.SortedMembers(v.Members) {
-		name, status, role := refs.Cell(m.Name), MemberStatus(m), string(m.Role)
+		name, status, role := nameCell(m.Name, m.Namesake, m.Account.String()), MemberStatus(m), string(m.Role)
 		switch {
 		case m.Account == v.Me:
 			name += " (you)"
@@ -250,12 +249,15 @@ func (v Group) writePending(w io.Writer, st render.Style, now time.Time) {
 func (v Group) pendingText(p client.GroupPending) (what, who string) {
 	name := ""
 	if p.Account != (ident.AccountID{}) {
-		name = cmp.Or(p.Name, v.Called(p.Account))
+		name = v.Called(p.Account)
+		if p.Name != "" {
+			name = refs.Shown(p.Name, p.Namesake, p.Account)
+		}
 	}
 	switch sessionapi.WaitsFor(p) {
 	case sessionapi.WaitsForApproval:
 		arg := render.Quote(name)
-		if p.Kind == "request" { // a stranger can choose the name of a contact
+		if p.Kind == "request" || p.Namesake { // a stranger can choose the name of a contact
 			arg = p.Account.String()
 		}
 		who = "you: " + v.Command + " approve " + render.Quote(refs.GroupArg(v.Group)) + " " + arg

@@ -36,15 +36,7 @@ func WriteMessage(w io.Writer, st render.Style, m client.Message, where Place, n
 			render.Printable(where.prefix()+"· "+m.Text)))
 		return
 	}
-	name := refs.Say(m.FromName)
-	switch {
-	case m.Mine:
-		name = "me"
-	case m.FromName == "":
-		name = refs.ShortAccount(m.From)
-	case where.Namesake:
-		name += " (" + refs.ShortAccount(m.From) + ")"
-	}
+	name := refs.Author(&m)
 	type mark struct {
 		on    bool
 		text  string

@@ -16,8 +16,6 @@ type Place struct {
 	Group  string // "#team"
 	People []refs.Named
 	Hidden bool // omit the group's name
-	// Namesake is set if the sender has chosen another contact's name.
-	Namesake bool
 }
 
 func (p Place) prefix() string {
@@ -40,40 +38,32 @@ func (p Place) of(ids []ident.AccountID) (out []refs.Named) {
 	return out
 }
 
-// disambiguate appends an ID prefix to names that look alike, so that an impersonator stands out.
-func disambiguate(names, ids []string) []string {
-	count := map[string]int{}
-	for _, name := range names {
-		count[naming.Key(name)]++
+// nameCell formats a name for a table, with an ID prefix if it is a namesake's.
+func nameCell(name string, namesake bool, id string) string {
+	if namesake {
+		return naming.Marked(refs.Cell(name), id[:10]+"…")
 	}
-	for i, name := range names {
-		names[i] = refs.Cell(name)
-		if name != "" && count[naming.Key(name)] > 1 {
-			names[i] += " (" + ids[i][:10] + "…)"
-		}
-	}
-	return names
+	return refs.Cell(name)
 }
 
-// Places caches the names of groups and contacts.
+// nameCells is nameCell for a column of n rows. It also marks the names that look like another in it, such as those of groups.
+func nameCells(n int, row func(i int) (name string, namesake bool, id string)) []string {
+	count := map[string]int{}
+	for i := range n {
+		name, _, _ := row(i)
+		count[naming.Look(name)]++
+	}
+	cells := make([]string, n)
+	for i := range cells {
+		name, namesake, id := row(i)
+		cells[i] = nameCell(name, namesake || (name != "" && count[naming.Look(name)] > 1), id)
+	}
+	return cells
+}
+
+// Places caches the names of groups and their members.
 type Places struct {
 	known map[ident.GroupID]Place
-	names map[string][]client.NamedPeer // by naming.Key of their names
-}
-
-// IsNamesake reports whether an account has chosen the name of another contact.
-func (p *Places) IsNamesake(ctx context.Context, c *client.Client, id ident.AccountID, name string) bool {
-	if p.names == nil {
-		p.names = map[string][]client.NamedPeer{}
-		all, _ := c.People(ctx)
-		for _, o := range all {
-			key := naming.Key(o.Label())
-			p.names[key] = append(p.names[key], o)
-		}
-	}
-	alike := p.names[naming.Key(name)]
-	chosen := slices.ContainsFunc(alike, func(o client.NamedPeer) bool { return o.ID == id && o.Nick != "" })
-	return !chosen && slices.ContainsFunc(alike, func(o client.NamedPeer) bool { return o.ID != id })
 }
 
 // Of returns the Place of a group.
@@ -93,4 +83,4 @@ func (p *Places) Of(ctx context.Context, c *client.Client, id ident.GroupID) Pla
 }
 
 // Forget clears the cache.
-func (p *Places) Forget() { p.known, p.names = nil, nil }
+func (p *Places) Forget() { p.known = nil }

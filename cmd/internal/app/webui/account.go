@@ -64,7 +64,6 @@ type account struct {
 	notices   []notice             // until they are dismissed
 	typing    map[string]time.Time // by conversation: until when
 	pictures  map[string][]byte    // cache of avatars
-	names     map[string]namesakes // cache, by group; "": the contacts
 	places    map[place]string     // their tokens
 	export    *pendingExport
 	pushFault string    // why the browser has no working subscription
@@ -82,7 +81,7 @@ func (n notice) is(id reason.ID) bool { return n.why != nil && n.why.ID == id }
 func newAccount(s *Server, c *client.Client) *account {
 	a := &account{srv: s, c: c, me: c.Account().ID,
 		typing:   map[string]time.Time{},
-		pictures: map[string][]byte{}, names: map[string]namesakes{}, places: map[place]string{}, usedAt: time.Now()}
+		pictures: map[string][]byte{}, places: map[place]string{}, usedAt: time.Now()}
 	a.announced = map[ident.GroupID]time.Time{}
 	a.gauge.readings = map[ident.GroupID]*reading{}
 	a.steward.woken = make(chan struct{}, 1)
@@ -154,7 +153,6 @@ func (a *account) apply(e client.Event) {
 		}
 	case client.EventContact, client.EventGroup, client.EventAccount, client.EventGap, client.EventHistory:
 		clear(a.pictures)
-		clear(a.names)
 	}
 	a.mu.Unlock()
 	// The state of the connection is cheap to draw, and explains what follows.

@@ -40,7 +40,7 @@ func (k *call) sendCards() error {
 			if err != nil {
 				return err
 			}
-			if _, err := k.c.Send(k.ctx, peer, client.Outgoing{Text: k.ownName(id) + "\n" + client.LinkOf(id)}); err != nil {
+			if _, err := k.c.Send(k.ctx, peer, client.Outgoing{Text: k.ownName("", id) + "\n" + client.LinkOf(id)}); err != nil {
 				return err
 			}
 		}

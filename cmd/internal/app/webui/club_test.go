@@ -150,7 +150,7 @@ func TestSentencesCountThoseWhomTheyDoNotName(t *testing.T) {
 				"Bob Smith and 1 other":       {unknown[0], known},
 				"Bob Smith, You and 4 others": slices.Concat(unknown, []ident.AccountID{known, p.me}),
 			} {
-				if got := p.someNames(people, p.Name); got != want {
+				if got := p.someNames(people); got != want {
 					t.Errorf("got %q, want %q", got, want)
 				}
 			}

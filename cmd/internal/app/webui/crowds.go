@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/text/naming"
 )
@@ -12,16 +13,20 @@ import (
 // maxNamed is the number of people that a sentence names. It counts the others.
 const maxNamed = 3
 
-// hasName reports whether an account is shown as more than its ID.
-func (k *call) hasName(id ident.AccountID) bool {
-	contact, _ := k.c.Contact(id).Get(k.ctx) // a group's member may be unknown
-	return id == k.me || contact.Nick != "" || contact.Name != "" || contact.Username != ""
+// isNamed reports whether an account is shown as more than its ID.
+func (k *call) isNamed(contact client.Contact) bool {
+	return contact.ID == k.me || contact.Nick != "" || contact.Name != "" || contact.Username != ""
+}
+
+// hasName is isNamed for an account in the open conversation.
+func (p *page) hasName(id ident.AccountID) bool {
+	return p.isNamed(p.personIn(p.ctx, p.Conversation, id))
 }
 
 // someNames lists people in a sentence: "Alice, Bob and Carol", "Alice, Bob and 12 others", or "14 people". An ID stands
 // only alone.
-func (k *call) someNames(people []ident.AccountID, name func(ident.AccountID) string) string {
-	return k.listNames(people, func(id ident.AccountID) (string, bool) { return name(id), k.hasName(id) })
+func (p *page) someNames(people []ident.AccountID) string {
+	return p.listNames(people, func(id ident.AccountID) (string, bool) { return p.Name(id), p.hasName(id) })
 }
 
 // listNames is someNames with a function that also reports whether its result is more than an ID.

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	"github.com/starling-swarm/starling/internal/text/naming"
 	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
@@ -111,7 +112,7 @@ func TestAnyTextIsShownEverywhere(t *testing.T) {
 				p.tab.execute(&one, "bubble", p.bubble(&client.Message{Conversation: bob.id(), From: to, Poll: poll}, nil))
 				all.Write(one.Bytes())
 				p.Avatar(bob.id(), text)
-				lookOf(text)
+				naming.Look(text)
 				p.Explain(text)
 			}
 		})

@@ -32,7 +32,7 @@ func (who person) Label() string { return cmp.Or(memberLabels[who.Status], membe
 
 // Person describes an account.
 func (p *page) Person(id ident.AccountID) person {
-	contact, _ := p.c.Contact(id).Get(p.ctx) // a group's member may be unknown
+	contact := p.personIn(p.ctx, p.Conversation, id)
 	name := p.Name(id)
 	who := person{ID: id.String(), Name: name, Username: contact.Username, IsMe: id == p.me,
 		Unconfirmed: contact.NameUnconfirmed}
@@ -152,7 +152,9 @@ func (p *page) Applicants() string {
 	for _, request := range p.Current.Group.Pending {
 		if request.Held && request.Kind == "request" {
 			waiting = append(waiting, request.Account)
-			names[request.Account] = render.Shorten(plain.Line(request.Name), refs.NameCells)
+			if request.Name != "" {
+				names[request.Account] = render.Shorten(refs.Shown(plain.Line(request.Name), request.Namesake, request.Account), refs.NameCells)
+			}
 		}
 	}
 	return p.listNames(waiting, func(id ident.AccountID) (string, bool) {
@@ -173,7 +175,7 @@ func (k *call) listMembers(v *view) {
 	members := []map[string]string{}
 	for _, m := range k.rankedMembers(&g) {
 		if m.Account != k.me {
-			members = append(members, map[string]string{"id": m.Account.String(), "name": k.ownName(m.Account),
+			members = append(members, map[string]string{"id": m.Account.String(), "name": k.ownName(v.Conversation, m.Account),
 				"label": k.nameIn(k.ctx, v.Conversation, m.Account)})
 		}
 	}

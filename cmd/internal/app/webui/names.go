@@ -1,9 +1,7 @@
 package webui
 
 import (
-	"cmp"
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -17,98 +15,53 @@ import (
 	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
-// namesakes lists accounts by the look of their names.
-type namesakes map[string][]ident.AccountID
-
-// remark matches a name's parenthesis, which could imitate the mark of a namesake.
-var remark = regexp.MustCompile(`\s*[(（\[].*`)
-
-// lookOf returns a text that is equal for names that are easily mistaken for each other. Beyond naming.Key it
-// ignores accents, and takes 0 for o and I for l.
-func lookOf(name string) string {
-	key := naming.Key(naming.Fold(cmp.Or(remark.ReplaceAllString(name, ""), name)))
-	return strings.ReplaceAll(strings.ToLower(key), "i", "l")
-}
-
-func (n namesakes) add(name string, id ident.AccountID) {
-	look := lookOf(name)
-	n[look] = append(n[look], id)
-}
-
-func (n namesakes) hasOther(look string, id ident.AccountID) bool {
-	return slices.ContainsFunc(n[look], func(other ident.AccountID) bool { return other != id })
-}
-
-// namesakesIn returns the names of a group's members or, for any other conversation, those of the contacts.
-func (a *account) namesakesIn(ctx context.Context, conversation string) namesakes {
-	group, notGroup := ident.ParseGroupID(conversation)
-	if notGroup != nil {
-		conversation = ""
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if cached, ok := a.names[conversation]; ok {
-		return cached
-	}
-	n := namesakes{}
-	if notGroup == nil {
-		g, _ := a.c.Group(group).Get(ctx) // a group that is gone has no members
-		for _, m := range g.Members {
-			n.add(m.Name, m.Account)
-		}
-	} else {
-		n.add(a.c.Account().Name, a.me)
-		people, _ := a.c.People(ctx) // a failed store ends the process
-		for _, p := range people {
-			n.add(p.Label(), ident.AccountID(p.ID.Key()))
-		}
-	}
-	if ctx.Err() == nil {
-		a.names[conversation] = n
-	}
-	return n
-}
-
 // ownLabels holds, for each language in use, the looks of the labels under which the page shows the user.
 var ownLabels sync.Map
 
 func (k *call) isOwnLabel(look string) bool {
 	labels, ok := ownLabels.Load(k.language())
 	if !ok {
-		labels = []string{lookOf(k.T("You")), lookOf(k.T("Note to self"))}
+		labels = []string{naming.Look(k.T("You")), naming.Look(k.T("Note to self"))}
 		ownLabels.Store(k.language(), labels)
 	}
 	return slices.Contains(labels.([]string), look)
 }
 
-// markedCells is the width to which a marked name is cut, so that its mark stays visible.
-const markedCells = 16
+// personIn returns an account as a conversation shows it; "" stands for any direct one.
+func (k *call) personIn(ctx context.Context, conversation string, id ident.AccountID) client.Contact {
+	peer, _ := ident.ParsePeer(conversation)             // nil for ""
+	contact, _ := k.c.Conversation(peer).Person(ctx, id) // on failure it has only the ID
+	return contact
+}
 
-// nameIn returns what to call an account in a conversation. If its name looks like that of a contact or of
-// another member, it is followed by its former name and its username or ID. The user's nicknames need no mark.
+// nameIn returns what to call an account in a conversation.
 func (k *call) nameIn(ctx context.Context, conversation string, id ident.AccountID) string {
 	if id == k.me {
 		return k.T("You")
 	}
-	contact, _ := k.c.Contact(id).Get(ctx) // a group's member may be unknown
-	contact.ID = id
-	name := plain.Line(refs.ContactName(contact))
-	look := lookOf(name)
-	ambiguous := k.isOwnLabel(look) || k.namesakesIn(ctx, "").hasOther(look, id) ||
-		k.namesakesIn(ctx, conversation).hasOther(look, id)
-	if contact.Nick != "" || !ambiguous {
-		return name
+	name, _ := k.nameOf(k.personIn(ctx, conversation, id))
+	return name
+}
+
+// nameOf returns the name of another account. That of a namesake, or one that looks like the page's label for the user, is
+// marked: its former name and its username or ID follow.
+func (k *call) nameOf(contact client.Contact) (name string, marked bool) {
+	marked, contact.Namesake = contact.Namesake, false
+	name = plain.Line(refs.ContactName(contact))
+	look := naming.Look(name)
+	if contact.Nick != "" || (!marked && !k.isOwnLabel(look)) {
+		return name, false
 	}
-	mark := refs.ShortAccount(id)
+	mark := refs.ShortAccount(contact.ID)
 	if contact.Username != "" {
 		mark = "@" + contact.Username
 	}
-	name = render.Shorten(strings.NewReplacer("(", "[", ")", "]").Replace(name), markedCells)
-	if contact.Known != "" && lookOf(contact.Known) != look {
+	name = render.Shorten(naming.Bracketed(name), refs.MarkedCells)
+	if contact.Known != "" && naming.Look(contact.Known) != look {
 		return k.T("{name} (was {earlier}, {mark})", "name", name,
-			"earlier", render.Shorten(plain.Line(contact.Known), markedCells), "mark", mark)
+			"earlier", render.Shorten(plain.Line(contact.Known), refs.MarkedCells), "mark", mark), true
 	}
-	return k.language().Isolate(name) + " (" + k.language().Isolate(mark) + ")"
+	return k.language().Isolate(name) + " (" + k.language().Isolate(mark) + ")", true
 }
 
 // Name returns what to call an account in the open conversation.
@@ -122,10 +75,9 @@ func (p *page) Name(id ident.AccountID) string {
 }
 
 // ownName returns the name that an account has given itself, for texts that others read.
-func (k *call) ownName(id ident.AccountID) string {
+func (k *call) ownName(conversation string, id ident.AccountID) string {
 	who := refs.Named{ID: id}
-	contact, _ := k.c.Contact(id).Get(k.ctx) // a group's member may be unknown
-	who.Name = contact.Name
+	who.Name = k.personIn(k.ctx, conversation, id).Name
 	if id == k.me {
 		who.Name = k.c.Account().Name
 	}
@@ -162,7 +114,7 @@ func resembling(typed string, peers []client.NamedPeer, usernames map[ident.Peer
 	var whole, all []ident.Peer
 	settled := false
 	for _, p := range peers {
-		if lookOf(p.Label()) == lookOf(typed) {
+		if naming.Look(p.Label()) == naming.Look(typed) {
 			whole, all = append(whole, p.ID), append(all, p.ID)
 			settled = settled || p.Nick != "" || p.Known == "" || p.Known == p.Name
 		} else if slices.ContainsFunc([]string{p.Nick, p.Name, p.Known, usernames[p.ID]},

@@ -6,7 +6,6 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	calls "github.com/starling-swarm/starling/client/call"
-	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/text/naming"
 	"github.com/starling-swarm/starling/internal/text/plain"
@@ -137,17 +136,25 @@ func (k *call) noticeText(m *client.Message) string {
 
 // name returns the name of a member. One of several words is in quotes, so that it cannot pass for the sentence.
 func (n narrator) name(id ident.AccountID) string {
-	own := plain.Line(refs.Called(n.ctx, n.c, id))
-	if id == n.me {
-		return naming.Spoken(plain.Line(n.c.Account().Name))
-	}
-	if shown := n.nameIn(n.ctx, n.conversation, id); shown != own {
-		return shown
-	}
-	return naming.Spoken(own)
+	name, _ := n.named(id)
+	return name
 }
 
-func (n narrator) names(members []ident.AccountID) string { return n.someNames(members, n.name) }
+// named is name, and also reports whether the result is more than an ID.
+func (n narrator) named(id ident.AccountID) (string, bool) {
+	if id == n.me {
+		return naming.Spoken(plain.Line(n.c.Account().Name)), true
+	}
+	peer, _ := ident.ParsePeer(n.conversation)                     // it has a message, so it is valid
+	contact, _ := n.c.Conversation(peer).PersonInNotice(n.ctx, id) // on failure it has only the ID
+	name, marked := n.nameOf(contact)
+	if !marked {
+		name = naming.Spoken(name)
+	}
+	return name, n.isNamed(contact)
+}
+
+func (n narrator) names(members []ident.AccountID) string { return n.listNames(members, n.named) }
 
 func (n narrator) by(sentences byWhom, id ident.AccountID, text string) string {
 	switch {

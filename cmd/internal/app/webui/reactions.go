@@ -26,7 +26,7 @@ func (p *page) reactions(m *client.Message) (out []reaction) {
 		out[i].Mine = out[i].Mine || r.From == p.me
 	}
 	for i := range out {
-		out[i].Who = p.someNames(out[i].From, p.Name)
+		out[i].Who = p.someNames(out[i].From)
 	}
 	return out
 }

@@ -57,7 +57,7 @@ func (p *page) Selection(ref string) (s selection, err error) {
 	for _, b := range s.Messages {
 		s.CanForward = s.CanForward && !b.Deleted && !b.Request
 		s.ForEveryone = s.ForEveryone && !b.Deleted && (b.Mine || p.Current.IsModerator())
-		texts = append(texts, p.ownName(b.From)+": "+cmp.Or(b.Text, b.Summary()))
+		texts = append(texts, p.ownName(p.Conversation, b.From)+": "+cmp.Or(b.Text, b.Summary()))
 	}
 	s.Text = strings.Join(texts, "\n")
 	return s, nil

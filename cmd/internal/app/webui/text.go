@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	views "github.com/starling-swarm/starling/cmd/internal/app/view"
+	"github.com/starling-swarm/starling/internal/text/naming"
 	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
@@ -132,7 +133,7 @@ func (p *page) Avatar(id, name string) avatar {
 	if b := p.picture(id); len(b) > 0 {
 		a.URL = fmt.Sprintf("%savatar/%s?%x", p.base(), id, crc32.ChecksumIEEE(b))
 	}
-	words := strings.FieldsFunc(remark.ReplaceAllString(name, ""), func(r rune) bool {
+	words := strings.FieldsFunc(naming.WithoutRemark(name), func(r rune) bool {
 		return !unicode.IsLetter(r) &&
 			!unicode.IsDigit(r)
 	})

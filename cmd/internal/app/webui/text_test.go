@@ -98,11 +98,11 @@ func TestHighlightIgnoresAccents(t *testing.T) {
 func TestConfusableNamesLookAlike(t *testing.T) {
 	for _, pair := range [][2]string{{"Bob", "BOB "}, {"Bob", "B0b"}, {"Bob", "Böb"}, {"Alice", "AIice"},
 		{"Mary", "rnary"}, {"Coco", "Сосо"}, {"Bob", "Bob (0512345678…)"}} {
-		if lookOf(pair[0]) != lookOf(pair[1]) {
+		if naming.Look(pair[0]) != naming.Look(pair[1]) {
 			t.Errorf("%q and %q look different", pair[0], pair[1])
 		}
 	}
-	if lookOf("Bob") == lookOf("Rob") {
+	if naming.Look("Bob") == naming.Look("Rob") {
 		t.Error("Bob and Rob look alike")
 	}
 }

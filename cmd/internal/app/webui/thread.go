@@ -127,7 +127,7 @@ func (p *page) rows() (out []fragment) {
 			continue
 		}
 		if p.isFolded(m) {
-			add(seq, "folded", map[string]any{"Seq": m.Seq, "Author": p.Name(m.From)})
+			add(seq, "folded", map[string]any{"Seq": m.Seq, "Author": narrator{p.call, p.Conversation}.name(m.From)})
 			continue
 		}
 		b := p.bubble(m, transfers)

@@ -24,7 +24,7 @@ func (m *Model) announce(e client.Event) tea.Cmd {
 	if seen := msg.Conversation == m.watched(); seen || muted && !msg.MentionsMe {
 		return nil
 	}
-	return m.ring("message", msg.FromName, msg.Request)
+	return m.ring("message", refs.Shown(msg.FromName, msg.FromNamesake, msg.From), msg.Request)
 }
 
 // ring announces a message or a call from someone.

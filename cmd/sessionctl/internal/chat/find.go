@@ -147,10 +147,7 @@ func (m *Model) searchMenu(here string) *menu {
 			}
 			all, err := m.svc.Search(m.ctx, sessionapi.SearchRequest{Words: []string{typed}, In: here, Number: found})
 			for _, hit := range slices.Backward(all) {
-				who := refs.Say(hit.FromName)
-				if hit.Mine {
-					who = "me"
-				}
+				who := refs.Author(&hit)
 				if here == "" && names[hit.Conversation] != hit.FromName {
 					who = names[hit.Conversation] + " · " + who
 				}

@@ -1,7 +1,6 @@
 package chat
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -151,7 +150,7 @@ func (m *Model) membersMenu(id string) *menu {
 }
 
 func (m *Model) memberRow(g view.Group, p client.GroupMember) row {
-	id, who, name := g.ID.String(), p.Account.String(), cmp.Or(p.Name, refs.ShortAccount(p.Account))
+	id, who, name := g.ID.String(), p.Account.String(), refs.Shown(p.Name, p.Namesake, p.Account)
 	r := row{left: name, right: string(p.Role), choose: func() tea.Cmd { return m.open(who, 0) }}
 	if p.Status != "member" {
 		r.right = view.MemberStatus(p)

@@ -117,11 +117,9 @@ func titleOf(v *client.Conversation) string {
 		return "Notes to self"
 	case v.Type == "group" && v.Name != "":
 		return "#" + v.Name
-	case v.Name != "":
-		return v.Name
 	}
 	if id, err := ident.ParseAccountID(v.ID); err == nil {
-		return refs.ShortAccount(id)
+		return refs.Shown(v.Name, v.Namesake, id)
 	}
 	return v.ID[:min(10, len(v.ID))] + "…"
 }

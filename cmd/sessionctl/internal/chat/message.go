@@ -129,13 +129,10 @@ func (p *painter) draw(before, m *client.Message) (lines []string, pictures []te
 }
 
 func foldedAuthor(m *client.Message) string {
-	switch {
-	case m.Mine:
+	if m.Mine {
 		return "you"
-	case m.FromName == "":
-		return refs.ShortAccount(m.From)
 	}
-	return refs.Say(m.FromName)
+	return refs.Author(m)
 }
 
 // gutter returns the margin of one line of a message.
@@ -153,12 +150,9 @@ func (p *painter) gutter(sign string, m *client.Message) string {
 
 // heading shows a message's author, time and labels.
 func (p *painter) heading(m *client.Message, marks []string) string {
-	name, paint := refs.Say(m.FromName), paintName
-	switch {
-	case m.Mine:
-		name, paint = "me", paintMe
-	case m.FromName == "":
-		name = refs.ShortAccount(m.From)
+	name, paint := refs.Author(m), paintName
+	if m.Mine {
+		paint = paintMe
 	}
 	line := p.theme.paint(paint, p.line(name)) + p.theme.paint(paintDim,
 		" "+m.SentAt.In(p.now.Location()).Format("15:04"))
@@ -213,10 +207,7 @@ func (p *painter) quote(ref client.Ref) string {
 	case m.Unsupported:
 		return "a message that cannot be shown"
 	}
-	name := refs.Say(m.FromName)
-	if m.Mine {
-		name = "me"
-	}
+	name := refs.Author(&m)
 	text := strings.Join(strings.Fields(m.Text), " ")
 	if text == "" && len(m.Attachments) > 0 {
 		text = m.Attachments[0].Name

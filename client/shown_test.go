@@ -1,0 +1,102 @@
+package client_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
+)
+
+func (d *device) person(t *testing.T, in ident.Peer, of *device) client.Contact {
+	t.Helper()
+	p, err := d.Conversation(in).Person(t.Context(), of.id())
+	must(t, err)
+	return p
+}
+
+func TestPassedNameCountsOnlyInItsGroup(t *testing.T) {
+	testenv.Extended(t)
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		people := map[string]*device{}
+		for _, name := range []string{"Alice", "Mallory", "Ben", "Carol", "Dave", "Erin"} {
+			people[name], _ = create(t, m, name)
+		}
+		alice, mallory, ben, carol := people["Alice"], people["Mallory"], people["Ben"], people["Carol"]
+		club, side := alice.group(t, "club").ID, mallory.group(t, "side").ID
+		toClub, err := alice.Group(club).CreateLink(patient(t), time.Now().Add(48*time.Hour), 9, 0)
+		must(t, err)
+		toSide, err := mallory.Group(side).CreateLink(patient(t), time.Now().Add(48*time.Hour), 9, 0)
+		must(t, err)
+		join := func(d *device, link client.GroupLink) {
+			t.Helper()
+			_, err := d.JoinGroup(patient(t), link.Link)
+			must(t, err)
+			time.Sleep(30 * time.Minute)
+		}
+		join(ben, toSide)
+		alice.stop()
+		join(ben, toClub) // he only asks, so that no profile reaches the club
+		ben.stop()
+		alice = alice.reopen(t)
+		join(alice, toSide)
+		join(carol, toClub)
+
+		must(t, mallory.InventName(ben.id(), "Owes us money"))
+		join(people["Dave"], toSide) // the admins list names after a join
+		join(people["Erin"], toClub)
+		if got := alice.person(t, side, ben); got.Name != "Owes us money" || !got.NameUnconfirmed {
+			t.Errorf("in Mallory's group: got %+v, want her name for Ben, unconfirmed", got)
+		}
+		for _, d := range []*device{alice, carol, people["Erin"]} {
+			if got := d.person(t, club, ben).Name; got != "Ben" {
+				t.Errorf("%s sees Ben in the club as %q", d.Account().Name, got)
+			}
+		}
+		if got := alice.person(t, ben.id(), ben).Name; got != "" {
+			t.Errorf("outside the groups: got %q, want no name", got)
+		}
+	})
+}
+
+func TestNamesakeIsMarkedWhereverItIsNamed(t *testing.T) {
+	testenv.Slow(t)
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		alice, _ := create(t, m, "Alice")
+		bob, _ := create(t, m, "Bob")
+		befriend(t, alice, bob)
+		id, link := alice.open(t, "club", 5)
+		other, _ := create(t, m, "b0b")
+		other.walkIn(t, link)
+		other.send(t, id, "it's me")
+		if got := alice.message(t, "it's me"); !got.FromNamesake {
+			t.Errorf("got %+v, want its author marked", got)
+		}
+		time.Sleep(time.Minute)
+		want := "b0b (" + other.id().Short() + "…) joined by a link"
+		if notices := alice.notices(t, id); notices[len(notices)-1].Text != "B"+want[1:] {
+			t.Errorf("notice: got %q, want %q", notices[len(notices)-1].Text, want)
+		}
+		g, err := alice.Group(id).Get(t.Context())
+		must(t, err)
+		if !slices.ContainsFunc(g.Members, func(m client.GroupMember) bool { return m.Account == other.id() && m.Namesake }) {
+			t.Errorf("got the members %+v, want the stranger marked", g.Members)
+		}
+		if alice.person(t, bob.id(), bob).Namesake {
+			t.Error("the contact is marked in his own conversation")
+		}
+
+		must(t, other.Rename(patient(t), "Robert"))
+		time.Sleep(15 * time.Minute)
+		if got := alice.person(t, id, other); got.Name != "Robert" || got.Namesake {
+			t.Errorf("after a rename: got %+v, want no mark", got)
+		}
+		_, err = alice.AddContact(patient(t), bob.id(), "Robert")
+		must(t, err)
+		if !alice.person(t, id, other).Namesake {
+			t.Error("the name of a contact's nickname is not marked")
+		}
+	})
+}
