@@ -159,13 +159,13 @@ func TestDeviceThatLiesIsRemovedAndForgotten(t *testing.T) {
 		},
 		"no room": func(l *liar, _ ident.AccountID) {
 			for _, ns := range []envelope.Namespace{envelope.Sync, envelope.Vault, envelope.Devices} {
-				for n := 0; ; n++ {
+				for range 150 { // more than the vault takes; device groups give way for ever
 					st := envelope.Store{Namespace: ns, Body: make([]byte, 60<<10)}
 					rand.Read(st.Body[:16])
 					if ns != envelope.Sync {
 						st.Key = [16]byte(st.Body)
 					}
-					if ns != envelope.Vault {
+					if ns == envelope.Devices {
 						st.TTL = 30 * 24 * 3600
 					}
 					if resp, err := l.Put(patient(l.t), st); err != nil || resp.Err() != nil {

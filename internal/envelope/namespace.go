@@ -152,5 +152,8 @@ func RulesOf(ns Namespace) (Rules, bool) {
 	return r, ok
 }
 
+// SpareContests is the number of contests that a mailbox keeps although its certificate log no longer proves them.
+const SpareContests = 64
+
 // ContestKey returns the key under which only a former authority can store its contest, from protocol 7 on.
 func ContestKey(authority [32]byte) [KeySize]byte { return [KeySize]byte(authority[:]) }

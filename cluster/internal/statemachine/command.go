@@ -94,7 +94,7 @@ type Config struct {
 	Files FileLimits
 	// Contests turns on the rules of contest.go. It needs protocol 7 on all nodes, and Files.
 	Contests bool
-	// Repairs turns on the operations of repair.go. It needs protocol 8 on all nodes, and Contests.
+	// Repairs turns on the operations of repair.go and the limits of account_room.go. It needs protocol 8 on all nodes, and Contests.
 	Repairs bool
 	Loss    Loss // zero unless Repairs is set
 }
@@ -136,6 +136,9 @@ func readBool(s *cryptobyte.String, v *bool) bool {
 
 // protocol5 reports whether the rules of protocol 5 apply: long TTLs, the quotas of pools.go, and dormant accounts.
 func (v *View) protocol5() bool { return v.config.MemoryDays != 0 }
+
+// protocol8 reports whether the limits of protocol 8 apply, which no thief can use up: see account_room.go.
+func (v *View) protocol8() bool { return v.config.Repairs }
 
 // DefaultQuota is the mailbox quota in bytes if Config sets none: 32 MiB.
 const DefaultQuota = 32 << 20

@@ -1,6 +1,8 @@
 package statemachine
 
 import (
+	"encoding/binary"
+
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 )
@@ -29,4 +31,38 @@ func (x *run) mayContest(op envelope.Store) *fault.Error {
 func namesOnlyGeneration(key [envelope.KeySize]byte) bool {
 	const zeros = envelope.KeySize - 4
 	return [zeros]byte(key[:]) == [zeros]byte{}
+}
+
+// roomForContest takes the contest of an authority if the certificate that ended it is in the log. That room belongs to the
+// authority, so nobody else can use it up, and the length of the log bounds it.
+func (x *run) roomForContest() *fault.Error {
+	count := x.box.head(envelope.Contest).count
+	ended := x.r.Get(TablePast, pastKey(x.box.owner, x.key))
+	inLog := len(ended) == 8 && envelope.Seq(binary.BigEndian.Uint64(ended)) >= x.firstCert()
+	if inLog || count < envelope.SpareContests {
+		return nil
+	}
+	return limited("the account has %d contests, and its log no longer has the certificate that ended this key", count)
+}
+
+// firstCert returns the sequence number of the oldest certificate, or 0 if there is none.
+func (x *run) firstCert() envelope.Seq {
+	for seq := range x.envelopes(envelope.Certs) {
+		return seq
+	}
+	return 0
+}
+
+// dropContestsBefore removes the contests that precede the certificate log, except for the oldest envelope.SpareContests.
+func (x *run) dropContestsBefore(firstCert envelope.Seq) {
+	seen := 0
+	for seq, e := range x.envelopes(envelope.Contest) {
+		if seq >= firstCert {
+			return
+		}
+		seen++
+		if seen > envelope.SpareContests {
+			x.m.remove(x.box, envelope.Contest, seq, &e)
+		}
+	}
 }

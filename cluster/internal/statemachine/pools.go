@@ -16,8 +16,9 @@ const maxLog = 192 << 20
 
 // A pool is the space of a namespace whose oldest envelopes give way to new ones.
 type pool struct {
-	bytes    uint64
-	keepWeek bool // envelopes stay for envelope.GivesWayAfter
+	bytes         uint64
+	keepWeek      bool // envelopes stay for envelope.GivesWayAfter
+	dropPermanent bool // envelopes without an expiry give way too
 }
 
 // pool returns the pool of ns, if it has one.
@@ -30,6 +31,8 @@ func (x *run) pool(ns envelope.Namespace) (p pool, ok bool) {
 		p = pool{bytes: max(quota/16, 2<<20)} // a note from each of 1,000 members fits
 	case envelope.Sync:
 		p = pool{bytes: quota / 8 * 3}
+	case envelope.Days, envelope.Devices:
+		return x.keyPool(ns), x.protocol8()
 	}
 	return p, p.bytes != 0 && x.protocol5()
 }
@@ -42,6 +45,10 @@ func (x *run) makeRoom(ns envelope.Namespace, rules envelope.Rules, e *mail,
 		return x.giveWay(ns, p, e)
 	}
 	switch {
+	case x.protocol8() && ns == envelope.Contest:
+		return false, x.roomForContest()
+	case x.protocol8() && ns == envelope.Vault:
+		return x.roomInVault(rules, e)
 	case !x.protocol5() || !ns.IsGroup():
 		return false, x.room(ns, rules, e)
 	case ns == envelope.GroupLog:
@@ -56,7 +63,7 @@ func (x *run) makeRoom(ns envelope.Namespace, rules envelope.Rules, e *mail,
 	return false, nil
 }
 
-// giveWay drops the oldest envelopes of ns that are not permanent, until e fits. If it cannot, it drops none. Their
+// giveWay drops the oldest envelopes of ns that p lets go, until e fits. If it cannot, it drops none. Their
 // dup rows stay, so that nobody takes them for lost and stores them again.
 func (x *run) giveWay(ns envelope.Namespace, p pool, e *mail) (dropped bool, err *fault.Error) {
 	held := x.box.head(ns).bytes
@@ -71,7 +78,7 @@ func (x *run) giveWay(ns envelope.Namespace, p pool, e *mail) (dropped bool, err
 		if p.keepWeek && !x.expired(old.expiry) && x.now.Sub(old.storedAt) < envelope.GivesWayAfter {
 			break
 		}
-		if old.expiry == 0 {
+		if old.expiry == 0 && !p.dropPermanent {
 			if skipped += old.size(); skipped > maxDeleteBytes { // a snapshot replaces deltas long before that
 				break
 			}
@@ -147,6 +154,10 @@ func (x *run) roomForSlot(rules envelope.Rules, e *mail) *fault.Error {
 	}
 	// Dropping two at a time also removes the surplus of earlier generations.
 	if x.dropRetired(min(count+1-rules.MaxEntries, 2), 0, e.key) || count < 2*rules.MaxEntries {
+		return nil
+	}
+	if x.protocol8() {
+		x.displaceSlot(e)
 		return nil
 	}
 	return limited("%s holds %d envelopes, want at most %d", rules.Name, count, 2*rules.MaxEntries)

@@ -42,6 +42,9 @@ func (x *run) room(ns envelope.Namespace, rules envelope.Rules, e *mail) *fault.
 	}
 	if over > 0 && ns == envelope.Certs && x.change == envelope.Recover {
 		x.dropCerts(int(h.count) / 2)
+		if x.protocol8() {
+			x.dropContestsBefore(x.firstCert())
+		}
 		over = 0
 	}
 	want := held + e.size()
@@ -79,6 +82,8 @@ func (x *run) share(ns envelope.Namespace) (held, quota uint64) {
 		return inbox - x.box.strangers.bytes, quota / 2 // strangers' messages can be evicted
 	case ns == envelope.Staged: // it has a limit of its own, so that a small quota prevents no repair
 		return 0, math.MaxUint64
+	case x.limitedByCount(ns):
+		return 0, math.MaxUint64
 	case !ns.IsGroup() && ns != envelope.Blobs: // a one-time mailbox holds blobs and nothing else
 		held -= inbox
 		if x.protocol5() {
@@ -105,7 +110,7 @@ func (x *run) changesKeys() bool { return x.change != 0 && x.whole }
 
 // keyChangeAllowance returns how far a key change may exceed the owner's half of the quota, so that a device
 // that has filled the half cannot block its own removal. Repeated rotations can fill another eighth; one more
-// eighth is reserved for recovery with the phrase, which takes precedence.
+// eighth is reserved for recovery with the phrase, which takes precedence. From protocol 8 on, no key change needs it.
 func (x *run) keyChangeAllowance(half uint64) uint64 {
 	if x.change == envelope.Recover {
 		return half / 4

@@ -202,6 +202,7 @@ type run struct {
 	readOnly   bool
 	repairs    *repairRun               // set if the stores are those of a Repair, which has checked its signer
 	change     envelope.AuthorityChange // the request's change to an account's authority; 0: none
+	wrapped    bool                     // the change has stored its wrap in the vault
 	appended   appended                 // the previous operation's effect on the log
 	dirty      bool                     // box changed
 	space      int                      // bytes left for envelopes in the response

@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/starling-swarm/starling/cluster/internal/mailstore/storetest"
@@ -211,4 +212,24 @@ func TestGenerationsOfALargeGroupFitTheQuota(t *testing.T) {
 	}
 	g := m.g.Generation()
 	m.keeps(n, map[ident.GroupGeneration]int{g - 3: n, g - 2: n, g - 1: n, g: n})
+}
+
+func TestAdminWhoFillsTheSlotsBlocksNoGeneration(t *testing.T) {
+	testenv.Extended(t)
+	m := newPooledGroup(t, 1<<20)
+	m.want(m.begin(4, 8), 0)
+	rules, _ := envelope.RulesOf(envelope.GroupSlots)
+	junk := storetest.Stage(slotsOf(99, 2*rules.MaxEntries-4, 8)...)
+	for ops := range slices.Chunk(junk, envelope.MaxOps) {
+		m.want(m.send(m.g.Admin(m.g.Generation()), ops...), 0)
+	}
+	m.want(m.begin(4, 8), fault.Limited) // as on a replica of protocol 7
+
+	m.rep.Configure(protocol8())
+	before := m.info().Info.Count
+	m.want(m.begin(4, 8), 0)
+	m.keeps(4, map[ident.GroupGeneration]int{2: 4, 3: 4})
+	if got := m.info().Info.Count; got != before+1 {
+		t.Errorf("the mailbox has %d envelopes, want %d and the commit", got, before)
+	}
 }

@@ -115,3 +115,21 @@ func (x *run) dropRetired(count int, bytes uint64, replaced [envelope.KeySize]by
 	}
 	return true
 }
+
+// displaceSlot makes room for e, so that an admin who has filled the slots can still be demoted. It drops the oldest slot
+// that is staged for another commit, or else the oldest of all.
+func (x *run) displaceSlot(e *mail) {
+	var victim *staged
+	root := e.body[:min(len(e.body), 32)]
+	x.eachSlot(func(s staged) bool {
+		_, taken := s.e.committedIn()
+		rival := !taken && !bytes.HasPrefix(s.e.body, root)
+		if rival || victim == nil {
+			victim = &s
+		}
+		return !rival
+	})
+	if victim != nil {
+		x.m.remove(x.box, envelope.GroupSlots, victim.seq, &victim.e.header)
+	}
+}
