@@ -2,6 +2,7 @@ package groupchat
 
 import (
 	"crypto/rand"
+	"errors"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/cluster/clustertest"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -57,6 +59,41 @@ func TestRepeatedUrgentKeysOfAMemberAreThrottled(t *testing.T) {
 		if n := generation() - before; n != 1 {
 			t.Errorf("another member's urgent key began %d generations, want one", n)
 		}
+	})
+}
+
+// The thief of a member's device follows each urgent key with ordinary ones that displace it, so that each counts against
+// the member although it starts no generation.
+func TestBurstOfUrgentKeysDelaysARevocationByAnHourAtMost(t *testing.T) {
+	testenv.Slow(t)
+	play(t, func(t *testing.T, m *clustertest.Mailboxes) {
+		all, id := band(t, m, 2)
+		alice, bob := all[0], all[1]
+		for range 12 {
+			stolen := bob.state(t, id)
+			for i := range 9 {
+				seal := stolen.SealLeaf
+				if i == 0 {
+					seal = stolen.SealUrgentLeaf
+				}
+				leaf, err := stolen.Clone().NewLeaf(rand.Reader)
+				ok(t, "make key", err)
+				word, err := seal(rand.Reader, leaf)
+				ok(t, "seal", err)
+				put := envelope.Store{Namespace: envelope.GroupLeaves, TTL: 3600, IfGeneration: new(stolen.Generation()), Body: word}
+				_, _, err = bob.member.Request(patient(t), id, member.SeedKey{Seed: stolen.WriteKey()}, put)
+				if !errors.Is(err, fault.Stale) { // the first ones start generations at once
+					ok(t, "store", err)
+				}
+			}
+		}
+		time.Sleep(time.Second)
+		ok(t, "read delay", alice.core.View(func(tx *store.Tx) error {
+			if wait := member.WantedFrom(tx, id, bob.core.Me).Sub(alice.core.NowMS()); wait <= 0 || wait > time.Hour {
+				t.Errorf("the member's next urgent key waits for %v, want up to an hour", wait)
+			}
+			return tx.Err()
+		}))
 	})
 }
 

@@ -48,7 +48,7 @@ func (c *Engine) urgent(tx *store.Tx, when func(*Group) (wait time.Duration, kno
 // replaceLeaf schedules a taskUrgent because a removed device has the leaf keys up to a number.
 func (c *Engine) replaceLeaf(tx *store.Tx, id ident.GroupID, exposed uint32, wait time.Duration, known *uint32) {
 	taskUrgent.SetNote(tx, id, c.After(wait), leafChange{known: known})
-	taskExposed.SetNote(tx, id, c.After(core.JournalLife), exposed)
+	taskExposed.SetNote(tx, id, c.After(repeatUrgentEvery), exposed)
 }
 
 // Exposed reports whether a device that was removed from this account still has g's current keys.
@@ -61,11 +61,16 @@ func (c *Engine) Exposed(tx *store.Tx, g *Group) bool {
 	return me != nil && me.LeafNumber <= number
 }
 
-// renewExposed keeps the marker taskExposed until the group has new keys.
+// repeatUrgentEvery is the interval at which a device asks again for new keys. While no admin is online, the removed device
+// or any member can push the note out of the group's mailbox with junk.
+const repeatUrgentEvery = time.Hour
+
+// renewExposed keeps the marker taskExposed, and repeats the note to the admins, until the group has new keys.
 func (c *Engine) renewExposed(_ context.Context, e store.GroupTask) error {
 	return c.UpdateForTask(e, func(tx *store.Tx, g *Group) error {
 		if c.Exposed(tx, g) {
-			taskExposed.reschedule(tx, g.ID, c.After(core.JournalLife))
+			taskExposed.reschedule(tx, g.ID, c.After(repeatUrgentEvery))
+			c.RepeatUrgentLeaf(tx, g)
 		} else {
 			taskExposed.Drop(tx, g.ID)
 		}
@@ -110,6 +115,9 @@ func (c *Engine) ApplyUrgentLeaf(tx *store.Tx, fx *core.Effects, g *Group, word 
 // CountWanted counts a generation forced by a member and records the earliest time at which it may start.
 func (c *Engine) CountWanted(tx *store.Tx, fx *core.Effects, g *Group, who ident.AccountID) {
 	earlier, _ := markerWanted.For(who).Note(tx, g.ID)
+	if earlier.From > unixms.Of(fx.Now) {
+		return // only time raises a delay, or a stolen device could postpone its own exclusion by a week at once
+	}
 	n := int(earlier.Count) + 1
 	pause := time.Duration(0)
 	if more := n - wantedAtOnce; more > 0 {
