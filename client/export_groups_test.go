@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
+	"errors"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -178,6 +180,32 @@ func (l Loot) Leaf(ctx context.Context, t testing.TB, c *Client, generation iden
 	_, err := c.groupRequest(ctx, l.id, l.keys.WriteKey(), envelope.Store{Namespace: envelope.GroupLeaves,
 		TTL: 600, IfGeneration: &generation, Body: l.leaf(t)})
 	return err
+}
+
+// Flood stores n envelopes of junk in a namespace with a thief's copy, over a client's network, or as many as it takes.
+func (l Loot) Flood(ctx context.Context, c *Client, ns envelope.Namespace, n, size int) error {
+	key, generation := l.keys.WriteKey(), l.keys.Generation()
+	if ns == envelope.GroupPush {
+		key = l.keys.ReadKey()
+	}
+	for range n {
+		put := envelope.Store{Namespace: ns, TTL: 7 * 24 * 3600, Body: make([]byte, size)}
+		rand.Read(put.Body)
+		binary.BigEndian.PutUint32(put.Body[1:], uint32(generation))
+		if ns == envelope.GroupPush {
+			put.Key = [envelope.KeySize]byte(put.Body)
+		} else {
+			put.IfGeneration = &generation
+		}
+		_, err := c.groupRequest(ctx, l.id, key, put)
+		if errors.Is(err, fault.Limited) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (l Loot) leaf(t testing.TB) []byte {

@@ -114,9 +114,9 @@ type ContestResult struct {
 
 // Contest disputes the recovery that excluded this device. The objection is stored where it cannot be deleted
 // and is sent to recent contacts, who stop writing to the account until they verify it again. Calling it
-// again retries the contacts that failed. It needs Run.
+// again retries what failed; the contacts are told even if it cannot be stored. It needs Run.
 //
-// Errors: NotFound (no recovery has excluded this device), Unavailable.
+// Errors: NotFound (no recovery has excluded this device); Limited or Unavailable if it was neither stored nor sent.
 func (c *Client) Contest(ctx context.Context) (out ContestResult, err error) {
 	r, err := c.devices.Contest(ctx)
 	return ContestResult(r), err

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/notify"
+	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -247,6 +248,10 @@ func (c *Core) renew(ctx context.Context) error {
 				return nil
 			}
 			// Renew again: a crashed process sent this token, so a copy may know it, or it was replaced.
+		case fault.HasReason(err, reason.MailboxFull):
+			// The nodes check the token before the room, so no copy has the device. A stolen device that has filled the
+			// mailbox must not stop this one's writes elsewhere. The next store checks again.
+			return nil
 		case !errors.Is(err, fault.Stale):
 			return err
 		default:

@@ -5,8 +5,10 @@ import (
 	"crypto/rand"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -17,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/stall"
 	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -113,6 +116,28 @@ func (c *Manager) recentPeers() (out []ident.AccountID, err error) {
 	return out, err
 }
 
+// tellContacts calls sendContest for each account, and returns the number that it reached.
+func (c *Manager) tellContacts(ctx context.Context, contacts []ident.AccountID, entry []byte) int {
+	var told atomic.Int64
+	var g errgroup.Group
+	g.SetLimit(contactsAtOnce)
+	for _, id := range contacts {
+		g.Go(func() error {
+			ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
+			defer stop()
+			if err := c.sendContest(ctx, id, entry); err != nil {
+				return err
+			}
+			told.Add(1)
+			return nil
+		})
+	}
+	if err := g.Wait(); err != nil {
+		c.core.Log.Debug("contact not told", "error", err)
+	}
+	return int(told.Load())
+}
+
 // sendContest stores a contest, or the mark of a deleted account, in a contact's inbox. The generation that was replaced
 // authenticates it.
 func (c *Manager) sendContest(ctx context.Context, id ident.AccountID, entry []byte) error {
@@ -195,23 +220,24 @@ func (c *Manager) Contest(ctx context.Context) (out ContestResult, err error) {
 	if err != nil {
 		return out, err
 	}
-	if out.Recorded, err = c.recordContest(ctx, k, req, key); err != nil {
-		return out, err
-	}
-	if err := c.noteContested(c.core.NowMS()); err != nil {
-		return out, err
-	}
 	peers, err := c.recentPeers()
 	if err != nil {
 		return out, err
 	}
-	for _, id := range peers {
-		if err := c.sendContest(ctx, id, k.Bytes()); err != nil {
-			c.core.Log.Debug("contact not told", "error", err)
-			out.Failed++
-			continue
-		}
-		out.Told++
+	// Neither waits for the other: the thief controls the account's mailbox, and can fill those of its contacts.
+	var recording errgroup.Group
+	recording.Go(func() (err error) {
+		out.Recorded, err = c.recordContest(ctx, k, req, key)
+		return err
+	})
+	out.Told = c.tellContacts(ctx, peers, k.Bytes())
+	out.Failed = len(peers) - out.Told
+	err = recording.Wait()
+	if out.Told == 0 && err != nil {
+		return out, err
 	}
-	return out, ctx.Err()
+	if err != nil {
+		c.core.Log.Warn("contest not stored", "error", err)
+	}
+	return out, c.noteContested(c.core.NowMS())
 }

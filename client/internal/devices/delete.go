@@ -1,14 +1,11 @@
 package devices
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"maps"
 	"math"
 	"slices"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/onetime"
@@ -17,10 +14,9 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/stall"
 )
 
-// contactsAtOnce is the number of contacts that are told of a recovery or a deletion at a time.
+// contactsAtOnce is the number of contacts that are told of a recovery, a contest or a deletion at a time.
 const contactsAtOnce = 8
 
 // Delete stores the mark of a deleted account unless it is there, erases the backup and the mailbox, and tells the
@@ -106,17 +102,6 @@ func (c *Manager) tellOfDeletion(ctx context.Context, others []ident.AccountID) 
 			contacts = append(contacts, id)
 		}
 	}
-	var g errgroup.Group
-	g.SetLimit(contactsAtOnce)
-	for _, id := range contacts {
-		g.Go(func() error {
-			ctx, stop := stall.WithTimeout(ctx, core.DeliveryTimeout)
-			defer stop()
-			if err := c.sendContest(ctx, id, mark); err != nil {
-				c.core.Log.Debug("contact not told", "error", err)
-			}
-			return nil
-		})
-	}
-	return cmp.Or(g.Wait(), ctx.Err())
+	c.tellContacts(ctx, contacts, mark)
+	return ctx.Err()
 }

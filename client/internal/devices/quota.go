@@ -2,6 +2,7 @@ package devices
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -57,6 +58,9 @@ func (c *Manager) fetchMail(ctx context.Context) (own, all unixms.Time, err erro
 	}
 	own = min(own, core.Load(c.core, inbox.MetaNewestMail.Get), unixms.Of(t.Add(clockSkew)))
 	if !c.core.Keys.ManyDevices() {
+		// A device never fetches the mail from before it joined, with which a thief may have filled the inbox. The
+		// number of a certificate is the time at which the nodes stored it.
+		c.core.Keys.Read(func(s *account.State) { own = max(own, min(unixms.Time(s.FirstSeq()), unixms.Of(t))) })
 		return own, own, nil
 	}
 	acked := core.Load(c.core, c.ackedTime)
@@ -94,11 +98,21 @@ func (c *Manager) makeRoom(ctx context.Context) (*envelope.MailboxInfo, error) {
 	if err != nil || info == nil || info.Filled < crowded {
 		return info, err
 	}
+	mayRefuse := info.Filled >= core.NearlyFull
+	info, err = c.emptyCrowdedInbox(ctx)
+	if mayRefuse { // afterwards, so that no contest is refused between the look and the deletion
+		err = errors.Join(err, c.core.Update(c.people.SuspectContests))
+	}
+	return info, err
+}
+
+// emptyCrowdedInbox fetches the mail and deletes it early. It returns the mailbox's info, which may be nil.
+func (c *Manager) emptyCrowdedInbox(ctx context.Context) (*envelope.MailboxInfo, error) {
 	own, all, err := c.fetchMail(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if info, err = c.emptyInbox(ctx, all); err != nil || info == nil || info.Filled < overcrowded || own == all {
+	if info, err := c.emptyInbox(ctx, all); err != nil || info == nil || info.Filled < overcrowded || own == all {
 		return info, err
 	}
 	// The other devices are provided for first, so that a crash cannot lose that step.

@@ -118,6 +118,9 @@ func (c *Manager) revoke(ctx context.Context, id ident.DeviceID) error {
 		_, in := core.FindDevice(s, id)
 		return !in
 	})
+	if errors.Is(err, fault.Limited) {
+		return fmt.Errorf("revoke device: %w; if it has filled the account's mailbox, revoke it with the recovery phrase", err)
+	}
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,8 @@ import (
 type ContestFound struct {
 	*account.Contest
 	StoredAt unixms.Time
+	// recorded is set if it is from the account's mailbox, where only a former authority can store one.
+	recorded bool
 }
 
 // ReadContests returns the contests in an account's mailbox. They need not apply to it.
@@ -32,8 +34,14 @@ func (c *People) ReadContests(ctx context.Context, purpose string, id ident.Acco
 	}
 	for _, e := range stored {
 		if k, err := account.OpenContest(id, e); err == nil {
-			found = append(found, ContestFound{k, e.StoredAt})
+			found = append(found, ContestFound{Contest: k, StoredAt: e.StoredAt, recorded: true})
 		}
+	}
+	if len(stored) >= envelope.SpareContests {
+		// The nodes may have refused the owner's, so a thief who fills the room contests the account himself.
+		at := stored[len(stored)-1].StoredAt
+		unknown := &account.Contest{Account: id, At: at, By: new(account.Cert)}
+		found = append(found, ContestFound{Contest: unknown, StoredAt: at, recorded: true})
 	}
 	return found, err
 }
@@ -52,7 +60,19 @@ func (c *People) Upheld(ctx context.Context, purpose string, mailbox ident.Mailb
 		}
 		log, _ = account.Log{}.Follow(certs.Account(), account.OpenCerts(certs.Account(), logged))
 	}
-	return slices.DeleteFunc(contests, refuted), nil
+	var upheld []ContestFound
+	for _, k := range contests {
+		switch {
+		case !refuted(k):
+			upheld = append(upheld, k)
+		case k.recorded && len(log) > 0 && k.By.G < log[0].First().G:
+			// A thief can push the proof out of the log. Such a contest counts against the newest recovery, and so only once.
+			k.Contest = new(*k.Contest)
+			k.G = certs.First().G
+			upheld = append(upheld, k)
+		}
+	}
+	return upheld, nil
 }
 
 // chainBefore returns the chain that was pinned before p's last recovery, or nil.
@@ -84,6 +104,18 @@ func (c *People) markContested(tx *store.Tx, fx *core.Effects, p *Person, k Cont
 	c.Save(tx, *p)
 	id := p.Account
 	fx.Emit(core.Event{Kind: core.EventContact, Contact: &id, Text: "contested"})
+}
+
+// SuspectContests has RefreshCerts look for a contest of each recovered contact. Call it if the own inbox may have refused
+// mail: the thief of a contact's phrase can fill it, so that the contest does not arrive.
+func (c *People) SuspectContests(tx *store.Tx, fx *core.Effects) error {
+	for _, id := range c.Contacts(tx) {
+		if p, err := c.Get(tx, id); err == nil && p.Certs != nil && p.Certs.First().Kind == account.CertRecover {
+			tx.AddCertRefresh(store.CertRefresh{Account: id})
+			fx.Then(c.core.Wake)
+		}
+	}
+	return tx.Err()
 }
 
 // RefreshDue reports whether RefreshCerts has work.
@@ -140,7 +172,7 @@ func (c *People) refresh(ctx context.Context, l store.CertRefresh) error {
 		return err
 	}
 	if k, err := account.DecodeContest(l.Contest); err == nil {
-		if err := c.applyContests(ctx, l.Account, []ContestFound{{k, l.StoredAt}}); err != nil {
+		if err := c.applyContests(ctx, l.Account, []ContestFound{{Contest: k, StoredAt: l.StoredAt}}); err != nil {
 			return err
 		}
 	}
