@@ -99,8 +99,8 @@ func (a *robbedAccount) fill(store func(envelope.Store) *envelope.Response, name
 			if resp := store(put); resp.Err() != nil {
 				a.want(resp, fault.Limited)
 				size /= 2
-			} else if taken++; len(put.Body) == 64<<10 {
-				taken += 16
+			} else {
+				taken += 1 + len(put.Body)>>12
 			}
 		}
 	}
