@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -249,6 +250,9 @@ func TestFullMailboxStopsNoDefenseAgainstAStolenDevice(t *testing.T) {
 				alice.message(t, "afterwards")
 				must(t, alice.Contact(bob.id()).Block(patient(t)))
 				must(t, alice.ShareDocuments(patient(t)))
+				if days := len(m.Held(thief.box, envelope.Days)); days > account.RecordsAhead(directory.MinKeepDays) {
+					t.Errorf("the mailbox has %d day records, want the junk deleted", days)
+				}
 			})
 		})
 	}

@@ -159,7 +159,7 @@ func TestDeviceThatLiesIsRemovedAndForgotten(t *testing.T) {
 		},
 		"no room": func(l *liar, _ ident.AccountID) {
 			for _, ns := range []envelope.Namespace{envelope.Sync, envelope.Vault, envelope.Devices} {
-				for range 150 { // more than the vault takes; device groups give way for ever
+				for range 150 { // more than the vault takes; the others have far more room
 					st := envelope.Store{Namespace: ns, Body: make([]byte, 60<<10)}
 					rand.Read(st.Body[:16])
 					if ns != envelope.Sync {

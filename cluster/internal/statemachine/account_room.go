@@ -9,8 +9,8 @@ import (
 // not do: the thief of a device or of the phrase has the owner's rights, and would use it up first.
 
 const (
-	// daysPool holds a record of the largest size for each day of envelope.MaxLife.
-	daysPool = 1 << 20
+	// maxDays holds a record of the largest size for each day of envelope.MaxLife.
+	maxDays = 1 << 20
 	// maxWrap bounds the wrapped data key that a change of keys stores in the vault.
 	maxWrap = 2 << 10
 	// vaultCeiling is a full vault and a wrap for each entry of the certificate log. Only recoveries, which shorten
@@ -23,34 +23,37 @@ func (x *run) limitedByCount(ns envelope.Namespace) bool {
 	return x.protocol8() && (ns == envelope.Certs || ns == envelope.Access || ns == envelope.Push)
 }
 
-// keyPool returns the pool for day records or device groups. A new generation needs neither its predecessors' nor junk.
-func (x *run) keyPool(ns envelope.Namespace) pool {
-	if ns == envelope.Days {
-		return x.poolOfAtLeast(ns, daysPool)
+// keyLimits returns the bytes that ordinary stores may fill in the days, the devices or the vault, and those that changes
+// of keys may.
+func (x *run) keyLimits(ns envelope.Namespace, rules envelope.Rules) (limit, ceiling uint64) {
+	switch ns {
+	case envelope.Days:
+		return maxDays, 2 * maxDays
+	case envelope.Devices:
+		limit = max(x.config.QuotaBytes/8, 1<<20)
+		return limit, 2 * limit
 	}
-	return x.poolOfAtLeast(ns, max(x.config.QuotaBytes/8, 1<<20))
+	return min(uint64(rules.MaxBytes), x.config.QuotaBytes/2), vaultCeiling
 }
 
-// poolOfAtLeast returns a pool of the given size, or of what ns holds if earlier rules have let that grow beyond it.
-// One store then drops no more than it needs.
-func (x *run) poolOfAtLeast(ns envelope.Namespace, bytes uint64) pool {
-	return pool{bytes: max(bytes, x.box.head(ns).bytes)}
-}
-
-// roomInVault takes one wrap with each change of keys, and any record that replaces one of at least its size, however
-// full the vault is.
-func (x *run) roomInVault(rules envelope.Rules, e *mail) (dropped bool, err *fault.Error) {
-	if x.changesKeys() && !x.wrapped && e.length <= maxWrap {
-		x.wrapped = true
-		p := x.poolOfAtLeast(envelope.Vault, vaultCeiling)
-		p.dropPermanent = true
-		return x.giveWay(envelope.Vault, p, e)
+// roomForKeys makes room in the days, the devices or the vault. It never refuses what a change of keys needs, nor a
+// record that replaces one of at least its size. Whoever reaches a ceiling could also delete what gives way there.
+func (x *run) roomForKeys(ns envelope.Namespace, rules envelope.Rules, e *mail) (dropped bool, err *fault.Error) {
+	held := x.box.head(ns).bytes
+	limit, ceiling := x.keyLimits(ns, rules)
+	needed := x.changesKeys()
+	if needed && ns == envelope.Vault {
+		needed = !x.wrapped && e.length <= maxWrap
+		x.wrapped = x.wrapped || needed
+	}
+	if needed {
+		// Earlier rules may have let ns grow far beyond the ceiling, and one store must not drop all of that.
+		return x.giveWay(ns, pool{bytes: max(ceiling, held), dropPermanent: ns == envelope.Vault}, e)
 	}
 	var freed uint64
-	if old, ok := x.header(x.box.owner, envelope.Vault, x.keyed(x.box.owner, envelope.Vault, e.key)); ok {
+	if old, ok := x.header(x.box.owner, ns, x.keyed(x.box.owner, ns, e.key)); ok {
 		freed = old.size()
 	}
-	held, limit := x.box.head(envelope.Vault).bytes, min(uint64(rules.MaxBytes), x.config.QuotaBytes/2)
 	if e.size() > freed && held+e.size()-freed > limit {
 		return false, mailboxFull(held, limit)
 	}

@@ -94,7 +94,7 @@ func (a *robbedAccount) contest(g int) *envelope.Response {
 func (a *robbedAccount) fill(store func(envelope.Store) *envelope.Response, namespaces ...envelope.Namespace) {
 	a.t.Helper()
 	for _, ns := range namespaces {
-		for size, taken := 64<<10, 0; size >= 8 && taken < 600; {
+		for size, taken := 64<<10, 0; size >= 8 && taken < 1200; {
 			put := a.record(ns, size)
 			if resp := store(put); resp.Err() != nil {
 				a.want(resp, fault.Limited)
@@ -158,8 +158,7 @@ func TestNoJunkBlocksTheDefenseOfAnAccount(t *testing.T) {
 			a.want(a.largestChange(envelope.Rotate), 0)
 			a.want(a.largestChange(envelope.Recover), 0)
 			a.want(a.store(a.record(envelope.Access, 32)), 0)
-			a.want(a.store(a.record(envelope.Days, 2<<10)), 0)
-			a.wantAtMost(5 << 20)
+			a.wantAtMost(7 << 20) // 2 MiB each of days and devices, the vault, and a wrap for each change
 		})
 	}
 }
@@ -177,6 +176,19 @@ func TestFullVaultTakesOneWrapAndRecordsThatDoNotGrow(t *testing.T) {
 	a.want(a.store(record), fault.Limited)
 	record.Body = make([]byte, 100)
 	a.want(a.store(record), 0)
+}
+
+func TestOrdinaryStoresDisplaceNoKeys(t *testing.T) {
+	testenv.Slow(t)
+	a := newRobbedAccount(t, protocol8())
+	for _, ns := range []envelope.Namespace{envelope.Days, envelope.Devices} {
+		honest := a.record(ns, 100)
+		a.want(a.store(honest), 0)
+		a.fill(a.store, ns)
+		a.want(a.store(a.record(ns, 100)), fault.Limited)
+		a.want(a.largestChange(envelope.Rotate), 0)
+		a.want(a.send(nil, envelope.RetrieveKey{Namespace: ns, Key: honest.Key}), 0)
+	}
 }
 
 // The thief of the phrase stores a wrap and a contest with each of his recoveries.

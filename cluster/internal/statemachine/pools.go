@@ -31,8 +31,6 @@ func (x *run) pool(ns envelope.Namespace) (p pool, ok bool) {
 		p = pool{bytes: max(quota/16, 2<<20)} // a note from each of 1,000 members fits
 	case envelope.Sync:
 		p = pool{bytes: quota / 8 * 3}
-	case envelope.Days, envelope.Devices:
-		return x.keyPool(ns), x.protocol8()
 	}
 	return p, p.bytes != 0 && x.protocol5()
 }
@@ -47,8 +45,8 @@ func (x *run) makeRoom(ns envelope.Namespace, rules envelope.Rules, e *mail,
 	switch {
 	case x.protocol8() && ns == envelope.Contest:
 		return false, x.roomForContest()
-	case x.protocol8() && ns == envelope.Vault:
-		return x.roomInVault(rules, e)
+	case x.protocol8() && (ns == envelope.Days || ns == envelope.Devices || ns == envelope.Vault):
+		return x.roomForKeys(ns, rules, e)
 	case !x.protocol5() || !ns.IsGroup():
 		return false, x.room(ns, rules, e)
 	case ns == envelope.GroupLog:
