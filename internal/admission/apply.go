@@ -67,6 +67,9 @@ func (r *Roster) Apply(c *Change, admins directory.Admins, p directory.Params, p
 		}
 		next.Stewarded = true
 	}
+	if protocol >= directory.RightsProtocol {
+		next.keepOutRelease07()
+	}
 	if c.bySteward() {
 		if err := r.CheckSteward(p, c.Steward, c.Actor); err != nil {
 			return nil, err
@@ -111,6 +114,9 @@ func (r *Roster) Apply(c *Change, admins directory.Admins, p directory.Params, p
 		return nil, err
 	case !changed:
 		return r, nil
+	}
+	if protocol >= directory.RightsProtocol {
+		next.endLapsed(r, p)
 	}
 	return next.Renewed(now), nil
 }
@@ -224,7 +230,9 @@ func (r *Roster) leave(c *Change, protocol directory.Protocol, now unixms.Time) 
 	hasGuests := slices.ContainsFunc(r.guests, func(g guest) bool { return g.of == u.Key })
 	hasOrdered := slices.ContainsFunc(r.Orders, func(o Order) bool { return o.Steward == u.Key })
 	returnedTooOften := traced && i >= 0 && r.returns(u.Via) >= returnsPerUse*int(r.Invitations[i].Uses)
-	if settled || hasInvited || hasGuests || hasOrdered || returnedTooOften {
+	// Another key could otherwise use the invitation, and so get the right back.
+	lostRight := protocol >= directory.RightsProtocol && i >= 0 && r.Invitations[i].grantsMoreThan(u)
+	if settled || hasInvited || hasGuests || hasOrdered || returnedTooOften || lostRight {
 		return false, fault.New(fault.Denied, "", "the invitation can no longer be returned")
 	}
 	if i >= 0 {

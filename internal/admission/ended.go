@@ -45,6 +45,39 @@ func (r *Roster) AfterCharter(former, admins directory.Admins, now unixms.Time) 
 	}, now)
 }
 
+// AfterRights returns the roster without the invitations and guests of rights that have ended since before, or r if there are none.
+// Apply does that itself. Call it when the parameters or the protocol change, from directory.RightsProtocol on.
+func (r *Roster) AfterRights(before *Roster, p directory.Params, now unixms.Time) *Roster {
+	next := *r
+	if !next.endLapsed(before, p) {
+		return r
+	}
+	next.keepOutRelease07()
+	return next.Renewed(now)
+}
+
+// endLapsed ends the invitations and guests of rights that have ended, which would otherwise work again once the right is given
+// again. It reports whether there were any.
+func (r *Roster) endLapsed(before *Roster, p directory.Params) bool {
+	withdrew := r.withdrawIf(func(i Invitation) bool { return r.hasLapsed(i, before, p) })
+	guests := len(r.guests)
+	r.guests = slices.DeleteFunc(slices.Clone(r.guests), func(g guest) bool { return r.checkUser(g.of) != nil })
+	return withdrew || len(r.guests) < guests
+}
+
+// hasLapsed reports whether the maker of i has lost the right with which i was made.
+func (r *Roster) hasLapsed(i Invitation, before *Roster, p directory.Params) bool {
+	switch {
+	case i.By == Key{}: // see AfterCharter
+		return false
+	case i.Commitment != [32]byte{}: // only a steward can make it
+		return !r.isSteward(i.By)
+	case before.isInviter(i.By): // also if all users may invite, because their allowance is smaller
+		return !r.isInviter(i.By)
+	}
+	return r.allowance(i.By, p) == 0
+}
+
 // OfUnknownKey reports whether an admin has made i before the roster recorded the key.
 func (i *Invitation) OfUnknownKey() bool { return i.By == Key{} && i.Admin == Key{} }
 

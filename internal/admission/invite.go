@@ -17,8 +17,6 @@ func (r *Roster) invite(c *Change, admin bool, p directory.Params, protocol dire
 		i.By, life = r.owner(c.Actor), MaxUserLife
 	} else if protocol >= directory.AttributionProtocol {
 		i.Admin = c.Actor
-		r.Stewarded = true
-		r.attributed = true
 	}
 	if at := r.invitation(i.Key); at >= 0 && r.Invitations[at].By == i.By {
 		return false, nil

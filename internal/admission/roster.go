@@ -27,7 +27,7 @@ const (
 	invitersVersion = 3
 	// stewardsVersion is the format of a roster that has ever named a steward.
 	stewardsVersion = 4
-	// adminsVersion is the format of a roster in which an invitation has ever named its admin key.
+	// adminsVersion is the format of a roster that has ever changed under protocol 8, in which invitations name their admin key.
 	adminsVersion = 5
 )
 
@@ -41,7 +41,7 @@ type Roster struct {
 	Orders      []Order      // oldest first
 	// Stewarded is set by the first verb of directory.StewardProtocol, and stays: earlier nodes cannot replay that verb.
 	Stewarded bool
-	// attributed is set by the first invitation that has an Admin, and stays too. It implies Stewarded.
+	// attributed is set by the first change under protocol 8, and stays too. It implies Stewarded.
 	attributed bool
 	guests     []guest
 	devices    []deviceKey // sorted
@@ -94,6 +94,11 @@ func (i *Invitation) State(now unixms.Time) string {
 		return "expired"
 	}
 	return "valid"
+}
+
+// grantsMoreThan reports whether i gives its users a right that u lacks.
+func (i *Invitation) grantsMoreThan(u User) bool {
+	return (i.CanInvite && !u.CanInvite) || (i.Steward && !u.Steward)
 }
 
 // guest is a device that is being linked, and does not know its account's key yet.
@@ -226,6 +231,12 @@ func (r *Roster) version() uint8 {
 		return devicesVersion
 	}
 	return formatVersion
+}
+
+// keepOutRelease07 raises r's Protocol to 8. An earlier node that joined would replay the log by other rules.
+func (r *Roster) keepOutRelease07() {
+	r.Stewarded = true
+	r.attributed = true
 }
 
 // Protocol returns the lowest protocol that a node which joins must have to follow r, or 0.

@@ -16,10 +16,16 @@ const inviterAllowance = 100
 
 // allowance returns the number of unused invitations that a user may have.
 func (r *Roster) allowance(user Key, p directory.Params) int {
-	if at, listed := r.find(user); listed && (r.Users[at].CanInvite || r.Users[at].Steward) {
+	if r.isInviter(user) {
 		return max(inviterAllowance, p.UserInvites())
 	}
 	return p.UserInvites()
+}
+
+// isInviter reports whether a user may invite by a right of their own.
+func (r *Roster) isInviter(user Key) bool {
+	at, listed := r.find(user)
+	return listed && (r.Users[at].CanInvite || r.Users[at].Steward)
 }
 
 // SetUser returns the change that gives u a label, and allows or forbids u to invite.

@@ -266,12 +266,7 @@ func (s *State) operate(c *Operate) Result {
 			err = s.require("file-days above 30", directory.KeepProtocol)
 		}
 		if err == nil {
-			if o.Params.InviteOnly() && !s.params.InviteOnly() {
-				s.roster = s.Roster().WithoutStewards()
-			}
-			if o.Params.InviteOnly() && (!s.params.InviteOnly() || o.Params.GraceDays() != s.params.GraceDays()) {
-				s.roster = s.Roster().Closed(o.Params, c.Now)
-			}
+			s.adaptRoster(o.Params, c.Now)
 			if protocol := s.listing().Protocol(); protocol >= directory.KeepProtocol { // earlier replicas take the order as it is
 				o.Params = o.Params.Replacing(s.params, protocol, c.Now)
 			}

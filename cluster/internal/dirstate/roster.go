@@ -60,6 +60,25 @@ func (s *State) enroll(c *Enroll) Result {
 	return s.unchanged()
 }
 
+// adaptRoster makes the changes to the roster that follow from replacing the parameters with p.
+func (s *State) adaptRoster(p directory.Params, now unixms.Time) {
+	before := s.Roster()
+	if p.InviteOnly() && !s.params.InviteOnly() {
+		s.roster = s.Roster().WithoutStewards()
+	}
+	if p.InviteOnly() && (!s.params.InviteOnly() || p.GraceDays() != s.params.GraceDays()) {
+		s.roster = s.Roster().Closed(p, now)
+	}
+	s.endLapsed(before, p, now)
+}
+
+// endLapsed ends the invitations and guests of rights that have ended, once all nodes do so.
+func (s *State) endLapsed(before *admission.Roster, p directory.Params, now unixms.Time) {
+	if s.roster != nil && s.listing().Protocol() >= directory.RightsProtocol {
+		s.roster = s.roster.AfterRights(before, p, now)
+	}
+}
+
 // readRoster reads the roster that may end a snapshot or a recovery.
 func (s *State) readRoster(rest []byte) bool {
 	if len(rest) == 0 {

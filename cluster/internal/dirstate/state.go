@@ -251,6 +251,8 @@ func (s *State) commit(now unixms.Time) Result {
 	if protocol := s.listing().Protocol(); protocol >= directory.LongKeepProtocol {
 		s.params = s.params.Under(protocol) // for devices of an earlier release
 	}
+	// This version may complete the upgrade from release 0.7, which only suspended them.
+	s.endLapsed(s.Roster(), s.params, now)
 	d := directory.Directory{
 		Cluster: s.cluster, Version: s.nextVersion(), IssuedAt: s.clock,
 		ValidUntil: s.clock.Add(directory.Validity), Expired: s.expired,
