@@ -95,13 +95,16 @@ func (a *app) userList() *cobra.Command {
 func (a *app) userRevoke() *cobra.Command {
 	v := &orderVerb{a: a}
 	var reason string
-	var withInvitees bool
+	var withInvitees, forgetDevices bool
 	c := &cobra.Command{
 		Use: "revoke ID", Short: "Exclude a user from the cluster", Args: cobra.ExactArgs(1),
 		Long: `All devices of the user lose their connections within a minute, and show the reason. The
 user's unused invitations end too. A new invitation from you lets the user return with the
 same account; no steward can undo it. Those whom the user has invited stay, unless you pass --with-invitees. A label
-can stand for the ID. Nodes that have not received the revocation are named.`,
+can stand for the ID. Nodes that have not received the revocation are named.
+
+Devices that the user has removed stay out when the user returns. If a thief has made the
+cluster refuse the user's own devices and recovery phrase, pass --forget-devices.`,
 		Example: `  swarmd user revoke 3f2a81c0d4e7 --reason "left the club"`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := admission.CheckText("--reason", reason); err != nil {
@@ -115,7 +118,11 @@ can stand for the ID. Nodes that have not received the revocation are named.`,
 			if err != nil {
 				return err
 			}
-			if err := v.revokeUser(cmd, r, u, reason, withInvitees); err != nil {
+			change := admission.Change{Verb: admission.Revoke, Subject: u.Key, Time: u.JoinedAt, Text: reason}
+			if forgetDevices {
+				change.Uses = admission.ForgetDevices
+			}
+			if err := v.revokeUser(cmd, r, change, withInvitees); err != nil {
 				return err
 			}
 			for _, i := range r.Invitations {
@@ -139,6 +146,7 @@ can stand for the ID. Nodes that have not received the revocation are named.`,
 	v.flags(c)
 	c.Flags().StringVar(&reason, "reason", "", "`TEXT` that the user's devices show")
 	c.Flags().BoolVar(&withInvitees, "with-invitees", false, "also revoke those whom the user has invited, and theirs")
+	c.Flags().BoolVar(&forgetDevices, "forget-devices", false, "let any device of the account, also a removed one, accept the next invitation")
 	return c
 }
 
@@ -160,15 +168,14 @@ func revocationLag(nodes []node.NodeStatus) string {
 	return b.String()
 }
 
-// revokeUser revokes u, and either revokes or names the users whom u has invited.
-func (v *orderVerb) revokeUser(cmd *cobra.Command, r *admission.Roster, u admission.User, reason string,
-	withInvitees bool) error {
+// revokeUser submits the revocation c, and either revokes or names the users whom its user has invited.
+func (v *orderVerb) revokeUser(cmd *cobra.Command, r *admission.Roster, c admission.Change, withInvitees bool) error {
 	revocation := func(u admission.User) admission.Change {
-		return admission.Change{Verb: admission.Revoke, Subject: u.Key, Time: u.JoinedAt, Text: reason}
+		return admission.Change{Verb: admission.Revoke, Subject: u.Key, Time: u.JoinedAt, Text: c.Text}
 	}
-	changes, labels := []admission.Change{revocation(u)}, r.Labels()
+	changes, labels := []admission.Change{c}, r.Labels()
 	var staying []string
-	for _, invitee := range r.Invitees(u.Key) {
+	for _, invitee := range r.Invitees(c.Subject) {
 		if withInvitees {
 			changes = append(changes, revocation(invitee))
 		} else {
@@ -179,7 +186,7 @@ func (v *orderVerb) revokeUser(cmd *cobra.Command, r *admission.Roster, u admiss
 		return err
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "those whom the user has invited stay: %s\nto revoke them too: %s\n",
-		strings.Join(staying, ", "), v.commandLine("user revoke "+u.Key.ID()+" --with-invitees"))
+		strings.Join(staying, ", "), v.commandLine("user revoke "+c.Subject.ID()+" --with-invitees"))
 	return nil
 }
 

@@ -50,6 +50,38 @@ func TestOperatorTellsUsersApart(t *testing.T) {
 	}
 }
 
+func TestRevocationForgetsDevicesOnlyIfAsked(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	o, _, _ := webOperator(t)
+	invite := func() string { return strings.TrimSpace(o.wants("starling:", "invite", "create", "--label", "carol")) }
+	run := func(c *client.Client) {
+		ended := make(chan error, 1)
+		go func() { ended <- c.Run(t.Context()) }()
+		t.Cleanup(func() { <-ended; _ = c.Close() })
+	}
+	link := invite()
+	lockedOut, words, err := client.Create(t.Context(), client.Config{Dir: t.TempDir(), Invitation: link}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	other, _, err := client.Restore(t.Context(), client.Config{Dir: t.TempDir(), Invitation: link}, words, client.RestoreOptions{NoWait: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	o.wants("revoked user", "user", "revoke", "carol")
+	run(lockedOut)
+	link = invite()
+	if err := lockedOut.AcceptInvitation(t.Context(), link); err == nil || !strings.Contains(err.Error(), "--forget-devices") {
+		t.Fatalf("got %v, want a refusal that names the remedy", err)
+	}
+	o.wants("revoked user", "user", "revoke", "carol", "--forget-devices")
+	if err := lockedOut.AcceptInvitation(t.Context(), link); err != nil {
+		t.Errorf("after --forget-devices: %v", err)
+	}
+}
+
 func TestRevocationNamesNodesThatLag(t *testing.T) {
 	got := revocationLag([]node.NodeStatus{{ID: "current", Reachable: true}, {ID: "gone", State: "removed"},
 		{ID: "slow", Reachable: true, RosterBehind: true}, {ID: "silent"}})

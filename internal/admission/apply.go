@@ -54,6 +54,10 @@ func (r *Roster) Apply(c *Change, admins directory.Admins, p directory.Params, p
 	if !admin && (adminWithdraws || slices.Contains(adminVerbs, c.Verb)) {
 		return nil, fault.New(fault.Denied, "", "the request %s", admins.NotAdmin())
 	}
+	if c.Verb == RedeemListing && protocol < directory.RightsProtocol {
+		return nil, fault.Mismatch("accept an invitation with a list of devices", "off until all nodes have protocol %d",
+			directory.RightsProtocol)
+	}
 	if c.listsDevices() && protocol < directory.DevicesProtocol {
 		return nil, fault.Mismatch("list devices", "off until all nodes have protocol %d", directory.DevicesProtocol)
 	}
@@ -84,14 +88,14 @@ func (r *Roster) Apply(c *Change, admins directory.Admins, p directory.Params, p
 		changed, err = next.withdraw(c, admin)
 	case Ask:
 		err = r.ask(c, p, now)
-	case Redeem:
-		changed, err = next.redeem(c, p, now)
+	case Redeem, RedeemListing:
+		changed, err = next.redeem(c, p, protocol, now)
 	case Register:
 		changed, err = next.register(c, p, now)
 	case Sponsor:
 		changed, err = next.sponsor(c, now)
 	case Revoke:
-		changed, err = next.revoke(c, now)
+		changed, err = next.revoke(c, protocol, now)
 	case Set:
 		changed, err = next.set(c, now)
 	case Leave:
@@ -189,17 +193,22 @@ func (r *Roster) sponsor(c *Change, now unixms.Time) (bool, error) {
 	return true, nil
 }
 
-func (r *Roster) revoke(c *Change, now unixms.Time) (bool, error) {
+func (r *Roster) revoke(c *Change, protocol directory.Protocol, now unixms.Time) (bool, error) {
 	at, listed := r.find(c.Subject)
 	if !listed || r.Users[at].JoinedAt != c.Time {
 		return false, fault.New(fault.NotFound, "", "there is no user %s", c.Subject.ID())
 	}
 	u := r.Users[at]
-	if u.RevokedAt != 0 && !u.Undoable {
+	if u.RevokedAt == 0 || u.Undoable {
+		r.exclude(&u, now)
+		u.Reason = c.Text
+	}
+	if c.Uses == ForgetDevices && protocol >= directory.RightsProtocol { // until then, redeem forgets them
+		r.forgetDevices(&u)
+	}
+	if u == r.Users[at] {
 		return false, nil
 	}
-	r.exclude(&u, now)
-	u.Reason = c.Text
 	return r.put(u, MaxUsers)
 }
 

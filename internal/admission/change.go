@@ -70,6 +70,10 @@ const (
 	Readmit Verb = 18 // undoes Remove
 	Allow   Verb = 19 // lets the user invite
 	Forbid  Verb = 20 // undoes Allow
+
+	// RedeemListing is Redeem for an account that exists. It lists the account's devices in the same step, so that a removed one
+	// never has the invitation's rights. It needs directory.RightsProtocol.
+	RedeemListing Verb = 21
 )
 
 // A Change is a request to change the roster of one cluster. Applying it twice has the effect of applying it
@@ -84,23 +88,36 @@ type Change struct {
 	// generation began, so that an older list cannot replace a newer one. For Set and Appoint it orders the changes of a
 	// user. For a steward's order it is when that was given.
 	Time unixms.Time
-	Uses uint16 // of an invitation
+	Uses uint16 // of an invitation; for Revoke, ForgetDevices or 0
 	Text string // a label, or the reason for Revoke
 
-	// Of Devices and Reclaim only.
-	Keeper Key   // zero: not known
-	Keys   []Key // at most MaxDevices
+	Keeper Key   // of Devices and Reclaim; zero: not known
+	User   Key   // of RedeemListing: the user for whom Actor signs
+	Keys   []Key // of all three: at most MaxDevices
 
 	// Of a steward's verbs only.
 	Steward Key      // the user for whom Actor signs
 	Digest  [32]byte // for InviteAsking, the link's Commitment; for an order, see Entry.Order
 }
 
+// ForgetDevices is the Uses of a Revoke that also discards the user's devices and keeper, which a thief may have named.
+const ForgetDevices = 1
+
 func (c *Change) bySteward() bool { return c.Verb >= InviteAsking && c.Verb <= Forbid }
 
-func (c *Change) listsDevices() bool { return c.Verb == Devices || c.Verb == Reclaim }
+func (c *Change) listsDevices() bool {
+	return c.Verb == Devices || c.Verb == Reclaim || c.Verb == RedeemListing
+}
 
-// Sign returns the encoding of c, signed by actor. For Redeem, use Link.Redeem.
+// listedWith returns the field that precedes the keys of a list of devices.
+func (c *Change) listedWith() *Key {
+	if c.Verb == RedeemListing {
+		return &c.User
+	}
+	return &c.Keeper
+}
+
+// Sign returns the encoding of c, signed by actor. To redeem an invitation, use the methods of Link.
 func (c Change) Sign(actor private.SigningKey) []byte {
 	c.Actor = actor.Public()
 	return signed(c.body(), actor)
@@ -126,7 +143,7 @@ func (c *Change) body() []byte {
 	b.AddUint16(c.Uses)
 	b.AddUint16LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(c.Text)) })
 	if c.listsDevices() {
-		b.AddBytes(c.Keeper[:])
+		b.AddBytes(c.listedWith()[:])
 		b.AddUint8(uint8(len(c.Keys)))
 		for _, k := range c.Keys {
 			b.AddBytes(k[:])
@@ -157,7 +174,7 @@ func OpenChange(p []byte) (*Change, error) {
 		return nil, fault.New(fault.Invalid, op, "is malformed")
 	}
 	signers := []Key{c.Actor}
-	if c.Verb == Redeem {
+	if c.Verb == Redeem || c.Verb == RedeemListing {
 		signers = append(signers, c.Subject)
 	}
 	if len(in) != len(signers)*ed25519.SignatureSize {
@@ -174,7 +191,7 @@ func OpenChange(p []byte) (*Change, error) {
 
 func (c *Change) readDevices(in *cryptobyte.String) bool {
 	var n uint8
-	if !in.CopyBytes(c.Keeper[:]) || !in.ReadUint8(&n) || n > MaxDevices {
+	if !in.CopyBytes(c.listedWith()[:]) || !in.ReadUint8(&n) || n > MaxDevices {
 		return false
 	}
 	for range n {

@@ -146,6 +146,14 @@ func (r *Roster) replaceDevices(u *User, c *Change, now unixms.Time) error {
 	return nil
 }
 
+// forgetDevices discards the devices and the keeper of u, so that its key has all its rights again.
+func (r *Roster) forgetDevices(u *User) {
+	r.dropDevices(u.Key)
+	u.Keeper = Key{}
+	u.ListedAt = 0
+	u.RetiredAt = 0
+}
+
 func (r *Roster) dropDevices(user Key) {
 	r.devices = slices.DeleteFunc(slices.Clone(r.devices), func(d deviceKey) bool { return d.of == user })
 }

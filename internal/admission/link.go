@@ -108,6 +108,15 @@ func (l *Link) Redeem(user private.SigningKey) []byte {
 	return signed(c.body(), user, invitation)
 }
 
+// RedeemListing is Redeem for an account that exists. actor is its admission key, user, or the key of one of its devices. devices
+// has the keys of all of them since the time listedAt, or is empty if the account has never removed one.
+func (l *Link) RedeemListing(actor private.SigningKey, user Key, devices []Key, listedAt unixms.Time) []byte {
+	invitation := l.Secret.Signing()
+	c := Change{Verb: RedeemListing, Cluster: l.Cluster.ID, Actor: actor.Public(), Subject: invitation.Public(), User: user,
+		Keys: devices, Time: listedAt}
+	return signed(c.body(), actor, invitation)
+}
+
 // Text returns the link as people pass it on. It contains the secret.
 func (l *Link) Text() string {
 	var b cryptobyte.Builder
