@@ -42,7 +42,7 @@ func (c *Client) jobTable() []*jobs.Job {
 
 	return slices.Concat([]*jobs.Job{check, absence, lost, repair, catchUp},
 		c.documentJobs(lost, repair, catchUp), c.keyJobs(lost, repair), c.mailJobs(absence, lost),
-		c.contactJobs(), c.groupJobs(), c.transferJobs(), c.localJobs())
+		c.contactJobs(check), c.groupJobs(), c.transferJobs(), c.localJobs())
 }
 
 func (c *Client) hasSiblings(*store.Tx) bool { return c.core.Keys.ManyDevices() }
@@ -122,7 +122,7 @@ func (c *Client) mailJobs(absence, lost *jobs.Job) []*jobs.Job {
 }
 
 // contactJobs deal with other accounts, invitations and usernames.
-func (c *Client) contactJobs() []*jobs.Job {
+func (c *Client) contactJobs(check *jobs.Job) []*jobs.Job {
 	contests := &jobs.Job{Name: "decide contests", Needs: online, Before: atRead,
 		Due: jobs.If(people.ContestDue), Run: c.people.DecideContests}
 	greetings := &jobs.Job{Name: "approve invited people", Needs: online, Before: atRead,
@@ -143,8 +143,8 @@ func (c *Client) contactJobs() []*jobs.Job {
 			Due: jobs.If(hasGroupLinks), Run: c.joinInvitedGroups},
 		{Name: "tell the steward the pseudonym", Needs: online, Before: atExit,
 			Due: jobs.If(owesPseudonym), Run: c.tellSteward},
-		{Name: "check invitations after a restore", Needs: online, Before: atRead,
-			Due: jobs.If(metaInvitationsDoubted.Get), Run: c.checkInvitations},
+		{Name: "check invitations", Needs: online, Before: atRead, After: []*jobs.Job{check},
+			Due: c.invitationCheckDue, Run: c.checkInvitations},
 		withdrawals,
 		{Name: "close invitations", Needs: online, Before: atExit, Hourly: true, After: []*jobs.Job{greetings, withdrawals},
 			Due: jobs.If(c.hasInvitations), Run: c.tidyInvitations},

@@ -18,6 +18,8 @@ const (
 	metaInvited = store.Prefix[store.NumberKey]("invited_")
 	// metaInvitationsDoubted is set after a restore, until the cluster has been asked about the account's invitations.
 	metaInvitationsDoubted = store.FlagKey("invitations_doubted")
+	// metaInvitationsChecked is when the cluster was last asked about them.
+	metaInvitationsChecked = store.TimeKey("invitations_checked")
 	// metaCopy holds each temporary copy of a file, by the name of its directory.
 	metaCopy = store.Prefix[store.JSONKey[temporaryCopy]]("copy/")
 	// metaGreeting holds the token with which each account has accepted an invitation to groups, until it is judged.
