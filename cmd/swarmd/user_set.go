@@ -22,9 +22,8 @@ func (a *app) userSet() *cobra.Command {
 	var canInvite, steward bool
 	c := &cobra.Command{
 		Use: "set ID", Short: "Change a user's label or rights", Args: cobra.ExactArgs(1),
-		Long: `The user sees the label in the app. After --can-invite=false, the user's unused invitations
-no longer work, unless "swarmd admission --user-invites" lets everyone invite. A label can
-stand for the ID.
+		Long: `The user sees the label in the app. A label can stand for the ID. Once a user is neither a
+steward nor allowed to invite, the user's unused invitations end for good.
 
 A steward sees the cluster's problems and users in the app, and can invite. Up to ten times a
 day, a steward can revoke a user, undo that, or let a user invite: see "swarmd user orders".`,
