@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/admission"
 	"github.com/starling-swarm/starling/internal/lab/memnet"
+	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/reason"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -135,12 +136,15 @@ func TestThiefsInvitationStaysEndedAndItsMakerIsTold(t *testing.T) {
 			t.Errorf("Alice was told %q, want a notice only of the invitation that the cluster has ended", notices)
 		}
 		alice.reopen(t)
-		fresh := alice.flyer(t, false)
+		fresh, err := alice.Invite(patient(t), client.InviteOptions{})
+		must(t, "invite again", err)
+		l, err := admission.ParseLink(fresh.Link)
+		must(t, "parse", err)
+		// Its newcomer uses it up, and goes offline before greeting Alice.
+		must(t, "redeem", enroll(t, w, l.Redeem(private.KeyOf([32]byte{1}).Signing())))
 		time.Sleep(2 * time.Hour)
-		if open := alice.invitations(t, 1); open[0].Link != fresh || open[0].Withdrawn {
+		if open := alice.invitations(t, 1); open[0].ID != fresh.ID || open[0].Withdrawn {
 			t.Errorf("got %+v, want only the new invitation", open)
 		}
-		_, err = accept(t, w, "bob", fresh)
-		must(t, "accept a new invitation", err)
 	})
 }
