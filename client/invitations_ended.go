@@ -86,7 +86,7 @@ func (c *Client) checkInvitation(ctx context.Context, r invitationRecord, restor
 	if r.Label != "" {
 		name = plain.Line(r.Label)
 	}
-	notice := core.Event{Kind: core.EventNotice, Reason: reason.Of(reason.InvitationRevoked),
+	notice := core.Event{Kind: core.EventNotice, Reason: reason.Of(reason.InvitationEnded, "name", name),
 		Text: fmt.Sprintf("the cluster has ended your invitation %q: make a new one if you may still invite", name)}
 	if restored {
 		notice.Reason = reason.Of(reason.InvitationRestored, "name", name)

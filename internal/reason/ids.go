@@ -94,6 +94,7 @@ const (
 // Notices.
 const (
 	InvitationRestored  ID = "invitation-restored"
+	InvitationEnded     ID = "invitation-ended"
 	HistoryMissing      ID = "history-missing"
 	HistoryExpired      ID = "history-expired"
 	HistoryLost         ID = "history-lost"

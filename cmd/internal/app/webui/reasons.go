@@ -95,6 +95,7 @@ var reasonMessages = map[reason.ID]string{
 	reason.PushRegistration:       msg("The registration is no longer valid; turn notifications off and on again"),
 	reason.TooOften:               msg("That was done too often; try again later"),
 
+	reason.InvitationEnded:    msg("The host has ended your invitation “{name}”"),
 	reason.InvitationRestored: msg("The server was restored, which has ended your invitation “{name}”. Make a new one"),
 	reason.HistoryMissing: msg("Messages from before this device was linked are available only if another " +
 		"device sends its history"),
