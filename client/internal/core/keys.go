@@ -49,6 +49,8 @@ const (
 	MetaRestoredAt = store.TimeKey("restored_at")
 	// metaRestoreTime is when it happened or, if the directory does not say, was detected.
 	metaRestoreTime = store.TimeKey("restore_time")
+	// metaDamageTime is when this device first saw the directory's present count of losses.
+	metaDamageTime = store.TimeKey("damage_time")
 	// MetaRestore is not 0 until the data that a restore has lost is stored again. Package client counts it down.
 	MetaRestore = store.NumberKey("restore")
 )

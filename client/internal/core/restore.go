@@ -279,6 +279,7 @@ func (c *Core) noteDamage(tx *store.Tx) bool {
 	}
 	was, now := metaLosses.Get(tx), uint64(d.Params.Losses())
 	metaLosses.Set(tx, now)
+	metaDamageTime.Set(tx, c.NowMS())
 	risen := (now-was)%directory.LossesModulus < directory.LossesModulus/2
 	return risen && metaAdminSets.Get(tx) != 0
 }

@@ -18,6 +18,14 @@ func (c *Core) RestoreTime(tx *store.Tx) unixms.Time {
 	return t
 }
 
+// DamageTime returns when this device learned of the last loss to a damaged disk, or 0. The directory does not say when it was.
+func (c *Core) DamageTime(tx *store.Tx) unixms.Time {
+	if d := c.Net.Directory(); d != nil && uint64(d.Params.Losses()) != metaLosses.Get(tx) { // the check is still to come
+		return c.NowMS()
+	}
+	return metaDamageTime.Get(tx)
+}
+
 // SuspectedAt returns when this device last had any sign of a restore, or 0. A single node can cause one.
 func (c *Core) SuspectedAt(tx *store.Tx) unixms.Time {
 	return max(c.RestoreTime(tx), MetaRestoredAt.Get(tx))

@@ -17,8 +17,8 @@ import (
 // A message is folded if its author could not post at its position in the mailbox. That follows from the log, so devices
 // agree. A device that enters a group reads messages that precede its state, and judges them by markerPosting.
 //
-// After a restore of the cluster, messages and commits are stored again in any order. A message from before the restore is
-// therefore judged by its date. Its author chooses that, so the rule applies only within core.JournalLife of a restore.
+// After a restore of the cluster or a damaged disk, messages and commits are stored again in any order. A message from before the
+// loss is therefore judged by its date. Its author chooses that, so the rule applies only within core.JournalLife of a loss.
 
 // A period is a part of the mailbox, from a commit to the next period, in which the same members could post.
 type period struct {
@@ -84,9 +84,12 @@ func setPeriods(tx *store.Tx, id ident.GroupID, all []period) {
 }
 
 // Folds reports whether the message m in the envelope e is folded. One about a take-over is not, if the admins are gone.
-func (c *Engine) Folds(tx *store.Tx, g *Group, m *groups.Message, e envelope.Envelope, takeOver bool) bool {
+// repeated is set if its sender has stored it again.
+func (c *Engine) Folds(tx *store.Tx, g *Group, m *groups.Message, e envelope.Envelope, takeOver, repeated bool) bool {
 	p := periodAt(tx, g, e.Seq)
-	if spansRestore(m.SentAt, e.StoredAt, c.Core.RestoreTime(tx)) {
+	// A device may learn of damage only after the repetition.
+	spansDamage := repeated && spansRestore(m.SentAt, e.StoredAt, min(c.Core.DamageTime(tx), e.StoredAt))
+	if spansDamage || spansRestore(m.SentAt, e.StoredAt, c.Core.RestoreTime(tx)) {
 		all, _ := markerPosting.Note(tx, g.ID)
 		earlier := slices.DeleteFunc(all, func(q period) bool { return q.After >= e.Seq })
 		p.Posters = postersOn(earlier, m.SentAt)

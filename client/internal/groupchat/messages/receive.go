@@ -47,7 +47,8 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	if body.GetRepeated() && m.Sender != c.Core.Me && member.Predates(tx, g, m) {
 		return tx.Err() // it does not count as seen, because its author can still resend it to this account
 	}
-	folded := c.Folds(tx, g, m, env, content.IsTakeOverText(body) && !c.anotherTookOver(tx, g.ID, m.Sender))
+	takeOver := content.IsTakeOverText(body) && !c.anotherTookOver(tx, g.ID, m.Sender)
+	folded := c.Folds(tx, g, m, env, takeOver, body.GetRepeated())
 	if !tx.Seen(m.Sender, m.ID, unixms.Of(fx.Now)) { // stored twice, replayed, or reread from another replica
 		c.Convs.Duplicate(tx, fx, &store.Message{ID: m.ID, Sender: m.Sender, Conversation: conversation.String(),
 			MailboxSeq: position, StoredAt: env.StoredAt, SentAt: content.Capped(m.SentAt, env.StoredAt), Folded: folded})
