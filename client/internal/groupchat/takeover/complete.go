@@ -281,6 +281,9 @@ func (c *TakeOvers) Retire(tx *store.Tx, g *member.Group) error {
 	if err != nil {
 		return err
 	}
+	if earlier, ok := c.StrandedPredecessor(tx, g.ID); ok && !c.Replaced(tx, earlier) {
+		return nil // no claim lapses here, so a record may name g at any time
+	}
 	switch age := c.Core.NowMS().Sub(newest.Since); {
 	case newest.ID != g.ID && age >= c.Core.LongKeep():
 	case c.Proposed(tx, g.ID) && age >= succession.Lapse:
