@@ -32,6 +32,8 @@ func (c *People) ReadContests(ctx context.Context, purpose string, id ident.Acco
 	if errors.Is(err, fault.NotFound) {
 		return nil, nil
 	}
+	// No second replica confirms short-lived envelopes, and no true contest is one.
+	stored = slices.DeleteFunc(stored, func(e envelope.Envelope) bool { return !core.IsCompared(&e) })
 	for _, e := range stored {
 		if k, err := account.OpenContest(id, e); err == nil {
 			found = append(found, ContestFound{Contest: k, StoredAt: e.StoredAt, recorded: true})
