@@ -165,3 +165,34 @@ func TestAbandonedGroupShowsOnlyTheWordsOfATakeOver(t *testing.T) {
 		}
 	})
 }
+
+// The new admin lets only admins post. Bob writes to the replaced group, whose log says that everybody may.
+func TestReplacedGroupGetsAroundNoSetting(t *testing.T) {
+	testenv.Extended(t)
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		all, id := band(t, m, "Alice", "Bob", "Carol", "Dave")
+		alice, bob, carol, dave := all[0], all[1], all[2], all[3]
+		time.Sleep(time.Minute)
+		alice.stop()
+		for i := 0; ; i++ {
+			pass(t, 10*wholeDay, &bob, &carol, &dave)
+			if err := dave.Group(id).TakeOver(patient(t)); err == nil {
+				break
+			} else if i > 12 {
+				t.Fatal(err)
+			}
+		}
+		pass(t, 6*wholeDay, &bob, &carol, &dave)
+		loot := bob.Steal(id)
+		pass(t, 25*time.Hour, &bob, &carol, &dave)
+		time.Sleep(3 * time.Hour)
+		must(t, dave.Group(id).SetInfo(patient(t), client.GroupInfo{AdminsOnly: new(true)}))
+		carol.in(t, id, "the setting", func(g client.Group) bool { return g.AdminsOnly })
+		time.Sleep(time.Minute)
+		must(t, loot.Post(patient(t), bob.Client, textBody(&bodyv1.Text{Text: spam})))
+		time.Sleep(2 * time.Hour)
+		if got := carol.written(t, id); got[len(got)-1].Text != spam || !got[len(got)-1].Folded {
+			t.Errorf("got %+v, want the text folded", got[len(got)-1])
+		}
+	})
+}

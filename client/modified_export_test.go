@@ -1,10 +1,15 @@
 package client
 
 import (
+	"context"
 	"crypto/rand"
+	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
@@ -33,4 +38,21 @@ func (c *Client) InventName(id ident.AccountID, name string) error {
 		c.people.SetName(tx, fx, &p, name, c.core.NowMS())
 		return tx.Err()
 	})
+}
+
+// Post stores a body in the group whose keys l has, even if that has a successor.
+func (l Loot) Post(ctx context.Context, c *Client, body *bodyv1.Body) error {
+	raw, err := proto.Marshal(body)
+	if err != nil {
+		return err
+	}
+	var id ident.MessageID
+	rand.Read(id[:])
+	blob, err := l.keys.Seal(rand.Reader, time.Now(), id, raw)
+	if err != nil {
+		return err
+	}
+	_, err = c.groupRequest(ctx, l.id, l.keys.WriteKey(),
+		envelope.Store{Namespace: envelope.GroupMail, TTL: 7 * 24 * 3600, Body: blob, IfGeneration: new(l.keys.Generation())})
+	return err
 }

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -97,6 +98,72 @@ func TestNamesakeIsMarkedWhereverItIsNamed(t *testing.T) {
 		must(t, err)
 		if !alice.person(t, id, other).Namesake {
 			t.Error("the name of a contact's nickname is not marked")
+		}
+	})
+}
+
+// silentClub is a public group in which Ben has never written, and Carol came after him.
+func silentClub(t *testing.T, m mailboxes) (alice, ben, carol *device, words string, id ident.GroupID) {
+	alice, _ = create(t, m, "Alice")
+	ben, _ = create(t, m, "Ben")
+	carol, words = create(t, m, "Carol")
+	id, l := alice.open(t, "club", 5)
+	ben.walkIn(t, l)
+	time.Sleep(20 * time.Minute)
+	ben.stop()
+	carol.walkIn(t, l)
+	time.Sleep(20 * time.Minute)
+	return alice, ben, carol, words, id
+}
+
+func TestNamesOfAnEndedGroupReachOtherDevices(t *testing.T) {
+	testenv.Extended(t)
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		alice, ben, carol, words, id := silentClub(t, m)
+		must(t, alice.Group(id).Remove(patient(t), ben.id()))
+		time.Sleep(time.Minute)
+		must(t, alice.Group(id).Disband(patient(t)))
+		time.Sleep(time.Minute)
+		said := func(d *device) (out []string) {
+			for _, n := range d.notices(t, id) {
+				out = append(out, n.Text)
+			}
+			return out
+		}
+		before := said(carol)
+		tablet := link(t, m, carol, words, "tablet")
+		time.Sleep(20 * time.Minute)
+		if linked := said(tablet); !slices.Equal(before, linked) {
+			t.Errorf("got %q on a linked device, want %q", linked, before)
+		}
+		carol.backUp(t)
+		carol.stop()
+		again := restored(t, m, words)
+		time.Sleep(20 * time.Minute)
+		if after := said(again); !slices.Equal(before, after) {
+			t.Errorf("before the restore %q, after it %q", before, after)
+		}
+	})
+}
+
+func TestAnnouncementsNameAContact(t *testing.T) {
+	testenv.Extended(t)
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		alice, _ := create(t, m, "Alice")
+		bob, _ := create(t, m, "Bob")
+		carol, _ := create(t, m, "Carol")
+		_, err := carol.AddContact(patient(t), bob.id(), "") // by his link or code, without a nickname
+		must(t, err)
+		bob.send(t, carol.id(), "hi")
+		carol.message(t, "hi")
+		id, l := alice.open(t, "club", 5)
+		must(t, alice.Group(id).SetInfo(patient(t), client.GroupInfo{AdminsOnly: new(true)}))
+		carol.walkIn(t, l)
+		bob.walkIn(t, l)
+		time.Sleep(20 * time.Minute)
+		all := carol.notices(t, id)
+		if got := all[len(all)-1].Text; !strings.Contains(got, "Bob") {
+			t.Errorf("Carol's contact %q is announced as %q", carol.contact(t, bob.id()).Name, got)
 		}
 	})
 }

@@ -80,6 +80,8 @@ func pack(p *history.Packer, r history.Record) bool {
 		return p.Draft(r)
 	case *history.Offer:
 		return p.Offer(r)
+	case *history.GroupName:
+		return p.GroupName(r)
 	case *history.Profile:
 		return p.Profile(r)
 	}

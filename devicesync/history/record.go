@@ -11,16 +11,17 @@ import (
 
 // Kinds of records.
 const (
-	kindMessage  = 1
-	kindPerson   = 2
-	kindChange   = 3
-	kindReaction = 4
-	kindPiece    = 5
-	kindFiles    = 6
-	kindUnsent   = 7
-	kindDraft    = 8
-	kindOffer    = 9
-	kindProfile  = 10
+	kindMessage   = 1
+	kindPerson    = 2
+	kindChange    = 3
+	kindReaction  = 4
+	kindPiece     = 5
+	kindFiles     = 6
+	kindUnsent    = 7
+	kindDraft     = 8
+	kindOffer     = 9
+	kindProfile   = 10
+	kindGroupName = 11
 )
 
 // Limits of a record's fields.
@@ -297,6 +298,8 @@ func newRecord(kind uint8) Record {
 		return new(Offer)
 	case kindProfile:
 		return new(Profile)
+	case kindGroupName:
+		return new(GroupName)
 	}
 	return nil
 }

@@ -104,9 +104,11 @@ func TestStateRecordsSurviveEncoding(t *testing.T) {
 	p.Offer(offer)
 	profile := &history.Profile{Account: ident.AccountID{6}, PictureAt: 7, Picture: []byte("smile"), UsernameAt: 8, Username: "wren"}
 	p.Profile(profile)
+	name := &history.GroupName{Account: ident.AccountID{9}, Group: ident.GroupID{10}, Passed: true, Name: "Ben"}
+	p.GroupName(name)
 	var got []history.Record
 	err := history.Read(p.Bytes(), func(r history.Record) { got = append(got, r) })
-	if want := []history.Record{unsent, draft, offer, profile}; err != nil || !reflect.DeepEqual(got, want) {
+	if want := []history.Record{unsent, draft, offer, profile, name}; err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
 }

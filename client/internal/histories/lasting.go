@@ -37,6 +37,11 @@ func PackNames(tx *store.Tx) (records []byte) {
 			records = append(records, one.Bytes()...)
 		}
 	}
+	for _, id := range tx.NamedInGroups() {
+		one := history.NewPacker(history.MaxRecords)
+		packGroupNames(tx, one, id) // a chunk has room for those of hundreds of groups
+		records = append(records, one.Bytes()...)
+	}
 	for _, ch := range tx.LastingRemovals() {
 		one := history.NewPacker(history.MaxRecords)
 		one.Change(historyChange(ch))

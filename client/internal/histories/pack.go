@@ -79,7 +79,11 @@ func (c *Histories) packRef(tx *store.Tx, p *history.Packer, r store.Ref) bool {
 			}
 		}
 	case store.RefName:
-		return p.Person(historyName(tx.Peer(r.Account)))
+		first, peer := p.Len() == 0, tx.Peer(r.Account)
+		if peer.Name != "" && !p.Person(historyName(peer)) {
+			return false
+		}
+		return packGroupNames(tx, p, r.Account) || first
 	case store.RefPeer:
 		first := p.Len() == 0 // no other chunk would have more room
 		if !p.Person(historyPerson(tx.Peer(r.Account), tx.PeerEvents(r.Account))) {

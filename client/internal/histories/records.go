@@ -48,6 +48,8 @@ func (im *importer) run(records []byte) error {
 			im.message(rec)
 		case *history.Person:
 			failed = errors.Join(failed, im.person(rec))
+		case *history.GroupName:
+			im.groupName(rec)
 		case *history.Profile:
 			im.profile(rec)
 		case *history.Change:

@@ -1,6 +1,8 @@
 package people
 
 import (
+	"slices"
+
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/text/naming"
@@ -22,17 +24,18 @@ const (
 // HasPassedName reports whether the account itself has yet to confirm its name.
 func HasPassedName(p store.Peer) bool { return p.NameAt == passedNameAt }
 
-// SetGroupName stores the name of an account as by has stated it in a group's conversation, and reports whether it did.
-// Another's word does not replace the account's own.
-func (c *People) SetGroupName(tx *store.Tx, conversation ident.GroupID, id ident.AccountID, name string, by ident.AccountID) bool {
-	old, stated := tx.GroupName(conversation, id), store.GroupName{Name: naming.Clean(name), Passed: by != id}
+// SetGroupName stores the name of an account in a group's conversation, and reports whether it did. Another's word does not
+// replace the account's own.
+func (c *People) SetGroupName(tx *store.Tx, id ident.AccountID, stated store.GroupName) bool {
+	stated.Name = naming.Clean(stated.Name)
+	old := tx.GroupName(stated.Group, id)
 	if stated.Name == "" || stated == old || id == c.core.Me {
 		return false
 	}
 	if stated.Passed && old.Name != "" && !old.Passed {
 		return false
 	}
-	tx.SetGroupName(conversation, id, stated)
+	tx.SetGroupName(id, stated)
 	c.looks.add(id, stated.Name)
 	return true
 }
@@ -58,7 +61,9 @@ func adoptGroupName(tx *store.Tx, p *Person) {
 	if p.Name != "" || p.NameAt > passedNameAt {
 		return
 	}
-	if names := tx.GroupNames(p.Account); len(names) == 1 {
-		p.Name, p.NameAt = names[0], passedNameAt
+	all := tx.GroupNames(p.Account)
+	differs := func(n store.GroupName) bool { return n.Name != all[0].Name }
+	if len(all) > 0 && !slices.ContainsFunc(all, differs) {
+		p.Name, p.NameAt = all[0].Name, passedNameAt
 	}
 }

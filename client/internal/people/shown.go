@@ -50,6 +50,10 @@ func (c *People) Announced(tx *store.Tx, group ident.GroupID, id ident.AccountID
 	if name == "" {
 		name = c.document(tx, devicesync.ContactName, id)
 	}
+	// A contact who had no name when the user added it keeps its first one there only on a rename.
+	if name == "" && c.core.IsTrue(tx, devicesync.ContactApproved, string(id[:])) {
+		name = tx.Peer(id).Name
+	}
 	return Shown{Name: name, Namesake: c.isNamesake(tx, group, id, name), Withheld: true}
 }
 

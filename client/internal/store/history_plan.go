@@ -25,7 +25,7 @@ const (
 	RefDraft   RefKind = 5 // the draft of the conversation with Account, which may be a group's ID
 	RefOffers  RefKind = 6 // the usernames that Account offers
 	RefPart    RefKind = 7 // like RefChanges, but only Part of Parts
-	RefName    RefKind = 8 // the name of Account, without the rest of RefPeer
+	RefName    RefKind = 8 // the names of Account, without the rest of RefPeer
 
 	// These refer to no content, so a device may get them whatever its history limit.
 	RefDeletions RefKind = 9  // the deletions of message ID by Account
@@ -170,9 +170,10 @@ func (tx *Tx) changedMessages() map[changedKey]int {
 
 // planNames exists because a peer's certificates are many times as large as its name, and take long to verify.
 func (tx *Tx) planNames() (refs []Ref) {
-	tx.Query("SELECT account, octet_length(name) FROM peers WHERE name <> '' ORDER BY approved DESC, account", nil,
+	tx.Query("SELECT account, sum(size) FROM (SELECT account, approved, octet_length(name) + 100 AS size FROM peers WHERE name <> '' "+
+		"UNION ALL SELECT account, 0, octet_length(name) + 100 FROM group_names) GROUP BY account ORDER BY max(approved) DESC, account", nil,
 		func(s *sqlite3.Stmt) bool {
-			r := Ref{Kind: RefName, Size: s.ColumnInt(1) + 100}
+			r := Ref{Kind: RefName, Size: s.ColumnInt(1)}
 			copy(r.Account[:], s.ColumnRawBlob(0))
 			refs = append(refs, r)
 			return true

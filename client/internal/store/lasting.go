@@ -68,5 +68,6 @@ func (tx *Tx) LastingFiles() []MessageFile {
 
 // SumNames returns the sum of the fingerprints of other accounts' names.
 func (tx *Tx) SumNames() uint64 {
-	return tx.sumRows("SELECT 'name', account, name_at FROM peers WHERE name_at > 0")
+	return tx.sumRows("SELECT 'name', account, name_at FROM peers WHERE name_at > 0") +
+		tx.sumRows("SELECT 'group name', account, grp FROM group_names")
 }

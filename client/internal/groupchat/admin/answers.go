@@ -138,7 +138,7 @@ func (a *answers) newcomers(tx *store.Tx, g *member.Group) (*groups.Change, erro
 				continue
 			}
 			if err == nil { // until now, anyone could have named the account
-				a.w.c.People.SetGroupName(tx, a.w.c.ConversationOf(tx, g.ID), m.Account, names[m.Sign].name, m.Account)
+				a.w.c.People.SetGroupName(tx, m.Account, store.GroupName{Group: a.w.c.ConversationOf(tx, g.ID), Name: names[m.Sign].name})
 			}
 		}
 		switch {

@@ -86,6 +86,12 @@ func setPeriods(tx *store.Tx, id ident.GroupID, all []period) {
 // Folds reports whether the message m in the envelope e is folded. One about a take-over is not, if the admins are gone.
 // repeated is set if its sender has stored it again.
 func (c *Engine) Folds(tx *store.Tx, g *Group, m *groups.Message, e envelope.Envelope, takeOver, repeated bool) bool {
+	if next := c.Newest(tx, g.ID); next != g.ID { // its messages are still read, and must not get around the successor's setting
+		all, _ := markerPosting.Note(tx, next)
+		if !postersOn(all, e.StoredAt).Include(m.Sender) {
+			return true
+		}
+	}
 	p := periodAt(tx, g, e.Seq)
 	// A device may learn of damage only after the repetition.
 	spansDamage := repeated && spansRestore(m.SentAt, e.StoredAt, min(c.Core.DamageTime(tx), e.StoredAt))

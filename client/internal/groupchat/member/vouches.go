@@ -233,9 +233,8 @@ func (c *Engine) ApplyProfile(tx *store.Tx, fx *core.Effects, g *Group, id ident
 	if m := g.State.Member(id); m != nil {
 		c.scheduler.holdProfile(vouchKey{g.ID, id, m.Joined}, profile)
 	}
-	conversation := c.ConversationOf(tx, g.ID)
-	if known, _ := c.People.ChosenName(tx, conversation, id); known == "" &&
-		c.People.SetGroupName(tx, conversation, id, profile.GetName(), id) {
+	stated := store.GroupName{Group: c.ConversationOf(tx, g.ID), Name: profile.GetName()}
+	if known, _ := c.People.ChosenName(tx, stated.Group, id); known == "" && c.People.SetGroupName(tx, id, stated) {
 		tx.SetPicture(id, profile.GetPicture().GetPreview(), people.ProvisionalNameAt) // the held profile ends with the process
 		c.NamesInTurn(tx, g)
 		c.Changed(tx, fx, g.ID)

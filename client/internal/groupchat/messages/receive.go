@@ -47,8 +47,7 @@ func (c *Messages) groupBody(tx *store.Tx, fx *core.Effects, g *member.Group, m 
 	if body.GetRepeated() && m.Sender != c.Core.Me && member.Predates(tx, g, m) {
 		return tx.Err() // it does not count as seen, because its author can still resend it to this account
 	}
-	takeOver := content.IsTakeOverText(body) && !c.anotherTookOver(tx, g.ID, m.Sender)
-	folded := c.Folds(tx, g, m, env, takeOver, body.GetRepeated())
+	folded := c.Folds(tx, g, m, env, content.IsTakeOverText(body), body.GetRepeated())
 	if !tx.Seen(m.Sender, m.ID, unixms.Of(fx.Now)) { // stored twice, replayed, or reread from another replica
 		c.Convs.Duplicate(tx, fx, &store.Message{ID: m.ID, Sender: m.Sender, Conversation: conversation.String(),
 			MailboxSeq: position, StoredAt: env.StoredAt, SentAt: content.Capped(m.SentAt, env.StoredAt), Folded: folded})
@@ -179,10 +178,4 @@ func (c *Messages) mayWriteToReplaced(tx *store.Tx, id ident.GroupID, sender ide
 		return err == nil && g.Lives()
 	}
 	return g.State.Member(sender) != nil || g.OpenInvite(sender) != nil
-}
-
-// anotherTookOver reports whether a group has a successor in which an account may not post.
-func (c *Messages) anotherTookOver(tx *store.Tx, id ident.GroupID, sender ident.AccountID) bool {
-	g, err := c.GetNewest(tx, id)
-	return err == nil && g.ID != id && g.State != nil && !g.State.Posters().Include(sender)
 }

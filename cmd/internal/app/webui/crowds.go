@@ -26,7 +26,14 @@ func (p *page) hasName(id ident.AccountID) bool {
 // someNames lists people in a sentence: "Alice, Bob and Carol", "Alice, Bob and 12 others", or "14 people". An ID stands
 // only alone.
 func (p *page) someNames(people []ident.AccountID) string {
-	return p.listNames(people, func(id ident.AccountID) (string, bool) { return p.Name(id), p.hasName(id) })
+	return p.listNames(people, func(id ident.AccountID) (string, bool) {
+		if id == p.me {
+			return p.Name(id), true
+		}
+		contact := p.personInNotice(p.Conversation, id)
+		name, _ := p.nameOf(contact)
+		return name, p.isNamed(contact)
+	})
 }
 
 // listNames is someNames with a function that also reports whether its result is more than an ID.

@@ -34,6 +34,13 @@ func (k *call) personIn(ctx context.Context, conversation string, id ident.Accou
 	return contact
 }
 
+// personInNotice is personIn for a line that the user has not asked for.
+func (k *call) personInNotice(conversation string, id ident.AccountID) client.Contact {
+	peer, _ := ident.ParsePeer(conversation)
+	contact, _ := k.c.Conversation(peer).PersonInNotice(k.ctx, id)
+	return contact
+}
+
 // nameIn returns what to call an account in a conversation.
 func (k *call) nameIn(ctx context.Context, conversation string, id ident.AccountID) string {
 	if id == k.me {

@@ -145,8 +145,7 @@ func (n narrator) named(id ident.AccountID) (string, bool) {
 	if id == n.me {
 		return naming.Spoken(plain.Line(n.c.Account().Name)), true
 	}
-	peer, _ := ident.ParsePeer(n.conversation)                     // it has a message, so it is valid
-	contact, _ := n.c.Conversation(peer).PersonInNotice(n.ctx, id) // on failure it has only the ID
+	contact := n.personInNotice(n.conversation, id)
 	name, marked := n.nameOf(contact)
 	if !marked {
 		name = naming.Spoken(name)

@@ -81,6 +81,8 @@ func (k *call) summaryOf(m *client.Message) string {
 	switch {
 	case m.Deleted:
 		return k.T("This message was deleted")
+	case m.Folded && !m.Mine: // it would pass for an announcement
+		return k.T("Folded, because only admins can post")
 	case m.Unsupported:
 		return k.T(unsupported)
 	case m.Poll != nil:

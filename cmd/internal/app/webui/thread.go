@@ -195,7 +195,7 @@ func (p *page) fullBubble(m *client.Message, transfers []client.FileTransfer) *b
 	var mentioned []refs.Named
 	for _, id := range m.Mentions {
 		who := refs.Named{ID: id}
-		contact, _ := p.c.Contact(id).Get(p.ctx)
+		contact := p.personIn(p.ctx, m.Conversation, id)
 		who.Nick, who.Name = contact.Nick, contact.Name
 		if id == p.me {
 			who.Name = p.Me.Name
@@ -219,6 +219,9 @@ func (p *page) fullBubble(m *client.Message, transfers []client.FileTransfer) *b
 		if found, _ := p.svc.Messages(p.ctx, client.Filter{Conversation: m.Conversation, ID: m.ReplyTo,
 			From: m.ReplyToAuthor, Limit: 1}); len(found) > 0 {
 			b.Quote = &quote{p.Name(found[0].From), p.summary(&found[0]), found[0].Seq}
+			if found[0].Folded && !found[0].Mine {
+				b.Quote.Author = narrator{p.call, m.Conversation}.name(found[0].From)
+			}
 		}
 	}
 	if m.Link != nil && len(m.Link.Picture) > 0 {

@@ -204,6 +204,8 @@ func (p *painter) quote(ref client.Ref) string {
 		return "an unavailable message"
 	case m.Deleted:
 		return "a deleted message"
+	case m.Folded && !m.Mine:
+		return "a folded message"
 	case m.Unsupported:
 		return "a message that cannot be shown"
 	}
