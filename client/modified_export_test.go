@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/unixms"
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
@@ -28,14 +29,14 @@ func (c *Client) SendToGroup(id ident.GroupID, body *bodyv1.Body) error {
 	})
 }
 
-// InventName makes this device believe that an account has chosen a name. An admin's device then lists it.
-func (c *Client) InventName(id ident.AccountID, name string) error {
+// InventName makes this device believe that an account has chosen a name at a time. An admin's device then lists it.
+func (c *Client) InventName(id ident.AccountID, name string, at unixms.Time) error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
 		p, err := c.people.Get(tx, id)
 		if err != nil {
 			return err
 		}
-		c.people.SetName(tx, fx, &p, name, c.core.NowMS())
+		c.people.SetName(tx, fx, &p, name, at)
 		return tx.Err()
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 func (d *device) person(t *testing.T, in ident.Peer, of *device) client.Contact {
@@ -45,7 +46,7 @@ func TestPassedNameCountsOnlyInItsGroup(t *testing.T) {
 		join(alice, toSide)
 		join(carol, toClub)
 
-		must(t, mallory.InventName(ben.id(), "Owes us money"))
+		must(t, mallory.InventName(ben.id(), "Owes us money", unixms.Of(time.Now())))
 		join(people["Dave"], toSide) // the admins list names after a join
 		join(people["Erin"], toClub)
 		if got := alice.person(t, side, ben); got.Name != "Owes us money" || !got.NameUnconfirmed {
@@ -164,6 +165,21 @@ func TestAnnouncementsNameAContact(t *testing.T) {
 		all := carol.notices(t, id)
 		if got := all[len(all)-1].Text; !strings.Contains(got, "Bob") {
 			t.Errorf("Carol's contact %q is announced as %q", carol.contact(t, bob.id()).Name, got)
+		}
+	})
+}
+
+// An inviter's name has no time, nor has one that a removed device may have sent.
+func TestNameWithoutATimeReachesALinkedDevice(t *testing.T) {
+	testenv.Slow(t)
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		alice, words := create(t, m, "Alice")
+		bob, _ := create(t, m, "Bob")
+		must(t, alice.InventName(bob.id(), "Bob", 0))
+		tablet := link(t, m, alice, words, "tablet")
+		time.Sleep(time.Minute)
+		if got := tablet.person(t, bob.id(), bob).Name; got != "Bob" {
+			t.Errorf("got %q, want Bob", got)
 		}
 	})
 }

@@ -276,7 +276,8 @@ func (im *importer) person(rec *history.Person) error {
 		c.people.SetName(tx, im.fx, &p, rec.Name, nameAt)
 	}
 	if im.isHistory() {
-		if nameAt > p.NameAt && rec.Account != c.core.Me {
+		unnamed := p.Name == "" && p.NameAt == 0 // a name has no time if a removed device may have sent it
+		if (nameAt > p.NameAt || unnamed) && rec.Account != c.core.Me {
 			p.Name, p.NameAt = rec.Name, nameAt
 		}
 		p.Named = p.Named || rec.Named
