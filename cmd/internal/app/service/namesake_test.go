@@ -13,7 +13,9 @@ import (
 func TestExportsMarkANamesake(t *testing.T) {
 	withUsers(t, func(t *testing.T, _ *swarmtest.World, alice, bob, carol user) {
 		carol.must("account.rename", `{"name": "Alice"}`)
-		alice.must("group.create", `{"name": "team", "member": ["bob", "carol"]}`)
+		alice.must("group.create", `{"name": "team", "member": "bob"}`)
+		time.Sleep(time.Minute) // Bob has a notice only of later joins
+		alice.must("group.add", `{"group": "team", "member": "carol"}`)
 		time.Sleep(time.Minute)
 		carol.must("send", `{"to": "team", "text": "it's me"}`)
 		time.Sleep(time.Minute)
