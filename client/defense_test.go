@@ -205,6 +205,7 @@ func TestFullMailboxStopsNoDefenseAgainstAStolenDevice(t *testing.T) {
 		},
 		"rotate": func(t *testing.T, _ mailboxes, alice *device, stolen ident.DeviceID, _ string) *device {
 			must(t, alice.Rotate(patient(t)))
+			time.Sleep(time.Second) // the nodes refuse her snapshot
 			must(t, alice.Device(stolen).Revoke(patient(t)))
 			return alice
 		},
@@ -246,13 +247,13 @@ func TestFullMailboxStopsNoDefenseAgainstAStolenDevice(t *testing.T) {
 					return
 				}
 				time.Sleep(5 * time.Minute)
+				if days := len(m.Held(thief.box, envelope.Days)); days > account.RecordsAhead(directory.MinKeepDays) {
+					t.Errorf("the mailbox has %d day records, want the junk deleted", days)
+				}
 				bob.send(t, id, "afterwards")
 				alice.message(t, "afterwards")
 				must(t, alice.Contact(bob.id()).Block(patient(t)))
 				must(t, alice.ShareDocuments(patient(t)))
-				if days := len(m.Held(thief.box, envelope.Days)); days > account.RecordsAhead(directory.MinKeepDays) {
-					t.Errorf("the mailbox has %d day records, want the junk deleted", days)
-				}
 			})
 		})
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // A snapshot replaces accumulated deltas. All its parts but the last are first stored in the vault; one atomic request then
@@ -47,7 +48,12 @@ func (c *Syncer) SnapshotIfDue(ctx context.Context) error {
 			return err
 		}
 	}
-	return ignoreOvertaken(c.writeSnapshot(ctx, c.SnapshotDue))
+	err := c.writeSnapshot(ctx, c.SnapshotDue)
+	if fault.HasReason(err, reason.MailboxFull) {
+		// The node's pause would also delay the sweep after a removal, which is what makes room.
+		return fault.New(fault.Limited, "write snapshot", "%v", err).WithReason(fault.ReasonOf(err))
+	}
+	return ignoreOvertaken(err)
 }
 
 // readOldDeltas applies the deltas from before the newest data key. They precede its certificate in the mailbox.
