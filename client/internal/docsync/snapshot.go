@@ -50,7 +50,7 @@ func (c *Syncer) SnapshotIfDue(ctx context.Context) error {
 	}
 	err := c.writeSnapshot(ctx, c.SnapshotDue)
 	if fault.HasReason(err, reason.MailboxFull) {
-		// The node's pause would also delay the sweep after a removal, which is what makes room.
+		// Drop RetryAfter, so that this job can sweep the mailbox as soon as a device is removed.
 		return fault.New(fault.Limited, "write snapshot", "%v", err).WithReason(fault.ReasonOf(err))
 	}
 	return ignoreOvertaken(err)
