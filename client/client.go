@@ -138,6 +138,7 @@ type Client struct {
 	bus         bus              // event subscribers
 	preferred   notify.Broadcast // a preference was set
 	surveys     sync.Map         // the newest survey by the token of an own invitation
+	attempts    attempts         // the failures that consumers of the event log have reported
 
 	ran     atomic.Bool
 	running chan struct{} // closed once Run has scheduled the check for a restore, which a sync waits for

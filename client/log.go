@@ -32,6 +32,7 @@ type ConsumerStatus struct {
 	Seq     int64     // the last event that it acknowledged
 	Behind  int64     // events after Seq
 	AckedAt time.Time // time of its last acknowledgement, or of its creation
+	Failing []Attempt // the events that it is retrying: see Consumer.NoteAttempt
 }
 
 // Page selects events of the log.
@@ -184,7 +185,7 @@ func (c *Client) Consumers(ctx context.Context) (out []ConsumerStatus, err error
 		end := tx.EventsEnd()
 		for _, r := range tx.Consumers() {
 			out = append(out, ConsumerStatus{Name: r.Name, Seq: r.Seq, Behind: end - r.Seq,
-				AckedAt: r.AckedAt.Time()})
+				AckedAt: r.AckedAt.Time(), Failing: c.attempts.after(r.Name, r.Seq)})
 		}
 		return nil
 	})

@@ -47,6 +47,8 @@ type Scheduled struct {
 	Files []Attachment
 	// Held is set if it is not sent before the answer to [Devices.AsksAboutIntruder].
 	Held bool
+	// Existed is set by Schedule if the message was scheduled or sent before under its ID. It keeps its time.
+	Existed bool
 
 	device ident.DeviceID  // the device that created it
 	note   ident.MessageID // the note to self with the files; zero: none
@@ -77,16 +79,11 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 	if err := c.checkOutgoing(peer, &m); err != nil {
 		return Scheduled{}, err
 	}
+	if s, err := c.scheduledBefore(ctx, peer, m); err != nil || s.Existed {
+		return s, err
+	}
 	if err := c.core.View(func(tx *store.Tx) error { return c.mayPost(tx, op, peer) }); err != nil {
 		return Scheduled{}, err
-	}
-	if len(m.Files)+len(m.Forward) > 0 { // a repeated call must not store the files again
-		all, err := c.Scheduled(ctx)
-		if i := slices.IndexFunc(all, func(s Scheduled) bool { return s.ID == m.ID }); i >= 0 {
-			return all[i], nil
-		} else if err != nil {
-			return Scheduled{}, err
-		}
 	}
 	s := Scheduled{ID: m.ID, Peer: peer, At: at, Text: m.Text, device: c.core.Keys.Device(), out: m}
 	b, err := s.encode()
@@ -111,6 +108,9 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 			if p, err := c.people.Get(tx, id); err == nil && p.Certs.Deleted() {
 				return people.ErrDeleted(op, id)
 			}
+		}
+		if other, used := c.scheduledUnder(tx, m.ID); used { // by a concurrent call
+			return c.checkRepeats(tx, peer, &s.out, other.Peer, &other.out)
 		}
 		fx.Then(c.core.Wake)
 		if l := s.out.Link; l != nil && len(l.Picture) > 0 {
@@ -244,19 +244,28 @@ func (c *Client) scheduledValue(tx *store.Tx, subject string) (b []byte, held bo
 	return c.core.Docs(tx).Get(devicesync.ScheduledHeld, subject)
 }
 
+// scheduledUnder returns the scheduled message with an ID.
+func (c *Client) scheduledUnder(tx *store.Tx, id ident.MessageID) (Scheduled, bool) {
+	b, held := c.scheduledValue(tx, string(id[:]))
+	s, ok := decodeScheduled(id, b)
+	if !ok {
+		return Scheduled{}, false
+	}
+	s.Held = held
+	c.findFiles(tx, &s)
+	if s.out.Link != nil {
+		s.out.Link.Picture, _ = c.core.Docs(tx).Get(devicesync.ScheduledPicture, string(id[:]))
+	}
+	return s, true
+}
+
 // allScheduled is Scheduled inside a transaction.
 func (c *Client) allScheduled(tx *store.Tx) (out []Scheduled) {
 	for _, subject := range c.core.Docs(tx).Subjects(devicesync.Scheduled) {
-		b, held := c.scheduledValue(tx, subject)
 		if len(subject) != len(ident.MessageID{}) {
 			continue
 		}
-		if s, ok := decodeScheduled(ident.MessageID([]byte(subject)), b); ok {
-			s.Held = held
-			c.findFiles(tx, &s)
-			if s.out.Link != nil {
-				s.out.Link.Picture, _ = c.core.Docs(tx).Get(devicesync.ScheduledPicture, subject)
-			}
+		if s, ok := c.scheduledUnder(tx, ident.MessageID([]byte(subject))); ok {
 			out = append(out, s)
 		}
 	}

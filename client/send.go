@@ -26,7 +26,7 @@ import (
 
 // Outgoing is a message to send.
 type Outgoing struct {
-	ID      ident.MessageID  // zero: drawn at random; sending the same ID twice sends once
+	ID      ident.MessageID  // zero: drawn at random; a message that is repeated with its ID is sent once
 	Text    string           // at most MaxText bytes; may be empty with Files
 	ReplyTo *ident.MessageID // the message this one answers
 	Expire  *Timer           // nil: the conversation's timer
@@ -60,7 +60,7 @@ type Sent struct {
 	ID           ident.MessageID
 	Conversation string
 	QueuedAt     time.Time
-	Existed      bool // the ID was sent before; nothing was queued
+	Existed      bool // the message was sent before under this ID; nothing was queued
 }
 
 // Receipt is the delivery state of a sent message.
@@ -84,7 +84,8 @@ type Receipt struct {
 // to self. Files are read to their end and stored, encrypted, in the profile. A forwarded one that is not on this device is
 // downloaded first, as by OpenAttachment. Errors: Invalid (limits,
 // including the cluster's for files), NotFound (an invalid or deleted account, or an unknown group), Denied (this
-// device was revoked, or the account is not a member of the group or cannot post in it), errors from reading a file.
+// device was revoked, or the account is not a member of the group or cannot post in it), Exists (the ID belongs to a
+// message with another recipient, another text or other files; see also [ErrChangedSince]), errors from reading a file.
 func (c *Client) Send(ctx context.Context, peer ident.Peer, m Outgoing) (Sent, error) {
 	if err := ctx.Err(); err != nil {
 		return Sent{}, err
@@ -99,12 +100,14 @@ func (c *Client) Send(ctx context.Context, peer ident.Peer, m Outgoing) (Sent, e
 	var sent Sent
 	err = c.core.Update(func(tx *store.Tx, fx *core.Effects) (err error) {
 		fx.Kick(peer)
-		if _, sentBefore := tx.MessageOf(c.core.Me, m.ID); !sentBefore {
-			if err := c.mayPost(tx, "send message", peer); err != nil {
-				return err
-			}
-			c.files.Attach(tx, fx, m.ID, taken, m.files)
+		sent, err = c.sentBefore(tx, peer, &m)
+		if err != nil || sent.Existed {
+			return err
 		}
+		if err := c.mayPost(tx, "send message", peer); err != nil {
+			return err
+		}
+		c.files.Attach(tx, fx, m.ID, taken, m.files)
 		sent, err = c.queue(tx, fx, peer, m)
 		return err
 	})

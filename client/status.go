@@ -11,12 +11,15 @@ import (
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/text/naming"
 )
 
 // SyncStatus is the synchronization state of the account's shared documents.
 type SyncStatus struct {
 	Documents []DocumentStatus
 	Devices   []DeviceStatus
+	// Queued is the number of messages that wait in this device's outbox.
+	Queued int
 	// Digest is equal on devices that agree, and Digests shows in which parts others differ. See [SharedState].
 	Digest  string
 	Digests map[string]string
@@ -43,6 +46,7 @@ type DocumentStatus struct {
 // DeviceStatus reports how many changes a device has not applied yet.
 type DeviceStatus struct {
 	ID     ident.DeviceID
+	Label  string
 	This   bool
 	Behind int  // of the changes that no snapshot contains yet
 	Known  bool // the device has reported its position
@@ -60,6 +64,7 @@ func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 	c.core.Keys.Read(func(s *account.State) { all = s.Devices() })
 	me := c.core.Keys.Device()
 	err = c.core.View(func(tx *store.Tx) error {
+		out.Queued = tx.CountQueued(c.core.Me)
 		for _, d := range devicesync.Docs {
 			out.Documents = append(out.Documents, DocumentStatus{Name: d.String(),
 				Version: c.core.Docs(tx).Version(d), Pending: c.core.Docs(tx).Pending(d),
@@ -69,7 +74,7 @@ func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 			out.Failing = append(out.Failing, JobFailure{Job: f.Job, Attempts: f.Attempts, Since: f.Since.Time(), Cause: f.Cause})
 		}
 		for _, d := range all {
-			s := DeviceStatus{ID: d.ID, This: d.ID == me}
+			s := DeviceStatus{ID: d.ID, Label: naming.Clean(d.Label), This: d.ID == me}
 			if s.This {
 				s.Known = true // it cannot know of changes that it has not applied
 			} else if at := devices.MetaFetchedBy.For(d.ID.String()).Get(tx); at > 0 {

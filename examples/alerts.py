@@ -25,7 +25,8 @@ def send(alert):
             lines.write(json.dumps({"jsonrpc": "2.0", "id": 1, "method": "send", "params": params}) + "\n")
             lines.flush()
             answer = json.loads(lines.readline())
-    if "error" in answer:
+    # REF-101: the alert was sent before, with another summary, or its message has disappeared since.
+    if "error" in answer and answer["error"].get("data", {}).get("code") != "REF-101":
         raise RuntimeError(answer["error"]["message"])
 
 

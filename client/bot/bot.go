@@ -8,20 +8,14 @@
 // A bot reads the event log as a named consumer (client.Consumer), so after a crash it resumes where it
 // stopped. It may then handle a message twice, but sends only one answer, because the answer's ID is derived
 // from the message. A failed handler is retried with growing pauses, during which its conversation waits;
-// after [Tries] failures the message is set aside. So is a message whose answer is refused as denied or
-// invalid. Other conversations wait only once 1,000 events have arrived after the failing one.
+// after [Tries] failures the message is set aside. So is a message whose handler returns a [Final] error, or whose answer is
+// refused as denied or invalid. The client's logger gets each failure. Other conversations wait only once 1,000 events have arrived after the failing one.
 package bot
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
-
-	"github.com/starling-swarm/starling/internal/contain"
-	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/retry"
-	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
 // Item is one event of a log. The bot skips an Item that has no conversation.
@@ -39,7 +33,8 @@ type Log[T any] interface {
 	Read(ctx context.Context, after int64) ([]Item[T], error)
 	// Ack records that all events up to a sequence number have been handled.
 	Ack(ctx context.Context, seq int64) error
-	// Answer sends the answer to an event. A second call for the same event sends nothing.
+	// Answer sends the answer to an event. A second call for the same event sends nothing, and may fail with
+	// client.ErrExists.
 	Answer(ctx context.Context, to Item[T], text string) error
 	// SetAside stores an event that the bot could not handle.
 	SetAside(ctx context.Context, seq int64, cause error) error
@@ -48,14 +43,9 @@ type Log[T any] interface {
 // Handler returns the answer to a message, "" for none. If it panics, the message is set aside at once.
 type Handler[T any] func(ctx context.Context, message T) (answer string, err error)
 
-// Tries is how many times a message is tried before it is set aside. The pauses between the tries add up to
-// about four minutes.
-const Tries = 9
-
 const (
-	firstPause  = time.Second // doubles with each try
-	maxWaiting  = 1000        // events read but not yet handled
-	maxHandlers = 16          // handlers
+	maxWaiting  = 1000 // events read but not yet handled
+	maxHandlers = 16   // handlers
 
 	// ackPause batches acknowledgements, because each one is a disk write that competes with sending.
 	ackPause = 100 * time.Millisecond
@@ -144,48 +134,6 @@ func (b *bot[T]) work(ctx context.Context, it Item[T]) {
 		b.queues[it.Conversation], it = rest, rest[0]
 		b.mu.Unlock()
 	}
-}
-
-// process handles an event, retrying until it succeeds or is set aside. It reports false if ctx ended first.
-func (b *bot[T]) process(ctx context.Context, it Item[T]) bool {
-	pause := firstPause
-	for try := 1; ; try++ {
-		final, err := b.try(ctx, it)
-		if err != nil && (final || try >= Tries) && ctx.Err() == nil {
-			err = b.log.SetAside(ctx, it.Seq, err)
-		}
-		if err == nil || ctx.Err() != nil {
-			return err == nil
-		}
-		if retry.Sleep(ctx, pause) != nil {
-			return false
-		}
-		pause = retry.Double(pause, 0, time.Hour)
-	}
-}
-
-// try handles an event once. final reports that the handler panicked, or that its answer was refused, as in a group
-// that the bot has left.
-func (b *bot[T]) try(ctx context.Context, it Item[T]) (final bool, err error) {
-	select {
-	case b.slots <- struct{}{}:
-	case <-ctx.Done():
-		return false, ctx.Err()
-	}
-	defer func() { <-b.slots }()
-	var answer string
-	err = contain.Run(func() (err error) {
-		answer, err = b.handle(ctx, it.Message)
-		return err
-	})
-	if _, panicked := errors.AsType[*contain.Panic](err); panicked {
-		return true, err
-	}
-	if err == nil && !plain.Blank(answer) {
-		err = b.log.Answer(ctx, it, answer)
-		final = errors.Is(err, fault.Denied) || errors.Is(err, fault.Invalid)
-	}
-	return final, err
 }
 
 // finish marks an event as finished. The caller holds b.mu.

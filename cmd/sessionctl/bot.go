@@ -35,7 +35,12 @@ to a URL. The command's output, or a text/plain response, is sent as the reply.
 Messages of one conversation are handled in order, and different conversations
 concurrently. If the command fails or the URL's status is not 2xx, the message is tried
 nine times in about four minutes and then set aside; see "events aside" and "events
-replay". Even after a crash, each message is handled at least once and answered once.
+replay". Each failure is printed, and shown by "daemon status". Even after a crash, each
+message is handled at least once and answered once.
+
+An attempt has five minutes, or --timeout. A command that fails, exceeds that limit or
+loses its bot is ended with all processes that it has started. SESSIONCTL_PROFILE and
+SESSIONCTL_HOME name the bot's profile in its environment.
 
 Webhooks carry a Standard Webhooks signature made with the secret in --secret-file. The
 bot handles messages from contacts and group members; with --strangers also from others,
@@ -163,10 +168,21 @@ func (l botLog) Ack(ctx context.Context, seq int64) error {
 }
 
 func (l botLog) SetAside(ctx context.Context, seq int64, cause error) error {
-	l.warn("event %d was set aside: %v", seq, cause)
+	l.warn("%s: event %d was set aside: %v", l.hook.Name, seq, cause)
 	_, err := l.call(ctx, "events.set-aside",
 		map[string]any{"consumer": l.hook.Name, "seq": seq, "cause": fmt.Sprint(cause)})
 	return err
+}
+
+func (l botLog) Failed(ctx context.Context, seq int64, try int, pause time.Duration, cause error) {
+	l.warn("%s: attempt %d of %d at event %d failed: %v; its chat waits for the next in %v", l.hook.Name, try, bot.Tries, seq,
+		cause, pause)
+	// A report must not stop the bot.
+	_, _ = l.call(ctx, "events.attempt", map[string]any{"consumer": l.hook.Name, "seq": seq, "attempt": try, "cause": cause.Error()})
+}
+
+func (l botLog) Ended(ctx context.Context, seq int64) {
+	_, _ = l.call(ctx, "events.attempt", map[string]any{"consumer": l.hook.Name, "seq": seq})
 }
 
 func (l botLog) Answer(ctx context.Context, to bot.Item[json.RawMessage], text string) error {

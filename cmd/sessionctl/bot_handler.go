@@ -2,22 +2,26 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/client/bot"
 	"github.com/starling-swarm/starling/cmd/internal/app/process"
+	"github.com/starling-swarm/starling/cmd/internal/app/session"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/text/input"
@@ -28,30 +32,52 @@ const handlerTimeout = 5 * time.Minute
 
 // handlerOf returns the handler that runs a hook's command or posts to its URL.
 func (a *app) handlerOf(hook sessionapi.KeptHook) bot.Handler[json.RawMessage] {
+	limit := cmp.Or(a.Timeout, handlerTimeout)
 	return func(ctx context.Context, event json.RawMessage) (reply string, err error) {
-		ctx, cancel := a.Deadline(ctx, handlerTimeout)
+		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		out := &process.LimitedBuffer{Max: client.MaxText + 1, Truncate: true}
 		if hook.Exec != "" {
-			cmd := process.Shell(ctx, hook.Exec)
-			cmd.Dir = hook.Dir
-			// One write, so that concurrent commands which append their input to a file keep their lines apart.
-			cmd.Stdin = strings.NewReader(string(event) + "\n")
-			err = process.Run(cmd, out, a.Err)
+			err = a.runHandler(ctx, hook.Hook, event, out)
 		} else {
-			err = a.postWebhook(ctx, hook.Webhook, webhookKey(hook.Secret), event, out)
+			err = a.postWebhook(ctx, hook, event, out)
 		}
-		switch {
-		case err != nil || !hook.Answer:
+		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
+			return "", fmt.Errorf("it exceeded its time limit of %v, which --timeout sets", limit)
+		}
+		if err != nil || !hook.Answer {
 			return "", err
-		case len(out.Bytes()) > client.MaxText:
-			return "", fault.New(fault.Invalid, "reply", "longer than %d bytes", client.MaxText)
 		}
-		if reply, err = input.Prose(out.Bytes()); err != nil {
-			return "", fault.New(fault.Invalid, "reply", "it is not UTF-8 text: make the handler write UTF-8")
+		reply, err = replyOf(out.Bytes())
+		if err != nil { // the handler has done its work, and must not repeat it
+			return "", bot.Final(err)
 		}
-		return strings.TrimRight(reply, "\r\n"), nil
+		return reply, nil
 	}
+}
+
+// runHandler runs a hook's command with an event as its input.
+func (a *app) runHandler(ctx context.Context, hook sessionapi.Hook, event json.RawMessage, out io.Writer) error {
+	home, err := filepath.Abs(a.Home)
+	if err != nil {
+		return err
+	}
+	// The input is one write, so that concurrent commands which append it to a file keep their lines apart.
+	script := process.Script{Line: hook.Exec, Dir: hook.Dir, Input: string(event) + "\n",
+		Env: []string{"SESSIONCTL_HOME=" + home, session.ProfileVariable + "=" + a.Profile}}
+	return script.Run(ctx, out, a.Err)
+}
+
+// replyOf returns a handler's output as the text of a message.
+func replyOf(output []byte) (string, error) {
+	if len(output) > client.MaxText {
+		return "", fault.New(fault.Invalid, "reply", "longer than %d bytes", client.MaxText)
+	}
+	reply, err := input.Prose(output)
+	if err != nil {
+		return "", fault.New(fault.Invalid, "reply", "it is not UTF-8 text: make the handler write UTF-8")
+	}
+	return strings.TrimRight(reply, "\r\n"), nil
 }
 
 // webhookKey returns the key in a secret, which can be in the Standard Webhooks form: "whsec_" and base64.
@@ -82,9 +108,9 @@ func (a *app) webhookClient() *http.Client {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
-// postWebhook posts a signed event to url, and copies a text/plain response to reply.
-func (a *app) postWebhook(ctx context.Context, url string, key []byte, event json.RawMessage, reply io.Writer) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(event))
+// postWebhook posts a signed event to a hook's URL, and copies a text/plain response to reply if the hook answers.
+func (a *app) postWebhook(ctx context.Context, hook sessionapi.KeptHook, event json.RawMessage, reply io.Writer) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, hook.Webhook, bytes.NewReader(event))
 	if err != nil {
 		return err
 	}
@@ -99,7 +125,7 @@ func (a *app) postWebhook(ctx context.Context, url string, key []byte, event jso
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("Webhook-Id", id)
 	req.Header.Set("Webhook-Timestamp", at)
-	req.Header.Set("Webhook-Signature", signature(key, id, at, event))
+	req.Header.Set("Webhook-Signature", signature(webhookKey(hook.Secret), id, at, event))
 	resp, err := a.webhookClient().Do(req)
 	if err != nil {
 		return err
@@ -108,10 +134,13 @@ func (a *app) postWebhook(ctx context.Context, url string, key []byte, event jso
 	if resp.StatusCode/100 != 2 {
 		return fault.New(fault.Unavailable, "post to "+req.URL.Host, "got status %d, want 2xx", resp.StatusCode)
 	}
-	if strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain") {
-		_, err = io.Copy(reply, io.LimitReader(resp.Body, client.MaxText+1))
+	if !hook.Answer || !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain") {
+		return nil
 	}
-	return err
+	if _, err := io.Copy(reply, io.LimitReader(resp.Body, client.MaxText+1)); err != nil { // the status says that it is handled
+		return bot.Final(fault.New(fault.Unavailable, "read the reply of "+req.URL.Host, "%v", err))
+	}
+	return nil
 }
 
 // signature returns a Standard Webhooks signature of version 1.

@@ -328,7 +328,7 @@ func TestListenShowsMessagesAsTheyCome(t *testing.T) {
 	if code := await(t, "the end of listen", ended); code != 0 {
 		t.Errorf("listen after Ctrl-C: got exit code %d, want 0", code)
 	}
-	if code, _, _ := term.try("-p", "alice", "receive", "--timeout", "100ms"); code != 6 {
+	if code, _, _ := term.try("-p", "alice", "receive", "--timeout", "3s"); code != 6 {
 		t.Errorf("receive after listen --ack: got exit code %d, want 6", code)
 	}
 }

@@ -21,6 +21,14 @@ type among func(*client.Client, context.Context) ([]client.NamedPeer, error)
 
 // complete returns the names with the given prefix, without using the network.
 func (a *app) complete(from among, begin string) ([]string, cobra.ShellCompDirective) {
+	return a.completeWith(func(ctx context.Context, c *client.Client) []string {
+		all, _ := from(c, ctx)
+		return refs.Completions(all, begin)
+	})
+}
+
+// completeWith returns what list finds in the profile, also if another process holds that.
+func (a *app) completeWith(list func(context.Context, *client.Client) []string) ([]string, cobra.ShellCompDirective) {
 	if a.applyDefaults() != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -34,8 +42,7 @@ func (a *app) complete(from among, begin string) ([]string, cobra.ShellCompDirec
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	all, _ := from(c, ctx)
-	return refs.Completions(all, begin), cobra.ShellCompDirectiveNoFileComp
+	return list(ctx, c), cobra.ShellCompDirectiveNoFileComp
 }
 
 // completeInHost forwards the request for completion to the process that holds the profile, if there is one.
@@ -116,6 +123,30 @@ func groupsOf(from among) among {
 func isGroup(p client.NamedPeer) bool {
 	_, ok := p.ID.(ident.GroupID)
 	return ok
+}
+
+// completeDevices completes a first argument with the account's active devices: the other ones, or with this one all. A label that
+// does not identify its device is replaced by the ID.
+func (a *app) completeDevices(withThis bool) cobra.CompletionFunc {
+	return func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return a.completeWith(func(ctx context.Context, c *client.Client) (names []string) {
+			all, _ := c.Devices(ctx)
+			for _, d := range all.Devices {
+				if d.Status != "active" || d.This && !withThis {
+					continue
+				}
+				if found, err := c.ResolveDevice(ctx, d.Label); err == nil && found.ID == d.ID && d.Label != "" {
+					names = append(names, d.Label)
+				} else {
+					names = append(names, d.ID.String()+"\t"+d.Label)
+				}
+			}
+			return names
+		})
+	}
 }
 
 // completeContexts completes names of clusters.

@@ -64,6 +64,10 @@ func (a *app) writeDaemonStatus(w io.Writer, st render.Style, s sessionapi.Daemo
 	if s.Mailbox.Problem != "" {
 		fmt.Fprintln(w, st.Yellow("! ")+render.Printable(s.Mailbox.Problem))
 	}
+	for _, f := range s.Failing {
+		fmt.Fprintf(w, "%s %s: attempt %d at event %d failed %s: %s\n", st.Yellow("!"), render.Printable(f.Consumer), f.Attempt,
+			f.Seq, render.Ago(time.Time(f.At), a.now()), render.Printable(f.Cause))
+	}
 }
 
 func (a *app) daemonInstallCommand() *cobra.Command {

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
@@ -132,7 +133,7 @@ func TestAnswerHooksDoNotAnswerEachOther(t *testing.T) {
 		t.Errorf("got %v, want an automatic reply", m)
 	}
 	last := term.do("-p", "bob", "send", "alice", "last")
-	m := term.do("-p", "bob", "receive", "--expect", "from alice", "--timeout", "3m")
+	m := term.do("-p", "bob", "receive", "--strangers", "--expect", "from alice", "--timeout", "3m")
 	if m["reply_to"] != last["id"] {
 		t.Errorf("got %v, want the first reply of Alice's hook to be to %v", m, last["id"])
 	}
@@ -171,7 +172,8 @@ func TestWebhookRedirectIsAFailure(t *testing.T) {
 	}))
 	defer srv.Close()
 	for i, status := range []string{"301", "302", "307", "308"} {
-		err := newApp(nil, io.Discard, io.Discard).postWebhook(t.Context(), srv.URL+"/"+status, nil, []byte("{}"), io.Discard)
+		err := newApp(nil, io.Discard, io.Discard).postWebhook(t.Context(),
+			sessionapi.KeptHook{Webhook: srv.URL + "/" + status}, []byte("{}"), io.Discard)
 		if err == nil || requests.Load() != int32(i+1) {
 			t.Errorf("status %s: got %v after %d requests, want an error after %d", status, err, requests.Load(), i+1)
 		}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/internal/app/desktop"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/session"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/internal/app/webui"
 	"github.com/starling-swarm/starling/internal/cli"
@@ -99,7 +100,7 @@ func (a *app) desktopApp() (desktop.App, error) {
 	if home != clictx.DefaultHome() {
 		app.Command = append(app.Command, "--home", home)
 	}
-	if a.Profile != "default" {
+	if a.Profile != "default" || a.getenv(session.ProfileVariable) != "" { // the launcher may inherit the variable
 		app.Command = append(app.Command, "--profile", a.Profile)
 	}
 	return app, err

@@ -42,8 +42,9 @@ func (a *app) deviceCommand() *cobra.Command {
 			Use: "rename DEVICE LABEL",
 			Long: `rename changes a device's label on all your devices. DEVICE is an ID, an ID prefix or a
 label.`,
-			Example: `  sessionctl device rename 3f2a9c01 "kitchen tablet"`,
-			Args:    exactly("DEVICE", "LABEL"),
+			Example:           `  sessionctl device rename 3f2a9c01 "kitchen tablet"`,
+			Args:              exactly("DEVICE", "LABEL"),
+			ValidArgsFunction: a.completeDevices(true),
 		}, (*service.Service).RenameDevice, withArgs(&rename, &rename.Device, &rename.Label), writeSummary))
 	return c
 }
@@ -200,7 +201,8 @@ cluster stores the encrypted history until that device fetches it, as long as it
 After Ctrl-C, the next command or the daemon resumes the transfer.`,
 		Example: `  sessionctl device history-send
   sessionctl device history-send "kitchen tablet" --files-limit 2000`,
-		Args: between(0, "DEVICE"),
+		Args:              between(0, "DEVICE"),
+		ValidArgsFunction: a.completeDevices(false),
 	}, (*service.Service).SendHistory, withArgs(&r, &r.Device), writeSummary)
 	historyFlags(c, nil, &r.HistoryFiles)
 	return c
@@ -225,7 +227,8 @@ revoke then lists what the device changed in its last 30 days. --lost also cance
 scheduled messages and its recent verifications of contacts.`,
 		Example: `  sessionctl device revoke tablet
   sessionctl device revoke 3f2a9c01 --lost --words-file phrase.txt`,
-		Args: exactly("DEVICE"),
+		Args:              exactly("DEVICE"),
+		ValidArgsFunction: a.completeDevices(false),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r := sessionapi.DeviceRequest{Device: args[0]}
 			if !lost && wordsFile == "" {

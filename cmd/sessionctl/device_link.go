@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/session"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -44,7 +45,9 @@ func (a *app) join(cmd *cobra.Command, link string) error {
 	defer cancel()
 	stop := func() {}
 	defer func() { stop() }()
+	asked := false // until then it waits only for the cluster
 	o := client.JoinOptions{OnInvite: func(invite string, device ident.DeviceID) {
+		asked = true
 		if a.JSON {
 			_ = cli.WriteJSON(a.Err, "device.invite",
 				sessionapi.DeviceInvite{Invite: invite, DeviceID: device.String()})
@@ -63,6 +66,9 @@ func (a *app) join(cmd *cobra.Command, link string) error {
 	stop()
 	if link != "" && errors.Is(err, context.Canceled) {
 		return cli.Fail("device link: this device was not linked", err)
+	}
+	if !asked && errors.Is(err, context.DeadlineExceeded) {
+		return session.NetworkError("device link", err, a.NetworkHints()...)
 	}
 	if link != "" && errors.Is(err, context.DeadlineExceeded) {
 		return cli.Fail("device link: the other device has not confirmed the code yet", err,

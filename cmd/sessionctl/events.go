@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
+	"github.com/starling-swarm/starling/cmd/internal/app/session"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 )
 
@@ -37,7 +39,7 @@ events.gap replaces any that were dropped unread.`,
 		Example: `  sessionctl events set-aside archive 42 --cause "no room"`},
 		(*service.Service).SetAside, withArgs(&aside, &aside.Consumer, &aside.Seq), writeSummary)
 	setAside.Flags().StringVar(&aside.Cause, "cause", "", "the reason, as `TEXT`")
-	c.AddCommand(a.eventsReadCommand(), setAside,
+	c.AddCommand(a.eventsReadCommand(), setAside, a.eventsAttemptCommand(),
 		bind(a, listCommand("events"), (*service.Service).ListConsumers, noParams, writeConsumers),
 		bind(a, &cobra.Command{Use: "ack CONSUMER SEQ", Example: "  sessionctl events ack archive 42",
 			Args: exactly("CONSUMER", "SEQ")},
@@ -59,7 +61,7 @@ func (a *app) eventsReadCommand() *cobra.Command {
 	var r sessionapi.EventsReadRequest
 	c := bind(a, &cobra.Command{Use: "read CONSUMER [--max N] [--wait D]", Args: exactly("CONSUMER"),
 		Example: "  sessionctl events read archive --json --max 100 --wait 1m"},
-		(*service.Service).ReadEvents, withArgs(&r, &r.Consumer),
+		a.readEvents, withArgs(&r, &r.Consumer),
 		func(w io.Writer, st render.Style, events []client.Event) {
 			for _, e := range events {
 				a.writeEvent(w, st, e)
@@ -68,6 +70,28 @@ func (a *app) eventsReadCommand() *cobra.Command {
 	c.Flags().IntVar(&r.Max, "max", 100, "print at most `N` events, up to 1000")
 	c.Flags().DurationVar(&r.Wait, "wait", 0, "how long to wait for an event if there is none")
 	c.Flags().Int64Var(&r.After, "after", 0, "skip events up to `SEQ`; they stay unacknowledged")
+	return c
+}
+
+// readEvents is ReadEvents, but a wait that an outage has left empty is an error. The method just returns, for callers that poll.
+func (a *app) readEvents(svc *service.Service, ctx context.Context, r sessionapi.EventsReadRequest) ([]client.Event, error) {
+	events, err := svc.ReadEvents(ctx, r)
+	if err != nil || len(events) > 0 || r.Wait == 0 {
+		return events, err
+	}
+	if outage := a.Unreachable(ctx); outage != nil {
+		return nil, session.NetworkError("events read", outage, a.NetworkHints()...)
+	}
+	return nil, nil
+}
+
+func (a *app) eventsAttemptCommand() *cobra.Command {
+	var r sessionapi.EventsAttemptRequest
+	c := bind(a, &cobra.Command{Use: "attempt CONSUMER SEQ [--attempt N --cause TEXT]", Args: exactly("CONSUMER", "SEQ"),
+		Example: `  sessionctl events attempt archive 42 --attempt 2 --cause "no room"`},
+		(*service.Service).NoteAttempt, withArgs(&r, &r.Consumer, &r.Seq), writeSummary)
+	c.Flags().IntVar(&r.Attempt, "attempt", 1, "the attempt's number `N`")
+	c.Flags().StringVar(&r.Cause, "cause", "", "why it failed, as `TEXT`; without one, the event is no longer retried")
 	return c
 }
 

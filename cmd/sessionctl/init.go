@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
+	"github.com/starling-swarm/starling/cmd/internal/app/session"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/sessionctl/internal/terminal"
 	"github.com/starling-swarm/starling/internal/admission"
@@ -99,6 +100,8 @@ func (a *app) createError(err error) error {
 		return cli.Fail("profile "+a.Profile+" already has an account", err,
 			a.Self()+" account show", a.Other()+" init",
 			a.Self()+" profile remove   # delete it from this machine")
+	case errors.Is(err, context.DeadlineExceeded):
+		return session.NetworkError("make account", err, a.NetworkHints()...)
 	}
 	return a.WrapError("make account", err)
 }

@@ -46,13 +46,7 @@ func TestCommandsSayWhoseMailboxIsUnavailable(t *testing.T) {
 	run(t.Context(), []string{"version"}, nil, io.Discard, io.Discard) // a signal handler cannot be set in fake time
 	swarmtest.Bubble(t, node.EmbeddedConfig{}, func(t *testing.T, w *swarmtest.World) {
 		s := simulatedShell{t, w, t.TempDir()}
-		cluster, err := w.ClusterFile().Encode()
-		if err == nil {
-			err = os.WriteFile(filepath.Join(s.home, "cluster.json"), cluster, 0o600)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		s.writeCluster()
 		alice := s.do("-p alice init --name Alice", "account_id")
 		hers := s.mailbox("alice")
 		var bob, bobID string // an account in the other swarm
@@ -81,8 +75,12 @@ func TestCommandsSayWhoseMailboxIsUnavailable(t *testing.T) {
 		s.says("-p alice net status", cli.ExitOK, "! your "+outage)
 		s.says("-p alice wait cluster --timeout 8s", cli.ExitTimeout, "your "+outage)
 		s.says("-p alice send "+bobID+" hello --timeout 3s", cli.ExitNetwork, "queued, not sent yet: your "+outage)
+		s.says("-p alice sync status --timeout 1s", cli.ExitOK, "queued messages")
+		if _, out := s.try("--json -p alice log " + bobID); !strings.Contains(out, `"cause"`) || strings.Contains(out, "canceled") {
+			t.Errorf("got %s, want a queued message with the outage as its cause", out)
+		}
 		s.says("-p alice log "+bobID, cli.ExitOK, "showing local data: your "+outage)
-		s.says("-p alice sync pull", cli.ExitTimeout, "\n  your "+outage)
+		s.says("-p alice sync pull", cli.ExitNetwork, "\n  your "+outage)
 		s.says("-p nobody wait cluster --timeout 8s", cli.ExitTimeout, "at least one "+outage)
 		s.says("-p "+bob+" wait cluster", cli.ExitOK, "your mailbox is available")
 		s.says("-p "+bob+" send "+alice+" hello", cli.ExitNetwork, "queued, not sent yet: the recipient's "+outage)

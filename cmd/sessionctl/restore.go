@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/refs"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/cmd/internal/app/service"
+	"github.com/starling-swarm/starling/cmd/internal/app/session"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/internal/app/view"
 	"github.com/starling-swarm/starling/internal/cli"
@@ -84,7 +85,9 @@ func (a *app) restore(cmd *cobra.Command, cfg client.Config, words string, o cli
 	defer cancel()
 	stop := func() {}
 	defer func() { stop() }()
+	asked := false // until then it waits only for the cluster
 	o.OnPending = func(code string, device ident.DeviceID) {
+		asked = true
 		if a.JSON {
 			_ = cli.WriteJSON(a.Err, "restore.pending",
 				sessionapi.RestorePending{Code: code, DeviceID: device.String()})
@@ -98,6 +101,9 @@ func (a *app) restore(cmd *cobra.Command, cfg client.Config, words string, o cli
 	}
 	recovered, err := a.svc.RestoreAccount(ctx, cfg, words, o)
 	stop()
+	if !asked && errors.Is(err, context.DeadlineExceeded) {
+		return session.NetworkError("restore", err, a.NetworkHints()...)
+	}
 	if err != nil {
 		return a.restoreError(err)
 	}

@@ -159,8 +159,9 @@ func (a *app) globalFlags(f *pflag.FlagSet) {
 	if a.Forwarded { // the profile is already open, and a relative home would mean another directory here
 		profile, home = new(string), new(string)
 	}
-	f.StringVarP(profile, "profile", "p", cmp.Or(a.Profile, "default"),
-		"`NAME` of the profile (one account on this machine)")
+	f.StringVarP(profile, "profile", "p", cmp.Or(a.Profile, a.getenv(session.ProfileVariable), "default"),
+		"`NAME` of the profile, one account on this machine (env SESSIONCTL_PROFILE)")
+	f.Lookup("profile").DefValue = "default" // the help does not depend on the environment
 	f.StringVar(home, "home", "",
 		"`DIR` with all profiles and contexts (env SESSIONCTL_HOME; default the XDG data directory)")
 	f.StringVar(&a.Cluster, "cluster", "",

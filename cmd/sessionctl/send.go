@@ -32,8 +32,8 @@ names that others choose. In a group, @name mentions a member, and a nickname th
 as the member's own name. TEXT "-" is stdin.
 
 If the cluster is unreachable, send exits with code 3 after a few seconds, or after
---timeout. The message stays queued, and the next command sends it. Repeating an --id
-never sends a message twice.
+--timeout. The message stays queued, and the next command sends it. A message that is
+repeated with its --id is not sent twice. Another message under a used --id is an error.
 
 With -f, TEXT is optional (for several peers, pass ""). Files are read at once and kept
 encrypted in the profile until they are uploaded. "resend" resumes an interrupted upload,
@@ -98,7 +98,7 @@ func sendFlags(c *cobra.Command, o *sessionapi.SendOptions) {
 
 func deliveryFlags(c *cobra.Command, id, wait *string) {
 	f := c.Flags()
-	f.StringVar(id, "id", "", "a `UUID` of your choice; a repeated ID sends nothing")
+	f.StringVar(id, "id", "", "a `UUID` of your choice; a message that is repeated with it is sent once")
 	f.StringVar(wait, "wait", "stored", "wait until `STATE`: queued, stored, delivered or read")
 	choices(c, "wait", "queued", "stored", "delivered", "read")
 }
@@ -216,6 +216,9 @@ func (a *app) showSent(cmd *cobra.Command, sent []service.Sent, err error) error
 					render.Printable(s.To), render.Minute(m.At, a.zone))
 			} else {
 				view.WriteSent(w, st, s.Receipt, s.To, s.ToStranger)
+			}
+			if s.Existed {
+				fmt.Fprintln(w, "  "+st.Dim("this message already existed, and is not sent twice"))
 			}
 		}
 	}, a.Warnings...)

@@ -111,7 +111,7 @@ func TestSendWithoutClusterQueuesAndSendsLater(t *testing.T) {
 	if m := term.do("-p", "bob", "receive"); m["text"] != "later" || m["id"] != id {
 		t.Errorf("got %v, want the queued message", m)
 	}
-	if code, _, _ := term.try("-p", "bob", "receive", "--timeout", "300ms"); code != 6 {
+	if code, _, _ := term.try("-p", "bob", "receive", "--timeout", "3s"); code != 6 {
 		t.Errorf("a second copy: got exit code %d, want 6 (none)", code)
 	}
 }

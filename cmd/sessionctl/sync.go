@@ -24,8 +24,9 @@ func (a *app) syncCommand() *cobra.Command {
 		bind(a, &cobra.Command{
 			Use: "status",
 			Long: `status shows each document's version (equal on devices in the same state), its unsent
-changes, and when a change from another device was last merged. A device is behind by the
-changes that were stored since it last reported a complete fetch.
+changes, and when a change from another device was last merged. It also counts the queued
+messages. A device is behind by the changes that were stored since it last reported a
+complete fetch.
 
 The digest is equal on devices of the same release that agree, and the digests of its parts
 show where two differ. It covers the documents, the devices, groups, drafts, and the last 90

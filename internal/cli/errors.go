@@ -158,6 +158,16 @@ var classes = map[fault.Kind]struct {
 	fault.Internal:        {"BUG-100", ExitBug},
 }
 
+// CauseOf returns the cause of an error that another process has reported with a code, so that it keeps the kind behind that code.
+func CauseOf(code, text string) error {
+	for kind, class := range classes {
+		if class.code == code {
+			return fault.New(kind, "", "%s", text)
+		}
+	}
+	return errors.New(text)
+}
+
 // Describe returns err as an Error with a code and an exit code, or nil if err is nil. An Error in the chain
 // keeps its fields, a fault is classified by its kind, a deadline exits 6 and a cancelled context 11. Any
 // other error is taken to be a local problem that the user can fix, such as a file or a port, and exits 1.

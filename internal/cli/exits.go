@@ -16,7 +16,7 @@ var exitMeanings = []struct {
 	{ExitOK, "done", ""},
 	{ExitFailed, "a failure that you can fix: a wrong argument, a port in use, a full disk", ""},
 	{ExitUsage, "wrong command line", ""},
-	{ExitNetwork, "cluster unreachable; queued messages and changes are sent by the next command that " +
+	{ExitNetwork, "cluster unreachable, or your mailbox unavailable; queued messages and changes are sent by the next command that " +
 		"connects", "no node answers, or this one cannot join"},
 	{ExitDenied, "denied: an untrusted key, a missing permission or a revoked device",
 		"denied; the node is a clone, or its data is too new or too old"},

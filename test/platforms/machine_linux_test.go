@@ -152,5 +152,5 @@ func (p program) signUp(t *testing.T, args ...string) string {
 // receives waits for a message that matches a pattern.
 func (p program) receives(t *testing.T, pattern string) {
 	t.Helper()
-	p.run(t, "receive", "--expect", pattern, "--timeout", "2m")
+	p.run(t, "receive", "--strangers", "--expect", pattern, "--timeout", "2m")
 }

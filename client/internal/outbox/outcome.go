@@ -180,7 +180,7 @@ func (o *Outbox) markDelayed(delivery store.Delivery, cause error) error {
 		if delivery.Kind != store.DeliveryMessage && delivery.Kind != store.DeliveryGroup {
 			return nil
 		}
-		o.noteAttempt(tx, fx, delivery, store.StateQueued, cause)
+		o.noteDelay(tx, fx, delivery, cause)
 		if delivery.Attempts == stuckAttempts {
 			o.core.Doubt(tx, fx)
 		}
@@ -193,6 +193,20 @@ func (o *Outbox) markDelayed(delivery store.Delivery, cause error) error {
 		return err
 	}
 	return cause
+}
+
+// noteDelay records why a message stays queued. An attempt that was canceled, as by the end of a command, has found no cause.
+func (o *Outbox) noteDelay(tx *store.Tx, fx *core.Effects, delivery store.Delivery, cause error) {
+	if errors.Is(cause, context.Canceled) {
+		_, cause = o.core.Link.Get()
+	}
+	if cause == nil {
+		if m, _ := tx.MessageOf(o.core.Me, delivery.Message); m.Cause != "" {
+			return
+		}
+		cause = fault.New(fault.Unavailable, "", "the cluster has not answered yet")
+	}
+	o.noteAttempt(tx, fx, delivery, store.StateQueued, cause)
 }
 
 func (o *Outbox) noteAttempt(tx *store.Tx, fx *core.Effects, delivery store.Delivery, state store.State,

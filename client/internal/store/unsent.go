@@ -46,6 +46,18 @@ func (tx *Tx) PruneQueuedElsewhere() {
 		"(SELECT 1 FROM messages WHERE id = message AND mine = 1 AND state = ?)", int(StateQueued))
 }
 
+// CountQueued returns how many of an account's messages are queued in this device's outbox, including notes to self.
+func (tx *Tx) CountQueued(me ident.AccountID) (n int) {
+	tx.Query("SELECT count(*) FROM messages WHERE sender = ? AND state = ? AND deleted = 0 AND id IN "+
+		"(SELECT message FROM outbox UNION SELECT message FROM sent_file_uses JOIN sent_files USING (file) WHERE stored_at = 0)",
+		[]any{me[:], int(StateQueued)},
+		func(s *sqlite3.Stmt) bool {
+			n = s.ColumnInt(0)
+			return false
+		})
+	return n
+}
+
 // Sending reports whether this device has yet to store an own message for its recipients.
 func (tx *Tx) Sending(m *Message) (sending bool) {
 	kind := DeliveryMessage

@@ -19,7 +19,7 @@ import (
 
 var errBehind = fault.New(fault.Unavailable, "fetch group",
 	reason.TextGroupKeysUnknown+", probably because it was restored from a backup: "+
-		"messages stay queued until an admin comes online").Because(reason.GroupKeysUnknown)
+		"messages stay queued until the group is repaired").Because(reason.GroupKeysUnknown)
 
 var errStuck = fault.New(fault.Unavailable, "fetch group", "%s", ErrOtherLog.Detail).Because(reason.GroupForked)
 

@@ -14,12 +14,12 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Shell returns a command that runs a line which the user has written, in the system's shell.
-func Shell(ctx context.Context, line string) *exec.Cmd {
-	shell := cmp.Or(os.Getenv("ComSpec"), "cmd.exe")
-	cmd := exec.CommandContext(ctx, shell)
+// shell returns a command that runs a line which the user has written, in the system's shell.
+func shell(ctx context.Context, line string) *exec.Cmd {
+	program := cmp.Or(os.Getenv("ComSpec"), "cmd.exe")
+	cmd := exec.CommandContext(ctx, program)
 	// cmd.exe does not understand the quoting of package exec. With /s it removes only the outer quotation marks.
-	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `"` + shell + `" /d /v:off /s /c "` + line + `"`,
+	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `"` + program + `" /d /v:off /s /c "` + line + `"`,
 		CreationFlags: windowFlags()}
 	return cmd
 }

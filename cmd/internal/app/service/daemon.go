@@ -37,11 +37,16 @@ func (s *Service) NoDaemon(what string) error {
 }
 
 // DaemonStatus describes the running daemon.
-func (s *Service) DaemonStatus(context.Context, sessionapi.NoParams) (sessionapi.DaemonStatus, error) {
+func (s *Service) DaemonStatus(ctx context.Context, _ sessionapi.NoParams) (sessionapi.DaemonStatus, error) {
 	if s.cfg.Daemon == nil {
 		return sessionapi.DaemonStatus{}, s.NoDaemon("daemon status")
 	}
-	return s.cfg.Daemon.Status(), nil
+	status := s.cfg.Daemon.Status()
+	consumers, err := s.ListConsumers(ctx, sessionapi.NoParams{})
+	for _, c := range consumers {
+		status.Failing = append(status.Failing, sessionapi.ConsumerOf(c).Failing...)
+	}
+	return status, err
 }
 
 // StopDaemon stops the running daemon.

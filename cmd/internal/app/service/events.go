@@ -96,6 +96,16 @@ func (s *Service) SetAside(ctx context.Context, r sessionapi.EventsSetAsideReque
 		func(log client.Consumer) error { return log.SetAside(ctx, seq, r.Cause) })
 }
 
+// NoteAttempt records that a consumer is retrying an event, or no longer does.
+func (s *Service) NoteAttempt(ctx context.Context, r sessionapi.EventsAttemptRequest) (ConsumerChange, error) {
+	seq, err := parseSeq(r.Seq)
+	if err != nil {
+		return ConsumerChange{}, err
+	}
+	return s.changeConsumer(ctx, "events attempt", r.Consumer,
+		func(log client.Consumer) error { return log.NoteAttempt(ctx, seq, max(r.Attempt, 1), r.Cause) })
+}
+
 // ListAside returns the events that a consumer has set aside.
 func (s *Service) ListAside(ctx context.Context, r sessionapi.ConsumerRequest) ([]client.Aside, error) {
 	c, err := s.sess.Open(ctx)

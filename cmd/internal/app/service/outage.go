@@ -45,13 +45,22 @@ func latestOf(checked, known client.MailboxStatus) client.MailboxStatus {
 	return known
 }
 
-// diagnosisTime is the last part of a send's timeout, in which it looks for the reason of a delay.
+// diagnosisTime is the last part of a timeout, in which a command looks for the reason of a delay.
 const diagnosisTime = 4 * time.Second
 
 // waitOrDiagnose is Client.Wait. If the message stays queued because a mailbox is unavailable, it returns that error.
 func (s *Service) waitOrDiagnose(ctx context.Context, c *client.Client, to ident.Peer, id ident.MessageID,
 	state client.State) (client.Receipt, error) {
-	outage := s.findOutage(ctx, c, to, id)
+	mailboxes := []ident.Peer{to}
+	// Two checks at one instant would show nodes who writes to whom. A client that keeps running watches its mailbox by
+	// itself, and one that this command started has just written to it anyway.
+	if !s.sess.Forwarded && !s.sess.LongRunning {
+		mailboxes = []ident.Peer{c.Account().ID, to}
+	}
+	outage := findOutage(ctx, c, func() bool {
+		r, err := c.Receipt(ctx, id)
+		return err == nil && r.State == client.StateQueued
+	}, mailboxes...)
 	r, err := c.Wait(ctx, id, state)
 	timedOut := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, fault.Unavailable)
 	if cause := outage(); cause != nil && timedOut && r.State == client.StateQueued {
@@ -60,35 +69,27 @@ func (s *Service) waitOrDiagnose(ctx context.Context, c *client.Client, to ident
 	return r, err
 }
 
-// findOutage checks the mailboxes that a message needs, if it is still queued shortly before ctx's deadline. The
-// returned function stops that, and returns the error of a mailbox that is unavailable, or nil.
-func (s *Service) findOutage(ctx context.Context, c *client.Client, to ident.Peer,
-	id ident.MessageID) (result func() error) {
+// findOutage checks mailboxes shortly before ctx's deadline, if the caller still waits then. The returned function stops that, and
+// returns the error of a mailbox that is unavailable, or nil. The account's own comes first.
+func findOutage(ctx context.Context, c *client.Client, waits func() bool, mailboxes ...ident.Peer) (result func() error) {
 	ctx, stop := context.WithCancel(ctx)
 	var checking sync.WaitGroup
-	check := func(of ident.Peer, found *error) {
-		deadline, limited := ctx.Deadline()
-		left := time.Until(deadline)
-		if !limited || retry.Sleep(ctx, max(left-diagnosisTime, left/2)) != nil {
-			return
-		}
-		if r, err := c.Receipt(ctx, id); err != nil || r.State != client.StateQueued {
-			return
-		}
-		if m, err := c.CheckMailbox(ctx, of); err == nil {
-			*found = m.Err
-		}
+	found := make([]error, len(mailboxes))
+	for i, of := range mailboxes {
+		checking.Go(func() {
+			deadline, limited := ctx.Deadline()
+			left := time.Until(deadline)
+			if !limited || retry.Sleep(ctx, max(left-diagnosisTime, left/2)) != nil || !waits() {
+				return
+			}
+			if m, err := c.CheckMailbox(ctx, of); err == nil {
+				found[i] = m.Err
+			}
+		})
 	}
-	var own, theirs error
-	// Two checks at one instant would show nodes who writes to whom. A client that keeps running watches its mailbox by
-	// itself, and one that this command started has just written to it anyway.
-	if !s.sess.Forwarded && !s.sess.LongRunning {
-		checking.Go(func() { check(c.Account().ID, &own) })
-	}
-	checking.Go(func() { check(to, &theirs) })
 	return func() error {
 		stop()
 		checking.Wait()
-		return cmp.Or(own, c.Net().Mailbox.Err, theirs)
+		return cmp.Or(c.Net().Mailbox.Err, cmp.Or(found...))
 	}
 }

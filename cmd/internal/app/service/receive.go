@@ -5,72 +5,95 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/session"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 )
 
-// Receive passes incoming messages that were not delivered before to deliver, until it has passed r.Max of
+// Receive passes the incoming messages that r selects and that were not delivered before to deliver, until it has passed r.Max of
 // them. A message is marked as delivered only after deliver has succeeded.
 func (s *Service) Receive(ctx context.Context, r sessionapi.ReceiveRequest,
 	deliver func(client.Message) error) error {
 	if err := checkCount(s.param("max"), r.Max); err != nil {
 		return err
 	}
-	expect, err := regexp.Compile(r.Expect)
+	sel, err := s.parseSelection(r)
 	if err != nil {
-		return s.usage("{expect}: %v", err)
+		return err
 	}
 	c, err := s.sess.Online(ctx)
 	if err != nil {
 		return err
 	}
+	if err := s.resolveSelection(ctx, c, r, &sel); err != nil {
+		return err
+	}
 	ctx, cancel := s.deadline(ctx)
 	defer cancel()
+	mailbox := ident.Peer(c.Account().ID)
+	if group, ok := sel.chat.(ident.GroupID); ok {
+		mailbox = group
+	}
+	outage := findOutage(ctx, c, func() bool { return true }, mailbox)
+	defer outage()
+	want := cmp.Or(r.Max, 1)
+	got, err := s.handOut(ctx, c, sel, want, deliver)
+	if !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	what := fmt.Sprintf("receive: got %d of %d messages", got, want)
+	if cause := outage(); cause != nil {
+		return session.NetworkError(what, cause, s.hint("wait cluster --timeout 10m"))
+	}
+	return cli.Fail(what, err, s.hint("receive --timeout 5m"))
+}
+
+// handOut passes the selected messages to deliver until it has passed want of them, and returns their number.
+func (s *Service) handOut(ctx context.Context, c *client.Client, sel selection, want int,
+	deliver func(client.Message) error) (got int, err error) {
 	events := c.Events()
 	defer events.Close()
 	connected, disconnect := context.WithCancelCause(ctx)
 	defer disconnect(nil)
 	go func() { // an unreachable cluster is an error at once, not a silent wait
-		if err := c.WaitOnline(ctx); err != nil && ctx.Err() == nil {
+		if err := c.WaitOnline(connected); err != nil && ctx.Err() == nil {
 			disconnect(err)
 		}
 	}()
-	for f, got, want := (client.Filter{NotHandedOut: true}), 0, cmp.Or(r.Max, 1); ; {
-		waiting, err := c.Messages(ctx, f)
+	for {
+		waiting, err := c.Messages(ctx, sel.stored)
 		if err != nil {
-			return err
+			return got, err
 		}
 		for _, m := range waiting {
-			f.After = m.Seq
-			if !expect.MatchString(m.Text) {
+			sel.stored.After = m.Seq
+			if !sel.matches(m) {
 				continue
 			}
 			if err := deliver(m); err != nil {
-				return err
+				return got, err
 			}
 			if err := s.MarkDelivered(ctx, m); err != nil {
-				return err
+				return got, err
 			}
-			if got++; got == want {
+			got++
+			if got == want {
 				s.lingerLater(c)
-				return nil
+				return got, nil
 			}
 		}
-		switch _, err := s.nextMessageEvent(connected, c, events); {
-		case err == nil:
-		case connected.Err() != nil && ctx.Err() == nil:
-			return s.sess.WrapError("receive", context.Cause(connected))
-		case errors.Is(err, context.DeadlineExceeded):
-			return cli.Fail(fmt.Sprintf("receive: got %d of %d messages", got, want), err,
-				s.hint("receive --timeout 5m"))
-		default:
-			return err
+		_, err = s.nextMessageEvent(connected, c, events)
+		if err != nil && connected.Err() != nil && ctx.Err() == nil {
+			return got, s.sess.WrapError("receive", context.Cause(connected))
+		}
+		if err != nil {
+			return got, err
 		}
 	}
 }

@@ -3,7 +3,6 @@ package service
 import (
 	"slices"
 
-	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/internal/app/view"
 )
@@ -29,14 +28,18 @@ var (
 	})
 	savedDoc = document("attachment.saved",
 		func(f Saved) sessionapi.SavedAttachment { return sessionapi.SavedOf(f.Attachment, f.Path) })
-	sentDoc = part(receiptDoc, func(s Sent) client.Receipt { return s.Receipt })
+	sentDoc = document("message.sent", func(s Sent) sessionapi.Sent {
+		doc := sessionapi.SentOf(s.Receipt)
+		doc.Existed = s.Existed
+		return doc
+	})
 
 	sentOrScheduledDoc = result[Sent]{single, slices.Concat(receiptDoc.types, scheduledDoc.types),
 		func(s Sent) []Document {
 			if s.Scheduled != nil {
 				return scheduledDoc.documents(*s.Scheduled)
 			}
-			return receiptDoc.documents(s.Receipt)
+			return sentDoc.documents(s)
 		}}
 )
 

@@ -27,7 +27,13 @@ func (s *Service) schedule(ctx context.Context, c *client.Client, to []recipient
 		if err != nil {
 			return results, cli.Fail("send to "+p.name, err)
 		}
-		results = append(results, Sent{To: p.name, Scheduled: &m})
+		if _, err := c.Receipt(ctx, m.ID); m.Existed && err == nil { // its time has come since the first call
+			ctx, cancel := s.deadline(ctx)
+			defer cancel()
+			r, err := s.awaitSent(ctx, c, p, m.ID, s.defaultWait())
+			return []Sent{{To: p.name, Receipt: r, Existed: true}}, err
+		}
+		results = append(results, Sent{To: p.name, Scheduled: &m, Existed: m.Existed})
 		if len(m.Files) > 0 {
 			out.Files, out.Forward = nil, m.Files // these can be read again for further recipients
 			if err := s.awaitUpload(ctx, c, m.Files[0].Message()); err != nil {

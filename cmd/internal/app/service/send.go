@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -30,6 +29,8 @@ type Sent struct {
 	Scheduled *client.Scheduled // nil unless the message is scheduled
 	// ToStranger reports that the recipient was no contact before this message.
 	ToStranger bool
+	// Existed reports that the message was sent or scheduled before under its ID, and not again.
+	Existed bool
 }
 
 // A RecipientError reports which recipient of a message could not be resolved.
@@ -96,6 +97,11 @@ func (s *Service) send(ctx context.Context, r sessionapi.SendRequest, poll *clie
 	if err != nil {
 		return nil, err
 	}
+	if r.ID != "" {
+		if err := s.fetchUsedIDs(ctx, c); err != nil {
+			return nil, err
+		}
+	}
 	if r.Reply != "" {
 		m, err := s.find(c).MessageIn(ctx, r.Reply, r.To)
 		if err != nil {
@@ -138,6 +144,18 @@ func (s *Service) send(ctx context.Context, r sessionapi.SendRequest, poll *clie
 	ctx, cancel := s.sendDeadline(ctx, len(out.Files))
 	defer cancel()
 	return s.deliver(ctx, c, to, out, state)
+}
+
+// fetchUsedIDs fetches what the account's other devices have sent, unless the client keeps running and so has it.
+func (s *Service) fetchUsedIDs(ctx context.Context, c *client.Client) error {
+	if s.sess.Forwarded || s.sess.LongRunning {
+		return nil
+	}
+	all, err := c.Devices(ctx)
+	if err != nil || len(all.Devices) == 1 {
+		return err
+	}
+	return s.sess.Sync(ctx, c)
 }
 
 // parseSend validates a request and returns the message without its files, and the state to wait for.
@@ -232,26 +250,26 @@ func checkWait(peer ident.Peer, flag string, state client.State) error {
 // deliver queues out for all recipients before it waits for any of them.
 func (s *Service) deliver(ctx context.Context, c *client.Client, to []recipient, out client.Outgoing,
 	state client.State) (results []Sent, err error) {
-	var queued []ident.MessageID
+	var queued []client.Sent
 	var refused error
 	strangers := make([]bool, len(to))
 	for i, p := range to {
 		strangers[i] = !isContact(ctx, c, p.id) // sending makes it one
-		id, err := s.queue(ctx, c, p, &out)
+		sent, err := s.queue(ctx, c, p, &out)
 		refused = err
 		if err != nil {
 			break
 		}
-		queued = append(queued, id)
+		queued = append(queued, sent)
 	}
 	var failed []error
-	for i, id := range queued {
-		r, err := s.awaitSent(ctx, c, to[i], id, state)
+	for i, sent := range queued {
+		r, err := s.awaitSent(ctx, c, to[i], sent.ID, state)
 		if err != nil {
 			failed = append(failed, err)
 		}
 		if r.State != client.StateReceived {
-			results = append(results, Sent{To: to[i].name, Receipt: r, ToStranger: strangers[i]})
+			results = append(results, Sent{To: to[i].name, Receipt: r, ToStranger: strangers[i], Existed: sent.Existed})
 		}
 	}
 	if len(failed) < len(queued) {
@@ -275,21 +293,18 @@ func isContact(ctx context.Context, c *client.Client, peer ident.Peer) bool {
 // queue adds a message to the outbox. It replaces out's files with the stored attachments, which can be read
 // again for further recipients.
 func (s *Service) queue(ctx context.Context, c *client.Client, to recipient,
-	out *client.Outgoing) (ident.MessageID, error) {
+	out *client.Outgoing) (client.Sent, error) {
 	sent, err := c.Send(ctx, to.id, to.withMentions(*out))
 	if try := s.membershipHints(to, err); try != nil {
-		return sent.ID, cli.Fail("send to "+to.name, err, try...)
+		return sent, cli.Fail("send to "+to.name, err, try...)
 	}
 	if err != nil {
-		return sent.ID, s.sess.WrapError("send to "+to.name, err)
-	}
-	if only := s.find(c).Only; len(only) > 0 && !slices.Contains(only, sent.Conversation) {
-		return sent.ID, fault.New(fault.Exists, "send", "the ID %s is already in use", sent.ID.Short())
+		return sent, s.sess.WrapError("send to "+to.name, err)
 	}
 	if len(out.Files) > 0 {
 		out.Files, out.Forward = nil, ownAttachments(ctx, c, sent.ID)
 	}
-	return sent.ID, nil
+	return sent, nil
 }
 
 // ownAttachments returns the attachments of one of the account's messages.

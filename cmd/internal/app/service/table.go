@@ -222,6 +222,8 @@ func programMethods() []*Method {
 			"List the events that a consumer could not process"),
 		method("events.set-aside", (*Service).SetAside, consumerDoc,
 			"Record that a consumer could not process an event"),
+		method("events.attempt", (*Service).NoteAttempt, consumerDoc,
+			"Show in the daemon's status that a consumer is retrying an event"),
 		method("events.replay", (*Service).Replay, consumerDoc, "Deliver set-aside events again"),
 		method("hook.add", (*Service).AddHook, change(document("hook", itself[sessionapi.Hook])),
 			"Deliver new messages or events to a command or a URL"),

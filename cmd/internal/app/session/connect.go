@@ -129,7 +129,7 @@ func (s *Session) Linger(ctx context.Context, c *client.Client) {
 // Maintain ends a command that has connected: it waits for the client's due work, such as erasing keys. A device that only
 // runs commands has no other time for it.
 func (s *Session) Maintain(ctx context.Context) {
-	if s.Forwarded || s.stopRun == nil || !isOnline(s.Client) {
+	if s.Forwarded || s.stopRun == nil || !isOnline(s.Client) || s.foundOutage.Load() {
 		return
 	}
 	withRoom, end := s.whileDiskHasRoom(ctx)

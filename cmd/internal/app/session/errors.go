@@ -97,24 +97,8 @@ func (s *Session) FinalError(ctx context.Context, err error) error {
 			e.Try = s.RemovedHints()
 		}
 		return e
-	case s.outageBehind(err) != nil:
-		e := cli.Describe(err)
-		e.List = append(e.List, s.outageBehind(err).Error())
-		return e
 	}
-	return err
-}
-
-// outageBehind returns the error of the account's mailbox, if that is unavailable and so explains err better than err
-// itself does.
-func (s *Session) outageBehind(err error) error {
-	if s.Client == nil || errors.Is(err, client.ErrMailboxUnavailable) {
-		return nil
-	}
-	if errors.Is(err, fault.Unavailable) || errors.Is(err, context.DeadlineExceeded) {
-		return s.Client.Net().Mailbox.Err
-	}
-	return nil
+	return s.explainOutage(ctx, err)
 }
 
 // NetworkError returns the error for an unreachable cluster. Its exit code is the same whether the client

@@ -101,6 +101,8 @@ type Session struct {
 	stale    error        // why fetching failed
 	waited   stopwatch    // time spent under a Deadline
 
+	foundOutage atomic.Bool // by the last check of Unreachable
+
 	failuresOnce sync.Once
 	failures     *contain.Log
 }
@@ -154,10 +156,14 @@ func (s *Session) ProfileNames() []string {
 	return names
 }
 
+// ProfileVariable is the environment variable that selects the profile of a command which names none.
+const ProfileVariable = "SESSIONCTL_PROFILE"
+
 // Self returns the command prefix for hints, such as "sessionctl -p alice".
 func (s *Session) Self() string {
 	self := cmp.Or(s.Program, "sessionctl")
-	if s.Profile == "default" {
+	otherIsSelected := s.Getenv != nil && cmp.Or(s.Getenv(ProfileVariable), "default") != "default"
+	if s.Profile == "default" && !otherIsSelected {
 		return self
 	}
 	return self + " -p " + s.Profile

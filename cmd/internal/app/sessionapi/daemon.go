@@ -41,7 +41,8 @@ type DaemonStatus struct {
 	Online    bool   `json:"online"`
 	Since     Millis `json:"since"`
 
-	Mailbox Mailbox `json:"mailbox,omitzero"`
+	Mailbox Mailbox   `json:"mailbox,omitzero"`
+	Failing []Attempt `json:"failing,omitempty" jsonschema:"the events that bots and hooks are retrying"`
 }
 
 // DaemonUnit is the file that starts a daemon at login; kind daemon.unit.

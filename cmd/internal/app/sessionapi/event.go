@@ -141,11 +141,26 @@ type Consumer struct {
 	Seq     int64  `json:"seq"`    // the last event that it acknowledged
 	Behind  int64  `json:"behind"` // events after that one
 	AckedAt Millis `json:"acked_at"`
+
+	Failing []Attempt `json:"failing,omitempty" jsonschema:"the events that it is retrying"`
+}
+
+// Attempt is a consumer's latest failure to handle an event that it will try again.
+type Attempt struct {
+	Consumer string `json:"consumer"`
+	Seq      int64  `json:"seq"`
+	Attempt  int    `json:"attempt"`
+	At       Millis `json:"at"`
+	Cause    string `json:"cause"`
 }
 
 // ConsumerOf returns the document for a consumer.
 func ConsumerOf(s client.ConsumerStatus) Consumer {
-	return Consumer{Name: s.Name, Seq: s.Seq, Behind: s.Behind, AckedAt: Millis(s.AckedAt)}
+	doc := Consumer{Name: s.Name, Seq: s.Seq, Behind: s.Behind, AckedAt: Millis(s.AckedAt)}
+	for _, a := range s.Failing {
+		doc.Failing = append(doc.Failing, Attempt{Consumer: s.Name, Seq: a.Seq, Attempt: a.Number, At: Millis(a.At), Cause: a.Cause})
+	}
+	return doc
 }
 
 // Asides lists the events that a consumer could not handle; kind events.aside.

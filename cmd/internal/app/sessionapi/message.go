@@ -170,6 +170,7 @@ type Sent struct {
 	Replicas int       `json:"replicas" jsonschema:"how many nodes have it on disk, at least"`
 	Path     []string  `json:"path,omitempty" jsonschema:"the relays, usually three"`
 	Times    SentTimes `json:"times"`
+	Existed  bool      `json:"existed,omitempty" jsonschema:"it was sent before under this ID, and not again"`
 }
 
 // SentTimes holds the times at which an own message reached each status.
@@ -211,11 +212,13 @@ type Scheduled struct {
 
 	Attachments []Attachment `json:"attachments,omitempty"`
 	Held        bool         `json:"held,omitempty"` // until device.reviewed is told whether somebody else had the account
+	Existed     bool         `json:"existed,omitempty" jsonschema:"it was scheduled before under this ID, and keeps its time"`
 }
 
 // ScheduledOf returns the document for a scheduled message.
 func ScheduledOf(s client.Scheduled) Scheduled {
-	d := Scheduled{ID: s.ID.String(), Short: s.ID.Short(), To: s.Peer.String(), At: Millis(s.At), Text: s.Text, Held: s.Held}
+	d := Scheduled{ID: s.ID.String(), Short: s.ID.Short(), To: s.Peer.String(), At: Millis(s.At), Text: s.Text, Held: s.Held,
+		Existed: s.Existed}
 	for _, f := range s.Files {
 		d.Attachments = append(d.Attachments, attachmentOf(f))
 	}

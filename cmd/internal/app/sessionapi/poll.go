@@ -8,7 +8,7 @@ type PollCreateRequest struct {
 	Question string   `json:"question" required:"true"`
 	Options  []string `json:"options" required:"true" help:"2 to 12 different answers"`
 	Multiple bool     `json:"multiple" help:"a voter may choose several options"`
-	ID       string   `json:"id" help:"a UUID of your choice; a repeated ID sends nothing"`
+	ID       string   `json:"id" help:"a UUID of your choice; a poll that is repeated with it is sent once"`
 	Wait     string   `json:"wait" help:"queued (default), stored, delivered or read"`
 }
 

@@ -176,6 +176,14 @@ type EventsSetAsideRequest struct {
 	Cause    string `json:"cause" help:"why it could not be processed"`
 }
 
+// EventsAttemptRequest reports an attempt at an event.
+type EventsAttemptRequest struct {
+	Consumer string `json:"consumer" required:"true"`
+	Seq      string `json:"seq" required:"true"`
+	Attempt  int    `json:"attempt" help:"its number, from 1"`
+	Cause    string `json:"cause" help:"why it failed; without one, the event is no longer retried"`
+}
+
 // EventsReplayRequest delivers set-aside events again.
 type EventsReplayRequest struct {
 	Consumer string   `json:"consumer" required:"true"`

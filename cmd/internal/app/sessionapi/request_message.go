@@ -7,7 +7,7 @@ type SendOptions struct {
 	Text      string   `json:"text"`
 	Files     []string `json:"files" help:"paths of files to attach"`
 	Name      string   `json:"name" help:"file name that recipients see, for a single file"`
-	ID        string   `json:"id" help:"a UUID of your choice; a repeated ID sends nothing"`
+	ID        string   `json:"id" help:"a UUID of your choice; a message that is repeated with it is sent once"`
 	Expire    string   `json:"expire" help:"off, or a timer such as 1h or 1h:read"`
 	Wait      string   `json:"wait" help:"queued (default), stored, delivered or read"`
 	Automatic bool     `json:"automatic" help:"mark it as a bot's reply, which bots do not answer"`
@@ -111,6 +111,12 @@ type SearchRequest struct {
 type ReceiveRequest struct {
 	Max    int    `json:"max" help:"return after N messages (default 1)"`
 	Expect string `json:"expect" help:"only messages whose text matches this regular expression"`
+
+	In        string `json:"in" help:"only this conversation"`
+	From      string `json:"from" help:"only this author"`
+	Since     string `json:"since" help:"an age or a time, such as 12h, 1w or 2026-12-01"`
+	ReplyTo   string `json:"reply_to" help:"only replies to this message"`
+	Strangers bool   `json:"strangers" help:"let people who are not contacts satisfy expect"`
 }
 
 // AttachmentListRequest lists the files of a conversation.

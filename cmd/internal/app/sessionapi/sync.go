@@ -7,6 +7,7 @@ import "github.com/starling-swarm/starling/client"
 type SyncStatus struct {
 	Documents []Document   `json:"documents"`
 	Devices   []DeviceSync `json:"devices"`
+	Queued    int          `json:"queued,omitempty" jsonschema:"messages that wait in this device's outbox"`
 
 	Digest  string            `json:"digest,omitempty" jsonschema:"equal on devices of one release that agree"`
 	Digests map[string]string `json:"digests,omitempty" jsonschema:"a digest for each part, such as messages or contacts"`
@@ -33,18 +34,19 @@ type Document struct {
 // DeviceSync is the sync progress of one device.
 type DeviceSync struct {
 	ID     string `json:"id"`
+	Label  string `json:"label,omitempty"`
 	Behind *int   `json:"behind"` // null until the device reports
 }
 
 // SyncStatusOf returns the document for a sync status.
 func SyncStatusOf(s client.SyncStatus) SyncStatus {
-	doc := SyncStatus{Documents: []Document{}, Devices: []DeviceSync{}, Digest: s.Digest, Digests: s.Digests}
+	doc := SyncStatus{Documents: []Document{}, Devices: []DeviceSync{}, Queued: s.Queued, Digest: s.Digest, Digests: s.Digests}
 	for _, d := range s.Documents {
 		doc.Documents = append(doc.Documents,
 			Document{Name: d.Name, Version: d.Version, Pending: d.Pending, MergedAt: Millis(d.MergedAt)})
 	}
 	for _, d := range s.Devices {
-		out := DeviceSync{ID: d.ID.String()}
+		out := DeviceSync{ID: d.ID.String(), Label: d.Label}
 		if d.Known {
 			out.Behind = &d.Behind
 		}

@@ -19,18 +19,21 @@ func WriteSync(w io.Writer, s client.SyncStatus, now time.Time) {
 			t.Row(d.Name, d.Version, fmt.Sprint(d.Pending), render.Ago(d.MergedAt, now))
 		}
 	}
+	if s.Queued > 0 {
+		t.Row("queued messages", "-", fmt.Sprint(s.Queued), "-")
+	}
 	t.Write(w)
 	fmt.Fprintln(w)
-	t = render.NewTable("DEVICE", "BEHIND")
+	t = render.NewTable("DEVICE", "LABEL", "BEHIND")
 	for _, d := range s.Devices {
-		id, behind := d.ID.String(), "not reported yet"
+		label, behind := render.Printable(d.Label), "not reported yet"
 		if d.This {
-			id += " (this one)"
+			label += " (this one)"
 		}
 		if d.Known {
 			behind = fmt.Sprint(d.Behind)
 		}
-		t.Row(id, behind)
+		t.Row(d.ID.String()[:8], label, behind)
 	}
 	t.Write(w)
 	fmt.Fprintln(w)

@@ -170,6 +170,7 @@ func (k *call) send() (err error) {
 		err = k.edit()
 	} else {
 		_, err = k.svc.Send(k.ctx, k.sendRequest())
+		err = unlessSent(err)
 	}
 	if err == nil {
 		k.sent()
@@ -198,6 +199,15 @@ func (k *call) sendRequest() (r sessionapi.SendRequest) {
 	r.Text, r.ID = k.args.Get("text"), k.args.Get("id")
 	r.Mention = k.args["mention"]
 	return r
+}
+
+// unlessSent returns err, or nil if it says that the message was sent and has changed since. The page draws an ID for each message,
+// and repeats it only if it has missed the response.
+func unlessSent(err error) error {
+	if errors.Is(err, client.ErrChangedSince) {
+		return nil
+	}
+	return err
 }
 
 // sent ends the composer's reply or edit, and moves to the new message.

@@ -163,7 +163,7 @@ func (k *call) upload(r *http.Request) error {
 			k.sent()
 		}
 	}
-	return err
+	return unlessSent(err)
 }
 
 // albumPatience limits the wait of an album for the one before it.

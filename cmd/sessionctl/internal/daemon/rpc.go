@@ -197,7 +197,7 @@ func errorOf(reply *sessionapi.ReplyError) *cli.Error {
 	if json.Unmarshal(reply.Data, &doc) == nil && doc.Code != "" {
 		e.What, e.Code, e.Try, e.List, e.Silent = doc.What, doc.Code, doc.Try, doc.List, doc.Silent
 		if doc.Cause != "" {
-			e.Cause = errors.New(doc.Cause)
+			e.Cause = cli.CauseOf(doc.Code, doc.Cause)
 		}
 	}
 	if reply.Code < 0 {
