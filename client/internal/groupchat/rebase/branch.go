@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // A fork is a state and a log of the nodes that lacks its newest commits.
@@ -114,6 +115,16 @@ func (w *comparison) confirmEnd(ctx context.Context, f *fork) error {
 	return nil
 }
 
+// unreadableSince returns the time after which the nodes may have stored messages that depend on the abandoned commits. head is
+// the number of the last of those, and f must diverge.
+func (f *fork) unreadableSince(head envelope.Seq, loss statedLoss) unixms.Time {
+	// Numbers begin again at the time of a restore. A later head was in force on the nodes until a repair displaced it.
+	if loss.recent && head >= envelope.Seq(loss.restored) {
+		return max(loss.restored, f.log[f.common-1].StoredAt)
+	}
+	return f.log[f.common].StoredAt
+}
+
 // abandonBranch discards what depends on the commits that the nodes have lost.
 func (w *comparison) abandonBranch(tx *store.Tx, fx *core.Effects, g *member.Group, f *fork) {
 	w.Confirmer.Abort()
@@ -124,7 +135,7 @@ func (w *comparison) abandonBranch(tx *store.Tx, fx *core.Effects, g *member.Gro
 	tx.DropKeptCommits(g.ID, f.common)
 	tx.DropGroupVouches(g.ID, f.common)
 	if f.diverges() { // members drop messages that name a commit which their log has replaced
-		w.c.Outbox.ResendSince(tx, fx, g.ID.Key(), f.log[f.common].StoredAt)
+		w.c.Outbox.ResendSince(tx, fx, g.ID.Key(), f.unreadableSince(g.HeadSeq, w.c.statedLoss()))
 	}
 	// The nodes' log may have other keys under the same generation number.
 	for _, delivery := range tx.DeliveriesTo(g.ID.Key(), store.DeliveryGroup) {
