@@ -113,6 +113,9 @@ func (x *run) spend() {
 	}
 	k := groupKey{use: useDelegate, cap: x.cap}
 	k.cap.revoked = true
+	if x.afterRestore() { // see undoJoins
+		k.cap.serial = envelope.Serial(x.box.group.index, spentPlace)
+	}
 	x.m.tx.Put(TableGroupKey, pastKey(x.box.owner, x.key), k.encode())
 }
 

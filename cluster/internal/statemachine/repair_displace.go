@@ -33,7 +33,7 @@ func (x *run) displace(joint *link, lost []link, key [32]byte) *fault.Error {
 	if onlyJoins {
 		g.joins -= uint32(count)
 		s.joins -= uint32(count)
-		x.dropDelegates(func(c capability) bool { return c.serial>>8 > joint.Index })
+		x.undoJoins(joint.Index)
 	} else {
 		x.returnTo(joint)
 	}
@@ -43,6 +43,22 @@ func (x *run) displace(joint *link, lost []link, key [32]byte) *fault.Error {
 	h.seq = joint.stored
 	x.box.setHead(h)
 	return nil
+}
+
+// spentPlace is the place in the serial of a capability that was spent on the join with the serial's index.
+const spentPlace = math.MaxUint8
+
+// undoJoins deletes the capabilities that the joins after an index have delegated, and gives back those that they have spent. A
+// guest has no other key with which to join or to ask.
+func (x *run) undoJoins(index uint64) {
+	x.eachCapability(func(row []byte, c capability) bool {
+		if c.serial>>8 > index && uint8(c.serial) == spentPlace {
+			c.serial, c.revoked = 0, false
+			x.m.tx.Put(TableGroupKey, row, (&groupKey{use: useDelegate, cap: c}).encode())
+		}
+		return true
+	})
+	x.dropDelegates(func(c capability) bool { return c.serial>>8 > index })
 }
 
 // returnTo undoes what admins have done since joint. The anchor's Regrant brings back the capabilities.
