@@ -15,7 +15,7 @@ import (
 func (s *State) ReadKeys() []private.Key {
 	keys := []private.Key{s.ReadKey()}
 	for g := s.grant.g - 1; g > 0; g-- {
-		all, ok := s.keysOf(g, wordGenerations)
+		all, ok := s.keysOf(g, maxGaps)
 		if !ok {
 			break
 		}
