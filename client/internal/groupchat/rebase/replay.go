@@ -23,8 +23,8 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// ReplayAll stores the lost commits of all groups again, as far as this device keeps them. A device that only runs commands may
-// never get to its comparisons. Errors: Unavailable.
+// ReplayAll stores the lost commits of all groups again, as far as this device keeps them, and does an admin's part of the repair.
+// A device that only runs commands may never get to its comparisons. Errors: Unavailable.
 func (c *Rebaser) ReplayAll(ctx context.Context) error {
 	for _, id := range core.Load(c.Core, (*store.Tx).GroupIDs) {
 		box, err := c.Mailbox(id)
@@ -36,18 +36,32 @@ func (c *Rebaser) ReplayAll(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if own == nil || c.IsStranded(id) || w.hasHead(ctx, own, head) {
+		if own == nil || c.IsStranded(id) {
 			continue
 		}
-		f, err := w.findFork(ctx, own)
-		if err == nil && f != nil {
-			_, err = w.replay(ctx, f)
-		}
-		if err != nil {
+		if err := w.replayAndConfirm(ctx, own, head); err != nil {
 			c.Core.Log.Debug("group log not stored again", "error", err) // its comparison tries again
 		}
 	}
 	return ctx.Err()
+}
+
+// replayAndConfirm does the work of ReplayAll for one group. head is the number of the head of own.
+func (w *comparison) replayAndConfirm(ctx context.Context, own *groups.State, head envelope.Seq) error {
+	if w.hasHead(ctx, own, head) {
+		return w.confirm(ctx, own)
+	}
+	f, err := w.findFork(ctx, own)
+	if err != nil {
+		return err
+	}
+	if f != nil {
+		w.replayed, err = w.replay(ctx, f)
+		if !w.replayed {
+			return err
+		}
+	}
+	return w.confirm(ctx, own)
 }
 
 // A statedLoss is what the directory says about repairs.
