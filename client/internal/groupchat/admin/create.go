@@ -97,6 +97,7 @@ func (c *Admin) Found(ctx context.Context, genesis *groups.Genesis, info groups.
 		if err := c.Enter(tx, fx, g, s, member.Placed{Cursor: seq, HeadSeq: seq, Active: resp.Clock}); err != nil {
 			return err
 		}
+		c.Keep(tx, g, envelope.Envelope{Seq: seq, StoredAt: resp.Clock, Body: p.Commit}, 0, nil)
 		c.AnnounceKeys(tx, g)
 		member.MarkerQuiet.Set(tx, id, store.Held)
 		return then(tx, fx, g)
