@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/node/webpush/pushtest"
+	"github.com/starling-swarm/starling/internal/testkit/habit"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
@@ -170,6 +171,30 @@ func TestMemberRefillsADamagedLog(t *testing.T) {
 		dave.knows(t, alice)
 		must(t, "add", alice.Group(g).Add(patient(t), 0, dave.id()))
 		dave.sees(t, g, "in", joined(4))
+	})
+}
+
+func TestOneCommandRefillsADamagedLog(t *testing.T) {
+	testenv.Long(t)
+	doubleFaultStory(t, func(t *testing.T, w *swarmtest.World, lose func()) {
+		alice, bob, absent := create(t, w, "alice"), create(t, w, "bob"), create(t, w, "absent")
+		bob.knows(t, alice)
+		absent.knows(t, alice)
+		g := alice.founds(t, bob)
+		must(t, "add", alice.Group(g).Add(patient(t), 0, absent.id()))
+		absent.sees(t, g, "in", joined(3))
+		quit(t, absent)
+		must(t, "remove", alice.Group(g).Remove(patient(t), bob.id()))
+		quit(t, alice, bob)
+		lose()
+		time.Sleep(8 * time.Minute)
+
+		c, err := client.Open(alice.cfg)
+		must(t, "open", err)
+		must(t, "run a command", habit.Read.Run(t.Context(), c, nil))
+		must(t, "close", c.Close())
+		absent.reopen(t)
+		absent.sees(t, g, "the removal", joined(2))
 	})
 }
 

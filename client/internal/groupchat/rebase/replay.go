@@ -48,6 +48,9 @@ func (c *Rebaser) ReplayAll(ctx context.Context) error {
 
 // replayAndConfirm does the work of ReplayAll for one group. head is the number of the head of own.
 func (w *comparison) replayAndConfirm(ctx context.Context, own *groups.State, head envelope.Seq) error {
+	if err := w.refill(ctx, own); err != nil && !isRefusal(err) {
+		return err
+	}
 	if w.hasHead(ctx, own, head) {
 		return w.confirm(ctx, own)
 	}
