@@ -87,7 +87,7 @@ func (h ConversationHandle) Hide(ctx context.Context) error {
 	var hidden devicesync.Hidden
 	h.c.tryConfirm(ctx, h.peer)
 	err := h.c.core.View(func(tx *store.Tx) error {
-		_, sentAt := tx.NewestOf(h.peer.String())
+		sentAt := tx.LastSent(h.peer.String())
 		hidden = devicesync.Hidden{At: max(h.c.core.NowMS(), sentAt), Seq: h.c.cursorOf(tx, h.peer)}
 		return nil
 	})
@@ -143,8 +143,7 @@ func (h ConversationHandle) markRead(ctx context.Context, last *Ref) (n int, err
 	err = c.changeDocuments(ctx, "mark as read", peer, func(tx *store.Tx, fx *core.Effects,
 		now unixms.Time) error {
 		subject, conversation := conv.SubjectOfPeer(peer), peer.String()
-		upTo, _ := tx.NewestOf(conversation)
-		upTo = min(upTo, c.cursorOf(tx, peer))
+		upTo := min(tx.LastPosition(conversation), c.cursorOf(tx, peer))
 		if last != nil {
 			m, ok := tx.MessageOf(last.Author, last.ID)
 			if !ok || m.Conversation != conversation {

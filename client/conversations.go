@@ -303,7 +303,7 @@ func (c *Client) cursorOf(tx *store.Tx, peer ident.Peer) envelope.Seq {
 		base = c.groups.Position(tx, g.ID, 0)
 	}
 	most := max(t.From, envelope.Seq(c.core.NowMS())) // numbers jump to the time, as after an election
-	newest, _ := tx.NewestOf(peer.String())           // the cursor may have been rewound for a reread
+	newest := tx.LastPosition(peer.String())          // the cursor may have been rewound for a reread
 	if n := max(base+cursor, newest); n <= base+most+unproven {
 		return n
 	}

@@ -17,10 +17,13 @@ func (c *Client) forgetOldRecords(context.Context) error {
 	c.core.Advance()
 	return c.core.UpdateLazy(func(tx *store.Tx, _ *core.Effects) error {
 		c.core.NoteTime(tx, c.core.EstimatedTime())
-		tx.ForgetSeen(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
 		// The removals of timers must outlast the window in which devices compare their records, and any absence.
 		horizon := min(history.WindowStart(c.core.NowMS()).Add(-core.Day), c.core.NowMS().Add(-c.core.Memory()))
-		tx.ForgetChanges(horizon)
+		if now := c.core.NowMS(); now.Sub(metaForgotten.Get(tx)).Abs() >= core.Day { // these read whole tables
+			tx.ForgetSeen(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
+			tx.ForgetChanges(horizon)
+			metaForgotten.Set(tx, now)
+		}
 		tx.ForgetUnverified(unixms.Of(c.core.Net.Now().Add(-c.core.SeenFor())))
 		tx.ForgetAudiences(horizon)
 		c.core.PruneJournal(tx)

@@ -6,6 +6,8 @@ import "github.com/starling-swarm/starling/client/internal/store"
 const (
 	// metaNewHost is the first node of the last link with another root key that the user has accepted.
 	metaNewHost = store.BytesKey("new_host")
+	// metaForgotten is when the old records of messages were last deleted.
+	metaForgotten = store.TimeKey("forgotten_at")
 	// metaPreference holds the preferences that programs store, by name.
 	metaPreference = store.Prefix[store.BytesKey]("preference.")
 	// metaAccepted marks each user's invitation that was accepted on this device, by the ID of its key.

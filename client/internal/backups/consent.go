@@ -68,7 +68,7 @@ func (r *round) checkConsent(tx *store.Tx, fx *core.Effects) error {
 func (r *round) inherited(tx *store.Tx) bool {
 	var stale, older bool
 	r.core.Keys.Read(func(s *account.State) { stale, older = r.head < s.LastRemoval(), s.FirstSeq() < s.LastRemoval() })
-	return stale && (older || tx.CountMessages() > 0)
+	return stale && (older || tx.HasMessages())
 }
 
 // Joined is for a device that has joined the account and loaded its documents. A new profile follows the account's choice.
@@ -78,7 +78,7 @@ func (b *Backups) Joined(tx *store.Tx) error {
 	if switched == 0 || switched == s.Followed {
 		return tx.Err()
 	}
-	if tx.CountMessages() == 0 {
+	if !tx.HasMessages() {
 		s.Followed = switched
 		metaBackup.Set(tx, s)
 		return tx.Err()

@@ -22,7 +22,7 @@ func (c *Syncer) afterRemoval(tx *store.Tx, p *people.Person, now unixms.Time) e
 	if c.addedOrBlocked(tx, id) {
 		return nil
 	}
-	if _, sentAt := tx.NewestOf(id.String()); sentAt > c.convs.ClearedWhen(tx, id.String()) {
+	if tx.LastSent(id.String()) > c.convs.ClearedWhen(tx, id.String()) {
 		p.Approved = false
 		_, err := c.people.Approve(tx, p, now)
 		c.people.Save(tx, *p)

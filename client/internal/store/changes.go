@@ -2,6 +2,7 @@ package store
 
 import (
 	"math"
+	"strings"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -120,11 +121,11 @@ func (tx *Tx) Played(message ident.MessageID, author ident.AccountID) bool {
 func (tx *Tx) Pinned(conversation string) (out []Message) {
 	tx.Query("SELECT "+messageColumns+
 		" FROM (SELECT message, author, at AS pinned_at, change AS pin FROM changes "+
-		"WHERE kind = ? AND conversation = ? AND body <> x'')"+
+		"WHERE "+isPin+" AND conversation = ? AND body <> x'')"+
 		" CROSS JOIN messages"+ // in this order, or SQLite reads the whole conversation
 		" ON id = message AND sender = author WHERE conversation = ? AND deleted = 0 ORDER BY pinned_at "+
 		"DESC, pin DESC",
-		[]any{int(ChangePin), conversation, conversation}, func(s *sqlite3.Stmt) bool {
+		[]any{conversation, conversation}, func(s *sqlite3.Stmt) bool {
 			out = append(out, scanMessage(s))
 			return true
 		})
@@ -232,16 +233,28 @@ func (tx *Tx) NewestFrom(id ident.AccountID) (at unixms.Time) {
 	return at
 }
 
-// NewestOf returns a conversation's largest mailbox sequence number and the latest sending time of its own
-// messages. Each is 0 if there is none.
-func (tx *Tx) NewestOf(conversation string) (seq envelope.Seq, sentAt unixms.Time) {
-	tx.Query("SELECT coalesce(max(mailbox_seq), 0), coalesce(max(CASE WHEN mine = 1 THEN sent_at END), 0) "+
-		"FROM messages WHERE conversation = ?", []any{conversation},
-		func(s *sqlite3.Stmt) bool {
-			seq, sentAt = envelope.Seq(s.ColumnInt64(0)), timeOf(s, 1)
+// LastPosition returns a conversation's largest mailbox sequence number, or 0 if it has none.
+func (tx *Tx) LastPosition(conversation string) (seq envelope.Seq) {
+	from := "messages_by_mailbox WHERE mine = 0" // own direct messages have no number
+	if strings.HasPrefix(conversation, groupPrefix) {
+		from = "messages_in_groups WHERE " + inGroups + " AND (mailbox_seq = 0) = 0"
+	}
+	tx.Query("SELECT mailbox_seq FROM messages INDEXED BY "+from+" AND conversation = ? ORDER BY mailbox_seq DESC LIMIT 1",
+		[]any{conversation}, func(s *sqlite3.Stmt) bool {
+			seq = envelope.Seq(s.ColumnInt64(0))
 			return false
 		})
-	return seq, sentAt
+	return seq
+}
+
+// LastSent returns the latest sending time of a conversation's own messages, or 0 if it has none. They are placed at that time.
+func (tx *Tx) LastSent(conversation string) (at unixms.Time) {
+	tx.Query("SELECT sent_at FROM messages INDEXED BY messages_placed_in WHERE conversation = ? AND mine = 1 "+
+		"ORDER BY placed DESC LIMIT 1", []any{conversation}, func(s *sqlite3.Stmt) bool {
+		at = timeOf(s, 0)
+		return false
+	})
+	return at
 }
 
 // HasReceived reports whether a conversation has a message from another account.

@@ -85,7 +85,7 @@ func TestClearingRemovesOnlyExistingMessages(t *testing.T) {
 		}
 		tx.React(Reaction{Message: early.ID, Author: early.Sender, Sender: early.Sender, Emoji: "+",
 			Conversation: early.Conversation, Stamp: Stamp{At: 1}})
-		if seq, at := tx.NewestOf(early.Conversation); seq != 9 || at != 100 {
+		if seq, at := tx.LastPosition(early.Conversation), tx.LastSent(early.Conversation); seq != 9 || at != 100 {
 			t.Errorf("newest: got %d, %d, want 9, 100", seq, at)
 		}
 		if n := tx.Clear(early.Conversation, 5, 99, 99); n != 1 {

@@ -82,7 +82,7 @@ func (tx *Tx) DropChangesOfAbsent(upTo unixms.Time) {
 		return true
 	})
 	for _, id := range absent {
-		if _, sentAt := tx.NewestOf(id.String()); sentAt == 0 {
+		if tx.LastSent(id.String()) == 0 {
 			tx.DropContactChanges(id, upTo)
 		}
 	}

@@ -17,7 +17,8 @@ const untimed = "m.expires_at = 0 AND m.expire_after = 0"
 
 // QueuedUntimed returns the IDs of the newest messages that will be lasting once they are no longer queued.
 func (tx *Tx) QueuedUntimed(limit int) (ids []ident.MessageID) {
-	tx.Query("SELECT id FROM messages m WHERE state = ? AND "+untimed+" ORDER BY seq DESC LIMIT ?",
+	tx.Query("SELECT id FROM messages m INDEXED BY messages_unsent WHERE "+isUnsent+" AND state = ? AND "+untimed+
+		" ORDER BY seq DESC LIMIT ?",
 		[]any{int(StateQueued), limit}, func(s *sqlite3.Stmt) bool {
 			ids = append(ids, ident.MessageID(s.ColumnRawBlob(0)))
 			return true

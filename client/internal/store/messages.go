@@ -249,8 +249,8 @@ func (tx *Tx) Messages(q Query) (out []Message, err error) {
 	if q.NotHandedOut {
 		add("mine = 0 AND handed_out = 0")
 	}
-	if q.Calls { // the body is a notice (field 22) of under 128 bytes, whose kind is 15
-		add("substr(body, 1, 2) = x'b201' AND substr(body, 4, 2) = x'080f'")
+	if q.Calls {
+		add(isCall)
 	}
 	if q.Sender != nil {
 		add("sender = ?", q.Sender[:])
@@ -262,15 +262,13 @@ func (tx *Tx) Messages(q Query) (out []Message, err error) {
 		}
 		add("id >= ? AND id <= ?", lo, hi)
 	}
-	order := []string{"placed", "mailbox_seq", "id"}
+	order := directOrder
 	switch {
 	case q.After > 0 || q.NotHandedOut:
 		order = []string{"seq"}
 	case strings.HasPrefix(q.Conversation, groupPrefix):
-		// The order of the group's mailbox, which all members share; unsent messages come last, by their time
-		// and then their ID, because devices learn of them in any order.
-		add("conversation >= '03' AND conversation < '04'") // selects the partial index
-		order = []string{"mailbox_seq = 0", "mailbox_seq", "iif(mailbox_seq = 0, sent_at, 0)", "iif(mailbox_seq = 0, id, seq)"}
+		add(inGroups)
+		order = groupOrder
 		if p := q.within; p != nil {
 			add("(mailbox_seq = 0) = ? AND mailbox_seq BETWEEN ? AND ?", p.last == 0, p.first, p.last)
 		} else if q.UpTo > 0 || q.Beyond > 0 {
@@ -285,6 +283,8 @@ func (tx *Tx) Messages(q Query) (out []Message, err error) {
 	sql := "SELECT " + messageColumns + " FROM messages"
 	if q.IDPrefix != "" { // SQLite would rather read the whole conversation than sort
 		sql += " INDEXED BY sqlite_autoindex_messages_1"
+	} else if q.NotHandedOut { // likewise
+		sql += " INDEXED BY messages_to_hand_out"
 	}
 	if len(where) > 0 {
 		sql += " WHERE " + strings.Join(where, " AND ")

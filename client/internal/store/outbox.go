@@ -270,8 +270,7 @@ func (tx *Tx) AckDelivery(id int64, by ident.NodeID, at unixms.Time) {
 // AckedDeliveries returns up to n of the oldest deliveries acknowledged by time upTo. at is the
 // acknowledgement time of the first remaining one, or 0 if there is none.
 func (tx *Tx) AckedDeliveries(upTo unixms.Time, n int) (deliveries []Delivery, at unixms.Time) {
-	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE due >= ? ORDER BY due LIMIT ?",
-		[]any{acked, n + 1},
+	tx.Query("SELECT "+deliveryColumns+" FROM outbox WHERE "+isAcked+" ORDER BY due LIMIT ?", []any{n + 1},
 		func(s *sqlite3.Stmt) bool {
 			l := scanDelivery(s)
 			if l.Due -= acked; l.Due > upTo || len(deliveries) == n {

@@ -103,6 +103,15 @@ func (db *DB) Check() error {
 	})
 }
 
+// HasMessages reports whether there is any message. Unlike CountMessages, it reads one row.
+func (tx *Tx) HasMessages() (found bool) {
+	tx.Query("SELECT 1 FROM messages LIMIT 1", nil, func(*sqlite3.Stmt) bool {
+		found = true
+		return false
+	})
+	return found
+}
+
 // CountMessages returns how many messages there are.
 func (tx *Tx) CountMessages() (n int) {
 	tx.Query("SELECT count(*) FROM messages", nil, func(s *sqlite3.Stmt) bool {

@@ -68,6 +68,12 @@ CREATE TABLE messages (
 );
 CREATE INDEX messages_by_conversation ON messages (conversation, seq);
 CREATE INDEX messages_of_strangers ON messages (sender) WHERE request = 1;
+CREATE INDEX messages_unverified ON messages (conversation, sender) WHERE unverified = 1;
+-- The condition is isCall.
+CREATE INDEX messages_of_calls ON messages (placed, mailbox_seq, id)
+  WHERE substr(body, 1, 2) = x'b201' AND substr(body, 4, 2) = x'080f';
+-- The condition is isUnsent.
+CREATE INDEX messages_unsent ON messages (conversation, placed) WHERE state IN (1, 5);
 CREATE INDEX messages_to_hand_out ON messages (seq) WHERE mine = 0 AND handed_out = 0;
 CREATE INDEX messages_that_expire ON messages (expires_at) WHERE expires_at > 0;
 -- The IDs of groups begin with 03.
@@ -110,6 +116,8 @@ CREATE TABLE changes (
 ) WITHOUT ROWID;
 -- This finds the receipts that arrived before their message, for the condition isReceipt.
 CREATE INDEX changes_early ON changes (noted) WHERE kind >= 5;
+-- The condition is isPin.
+CREATE INDEX changes_pins ON changes (conversation) WHERE kind = 4;
 
 -- The unsent text of each conversation. The devices share drafts, and the latest one wins.
 CREATE TABLE drafts (
@@ -171,6 +179,8 @@ CREATE TABLE outbox (
 );
 -- This finds the unacknowledged deliveries without reading their large rows. The condition is unacked.
 CREATE INDEX outbox_to_leave ON outbox (peer, leg, due) WHERE due <= 4611686018427387904;
+-- The condition is isAcked.
+CREATE INDEX outbox_acked ON outbox (due) WHERE due > 4611686018427387904;
 CREATE INDEX outbox_of_message ON outbox (message);
 
 -- The files that this device has uploaded to one-time mailboxes, or is uploading.
@@ -390,6 +400,7 @@ CREATE TABLE journal (
   mailbox BLOB NOT NULL, n INTEGER NOT NULL, at INTEGER NOT NULL, signer BLOB, requests BLOB NOT NULL,
   PRIMARY KEY (mailbox, n)
 );
+CREATE INDEX journal_by_time ON journal (at);
 
 -- Entries for the journal whose commits are not known to be in their group's log yet. hash is that of the commit.
 CREATE TABLE proposals (
@@ -420,6 +431,7 @@ CREATE TABLE kept_commits (
   grp BLOB NOT NULL, n INTEGER NOT NULL, seq INTEGER NOT NULL, after INTEGER NOT NULL, at INTEGER NOT NULL, admin BLOB NOT NULL,
   complete INTEGER NOT NULL, slots INTEGER NOT NULL, data BLOB NOT NULL, PRIMARY KEY (grp, n)
 );
+CREATE INDEX kept_commits_by_time ON kept_commits (at);
 
 -- The name of an account in a group's conversation, if it has no verified profile. It counts nowhere else.
 --   passed  an admin has stated it; otherwise the member has

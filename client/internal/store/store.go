@@ -56,6 +56,17 @@ type DB struct {
 
 var errClosed = fault.New(fault.Internal, "use store", "it is closed")
 
+// PagesRead returns how many pages were read from the files since Open.
+func (db *DB) PagesRead() int64 {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	if db.closed {
+		return 0
+	}
+	pages, _, _ := db.conn.Status(sqlite3.DBSTATUS_CACHE_MISS, false) // fails only for an unknown counter
+	return pages
+}
+
 // Close closes the database. Transactions after it fail with Internal.
 func (db *DB) Close() error {
 	db.mu.Lock()

@@ -63,7 +63,11 @@ func (tx *Tx) undelivered(where string, args ...any) (out []Undelivered) {
 
 // OwnInState returns a conversation's own messages since a time that are in a state and not deleted, oldest first.
 func (tx *Tx) OwnInState(conversation string, state State, since unixms.Time) (out []Message) {
-	tx.Query("SELECT "+messageColumns+" FROM messages WHERE conversation = ? AND placed >= ? AND mine = 1 AND state = ? "+
+	from := "messages WHERE"
+	if state == StateQueued || state == StateFailed {
+		from = "messages INDEXED BY messages_unsent WHERE " + isUnsent + " AND"
+	}
+	tx.Query("SELECT "+messageColumns+" FROM "+from+" conversation = ? AND placed >= ? AND mine = 1 AND state = ? "+
 		"AND deleted = 0 AND notice = 0 ORDER BY placed", []any{conversation, since, int(state)},
 		func(s *sqlite3.Stmt) bool {
 			out = append(out, scanMessage(s))

@@ -37,8 +37,9 @@ func (s *Service) ListAttachments(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
-	all, err := c.Messages(ctx, client.Filter{Conversation: id.String()})
-	return slices.DeleteFunc(all, func(m client.Message) bool { return len(m.Attachments) == 0 }), err
+	all, err := c.Search(ctx, client.Search{Conversation: id.String(), Has: client.HasFile})
+	slices.Reverse(all)
+	return all, err
 }
 
 // findAttachments resolves MESSAGE.N to one attachment, and MESSAGE to all of its attachments.
