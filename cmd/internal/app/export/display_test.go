@@ -2,6 +2,7 @@ package export
 
 import (
 	"io"
+	"iter"
 	"regexp"
 	"strings"
 	"testing"
@@ -14,17 +15,28 @@ import (
 
 var writers = map[string]func(io.Writer, Conversation) error{"html": writeHTML, "md": writeMarkdown, "jsonl": writeJSON}
 
+func listed(messages []client.Message) iter.Seq2[client.Message, error] {
+	return func(yield func(client.Message, error) bool) {
+		for _, m := range messages {
+			if !yield(m, nil) {
+				return
+			}
+		}
+	}
+}
+
 func conversationOf(report func(string), messages ...client.Message) Conversation {
-	return Conversation{Messages: messages, Failures: contain.NewLog(report),
+	return Conversation{Messages: listed(messages), Failures: contain.NewLog(report),
 		Called: func(ident.AccountID) string { return "Bob" }, Picture: func(ident.AccountID) []byte { return nil }}
 }
 
 func TestAnyTextIsExportedAsText(t *testing.T) {
-	v := conversationOf(func(text string) { t.Error(text) })
+	var messages []client.Message
 	for _, text := range testenv.Texts(t, 500) {
-		v.Messages = append(v.Messages, client.Message{Text: text, Link: &client.Link{URL: text, Title: text, About: text},
+		messages = append(messages, client.Message{Text: text, Link: &client.Link{URL: text, Title: text, About: text},
 			Attachments: []client.Attachment{{Name: text}}, Reactions: []client.Reaction{{Emoji: text}}})
 	}
+	v := conversationOf(func(text string) { t.Error(text) }, messages...)
 	for format, never := range map[string]string{"html": `<script|<img|\x1b`, "md": `[^\\]<|\x1b`, "jsonl": `\x1b`} {
 		var out strings.Builder
 		if err := writers[format](&out, v); err != nil {

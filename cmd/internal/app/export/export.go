@@ -3,7 +3,7 @@
 package export
 
 import (
-	"bytes"
+	"bufio"
 	"cmp"
 	_ "embed"
 	"encoding/base64"
@@ -12,6 +12,7 @@ import (
 	"html/template"
 	"io"
 	"io/fs"
+	"iter"
 	"net/http"
 	"net/url"
 	"os"
@@ -36,9 +37,8 @@ import (
 // Conversation is the content of an export.
 type Conversation struct {
 	Name     string
-	Messages []client.Message // in display order
-	Omitted  int              // disappearing messages that are not among them
-	Zone     *time.Location   // nil: time.Local
+	Messages iter.Seq2[client.Message, error] // in display order; read once
+	Zone     *time.Location                   // nil: time.Local
 	Called   func(ident.AccountID) string
 	Picture  func(ident.AccountID) []byte // an account's avatar; empty if it has none
 	Failures *contain.Log                 // of messages that are exported as placeholders; can be nil
@@ -69,20 +69,22 @@ func Write(dir, format string, v Conversation) (string, error) {
 		save := v.Save
 		v.Save = func(f client.Attachment, _ string) string { return save(f, filepath.Join(dir, filesDir)) }
 	}
-	var b bytes.Buffer
 	write := map[string]func(io.Writer, Conversation) error{"html": writeHTML, "md": writeMarkdown,
 		"jsonl": writeJSON}[format]
-	if err := write(&b, v); err != nil {
-		return "", err
-	}
-	return path, safefile.Replace(path, b.Bytes())
+	return path, safefile.ReplaceWith(path, 0o600, func(f *os.File) error {
+		buffered := bufio.NewWriterSize(f, 64<<10)
+		return cmp.Or(write(buffered, v), buffered.Flush())
+	})
 }
 
 // filesDir is the subdirectory for attachments.
 const filesDir = "files"
 
 func writeJSON(w io.Writer, v Conversation) error {
-	for _, m := range v.Messages {
+	for m, err := range v.Messages {
+		if err != nil {
+			return err
+		}
 		var line sessionapi.ExportedMessage
 		v.convert(m, func(m client.Message) {
 			line = sessionapi.ExportedMessage{Message: sessionapi.MessageOf(m)}
@@ -129,8 +131,9 @@ type entry struct {
 	Marks     []string // labels such as "edited"
 	Votes     []string // of a poll
 	Saved     []saved
-	Face      int   // number of the author's avatar, from 1; 0: none
-	Page      *link // link preview
+	Face      int          // number of the author's avatar, from 1; 0: none
+	Picture   template.URL // that avatar, in the author's first entry
+	Page      *link        // link preview
 }
 
 // link is a link preview.
@@ -156,17 +159,23 @@ func keptText(s string) string {
 	}, strings.ReplaceAll(s, "\r\n", "\n"))
 }
 
-func (v Conversation) entries() (out []entry) {
+// eachEntry calls write with each message's entry, until there is an error.
+func (v Conversation) eachEntry(write func(*entry) error) error {
 	day := ""
-	for _, m := range v.Messages {
+	for m, err := range v.Messages {
+		if err != nil {
+			return err
+		}
 		var e entry
 		v.convert(m, func(m client.Message) { e = v.entry(m) })
 		if d := m.SentAt.In(v.zone()).Format("Monday, 2 January 2006"); d != day {
 			day, e.Day = d, d
 		}
-		out = append(out, e)
+		if err := write(&e); err != nil {
+			return err
+		}
 	}
-	return out
+	return nil
 }
 
 func (v Conversation) entry(m client.Message) entry {
@@ -206,32 +215,27 @@ var pageText string
 var page = template.Must(template.New("page").Parse(pageText))
 
 func writeHTML(w io.Writer, v Conversation) error {
-	entries := v.entries()
-	return page.Execute(w, map[string]any{"Name": render.Printable(v.Name), "Entries": entries,
-		"Faces": v.faces(entries), "At": time.Now().In(v.zone()).Format("2 January 2006, 15:04")})
-}
-
-// face is an author's avatar.
-type face struct {
-	No      int // from 1
-	Picture template.URL
-}
-
-// faces returns each author's avatar once, and sets Face in the entries.
-func (v Conversation) faces(entries []entry) (all []face) {
-	of := map[ident.AccountID]int{}
-	for i := range entries {
-		from := entries[i].From
-		if _, known := of[from]; !known {
-			of[from] = 0
-			if b := inline(v.Picture(from)); b != "" {
-				of[from] = len(all) + 1
-				all = append(all, face{of[from], b})
+	if err := page.ExecuteTemplate(w, "head", render.Printable(v.Name)); err != nil {
+		return err
+	}
+	faces := map[ident.AccountID]int{}
+	avatars, count := 0, 0
+	err := v.eachEntry(func(e *entry) error {
+		count++
+		if _, known := faces[e.From]; !known { // an avatar is written once, before its first message
+			faces[e.From] = 0
+			if e.Picture = inline(v.Picture(e.From)); e.Picture != "" {
+				avatars++
+				faces[e.From] = avatars
 			}
 		}
-		entries[i].Face = of[from]
+		e.Face = faces[e.From]
+		return page.ExecuteTemplate(w, "entry", e)
+	})
+	if err != nil {
+		return err
 	}
-	return all
+	return page.ExecuteTemplate(w, "foot", map[string]any{"Count": count, "At": time.Now().In(v.zone()).Format("2 January 2006, 15:04")})
 }
 
 // inline returns a picture as a data URL, or "" if browsers cannot show it.
@@ -261,7 +265,7 @@ func markdown(s string) string {
 
 func writeMarkdown(w io.Writer, v Conversation) error {
 	fmt.Fprintf(w, "# %s\n", markdown(render.Printable(v.Name)))
-	for _, e := range v.entries() {
+	return v.eachEntry(func(e *entry) error {
 		if e.Day != "" {
 			fmt.Fprintf(w, "\n## %s\n", e.Day)
 		}
@@ -271,7 +275,7 @@ func writeMarkdown(w io.Writer, v Conversation) error {
 		}
 		if e.Notice != nil {
 			fmt.Fprintf(w, "\n%s *%s*\n", e.Time, markdown(e.Text))
-			continue
+			return nil
 		}
 		fmt.Fprintf(w, "\n%s **%s**%s\n", e.Time, markdown(e.Who), marks)
 		// In a block quote, no line can escape from the message. A backslash breaks the line.
@@ -296,6 +300,6 @@ func writeMarkdown(w io.Writer, v Conversation) error {
 			}
 			fmt.Fprintf(w, "[%s](%s)\n", markdown(render.Printable(f.Path)), f.URL)
 		}
-	}
-	return nil
+		return nil
+	})
 }

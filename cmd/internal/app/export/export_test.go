@@ -1,6 +1,7 @@
 package export
 
 import (
+	"context"
 	"encoding/base64"
 	"errors"
 	"os"
@@ -17,17 +18,16 @@ import (
 
 func TestForeignTextIsEscaped(t *testing.T) {
 	bad := "<script>alert(1)</script>\n# no title\n12. no list\n![x](https://evil.example/a.png)\x1b[31m\u202e"
-	v := Conversation{Name: bad, Called: func(ident.AccountID) string { return bad }, Messages: []client.Message{
+	v := Conversation{Name: bad, Called: func(ident.AccountID) string { return bad }, Messages: listed([]client.Message{
 		{ID: ident.MessageID{1}, Text: bad, SentAt: time.Unix(1, 0),
 			Link:        &client.Link{URL: bad, Title: bad, About: bad, Picture: []byte("\xff\xd8\xff")},
-			Attachments: []client.Attachment{{Name: bad}},
+			Attachments: []client.Attachment{{Name: bad, Type: "image/png"}},
 			Reactions:   []client.Reaction{{Emoji: "<b>"}}},
 		{ID: ident.MessageID{2}, Text: "second", SentAt: time.Unix(1e6, 0), Mine: true,
 			ReplyTo: &ident.MessageID{1}},
-	}}
+	})}
 	v.Picture = func(of ident.AccountID) []byte { return []byte(bad) }
 	dir := filepath.Join(t.TempDir(), "new", "dir")
-	v.Messages[0].Attachments[0].Type = "image/png"
 	v.Save = func(_ client.Attachment, dir string) string { return filepath.Join(dir, `a".png`) }
 	for format, never := range map[string]string{
 		"html":  `<script|<b>|src="[^fd]|\x1b|\x{202e}`,
@@ -67,8 +67,8 @@ func TestPagesShowAuthorsAndLinks(t *testing.T) {
 			}
 			return []byte("<svg onload=alert(1)>")
 		},
-		Messages: []client.Message{{From: bob, Link: seen, Request: true}, {From: alice, Link: seen},
-			{From: alice}}}
+		Messages: listed([]client.Message{{From: bob, Link: seen, Request: true}, {From: alice, Link: seen},
+			{From: alice}})}
 	var b strings.Builder
 	if err := writeHTML(&b, v); err != nil {
 		t.Fatal(err)
@@ -89,8 +89,8 @@ func TestTextIsKeptAndFilesAreLinked(t *testing.T) {
 	v := Conversation{Called: func(ident.AccountID) string { return "bob" },
 		Picture: func(ident.AccountID) []byte { return nil },
 		Save:    func(f client.Attachment, dir string) string { return filepath.Join(dir, f.Name) },
-		Messages: []client.Message{{Text: "if x:\r\n  y " + flag,
-			Attachments: []client.Attachment{{Name: "PO#42 (50%?).png", Type: "image/png"}}}}}
+		Messages: listed([]client.Message{{Text: "if x:\r\n  y " + flag,
+			Attachments: []client.Attachment{{Name: "PO#42 (50%?).png", Type: "image/png"}}}})}
 	const link = "files/PO%2342%20%2850%25%3F%29.png"
 	for format, parts := range map[string][]string{
 		"html":  {"if x:\n  y " + flag, `href="` + link, `src="` + link},
@@ -103,6 +103,20 @@ func TestTextIsKeptAndFilesAreLinked(t *testing.T) {
 			if !strings.Contains(string(b), want) {
 				t.Errorf("%s: got %v and no %q in\n%s", format, err, want, b)
 			}
+		}
+	}
+}
+
+func TestExportThatCannotReadEveryMessageLeavesNoFile(t *testing.T) {
+	v := conversationOf(nil)
+	v.Messages = func(yield func(client.Message, error) bool) {
+		_ = yield(client.Message{Text: "first"}, nil) && yield(client.Message{}, context.Canceled)
+	}
+	for format := range Formats {
+		dir := t.TempDir()
+		_, err := Write(dir, format, v)
+		if left, _ := os.ReadDir(dir); !errors.Is(err, context.Canceled) || len(left) > 0 {
+			t.Errorf("%s: got %v and the files %v, want the error and none", format, err, left)
 		}
 	}
 }

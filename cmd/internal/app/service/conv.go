@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
@@ -217,10 +216,8 @@ func (s *Service) Export(ctx context.Context,
 	if err != nil {
 		return out, err
 	}
-	v, err := s.exportable(ctx, c, id)
-	if err != nil {
-		return out, err
-	}
+	var counted sessionapi.Export
+	v := s.exportable(ctx, c, id, &counted)
 	if r.Files {
 		v.Save = func(f client.Attachment, dir string) string {
 			path, err := c.SaveAttachment(ctx, f, dir)
@@ -235,28 +232,36 @@ func (s *Service) Export(ctx context.Context,
 	if err != nil {
 		return out, wrap("conv export", err)
 	}
-	path = filepath.Join(r.Out, filepath.Base(path))
-	return changed(sessionapi.Export{File: path, Messages: len(v.Messages), Omitted: v.Omitted}, "%s in %s",
-		render.Count(len(v.Messages), "message"), path)
+	counted.File = filepath.Join(r.Out, filepath.Base(path))
+	return changed(counted, "%s in %s", render.Count(counted.Messages, "message"), counted.File)
 }
 
 // exportable returns a conversation's messages, with the names and pictures of their authors. It omits those that
-// disappear, because an export would outlast them.
-func (s *Service) exportable(ctx context.Context, c *client.Client, id ident.Peer) (v export.Conversation, err error) {
-	v = export.Conversation{Name: refs.PeerLabel(ctx, c, id), Called: refs.NamesIn(ctx, c, id), Zone: s.cfg.Zone,
+// disappear, because an export would outlast them. Reading the messages counts them in counted.
+func (s *Service) exportable(ctx context.Context, c *client.Client, id ident.Peer, counted *sessionapi.Export) export.Conversation {
+	v := export.Conversation{Name: refs.PeerLabel(ctx, c, id), Called: refs.NamesIn(ctx, c, id), Zone: s.cfg.Zone,
 		Failures: s.sess.Failures(),
 		Picture: func(id ident.AccountID) []byte {
 			b, _ := c.Contact(id).Picture(ctx) // the page works without it
 			return b
 		}}
-	all, err := c.Messages(ctx, client.Filter{Conversation: id.String()})
-	v.Messages = slices.DeleteFunc(all, func(m client.Message) bool { return m.Disappears })
-	v.Omitted = len(all) - len(v.Messages)
-	if v.Omitted > 0 {
-		s.warn(reason.Of(reason.DisappearingOmitted, "count", v.Omitted), "the export leaves out %s",
-			render.Count(v.Omitted, "disappearing message"))
+	v.Messages = func(yield func(client.Message, error) bool) {
+		for m, err := range c.Conversation(id).All(ctx) {
+			if m.Disappears {
+				counted.Omitted++
+				continue
+			}
+			if !yield(m, err) {
+				return
+			}
+			counted.Messages++
+		}
+		if counted.Omitted > 0 {
+			s.warn(reason.Of(reason.DisappearingOmitted, "count", counted.Omitted), "the export leaves out %s",
+				render.Count(counted.Omitted, "disappearing message"))
+		}
 	}
-	return v, err
+	return v
 }
 
 // ExportArchive writes a conversation to w as a ZIP file with an HTML page and the attachments. Those of a message
@@ -266,10 +271,7 @@ func (s *Service) ExportArchive(ctx context.Context, id ident.Peer, w io.Writer)
 	if err != nil {
 		return err
 	}
-	v, err := s.exportable(ctx, c, id)
-	if err != nil {
-		return err
-	}
+	v := s.exportable(ctx, c, id, new(sessionapi.Export))
 	about, _ := c.Conversation(id).Get(ctx) // it may have no message
 	return export.WriteArchive(w, v, func(f client.Attachment) io.ReadCloser {
 		if about.Request {
