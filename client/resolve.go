@@ -96,9 +96,9 @@ func (c *Client) pastGroups(ctx context.Context) ([]NamedPeer, error) {
 }
 
 func (c *Client) groupsThatAre(ctx context.Context, status ...GroupStatus) (out []NamedPeer, err error) {
-	all, err := c.Groups(ctx)
+	all, err := c.groups.Titles(ctx)
 	for _, g := range all {
-		if slices.Contains(status, g.Status) {
+		if slices.Contains(status, GroupStatus(g.Status)) {
 			out = append(out, NamedPeer{g.ID, naming.Called{Name: g.Name, Known: g.Known}})
 		}
 	}

@@ -14,6 +14,11 @@ import (
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
+// Titles calls [view.Viewer.Titles].
+func (c *Groups) Titles(ctx context.Context) ([]View, error) {
+	return c.viewer.Titles(ctx)
+}
+
 // All calls [view.Viewer.All].
 func (c *Groups) All(ctx context.Context) ([]View, error) {
 	return c.viewer.All(ctx)

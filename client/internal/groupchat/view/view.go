@@ -29,11 +29,11 @@ func New(e *member.Engine, a *advice.Advisor) *Viewer { return &Viewer{e, a} }
 
 // ViewOf returns the View of g.
 func (c *Viewer) ViewOf(tx *store.Tx, g *member.Group) View {
-	out := View{ID: c.ConversationOf(tx, g.ID), Status: g.View.Status, Name: g.Name, Known: g.Name,
-		Warning: g.Warning, Cause: g.View.Cause, Stranded: c.StrandingOf(tx, g), AdminWait: c.adminWait(tx, g)}
-	if known, ok := c.Core.Docs(tx).Get(devicesync.GroupKnown, string(g.ID[:])); ok {
-		out.Known = naming.Clean(string(known))
-	}
+	out := c.titleOf(tx, g)
+	out.Warning = g.Warning
+	out.Cause = g.View.Cause
+	out.Stranded = c.StrandingOf(tx, g)
+	out.AdminWait = c.adminWait(tx, g)
 	if in := g.Invitation(); in != nil {
 		out.Invitation = &Invitation{From: in.Inviter, Name: naming.Clean(in.Name), Expires: in.NotAfter.Time()}
 		if in.Door && !in.Bound {
@@ -184,14 +184,27 @@ func (c *Viewer) View(ctx context.Context, id ident.GroupID) (out View, err erro
 }
 
 // All returns all groups known to this account except declined ones, newest first.
-func (c *Viewer) All(ctx context.Context) (out []View, err error) {
+func (c *Viewer) All(ctx context.Context) ([]View, error) { return c.all(ctx, c.ViewOf) }
+
+// Titles is like All, but sets only the ID, the status and the names, whose cost does not depend on the members.
+func (c *Viewer) Titles(ctx context.Context) ([]View, error) { return c.all(ctx, c.titleOf) }
+
+func (c *Viewer) titleOf(tx *store.Tx, g *member.Group) View {
+	out := View{ID: c.ConversationOf(tx, g.ID), Status: g.View.Status, Name: g.Name, Known: g.Name}
+	if known, ok := c.Core.Docs(tx).Get(devicesync.GroupKnown, string(g.ID[:])); ok {
+		out.Known = naming.Clean(string(known))
+	}
+	return out
+}
+
+func (c *Viewer) all(ctx context.Context, viewOf func(*store.Tx, *member.Group) View) (out []View, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	err = c.Core.View(func(tx *store.Tx) error {
 		for g := range c.Stored(tx) {
 			if g.View.Status != membership.Outside && c.Shown(tx, g.ID) {
-				out = append(out, c.ViewOf(tx, g))
+				out = append(out, viewOf(tx, g))
 			}
 		}
 		return tx.Err()

@@ -3,7 +3,6 @@ package refs
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
@@ -18,19 +17,31 @@ import (
 // Member resolves a name, an ID or an ID prefix for a current or future member of g. Contacts outside the
 // group are candidates too, so that a member cannot impersonate one.
 func (f Finder) Member(ctx context.Context, g client.Group, s string) (ident.AccountID, error) {
-	people := PeopleOf(ctx, f.Client, g)
-	if username.HasMark(s) {
-		return f.Account(ctx, s)
-	}
-	contacts, err := f.Client.People(ctx)
+	people, err := f.withContacts(ctx, PeopleOf(ctx, f.Client, g))
 	if err != nil {
 		return ident.AccountID{}, err
 	}
+	return f.memberAmong(ctx, g, people, s)
+}
+
+// withContacts returns people, followed by the contacts who are not among them.
+func (f Finder) withContacts(ctx context.Context, people []Named) ([]Named, error) {
+	contacts, err := f.Client.People(ctx)
+	listed := make(map[ident.AccountID]bool, len(people))
+	for _, p := range people {
+		listed[p.ID] = true
+	}
 	for _, p := range contacts {
-		id := p.ID.(ident.AccountID)
-		if !slices.ContainsFunc(people, func(in Named) bool { return in.ID == id }) {
+		if id := p.ID.(ident.AccountID); !listed[id] {
 			people = append(people, Named{id, p.Called})
 		}
+	}
+	return people, err
+}
+
+func (f Finder) memberAmong(ctx context.Context, g client.Group, people []Named, s string) (ident.AccountID, error) {
+	if username.HasMark(s) {
+		return f.Account(ctx, s)
 	}
 	switch found := peopleCalled(people, s); len(found) {
 	case 0:
@@ -74,6 +85,11 @@ func peopleCalled(people []Named, s string) (found []Named) {
 // Members calls Member for each name.
 func (f Finder) Members(ctx context.Context, g client.Group,
 	all []string) (out []ident.AccountID, err error) {
-	return List(ctx, f, all, func(ctx context.Context, s string) (ident.AccountID, error) { return f.Member(ctx, g, s) },
-		PeopleOf(ctx, f.Client, g)...)
+	members := PeopleOf(ctx, f.Client, g)
+	people, err := f.withContacts(ctx, members)
+	if err != nil {
+		return nil, err
+	}
+	return List(ctx, f, all, func(ctx context.Context, s string) (ident.AccountID, error) { return f.memberAmong(ctx, g, people, s) },
+		members...)
 }
