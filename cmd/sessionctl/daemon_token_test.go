@@ -99,6 +99,14 @@ func TestTokensEnforceTheirScopes(t *testing.T) {
 	if got := fmt.Sprint(term.do("-p", "alice", "group", "show", "team")); !strings.Contains(got, link) {
 		t.Errorf("group show: got %s, want the link for the owner", got)
 	}
+	term.do("-p", "alice", "events", "read", "hook", "--max", "1")
+	term.do("-p", "alice", "events", "attempt", "hook", "1000", "--cause", "post to /SECRET")
+	if got := fmt.Sprint(request(t, url, reads, "daemon.status", "{}")); !strings.Contains(got, "pid") || strings.Contains(got, "SECRET") {
+		t.Errorf("daemon.status: got %s, want it without the failures of consumers", got)
+	}
+	if got := fmt.Sprint(request(t, url, token("admin", "--scope", "admin"), "daemon.status", "{}")); !strings.Contains(got, "SECRET") {
+		t.Errorf("daemon.status: got %s, want the failure for an admin", got)
+	}
 	b, err := os.ReadFile(term.home + "/profiles/alice/tokens")
 	if err != nil || bytes.Contains(b, []byte(reads)) {
 		t.Errorf("got %s, %v, want hashes alone", b, err)

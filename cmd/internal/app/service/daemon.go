@@ -42,6 +42,9 @@ func (s *Service) DaemonStatus(ctx context.Context, _ sessionapi.NoParams) (sess
 		return sessionapi.DaemonStatus{}, s.NoDaemon("daemon status")
 	}
 	status := s.cfg.Daemon.Status()
+	if restricted(s.token) { // it cannot list hooks or consumers, and a cause can hold the secret in a webhook's URL
+		return status, nil
+	}
 	consumers, err := s.ListConsumers(ctx, sessionapi.NoParams{})
 	for _, c := range consumers {
 		status.Failing = append(status.Failing, sessionapi.ConsumerOf(c).Failing...)
