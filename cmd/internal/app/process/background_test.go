@@ -57,21 +57,29 @@ func TestScriptThatDoesNotSucceedEndsWithItsJobs(t *testing.T) {
 }
 
 func TestScriptEndsWithTheProcessThatRunsIt(t *testing.T) {
-	if dir := os.Getenv("SCRIPT_DIR"); dir != "" {
-		t.Fatal(Script{Line: `(exec 3>alive; echo started; sleep 86400) & wait`, Dir: dir}.Run(t.Context(), os.Stdout, os.Stderr))
+	// The process is killed once the script has written to its standard output. What it writes to the other one cancels it.
+	for name, line := range map[string]string{
+		"running":       `(exec 3>alive; echo started; sleep 86400) & wait`,
+		"after-SIGTERM": `exec 3>alive; trap "" TERM; sleep 86400 & trap "echo stopping" TERM; echo started >&2; wait; wait`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if dir := os.Getenv("SCRIPT_DIR"); dir != "" {
+				t.Fatal(Script{Line: line, Dir: dir}.Run(ctx, os.Stdout, onWrite(cancel)))
+			}
+			testenv.Long(t)
+			dir := t.TempDir()
+			ended := watchPipe(t, filepath.Join(dir, "alive"))
+			cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+t.Name()+"$")
+			cmd.Env = append(os.Environ(), "SCRIPT_DIR="+dir)
+			cmd.Stdout = onWrite(cancel)
+			if err := cmd.Run(); cmd.ProcessState.Exited() {
+				t.Fatalf("got %v, want the process killed", err)
+			}
+			<-ended
+		})
 	}
-	testenv.Long(t)
-	dir := t.TempDir()
-	ended := watchPipe(t, filepath.Join(dir, "alive"))
-	ctx, kill := context.WithCancel(t.Context())
-	defer kill()
-	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+t.Name()+"$")
-	cmd.Env = append(os.Environ(), "SCRIPT_DIR="+dir)
-	cmd.Stdout = onWrite(kill)
-	if err := cmd.Run(); cmd.ProcessState.Exited() {
-		t.Fatalf("got %v, want the process killed", err)
-	}
-	<-ended
 }
 
 // watchPipe makes a named pipe. The channel is closed when the last process that has opened it for writing has ended.
