@@ -79,7 +79,7 @@ func (a *app) readEvents(svc *service.Service, ctx context.Context, r sessionapi
 	if err != nil || len(events) > 0 || r.Wait == 0 {
 		return events, err
 	}
-	if outage := a.Unreachable(ctx); outage != nil {
+	if outage := a.Unreachable(ctx, r.Wait); outage != nil {
 		return nil, session.NetworkError("events read", outage, a.NetworkHints()...)
 	}
 	return nil, nil

@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/lab/memnet"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
@@ -119,4 +120,11 @@ func TestWaitBelievesADaemonThatCannotConnect(t *testing.T) {
 			t.Errorf("exit code %d: got %+v, %t, want no available mailbox and %t", exit, m, ok, want)
 		}
 	}
+}
+
+func TestWaitForEventsThatEndsBeforeTheConnectionIsNoOutage(t *testing.T) {
+	onCall(t, func(s simulatedShell, _ string) {
+		s.w.Net.Shape(memnet.Quality{Delay: 10 * time.Millisecond}, "user")
+		s.says("events read archive --wait 1ms", cli.ExitOK, "")
+	})
 }

@@ -19,13 +19,13 @@ const (
 	lastCheck = 350 * time.Millisecond
 	// lastProbe replaces it if the client is still connecting, and includes a probe of the nodes.
 	lastProbe = 800 * time.Millisecond
-	// connectTime is the longest timeout that can end before a client has connected to a working cluster.
+	// connectTime is the longest wait that can end before a client has connected to a working cluster.
 	connectTime = 10 * time.Second
 )
 
 // Unreachable returns why the running client cannot receive, or nil if it has no sign of an outage. Call it after a wait that has
-// brought nothing.
-func (s *Session) Unreachable(ctx context.Context) error {
+// brought nothing, with its length.
+func (s *Session) Unreachable(ctx context.Context, waited time.Duration) error {
 	if s.Client == nil || s.ran == nil && !s.Forwarded {
 		return nil
 	}
@@ -33,7 +33,7 @@ func (s *Session) Unreachable(ctx context.Context) error {
 		return known
 	}
 	online, limit := isOnline(s.Client), lastCheck
-	if !online && cmp.Or(s.Timeout, DefaultTimeout) >= connectTime {
+	if !online && waited >= connectTime {
 		return explainTimeout(context.DeadlineExceeded)
 	}
 	if !online {
@@ -59,7 +59,7 @@ func (s *Session) explainOutage(ctx context.Context, err error) error {
 	e := cli.Describe(err)
 	outage := s.outageBehind(err)
 	if outage == nil && e.Exit == cli.ExitTimeout {
-		outage = s.Unreachable(ctx)
+		outage = s.Unreachable(ctx, cmp.Or(s.Timeout, DefaultTimeout))
 	}
 	if outage == nil {
 		return err
