@@ -25,7 +25,7 @@ give --strangers, or name the sender or the chat.`,
 		GroupID: "talk",
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			for _, name := range []string{"in", "from", "since", "reply-to"} {
+			for _, name := range []string{"expect", "in", "from", "since", "reply-to"} {
 				// An unset shell variable must not select every message.
 				if f := cmd.Flag(name); f.Changed && f.Value.String() == "" {
 					return cli.Usage("receive: --%s is empty", name)

@@ -48,6 +48,7 @@ func TestReceiveFiltersLeaveTheRestForLater(t *testing.T) {
 		s.says("receive --expect ^ACK", cli.ExitTimeout, "got 0 of 1")
 		s.says("receive --expect ^ACK --timeout 1ms", cli.ExitTimeout, "got 0 of 1") // ends before the connection is made
 		s.says("receive --from=", cli.ExitUsage, "--from is empty")
+		s.says("receive --expect=", cli.ExitUsage, "--expect is empty")
 		s.says("receive --from me", cli.ExitUsage, "messages of others")
 		s.says("receive --expect ^ACK --strangers", cli.ExitOK, "ACK-stranger")
 	})
