@@ -64,6 +64,12 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 	if err := ctx.Err(); err != nil {
 		return Scheduled{}, err
 	}
+	if err := c.checkOutgoing(peer, &m); err != nil {
+		return Scheduled{}, err
+	}
+	if s, err := c.scheduledBefore(ctx, peer, m); err != nil || s.Existed { // even if its time has passed since
+		return s, err
+	}
 	switch files, now := len(m.Files)+len(m.Forward) > 0, c.core.Net.Now(); {
 	case !at.After(now):
 		return Scheduled{}, fault.New(fault.Invalid, op, "%s has passed", at.Format(time.RFC3339)).
@@ -75,12 +81,6 @@ func (c *Client) Schedule(ctx context.Context, peer ident.Peer, m Outgoing, at t
 	case files && m.Keep != 0 && at.Sub(now) >= m.Keep:
 		return Scheduled{}, fault.New(fault.Invalid, op, "the message's files would have expired by then").
 			Because(reason.FilesScheduledLate)
-	}
-	if err := c.checkOutgoing(peer, &m); err != nil {
-		return Scheduled{}, err
-	}
-	if s, err := c.scheduledBefore(ctx, peer, m); err != nil || s.Existed {
-		return s, err
 	}
 	if err := c.core.View(func(tx *store.Tx) error { return c.mayPost(tx, op, peer) }); err != nil {
 		return Scheduled{}, err

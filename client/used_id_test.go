@@ -73,3 +73,22 @@ func TestIDOfAMessageThatIsGoneSendsNothingAndSaysSo(t *testing.T) {
 		}
 	})
 }
+
+func TestScheduledMessageCanBeRepeatedAfterItsTime(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		alice, _ := create(t, m, "Alice")
+		bob, _ := create(t, m, "Bob")
+		out := client.Outgoing{ID: ident.MessageID{1}, Text: "standup"}
+		at := time.Now().Add(time.Minute)
+		_, err := alice.Schedule(patient(t), bob.id(), out, at)
+		must(t, err)
+		time.Sleep(time.Hour)
+		if s, err := alice.Schedule(patient(t), bob.id(), out, at); err != nil || !s.Existed {
+			t.Errorf("got %+v, %v; want it to exist", s, err)
+		}
+		out.ID = ident.MessageID{2}
+		if _, err := alice.Schedule(patient(t), bob.id(), out, at); !errors.Is(err, client.ErrInvalid) {
+			t.Errorf("a new message: got %v, want ErrInvalid", err)
+		}
+	})
+}
