@@ -46,7 +46,8 @@ func (c *Client) sentBefore(tx *store.Tx, peer ident.Peer, m *Outgoing) (Sent, e
 		return Sent{}, err
 	}
 	body, _ := content.DecodeBody(old.Body)
-	err = c.checkRepeats(tx, peer, m, oldPeer, &Outgoing{Text: old.Text, files: content.Attachments(body)})
+	first := Outgoing{Text: old.Text, files: content.Attachments(body), poll: textOf(body).GetPoll()}
+	err = c.checkRepeats(tx, peer, m, oldPeer, &first)
 	if errors.Is(err, errOtherContent) && (old.Edited || old.Deleted) {
 		err = errUsedID(m.ID, ErrChangedSince)
 	}
@@ -85,14 +86,15 @@ func (c *Client) scheduledBefore(ctx context.Context, peer ident.Peer, m Outgoin
 	return s, err
 }
 
-// checkRepeats returns an error unless m to peer has the recipient, the text and the files of first. The message that it quotes
-// does not count, because a reference such as "the last one" changes between attempts.
+// checkRepeats returns an error unless m to peer has the recipient, the text, the poll and the files of first. The message that it
+// quotes does not count, because a reference such as "the last one" changes between attempts.
 func (c *Client) checkRepeats(tx *store.Tx, peer ident.Peer, m *Outgoing, firstPeer ident.Peer, first *Outgoing) error {
 	if c.chatOf(tx, peer) != c.chatOf(tx, firstPeer) {
 		return errUsedID(m.ID, errOtherPeer)
 	}
 	sameFile := func(a, b *bodyv1.Attachment) bool { return bytes.Equal(a.GetDigest(), b.GetDigest()) }
-	if m.Text != first.Text || !slices.EqualFunc(m.files, first.files, sameFile) {
+	samePoll := (m.poll == nil) == (first.poll == nil) && m.poll.GetMultiple() == first.poll.GetMultiple() // the text has the rest
+	if m.Text != first.Text || !samePoll || !slices.EqualFunc(m.files, first.files, sameFile) {
 		return errUsedID(m.ID, errOtherContent)
 	}
 	return nil

@@ -92,3 +92,34 @@ func TestScheduledMessageCanBeRepeatedAfterItsTime(t *testing.T) {
 		}
 	})
 }
+
+func TestUsedIDRepeatsOnlyItsOwnPoll(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		alice, _ := create(t, m, "Alice")
+		bob, _ := create(t, m, "Bob")
+		poll := func(id byte, multiple bool) client.Outgoing {
+			out := whichDay()
+			out.ID = ident.MessageID{id}
+			out.Poll.Multiple = multiple
+			return out
+		}
+		_, err := alice.Send(patient(t), bob.id(), poll(1, false))
+		must(t, err)
+		at := time.Now().Add(time.Hour)
+		_, err = alice.Schedule(patient(t), bob.id(), poll(2, false), at)
+		must(t, err)
+		for _, id := range []byte{1, 2} {
+			if s, err := alice.Schedule(patient(t), bob.id(), poll(id, false), at); err != nil || !s.Existed {
+				t.Errorf("poll %d again: got %+v, %v; want it to exist", id, s, err)
+			}
+			for what, other := range map[string]client.Outgoing{
+				"with several answers": poll(id, true),
+				"as a text":            {ID: ident.MessageID{id}, Text: whichDayText},
+			} {
+				if _, err := alice.Send(patient(t), bob.id(), other); !errors.Is(err, client.ErrExists) {
+					t.Errorf("poll %d %s: got %v, want ErrExists", id, what, err)
+				}
+			}
+		}
+	})
+}
