@@ -39,7 +39,7 @@ replay". Each failure is printed, and shown by "daemon status". Even after a cra
 message is handled at least once and answered once.
 
 An attempt has five minutes, or --timeout. A command that fails, exceeds that limit or
-loses its bot is ended with all processes that it has started. SESSIONCTL_PROFILE and
+loses its bot is ended with its whole process group. SESSIONCTL_PROFILE and
 SESSIONCTL_HOME name the bot's profile in its environment.
 
 Webhooks carry a Standard Webhooks signature made with the secret in --secret-file. The
