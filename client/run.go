@@ -68,6 +68,14 @@ func (c *Client) Run(ctx context.Context) error {
 	return runEnded(err)
 }
 
+// StayOffline declares that the program does not call Run for now, so that no call waits for it. A change of a group then
+// returns once it is queued, as a message does; see [Group.Pending]. Calls that need the cluster's answer fail with
+// Unavailable. Call resume before Run.
+func (c *Client) StayOffline() (resume func()) {
+	c.core.Link.Fail(core.ErrOffline)
+	return c.core.Link.Reset
+}
+
 // runEnded returns Run's result for err: nil if the context ended.
 func runEnded(err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {

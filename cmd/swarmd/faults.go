@@ -36,9 +36,13 @@ replaces the previous one, and lasts until "heal" or a restart. Clients still re
 		return node.Fault{ClockMS: ahead.Milliseconds()}, nil
 	})
 	clock.Flags().DurationVar(&ahead, "ahead", 0, "offset from the machine's clock; negative is behind")
+	var from []string
+	cut := a.faultVerb("cut", "Disconnect the node from the other nodes", func() (node.Fault, error) {
+		return node.Fault{Cut: len(from) == 0, From: from}, nil
+	})
+	cut.Flags().StringSliceVar(&from, "from", nil, "only from the nodes with these names or IP addresses: `HOST,HOST`")
 	cmd.AddCommand(
-		a.faultVerb("cut", "Disconnect the node from the other nodes",
-			func() (node.Fault, error) { return node.Fault{Cut: true}, nil }),
+		cut,
 		a.faultVerb("heal", "Remove all injected faults", func() (node.Fault, error) { return node.Fault{}, nil }),
 		slow,
 		clock,
@@ -107,8 +111,8 @@ func (a *app) faultShow() *cobra.Command {
 
 func (a *app) printFault(cmd *cobra.Command, f node.Fault) error {
 	if a.json {
-		return cli.WriteJSON(cmd.OutOrStdout(), "fault",
-			map[string]any{"cut": f.Cut, "delay_ms": f.DelayMS, "loss": f.Loss, "clock_ms": f.ClockMS})
+		return cli.WriteJSON(cmd.OutOrStdout(), "fault", map[string]any{"cut": f.Cut, "from": append([]string{}, f.From...),
+			"delay_ms": f.DelayMS, "loss": f.Loss, "clock_ms": f.ClockMS})
 	}
 	_, err := fmt.Fprintln(cmd.OutOrStdout(), "the node", describeFault(f))
 	return err
@@ -119,6 +123,9 @@ func describeFault(f node.Fault) string {
 	var parts []string
 	if f.Cut {
 		parts = append(parts, "is cut off from the other nodes")
+	}
+	if len(f.From) > 0 {
+		parts = append(parts, "is cut off from "+strings.Join(f.From, ", "))
 	}
 	if f.DelayMS > 0 {
 		parts = append(parts, fmt.Sprintf("delays its traffic to other nodes by %s",

@@ -22,7 +22,7 @@
 x-node: &node
   # `init` builds the image. Anyone could publish one of this name, so do not pull it: docker-compose 1.29 ignores
   # pull_policy, and would on `pull`, or with --no-deps before the first build.
-  image: starling/swarmd:local
+  image: starling/swarmd:test-${COMPOSE_PROJECT_NAME:-compose}
   pull_policy: never
   command: ["run", "--config", "/node/swarmd.yaml"]
   environment: &environment
@@ -47,7 +47,7 @@ x-node: &node
 
 services:
   init:
-    image: starling/swarmd:local
+    image: starling/swarmd:test-${COMPOSE_PROJECT_NAME:-compose}
     pull_policy: never
     build:
       context: ../..

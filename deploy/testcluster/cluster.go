@@ -25,6 +25,8 @@ type cluster struct {
 	out     string // holds the cluster file and the profiles
 	project string
 
+	stdin          io.Reader
+	terminal       bool // stdin and stdout are one
 	stdout, stderr io.Writer
 	execute        func(context.Context, command) (string, error)
 	buildWeb       func(context.Context, webapp.BuildOptions) (string, error)
@@ -164,7 +166,11 @@ func (c *cluster) down(ctx context.Context) error {
 	if err := c.findDocker(ctx); err != nil {
 		return err
 	}
-	return c.step("remove the cluster, its data and its profiles", func() error { return c.remove(ctx) })
+	if err := c.step("remove the cluster, its data and its profiles", func() error { return c.remove(ctx) }); err != nil {
+		return err
+	}
+	_, _ = c.docker(ctx, "image", "rm", c.image()) // there may be none, and a failure only costs its space
+	return nil
 }
 
 // remove deletes the containers, the volumes and the files in c.out.

@@ -166,11 +166,13 @@ func TestInterruptEndsTheWait(t *testing.T) {
 
 func TestWrongArgumentsRunNothing(t *testing.T) {
 	m := newMachine(t)
-	for _, args := range []string{"", "start", "up --wbe", "down --web", "down node-1", "slow 3", "halt 3", "--web"} {
+	for _, args := range []string{"", "start", "up --wbe", "down --web", "down node-1", "slow 3", "halt 3", "--web",
+		"exec 1", "partition 1,2", "partition 1 2 3", "test --devices two"} {
 		m.want(args, exitUsage, "Usage:")
 		m.wantCall("docker", false)
 	}
-	for _, args := range []string{"up --nodes 0", "up --nodes 11", "up --port 80", "up --port 65500", "slow 3 200", "slow 3 0s"} {
+	for _, args := range []string{"up --nodes 0", "up --nodes 11", "up --port 80", "up --port 65500", "slow 3 200", "slow 3 0s",
+		"logs --since yesterday", "logs --since=-1m", "exec 1 --"} {
 		m.want(args, exitUsage, "want ")
 		m.wantCall("docker", false)
 	}
@@ -236,4 +238,25 @@ func TestInterruptedIntroductionIsCompleted(t *testing.T) {
 	m.want("up", 0)
 	m.wantCall(" init ", false)
 	m.wantCall("-p ben contact add", true)
+}
+
+func TestEachProjectHasItsOwnImage(t *testing.T) {
+	m := newCluster(t)
+	first := m.images["starling/swarmd:test-compose"]
+	m.project = "second"
+	m.out = t.TempDir()
+	m.program = "2"
+	m.want("up", 0)
+	m.wantCall("COMPOSE_PROJECT_NAME=second ", true)
+	if got := m.images["starling/swarmd:test-second"]; got == "" || got == first {
+		t.Errorf("got the images %v, want another for the second project", m.images)
+	}
+	file, err := os.ReadFile(m.composeFile())
+	if want := "image: starling/swarmd:test-${COMPOSE_PROJECT_NAME:-compose}\n"; err != nil || strings.Count(string(file), want) != strings.Count(string(file), "image:") {
+		t.Errorf("got %v, want %q for each service in:\n%s", err, want, file)
+	}
+	m.want("down", 0)
+	if len(m.images) != 1 || m.images["starling/swarmd:test-compose"] != first {
+		t.Errorf("after down: got the images %v, want only the first project's, unchanged", m.images)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -41,6 +42,9 @@ func (c *cluster) run(ctx context.Context, args []string) int {
 		fmt.Fprintln(c.stderr, "Interrupted.")
 		return exitInterrupted
 	}
+	if status, ok := errors.AsType[passedExit](err); ok {
+		return int(status)
+	}
 	fmt.Fprintln(c.stderr, "error:", err)
 	if !parsed || cmd == root {
 		fmt.Fprint(c.stderr, "\n", cmd.UsageString())
@@ -69,13 +73,15 @@ func (c *cluster) commands() *cobra.Command {
 	root.Flags().Lookup("web").Hidden = true
 	root.AddCommand(
 		c.upCommand(),
-		plainCommand("status", "Show each node's faults, and the cluster as a healthy node sees it", c.status),
+		c.statusCommand(),
 		c.logsCommand(),
+		c.execCommand(),
 		c.testCommand(),
 		nodesCommand("stop", "Shut nodes down", c.stop),
 		nodesCommand("kill", "Kill nodes, as in a crash", c.kill),
 		nodesCommand("start", "Start nodes that are stopped, killed or paused", c.start),
 		nodesCommand("cut", "Cut nodes off from the other nodes; clients still reach them", c.cut),
+		c.partitionCommand(),
 		c.slowCommand(),
 		plainCommand("heal", "Undo all faults, and wait until the cluster is well", c.heal),
 		plainCommand("add", "Add a node", c.add),
@@ -129,11 +135,67 @@ func (c *cluster) upCommand() *cobra.Command {
 	return cmd
 }
 
+func (c *cluster) statusCommand() *cobra.Command {
+	var asJSON bool
+	cmd := plainCommand("status", "Show each node's faults, and the cluster as a healthy node sees it",
+		func(ctx context.Context) error { return c.status(ctx, asJSON) })
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON document")
+	return cmd
+}
+
 func (c *cluster) logsCommand() *cobra.Command {
+	var follow bool
+	var since string
+	cmd := &cobra.Command{
+		Use:     "logs [NODE...]",
+		Short:   "Print the logs of the nodes, merged by time",
+		Example: "  " + c.self() + " logs -f --since 5m node-3",
+		RunE: func(cmd *cobra.Command, names []string) error {
+			from, err := parseSince(since)
+			if err != nil {
+				return err
+			}
+			return c.logs(cmd.Context(), names, from, follow)
+		},
+	}
+	f := cmd.Flags()
+	f.BoolVarP(&follow, "follow", "f", false, "keep printing new lines, also of nodes that restart")
+	f.StringVar(&since, "since", "", "only from `TIME` on: a duration such as 5m, or RFC 3339")
+	return cmd
+}
+
+func (c *cluster) execCommand() *cobra.Command {
+	var asAdmin bool
+	cmd := &cobra.Command{
+		Use:     "exec NODE COMMAND...",
+		Short:   "Run a command of swarmd in a node's container",
+		Example: "  " + c.self() + " exec node-3 swarmd status",
+		Args:    cobra.MinimumNArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			line := args[1:]
+			if line[0] == "--" {
+				line = line[1:]
+			}
+			if len(line) == 0 {
+				return usagef("the command is missing, want one such as: swarmd status")
+			}
+			return c.exec(cmd.Context(), args[0], line, asAdmin)
+		},
+	}
+	cmd.Flags().BoolVar(&asAdmin, "admin", false, "run it beside the cluster's admin key, which no node has")
+	cmd.Flags().SetInterspersed(false) // the flags after NODE are the command's
+	return cmd
+}
+
+func (c *cluster) partitionCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "logs [NODE...]",
-		Short: "Print the logs of the nodes, merged by time",
-		RunE:  func(cmd *cobra.Command, names []string) error { return c.logs(cmd.Context(), names) },
+		Use:     "partition NODE,... NODE,...",
+		Short:   "Cut two sets of nodes off from each other; any others reach both",
+		Example: "  " + c.self() + " partition 1,2 3,4,5",
+		Args:    cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.partition(cmd.Context(), strings.Split(args[0], ","), strings.Split(args[1], ","))
+		},
 	}
 }
 
@@ -169,6 +231,7 @@ while it is cut off. The cluster is healed afterwards, also after a failure or C
 	}
 	f := cmd.Flags()
 	f.BoolVar(&o.quick, "quick", false, "run only four scenarios, with two devices")
+	f.IntSliceVar(&o.devices, "devices", nil, "numbers of devices of an account: `N,N` (default 2,3)")
 	f.BoolVar(&o.faults, "faults", false, "kill and cut the leader of each scenario's mailbox")
 	f.StringVar(&o.junit, "junit", "", "also write the results to `FILE`, for build servers")
 	f.StringVar(&o.seed, "seed", "", "repeat the run that printed seed `N`")

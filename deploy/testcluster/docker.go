@@ -89,21 +89,30 @@ func (c *cluster) composePath(name string) string {
 	return filepath.Join(c.root, "deploy", "compose", name)
 }
 
-// compose runs Compose on the file for a layout, and on the user's override. The files are named because COMPOSE_FILE
-// may select a real node, as in docs/host/containers.md.
 func (c *cluster) compose(ctx context.Context, l layout, args ...string) (string, error) {
-	if err := c.writeComposeFile(l); err != nil {
+	cmd, err := c.composeCommand(l, args...)
+	if err != nil {
 		return "", err
+	}
+	return c.execute(ctx, cmd)
+}
+
+// composeCommand returns a command of Compose for a layout's file and the user's override. The files are named because
+// COMPOSE_FILE may select a real node, as in docs/host/containers.md.
+func (c *cluster) composeCommand(l layout, args ...string) (command, error) {
+	if err := c.writeComposeFile(l); err != nil {
+		return command{}, err
 	}
 	options := []string{"--project-name", c.project, "--file", c.composeFile(), "--project-directory", c.composePath("")}
 	override := c.composePath("docker-compose.override.yml")
 	if _, err := os.Stat(override); err == nil {
 		options = append(options, "--file", override)
 	}
-	return c.execute(ctx, command{
+	return command{
 		args: slices.Concat(c.composeTool, options, args),
-		env:  []string{"STARLING_OUT=" + c.out, "COMPOSE_REMOVE_ORPHANS=false", enginePlatform},
-	})
+		env: []string{"COMPOSE_PROJECT_NAME=" + c.project, "STARLING_OUT=" + c.out,
+			"COMPOSE_REMOVE_ORPHANS=false", enginePlatform},
+	}, nil
 }
 
 // enginePlatform clears a user's choice of another platform than the engine's, for which the programs are compiled.

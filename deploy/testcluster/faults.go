@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -67,6 +69,44 @@ func (c *cluster) cutNode(ctx context.Context, n *node) error {
 	return nil
 }
 
+// partition cuts two sets of nodes off from each other. Both sides drop the traffic, so it outlasts the restart of one node.
+func (c *cluster) partition(ctx context.Context, left, right []string) error {
+	nodes, err := c.survey(ctx)
+	if err != nil {
+		return err
+	}
+	var sides [2][]*node
+	for i, names := range [][]string{left, right} {
+		if sides[i], err = choose(nodes, names); err != nil {
+			return err
+		}
+	}
+	for _, n := range sides[0] {
+		if slices.Contains(sides[1], n) {
+			return usagef("%s is on both sides", n.name)
+		}
+	}
+	for _, n := range slices.Concat(sides[0], sides[1]) {
+		if n.state != running || n.silent || len(n.lostNetworks()) > 0 { // the others could not look up its address
+			return fmt.Errorf("partition the nodes: %s is %s\ntry: %s heal", n.name, n.summary(), c.self())
+		}
+	}
+	for i, side := range sides {
+		var hosts []string
+		for _, other := range sides[1-i] {
+			hosts = append(hosts, other.name, peerName(other.number))
+		}
+		for _, n := range side {
+			if err := c.inject(ctx, n, "cut", "--from", strings.Join(hosts, ",")); err != nil {
+				return fmt.Errorf("%w\ntry: %s heal", err, c.self())
+			}
+			c.sayReplaced(n, injected{From: hosts})
+		}
+	}
+	c.say("cut %s off from %s; clients still reach them all", strings.Join(namesOf(sides[0]), ", "), strings.Join(namesOf(sides[1]), ", "))
+	return nil
+}
+
 func (c *cluster) slow(ctx context.Context, name string, delay time.Duration) error {
 	return c.each(ctx, []string{name}, func(ctx context.Context, n *node) error {
 		if err := c.inject(ctx, n, "slow", "--latency", delay.String()); err != nil {
@@ -80,8 +120,8 @@ func (c *cluster) slow(ctx context.Context, name string, delay time.Duration) er
 
 // inject runs "swarmd fault" on a node.
 func (c *cluster) inject(ctx context.Context, n *node, args ...string) error {
-	if n.state != running {
-		return fmt.Errorf("%s %s: it is %s\ntry: %s start %[2]s", args[0], n.name, n.stateText(), c.self())
+	if err := c.checkRunning(args[0], n); err != nil {
+		return err
 	}
 	if _, err := c.swarmd(ctx, n, append([]string{"fault"}, args...)...); err != nil {
 		return fmt.Errorf("%s %s: %w", args[0], n.name, err)
@@ -89,9 +129,16 @@ func (c *cluster) inject(ctx context.Context, n *node, args ...string) error {
 	return nil
 }
 
+func (c *cluster) checkRunning(verb string, n *node) error {
+	if n.state != running {
+		return fmt.Errorf("%s %s: it is %s\ntry: %s start %[2]s", verb, n.name, n.stateText(), c.self())
+	}
+	return nil
+}
+
 // sayReplaced reports the end of a node's earlier fault, since a node has one at a time.
 func (c *cluster) sayReplaced(n *node, now injected) {
-	if n.fault != (injected{}) && n.fault != now {
+	if before := n.fault.String(); before != "" && before != now.String() {
 		c.say("%s is no longer %s", n.name, n.fault)
 	}
 }

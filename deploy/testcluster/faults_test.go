@@ -2,10 +2,13 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func TestNodesAreNamedAsPeopleTypeThem(t *testing.T) {
@@ -22,7 +25,8 @@ func TestNodesAreNamedAsPeopleTypeThem(t *testing.T) {
 
 func TestCommandsNeedACluster(t *testing.T) {
 	m := newMachine(t)
-	for _, args := range []string{"status", "logs", "stop 1", "kill 1", "start 1", "cut 1", "slow 1 1s", "heal", "add", "test"} {
+	for _, args := range []string{"status", "logs", "stop 1", "kill 1", "start 1", "cut 1", "slow 1 1s", "heal", "add", "test",
+		"exec 1 status", "partition 1 2"} {
 		m.want(args, exitFailed, "has no nodes", "testcluster up")
 	}
 }
@@ -38,7 +42,7 @@ func TestStatusShowsFaultsAndAsksAHealthyNode(t *testing.T) {
 	m.want("stop 4", 0)
 	m.want("status", 0, "the view of node-2")
 	m.want("kill 1 2 3", 0, "node-1 is already killed")
-	m.want("status", 0, "No node answers")
+	m.want("status", exitFailed, "17712/  killed\n", "error: no node answers", "testcluster heal")
 }
 
 func TestNodeHasOneInjectedFault(t *testing.T) {
@@ -126,4 +130,86 @@ func TestLogsAreMergedByTime(t *testing.T) {
 	if got, want := m.want("logs 3", 0), "first of node-3\nsecond of node-3\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
+}
+
+func TestLogsAreFollowedFromATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newCluster(t)
+		time.Sleep(10 * time.Second)
+		for _, since := range []string{"8s", "2000-01-01T01:00:02+01:00"} {
+			if got, want := m.want("logs 1 2 --since "+since, 0), "node-2 | first of node-2\n"; got != want {
+				t.Errorf("since %s: got %q, want %q", since, got, want)
+			}
+		}
+		var out strings.Builder
+		m.stdout, m.stderr = &out, io.Discard
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		exit := m.run(ctx, strings.Fields("logs -f --since 8s 1 2"))
+		want := "node-2 | first of node-2\nnode-1 | second of node-1\nnode-2 | second of node-2\n"
+		if exit != exitInterrupted || out.String() != want {
+			t.Errorf("got exit code %d and %q, want %d and %q", exit, &out, exitInterrupted, want)
+		}
+	})
+}
+
+func TestPartitionCutsBothSidesUntilHeal(t *testing.T) {
+	m := newCluster(t)
+	m.want("stop 5", 0)
+	m.want("partition 1,2 2,3", exitUsage, "node-2 is on both sides")
+	m.want("partition 1, 3", exitUsage, `no node is called ""`)
+	m.want("partition 1 5", exitFailed, "node-5 is stopped")
+	m.wantBroken("node-5")
+
+	m.want("slow 1 5ms", 0)
+	m.want("partition 1,node-2 3", 0, "node-1 is no longer slowed", "cut node-1, node-2 off from node-3")
+	m.wantCall("node-2 swarmd fault cut --from node-3,peer-3", true)
+	m.want("status", 0, "17711/  cut off from node-3\n", "17712/  cut off from node-1, node-2\n", "the view of node-4")
+	m.want("heal", 0, "node-3 is no longer cut off from node-1, node-2")
+	m.wantBroken()
+}
+
+func TestStatusIsOneJSONDocument(t *testing.T) {
+	m := newCluster(t)
+	status := func(wantExit int) (report statusReport) {
+		var out strings.Builder
+		m.stdout, m.stderr = &out, io.Discard
+		exit := m.run(t.Context(), []string{"status", "--json"})
+		if err := json.Unmarshal([]byte(out.String()), &report); err != nil || exit != wantExit || len(report.Nodes) != defaultNodes {
+			t.Fatalf("got exit code %d and %v, want %d and all nodes:\n%s", exit, err, wantExit, &out)
+		}
+		return report
+	}
+	m.want("kill 1", 0)
+	m.want("partition 2 3", 0)
+	got := status(0)
+	if killed := got.Nodes[0]; killed.State != "killed" || killed.Answers {
+		t.Errorf("got %+v, want node-1 killed", killed)
+	}
+	if cut := got.Nodes[1]; !cut.Answers || fmt.Sprint(cut.Fault.From) != "[node-3]" {
+		t.Errorf("got %+v, want node-2 cut off from node-3", cut)
+	}
+	if *got.Asked != "node-4" || !strings.Contains(string(got.Cluster), `"swarms"`) {
+		t.Errorf("got %s from %s, want the status of node-4", got.Cluster, *got.Asked)
+	}
+	m.want("stop 2 3 4 5", 0)
+	if got := status(exitFailed); got.Asked != nil || string(got.Cluster) != "null" {
+		t.Errorf("without a node: got %+v, want no view", got)
+	}
+}
+
+func TestExecPassesOnFlagsAndExitCode(t *testing.T) {
+	m := newCluster(t)
+	for _, args := range []string{"exec 3 swarmd status --json", "exec node-3 -- swarmd status --json", "exec 3 status --json"} {
+		m.want(args, 0)
+		m.wantCall("--interactive --env SWARMD_CONFIG=/node/swarmd.yaml node-3 swarmd status --json", true)
+	}
+	m.want("exec --admin 3 swarmd limit set keep-days=30", 0)
+	m.wantCall("--entrypoint swarmd -e SWARMD_CONFIG=/cluster/node-3/swarmd.yaml -T init limit set keep-days=30", true)
+	m.failures = map[string]error{"status --check": exitStatus(6)}
+	if out := m.want("exec 3 swarmd status --check", 6); out != "" {
+		t.Errorf("got %q, want only the output of swarmd", out)
+	}
+	m.want("stop 3", 0)
+	m.want("exec 3 swarmd status", exitFailed, "node-3: it is stopped", "testcluster start node-3")
 }

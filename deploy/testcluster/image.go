@@ -20,12 +20,13 @@ import (
 	"github.com/starling-swarm/starling/internal/node/webapp"
 )
 
-const (
-	image = "starling/swarmd:local"
-	// contentLabel holds the hash of an image's build context. An unchanged image is not built again, so that Compose
-	// leaves its containers running.
-	contentLabel = "starling.testcluster.content"
-)
+// contentLabel holds the hash of an image's build context. An unchanged image is not built again, so that Compose
+// leaves its containers running.
+const contentLabel = "starling.testcluster.content"
+
+// image returns the name of the project's own image, as in docker-compose.yml. With a shared one, the next container of
+// a cluster would run the programs of another.
+func (c *cluster) image() string { return "starling/swarmd:test-" + c.project }
 
 // files maps the paths of a build context to their contents.
 type files map[string][]byte
@@ -130,12 +131,12 @@ func (c *cluster) load(ctx context.Context, content files) error {
 		return err
 	}
 	label := fmt.Sprintf("%s=%x", contentLabel, sha256.Sum256(archive))
-	existing, err := c.docker(ctx, "images", "--quiet", "--filter", "label="+label, image)
+	existing, err := c.docker(ctx, "images", "--quiet", "--filter", "label="+label, c.image())
 	if err != nil || existing != "" {
 		return err
 	}
 	_, err = c.execute(ctx, command{
-		args:  []string{"docker", "build", "--force-rm", "--tag", image, "--label", label, "-"},
+		args:  []string{"docker", "build", "--force-rm", "--tag", c.image(), "--label", label, "-"},
 		env:   []string{enginePlatform},
 		stdin: bytes.NewReader(archive),
 	})

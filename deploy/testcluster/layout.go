@@ -122,7 +122,7 @@ func (c *cluster) readConfig(ctx context.Context, number int) (founders, port in
 	out, err := c.execute(ctx, command{
 		args: []string{"docker", "run", "--rm", "--pull", "never", "--network", "none",
 			"--volume", c.dockerName(nodeName(number)) + ":/node:ro",
-			image, "config", "explain", "--json", "--config", nodeConfig},
+			c.image(), "config", "explain", "--json", "--config", nodeConfig},
 		env: []string{enginePlatform},
 	})
 	if err != nil && strings.Contains(err.Error(), nodeConfig+" does not exist") {

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -36,10 +35,10 @@ type machine struct {
 	boxes   map[string]*box    // by service, which is also the container's name
 	volumes map[string]*config // by name in the compose file; nil: empty
 
-	calls []string // of the last run
-	label string   // of the image
-	built files
-	modes map[string]int64
+	calls  []string          // of the last run
+	images map[string]string // the label of each
+	built  files
+	modes  map[string]int64
 }
 
 // A box is a container.
@@ -64,7 +63,7 @@ func dockerVersion(os, arch string) string {
 func newMachine(t *testing.T) *machine {
 	root := t.TempDir()
 	m := &machine{t: t, version: dockerVersion("linux", "amd64"), program: "1", identity: "1",
-		boxes: map[string]*box{}, volumes: map[string]*config{}}
+		boxes: map[string]*box{}, volumes: map[string]*config{}, images: map[string]string{}}
 	m.cluster = &cluster{root: root, workDir: root, project: "compose", execute: m.answer}
 	m.out = m.composePath("out")
 	m.buildWeb = func(_ context.Context, o webapp.BuildOptions) (string, error) {
@@ -163,6 +162,8 @@ func (m *machine) answerCompose(args words) (string, error) {
 		}
 	}
 	switch {
+	case slices.Contains(args, "--entrypoint"):
+		return "", nil
 	case slices.Contains(args, "join-token"):
 		return "token", nil
 	case slices.Contains(args, "join"):
@@ -225,12 +226,14 @@ func (m *machine) answerDocker(c command, args words) (string, error) {
 	case "version":
 		return m.version, nil
 	case "images":
-		if args.after("--filter")[0] == "label="+m.label {
+		if args.after("--filter")[0] == "label="+m.images[args.last()] {
 			return "0123", nil
 		}
 	case "build":
-		m.label = args.after("--label")[0]
+		m.images[args.after("--tag")[0]] = args.after("--label")[0]
 		return "", m.unpack(tar.NewReader(c.stdin))
+	case "image":
+		delete(m.images, args.last())
 	case "volume":
 		return m.answerVolume(args[1:]), nil
 	case "network":
@@ -244,10 +247,7 @@ func (m *machine) answerDocker(c command, args words) (string, error) {
 	case "exec":
 		return m.answerSwarmd(args[slices.Index(args, "swarmd")-1], args.after("swarmd"))
 	case "logs":
-		// The nodes' lines alternate in time.
-		name := args.last()
-		fmt.Fprintf(c.stderr, "2027-01-01T00:00:0%dZ first of %s\n", nodeNumber(name), name)
-		fmt.Fprintf(c.stderr, "2027-01-01T00:01:0%dZ second of %s\n", nodeNumber(name), name)
+		return "", answerLogs(c.stderr, args)
 	case "stop":
 		b.exit(0)
 	case "kill":
@@ -326,69 +326,6 @@ func (m *machine) inspect(names []string) (string, error) {
 	}
 	text, err := json.Marshal(all)
 	return string(text), err
-}
-
-func (m *machine) answerSwarmd(name string, args words) (string, error) {
-	b := m.boxes[name]
-	if b.state != "running" {
-		return "", errors.New("the container is not running")
-	}
-	switch strings.Join(args[:min(2, len(args))], " ") {
-	case "link --json":
-		return fmt.Sprintf(`{"web_link": "http://localhost:%s/#cluster"}`, b.Environment["SWARMD_WEB_PORT"]), nil
-	case "fault show":
-		text, err := json.Marshal(b.fault)
-		return string(text), err
-	case "fault cut":
-		b.fault = injected{Cut: true}
-	case "fault slow":
-		ms, err := strconv.ParseInt(strings.TrimSuffix(args.last(), "ms"), 10, 64)
-		b.fault = injected{DelayMS: ms}
-		return "", err
-	case "fault heal":
-		b.fault = injected{}
-	case "status --json":
-		return `{"swarms": [{"ranges": [], "leader_name": "node-1"},
-			{"ranges": [{"first": 0, "last": 99}], "leader_name": "node-2"},
-			{"ranges": [{"first": 100, "last": 4095}], "leader_name": "node-4"}]}`, nil
-	case "status --check":
-		if problem := m.problem(name); problem != "" {
-			return fmt.Sprintf(`{"ready": true, "problems": [{"what": %q}]}`, problem), errors.New("exit status 6")
-		}
-	case "status":
-		return "the view of " + name, nil
-	}
-	return "", nil
-}
-
-// problem returns the first problem that a node reports, or "".
-func (m *machine) problem(asked string) string {
-	switch broken := m.broken(); {
-	case len(broken) > 0:
-		return broken[0] + " does not answer"
-	case asked == m.unwell:
-		return "the disk is full"
-	case len(m.boxes) == 3:
-		return "clients cannot connect once one more node stops: they need 3 relays"
-	}
-	return ""
-}
-
-// broken returns the nodes that have a fault.
-func (m *machine) broken() []string {
-	var names []string
-	for name, b := range m.boxes {
-		if nodeNumber(name) == 0 {
-			continue
-		}
-		connected := slices.Contains(b.aliases[m.project+"_peers"], peerName(nodeNumber(name))) &&
-			slices.Contains(b.aliases[m.project+"_clients"], name)
-		if b.state != "running" || !connected || b.fault != (injected{}) {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
 }
 
 func (m *machine) wantBroken(want ...string) {

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/starling-swarm/starling/internal/node/webapp"
 )
@@ -62,6 +63,8 @@ func locate(ctx context.Context) (*cluster, error) {
 		root:     root,
 		project:  cmp.Or(os.Getenv("COMPOSE_PROJECT_NAME"), "compose"), // Compose's default, the file's directory
 		out:      cmp.Or(os.Getenv("STARLING_OUT"), "out"),
+		stdin:    os.Stdin,
+		terminal: term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stdout.Fd())),
 		stdout:   os.Stdout,
 		stderr:   os.Stderr,
 		execute:  execute,

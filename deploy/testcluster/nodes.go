@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -44,10 +45,11 @@ type node struct {
 
 // injected is the output of "swarmd fault show".
 type injected struct {
-	Cut     bool    `json:"cut"`
-	DelayMS int64   `json:"delay_ms"`
-	Loss    float64 `json:"loss"`
-	ClockMS int64   `json:"clock_ms"`
+	Cut     bool     `json:"cut"`
+	From    []string `json:"from"` // host names
+	DelayMS int64    `json:"delay_ms"`
+	Loss    float64  `json:"loss"`
+	ClockMS int64    `json:"clock_ms"`
 }
 
 // String describes the faults, or returns "" if there are none.
@@ -55,6 +57,9 @@ func (f injected) String() string {
 	var parts []string
 	if f.Cut {
 		parts = append(parts, "cut off")
+	}
+	if names := f.fromNodes(); len(names) > 0 {
+		parts = append(parts, "cut off from "+strings.Join(names, ", "))
 	}
 	if f.DelayMS != 0 {
 		parts = append(parts, fmt.Sprint("slowed by ", time.Duration(f.DelayMS)*time.Millisecond))
@@ -66,6 +71,14 @@ func (f injected) String() string {
 		parts = append(parts, fmt.Sprint("off the clock by ", time.Duration(f.ClockMS)*time.Millisecond))
 	}
 	return strings.Join(parts, " and ")
+}
+
+// fromNodes returns f.From with one name for each node.
+func (f injected) fromNodes() []string {
+	return slices.DeleteFunc(slices.Clone(f.From), func(host string) bool {
+		number, isPeer := strings.CutPrefix(host, "peer-")
+		return isPeer && slices.Contains(f.From, "node-"+number)
+	})
 }
 
 func (n *node) isDown() bool { return n.state != running && n.state != paused && n.state != restarting }
@@ -108,6 +121,15 @@ func (n *node) faults() string {
 		parts = append(parts, text)
 	}
 	return strings.Join(parts, " and ")
+}
+
+// summary completes the sentence "node-3 is ..." with its faults, or else its state.
+func (n *node) summary() string {
+	text := cmp.Or(n.faults(), n.state)
+	if n.silent {
+		text += ", but does not answer"
+	}
+	return text
 }
 
 // inspection is the part of "docker inspect" that a node needs.

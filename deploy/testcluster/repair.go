@@ -107,7 +107,7 @@ func (c *cluster) undo(ctx context.Context, n *node) error {
 			return err
 		}
 	}
-	if n.fault == (injected{}) {
+	if n.fault.String() == "" {
 		return nil
 	}
 	if err := c.inject(ctx, n, "heal"); err != nil {

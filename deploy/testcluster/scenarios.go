@@ -16,6 +16,7 @@ const reportGrace = 5 * time.Second
 
 type testOptions struct {
 	names         []string
+	devices       []int
 	quick, faults bool
 	junit, seed   string
 }
@@ -82,6 +83,9 @@ func (o testOptions) args() ([]string, error) {
 	args := append([]string{"e2e", "run"}, o.names...)
 	if o.quick {
 		args = append(args, "--quick")
+	}
+	for _, n := range o.devices {
+		args = append(args, "--devices", strconv.Itoa(n))
 	}
 	if o.junit != "" {
 		args = append(args, "--junit", o.junit)

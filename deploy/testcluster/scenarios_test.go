@@ -26,8 +26,8 @@ func TestScenariosWithoutFaultsKeepThoseOfTheUser(t *testing.T) {
 	m := newCluster(t)
 	m.e2e = func() error { return nil }
 	m.want("slow 2 20ms", 0)
-	m.want("test petname --junit r.xml --seed 7", 0, "node-2 is still slowed")
-	m.wantCall("--cluster "+m.clusterFile()+" e2e run petname --junit r.xml --seed 7", true)
+	m.want("test petname --devices 2,4 --junit r.xml --seed 7", 0, "node-2 is still slowed")
+	m.wantCall("--cluster "+m.clusterFile()+" e2e run petname --devices 2 --devices 4 --junit r.xml --seed 7", true)
 	m.wantCall("--fault-program", false)
 	m.wantBroken("node-2")
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -263,7 +264,7 @@ func TestAdminSocketCutsAndHealsOnlyWhereTestsMay(t *testing.T) {
 		if s.Cut != cut {
 			t.Errorf("got cut %v, want %v", s.Cut, cut)
 		}
-		if got, err := may.Fault(t.Context()); err != nil || got != (node.Fault{Cut: cut}) {
+		if got, err := may.Fault(t.Context()); err != nil || !reflect.DeepEqual(got, node.Fault{Cut: cut}) {
 			t.Errorf("got faults %+v, %v, want cut %v alone", got, err, cut)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 func TestOnlyTestsImportFakes(t *testing.T) {
 	for _, p := range load(t) {
-		simulates := p.is("internal/testkit/swarmtest") || p.is(parts+"/wan")
+		simulates := p.is("internal/testkit/swarmtest") || p.is("test/starlingtest") || p.is(parts+"/wan")
 		if !simulates && p.imports("internal/lab/memnet") {
 			t.Errorf("%s imports internal/lab/memnet: programs reach nodes through real sockets", p.rel())
 		}

@@ -38,7 +38,7 @@ var realTimeInGate = map[string][]string{
 
 	// The public package for tests has its nodes on loopback.
 	"examples/scenario": {"TestLaptopCatchesUp"},
-	"test/starlingtest": {"newCluster", "TestSyncListsTheDifferences", "TestSyncCompletesAGroupsRoundTrips",
+	"test/starlingtest": {"newCluster", "TestSyncCompletesAGroupsRoundTrips",
 		"TestMistakesAreExplained", "TestAnotherModuleRunsTheExample"},
 
 	"internal/testkit/testenv": {"TestWaitForAProcessEndsWithItsExit"},

@@ -47,7 +47,7 @@ func TestImagesAreBuilt(t *testing.T) {
 	c.prepare(t)
 	c.env = append(c.env, buildEnv(t, c.dir)...)
 	c.compose(t, "up", "--build", "--detach")
-	mustRun(t, c.dir, nil, "docker", "tag", "starling/swarmd:local", builtImage)
+	mustRun(t, c.dir, nil, "docker", "tag", "starling/swarmd:test-"+project, builtImage)
 	for i := range nodes {
 		c.healthy(t, i)
 	}

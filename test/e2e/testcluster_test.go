@@ -62,6 +62,13 @@ func TestFaultsAreHealedInContainers(t *testing.T) {
 	c.wantWell(t, 6)
 	c.pasteMessage(t, printed)
 
+	c.wantOutput(t, "partition 1,2 3,4,5,6", "cut node-1, node-2 off from node-3")
+	c.wantOutput(t, "status --json", `"from":["node-1","node-2"]`)
+	c.wantOutput(t, "exec 1 swarmd fault show", "is cut off from node-3")
+	c.wantOutput(t, "logs --since 10m 1", "test fault set")
+	c.testcluster(t, "heal")
+	c.wantWell(t, 6)
+
 	report := filepath.Join(t.TempDir(), "report.xml")
 	c.wantOutput(t, "test message --faults --junit "+report, "leader killed", "leader cut off", "2 passed, 0 failed")
 	if text, err := os.ReadFile(report); err != nil || !strings.Contains(string(text), `tests="2" failures="0" time=`) {

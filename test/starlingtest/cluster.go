@@ -16,6 +16,12 @@
 //
 // The devices are real clients, and reach real nodes through the onion network. A function of this package that fails
 // ends the test with t.Fatal, so call it only from the test's goroutine.
+//
+// # Fake time
+//
+// A cluster that is made inside [testing/synctest.Test] runs in fake time, on a network in memory. Timeouts then cost no
+// real time, and the test can call [Cluster.Partition], [Cluster.Slow] and [Cluster.Advance]. Other programs cannot reach
+// such a cluster.
 package starlingtest
 
 import (
@@ -30,13 +36,14 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/directory"
-	"github.com/starling-swarm/starling/internal/lab/rig"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/scratch"
 	"github.com/starling-swarm/starling/internal/text/input"
+	"github.com/starling-swarm/starling/internal/transport/machinenet"
 )
 
-// Config describes a cluster. The zero value is one of five nodes in this process, on loopback ports.
+// Config describes a cluster. The zero value is one of five nodes in this process, on loopback ports or, in fake
+// time, in memory.
 type Config struct {
 	// File is the path of the cluster file of a running cluster, which is then used instead. It must admit accounts without
 	// an invitation. They stay there until they expire.
@@ -52,8 +59,8 @@ type Config struct {
 
 const (
 	defaultTimeout = time.Minute
+	defaultNodes   = 5
 	minNodes       = 3
-	syncTimeouts   = 10
 )
 
 // A Cluster is a cluster with the devices that were created on it.
@@ -63,7 +70,9 @@ type Cluster struct {
 	dir      *scratch.Dir // nil once closed
 	file     *client.ClusterFile
 	embedded *node.Embedded // nil with Config.File
-	devices  []*rig.Device
+	network  *network       // nil in real time
+	devices  []*Device
+	syncs    int // the calls of Sync that have passed
 }
 
 // NewCluster starts a cluster, or prepares to use that of cfg.File. It is closed when the test ends.
@@ -87,6 +96,8 @@ func (c *Cluster) start() (err error) {
 	switch {
 	case c.cfg.File != "" && c.cfg.Nodes != 0:
 		return errors.New("start a cluster: Config has both File and Nodes: set only one")
+	case c.cfg.File != "" && machinenet.InFakeTime():
+		return errors.New("start a cluster: a running cluster cannot be reached from fake time: leave Config.File empty")
 	case c.cfg.Nodes != 0 && c.cfg.Nodes < minNodes:
 		return fmt.Errorf("start a cluster: got %d nodes, want at least %d", c.cfg.Nodes, minNodes)
 	case c.cfg.Timeout < 0:
@@ -102,9 +113,14 @@ func (c *Cluster) start() (err error) {
 	// Config.Timeout may be short, for a test that expects a failure.
 	ctx, cancel := context.WithTimeout(context.Background(), max(c.cfg.Timeout, defaultTimeout))
 	defer cancel()
-	c.embedded, err = node.StartEmbedded(ctx, node.EmbeddedConfig{Name: "test", Nodes: c.cfg.Nodes, NoOps: true,
-		Dir: filepath.Join(c.dir.Path, "cluster"), Logger: c.cfg.Logger})
-	if err != nil {
+	cfg := node.EmbeddedConfig{Name: "test", Nodes: cmp.Or(c.cfg.Nodes, defaultNodes), NoOps: true,
+		Dir: filepath.Join(c.dir.Path, "cluster"), Logger: c.cfg.Logger}
+	if machinenet.InFakeTime() {
+		c.network = newNetwork()
+		cfg.Swarms = 2 // in fake time, the swarms' heartbeats take most of the real time
+		cfg.Hosts = c.network.nodeHosts(cfg.Nodes)
+	}
+	if c.embedded, err = node.StartEmbedded(ctx, cfg); err != nil {
 		return err
 	}
 	c.file = c.embedded.ClusterFile()
@@ -127,22 +143,6 @@ func (c *Cluster) File() string {
 	return filepath.Join(c.embedded.Dir(), "cluster.json")
 }
 
-// Sync has all running devices send and fetch until nothing changes any more, and the devices of each account agree on
-// their [client.SharedState]. If they do not, it fails with a list of the differences.
-//
-// Without arguments it compares the devices that are running and have not been removed from their accounts. Otherwise it
-// compares the given ones, whatever their state.
-func (c *Cluster) Sync(devices ...*Device) {
-	c.t.Helper()
-	var compared []*rig.Device
-	for _, d := range devices {
-		compared = append(compared, d.rigged)
-	}
-	c.must(c.within(syncTimeouts*c.cfg.Timeout, func(ctx context.Context) error {
-		return rig.Converge(ctx, c.cfg.Timeout, c.devices, compared...)
-	}))
-}
-
 // Close stops the devices and the nodes in this process, and removes their files. Further calls do nothing.
 func (c *Cluster) Close() {
 	c.t.Helper()
@@ -154,13 +154,17 @@ func (c *Cluster) close() (err error) {
 		return nil
 	}
 	for _, d := range c.devices {
-		err = errors.Join(err, d.Stop())
+		d.record.stop()
+		err = errors.Join(err, d.rigged.Stop())
 	}
 	if c.embedded != nil {
 		err = errors.Join(err, c.embedded.Close())
 	}
 	err = errors.Join(err, c.dir.Remove())
 	c.dir = nil
+	if c.network != nil {
+		time.Sleep(drain)
+	}
 	return err
 }
 

@@ -28,13 +28,16 @@ func TestAnotherModuleRunsTheExample(t *testing.T) {
 	mod += fmt.Sprintf("\nrequire %s v0.0.0\n\nreplace %s => %q\n", module, module, root)
 	dir := t.TempDir()
 	for name, text := range map[string]string{"go.mod": mod, "go.sum": read("go.sum"),
-		"scenario_test.go": read("examples/scenario/scenario_test.go")} {
+		"scenario_test.go": read("examples/scenario/scenario_test.go"), "week_test.go": read("examples/scenario/week_test.go")} {
 		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-v", ".", "-cluster", newCluster(t).File())
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "GOPROXY=off", "GOWORK=off")
-	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS: TestLaptopCatchesUp") {
-		t.Errorf("go test: %v\n%s", err, out)
+	out, err := cmd.CombinedOutput()
+	for _, test := range []string{"TestLaptopCatchesUp", "TestBadWeek"} {
+		if err != nil || !strings.Contains(string(out), "--- PASS: "+test) {
+			t.Fatalf("go test: got %v, want %s to pass\n%s", err, test, out)
+		}
 	}
 }

@@ -5,11 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/lab/scenario"
 	"github.com/starling-swarm/starling/internal/node"
 )
+
+// restartTime keeps two runs of a node apart in fake time. The directory ignores a registration in the millisecond of the last.
+const restartTime = 50 * time.Millisecond
 
 // Leader returns the number of the node that leads the swarm with the mailbox of an account or a group. It waits until
 // there is one. Nodes are numbered from 1.
@@ -38,8 +42,8 @@ func (c *Cluster) StopNode(n int) {
 	}))
 }
 
-// StartNode turns node n on again, with its data. It does nothing if the node is on. If no other node is off, it waits
-// until all are ready.
+// StartNode turns node n on again, with its data. It does nothing if the node is on. If no other node is off and
+// there is no partition, it waits until all are ready.
 func (c *Cluster) StartNode(n int) {
 	c.t.Helper()
 	c.must(c.onNodes(func(ctx context.Context) error {
@@ -47,8 +51,12 @@ func (c *Cluster) StartNode(n int) {
 		if err != nil || running {
 			return err
 		}
+		time.Sleep(restartTime)
 		if err := c.embedded.Start(n - 1); err != nil {
 			return err
+		}
+		if c.network != nil && len(c.network.sides) > 0 {
+			return nil
 		}
 		if slices.ContainsFunc(c.embedded.Nodes(), func(n node.EmbeddedNode) bool { return !n.Running }) {
 			return nil

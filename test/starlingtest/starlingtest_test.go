@@ -2,7 +2,6 @@ package starlingtest_test
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -42,33 +41,6 @@ func wantFailure(t *testing.T, call func(), parts ...string) {
 		}
 	}()
 	call()
-}
-
-func TestSyncListsTheDifferences(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	cluster := newCluster(t)
-	phone := cluster.NewAccount("Alice")
-	laptop := phone.Link("laptop")
-	cluster.Sync()
-	laptop.Stop()
-	must(t, phone.Rename(t.Context(), "Alice Liddell"))
-	for i := range 12 {
-		_, err := phone.Send(t.Context(), phone.Account().ID, client.Outgoing{Text: fmt.Sprint("note ", i)})
-		must(t, err)
-	}
-	cluster.Sync() // the laptop is off, so it does not count
-
-	impatient := starlingtest.NewCluster(nil, starlingtest.Config{File: cluster.File(), Timeout: time.Millisecond})
-	defer impatient.Close()
-	wantFailure(t, func() { impatient.Sync(phone, laptop) }, "Alice and laptop (off) differ:", "\n  profile: account\n",
-		`name "Alice Liddell"`, "\n    Alice: \"note ", "\n    laptop: nothing\n", "messages: and 3 more")
-
-	laptop.Start()
-	cluster.Sync(phone, laptop)
-	if got := laptop.Account().Name; got != "Alice Liddell" {
-		t.Errorf("got the name %q on the laptop, want the new one", got)
-	}
 }
 
 func TestNodesAreTurnedOffAndOn(t *testing.T) {
@@ -142,6 +114,10 @@ func TestMistakesAreExplained(t *testing.T) {
 	phone := cluster.NewAccount("Alice")
 	phone.Stop()
 	wantFailure(t, func() { phone.Link("laptop") }, "Alice is off")
+
+	wantFailure(t, func() { cluster.Partition(phone) }, "Partition needs fake time", "synctest.Test")
+	wantFailure(t, func() { cluster.Slow(phone, time.Second) }, "Slow needs fake time")
+	wantFailure(t, func() { cluster.Advance(time.Hour) }, "Advance needs fake time")
 
 	outside := starlingtest.NewCluster(nil, starlingtest.Config{File: cluster.File()})
 	defer outside.Close()

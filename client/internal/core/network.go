@@ -204,6 +204,17 @@ func (c *Core) WaitOnline(ctx context.Context) error {
 	}
 }
 
+// ErrOffline is the cause of LinkState while the program has chosen not to call Run.
+var ErrOffline = fault.New(fault.Unavailable, "reach the cluster", "this device is offline")
+
+// CheckNotOffline returns ErrOffline if that is the link's cause, and otherwise nil.
+func (c *Core) CheckNotOffline() error {
+	if _, cause := c.Link.Get(); errors.Is(cause, ErrOffline) {
+		return cause
+	}
+	return nil
+}
+
 // Obstacle returns why queued work cannot be done now, or nil.
 func (c *Core) Obstacle() error {
 	_, cause := c.Link.Get()
@@ -214,6 +225,9 @@ func (c *Core) Obstacle() error {
 // of the whole request or, in mode All, that of the operation that failed.
 func (c *Core) Request(ctx context.Context, purpose string, r *envelope.Request,
 	key account.Signer) (*envelope.Response, ident.Path, error) {
+	if err := c.CheckNotOffline(); err != nil {
+		return nil, ident.Path{}, err
+	}
 	if r.Stores() {
 		if err := c.EnsureExclusive(ctx); err != nil {
 			return nil, ident.Path{}, err

@@ -29,8 +29,9 @@ func AnswersUDP(ctx context.Context, sw *netfault.Switch, addr string) bool {
 	defer conn.Close()
 	for buf := make([]byte, len(probeAnswer)+1); ctx.Err() == nil; {
 		for _, a := range to { // this machine may lack one of the address families
-			if !sw.DropPacket() {
-				_, _ = conn.WriteTo([]byte(probeQuestion), net.UDPAddrFromAddrPort(a)) // an error is a lost packet
+			peer := net.UDPAddrFromAddrPort(a)
+			if !sw.DropPacket(peer) {
+				_, _ = conn.WriteTo([]byte(probeQuestion), peer) // an error is a lost packet
 			}
 		}
 		next := time.Now().Add(probeInterval)

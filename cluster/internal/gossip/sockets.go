@@ -72,7 +72,7 @@ func (s *sockets) readPackets(ctx context.Context) error {
 		if err != nil {
 			return closing(ctx, err)
 		}
-		if n == 0 || s.sw.DropPacket() {
+		if n == 0 || s.sw.DropPacket(from) {
 			continue
 		}
 		if string(buf[:n]) == probeQuestion {
@@ -154,7 +154,7 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	if t.socks.sw.DropPacket() {
+	if t.socks.sw.DropPacket(to) {
 		return time.Now(), nil
 	}
 	if d := t.socks.sw.PacketDelay(); d > 0 {

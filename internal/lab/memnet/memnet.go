@@ -124,6 +124,13 @@ func (n *Network) Shape(q Quality, hosts ...string) {
 	}
 }
 
+// Unshape gives a host the default quality again.
+func (n *Network) Unshape(host string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.special, n.hostLocked(host))
+}
+
 // Partition cuts the named hosts off from all others, including hosts created later. It adds to earlier cuts.
 // heal ends only this partition.
 func (n *Network) Partition(hosts ...string) (heal func()) {

@@ -20,29 +20,41 @@ func active(all []*Device) []*Device {
 	return slices.DeleteFunc(slices.Clone(all), func(d *Device) bool { return !d.Running() || d.CheckActive() != nil })
 }
 
+// A Goal adds to the conditions of Converge.
+type Goal struct {
+	// Compared, if not nil, returns the devices to compare instead of the running ones. It is called in each round.
+	Compared func() []*Device
+	// Check, if not nil, returns any further differences. It is called in each round.
+	Check func(context.Context) error
+}
+
 // Converge has the running devices send and fetch, until those that share an account agree. It then requires one more
 // round without a change, because devices also agree while all of them lack an answer that is on its way. Devices that
-// are removed from their accounts do not count. If only has any devices, exactly these are compared.
+// are removed from their accounts do not count.
 //
 // A busy machine can take any time, so Converge fails only after patience has passed without a change on any device, or
 // when ctx ends. The error lists the differences.
-func Converge(ctx context.Context, patience time.Duration, all []*Device, only ...*Device) error {
+func Converge(ctx context.Context, patience time.Duration, all []*Device, goal Goal) error {
 	var digests []string
 	changedAt := time.Now()
 	for pause := minPause; ; {
 		round, cancel := context.WithTimeout(ctx, patience)
 		unsettled := settle(round, active(all))
 		cancel()
-		compared := only
-		if len(only) == 0 {
-			compared = active(all)
+		compared := active(all)
+		if goal.Compared != nil {
+			compared = goal.Compared()
 		}
 		// The differences are needed most after ctx has ended.
 		states, err := read(context.WithoutCancel(ctx), compared)
 		if err != nil {
 			return err
 		}
-		problem := errors.Join(disagreement(compared, states), unsettled)
+		problem := disagreement(compared, states)
+		if goal.Check != nil {
+			problem = errors.Join(problem, goal.Check(context.WithoutCancel(ctx)))
+		}
+		problem = errors.Join(problem, unsettled)
 		before := digests
 		digests = digestsOf(states)
 		changed := !slices.Equal(before, digests)

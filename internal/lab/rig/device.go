@@ -39,6 +39,18 @@ func Create(ctx context.Context, cfg client.Config, name string) (*Device, strin
 	return Run(c, cfg), words, nil
 }
 
+// Recover recovers the account of a phrase, and returns its new and only device.
+func Recover(ctx context.Context, cfg client.Config, words string) (*Device, error) {
+	c, recovered, err := client.Restore(ctx, cfg, words, client.RestoreOptions{NoWait: true})
+	if err != nil {
+		return nil, fmt.Errorf("recover the account on %s: %w", cfg.Label, err)
+	}
+	if !recovered {
+		return nil, errors.Join(fmt.Errorf("recover the account on %s: it was linked instead", cfg.Label), c.Close())
+	}
+	return Run(c, cfg), nil
+}
+
 // Link adds a device to the account of d, and returns it with the time at which d finished its part.
 func (d *Device) Link(ctx context.Context, cfg client.Config) (*Device, time.Time, error) {
 	shown := make(chan string, 1)

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/lab/rig"
 )
 
 // linking holds the scenarios in which devices join or leave an account.
@@ -194,13 +195,11 @@ func playLinkByPhrase(s *stage) error {
 
 // recover restores the account at once on a new device.
 func (s *stage) recover(label string) (*device, error) {
-	cfg := s.config(label)
-	c, recovered, err := client.Restore(s.ctx, cfg, s.words, client.RestoreOptions{NoWait: true})
+	d, err := rig.Recover(s.ctx, s.config(label), s.words)
 	if err != nil {
-		return nil, fmt.Errorf("restore: %w", err)
+		return nil, err
 	}
-	d := s.enter(c, cfg)
-	return d, check(recovered, "the account was not recovered")
+	return s.add(d), nil
 }
 
 // restored simulates the loss of all devices and a recovery, and returns the lost devices. The recovered device

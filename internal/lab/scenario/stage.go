@@ -180,7 +180,7 @@ func (s *stage) settle() error {
 const stillness = 90 * time.Second
 
 // converge waits until the running devices of every account agree.
-func (s *stage) converge() error { return rig.Converge(s.ctx, stillness, s.all) }
+func (s *stage) converge() error { return rig.Converge(s.ctx, stillness, s.all, rig.Goal{}) }
 
 // eventually repeats a check until it passes, and returns its last error after the time of stillness.
 func (s *stage) eventually(check func() error) error {

@@ -16,8 +16,8 @@ import (
 // ErrFakeTime is the error of every call that would reach the network from fake time.
 var ErrFakeTime = errors.New("the machine's network is not available in fake time: pass a simulated network")
 
-// inFakeTime reports whether the caller runs in a bubble, whose clock has no monotonic reading.
-func inFakeTime() bool {
+// InFakeTime reports whether the caller runs in a bubble, whose clock has no monotonic reading.
+func InFakeTime() bool {
 	now := time.Now()
 	// The real clock has none either if it is set outside the years 1885 to 2157. A bubble starts in 2000.
 	return now == now.Round(0) && now.Year() >= 2000 && now.Year() < 2157
@@ -25,7 +25,7 @@ func inFakeTime() bool {
 
 // DialContext is net.Dialer.DialContext.
 func DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
-	if inFakeTime() {
+	if InFakeTime() {
 		return nil, ErrFakeTime
 	}
 	return new(net.Dialer).DialContext(ctx, network, addr)
@@ -33,7 +33,7 @@ func DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
 
 // Listen is net.Listen.
 func Listen(network, addr string) (net.Listener, error) {
-	if inFakeTime() {
+	if InFakeTime() {
 		return nil, ErrFakeTime
 	}
 	return net.Listen(network, addr)
@@ -41,7 +41,7 @@ func Listen(network, addr string) (net.Listener, error) {
 
 // ListenPacket is net.ListenPacket.
 func ListenPacket(network, addr string) (net.PacketConn, error) {
-	if inFakeTime() {
+	if InFakeTime() {
 		return nil, ErrFakeTime
 	}
 	return net.ListenPacket(network, addr)
@@ -49,7 +49,7 @@ func ListenPacket(network, addr string) (net.PacketConn, error) {
 
 // checkLookup permits an IP address in fake time, because resolving it sends no query.
 func checkLookup(host string) error {
-	if _, err := netip.ParseAddr(host); err != nil && inFakeTime() {
+	if _, err := netip.ParseAddr(host); err != nil && InFakeTime() {
 		return ErrFakeTime
 	}
 	return nil

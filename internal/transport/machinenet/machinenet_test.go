@@ -31,7 +31,7 @@ func TestFakeTimeHasNoNetwork(t *testing.T) {
 }
 
 func TestRealTimeIsNotTakenForFake(t *testing.T) {
-	if inFakeTime() {
+	if InFakeTime() {
 		t.Error("got fake time outside a bubble")
 	}
 }

@@ -3,7 +3,8 @@
 //
 // Production uses a nil *Switch, which has no overhead. Tests and the embedded cluster have one Switch per
 // node. Cut isolates the node as if its cable were pulled: data in both directions is dropped, and its
-// connections are closed soon after. SetDelay makes its links slow and lossy, and SetClock shifts its clock.
+// connections are closed soon after. CutFrom does that for some addresses only. SetDelay makes its links slow
+// and lossy, and SetClock shifts its clock.
 // Client connections bypass the Switch, so a cut node still hears its clients.
 //
 // A Switch uses the machine's network, or the Network given to Over. A node has no other way to listen or
@@ -15,6 +16,8 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -60,6 +63,7 @@ type Switch struct {
 
 	mu    sync.Mutex
 	cut   bool
+	from  []netip.Addr // the hosts that it is cut off from, even if cut is false
 	delay time.Duration
 	loss  float64
 	ahead time.Duration
@@ -80,16 +84,40 @@ func (s *Switch) Under() Network {
 // Cut isolates the node, or reconnects it if cut is false. Existing connections do not survive a cut.
 func (s *Switch) Cut(cut bool) {
 	s.mu.Lock()
-	was := s.cut
+	defer s.mu.Unlock()
 	s.cut = cut
+	s.dropCutLocked()
+}
+
+// CutFrom isolates the node from the hosts with the given addresses, in place of those of an earlier call.
+func (s *Switch) CutFrom(hosts []netip.Addr) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.from = nil
+	for _, ip := range hosts {
+		s.from = append(s.from, ip.Unmap())
+	}
+	s.dropCutLocked()
+}
+
+// isCutFromLocked reports whether the node is cut off from the host of addr.
+func (s *Switch) isCutFromLocked(addr net.Addr) bool {
+	if s.cut {
+		return true
+	}
+	ip, ok := addr.(interface{ AddrPort() netip.AddrPort })
+	return ok && slices.Contains(s.from, ip.AddrPort().Addr().Unmap())
+}
+
+// dropCutLocked ends the connections that cross a cut.
+func (s *Switch) dropCutLocked() {
 	var lost []*conn
-	if cut && !was {
-		for c := range s.conns {
+	for c := range s.conns {
+		if s.isCutFromLocked(c.RemoteAddr()) {
 			c.blackhole()
 			lost = append(lost, c)
 		}
 	}
-	s.mu.Unlock()
 	if len(lost) > 0 {
 		time.AfterFunc(closeAfter, func() {
 			for _, c := range lost {
@@ -99,7 +127,7 @@ func (s *Switch) Cut(cut bool) {
 	}
 }
 
-// IsCut reports whether the node is cut off now.
+// IsCut reports whether the node is cut off from all others now.
 func (s *Switch) IsCut() bool {
 	if s == nil {
 		return false
@@ -146,14 +174,14 @@ func (s *Switch) Dial(ctx context.Context, network, addr string) (net.Conn, erro
 	return s.Wrap(c)
 }
 
-// Wrap puts a connection under the switch. While the node is cut off it closes c and returns ErrCut.
+// Wrap puts a connection under the switch. While the node is cut off from its peer, it closes c and returns ErrCut.
 func (s *Switch) Wrap(c net.Conn) (net.Conn, error) {
 	if s == nil {
 		return c, nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.cut {
+	if s.isCutFromLocked(c.RemoteAddr()) {
 		_ = c.Close()
 		return nil, &net.OpError{Op: "wrap", Net: c.LocalAddr().Network(), Err: ErrCut}
 	}
@@ -174,14 +202,14 @@ func (s *Switch) Listen(l net.Listener) net.Listener {
 	return &listener{Listener: l, sw: s}
 }
 
-// DropPacket reports whether to drop the next packet.
-func (s *Switch) DropPacket() bool {
+// DropPacket reports whether to drop the next packet to or from peer.
+func (s *Switch) DropPacket(peer net.Addr) bool {
 	if s == nil {
 		return false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.cut || (s.loss > 0 && rand.Float64() < s.loss)
+	return s.isCutFromLocked(peer) || (s.loss > 0 && rand.Float64() < s.loss)
 }
 
 // PacketDelay returns the delay to add to the next packet.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"testing"
 	"testing/synctest"
@@ -55,7 +56,7 @@ func TestNilSwitchPassesEverything(t *testing.T) {
 	var s *Switch
 	a, b := pair(t, s)
 	echoes(t, a, b, "through")
-	if s.DropPacket() || s.IsCut() || s.PacketDelay() != 0 {
+	if s.DropPacket(nil) || s.IsCut() || s.PacketDelay() != 0 {
 		t.Error("nil switch has a fault, want none")
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -110,7 +111,7 @@ func TestCutRefusesDialsUntilHealed(t *testing.T) {
 	if _, err := s.Dial(t.Context(), "tcp", l.Addr().String()); !errors.Is(err, ErrCut) {
 		t.Fatalf("dial while cut: got %v, want %v", err, ErrCut)
 	}
-	if !s.DropPacket() {
+	if !s.DropPacket(nil) {
 		t.Error("a packet passes while cut")
 	}
 	s.Cut(false)
@@ -119,7 +120,7 @@ func TestCutRefusesDialsUntilHealed(t *testing.T) {
 		t.Fatalf("dial after healing: %v", err)
 	}
 	c.Close()
-	if s.DropPacket() {
+	if s.DropPacket(nil) {
 		t.Error("a packet is dropped after healing")
 	}
 }
@@ -225,11 +226,11 @@ func TestSwitchOverAnotherNetwork(t *testing.T) {
 func TestLossDropsPackets(t *testing.T) {
 	s := new(Switch)
 	s.SetDelay(0, 1)
-	if !s.DropPacket() {
+	if !s.DropPacket(nil) {
 		t.Error("a packet passes at loss 1")
 	}
 	s.SetDelay(0, 0)
-	if s.DropPacket() {
+	if s.DropPacket(nil) {
 		t.Error("a packet is dropped at loss 0")
 	}
 }
@@ -247,4 +248,41 @@ func TestDialReportsAnAddressWithoutListener(t *testing.T) {
 		c.Close()
 		t.Fatal("dial to a closed port succeeded")
 	}
+}
+
+func TestCutFromSparesOtherHosts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New(1)
+		s := Over(network.Host("node"))
+		conns := map[string]net.Conn{}
+		for _, name := range []string{"near", "far"} {
+			l, err := network.Host(name).Listen("tcp", ":1")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer l.Close()
+			if conns[name], err = s.Dial(t.Context(), "tcp", name+":1"); err != nil {
+				t.Fatal(err)
+			}
+			defer conns[name].Close()
+		}
+		far := netip.MustParseAddr(network.Host("far").IP())
+		s.CutFrom([]netip.Addr{netip.AddrFrom16(far.As16())}) // as a resolver may return it
+		time.Sleep(time.Second)
+		for name, wantCut := range map[string]bool{"near": false, "far": true} {
+			if _, err := conns[name].Write([]byte("x")); (err != nil) != wantCut {
+				t.Errorf("write to %s: got %v, want it cut: %t", name, err, wantCut)
+			}
+			if _, err := s.Dial(t.Context(), "tcp", name+":1"); errors.Is(err, ErrCut) != wantCut {
+				t.Errorf("dial %s: got %v, want it cut: %t", name, err, wantCut)
+			}
+			if got := s.DropPacket(&net.UDPAddr{IP: net.ParseIP(network.Host(name).IP())}); got != wantCut {
+				t.Errorf("a packet of %s: got dropped %t, want %t", name, got, wantCut)
+			}
+		}
+		s.CutFrom(nil)
+		if _, err := s.Dial(t.Context(), "tcp", "far:1"); err != nil {
+			t.Errorf("dial after the cut: %v", err)
+		}
+	})
 }

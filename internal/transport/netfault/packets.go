@@ -23,7 +23,7 @@ type packets struct {
 
 func (p packets) Write(b []byte) (int, error) {
 	switch delay := p.sw.PacketDelay(); {
-	case p.sw.DropPacket():
+	case p.sw.DropPacket(p.RemoteAddr()):
 	case delay > 0:
 		time.AfterFunc(delay, func() { _, _ = p.Conn.Write(b) })
 	default:

@@ -44,6 +44,9 @@ func (c *Admin) MakeLink(ctx context.Context, id ident.GroupID, expires time.Tim
 		return out, fault.New(fault.Invalid, "make group link",
 			"expiry %s, want a time within the next 30 days", expires.UTC().Format(time.DateTime))
 	}
+	if err := c.Core.CheckNotOffline(); err != nil { // a queued invitation would have no link
+		return out, err
+	}
 	id = c.Resolve(id)
 	var ch groups.Change
 	var seed private.Key
@@ -165,7 +168,9 @@ func (c *Admin) RevokeLink(ctx context.Context, id ident.GroupID, serial uint64)
 	if err != nil {
 		return err
 	}
-	c.waitCleared(ctx, id, serial)
+	if c.Core.CheckNotOffline() == nil {
+		c.waitCleared(ctx, id, serial)
+	}
 	return nil
 }
 

@@ -55,7 +55,11 @@ func DecodePending(b []byte) (w PendingChange, err error) {
 
 // WaitChange waits until change n is in the log, or returns the reason why it was abandoned. It returns
 // Unavailable as soon as the cluster is unreachable; the change then stays queued, as it does when ctx ends.
+// On a device that is offline by choice, queueing the change is all that the caller expects.
 func (c *Engine) WaitChange(ctx context.Context, id ident.GroupID, n int64) error {
+	if c.Core.CheckNotOffline() != nil {
+		return nil
+	}
 	c.countWaiter(n, 1)
 	defer c.countWaiter(n, -1)
 	for {
