@@ -31,15 +31,15 @@ type Search struct {
 	FileNames func(*Message) string
 }
 
-// withFiles is the source of a search with Files.
-const withFiles = "messages INDEXED BY messages_with_files"
+// filesIndex is the source of a search with Files.
+const filesIndex = "messages INDEXED BY messages_with_files"
 
 // Search returns what s selects, newest first. Deleted messages and notices are never found.
 func (tx *Tx) Search(s Search) []Message {
 	words := wordsOf(s.Text + " " + s.Part)
 	all := source{from: "messages", order: "placed DESC, mailbox_seq DESC, id DESC"}
 	if s.Files { // SQLite would rather read the whole conversation
-		all.from = withFiles
+		all.from = filesIndex
 	}
 	if len(words) == 0 {
 		return tx.read(&s, words, all)
@@ -50,7 +50,7 @@ func (tx *Tx) Search(s Search) []Message {
 	}
 	// File names are not in the text index, but an index lists the few messages that can have files.
 	s.Files = true
-	all.from = withFiles
+	all.from = filesIndex
 	if s.Limit > 0 && len(out) == s.Limit {
 		s.Since = out[len(out)-1].Placed
 	}
