@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -75,6 +76,41 @@ func TestBotAnswersAMessageThatExpiredMeanwhile(t *testing.T) {
 		got, err := alice.Messages(patient(t), client.Filter{})
 		if err != nil || len(got) != 1 || got[0].Text != "late" || got[0].ReplyTo != nil {
 			t.Errorf("got %+v, %v; want the reply without a quote", got, err)
+		}
+	})
+}
+
+func TestRestartedBotSkipsWhatItHandledBehindAFailure(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		ops, _ := create(t, m, "Ops")
+		var mended atomic.Bool
+		var deployed, repaired atomic.Int32
+		handle := func(_ context.Context, m client.Message) (string, error) {
+			switch {
+			case m.Text == "deploy":
+				deployed.Add(1)
+			case !mended.Load():
+				return "", errors.New("not now")
+			default:
+				repaired.Add(1)
+			}
+			return "done", nil
+		}
+		stop := runBot(t, bot.On(ops.Client, "ops"), handle)
+		for _, text := range []string{"repair", "deploy"} {
+			user, _ := create(t, m, text)
+			_, err := ops.AddContact(patient(t), user.id(), "")
+			must(t, err)
+			_, err = user.Send(patient(t), ops.id(), client.Outgoing{Text: text})
+			must(t, err)
+			time.Sleep(10 * time.Second)
+		}
+		stop()
+		mended.Store(true)
+		defer runBot(t, bot.On(ops.Client, "ops"), handle)()
+		time.Sleep(time.Minute)
+		if deployed.Load() != 1 || repaired.Load() != 1 {
+			t.Errorf("got %d deployments and %d repairs, want 1 each", deployed.Load(), repaired.Load())
 		}
 	})
 }

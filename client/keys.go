@@ -8,6 +8,8 @@ const (
 	metaNewHost = store.BytesKey("new_host")
 	// metaForgotten is when the old records of messages were last deleted.
 	metaForgotten = store.TimeKey("forgotten_at")
+	// metaAckedAhead holds the events after a consumer's position that it has acknowledged alone, by its name in hexadecimal.
+	metaAckedAhead = store.Prefix[store.JSONKey[[]int64]]("acked_ahead.")
 	// metaPreference holds the preferences that programs store, by name.
 	metaPreference = store.Prefix[store.BytesKey]("preference.")
 	// metaAccepted marks each user's invitation that was accepted on this device, by the ID of its key.

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -86,6 +87,7 @@ func (r Consumer) Read(ctx context.Context, p Page) (events []Event, err error) 
 
 // logged returns up to most events from the log.
 func (r Consumer) logged(tx *store.Tx, after int64, most int) (out []Event) {
+	acked := r.ackedAhead().Get(tx)
 	for len(out) == 0 {
 		rows := tx.Events(after, most)
 		if len(rows) == 0 {
@@ -102,6 +104,9 @@ func (r Consumer) logged(tx *store.Tx, after int64, most int) (out []Event) {
 			}
 			after = row.Seq
 			if row.Kind == store.EventGap || row.Reader != "" && row.Reader != r.name {
+				continue
+			}
+			if _, done := slices.BinarySearch(acked, row.Seq); done {
 				continue
 			}
 			if f, ok := core.LoadEvent(tx, row); ok {
@@ -123,6 +128,7 @@ func (r Consumer) Ack(ctx context.Context, seq int64) error {
 			return fault.New(fault.NotFound, "acknowledge event", "no consumer %q", r.name)
 		case seq > at.Seq:
 			tx.SetConsumer(store.Consumer{Name: r.name, Seq: seq, AckedAt: now})
+			r.forgetAckedAhead(tx, seq)
 		}
 		return nil
 	})
@@ -135,6 +141,7 @@ func (r Consumer) Seek(ctx context.Context, seq int64) error {
 		if first := tx.Events(0, 1); len(first) > 0 {
 			seq = max(seq, first[0].Seq-1) // report no gap for events dropped before the seek
 		}
+		r.ackedAhead().Drop(tx)
 		tx.SetConsumer(store.Consumer{Name: r.name, Seq: seq, AckedAt: now})
 		return nil
 	})
@@ -162,6 +169,7 @@ func (r Consumer) Forget(ctx context.Context) error {
 		return err
 	}
 	return r.c.core.Update(func(tx *store.Tx, _ *core.Effects) error {
+		r.ackedAhead().Drop(tx)
 		if !tx.DropConsumer(r.name) && tx.Err() == nil {
 			return fault.New(fault.NotFound, "forget consumer", "no consumer %q", r.name)
 		}

@@ -14,6 +14,7 @@ package bot
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 )
@@ -40,6 +41,13 @@ type Log[T any] interface {
 	SetAside(ctx context.Context, seq int64, cause error) error
 }
 
+// A SingleAcker is a [Log] that can record an event as handled while an earlier one is not. With any other Log, a bot that is
+// restarted handles such events again.
+type SingleAcker interface {
+	// AckOnly records that one event has been handled, so that Read leaves it out.
+	AckOnly(ctx context.Context, seq int64) error
+}
+
 // Handler returns the answer to a message, "" for none. If it panics, the message is set aside at once.
 type Handler[T any] func(ctx context.Context, message T) (answer string, err error)
 
@@ -57,9 +65,14 @@ type bot[T any] struct {
 	handle Handler[T]
 	slots  chan struct{} // one for each handler that runs
 
+	// Only ack uses these.
+	upTo  int64 // all events up to it are finished
+	acked int64 // what the log has of upTo
+
 	mu      sync.Mutex
 	open    []int64             // events that were read and not acknowledged, in order
 	done    map[int64]bool      // those of them that are finished
+	handled []int64             // those of them that a handler has finished since the last acknowledgement
 	queues  map[string]queue[T] // by conversation, while something waits in it
 	changed chan struct{}       // signals that an event is finished
 }
@@ -72,6 +85,7 @@ func Run[T any](ctx context.Context, log Log[T], handle Handler[T]) error {
 	b := &bot[T]{log: log, handle: handle, slots: make(chan struct{}, maxHandlers), done: map[int64]bool{},
 		queues: map[string]queue[T]{}, changed: make(chan struct{}, 1)}
 	ctx, stop := context.WithCancel(ctx)
+	defer b.ackAtEnd(ctx)
 	var all sync.WaitGroup
 	defer all.Wait()
 	defer stop()
@@ -125,6 +139,7 @@ func (b *bot[T]) work(ctx context.Context, it Item[T]) {
 		}
 		b.mu.Lock()
 		b.finish(it.Seq)
+		b.handled = append(b.handled, it.Seq)
 		rest := b.queues[it.Conversation][1:]
 		if len(rest) == 0 {
 			delete(b.queues, it.Conversation)
@@ -145,17 +160,12 @@ func (b *bot[T]) finish(seq int64) {
 	}
 }
 
-// acknowledge acknowledges the longest prefix of finished events.
+// acknowledge acknowledges finished events until ctx ends.
 func (b *bot[T]) acknowledge(ctx context.Context) {
 	for {
 		select {
 		case <-b.changed:
 		case <-ctx.Done():
-		}
-		if ctx.Err() != nil {
-			last, stop := context.WithTimeout(context.WithoutCancel(ctx), firstPause)
-			defer stop()
-			b.ack(last)
 			return
 		}
 		b.ack(ctx)
@@ -166,16 +176,33 @@ func (b *bot[T]) acknowledge(ctx context.Context) {
 	}
 }
 
+// ackAtEnd acknowledges what the handlers have finished while the bot was stopping.
+func (b *bot[T]) ackAtEnd(ctx context.Context) {
+	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), firstPause)
+	defer stop()
+	b.ack(ctx)
+}
+
+// ack acknowledges the longest prefix of finished events, and the handled ones after it. What fails is left to the next call.
 func (b *bot[T]) ack(ctx context.Context) {
 	b.mu.Lock()
-	upTo := int64(0)
 	for len(b.open) > 0 && b.done[b.open[0]] {
-		upTo = b.open[0]
-		delete(b.done, upTo)
+		b.upTo = b.open[0]
+		delete(b.done, b.upTo)
 		b.open = b.open[1:]
 	}
+	handled := b.handled
+	b.handled = nil
 	b.mu.Unlock()
-	if upTo > 0 {
-		_ = b.log.Ack(ctx, upTo) // the next acknowledgement covers a failed one
+	if b.upTo > b.acked && b.log.Ack(ctx, b.upTo) == nil {
+		b.acked = b.upTo
 	}
+	log, ok := b.log.(SingleAcker)
+	if !ok {
+		return
+	}
+	failed := slices.DeleteFunc(handled, func(seq int64) bool { return seq <= b.upTo || log.AckOnly(ctx, seq) == nil })
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.handled = append(b.handled, failed...)
 }

@@ -167,6 +167,11 @@ func (l botLog) Ack(ctx context.Context, seq int64) error {
 	return err
 }
 
+func (l botLog) AckOnly(ctx context.Context, seq int64) error {
+	_, err := l.call(ctx, "events.ack", map[string]any{"consumer": l.hook.Name, "seq": seq, "only": true})
+	return err
+}
+
 func (l botLog) SetAside(ctx context.Context, seq int64, cause error) error {
 	l.warn("%s: event %d was set aside: %v", l.hook.Name, seq, cause)
 	_, err := l.call(ctx, "events.set-aside",

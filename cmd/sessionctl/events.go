@@ -39,11 +39,13 @@ events.gap replaces any that were dropped unread.`,
 		Example: `  sessionctl events set-aside archive 42 --cause "no room"`},
 		(*service.Service).SetAside, withArgs(&aside, &aside.Consumer, &aside.Seq), writeSummary)
 	setAside.Flags().StringVar(&aside.Cause, "cause", "", "the reason, as `TEXT`")
+	acknowledge := bind(a, &cobra.Command{Use: "ack CONSUMER SEQ", Example: "  sessionctl events ack archive 42",
+		Args: exactly("CONSUMER", "SEQ")},
+		(*service.Service).AckEvents, withArgs(&ack, &ack.Consumer, &ack.Seq), writeSummary)
+	acknowledge.Flags().BoolVar(&ack.Only, "only", false, "acknowledge this event alone, and leave the earlier ones open")
 	c.AddCommand(a.eventsReadCommand(), setAside, a.eventsAttemptCommand(),
 		bind(a, listCommand("events"), (*service.Service).ListConsumers, noParams, writeConsumers),
-		bind(a, &cobra.Command{Use: "ack CONSUMER SEQ", Example: "  sessionctl events ack archive 42",
-			Args: exactly("CONSUMER", "SEQ")},
-			(*service.Service).AckEvents, withArgs(&ack, &ack.Consumer, &ack.Seq), writeSummary),
+		acknowledge,
 		bind(a, &cobra.Command{Use: "forget CONSUMER", Example: "  sessionctl events forget archive",
 			Args: exactly("CONSUMER")},
 			(*service.Service).ForgetConsumer, withArgs(&name, &name.Consumer), writeSummary),

@@ -76,8 +76,12 @@ func (s *Service) AckEvents(ctx context.Context, r sessionapi.EventsAckRequest) 
 	if err != nil {
 		return ConsumerChange{}, err
 	}
-	return s.changeConsumer(ctx, "events ack", r.Consumer,
-		func(log client.Consumer) error { return log.Ack(ctx, seq) })
+	return s.changeConsumer(ctx, "events ack", r.Consumer, func(log client.Consumer) error {
+		if r.Only {
+			return log.AckOnly(ctx, seq)
+		}
+		return log.Ack(ctx, seq)
+	})
 }
 
 // ForgetConsumer removes a consumer. The log is not changed.

@@ -214,7 +214,7 @@ func programMethods() []*Method {
 			"Read a consumer's unacknowledged events, oldest first", waits,
 			allow(ScopeRead, "consumer max wait after"), limited("consumer max wait after")),
 		method("events.ack", (*Service).AckEvents, consumerDoc, "Acknowledge all events up to a number",
-			allow(ScopeRead, "consumer seq"), limited("consumer seq")),
+			allow(ScopeRead, "consumer seq only"), limited("consumer seq only")),
 		method("events.list", (*Service).ListConsumers, document("events.list", sessionapi.ConsumersOf),
 			"List the consumers and how far behind each is"),
 		method("events.forget", (*Service).ForgetConsumer, consumerDoc, "Remove a consumer"),

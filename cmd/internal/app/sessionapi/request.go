@@ -167,6 +167,7 @@ type EventsReadRequest struct {
 type EventsAckRequest struct {
 	Consumer string `json:"consumer" required:"true"`
 	Seq      string `json:"seq" required:"true" help:"seq of the last processed event"`
+	Only     bool   `json:"only" help:"acknowledge this event alone, and leave the earlier ones open"`
 }
 
 // EventsSetAsideRequest records an event that a consumer could not process.
