@@ -20,6 +20,8 @@ type SyncStatus struct {
 	Devices   []DeviceStatus
 	// Queued is the number of messages that wait in this device's outbox.
 	Queued int
+	// Outgoing is like Queued, but also counts changes of messages, such as edits and reactions, and copies for own devices.
+	Outgoing int
 	// Digest is equal on devices that agree, and Digests shows in which parts others differ. See [SharedState].
 	Digest  string
 	Digests map[string]string
@@ -65,6 +67,7 @@ func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
 	me := c.core.Keys.Device()
 	err = c.core.View(func(tx *store.Tx) error {
 		out.Queued = tx.CountQueued(c.core.Me)
+		out.Outgoing = len(tx.ChangesQueuedAfter(0))
 		for _, d := range devicesync.Docs {
 			out.Documents = append(out.Documents, DocumentStatus{Name: d.String(),
 				Version: c.core.Docs(tx).Version(d), Pending: c.core.Docs(tx).Pending(d),

@@ -174,6 +174,10 @@ func (v *view) unsent(ctx context.Context) (problems []string, err error) {
 			problems = append(problems, fmt.Sprintf("has not sent %q", m.Text))
 		}
 	}
+	status, err := v.SyncStatus(ctx)
+	if status.Outgoing > 0 && len(problems) == 0 {
+		problems = append(problems, "has not sent a change of a message")
+	}
 	for _, g := range v.groups {
 		for _, p := range g.Pending {
 			ofAnother := p.Kind == "request" || p.Kind == "return"
@@ -182,7 +186,6 @@ func (v *view) unsent(ctx context.Context) (problems []string, err error) {
 			}
 		}
 	}
-	status, err := v.SyncStatus(ctx)
 	for _, doc := range status.Documents {
 		if doc.Pending > 0 {
 			problems = append(problems, fmt.Sprintf("has not sent its changes of the document %q", doc.Name))
