@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,7 +18,7 @@ type record struct {
 	stop func() // ends follow
 
 	mu          sync.Mutex
-	messages    map[client.Ref]bool // all that it has had
+	messages    map[client.Ref]client.Message // all that it has had, as last seen
 	memberships map[client.GroupID]membership
 	blocks      map[client.AccountID]block
 }
@@ -34,7 +35,7 @@ type block struct {
 }
 
 func newRecord() *record {
-	return &record{messages: map[client.Ref]bool{}, memberships: map[client.GroupID]membership{},
+	return &record{messages: map[client.Ref]client.Message{}, memberships: map[client.GroupID]membership{},
 		blocks: map[client.AccountID]block{}}
 }
 
@@ -61,6 +62,10 @@ func (r *record) follow(c *client.Client) error {
 			switch {
 			case err != nil:
 				_ = r.read(ctx, c)
+			case e.Kind == client.EventUpdate && e.Text == client.UpdateDeletion: // only one for everyone leaves a mark
+				_ = r.readMessages(ctx, c, client.Filter{ID: &e.Message.ID})
+			case e.Kind == client.EventState:
+				_ = r.readMessages(ctx, c, client.Filter{ID: &e.Receipt.ID})
 			case e.Message != nil:
 				r.noteMessages(*e.Message)
 			case e.Kind == client.EventGroup:
@@ -74,16 +79,20 @@ func (r *record) follow(c *client.Client) error {
 }
 
 func (r *record) read(ctx context.Context, c *client.Client) error {
-	messages, err := c.Messages(ctx, client.Filter{})
+	return errors.Join(r.readMessages(ctx, c, client.Filter{}), r.readGroups(ctx, c), r.readBlocks(ctx, c))
+}
+
+func (r *record) readMessages(ctx context.Context, c *client.Client, f client.Filter) error {
+	messages, err := c.Messages(ctx, f)
 	r.noteMessages(messages...)
-	return errors.Join(err, r.readGroups(ctx, c), r.readBlocks(ctx, c))
+	return err
 }
 
 func (r *record) noteMessages(messages ...client.Message) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, m := range messages {
-		r.messages[m.Ref()] = true
+		r.messages[m.Ref()] = m
 	}
 }
 
@@ -127,7 +136,21 @@ func (r *record) readBlocks(ctx context.Context, c *client.Client) error {
 func (r *record) hasHad(m client.Ref) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.messages[m]
+	_, ok := r.messages[m]
+	return ok
+}
+
+// sent returns the messages of the device's own account that it has had, oldest first.
+func (r *record) sent() (sent []client.Message) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, m := range r.messages {
+		if m.Mine {
+			sent = append(sent, m)
+		}
+	}
+	slices.SortFunc(sent, func(a, b client.Message) int { return a.SentAt.Compare(b.SentAt) })
+	return sent
 }
 
 // wasMemberAt reports whether the device has had the keys of a group from a time until now.

@@ -16,8 +16,12 @@ func (v *view) messageProblems(views []*view) (problems []string) {
 		if other.account == v.account { // Converge compares those
 			continue
 		}
-		for i := range other.messages {
-			m := &other.messages[i]
+		messages := other.messages
+		if !v.online { // an online device has fetched all that it can
+			messages = slices.Concat(messages, other.forgotten(v))
+		}
+		for i := range messages {
+			m := &messages[i]
 			if reported[m.Ref()] || !v.isOwed(m, other) {
 				continue
 			}
@@ -28,6 +32,24 @@ func (v *view) messageProblems(views []*view) (problems []string) {
 		}
 	}
 	return problems
+}
+
+// forgotten returns the messages that the account of v has sent, and that neither v nor the recipient shows. The sender may have
+// deleted its copy, or lost it with a device.
+func (v *view) forgotten(recipient *view) (messages []client.Message) {
+	withdrawn := map[client.Ref]bool{}
+	for _, d := range v.account.devices {
+		for _, m := range d.record.sent() {
+			if m.Deleted {
+				withdrawn[m.Ref()] = true
+			}
+			// The last sight of a disappearing message may be from before its timer started.
+			if v.byRef[m.Ref()] == nil && recipient.byRef[m.Ref()] == nil && !m.Disappears {
+				messages = append(messages, m)
+			}
+		}
+	}
+	return slices.DeleteFunc(messages, func(m client.Message) bool { return withdrawn[m.Ref()] })
 }
 
 // isOwed reports whether m, as other shows it, was sent to v and has not expired.

@@ -15,3 +15,32 @@ func TestSyncFailsForAChangeThatIsNotSent(t *testing.T) {
 		s.wantBehind(s.bob, "has not sent a change of a message")
 	})
 }
+
+func TestSyncFailsForMailThatItsSenderNoLongerHas(t *testing.T) {
+	play(t, 3, func(s *scene) {
+		ctx := s.t.Context()
+		id := s.club(s.bob)
+		s.bob.Stop()
+		withdrawn := s.send(s.alice, idOf(s.bob), "withdrawn")
+		s.Sync()
+		s.do(s.alice.Message(withdrawn).DeleteForEveryone(ctx))
+		s.Sync()
+		must(s.t, s.alice.Conversation(idOf(s.bob)).Clear(ctx))
+		s.Sync(s.alice, s.bob)
+
+		s.send(s.alice, id, "cleared")
+		s.Sync()
+		must(s.t, s.alice.Conversation(id).Clear(ctx))
+		s.wantBehind(s.bob, `lacks "cleared" from Alice`)
+
+		deleted := s.send(s.alice, idOf(s.bob), "deleted")
+		s.Sync()
+		s.do(s.alice.Message(deleted).Delete(ctx))
+		s.wantBehind(s.bob, `lacks "deleted" from Alice`)
+
+		s.send(s.alice, idOf(s.bob), "from the lost phone")
+		s.Sync()
+		s.alice.Recover("new phone")
+		s.wantBehind(s.bob, `lacks "from the lost phone" from Alice`)
+	})
+}
