@@ -93,12 +93,21 @@ func (v *view) compare(m *client.Message, other *view, views []*view) string {
 	for _, e := range views {
 		theirs := e.byRef[m.Ref()]
 		current := e.online || !other.online
-		if e.account == other.account && current && theirs != nil && got == changesBy(e.account.id, theirs) {
+		if e.account == other.account && current && theirs != nil && e.account.confirms(got, theirs) {
 			return ""
 		}
 	}
-	return fmt.Sprintf("has %q with these changes by %s: [%s]; %s has [%s]", own.Text, other.account.name, got, other,
-		changesBy(other.account.id, m))
+	return fmt.Sprintf("has %q with these changes by %s: [%s]; %s has [%s]", own.Text, other.account.name,
+		strings.Join(got, ", "), other, strings.Join(changesBy(other.account.id, m), ", "))
+}
+
+// confirms reports whether got, the changes by a that another account shows, fit a's own copy of the message.
+func (a *account) confirms(got []string, own *client.Message) bool {
+	want := changesBy(a.id, own)
+	if own.SentAt.Before(a.recoveredAt) { // a backup lacks the changes that followed it
+		return !slices.ContainsFunc(want, func(item string) bool { return !slices.Contains(got, item) })
+	}
+	return slices.Equal(got, want)
 }
 
 // mayLack reports whether there is a reason why v does not show m, which was sent to it.
@@ -137,12 +146,11 @@ func sameChanges(id client.AccountID, own, theirs *client.Message) bool {
 	if own.Deleted || theirs.Deleted {
 		return theirs.Deleted
 	}
-	return changesBy(id, own) == changesBy(id, theirs)
+	return slices.Equal(changesBy(id, own), changesBy(id, theirs))
 }
 
 // changesBy describes the parts of m that an account determines.
-func changesBy(id client.AccountID, m *client.Message) string {
-	var items []string
+func changesBy(id client.AccountID, m *client.Message) (items []string) {
 	if m.From == id && m.Edited {
 		items = append(items, fmt.Sprintf("text %q", m.Text))
 	}
@@ -160,5 +168,5 @@ func changesBy(id client.AccountID, m *client.Message) string {
 		}
 	}
 	slices.Sort(items)
-	return strings.Join(items, ", ")
+	return items
 }

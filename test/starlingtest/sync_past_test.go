@@ -44,3 +44,23 @@ func TestSyncFailsForMailThatItsSenderNoLongerHas(t *testing.T) {
 		s.wantBehind(s.bob, `lacks "from the lost phone" from Alice`)
 	})
 }
+
+func TestSyncPassesAfterRecoveryFromAnOlderBackup(t *testing.T) {
+	play(t, 3, func(s *scene) {
+		ctx := s.t.Context()
+		hi := s.send(s.alice, idOf(s.bob), "hi")
+		s.Sync()
+		must(s.t, s.bob.Backup().TurnOn(ctx))
+		must(s.t, s.bob.Backup().Now(ctx))
+		s.do(s.bob.Message(hi).React(ctx, "👍"))
+		s.Sync()
+		s.bob.Stop()
+		bob := s.bob.Recover("new phone")
+		bob.WaitMessage("hi")
+		s.Sync()
+
+		s.alice.Stop()
+		s.do(bob.Message(hi).React(ctx, "🎉"))
+		s.wantBehind(s.alice, "new phone has [reaction 🎉")
+	})
+}
