@@ -20,7 +20,7 @@ const syncTimeouts = 10
 //   - the members of each group agree on its name, members and roles;
 //   - each device has the messages that other accounts have sent to it or its groups, with their edits, deletions, reactions
 //     and votes. It may lack those that it has deleted or blocked, that have expired, or that precede its joining of the group or
-//     the recovery of its account.
+//     the recovery of its account. A running device may also lack the changes of a message older than [client.Client.KeepDays].
 //
 // Otherwise it fails with a list of the differences.
 //

@@ -79,7 +79,7 @@ func (v *view) compare(m *client.Message, other *view, views []*view) string {
 		return fmt.Sprintf("lacks %q from %s", m.Text, v.cluster.nameOf(m.From))
 	case !v.online && other.online && other.isOwed(own, v) && !sameChanges(v.account.id, own, m):
 		return fmt.Sprintf("has other changes of its own to %q than %s has received", m.Text, other)
-	case own.Deleted:
+	case own.Deleted || v.mayHaveMissed(m):
 		return ""
 	case v.online && !other.online: // other may be the one that is behind, or have unsent changes
 		return ""
@@ -114,13 +114,14 @@ func (a *account) confirms(got []string, own *client.Message) bool {
 func (v *view) mayLack(m *client.Message) bool {
 	// The account has deleted it. If a sibling still shows it, the comparison with that one fails.
 	had := func(d *Device) bool { return d.record.hasHad(m.Ref()) }
-	if slices.ContainsFunc(v.account.devices, had) {
-		return true
-	}
+	return slices.ContainsFunc(v.account.devices, had) || v.mayHaveMissed(m)
+}
+
+// mayHaveMissed reports whether the nodes may have dropped m, or a change of it, before v fetched it.
+func (v *view) mayHaveMissed(m *client.Message) bool {
 	if !v.online {
 		return false
 	}
-	// The nodes no longer have it.
 	if time.Since(m.SentAt) > time.Duration(v.KeepDays())*24*time.Hour {
 		return true
 	}

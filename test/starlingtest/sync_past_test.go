@@ -1,6 +1,9 @@
 package starlingtest_test
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestSyncFailsForAChangeThatIsNotSent(t *testing.T) {
 	play(t, 3, func(s *scene) {
@@ -62,5 +65,22 @@ func TestSyncPassesAfterRecoveryFromAnOlderBackup(t *testing.T) {
 		s.alice.Stop()
 		s.do(bob.Message(hi).React(ctx, "🎉"))
 		s.wantBehind(s.alice, "new phone has [reaction 🎉")
+	})
+}
+
+func TestSyncPassesWithoutMailThatTheNodesHaveDropped(t *testing.T) {
+	play(t, 3, func(s *scene) {
+		hi := s.send(s.alice, idOf(s.bob), "hi")
+		s.Sync()
+		s.bob.Stop()
+		s.do(s.alice.Message(hi).React(s.t.Context(), "👍"))
+		dropped := s.send(s.alice, idOf(s.bob), "dropped")
+		s.Sync()
+		s.alice.Stop()
+		s.Advance(time.Duration(s.alice.KeepDays()+2) * day)
+		s.alice.Start()
+		s.bob.Start()
+		s.Sync()
+		s.wantShown(s.bob, dropped, false)
 	})
 }
