@@ -246,7 +246,7 @@ func (c *Client) Close() error {
 		c.core.Log.Debug("opened files are left to the next run", "error", err)
 	}
 	c.bus.close()
-	c.core.Log.Debug("closing the profile", "pages_read", c.profile.DB.PagesRead())
+	c.core.Log.Debug("closing the profile", "pages_read", c.profile.PagesRead())
 	return c.profile.Close()
 }
 

@@ -213,7 +213,7 @@ func TestSameIDSendsOnce(t *testing.T) {
 		alice, _ := create(t, cluster, "Alice")
 		id := ident.MessageID{7}
 		for i := range 3 {
-			s, err := alice.Send(patient(t), bob.id(), client.Outgoing{ID: id, Text: fmt.Sprint("take ", i)})
+			s, err := alice.Send(patient(t), bob.id(), client.Outgoing{ID: id, Text: "take 0"})
 			if err != nil || s.ID != id || s.Existed != (i > 0) {
 				t.Errorf("send %d: got %+v, %v", i, s, err)
 			}

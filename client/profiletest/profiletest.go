@@ -35,7 +35,7 @@ func (h History) AddTo(dir string) error {
 		return err
 	}
 	random := rand.New(rand.NewPCG(1, 1))
-	err = p.DB.Update(func(tx *store.Tx) error {
+	err = p.Prepare(func(tx *store.Tx) error {
 		first := tx.HistoryFloor() - int64(h.Messages)
 		for i := range h.Messages {
 			m, err := h.message(random, i)

@@ -233,6 +233,12 @@ func (p *Profile) SetHook(f func(point string) error) { p.DB.SetHook(f) }
 // Erased returns a channel that receives a value after messages were deleted: see store.DB.Erased.
 func (p *Profile) Erased() <-chan struct{} { return p.DB.Erased() }
 
+// Prepare runs a transaction before NewCore, while no cache exists that it could outdate.
+func (p *Profile) Prepare(f func(*store.Tx) error) error { return p.DB.Update(f) }
+
+// PagesRead returns how many pages of the store were read since Open.
+func (p *Profile) PagesRead() int64 { return p.DB.PagesRead() }
+
 // MakeRoom frees some space for a deletion: see store.DB.MakeRoom.
 func (p *Profile) MakeRoom() { p.DB.MakeRoom() }
 
