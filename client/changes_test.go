@@ -113,8 +113,7 @@ func TestChangesThatComeBeforeTheirMessage(t *testing.T) {
 		must(t, alice1.SyncToHeads(ctx))
 		must(t, bob.SyncToHeads(ctx))
 		for _, id := range []ident.MessageID{edited, deleted, removed} {
-			_, err := alice1.Send(ctx, bob.id(), client.Outgoing{ID: id, Text: "original " + id.Short()})
-			must(t, err)
+			must(t, alice1.SendLate(bob.id(), client.Outgoing{ID: id, Text: "original " + id.Short()}))
 		}
 		must(t, alice1.Idle(ctx)) // copies for the other device leave in any order
 		for _, d := range []*device{bob, alice2} {

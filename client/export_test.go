@@ -370,3 +370,12 @@ func (c *Client) CheckRestore(ctx context.Context) error {
 	c.core.ScheduleRestoreCheck()
 	return c.core.CheckRestore(ctx)
 }
+
+// SendLate queues a message whose changes ChangeEarly has sent. Send would refuse the ID of a deleted message.
+func (c *Client) SendLate(peer ident.Peer, m Outgoing) error {
+	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
+		fx.Kick(peer)
+		_, err := c.queue(tx, fx, peer, m)
+		return err
+	})
+}

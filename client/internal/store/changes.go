@@ -220,12 +220,16 @@ func (tx *Tx) ForgetSince(sender ident.AccountID, from, until unixms.Time) int64
 	if until == 0 {
 		until = math.MaxInt64
 	}
-	return tx.forget("sender = ? AND mine = 0 AND stored_at > ? AND stored_at <= ?", sender[:], from, until)
+	// A message is placed no earlier than it was stored, and only placed has an index.
+	return tx.forget("sender = ?1 AND mine = 0 AND stored_at > ?2 AND placed > ?2 AND stored_at <= ?3", sender[:], from, until)
 }
 
 // NewestFrom returns when nodes stored the newest direct message from an account, or 0 if there is none.
 func (tx *Tx) NewestFrom(id ident.AccountID) (at unixms.Time) {
-	tx.Query("SELECT coalesce(max(stored_at), 0) FROM messages WHERE conversation = ? AND mine = 0",
+	// A received message is placed at most 5 s after it was stored, so only the last ones can be the newest.
+	const received = "FROM messages INDEXED BY messages_placed_in WHERE conversation = ?1 AND mine = 0 AND stored_at > 0"
+	tx.Query("SELECT coalesce(max(stored_at), 0) "+received+" AND placed >= (SELECT placed - 5000 "+received+
+		" ORDER BY placed DESC LIMIT 1)",
 		[]any{id.String()}, func(s *sqlite3.Stmt) bool {
 			at = timeOf(s, 0)
 			return false

@@ -166,3 +166,22 @@ func TestNewestDraftCounts(t *testing.T) {
 		return nil
 	}))
 }
+
+func TestNewestFromNeedNotBePlacedLast(t *testing.T) {
+	must(t, fresh(t).Update(func(tx *Tx) error {
+		from := newMessage(1, "").Sender
+		if got := tx.NewestFrom(from); got != 0 {
+			t.Errorf("without a message: got %d, want 0", got)
+		}
+		for _, times := range [][2]unixms.Time{{1_000, 1_000}, {20_000, 99_000}, {21_000, 21_000}, {0, 99_000}} {
+			m := newMessage(1, "text")
+			m.Conversation, m.Mine = from.String(), false
+			m.StoredAt, m.SentAt = times[0], times[1]
+			tx.AddMessage(m)
+		}
+		if got := tx.NewestFrom(from); got != 21_000 {
+			t.Errorf("got %d, want 21000", got)
+		}
+		return tx.Err()
+	}))
+}
