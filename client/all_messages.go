@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 )
 
-// messagesPerRead is how many messages All reads in one transaction, which blocks others for about 10 ms.
+// messagesPerRead is the number of messages that All reads in one transaction, which blocks others for about 10 ms.
 const messagesPerRead = 500
 
 // All returns the conversation's messages in the order of [Client.Messages], without holding them all in memory. It leaves out those

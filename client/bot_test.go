@@ -83,13 +83,13 @@ func TestBotAnswersAMessageThatExpiredMeanwhile(t *testing.T) {
 func TestRestartedBotSkipsWhatItHandledBehindAFailure(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		ops, _ := create(t, m, "Ops")
-		var mended atomic.Bool
+		var fixed atomic.Bool
 		var deployed, repaired atomic.Int32
 		handle := func(_ context.Context, m client.Message) (string, error) {
 			switch {
 			case m.Text == "deploy":
 				deployed.Add(1)
-			case !mended.Load():
+			case !fixed.Load():
 				return "", errors.New("not now")
 			default:
 				repaired.Add(1)
@@ -106,7 +106,7 @@ func TestRestartedBotSkipsWhatItHandledBehindAFailure(t *testing.T) {
 			time.Sleep(10 * time.Second)
 		}
 		stop()
-		mended.Store(true)
+		fixed.Store(true)
 		defer runBot(t, bot.On(ops.Client, "ops"), handle)()
 		time.Sleep(time.Minute)
 		if deployed.Load() != 1 || repaired.Load() != 1 {

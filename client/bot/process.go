@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
-// Tries is how many times a message is tried before it is set aside. The pauses between the tries add up to
+// Tries is the number of attempts at a message before it is set aside. The pauses between the tries add up to
 // about four minutes.
 const Tries = 9
 

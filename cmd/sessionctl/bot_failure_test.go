@@ -11,8 +11,8 @@ import (
 func TestFailingBotShowsItsAttemptsAndEndsThem(t *testing.T) {
 	term, bot, _ := botOn(t)
 	defer term.daemon("bot")()
-	mended := filepath.Join(t.TempDir(), "mended")
-	handler := "test -e " + mended + ` || sleep 86400; echo "$SESSIONCTL_PROFILE in $SESSIONCTL_HOME"`
+	fixed := filepath.Join(t.TempDir(), "fixed")
+	handler := "test -e " + fixed + ` || sleep 86400; echo "$SESSIONCTL_PROFILE in $SESSIONCTL_HOME"`
 	running := term.begin("-p", "bot", "--timeout", "2s", "bot", "run", "--exec", handler)
 	term.awaitConsumer(running, "bot")
 	term.do("-p", "alice", "send", bot, "deploy")
@@ -21,7 +21,7 @@ func TestFailingBotShowsItsAttemptsAndEndsThem(t *testing.T) {
 		return out
 	}
 	term.waitUntil(running, "the status shows an attempt", func() bool { return strings.Contains(status(), "time limit of 2s") })
-	if err := os.WriteFile(mended, nil, 0o600); err != nil {
+	if err := os.WriteFile(fixed, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if m := term.do("-p", "alice", "receive", "--timeout", "3m"); m["text"] != "bot in "+term.home {

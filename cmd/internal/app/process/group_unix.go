@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// endGrace is how long the processes of a group have between SIGTERM and SIGKILL.
+// endGrace is the delay between SIGTERM and SIGKILL.
 const endGrace = 2 * time.Second
 
 // A group is a program and the processes that it starts: a process group, which the program leads. A guard kills the group when

@@ -14,7 +14,7 @@ import (
 // Exit code 6 tells a script that others were silent, so a wait that has timed out must rule out the cluster as its cause.
 
 const (
-	// lastCheck is how long a command that has timed out asks whether its mailbox is available. Without that, the client takes up
+	// lastCheck is the time limit of the mailbox check that follows a timeout. Without that check, the client takes up
 	// to 15 s to notice an outage.
 	lastCheck = 350 * time.Millisecond
 	// lastProbe replaces it if the client is still connecting, and includes a probe of the nodes.
