@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -188,7 +189,11 @@ func (h MessageHandle) MarkHandedOut(ctx context.Context) error {
 
 // message builds a Message from a row and its related data.
 func (c *Client) message(tx *store.Tx, r store.Message) Message {
-	from := c.sender(tx, &r)
+	return c.messageFrom(tx, r, c.sender(tx, &r))
+}
+
+// messageFrom is message for a row whose sender's name is known.
+func (c *Client) messageFrom(tx *store.Tx, r store.Message, from people.Shown) Message {
 	m := Message{Seq: r.Seq, ID: r.ID, Conversation: r.Conversation, From: r.Sender,
 		FromName: from.Name, FromNamesake: from.Namesake, Mine: r.Mine,
 		Request: r.Request, Unverified: r.Unverified, Text: r.Text, SentAt: r.SentAt.Time(),

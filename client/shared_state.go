@@ -3,7 +3,6 @@ package client
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"encoding/hex"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,7 +14,7 @@ import (
 //
 // The parts are the shared documents ("profile", "contacts", "conversations", "groups", "settings", "names",
 // "scheduled", "push", "deletions" and "invitations"), "devices", "drafts" and "messages". Messages count
-// with their order, state, edits, reactions, votes and pins.
+// with their position, state, edits, reactions, votes and pins.
 //
 // The state leaves out what may differ for good: messages that are older than the 90 days in which devices repair each
 // other, messages and drafts from before a current device was linked without history, the unread counts that these
@@ -34,22 +33,25 @@ func (s SharedState) Digests() map[string]string {
 	return digests
 }
 
-func digestOf(entries map[string]string) string {
-	h := sha256.New()
-	var b []byte
-	for _, key := range slices.Sorted(maps.Keys(entries)) {
-		b = b[:0]
-		for _, text := range []string{key, entries[key]} {
-			b = binary.BigEndian.AppendUint32(b, uint32(len(text)))
-			b = append(b, text...)
-		}
-		h.Write(b)
+func digestOf(entries map[string]string) string { return formatDigest(sumOf(entries)) }
+
+func formatDigest(sum uint64) string { return fmt.Sprintf("%016x", sum) }
+
+// sumOf returns the sum of the fingerprints of entries. A sum, unlike a hash of all, can be computed in parts.
+func sumOf(entries map[string]string) (sum uint64) {
+	for key, value := range entries {
+		sum += fingerprint(key, value)
 	}
-	return hex.EncodeToString(h.Sum(nil)[:digestSize])
+	return sum
 }
 
-// digestSize is that of a document's version, in bytes.
-const digestSize = 8
+func fingerprint(key, value string) uint64 {
+	b := binary.BigEndian.AppendUint32(nil, uint32(len(key)))
+	b = append(b, key...)
+	b = append(b, value...)
+	hash := sha256.Sum256(b)
+	return binary.BigEndian.Uint64(hash[:])
+}
 
 // A Difference is a subject on which two devices disagree.
 type Difference struct {

@@ -2,12 +2,7 @@ package client
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
-	"maps"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -30,17 +25,46 @@ const (
 // A document's version covers all of its contents. The values that users see are described too, so that a Difference
 // names them.
 func (c *Client) SharedState(ctx context.Context) (SharedState, error) {
-	s := SharedState{partDevices: {}, partDrafts: {}, partMessages: {}}
+	s, since, err := c.stateWithoutMessages(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.describeMessages(ctx, s, since); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// sharedDigests returns the Digests of the SharedState, without reading all of its messages.
+func (c *Client) sharedDigests(ctx context.Context) (map[string]string, error) {
+	s, since, err := c.stateWithoutMessages(ctx)
+	if err != nil {
+		return nil, err
+	}
+	messages, err := c.sumMessages(ctx, since)
+	if err != nil {
+		return nil, err
+	}
+	digests := s.Digests()
+	digests[partMessages] = formatDigest(sumOf(s[partMessages]) + messages)
+	return digests, nil
+}
+
+// stateWithoutMessages returns a SharedState that has only the pins of its messages, and the time from which messages count.
+func (c *Client) stateWithoutMessages(ctx context.Context) (s SharedState, since unixms.Time, err error) {
+	s = SharedState{partDevices: {}, partDrafts: {}, partMessages: {}}
 	var devices []account.Device
 	c.core.Keys.Read(func(a *account.State) { devices = a.Devices() })
 	var limit unixms.Time // the latest history limit of any device
-	err := c.core.View(func(tx *store.Tx) error {
+	err = c.core.View(func(tx *store.Tx) error {
 		for _, d := range devices {
 			s.add(partDevices, d.ID.String(), "label %q", d.Label)
 			own, _ := c.core.HistoryLimit(tx, d.ID)
 			s.addIf(own > 0, partDevices, d.ID.String(), "history from %s", own.Time().UTC().Format(time.RFC3339))
 			limit = max(limit, own)
 		}
+		since = max(limit, history.WindowStart(c.core.NowMS()))
+		describePins(tx, s, since)
 		c.describeDocuments(tx, s)
 		c.describeConversations(tx, s)
 		for _, conversation := range tx.DraftConversations() {
@@ -50,21 +74,18 @@ func (c *Client) SharedState(ctx context.Context) (SharedState, error) {
 		return tx.Err()
 	})
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	if err := c.describeAccount(ctx, s); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	if err := c.describeContacts(ctx, s); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	if err := c.describeGroups(ctx, s); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	if err := c.describeMessages(ctx, s, max(limit, history.WindowStart(c.core.NowMS()))); err != nil {
-		return nil, err
-	}
-	return s, nil
+	return s, since, nil
 }
 
 // sharedDocuments are the documents that are parts of a SharedState. Histories is not one of them: each device notes its
@@ -156,88 +177,4 @@ func (c *Client) describeConversations(tx *store.Tx, s SharedState) {
 		s.addIf(c.core.IsTrue(tx, devicesync.ConvPinned, subject), part, id, "pinned")
 		s.addIf(c.core.IsTrue(tx, devicesync.ConvArchived, subject), part, id, "archived")
 	}
-}
-
-// describeMessages reads one conversation at a time, so that a long history does not hold up the store.
-func (c *Client) describeMessages(ctx context.Context, s SharedState, since unixms.Time) error {
-	var conversations []string
-	err := c.core.View(func(tx *store.Tx) error {
-		conversations = slices.Collect(maps.Keys(tx.ConversationTimes()))
-		return tx.Err()
-	})
-	if err != nil {
-		return err
-	}
-	for _, conversation := range conversations {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		err := c.core.View(func(tx *store.Tx) error { return c.describeMessagesOf(tx, s, conversation, since) })
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (c *Client) describeMessagesOf(tx *store.Tx, s SharedState, conversation string, since unixms.Time) error {
-	rows, err := tx.Messages(store.Query{Conversation: conversation, Since: since})
-	if err != nil {
-		return err
-	}
-	pinned := map[int64]bool{}
-	for _, row := range tx.Pinned(conversation) {
-		pinned[row.Seq] = true
-	}
-	order := sha256.New()
-	count := 0
-	for _, row := range rows {
-		m := c.message(tx, row)
-		// A device that has only the repetition of a message places it later than its siblings do.
-		if m.Notice != nil || row.SentAt < since {
-			continue
-		}
-		subject := m.Ref().String()
-		if m.Deleted {
-			s.add(partMessages, subject, "deleted")
-			continue
-		}
-		s.add(partMessages, subject, "%s", describeMessage(&m))
-		s.addIf(pinned[m.Seq], partMessages, subject, "pinned")
-		order.Write([]byte(subject))
-		count++
-	}
-	s.addIf(count > 0, partMessages, "order in "+conversation, "%d messages, hash %x", count, order.Sum(nil)[:digestSize])
-	return tx.Err()
-}
-
-func describeMessage(m *Message) string {
-	items := []string{fmt.Sprintf("%q", m.Text), m.State.String()}
-	if m.Edited {
-		items = append(items, "edited")
-	}
-	if m.Played {
-		items = append(items, "played")
-	}
-	if m.ReplyTo != nil {
-		items = append(items, "reply to "+m.ReplyTo.String())
-	}
-	for _, a := range m.Attachments {
-		items = append(items, fmt.Sprintf("file %q of %d bytes", a.Name, a.Size))
-	}
-	var reactions []string
-	for _, r := range m.Reactions {
-		reactions = append(reactions, fmt.Sprintf("reaction %q by %s", r.Emoji, r.From))
-	}
-	slices.Sort(reactions)
-	items = append(items, reactions...)
-	if m.Poll != nil {
-		for i, option := range m.Poll.Options {
-			items = append(items, fmt.Sprintf("votes for %d by %s", i+1, option.Voters))
-		}
-		if m.Poll.Closed {
-			items = append(items, "closed")
-		}
-	}
-	return strings.Join(items, ", ")
 }

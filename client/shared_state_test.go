@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"bytes"
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -9,16 +10,27 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/devicesync"
+	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
+
+// checkedStatus returns a device's status, after comparing its cached digests with those of the whole state.
+func checkedStatus(t *testing.T, c *client.Client) client.SyncStatus {
+	t.Helper()
+	status, err := c.SyncStatus(t.Context())
+	must(t, err)
+	state, err := c.SharedState(t.Context())
+	must(t, err)
+	if !maps.Equal(status.Digests, state.Digests()) {
+		t.Errorf("got the digests %v, want those of the state: %v", status.Digests, state.Digests())
+	}
+	return status
+}
 
 // differingParts returns the parts whose digests differ between two devices.
 func differingParts(t *testing.T, a, b *client.Client) (parts []string) {
 	t.Helper()
-	first, err := a.SyncStatus(t.Context())
-	must(t, err)
-	second, err := b.SyncStatus(t.Context())
-	must(t, err)
+	first, second := checkedStatus(t, a), checkedStatus(t, b)
 	for _, part := range slices.Sorted(maps.Keys(first.Digests)) {
 		if first.Digests[part] != second.Digests[part] {
 			parts = append(parts, part)
@@ -97,6 +109,62 @@ func TestDigestsShowWhereDevicesDiffer(t *testing.T) {
 			}
 			laptop = run(t, off, laptop.cfg)
 			wantAgreement(t, c.what, phone, laptop)
+		}
+	})
+}
+
+func TestDigestShowsADifferentTextUnderTheSameID(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		phone, words := create(t, cluster, "Alice")
+		must(t, phone.Seed(3, 3, 500))
+		laptop := link(t, cluster, phone, words, "laptop")
+		laptop.whole(t)
+		wantAgreement(t, "after the link", phone, laptop)
+		must(t, laptop.Grow(10))
+		if got := differingParts(t, phone.Client, laptop.Client); !slices.Equal(got, []string{"messages"}) {
+			t.Errorf("got differences in %q, want one in messages", got)
+		}
+	})
+}
+
+func TestDigestFollowsTheWindowAndWorksOnAFullDisk(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, _ := create(t, cluster, "Alice")
+		must(t, alice.Seed(3, 3, 2_000)) // one in each minute
+		alice.stop()
+		off, err := client.Open(alice.cfg)
+		must(t, err)
+		defer off.Close()
+		off.SetStoreHook(func(string) error { return fault.New(fault.Limited, "write store", "the disk is full") })
+		uncached := checkedStatus(t, off).Digests["messages"]
+		off.SetStoreHook(nil)
+		if got := checkedStatus(t, off).Digests["messages"]; got != uncached {
+			t.Errorf("got the digest %s, and %s on a full disk", got, uncached)
+		}
+		time.Sleep(90 * 24 * time.Hour)
+		if got := checkedStatus(t, off).Digests["messages"]; got == uncached {
+			t.Errorf("got the same digest %s after some messages have left the window", got)
+		}
+	})
+}
+
+// Profiles cache sums of these descriptions, so a change needs a migration that empties the table digest_sums.
+func TestDescriptionOfAMessageIsStable(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, cluster mailboxes) {
+		alice, _ := create(t, cluster, "Alice")
+		ref := client.Ref{Author: alice.id(), ID: alice.send(t, alice.id(), "one").ID}
+		_, err := alice.Message(ref).Edit(t.Context(), "two")
+		must(t, err)
+		m, err := alice.Message(ref).React(t.Context(), "👍")
+		must(t, err)
+		state, err := alice.SharedState(t.Context())
+		must(t, err)
+		want := fmt.Sprintf(`"two", %s, edited, reaction "👍" by %s, in %[2]s at %d, number 0`, m.State, alice.id(), m.SentAt.UnixMilli())
+		if got := state["messages"][ref.String()]; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		if got, want := (client.SharedState{"a": {"b": "c"}}).Digests()["a"], "2976048eb19ff480"; got != want {
+			t.Errorf("got the digest %s, want %s", got, want)
 		}
 	})
 }

@@ -56,11 +56,10 @@ type DeviceStatus struct {
 
 // SyncStatus returns the local state of the documents. Call SyncToHeads first for current data.
 func (c *Client) SyncStatus(ctx context.Context) (out SyncStatus, err error) {
-	shared, err := c.SharedState(ctx)
+	out.Digests, err = c.sharedDigests(ctx)
 	if err != nil {
 		return out, err
 	}
-	out.Digests = shared.Digests()
 	out.Digest = digestOf(out.Digests)
 	var all []account.Device
 	c.core.Keys.Read(func(s *account.State) { all = s.Devices() })

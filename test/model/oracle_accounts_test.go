@@ -79,6 +79,11 @@ func (o *oracle) compareDigests(d, e *device) {
 	for _, diff := range o.views[d].shared.Diff(o.views[e].shared) {
 		o.fail("diverged-digest", "%s of %s is %q on %s and %q on %s", diff.Subject, diff.Part, diff.This, d, diff.Other, e)
 	}
+	for _, dev := range []*device{d, e} {
+		if v := o.views[dev]; v.digest != v.shared.Digests()["messages"] {
+			o.fail("diverged-digest", "the cached digest of the messages on %s is not that of its messages", dev)
+		}
+	}
 }
 
 func (o *oracle) compareViews(d, e *device) {

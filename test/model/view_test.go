@@ -47,6 +47,7 @@ type view struct {
 	lastAt   map[string]time.Time // of the newest message or notice, by conversation
 	claimed  map[string]time.Time // arrival of the newest unverified message, by claimed sender
 	shared   client.SharedState
+	digest   string // of the messages, as "sync status" has cached it
 }
 
 // shown is a message on a device.
@@ -112,6 +113,9 @@ func (m *model) observe(d *device) *view {
 	var err error
 	v.shared, err = d.SharedState(m.t.Context())
 	m.must("read the shared state of "+d.name, err)
+	status, err := d.SyncStatus(m.t.Context())
+	m.must("read the sync status of "+d.name, err)
+	v.digest = status.Digests["messages"]
 	m.observeConversations(d, v)
 	m.observeContacts(d, v)
 	m.observeAccount(d, v)

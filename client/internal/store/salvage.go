@@ -129,7 +129,7 @@ func contentsOf(c *sqlite3.Conn) (version int, names []string, err error) {
 	}
 	s, _, err := c.Prepare("SELECT name, (SELECT user_version FROM pragma_user_version) FROM sqlite_schema " +
 		"WHERE type = 'table' AND name NOT LIKE 'messages\\_text%' ESCAPE '\\' " +
-		"AND name NOT IN ('message_counts', 'message_times', 'record_sums', 'message_files') ORDER BY name")
+		"AND name NOT IN ('message_counts', 'message_times', 'record_sums', 'digest_sums', 'message_files') ORDER BY name")
 	if err != nil {
 		return 0, nil, err
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // schemaVersion is the version of the tables, kept in user_version. A newer one is refused.
-const schemaVersion = 37
+const schemaVersion = 38
 
 // schema creates and documents the tables of a new profile. Every change to it needs an equivalent migration.
 //
@@ -21,7 +21,7 @@ var migrations = []string{schema1, schema2, schema3, schema4, schema5, schema6, 
 	schema9, schema10, schema11, schema12, schema13, schema14, schema15, schema16, schema17, schema18,
 	schema19, countsTable, messageTimes, schema22, schema23, schema24 + recordSums, schema25, schema26,
 	schema27, schema28, schema29, schema30, schema31, schema32, schema33 + addFolded, schema34, schema35,
-	schema36 + addGroupNames, schema37}
+	schema36 + addGroupNames, schema37, digestSums}
 
 const schema1 = `
 CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;
@@ -388,7 +388,7 @@ func (db *DB) migrate(version, want int) error {
 	script := strings.Join(migrations[version:want], "")
 	if version == 0 && want == schemaVersion {
 		// This is faster, because most migrations reload the schema.
-		script = schema + messageCounts + messageTimes + recordSums + textIndex + messageFiles
+		script = schema + messageCounts + messageTimes + recordSums + digestSums + textIndex + messageFiles
 	}
 	// Use a single transaction, so that a new profile syncs only once.
 	if err := db.conn.Exec(fmt.Sprintf("BEGIN IMMEDIATE;%sPRAGMA user_version=%d;COMMIT;", script,

@@ -57,7 +57,7 @@ func TestOldConversationsLoseUnverifiedMessages(t *testing.T) {
 		tx.AddMessage(proven)
 		for _, later := range []string{"INDEX messages_placed", "INDEX messages_placed_in", "INDEX messages_by_mailbox",
 			"INDEX changes_early", "INDEX messages_unverified", "INDEX messages_of_calls", "INDEX messages_unsent",
-			"INDEX changes_pins", "INDEX outbox_acked",
+			"INDEX changes_pins", "INDEX outbox_acked", "TRIGGER digest_sums_text", "TABLE digest_sums",
 			"INDEX messages_with_files", "TABLE claims", "TABLE sent_files", "TABLE sent_file_uses",
 			"TABLE pictures", "TABLE events", "TABLE consumers", "TABLE aside",
 			"INDEX outbox_to_leave", "INDEX outbox_of_message", "INDEX messages_with_timer",
