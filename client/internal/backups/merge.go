@@ -1,7 +1,6 @@
 package backups
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -92,8 +91,8 @@ func (r *round) merge(ctx context.Context) error {
 	return r.save(r.histories.ConfirmRestored)
 }
 
-// partsPerStep is the number of parts after which the progress of an import is saved and shown.
-const partsPerStep = 4
+// maxImport is the number of parts that are fetched and imported together: about 6,000 messages.
+const maxImport = 8 * atOnce
 
 // importAll fetches each few parts while it imports those before.
 func (r *round) importAll(ctx context.Context, parts []catalog.Entry) error {
@@ -106,7 +105,7 @@ func (r *round) importAll(ctx context.Context, parts []catalog.Entry) error {
 	g.Go(func() error {
 		defer close(ahead)
 		// The first are fewer, so that the newest messages appear soon on a slow line.
-		for n := atOnce / 4; len(parts) > 0; n = min(2*n, 2*atOnce) {
+		for n := atOnce / 4; len(parts) > 0; n = min(2*n, maxImport) {
 			next := parts[:min(n, len(parts))]
 			parts = parts[len(next):]
 			var objects []catalog.Object
@@ -127,15 +126,15 @@ func (r *round) importAll(ctx context.Context, parts []catalog.Entry) error {
 	})
 	g.Go(func() error {
 		for f := range ahead {
-			for step := range slices.Chunk(f.parts, partsPerStep) {
-				for _, e := range step {
-					if err := cmp.Or(ctx.Err(), r.importPart(e, f.contents[e.Object])); err != nil {
-						return err
-					}
-				}
-				if err := r.save(nil); err != nil {
+			for rest := f.parts; len(rest) > 0; {
+				if err := ctx.Err(); err != nil {
 					return err
 				}
+				n, err := r.importSome(rest, f.contents)
+				if err != nil {
+					return err
+				}
+				rest = rest[n:]
 				r.reportRestore()
 				core.Yield() // the next step would keep a browser from showing this one
 			}
@@ -145,24 +144,36 @@ func (r *round) importAll(ctx context.Context, parts []catalog.Entry) error {
 	return g.Wait()
 }
 
-// importPart merges the contents of a part, or drops it if they are lost.
-func (r *round) importPart(e catalog.Entry, data []byte) error {
-	records, err := catalog.Decompress(data)
-	if err != nil {
-		r.core.Log.Warn("a part of the backup is lost", "messages", e.Messages)
-		r.drop(e.Object)
-		return nil
-	}
-	if err := r.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		return r.histories.ImportLasting(tx, fx, records)
-	}); err != nil {
+// importSome merges the contents of the first parts, or drops those that are lost, saves the progress, and returns the number
+// of parts.
+func (r *round) importSome(parts []catalog.Entry, contents map[catalog.Object][]byte) (n int, err error) {
+	lost := map[catalog.Object]bool{}
+	err = r.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) (err error) {
+		n, err = core.StepsUntilAwaited(tx, len(parts), func(i int) error {
+			records, err := catalog.Decompress(contents[parts[i].Object])
+			if err != nil {
+				lost[parts[i].Object] = true
+				return nil
+			}
+			return r.histories.ImportLasting(tx, fx, records)
+		})
 		return err
+	})
+	if err != nil {
+		return 0, err
 	}
-	r.see(e, unchecked)
-	if r.restoring() {
-		r.Restore.Messages += int(e.Messages)
+	for _, e := range parts[:n] {
+		if lost[e.Object] {
+			r.core.Log.Warn("a part of the backup is lost", "messages", e.Messages)
+			r.drop(e.Object)
+			continue
+		}
+		r.see(e, unchecked)
+		if r.restoring() {
+			r.Restore.Messages += int(e.Messages)
+		}
 	}
-	return nil
+	return n, r.save(nil)
 }
 
 // reportRestore publishes the progress of a recovery, and keeps the download queue from fetching the same files.

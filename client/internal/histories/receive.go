@@ -45,6 +45,9 @@ type receiving struct {
 	h     store.HistoryIn
 	ended bool            // the sender stores no more chunks: it is a repair, or a newer history has replaced it
 	stale []envelope.Hash // received chunks that can be deleted
+
+	batch   []chunk // opened and not applied yet
+	applied int     // the number of chunks that this attempt has applied
 }
 
 var errHistoryWhole = errors.New("the history is complete")
@@ -110,6 +113,7 @@ func (r *receiving) follow(ctx context.Context) error {
 		})
 	})
 	var added <-chan struct{} // nil: the store has yet to be checked
+	var due <-chan time.Time  // of the batch
 	latest := began
 	for {
 		if added == nil {
@@ -119,20 +123,30 @@ func (r *receiving) follow(ctx context.Context) error {
 			}
 		}
 		var idle <-chan time.Time
-		if len(r.stale) > 0 {
+		if len(r.stale) > 0 || len(r.batch) > 0 {
 			idle = time.After(deleteAfter)
+		}
+		if len(r.batch) == 0 {
+			due = nil
+		} else if due == nil {
+			due = time.After(batchWait)
 		}
 		var err error
 		select {
 		case e := <-chunks:
-			have := r.h.Have
-			err = r.applyChunk(ctx, e)
-			if !bytes.Equal(have, r.h.Have) {
+			var isNew bool
+			isNew, err = r.addChunk(ctx, e)
+			if isNew {
 				stalled.Reset(r.patience)
 				latest = time.Now()
 			}
+		case <-due:
+			err = r.applyBatch(ctx)
 		case <-idle:
-			err = r.deleteStale(ctx)
+			err = r.applyBatch(ctx)
+			if err == nil {
+				err = r.deleteStale(ctx)
+			}
 		case <-stalled.C:
 			if r.c.core.Net.Status().Receiving && time.Since(latest) < maxPatience { // a slow link
 				stalled.Reset(firstPatience)
@@ -154,6 +168,9 @@ func (r *receiving) follow(ctx context.Context) error {
 // fetchMissing asks the replicas for the missing chunks, in order. Errors: errHistoryWhole, NotFound (the next
 // one is not stored yet), those of onetime.Find and applyChunk.
 func (r *receiving) fetchMissing(ctx context.Context) error {
+	if err := r.applyBatch(ctx); err != nil {
+		return err
+	}
 	var full error
 	for i := uint32(0); full == nil || r.h.Messages < int(r.m.Messages); i++ {
 		if isSet(r.h.Have, int(i)) {
@@ -196,87 +213,6 @@ func (r *receiving) finish(ctx context.Context) error {
 	}
 	r.h.Stage = store.HistoryDone
 	return r.save()
-}
-
-// applyChunk applies a chunk's records and marks it received, in one transaction. The commit is lazy: after a
-// power loss the mailbox still has the chunk.
-func (r *receiving) applyChunk(ctx context.Context, e envelope.Envelope) error {
-	i, ok := history.ChunkIndex(e.Key)
-	if !ok {
-		return nil
-	}
-	records, last, err := r.m.Open(r.c.core.Me, i, e.Body)
-	if err != nil {
-		// Only the sender can write to the mailbox, so a node forged this chunk.
-		r.c.core.Log.Debug("chunk dropped", "error", err)
-		return nil
-	}
-	h := r.h
-	h.Have = bytes.Clone(r.h.Have)
-	h.Cursor = e.Seq
-	if last {
-		h.Chunks = int(i) + 1
-	}
-	known, told := mark(&h.Have, int(i)), filesRecordOf(records)
-	if told != nil && !known {
-		if err := r.fetchFiles(ctx, i, told); err != nil {
-			return err
-		}
-	}
-	err = r.c.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) error {
-		if h.Floor == 0 {
-			h.Floor = tx.HistoryFloor()
-		}
-		im := importer{c: r.c, tx: tx, fx: fx, top: r.m.Top, floor: h.Floor}
-		if r.m.Repair {
-			im.storedAt = h.ToldAt
-		}
-		if err := im.run(records); err != nil {
-			return err
-		}
-		if r.m.Repair && im.changed { // a third device may lack the same records
-			r.c.core.Doubt(tx, fx)
-		}
-		if !known {
-			h.Messages += im.messages
-			if told != nil {
-				h.Files += int64(told.Size)
-			}
-		}
-		if complete(&h) {
-			h.Stage = stageTaken
-		}
-		tx.SaveHistoryIn(&h)
-		return tx.Err()
-	})
-	if err != nil {
-		return storeFailure(err)
-	}
-	r.h = h
-	if !known {
-		r.advanced.Store(true)
-		r.c.receivedAt.Store(int64(r.c.core.NowMS()))
-		r.patience = firstPatience
-		r.emitProgress()
-		core.Yield() // the next chunk is waiting, and would keep a browser from showing this one
-	}
-	r.stale = append(r.stale, envelope.HashOf(r.m.Mailbox(), envelope.Blobs, e.Key, e.Body))
-	if told != nil {
-		if err := r.leaveFiles(ctx, i); err != nil {
-			return err
-		}
-	}
-	if h.Stage == stageTaken {
-		// The mailbox may be emptied only once this is durable.
-		if err := r.save(); err != nil {
-			return err
-		}
-		return errHistoryWhole
-	}
-	if len(r.stale) >= deleteEvery {
-		return r.deleteStale(ctx)
-	}
-	return nil
 }
 
 // deleteStale deletes received chunks to free space. If that fails, finish deletes them with everything else.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"math"
 	"os"
 	"time"
@@ -82,7 +83,7 @@ func (db *DB) emptyLog() {
 	_, _, err := db.conn.WALCheckpoint("", sqlite3.CHECKPOINT_TRUNCATE)
 	if err == nil {
 		// Cached pages still have the stale bytes that pageFile clears, and would bring them back into the log.
-		err = db.conn.ReleaseMemory()
+		err = errors.Join(db.conn.ReleaseMemory(), db.conn.Exec(cachePragma(usualCache)))
 	}
 	if err != nil {
 		_ = db.fail(err)

@@ -100,7 +100,7 @@ func connect(path string, key private.Key, spare spare) (*sqlite3.Conn, error) {
 		"PRAGMA locking_mode=exclusive",
 		"PRAGMA fullfsync=on", // on macOS a plain fsync leaves the data in the drive's cache
 		"PRAGMA temp_store=memory",
-		"PRAGMA cache_size=-8192", // KiB; a page that is not cached costs a read and a decryption
+		cachePragma(usualCache),
 	} {
 		if err = conn.Exec(pragma); err != nil {
 			break

@@ -16,6 +16,7 @@ package store
 import (
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -28,6 +29,7 @@ import (
 // DB is an open database.
 type DB struct {
 	mu       sync.Mutex
+	waiting  atomic.Int32 // transactions that wait for mu
 	conn     *sqlite3.Conn
 	stmts    map[string]*sqlite3.Stmt
 	survives durability // the current setting
@@ -143,7 +145,7 @@ const (
 )
 
 func (db *DB) update(survives durability, f func(*Tx) error) (err error) {
-	db.mu.Lock()
+	db.lock()
 	defer db.mu.Unlock()
 	if err := db.usable(); err != nil {
 		return err
@@ -225,7 +227,7 @@ func (db *DB) point(name string) error {
 
 // View runs f, which must only read.
 func (db *DB) View(f func(*Tx) error) error {
-	db.mu.Lock()
+	db.lock()
 	defer db.mu.Unlock()
 	if err := db.usable(); err != nil {
 		return err
