@@ -200,20 +200,6 @@ func (tx *Tx) Reached(conversation string, upTo envelope.Seq, at unixms.Time) (s
 	return seq
 }
 
-// forget deletes the selected messages with their reactions and their changes other than deletions.
-func (tx *Tx) forget(which string, args ...any) int64 {
-	n := tx.Exec("INSERT OR REPLACE INTO gone (message, author, at) "+
-		"SELECT id, sender, max(received_at, sent_at) FROM messages WHERE "+which, args...)
-	if n == 0 {
-		return 0
-	}
-	tx.erased = true
-	ofThose := "(message, author) IN (SELECT id, sender FROM messages WHERE " + which + ")"
-	tx.Exec("DELETE FROM reactions WHERE "+ofThose, args...)
-	tx.Exec("DELETE FROM changes WHERE NOT "+isDeletion+" AND "+ofThose, args...)
-	return tx.Exec("DELETE FROM messages WHERE "+which, args...)
-}
-
 // ForgetSince deletes a sender's messages, in all conversations, that nodes stored after from and up to until
 // (0: no limit). It returns the number deleted.
 func (tx *Tx) ForgetSince(sender ident.AccountID, from, until unixms.Time) int64 {

@@ -1,6 +1,9 @@
 package store
 
 import (
+	"encoding/json"
+	"slices"
+
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/starling-swarm/starling/client/internal/content"
@@ -57,6 +60,36 @@ func (tx *Tx) NoteGone(m *Message) {
 		max(m.ReceivedAt, m.SentAt))
 	tx.Exec("DELETE FROM changes WHERE message = ? AND author = ? AND NOT "+isDeletion, m.ID[:], m.Sender[:])
 	tx.Exec("DELETE FROM reactions WHERE message = ? AND author = ?", m.ID[:], m.Sender[:])
+}
+
+// forgetBatch is the number of messages that forget deletes with one statement. SQLite keeps a copy of each page that a
+// statement changes in memory.
+const forgetBatch = 10_000
+
+// forget deletes the selected messages with their reactions and their changes other than deletions, and returns their number.
+func (tx *Tx) forget(which string, args ...any) int64 {
+	var seqs []int64
+	tx.Query("SELECT seq FROM messages WHERE "+which, args, func(s *sqlite3.Stmt) bool {
+		seqs = append(seqs, s.ColumnInt64(0))
+		return true
+	})
+	slices.Sort(seqs)
+	if len(seqs) > forgetBatch {
+		tx.Bulk()
+	}
+	const (
+		those   = " FROM messages WHERE seq IN (SELECT value FROM json_each(?))"
+		ofThose = "(message, author) IN (SELECT id, sender" + those + ")"
+	)
+	for batch := range slices.Chunk(seqs, forgetBatch) {
+		list, _ := json.Marshal(batch) // numbers
+		tx.erased = true
+		tx.Exec("INSERT OR REPLACE INTO gone (message, author, at) SELECT id, sender, max(received_at, sent_at)"+those, string(list))
+		tx.Exec("DELETE FROM reactions WHERE "+ofThose, string(list))
+		tx.Exec("DELETE FROM changes WHERE NOT "+isDeletion+" AND "+ofThose, string(list))
+		tx.Exec("DELETE"+those, string(list))
+	}
+	return int64(len(seqs))
 }
 
 // dropContent deletes the edit and the reactions of a message.
