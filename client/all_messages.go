@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 )
 
@@ -39,18 +40,28 @@ func (h ConversationHandle) All(ctx context.Context) iter.Seq2[Message, error] {
 	}
 }
 
-// messagesAt returns the messages with the given Seqs that exist and have not expired.
+// messagesAt returns the messages of one conversation with the given Seqs that exist and have not expired.
 func (c *Client) messagesAt(ctx context.Context, seqs []int64) (out []Message, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	now := c.core.HidingTime()
 	err = c.core.View(func(tx *store.Tx) error {
+		type author struct {
+			id     AccountID
+			folded bool
+		}
+		names := map[author]people.Shown{}
 		for _, seq := range seqs {
 			row, exists := tx.MessageAt(seq)
-			if expired := row.ExpiresAt != 0 && row.ExpiresAt <= now; exists && !expired {
-				out = append(out, c.message(tx, row))
+			if expired := row.ExpiresAt != 0 && row.ExpiresAt <= now; !exists || expired {
+				continue
 			}
+			key := author{row.Sender, row.Folded}
+			if _, known := names[key]; !known {
+				names[key] = c.sender(tx, &row)
+			}
+			out = append(out, c.messageFrom(tx, row, names[key]))
 		}
 		return tx.Err()
 	})

@@ -122,18 +122,22 @@ func (v Conversation) save(f client.Attachment) saved {
 		strings.HasPrefix(f.Type, "image/")}
 }
 
-// entry is a formatted message.
+// entry is a formatted message. It does not embed the message, because templates find promoted fields slowly.
 type entry struct {
-	client.Message
-	Day       string // set for the first message of a day
-	Time      string
-	Who, Text string
-	Marks     []string // labels such as "edited"
-	Votes     []string // of a poll
-	Saved     []saved
-	Face      int          // number of the author's avatar, from 1; 0: none
-	Picture   template.URL // that avatar, in the author's first entry
-	Page      *link        // link preview
+	ID           ident.MessageID
+	From         ident.AccountID
+	ReplyTo      *ident.MessageID
+	Mine, Folded bool
+	Notice       bool
+	Day          string // set for the first message of a day
+	Time         string
+	Who, Text    string
+	Marks        []string // labels such as "edited"
+	Votes        []string // of a poll
+	Saved        []saved
+	Face         int          // number of the author's avatar, from 1; 0: none
+	Picture      template.URL // that avatar, in the author's first entry
+	Page         *link        // link preview
 }
 
 // link is a link preview.
@@ -179,7 +183,8 @@ func (v Conversation) eachEntry(write func(*entry) error) error {
 }
 
 func (v Conversation) entry(m client.Message) entry {
-	e := entry{Message: m, Time: m.SentAt.In(v.zone()).Format("15:04"), Who: render.Printable(v.Called(m.From)),
+	e := entry{ID: m.ID, From: m.From, ReplyTo: m.ReplyTo, Mine: m.Mine, Folded: m.Folded, Notice: m.Notice != nil,
+		Time: m.SentAt.In(v.zone()).Format("15:04"), Who: render.Printable(v.Called(m.From)),
 		Text: keptText(m.Text), Votes: refs.PollLines(m.Poll, v.Called)}
 	for _, mark := range []struct {
 		on   bool
@@ -273,7 +278,7 @@ func writeMarkdown(w io.Writer, v Conversation) error {
 		if len(e.Marks) > 0 {
 			marks = " *(" + markdown(strings.Join(e.Marks, ", ")) + ")*"
 		}
-		if e.Notice != nil {
+		if e.Notice {
 			fmt.Fprintf(w, "\n%s *%s*\n", e.Time, markdown(e.Text))
 			return nil
 		}
