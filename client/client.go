@@ -68,6 +68,10 @@ type Config struct {
 	// Dial opens the connections to nodes, or to the proxy, at host:port; nil: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
+	// Origin is the address from which a browser has loaded this program. The nodes of a link that is older than the
+	// cluster's web endpoints are tried there.
+	Origin string
+
 	// DialUDP opens the connected UDP sockets that carry calls. If it is nil and Dial is not, calls use TLS
 	// through Dial, so that they never bypass a proxy. The client also opens and closes one about every second,
 	// without sending, to notice when its local address changes.

@@ -71,6 +71,17 @@ func clusterLinkIn(text string) (directory.Link, error) {
 func (r *route) followLink(ctx context.Context, link directory.Link) (*directory.ClusterFile, error) {
 	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return r.dial(ctx, addr) }
 	file, err := rpc.FollowLink(ctx, link, dial)
+	hasEndpoint := func(b directory.Bootstrap) bool { return len(rpc.Dialable(b.ClientAddrs)) > 0 }
+	if r.origin != "" && !slices.ContainsFunc(link.Bootstrap, hasEndpoint) {
+		// A node proves its ID at any address. If none is there, the first error says what to do.
+		link.Bootstrap = slices.Clone(link.Bootstrap)
+		for i := range link.Bootstrap {
+			link.Bootstrap[i].ClientAddrs = []string{r.origin}
+		}
+		if file, err := rpc.FollowLink(ctx, link, dial); err == nil {
+			return file, nil
+		}
+	}
 	if trouble := r.proxyError(); err != nil && trouble != nil {
 		err = fault.Wrap(fault.Unavailable, "follow link", trouble)
 	}

@@ -128,6 +128,7 @@ func (c *Client) KeptProxy() (string, error) {
 type route struct {
 	tcp, udp proxy.DialFunc // udp is nil if there is no UDP
 	getenv   func(string) string
+	origin   string // see Config.Origin
 
 	mu      sync.Mutex
 	proxy   *proxy.Proxy
@@ -137,7 +138,8 @@ type route struct {
 
 // newRoute returns the route of cfg for a proxy, which may be nil.
 func newRoute(cfg Config, through *proxy.Proxy) *route {
-	r := &route{tcp: cfg.Dial, udp: cfg.DialUDP, getenv: cfg.Getenv, proxy: through, conns: map[*routedConn]bool{}}
+	r := &route{tcp: cfg.Dial, udp: cfg.DialUDP, getenv: cfg.Getenv, origin: cfg.Origin, proxy: through,
+		conns: map[*routedConn]bool{}}
 	machine := func(network string) proxy.DialFunc {
 		return func(ctx context.Context, addr string) (net.Conn, error) {
 			return machinenet.DialContext(ctx, network, addr)

@@ -3,7 +3,9 @@ package browser
 import (
 	"testing"
 
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/node"
+	"github.com/starling-swarm/starling/internal/node/webgate"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
@@ -50,4 +52,23 @@ func TestRestoredAccountIsAskedAboutItsInvitation(t *testing.T) {
 	p.awaits("Use this link?")
 	p.press("Use link")
 	alice.eventually("Bob", "group", "show", "Choir")
+}
+
+func TestInvitationFromBeforeTheWebEndpointWorksInTheApp(t *testing.T) {
+	testenv.Long(t)
+	needBrowser(t)
+	cluster, err := node.StartEmbedded(t.Context(), node.EmbeddedConfig{Name: "club", Nodes: 1, InviteOnly: true, NoOps: true})
+	must(t, err)
+	defer func() { must(t, cluster.Close()) }()
+	own, err := cluster.Invite(t.Context(), "founder")
+	must(t, err)
+	web := webgate.Config{Host: "127.0.0.1", Port: testenv.Ports(t, 1), AppDir: appDir(t)}
+	must(t, cluster.SetWeb(t.Context(), 0, web))
+
+	p := newPhone(t, android).visit(directory.WebLink(web.URL(), own))
+	p.awaits("Add Starling to your home screen")
+	p.press("Continue in this browser")
+	p.fill("Your name", "Clara")
+	p.press("Create account")
+	p.awaits("Save your recovery phrase")
 }

@@ -55,6 +55,8 @@ type Session struct {
 	Proxy   string              // URL or "off" that the user gave; "": the profile's own, or that of Getenv
 	Getenv  func(string) string // nil: the environment names no proxy
 
+	// Origin is client.Config.Origin.
+	Origin string
 	// Dial is client.Config.Dial.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
@@ -241,7 +243,7 @@ func (s *Session) followPasted(ctx context.Context, cfg client.Config, text stri
 // config returns the client configuration of an existing profile.
 func (s *Session) config() client.Config {
 	cfg := client.Config{Dir: s.ProfileDir(), Logger: s.Logger, Proxy: s.Proxy, Getenv: s.Getenv, Dial: s.Dial,
-		OnFailure: s.reportFailure, ManualRinging: s.ManualRinging}
+		Origin: s.Origin, OnFailure: s.reportFailure, ManualRinging: s.ManualRinging}
 	if s.Timeout > 0 {
 		cfg.Patience = s.Timeout + patienceBeyond
 	}

@@ -31,7 +31,7 @@ func main() {
 	ctx, fail := context.WithCancelCause(context.Background())
 	ui := service.Unattended{OnWarn: func(text string) { host.Call("warn", text) }}
 	sess := &session.Session{Home: "/starling", Profile: "default", Label: os.Getenv("DEVICE") + service.BrowserMark,
-		Report: ui, Dial: dial, Fail: fail}
+		Report: ui, Dial: dial, Origin: js.Global().Get("location").Get("origin").String(), Fail: fail}
 	// With one thread, connecting would delay the first screen.
 	hidden, shown := context.WithTimeout(ctx, firstScreenWait)
 	defer shown()
@@ -42,7 +42,7 @@ func main() {
 		}
 	}
 	server := webui.New(webui.Config{Session: sess, Service: service.New(service.Config{Session: sess, UI: ui}),
-		Host: sess.KeepCurrent, Exports: exportKeys{}, Origin: js.Global().Get("location").Get("origin").String()})
+		Host: sess.KeepCurrent, Exports: exportKeys{}, Origin: sess.Origin})
 	removeInterruptedCopies(sess.ProfilesDir())
 	files, err := server.Start(ctx)
 	if err == nil {
