@@ -36,6 +36,18 @@ type Leftover struct {
 	Open   bool // [Client.AnswerLeftovers] decides whether it is undone
 }
 
+// accessKinds are the kinds of changes by which somebody can go on reading or writing, and otherKinds are the rest. Both are in
+// the order of a review.
+var (
+	accessKinds = []string{devices.LeftPhrase, devices.LeftDevice, devices.LeftBackup, devices.LeftPush, devices.LeftLink,
+		devices.LeftScheduled, devices.LeftUsername, devices.LeftVerification}
+	otherKinds = []string{devices.LeftSetting, devices.LeftProfile, devices.LeftBlock, devices.LeftContact}
+)
+
+// GivesAccess reports whether somebody can go on reading or writing because of the change. [Devices] lists these first, and
+// keeps those of one kind together.
+func (l Leftover) GivesAccess() bool { return slices.Contains(accessKinds, l.Kind) }
+
 // DismissLeftovers empties Devices.Leftovers. It undoes nothing.
 func (c *Client) DismissLeftovers(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
@@ -79,9 +91,18 @@ func (c *Client) leftovers(ctx context.Context, all []Device) (out []Leftover, e
 		}
 		return tx.Err()
 	})
-	if err != nil || c.core.NowMS().Sub(review.At) > linksListedFor {
-		return out, err
+	if err == nil && c.core.NowMS().Sub(review.At) <= linksListedFor {
+		var links []Leftover
+		links, err = c.openLinks(ctx)
+		out = append(out, links...)
 	}
+	order := slices.Concat(accessKinds, otherKinds)
+	slices.SortStableFunc(out, func(a, b Leftover) int { return slices.Index(order, a.Kind) - slices.Index(order, b.Kind) })
+	return out, err
+}
+
+// openLinks returns a Leftover for each group of an admin that has a link which another device made.
+func (c *Client) openLinks(ctx context.Context) (out []Leftover, err error) {
 	groups, err := c.Groups(ctx)
 	for _, g := range groups {
 		if g.Role == RoleAdmin && slices.ContainsFunc(g.Links, func(l GroupLink) bool { return l.Link == "" }) {

@@ -82,8 +82,8 @@ func TestOwnerWhoTakesTheAccountBackIsAsked(t *testing.T) {
 
 				alice = takeBack(t, alice, thief, words)
 				time.Sleep(9 * time.Hour)
-				wantLeftovers(t, alice, "setting:calls:true", "contact:Bank:false", "block:Bobby:false",
-					"verification:Bank:true", "scheduled:I owe you:true")
+				wantLeftovers(t, alice, "scheduled:I owe you:true", "verification:Bank:true", "setting:calls:true",
+					"block:Bobby:false", "contact:Bank:false")
 				settings, err := alice.Settings(t.Context())
 				must(t, err)
 				if !settings[0].On || contactOf(t, alice, eve.id()).Verified {
@@ -243,15 +243,15 @@ func TestChangesOfAStolenDeviceAreListed(t *testing.T) {
 				link(t, m, stolen, words, "spare")
 				stolen.meddle(t, bob, eve)
 
-				want := []string{"setting:calls:false", "contact:Bank:false", "block:Bobby:false",
-					fmt.Sprint("verification:Bank:", lost), fmt.Sprint("scheduled:I owe you:", lost), "device:spare:false"}
+				want := []string{"device:spare:false"}
 				if lost {
 					must(t, alice.Device(stolen.Account().Device).Expel(patient(t), words))
 				} else {
 					must(t, alice.Device(stolen.Account().Device).Revoke(patient(t)))
 					want = append(want, "backup::false")
 				}
-				wantLeftovers(t, alice, append(want, "link:Club:false")...)
+				wantLeftovers(t, alice, append(want, "link:Club:false", fmt.Sprint("scheduled:I owe you:", lost),
+					fmt.Sprint("verification:Bank:", lost), "setting:calls:false", "block:Bobby:false", "contact:Bank:false")...)
 				scheduled, err := alice.Scheduled(t.Context())
 				must(t, err)
 				if verified := contactOf(t, alice, eve.id()).Verified; verified == lost || len(scheduled) == 0 != lost {
@@ -283,6 +283,6 @@ func TestForgedChangesOfAnIntruderAreUndone(t *testing.T) {
 		thief.stop()
 
 		must(t, alice.Device(thief.Account().Device).Expel(patient(t), words))
-		wantLeftovers(t, alice, "username:bob:true", "scheduled::true", "push:"+alice.cfg.Label+":true")
+		wantLeftovers(t, alice, "push:"+alice.cfg.Label+":true", "scheduled::true", "username:bob:true")
 	})
 }

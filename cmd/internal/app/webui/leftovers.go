@@ -28,14 +28,29 @@ type shownLeftover struct {
 	What string
 }
 
-// Leftovers returns the changes that the user has yet to review.
-func (p *page) Leftovers() (out []shownLeftover, err error) {
+// maxUnfolded is the number of changes of one kind that the review lists without folding them.
+const maxUnfolded = 3
+
+// leftoverSection holds the changes of one kind.
+type leftoverSection struct {
+	What    string
+	Changes []shownLeftover
+	Folded  bool
+}
+
+// Leftovers returns the changes that the user has yet to review. Those that give access come first, and are never folded.
+func (p *page) Leftovers() (out []leftoverSection, err error) {
 	all, err := p.Devices()
-	for _, l := range all.Leftovers {
+	for i, l := range all.Leftovers {
+		if i == 0 || l.Kind != all.Leftovers[i-1].Kind {
+			out = append(out, leftoverSection{What: p.T(leftoverKinds[l.Kind])})
+		}
 		if l.Kind == "setting" {
 			l.Name = p.T(settingTitles[l.Name])
 		}
-		out = append(out, shownLeftover{l, p.T(leftoverKinds[l.Kind])})
+		s := &out[len(out)-1]
+		s.Changes = append(s.Changes, shownLeftover{l, s.What})
+		s.Folded = len(s.Changes) > maxUnfolded && !l.GivesAccess()
 	}
 	return out, err
 }
