@@ -28,7 +28,7 @@ import (
 type Outgoing struct {
 	ID      ident.MessageID  // zero: drawn at random; a message that is repeated with its ID is sent once
 	Text    string           // at most MaxText bytes; may be empty with Files
-	ReplyTo *ident.MessageID // the message this one answers
+	ReplyTo *ident.MessageID // the message this one answers; see also [Client.Quoted]
 	Expire  *Timer           // nil: the conversation's timer
 
 	// ReplyToAuthor is the author of the message in ReplyTo. If nil, the first message with that ID is meant.

@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"github.com/chromedp/chromedp/kb"
 	"path/filepath"
 	"time"
 
@@ -104,4 +105,16 @@ func (tr *tour) endLinks() {
 	tr.check(p, "leave-links", `dialog [data-do="group.leave"] b`)
 	p.ask("dialog", "name", "invite-form", "group", group)
 	tr.check(p, "links-of-others", `dialog [data-do="group.unlink"]`)
+	p.keys(kb.Escape)
+
+	// Bob is no contact of hers.
+	tr.dialog(p, "fellow", "member", bob.id)
+	p.ask("dialog", "name", "group-new")
+	tr.check(p, "group-of-fellows", `dialog [value="`+bob.id+`"]`)
+	p.keys(kb.Escape)
+	p.ask("reply.private", "message", eval[string](p, `document.querySelector('.msg').dataset.message`))
+	tr.check(p, "private-reply", `.quoting`)
+	p.ask("open", "peer", "")
+	p.ask("search", "text", string([]rune(longName)[:3]))
+	tr.check(p, "found-fellow", `#list [data-name="fellow"]`)
 }

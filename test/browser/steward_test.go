@@ -86,7 +86,7 @@ func TestHostRunsTheClubFromHerPhone(t *testing.T) {
 
 	p.sees("Buy my coins")
 	p.press("Bob", "Remove from the server…")
-	p.sees("Invited by Alice", "Also remove them from this group")
+	p.sees("Invited by Alice", "Also remove them from")
 	p.phoneScreen("steward-remove")
 	p.press("Remove")
 	p.sees("was removed from the server")

@@ -40,8 +40,8 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 		"conv.unread": all((*call).leave, op((*svc).MarkUnread)),
 		"conv.delete": leaving(all(op((*svc).Clear), op((*svc).Hide))),
 
-		"link.accept": (*call).acceptLink,
-		"write":       (*call).write, "nick": op((*svc).SetNick), "safety": (*call).safety,
+		"link.accept": (*call).acceptLink, "reply.private": (*call).replyPrivately,
+		"write": (*call).write, "nick": op((*svc).SetNick), "safety": (*call).safety,
 		"block": op((*svc).Block), "unblock": op((*svc).Unblock), "accept": op((*svc).AcceptRequest),
 		"request.check": op((*svc).ShowRequest),
 		"decline":       leaving(op((*svc).DeclineRequest)), "contact.remove": leaving(op((*svc).RemoveContact)),
@@ -69,7 +69,7 @@ func init() { // a variable's initializer could not refer to dispatch, which rea
 
 		"invite": (*call).showInviteForm, "invite.create": (*call).invite, "invite.revoke": op((*svc).RevokeInvite),
 		"steward.seen": func(k *call) error { return k.noteProblems(true) }, "steward.member": (*call).offerRemoval,
-		"steward.remove":  all(order(client.StewardHandle.Revoke, msg("{name} was removed from the server")), (*call).removeFromGroupToo),
+		"steward.remove":  all(order(client.StewardHandle.Revoke, msg("{name} was removed from the server")), (*call).removeFromGroupsToo),
 		"steward.readmit": order(client.StewardHandle.Readmit, msg("{name} can use the server again")),
 		"steward.allow":   order(setCanInvite(true), msg("{name} can invite others now")),
 		"steward.forbid":  order(setCanInvite(false), msg("{name} can no longer invite others")),
@@ -274,14 +274,7 @@ func (k *call) write() error {
 		return errBrokenLink
 	}
 	if isBareName(typed) {
-		known, err := k.known(typed)
-		if known != nil {
-			k.show(known.String())
-		}
-		if known != nil || err != nil {
-			return err
-		}
-		typed = "@" + typed
+		return k.writeToName(typed)
 	}
 	return k.writeTo(typed)
 }

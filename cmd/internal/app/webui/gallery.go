@@ -20,8 +20,14 @@ type gallery struct {
 type galleryMonth struct {
 	Key   string
 	Name  template.HTML
-	Files []file
+	Files []galleryFile
 	Links []galleryLink
+}
+
+type galleryFile struct {
+	file
+	Author string
+	Seq    int64
 }
 
 type galleryLink struct {
@@ -57,7 +63,9 @@ func (p *page) Gallery() (g gallery, err error) {
 		}
 		if !m.Request && !m.Folded && len(files)+len(links) > 0 {
 			month := g.month(m.SentAt.In(p.tab.zone.Load()))
-			month.Files = append(month.Files, files...)
+			for _, f := range files {
+				month.Files = append(month.Files, galleryFile{f, p.Name(m.From), m.Seq})
+			}
 			month.Links = append(month.Links, links...)
 		}
 	}

@@ -17,8 +17,17 @@ import (
 )
 
 // OwnGroups returns the groups to which the account can invite.
-func (p *page) OwnGroups() (out []person) {
-	for _, g := range p.groupsWithAdminRole() {
+func (p *page) OwnGroups() []person { return p.describeGroups(p.groupsWithAdminRole()) }
+
+// OwnGroupsWith returns those of them that have an account as a member or an invitee.
+func (p *page) OwnGroupsWith(account string) []person {
+	return p.describeGroups(slices.DeleteFunc(p.groupsWithAdminRole(), func(g client.Group) bool {
+		return !slices.ContainsFunc(g.Members, func(m client.GroupMember) bool { return m.Account.String() == account })
+	}))
+}
+
+func (p *page) describeGroups(groups []client.Group) (out []person) {
+	for _, g := range groups {
 		var c chat
 		p.describeChat(&c, client.Conversation{ID: g.ID.String(), Type: "group", Name: g.Name, Status: g.Status})
 		out = append(out, person{ID: g.ID.String(), Name: c.Title, Avatar: c.Avatar})
@@ -57,6 +66,9 @@ func (k *call) showInviteForm() error {
 // invite makes an invitation, which also admits to the cluster if the operator allows that.
 func (k *call) invite() error {
 	k.args.Set("no_pseudonym", strconv.FormatBool(!k.args.Has("ask")))
+	if !k.args.Has("groups") { // there are no messages to read
+		k.args.Del("history")
+	}
 	made, err := perform(k, (*svc).CreateInvite)
 	if fault.HasReason(err, reason.MayNotInvite) {
 		k.args.Set("no_admission", "1")

@@ -147,9 +147,10 @@ func matches(name, typed string) bool {
 func (p *page) searchResults(all []client.Conversation) (out []fragment) {
 	heading := func(text string) { out = append(out, fragment{text, "list-heading", text}) }
 	byID := map[string]client.Conversation{}
-	var found []fragment
+	var found, requests []fragment
+	listed := map[string]bool{}
 	for _, v := range append(all, p.joinedGroups()...) {
-		if _, listed := byID[v.ID]; listed {
+		if _, seen := byID[v.ID]; seen {
 			continue
 		}
 		var c chat
@@ -158,13 +159,25 @@ func (p *page) searchResults(all []client.Conversation) (out []fragment) {
 		if v.Type == "self" || v.Name == "" {
 			p.describeChat(&c, v)
 		}
-		if len(found) < p.Rows+listPage && matches(c.Title, p.Search) {
+		if len(listed) == p.Rows+listPage || !matches(c.Title, p.Search) {
+			continue
+		}
+		listed[v.ID] = true
+		if folderOf(&v) == "requests" { // a stranger has chosen the name
+			requests = append(requests, fragment{v.ID, "list-row", p.listRow(v)})
+		} else {
 			found = append(found, fragment{v.ID, "list-row", p.listRow(v)})
 		}
 	}
 	if len(found) > 0 {
 		heading(p.T("Conversations"))
 		out = append(out, found...)
+	}
+	people, morePeople := p.foundPeople(listed, p.Rows+listPage)
+	out = append(out, people...)
+	if len(requests) > 0 {
+		heading(p.T("Message requests"))
+		out = append(out, requests...)
 	}
 	r := sessionapi.SearchRequest{Words: []string{p.Search}, Number: p.Rows + listPage}
 	hits, _ := p.svc.Search(p.ctx, r) // what cannot be searched for has no hits
@@ -186,7 +199,7 @@ func (p *page) searchResults(all []client.Conversation) (out []fragment) {
 		}
 		out = append(out, fragment{strconv.FormatInt(m.Seq, 10), "list-row", row})
 	}
-	if len(hits) == r.Number || len(found) == r.Number {
+	if len(hits) == r.Number || len(listed) == r.Number || morePeople {
 		out = append(out, fragment{"more" + strconv.Itoa(p.Rows), "list-more", nil})
 	}
 	if len(out) == 0 {

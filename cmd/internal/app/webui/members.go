@@ -21,6 +21,7 @@ type person struct {
 	Role, Status       string // in a group
 	IsMe               bool
 	ShortID            string // set if the name alone does not identify the person
+	Group              string // the name of a shared group, for somebody who is no contact
 	Unconfirmed        bool   // the name is only an admin's word
 }
 

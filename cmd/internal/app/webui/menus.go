@@ -55,7 +55,8 @@ func (b *bubble) Can() string {
 	w.add("picture", only != nil && only.Kind == "picture")
 	w.add("queued", b.State.String() == "queued")
 	w.add("elsewhere", b.QueuedElsewhere)
-	w.add("moderate", b.page.Current != nil && b.page.Current.IsModerator())
+	w.add("pin", b.page.Current != nil && b.page.Current.CanPin())
+	w.add("private", b.page.Current != nil && b.page.Current.Type == "group" && !b.Mine && !b.Deleted)
 	w.add("pinned", b.Pinned)
 	return strings.Join(w, " ")
 }

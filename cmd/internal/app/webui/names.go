@@ -91,16 +91,16 @@ func (k *call) ownName(conversation string, id ident.AccountID) string {
 	return who.OwnName()
 }
 
-// known returns the contact or group that a name without @ stands for, or nil if it resembles none. A name that
-// the user knows is never looked up as a username, which a stranger may hold.
-func (k *call) known(typed string) (ident.Peer, error) {
+// known returns the contact or group that a name without @ stands for, or nil if it resembles none, and whether typed is its
+// whole name. A name that the user knows is never looked up as a username, which a stranger may hold.
+func (k *call) known(typed string) (peer ident.Peer, whole bool, err error) {
 	peers, err := k.c.Peers(k.ctx)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	contacts, err := k.c.Contacts(k.ctx)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	usernames := map[ident.Peer]string{}
 	for _, c := range contacts {
@@ -108,11 +108,12 @@ func (k *call) known(typed string) (ident.Peer, error) {
 	}
 	switch found := resembling(typed, peers, usernames); len(found) {
 	case 0:
-		return nil, nil
+		return nil, false, nil
 	case 1:
-		return found[0], nil
+		isWhole := func(p client.NamedPeer) bool { return p.ID == found[0] && naming.Look(p.Label()) == naming.Look(typed) }
+		return found[0], slices.ContainsFunc(peers, isWhole), nil
 	}
-	return nil, problem("Several of your contacts and groups match “{name}”; choose one from the list", "name", typed)
+	return nil, false, problem("Several of your contacts and groups match “{name}”; choose one from the list", "name", typed)
 }
 
 // resembling returns the peers that typed may mean. A whole name takes precedence over parts of others, unless its
@@ -150,7 +151,7 @@ func (k *call) typedMembers(list string) (members []string, err error) {
 			continue
 		}
 		name := strings.Join(words, " ")
-		peer, err := k.known(name)
+		peer, _, err := k.known(name)
 		if err != nil {
 			return nil, err
 		}

@@ -43,10 +43,13 @@ func (c *chat) IsAdmin() bool {
 	return c.Group != nil && c.Group.Role == client.RoleAdmin && c.Group.Status == client.GroupJoined
 }
 
-// IsModerator reports whether the account can pin and delete others' messages.
+// IsModerator reports whether the account can delete others' messages in a group.
 func (c *chat) IsModerator() bool {
 	return c.IsAdmin() || c.Group != nil && c.Group.Role == client.RoleModerator
 }
+
+// CanPin reports whether the account can pin messages.
+func (c *chat) CanPin() bool { return c.Type != "group" || c.IsModerator() }
 
 // Obstacle returns why the user cannot write, or "".
 func (c *chat) Obstacle() string {
@@ -226,12 +229,15 @@ func (p *page) Contacts(blocked bool, group *client.Group) (out []person, err er
 	for _, c := range all {
 		member := func(m client.GroupMember) bool { return m.Account == c.ID }
 		if c.Blocked == blocked && (group == nil || !slices.ContainsFunc(group.Members, member)) {
-			name := p.nameIn(p.ctx, "", c.ID)
-			out = append(out, person{ID: c.ID.String(), Name: name, Username: c.Username,
-				Avatar: p.Avatar(c.ID.String(), name), Unconfirmed: c.NameUnconfirmed})
+			out = append(out, p.describeContact(c))
 		}
 	}
 	return out, err
+}
+
+func (p *page) describeContact(c client.Contact) person {
+	name := p.nameIn(p.ctx, "", c.ID)
+	return person{ID: c.ID.String(), Name: name, Username: c.Username, Avatar: p.Avatar(c.ID.String(), name)}
 }
 
 // joinedGroups returns the groups of which the account is a member, including those whose chat was deleted.

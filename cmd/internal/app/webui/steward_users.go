@@ -96,7 +96,7 @@ func (k *call) offerRemoval() error {
 	case row.Revoked || row.Steward:
 		k.showDialog("user", url.Values{"id": {row.ID}})
 	default:
-		k.showDialog("user-remove", url.Values{"id": {row.ID}, "member": {member}})
+		k.showDialog("user-remove", url.Values{"id": {row.ID}})
 	}
 	return nil
 }
@@ -126,11 +126,12 @@ func setCanInvite(can bool) func(client.StewardHandle, context.Context, client.C
 	}
 }
 
-// removeFromGroupToo removes the member from the group as well, if the form asks for that.
-func (k *call) removeFromGroupToo() error {
-	if !k.args.Has("group") {
-		return nil
-	}
+// removeFromGroupsToo removes the member from the groups that are ticked in the form. One that fails does not stop the others.
+func (k *call) removeFromGroupsToo() (failure error) {
 	k.args.Set("revoke_links", "1")
-	return k.removeMember()
+	for _, group := range k.args["group"] {
+		k.args.Set("group", group)
+		failure = cmp.Or(failure, k.removeMember())
+	}
+	return failure
 }

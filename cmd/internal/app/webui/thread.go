@@ -44,11 +44,6 @@ type bubble struct {
 // stuckAfter is far longer than a device that runs takes to send a text.
 const stuckAfter = time.Minute
 
-type quote struct {
-	Author, Text string
-	Seq          int64 // 0: the message is not on this device
-}
-
 // file is an attachment.
 type file struct {
 	client.Attachment
@@ -95,7 +90,7 @@ func (p *page) rows() (out []fragment) {
 	}
 	transfers := p.c.FileTransfers()
 	var pinned []*bubble
-	if p.Current.IsModerator() { // only their menus show it
+	if p.Current.CanPin() { // only such menus show it
 		pinned = p.Pinned()
 	}
 	p.window = p.window[:0]
@@ -215,14 +210,7 @@ func (p *page) fullBubble(m *client.Message, transfers []client.FileTransfer) *b
 	}
 	b.Stuck = m.QueuedElsewhere && p.Now.Sub(m.SentAt) >= stuckAfter
 	if m.ReplyTo != nil {
-		b.Quote = &quote{Text: p.T("Original message not found")}
-		if found, _ := p.svc.Messages(p.ctx, client.Filter{Conversation: m.Conversation, ID: m.ReplyTo,
-			From: m.ReplyToAuthor, Limit: 1}); len(found) > 0 {
-			b.Quote = &quote{p.Name(found[0].From), p.summary(&found[0]), found[0].Seq}
-			if found[0].Folded && !found[0].Mine {
-				b.Quote.Author = narrator{p.call, m.Conversation}.name(found[0].From)
-			}
-		}
+		b.Quote = p.quoteOf(m)
 	}
 	if m.Link != nil && len(m.Link.Picture) > 0 {
 		b.LinkPicture = p.base() + "link/" + b.Ref

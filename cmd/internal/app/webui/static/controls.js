@@ -137,7 +137,7 @@ addEventListener('input', ({target: input}) => {
   if (input.dataset.do) run(input, {value: input.type !== 'checkbox' ? input.value : input.checked ? 'on' : 'off'});
   if ('filter' in input.dataset && input.form) {
     for (const row of all('.people > [data-key]', input.form)) {
-      row.hidden = !fold(row.dataset.name || '').includes(fold(input.value.trim()));
+      row.hidden = !fold(row.dataset.words || '').includes(fold(input.value.trim()));
     }
   }
 });

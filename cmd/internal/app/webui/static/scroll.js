@@ -187,7 +187,7 @@ on('patched', () => {
 scroller.addEventListener('scroll', settle, {passive: true});
 toEnd.addEventListener('click', followArrow);
 rows.addEventListener('click', (event) => {
-  const quote = within(event, '.quote[data-at]');
+  const quote = within(event, '.quote[data-at]:not([data-do])');
   const reply = within(event, '[data-seq]');
   if (quote && reply) jump(quote.dataset.at || '', [...replies, reply.dataset.seq || '']);
 });
