@@ -97,11 +97,7 @@ func (t *AccountTask[T]) For(who ident.AccountID) *Task[T] {
 
 // Accounts returns the accounts for which a group has the task.
 func (t *AccountTask[T]) Accounts(tx *store.Tx, id ident.GroupID) (all []ident.AccountID) {
-	for _, e := range tx.GroupTasks() {
-		name, ok := strings.CutPrefix(e.Kind, t.Kind)
-		if !ok || e.Group != id {
-			continue
-		}
+	for _, name := range tx.GroupTaskSuffixes(id, t.Kind) {
 		if who, err := ident.ParseAccountID(name); err == nil {
 			all = append(all, who)
 		}
