@@ -37,7 +37,9 @@ func (h ConversationHandle) ContactChanges(ctx context.Context, members ...ident
 		if id, ok := h.peer.(ident.GroupID); ok {
 			g, _ := tx.Group(id)
 			since = max(since, g.Since)
-			members = slices.DeleteFunc(slices.Clone(members), func(m ident.AccountID) bool { return !h.c.groups.MayPost(tx, id, m) })
+			members = slices.DeleteFunc(tx.WithContactChanges(members), func(m ident.AccountID) bool {
+				return !h.c.groups.MayPost(tx, id, m)
+			})
 		}
 		for _, id := range members {
 			for _, r := range tx.ContactChanges(id) {

@@ -32,6 +32,15 @@ func (tx *Tx) ContactChanges(id ident.AccountID) []ContactChange {
 	return metaContactChanges.For(id.String()).Get(tx)
 }
 
+// WithContactChanges returns those of the accounts that have changes, with one query.
+func (tx *Tx) WithContactChanges(accounts []ident.AccountID) []ident.AccountID {
+	changed := metaContactChanges.Suffixes(tx)
+	return slices.DeleteFunc(slices.Clone(accounts), func(id ident.AccountID) bool {
+		_, found := slices.BinarySearch(changed, id.String())
+		return !found
+	})
+}
+
 // AddContactChange records a change after the newest message. It ignores a timer that it already has.
 func (tx *Tx) AddContactChange(id ident.AccountID, change ContactChange) {
 	all := tx.ContactChanges(id)
