@@ -111,9 +111,11 @@ func (c *Conversations) ConversationMerged(tx *store.Tx, fx *core.Effects, conve
 	c.ConversationChanged(fx, conversation)
 }
 
-// ConversationChanged emits the event for a change to a conversation's state.
+// ConversationChanged emits the event for a change to a conversation's state, once in a transaction.
 func (c *Conversations) ConversationChanged(fx *core.Effects, conversation string) {
-	fx.Emit(core.Event{Kind: core.EventConversation, Conversation: conversation})
+	if !fx.EmittedFor(conversation) {
+		fx.Emit(core.Event{Kind: core.EventConversation, Conversation: conversation})
+	}
 }
 
 // Outgoing is a text to send.

@@ -116,6 +116,13 @@ func (fx *Effects) Emitted(group ident.GroupID) bool {
 	})
 }
 
+// EmittedFor reports whether fx already holds an EventConversation for conversation.
+func (fx *Effects) EmittedFor(conversation string) bool {
+	return slices.ContainsFunc(fx.events, func(f Event) bool {
+		return f.Kind == EventConversation && f.Conversation == conversation
+	})
+}
+
 // Kick makes the outbox look for deliveries to these accounts or groups after the transaction.
 func (fx *Effects) Kick(peers ...ident.Peer) {
 	for _, p := range peers {
