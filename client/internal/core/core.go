@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/grind"
 	"github.com/starling-swarm/starling/client/internal/secrets"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
@@ -57,6 +58,8 @@ type Tunables struct {
 	HistoryAhead uint64
 	// returns the free and the total bytes of a directory's disk; nil: the system's answer
 	DiskSpace func(dir string) (free, total int64, err error)
+	// called between the steps of long work that only reads; see grind.Yield
+	Yield func()
 }
 
 var DefaultTunables = Tunables{
@@ -67,6 +70,7 @@ var DefaultTunables = Tunables{
 	GroupPatience: 10 * time.Minute, GroupLog: 256 << 20,
 	MaxSubscriptions: 32, Quiet: 30 * time.Second, Coalesce: 300 * time.Millisecond,
 	SnapshotDeltas: 64, SnapshotBytes: 256 << 10, HistoryAhead: 1 << 30,
+	Yield: grind.Yield,
 }
 
 // Config configures a Core.

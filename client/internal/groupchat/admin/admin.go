@@ -8,6 +8,7 @@
 //	admit.go, leaves.go                 the generation before an admission; members' new leaf keys
 //	invite.go, sent.go, link.go         invitations, their receipts, and links
 //	asks.go, answers.go, requests.go    reading and granting requests to join or leave
+//	opened.go, names.go                 decrypting requests to join, and their names
 //	void_joins.go                       self-joins that violate the policy
 //	readmit.go, recovered*.go           members' rejoins and recoveries
 //	missed.go                           the keys that a rejoin grants
@@ -53,6 +54,7 @@ type Worker struct {
 	learnt   map[ident.AccountID]int // certificate fetches per requester
 	grant    int                     // number of requests that the next commit may grant; 0: as many as fit
 	suspect  map[ident.AccountID]int // rejections of commits that added only this account
+	opened   openedAsks
 }
 
 // NewWorker returns a Worker for a group's mailbox.

@@ -23,6 +23,9 @@ func (w *Worker) answer(ctx context.Context) error {
 	if err := w.c.successors.Check(ctx, w.Group); err != nil {
 		return err
 	}
+	if err := w.openAsks(ctx); err != nil {
+		return err
+	}
 	var t *member.Commit
 	rest := false
 	var a *answers
@@ -60,6 +63,9 @@ func (w *Worker) answer(ctx context.Context) error {
 	})
 	if err != nil {
 		return core.WrapStoreError(err)
+	}
+	if t != nil || !rest { // the requests contain secrets
+		w.opened = openedAsks{}
 	}
 	switch {
 	case t != nil:
@@ -114,7 +120,8 @@ func (a *answers) newcomers(tx *store.Tx, g *member.Group) (*groups.Change, erro
 			continue
 		}
 		late, full := false, false
-		ch, err := g.State.OpenRequest(ask.Body)
+		opened := a.w.opened.open(g.State, ask)
+		ch, err := opened.change, opened.err
 		if err == nil {
 			err = g.State.CheckAdd(ch, a.Now)
 			// The link has expired while the request waited for an admin.
@@ -167,7 +174,7 @@ func (a *answers) newcomers(tx *store.Tx, g *member.Group) (*groups.Change, erro
 	if a.w.grant > 0 {
 		all = all[:min(len(all), a.w.grant)]
 	}
-	out, _ := groups.JoinAdds(g.State.MaxAdds(), all...) // the rest go into the next commit
+	out, _ := groups.JoinAdds(min(g.State.MaxAdds(), addsAtOnce), all...) // the rest go into the next commit
 	a.asked = a.asked[:len(out.Adds)]
 	return &out, tx.Err()
 }

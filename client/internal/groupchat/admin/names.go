@@ -49,15 +49,15 @@ func (a *answers) openNames(tx *store.Tx, g *member.Group) requestNames {
 		if ask.Kind != member.AskName {
 			continue
 		}
-		name, sign, ok := g.State.OpenRequestName(ask.Body)
-		if !ok {
+		opened := a.w.opened.open(g.State, ask)
+		if !opened.named {
 			a.w.c.answered(tx, a.Effects, &ask)
 			continue
 		}
-		if earlier, ok := names[sign]; ok {
+		if earlier, ok := names[opened.sign]; ok {
 			a.w.c.answered(tx, a.Effects, &earlier.ask)
 		}
-		names[sign] = requestName{name, ask}
+		names[opened.sign] = requestName{opened.name, ask}
 	}
 	return names
 }

@@ -36,6 +36,8 @@ const (
 	// fetches, so that other work can proceed.
 	learnMost = 16
 	learnTime = 10 * time.Second
+	// addsAtOnce bounds the transaction that encrypts the newcomers' keys. Only in a browser is it below groups.MaxAdds.
+	addsAtOnce = core.MaxBatch / 2
 )
 
 // answers is one attempt to grant the requests to a group's admins.
@@ -209,15 +211,11 @@ func (a *answers) dropWithdrawn(tx *store.Tx, g *member.Group) {
 		if ask.Kind != member.AskRequest {
 			continue
 		}
-		if sign, ok := g.State.OpenWithdrawal(ask.Body); ok {
-			withdrawn[sign] = true
+		switch opened := a.w.opened.open(g.State, ask); {
+		case opened.withdraws:
+			withdrawn[opened.sign] = true
 			a.w.c.answered(tx, a.Effects, &ask)
-			continue
-		}
-		if len(withdrawn) == 0 {
-			continue
-		}
-		if ch, err := g.State.OpenRequest(ask.Body); err == nil && withdrawn[ch.Adds[0].Member.Sign] {
+		case opened.err == nil && withdrawn[opened.change.Adds[0].Member.Sign]:
 			a.w.c.answered(tx, a.Effects, &ask)
 		}
 	}
