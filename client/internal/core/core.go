@@ -128,6 +128,7 @@ type Core struct {
 	lastSkew  atomic.Int64              // metaSkew when the network was made
 	full      atomic.Bool               // the last transaction found the disk full
 	own       chan struct{}             // serializes catch-ups of the account's certificates
+	gate      grind.Gate                // see inTurn
 	fence     fence
 	restore   restoreCheck
 	// set during Begin of a genesis or recover: any goroutine may adopt the generation, and needs the key for

@@ -35,7 +35,6 @@ func Drain(queue <-chan envelope.Envelope, take func([]envelope.Envelope) error)
 		if err := take(batch); err != nil {
 			return err
 		}
-		grind.Yield()
 	}
 	return nil
 }

@@ -1,11 +1,14 @@
 package core
 
-import "github.com/starling-swarm/starling/client/internal/store"
+import (
+	"github.com/starling-swarm/starling/client/internal/grind"
+	"github.com/starling-swarm/starling/client/internal/store"
+)
 
 // View runs f in a read-only transaction, serialized with Update. Errors: those of f; Corrupt and Internal of
 // the store.
 func (c *Core) View(f func(*store.Tx) error) error {
-	return c.cfg.Store.View(func(tx *store.Tx) error {
+	return c.inTurn(c.cfg.Store.View, func(tx *store.Tx) error {
 		if err := c.resetStaleCaches(tx); err != nil {
 			return err
 		}
@@ -31,7 +34,7 @@ func (c *Core) UpdateLazy(f func(*store.Tx, *Effects) error) error {
 func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx, *Effects) error) error {
 	var fx *Effects
 	logged, wrote := false, false
-	err := run(func(tx *store.Tx) error {
+	err := c.inTurn(run, func(tx *store.Tx) error {
 		if err := c.resetStaleCaches(tx); err != nil {
 			return err
 		}
@@ -70,6 +73,23 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 		c.Logged.Fire()
 	}
 	return nil
+}
+
+// inTurn runs a transaction. In a browser it first waits at the gate, where the user's work comes first.
+func (c *Core) inTurn(run func(func(*store.Tx) error) error, f func(*store.Tx) error) error {
+	if grind.OneThread {
+		c.gate.Lock()
+		defer c.gate.Unlock()
+	}
+	return run(f)
+}
+
+// Prioritize lets the caller's transactions overtake those that wait, until it calls end: see grind.Gate.
+func (c *Core) Prioritize() (end func()) {
+	if !grind.OneThread {
+		return func() {}
+	}
+	return c.gate.Prioritize()
 }
 
 // resetStaleCaches resets the caches if the previous transaction failed. Every transaction begins with it: a reset

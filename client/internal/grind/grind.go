@@ -1,7 +1,8 @@
 // Package grind runs the client's long computations: Argon2 and proofs of work.
 //
 // WebAssembly has one thread, which Go cannot preempt, and never returns memory. In a browser these functions
-// therefore run in a worker of their own (cmd/internal/app/web/grinder), and block only their caller.
+// therefore run in a worker of their own (cmd/internal/app/web/grinder), and block only their caller. The rest
+// of the client shares the thread: see Gate and Yield.
 package grind
 
 import (

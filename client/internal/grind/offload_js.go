@@ -31,10 +31,13 @@ func offload(job string, args ...any) []byte {
 	return <-result
 }
 
-// Batch is the most messages to process between two calls of Yield.
+// OneThread reports whether all goroutines share one thread without preemption.
+const OneThread = true
+
+// Batch is the most messages to process in one transaction, or between two calls of Yield.
 const Batch = 32
 
-// Yield lets the worker handle events, such as the user's requests, and lets other goroutines finish their work.
+// Yield lets the worker handle events, such as the user's requests.
 func Yield() {
 	yield := js.Global().Get("yieldToOthers")
 	if yield.Type() != js.TypeFunction {

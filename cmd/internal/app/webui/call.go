@@ -69,6 +69,14 @@ func (k *call) show(conversation string) {
 	k.tab.post(func() { k.tab.dispatch(request{Do: "open", Args: url.Values{"peer": {conversation}}}) })
 }
 
+// prioritize puts the call ahead of the client's background work, until end is called.
+func (k *call) prioritize() (end func()) {
+	if k.account == nil {
+		return func() {}
+	}
+	return k.c.Prioritize()
+}
+
 // dispatch runs a request. It is called in the tab's goroutine.
 func (t *tab) dispatch(r request) {
 	finish := func(err error) {
@@ -77,6 +85,7 @@ func (t *tab) dispatch(r request) {
 	if change := viewActions[r.Do]; change != nil {
 		k, done := t.begin(t.ctx, r.Args)
 		defer done()
+		defer k.prioritize()()
 		var err error
 		if k.account != nil || r.Do == "start.step" || r.Do == "presence" || r.Do == "zone" {
 			err = t.srv.attempt(r.Do, func() error {

@@ -73,6 +73,7 @@ var hashSeed = maphash.MakeSeed()
 func (t *tab) render(dirty parts) (patches []patch) {
 	k, done := t.begin(t.ctx, nil)
 	defer done()
+	defer k.prioritize()()
 	p := &page{call: k, view: &t.view}
 	put := func(container string, fragments ...fragment) {
 		if changed, ok := t.diff(container, fragments); ok {

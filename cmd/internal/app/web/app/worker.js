@@ -43,15 +43,12 @@ scope.host = {
 // a turn.
 const sliceMs = 40;
 let turned = 0;
-let waitingTurns = 0;
 
 /** @returns {Promise<void>} */
 function turn() {
   const {port1, port2} = new MessageChannel(); // timers are throttled in the background
   port2.postMessage(null);
-  waitingTurns++;
   return new Promise((resolve) => port1.onmessage = () => {
-    waitingTurns--;
     turned = performance.now();
     port1.close();
     resolve();
@@ -60,15 +57,7 @@ function turn() {
 
 const pause = () => performance.now() - turned < sliceMs ? undefined : turn();
 
-/** Limits how long a transfer, which always has more work, can delay incoming messages. */
-const maxYieldedTurns = 8;
-
-// Waits until other work has finished. Rendering takes dozens of transactions, and would otherwise wait for a batch
-// of messages before each.
-scope.yieldToOthers = async () => {
-  await turn();
-  for (let i = 0; i < maxYieldedTurns && waitingTurns > 0; i++) await turn();
-};
+scope.yieldToOthers = turn;
 
 /** @type {Worker[]} */
 const idleGrinders = [];
