@@ -108,6 +108,9 @@ func (v *Conversation) place() place {
 	return place{id: v.ID, pinned: v.Pinned, at: unixms.Of(v.lastAt())}
 }
 
+// CompareConversations orders conversations as the list does, for a caller that updates single rows of it.
+func CompareConversations(a, b Conversation) int { return inListOrder(a.place(), b.place()) }
+
 func inListOrder(a, b place) int {
 	switch {
 	case a.pinned == b.pinned:

@@ -85,7 +85,7 @@ func newAccount(s *Server, c *client.Client) *account {
 	a.announced = map[ident.GroupID]time.Time{}
 	a.gauge.readings = map[ident.GroupID]*reading{}
 	a.steward.woken = make(chan struct{}, 1)
-	a.burst.redraw = s.redraw
+	a.burst.redraw = func() { s.invalidate(everything) }
 	a.ctx, a.cancel = context.WithCancel(s.ctx)
 	a.events = s.cfg.Service.Interactive(service.Unattended{}).Subscribe(a.ctx)
 	return a
@@ -138,7 +138,7 @@ func (a *account) apply(e client.Event) {
 		delete(a.typing, conversation)
 		if e.Text != "stopped" {
 			a.typing[conversation] = time.Now().Add(typingFor)
-			time.AfterFunc(typingFor, a.srv.redraw)
+			time.AfterFunc(typingFor, func() { a.srv.invalidate(everything) })
 		}
 	case client.EventMessage:
 		delete(a.typing, conversation)
@@ -155,7 +155,10 @@ func (a *account) apply(e client.Event) {
 		clear(a.pictures)
 	}
 	a.mu.Unlock()
-	// The state of the connection is cheap to draw, and explains what follows.
+	if parts != frame {
+		a.srv.each(func(t *tab) { t.stale.note(e, conversation) })
+	}
+	// The frame is cheap to draw, and the state of the connection explains what follows.
 	inBurst := parts != frame && a.burst.defers()
 	if !inBurst {
 		a.srv.each(func(t *tab) {
@@ -189,7 +192,7 @@ func (a *account) showProgress() {
 	}
 	time.AfterFunc(progressEvery, func() {
 		a.progressDue.Store(false)
-		a.srv.each(func(t *tab) { t.invalidate(frame | thread) })
+		a.srv.invalidate(frame | thread)
 	})
 }
 

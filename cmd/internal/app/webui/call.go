@@ -51,7 +51,7 @@ func (t *tab) begin(ctx context.Context, args url.Values) (k *call, done func())
 func (k *call) then(change func(*view)) {
 	k.tab.post(func() {
 		change(&k.tab.view)
-		k.tab.invalidate(everything)
+		k.tab.redraw()
 	})
 }
 
@@ -97,6 +97,8 @@ func (t *tab) dispatch(r request) {
 		case "used", "emoji", "members", "presence":
 		case "scroll":
 			t.invalidate(thread | frame)
+		case "zone":
+			t.redraw()
 		default:
 			t.invalidate(everything)
 		}
@@ -124,8 +126,13 @@ func (t *tab) dispatch(r request) {
 			if err == nil && !k.keepOpen && r.Args.Has("close") && t.view.generation == generation {
 				t.view.openDialog("", nil)
 			}
-			if !quietActions[r.Do] {
+			switch {
+			case quietActions[r.Do]:
+			case r.Do == "send", r.Do == "draft":
+				t.stale.add(r.Args.Get("peer"))
 				t.invalidate(everything)
+			default:
+				t.redraw()
 			}
 			finish(err)
 		})

@@ -57,7 +57,7 @@ func (a *account) watchCalls() {
 			ringing = a.ringingRoom()
 		}
 		b.update(a, ringing)
-		a.srv.each(func(t *tab) { t.invalidate(frame) })
+		a.srv.invalidate(frame)
 		select {
 		case <-changed:
 		case <-tabsChanged:

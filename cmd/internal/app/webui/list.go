@@ -37,6 +37,9 @@ func (r *listRow) substitute() any {
 	return s
 }
 
+// snapshot implements comparableData.
+func (r *listRow) snapshot() any { return *r }
+
 func folderOf(v *client.Conversation) string {
 	switch {
 	case v.Request || v.Status == client.GroupInvited:
@@ -50,7 +53,7 @@ func folderOf(v *client.Conversation) string {
 // list returns the rows of the sidebar.
 func (p *page) list() (out []fragment) {
 	searching := strings.TrimSpace(p.Search) != ""
-	all, _ := p.svc.ListConversations(p.ctx, sessionapi.ConvListRequest{All: searching}) // a failed store ends the process
+	all := p.conversations(searching)
 	counts, unread, unreadArchived := map[string]int{}, 0, 0
 	for i := range all {
 		v := &all[i]
@@ -113,14 +116,25 @@ func (p *page) list() (out []fragment) {
 }
 
 func (p *page) listRow(v client.Conversation) *listRow {
-	row := &listRow{When: p.brief(v.LastAt), Typing: p.isTyping(v.ID),
-		Selected: p.Current != nil && v.ID == p.Conversation}
-	p.describeChat(&row.chat, v)
+	row, cached := p.tab.cache.rows[v.ID]
+	if !cached {
+		row = p.readRow(v)
+		p.tab.cache.rows[v.ID] = row
+	}
+	row.Typing = p.isTyping(v.ID)
+	row.Selected = p.Current != nil && v.ID == p.Conversation
 	if row.Selected {
 		row.Group = p.Current.Group // for its menu
 	}
+	return &row
+}
+
+// readRow returns the parts of a row that come from the store.
+func (p *page) readRow(v client.Conversation) listRow {
+	row := listRow{When: p.brief(v.LastAt)}
+	p.describeChat(&row.chat, v)
 	if last, _ := p.svc.Messages(p.ctx, client.Filter{Conversation: v.ID, Newest: true, Unfolded: true, Limit: 1}); len(last) > 0 {
-		if !p.srv.failures.Try("preview message "+last[0].ID.Short(), func() { p.describeLast(row, &last[0]) }) {
+		if !p.srv.failures.Try("preview message "+last[0].ID.Short(), func() { p.describeLast(&row, &last[0]) }) {
 			row.Unsupported = true
 		}
 	}

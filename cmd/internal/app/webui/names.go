@@ -73,10 +73,11 @@ func (k *call) nameOf(contact client.Contact) (name string, marked bool) {
 
 // Name returns what to call an account in the open conversation.
 func (p *page) Name(id ident.AccountID) string {
-	name, known := p.called[id]
+	key := nameKey{p.Conversation, id}
+	name, known := p.tab.cache.names[key]
 	if !known {
 		name = p.nameIn(p.ctx, p.Conversation, id)
-		p.called[id] = name
+		p.tab.cache.names[key] = name
 	}
 	return name
 }

@@ -24,8 +24,6 @@ type page struct {
 	Start   start
 	Me      client.Account
 	Current *chat // the open conversation; nil if there is none, or the settings cover it
-
-	called map[ident.AccountID]string // results of Name, which most messages repeat
 }
 
 // chat is a conversation with its contact or group.
@@ -80,11 +78,12 @@ func (c *chat) Recovered() bool {
 }
 
 func (p *page) load() {
+	p.tab.cache.dropStale(&p.tab.stale, p.account)
 	now := time.Now()
 	if p.account != nil {
 		now = p.c.Now()
 	}
-	p.Now, p.called = now.In(p.tab.zone.Load()), map[ident.AccountID]string{}
+	p.Now = now.In(p.tab.zone.Load())
 	if p.account == nil {
 		p.tab.srv.mu.Lock()
 		defer p.tab.srv.mu.Unlock()
@@ -168,11 +167,11 @@ func (p *page) Chat(id string) (*chat, error) {
 	c := &chat{}
 	switch peer := peer.(type) {
 	case ident.GroupID:
-		g, err := p.c.Group(peer).Get(p.ctx)
+		g, err := p.group(peer)
 		if err != nil {
 			return nil, err
 		}
-		v.Type, v.Name, c.Group = "group", g.Name, &g
+		v.Type, v.Name, c.Group = "group", g.Name, g
 	case ident.AccountID:
 		if peer == p.me {
 			v.Type = "self"

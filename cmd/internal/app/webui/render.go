@@ -82,6 +82,7 @@ func (t *tab) render(dirty parts) (patches []patch) {
 	}
 	one := func(container, name string) { put(container, fragment{name, name, p}) }
 	if p.chooseLanguage() {
+		t.stale.addAll()
 		dirty = everything
 	}
 	p.load()
@@ -131,7 +132,13 @@ func (t *tab) diff(container string, fragments []fragment) (p patch, changed boo
 	p = patch{ID: container, Keys: []string{}, HTML: map[string]string{}}
 	var now []sentFragment
 	var buf bytes.Buffer
+	drawn := snapshots{}
 	for _, f := range fragments {
+		unchanged := drawn.note(f, t.cache.drawn[container])
+		if sum, sent := before[f.key]; sent && unchanged {
+			now, p.Keys = append(now, sentFragment{f.key, sum}), append(p.Keys, f.key)
+			continue
+		}
 		ok := t.execute(&buf, f.template, f.data)
 		if data, can := f.data.(replaceable); can && !ok {
 			ok = t.execute(&buf, f.template, data.substitute())
@@ -151,6 +158,7 @@ func (t *tab) diff(container string, fragments []fragment) (p patch, changed boo
 	}
 	sent, known := t.sent[container]
 	t.sent[container] = now
+	t.cache.drawn[container] = drawn
 	return p, !known || !slices.Equal(now, sent)
 }
 

@@ -231,5 +231,8 @@ func (s *Server) each(f func(*tab)) {
 	}
 }
 
-// redraw makes all tabs render everything again.
-func (s *Server) redraw() { s.each(func(t *tab) { t.invalidate(everything) }) }
+// invalidate makes all tabs render parts again.
+func (s *Server) invalidate(p parts) { s.each(func(t *tab) { t.invalidate(p) }) }
+
+// redraw makes all tabs read and render everything again.
+func (s *Server) redraw() { s.each((*tab).redraw) }

@@ -104,10 +104,10 @@ func (a *account) askServer() {
 	if err == nil {
 		_ = a.noteProblems(opened) // at worst the banner returns
 	}
-	a.srv.each(func(t *tab) { t.invalidate(frame) })
+	a.srv.invalidate(frame)
 	if err == nil && opened {
 		_ = a.listUsers(a.ctx) // the page shows the error
-		a.srv.each(func(t *tab) { t.invalidate(frame) })
+		a.srv.invalidate(frame)
 	}
 }
 

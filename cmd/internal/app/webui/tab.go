@@ -48,7 +48,9 @@ type tab struct {
 	view     view
 	sent     map[string][]sentFragment // by container
 	commands []sessionapi.PageCommand
+	cache    cache
 
+	stale      staleness
 	dirty      atomic.Uint32
 	visible    atomic.Value // string: view.Conversation, for other goroutines
 	lastUpload atomic.Pointer[ident.MessageID]
@@ -181,9 +183,16 @@ func (t *tab) post(f func()) {
 	notify.Wake(t.woken)
 }
 
+// invalidate has parts rendered again, with the help of the cache.
 func (t *tab) invalidate(p parts) {
 	t.dirty.Or(uint32(p))
 	notify.Wake(t.woken)
+}
+
+// redraw has everything read and rendered again.
+func (t *tab) redraw() {
+	t.stale.addAll()
+	t.invalidate(everything)
 }
 
 func (t *tab) showing() string {
@@ -213,7 +222,7 @@ func (t *tab) run() {
 		case <-rest:
 			rest = nil
 		case <-clock.C:
-			t.dirty.Store(uint32(everything))
+			t.redraw()
 		case <-t.ctx.Done():
 			return
 		}

@@ -177,6 +177,13 @@ func (b *bubble) substitute() any {
 	return s
 }
 
+// snapshot implements comparableData. Of the page, the template uses only names and the group.
+func (b *bubble) snapshot() any {
+	s := *b
+	s.page = nil
+	return s
+}
+
 func (p *page) fullBubble(m *client.Message, transfers []client.FileTransfer) *bubble {
 	b := &bubble{Message: m, page: p, Ref: m.Ref().String(), Time: p.Clock(m.SentAt),
 		Author: p.Name(m.From), Color: colorOf(m.From.String()), Sending: -1}
