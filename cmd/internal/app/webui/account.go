@@ -50,6 +50,7 @@ type account struct {
 
 	phone       phone
 	burst       burst
+	history     historyDrawing
 	gauge       gauge
 	steward     stewardship
 	progressDue atomic.Bool                 // a redraw for transfers is scheduled
@@ -86,6 +87,7 @@ func newAccount(s *Server, c *client.Client) *account {
 	a.gauge.readings = map[ident.GroupID]*reading{}
 	a.steward.woken = make(chan struct{}, 1)
 	a.burst.redraw = func() { s.invalidate(everything) }
+	a.history.redraw = a.burst.redraw
 	a.ctx, a.cancel = context.WithCancel(s.ctx)
 	a.events = s.cfg.Service.Interactive(service.Unattended{}).Subscribe(a.ctx)
 	return a
@@ -125,6 +127,8 @@ func (a *account) apply(e client.Event) {
 		conversation = e.Receipt.Conversation
 	case e.Kind == client.EventTyping:
 		conversation = e.Contact.String()
+	case e.History != nil:
+		parts = a.history.partsFor(*e.History)
 	}
 	a.mu.Lock()
 	switch e.Kind {
@@ -152,14 +156,16 @@ func (a *account) apply(e client.Event) {
 			a.notices = append(a.notices[max(0, len(a.notices)+1-maxNotices):], n)
 		}
 	case client.EventContact, client.EventGroup, client.EventAccount, client.EventGap, client.EventHistory:
-		clear(a.pictures)
+		if parts != frame {
+			clear(a.pictures)
+		}
 	}
 	a.mu.Unlock()
 	if parts != frame {
 		a.srv.each(func(t *tab) { t.stale.note(e, conversation) })
 	}
 	// The frame is cheap to draw, and the state of the connection explains what follows.
-	inBurst := parts != frame && a.burst.defers()
+	inBurst := parts != frame && (a.history.defers(e) || a.burst.defers())
 	if !inBurst {
 		a.srv.each(func(t *tab) {
 			if conversation != "" && conversation != t.showing() {
