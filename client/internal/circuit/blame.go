@@ -46,7 +46,7 @@ func rolesAfterGuard(p paths.Path) []nodeRole {
 //	failure                                           consequence
 //	------------------------------------------------  ----------------------------------------------------
 //	no connection to the guard or to any other node   none: the client's line is down (connect.go)
-//	no connection to the guard, but to another node   the guard is penalized
+//	no connection to the guard, but to another node   the guard is penalized, and avoided for avoidSilent
 //	no response, or none authenticated by the guard   a strike for the guard
 //	the guard did not reach the middle, or the        a strike for the guard, and
 //	middle's response is forged or a refusal          the middle is avoided as a relay for avoidFailed

@@ -58,6 +58,7 @@ func (n *Network) noteBusy(guard ident.NodeID) (excuses bool) {
 		b.believed = b.said
 	}
 	b.mu.Unlock()
+	n.activity.note()
 	if since >= busyLasts && n.cfg.OnBusy != nil {
 		n.cfg.OnBusy()
 	}

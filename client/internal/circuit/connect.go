@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/retry"
 	"github.com/starling-swarm/starling/internal/transport/machinenet"
 	"github.com/starling-swarm/starling/internal/transport/rpc"
@@ -135,6 +136,9 @@ func (n *Network) adopt(g *guard, conn *rpc.Conn, dead bool) (penalized bool) {
 	if dead {
 		g.drops = 0
 		n.penalizeGuard(g, "")
+		// A relay that has no link to it would take seconds to find it dead.
+		n.avoidLocked(asRelay(g.id), avoidSilent, ident.NodeID{})
+		n.avoidLocked(asStorage(g.id), avoidSilent, ident.NodeID{})
 	}
 	return dead
 }

@@ -115,15 +115,16 @@ type Info struct {
 type Network struct {
 	accepting sync.Mutex // orders calls of accept
 
-	cfg     Config
-	log     *slog.Logger
-	clock   *clock
-	state   *stateFile
-	line    line
-	busy    busyState
-	outage  outage
-	budget  *rate.Limiter // see budget.go
-	creates *rate.Limiter // see pace
+	cfg      Config
+	log      *slog.Logger
+	clock    *clock
+	state    *stateFile
+	line     line
+	busy     busyState
+	activity activity
+	outage   outage
+	budget   *rate.Limiter // see budget.go
+	creates  *rate.Limiter // see pace
 
 	started chan struct{}   // closed by Run
 	ctx     context.Context // of Run

@@ -104,6 +104,7 @@ func (c *openCircuit) consume(ctx context.Context, stream uint16, cl *call,
 	take := func(m *onion.Received) error {
 		cells := c.circ.Class.Cells(len(m.Body))
 		cl.queued.Add(-int64(cells))
+		c.n.activity.note()
 		seq, err := push(*m, handle)
 		if err != nil {
 			return err
