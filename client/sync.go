@@ -6,15 +6,34 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat"
 	"github.com/starling-swarm/starling/client/internal/histories"
 	"github.com/starling-swarm/starling/client/internal/jobs"
+	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // DeferGroups makes Run follow only the groups in which this device has something to do, which saves a short-lived
 // program the traffic of the others. A message to a group, a change of it, or [Client.SyncToHeads] ends that for the
 // groups concerned. Call it before Run.
 func (c *Client) DeferGroups() { c.groups.Defer() }
+
+// DeferOtherGroups is DeferGroups for a program that reads or changes only the conversation with peer, which Run then follows. It
+// does nothing and returns false if any group was last fetched two hours ago, so that no message expires unfetched. Call it
+// before Run.
+func (c *Client) DeferOtherGroups(peer ident.Peer) bool {
+	return core.Load(c.core, func(tx *store.Tx) bool { return c.groups.DeferOthers(tx, peer) })
+}
+
+// SyncFollowed is like SyncToHeads, but leaves out the groups that are deferred. The conversation with a stranger can then
+// lack calls, because the members of all groups decide which of them are shown.
+func (c *Client) SyncFollowed(ctx context.Context) error {
+	if err := c.fetchAll(ctx, c.groups.CatchUpFollowed); err != nil { // not syncWith: a job must not take it for a full fetch
+		return err
+	}
+	return c.completeRead(ctx, c.histories.SyncAndReconcile)
+}
 
 // SyncToHeads fetches and applies everything that the mailboxes of the account and its groups held when it
 // was called, including the messages that other devices of the account have sent to fill its gaps. It needs Run.
@@ -23,10 +42,15 @@ func (c *Client) SyncToHeads(ctx context.Context) error {
 		return err
 	}
 	c.calls.GroupsCaughtUp()
+	return c.completeRead(ctx, c.histories.Reconcile)
+}
+
+// completeRead follows a fetch. It waits for the work that changes what a read shows.
+func (c *Client) completeRead(ctx context.Context, reconcile func(context.Context) error) error {
 	if err := c.histories.WaitRepairs(ctx, histories.Incoming); err != nil {
 		return err
 	}
-	if err := c.histories.Reconcile(ctx); err != nil {
+	if err := reconcile(ctx); err != nil {
 		return err
 	}
 	limit := readPatience

@@ -44,6 +44,16 @@ func (c *Groups) CatchUpAll(ctx context.Context, current Current) error {
 	return c.member.CatchUpAll(ctx, current)
 }
 
+// CatchUpFollowed calls [member.Engine.CatchUpFollowed].
+func (c *Groups) CatchUpFollowed(ctx context.Context, current Current) error {
+	return c.member.CatchUpFollowed(ctx, current)
+}
+
+// DeferOthers calls [member.Engine.DeferOthers].
+func (c *Groups) DeferOthers(tx *store.Tx, peer ident.Peer) bool {
+	return c.member.DeferOthers(tx, peer)
+}
+
 // FollowTakeOvers calls [successor.Successors.CheckAll].
 func (c *Groups) FollowTakeOvers(ctx context.Context) error {
 	return c.successors.CheckAll(ctx)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -121,6 +122,25 @@ func (c *Engine) CatchUpAll(ctx context.Context, current Current) error {
 	if c.deferred {
 		c.kickEach(ids)
 	}
+	return c.catchUpEach(ctx, ids, current)
+}
+
+// CatchUpFollowed is like CatchUpAll, but leaves out the groups that are still deferred.
+func (c *Engine) CatchUpFollowed(ctx context.Context, current Current) error {
+	select {
+	case <-c.started:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	ids, err := c.living()
+	if err != nil {
+		return err
+	}
+	ids = slices.DeleteFunc(ids, func(id ident.GroupID) bool { return c.Running(id) == nil })
+	return c.catchUpEach(ctx, ids, current)
+}
+
+func (c *Engine) catchUpEach(ctx context.Context, ids []ident.GroupID, current Current) error {
 	var g errgroup.Group // one group's failure must not cancel the others
 	g.SetLimit(catchUpAtOnce(len(ids)))
 	for _, id := range ids {

@@ -50,6 +50,7 @@ type Engine struct {
 	failures map[int64]error // why changes were abandoned, for their waiters
 
 	deferred  bool          // see Defer
+	wanted    ident.GroupID // see DeferOthers
 	started   chan struct{} // closed once workers can be started
 	startOnce sync.Once
 	failed    chan error // a failure of the local store, which ends Run

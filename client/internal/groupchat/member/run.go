@@ -18,6 +18,25 @@ type Loop func(context.Context) error
 // before Run.
 func (c *Engine) Defer() { c.deferred = true }
 
+// maxUnfetched is how long DeferOthers may keep a group from being fetched. A fetch renews only the notes that are older than
+// CurrentPrecision, so with twice that, the next one is not due at once.
+const maxUnfetched = 2 * CurrentPrecision
+
+// DeferOthers is Defer, except for the conversation with peer. It does nothing and returns false if a group has not been fetched
+// for maxUnfetched.
+func (c *Engine) DeferOthers(tx *store.Tx, peer ident.Peer) bool {
+	for g := range c.Stored(tx) {
+		if g.Lives() && g.Opens() && c.Core.NowMS().Sub(LastCurrent(tx, g.ID)).Abs() >= maxUnfetched {
+			return false
+		}
+	}
+	if id, ok := peer.(ident.GroupID); ok {
+		c.wanted = c.Newest(tx, id)
+	}
+	c.Defer()
+	return true
+}
+
 // Run starts a worker for each active group. It returns when ctx ends and all workers have stopped.
 func (c *Engine) Run(ctx context.Context) error {
 	c.mu.Lock()
@@ -36,7 +55,7 @@ func (c *Engine) Run(ctx context.Context) error {
 			if err != nil || !g.Lives() {
 				continue
 			}
-			if !c.deferred || !g.Opens() || len(tx.GroupChanges(id)) > 0 {
+			if !c.deferred || id == c.wanted || !g.Opens() || len(tx.GroupChanges(id)) > 0 {
 				ids = append(ids, id)
 			}
 		}

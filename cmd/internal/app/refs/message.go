@@ -50,6 +50,21 @@ func (f Finder) MessageToDelete(ctx context.Context, ref string) (client.Message
 	return f.OwnMessage(ctx, ref)
 }
 
+// IsLastOfAll reports whether ref means the newest message of all conversations.
+func IsLastOfAll(ref string) bool { return strings.TrimPrefix(ref, "#") == "last" }
+
+// ConversationOf returns the conversation of a message. It fails if several messages match ref.
+func (f Finder) ConversationOf(ctx context.Context, ref string) (ident.Peer, error) {
+	found, err := f.messages(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	if len(found) > 1 {
+		return nil, ambiguous(ref, found)
+	}
+	return f.Client.ResolveConversation(ctx, found[0].Conversation)
+}
+
 func (f Finder) message(ctx context.Context, ref string,
 	prefer func(client.Message) bool) (client.Message, error) {
 	found, err := f.messages(ctx, ref)

@@ -29,6 +29,7 @@ type Saved struct {
 // ListAttachments returns the messages of a conversation that have files, oldest first.
 func (s *Service) ListAttachments(ctx context.Context,
 	r sessionapi.AttachmentListRequest) ([]client.Message, error) {
+	s.focusOnPeer(r.Peer)
 	c, err := s.sess.OpenCached(ctx)
 	if err != nil {
 		return nil, err
@@ -44,11 +45,12 @@ func (s *Service) ListAttachments(ctx context.Context,
 
 // findAttachments resolves MESSAGE.N to one attachment, and MESSAGE to all of its attachments.
 func (s *Service) findAttachments(ctx context.Context, ref string) ([]client.Attachment, error) {
+	message, number, one := strings.Cut(ref, ".")
+	s.focusOnMessage(message)
 	c, err := s.sess.OpenCached(ctx)
 	if err != nil {
 		return nil, err
 	}
-	message, number, one := strings.Cut(ref, ".")
 	m, err := s.find(c).Message(ctx, message)
 	if err != nil {
 		return nil, err
@@ -212,6 +214,7 @@ func (s *Service) PutFiles(ctx context.Context, r sessionapi.FilePutRequest) (re
 	if err != nil {
 		return nil, err
 	}
+	s.focusOnPeer(me)
 	c, err := s.sess.Online(ctx)
 	if err != nil {
 		return nil, err

@@ -75,6 +75,7 @@ var errNoAccount = fault.New(fault.NotFound, "", "no such account in this cluste
 func changePeer[P ident.Peer, T any](ctx context.Context, s *Service, what, name string,
 	find func(refs.Finder, context.Context, string) (P, error),
 	change func(*client.Client, P) (Change[T], error)) (out Change[T], err error) {
+	s.focusOnPeer(name)
 	c, err := s.sess.Online(ctx)
 	if err != nil {
 		return out, err

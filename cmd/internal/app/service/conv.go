@@ -35,6 +35,7 @@ func (s *Service) ListConversations(ctx context.Context,
 // ShowConversation returns one conversation, even if it is hidden.
 func (s *Service) ShowConversation(ctx context.Context,
 	r sessionapi.PeerRequest) (v client.Conversation, err error) {
+	s.focusOnPeer(r.Peer)
 	c, err := s.sess.OpenCached(ctx)
 	if err != nil {
 		return v, err
@@ -116,6 +117,7 @@ func (s *Service) Mute(ctx context.Context, r sessionapi.ConvMuteRequest) (ConvC
 		if err != nil {
 			return ConvChange{}, err
 		}
+		s.focusOnPeer(r.Peer)
 		c, err := s.sess.Online(ctx)
 		if err != nil {
 			return ConvChange{}, err
@@ -173,6 +175,7 @@ func (s *Service) PrepareSend(ctx context.Context) error {
 // Typing sends a typing indicator to a contact.
 func (s *Service) Typing(ctx context.Context,
 	r sessionapi.TypingRequest) (out Change[sessionapi.Typing], err error) {
+	s.focusOnPeer(r.Peer)
 	c, err := s.sess.Online(ctx)
 	if err != nil {
 		return out, err
@@ -208,6 +211,7 @@ func (s *Service) Export(ctx context.Context,
 		e.Needs = []string{"--out", "export"}
 		return out, e
 	}
+	s.focusOnPeer(r.Peer)
 	c, err := s.sess.OpenCached(ctx)
 	if err != nil {
 		return out, err

@@ -46,6 +46,7 @@ func (s *Service) ListGroups(ctx context.Context, r sessionapi.GroupListRequest)
 
 // ShowGroup returns one group.
 func (s *Service) ShowGroup(ctx context.Context, r sessionapi.GroupRequest) (view.Group, error) {
+	s.focusOnGroup(r.Group)
 	c, err := s.sess.OpenCached(ctx)
 	if err != nil {
 		return view.Group{}, err
@@ -79,6 +80,7 @@ type groupAction func(ctx context.Context, h client.GroupHandle, g client.Group)
 
 // changeGroup syncs first, because permissions depend on the changes of others, and then applies do.
 func (s *Service) changeGroup(ctx context.Context, what, name string, do groupAction) (GroupChange, error) {
+	s.focusOnGroup(name)
 	c, err := s.sess.OpenSynced(ctx)
 	if err != nil {
 		return GroupChange{}, err
@@ -265,6 +267,7 @@ func (s *Service) RekeyGroup(ctx context.Context, r sessionapi.GroupRequest) (Gr
 
 // ClearGroupMailbox deletes a group's messages from the nodes, if the user agrees.
 func (s *Service) ClearGroupMailbox(ctx context.Context, r sessionapi.GroupRequest) (GroupChange, error) {
+	s.focusOnGroup(r.Group)
 	c, err := s.sess.OpenSynced(ctx)
 	if err != nil {
 		return GroupChange{}, err
@@ -322,6 +325,7 @@ func (s *Service) LeaveGroup(ctx context.Context, r sessionapi.GroupRequest) (Gr
 
 // DisbandGroup ends a group for all members, after a confirmation.
 func (s *Service) DisbandGroup(ctx context.Context, r sessionapi.GroupRequest) (GroupChange, error) {
+	s.focusOnGroup(r.Group)
 	c, err := s.sess.OpenSynced(ctx)
 	if err != nil {
 		return GroupChange{}, err

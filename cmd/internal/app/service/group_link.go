@@ -34,6 +34,7 @@ func (s *Service) CreateLink(ctx context.Context, r sessionapi.GroupLinkRequest)
 	if life > groups.LinkLife {
 		return out, s.usage("{expires} %s: a link is valid for 30d at most", r.Expires)
 	}
+	s.focusOnGroup(r.Group)
 	c, err := s.sess.OpenSynced(ctx)
 	if err != nil {
 		return out, err
@@ -107,6 +108,7 @@ func (s *Service) revokeLinks(ctx context.Context, h client.GroupHandle, links [
 
 // linksOf returns the valid links to a group that some members have made, or this account if none is named.
 func (s *Service) linksOf(ctx context.Context, group string, members ...string) ([]client.GroupLink, error) {
+	s.focusOnGroup(group)
 	c, err := s.sess.OpenSynced(ctx)
 	if err != nil {
 		return nil, err

@@ -40,6 +40,8 @@ func (s *Service) Log(ctx context.Context, r sessionapi.LogRequest) (out Log, er
 	if r.Around != "" && (r.Since != "" || r.Peer != "") {
 		return out, s.usage("{around} cannot be combined with PEER or {since}")
 	}
+	s.focusOnPeer(r.Peer)
+	s.focusOnMessage(r.Around)
 	c, err := s.sess.OpenCached(ctx)
 	if err != nil {
 		return out, err
@@ -94,6 +96,7 @@ func (s *Service) Search(ctx context.Context, r sessionapi.SearchRequest) ([]cli
 	if strings.TrimSpace(q.Text) == "" && r.Has == "" {
 		return nil, cli.Usage("search: missing WORD")
 	}
+	s.focusOnPeer(r.In)
 	open := s.sess.Open
 	if s.sess.SyncMode == session.SyncAlways {
 		open = s.sess.OpenCached
@@ -148,6 +151,7 @@ func (s *Service) ShowMessage(ctx context.Context,
 func (s *Service) changeMessage(ctx context.Context, what, ref string,
 	find func(refs.Finder, context.Context, string) (client.Message, error),
 	change func(client.MessageHandle, context.Context) (client.Message, error)) (m client.Message, err error) {
+	s.focusOnMessage(ref)
 	c, err := s.sess.Open(ctx)
 	if err != nil {
 		return m, err

@@ -52,13 +52,14 @@ func ToggledVote(m client.Message, voter ident.AccountID, option int) sessionapi
 // ClosePoll ends one of the account's polls. It fails while the device is offline, because the result would lack the
 // votes that wait on the nodes.
 func (s *Service) ClosePoll(ctx context.Context, r sessionapi.MessageRequest) (client.Message, error) {
+	s.focusOnMessage(r.Message)
 	c, err := s.sess.Online(ctx)
 	if err != nil {
 		return client.Message{}, err
 	}
 	fetching, cancel := s.deadline(ctx)
 	defer cancel()
-	if err := c.SyncToHeads(fetching); err != nil {
+	if err := s.sess.SyncToHeads(fetching, c); err != nil {
 		return client.Message{}, s.sess.WrapError("poll close: fetch the votes", err)
 	}
 	return s.changeMessage(ctx, "poll close", r.Message, refs.Finder.OwnMessage, client.MessageHandle.ClosePoll)
@@ -66,6 +67,7 @@ func (s *Service) ClosePoll(ctx context.Context, r sessionapi.MessageRequest) (c
 
 // ShowPoll returns a message that is a poll.
 func (s *Service) ShowPoll(ctx context.Context, r sessionapi.MessageRequest) (client.Message, error) {
+	s.focusOnMessage(r.Message)
 	c, err := s.sess.OpenCached(ctx)
 	if err != nil {
 		return client.Message{}, err

@@ -27,6 +27,7 @@ func (s *Service) Receive(ctx context.Context, r sessionapi.ReceiveRequest,
 	if err != nil {
 		return err
 	}
+	s.focusOnPeer(r.In)
 	c, err := s.sess.Online(ctx)
 	if err != nil {
 		return err

@@ -74,6 +74,7 @@ func (s *Service) defaultWait() client.State {
 
 // Resend sends a failed message again, retries a queued one now, or takes over one that another device has queued.
 func (s *Service) Resend(ctx context.Context, r sessionapi.MessageRequest) ([]Sent, error) {
+	s.focusOnMessage(r.Message)
 	c, err := s.sess.Open(ctx) // not connected yet, or the message might be sent before it is found
 	if err != nil {
 		return nil, err
@@ -111,6 +112,7 @@ func (s *Service) WaitMessage(ctx context.Context, r sessionapi.WaitMessageReque
 	if err != nil || state < client.StateStored || state > client.StateRead {
 		return out, s.usage("{for} %s: want stored, delivered or read", r.For)
 	}
+	s.focusOnMessage(r.ID)
 	c, err := s.sess.Online(ctx)
 	if err != nil {
 		return out, err

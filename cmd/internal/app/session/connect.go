@@ -23,6 +23,7 @@ func (s *Session) Start(ctx context.Context, c *client.Client) {
 	if s.Forwarded || s.stopRun != nil {
 		return
 	}
+	s.applyFocus(ctx, c)
 	s.Client, s.caughtUp = c, new(atomic.Bool)
 	ctx, s.stopRun = context.WithCancel(context.WithoutCancel(ctx))
 	s.ran = make(chan error, 1)
@@ -108,7 +109,7 @@ func (s *Session) OnlineToSend(ctx context.Context) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !s.Forwarded && !s.LongRunning && s.stopRun == nil {
+	if s.startsBriefRun() {
 		c.DeferGroups()
 	}
 	s.Start(ctx, c)

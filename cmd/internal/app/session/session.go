@@ -90,6 +90,7 @@ type Session struct {
 	Yields, Yielded bool
 
 	SyncMode SyncMode
+	focus    focus
 
 	// diskFull ends, with the cause, when the client that Start has started finds the disk full.
 	diskFull         context.Context
@@ -336,6 +337,7 @@ func (s *Session) Close() {
 		s.stopRun()
 		<-s.ran
 		s.stopRun, s.synced = nil, false
+		s.focus = focus{}
 	}
 	if s.Client != nil {
 		_ = s.Client.Close()

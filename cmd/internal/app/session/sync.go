@@ -188,7 +188,7 @@ func (s *Session) fetch(ctx context.Context, c *client.Client) error {
 	limited, cancel := s.UntilStalled(ctx, DefaultTimeout)
 	defer cancel()
 	defer s.Report.Waiting("fetching")()
-	err := c.SyncToHeads(limited)
+	err := s.SyncToHeads(limited, c)
 	s.synced = err == nil
 	return err
 }
@@ -220,6 +220,13 @@ func (s *Session) WarnIfStale() {
 func (s *Session) processGroups(ctx context.Context, c *client.Client) {
 	all, err := c.Groups(ctx)
 	if err != nil {
+		return
+	}
+	if s.focus.peer != nil && slices.ContainsFunc(all, func(g client.Group) bool { return !groupIdle(g) }) {
+		s.focus = focus{} // a deferred group makes no progress
+		if s.fetch(ctx, c) == nil {
+			s.processGroups(ctx, c)
+		}
 		return
 	}
 	ctx, cancel := s.Within(ctx, maxLinger)
