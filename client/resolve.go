@@ -95,6 +95,15 @@ func (c *Client) pastGroups(ctx context.Context) ([]NamedPeer, error) {
 	return c.groupsThatAre(ctx, GroupLeft, GroupRemoved, GroupDisbanded)
 }
 
+// GroupTitles is like Groups, but sets only ID, Status, Name and Known, so its cost does not depend on the members.
+func (c *Client) GroupTitles(ctx context.Context) (out []Group, err error) {
+	all, err := c.groups.Titles(ctx)
+	for _, v := range all {
+		out = append(out, c.groupOf(v))
+	}
+	return out, err
+}
+
 func (c *Client) groupsThatAre(ctx context.Context, status ...GroupStatus) (out []NamedPeer, err error) {
 	all, err := c.groups.Titles(ctx)
 	for _, g := range all {

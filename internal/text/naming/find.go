@@ -30,11 +30,32 @@ func (c *Called) Label() string {
 // full, and does not displace the entry that the same input matched before.
 //
 // If nothing matches, Find tries again without accents, as Fold does.
-func Find(s string, all []Called) []int {
-	if found := find(s, all, folded); found != nil {
+func Find(s string, all []Called) []int { return NewIndex(all).Find(s) }
+
+// An Index serves many calls of Find with the same entries, and normalizes each name once. It is for one goroutine.
+type Index struct {
+	all  []Called
+	keys map[string]string // the results of folded
+}
+
+// NewIndex returns an Index of all, which must not change afterwards.
+func NewIndex(all []Called) *Index { return &Index{all: all, keys: map[string]string{}} }
+
+// Find is the function [Find] for the entries of x.
+func (x *Index) Find(s string) []int {
+	if found := find(s, x.all, x.key); found != nil {
 		return found
 	}
-	return find(s, all, func(name string) string { return Fold(folded(name)) })
+	return find(s, x.all, func(name string) string { return Fold(x.key(name)) })
+}
+
+func (x *Index) key(name string) string {
+	key, ok := x.keys[name]
+	if !ok {
+		key = folded(name)
+		x.keys[name] = key
+	}
+	return key
 }
 
 func find(s string, all []Called, folded func(string) string) []int {

@@ -97,8 +97,8 @@ func (t *AccountTask[T]) For(who ident.AccountID) *Task[T] {
 
 // Accounts returns the accounts for which a group has the task.
 func (t *AccountTask[T]) Accounts(tx *store.Tx, id ident.GroupID) (all []ident.AccountID) {
-	for _, name := range tx.GroupTaskSuffixes(id, t.Kind) {
-		if who, err := ident.ParseAccountID(name); err == nil {
+	for _, e := range tx.TasksOfGroup(id, t.Kind) {
+		if who, err := ident.ParseAccountID(strings.TrimPrefix(e.Kind, t.Kind)); err == nil {
 			all = append(all, who)
 		}
 	}

@@ -12,8 +12,8 @@ func (c *Engine) TidyGroup(tx *store.Tx, g *Group) error {
 	if g.State == nil {
 		return tx.Err()
 	}
-	for _, e := range tx.GroupTasks() {
-		if stale := c.ruleOf(e).stale; e.Group == g.ID && stale != nil && stale(tx, g, e) {
+	for _, e := range tx.TasksOfGroup(g.ID, "") {
+		if stale := c.ruleOf(e).stale; stale != nil && stale(tx, g, e) {
 			tx.DropGroupTasks(g.ID, e.Kind)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/text/naming"
 	"github.com/starling-swarm/starling/internal/text/pasted"
 )
@@ -29,13 +30,28 @@ func (f Finder) Group(ctx context.Context, s string) (client.Group, error) {
 	return f.group(ctx, s, isIn, isInvited, isOver)
 }
 
+// GroupID is like Group, and reads no members.
+func (f Finder) GroupID(ctx context.Context, s string) (ident.GroupID, error) {
+	g, err := f.title(ctx, s, isIn, isInvited, isOver)
+	return g.ID, err
+}
+
 // Invitation is like Group, but prefers invitations.
 func (f Finder) Invitation(ctx context.Context, s string) (client.Group, error) {
 	return f.group(ctx, s, isInvited, isIn, isOver)
 }
 
 func (f Finder) group(ctx context.Context, s string, order ...func(client.Group) bool) (client.Group, error) {
-	all, err := f.Client.Groups(ctx)
+	g, err := f.title(ctx, s, order...)
+	if err != nil {
+		return g, err
+	}
+	return f.Client.Group(g.ID).Get(ctx)
+}
+
+// title returns the entry of GroupTitles that s means.
+func (f Finder) title(ctx context.Context, s string, order ...func(client.Group) bool) (client.Group, error) {
+	all, err := f.Client.GroupTitles(ctx)
 	if err != nil {
 		return client.Group{}, err
 	}
@@ -72,7 +88,7 @@ func groupsCalled(all []client.Group, s string, order ...func(client.Group) bool
 			kind, ids = append(kind, g), append(ids, g.ID.String())
 			called = append(called, naming.Called{Name: g.Name, Known: g.Known})
 		}
-		for _, i := range meant(s, ids, called) {
+		for _, i := range meant(s, ids, naming.NewIndex(called)) {
 			found = append(found, kind[i])
 		}
 		if len(found) > 0 {
@@ -83,12 +99,12 @@ func groupsCalled(all []client.Group, s string, order ...func(client.Group) bool
 }
 
 // meant returns the indexes that match s: by full ID, else by name, else by ID prefix.
-func meant(s string, ids []string, called []naming.Called) (found []int) {
+func meant(s string, ids []string, names *naming.Index) (found []int) {
 	digits := pasted.ID(s)
 	if i := slices.Index(ids, digits); i >= 0 {
 		return []int{i}
 	}
-	if found = naming.Find(strings.TrimSpace(s), called); len(found) > 0 || len(digits) < minIDDigits {
+	if found = names.Find(strings.TrimSpace(s)); len(found) > 0 || len(digits) < minIDDigits {
 		return found
 	}
 	for i, id := range ids {

@@ -54,7 +54,7 @@ func TestMembersAreFoundByNameAndID(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var got []string
-			for _, p := range peopleCalled(all, tc.typed) {
+			for _, p := range indexOf(all).called(tc.typed) {
 				got = append(got, p.Name)
 			}
 			if strings.Join(got, " ") != tc.want {

@@ -21,7 +21,7 @@ func (f Finder) Member(ctx context.Context, g client.Group, s string) (ident.Acc
 	if err != nil {
 		return ident.AccountID{}, err
 	}
-	return f.memberAmong(ctx, g, people, s)
+	return f.memberAmong(ctx, g, indexOf(people), s)
 }
 
 // withContacts returns people, followed by the contacts who are not among them.
@@ -39,11 +39,11 @@ func (f Finder) withContacts(ctx context.Context, people []Named) ([]Named, erro
 	return people, err
 }
 
-func (f Finder) memberAmong(ctx context.Context, g client.Group, people []Named, s string) (ident.AccountID, error) {
+func (f Finder) memberAmong(ctx context.Context, g client.Group, among peopleIndex, s string) (ident.AccountID, error) {
 	if username.HasMark(s) {
 		return f.Account(ctx, s)
 	}
-	switch found := peopleCalled(people, s); len(found) {
+	switch found := among.called(s); len(found) {
 	case 0:
 	case 1:
 		return found[0].ID, nil
@@ -59,8 +59,8 @@ func (f Finder) memberAmong(ctx context.Context, g client.Group, people []Named,
 	if errors.Is(err, fault.NotFound) {
 		e := cli.Fail("nobody in "+SayGroup(g)+" is called "+render.Printable(s),
 			fault.New(fault.NotFound, "", "no contact has that name either").Because(reason.NoPeer))
-		names := make([]string, len(people))
-		for i, p := range people {
+		names := make([]string, len(among.people))
+		for i, p := range among.people {
 			names[i] = p.Label()
 		}
 		e.Typed, e.Meant = s, cli.Words(Nearest(s, names)...)
@@ -70,14 +70,25 @@ func (f Finder) memberAmong(ctx context.Context, g client.Group, people []Named,
 	return id, err
 }
 
-// peopleCalled returns the people who match s.
-func peopleCalled(people []Named, s string) (found []Named) {
+// A peopleIndex finds people by name or ID.
+type peopleIndex struct {
+	people []Named
+	ids    []string
+	names  *naming.Index
+}
+
+func indexOf(people []Named) peopleIndex {
 	ids, called := make([]string, len(people)), make([]naming.Called, len(people))
 	for i, p := range people {
 		ids[i], called[i] = p.ID.String(), p.Called
 	}
-	for _, i := range meant(s, ids, called) {
-		found = append(found, people[i])
+	return peopleIndex{people, ids, naming.NewIndex(called)}
+}
+
+// called returns the people who match s.
+func (x peopleIndex) called(s string) (found []Named) {
+	for _, i := range meant(s, x.ids, x.names) {
+		found = append(found, x.people[i])
 	}
 	return found
 }
@@ -90,6 +101,7 @@ func (f Finder) Members(ctx context.Context, g client.Group,
 	if err != nil {
 		return nil, err
 	}
-	return List(ctx, f, all, func(ctx context.Context, s string) (ident.AccountID, error) { return f.memberAmong(ctx, g, people, s) },
+	among := indexOf(people)
+	return List(ctx, f, all, func(ctx context.Context, s string) (ident.AccountID, error) { return f.memberAmong(ctx, g, among, s) },
 		members...)
 }

@@ -61,8 +61,7 @@ func (f Finder) Peer(ctx context.Context, s string) (ident.Peer, error) {
 		return nil, err
 	}
 	if strings.HasPrefix(s, "#") {
-		g, err := f.Group(ctx, s)
-		return g.ID, err
+		return f.GroupID(ctx, s)
 	}
 	p, err := resolve(ctx, f, s, f.Client.ResolveConversation)
 	if err == nil {

@@ -15,12 +15,13 @@ func Completions(all []client.NamedPeer, begin string) (out []string) {
 	for i := range all {
 		called[i] = all[i].Called
 	}
+	names := naming.NewIndex(called)
 	for i := range all {
 		label := all[i].Label()
 		if _, ok := cutFold(label, begin); !ok || label == "" || len(out) == maxCompletions {
 			continue
 		}
-		if found := naming.Find(label, called); len(found) != 1 || found[0] != i {
+		if found := names.Find(label); len(found) != 1 || found[0] != i {
 			label = all[i].ID.String() + "\t" + label
 		}
 		out = append(out, label)

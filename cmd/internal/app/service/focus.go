@@ -22,8 +22,7 @@ func (s *Service) focusOnPeer(name string) {
 
 func (s *Service) focusOnGroup(name string) {
 	s.sess.Focus(func(ctx context.Context, c *client.Client) (ident.Peer, error) {
-		g, err := s.find(c).Group(ctx, name)
-		return g.ID, err
+		return s.find(c).GroupID(ctx, name)
 	})
 }
 

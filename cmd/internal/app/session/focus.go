@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"slices"
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -25,7 +26,8 @@ func (f focus) resolve(ctx context.Context, c *client.Client) ident.Peer {
 	}
 	switch id := peer.(type) {
 	case ident.GroupID:
-		if g, err := c.Group(id).Get(ctx); err == nil && g.Status == client.GroupJoined {
+		joined := func(g client.Group) bool { return g.ID == id && g.Status == client.GroupJoined }
+		if all, err := c.GroupTitles(ctx); err == nil && slices.ContainsFunc(all, joined) {
 			return peer
 		}
 	case ident.AccountID:

@@ -19,7 +19,11 @@ func TestTasksOfOneKindAreFoundWithoutReadingOthers(t *testing.T) {
 		tx.SetGroupTask(GroupTask{Group: group, Kind: "claim/a", Due: 2, Note: []byte{}})
 		tx.SetGroupTask(GroupTask{Group: group, Kind: "claim/b", Due: 1, Note: []byte{}})
 		tx.SetGroupTask(GroupTask{Group: ident.GroupID{3, 1}, Kind: "claim/c", Note: []byte{}})
-		if got, want := tx.GroupTaskSuffixes(group, "claim/"), []string{"b", "a"}; !slices.Equal(got, want) {
+		var got []string
+		for _, task := range tx.TasksOfGroup(group, "claim/") {
+			got = append(got, task.Kind)
+		}
+		if want := []string{"claim/b", "claim/a"}; !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 		return nil
