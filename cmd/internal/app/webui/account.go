@@ -168,7 +168,7 @@ func (a *account) apply(e client.Event) {
 	inBurst := parts != frame && (a.history.defers(e) || a.burst.defers())
 	if !inBurst {
 		a.srv.each(func(t *tab) {
-			if conversation != "" && conversation != t.showing() {
+			if conversation != "" && !t.showsMessagesOf(conversation) {
 				t.invalidate(parts &^ thread)
 			} else {
 				t.invalidate(parts)

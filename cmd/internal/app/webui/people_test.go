@@ -117,6 +117,10 @@ func TestPrivateReplyQuotesOnlyItsRecipient(t *testing.T) {
 		if !errors.Is(err, client.ErrNotFound) {
 			t.Errorf("a reply to somebody else: got %v, want not found", err)
 		}
+
+		c.maria.do("delete", "message", question.Ref().String(), "for_everyone", "1")
+		time.Sleep(3 * time.Second)
+		c.alice.seesNo("rows", "Who has a car?")
 	})
 }
 

@@ -21,6 +21,7 @@ func (p *page) quoteOf(reply *client.Message) *quote {
 	}
 	if m.Conversation != reply.Conversation {
 		q.Group = m.Conversation
+		p.tab.quoting.Store(reply.Conversation)
 		if group, err := p.Chat(m.Conversation); err == nil {
 			q.Author = p.T("{name} in {group}", "name", q.Author, "group", group.Title)
 		}

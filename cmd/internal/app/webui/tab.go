@@ -53,6 +53,7 @@ type tab struct {
 	stale      staleness
 	dirty      atomic.Uint32
 	visible    atomic.Value // string: view.Conversation, for other goroutines
+	quoting    atomic.Value // string: the last conversation in which a private reply was drawn
 	lastUpload atomic.Pointer[ident.MessageID]
 	woken      chan struct{}
 	ordered    chan func() // actions that must not overtake each other
@@ -193,6 +194,12 @@ func (t *tab) invalidate(p parts) {
 func (t *tab) redraw() {
 	t.stale.addAll()
 	t.invalidate(everything)
+}
+
+// showsMessagesOf reports whether the open thread may have a message of a conversation, as a row or as a quote.
+func (t *tab) showsMessagesOf(conversation string) bool {
+	open := t.showing()
+	return open == conversation || t.quoting.Load() == open
 }
 
 func (t *tab) showing() string {
