@@ -48,7 +48,7 @@ const digestBatch = 200
 // sumMessages returns the sum of the fingerprints of the entries that describeMessages would add. It reads only the hours
 // that have changed since the last call.
 func (c *Client) sumMessages(ctx context.Context, since unixms.Time) (sum uint64, err error) {
-	for more := true; more; core.Yield() {
+	for more := true; more; {
 		if err := ctx.Err(); err != nil {
 			return 0, err
 		}

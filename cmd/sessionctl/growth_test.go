@@ -36,9 +36,6 @@ var readsTheHistory = map[string]string{
 	"conv clear BOB":                 "it deletes the conversation",
 	"contact remove BOB":             "it deletes the conversation",
 	"profile repair":                 "it checks every page",
-	"sync pull":                      "its digest reads the last 90 days",
-	"sync push":                      "its digest reads the last 90 days",
-	"sync status":                    "its digest reads the last 90 days",
 }
 
 // directCalls are the methods without a line in testdata/outages.txt, with their parameters. No call is in progress and no daemon
@@ -122,6 +119,7 @@ func (s simulatedShell) grow(size profileSize, bob ident.AccountID) {
 	s.do("read bob", "")
 	s.do("read team", "")
 	s.do("settings set receipts on", "")
+	s.do("sync status", "")                // the first digest reads the last 90 days
 	s.do("events read idle --wait 5s", "") // fake time passes only once the search index is complete
 	s.do("events forget idle", "")
 }

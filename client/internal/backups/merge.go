@@ -136,7 +136,6 @@ func (r *round) importAll(ctx context.Context, parts []catalog.Entry) error {
 				}
 				rest = rest[n:]
 				r.reportRestore()
-				core.Yield() // the next step would keep a browser from showing this one
 			}
 		}
 		return nil
@@ -149,7 +148,7 @@ func (r *round) importAll(ctx context.Context, parts []catalog.Entry) error {
 func (r *round) importSome(parts []catalog.Entry, contents map[catalog.Object][]byte) (n int, err error) {
 	lost := map[catalog.Object]bool{}
 	err = r.core.UpdateLazy(func(tx *store.Tx, fx *core.Effects) (err error) {
-		n, err = core.StepsUntilAwaited(tx, len(parts), func(i int) error {
+		n, err = r.core.StepsUntilAwaited(tx, len(parts), func(i int) error {
 			records, err := catalog.Decompress(contents[parts[i].Object])
 			if err != nil {
 				lost[parts[i].Object] = true

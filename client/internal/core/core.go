@@ -118,19 +118,20 @@ type Core struct {
 	Logged   notify.Broadcast // the event log grew
 	Doubted  notify.Broadcast // see Doubt
 
-	cfg       Config
-	docs      *devicesync.Replica       // see Docs
-	toShare   bool                      // SaveDocuments wrote changes that other devices lack; guarded like docs
-	panics    map[position]int          // see Contain; guarded like docs
-	stale     bool                      // the caches may differ from the store, because a transaction failed; guarded like docs
-	lastDay   atomic.Uint64             // generation<<32 | day of the last Advance
-	timeSaved atomic.Pointer[time.Time] // see renewLastTime
-	lastSkew  atomic.Int64              // metaSkew when the network was made
-	full      atomic.Bool               // the last transaction found the disk full
-	own       chan struct{}             // serializes catch-ups of the account's certificates
-	gate      grind.Gate                // see inTurn
-	fence     fence
-	restore   restoreCheck
+	cfg          Config
+	docs         *devicesync.Replica       // see Docs
+	toShare      bool                      // SaveDocuments wrote changes that other devices lack; guarded like docs
+	panics       map[position]int          // see Contain; guarded like docs
+	stale        bool                      // the caches may differ from the store, because a transaction failed; guarded like docs
+	lastDay      atomic.Uint64             // generation<<32 | day of the last Advance
+	timeSaved    atomic.Pointer[time.Time] // see renewLastTime
+	lastSkew     atomic.Int64              // metaSkew when the network was made
+	full         atomic.Bool               // the last transaction found the disk full
+	own          chan struct{}             // serializes catch-ups of the account's certificates
+	gate         grind.Gate                // see inTurn
+	transactions atomic.Int32              // those that run or wait
+	fence        fence
+	restore      restoreCheck
 	// set during Begin of a genesis or recover: any goroutine may adopt the generation, and needs the key for
 	// the journal
 	mailboxKey atomic.Pointer[account.MailboxKey]

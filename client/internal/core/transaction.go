@@ -77,6 +77,8 @@ func (c *Core) transact(run func(func(*store.Tx) error) error, f func(*store.Tx,
 
 // inTurn runs a transaction. In a browser it first waits at the gate, where the user's work comes first.
 func (c *Core) inTurn(run func(func(*store.Tx) error) error, f func(*store.Tx) error) error {
+	c.transactions.Add(1)
+	defer c.transactions.Add(-1)
 	if grind.OneThread {
 		c.gate.Lock()
 		defer c.gate.Unlock()

@@ -12,5 +12,5 @@ const OneThread = false
 const Batch = 128
 
 // Yield lets a browser's worker handle events, such as the user's requests. The worker's file system does so by itself,
-// so call it between the steps of long work that touches no file, without a lock. It does nothing here.
+// so call it between the steps of long work that touches no file. It does nothing here.
 func Yield() {}

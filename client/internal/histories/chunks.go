@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 )
 
-// Chunks that arrive in quick succession are applied together: see core.StepsUntilAwaited.
+// Chunks that arrive in quick succession are applied together: see core.Core.StepsUntilAwaited.
 const (
 	maxBatch  = deleteEvery
 	batchWait = time.Second // the longest time for which a chunk waits for others
@@ -118,7 +118,7 @@ func (r *receiving) applySome(chunks []chunk) (n int, err error) {
 		if h.Floor == 0 {
 			h.Floor = tx.HistoryFloor()
 		}
-		n, err = core.StepsUntilAwaited(tx, len(chunks), func(i int) error { return r.importChunk(tx, fx, &h, chunks[i]) })
+		n, err = r.c.core.StepsUntilAwaited(tx, len(chunks), func(i int) error { return r.importChunk(tx, fx, &h, chunks[i]) })
 		if err != nil {
 			return err
 		}
@@ -138,7 +138,6 @@ func (r *receiving) applySome(chunks []chunk) (n int, err error) {
 		r.advanced.Store(true)
 		r.c.receivedAt.Store(int64(r.c.core.NowMS()))
 		r.emitProgress()
-		core.Yield() // the next chunk is waiting, and would keep a browser from showing this one
 	}
 	return n, nil
 }

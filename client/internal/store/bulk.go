@@ -22,13 +22,3 @@ func (tx *Tx) Bulk() {
 		tx.err = tx.db.fail(err)
 	}
 }
-
-// Awaited reports whether another transaction waits for this one to end.
-func (tx *Tx) Awaited() bool { return tx.db.waiting.Load() > 0 }
-
-// lock takes the store's lock for a transaction.
-func (db *DB) lock() {
-	db.waiting.Add(1)
-	db.mu.Lock()
-	db.waiting.Add(-1)
-}

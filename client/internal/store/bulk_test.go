@@ -2,27 +2,10 @@ package store
 
 import (
 	"math"
-	"runtime"
 	"testing"
 
 	"github.com/starling-swarm/starling/internal/envelope"
 )
-
-func TestTransactionKnowsThatAnotherWaits(t *testing.T) {
-	db := fresh(t)
-	viewed := make(chan error)
-	must(t, db.Update(func(tx *Tx) error {
-		if tx.Awaited() {
-			t.Error("the only transaction is awaited")
-		}
-		go func() { viewed <- db.View(func(*Tx) error { return nil }) }()
-		for !tx.Awaited() {
-			runtime.Gosched()
-		}
-		return nil
-	}))
-	must(t, <-viewed)
-}
 
 func TestClearingALongConversationLeavesNothingOfIt(t *testing.T) {
 	const cleared = forgetBatch + 50

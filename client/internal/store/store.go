@@ -16,7 +16,6 @@ package store
 import (
 	"reflect"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -29,7 +28,6 @@ import (
 // DB is an open database.
 type DB struct {
 	mu       sync.Mutex
-	waiting  atomic.Int32 // transactions that wait for mu
 	conn     *sqlite3.Conn
 	stmts    map[string]*sqlite3.Stmt
 	survives durability // the current setting
@@ -145,7 +143,7 @@ const (
 )
 
 func (db *DB) update(survives durability, f func(*Tx) error) (err error) {
-	db.lock()
+	db.mu.Lock()
 	defer db.mu.Unlock()
 	if err := db.usable(); err != nil {
 		return err
@@ -227,7 +225,7 @@ func (db *DB) point(name string) error {
 
 // View runs f, which must only read.
 func (db *DB) View(f func(*Tx) error) error {
-	db.lock()
+	db.mu.Lock()
 	defer db.mu.Unlock()
 	if err := db.usable(); err != nil {
 		return err

@@ -15,14 +15,15 @@ func TestImportEndsItsTransactionOnlyForOtherWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
+	c := &Core{Tunables: DefaultTunables}
 	nothing := func(int) error { return nil }
 	viewed := make(chan error, 1)
-	err = db.Update(func(tx *store.Tx) error {
-		if done, err := StepsUntilAwaited(tx, 1000, nothing); done != 1000 || err != nil {
+	err = c.inTurn(db.Update, func(tx *store.Tx) error {
+		if done, err := c.StepsUntilAwaited(tx, 1000, nothing); done != 1000 || err != nil {
 			t.Errorf("alone: got %d steps, %v, want all 1000", done, err)
 		}
-		go func() { viewed <- db.View(func(*store.Tx) error { return nil }) }()
-		_, err := StepsUntilAwaited(tx, math.MaxInt, nothing) // returns only because the view waits
+		go func() { viewed <- c.inTurn(db.View, func(*store.Tx) error { return nil }) }()
+		_, err := c.StepsUntilAwaited(tx, math.MaxInt, nothing) // returns only because the view waits
 		return err
 	})
 	if err != nil {
