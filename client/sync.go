@@ -19,9 +19,9 @@ import (
 // groups concerned. Call it before Run.
 func (c *Client) DeferGroups() { c.groups.Defer() }
 
-// DeferOtherGroups is DeferGroups for a program that reads or changes only the conversation with peer, which Run then follows. It
-// does nothing and returns false if any group was last fetched two hours ago, so that no message expires unfetched. Call it
-// before Run.
+// DeferOtherGroups is DeferGroups for a program that reads or changes only the conversation with peer, which Run then follows.
+// The deferral ends once any group was last fetched two hours ago, so that no message expires unfetched; if that is so already,
+// it does nothing and returns false. Call it before Run.
 func (c *Client) DeferOtherGroups(peer ident.Peer) bool {
 	return core.Load(c.core, func(tx *store.Tx) bool { return c.groups.DeferOthers(tx, peer) })
 }

@@ -118,3 +118,11 @@ func TestDeviceThatReadsOneChatLosesNothingOfAnother(t *testing.T) {
 		}
 	})
 }
+
+func TestLongWaitInOneChatFetchesTheOtherGroups(t *testing.T) {
+	inTwoGroups(t, func(s simulatedShell) {
+		s.do("-p bob send choir rehearsal", "")
+		s.says("receive --in bob --timeout 121m", cli.ExitTimeout, "got 0 of 1")
+		s.says("search rehearsal --json", cli.ExitOK, `"text":"rehearsal"`)
+	})
+}

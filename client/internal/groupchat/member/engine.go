@@ -49,8 +49,10 @@ type Engine struct {
 	waiters  map[int64]int   // number of waiters by change
 	failures map[int64]error // why changes were abandoned, for their waiters
 
-	deferred  bool          // see Defer
-	wanted    ident.GroupID // see DeferOthers
+	deferred    bool             // see Defer
+	wanted      ident.GroupID    // see DeferOthers
+	deferralEnd <-chan time.Time // likewise; nil: never
+
 	started   chan struct{} // closed once workers can be started
 	startOnce sync.Once
 	failed    chan error // a failure of the local store, which ends Run

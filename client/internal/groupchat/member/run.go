@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -22,14 +23,19 @@ func (c *Engine) Defer() { c.deferred = true }
 // CurrentPrecision, so with twice that, the next one is not due at once.
 const maxUnfetched = 2 * CurrentPrecision
 
-// DeferOthers is Defer, except for the conversation with peer. It does nothing and returns false if a group has not been fetched
-// for maxUnfetched.
+// DeferOthers is Defer, except for the conversation with peer, and only until a group has not been fetched for maxUnfetched.
+// It does nothing and returns false if that is so already.
 func (c *Engine) DeferOthers(tx *store.Tx, peer ident.Peer) bool {
+	var unfetched time.Duration
 	for g := range c.Stored(tx) {
-		if g.Lives() && g.Opens() && c.Core.NowMS().Sub(LastCurrent(tx, g.ID)).Abs() >= maxUnfetched {
-			return false
+		if g.Lives() && g.Opens() {
+			unfetched = max(unfetched, c.Core.NowMS().Sub(LastCurrent(tx, g.ID)).Abs())
 		}
 	}
+	if unfetched >= maxUnfetched {
+		return false
+	}
+	c.deferralEnd = time.After(maxUnfetched - unfetched)
 	if id, ok := peer.(ident.GroupID); ok {
 		c.wanted = c.Newest(tx, id)
 	}
@@ -66,11 +72,19 @@ func (c *Engine) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	select {
-	case err := <-c.failed:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
+	for {
+		select {
+		case <-c.deferralEnd:
+			all, err := c.living()
+			if err != nil {
+				return err
+			}
+			c.kickEach(all)
+		case err := <-c.failed:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }
 
