@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 )
 
@@ -130,5 +132,36 @@ func TestCachedPageEqualsOneThatIsReadAgain(t *testing.T) {
 		step(karl, "send", "peer", c.id, "text", "it is back")
 		must(t, group.Archive(t.Context()))
 		step(alice, "used")
+	})
+}
+
+func TestListShowsTheEndOfAMuteWithTheHead(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, w *swarmtest.World) {
+		c := newSmallClub(t, w)
+		c.alice.awaitFullRedraw()
+		must(t, c.alice.sess.Client.Conversation(c.group(t)).Mute(t.Context(), time.Now().Add(5*time.Second)))
+		c.alice.sees("list", "#i-mute")
+		time.Sleep(5 * time.Second)
+		c.alice.do("open", "peer", c.id)
+		for _, container := range []string{"head", "list"} {
+			if got := c.alice.html(container); strings.Contains(got, "#i-mute") {
+				t.Errorf("%s: got %s, want no sign of the mute", container, got)
+			}
+		}
+	})
+}
+
+func TestListShowsTheDraftOfAnotherTab(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, w *swarmtest.World) {
+		c := newSmallClub(t, w)
+		c.alice.awaitFullRedraw()
+		other := &browser{t: t, requests: make(chan []byte, 1), closed: c.alice.closed, containers: map[string]sessionapi.PagePatch{}}
+		go c.alice.srv.ServePage(other)
+		other.do("") // the greeting
+		other.do("draft", "peer", c.karl.id(), "text", "not yet")
+		c.alice.do("open", "peer", c.id)
+		if got := c.alice.html("list"); !strings.Contains(got, "not yet") {
+			t.Errorf("got %s, want the draft", got)
+		}
 	})
 }

@@ -129,7 +129,8 @@ func (t *tab) dispatch(r request) {
 			switch {
 			case quietActions[r.Do]:
 			case r.Do == "send", r.Do == "draft":
-				t.stale.add(r.Args.Get("peer"))
+				// No event reports a draft of this device.
+				t.srv.each(func(other *tab) { other.stale.add(r.Args.Get("peer")) })
 				t.invalidate(everything)
 			default:
 				t.redraw()

@@ -121,6 +121,7 @@ func (p *page) listRow(v client.Conversation) *listRow {
 		row = p.readRow(v)
 		p.tab.cache.rows[v.ID] = row
 	}
+	row.Muted = v.MutedUntil.After(p.Now)
 	row.Typing = p.isTyping(v.ID)
 	row.Selected = p.Current != nil && v.ID == p.Conversation
 	if row.Selected {
