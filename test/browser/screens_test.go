@@ -257,7 +257,7 @@ func (tr *tour) settings(p *page, alice *user) {
 		tr.check(p, "page-"+name, ".settings")
 	}
 	for _, name := range []string{"rename", "proxy", "username", "release", "device-add", "relink", "device-rename",
-		"revoke", "phrase-ask", "phrase-check", "password", "backup", "backup-ready", "resume", "standing",
+		"revoke", "phrase-ask", "phrase-check", "password", "keyring", "backup", "backup-ready", "resume", "standing",
 		"cluster-paste", "cluster-link", "move", "pair-confirm", "push", "push-test", "backup-on", "backup-off",
 		"account-delete", "reinstate", "cluster-lost", "contest"} {
 		tr.dialog(p, name, "username", "alice", "label", "Телефон", "check", "1234 5678", "step", "delivery")

@@ -74,7 +74,7 @@ func (tx *Tx) forget(which string, args ...any) int64 {
 		return true
 	})
 	slices.Sort(seqs)
-	if len(seqs) > forgetBatch {
+	if len(seqs)*pageSize > usualCache<<10 { // each can change a page of its own
 		tx.Bulk()
 	}
 	const (
