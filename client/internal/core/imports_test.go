@@ -15,7 +15,7 @@ func TestImportEndsItsTransactionOnlyForOtherWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	c := &Core{Tunables: DefaultTunables}
+	c := &Core{Tunables: &DefaultTunables}
 	nothing := func(int) error { return nil }
 	viewed := make(chan error, 1)
 	err = c.inTurn(db.Update, func(tx *store.Tx) error {
