@@ -19,19 +19,22 @@ const (
 	busyCost               = 16 // tokens of a circuit while the cluster is busy; otherwise one
 	// A slot that has had no replacement for repeatWithin gets one at once, so those that keep failing cannot starve it.
 	repeatWithin = time.Minute
+	// The own inbox may overdraw the budget this long after its last replacement, because other slots that retry would win most
+	// tokens. It is longer than the bucket takes to gain busyCost, so the debt is at most one circuit.
+	overdrawAfter = 10 * time.Second
 
 	budgetPauseMin = 500 * time.Millisecond
 	budgetPauseMax = 4 * time.Second
 )
 
 // spend waits until the budget allows a circuit that replaces a failed one. Errors: Unavailable (ctx ended).
-func (n *Network) spend(ctx context.Context, s *slot) error {
+func (n *Network) spend(ctx context.Context, k key, s *slot) error {
 	for pause := budgetPauseMin; ; pause = retry.Double(pause, budgetPauseMin, budgetPauseMax) {
 		cost := busyCost
 		if !n.busy.holds() {
 			cost, pause = 1, budgetPauseMin
 		}
-		if time.Since(s.replaced) >= repeatWithin || n.budget.AllowN(time.Now(), cost) {
+		if n.mayReplace(k, time.Since(s.replaced), cost) {
 			s.replaced = time.Now()
 			return nil
 		}
@@ -39,6 +42,18 @@ func (n *Network) spend(ctx context.Context, s *slot) error {
 			return fault.Wrap(fault.Unavailable, "build circuit", ctx.Err())
 		}
 	}
+}
+
+// mayReplace reports whether the budget allows a circuit for k, which last had a replacement age ago, and charges it.
+func (n *Network) mayReplace(k key, age time.Duration, cost int) bool {
+	if age >= repeatWithin {
+		return true
+	}
+	if n.isOwnInbox(k) && age >= overdrawAfter {
+		n.budget.ReserveN(time.Now(), cost)
+		return true
+	}
+	return n.budget.AllowN(time.Now(), cost)
 }
 
 // mayHedge reports whether the budget allows a hedge, and charges it.
