@@ -84,6 +84,7 @@ func TestCommandAboutOneChatShowsWhatAFullFetchWould(t *testing.T) {
 		s.do("-p bob send club first", "")
 		s.says("log club", cli.ExitOK, "first")
 
+		time.Sleep(time.Second) // in fake time, both could be stored in the same millisecond
 		s.do("-p bob send choir second", "")
 		s.says("react last 👍 --json", cli.ExitOK, "second")
 
