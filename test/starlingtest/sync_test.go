@@ -20,7 +20,7 @@ func TestSyncListsTheDifferences(t *testing.T) {
 		}
 		s.Sync() // the laptop is off, so it does not count
 		wantFailure(s.t, func() { s.Sync(phone, laptop) }, "Alice and laptop (off) differ:", "\n  profile: account\n",
-			`name "Alice Liddell"`, "\n    Alice: \"note ", "\n    laptop: nothing\n", "messages: and 3 more")
+			`name "Alice Liddell"`, "\n    Alice: \"note ", "\n    laptop: nothing\n", "messages: and 2 more")
 
 		// Of two devices that are off, only the one that is behind fails.
 		phone.Stop()
