@@ -73,7 +73,7 @@ func (r *route) followLink(ctx context.Context, link directory.Link) (*directory
 	file, err := rpc.FollowLink(ctx, link, dial)
 	hasEndpoint := func(b directory.Bootstrap) bool { return len(rpc.Dialable(b.ClientAddrs)) > 0 }
 	if r.origin != "" && !slices.ContainsFunc(link.Bootstrap, hasEndpoint) {
-		// A node proves its ID at any address. If none is there, the first error says what to do.
+		// The handshake verifies the node ID, so any address is safe to try. On failure, the original error is returned.
 		link.Bootstrap = slices.Clone(link.Bootstrap)
 		for i := range link.Bootstrap {
 			link.Bootstrap[i].ClientAddrs = []string{r.origin}

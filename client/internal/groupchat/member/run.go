@@ -19,8 +19,8 @@ type Loop func(context.Context) error
 // before Run.
 func (c *Engine) Defer() { c.deferred = true }
 
-// maxUnfetched is how long DeferOthers may keep a group from being fetched. A fetch renews only the notes that are older than
-// CurrentPrecision, so with twice that, the next one is not due at once.
+// maxUnfetched is the maximum time for which DeferOthers postpones the fetch of a group. It exceeds CurrentPrecision, because
+// the recorded time of the last fetch can be that much too early.
 const maxUnfetched = 2 * CurrentPrecision
 
 // DeferOthers is Defer, except for the conversation with peer, and only until a group has not been fetched for maxUnfetched.
