@@ -32,6 +32,8 @@ const (
 
 	labelMessage     = "starling/v1/group-message\x00"
 	labelMessageSign = "starling/v1/group-message-sign\x00"
+	labelNote        = "starling/v1/group-note\x00"
+	labelNoteSign    = "starling/v1/group-note-sign\x00"
 
 	labelNames       = "starling/v1/group-names\x00"
 	labelNamesSign   = "starling/v1/group-names-sign\x00"
@@ -80,7 +82,7 @@ var labels = []string{
 	labelDay, labelNext, labelSlotSecret,
 	labelCommitBody, labelAuthor, labelLeaf, labelCredential, labelState, labelMember,
 	labelSlot, labelSlotSign, labelLocator, labelHistory, labelHistorySlot, labelHistorySign, labelMessage,
-	labelMessageSign, labelNames, labelNamesSign, labelRequestName,
+	labelMessageSign, labelNote, labelNoteSign, labelNames, labelNamesSign, labelRequestName,
 	labelLeave, labelInvite, labelIntake, labelRequest, labelJoin, labelWithdraw, labelReturn, labelRefusal,
 	labelDoor, labelDoorSlot, labelDoorSecret,
 	labelGuest, labelGuestLeaf, labelEntry,

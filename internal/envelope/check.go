@@ -190,6 +190,10 @@ func checkStore(op Store) *fault.Error {
 		return refuse("%s: only messages can notify", r.Name)
 	case op.Silent && (op.Wake != nil || op.Namespace != GroupMail):
 		return refuse("%s: only a group's message without a tag can be silent", r.Name)
+	case len(op.Note) > 0 && op.Wake == nil:
+		return refuse("%s: only a message with a tag can have a note", r.Name)
+	case !ValidNote(op.Note):
+		return refuse("%s: note of %d bytes, want %d or %d", r.Name, len(op.Note), NoteSize, LongNoteSize)
 	case ttl == 0 && !r.Permanent:
 		return refuse("%s: ttl 0, want %v to %v", r.Name, r.MinTTL, r.MaxTTL)
 	case ttl != 0 && r.TTLOnly0:

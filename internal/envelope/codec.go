@@ -37,6 +37,7 @@ const (
 	storeIfGeneration = 1 << 2
 	storeWake         = 1 << 3
 	storeSilent       = 1 << 4
+	storeNote         = 1 << 5
 )
 
 func encodeOp(b *cryptobyte.Builder, op Op) {
@@ -61,6 +62,9 @@ func encodeOp(b *cryptobyte.Builder, op Op) {
 		if op.Silent {
 			flags |= storeSilent
 		}
+		if len(op.Note) > 0 {
+			flags |= storeNote
+		}
 		b.AddUint8(flags)
 		if op.IfHead != nil {
 			b.AddUint64(uint64(*op.IfHead))
@@ -73,6 +77,9 @@ func encodeOp(b *cryptobyte.Builder, op Op) {
 		}
 		if op.Wake != nil {
 			b.AddBytes(op.Wake[:])
+		}
+		if len(op.Note) > 0 {
+			b.AddUint16LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(op.Note) })
 		}
 		b.AddUint16LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(op.Admission) })
 		b.AddUint24LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes(op.Body) })
@@ -204,7 +211,7 @@ func decodeOp(k opKind, p *cryptobyte.String) (Op, bool) {
 		var flags uint8
 		var adm, body cryptobyte.String
 		if !p.ReadUint16(&ns) || !p.CopyBytes(op.Key[:]) || !p.ReadUint32(&op.TTL) || !p.ReadUint8(&flags) ||
-			flags > storeIfHead|storeIfCerts|storeIfGeneration|storeWake|storeSilent {
+			flags > storeIfHead|storeIfCerts|storeIfGeneration|storeWake|storeSilent|storeNote {
 			return nil, false
 		}
 		op.Namespace = Namespace(ns)
@@ -231,6 +238,9 @@ func decodeOp(k opKind, p *cryptobyte.String) (Op, bool) {
 			if !p.CopyBytes(op.Wake[:]) {
 				return nil, false
 			}
+		}
+		if flags&storeNote != 0 && (!p.ReadUint16LengthPrefixed((*cryptobyte.String)(&op.Note)) || len(op.Note) == 0) {
+			return nil, false
 		}
 		op.Silent = flags&storeSilent != 0
 		if !p.ReadUint16LengthPrefixed(&adm) || len(adm) > MaxAdmission ||

@@ -6,6 +6,25 @@ import "slices"
 // pushwire makes and reads it.
 type Tag [16]byte
 
+// The sizes of a note, which package pushwire makes and reads.
+const (
+	NoteSize     = 208
+	LongNoteSize = 600
+)
+
+// ValidNote reports whether note is empty or has the size of a note.
+func ValidNote(note []byte) bool {
+	return len(note) == 0 || len(note) == NoteSize || len(note) == LongNoteSize
+}
+
+// HasNotes reports whether the request has a store with a note.
+func (r *Request) HasNotes() bool {
+	return slices.ContainsFunc(r.Ops, func(op Op) bool {
+		put, ok := op.(Store)
+		return ok && len(put.Note) > 0
+	})
+}
+
 // Fetched tells a swarm's leader that the device of a push registration has the envelopes up to UpTo, and needs no
 // notification of them. It is not replicated. With an UpTo of 0 it asks whether the subscription has expired, and the
 // result's Seq is a pushwire.Outcome.

@@ -76,6 +76,7 @@ type Store struct {
 	// Wake marks a message in Inbox or GroupMail that should notify, and Silent one in GroupMail that should not.
 	Wake   *Tag
 	Silent bool
+	Note   []byte // only with Wake: NoteSize or LongNoteSize bytes, which nodes pass on to push nodes; may be empty
 }
 
 // Retrieve reads envelopes with a sequence number above After, in order, from the named namespaces.

@@ -3,7 +3,8 @@
 // A device's Registration is stored in each mailbox that should notify it, encrypted to a few push nodes. A sender
 // adds a tag to the store of a message. If the device does not fetch that message, the swarm's leader passes the tag
 // and the registration to a push node in a Batch. The push node decrypts the registration, and uses its keys to tell
-// from the tag whether the message is a call, or from a sender to ignore.
+// from the tag whether the message is a call, or from a sender to ignore. A note beside the tag shows the push node
+// whether a group's message mentions the user, and has a preview that only the user's browser can decrypt.
 //
 // The package is pure; crypto/hpke draws its own randomness. Layouts: docs/internals/formats/push.md, section 13.
 package pushwire
@@ -22,6 +23,9 @@ const (
 	labelTag    = "starling/v1/push-tag\x00"
 	labelSigner = "starling/v1/push-signer\x00"
 	labelEntry  = "starling/v1/push-entry\x00"
+	labelNext   = "starling/v1/push-next\x00"
+	labelDay    = "starling/v1/push-day\x00"
+	labelNote   = "starling/v1/push-note\x00"
 )
 
 // Limits of a Batch.
@@ -35,6 +39,8 @@ type Signal struct {
 	Seq      envelope.Seq
 	Tag      envelope.Tag // zero: the sender's client makes none
 	Stranger bool         // it was stored in an inbox without an access key, or is a request to join a group
+	ToAll    bool         // a moderator has stored it as a message that mentions everybody
+	Note     []byte       // empty: the sender's client or the cluster is of release 0.7
 }
 
 // AsksToJoin reports whether s stands for a request to join a group. Every signal of an inbox has a tag.

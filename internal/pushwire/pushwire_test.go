@@ -71,9 +71,13 @@ func TestSealedSizeHidesTheEndpointAndFitsItsNamespace(t *testing.T) {
 		t.Errorf("got %d and %d bytes, want the same size and no plaintext", len(short), len(long))
 	}
 	r.Endpoint, r.Contact = strings.Repeat("x", MaxEndpoint), strings.Repeat("x", maxContact)
-	for ns, ignored := range map[envelope.Namespace]int{envelope.Push: MaxIgnored, envelope.GroupPush: 1} {
-		r.Ignored = make([]Ignored, ignored)
-		if rules, _ := envelope.RulesOf(ns); len(seal(t, r, nodes)) > rules.MaxBody {
+	for ns, ignored := range map[envelope.Namespace]int{envelope.Push: MaxIgnored, envelope.GroupPush: 3} {
+		rules, _ := envelope.RulesOf(ns)
+		r.Ignored = make([]Ignored, 2*MaxIgnored)
+		if r.Fit(rules.MaxBody); len(r.Ignored) != ignored {
+			t.Errorf("%s: the largest ignores %d senders, want %d", rules.Name, len(r.Ignored), ignored)
+		}
+		if len(seal(t, r, nodes)) > rules.MaxBody {
 			t.Errorf("the largest has %d bytes, want at most %d for %s", len(seal(t, r, nodes)), rules.MaxBody, rules.Name)
 		}
 	}
@@ -114,7 +118,8 @@ func FuzzRegistration(f *testing.F) {
 			t.Errorf("%x opens and names no node", b)
 		}
 		p, r := cryptobyte.String(b), new(Registration)
-		if r.read(&p) && !bytes.HasPrefix(b, r.Encode()) {
+		// Release 0.7 writes no mention key.
+		if r.read(&p) && !bytes.HasPrefix(b, bytes.TrimSuffix(r.Encode(), make([]byte, len(Key{})))) {
 			t.Errorf("%x encodes as %x", b, r.Encode())
 		}
 		if s, err := DecodeSubscription(b); err == nil && !bytes.Equal(b, s.Encode()) {

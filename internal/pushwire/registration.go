@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// MaxIgnored is the number of senders that the registration in an inbox can ignore.
+// MaxIgnored is the number of senders that a registration can ignore.
 const MaxIgnored = 256
 
 // A Registration tells a push node where to send the notifications of one mailbox, and which.
@@ -18,6 +18,8 @@ type Registration struct {
 	Strangers bool        // their messages notify; in a group, their requests to join
 	CallKey   Key         // zero: calls count as messages
 	Ignored   []Ignored
+	// MentionKey recognizes the group's messages that mention the user, which then notify before NotBefore. Zero: none do.
+	MentionKey Key
 }
 
 // Ignored is a sender whose messages do not notify.
@@ -40,10 +42,13 @@ const (
 
 // Classify returns the notification that s calls for at time now.
 func (r *Registration) Classify(s Signal, now unixms.Time) Class {
-	ignores := func(i Ignored) bool { return (i.Until == 0 || now < i.Until) && i.Key.sent(s.Tag) }
+	ignores := func(i Ignored) bool { return (i.Until == 0 || now < i.Until) && i.Key.marks(s) }
+	muted := now < r.NotBefore
 	switch {
-	case now < r.NotBefore, s.Stranger && !r.Strangers, slices.ContainsFunc(r.Ignored, ignores):
+	case muted && !r.MentionKey.isMentioned(s), s.Stranger && !r.Strangers, slices.ContainsFunc(r.Ignored, ignores):
 		return None
+	case muted:
+		return Message
 	case s.AsksToJoin():
 		return Join
 	case s.Stranger:
@@ -69,6 +74,7 @@ func (r *Registration) Encode() []byte {
 		b.AddBytes(i.Key[:])
 		b.AddUint64(uint64(i.Until))
 	}
+	b.AddBytes(r.MentionKey[:])
 	return b.BytesOrPanic()
 }
 
@@ -87,6 +93,7 @@ func (r *Registration) read(p *cryptobyte.String) bool {
 		}
 		r.Ignored = append(r.Ignored, i)
 	}
+	p.CopyBytes(r.MentionKey[:]) // a client of release 0.7 has padding here, or nothing
 	return true
 }
 

@@ -63,6 +63,17 @@ func (r *Registration) Seal(rng io.Reader, scope Scope, notAfter unixms.Time, no
 	return contentCipher(key[:]).Seal(out, zeroNonce[:], plain, nil), nil
 }
 
+// Fit drops the last senders from r.Ignored until r, once sealed, has at most size bytes.
+func (r *Registration) Fit(size int) {
+	const overhead = 2 + directory.MaxPushNodes*(len(ident.NodeID{})+wrapSize) + chacha20poly1305.Overhead
+	const notAfterSize, ignoredSize = 8, len(Key{}) + 8
+	room := (size-overhead)/padding*padding - notAfterSize
+	r.Ignored = r.Ignored[:min(len(r.Ignored), MaxIgnored)]
+	if excess := len(r.Encode()) - room; excess > 0 {
+		r.Ignored = r.Ignored[:len(r.Ignored)-(excess+ignoredSize-1)/ignoredSize]
+	}
+}
+
 func wrapFor(identity [32]byte, scope Scope, key []byte) ([]byte, error) {
 	point, err := new(edwards25519.Point).SetBytes(identity[:])
 	if err != nil {

@@ -38,6 +38,17 @@ func GroupCallKey(id ident.GroupID) Key { return Key(mac(id[:], labelKey, nil)) 
 // recipient's browser can name the group.
 func JoinKey(id ident.GroupID) Key { return Key(mac(id[:], labelKey, []byte("join"))) }
 
+// WriterKey returns the key that marks a member's notes in a group. signing is the member's public key there, which only
+// readers of the group's log know.
+func WriterKey(id ident.GroupID, signing [32]byte) Key {
+	return Key(mac(id[:], labelKey, append([]byte("writer"), signing[:]...)))
+}
+
+// MentionKey returns the key that marks the notes that mention a member.
+func MentionKey(id ident.GroupID, signing [32]byte) Key {
+	return Key(mac(id[:], labelKey, append([]byte("mention"), signing[:]...)))
+}
+
 // A tag is a nonce, a MAC of it under the sender's key, and another under the call key.
 const (
 	senderAt = 8
@@ -59,7 +70,12 @@ func NewTag(random [16]byte, sender Key, call *Key) envelope.Tag {
 	return t
 }
 
-func (k Key) sent(t envelope.Tag) bool  { return hmac.Equal(t[senderAt:callAt], k.mac(t)) }
+// marks reports whether k is the sender key of a signal's tag, or the writer key of its note.
+func (k Key) marks(s Signal) bool {
+	sum := k.mac(s.Tag)
+	return hmac.Equal(s.Tag[senderAt:callAt], sum) || len(s.Note) > 0 && hmac.Equal(s.Note[writerAt:mentionsAt], sum)
+}
+
 func (k Key) calls(t envelope.Tag) bool { return k != Key{} && hmac.Equal(t[callAt:], k.mac(t)) }
 
 // OwnerSize is the size of the prefix that all of an account's entries in a mailbox share.

@@ -1,6 +1,8 @@
 package statemachine
 
 import (
+	"bytes"
+
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/pushwire"
@@ -14,12 +16,18 @@ func (m *mailbox) pushNamespace() envelope.Namespace {
 	return envelope.Push
 }
 
+// storesToAll reports whether op is a message that mentions everybody, which its signer shows by the moderator key.
+func (x *run) storesToAll(op envelope.Store) bool {
+	return x.who == moderator && op.Namespace == envelope.GroupMail && len(op.Note) > 0
+}
+
 // signal returns the push signal of a message that was just stored, or nil if nobody is to be notified.
 func (x *run) signal(op envelope.Store, seq envelope.Seq) *pushwire.Signal {
 	if !op.Notifies() || x.box.head(x.box.pushNamespace()).count == 0 {
 		return nil
 	}
-	s := &pushwire.Signal{Seq: seq, Stranger: op.Namespace == envelope.Inbox && x.unsolicited()}
+	s := &pushwire.Signal{Seq: seq, Stranger: op.Namespace == envelope.Inbox && x.unsolicited(), ToAll: x.who == moderator,
+		Note: bytes.Clone(op.Note)} // a signal must not keep the whole request in memory
 	if op.Wake != nil {
 		s.Tag = *op.Wake
 	}

@@ -72,10 +72,14 @@ func refuseRepair(kind fault.Kind, format string, args ...any) *fault.Error {
 	return fault.New(kind, "repair group", format, args...)
 }
 
-// CheckRepairs returns Unavailable while a node may not know the operations of a repair.
-func (c *Config) CheckRepairs() *fault.Error {
-	if !c.Repairs {
+// CheckProtocol returns Unavailable while a node may not know an operation of r.
+func (c *Config) CheckProtocol(r *envelope.Request) *fault.Error {
+	switch {
+	case c.Repairs:
+	case r.Repairs():
 		return refuseRepair(fault.Unavailable, "needs protocol 8 on all nodes")
+	case r.HasNotes():
+		return fault.New(fault.Unavailable, "check store", "a note needs protocol 8 on all nodes")
 	}
 	return nil
 }

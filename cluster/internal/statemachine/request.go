@@ -244,8 +244,8 @@ func (m *Machine) request(c *Request) Result {
 	if ferr == nil && change != nil && change.Permit != nil {
 		p, ferr = party{who: mailboxKey}, checkPermit(r, change.Permit, box)
 	}
-	if ferr == nil && r.Repairs() {
-		ferr = m.config.CheckRepairs()
+	if ferr == nil {
+		ferr = m.config.CheckProtocol(r)
 	}
 	if ferr != nil {
 		return m.refuse(box, ferr)

@@ -134,7 +134,7 @@ func (x *run) storeResult(res envelope.Result, ns envelope.Namespace) envelope.R
 
 // mayStore returns nil if the signer may store op. A group's mailbox key may only repeat its genesis.
 func (x *run) mayStore(op envelope.Store, rules envelope.Rules) *fault.Error {
-	if x.repairs != nil {
+	if x.repairs != nil || x.storesToAll(op) {
 		return nil
 	}
 	if x.who == mailboxKey && x.box.group != nil && !x.born {

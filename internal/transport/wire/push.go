@@ -12,7 +12,8 @@ import (
 func (p Peer) Notify(ctx context.Context, b *pushwire.Batch) ([]pushwire.Outcome, error) {
 	q := &pb.NotifyRequest{Test: b.Test}
 	for _, s := range b.Signals {
-		q.Signals = append(q.Signals, &pb.NotifySignal{Seq: uint64(s.Seq), Tag: s.Tag[:], Stranger: s.Stranger})
+		q.Signals = append(q.Signals, &pb.NotifySignal{Seq: uint64(s.Seq), Tag: s.Tag[:], Stranger: s.Stranger,
+			Note: s.Note, ToAll: s.ToAll})
 	}
 	for _, t := range b.Targets {
 		q.Targets = append(q.Targets, &pb.NotifyTarget{Scope: t.Scope[:], Sealed: t.Sealed, Fetched: uint64(t.Fetched)})
@@ -43,11 +44,11 @@ func ReadNotify(q *pb.NotifyRequest) (*pushwire.Batch, error) {
 	}
 	b := &pushwire.Batch{Test: q.GetTest()}
 	for _, s := range q.GetSignals() {
-		if len(s.GetTag()) != len(envelope.Tag{}) {
-			return nil, bad("a tag of the wrong size")
+		if len(s.GetTag()) != len(envelope.Tag{}) || !envelope.ValidNote(s.GetNote()) {
+			return nil, bad("a tag or a note of the wrong size")
 		}
 		b.Signals = append(b.Signals, pushwire.Signal{Seq: envelope.Seq(s.GetSeq()), Tag: envelope.Tag(s.GetTag()),
-			Stranger: s.GetStranger()})
+			Stranger: s.GetStranger(), Note: s.GetNote(), ToAll: s.GetToAll()})
 	}
 	for _, t := range q.GetTargets() {
 		if len(t.GetScope()) != len(pushwire.Scope{}) || len(t.GetSealed()) > envelope.MaxRegistration {

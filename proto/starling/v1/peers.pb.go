@@ -1949,7 +1949,11 @@ type NotifySignal struct {
 	// 16 bytes; zeros if the store had no tag.
 	Tag []byte `protobuf:"bytes,2,opt,name=tag,proto3" json:"tag,omitempty"`
 	// It was stored in an inbox without an access key.
-	Stranger      bool `protobuf:"varint,3,opt,name=stranger,proto3" json:"stranger,omitempty"`
+	Stranger bool `protobuf:"varint,3,opt,name=stranger,proto3" json:"stranger,omitempty"`
+	// The note of the store; may be empty.
+	Note []byte `protobuf:"bytes,4,opt,name=note,proto3" json:"note,omitempty"`
+	// A group's moderator key has stored it.
+	ToAll         bool `protobuf:"varint,5,opt,name=to_all,json=toAll,proto3" json:"to_all,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2001,6 +2005,20 @@ func (x *NotifySignal) GetTag() []byte {
 func (x *NotifySignal) GetStranger() bool {
 	if x != nil {
 		return x.Stranger
+	}
+	return false
+}
+
+func (x *NotifySignal) GetNote() []byte {
+	if x != nil {
+		return x.Note
+	}
+	return nil
+}
+
+func (x *NotifySignal) GetToAll() bool {
+	if x != nil {
+		return x.ToAll
 	}
 	return false
 }
@@ -2718,11 +2736,13 @@ const file_starling_v1_peers_proto_rawDesc = "" +
 	"\rNotifyRequest\x123\n" +
 	"\asignals\x18\x01 \x03(\v2\x19.starling.v1.NotifySignalR\asignals\x123\n" +
 	"\atargets\x18\x02 \x03(\v2\x19.starling.v1.NotifyTargetR\atargets\x12\x12\n" +
-	"\x04test\x18\x03 \x01(\bR\x04test\"N\n" +
+	"\x04test\x18\x03 \x01(\bR\x04test\"y\n" +
 	"\fNotifySignal\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x10\n" +
 	"\x03tag\x18\x02 \x01(\fR\x03tag\x12\x1a\n" +
-	"\bstranger\x18\x03 \x01(\bR\bstranger\"V\n" +
+	"\bstranger\x18\x03 \x01(\bR\bstranger\x12\x12\n" +
+	"\x04note\x18\x04 \x01(\fR\x04note\x12\x15\n" +
+	"\x06to_all\x18\x05 \x01(\bR\x05toAll\"V\n" +
 	"\fNotifyTarget\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\fR\x05scope\x12\x16\n" +
 	"\x06sealed\x18\x02 \x01(\fR\x06sealed\x12\x18\n" +

@@ -16,12 +16,15 @@ type Payload struct {
 
 // A Mark stands for one message or call.
 type Mark struct {
-	Seq uint64
-	Tag []byte // empty for a request to join
+	Seq  uint64
+	Tag  []byte // empty for a request to join
+	Note []byte // may be empty
 }
 
-// UnmarshalJSON reads a pair.
-func (m *Mark) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, &[]any{&m.Seq, &m.Tag}) }
+// UnmarshalJSON reads a list.
+func (m *Mark) UnmarshalJSON(b []byte) error {
+	return json.Unmarshal(b, &[]any{&m.Seq, &m.Tag, &m.Note})
+}
 
 // SentBy reports whether the mark's tag was made with a sender's key.
 func (m Mark) SentBy(key []byte) bool {

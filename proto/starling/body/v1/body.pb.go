@@ -119,7 +119,7 @@ func (x Notice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Notice_Kind.Descriptor instead.
 func (Notice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{14, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{15, 0}
 }
 
 type Receipt_Kind int32
@@ -176,7 +176,7 @@ func (x Receipt_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Receipt_Kind.Descriptor instead.
 func (Receipt_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{18, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{19, 0}
 }
 
 type Timer_Mode int32
@@ -228,7 +228,7 @@ func (x Timer_Mode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Timer_Mode.Descriptor instead.
 func (Timer_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{19, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{20, 0}
 }
 
 type CallSignal_Kind int32
@@ -313,7 +313,7 @@ func (x CallSignal_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CallSignal_Kind.Descriptor instead.
 func (CallSignal_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{27, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{29, 0}
 }
 
 type CallRecord_Outcome int32
@@ -378,7 +378,7 @@ func (x CallRecord_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CallRecord_Outcome.Descriptor instead.
 func (CallRecord_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{29, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{31, 0}
 }
 
 type MediaNotice_Kind int32
@@ -427,7 +427,7 @@ func (x MediaNotice_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MediaNotice_Kind.Descriptor instead.
 func (MediaNotice_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{30, 0}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{32, 0}
 }
 
 // Body is what one envelope says. The envelope carries sender, message ID and time.
@@ -464,7 +464,7 @@ type Body struct {
 	// What the recipient stores its answers with, if the sender has accepted it. It is added when the body is sealed.
 	Access *Access `protobuf:"bytes,23,opt,name=access,proto3" json:"access,omitempty"`
 	// The key of the sender's push tags for this recipient, 16 bytes (docs/internals/formats/push.md, section 13). It is
-	// added when a body that notifies is sealed.
+	// added when a body that notifies, an Invited or a RequestResponse is sealed.
 	TagKey []byte `protobuf:"bytes,31,opt,name=tag_key,json=tagKey,proto3" json:"tag_key,omitempty"`
 	// With a text to a group: the sender announces that it takes over from absent admins
 	// (docs/internals/formats/groups.md, section 11.9).
@@ -884,7 +884,9 @@ type Access struct {
 	// Seed of an Ed25519 key, 32 bytes.
 	Seed []byte `protobuf:"bytes,1,opt,name=seed,proto3" json:"seed,omitempty"`
 	// Unix milliseconds; the newest wins.
-	Since         int64 `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`
+	Since int64 `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`
+	// From a device that shows previews, in a Receipt or a RequestResponse.
+	NoteChain     *NoteChain `protobuf:"bytes,3,opt,name=note_chain,json=noteChain,proto3" json:"note_chain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -933,6 +935,86 @@ func (x *Access) GetSince() int64 {
 	return 0
 }
 
+func (x *Access) GetNoteChain() *NoteChain {
+	if x != nil {
+		return x.NoteChain
+	}
+	return nil
+}
+
+// NoteChain holds the keys with which the recipient encrypts previews for one of the sender's devices
+// (docs/internals/formats/push.md, section 13.5).
+type NoteChain struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 8 bytes that name the device to this recipient.
+	Device []byte `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
+	// Unix milliseconds; the newest of a device wins.
+	Since int64 `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`
+	// The chain key of a day, 32 bytes.
+	Day           uint32 `protobuf:"varint,3,opt,name=day,proto3" json:"day,omitempty"`
+	Key           []byte `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NoteChain) Reset() {
+	*x = NoteChain{}
+	mi := &file_starling_body_v1_body_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NoteChain) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NoteChain) ProtoMessage() {}
+
+func (x *NoteChain) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_body_v1_body_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NoteChain.ProtoReflect.Descriptor instead.
+func (*NoteChain) Descriptor() ([]byte, []int) {
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *NoteChain) GetDevice() []byte {
+	if x != nil {
+		return x.Device
+	}
+	return nil
+}
+
+func (x *NoteChain) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *NoteChain) GetDay() uint32 {
+	if x != nil {
+		return x.Day
+	}
+	return 0
+}
+
+func (x *NoteChain) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
 // Invited tells a user that the sender has accepted their invitation to the cluster, which makes the two contacts.
 type Invited struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -946,7 +1028,7 @@ type Invited struct {
 
 func (x *Invited) Reset() {
 	*x = Invited{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[2]
+	mi := &file_starling_body_v1_body_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -958,7 +1040,7 @@ func (x *Invited) String() string {
 func (*Invited) ProtoMessage() {}
 
 func (x *Invited) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[2]
+	mi := &file_starling_body_v1_body_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -971,7 +1053,7 @@ func (x *Invited) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invited.ProtoReflect.Descriptor instead.
 func (*Invited) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{2}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Invited) GetToken() []byte {
@@ -998,15 +1080,17 @@ type Text struct {
 	// Account IDs of whom the text names, 33 bytes each.
 	Mentions [][]byte `protobuf:"bytes,5,rep,name=mentions,proto3" json:"mentions,omitempty"`
 	// A program wrote it in reply to a message. Programs do not reply to it by default, which prevents loops.
-	Automatic     bool  `protobuf:"varint,6,opt,name=automatic,proto3" json:"automatic,omitempty"`
-	Poll          *Poll `protobuf:"bytes,7,opt,name=poll,proto3" json:"poll,omitempty"`
+	Automatic bool  `protobuf:"varint,6,opt,name=automatic,proto3" json:"automatic,omitempty"`
+	Poll      *Poll `protobuf:"bytes,7,opt,name=poll,proto3" json:"poll,omitempty"`
+	// It mentions every member of its group. Readers clear this unless the sender is a moderator or an admin.
+	MentionsAll   bool `protobuf:"varint,8,opt,name=mentions_all,json=mentionsAll,proto3" json:"mentions_all,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Text) Reset() {
 	*x = Text{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[3]
+	mi := &file_starling_body_v1_body_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1018,7 +1102,7 @@ func (x *Text) String() string {
 func (*Text) ProtoMessage() {}
 
 func (x *Text) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[3]
+	mi := &file_starling_body_v1_body_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1031,7 +1115,7 @@ func (x *Text) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Text.ProtoReflect.Descriptor instead.
 func (*Text) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{3}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Text) GetText() string {
@@ -1083,6 +1167,13 @@ func (x *Text) GetPoll() *Poll {
 	return nil
 }
 
+func (x *Text) GetMentionsAll() bool {
+	if x != nil {
+		return x.MentionsAll
+	}
+	return false
+}
+
 // Poll makes a text a poll (docs/internals/formats/profile.md, section 10.3). The text has the question and the options.
 type Poll struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1099,7 +1190,7 @@ type Poll struct {
 
 func (x *Poll) Reset() {
 	*x = Poll{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[4]
+	mi := &file_starling_body_v1_body_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1111,7 +1202,7 @@ func (x *Poll) String() string {
 func (*Poll) ProtoMessage() {}
 
 func (x *Poll) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[4]
+	mi := &file_starling_body_v1_body_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1124,7 +1215,7 @@ func (x *Poll) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Poll.ProtoReflect.Descriptor instead.
 func (*Poll) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{4}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Poll) GetDigest() []byte {
@@ -1168,7 +1259,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[5]
+	mi := &file_starling_body_v1_body_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1180,7 +1271,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[5]
+	mi := &file_starling_body_v1_body_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1193,7 +1284,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{5}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Vote) GetVoter() []byte {
@@ -1225,7 +1316,7 @@ type Quote struct {
 
 func (x *Quote) Reset() {
 	*x = Quote{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[6]
+	mi := &file_starling_body_v1_body_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1237,7 +1328,7 @@ func (x *Quote) String() string {
 func (*Quote) ProtoMessage() {}
 
 func (x *Quote) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[6]
+	mi := &file_starling_body_v1_body_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1250,7 +1341,7 @@ func (x *Quote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quote.ProtoReflect.Descriptor instead.
 func (*Quote) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{6}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Quote) GetMessageId() []byte {
@@ -1309,7 +1400,7 @@ type Attachment struct {
 
 func (x *Attachment) Reset() {
 	*x = Attachment{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[7]
+	mi := &file_starling_body_v1_body_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1321,7 +1412,7 @@ func (x *Attachment) String() string {
 func (*Attachment) ProtoMessage() {}
 
 func (x *Attachment) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[7]
+	mi := &file_starling_body_v1_body_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1334,7 +1425,7 @@ func (x *Attachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
 func (*Attachment) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{7}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Attachment) GetMailboxes() [][]byte {
@@ -1443,7 +1534,7 @@ type Voice struct {
 
 func (x *Voice) Reset() {
 	*x = Voice{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[8]
+	mi := &file_starling_body_v1_body_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1455,7 +1546,7 @@ func (x *Voice) String() string {
 func (*Voice) ProtoMessage() {}
 
 func (x *Voice) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[8]
+	mi := &file_starling_body_v1_body_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1468,7 +1559,7 @@ func (x *Voice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voice.ProtoReflect.Descriptor instead.
 func (*Voice) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{8}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Voice) GetAudio() *Attachment {
@@ -1504,7 +1595,7 @@ type LinkPreview struct {
 
 func (x *LinkPreview) Reset() {
 	*x = LinkPreview{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[9]
+	mi := &file_starling_body_v1_body_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1516,7 +1607,7 @@ func (x *LinkPreview) String() string {
 func (*LinkPreview) ProtoMessage() {}
 
 func (x *LinkPreview) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[9]
+	mi := &file_starling_body_v1_body_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1529,7 +1620,7 @@ func (x *LinkPreview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkPreview.ProtoReflect.Descriptor instead.
 func (*LinkPreview) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{9}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LinkPreview) GetUrl() string {
@@ -1574,7 +1665,7 @@ type Reaction struct {
 
 func (x *Reaction) Reset() {
 	*x = Reaction{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[10]
+	mi := &file_starling_body_v1_body_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1586,7 +1677,7 @@ func (x *Reaction) String() string {
 func (*Reaction) ProtoMessage() {}
 
 func (x *Reaction) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[10]
+	mi := &file_starling_body_v1_body_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1599,7 +1690,7 @@ func (x *Reaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reaction.ProtoReflect.Descriptor instead.
 func (*Reaction) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{10}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Reaction) GetMessageId() []byte {
@@ -1641,7 +1732,7 @@ type Edit struct {
 
 func (x *Edit) Reset() {
 	*x = Edit{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[11]
+	mi := &file_starling_body_v1_body_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1653,7 +1744,7 @@ func (x *Edit) String() string {
 func (*Edit) ProtoMessage() {}
 
 func (x *Edit) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[11]
+	mi := &file_starling_body_v1_body_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1666,7 +1757,7 @@ func (x *Edit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Edit.ProtoReflect.Descriptor instead.
 func (*Edit) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{11}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Edit) GetMessageId() []byte {
@@ -1696,7 +1787,7 @@ type Deletion struct {
 
 func (x *Deletion) Reset() {
 	*x = Deletion{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[12]
+	mi := &file_starling_body_v1_body_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1708,7 +1799,7 @@ func (x *Deletion) String() string {
 func (*Deletion) ProtoMessage() {}
 
 func (x *Deletion) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[12]
+	mi := &file_starling_body_v1_body_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1721,7 +1812,7 @@ func (x *Deletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deletion.ProtoReflect.Descriptor instead.
 func (*Deletion) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{12}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Deletion) GetMessageIds() [][]byte {
@@ -1749,7 +1840,7 @@ type Pin struct {
 
 func (x *Pin) Reset() {
 	*x = Pin{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[13]
+	mi := &file_starling_body_v1_body_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1761,7 +1852,7 @@ func (x *Pin) String() string {
 func (*Pin) ProtoMessage() {}
 
 func (x *Pin) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[13]
+	mi := &file_starling_body_v1_body_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1774,7 +1865,7 @@ func (x *Pin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pin.ProtoReflect.Descriptor instead.
 func (*Pin) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{13}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Pin) GetMessage() *MessageRef {
@@ -1816,7 +1907,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[14]
+	mi := &file_starling_body_v1_body_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1828,7 +1919,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[14]
+	mi := &file_starling_body_v1_body_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1841,7 +1932,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{14}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Notice) GetKind() Notice_Kind {
@@ -1913,7 +2004,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[15]
+	mi := &file_starling_body_v1_body_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1925,7 +2016,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[15]
+	mi := &file_starling_body_v1_body_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1938,7 +2029,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{15}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Removal) GetMessages() []*MessageRef {
@@ -1965,7 +2056,7 @@ type Played struct {
 
 func (x *Played) Reset() {
 	*x = Played{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[16]
+	mi := &file_starling_body_v1_body_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1977,7 +2068,7 @@ func (x *Played) String() string {
 func (*Played) ProtoMessage() {}
 
 func (x *Played) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[16]
+	mi := &file_starling_body_v1_body_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1990,7 +2081,7 @@ func (x *Played) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Played.ProtoReflect.Descriptor instead.
 func (*Played) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{16}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Played) GetMessages() []*MessageRef {
@@ -2013,7 +2104,7 @@ type MessageRef struct {
 
 func (x *MessageRef) Reset() {
 	*x = MessageRef{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[17]
+	mi := &file_starling_body_v1_body_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2025,7 +2116,7 @@ func (x *MessageRef) String() string {
 func (*MessageRef) ProtoMessage() {}
 
 func (x *MessageRef) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[17]
+	mi := &file_starling_body_v1_body_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2038,7 +2129,7 @@ func (x *MessageRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageRef.ProtoReflect.Descriptor instead.
 func (*MessageRef) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{17}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MessageRef) GetMessageId() []byte {
@@ -2061,14 +2152,16 @@ type Receipt struct {
 	Kind       Receipt_Kind           `protobuf:"varint,1,opt,name=kind,proto3,enum=starling.body.v1.Receipt_Kind" json:"kind,omitempty"`
 	MessageIds [][]byte               `protobuf:"bytes,2,rep,name=message_ids,json=messageIds,proto3" json:"message_ids,omitempty"`
 	// Unix milliseconds.
-	At            int64 `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`
+	At int64 `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`
+	// Of KIND_READ: the messages are in the conversation of the group with this ID, 33 bytes.
+	Group         []byte `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[18]
+	mi := &file_starling_body_v1_body_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2080,7 +2173,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[18]
+	mi := &file_starling_body_v1_body_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2093,7 +2186,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{18}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Receipt) GetKind() Receipt_Kind {
@@ -2117,6 +2210,13 @@ func (x *Receipt) GetAt() int64 {
 	return 0
 }
 
+func (x *Receipt) GetGroup() []byte {
+	if x != nil {
+		return x.Group
+	}
+	return nil
+}
+
 // Timer sets disappearing messages for a conversation.
 type Timer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2128,7 +2228,7 @@ type Timer struct {
 
 func (x *Timer) Reset() {
 	*x = Timer{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[19]
+	mi := &file_starling_body_v1_body_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2140,7 +2240,7 @@ func (x *Timer) String() string {
 func (*Timer) ProtoMessage() {}
 
 func (x *Timer) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[19]
+	mi := &file_starling_body_v1_body_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2153,7 +2253,7 @@ func (x *Timer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timer.ProtoReflect.Descriptor instead.
 func (*Timer) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{19}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Timer) GetMode() Timer_Mode {
@@ -2179,7 +2279,7 @@ type Typing struct {
 
 func (x *Typing) Reset() {
 	*x = Typing{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[20]
+	mi := &file_starling_body_v1_body_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2191,7 +2291,7 @@ func (x *Typing) String() string {
 func (*Typing) ProtoMessage() {}
 
 func (x *Typing) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[20]
+	mi := &file_starling_body_v1_body_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2204,7 +2304,7 @@ func (x *Typing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Typing.ProtoReflect.Descriptor instead.
 func (*Typing) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{20}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Typing) GetStopped() bool {
@@ -2231,7 +2331,7 @@ type Profile struct {
 
 func (x *Profile) Reset() {
 	*x = Profile{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[21]
+	mi := &file_starling_body_v1_body_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2343,7 @@ func (x *Profile) String() string {
 func (*Profile) ProtoMessage() {}
 
 func (x *Profile) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[21]
+	mi := &file_starling_body_v1_body_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2256,7 +2356,7 @@ func (x *Profile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Profile.ProtoReflect.Descriptor instead.
 func (*Profile) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{21}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Profile) GetName() string {
@@ -2306,7 +2406,7 @@ type MemberName struct {
 
 func (x *MemberName) Reset() {
 	*x = MemberName{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[22]
+	mi := &file_starling_body_v1_body_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2318,7 +2418,7 @@ func (x *MemberName) String() string {
 func (*MemberName) ProtoMessage() {}
 
 func (x *MemberName) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[22]
+	mi := &file_starling_body_v1_body_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2331,7 +2431,7 @@ func (x *MemberName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberName.ProtoReflect.Descriptor instead.
 func (*MemberName) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{22}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MemberName) GetAccount() []byte {
@@ -2361,7 +2461,7 @@ type NameOffer struct {
 
 func (x *NameOffer) Reset() {
 	*x = NameOffer{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[23]
+	mi := &file_starling_body_v1_body_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2373,7 +2473,7 @@ func (x *NameOffer) String() string {
 func (*NameOffer) ProtoMessage() {}
 
 func (x *NameOffer) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[23]
+	mi := &file_starling_body_v1_body_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2386,7 +2486,7 @@ func (x *NameOffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameOffer.ProtoReflect.Descriptor instead.
 func (*NameOffer) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{23}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *NameOffer) GetName() string {
@@ -2413,7 +2513,7 @@ type RequestResponse struct {
 
 func (x *RequestResponse) Reset() {
 	*x = RequestResponse{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[24]
+	mi := &file_starling_body_v1_body_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2425,7 +2525,7 @@ func (x *RequestResponse) String() string {
 func (*RequestResponse) ProtoMessage() {}
 
 func (x *RequestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[24]
+	mi := &file_starling_body_v1_body_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2438,7 +2538,7 @@ func (x *RequestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestResponse.ProtoReflect.Descriptor instead.
 func (*RequestResponse) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{24}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RequestResponse) GetAccepted() bool {
@@ -2470,7 +2570,7 @@ type GroupInvitation struct {
 
 func (x *GroupInvitation) Reset() {
 	*x = GroupInvitation{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[25]
+	mi := &file_starling_body_v1_body_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +2582,7 @@ func (x *GroupInvitation) String() string {
 func (*GroupInvitation) ProtoMessage() {}
 
 func (x *GroupInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[25]
+	mi := &file_starling_body_v1_body_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +2595,7 @@ func (x *GroupInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInvitation.ProtoReflect.Descriptor instead.
 func (*GroupInvitation) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{25}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GroupInvitation) GetGroupId() []byte {
@@ -2579,14 +2679,16 @@ type GroupReturn struct {
 	// The answer, from an admin to the group: the accounts that stay.
 	Kept [][]byte `protobuf:"bytes,10,rep,name=kept,proto3" json:"kept,omitempty"`
 	// With ended: what shows a recipient without keys that the sender is an admin (section 11.6).
-	Proof         []byte `protobuf:"bytes,11,opt,name=proof,proto3" json:"proof,omitempty"`
+	Proof []byte `protobuf:"bytes,11,opt,name=proof,proto3" json:"proof,omitempty"`
+	// From an admin to a newcomer who has used its link: the pinned messages (section 11.5).
+	Pins          []*PassedPin `protobuf:"bytes,12,rep,name=pins,proto3" json:"pins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GroupReturn) Reset() {
 	*x = GroupReturn{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[26]
+	mi := &file_starling_body_v1_body_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2598,7 +2700,7 @@ func (x *GroupReturn) String() string {
 func (*GroupReturn) ProtoMessage() {}
 
 func (x *GroupReturn) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[26]
+	mi := &file_starling_body_v1_body_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2611,7 +2713,7 @@ func (x *GroupReturn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReturn.ProtoReflect.Descriptor instead.
 func (*GroupReturn) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{26}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GroupReturn) GetGroupId() []byte {
@@ -2691,6 +2793,83 @@ func (x *GroupReturn) GetProof() []byte {
 	return nil
 }
 
+func (x *GroupReturn) GetPins() []*PassedPin {
+	if x != nil {
+		return x.Pins
+	}
+	return nil
+}
+
+// PassedPin is a group's pinned message as an admin knows it.
+type PassedPin struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Message *MessageRef            `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
+	Text    *Text                  `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	// Unix milliseconds.
+	SentAt        int64 `protobuf:"varint,3,opt,name=sent_at,json=sentAt,proto3" json:"sent_at,omitempty"`
+	StoredAt      int64 `protobuf:"varint,4,opt,name=stored_at,json=storedAt,proto3" json:"stored_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PassedPin) Reset() {
+	*x = PassedPin{}
+	mi := &file_starling_body_v1_body_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PassedPin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PassedPin) ProtoMessage() {}
+
+func (x *PassedPin) ProtoReflect() protoreflect.Message {
+	mi := &file_starling_body_v1_body_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PassedPin.ProtoReflect.Descriptor instead.
+func (*PassedPin) Descriptor() ([]byte, []int) {
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *PassedPin) GetMessage() *MessageRef {
+	if x != nil {
+		return x.Message
+	}
+	return nil
+}
+
+func (x *PassedPin) GetText() *Text {
+	if x != nil {
+		return x.Text
+	}
+	return nil
+}
+
+func (x *PassedPin) GetSentAt() int64 {
+	if x != nil {
+		return x.SentAt
+	}
+	return 0
+}
+
+func (x *PassedPin) GetStoredAt() int64 {
+	if x != nil {
+		return x.StoredAt
+	}
+	return 0
+}
+
 // CallSignal sets up or ends a call (docs/internals/formats/calls.md, section "Calls").
 type CallSignal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2719,7 +2898,7 @@ type CallSignal struct {
 
 func (x *CallSignal) Reset() {
 	*x = CallSignal{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[27]
+	mi := &file_starling_body_v1_body_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2731,7 +2910,7 @@ func (x *CallSignal) String() string {
 func (*CallSignal) ProtoMessage() {}
 
 func (x *CallSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[27]
+	mi := &file_starling_body_v1_body_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2744,7 +2923,7 @@ func (x *CallSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallSignal.ProtoReflect.Descriptor instead.
 func (*CallSignal) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{27}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CallSignal) GetKind() CallSignal_Kind {
@@ -2848,7 +3027,7 @@ type CallMedia struct {
 
 func (x *CallMedia) Reset() {
 	*x = CallMedia{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[28]
+	mi := &file_starling_body_v1_body_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2860,7 +3039,7 @@ func (x *CallMedia) String() string {
 func (*CallMedia) ProtoMessage() {}
 
 func (x *CallMedia) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[28]
+	mi := &file_starling_body_v1_body_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2873,7 +3052,7 @@ func (x *CallMedia) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallMedia.ProtoReflect.Descriptor instead.
 func (*CallMedia) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{28}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CallMedia) GetIceUfrag() string {
@@ -2968,7 +3147,7 @@ type CallRecord struct {
 
 func (x *CallRecord) Reset() {
 	*x = CallRecord{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[29]
+	mi := &file_starling_body_v1_body_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2980,7 +3159,7 @@ func (x *CallRecord) String() string {
 func (*CallRecord) ProtoMessage() {}
 
 func (x *CallRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[29]
+	mi := &file_starling_body_v1_body_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2993,7 +3172,7 @@ func (x *CallRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallRecord.ProtoReflect.Descriptor instead.
 func (*CallRecord) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{29}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CallRecord) GetOutcome() CallRecord_Outcome {
@@ -3042,7 +3221,7 @@ type MediaNotice struct {
 
 func (x *MediaNotice) Reset() {
 	*x = MediaNotice{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[30]
+	mi := &file_starling_body_v1_body_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3054,7 +3233,7 @@ func (x *MediaNotice) String() string {
 func (*MediaNotice) ProtoMessage() {}
 
 func (x *MediaNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[30]
+	mi := &file_starling_body_v1_body_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3067,7 +3246,7 @@ func (x *MediaNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaNotice.ProtoReflect.Descriptor instead.
 func (*MediaNotice) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{30}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *MediaNotice) GetKind() MediaNotice_Kind {
@@ -3098,7 +3277,7 @@ type Draft struct {
 
 func (x *Draft) Reset() {
 	*x = Draft{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[31]
+	mi := &file_starling_body_v1_body_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3110,7 +3289,7 @@ func (x *Draft) String() string {
 func (*Draft) ProtoMessage() {}
 
 func (x *Draft) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[31]
+	mi := &file_starling_body_v1_body_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3123,7 +3302,7 @@ func (x *Draft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Draft.ProtoReflect.Descriptor instead.
 func (*Draft) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{31}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Draft) GetConversation() string {
@@ -3158,7 +3337,7 @@ type Contest struct {
 
 func (x *Contest) Reset() {
 	*x = Contest{}
-	mi := &file_starling_body_v1_body_proto_msgTypes[32]
+	mi := &file_starling_body_v1_body_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3170,7 +3349,7 @@ func (x *Contest) String() string {
 func (*Contest) ProtoMessage() {}
 
 func (x *Contest) ProtoReflect() protoreflect.Message {
-	mi := &file_starling_body_v1_body_proto_msgTypes[32]
+	mi := &file_starling_body_v1_body_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3183,7 +3362,7 @@ func (x *Contest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contest.ProtoReflect.Descriptor instead.
 func (*Contest) Descriptor() ([]byte, []int) {
-	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{32}
+	return file_starling_body_v1_body_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Contest) GetEntry() []byte {
@@ -3229,13 +3408,20 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\atag_key\x18\x1f \x01(\fR\x06tagKey\x12\x1b\n" +
 	"\ttake_over\x18( \x01(\bR\btakeOver\x12\x1a\n" +
 	"\brepeated\x18) \x01(\bR\brepeatedB\x06\n" +
-	"\x04kind\"2\n" +
+	"\x04kind\"n\n" +
 	"\x06Access\x12\x12\n" +
 	"\x04seed\x18\x01 \x01(\fR\x04seed\x12\x14\n" +
-	"\x05since\x18\x02 \x01(\x03R\x05since\"=\n" +
+	"\x05since\x18\x02 \x01(\x03R\x05since\x12:\n" +
+	"\n" +
+	"note_chain\x18\x03 \x01(\v2\x1b.starling.body.v1.NoteChainR\tnoteChain\"]\n" +
+	"\tNoteChain\x12\x16\n" +
+	"\x06device\x18\x01 \x01(\fR\x06device\x12\x14\n" +
+	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x10\n" +
+	"\x03day\x18\x03 \x01(\rR\x03day\x12\x10\n" +
+	"\x03key\x18\x04 \x01(\fR\x03key\"=\n" +
 	"\aInvited\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\fR\x05token\x12\x1c\n" +
-	"\tpseudonym\x18\x02 \x01(\fR\tpseudonym\"\xb1\x02\n" +
+	"\tpseudonym\x18\x02 \x01(\fR\tpseudonym\"\xd4\x02\n" +
 	"\x04Text\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12-\n" +
 	"\x05quote\x18\x02 \x01(\v2\x17.starling.body.v1.QuoteR\x05quote\x12>\n" +
@@ -3243,7 +3429,8 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\flink_preview\x18\x04 \x01(\v2\x1d.starling.body.v1.LinkPreviewR\vlinkPreview\x12\x1a\n" +
 	"\bmentions\x18\x05 \x03(\fR\bmentions\x12\x1c\n" +
 	"\tautomatic\x18\x06 \x01(\bR\tautomatic\x12*\n" +
-	"\x04poll\x18\a \x01(\v2\x16.starling.body.v1.PollR\x04poll\"\x82\x01\n" +
+	"\x04poll\x18\a \x01(\v2\x16.starling.body.v1.PollR\x04poll\x12!\n" +
+	"\fmentions_all\x18\b \x01(\bR\vmentionsAll\"\x82\x01\n" +
 	"\x04Poll\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x1a\n" +
 	"\bmultiple\x18\x02 \x01(\bR\bmultiple\x12\x16\n" +
@@ -3342,12 +3529,13 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"MessageRef\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\fR\tmessageId\x12\x16\n" +
-	"\x06author\x18\x02 \x01(\fR\x06author\"\xd1\x01\n" +
+	"\x06author\x18\x02 \x01(\fR\x06author\"\xe7\x01\n" +
 	"\aReceipt\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.starling.body.v1.Receipt.KindR\x04kind\x12\x1f\n" +
 	"\vmessage_ids\x18\x02 \x03(\fR\n" +
 	"messageIds\x12\x0e\n" +
-	"\x02at\x18\x03 \x01(\x03R\x02at\"a\n" +
+	"\x02at\x18\x03 \x01(\x03R\x02at\x12\x14\n" +
+	"\x05group\x18\x04 \x01(\fR\x05group\"a\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eKIND_DELIVERED\x10\x01\x12\r\n" +
@@ -3395,7 +3583,7 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\vpredecessor\x18\a \x01(\fR\vpredecessor\x12\x1e\n" +
 	"\n" +
 	"succession\x18\b \x01(\fR\n" +
-	"succession\"\xb3\x02\n" +
+	"succession\"\xe4\x02\n" +
 	"\vGroupReturn\x12\x19\n" +
 	"\bgroup_id\x18\x01 \x01(\fR\agroupId\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\fR\arequest\x12\x18\n" +
@@ -3410,7 +3598,13 @@ const file_starling_body_v1_body_proto_rawDesc = "" +
 	"\arevived\x18\t \x03(\fR\arevived\x12\x12\n" +
 	"\x04kept\x18\n" +
 	" \x03(\fR\x04kept\x12\x14\n" +
-	"\x05proof\x18\v \x01(\fR\x05proof\"\xbd\x04\n" +
+	"\x05proof\x18\v \x01(\fR\x05proof\x12/\n" +
+	"\x04pins\x18\f \x03(\v2\x1b.starling.body.v1.PassedPinR\x04pins\"\xa5\x01\n" +
+	"\tPassedPin\x126\n" +
+	"\amessage\x18\x01 \x01(\v2\x1c.starling.body.v1.MessageRefR\amessage\x12*\n" +
+	"\x04text\x18\x02 \x01(\v2\x16.starling.body.v1.TextR\x04text\x12\x17\n" +
+	"\asent_at\x18\x03 \x01(\x03R\x06sentAt\x12\x1b\n" +
+	"\tstored_at\x18\x04 \x01(\x03R\bstoredAt\"\xbd\x04\n" +
 	"\n" +
 	"CallSignal\x125\n" +
 	"\x04kind\x18\x01 \x01(\x0e2!.starling.body.v1.CallSignal.KindR\x04kind\x12\x17\n" +
@@ -3505,7 +3699,7 @@ func file_starling_body_v1_body_proto_rawDescGZIP() []byte {
 }
 
 var file_starling_body_v1_body_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_starling_body_v1_body_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_starling_body_v1_body_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_starling_body_v1_body_proto_goTypes = []any{
 	(Notice_Kind)(0),        // 0: starling.body.v1.Notice.Kind
 	(Receipt_Kind)(0),       // 1: starling.body.v1.Receipt.Kind
@@ -3515,92 +3709,98 @@ var file_starling_body_v1_body_proto_goTypes = []any{
 	(MediaNotice_Kind)(0),   // 5: starling.body.v1.MediaNotice.Kind
 	(*Body)(nil),            // 6: starling.body.v1.Body
 	(*Access)(nil),          // 7: starling.body.v1.Access
-	(*Invited)(nil),         // 8: starling.body.v1.Invited
-	(*Text)(nil),            // 9: starling.body.v1.Text
-	(*Poll)(nil),            // 10: starling.body.v1.Poll
-	(*Vote)(nil),            // 11: starling.body.v1.Vote
-	(*Quote)(nil),           // 12: starling.body.v1.Quote
-	(*Attachment)(nil),      // 13: starling.body.v1.Attachment
-	(*Voice)(nil),           // 14: starling.body.v1.Voice
-	(*LinkPreview)(nil),     // 15: starling.body.v1.LinkPreview
-	(*Reaction)(nil),        // 16: starling.body.v1.Reaction
-	(*Edit)(nil),            // 17: starling.body.v1.Edit
-	(*Deletion)(nil),        // 18: starling.body.v1.Deletion
-	(*Pin)(nil),             // 19: starling.body.v1.Pin
-	(*Notice)(nil),          // 20: starling.body.v1.Notice
-	(*Removal)(nil),         // 21: starling.body.v1.Removal
-	(*Played)(nil),          // 22: starling.body.v1.Played
-	(*MessageRef)(nil),      // 23: starling.body.v1.MessageRef
-	(*Receipt)(nil),         // 24: starling.body.v1.Receipt
-	(*Timer)(nil),           // 25: starling.body.v1.Timer
-	(*Typing)(nil),          // 26: starling.body.v1.Typing
-	(*Profile)(nil),         // 27: starling.body.v1.Profile
-	(*MemberName)(nil),      // 28: starling.body.v1.MemberName
-	(*NameOffer)(nil),       // 29: starling.body.v1.NameOffer
-	(*RequestResponse)(nil), // 30: starling.body.v1.RequestResponse
-	(*GroupInvitation)(nil), // 31: starling.body.v1.GroupInvitation
-	(*GroupReturn)(nil),     // 32: starling.body.v1.GroupReturn
-	(*CallSignal)(nil),      // 33: starling.body.v1.CallSignal
-	(*CallMedia)(nil),       // 34: starling.body.v1.CallMedia
-	(*CallRecord)(nil),      // 35: starling.body.v1.CallRecord
-	(*MediaNotice)(nil),     // 36: starling.body.v1.MediaNotice
-	(*Draft)(nil),           // 37: starling.body.v1.Draft
-	(*Contest)(nil),         // 38: starling.body.v1.Contest
+	(*NoteChain)(nil),       // 8: starling.body.v1.NoteChain
+	(*Invited)(nil),         // 9: starling.body.v1.Invited
+	(*Text)(nil),            // 10: starling.body.v1.Text
+	(*Poll)(nil),            // 11: starling.body.v1.Poll
+	(*Vote)(nil),            // 12: starling.body.v1.Vote
+	(*Quote)(nil),           // 13: starling.body.v1.Quote
+	(*Attachment)(nil),      // 14: starling.body.v1.Attachment
+	(*Voice)(nil),           // 15: starling.body.v1.Voice
+	(*LinkPreview)(nil),     // 16: starling.body.v1.LinkPreview
+	(*Reaction)(nil),        // 17: starling.body.v1.Reaction
+	(*Edit)(nil),            // 18: starling.body.v1.Edit
+	(*Deletion)(nil),        // 19: starling.body.v1.Deletion
+	(*Pin)(nil),             // 20: starling.body.v1.Pin
+	(*Notice)(nil),          // 21: starling.body.v1.Notice
+	(*Removal)(nil),         // 22: starling.body.v1.Removal
+	(*Played)(nil),          // 23: starling.body.v1.Played
+	(*MessageRef)(nil),      // 24: starling.body.v1.MessageRef
+	(*Receipt)(nil),         // 25: starling.body.v1.Receipt
+	(*Timer)(nil),           // 26: starling.body.v1.Timer
+	(*Typing)(nil),          // 27: starling.body.v1.Typing
+	(*Profile)(nil),         // 28: starling.body.v1.Profile
+	(*MemberName)(nil),      // 29: starling.body.v1.MemberName
+	(*NameOffer)(nil),       // 30: starling.body.v1.NameOffer
+	(*RequestResponse)(nil), // 31: starling.body.v1.RequestResponse
+	(*GroupInvitation)(nil), // 32: starling.body.v1.GroupInvitation
+	(*GroupReturn)(nil),     // 33: starling.body.v1.GroupReturn
+	(*PassedPin)(nil),       // 34: starling.body.v1.PassedPin
+	(*CallSignal)(nil),      // 35: starling.body.v1.CallSignal
+	(*CallMedia)(nil),       // 36: starling.body.v1.CallMedia
+	(*CallRecord)(nil),      // 37: starling.body.v1.CallRecord
+	(*MediaNotice)(nil),     // 38: starling.body.v1.MediaNotice
+	(*Draft)(nil),           // 39: starling.body.v1.Draft
+	(*Contest)(nil),         // 40: starling.body.v1.Contest
 }
 var file_starling_body_v1_body_proto_depIdxs = []int32{
-	9,  // 0: starling.body.v1.Body.text:type_name -> starling.body.v1.Text
-	16, // 1: starling.body.v1.Body.reaction:type_name -> starling.body.v1.Reaction
-	17, // 2: starling.body.v1.Body.edit:type_name -> starling.body.v1.Edit
-	18, // 3: starling.body.v1.Body.deletion:type_name -> starling.body.v1.Deletion
-	24, // 4: starling.body.v1.Body.receipt:type_name -> starling.body.v1.Receipt
-	25, // 5: starling.body.v1.Body.timer:type_name -> starling.body.v1.Timer
-	26, // 6: starling.body.v1.Body.typing:type_name -> starling.body.v1.Typing
-	30, // 7: starling.body.v1.Body.request_response:type_name -> starling.body.v1.RequestResponse
-	14, // 8: starling.body.v1.Body.voice:type_name -> starling.body.v1.Voice
-	31, // 9: starling.body.v1.Body.group_invitation:type_name -> starling.body.v1.GroupInvitation
-	33, // 10: starling.body.v1.Body.call_signal:type_name -> starling.body.v1.CallSignal
-	36, // 11: starling.body.v1.Body.media_notice:type_name -> starling.body.v1.MediaNotice
-	37, // 12: starling.body.v1.Body.draft:type_name -> starling.body.v1.Draft
-	38, // 13: starling.body.v1.Body.contest:type_name -> starling.body.v1.Contest
-	21, // 14: starling.body.v1.Body.removal:type_name -> starling.body.v1.Removal
-	32, // 15: starling.body.v1.Body.group_return:type_name -> starling.body.v1.GroupReturn
-	19, // 16: starling.body.v1.Body.pin:type_name -> starling.body.v1.Pin
-	20, // 17: starling.body.v1.Body.notice:type_name -> starling.body.v1.Notice
-	22, // 18: starling.body.v1.Body.played:type_name -> starling.body.v1.Played
-	29, // 19: starling.body.v1.Body.name_offer:type_name -> starling.body.v1.NameOffer
-	8,  // 20: starling.body.v1.Body.invited:type_name -> starling.body.v1.Invited
-	27, // 21: starling.body.v1.Body.profile:type_name -> starling.body.v1.Profile
-	25, // 22: starling.body.v1.Body.expire:type_name -> starling.body.v1.Timer
+	10, // 0: starling.body.v1.Body.text:type_name -> starling.body.v1.Text
+	17, // 1: starling.body.v1.Body.reaction:type_name -> starling.body.v1.Reaction
+	18, // 2: starling.body.v1.Body.edit:type_name -> starling.body.v1.Edit
+	19, // 3: starling.body.v1.Body.deletion:type_name -> starling.body.v1.Deletion
+	25, // 4: starling.body.v1.Body.receipt:type_name -> starling.body.v1.Receipt
+	26, // 5: starling.body.v1.Body.timer:type_name -> starling.body.v1.Timer
+	27, // 6: starling.body.v1.Body.typing:type_name -> starling.body.v1.Typing
+	31, // 7: starling.body.v1.Body.request_response:type_name -> starling.body.v1.RequestResponse
+	15, // 8: starling.body.v1.Body.voice:type_name -> starling.body.v1.Voice
+	32, // 9: starling.body.v1.Body.group_invitation:type_name -> starling.body.v1.GroupInvitation
+	35, // 10: starling.body.v1.Body.call_signal:type_name -> starling.body.v1.CallSignal
+	38, // 11: starling.body.v1.Body.media_notice:type_name -> starling.body.v1.MediaNotice
+	39, // 12: starling.body.v1.Body.draft:type_name -> starling.body.v1.Draft
+	40, // 13: starling.body.v1.Body.contest:type_name -> starling.body.v1.Contest
+	22, // 14: starling.body.v1.Body.removal:type_name -> starling.body.v1.Removal
+	33, // 15: starling.body.v1.Body.group_return:type_name -> starling.body.v1.GroupReturn
+	20, // 16: starling.body.v1.Body.pin:type_name -> starling.body.v1.Pin
+	21, // 17: starling.body.v1.Body.notice:type_name -> starling.body.v1.Notice
+	23, // 18: starling.body.v1.Body.played:type_name -> starling.body.v1.Played
+	30, // 19: starling.body.v1.Body.name_offer:type_name -> starling.body.v1.NameOffer
+	9,  // 20: starling.body.v1.Body.invited:type_name -> starling.body.v1.Invited
+	28, // 21: starling.body.v1.Body.profile:type_name -> starling.body.v1.Profile
+	26, // 22: starling.body.v1.Body.expire:type_name -> starling.body.v1.Timer
 	7,  // 23: starling.body.v1.Body.access:type_name -> starling.body.v1.Access
-	12, // 24: starling.body.v1.Text.quote:type_name -> starling.body.v1.Quote
-	13, // 25: starling.body.v1.Text.attachments:type_name -> starling.body.v1.Attachment
-	15, // 26: starling.body.v1.Text.link_preview:type_name -> starling.body.v1.LinkPreview
-	10, // 27: starling.body.v1.Text.poll:type_name -> starling.body.v1.Poll
-	11, // 28: starling.body.v1.Poll.result:type_name -> starling.body.v1.Vote
-	13, // 29: starling.body.v1.Voice.audio:type_name -> starling.body.v1.Attachment
-	13, // 30: starling.body.v1.LinkPreview.image:type_name -> starling.body.v1.Attachment
-	9,  // 31: starling.body.v1.Edit.text:type_name -> starling.body.v1.Text
-	23, // 32: starling.body.v1.Deletion.messages:type_name -> starling.body.v1.MessageRef
-	23, // 33: starling.body.v1.Pin.message:type_name -> starling.body.v1.MessageRef
-	0,  // 34: starling.body.v1.Notice.kind:type_name -> starling.body.v1.Notice.Kind
-	35, // 35: starling.body.v1.Notice.call:type_name -> starling.body.v1.CallRecord
-	33, // 36: starling.body.v1.Notice.signal:type_name -> starling.body.v1.CallSignal
-	23, // 37: starling.body.v1.Removal.messages:type_name -> starling.body.v1.MessageRef
-	23, // 38: starling.body.v1.Played.messages:type_name -> starling.body.v1.MessageRef
-	1,  // 39: starling.body.v1.Receipt.kind:type_name -> starling.body.v1.Receipt.Kind
-	2,  // 40: starling.body.v1.Timer.mode:type_name -> starling.body.v1.Timer.Mode
-	13, // 41: starling.body.v1.Profile.picture:type_name -> starling.body.v1.Attachment
-	28, // 42: starling.body.v1.Profile.members:type_name -> starling.body.v1.MemberName
-	3,  // 43: starling.body.v1.CallSignal.kind:type_name -> starling.body.v1.CallSignal.Kind
-	34, // 44: starling.body.v1.CallSignal.media:type_name -> starling.body.v1.CallMedia
-	35, // 45: starling.body.v1.CallSignal.record:type_name -> starling.body.v1.CallRecord
-	4,  // 46: starling.body.v1.CallRecord.outcome:type_name -> starling.body.v1.CallRecord.Outcome
-	5,  // 47: starling.body.v1.MediaNotice.kind:type_name -> starling.body.v1.MediaNotice.Kind
-	48, // [48:48] is the sub-list for method output_type
-	48, // [48:48] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	8,  // 24: starling.body.v1.Access.note_chain:type_name -> starling.body.v1.NoteChain
+	13, // 25: starling.body.v1.Text.quote:type_name -> starling.body.v1.Quote
+	14, // 26: starling.body.v1.Text.attachments:type_name -> starling.body.v1.Attachment
+	16, // 27: starling.body.v1.Text.link_preview:type_name -> starling.body.v1.LinkPreview
+	11, // 28: starling.body.v1.Text.poll:type_name -> starling.body.v1.Poll
+	12, // 29: starling.body.v1.Poll.result:type_name -> starling.body.v1.Vote
+	14, // 30: starling.body.v1.Voice.audio:type_name -> starling.body.v1.Attachment
+	14, // 31: starling.body.v1.LinkPreview.image:type_name -> starling.body.v1.Attachment
+	10, // 32: starling.body.v1.Edit.text:type_name -> starling.body.v1.Text
+	24, // 33: starling.body.v1.Deletion.messages:type_name -> starling.body.v1.MessageRef
+	24, // 34: starling.body.v1.Pin.message:type_name -> starling.body.v1.MessageRef
+	0,  // 35: starling.body.v1.Notice.kind:type_name -> starling.body.v1.Notice.Kind
+	37, // 36: starling.body.v1.Notice.call:type_name -> starling.body.v1.CallRecord
+	35, // 37: starling.body.v1.Notice.signal:type_name -> starling.body.v1.CallSignal
+	24, // 38: starling.body.v1.Removal.messages:type_name -> starling.body.v1.MessageRef
+	24, // 39: starling.body.v1.Played.messages:type_name -> starling.body.v1.MessageRef
+	1,  // 40: starling.body.v1.Receipt.kind:type_name -> starling.body.v1.Receipt.Kind
+	2,  // 41: starling.body.v1.Timer.mode:type_name -> starling.body.v1.Timer.Mode
+	14, // 42: starling.body.v1.Profile.picture:type_name -> starling.body.v1.Attachment
+	29, // 43: starling.body.v1.Profile.members:type_name -> starling.body.v1.MemberName
+	34, // 44: starling.body.v1.GroupReturn.pins:type_name -> starling.body.v1.PassedPin
+	24, // 45: starling.body.v1.PassedPin.message:type_name -> starling.body.v1.MessageRef
+	10, // 46: starling.body.v1.PassedPin.text:type_name -> starling.body.v1.Text
+	3,  // 47: starling.body.v1.CallSignal.kind:type_name -> starling.body.v1.CallSignal.Kind
+	36, // 48: starling.body.v1.CallSignal.media:type_name -> starling.body.v1.CallMedia
+	37, // 49: starling.body.v1.CallSignal.record:type_name -> starling.body.v1.CallRecord
+	4,  // 50: starling.body.v1.CallRecord.outcome:type_name -> starling.body.v1.CallRecord.Outcome
+	5,  // 51: starling.body.v1.MediaNotice.kind:type_name -> starling.body.v1.MediaNotice.Kind
+	52, // [52:52] is the sub-list for method output_type
+	52, // [52:52] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_starling_body_v1_body_proto_init() }
@@ -3637,7 +3837,7 @@ func file_starling_body_v1_body_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_starling_body_v1_body_proto_rawDesc), len(file_starling_body_v1_body_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   33,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
