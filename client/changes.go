@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/rand"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -121,6 +122,7 @@ func (h MessageHandle) edit(ctx context.Context, text string, mentions func(*bod
 			return nil, fault.New(fault.Invalid, "edit "+m.ID.Short(), "a poll cannot be edited")
 		}
 		old.Text, old.Mentions = text, content.MentionBytes(mentions(old))
+		old.MentionsAll = old.GetMentionsAll() && strings.Contains(strings.ToLower(text), "@all")
 		if !content.ValidLink(old.GetLinkPreview(), text) { // the edit has withdrawn the address
 			old.LinkPreview = nil
 		}

@@ -231,7 +231,7 @@ func makeClient(cfg Config, p *profile.Profile, id ident.AccountID, keys *core.K
 	c.devices = devices.New(k, p, c.people, c.in, c.groups, c.histories, c.backups, c.docs)
 	c.names = usernames.New(k, c.people, c.in, c.docs)
 	c.calls = calls.New(k, c.people, c.convs, c.groups, route.dial, route.dialUDP)
-	c.push = push.New(k, c.people, c.groups, c.in.Sync)
+	c.push = push.New(k, c.people, c.convs, c.groups, c.in.Sync)
 	c.jobs = k.NewRunner(c.jobTable())
 	c.wire()
 	c.calls.ManualRinging = cfg.ManualRinging

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"time"
 
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -60,15 +59,6 @@ func (h ConversationHandle) Unarchive(ctx context.Context) error {
 	return h.set(ctx, devicesync.ConvArchived, devicesync.Bool(false))
 }
 
-// Mute suppresses the conversation's notifications until a time, at most Forever. The zero time unmutes it.
-func (h ConversationHandle) Mute(ctx context.Context, until time.Time) error {
-	ms := uint64(0)
-	if !until.IsZero() {
-		ms = uint64(min(max(until.UnixMilli(), 0), forever))
-	}
-	return h.set(ctx, devicesync.ConvMuted, devicesync.Uint(ms))
-}
-
 // MarkUnread marks the conversation as unread until it is next read.
 func (h ConversationHandle) MarkUnread(ctx context.Context) error {
 	return h.set(ctx, devicesync.ConvUnread, devicesync.Bool(true))
@@ -110,7 +100,7 @@ func (h ConversationHandle) set(ctx context.Context, f devicesync.Field, value [
 }
 
 // MarkRead marks the conversation as read on all devices and returns how many messages were unread. It sends
-// a read receipt if the peer is an approved contact and receipts are on; groups have none.
+// a read receipt to each author who is an approved contact, if receipts are on. For groups, see [MessageHandle.Readers].
 func (h ConversationHandle) MarkRead(ctx context.Context) (n int, err error) {
 	return h.markRead(ctx, nil)
 }
@@ -151,8 +141,8 @@ func (h ConversationHandle) markRead(ctx context.Context, last *Ref) (n int, err
 			}
 			upTo = min(upTo, m.MailboxSeq)
 		}
-		ids := tx.UnreadIDs(conversation, c.convs.ReadUpTo(tx, conversation), upTo)
-		n = len(ids)
+		read := tx.Unread(conversation, c.convs.ReadUpTo(tx, conversation), upTo)
+		n = len(read)
 		if err := c.core.Docs(tx).Raise(devicesync.ConvReadUpTo, subject, uint64(upTo)); err != nil {
 			return err
 		}
@@ -170,24 +160,29 @@ func (h ConversationHandle) markRead(ctx context.Context, last *Ref) (n int, err
 		if err := c.convs.Read(tx, fx, conversation, upTo); err != nil {
 			return err
 		}
-		if n > 0 {
-			c.push.NoteRead(tx, peer, upTo)
+		if n == 0 {
+			return nil
 		}
-		id, direct := peer.(ident.AccountID)
-		if !direct {
-			return nil // groups have no read receipts
-		}
-		p, err := c.people.Get(tx, id)
-		if err != nil || !p.Approved || c.people.Blocked(tx, id) || c.people.Contested(tx, &p.Peer) ||
-			!c.core.Setting(tx, devicesync.SettingReceipts) || c.core.Quiet(tx) {
-			return err
-		}
-		if n > 0 {
-			fx.Kick(id)
-		}
-		return c.convs.QueueReceipts(tx, id, bodyv1.Receipt_KIND_READ, ids, now)
+		c.push.NoteRead(tx, peer, upTo)
+		return c.sendReadReceipts(tx, fx, peer, read, now)
 	})
 	return n, err
+}
+
+func (c *Client) sendReadReceipts(tx *store.Tx, fx *core.Effects, peer ident.Peer, read []store.Unread, now unixms.Time) error {
+	id, direct := peer.(ident.AccountID)
+	if !direct {
+		return c.sendGroupReceipts(tx, fx, ident.GroupID(peer.Key()), read, now)
+	}
+	if !c.sendsReceiptsTo(tx, id) {
+		return tx.Err()
+	}
+	var ids []ident.MessageID
+	for _, m := range read {
+		ids = append(ids, m.ID)
+	}
+	fx.Kick(id)
+	return c.convs.QueueReceipts(tx, id, bodyv1.Receipt_KIND_READ, ids, now)
 }
 
 // Clear removes the conversation's current messages from all devices of this account. Queued messages are not

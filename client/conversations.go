@@ -30,7 +30,7 @@ type Conversation struct {
 	Type       string // "direct", "group" or "self"
 	Name       string
 	Unread     int
-	Mentions   int  // unread messages that name this account; they count in a muted conversation, too
+	Mentions   int  // unread messages with Message.ConcernsMe; they count in a muted conversation, too
 	Marked     bool // marked unread by the user
 	LastAt     time.Time
 	LastText   string
@@ -40,6 +40,7 @@ type Conversation struct {
 	Archived   bool
 	Hidden     bool
 	MutedUntil time.Time
+	MuteScope  MuteScope
 	StartedAt  time.Time
 	Timer      Timer
 	Draft      string
@@ -169,12 +170,12 @@ func (c *Client) conversationOf(tx *store.Tx, peer ident.Peer) (Conversation, bo
 
 func (c *Client) conversation(tx *store.Tx, r store.ConversationRow) Conversation {
 	subject := conv.SubjectOf(r.ID)
+	muted, scope := c.convs.Mute(tx, subject)
 	out := Conversation{ID: r.ID, Type: "direct", Unread: r.Unread, Mentions: r.Mentions,
 		LastAt: r.Last.Placed.Time(), LastText: c.convs.TextOf(tx, &r.Last), Request: r.Last.Request,
 		Pinned: c.core.IsTrue(tx, devicesync.ConvPinned,
 			subject), Archived: c.core.IsTrue(tx, devicesync.ConvArchived, subject),
-		Marked: c.core.IsTrue(tx, devicesync.ConvUnread,
-			subject), MutedUntil: c.core.Millis(tx, devicesync.ConvMuted, subject).Time(),
+		Marked: c.core.IsTrue(tx, devicesync.ConvUnread, subject), MutedUntil: muted.Time(), MuteScope: MuteScope(scope),
 		StartedAt: c.core.Millis(tx, devicesync.ConvStartedAt, subject).Time()}
 	if b, ok := c.core.Docs(tx).Get(devicesync.ConvHidden, subject); ok {
 		if h, ok := devicesync.UnpackHidden(b); ok {

@@ -70,7 +70,7 @@ func (c *Client) invent(tx *store.Tx, group ident.GroupID, p *Past) error {
 	at := unixms.Of(p.At)
 	m := store.Message{ID: p.Ref.ID, Sender: p.Author, Conversation: group.String(), Mine: p.Author == c.core.Me,
 		Text: p.Text, Body: body, ReplyTo: p.ReplyTo, SentAt: at, StoredAt: at, ReceivedAt: at, HandedOut: true,
-		MailboxSeq: behind.MailboxSeq, Mentioned: content.Mentions(text, c.core.Me)}
+		MailboxSeq: behind.MailboxSeq, Mentioned: content.Concerns(text, behind.Conversation, c.core.Me)}
 	if m.Mine {
 		m.State = store.StateStored
 	}

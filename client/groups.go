@@ -104,7 +104,10 @@ type Group struct {
 }
 
 // CanPost reports whether AdminsOnly lets this account post. It does not consider Status.
-func (g Group) CanPost() bool { return !g.AdminsOnly || g.Role == RoleAdmin || g.Role == RoleModerator }
+func (g Group) CanPost() bool { return !g.AdminsOnly || g.Moderates() }
+
+// Moderates reports whether this account is a moderator or an admin.
+func (g Group) Moderates() bool { return g.Role == RoleAdmin || g.Role == RoleModerator }
 
 // GroupStranding describes a group that has yet to move from a lost cluster.
 type GroupStranding struct {

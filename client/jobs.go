@@ -76,6 +76,8 @@ func (c *Client) keyJobs(lost, repair *jobs.Job) []*jobs.Job {
 	return []*jobs.Job{
 		warning,
 		erasure,
+		{Name: "erase keys of previews", Needs: online, Before: atExit,
+			Due: jobs.If(c.people.ChainErasureDue), Run: c.people.EraseChainKeys},
 		{Name: "report to the other devices", Needs: online, Before: atExit,
 			Due: jobs.If(c.devices.PresenceDue), Run: c.devices.ReportPresence},
 		{Name: "change the account's keys", Needs: online, Before: atExit, After: []*jobs.Job{lost, repair, warning},
@@ -89,8 +91,8 @@ func (c *Client) keyJobs(lost, repair *jobs.Job) []*jobs.Job {
 		{Name: "look for a contest", Needs: online, Before: atExit, Hourly: true,
 			Due: jobs.If(c.devices.MayBeContested), Run: c.devices.CheckOwnContest},
 		// An excluded device can write to a contact until that is told.
-		{Name: "tell contacts of a recovery", Needs: online, Before: atExit,
-			Due: jobs.If(devices.HasUntold), Run: c.announceRecovery},
+		{Name: "greet contacts", Needs: online, Before: atExit,
+			Due: jobs.If(devices.HasUntold), Run: c.greetContacts},
 		{Name: "make room in the mailbox", Needs: online, Before: atExit, After: []*jobs.Job{erasure},
 			Due: jobs.If(c.devices.QuotaDue), Run: c.devices.CheckQuota},
 		{Name: "drop tombstones", Needs: online, Before: atExit, Hourly: true, After: []*jobs.Job{erasure},
@@ -176,6 +178,9 @@ func (c *Client) groupJobs() []*jobs.Job {
 			Due: jobs.If(c.push.Due), Run: c.push.Register, Watch: changes, Pace: push.Pace},
 		{Name: "change notifications", Needs: online, Before: atExit,
 			Due: jobs.If(c.push.ChangedSinceFailure), Run: c.push.Register, Watch: changes[:1], Pace: push.Pace},
+		{Name: "replace keys of previews", Needs: online, Before: atExit,
+			Due: jobs.If(c.push.ChainsDue), Run: c.renewChains, Watch: []jobs.Signal{c.core.Moved.Watch, c.core.DirectoryFetched},
+			Pace: push.Pace},
 	}
 }
 

@@ -83,8 +83,13 @@ type Message struct {
 	Disappears  bool      // it has a timer, which may not have started
 	HandedOut   bool      // see MessageHandle.MarkHandedOut
 	Mentions    []ident.AccountID
-	MentionsMe  bool
+	MentionsMe  bool // Mentions has this account
+	MentionsAll bool // a moderator or an admin has mentioned every member
+	ConcernsMe  bool // it mentions this account by name or, in a group, mentions everybody or answers one of its messages
 	Automatic   bool // the sender marked it as a reply written by a program
+	// PassedOnBy is set for a pinned message that predates the account's history in a group. That admin has sent it, and nothing
+	// else shows that From wrote it.
+	PassedOnBy *ident.AccountID
 	// Folded is set if its author wrote or edited it while only admins could post: see Group.AdminsOnly. Show it only on request. It is
 	// neither unread nor a mention, is not handed out, and arrives as an EventUpdate.
 	Folded bool
@@ -200,13 +205,16 @@ func (c *Client) messageFrom(tx *store.Tx, r store.Message, from people.Shown) M
 		ReceivedAt: r.ReceivedAt.Time(), Edited: r.Edited,
 		Deleted: r.Deleted, ReplyTo: r.ReplyTo, State: State(r.State), Cause: causeOf(&r),
 		ExpiresAt: r.ExpiresAt.Time(), Disappears: r.ExpiresAt != 0 || r.ExpireAfter != 0,
-		HandedOut: r.HandedOut, MentionsMe: r.Mentioned && !r.Folded, Folded: r.Folded,
+		HandedOut: r.HandedOut, ConcernsMe: r.Mentioned && !r.Folded && !r.Mine, Folded: r.Folded,
 		IDReused: tx.IDReused(&r), QueuedElsewhere: queuedElsewhere(tx, &r)}
 	if !r.Mine {
 		m.StoredAt = r.StoredAt.Time()
 	}
 	if r.Deleted {
 		return m
+	}
+	if admin, ok := conv.PassedOnBy(tx, &r); ok {
+		m.PassedOnBy = &admin
 	}
 	tx.Reactions(r.ID, r.Sender, r.Conversation, func(sender ident.AccountID, emoji string) {
 		if content.IsEmoji(emoji) {
@@ -232,17 +240,19 @@ func (c *Client) addBody(tx *store.Tx, m *Message, r *store.Message) {
 		m.Attachments[i].InBackup = !a.Downloaded && c.backups.HasFile(tx, a.file)
 	}
 	m.ReplyToAuthor = content.ReplyToAuthor(body)
+	m.Mentions = content.Mentioned(content.TextOf(body))
+	m.MentionsMe = r.Mentioned && !r.Folded && slices.Contains(m.Mentions, c.core.Me)
+	m.MentionsAll = content.TextOf(body).GetMentionsAll() && (r.Mentioned || r.Mine)
 	m.Played = !m.Mine && slices.ContainsFunc(m.Attachments, func(a Attachment) bool { return len(a.Waveform) > 0 }) &&
 		tx.Played(m.ID, m.From)
-	m.Poll = pollOf(tx, r, textOf(body))
+	m.Poll = pollOf(tx, r, content.TextOf(body))
 	if m.Poll != nil && m.Poll.Closed {
 		m.Edited = false // the edit is the closing
 	}
 	switch k := body.GetKind().(type) {
 	case *bodyv1.Body_Text:
-		m.Mentions, m.Link, m.Automatic = content.Mentioned(k.Text), linkOf(k.Text), k.Text.GetAutomatic()
+		m.Link, m.Automatic = linkOf(k.Text), k.Text.GetAutomatic()
 	case *bodyv1.Body_Edit:
-		m.Mentions = content.Mentioned(k.Edit.GetText())
 	case *bodyv1.Body_Notice:
 		n := conv.NoticeOf(k.Notice)
 		m.Notice = &Notice{Kind: NoticeKind(n.Kind), By: n.By, Members: n.Members, Text: n.Text, Call: n.Call,

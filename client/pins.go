@@ -2,7 +2,9 @@ package client
 
 import (
 	"context"
+	"slices"
 
+	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
@@ -59,4 +61,32 @@ func (h ConversationHandle) Pinned(ctx context.Context) (out []Message, err erro
 		return tx.Err()
 	})
 	return out, err
+}
+
+// Latecomers returns the members who joined a message's group after it was written. They see it only if they were given history,
+// or an admin's link has passed it on: see [Message.PassedOnBy].
+func (h MessageHandle) Latecomers(ctx context.Context) (late []ident.AccountID, err error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	c := h.c
+	err = c.core.View(func(tx *store.Tx) error {
+		m, _ := tx.MessageOf(h.ref.Author, h.ref.ID)
+		group, notGroup := ident.ParseGroupID(m.Conversation)
+		if notGroup != nil || m.MailboxSeq == 0 {
+			return tx.Err()
+		}
+		joined := map[ident.AccountID]bool{}
+		for _, raw := range tx.NoticesAfter(m.Conversation, m.MailboxSeq) {
+			body, _ := content.DecodeBody(raw)
+			if kind := body.GetNotice().GetKind(); kind == bodyv1.Notice_KIND_ADDED || kind == bodyv1.Notice_KIND_JOINED {
+				for _, id := range conv.NoticeOf(body.GetNotice()).Members {
+					joined[id] = id != c.core.Me && id != m.Sender
+				}
+			}
+		}
+		late = slices.DeleteFunc(c.groups.Members(tx, c.groups.Newest(tx, group)), func(id ident.AccountID) bool { return !joined[id] })
+		return tx.Err()
+	})
+	return late, err
 }

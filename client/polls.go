@@ -2,7 +2,6 @@ package client
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -92,7 +91,7 @@ func (h MessageHandle) Vote(ctx context.Context, options ...int) (Message, error
 			return nil, fault.New(fault.Invalid, op, "the poll allows only one answer")
 		}
 		vote := &bodyv1.Reaction{MessageId: m.ID[:], Author: m.Sender[:], Remove: true,
-			Emoji: content.VoteEmoji(textOf(body).GetPoll(), choices)}
+			Emoji: content.VoteEmoji(content.TextOf(body).GetPoll(), choices)}
 		return &bodyv1.Body{Kind: &bodyv1.Body_Reaction{Reaction: vote}}, nil
 	})
 }
@@ -120,7 +119,7 @@ func (h MessageHandle) ClosePoll(ctx context.Context) (Message, error) {
 		if len(votes) > content.MaxPollVoters {
 			return nil, fault.New(fault.Invalid, op, "%d voters, want at most %d", len(votes), content.MaxPollVoters)
 		}
-		text := textOf(body)
+		text := content.TextOf(body)
 		text.Poll.Closed = true
 		text.Poll.Result = votes
 		text, err = content.Fit(text)
@@ -187,19 +186,16 @@ func encodePoll(m *Outgoing) error {
 	return nil
 }
 
-// textOf returns the text of a message or an edit, or nil.
-func textOf(body *bodyv1.Body) *bodyv1.Text { return cmp.Or(body.GetText(), body.GetEdit().GetText()) }
-
 // openPoll returns the poll and the body of m, and fails unless m is an open poll.
 func openPoll(op string, m *store.Message) (content.Poll, *bodyv1.Body, error) {
 	body, valid := content.DecodeBody(m.Body)
-	p, isPoll := content.PollOf(textOf(body))
+	p, isPoll := content.PollOf(content.TextOf(body))
 	switch {
 	case m.Deleted:
 		return p, nil, fault.New(fault.Invalid, op, "the message was deleted").Because(reason.MessageGone)
 	case !valid || !isPoll:
 		return p, nil, fault.New(fault.Invalid, op, "the message is not a poll")
-	case textOf(body).GetPoll().GetClosed():
+	case content.TextOf(body).GetPoll().GetClosed():
 		return p, nil, fault.New(fault.Invalid, op, "the poll is closed").Because(reason.PollClosed)
 	}
 	return p, body, nil

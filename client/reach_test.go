@@ -50,7 +50,12 @@ func reachOf[T dayCopy[T]](days []T, from, to int) (back, forward int) {
 	return back, forward
 }
 
-func inDays(n int) string { return fmt.Sprintf("%d days", n) }
+func inDays(n int) string {
+	if n == 1 {
+		return "1 day"
+	}
+	return fmt.Sprintf("%d days", n)
+}
 
 // inDaysOr is inDays, but returns unbounded if n reaches the end of the test.
 func inDaysOr(n, end int, unbounded string) string {

@@ -194,6 +194,7 @@ func outgoingOf(m *store.Message) (out Outgoing, err error) {
 	}
 	out.Mentions, out.files, out.Link = content.Mentioned(text), text.GetAttachments(), linkOf(text)
 	out.Automatic = text.GetAutomatic()
+	out.MentionAll = text.GetMentionsAll()
 	out.poll = text.GetPoll()
 	return out, nil
 }

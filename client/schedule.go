@@ -195,7 +195,7 @@ func (c *Client) findFiles(tx *store.Tx, s *Scheduled) {
 // preview's picture, which is stored in a separate field.
 func (s *Scheduled) encode() ([]byte, error) {
 	text := &bodyv1.Text{Text: s.out.Text, Mentions: content.MentionBytes(s.out.Mentions),
-		Automatic: s.out.Automatic, Poll: s.out.poll}
+		MentionsAll: s.out.MentionAll, Automatic: s.out.Automatic, Poll: s.out.poll}
 	if l := s.out.Link; l != nil {
 		text.LinkPreview = (&Link{URL: l.URL, Title: l.Title, About: l.About}).body()
 	}

@@ -34,8 +34,10 @@ type Outgoing struct {
 	// ReplyToAuthor is the author of the message in ReplyTo. If nil, the first message with that ID is meant.
 	ReplyToAuthor *ident.AccountID
 
-	// Mentions lists at most MaxMentions accounts, which are notified even if they muted the conversation.
+	// Mentions lists at most MaxMentions accounts, which are notified even if they muted the conversation: see MuteScope.
 	Mentions []ident.AccountID
+	// MentionAll mentions every member of a group. It has an effect only if the sender is a moderator or an admin.
+	MentionAll bool
 
 	Files   []File       // uploaded before the message is sent
 	Forward []Attachment // files of other messages, uploaded anew; at most MaxFiles in all, whose previews are shrunk to fit
@@ -161,7 +163,7 @@ func (c *Client) checkOutgoing(peer ident.Peer, m *Outgoing) error {
 func (c *Client) queue(tx *store.Tx, fx *core.Effects, to ident.Peer, m Outgoing) (sent Sent, err error) {
 	if id, ok := to.(ident.GroupID); ok {
 		s, err := c.groups.Queue(tx, fx, id, conv.Outgoing{ID: m.ID, Text: m.Text, ReplyTo: m.ReplyTo,
-			Expire: (*conv.Timer)(m.Expire), Mentions: m.Mentions, Files: m.files,
+			Expire: (*conv.Timer)(m.Expire), Mentions: m.Mentions, MentionAll: m.MentionAll, Files: m.files,
 			Link: m.Link.body(), ReplyToAuthor: m.ReplyToAuthor, Automatic: m.Automatic, Poll: m.poll})
 		return Sent(s), err
 	}

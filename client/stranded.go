@@ -55,9 +55,9 @@ func (h ContactHandle) ResendStranded(ctx context.Context) (sent []Sent, err err
 	return sent, failed
 }
 
-// announceRecovery tells the contacts that this device has recovered the account, so that they can resend.
-func (c *Client) announceRecovery(ctx context.Context) error {
-	return c.devices.AnnounceRecovery(ctx, func(tx *store.Tx, p *people.Person, now unixms.Time) error {
+// greetContacts sends the scheduled greetings. After a recovery they let the contacts resend.
+func (c *Client) greetContacts(ctx context.Context) error {
+	return c.devices.Greet(ctx, func(tx *store.Tx, p *people.Person, now unixms.Time) error {
 		// The contact may have been recovered while this account had no device to notice it.
 		if p.Certs.First().Kind == account.CertRecover {
 			c.convs.RepeatDeletionsTo(tx, p.Account)

@@ -46,7 +46,7 @@ func (c *Client) sentBefore(tx *store.Tx, peer ident.Peer, m *Outgoing) (Sent, e
 		return Sent{}, err
 	}
 	body, _ := content.DecodeBody(old.Body)
-	first := Outgoing{Text: old.Text, files: content.Attachments(body), poll: textOf(body).GetPoll()}
+	first := Outgoing{Text: old.Text, files: content.Attachments(body), poll: content.TextOf(body).GetPoll()}
 	err = c.checkRepeats(tx, peer, m, oldPeer, &first)
 	if errors.Is(err, errOtherContent) && (old.Edited || old.Deleted) {
 		err = errUsedID(m.ID, ErrChangedSince)

@@ -9,12 +9,13 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/pushwire"
 	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // WebPushHandle controls the Web Push notifications of this device, which runs in a browser. They tell it of messages
-// and calls that it has not fetched, and have no content. Whichever device of the account is running keeps the
+// and calls that it has not fetched. Only this device can find out their senders and previews. Whichever device of the account is running keeps the
 // registrations in step with groups, mutes and blocks.
 type WebPushHandle struct{ c *Client }
 
@@ -103,7 +104,7 @@ func (h WebPushHandle) Expired(ctx context.Context) (bool, error) {
 }
 
 // A WebPushLegend lets a service worker find the conversations of a push message, whose payload docs/internals/formats
-// describes. It has no key that decrypts anything.
+// describes. It has no key that decrypts anything; see also [WebPushCard].
 type WebPushLegend struct {
 	Mailboxes []WebPushMailbox
 	// TagKeys recognize the marks in the account's own mailbox, by conversation. That of a group marks a request to
@@ -116,6 +117,10 @@ type WebPushMailbox struct {
 	Scope   []byte
 	Group   string // its conversation; "" for the account's own mailbox
 	Fetched uint64 // marks up to this number are of messages that the device has
+	Version string // changes whenever its card may
+	Members []ident.AccountID
+
+	peer ident.PeerKey
 }
 
 // Legend returns the current legend, which is empty while notifications are off.
@@ -127,7 +132,8 @@ func (h WebPushHandle) Legend(ctx context.Context) (WebPushLegend, error) {
 	legend := WebPushLegend{TagKeys: map[string][]byte{}}
 	for _, m := range found.Mailboxes {
 		legend.Mailboxes = append(legend.Mailboxes,
-			WebPushMailbox{Scope: m.Scope.Short(), Group: m.Group, Fetched: uint64(m.Cursor)})
+			WebPushMailbox{Scope: m.Scope.Short(), Group: m.Group, Fetched: uint64(m.Cursor), Version: m.Version,
+				Members: m.Members, peer: m.Peer})
 	}
 	slices.SortFunc(legend.Mailboxes, func(a, b WebPushMailbox) int { return strings.Compare(a.Group, b.Group) })
 	for id, key := range found.Senders {

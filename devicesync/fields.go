@@ -76,6 +76,7 @@ var (
 	ConvReadAt     = Field{Conversations, 11, Highest} // when it was read last, Unix milliseconds
 	// when it was cleared last, Unix milliseconds; if absent, ConvClearedAt
 	ConvClearedWhen = Field{Conversations, 12, Highest}
+	ConvMuteScope   = Field{Conversations, 13, Latest} // the value of ConvMuted that it is for, and one byte
 
 	GroupStanding = Field{Groups, 1, Latest} // Standing.Pack
 	GroupName     = Field{Groups, 2, Latest}
@@ -103,6 +104,7 @@ var (
 	GroupRolesDeclined = Field{Groups, 22, Highest}
 	GroupRevived       = Field{Groups, 23, Set} // account IDs whose removal a device has seen, and the cluster has lost
 	GroupCensus        = Field{Groups, 24, Set} // the parts of the census of a stranded group whose only admin the account is
+	GroupPinLinks      = Field{Groups, 25, Set} // serial and end of each of the account's links that pass on the pinned messages
 
 	// the account's state of its own username, encoded by package client
 	NameHolding = Field{Names, 1, Latest}

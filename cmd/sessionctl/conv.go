@@ -69,6 +69,7 @@ func (a *app) convMuteCommand() *cobra.Command {
 	c := bind(a, a.peerCommand("mute PEER [--for D]", "conv mute bob --for 8h", "conv mute bob --off"),
 		(*service.Service).Mute, withArgs(&r, &r.Peer), writeSummary)
 	c.Flags().StringVar(&r.For, "for", "", "mute for `D`, such as 90m, 8h or 2d (default until unmuted)")
+	c.Flags().BoolVar(&r.Mentions, "mentions", false, "also mute mentions, and replies to your messages")
 	c.Flags().BoolVar(&r.Off, "off", false, "unmute")
 	return c
 }

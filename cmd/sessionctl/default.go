@@ -74,7 +74,7 @@ func unreadSummary(list []client.Conversation, requests int, now time.Time) stri
 	var where []string
 	total := 0
 	for _, v := range list {
-		if v.Unread == 0 || v.MutedUntil.After(now) && v.Mentions == 0 || v.Request {
+		if v.Alerts(now) == 0 || v.Request {
 			continue
 		}
 		total += v.Unread

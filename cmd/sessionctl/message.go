@@ -55,6 +55,7 @@ func (a *app) messageCommand() *cobra.Command {
 			a.writeMessage(w, st, d.Message)
 			fmt.Fprintln(w)
 			view.WriteDetails(w, d.Message, d.Receipt, a.zone)
+			view.WriteReaders(w, d.Readers, d.Names, a.zone)
 		}))
 	return c
 }

@@ -93,6 +93,7 @@ func sendFlags(c *cobra.Command, o *sessionapi.SendOptions) {
 	f.StringVar(&o.Expire, "expire", "", "delete the message after `D`, such as 1h or 1h:read; off keeps it")
 	f.BoolVar(&o.Automatic, "automatic", false, "mark it as a bot's reply, which bots do not answer")
 	f.StringArrayVar(&o.Mention, "mention", nil, "the `MEMBER` that an @name means if several have that name; can be repeated")
+	f.BoolVar(&o.MentionAll, "mention-all", false, "mention every member of the group, which admins and moderators can")
 	deliveryFlags(c, &o.ID, &o.Wait)
 }
 

@@ -154,6 +154,10 @@ const (
 const (
 	DevicesAwaited     ID = "devices-awaited"
 	GroupsExposed      ID = "groups-exposed"
+	PinAfterJoins      ID = "pin-after-joins"
+	PinDisappears      ID = "pin-disappears"
+	PinForNewcomers    ID = "pin-for-newcomers"
+	MentionAllDenied   ID = "mention-all-denied"
 	MentionAmbiguous   ID = "mention-ambiguous"
 	HistoryFailed      ID = "history-failed"
 	HistoryContinues   ID = "history-continues"

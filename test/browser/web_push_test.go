@@ -162,7 +162,7 @@ func (f *pushPhone) displays(count int, cause func()) {
 func (f *pushPhone) shows(want ...string) {
 	f.t.Helper()
 	const all = `navigator.serviceWorker.ready.then((r) => r.getNotifications())
-		.then((all) => all.map((n) => n.title + ': ' + n.body).sort())`
+		.then((all) => all.map((n) => n.title + ': ' + n.body.replace(/[\u2068\u2069]/g, '')).sort())`
 	var got []string
 	if !poll(func() bool {
 		got = eval[[]string](f.outside, all)
@@ -182,6 +182,24 @@ func (f *pushPhone) knows(text string, want bool) {
 	f.t.Helper()
 	if !poll(func() bool { return strings.Contains(f.stored("legend"), text) == want }) {
 		f.t.Fatalf("got the legend %s, want %q in it: %t", f.stored("legend"), text, want)
+	}
+}
+
+// hasCards waits until the service worker has the keys of a number of chats. For none, it must have no card at all.
+func (f *pushPhone) hasCards(want int) {
+	f.t.Helper()
+	const all = `caches.open('notifications').then(async (cache) => Promise.all((await cache.keys())
+		.filter((r) => r.url.includes('/card/')).map(async (r) => Object.keys((await (await cache.match(r)).json()).keys).length)))`
+	var got []int
+	if !poll(func() bool {
+		got = eval[[]int](f.outside, all)
+		sum := 0
+		for _, n := range got {
+			sum += n
+		}
+		return sum == want && (want > 0 || len(got) == 0)
+	}) {
+		f.t.Fatalf("got cards with the keys of %v chats, want %d in all", got, want)
 	}
 }
 
@@ -315,31 +333,37 @@ func TestClosedAppNamesEachChatAndOpensIt(t *testing.T) {
 	if legend := f.stored("legend"); strings.Contains(legend, bob.id[2:]) {
 		t.Errorf("the legend has an account's ID: %s", legend)
 	}
+	f.hasCards(3) // the keys of two contacts and of the group
+	p.settle()
 	f.closeApp(p)
 
+	const carols = "Carol: Dinner is ready"
 	bob.run("send", "Alice", "Are you asleep?")
-	f.deliver("Bob: New message")
+	f.deliver("Bob: Are you asleep?")
 	f.inWorker(`navigator.setAppBadge = async (count) => self.badge = count, ''`)
 	carol.run("send", "Alice", "Dinner is ready")
-	f.deliver("Bob: New message", "Carol: New message")
+	f.deliver("Bob: Are you asleep?", carols)
 	bob.run("send", "Alice", "Wake up")
 	repeated := string(next(f.outside, "push message", f.messages).Payload)
-	for range 2 {
-		f.push(repeated, "Bob: 2 new messages", "Carol: New message")
-	}
+	f.push(repeated, "Bob: Wake up\n2 new messages", carols)
+	const bobs = "Bob: 2 new messages"
+	f.push(repeated, bobs, carols) // a node cannot show a text again
 	bob.run("send", "Walkers", "Who is coming?")
-	f.deliver("Bob: 2 new messages", "Carol: New message", "Walkers: New message")
+	f.deliver(bobs, carols, "Walkers: Bob: Who is coming?")
 	if got := f.inWorker(`String(self.badge)`); got != "4" {
 		t.Errorf("got the badge %s, want 4", got)
 	}
 	scope := eval[string](f.outside, "("+f.stored("legend")+").mailboxes.find((m) => m.chat).scope")
-	f.push(fmt.Sprintf(`{"kind":"message","scope":%q,"marks":[[1,""]]}`, scope),
-		"Bob: 2 new messages", "Carol: New message", "Walkers: Somebody has asked to join")
-	bob.run("send", "Walkers", "Anyone?")
-	f.deliver("Bob: 2 new messages", "Carol: New message", "Walkers: 2 new messages")
+	f.push(fmt.Sprintf(`{"kind":"message","scope":%q,"marks":[[1,""]]}`, scope), bobs, carols, "Walkers: Somebody has asked to join")
+	bob.run("send", "Walkers", "--expire", "1h", "Anyone?")
+	const walkers = "Walkers: Bob: New message\n2 new messages"
+	f.deliver(bobs, carols, walkers)
 	for i, payload := range []string{`{"kind":"message"}`, `{"marks":7}`, `<b>`} { // from an older node, and malformed
 		body := []string{"New message", "2 new messages", "3 new messages"}[i]
-		f.push(payload, "Bob: 2 new messages", "Carol: New message", "Starling: "+body, "Walkers: 2 new messages")
+		f.push(payload, bobs, carols, "Starling: "+body, walkers)
+	}
+	if marks := f.stored("marks"); strings.Contains(marks, "note") {
+		t.Errorf("the service worker keeps notes: %s", marks)
 	}
 
 	// The app opens as on iOS, at the chat of the tap although another is newer.
@@ -349,7 +373,7 @@ func TestClosedAppNamesEachChatAndOpensIt(t *testing.T) {
 	p.awaits("Dinner is ready")
 	p.until(`document.querySelector('#head').innerText.includes('Carol')`)
 	p.until(`document.title === 'Starling (4)'`)
-	f.shows("Bob: 2 new messages", "Walkers: 2 new messages")
+	f.shows(bobs, walkers)
 	f.tapNotification("Bob")
 	p.sees("Are you asleep?", "Wake up")
 	p.until(`document.title === 'Starling (2)'`)
@@ -366,8 +390,8 @@ func TestClosedAppNamesEachChatAndOpensIt(t *testing.T) {
 		carol.run("send", "Alice", "Two")
 		bob.run("send", "Alice", "Three")
 	})
-	f.shows("Bob: 2 new messages", "Carol: New message")
-	f.push(`{"kind":"call"}`, "Bob: 2 new messages", "Carol: New message", "Starling: Incoming or missed call")
+	f.shows("Bob: Three", "Carol: Two")
+	f.push(`{"kind":"call"}`, "Bob: Three", "Carol: Two", "Starling: Incoming or missed call")
 	eval[bool](p, `delete document.hidden, document.dispatchEvent(new Event('visibilitychange'))`)
 
 	// A password takes the names out of the browser's storage.
@@ -379,6 +403,7 @@ func TestClosedAppNamesEachChatAndOpensIt(t *testing.T) {
 	p.press("Save")
 	p.sees("Password set")
 	f.knows("Bob", false)
+	f.hasCards(0)
 	if eval[bool](f.outside, `caches.has('last-list')`) {
 		t.Error("a profile with a password has a stored list of chats")
 	}

@@ -67,6 +67,7 @@ var actions = []*action{
 	operation("poll", classMessages, 4, sendPoll, anyDevice, anyPeer, newLabel, oneOf("single", "multiple")),
 	operation("free", scriptsOnly, 0, freeFiles, anyDevice, anyPeer),
 	operation("reply", classMessages, 4, sendReply, anyDevice, shownMessage, newLabel),
+	operation("mention-all", classMessages, 1, sendToAll, anyDevice, anyPeer, newLabel),
 	operation("forward", classMessages, 2, forward, anyDevice, fileMessage, anyPeer, newLabel),
 	operation("schedule", classMessages, 3, schedule, anyDevice, anyPeer, newLabel, duration("20s", "2m", "20h")),
 	operation("unschedule", classMessages, 1, unschedule, anyDevice, scheduledMessage),

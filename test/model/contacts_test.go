@@ -129,6 +129,9 @@ var marks = map[string]func(client.ConversationHandle, context.Context) error{
 	"muted": func(h client.ConversationHandle, ctx context.Context) error {
 		return h.Mute(ctx, client.Forever())
 	},
+	"silenced": func(h client.ConversationHandle, ctx context.Context) error {
+		return h.MuteWithMentions(ctx, client.Forever())
+	},
 }
 
 func markConversation(ctx context.Context, _ *model, c *call) error {

@@ -194,6 +194,9 @@ func publishLink(ctx context.Context, _ *model, c *call) error {
 	c.group.link, c.group.linkSerial, c.group.linkEnded = link.Link, link.Serial, false
 	c.group.linkMaker = c.device.account
 	c.group.linkFrom = from
+	if c.number > 0 {
+		c.group.pinPassers = append(c.group.pinPassers, c.device.account)
+	}
 	return nil
 }
 

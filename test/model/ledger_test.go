@@ -107,6 +107,7 @@ type message struct {
 	changes   []write
 	deletions []write           // of the message in one account; key is byClearing or empty
 	cleared   map[*account]bool // the account may have removed it with others
+	toAll     bool              // a moderator or an admin has mentioned everybody
 	readBy    map[*account]bool // the account has read the conversation since it was written
 	underWay  bool              // its device was running when it was queued, and so began to send it
 	withdrawn bool              // its author removed it before it was acknowledged
@@ -154,7 +155,8 @@ type group struct {
 	linkFrom   time.Time // the start of the history that the link grants
 	linkSerial uint64
 	linkMaker  *account
-	linkEnded  bool // it was revoked, or its maker has left
+	pinPassers []*account // have made a link with history
+	linkEnded  bool       // it was revoked, or its maker has left
 	members    map[*account]*membership
 	timer      time.Duration // the last one that was set
 	posting    posting

@@ -53,6 +53,12 @@ func sendText(ctx context.Context, m *model, c *call) error {
 	return m.send(ctx, m.compose(ctx, c), client.Outgoing{})
 }
 
+func sendToAll(ctx context.Context, m *model, c *call) error {
+	x := m.compose(ctx, c)
+	x.toAll = c.peer.group != nil && m.groupOn(c.device, c.peer.group).Moderates()
+	return m.send(ctx, x, client.Outgoing{MentionAll: true})
+}
+
 func sendFile(ctx context.Context, m *model, c *call) error {
 	x := m.compose(ctx, c)
 	x.file = "the file of " + x.label

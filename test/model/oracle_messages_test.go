@@ -20,7 +20,9 @@ func (o *oracle) judgeMessage(x *message) {
 			o.judgeTimer(x, d)
 			o.judgeResult(x, d)
 			o.judgeRestoredDeletion(x, d)
+			o.judgeAttention(x, d)
 		}
+		o.judgePassing(x, t, d)
 	}
 	for _, a := range o.accounts {
 		o.judgeArrival(x, t, a)

@@ -41,8 +41,9 @@ type view struct {
 	out      error // why the device is no longer in its account
 	facts    map[string]string
 	messages map[*message]*shown
-	order    map[string][]*message // by conversation, with duplicates
-	unknown  []string              // texts that nobody sent
+	passed   map[*message]client.AccountID // pinned messages that an admin has passed on, which are not in messages
+	order    map[string][]*message         // by conversation, with duplicates
+	unknown  []string                      // texts that nobody sent
 	groups   map[*group]client.Group
 	lastAt   map[string]time.Time // of the newest message or notice, by conversation
 	claimed  map[string]time.Time // arrival of the newest unverified message, by claimed sender
@@ -58,6 +59,8 @@ type shown struct {
 	files      []client.Attachment
 	disappears bool
 	folded     bool
+	toAll      bool
+	readers    []client.Reader
 	doubted    bool // it is a direct message that is marked as unverified
 }
 
@@ -103,6 +106,7 @@ func (m *model) observe(d *device) *view {
 		facts:    map[string]string{},
 		messages: map[*message]*shown{},
 		order:    map[string][]*message{},
+		passed:   map[*message]client.AccountID{},
 		groups:   map[*group]client.Group{},
 		lastAt:   map[string]time.Time{},
 		claimed:  m.unverifiedRequests(d),
@@ -162,6 +166,7 @@ func (m *model) observeConversations(d *device, v *view) {
 		setFact(v.facts, "hidden "+name, flag(row.Hidden))
 		setFact(v.facts, "marked "+name, flag(row.Marked))
 		setFact(v.facts, "muted "+name, flag(!row.MutedUntil.IsZero()))
+		setFact(v.facts, "silenced "+name, flag(row.MuteScope == client.MuteMentionsToo))
 		unread[name] += row.Unread
 		if unread[name] > 0 {
 			v.facts[factUnread+name] = fmt.Sprint(unread[name])
@@ -170,15 +175,18 @@ func (m *model) observeConversations(d *device, v *view) {
 			setFact(v.facts, "timer "+name, describeTimer(row.Timer))
 		}
 		for _, msg := range m.messagesOn(d, client.Filter{Conversation: row.ID}) {
-			if x := m.messageWithID(msg.ID); x != nil {
+			if x := m.messageWithID(msg.ID); x != nil && msg.PassedOnBy == nil {
 				v.order[name] = append(v.order[name], x)
 			}
 		}
 	}
 	for _, msg := range m.messagesOn(d, client.Filter{}) {
-		if x := m.messageWithID(msg.ID); x != nil {
+		if x := m.messageWithID(msg.ID); x != nil && msg.PassedOnBy != nil {
+			v.passed[x] = *msg.PassedOnBy
+		} else if x != nil {
 			m.journal.noteMessage(d, &msg)
 			v.messages[x] = m.describeMessage(msg)
+			v.messages[x].readers = m.readersOf(d, msg)
 		} else if msg.Notice == nil && msg.Text != "" && !isMarkedForgery(msg) && !m.announcesTakeOver(msg) {
 			v.unknown = append(v.unknown, msg.Text)
 		}
@@ -202,6 +210,7 @@ func (m *model) describeMessage(msg client.Message) *shown {
 	setFact(s.fields, fieldText, msg.Text)
 	s.disappears = msg.Disappears
 	s.folded = msg.Folded
+	s.toAll = msg.MentionsAll
 	s.doubted = msg.Unverified && msg.Conversation == msg.From.String()
 	if msg.ReplyTo != nil {
 		s.fields[fieldReply] = m.labelOf(*msg.ReplyTo)

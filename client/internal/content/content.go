@@ -1,7 +1,6 @@
 package content
 
 import (
-	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -32,7 +31,7 @@ func ReplyTo(body *bodyv1.Body) *ident.MessageID {
 // ReplyToAuthor returns the author of the message that a text, or the text of an edit, answers; nil if the body
 // names none.
 func ReplyToAuthor(body *bodyv1.Body) *ident.AccountID {
-	author := cmp.Or(body.GetText(), body.GetEdit().GetText()).GetQuote().GetAuthor()
+	author := TextOf(body).GetQuote().GetAuthor()
 	if len(author) != len(ident.AccountID{}) || ident.AccountID(author) == (ident.AccountID{}) {
 		return nil
 	}
@@ -55,11 +54,11 @@ func DecodeBody(b []byte) (*bodyv1.Body, bool) {
 		ok = len(k.Edit.GetMessageId()) == 16 && validText(k.Edit.GetText())
 	case *bodyv1.Body_Reaction:
 		ok = len(k.Reaction.GetMessageId()) == 16 && len(k.Reaction.GetAuthor()) == 33 &&
-			len(k.Reaction.GetEmoji()) <= MaxEmoji && k.Reaction.GetEmoji() != ""
+			len(k.Reaction.GetEmoji()) <= MaxEmoji && k.Reaction.GetEmoji() != "" && !isMark(k.Reaction.GetEmoji())
 	case *bodyv1.Body_Deletion:
 		ok = validDeletion(k.Deletion)
 	case *bodyv1.Body_Receipt:
-		ok = validIDs(k.Receipt.GetMessageIds())
+		ok = validIDs(k.Receipt.GetMessageIds()) && (len(k.Receipt.GetGroup()) == 0 || validGroup(k.Receipt.GetGroup()))
 	case *bodyv1.Body_Removal:
 		ok = validRefs(k.Removal.GetMessages())
 	case *bodyv1.Body_Played:
@@ -96,8 +95,15 @@ func validDeletion(d *bodyv1.Deletion) bool {
 	return len(ids)+len(refs) > 0 && (len(ids) == 0 || validIDs(ids)) && (len(refs) == 0 || validRefs(refs))
 }
 
+func validGroup(id []byte) bool { return len(id) == len(ident.GroupID{}) && id[0] == ident.GroupType }
+
 func validReturn(r *bodyv1.GroupReturn) bool {
-	return len(r.GetGroupId()) == 33 && r.GetGroupId()[0] == ident.GroupType &&
+	for _, pin := range r.GetPins() {
+		if pin.GetText() == nil || !validText(pin.GetText()) || !validRefs([]*bodyv1.MessageRef{pin.GetMessage()}) {
+			return false
+		}
+	}
+	return validGroup(r.GetGroupId()) &&
 		len(r.GetRequest()) <= account.MaxGroupCopy && len(r.GetWelcome()) <= account.MaxGroupCopy &&
 		len(r.GetDayKeys()) <= account.MaxGroupCopy && validAccounts(r.GetRevived()) && validAccounts(r.GetKept())
 }

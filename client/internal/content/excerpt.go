@@ -1,8 +1,6 @@
 package content
 
 import (
-	"cmp"
-
 	"google.golang.org/protobuf/proto"
 
 	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
@@ -18,7 +16,7 @@ func WithoutExcerpt(raw []byte) []byte {
 	if proto.Unmarshal(raw, body) != nil {
 		return raw
 	}
-	quote := cmp.Or(body.GetText(), body.GetEdit().GetText()).GetQuote()
+	quote := TextOf(body).GetQuote()
 	if quote.GetExcerpt() == "" {
 		return raw
 	}

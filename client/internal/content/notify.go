@@ -20,6 +20,11 @@ func Notifies(body []byte) (notifies, call bool) {
 	return call || b.GetText() != nil || len(b.GetGroupInvitation().GetInvitation()) > 0, call
 }
 
+// Greets reports whether a body makes two accounts contacts, or says that they are.
+func Greets(body *bodyv1.Body) bool {
+	return body.GetInvited() != nil || body.GetRequestResponse() != nil
+}
+
 // AboutJoining returns the group of an encoded body that asks to rejoin it, or says that its recipient was let in.
 // Such a body notifies too.
 func AboutJoining(body []byte) (id ident.GroupID, ok bool) {
@@ -28,7 +33,8 @@ func AboutJoining(body []byte) (id ident.GroupID, ok bool) {
 		return id, false
 	}
 	r := b.GetGroupReturn()
-	if len(r.GetGroupId()) != len(id) || r.GetEnded() != 0 || r.GetReminder() || r.GetWantsDayKeys() || len(r.GetDayKeys()) > 0 {
+	if len(r.GetGroupId()) != len(id) || r.GetEnded() != 0 || r.GetReminder() || r.GetWantsDayKeys() || len(r.GetDayKeys()) > 0 ||
+		len(r.GetPins()) > 0 {
 		return id, false
 	}
 	return ident.GroupID(r.GetGroupId()), true

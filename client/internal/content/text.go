@@ -1,6 +1,7 @@
 package content
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/starling-swarm/starling/internal/ident"
@@ -39,7 +40,23 @@ func Mentioned(t *bodyv1.Text) (out []ident.AccountID) {
 	return out
 }
 
-// Mentions reports whether a text mentions an account.
-func Mentions(t *bodyv1.Text, id ident.AccountID) bool {
-	return slices.Contains(Mentioned(t), id)
+// Addressees returns the accounts that a text mentions, and the author of the message that it answers.
+func Addressees(t *bodyv1.Text) []ident.AccountID {
+	all := Mentioned(t)
+	if author := t.GetQuote().GetAuthor(); len(author) == len(ident.AccountID{}) {
+		all = append(all, ident.AccountID(author))
+	}
+	return all
 }
+
+// Concerns reports whether a text counts as a mention of an account. In a group, so do a reply and a mention of everybody.
+func Concerns(t *bodyv1.Text, conversation string, id ident.AccountID) bool {
+	if !t.GetMentionsAll() && !slices.Contains(Addressees(t), id) {
+		return false
+	}
+	_, notGroup := ident.ParseGroupID(conversation)
+	return notGroup == nil || slices.Contains(Mentioned(t), id)
+}
+
+// TextOf returns the text of a message or an edit, or nil.
+func TextOf(body *bodyv1.Body) *bodyv1.Text { return cmp.Or(body.GetText(), body.GetEdit().GetText()) }

@@ -186,7 +186,7 @@ func (c *Conversations) ApplyStoredChanges(tx *store.Tx, m *store.Message) bool 
 		case ch.Kind == store.ChangeEdit:
 			if body, ok := content.DecodeBody(ch.Body); ok && !m.Deleted {
 				m.Edited, m.Text, m.Body = true, body.GetEdit().GetText().GetText(), ch.Body
-				m.Mentioned = content.Mentions(body.GetEdit().GetText(), c.core.Me)
+				m.Mentioned = content.Concerns(body.GetEdit().GetText(), m.Conversation, c.core.Me)
 			}
 		}
 	}

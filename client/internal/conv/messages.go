@@ -126,6 +126,7 @@ type Outgoing struct {
 	ReplyToAuthor *ident.AccountID
 	Expire        *Timer // nil: the conversation's timer
 	Mentions      []ident.AccountID
+	MentionAll    bool
 	Files         []*bodyv1.Attachment // the message is sent once they are uploaded
 	Link          *bodyv1.LinkPreview
 	Automatic     bool

@@ -1,6 +1,7 @@
 package conv
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/rand"
 	"slices"
@@ -23,33 +24,41 @@ const maxReceiptBatch = 100
 func (c *Conversations) QueueReceipts(tx *store.Tx, to ident.AccountID, kind bodyv1.Receipt_Kind,
 	ids []ident.MessageID,
 	now unixms.Time) error {
+	due := now
+	if kind == bodyv1.Receipt_KIND_DELIVERED || kind == bodyv1.Receipt_KIND_MISSING {
+		due = c.core.CopyDue(tx, now)
+	}
 	for part := range slices.Chunk(ids, content.MaxReceiptIDs) {
-		r := &bodyv1.Receipt{Kind: kind, At: int64(now)}
-		delivery := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: now, Due: now}
-		if kind == bodyv1.Receipt_KIND_DELIVERED || kind == bodyv1.Receipt_KIND_MISSING {
-			delivery.Due = c.core.CopyDue(tx, now)
+		if err := queueReceipt(tx, to, &bodyv1.Receipt{Kind: kind, At: int64(now)}, part, due); err != nil {
+			return err
 		}
-		rand.Read(delivery.Message[:])
-		for _, l := range tx.OpenDeliveries(to.Key(), store.DeliveryReceipt) {
-			b, _ := content.DecodeBody(l.Body)
-			if open := b.GetReceipt(); open.GetKind() == kind &&
-				len(open.GetMessageIds())+len(part) <= maxReceiptBatch {
-				delivery, r.MessageIds = l, open.GetMessageIds()
-				break
-			}
+	}
+	return tx.Err()
+}
+
+// queueReceipt adds ids to r and queues it, in place of a receipt like it that has not been sent yet and has room.
+func queueReceipt(tx *store.Tx, to ident.AccountID, r *bodyv1.Receipt, ids []ident.MessageID, due unixms.Time) (err error) {
+	delivery := store.Delivery{Kind: store.DeliveryReceipt, Peer: to.Key(), SentAt: unixms.Time(r.GetAt()), Due: due}
+	rand.Read(delivery.Message[:])
+	for _, l := range tx.OpenDeliveries(to.Key(), store.DeliveryReceipt) {
+		b, _ := content.DecodeBody(l.Body)
+		open := b.GetReceipt()
+		if open.GetKind() == r.GetKind() && bytes.Equal(open.GetGroup(), r.GetGroup()) &&
+			len(open.GetMessageIds())+len(ids) <= maxReceiptBatch {
+			delivery, r.MessageIds = l, open.GetMessageIds()
+			break
 		}
-		for i := range part {
-			r.MessageIds = append(r.MessageIds, part[i][:])
-		}
-		var err error
-		if delivery.Body, err = proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Receipt{Receipt: r}}); err != nil {
-			return fault.Wrap(fault.Internal, "encode receipt", err)
-		}
-		if delivery.ID != 0 {
-			tx.SetDeliveryBody(delivery.ID, delivery.Body)
-		} else {
-			tx.AddDelivery(&delivery)
-		}
+	}
+	for i := range ids {
+		r.MessageIds = append(r.MessageIds, ids[i][:])
+	}
+	if delivery.Body, err = proto.Marshal(&bodyv1.Body{Kind: &bodyv1.Body_Receipt{Receipt: r}}); err != nil {
+		return fault.Wrap(fault.Internal, "encode receipt", err)
+	}
+	if delivery.ID != 0 {
+		tx.SetDeliveryBody(delivery.ID, delivery.Body)
+	} else {
+		tx.AddDelivery(&delivery)
 	}
 	return tx.Err()
 }

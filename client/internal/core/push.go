@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 
 	"github.com/starling-swarm/starling/internal/account"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/pushwire"
@@ -13,6 +14,20 @@ import (
 func (c *Core) Pushes() bool {
 	d := c.Net.Directory()
 	return d != nil && d.Pushes()
+}
+
+// CarriesNotes reports whether the cluster's nodes pass notes on to browsers.
+func (c *Core) CarriesNotes() bool {
+	d := c.Net.Directory()
+	return d != nil && d.Pushes() && d.Protocol() >= directory.NotesProtocol
+}
+
+// NoteRandomness returns the random bytes for one note.
+func NoteRandomness() *pushwire.Randomness {
+	random := new(pushwire.Randomness)
+	rand.Read(random.Filler[:])
+	rand.Read(random.Key[:])
+	return random
 }
 
 // TagKey returns the key of the account's push tags in a conversation. All its devices have the same.

@@ -16,26 +16,35 @@ import (
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// A recovery ends the mail from and to the devices that it excludes. Contacts learn of it from any message, so the
-// recovering device sends each an empty one.
+// A recovery ends the mail from and to the devices that it excludes. Contacts learn of it from any message, so the recovering
+// device greets each with an empty one. The keys of previews need greetings too: when they are new, and when a device is removed.
 
 // scheduleAnnouncements notes that all contacts are to be told of a recovery.
 func (c *Manager) scheduleAnnouncements() error {
 	return c.core.Update(func(tx *store.Tx, fx *core.Effects) error {
-		for _, id := range c.people.Contacts(tx) {
-			metaUntold.For(id.String()).Set(tx, true)
-		}
-		fx.Then(c.core.Wake)
+		c.greetAll(tx, fx)
 		return tx.Err()
 	})
 }
 
-// HasUntold reports whether AnnounceRecovery has work.
+func (c *Manager) greetAll(tx *store.Tx, fx *core.Effects) {
+	for _, id := range c.people.Contacts(tx) {
+		c.ScheduleGreeting(tx, fx, id)
+	}
+}
+
+// ScheduleGreeting makes Greet write to a contact.
+func (c *Manager) ScheduleGreeting(tx *store.Tx, fx *core.Effects, id ident.AccountID) {
+	metaUntold.For(id.String()).Set(tx, true)
+	fx.Then(c.core.Wake)
+}
+
+// HasUntold reports whether Greet has work.
 func HasUntold(tx *store.Tx) bool { return len(metaUntold.Suffixes(tx)) > 0 }
 
-// AnnounceRecovery calls greet to queue a message for each contact that has yet to be told of a recovery. It skips those
+// Greet calls greet to queue a message for each contact whose greeting is scheduled. It skips those
 // who have no day key, whose message would wait in the outbox for as long as they are away. Errors: Unavailable.
-func (c *Manager) AnnounceRecovery(ctx context.Context, greet func(*store.Tx, *people.Person, unixms.Time) error) error {
+func (c *Manager) Greet(ctx context.Context, greet func(*store.Tx, *people.Person, unixms.Time) error) error {
 	var untold []string
 	if err := c.core.View(func(tx *store.Tx) error {
 		untold = metaUntold.Suffixes(tx)

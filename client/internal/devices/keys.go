@@ -28,7 +28,7 @@ const (
 	metaRoomTold = store.FlagKey("room_told")
 	// metaSpent is the time up to which the own inbox was emptied.
 	metaSpent = store.TimeKey("spent")
-	// metaUntold is set for each contact with a pending notification of a recovery.
+	// metaUntold is set for each contact whose greeting is scheduled.
 	metaUntold = store.Prefix[store.FlagKey]("untold/")
 	// metaAudit describes a removal that is under way.
 	metaAudit = store.JSONKey[audit]("review/audit")

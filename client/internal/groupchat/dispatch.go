@@ -68,6 +68,10 @@ func (c *Groups) ApplyRejoin(tx *store.Tx, fx *core.Effects, m *inbox.Mail) erro
 		c.member.ApplyClaim(tx, fx, g, from, revived)
 		return tx.Err()
 	}
+	if len(r.GetPins()) > 0 {
+		c.pins.Receive(tx, g, from, r)
+		return tx.Err()
+	}
 	if c.backfill.Receive(tx, g, from, r) {
 		return tx.Err()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/client/internal/groupchat/join"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/groupchat/messages"
+	"github.com/starling-swarm/starling/client/internal/groupchat/pins"
 	"github.com/starling-swarm/starling/client/internal/groupchat/rebase"
 	"github.com/starling-swarm/starling/client/internal/groupchat/successor"
 	"github.com/starling-swarm/starling/client/internal/groupchat/takeover"
@@ -45,6 +46,7 @@ type Groups struct {
 	admin      *admin.Admin
 	join       *join.Joiner
 	backfill   *backfill.Backfiller
+	pins       *pins.Courier
 	rebase     *rebase.Rebaser
 	takeover   *takeover.TakeOvers
 }
@@ -60,6 +62,7 @@ func New(k *core.Core, p *people.People, r *conv.Conversations, in *inbox.Inbox,
 	c.admin = admin.New(c.member, c.advisor, c.viewer, c.successors)
 	c.join = join.New(c.member, c.viewer, c.messages, c.successors)
 	c.backfill = backfill.New(c.member, c.messages, c.admin)
+	c.pins = pins.New(c.member)
 	c.rebase = rebase.New(c.member, c.admin)
 	c.takeover = takeover.New(c.member, c.successors, c.messages, c.admin, c.join)
 	c.Moved = &c.member.Moved

@@ -5,6 +5,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
 	"github.com/starling-swarm/starling/client/internal/store"
+	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -15,6 +16,7 @@ import (
 type Membership struct {
 	Group   ident.GroupID
 	Joined  uint64 // the commit that began it
+	Head    uint64 // the newest commit
 	Leaving bool   // the admins have yet to end it
 	Cursor  envelope.Seq
 	Read    private.Key
@@ -28,6 +30,7 @@ func (c *Groups) Membership(tx *store.Tx, id ident.GroupID) (m Membership, ok bo
 		return m, false
 	}
 	m = Membership{Group: id, Leaving: !g.Opens(), Cursor: g.Cursor, Read: g.State.ReadKey()}
+	m.Head, _ = g.State.Head()
 	if me := g.State.Member(c.core.Me); me != nil {
 		m.Joined = me.Joined
 	}
@@ -52,6 +55,55 @@ func (c *Groups) Members(tx *store.Tx, id ident.GroupID) (out []ident.AccountID)
 		}
 	}
 	return out
+}
+
+// AdminsOnly reports whether only admins and moderators can post in a group.
+func (c *Groups) AdminsOnly(tx *store.Tx, id ident.GroupID) bool {
+	g, err := c.member.Get(tx, id)
+	return err == nil && g.State != nil && g.State.Info().AdminsOnly()
+}
+
+// SigningKeys returns the public keys of those accounts that are members of a group.
+func (c *Groups) SigningKeys(tx *store.Tx, id ident.GroupID, accounts ...ident.AccountID) (keys [][32]byte) {
+	g, err := c.member.Get(tx, id)
+	if err != nil || g.State == nil {
+		return nil
+	}
+	for _, account := range accounts {
+		if m := g.State.Member(account); m != nil {
+			keys = append(keys, m.Sign)
+		}
+	}
+	return keys
+}
+
+// Writers returns the other members whom a notification may name. It omits those whose messages are not shown, and keys that
+// may falsely claim to be a contact's.
+func (c *Groups) Writers(tx *store.Tx, id ident.GroupID) []*groups.Member {
+	g, err := c.member.Get(tx, id)
+	if err != nil || !g.Opens() {
+		return nil
+	}
+	posters := g.State.Posters()
+	return slices.DeleteFunc(g.State.Members(), func(m *groups.Member) bool {
+		if m.Account == c.core.Me || !posters.Include(m.Account) || c.member.People.Blocked(tx, m.Account) {
+			return true
+		}
+		if c.core.IsTrue(tx, devicesync.ContactApproved, string(m.Account[:])) {
+			return !c.member.IsVerified(tx, g, m)
+		}
+		good, checked := tx.GroupVouched(id, m.Account, m.Joined)
+		return checked && !good
+	})
+}
+
+// NoteKey returns the key of a day's previews in a group, or false if this device cannot derive it.
+func (c *Groups) NoteKey(tx *store.Tx, id ident.GroupID, day uint32) (key [16]byte, ok bool) {
+	g, err := c.member.Get(tx, id)
+	if err != nil || !g.Opens() {
+		return key, false
+	}
+	return g.State.NoteKey(day)
 }
 
 func (c *Groups) noteDepartures(tx *store.Tx, g *member.Group, b member.Before) {

@@ -75,5 +75,5 @@ func (c *Groups) fetchBeforeErasing(ctx context.Context, e store.GroupTask) erro
 func (c *Groups) tasks() []member.Tasks {
 	own := member.Tasks{member.TaskErase: c.eraseGroup, member.TaskWarning: c.recheckWarning, markerDoubted: nil}
 	return []member.Tasks{c.member.Tasks(), c.advisor.Tasks(), c.successors.Tasks(), c.messages.Tasks(), c.admin.Tasks(),
-		c.join.Tasks(), c.rebase.Tasks(), c.backfill.Tasks(), c.takeover.Tasks(), own}
+		c.join.Tasks(), c.rebase.Tasks(), c.backfill.Tasks(), c.pins.Tasks(), c.takeover.Tasks(), own}
 }

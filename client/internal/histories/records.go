@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 	"github.com/starling-swarm/starling/internal/username"
-	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // importer merges records from another device into the store, within one transaction.
@@ -141,7 +140,8 @@ func (im *importer) rowOf(rec *history.Message) store.Message {
 		m.Cause = im.unsent.Cause
 	}
 	if body, ok := content.DecodeBody(rec.Body); ok && !m.Deleted {
-		m.Text, m.Mentioned = shown(body).GetText(), content.Mentions(shown(body), im.c.core.Me)
+		m.Text = content.TextOf(body).GetText()
+		m.Mentioned = content.Concerns(content.TextOf(body), m.Conversation, im.c.core.Me)
 		m.Notice = body.GetNotice() != nil
 	}
 	return m
@@ -209,14 +209,6 @@ func (im *importer) markRequest(m *store.Message) {
 		p, _ := im.c.people.Get(im.tx, peer) // an unknown account is not approved
 		m.Request = !p.Approved
 	}
-}
-
-// shown returns the text of a message or an edit, or nil.
-func shown(body *bodyv1.Body) *bodyv1.Text {
-	if k, ok := body.GetKind().(*bodyv1.Body_Edit); ok {
-		return k.Edit.GetText()
-	}
-	return body.GetText()
 }
 
 func (im *importer) change(rec *history.Change) {

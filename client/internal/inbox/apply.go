@@ -108,8 +108,9 @@ func (c *Inbox) applyBody(tx *store.Tx, fx *core.Effects, o *opened, body *bodyv
 		// Also for a blocked sender, whose next message then causes no notification.
 		c.people.LearnTagKey(tx, in.Sender, body.GetTagKey())
 	}
-	if len(body.GetTagKey()) > 0 {
+	if len(body.GetTagKey()) > 0 && !content.Greets(body) { // it has notified
 		c.people.NoteArrival(in.Sender, o.env.Seq, o.env.StoredAt)
+		c.people.NoteOwnChainUsed(tx, in.Sender)
 	}
 	if body == nil {
 		return tx.Err()

@@ -28,7 +28,7 @@ func (c *Inbox) handleMessage(tx *store.Tx, fx *core.Effects, in *Mail) error {
 		SentAt:     content.Capped(in.SentAt, env.StoredAt),
 		ReceivedAt: unixms.Of(fx.Now), StoredAt: env.StoredAt, ReplyTo: content.ReplyTo(body),
 		MailboxSeq: env.Seq,
-		Mentioned:  content.Mentions(body.GetText(), c.core.Me)}
+		Mentioned:  content.Concerns(body.GetText(), in.Sender.String(), c.core.Me)}
 	quiet := m.Request && !c.core.Setting(tx, devicesync.SettingRequests)
 	m.HandedOut = quiet
 	if !c.convs.AddMessage(tx, fx, &m, body.GetExpire()) {
@@ -58,6 +58,12 @@ func idsOf(r *bodyv1.Receipt) (ids []ident.MessageID) {
 // HandleReceipt applies a delivery or read receipt, and stops tracking its messages for resending.
 func (c *Inbox) HandleReceipt(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	r := m.Body.GetReceipt()
+	if len(r.GetGroup()) > 0 {
+		if r.GetKind() == bodyv1.Receipt_KIND_READ && (m.From.Approved || c.Hooks.Knows(tx, m.Sender)) {
+			c.convs.ApplyGroupReceipt(tx, fx, m.Sender, r, store.Stamp{At: content.Capped(m.SentAt, m.Envelope.StoredAt), Change: m.ID})
+		}
+		return tx.Err()
+	}
 	switch r.GetKind() {
 	case bodyv1.Receipt_KIND_QUERY:
 		return c.answerQuery(tx, fx, m)

@@ -141,8 +141,9 @@ func (o *Outbox) mailOf(ctx context.Context, p *people.Person, delivery store.De
 	if a, ok := ctx.Value(attemptKey{}).(*attempt); ok {
 		a.lives[delivery.ID] = life
 	}
-	return envelope.Store{Namespace: envelope.Inbox, TTL: life, IfCerts: (*envelope.Seq)(&delivery.Certs),
-		Body: delivery.Sealed, Wake: o.people.Tag(p, delivery.Body)}
+	put := envelope.Store{Namespace: envelope.Inbox, TTL: life, IfCerts: (*envelope.Seq)(&delivery.Certs), Body: delivery.Sealed}
+	o.people.MarkForPush(&put, p, delivery.Body)
+	return put
 }
 
 // sealMail seals a delivery with the recipient's newest day key, fetching it if necessary, and saves the bytes

@@ -23,29 +23,41 @@ func (c *People) OwnAccess(tx *store.Tx) (seed private.Key, since unixms.Time, o
 
 // withAccess appends this account's access key to an encoded body if p is approved. Every message carries it, so
 // each of p's devices gets it and a new key needs no extra messages. Concatenated protobuf messages merge.
-func (c *People) withAccess(tx *store.Tx, p *Person, body []byte) ([]byte, error) {
+func (c *People) withAccess(tx *store.Tx, p *Person, body []byte, withChain bool) ([]byte, error) {
 	seed, since, ok := c.OwnAccess(tx)
 	if !ok || !p.Approved || c.Blocked(tx, p.Account) {
 		return body, nil
 	}
 	raw := seed.Reveal()
-	more, err := proto.Marshal(&bodyv1.Body{Access: &bodyv1.Access{Seed: raw[:], Since: int64(since)}})
+	access := &bodyv1.Access{Seed: raw[:], Since: int64(since)}
+	if withChain {
+		access.NoteChain = c.offeredChain(tx, p.Account)
+	}
+	more, err := proto.Marshal(&bodyv1.Body{Access: access})
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, "encode access key", err)
 	}
 	return append(body[:len(body):len(body)], more...), nil
 }
 
-// LearnAccess stores the access key from a verified message, unless a newer one is known. It reports whether the
-// key is p's first.
+// LearnAccess stores the access key from a verified message and the chain beside it, unless a newer key is known. It reports
+// whether the key is p's first.
 func (c *People) LearnAccess(tx *store.Tx, p *Person, a *bodyv1.Access) (first bool) {
-	since := unixms.Time(a.GetSince())
-	if len(a.GetSeed()) != private.Size || since <= p.AccessSince || p.Account == c.core.Me {
+	if len(a.GetSeed()) != private.Size || p.Account == c.core.Me {
 		return false
 	}
-	first = p.Access.IsZero()
-	p.Access, p.AccessSince = private.KeyOf([private.Size]byte(a.GetSeed())), since
-	c.Save(tx, *p)
+	key := private.KeyOf([private.Size]byte(a.GetSeed()))
+	if since := unixms.Time(a.GetSince()); since > p.AccessSince {
+		first = p.Access.IsZero()
+		if !key.Equal(p.Access) {
+			metaReaderChains.For(p.Account.String()).Drop(tx)
+		}
+		p.Access, p.AccessSince = key, since
+		c.Save(tx, *p)
+	}
+	if key.Equal(p.Access) {
+		c.learnChain(tx, p.Account, a.GetNoteChain())
+	}
 	return first
 }
 

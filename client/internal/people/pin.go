@@ -70,6 +70,9 @@ func (c *People) pin(tx *store.Tx, fx *core.Effects, p *Person, chain *account.C
 	}
 	p.LoggedG = min(p.LoggedG, common)
 	p.ToldAt = 0 // a new device may lack this account's picture
+	if c.DropOwnChain(tx, p.Account) {
+		fx.Then(c.core.Wake) // it is replaced
+	}
 	c.noteChanges(tx, fx, p, changes)
 	first, _ := chain.Cert(max(common+1, chain.First().G))
 	c.Hooks.NewGeneration(tx, fx, first)
@@ -99,6 +102,7 @@ func (c *People) noteChanges(tx *store.Tx, fx *core.Effects, p *Person, changes 
 		if kind == "" || !tx.AddPeerEvent(id, store.PeerEvent{Kind: kind, G: e.G, At: e.At}) {
 			continue
 		}
+		metaReaderChains.For(id.String()).Drop(tx)
 		if e.Kind == account.EventRecovered {
 			c.unverify(tx, id)
 			tx.AddCertRefresh(store.CertRefresh{Account: id})

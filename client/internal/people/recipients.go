@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -133,11 +134,16 @@ func (p *Person) Sealable(now time.Time) bool {
 // SealFor seals a delivery for p and raises p's floor. The caller saves both.
 func (c *People) SealFor(tx *store.Tx, p *Person, delivery *store.Delivery, now time.Time) (err error) {
 	m := account.Outgoing{ID: delivery.Message, SentAt: delivery.SentAt, PeerSeen: p.KnowsG}
-	if m.Body, err = c.withTagKey(p, delivery.Body); err != nil {
+	body, _ := content.DecodeBody(delivery.Body)
+	if m.Body, err = c.withTagKey(p, delivery.Body, content.Greets(body)); err != nil {
 		return err
 	}
-	if m.Body, err = c.withAccess(tx, p, m.Body); err != nil {
+	// Recipients keep the bodies of messages, so only those that are none have a chain.
+	if m.Body, err = c.withAccess(tx, p, m.Body, content.Greets(body) || body.GetReceipt() != nil); err != nil {
 		return err
+	}
+	if body.GetText() != nil {
+		c.noteChainsUsed(tx, p.Account)
 	}
 	c.core.Keys.Read(func(s *account.State) {
 		delivery.Sealed, err = s.Seal(p.Recipient(), m, now)

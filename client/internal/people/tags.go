@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/starling-swarm/starling/client/internal/content"
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/envelope"
@@ -29,8 +30,20 @@ func (c *People) notifies(p *Person, body []byte) (notifies, call bool) {
 	return content.Notifies(body)
 }
 
-// Tag returns the push tag for the store of an encoded body in p's inbox, or nil if it should not notify.
-func (c *People) Tag(p *Person, body []byte) *envelope.Tag {
+// MarkForPush says in put whether and how the encoded body that it stores in p's inbox should notify. Call it outside a
+// transaction.
+func (c *People) MarkForPush(put *envelope.Store, p *Person, raw []byte) {
+	put.Wake = c.tag(p, raw)
+	if put.Wake == nil || !c.core.CarriesNotes() {
+		return
+	}
+	body, _ := content.DecodeBody(raw)
+	readers := core.Load(c.core, func(tx *store.Tx) []pushwire.Key { return c.readerKeys(tx, p.Account) })
+	put.Note = pushwire.DirectNote(core.NoteRandomness(), *put.Wake, content.PreviewOf(body), readers)
+}
+
+// tag returns the push tag for the store of an encoded body in p's inbox, or nil if it should not notify.
+func (c *People) tag(p *Person, body []byte) *envelope.Tag {
 	switch notifies, call := c.notifies(p, body); {
 	case !notifies:
 		return nil
@@ -45,9 +58,10 @@ func (c *People) Tag(p *Person, body []byte) *envelope.Tag {
 	return c.core.NewTag(p.Account.Key(), nil)
 }
 
-// withTagKey appends the key of this account's tags to an encoded body that notifies p.
-func (c *People) withTagKey(p *Person, body []byte) ([]byte, error) {
-	if notifies, _ := c.notifies(p, body); !notifies {
+// withTagKey appends the key of this account's tags to an encoded body that notifies p, or that greets p. The first message
+// after a greeting then has a name.
+func (c *People) withTagKey(p *Person, body []byte, greets bool) ([]byte, error) {
+	if notifies, _ := c.notifies(p, body); !notifies && !greets {
 		return body, nil
 	}
 	key := c.core.TagKey(p.Account.Key())

@@ -8,4 +8,6 @@ const (
 	metaStored = store.Prefix[store.BytesKey]("push/stored/")
 	// metaSweep counts, for each mailbox, the reasons why it may hold registrations of removed devices or members.
 	metaSweep = store.Prefix[store.NumberKey]("push/sweep/")
+	// metaPreviews is set while this device's notifications show the beginning of each message.
+	metaPreviews = store.FlagKey("push/previews")
 )

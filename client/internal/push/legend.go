@@ -21,6 +21,9 @@ type Mailbox struct {
 	Group  string // the ID of its conversation; "" for the account's own mailbox
 	Scope  pushwire.Scope
 	Cursor envelope.Seq
+	// Version changes whenever its Card may.
+	Version string
+	Members []ident.AccountID // of a group
 }
 
 // Legend returns the legend, which is empty while this device has notifications off.
@@ -49,8 +52,11 @@ func (r *Registrar) Legend() (l Legend, err error) {
 				l.Groups[r.groups.ConversationOf(tx, id)] = id
 			}
 		}
+		previews, blocked := r.showsPreviews(tx), r.blocked(tx)
 		for i, m := range l.Mailboxes {
+			l.Mailboxes[i].Version = r.versionOf(tx, m.Peer, previews, blocked)
 			if m.Peer != r.core.Me.Key() {
+				l.Mailboxes[i].Members = r.groups.Members(tx, ident.GroupID(m.Peer))
 				l.Mailboxes[i].Group = r.groups.ConversationOf(tx, ident.GroupID(m.Peer)).String()
 			}
 		}

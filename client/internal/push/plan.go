@@ -7,12 +7,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/directory"
+	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/pushwire"
 	"github.com/starling-swarm/starling/internal/unixms"
@@ -104,20 +106,23 @@ func (r *Registrar) wanted(tx *store.Tx, nodes []*directory.Node) map[place]writ
 	}
 	out := map[place]write{}
 	add := func(peer ident.PeerKey, rules *pushwire.Registration, joined uint64) {
+		limits, _ := envelope.RulesOf(r.namespaceOf(peer))
 		for device, sub := range subs {
 			var w write
 			if sub != nil && rules != nil && !r.core.Quiet(tx) {
 				w.registration = new(*rules)
 				w.registration.Subscription = *sub
+				w.registration.Fit(limits.MaxBody)
 				w.digest = digest(w.registration, nodes, joined)
 			}
 			out[place{peer, device}] = w
 		}
 	}
 	add(r.core.Me.Key(), r.inboxRules(tx), 0)
+	blocked := r.blocked(tx)
 	for _, id := range tx.GroupIDs() {
 		if m, ok := r.groups.Membership(tx, id); ok {
-			add(id.Key(), r.groupRules(tx, m), m.Joined)
+			add(id.Key(), r.groupRules(tx, m, blocked), m.Joined)
 		}
 	}
 	return out
@@ -133,13 +138,20 @@ func digest(reg *pushwire.Registration, nodes []*directory.Node, joined uint64) 
 }
 
 // groupRules returns a group's registration without its subscription, or nil if there should be none.
-func (r *Registrar) groupRules(tx *store.Tx, m groupchat.Membership) *pushwire.Registration {
+func (r *Registrar) groupRules(tx *store.Tx, m groupchat.Membership, blocked []ident.AccountID) *pushwire.Registration {
 	conversation := r.groups.ConversationOf(tx, m.Group)
-	muted := r.core.Millis(tx, devicesync.ConvMuted, string(conversation[:]))
-	if m.Leaving || muted > r.core.NowMS().Add(r.life()) {
+	muted, scope := r.convs.Mute(tx, string(conversation[:]))
+	mentionsPass := scope == conv.MuteMessages && r.core.CarriesNotes()
+	if m.Leaving || muted > r.core.NowMS().Add(r.life()) && !mentionsPass {
 		return nil
 	}
 	rules := &pushwire.Registration{NotBefore: muted, Ignored: []pushwire.Ignored{{Key: r.core.TagKey(m.Group.Key())}}}
+	if own := r.groups.SigningKeys(tx, m.Group, r.core.Me); mentionsPass && len(own) > 0 {
+		rules.MentionKey = pushwire.MentionKey(m.Group, own[0])
+	}
+	for _, key := range r.groups.SigningKeys(tx, m.Group, blocked...) {
+		rules.Ignored = append(rules.Ignored, pushwire.Ignored{Key: pushwire.WriterKey(m.Group, key)})
+	}
 	rules.Strangers = !m.Admin.IsZero()
 	if r.core.Setting(tx, devicesync.SettingCalls) {
 		rules.CallKey = pushwire.GroupCallKey(m.Group)
@@ -154,7 +166,7 @@ func (r *Registrar) inboxRules(tx *store.Tx) *pushwire.Registration {
 		rules.CallKey = pushwire.InboxCallKey(access)
 	}
 	for _, s := range r.silenced(tx) {
-		if key, _, ok := r.people.TagKeyOf(tx, s.account); ok && len(rules.Ignored) < pushwire.MaxIgnored {
+		if key, _, ok := r.people.TagKeyOf(tx, s.account); ok {
 			rules.Ignored = append(rules.Ignored, pushwire.Ignored{Key: key, Until: s.until})
 		}
 	}
@@ -173,9 +185,16 @@ func (r *Registrar) silenced(tx *store.Tx) (out []silence) {
 			out = append(out, silence{ident.AccountID([]byte(subject)), until})
 		}
 	}
+	for _, id := range r.blocked(tx) {
+		out = append(out, silence{account: id})
+	}
+	return out
+}
+
+func (r *Registrar) blocked(tx *store.Tx) (out []ident.AccountID) {
 	for _, subject := range r.core.Docs(tx).Subjects(devicesync.Contacts) {
 		if isAccount(subject) && r.people.Blocked(tx, ident.AccountID([]byte(subject))) {
-			out = append(out, silence{account: ident.AccountID([]byte(subject))})
+			out = append(out, ident.AccountID([]byte(subject)))
 		}
 	}
 	return out

@@ -4,7 +4,7 @@
 // all. So a mute, a block, a new group or a revocation on one device takes effect while the phone's app is closed.
 // plan.go derives what the mailboxes should hold, and round.go stores what differs from this device's records.
 // report.go tells the swarms what this device has fetched, so that it is not notified while it is in use, and read.go
-// what the user has read here. The package owns the records, which are rows of the table meta.
+// what the user has read here. legend.go and card.go give the browser what it needs to read a push message. The package owns the records, which are rows of the table meta.
 package push
 
 import (
@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat"
 	"github.com/starling-swarm/starling/client/internal/people"
@@ -30,6 +31,7 @@ const Pace = time.Second
 type Registrar struct {
 	core     *core.Core
 	people   *people.People
+	convs    *conv.Conversations
 	groups   *groupchat.Groups
 	syncOwn  func(context.Context) error
 	turn     chan struct{} // held during a round
@@ -38,8 +40,9 @@ type Registrar struct {
 }
 
 // New returns a Registrar. syncOwn fetches and applies the account's own mailbox.
-func New(c *core.Core, p *people.People, g *groupchat.Groups, syncOwn func(context.Context) error) *Registrar {
-	r := &Registrar{core: c, people: p, groups: g, syncOwn: syncOwn, turn: make(chan struct{}, 1)}
+func New(c *core.Core, p *people.People, convs *conv.Conversations, g *groupchat.Groups,
+	syncOwn func(context.Context) error) *Registrar {
+	r := &Registrar{core: c, people: p, convs: convs, groups: g, syncOwn: syncOwn, turn: make(chan struct{}, 1)}
 	r.read.added, r.read.upTo = make(chan struct{}, 1), map[ident.PeerKey]envelope.Seq{}
 	return r
 }

@@ -82,6 +82,13 @@ func (r *Registrar) entry(at place) [envelope.KeySize]byte {
 	return pushwire.Entry(at.peer, r.core.Me, at.device)
 }
 
+func (r *Registrar) namespaceOf(peer ident.PeerKey) envelope.Namespace {
+	if peer == r.core.Me.Key() {
+		return envelope.Push
+	}
+	return envelope.GroupPush
+}
+
 // store stores w in a place, and records it.
 func (r *Registrar) store(ctx context.Context, at place, w write, nodes []*directory.Node) error {
 	mailbox, err := r.core.MailboxOf(at.peer)
@@ -89,10 +96,7 @@ func (r *Registrar) store(ctx context.Context, at place, w write, nodes []*direc
 		return err
 	}
 	now := r.core.NowMS()
-	put := envelope.Store{Namespace: envelope.GroupPush, Key: r.entry(at)}
-	if at.peer == r.core.Me.Key() {
-		put.Namespace = envelope.Push
-	}
+	put := envelope.Store{Namespace: r.namespaceOf(at.peer), Key: r.entry(at)}
 	if w.registration == nil {
 		var random [16]byte
 		rand.Read(random[:])

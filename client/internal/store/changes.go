@@ -280,15 +280,32 @@ func (tx *Tx) AfterUnsent(group string, now unixms.Time) (at unixms.Time) {
 	return at
 }
 
-// UnreadIDs returns the received messages with mailbox sequence numbers in (after, upTo], oldest first.
-func (tx *Tx) UnreadIDs(conversation string, after, upTo envelope.Seq) (out []ident.MessageID) {
-	tx.Query("SELECT id FROM messages WHERE conversation = ? AND mine = 0 AND unverified = 0 "+
+// Unread names a received message.
+type Unread struct {
+	ID     ident.MessageID
+	Sender ident.AccountID
+	Hidden bool // it is deleted or folded
+}
+
+// Unread returns the received messages with mailbox sequence numbers in (after, upTo], oldest first.
+func (tx *Tx) Unread(conversation string, after, upTo envelope.Seq) (out []Unread) {
+	tx.Query("SELECT id, sender, deleted OR folded FROM messages WHERE conversation = ? AND mine = 0 AND unverified = 0 "+
 		"AND notice = 0 AND mailbox_seq > ? AND mailbox_seq <= ? ORDER BY mailbox_seq",
 		[]any{conversation, after, upTo}, func(s *sqlite3.Stmt) bool {
-			out = append(out, ident.MessageID(s.ColumnRawBlob(0)))
+			out = append(out, Unread{ident.MessageID(s.ColumnRawBlob(0)), ident.AccountID(s.ColumnRawBlob(1)), s.ColumnBool(2)})
 			return true
 		})
 	return out
+}
+
+// NoticesAfter returns the bodies of a group's notices that follow a position in its mailbox.
+func (tx *Tx) NoticesAfter(conversation string, after envelope.Seq) (bodies [][]byte) {
+	tx.Query("SELECT body FROM messages INDEXED BY messages_by_mailbox WHERE conversation = ? AND mine = 0 AND mailbox_seq > ? "+
+		"AND notice = 1", []any{conversation, after}, func(s *sqlite3.Stmt) bool {
+		bodies = append(bodies, s.ColumnBlob(0, nil))
+		return true
+	})
+	return bodies
 }
 
 // StartTimers starts the timers of messages that disappear after they are read.

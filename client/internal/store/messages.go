@@ -54,7 +54,7 @@ type Message struct {
 	ExpireAfter  uint32 // seconds after it is read; for own messages, after it is stored
 	Envelope     []byte // hash of the envelope in a group's mailbox; nil: not known
 	Notice       bool   // generated on this device from a group's log
-	Mentioned    bool   // the text mentions this account
+	Mentioned    bool   // the text concerns this account: see content.Concerns
 	Folded       bool   // its author could not post in the group; it is neither unread nor a mention
 	// Placed orders messages identically on all devices; it is a generated column. An own message is placed
 	// at its sending time and a received one at its arrival in the mailbox, so that a sender cannot backdate

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/groupchat/member"
+	"github.com/starling-swarm/starling/client/internal/groupchat/pins"
 	"github.com/starling-swarm/starling/client/internal/groupchat/view"
 	"github.com/starling-swarm/starling/client/internal/onetime"
 	"github.com/starling-swarm/starling/client/internal/store"
@@ -28,7 +29,7 @@ const linkClearTimeout = 5 * time.Second
 
 // MakeLink opens an invitation for uses accounts that expires within 30 days. It returns the link once the
 // invitation is committed and published. Anyone with a link to a public group joins without an admin. history
-// is as for Add. An interrupted call may leave an open invitation without a link; RevokeLink closes it. It
+// is as for Add, and also passes on older pinned messages. An interrupted call may leave an open invitation without a link; RevokeLink closes it. It
 // needs Run. Errors: Denied (not an admin), Limited (too many open invitations, or links of a public group),
 // Invalid, Unavailable.
 func (c *Admin) MakeLink(ctx context.Context, id ident.GroupID, expires time.Time, uses int,
@@ -50,13 +51,18 @@ func (c *Admin) MakeLink(ctx context.Context, id ident.GroupID, expires time.Tim
 	id = c.Resolve(id)
 	var ch groups.Change
 	var seed private.Key
-	err = c.changeGroup(ctx, id, byAdmin, func(_ *store.Tx, g *member.Group) (_ []member.PendingChange, err error) {
+	err = c.changeGroup(ctx, id, byAdmin, func(tx *store.Tx, g *member.Group) (_ []member.PendingChange, err error) {
 		if err := roomForLink(g, now); err != nil {
 			return nil, err
 		}
 		if ch, seed, err = groups.NewInvite(rand.Reader, g.State.Form(), expires, uint32(uses),
 			uint16(history)); err != nil {
 			return nil, err
+		}
+		if history > 0 {
+			if err := pins.NoteLink(c.Engine, tx, g.ID, &ch.Invite); err != nil {
+				return nil, err
+			}
 		}
 		w := member.WantChange(ch)
 		plain := seed.Reveal()

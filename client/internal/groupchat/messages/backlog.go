@@ -2,6 +2,7 @@ package messages
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/starling-swarm/starling/client/internal/core"
@@ -11,6 +12,8 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
 )
+
+var errOwnSigner = errors.New("a message that mentions everybody needs a request of its own")
 
 // DeliverAll stores sealed messages in a group's mailbox with one request: all of them in order, or none. It leaves
 // everything but the plain case to deliver, for example a generation that has just ended.
@@ -40,7 +43,11 @@ func (c *Messages) DeliverAll(ctx context.Context, deliveries []store.Delivery) 
 			if err := c.reseal(tx, g, &delivery, false); err != nil {
 				return nil, nil, err
 			}
-			r.Ops = append(r.Ops, c.storeOf(tx, g, delivery))
+			put := c.storeOf(tx, g, delivery)
+			if _, toAll := signerOf(g, put, delivery.Body); toAll {
+				return nil, nil, errOwnSigner
+			}
+			r.Ops = append(r.Ops, put)
 		}
 		return nil, member.SeedKey{Seed: g.State.WriteKey()}, nil
 	}

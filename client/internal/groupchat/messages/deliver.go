@@ -55,7 +55,9 @@ func (c *Messages) storeMessage(ctx context.Context, delivery store.Delivery) (p
 			restored = c.Core.SuspectsRestore(tx)
 			return nil, nil, err
 		}
-		return c.storeOf(tx, g, delivery), member.SeedKey{Seed: g.State.WriteKey()}, nil
+		put := c.storeOf(tx, g, delivery)
+		key, _ := signerOf(g, put, delivery.Body)
+		return put, key, nil
 	}
 	path, err = c.toGroup(ctx, &delivery, build)
 	if errors.Is(err, errMayBeStored) {
@@ -135,7 +137,7 @@ func (c *Messages) storeOf(tx *store.Tx, g *member.Group, delivery store.Deliver
 	generation := g.State.Generation()
 	put := envelope.Store{Namespace: envelope.GroupMail, TTL: c.Core.LongTTL(), IfGeneration: &generation,
 		Body: delivery.Sealed}
-	c.markForPush(&put, g, delivery.Body)
+	c.markForPush(tx, &put, g, delivery)
 	return put
 }
 

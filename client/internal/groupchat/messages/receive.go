@@ -22,6 +22,9 @@ func (c *Messages) Receive(tx *store.Tx, fx *core.Effects, g *member.Group, m *g
 	return c.Convs.ApplyBody(g.ID, env, m.Body, func(body *bodyv1.Body, raw []byte) error {
 		kept := *m
 		kept.Body = raw
+		if !moderates(g, m.Sender) {
+			kept.Body = withoutMentionOfAll(body, raw)
+		}
 		return c.groupBody(tx, fx, g, &kept, body, env)
 	})
 }
@@ -126,7 +129,7 @@ func (c *Messages) groupRow(tx *store.Tx, fx *core.Effects, g *member.Group, s c
 		Unverified: !verified, Text: body.GetText().GetText(),
 		Body: raw, SentAt: s.Stamp.At, ReceivedAt: unixms.Of(fx.Now), ReplyTo: content.ReplyTo(body),
 		HandedOut: own || folded, Folded: folded, StoredAt: env.StoredAt, MailboxSeq: s.MailboxSeq, Envelope: hash[:],
-		Mentioned: content.Mentions(body.GetText(), c.Core.Me)}
+		Mentioned: content.Concerns(body.GetText(), s.Conversation, c.Core.Me)}
 	expire := body.GetExpire()
 	if env.Seq > g.HeadSeq { // otherwise the group's timer may have been set after the message
 		expire = c.effectiveTimer(tx, g, expire)
@@ -139,7 +142,7 @@ func (c *Messages) groupRow(tx *store.Tx, fx *core.Effects, g *member.Group, s c
 		}
 		c.Convs.EndDraft(tx, m.Conversation, m.SentAt)
 	}
-	if c.Convs.AddMessage(tx, fx, &m, expire) {
+	if c.Convs.AddMessage(tx, fx, &m, expire) || conv.DropPassed(tx, &m) && c.Convs.AddMessage(tx, fx, &m, expire) {
 		c.Convs.EmitMessage(tx, fx, m)
 	} else if folded { // a sibling's history may have brought the row unfolded
 		c.Convs.Fold(tx, fx, &m)

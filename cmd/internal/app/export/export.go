@@ -186,6 +186,9 @@ func (v Conversation) entry(m client.Message) entry {
 	e := entry{ID: m.ID, From: m.From, ReplyTo: m.ReplyTo, Mine: m.Mine, Folded: m.Folded, Notice: m.Notice != nil,
 		Time: m.SentAt.In(v.zone()).Format("15:04"), Who: render.Printable(v.Called(m.From)),
 		Text: keptText(m.Text), Votes: refs.PollLines(m.Poll, v.Called)}
+	if m.PassedOnBy != nil {
+		e.Marks = append(e.Marks, "passed on by "+render.Printable(v.Called(*m.PassedOnBy)))
+	}
 	for _, mark := range []struct {
 		on   bool
 		text string

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/text/naming"
 	"github.com/starling-swarm/starling/internal/text/plain"
 )
 
@@ -156,7 +157,11 @@ type Mentions struct {
 	Who     []ident.AccountID // each once
 	Unclear []string          // the mentions that match several people
 	Private []string          // those of Unclear that are nicknames, and so are still in Text
+	All     bool              // it has @all, which is not the beginning of a longer name
 }
+
+// Everybody has the name that mentions all members of a group.
+var Everybody = Named{Called: naming.Called{Name: "all", Known: "all"}}
 
 // ResolveMentions finds the people whom a text mentions. chosen lists those that the user has picked from a list, which
 // tells namesakes apart. They count only if the text has their names.
@@ -164,7 +169,11 @@ func ResolveMentions(text string, people []Named, chosen []ident.AccountID) (out
 	picked := slices.DeleteFunc(slices.Clone(people), func(p Named) bool { return !slices.Contains(chosen, p.ID) })
 	var public strings.Builder
 	copied := 0
-	for _, m := range findMentions(text, people, picked) {
+	found := findMentions(text, people, picked)
+	out.All = slices.ContainsFunc(findMentions(text, []Named{Everybody}, nil), func(all mention) bool {
+		return !slices.ContainsFunc(found, func(m mention) bool { return m.from == all.from && m.to > all.to })
+	})
+	for _, m := range found {
 		if len(m.who) > 1 && !m.chosen {
 			out.Unclear = append(out.Unclear, text[m.from:m.to])
 			if !slices.ContainsFunc(people, func(p Named) bool { return slices.Contains(m.who, p.ID) && !m.isNickname(text, p) }) {

@@ -126,8 +126,12 @@ func (s *Service) Mute(ctx context.Context, r sessionapi.ConvMuteRequest) (ConvC
 		until = s.now().Add(d)
 		summary = "muted until " + render.Minute(until, s.cfg.Zone)
 	}
+	mute := client.ConversationHandle.Mute
+	if r.Mentions && !r.Off {
+		mute, summary = client.ConversationHandle.MuteWithMentions, summary+", also for mentions"
+	}
 	return s.changeConv(ctx, "conv mute", r.Peer, summary, refs.Finder.AnyPeer,
-		func(h client.ConversationHandle, ctx context.Context) error { return h.Mute(ctx, until) })
+		func(h client.ConversationHandle, ctx context.Context) error { return mute(h, ctx, until) })
 }
 
 // SetTimer sets the timer for disappearing messages, for everyone in a conversation.

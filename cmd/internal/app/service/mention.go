@@ -52,8 +52,36 @@ func (s *Service) resolveMentions(ctx context.Context, c *client.Client, to iden
 	return &found, nil
 }
 
+// mentionsAll reports whether a message mentions every member of its group. A script's text may be somebody else's, so @all
+// alone counts only if the user has typed it.
+func (s *Service) mentionsAll(ctx context.Context, c *client.Client, to recipient, o sessionapi.SendOptions) (bool, error) {
+	const denied = "only admins and moderators can mention everybody"
+	id, isGroup := to.id.(ident.GroupID)
+	switch {
+	case o.MentionAll && !isGroup:
+		return false, s.usage("{mention_all} is for groups")
+	case !o.MentionAll && (to.mentions == nil || !to.mentions.All):
+		return false, nil
+	}
+	g, err := c.Group(id).Get(ctx)
+	switch {
+	case err != nil:
+		return false, err
+	case g.Moderates() && (o.MentionAll || o.Typed):
+		return true, nil
+	case o.MentionAll:
+		return false, fault.New(fault.Denied, "send message", denied).Because(reason.MentionAllDenied)
+	case o.Typed:
+		s.warn(reason.Of(reason.MentionAllDenied), denied)
+	case g.Moderates():
+		s.warnInText("@all mentions everybody only with %s", s.param("mention_all"))
+	}
+	return false, nil
+}
+
 // withMentions returns out as the recipient gets it.
 func (to recipient) withMentions(out client.Outgoing) client.Outgoing {
+	out.MentionAll = to.all
 	if to.mentions != nil {
 		out.Text, out.Mentions = to.mentions.Text, to.mentions.Who
 	}

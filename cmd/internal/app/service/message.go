@@ -131,6 +131,8 @@ func (s *Service) Search(ctx context.Context, r sessionapi.SearchRequest) ([]cli
 type MessageDetails struct {
 	Message client.Message
 	Receipt client.Receipt
+	Readers *client.Readers            // nil unless the message's group has read receipts
+	Names   map[ident.AccountID]string // of the readers
 }
 
 // ShowMessage returns everything that this device knows about a message.
@@ -142,6 +144,16 @@ func (s *Service) ShowMessage(ctx context.Context,
 	}
 	if d.Message, err = s.find(c).Message(ctx, r.Message); err == nil && d.Message.Mine {
 		d.Receipt, err = c.Receipt(ctx, d.Message.ID)
+	}
+	if err == nil {
+		d.Readers, err = c.Message(d.Message.Ref()).Readers(ctx)
+	}
+	if d.Readers != nil {
+		group, _ := ident.ParsePeer(d.Message.Conversation) // it has readers, so it is valid
+		d.Names = map[ident.AccountID]string{}
+		for _, reader := range d.Readers.Read {
+			d.Names[reader.Account] = memberName(ctx, c, group, reader.Account)
+		}
 	}
 	return d, wrap("message show", err)
 }
@@ -228,23 +240,4 @@ func (s *Service) Delete(ctx context.Context, r sessionapi.DeleteRequest) (clien
 // Cancel withdraws a queued or failed message.
 func (s *Service) Cancel(ctx context.Context, r sessionapi.MessageRequest) (client.Message, error) {
 	return s.changeMessage(ctx, "cancel", r.Message, refs.Finder.OwnMessage, client.MessageHandle.Cancel)
-}
-
-// PinMessage pins a message for all members of its group.
-func (s *Service) PinMessage(ctx context.Context, r sessionapi.MessageRequest) (client.Message, error) {
-	return s.changeMessage(ctx, "group pin", r.Message, refs.Finder.Message, client.MessageHandle.Pin)
-}
-
-// UnpinMessage unpins a message.
-func (s *Service) UnpinMessage(ctx context.Context, r sessionapi.MessageRequest) (client.Message, error) {
-	return s.changeMessage(ctx, "group unpin", r.Message, refs.Finder.Message, client.MessageHandle.Unpin)
-}
-
-// PinnedMessages returns a group's pinned messages, most recently pinned first.
-func (s *Service) PinnedMessages(ctx context.Context, r sessionapi.GroupRequest) ([]client.Message, error) {
-	g, err := s.ShowGroup(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	return s.sess.Client.Conversation(g.ID).Pinned(ctx)
 }

@@ -9,19 +9,24 @@ import (
 
 // The results that several methods share.
 var (
-	accountDoc      = document("account", sessionapi.AccountOf)
-	attachmentsDoc  = document("attachment.list", sessionapi.AttachmentListOf)
-	contactDoc      = document("contact", sessionapi.ContactOf)
-	conversationDoc = document("conversation", sessionapi.ConversationOf)
-	consumerDoc     = change(document("events.consumer", sessionapi.ConsumerOf))
-	deviceDoc       = change(document("device", sessionapi.DeviceOf))
-	messageDoc      = document("message", sessionapi.MessageOf)
-	netDoc          = document("net.status", sessionapi.NetStatusOf)
-	pollDoc         = document("poll", sessionapi.PollMessageOf)
-	receiptDoc      = document("message.sent", sessionapi.SentOf)
-	scheduledDoc    = document("schedule", sessionapi.ScheduledOf)
-	settingDoc      = document("setting", itself[sessionapi.Setting])
-	syncDoc         = document("sync.status", sessionapi.SyncStatusOf)
+	accountDoc        = document("account", sessionapi.AccountOf)
+	attachmentsDoc    = document("attachment.list", sessionapi.AttachmentListOf)
+	contactDoc        = document("contact", sessionapi.ContactOf)
+	conversationDoc   = document("conversation", sessionapi.ConversationOf)
+	consumerDoc       = change(document("events.consumer", sessionapi.ConsumerOf))
+	deviceDoc         = change(document("device", sessionapi.DeviceOf))
+	messageDoc        = document("message", sessionapi.MessageOf)
+	messageDetailsDoc = document("message", func(d MessageDetails) sessionapi.Message {
+		m := sessionapi.MessageOf(d.Message)
+		m.Readers = sessionapi.ReadersOf(d.Readers)
+		return m
+	})
+	netDoc       = document("net.status", sessionapi.NetStatusOf)
+	pollDoc      = document("poll", sessionapi.PollMessageOf)
+	receiptDoc   = document("message.sent", sessionapi.SentOf)
+	scheduledDoc = document("schedule", sessionapi.ScheduledOf)
+	settingDoc   = document("setting", itself[sessionapi.Setting])
+	syncDoc      = document("sync.status", sessionapi.SyncStatusOf)
 
 	groupDoc = document("group", func(g view.Group) sessionapi.Group {
 		return sessionapi.GroupOf(g.Group, g.Called)

@@ -48,6 +48,7 @@ type recipient struct {
 	name string
 
 	mentions *refs.Mentions // nil: the text is sent as it is, and mentions nobody
+	all      bool           // the message mentions every member
 }
 
 // Reply sends a message to the conversation of the message that it quotes.
@@ -129,6 +130,9 @@ func (s *Service) send(ctx context.Context, r sessionapi.SendRequest, poll *clie
 	}
 	for i := range to {
 		if to[i].mentions, err = s.resolveMentions(ctx, c, to[i].id, out.Text, r.Mention); err != nil {
+			return nil, err
+		}
+		if to[i].all, err = s.mentionsAll(ctx, c, to[i], r.SendOptions); err != nil {
 			return nil, err
 		}
 		if poll != nil {

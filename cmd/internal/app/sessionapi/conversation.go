@@ -13,7 +13,7 @@ type Conversation struct {
 	Type       string `json:"type"`
 	Name       string `json:"name"`
 	Unread     int    `json:"unread"`
-	Mentions   int    `json:"mentions"` // unread messages that mention this account
+	Mentions   int    `json:"mentions"` // unread messages with concerns_me
 	LastAt     Millis `json:"last_at"`
 	Request    bool   `json:"request"`
 	Pinned     bool   `json:"pinned"`
@@ -24,6 +24,8 @@ type Conversation struct {
 	Expire     string `json:"expire,omitempty"` // as conv expire takes it
 	Draft      string `json:"draft,omitempty"`
 	Status     string `json:"status,omitempty"` // of a group, as in group show
+
+	MentionsMuted bool `json:"mentions_muted,omitempty"` // the mute includes mentions
 }
 
 // ConversationOf returns the document for a conversation.
@@ -33,6 +35,7 @@ func ConversationOf(v client.Conversation) Conversation {
 		LastAt:  Millis(v.LastAt),
 		Request: v.Request, Pinned: v.Pinned, Archived: v.Archived, MutedUntil: Millis(v.MutedUntil),
 		Hidden: v.Hidden, Marked: v.Marked, Expire: "", Draft: v.Draft, Status: string(v.Status),
+		MentionsMuted: v.MuteScope == client.MuteMentionsToo,
 	}
 	if v.Timer.After > 0 {
 		d.Expire = FormatTimer(v.Timer)

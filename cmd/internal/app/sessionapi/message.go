@@ -33,9 +33,13 @@ type Message struct {
 	Cursor          int64        `json:"cursor" jsonschema:"for listen --since"`
 	Mentions        []string     `json:"mentions" jsonschema:"account IDs"`
 	MentionsMe      bool         `json:"mentions_me,omitempty"`
+	MentionsAll     bool         `json:"mentions_all,omitempty"`
+	ConcernsMe      bool         `json:"concerns_me,omitempty" jsonschema:"it mentions you or everybody, or answers you in a group"`
 	QueuedElsewhere bool         `json:"queued_elsewhere,omitempty" jsonschema:"another of your devices is to send it; resend takes it over"`
 	Automatic       bool         `json:"automatic,omitempty" jsonschema:"a bot's reply; do not answer it"`
 	Folded          bool         `json:"folded,omitempty" jsonschema:"its author wrote it while only admins could post"`
+	PassedOnBy      string       `json:"passed_on_by,omitempty" jsonschema:"the admin whose word it is that from wrote this pinned message"`
+	Readers         *Readers     `json:"readers,omitempty" jsonschema:"only from message.show, for your own message in a group"`
 	Notice          *Notice      `json:"notice,omitempty" jsonschema:"set for a call or a change of a group"`
 }
 
@@ -120,8 +124,12 @@ func MessageOf(m client.Message) Message {
 		Edited:  m.Edited,
 		Deleted: m.Deleted, Folded: m.Folded,
 		Reactions: []Reaction{}, Attachments: []Attachment{}, Cursor: m.Seq,
-		Mentions: accountStrings(m.Mentions), MentionsMe: m.MentionsMe, Notice: noticeOf(m.Notice),
+		Mentions: accountStrings(m.Mentions), MentionsMe: m.MentionsMe, MentionsAll: m.MentionsAll,
+		ConcernsMe: m.ConcernsMe, Notice: noticeOf(m.Notice),
 		QueuedElsewhere: m.QueuedElsewhere, Automatic: m.Automatic, Unsupported: m.Unsupported, Poll: pollOf(m.Poll),
+	}
+	if m.PassedOnBy != nil {
+		d.PassedOnBy = m.PassedOnBy.String()
 	}
 	if m.Link != nil {
 		d.Link = &Link{URL: m.Link.URL, Title: m.Link.Title, About: m.Link.About}
@@ -221,6 +229,25 @@ func ScheduledOf(s client.Scheduled) Scheduled {
 		Existed: s.Existed}
 	for _, f := range s.Files {
 		d.Attachments = append(d.Attachments, attachmentOf(f))
+	}
+	return d
+}
+
+// Readers says who has read a message in a group.
+type Readers struct {
+	Read    []string `json:"read" jsonschema:"account IDs"`
+	Unread  int      `json:"unread" jsonschema:"members who have not read it, or have turned receipts off"`
+	Unknown int      `json:"unknown" jsonschema:"members who may not have you as a contact, and then send no receipts"`
+}
+
+// ReadersOf returns the document for r, or nil.
+func ReadersOf(r *client.Readers) *Readers {
+	if r == nil {
+		return nil
+	}
+	d := &Readers{Read: []string{}, Unread: r.Unread, Unknown: r.Unknown}
+	for _, reader := range r.Read {
+		d.Read = append(d.Read, reader.Account.String())
 	}
 	return d
 }

@@ -90,6 +90,8 @@ type ConvMuteRequest struct {
 	Peer string `json:"peer" required:"true"`
 	For  string `json:"for" help:"duration such as 90m, 8h or 2d (default until unmuted)"`
 	Off  bool   `json:"off" help:"unmute"`
+
+	Mentions bool `json:"mentions" help:"also mute mentions, and replies to your messages"`
 }
 
 // ConvExpireRequest sets a conversation's timer for disappearing messages.

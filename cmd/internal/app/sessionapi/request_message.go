@@ -12,6 +12,10 @@ type SendOptions struct {
 	Wait      string   `json:"wait" help:"queued (default), stored, delivered or read"`
 	Automatic bool     `json:"automatic" help:"mark it as a bot's reply, which bots do not answer"`
 	Mention   []string `json:"mention" help:"the members that an @name in the text means, if several have that name"`
+
+	MentionAll bool `json:"mention_all" help:"mention every member of the group, which admins and moderators can"`
+	// Typed is set if a person has typed the text in a chat, where @all needs no MentionAll.
+	Typed bool `json:"-"`
 }
 
 // SendRequest sends or schedules a message.

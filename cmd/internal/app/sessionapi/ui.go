@@ -53,6 +53,22 @@ type PageLegendMailbox struct {
 	Scope   []byte `json:"scope"`
 	Chat    string `json:"chat"` // the tag of a group
 	Fetched uint64 `json:"fetched"`
+	Version string `json:"version"` // of its PageCard
+}
+
+// PageCard lets the service worker read the notes of one mailbox. It is stored like the legend.
+type PageCard struct {
+	Scope   []byte                       `json:"scope"`
+	Version string                       `json:"version"`
+	Keys    map[string]map[uint32][]byte `json:"keys"` // of previews, by the tag of a chat and by day
+	Writers []PageWriter                 `json:"writers"`
+}
+
+// PageWriter is a member of a group.
+type PageWriter struct {
+	Name    string `json:"name"`
+	Key     []byte `json:"key"`
+	Signing []byte `json:"signing"`
 }
 
 // PageLegendChat is a contact or a group.
@@ -61,4 +77,6 @@ type PageLegendChat struct {
 	Unread int    `json:"unread"`
 	Key    []byte `json:"key,omitempty"` // of its push tags in the account's mailbox
 	Group  bool   `json:"group,omitempty"`
+	// Previews is set if its notifications may show text.
+	Previews bool `json:"previews,omitempty"`
 }

@@ -21,6 +21,9 @@ func WriteDetails(w io.Writer, m client.Message, r client.Receipt, zone *time.Lo
 	row("ID", m.ID.String())
 	row("conversation", m.Conversation)
 	row("from", m.From.String())
+	if m.PassedOnBy != nil {
+		row("passed on by", m.PassedOnBy.String())
+	}
 	at("sent", m.SentAt)
 	if !m.Mine {
 		at("came", m.ReceivedAt)
@@ -37,5 +40,21 @@ func WriteDetails(w io.Writer, m client.Message, r client.Receipt, zone *time.Lo
 	}
 	if r.Cause != nil {
 		row("cause", r.Cause.Error())
+	}
+}
+
+// WriteReaders prints who has read a message in a group, in the form of WriteDetails. names has their names.
+func WriteReaders(w io.Writer, r *client.Readers, names map[ident.AccountID]string, zone *time.Location) {
+	if r == nil {
+		return
+	}
+	for _, reader := range r.Read {
+		fmt.Fprintf(w, "%-13s %s at %s\n", "read by", names[reader.Account], reader.At.In(zone).Format(time.RFC3339))
+	}
+	if r.Unread > 0 {
+		fmt.Fprintf(w, "%-13s %s, unless they have receipts off\n", "not read by", render.Count(r.Unread, "member"))
+	}
+	if r.Unknown > 0 {
+		fmt.Fprintf(w, "%-13s %s: only those who have you as a contact send receipts\n", "unknown for", render.Count(r.Unknown, "member"))
 	}
 }

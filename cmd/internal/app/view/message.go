@@ -44,10 +44,12 @@ func WriteMessage(w io.Writer, st render.Style, m client.Message, where Place, n
 	}
 	marks := []mark{
 		{m.MentionsMe, "mentions you", st.Yellow},
+		{m.MentionsAll, "mentions everybody", st.Yellow},
 		// the full ID, which a reply needs
 		{m.Request, "request from " + m.From.String(), st.Yellow},
 		{m.Unverified, "unverified", st.Yellow},
 		{m.Folded, "folded", st.Dim},
+		{m.PassedOnBy != nil, "passed on by an admin", st.Yellow},
 		{m.Edited, "edited", st.Dim},
 		{m.Deleted, "deleted", st.Dim},
 		{m.Unsupported, "cannot be shown", st.Yellow},

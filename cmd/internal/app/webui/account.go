@@ -21,7 +21,7 @@ const (
 	prefUnsaved  = service.PhraseUnconfirmed
 	prefSeen     = "ui-seen"     // Unix milliseconds of the newest dismissed device event
 	prefTheme    = "ui-theme"    // light or dark; "": the system's
-	prefNotify   = "ui-notify"   // off, none, name or text; "": see notifyDetail
+	prefNotify   = "ui-notify"   // see notifyDetail
 	prefOffered  = "ui-offered"  // the user has answered the offer of push notifications
 	prefEvict    = "ui-evict"    // the user has dismissed the warning that the browser may erase its storage
 	prefBackup   = "ui-backup"   // the user has answered the second offer of the history backup
@@ -62,10 +62,12 @@ type account struct {
 	offline   error // why; nil while connected or connecting
 	online    bool
 	diskFull  bool
-	notices   []notice             // until they are dismissed
-	typing    map[string]time.Time // by conversation: until when
-	pictures  map[string][]byte    // cache of avatars
-	places    map[place]string     // their tokens
+	notices   []notice                         // until they are dismissed
+	typing    map[string]time.Time             // by conversation: until when
+	pictures  map[string][]byte                // cache of avatars
+	places    map[place]string                 // their tokens
+	renames   map[ident.Peer]int               // see noteRenames
+	mailboxes map[string]client.WebPushMailbox // of the last legend, by scope in base64
 	export    *pendingExport
 	pushFault string    // why the browser has no working subscription
 	usedAt    time.Time // when the user last did something in a tab
@@ -84,6 +86,7 @@ func newAccount(s *Server, c *client.Client) *account {
 		typing:   map[string]time.Time{},
 		pictures: map[string][]byte{}, places: map[place]string{}, usedAt: time.Now()}
 	a.announced = map[ident.GroupID]time.Time{}
+	a.renames = map[ident.Peer]int{}
 	a.gauge.readings = map[ident.GroupID]*reading{}
 	a.steward.woken = make(chan struct{}, 1)
 	a.burst.redraw = func() { s.invalidate(everything) }
@@ -156,6 +159,7 @@ func (a *account) apply(e client.Event) {
 			a.notices = append(a.notices[max(0, len(a.notices)+1-maxNotices):], n)
 		}
 	case client.EventContact, client.EventGroup, client.EventAccount, client.EventGap, client.EventHistory:
+		a.noteRenames(e)
 		if parts != frame {
 			clear(a.pictures)
 		}

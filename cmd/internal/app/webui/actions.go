@@ -96,7 +96,7 @@ var orderedActions = map[string]bool{"send": true, "draft": true, "poll.vote": t
 
 // quietActions need no rendering other than what their events cause.
 var quietActions = map[string]bool{"typing": true, "composing": true, "read": true, "played": true, "saved": true,
-	"legend": true, "push.state": true, "push.check": true, "unsent.key": true}
+	"legend": true, "legend.card": true, "push.state": true, "push.check": true, "unsent.key": true}
 
 func all(steps ...func(*call) error) func(*call) error {
 	return func(k *call) error {
@@ -197,7 +197,7 @@ func (k *call) sendRequest() (r sessionapi.SendRequest) {
 		r.Reply = ""
 	}
 	r.Text, r.ID = k.args.Get("text"), k.args.Get("id")
-	r.Mention = k.args["mention"]
+	r.Mention, r.Typed = k.args["mention"], true
 	return r
 }
 

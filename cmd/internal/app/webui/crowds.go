@@ -82,3 +82,22 @@ func (p *page) Roll(people []ident.AccountID) []string {
 	}
 	return names
 }
+
+// readers is client.Readers for the dialog of a message.
+type readers struct {
+	Read            []ident.AccountID
+	Unread, Unknown int
+}
+
+// Readers returns who has read the message in a group, or nil.
+func (b *bubble) Readers() (*readers, error) {
+	found, err := b.page.c.Message(b.Message.Ref()).Readers(b.page.ctx)
+	if found == nil {
+		return nil, err
+	}
+	out := &readers{Unread: found.Unread, Unknown: found.Unknown}
+	for _, r := range found.Read {
+		out.Read = append(out.Read, r.Account)
+	}
+	return out, nil
+}

@@ -180,6 +180,9 @@ func (k *call) listMembers(v *view) {
 				"label": k.nameIn(k.ctx, v.Conversation, m.Account)})
 		}
 	}
+	if g.Moderates() {
+		members = append(members, map[string]string{"id": "", "name": refs.Everybody.Name, "label": k.T("Everybody (@all)")})
+	}
 	k.tab.command("members", map[string]any{"peer": v.Conversation, "members": members})
 }
 

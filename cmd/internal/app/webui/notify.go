@@ -60,24 +60,23 @@ func (a *account) withdraw(tag string) {
 	}
 }
 
-// notifyDetail returns off, none, name or text. The web app shows names by default, unless that would store them
-// outside the protection of a password.
+// notifyDetail returns off, none, name, text or preview. The last is text that also shows while the web app is closed. Unless the
+// user has made a choice, the web app stores neither names nor keys outside the protection of a password.
 func (a *account) notifyDetail() string {
 	switch chosen := a.preference(prefNotify); {
-	case chosen != "":
+	case chosen != "" && chosen != "auto":
 		return chosen
-	case inBrowser && !a.hasPassword():
-		return "name"
+	case !inBrowser || a.hasPassword():
+		return "none"
+	case chosen == "auto":
+		return "preview"
 	}
-	return "none"
+	return "name"
 }
-
-// NotifyDetail is notifyDetail for the settings.
-func (p *page) NotifyDetail() string { return p.notifyDetail() }
 
 func (a *account) namesInNotifications() bool {
 	detail := a.notifyDetail()
-	return detail == "name" || detail == "text"
+	return detail != "none" && detail != "off"
 }
 
 // titleOf returns the name of a conversation for a notification.
@@ -93,16 +92,19 @@ func (k *call) titleOf(conversation string) string {
 	return "Starling"
 }
 
+// bodies holds the body of a notification for each level of detail.
+type bodies struct{ nameless, named, text string }
+
 // worded returns a notification with as much detail as the user allows. ok is false if they allow none.
-func (a *account) worded(conversation, kind, text string, stranger bool) (n notification, ok bool) {
-	n = notification{Tag: conversation, Conversation: conversation, Title: "Starling", Body: kind}
+func (a *account) worded(conversation string, w bodies, stranger bool) (n notification, ok bool) {
+	n = notification{Tag: conversation, Conversation: conversation, Title: "Starling", Body: w.nameless}
 	detail := a.notifyDetail()
 	if detail == "none" || detail == "off" || stranger {
 		return n, detail != "off"
 	}
-	n.Title = a.background().titleOf(conversation)
-	if detail == "text" {
-		n.Body = text
+	n.Title, n.Body = a.background().titleOf(conversation), w.text
+	if detail == "name" {
+		n.Body = w.named
 	}
 	return n, true
 }
@@ -131,8 +133,8 @@ func (s *Server) reader(conversation string, inBurst bool) *tab {
 	return nil
 }
 
-// An announcement describes a message: without its content, with it, and also with its author.
-type announcement struct{ kind, text, attributed string }
+// An announcement describes a message: without its content, with its author, with its content, and with both.
+type announcement struct{ kind, authored, text, attributed string }
 
 // announcementOf returns false for a message that is not announced.
 func (k *call) announcementOf(m *client.Message) (announcement, bool) {
@@ -140,15 +142,15 @@ func (k *call) announcementOf(m *client.Message) (announcement, bool) {
 	attributed := func(text string) string { return k.language().Isolate(from) + ": " + k.language().Isolate(text) }
 	if m.Notice == nil {
 		text := k.summary(m)
-		return announcement{k.T("New message"), text, attributed(text)}, true
+		return announcement{k.T("New message"), attributed(k.T("New message")), text, attributed(text)}, true
 	}
 	switch c := m.Notice.Call; {
 	case c != nil && c.Missed():
 		missed := k.T("Missed call")
-		return announcement{missed, missed, attributed(missed)}, true
+		return announcement{missed, attributed(missed), missed, attributed(missed)}, true
 	case c != nil && c.Group && k.c.Now().Sub(m.SentAt) < recentCall:
 		started := k.T("{name} started a call", "name", from)
-		return announcement{k.T("A group call has started"), started, started}, true
+		return announcement{k.T("A group call has started"), started, started, started}, true
 	}
 	return announcement{}, false
 }
@@ -161,7 +163,7 @@ func (k *call) announce(m *client.Message, inBurst bool) {
 		return
 	}
 	v, _ := k.c.Conversation(peer).Get(k.ctx)
-	muted := v.MutedUntil.After(k.c.Now()) && !m.MentionsMe
+	muted := v.Silences(m, k.c.Now())
 	if reader != nil && (!muted || reader.showing() == m.Conversation) {
 		(&call{account: k.account, tab: reader, ctx: k.ctx}).readAloud(m, v.Type == "group")
 	}
@@ -174,14 +176,16 @@ func (k *call) announce(m *client.Message, inBurst bool) {
 	}
 	if inBrowser && m.Notice == nil && v.Unread > 1 {
 		a.kind = k.T("{count} new messages", "count", v.Unread)
+		a.authored += "\n" + a.kind
 	}
-	switch {
-	case m.Disappears || v.Timer.After != 0: // the system would keep it longer than the conversation does
-		a.text = a.kind
-	case v.Type == "group":
-		a.text = a.attributed
+	w := bodies{a.kind, a.kind, a.text}
+	if v.Type == "group" {
+		w.named, w.text = a.authored, a.attributed
 	}
-	if n, ok := k.worded(m.Conversation, a.kind, a.text, m.Request); ok {
+	if m.Disappears || v.Timer.After != 0 { // the system would keep it longer than the conversation does
+		w.text = w.named
+	}
+	if n, ok := k.worded(m.Conversation, w, m.Request); ok {
 		k.notify(n)
 	}
 }
@@ -218,7 +222,7 @@ func (a *account) announceRequests(id ident.GroupID) {
 		return
 	}
 	text := a.background().T("Somebody has asked to join")
-	if n, ok := a.worded(id.String(), text, text, false); ok {
+	if n, ok := a.worded(id.String(), bodies{text, text, text}, false); ok {
 		a.notify(n)
 	}
 }
@@ -268,7 +272,7 @@ func (b *bell) update(a *account, ringing *calls.Info) {
 		b.id = ringing.ID
 		// With notifications off it names nobody, but it is the only way to a closed window.
 		text := a.background().T("Incoming call")
-		n, _ := a.worded(ringing.Peer.String(), text, text, false)
+		n, _ := a.worded(ringing.Peer.String(), bodies{text, text, text}, false)
 		n.Tag, n.Urgent = callTag, true
 		a.notify(n)
 	}

@@ -289,3 +289,6 @@ func (p *page) KeepsPhrase() bool {
 
 // AskedWords returns the positions of the words that confirm the phrase.
 func (p *page) AskedWords() []int { return askedWords(p.me) }
+
+// MentionsMuted reports whether the chat has a mute that includes mentions.
+func (c *chat) MentionsMuted() bool { return c.Muted && c.MuteScope == client.MuteMentionsToo }

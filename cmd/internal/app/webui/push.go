@@ -14,15 +14,16 @@ import (
 
 // pushActions are those of the web app's push notifications. web/app/push.js does the browser's part.
 var pushActions = map[string]func(*call) error{
-	"push.state": (*call).tellPush,
-	"push.on":    all((*call).subscribe, (*call).endOffer, (*call).tellPush),
-	"push.off":   all(func(k *call) error { return k.c.WebPush().Unsubscribe(k.ctx) }, (*call).endOffer, (*call).tellPush),
-	"push.test":  (*call).testPush,
-	"push.check": (*call).checkPush,
-	"push.fault": (*call).notePushFault,
-	"legend":     (*call).tellLegend,
-	"tapped":     (*call).showTapped,
-	"unsent.key": (*call).tellUnsentKey,
+	"push.state":  (*call).tellPush,
+	"push.on":     all((*call).subscribe, (*call).endOffer, (*call).tellPush),
+	"push.off":    all(func(k *call) error { return k.c.WebPush().Unsubscribe(k.ctx) }, (*call).endOffer, (*call).tellPush),
+	"push.test":   (*call).testPush,
+	"push.check":  (*call).checkPush,
+	"push.fault":  (*call).notePushFault,
+	"legend":      (*call).tellLegend,
+	"legend.card": (*call).tellCard,
+	"tapped":      (*call).showTapped,
+	"unsent.key":  (*call).tellUnsentKey,
 }
 
 // pushView is the state of push notifications as the settings show it.
@@ -95,6 +96,9 @@ func (k *call) subscribe() error {
 	if errors.Join(publicErr, authErr) != nil {
 		return fault.New(fault.Invalid, "turn notifications on", "the browser's keys are not base64url")
 	}
+	if err := k.acceptOfferedDetail(); err != nil {
+		return err
+	}
 	err := k.c.WebPush().Subscribe(k.ctx, client.WebPushSubscription{Endpoint: k.args.Get("endpoint"), P256DH: public,
 		Auth: auth, Origin: k.args.Get("origin")})
 	if err != nil {
@@ -106,7 +110,30 @@ func (k *call) subscribe() error {
 	if k.c.Flush(ctx) != nil {
 		k.toast(k.T("Notifications begin once this device has reached the servers"))
 	}
-	return nil
+	return k.applyPreviews()
+}
+
+// OfferedDetail returns the choice that is selected while the user can turn notifications on. Otherwise it is notifyDetail.
+func (p *page) OfferedDetail() string {
+	if inBrowser && p.Pref(prefNotify) == "" && !p.hasPassword() {
+		if state, err := p.Push(); err == nil && !state.On && state.Unavailable == "" {
+			return "preview"
+		}
+	}
+	return p.notifyDetail()
+}
+
+// acceptOfferedDetail stores the preselected choice when the user turns notifications on, but not when the browser renews
+// its subscription.
+func (k *call) acceptOfferedDetail() error {
+	state, err := k.c.WebPush().Get(k.ctx)
+	switch {
+	case err != nil || state.Endpoint != "" || k.preference(prefNotify) != "":
+		return err
+	case k.hasPassword():
+		return k.c.SetPreference(k.ctx, prefNotify, "none")
+	}
+	return k.c.SetPreference(k.ctx, prefNotify, "auto")
 }
 
 // pushTimeout bounds a registration, a test, and the fetch after a tap on a notification.

@@ -176,6 +176,10 @@ var reasonMessages = map[reason.ID]string{
 	reason.GroupsExposed: msg("The removed device can read some of your groups until one of their admins is " +
 		"online"),
 	reason.AdminsOnly:         msg("Only admins and moderators can post in this group"),
+	reason.PinAfterJoins:      msg("These members joined later and may not see it, unless you send it again: {names}"),
+	reason.PinDisappears:      msg("It disappears, so links do not pass it on to newcomers"),
+	reason.PinForNewcomers:    msg("Newcomers will see it only if their link lets them read earlier messages"),
+	reason.MentionAllDenied:   msg("Only admins and moderators can mention everybody"),
 	reason.MentionAmbiguous:   msg("{name} matches several members, so it mentions nobody"),
 	reason.HistoryFailed:      msg("The history was not transferred: {cause}"),
 	reason.HistoryContinues:   msg("The rest of the history follows while Starling runs"),

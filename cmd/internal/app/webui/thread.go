@@ -24,6 +24,7 @@ type bubble struct {
 	Ref, Author, Problem string
 	Time                 template.HTML
 	Event                string // the sentence of a notice
+	PassedOn             string // the name of Message.PassedOnBy
 	Selecting, Selected  bool
 	IsFound              bool // the search of the chat is at this message
 	Color                int
@@ -204,6 +205,12 @@ func (p *page) fullBubble(m *client.Message, transfers []client.FileTransfer) *b
 		}
 		who.Known = who.Name
 		mentioned = append(mentioned, who)
+	}
+	if m.PassedOnBy != nil {
+		b.PassedOn = p.Name(*m.PassedOnBy)
+	}
+	if m.MentionsAll {
+		mentioned = append(mentioned, refs.Everybody)
 	}
 	text := m.Text
 	if m.Poll != nil {

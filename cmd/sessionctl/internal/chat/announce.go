@@ -19,9 +19,9 @@ func (m *Model) announce(e client.Event) tea.Cmd {
 	msg := *e.Message
 	muted := false
 	if i := m.list.index(msg.Conversation); i >= 0 {
-		muted = m.list.rows[i].MutedUntil.After(m.now())
+		muted = m.list.rows[i].Silences(&msg, m.now())
 	}
-	if seen := msg.Conversation == m.watched(); seen || muted && !msg.MentionsMe {
+	if seen := msg.Conversation == m.watched(); seen || muted {
 		return nil
 	}
 	return m.ring("message", refs.Shown(msg.FromName, msg.FromNamesake, msg.From), msg.Request)

@@ -187,7 +187,7 @@ func (m *Model) send() tea.Cmd {
 	if replyTo != nil {
 		r.Reply = replyTo.Ref().String()
 	}
-	r.Mention = m.mentions.take()
+	r.Mention, r.Typed = m.mentions.take(), true
 	w.drop()
 	w.Reset()
 	w.saved, w.typingSentAt, m.drafts[id] = "", time.Time{}, "" // sending deletes the draft

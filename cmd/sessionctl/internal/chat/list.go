@@ -99,12 +99,8 @@ func (l *list) move(by int) {
 // unread counts the unread messages outside the watched conversation. In muted ones only mentions count.
 func (l *list) unread(now time.Time, watched string) (n int) {
 	for i := range l.rows {
-		switch v := &l.rows[i]; {
-		case v.ID == watched:
-		case v.MutedUntil.After(now):
-			n += v.Mentions
-		default:
-			n += v.Unread
+		if v := &l.rows[i]; v.ID != watched {
+			n += v.Alerts(now)
 		}
 	}
 	return n

@@ -156,7 +156,7 @@ func (p *painter) heading(m *client.Message, marks []string) string {
 	}
 	line := p.theme.paint(paint, p.line(name)) + p.theme.paint(paintDim,
 		" "+m.SentAt.In(p.now.Location()).Format("15:04"))
-	if m.MentionsMe {
+	if m.MentionsMe || m.MentionsAll && !m.Mine {
 		line += " " + p.theme.paint(paintMention, "mentions you")
 	}
 	if len(marks) > 0 {
@@ -175,7 +175,7 @@ func (p *painter) marks(m *client.Message) (out []string) {
 		text string
 	}{
 		{m.Edited && !m.Deleted, "edited"}, {m.Deleted, "deleted"}, {m.Request, "request"},
-		{m.Unverified, "unverified"}, {m.Folded, "folded"},
+		{m.Unverified, "unverified"}, {m.Folded, "folded"}, {m.PassedOnBy != nil, "passed on by an admin"},
 		{!m.ExpiresAt.IsZero(), "disappears " + render.Until(m.ExpiresAt, p.now)},
 	} {
 		if k.on {

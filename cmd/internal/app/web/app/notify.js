@@ -1,4 +1,5 @@
-// The page's side of the service worker's notifications (sw-notify.js): their legend, and what follows a tap.
+// The page's side of the service worker's notifications (sw-notify.js): their legend and cards, and what follows
+// a tap.
 import {language} from '../static/language.js';
 import {noteInput} from '../static/presence.js';
 import {on, request, tab} from '../static/socket.js';
@@ -35,7 +36,28 @@ on('legend', (/** @type {Legend} */ legend) => {
   const message = {legend, visible: !document.hidden, language: language.tag};
   if (JSON.stringify(message) !== told) tell(message);
   told = JSON.stringify(message);
+  newest = legend;
+  carding = carding.then(renewCards).catch(() => {}); // notifications then lack their writers and texts
 });
+
+/** @type {Legend | undefined} */
+let newest;
+/** @type {Promise<unknown>} */
+let carding = Promise.resolve();
+
+/** Asks for the cards that the service worker lacks, one at a time, so that the user's taps come between them. */
+async function renewCards() {
+  const legend = newest;
+  newest = undefined;
+  if (!legend) return;
+  const kept = await caches.match('/cards', {cacheName: 'notifications'});
+  const versions = kept ? await kept.json() : {};
+  for (const {scope, version} of legend.mailboxes) {
+    if (versions[scope] !== version) await request('legend.card', {scope});
+  }
+}
+
+on('card', (card) => tell({card}));
 
 /** Opens the chat of the notification that was tapped last. */
 async function followTap() {

@@ -1,15 +1,17 @@
 // Part of the service worker: all notifications of the web app, its badge, and the reminder of unsent messages.
 //
 // A push message has marks, each with the place of a message in its mailbox and a tag. The legend, which the client
-// writes (webui/legend.go), turns those into chats. So no text from a node is ever shown.
-/* global sw, tellPages, messages */
+// writes (webui/legend.go), turns those into chats, and sw-notes.js reads their notes. So no text from a node is
+// ever shown.
+/* global sw, tellPages, messages, bytesOf, isMarked, adoptCard, tidyCards, readNote */
 
 /**
  * @typedef {object} Legend
  * @property {number} unread
  * @property {number} unsent
- * @property {{scope: string, chat: string, fetched: number}[]} mailboxes
- * @property {Record<string, {name: string, unread: number, key?: string, group?: boolean}>} chats by their tag
+ * @property {{scope: string, chat: string, fetched: number, version: string}[]} mailboxes
+ * @property {Record<string, {name: string, unread: number, key?: string, group?: boolean, previews?: boolean}>} chats
+ *   by their tag
  */
 
 /**
@@ -18,6 +20,8 @@
  * @property {number} seq
  * @property {string} chat '' if the legend does not know it
  * @property {boolean} [joining] it is about joining a group, and no message
+ * @property {string} [tag] in base64; it is not stored
+ * @property {string} [note] likewise
  */
 
 /** @type {Legend} */
@@ -97,22 +101,14 @@ async function replace(title, options) {
 /** @param {number} count */
 const setBadge = (count) => sw.navigator.setAppBadge && sw.navigator.setAppBadge(count).catch(() => {});
 
-/** @param {string} text in base64 */
-const bytesOf = (text) => Uint8Array.from(atob(text), (c) => c.charCodeAt(0));
-
 /**
  * Returns the chat whose key made a tag, or ''; see docs/internals/formats.
  * @param {Legend} legend
  * @param {Uint8Array} tag
  */
 async function senderOf(legend, tag) {
-  const signed = Uint8Array.from([...new TextEncoder().encode('starling/v1/push-tag\0'), ...tag.subarray(0, 8)]);
-  const found = await Promise.all(Object.entries(legend.chats).map(async ([chat, {key}]) => {
-    if (!key) return '';
-    const hmac = await crypto.subtle.importKey('raw', bytesOf(key), {name: 'HMAC', hash: 'SHA-256'}, false, ['sign']);
-    const mac = new Uint8Array(await crypto.subtle.sign('HMAC', hmac, signed));
-    return mac.subarray(0, 4).every((byte, i) => byte === tag[8 + i]) ? chat : '';
-  }));
+  const found = await Promise.all(Object.entries(legend.chats).map(async ([chat, {key}]) =>
+    key && await isMarked(key, tag, tag.subarray(8)) ? chat : ''));
   return found.find(Boolean) || '';
 }
 
@@ -127,11 +123,11 @@ async function marksOf(legend, payload) {
   try {
     const scope = String(payload.scope);
     const mailbox = legend.mailboxes.find((m) => m.scope === scope);
-    for (const [seq, tag] of payload.marks) {
+    for (const [seq, tag, note] of payload.marks) {
       const chat = mailbox ? mailbox.chat || await senderOf(legend, bytesOf(tag)) : '';
       const direct = mailbox && !mailbox.chat;
       const joining = tag === '' || Boolean(direct && chat && legend.chats[chat].group);
-      marks.push({scope, seq: Number(seq), chat, joining});
+      marks.push({scope, seq: Number(seq), chat, joining, tag, note});
     }
   } catch (error) {
     marks.length = 0;
@@ -160,6 +156,26 @@ function countOf(marks) {
   return marks.length - joining.length + new Set(joining.map((mark) => mark.chat)).size;
 }
 
+/** @param {string} text that may run in another direction than its surroundings */
+const isolated = (text) => `\u2068${text}\u2069`;
+
+/**
+ * Returns the body of a chat's notification: what is known of the newest message, and how many are unread.
+ * @param {Legend} legend
+ * @param {Mark} newest
+ * @param {number} count
+ */
+async function bodyOf(legend, newest, count) {
+  const {group = false, previews = false} = legend.chats[newest.chat] || {};
+  // A message that the client has fetched may have been deleted since.
+  const {writer, text} = await readNote(newest, group, previews && unfetched(legend, [newest]).length > 0);
+  const lines = [];
+  if (writer) lines.push(`${isolated(writer)}: ${isolated(text || await t('New message'))}`);
+  else if (text) lines.push(text);
+  if (count > 1) lines.push(await t('{count} new messages', {count}));
+  return lines.join('\n') || t('New message');
+}
+
 /** @param {any} payload */
 async function showPush(payload) {
   if (payload.kind === 'test') {
@@ -169,19 +185,22 @@ async function showPush(payload) {
   const legend = await recall('legend', emptyLegend);
   const about = (/** @type {string} */ chat) => legend.chats[chat] || {name: 'Starling', unread: 0};
   const fresh = await marksOf(legend, payload);
+  await tidyCards(legend).catch(() => {}); // a full storage must not cost the notification
   if (payload.kind === 'call') {
     const [{chat}] = fresh.slice(-1);
     const body = await t('Incoming or missed call');
     return replace(about(chat).name, {body, tag: 'call', data: {chat, pushed: true},
       requireInteraction: true, vibrate: [400, 200, 400, 200, 400]});
   }
-  const marks = unfetched(legend, [...await recall('marks', []), ...fresh]);
+  const bare = fresh.map(({scope, seq, chat, joining}) => ({scope, seq, chat, joining}));
+  const marks = unfetched(legend, [...await recall('marks', []), ...bare]);
   await remember('marks', marks);
   setBadge(legend.unread + countOf(marks));
   for (const chat of new Set(fresh.map((mark) => mark.chat))) {
     const count = about(chat).unread + marks.filter((mark) => mark.chat === chat && !mark.joining).length;
-    let body = count > 1 ? await t('{count} new messages', {count}) : await t('New message');
-    if (fresh.some((mark) => mark.chat === chat && mark.joining)) {
+    const own = fresh.filter((mark) => mark.chat === chat);
+    let body = await bodyOf(legend, own[own.length - 1], count);
+    if (own.some((mark) => mark.joining)) {
       const waiting = chat && !legend.mailboxes.some((mailbox) => mailbox.chat === chat);
       body = waiting ? await t('You have been let in') : await t('Somebody has asked to join');
     }
@@ -202,6 +221,7 @@ sw.onpush = (/** @type {any} */ event) => event.waitUntil(serially(async () => {
  */
 async function adoptLegend(legend, visible) {
   await remember('legend', legend);
+  await tidyCards(legend);
   const known = (/** @type {Mark} */ mark) => legend.mailboxes.some(({scope}) => scope === mark.scope);
   const marks = unfetched(legend, await recall('marks', [])).filter((mark) => !visible || known(mark));
   await remember('marks', marks);
@@ -236,11 +256,12 @@ async function remind() {
 sw.onsync = (/** @type {any} */ event) => event.waitUntil(remind());
 
 sw.addEventListener('message', (/** @type {any} */ event) => {
-  const {show, hide, legend, visible, language} = event.data;
+  const {show, hide, legend, card, visible, language} = event.data;
   if (language) event.waitUntil(serially(() => remember('language', language)));
   if (show) event.waitUntil(serially(() => replace(show.title, show.options)));
   if (hide) event.waitUntil(serially(async () => (await listed(hide)).forEach((shown) => shown.close())));
   if (legend) event.waitUntil(serially(() => adoptLegend(legend, visible)));
+  if (card) event.waitUntil(serially(async () => adoptCard(await recall('legend', emptyLegend), card)));
   if (legend && legend.unsent > 0 && (!visible || !navigator.onLine)) {
     // Without Background Sync, the only moment for the reminder is now.
     event.waitUntil(Promise.resolve().then(() => sw.registration.sync.register('unsent')).catch(remind));

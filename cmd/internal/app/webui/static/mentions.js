@@ -59,7 +59,7 @@ export function loadMembers() {
 /** @param {string} id */
 export function choose(id) {
   const member = known.members.find((m) => m.id === id);
-  if (member) chosen.set(known.peer, [...(chosen.get(known.peer) || []), member]);
+  if (member && id) chosen.set(known.peer, [...(chosen.get(known.peer) || []), member]);
 }
 
 /**
