@@ -169,10 +169,10 @@ func (tx *Tx) SetFolded(m *Message) {
 	tx.Exec("UPDATE messages SET folded = ?1, handed_out = handed_out OR ?1 WHERE seq = ?2", m.Folded, m.Seq)
 }
 
-// SetMailboxPosition stores a message's position in the group's mailbox, its envelope hash and its expiry.
+// SetMailboxPosition stores a message's position in the group's mailbox, its envelope hash and its timer.
 func (tx *Tx) SetMailboxPosition(m *Message) {
-	tx.Exec("UPDATE messages SET mailbox_seq = ?, envelope = ?, expires_at = ? WHERE seq = ?", m.MailboxSeq,
-		null(m.Envelope), m.ExpiresAt, m.Seq)
+	tx.Exec("UPDATE messages SET mailbox_seq = ?, envelope = ?, expires_at = ?, expire_after = ? WHERE seq = ?", m.MailboxSeq,
+		null(m.Envelope), m.ExpiresAt, m.ExpireAfter, m.Seq)
 }
 
 // SetPosition stores the fields that determine a message's place in its conversation.

@@ -101,7 +101,7 @@ func (c *Messages) reseal(tx *store.Tx, g *member.Group, delivery *store.Deliver
 		return err
 	}
 	s, err := c.sealGroup(tx, g.ID, outgoing{ID: delivery.Message, SentAt: c.DateOf(tx, g, *delivery),
-		Body: c.bodyToSeal(tx, g, delivery.Body, repeated)})
+		Body: c.bodyToSeal(tx, g, *delivery, repeated)})
 	if err != nil {
 		return err
 	}
@@ -110,16 +110,20 @@ func (c *Messages) reseal(tx *store.Tx, g *member.Group, delivery *store.Deliver
 	return nil
 }
 
-// bodyToSeal marks an encoded text or edit if it is repeated, and caps a text's timer by the group's, which may have been set
-// while it was queued. A member that reads it as history cannot tell which timer the group had.
-func (c *Messages) bodyToSeal(tx *store.Tx, g *member.Group, raw []byte, repeated bool) []byte {
-	body := new(bodyv1.Body)
+// bodyToSeal marks an encoded text or edit if it is repeated, and gives a text its timer. The group's may have been set
+// while it was queued, and a member that reads it as history or as a repetition cannot tell which one the group had.
+func (c *Messages) bodyToSeal(tx *store.Tx, g *member.Group, delivery store.Delivery, repeated bool) []byte {
+	raw, body := delivery.Body, new(bodyv1.Body)
 	unchanged := !repeated && c.TimerOf(tx, g) == 0
 	if unchanged || proto.Unmarshal(raw, body) != nil || body.GetText() == nil && !repeated {
 		return raw
 	}
 	body.Repeated = repeated
-	if body.GetText() != nil {
+	switch {
+	case body.GetText() == nil:
+	case repeated:
+		body.Expire = c.repeatedTimer(tx, g, delivery.Message, body.GetExpire())
+	default:
 		body.Expire = c.effectiveTimer(tx, g, body.GetExpire())
 	}
 	changed, err := proto.Marshal(body)

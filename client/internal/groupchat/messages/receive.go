@@ -131,7 +131,7 @@ func (c *Messages) groupRow(tx *store.Tx, fx *core.Effects, g *member.Group, s c
 		HandedOut: own || folded, Folded: folded, StoredAt: env.StoredAt, MailboxSeq: s.MailboxSeq, Envelope: hash[:],
 		Mentioned: content.Concerns(body.GetText(), s.Conversation, c.Core.Me)}
 	expire := body.GetExpire()
-	if env.Seq > g.HeadSeq { // otherwise the group's timer may have been set after the message
+	if env.Seq > g.HeadSeq && !body.GetRepeated() { // otherwise the group's timer may have been set after the message
 		expire = c.effectiveTimer(tx, g, expire)
 	}
 	if own {
@@ -158,6 +158,9 @@ func (c *Messages) ownPlaced(tx *store.Tx, fx *core.Effects, old store.Message, 
 	}
 	old.MailboxSeq, old.Envelope, old.StoredAt = m.MailboxSeq, m.Envelope, m.StoredAt
 	c.Convs.SetExpiry(tx, &old, expire, unixms.Of(fx.Now))
+	if old.ExpireAfter != 0 && expire.GetSeconds() != 0 { // a repetition starts the timer again, and the group's may have capped it
+		old.ExpireAfter = expire.GetSeconds()
+	}
 	tx.SetMailboxPosition(&old)
 	if m.Folded {
 		old.Folded = true
