@@ -106,11 +106,11 @@ func (c *TakeOvers) founded(tx *store.Tx, old ident.GroupID) *member.Group {
 	return nil
 }
 
-// allFounded returns all such groups. There are several if devices have raced.
+// allFounded returns all such groups on this cluster. There are several if devices have raced.
 func (c *TakeOvers) allFounded(tx *store.Tx, old ident.GroupID) (all []*member.Group) {
 	for g := range c.Stored(tx) {
 		earlier, ok := c.Linked(tx, devicesync.GroupPredecessor, g.ID)
-		if ok && earlier == old && g.Admin() && g.Joined() == 1 && !c.Disowned(tx, g.ID) {
+		if ok && earlier == old && g.Admin() && g.Joined() == 1 && !c.Disowned(tx, g.ID) && !c.Stranded(tx, g.ID) {
 			all = append(all, g)
 		}
 	}

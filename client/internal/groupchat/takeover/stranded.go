@@ -95,6 +95,8 @@ func (c *TakeOvers) continueStranded(ctx context.Context, e store.GroupTask) err
 		switch {
 		case !c.Stranded(tx, g.ID): // the user has returned to the old link
 			member.TaskContinue.Drop(tx, g.ID)
+		case c.Proposed(tx, g.ID): // it has lost a race or was disowned, so its members are not the conversation's
+			member.TaskContinue.Set(tx, g.ID, store.Held)
 		case continued && earlier == g.ID, c.Followable(tx, g):
 			s = c.StrandingOf(tx, g)
 			if newest == g.ID {
@@ -104,6 +106,9 @@ func (c *TakeOvers) continueStranded(ctx context.Context, e store.GroupTask) err
 			member.TaskContinue.Set(tx, g.ID, store.Held)
 			if newest == g.ID && g.State != nil {
 				return c.leaveStranded(tx, fx, g)
+			}
+			if newest != g.ID { // it may have been only proposed at its last run
+				c.ContinueSoon(tx, newest)
 			}
 		}
 		return tx.Err()
