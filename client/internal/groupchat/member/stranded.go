@@ -36,7 +36,7 @@ type Continuation struct {
 	Linked   bool              `json:",omitempty"` // this device has linked another, which cannot get the group's keys
 	Compared unixms.Time       `json:",omitempty"` // when it compared its state with that of the successor's founder
 	Ahead    bool              `json:",omitempty"` // it knows changes that the founder has missed
-	Agrees   bool              `json:",omitempty"` // the founder had the same members and bans
+	Agrees   bool              `json:",omitempty"` // the founder had the same members and bans, or a longer log
 	Missed   []ident.AccountID `json:",omitempty"` // whose admission is among the changes that the founder has missed
 
 	// Pinned has the hash of the newest certificate that it knew of each admin on the lost cluster.

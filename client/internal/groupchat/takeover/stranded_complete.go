@@ -91,8 +91,9 @@ func (c *TakeOvers) compare(ctx context.Context, s *stranding, id ident.GroupID)
 	if s.state == nil {
 		return nil
 	}
-	s.Agrees = s.state.Roster() == record.Roster
-	if head, _ := s.state.Head(); head > record.Head && !s.Agrees {
+	head, _ := s.state.Head()
+	s.Agrees = s.state.Roster() == record.Roster || head < record.Head
+	if head > record.Head && !s.Agrees {
 		s.Ahead = record.Head != 0 // without a record this device may be behind, so it only keeps accounts out
 		s.Missed = c.admittedAfter(s, record.Head)
 		s.Bans = append(s.Bans, s.state.Banned()...)
