@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/stall"
 )
 
 // applyMessages applies the messages and notices between two commits in one transaction. It stops for a fork
@@ -34,6 +35,13 @@ func (w *worker) applyMessages(ctx context.Context, batch []envelope.Envelope) e
 		if batch = batch[n:]; len(batch) == 0 {
 			break
 		}
+		if odd == nil {
+			if err := w.awaitRestoreCheck(ctx); err != nil {
+				return err
+			}
+			checked = batch[0].Seq
+			continue
+		}
 		explained, err := w.checkFork(ctx, batch[0], odd)
 		if err != nil {
 			return err
@@ -45,9 +53,20 @@ func (w *worker) applyMessages(ctx context.Context, batch []envelope.Envelope) e
 	return nil
 }
 
+// awaitRestoreCheck lets this connection's check for a restore finish, whose result decides whether a repeated message is folded.
+// The check uses the account's mailbox, so its failure must not stop the group. It returns only the error of ctx.
+func (w *worker) awaitRestoreCheck(ctx context.Context) error {
+	within, stop := stall.WithTimeout(ctx, member.RequestTimeout)
+	defer stop()
+	if err := w.c.core.CheckRestore(within); err != nil {
+		w.c.core.Log.Debug("restore not checked before a repeated message", "error", err)
+	}
+	return ctx.Err()
+}
+
 // applyGroupMail applies envelopes until one names a commit that this device lacks or that differs from its
-// own. It returns that message as odd, without a sender if its keys are unknown. The envelope with sequence
-// number checked is exempt.
+// own. It returns that message as odd, without a sender if its keys are unknown. It also stops, with odd nil, at a
+// repeated message that may be folded. The envelope with sequence number checked is exempt.
 func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch []envelope.Envelope,
 	checked envelope.Seq) (n int, odd *groups.Message, err error) {
 	g, err := c.member.Get(tx, w.Group)
@@ -55,6 +74,7 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 		return 0, nil, err
 	}
 	quiet := member.MarkerQuiet.Has(tx, g.ID)
+	mayFold := member.MayFold(tx, g.ID)
 	var read member.ReadMark
 	defer func() {
 		if read.Seq != 0 {
@@ -85,6 +105,8 @@ func (c *Groups) applyGroupMail(tx *store.Tx, fx *core.Effects, w *worker, batch
 				c.core.Log.Debug("group message of a past generation dropped")
 			case m.Behind && e.Seq != checked:
 				return n, m, c.saveCursor(tx, g)
+			case mayFold && e.Seq != checked && messages.IsRepeated(m.Body):
+				return n, nil, c.saveCursor(tx, g)
 			default:
 				if err := c.messages.Receive(tx, fx, g, m, e); err != nil {
 					return n, nil, err

@@ -93,12 +93,15 @@ func (c *Engine) Folds(tx *store.Tx, g *Group, m *groups.Message, e envelope.Env
 		}
 	}
 	p := periodAt(tx, g, e.Seq)
-	// A device may learn of damage only after the repetition.
-	spansDamage := repeated && spansRestore(m.SentAt, e.StoredAt, min(c.Core.DamageTime(tx), e.StoredAt))
-	if spansDamage || spansRestore(m.SentAt, e.StoredAt, c.Core.RestoreTime(tx)) {
+	if repeated || spansRestore(m.SentAt, e.StoredAt, c.Core.RestoreTime(tx)) {
 		all, _ := markerPosting.Note(tx, g.ID)
 		earlier := slices.DeleteFunc(all, func(q period) bool { return q.After >= e.Seq })
-		p.Posters = postersOn(earlier, m.SentAt)
+		// A device may notice damage, or a restore that the directory does not state, only after the repetition or never.
+		noticed := min(max(c.Core.DamageTime(tx), c.Core.SuspectedAt(tx)), e.StoredAt)
+		losses := []unixms.Time{c.Core.RestoreTime(tx), noticed, restoreInLog(earlier, m)}
+		if slices.ContainsFunc(losses, func(at unixms.Time) bool { return spansRestore(m.SentAt, e.StoredAt, at) }) {
+			p.Posters = postersOn(earlier, m.SentAt)
+		}
 	}
 	if p.Posters.Include(m.Sender) {
 		return false
@@ -106,6 +109,21 @@ func (c *Engine) Folds(tx *store.Tx, g *Group, m *groups.Message, e envelope.Env
 	abandoned := g.State.Form() != groups.FormPublic && p.Active != 0 && e.StoredAt.Sub(p.Active) >= succession.LeastAbsence
 	return !takeOver || !abandoned
 }
+
+// restoreInLog returns the time of a restore after which the commit was stored again that next changed whether the sender of m
+// could post, or 0. Sequence numbers begin again at the time of a restore, and otherwise stay below the dates of commits. Other
+// commits prove nothing, because a member dates its own join.
+func restoreInLog(all []period, m *groups.Message) unixms.Time {
+	could := postersOn(all, m.SentAt).Include(m.Sender)
+	i := slices.IndexFunc(all, func(p period) bool { return p.At > m.SentAt && p.Posters.Include(m.Sender) != could })
+	if i < 0 || unixms.Time(all[i].After) <= all[i].At {
+		return 0
+	}
+	return unixms.Time(all[i].After)
+}
+
+// MayFold reports whether posting in a group is restricted, or has been.
+func MayFold(tx *store.Tx, id ident.GroupID) bool { return markerPosting.Has(tx, id) }
 
 // spansRestore reports whether a message may be one that a restore of the cluster has moved.
 func spansRestore(sentAt, storedAt, restoredAt unixms.Time) bool {

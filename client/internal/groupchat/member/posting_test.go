@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/groups"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
@@ -25,6 +27,27 @@ func TestDateOfAMessageCountsOnlyAroundARestore(t *testing.T) {
 		{"backdated to long before the restore", restored.Add(-core.JournalLife), after, restored, false},
 	} {
 		if got := spansRestore(c.sent, c.stored, c.restored); got != c.want {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyASettingThatWasStoredAgainShowsARestore(t *testing.T) {
+	admins := groups.Posters{{1}}
+	m := &groups.Message{Sender: ident.AccountID{2}, SentAt: 100}
+	for _, c := range []struct {
+		name    string
+		periods []period
+		want    unixms.Time
+	}{
+		{"no setting", nil, 0},
+		{"stored once", []period{{After: 50, At: 200, Posters: admins}}, 0},
+		{"stored again", []period{{After: 300, At: 200, Posters: admins}}, 300},
+		{"lifted, and that stored again", []period{{After: 10, At: 20, Posters: admins}, {After: 300, At: 200}}, 300},
+		{"before the message", []period{{After: 300, At: 90, Posters: admins}}, 0},
+		{"backdated join", []period{{After: 50, At: 200, Posters: admins}, {After: 300, At: 210, Posters: admins}}, 0},
+	} {
+		if got := restoreInLog(c.periods, m); got != c.want {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}

@@ -31,6 +31,12 @@ func hasText(raw []byte) bool {
 	return body.GetText() != nil || body.GetEdit() != nil
 }
 
+// IsRepeated reports whether an encoded body is marked as stored before.
+func IsRepeated(raw []byte) bool {
+	body, _ := content.DecodeBody(raw)
+	return body.GetRepeated()
+}
+
 // isRepetition reports whether a delivery has a text that any device of the account has stored, or that this one may have stored
 // too long ago to find out.
 func (c *Messages) isRepetition(tx *store.Tx, delivery store.Delivery) bool {
