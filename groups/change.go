@@ -61,6 +61,8 @@ type Addition struct {
 	slot  secret // locates the first slot; not in the commit
 	door  bool   // a self-join
 	proof []byte // for a bound invitation: signature by the guest's key
+
+	validated [32]byte // keysSum of Member when a request's keys passed goodKeys; not in the commit
 }
 
 // Change is an intended change of a group. After a lost race, propose the same Change again on the new head.

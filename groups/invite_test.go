@@ -196,3 +196,22 @@ func TestLeaveIsFinishedByAnyAdminAndNotForTheLast(t *testing.T) {
 		t.Errorf("the removal again: got %v, want exists", err)
 	}
 }
+
+func TestKeysOfARequestAreValidatedAgainOnlyIfTheyChange(t *testing.T) {
+	b, alice := found(t, 1)
+	bob := newUser(t, 2)
+	ch := request(t, alice, b.invite(t, alice, bob.id), bob)
+	add := &ch.Adds[0]
+	// Parsing the leaf key allocates.
+	cached := testing.AllocsPerRun(1, func() { add.goodKeys() })
+	if whole := testing.AllocsPerRun(1, func() { add.Member.goodKeys() }); cached >= whole {
+		t.Errorf("got %v allocations, want fewer than the %v of a validation", cached, whole)
+	}
+	if err := alice.CheckAdd(ch, b.now); err != nil {
+		t.Fatal(err)
+	}
+	add.Member.Sign = [32]byte{} // of small order
+	if err := alice.CheckAdd(ch, b.now); !errors.Is(err, fault.Denied) {
+		t.Errorf("with another key: got %v, want denied", err)
+	}
+}

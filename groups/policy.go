@@ -128,7 +128,7 @@ func (c *core) join(a *Addition, at unixms.Time) error {
 			return err
 		}
 	}
-	if !a.Member.goodKeys() {
+	if !a.goodKeys() {
 		return denied("the keys of a new member are malformed")
 	}
 	if c.form != FormShared && c.knows(a.Member.Sign) {

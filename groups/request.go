@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"slices"
 	"time"
@@ -25,8 +26,19 @@ func (k *Keys) newcomer(self ident.AccountID, credential []byte) []byte {
 
 func (a *Addition) readNewcomer(s *cryptobyte.String) bool {
 	a.Member = &Member{LeafNumber: 1}
-	return a.Member.readKeys(s) && s.CopyBytes(a.slot.b[:]) && !a.slot.zero() && a.Member.goodKeys()
+	if !a.Member.readKeys(s) || !s.CopyBytes(a.slot.b[:]) || a.slot.zero() || !a.Member.goodKeys() {
+		return false
+	}
+	a.validated = a.Member.keysSum()
+	return true
 }
+
+// goodKeys is Member.goodKeys, which it skips for the keys of an opened request. Checking and proposing an addition would
+// otherwise repeat its scalar multiplication three times.
+func (a *Addition) goodKeys() bool { return a.validated == a.Member.keysSum() || a.Member.goodKeys() }
+
+// keysSum identifies the keys that goodKeys validates.
+func (m *Member) keysSum() [32]byte { return sha256.Sum256(slices.Concat(m.Sign[:], m.Leaf)) }
 
 // Request makes a join request for an invitation, padded to a fixed size. Errors: Invalid (the credential is
 // too long).

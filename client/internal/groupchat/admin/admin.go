@@ -8,7 +8,7 @@
 //	admit.go, leaves.go                 the generation before an admission; members' new leaf keys
 //	invite.go, sent.go, link.go         invitations, their receipts, and links
 //	asks.go, answers.go, requests.go    reading and granting requests to join or leave
-//	opened.go, names.go                 decrypting requests to join, and their names
+//	opened.go, names.go                 decrypting and verifying requests to join, and their names
 //	void_joins.go                       self-joins that violate the policy
 //	readmit.go, recovered*.go           members' rejoins and recoveries
 //	missed.go                           the keys that a rejoin grants

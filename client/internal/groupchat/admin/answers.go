@@ -134,7 +134,7 @@ func (a *answers) newcomers(tx *store.Tx, g *member.Group) (*groups.Change, erro
 				ask.Account = m.Account
 				tx.SaveGroupAsk(&ask)
 			}
-			err = a.w.c.CheckCredential(tx, g.ID, m)
+			err = a.w.c.CheckNewcomer(tx, g.ID, m, opened.signature)
 			if errors.Is(err, fault.NotFound) {
 				if a.hopeless(tx, &ask) {
 					a.w.c.answered(tx, a.Effects, &ask)

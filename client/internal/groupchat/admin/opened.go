@@ -11,8 +11,9 @@ import (
 
 // An openedAsk is the decrypted form of a request to join, of its withdrawal, or of the name that accompanies it.
 type openedAsk struct {
-	change groups.Change // grants a request to join
-	err    error         // why it is no such request
+	change    groups.Change      // grants a request to join
+	err       error              // why it is no such request
+	signature *member.VouchCheck // of the credential in change
 
 	withdraws bool
 	named     bool
@@ -41,6 +42,7 @@ func (o *openedAsks) open(s *groups.State, ask store.GroupAsk) openedAsk {
 		opened.name, opened.sign, opened.named = s.OpenRequestName(ask.Body)
 	} else {
 		opened.change, opened.err = s.OpenRequest(ask.Body)
+		opened.signature = new(member.VouchCheck)
 	}
 	if opened.err != nil {
 		opened.sign, opened.withdraws = s.OpenWithdrawal(ask.Body)
@@ -60,8 +62,8 @@ func (o *openedAsks) keepOnly(asks []store.GroupAsk) {
 	o.byBody = kept
 }
 
-// openAsks decrypts the waiting requests, each in a transaction of its own. A crowd's would take a phone seconds, for which
-// the transaction that answers them would hold the store.
+// openAsks decrypts the waiting requests and verifies their signatures, each in a transaction of its own. A crowd's would take
+// a phone seconds, for which the transaction that answers them would hold the store.
 func (w *Worker) openAsks(ctx context.Context) error {
 	asks := core.Load(w.c.Core, func(tx *store.Tx) []store.GroupAsk { return tx.GroupAsks(w.Group) })
 	w.opened.keepOnly(asks)
@@ -74,10 +76,14 @@ func (w *Worker) openAsks(ctx context.Context) error {
 		}
 		err := w.c.Core.View(func(tx *store.Tx) error {
 			g, err := w.c.Get(tx, w.Group)
-			if err == nil && g.Admin() {
-				w.opened.open(g.State, ask)
+			if err != nil || !g.Admin() {
+				return err
 			}
-			return err
+			opened := w.opened.open(g.State, ask)
+			if ask.Kind == member.AskRequest && !ask.Held && opened.err == nil {
+				_ = w.c.CheckNewcomer(tx, g.ID, opened.change.Adds[0].Member, opened.signature) // newcomers decides
+			}
+			return nil
 		})
 		if err != nil {
 			return core.WrapStoreError(err)

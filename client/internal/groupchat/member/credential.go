@@ -51,7 +51,7 @@ func (c *Engine) Credential(id ident.GroupID, sign [32]byte) (credential []byte,
 // Errors: Denied (it does not), NotFound (the certificates are missing or outdated: call People.Check).
 func (c *Engine) CheckCredential(tx *store.Tx, id ident.GroupID, m *groups.Member) error {
 	if m.Joined == 0 {
-		return c.checkNewcomer(tx, id, m)
+		return c.CheckNewcomer(tx, id, m, new(VouchCheck))
 	}
 	k := vouchKey{id, m.Account, m.Joined}
 	good, known := tx.GroupVouched(id, m.Account, m.Joined)
@@ -80,9 +80,27 @@ func (c *Engine) CheckCredential(tx *store.Tx, id ident.GroupID, m *groups.Membe
 // newcomerCheckLife is the maximum age of the read of a certificate log that admits a requester.
 const newcomerCheckLife = 2 * time.Minute
 
-// checkNewcomer is CheckCredential for a request to join or rejoin. It trusts only a recent read of the log,
-// because a removed device can send certificates and a day record with its request.
-func (c *Engine) checkNewcomer(tx *store.Tx, id ident.GroupID, m *groups.Member) error {
+// A VouchCheck caches the result of verifying the signature of one credential. The zero value is empty.
+type VouchCheck struct {
+	cert *account.Cert // that the signature was verified with
+	err  error
+}
+
+// verify returns chain.CheckVouch(statement, vouch). Every call must pass the same statement and vouch.
+func (v *VouchCheck) verify(chain *account.Chain, statement, vouch []byte) error {
+	g, _ := account.VouchGeneration(vouch) // CheckVouch reports a malformed one
+	cert, _ := chain.Cert(g)
+	if cert == nil || cert != v.cert {
+		v.cert = cert
+		v.err = chain.CheckVouch(statement, vouch)
+	}
+	return v.err
+}
+
+// CheckNewcomer is CheckCredential for a request to join or rejoin. It trusts only a recent read of the log,
+// because a removed device can send certificates and a day record with its request. signature belongs to that request, and
+// saves later calls the verification while the account's certificate is the same.
+func (c *Engine) CheckNewcomer(tx *store.Tx, id ident.GroupID, m *groups.Member, signature *VouchCheck) error {
 	chain, current, err := c.Chain(tx, m.Account)
 	if err != nil {
 		return err
@@ -98,7 +116,7 @@ func (c *Engine) checkNewcomer(tx *store.Tx, id ident.GroupID, m *groups.Member)
 	if chain == nil || !current {
 		return unknown
 	}
-	err = chain.CheckVouch(groups.CredentialBytes(id, m.Account, m.Sign), m.Credential)
+	err = signature.verify(chain, groups.CredentialBytes(id, m.Account, m.Sign), m.Credential)
 	if errors.Is(err, fault.NotFound) {
 		return err
 	}
