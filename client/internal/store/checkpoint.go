@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
+	"github.com/ncruces/go-sqlite3/util/vfsutil"
 )
 
 // A checkpoint copies the write-ahead log into the database and waits for the disk. SQLite would run it in
@@ -55,7 +56,13 @@ func (db *DB) checkpoint() {
 	if inBrowser {
 		mode = sqlite3.CHECKPOINT_TRUNCATE
 	}
-	if _, _, err := db.conn.WALCheckpoint("", mode); err != nil {
+	// SQLite syncs the database, which flushes the gathered pages, before it reuses the log.
+	raw, _ := vfsutil.UnwrapFile[*gatherer](pagesOf(db.conn))
+	err := raw.gather(func() error {
+		_, _, err := db.conn.WALCheckpoint("", mode)
+		return err
+	})
+	if err != nil {
 		_ = db.fail(err) // other errors than damage are retried after the next transaction
 	}
 }

@@ -73,6 +73,9 @@ var room atomic.Int64
 // written counts the bytes written to all databases and their logs.
 var written atomic.Int64
 
+// writes counts the calls that wrote them.
+var writes atomic.Int64
+
 func init() {
 	room.Store(-1)
 	vfs.Register(TestVFS, full{vfs.Find("")})
@@ -86,6 +89,7 @@ func (v full) OpenFilename(name *vfs.Filename, flags vfs.OpenFlag) (vfs.File, vf
 type fullFile struct{ vfs.File }
 
 func (f fullFile) WriteAt(b []byte, off int64) (n int, err error) {
+	writes.Add(1)
 	for block := range slices.Chunk(b, pageSize) {
 		left := room.Load()
 		if left == 0 {
