@@ -218,7 +218,7 @@ func (c *Inbox) applyCert(ctx context.Context, e envelope.Envelope) error {
 	})
 }
 
-// applySegment opens envelopes, applies them in one transaction, and then publishes the events.
+// applySegment opens envelopes, and applies them in as few transactions as maxSenders allows.
 func (c *Inbox) applySegment(ctx context.Context, envs []envelope.Envelope) error {
 	if len(envs) == 0 {
 		return nil
@@ -243,6 +243,23 @@ func (c *Inbox) applySegment(ctx context.Context, envs []envelope.Envelope) erro
 	}
 	c.prepareCredentials(ctx, all)
 	c.lookAhead(ctx, all)
+	for len(all) > 0 {
+		c.core.Tunables.Yield()
+		n := firstPart(all)
+		if err := c.applyOpened(ctx, all[:n]); err != nil {
+			return err
+		}
+		all = all[n:]
+	}
+	return nil
+}
+
+// applyOpened applies envelopes in one transaction, and then publishes the events.
+func (c *Inbox) applyOpened(ctx context.Context, all []opened) error {
+	envs := make([]envelope.Envelope, len(all))
+	for i := range all {
+		envs[i] = all[i].env
+	}
 	return c.core.ApplyIncoming(func(tx *store.Tx, fx *core.Effects) error {
 		if core.Aborted(ctx) {
 			return nil

@@ -5,9 +5,11 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/envelope"
+	"github.com/starling-swarm/starling/internal/ident"
 )
 
 // opened is one envelope after decryption.
@@ -45,6 +47,7 @@ func (c *Inbox) open(all []opened) error {
 		return nil
 	}
 	decrypt(trials)
+	c.core.Tunables.Yield()
 	return c.core.View(func(tx *store.Tx) error {
 		for _, o := range mail {
 			c.authenticate(tx, o)
@@ -80,4 +83,22 @@ func (o *opened) openSync(s *account.State) {
 	if o.kind, o.copy, o.err = s.OpenCopy(o.env.Body); o.err != nil && o.env.Expiry == 0 {
 		o.err = err
 	}
+}
+
+// maxSenders bounds the senders whose mail one transaction applies. The first message of each costs several times as much as
+// the next, so a crowd's batch would hold a phone's store for too long.
+const maxSenders = core.MaxBatch / 4
+
+// firstPart returns how many of the envelopes, from the first on, one transaction applies.
+func firstPart(all []opened) int {
+	senders := map[ident.AccountID]bool{}
+	for i, o := range all {
+		if o.in != nil {
+			senders[o.in.Sender] = true
+		}
+		if len(senders) > maxSenders {
+			return i
+		}
+	}
+	return len(all)
 }
