@@ -50,7 +50,7 @@ func (n *Network) follow(ctx context.Context, k key, p *plan) (*openCircuit, err
 			return nil, err
 		}
 	}
-	pending, packet, err := onion.Build(rand.Reader, onion.Params{
+	pending, packet, err := n.createPacket(onion.Params{
 		Class: k.class(), Bucket: onion.BucketOf(now), Lifetime: uint32(lifetime.Seconds()), Hops: hops,
 		Early: p.early,
 	})
@@ -69,6 +69,17 @@ func (n *Network) follow(ctx context.Context, k key, p *plan) (*openCircuit, err
 	}
 	n.unbuilt.Store(0)
 	return c, nil
+}
+
+// createPacket is onion.Build. With Config.Yield, its callers take turns: mail to a crowd begins dozens of circuits at once,
+// and if all of them yielded together, a browser's next event would still wait for them all.
+func (n *Network) createPacket(p onion.Params) (*onion.Pending, []byte, error) {
+	if n.cfg.Yield != nil {
+		n.packing.Lock()
+		defer n.packing.Unlock()
+		n.cfg.Yield()
+	}
+	return onion.Build(rand.Reader, p)
 }
 
 // plan waits for a directory and a guard, and chooses a path. It avoids guard and skip if there are

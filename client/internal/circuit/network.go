@@ -79,6 +79,9 @@ type Config struct {
 	DialUDP func(ctx context.Context, addr string) (net.Conn, error)
 
 	Clock func() time.Time // this machine's clock; nil: time.Now
+
+	// Yield, if not nil, is called before the key exchanges of each new circuit, and lets other work use the only thread.
+	Yield func()
 }
 
 // Status is the state of the network for display.
@@ -114,6 +117,7 @@ type Info struct {
 // Network reaches the mailboxes of a cluster through the onion network. It is safe for concurrent use.
 type Network struct {
 	accepting sync.Mutex // orders calls of accept
+	packing   sync.Mutex // see createPacket
 
 	cfg      Config
 	log      *slog.Logger

@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/starling-swarm/starling/client/internal/circuit"
+	"github.com/starling-swarm/starling/client/internal/grind"
 	"github.com/starling-swarm/starling/internal/transport/rpc"
 )
 
@@ -22,10 +23,14 @@ func NewCircuits(cfg NetworkConfig) (Network, error) {
 }
 
 func newCircuits(cfg NetworkConfig) (*circuit.Network, error) {
+	var yield func()
+	if grind.OneThread {
+		yield = grind.Yield
+	}
 	return circuit.New(circuit.Config{
 		Cluster: cfg.Cluster, Dir: cfg.Dir, Mailbox: cfg.Mailbox, Logger: cfg.Logger, Clock: cfg.Clock,
 		Dial: onTCP(cfg.Dial), ProxyTime: cfg.ProxyTime, DialUDP: cfg.DialUDP, Identity: cfg.Identity,
-		NotBefore: cfg.NotBefore, OnBusy: cfg.OnBusy, OnOutage: cfg.OnOutage,
+		NotBefore: cfg.NotBefore, OnBusy: cfg.OnBusy, OnOutage: cfg.OnOutage, Yield: yield,
 	})
 }
 
