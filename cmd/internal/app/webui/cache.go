@@ -12,7 +12,8 @@ import (
 // A cache holds the results of a tab's earlier renderings, so that the cost of a message does not depend on the number of
 // conversations or members. Only the tab's goroutine uses it. The zero value is empty.
 //
-// staleness.note says which entries an event outdates. Most actions empty the cache, and so does the clock once a minute.
+// staleness.note says which entries an event outdates. Most actions empty the cache. Once a minute, the clock drops the
+// entries that are on the page.
 type cache struct {
 	account       *account
 	conversations []client.Conversation // in list order, with the hidden ones; nil: not read

@@ -64,7 +64,40 @@ func TestArrivingMessageRendersOnlyWhatItChanges(t *testing.T) {
 	})
 }
 
-// awaitFullRedraw returns just after the clock has emptied the cache, which leaves a test most of a minute.
+func TestClockReadsOnlyTheShownConversations(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, w *swarmtest.World) {
+		c := newSmallClub(t, w)
+		c.alice.do("send", "peer", c.karl.id(), "text", "hello")
+		must(t, c.alice.sess.Client.Conversation(c.group(t)).Archive(t.Context()))
+		c.alice.do("open", "peer", c.karl.id())
+		time.Sleep(5 * time.Minute)
+		c.alice.awaitFullRedraw()
+
+		const marked = "marked"
+		c.alice.inTab(func(p *page) {
+			for i := range p.tab.cache.conversations {
+				p.tab.cache.conversations[i].LastText = marked
+			}
+			p.tab.cache.rows[c.karl.id()] = listRow{When: marked}
+		})
+		c.alice.awaitFullRedraw()
+		c.alice.inTab(func(p *page) {
+			if p.tab.cache.rows[c.karl.id()].When == marked {
+				t.Error("got the cached time of a row, want it formatted again")
+			}
+			if len(p.tab.cache.conversations) < 2 {
+				t.Errorf("got %d conversations, want a shown and an archived one", len(p.tab.cache.conversations))
+			}
+			for _, v := range p.tab.cache.conversations {
+				if read := v.LastText != marked; read == v.Archived {
+					t.Errorf("%s, archived %v: got read again %v, want %v", v.Name, v.Archived, read, !read)
+				}
+			}
+		})
+	})
+}
+
+// awaitFullRedraw returns just after the clock has redrawn the page, which leaves a test most of a minute.
 func (b *browser) awaitFullRedraw() {
 	const mark = "mark"
 	b.inTab(func(p *page) { p.tab.cache.drawn[mark] = nil })

@@ -73,11 +73,23 @@ func (c *cache) dropStale(s *staleness, a *account) {
 	clear(s.conversations)
 }
 
-func (c *cache) dropPeople() {
+// dropShown removes the entries that are on the page, whose texts depend on the time.
+func (c *cache) dropShown() {
+	for id := range c.rows {
+		c.outdated[id] = true
+	}
+	c.dropRendered()
+}
+
+func (c *cache) dropRendered() {
 	c.rows = map[string]listRow{}
 	c.names = map[nameKey]string{}
 	c.group = nil
 	c.drawn = map[string]snapshots{}
+}
+
+func (c *cache) dropPeople() {
+	c.dropRendered()
 	// The event of one group can end the row of another, which it succeeds.
 	for _, v := range c.conversations {
 		if v.Type == "group" {

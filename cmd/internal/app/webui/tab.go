@@ -229,7 +229,8 @@ func (t *tab) run() {
 		case <-rest:
 			rest = nil
 		case <-clock.C:
-			t.redraw()
+			t.cache.dropShown()
+			t.invalidate(everything)
 		case <-t.ctx.Done():
 			return
 		}
