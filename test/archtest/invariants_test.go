@@ -14,12 +14,12 @@ import (
 	"testing"
 )
 
-// The document that names the tests, from this package's directory, and its two headings.
+// The promises and the table of their tests, from this package's directory.
 const (
 	root          = "../.."
 	document      = root + "/docs/internals/guarantees.md"
 	promisesTitle = "## The promises"
-	testsTitle    = "## Promises and the tests that hold them"
+	testsFile     = "testdata/guarantees.txt"
 )
 
 var (
@@ -27,7 +27,7 @@ var (
 	namedTest = regexp.MustCompile("`([^`]+)`|\\b((?:Test|Fuzz)\\w+)(?:/([\\w-]+))?")
 )
 
-// TestEveryPromiseNamesTestsThatExist reads the table of docs/internals/guarantees.md. A test that is renamed or dropped
+// TestEveryPromiseNamesTestsThatExist reads the table in testsFile. A test that is renamed or dropped
 // must not leave a promise behind that seems to be held.
 func TestEveryPromiseNamesTestsThatExist(t *testing.T) {
 	promises := numbered.FindAllString(section(t, promisesTitle), -1)
@@ -36,9 +36,13 @@ func TestEveryPromiseNamesTestsThatExist(t *testing.T) {
 	}
 	held := make(map[string]bool)
 	tests, strs := declared(t)
-	rows := table(section(t, testsTitle))
+	text, err := os.ReadFile(testsFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := table(string(text))
 	if len(rows) == 0 {
-		t.Fatalf("%s has no table under %q", document, testsTitle)
+		t.Fatalf("%s has no table", testsFile)
 	}
 	for _, row := range rows {
 		if len(row) != 3 {
