@@ -21,8 +21,9 @@ var (
 	debug    = flag.Bool("debug", false, "print the logs of nodes and clients")
 )
 
-// onTCP has the figures of real processes on Linux's TCP, from docs/reference/benchmarks.md. They depend on slow start, and
-// the network in memory must agree with them, so that it cannot hide a loss of speed by being kinder.
+// onTCP has the figures of real processes on Linux's TCP, in network namespaces whose packets are delayed by 55 ms: medians of
+// one to three samples, and of seven for a link. They depend on slow start, and the network in memory must agree with them, so
+// that it cannot hide a loss of speed by being kinder.
 var onTCP = map[string]float64{
 	"init": 66, "send_known": 28, "link": 93, "group": 74, "photo_up": 64, "photo_down": 31, "file_up": 85, "file_down": 42,
 }
