@@ -26,8 +26,8 @@ func (a *app) repairCommand() *cobra.Command {
 		Use:   "repair",
 		Short: "Repair a profile whose files are damaged or missing",
 		Long: `repair checks the whole profile and moves damaged files aside unchanged. It keeps every
-readable message and fetches what the cluster still has: the messages of the last two
-weeks, contacts, settings, and group keys from your other devices or the groups' admins.
+readable message and fetches what the cluster still has: the messages that have not
+expired, contacts, settings, and group keys from your other devices or the groups' admins.
 
 If this device's keys are lost, restore the account with the recovery phrase or another
 device; the messages that are here remain.

@@ -25,7 +25,7 @@ type SendRequest struct {
 	Reply    string `json:"reply" help:"the message that this one replies to"`
 	Location string `json:"location" help:"LAT,LON in decimal degrees, added to the text as a geo: link"`
 	At       string `json:"at" help:"send later: 18:30, tomorrow 8am, 2d, or ISO 8601"`
-	Keep     string `json:"keep" help:"how long nodes store the files (default 14d)"`
+	Keep     string `json:"keep" help:"how long nodes store the files (default: as long as the message)"`
 	Original bool   `json:"original" help:"keep the metadata of pictures, videos and sounds"`
 	Voice    bool   `json:"voice" help:"the file is a voice message (Ogg Opus or WAV)"`
 	Record   bool   `json:"record" help:"record a voice message with the configured recorder"`
@@ -150,7 +150,7 @@ type AttachmentSaveAllRequest struct {
 type FilePutRequest struct {
 	Files []string `json:"file" required:"true" help:"paths"`
 	Name  string   `json:"name" help:"name to store a single file under"`
-	Keep  string   `json:"keep" help:"how long nodes store the files (default 14d)"`
+	Keep  string   `json:"keep" help:"how long nodes store the files (default: as long as the message)"`
 }
 
 // FileRequest names a personal file.
