@@ -64,5 +64,5 @@ the nodes store it, and this device keeps it until you remove it. FILE "-" is st
 }
 
 func keepFlag(c *cobra.Command, keep *string) {
-	c.Flags().StringVar(keep, "keep", "", "have the nodes store the files for `D`, such as 30d (default: as long as the message)")
+	c.Flags().StringVar(keep, "keep", "", "store the files for `D`, such as 30d (default: as long as the message)")
 }
