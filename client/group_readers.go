@@ -105,7 +105,7 @@ func (c *Client) sendGroupReceipts(tx *store.Tx, fx *core.Effects, group ident.G
 			continue
 		}
 		fx.Kick(author)
-		if err := c.convs.QueueGroupReceipts(tx, author, group, byAuthor[author], now); err != nil {
+		if err := c.convs.QueueGroupReceipts(tx, author, c.groups.Newest(tx, group), byAuthor[author], now); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/envelope"
 	"github.com/starling-swarm/starling/internal/ident"
+	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
 // posts sends a message to a group, and returns once all devices have it.
@@ -109,5 +110,40 @@ func TestReceiptsInALivelyGroupAreBatched(t *testing.T) {
 		if got := stores.Load(); got != 2 {
 			t.Errorf("got %d receipts for six messages within a minute, want 2", got)
 		}
+	})
+}
+
+// Members who have followed a take-over know the conversation under the old group's ID, and a newcomer under the new one's.
+func TestReceiptsPassBetweenOldAndNewMembersAfterATakeOver(t *testing.T) {
+	testenv.Extended(t)
+	inFakeTime(t, func(t *testing.T, m mailboxes) {
+		all, old := band(t, m, "Alice", "Bob")
+		bob := all[1]
+		time.Sleep(time.Minute)
+		all[0].stop()
+		for i := 0; ; i++ {
+			pass(t, 10*wholeDay, &bob)
+			if err := bob.Group(old).TakeOver(patient(t)); err == nil {
+				break
+			} else if i > 12 {
+				t.Fatal(err)
+			}
+		}
+		pass(t, 8*wholeDay, &bob)
+		time.Sleep(3 * time.Hour)
+		carol, _ := create(t, m, "Carol")
+		befriend(t, bob, carol)
+		l, err := bob.Group(old).CreateLink(patient(t), time.Now().Add(time.Hour), 1, 0)
+		must(t, err)
+		joined, err := carol.JoinGroup(patient(t), l.Link)
+		must(t, err)
+		time.Sleep(time.Minute)
+
+		fromBob, fromCarol := bob.posts(t, old, client.Outgoing{Text: "welcome"}), carol.posts(t, joined.ID, client.Outgoing{Text: "thanks"})
+		bob.readsAll(t, old)
+		carol.readsAll(t, joined.ID)
+		time.Sleep(time.Minute)
+		bob.wantReaders(t, fromBob, 0, 0, carol)
+		carol.wantReaders(t, fromCarol, 0, 0, bob)
 	})
 }

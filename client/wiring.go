@@ -42,19 +42,20 @@ func (c *Client) wire() {
 		Moderates: c.groups.Moderates,
 	}
 	c.in.Hooks = inbox.Hooks{
-		Mail:          c.kindsOfMail(),
-		Copies:        c.kindsOfCopies(),
-		Delta:         c.docs.ApplyDelta,
-		LinkRequest:   c.devices.HandleLinkRequest,
-		Profile:       c.names.HandleProfile, // note the username that the sender shows
-		Knows:         c.groups.Lists,        // read the certificates of fellow members, as those of contacts
-		Credentials:   []inbox.Credential{c.presentsToken, c.groups.NamesUnlisted},
-		Prepare:       c.prepareGreetings,
-		HiddenReceipt: c.groups.InvitationsDelivered,
-		Accepted:      c.out.RecipientAccepted,
-		Missing:       c.out.ApplyMissing,
-		ReadAhead:     c.docs.ReadAhead,
-		Synced:        c.docs.FetchSnapshotIfNew,
+		Mail:           c.kindsOfMail(),
+		Copies:         c.kindsOfCopies(),
+		Delta:          c.docs.ApplyDelta,
+		LinkRequest:    c.devices.HandleLinkRequest,
+		Profile:        c.names.HandleProfile, // note the username that the sender shows
+		Knows:          c.groups.Lists,        // read the certificates of fellow members, as those of contacts
+		ConversationOf: c.groups.ConversationOf,
+		Credentials:    []inbox.Credential{c.presentsToken, c.groups.NamesUnlisted},
+		Prepare:        c.prepareGreetings,
+		HiddenReceipt:  c.groups.InvitationsDelivered,
+		Accepted:       c.out.RecipientAccepted,
+		Missing:        c.out.ApplyMissing,
+		ReadAhead:      c.docs.ReadAhead,
+		Synced:         c.docs.FetchSnapshotIfNew,
 	}
 	c.out.Hooks = outbox.Hooks{
 		Deliveries:    c.kindsOfDeliveries(),

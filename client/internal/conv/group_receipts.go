@@ -17,7 +17,8 @@ import (
 // may be closed seconds later.
 const groupReceiptPace = time.Minute
 
-// QueueGroupReceipts queues a read receipt for the newest of an author's messages in a group's conversation.
+// QueueGroupReceipts queues a read receipt for the newest of an author's messages in a conversation. group is the one that continues
+// the conversation, because members who joined after a take-over know no earlier one.
 func (c *Conversations) QueueGroupReceipts(tx *store.Tx, author ident.AccountID, group ident.GroupID, ids []ident.MessageID,
 	now unixms.Time) error {
 	last := c.groupReceiptsDue[author]
@@ -29,8 +30,8 @@ func (c *Conversations) QueueGroupReceipts(tx *store.Tx, author ident.AccountID,
 }
 
 // ApplyGroupReceipt records that a member has read messages of this account, which may not have arrived on this device yet.
-func (c *Conversations) ApplyGroupReceipt(tx *store.Tx, fx *core.Effects, from ident.AccountID, r *bodyv1.Receipt, stamp store.Stamp) {
-	ids, conversation := r.GetMessageIds(), ident.GroupID(r.GetGroup()).String()
+func (c *Conversations) ApplyGroupReceipt(tx *store.Tx, fx *core.Effects, from ident.AccountID, conversation string, ids [][]byte,
+	stamp store.Stamp) {
 	for _, id := range ids[:min(len(ids), maxReceiptBatch)] {
 		m, known := tx.MessageOf(c.core.Me, ident.MessageID(id))
 		if known && m.Conversation != conversation {

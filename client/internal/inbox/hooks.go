@@ -25,6 +25,8 @@ type Hooks struct {
 	Profile MailHandler
 	// Knows reports, inside a transaction, whether an account that is no contact is no stranger either.
 	Knows func(*store.Tx, ident.AccountID) bool
+	// ConversationOf returns, inside a transaction, the ID under which a group is shown.
+	ConversationOf func(*store.Tx, ident.GroupID) ident.GroupID
 	// Credentials are asked about a stranger's mail, inside a transaction, until one answers true.
 	Credentials []Credential
 	// Prepare runs outside a transaction before a batch is applied, with its mail that has a credential and is from no contact.

@@ -60,7 +60,9 @@ func (c *Inbox) HandleReceipt(tx *store.Tx, fx *core.Effects, m *Mail) error {
 	r := m.Body.GetReceipt()
 	if len(r.GetGroup()) > 0 {
 		if r.GetKind() == bodyv1.Receipt_KIND_READ && (m.From.Approved || c.Hooks.Knows(tx, m.Sender)) {
-			c.convs.ApplyGroupReceipt(tx, fx, m.Sender, r, store.Stamp{At: content.Capped(m.SentAt, m.Envelope.StoredAt), Change: m.ID})
+			conversation := c.Hooks.ConversationOf(tx, ident.GroupID(r.GetGroup()))
+			stamp := store.Stamp{At: content.Capped(m.SentAt, m.Envelope.StoredAt), Change: m.ID}
+			c.convs.ApplyGroupReceipt(tx, fx, m.Sender, conversation.String(), r.GetMessageIds(), stamp)
 		}
 		return tx.Err()
 	}
