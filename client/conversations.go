@@ -347,10 +347,14 @@ func (c *Client) clear(tx *store.Tx, fx *core.Effects, peer ident.Peer) error {
 	return c.convs.Clear(tx, peer.String(), seq, shown, now)
 }
 
+// acceptance returns the body that accepts a request, and that also serves as a greeting.
+func acceptance() *bodyv1.Body {
+	return &bodyv1.Body{Kind: &bodyv1.Body_RequestResponse{RequestResponse: &bodyv1.RequestResponse{Accepted: true}}}
+}
+
 // sendAccepted queues the acceptance of a request, with this account's profile.
 func (c *Client) sendAccepted(tx *store.Tx, p *people.Person, now unixms.Time) error {
-	body := &bodyv1.Body{Kind: &bodyv1.Body_RequestResponse{
-		RequestResponse: &bodyv1.RequestResponse{Accepted: true}}}
+	body := acceptance()
 	c.people.AttachProfile(tx, p, body)
 	return c.queueQuiet(tx, p.Account, body, now.Time())
 }

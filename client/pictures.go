@@ -13,7 +13,6 @@ import (
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/unixms"
-	bodyv1 "github.com/starling-swarm/starling/proto/starling/body/v1"
 )
 
 // SetPicture sets the account's picture, a JPEG of at most MaxPreview bytes; an empty one removes it.
@@ -67,7 +66,7 @@ func (c *Client) answerRecovered(tx *store.Tx, fx *core.Effects, m *inbox.Mail) 
 		return tx.Err()
 	}
 	answered.Set(tx, recovery)
-	body := &bodyv1.Body{Kind: &bodyv1.Body_RequestResponse{RequestResponse: &bodyv1.RequestResponse{Accepted: true}}}
+	body := acceptance()
 	c.people.AttachProfile(tx, p, body)
 	if body.Profile == nil { // a message has carried it since
 		return tx.Err()

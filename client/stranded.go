@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/people"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/account"
@@ -57,7 +58,10 @@ func (h ContactHandle) ResendStranded(ctx context.Context) (sent []Sent, err err
 
 // greetContacts sends the scheduled greetings. After a recovery they let the contacts resend.
 func (c *Client) greetContacts(ctx context.Context) error {
-	return c.devices.Greet(ctx, func(tx *store.Tx, p *people.Person, now unixms.Time) error {
+	return c.devices.Greet(ctx, func(tx *store.Tx, p *people.Person, why devices.Occasion, now unixms.Time) error {
+		if why == devices.ForPreviews { // the user may never have written to this contact, so it has no profile
+			return c.queueQuiet(tx, p.Account, acceptance(), now.Time())
+		}
 		// The contact may have been recovered while this account had no device to notice it.
 		if p.Certs.First().Kind == account.CertRecover {
 			c.convs.RepeatDeletionsTo(tx, p.Account)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/devices"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/internal/ident"
 )
@@ -57,7 +58,7 @@ func (c *Client) renewChains(context.Context) error {
 	return c.push.RenewChains(func(tx *store.Tx, fx *core.Effects, id ident.AccountID) {
 		// A contact can cause new chains unseen, and so watch when this device is online. The next receipt has the chain anyway.
 		if c.in.MayAnswer(tx, id) {
-			c.devices.ScheduleGreeting(tx, fx, id)
+			c.devices.ScheduleGreeting(tx, fx, id, devices.ForPreviews)
 		}
 	})
 }

@@ -27,7 +27,7 @@ func (c *Manager) NoteChange(tx *store.Tx, fx *core.Effects, a *account.Adoption
 	c.dropFailedAudit(tx, a)
 	c.noteRecovered(tx, a)
 	if len(a.Removed) > 0 && a.By == c.core.Keys.Device() && c.core.CarriesNotes() {
-		c.greetAll(tx, fx) // until then, the device can write and read previews
+		c.greetAll(tx, fx, ForPreviews) // until then, the device can write and read previews
 	}
 	if c.hasRevoked(a) {
 		return c.docs.RenewAccess(tx, fx)

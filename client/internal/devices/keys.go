@@ -28,8 +28,8 @@ const (
 	metaRoomTold = store.FlagKey("room_told")
 	// metaSpent is the time up to which the own inbox was emptied.
 	metaSpent = store.TimeKey("spent")
-	// metaUntold is set for each contact whose greeting is scheduled.
-	metaUntold = store.Prefix[store.FlagKey]("untold/")
+	// metaUntold holds the Occasion of each contact's scheduled greeting.
+	metaUntold = store.Prefix[store.NumberKey]("untold/")
 	// metaAudit describes a removal that is under way.
 	metaAudit = store.JSONKey[audit]("review/audit")
 	// metaReview is the open review.
