@@ -85,6 +85,15 @@ func (s *Service) Messages(ctx context.Context, f client.Filter) ([]client.Messa
 	return c.Messages(ctx, f)
 }
 
+// Quoted returns the message that m answers; see [client.Client.Quoted].
+func (s *Service) Quoted(ctx context.Context, m client.Message) (client.Message, error) {
+	c, err := s.sess.Open(ctx)
+	if err != nil {
+		return client.Message{}, err
+	}
+	return c.Quoted(ctx, m)
+}
+
 // Search returns the newest stored messages that match, oldest first.
 func (s *Service) Search(ctx context.Context, r sessionapi.SearchRequest) ([]client.Message, error) {
 	q := client.Search{Text: strings.Join(r.Words, " "), Exact: r.Exact, Has: client.Content(r.Has),

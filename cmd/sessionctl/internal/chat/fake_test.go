@@ -106,6 +106,17 @@ func (f *fake) Messages(_ context.Context, q client.Filter) (out []client.Messag
 	return slices.Clone(all[max(len(all)-q.Limit, 0):]), nil
 }
 
+func (f *fake) Quoted(_ context.Context, reply client.Message) (client.Message, error) {
+	for _, conversation := range []string{reply.Conversation, team.String()} {
+		for _, m := range f.messages[conversation] {
+			if m.ID == *reply.ReplyTo {
+				return m, nil
+			}
+		}
+	}
+	return client.Message{}, client.ErrNotFound
+}
+
 func (f *fake) Search(_ context.Context, q sessionapi.SearchRequest) (out []client.Message, _ error) {
 	for _, v := range f.conversations {
 		for _, m := range f.messages[v.ID] {

@@ -51,6 +51,17 @@ func TestWriteAnswerReactEditDelete(t *testing.T) {
 	d.did("edit yes!", "edit two\nlines!", "react 👍 true", "react 👍 false", "react 🎉 true", "delete false")
 }
 
+func TestPrivateReplyQuotesTheGroupsMessage(t *testing.T) {
+	f := newFake()
+	question := f.say(team, alice, "Who has a car?", time.Hour).ID
+	f.say(team, carol, "Not me", time.Hour) // the list of chats shows this one
+	reply := f.say(bob, bob, "I do", time.Minute)
+	reply.ReplyTo, reply.ReplyToAuthor = &question, &alice
+	if got := newTester(t, f, Options{Conversation: bob.String()}, 80, 24).frame(); !strings.Contains(got, "Who has a car?") {
+		t.Errorf("got the screen\n%s\nwant the question quoted", got)
+	}
+}
+
 func TestOnlyOwnMessagesAreEdited(t *testing.T) {
 	d := open(t)
 	d.press("shift+up", "up", "e")

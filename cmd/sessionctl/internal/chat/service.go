@@ -46,6 +46,7 @@ type conversations interface {
 
 type messages interface {
 	Messages(context.Context, client.Filter) ([]client.Message, error)
+	Quoted(context.Context, client.Message) (client.Message, error)
 	Search(context.Context, sessionapi.SearchRequest) ([]client.Message, error)
 	ListAttachments(context.Context, sessionapi.AttachmentListRequest) ([]client.Message, error)
 	Send(context.Context, sessionapi.SendRequest) ([]service.Sent, error)

@@ -71,10 +71,8 @@ func (t *thread) load(model *Model, around int64) tea.Cmd {
 			if _, here := out.quoted[answered(m)]; here {
 				continue
 			}
-			one, err := model.svc.Messages(model.ctx,
-				client.Filter{Conversation: id, ID: m.ReplyTo, From: m.ReplyToAuthor, Limit: 1})
-			if err == nil && len(one) == 1 {
-				out.quoted[answered(m)] = one[0]
+			if quoted, err := model.svc.Quoted(model.ctx, m); err == nil {
+				out.quoted[answered(m)] = quoted
 			}
 		}
 		return out
