@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/client"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
+	"github.com/starling-swarm/starling/internal/text/locale"
 )
 
 // section returns the part of the list below a heading.
@@ -182,4 +183,13 @@ func TestReviewBeginsWithWhatGivesAccess(t *testing.T) {
 			t.Errorf("got %s and then, folded, %s; want the scheduled message first, and the contacts folded", open, folded)
 		}
 	})
+}
+
+func TestListOfPinsMarksWhatAnAdminHasPassedOn(t *testing.T) {
+	var html strings.Builder
+	pins := map[string]any{"Pinned": []map[string]string{{"Author": "Bob", "Summary": "welcome", "PassedOn": "Alice"}}}
+	must(t, templates(locale.Find("en")).ExecuteTemplate(&html, "dialog-pinned", pins))
+	if got := html.String(); !strings.Contains(got, "Passed on by") || !strings.Contains(got, "Alice") {
+		t.Errorf("got %s, want the message marked as Alice's word", got)
+	}
 }
