@@ -74,7 +74,8 @@ func TestSealedSizeHidesTheEndpointAndFitsItsNamespace(t *testing.T) {
 	for ns, ignored := range map[envelope.Namespace]int{envelope.Push: MaxIgnored, envelope.GroupPush: 3} {
 		rules, _ := envelope.RulesOf(ns)
 		r.Ignored = make([]Ignored, 2*MaxIgnored)
-		if r.Fit(rules.MaxBody); len(r.Ignored) != ignored {
+		r.Fit(rules.MaxBody)
+		if len(r.Ignored) != ignored {
 			t.Errorf("%s: the largest ignores %d senders, want %d", rules.Name, len(r.Ignored), ignored)
 		}
 		if len(seal(t, r, nodes)) > rules.MaxBody {

@@ -58,7 +58,7 @@ var clientRooms = []part{
 		"documents are merged in the same way however a device joined"},
 	{"usernames", []string{"core", "store", "people", "inbox", "docsync", "grind"},
 		"everything else addresses accounts by ID"},
-	{"push", []string{"core", "store", "people", "groupchat"}, "nothing else depends on notifications"},
+	{"push", []string{"core", "store", "people", "conv", "groupchat"}, "nothing else depends on notifications"},
 	{"callstate", nil, "the states of a call are pure"},
 	{"callsdp", nil, "a description is decided by its bytes alone"},
 	{"rtc", nil, "WebRTC does not know what carries its packets"},
