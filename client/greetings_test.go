@@ -8,13 +8,20 @@ import (
 	"github.com/starling-swarm/starling/internal/envelope"
 )
 
-func TestRemovalOfADeviceTellsNoContactTheName(t *testing.T) {
+func TestRemovalOfADeviceTellsNothingToAContactWhoNeverWrote(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, m mailboxes) {
 		m.Directory().Nodes[0].ClientAddrs = []string{"https://chat.example"}
 		alice, old := twoDevices(t, m, "Alice")
 		bob, _ := create(t, m, "Bob")
 		_, err := alice.AddContact(patient(t), bob.id(), "")
 		must(t, err)
+		alice.stop()
+		alice = alice.reopenTapped(t, func(r *envelope.Request) error {
+			if put, ok := r.Ops[0].(envelope.Store); ok && put.Namespace == envelope.Inbox {
+				t.Error("Alice has stored mail in an inbox")
+			}
+			return nil
+		})
 		must(t, alice.Device(old.Account().Device).Revoke(patient(t)))
 		time.Sleep(time.Minute)
 		if c, _ := bob.Contact(alice.id()).Get(t.Context()); c.Name != "" {

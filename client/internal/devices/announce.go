@@ -91,6 +91,9 @@ func (c *Manager) announceTo(ctx context.Context, text string, greet Greeter) er
 		if err != nil || why == 0 || !p.Sealable(fx.Now) || !p.Approved || c.people.Blocked(tx, id) || c.people.Contested(tx, &p.Peer) {
 			return tx.Err()
 		}
+		if why == ForPreviews && !c.people.HasWritten(tx, &p) { // it has no keys of previews, and may not know this account
+			return tx.Err()
+		}
 		if err := greet(tx, &p, why, unixms.Of(fx.Now)); err != nil {
 			return err
 		}

@@ -64,6 +64,12 @@ func (c *People) OwnChains(tx *store.Tx) (holders []ident.AccountID, version uin
 	return holders, metaChainsVersion.Get(tx)
 }
 
+// HasWritten reports whether this device has any sign that an account has sent mail to this one.
+func (c *People) HasWritten(tx *store.Tx, p *Person) bool {
+	_, _, tagged := c.TagKeyOf(tx, p.Account)
+	return tagged || p.Named || !p.Access.IsZero() || tx.HasReceived(p.Account.String())
+}
+
 // NeedsChain reports whether a contact lacks a chain of this device, or has one that should be replaced.
 func (c *People) NeedsChain(tx *store.Tx, id ident.AccountID) bool {
 	own, ok := metaOwnChain.For(id.String()).Lookup(tx)
