@@ -165,8 +165,11 @@ func (f *pushPhone) shows(want ...string) {
 		.then((all) => all.map((n) => n.title + ': ' + n.body.replace(/[\u2068\u2069]/g, '')).sort())`
 	var got []string
 	if !poll(func() bool {
-		got = eval[[]string](f.outside, all)
-		return slices.Equal(got, want)
+		now := eval[[]string](f.outside, all)
+		if len(now) >= len(got) { // they expire meanwhile
+			got = now
+		}
+		return slices.Equal(now, want)
 	}) {
 		f.t.Fatalf("got the notifications %q, want %q", got, want)
 	}
@@ -333,8 +336,13 @@ func TestClosedAppNamesEachChatAndOpensIt(t *testing.T) {
 	if legend := f.stored("legend"); strings.Contains(legend, bob.id[2:]) {
 		t.Errorf("the legend has an account's ID: %s", legend)
 	}
-	f.hasCards(3) // the keys of two contacts and of the group
-	p.settle()
+	f.hasCards(3)                                                             // the keys of two contacts and of the group
+	for name, contact := range map[string]*user{"Bob": bob, "Carol": carol} { // they need the phone's keys, which precede this
+		p.press(name)
+		p.write("Good night, " + name)
+		contact.eventually("Good night", "log", "Alice")
+		p.back()
+	}
 	f.closeApp(p)
 
 	const carols = "Carol: Dinner is ready"
