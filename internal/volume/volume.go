@@ -2,11 +2,35 @@
 package volume
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 )
+
+// Free returns how many bytes the owner of dir may still write, and the size of the disk. It fails with
+// errors.ErrUnsupported if the system or the file system does not tell: a full disk then shows only when a write fails.
+func Free(dir string) (free, total uint64, err error) {
+	free, total, err = measure(dir)
+	if err != nil {
+		return 0, 0, err
+	}
+	if total == 0 { // as with many FUSE file systems
+		return 0, 0, errors.ErrUnsupported
+	}
+	return free, total, nil
+}
+
+// Occupy makes f, which has have bytes, take size bytes of its disk. It writes noise, because a file system may store
+// zeros and preallocated blocks in no space.
+func Occupy(f *os.File, have, size int64) error {
+	if _, err := io.CopyN(io.NewOffsetWriter(f, have), rand.Reader, size-have); err != nil {
+		return err
+	}
+	return f.Sync() // some allocate only now
+}
 
 // Shared reports whether writing to one directory takes space from the other. It is false if that is unknown.
 func Shared(a, b string) bool {

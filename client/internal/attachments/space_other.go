@@ -1,8 +1,11 @@
-//go:build !linux && !darwin && !freebsd && !windows && !js
+//go:build !js
 
 package attachments
 
-import "errors"
+import "github.com/starling-swarm/starling/internal/volume"
 
-// diskSpace is unsupported on this platform, so a full disk is detected only when a write fails.
-func diskSpace(string) (free, total int64, err error) { return 0, 0, errors.ErrUnsupported }
+// diskSpace is volume.Free.
+func diskSpace(dir string) (free, total int64, err error) {
+	left, size, err := volume.Free(dir)
+	return int64(left), int64(size), err
+}

@@ -69,7 +69,7 @@ func growReserve(path string, have, size int64) {
 		return
 	}
 	defer f.Close()
-	if _, err := f.WriteAt(make([]byte, size-have), have); err != nil {
+	if volume.Occupy(f, have, size) != nil {
 		_ = f.Truncate(have)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/reason"
+	"github.com/starling-swarm/starling/internal/volume"
 )
 
 // A replica whose log cannot grow is stuck, because deletions also pass through the log. So part of the disk is
@@ -146,7 +147,11 @@ func (d *Disk) reserve(size int64) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(fileutil.Preallocate(f, size, true), f.Close())
+	err = fileutil.Preallocate(f, size, true)
+	if err == nil && volume.IsSparse(f) { // the file system has no fallocate, or ignores it
+		err = volume.Occupy(f, 0, size)
+	}
+	err = errors.Join(err, f.Close())
 	if err == nil {
 		return os.Rename(next, d.reservePath())
 	}
