@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+
+	"github.com/starling-swarm/starling/internal/volume"
 )
 
 // Replace makes b the contents of the file at path, which only its owner may read. When it returns nil they
@@ -34,6 +36,7 @@ func ReplaceWith(path string, mode fs.FileMode, write func(*os.File) error) erro
 	if err != nil {
 		return err
 	}
+	keepOwner(f, path)
 	err = f.Chmod(mode)
 	if err == nil {
 		err = write(f)
@@ -48,6 +51,26 @@ func ReplaceWith(path string, mode fs.FileMode, write func(*os.File) error) erro
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return SyncDir(filepath.Dir(path))
+}
+
+// keepOwner gives a file that root makes the owner of the one that it replaces. It requires that user to own the directory
+// too, so that nobody gets a secret by putting a file in its way.
+func keepOwner(f *os.File, replaced string) {
+	if os.Geteuid() != 0 {
+		return
+	}
+	old, err := os.Lstat(replaced)
+	if err != nil {
+		return
+	}
+	dir, err := os.Stat(filepath.Dir(replaced))
+	if err != nil {
+		return
+	}
+	uid, gid := volume.Owner(old)
+	if dirUID, _ := volume.Owner(dir); uid == dirUID {
+		_ = f.Chown(uid, gid) // some file systems have no owners
+	}
 }
 
 var temporaryName = regexp.MustCompile(`\.new[0-9]+$`)

@@ -102,8 +102,12 @@ func InUse(dir string) bool {
 	return err == nil && !free
 }
 
-// Lock locks the profile in dir, and opens none of its files. Errors: Exists (ErrInUse), Internal.
+// Lock locks the profile in dir, and opens none of its files. Errors: Exists (ErrInUse), Denied (it is another
+// user's), Internal.
 func Lock(dir string) (*Profile, error) {
+	if err := checkOwner(dir); err != nil {
+		return nil, err
+	}
 	p := &Profile{Dir: dir, lock: newLock(filepath.Join(dir, "lock"))}
 	held, err := p.lock.TryLock()
 	if err != nil {
