@@ -21,7 +21,8 @@ const (
 type BackupSchedule struct {
 	Dir     string      `json:"dir,omitempty"`      // of the daily backups; empty: there are none
 	Keep    int         `json:"keep,omitempty"`     // the number of backups that stay in Dir
-	OwnDisk bool        `json:"own_disk,omitempty"` // Dir was not on the node's disk when it was chosen
+	OwnDisk bool        `json:"own_disk,omitempty"` // without Marked: Dir was not on the node's disk when it was chosen
+	Marked  bool        `json:"marked,omitempty"`   // Dir has a file by which the job recognizes it
 	Off     bool        `json:"off,omitempty"`      // the host wants no reminder of backups
 	Failure string      `json:"failure,omitempty"`  // why the last run failed
 	Warning string      `json:"warning,omitempty"`  // the first of the last run, which therefore deleted no backup

@@ -87,7 +87,7 @@ because the unit cannot prompt. A proxy in the environment is stored in the prof
 			if err := a.keepProxy(cmd.Context(), "daemon install"); err != nil {
 				return err
 			}
-			program, err := os.Executable()
+			program, err := cli.LastingPath()
 			if err != nil {
 				return cli.Fail("daemon install", err)
 			}

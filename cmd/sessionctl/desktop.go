@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -85,15 +84,9 @@ func (a *app) desktopApp() (desktop.App, error) {
 		}
 		return os.Getenv(name) // a forwarded command brings only part of its environment
 	}}
-	program, err := os.Executable()
+	program, err := cli.LastingPath()
 	if err != nil {
 		return app, err
-	}
-	// A link on the search path outlasts an upgrade that moves the program.
-	if link, err := exec.LookPath("sessionctl"); err == nil && filepath.IsAbs(link) {
-		if target, _ := filepath.EvalSymlinks(link); target == program {
-			program = link
-		}
 	}
 	app.Command = []string{program}
 	home, err := filepath.Abs(a.Home)

@@ -6,9 +6,11 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,6 +29,9 @@ import (
 
 // abandonedAfter is the time without a write after which a temporary file belongs to a save that was killed.
 const abandonedAfter = 6 * time.Hour
+
+// markFile is in the directory of a schedule. It tells the directory from the empty mount point of its disk.
+const markFile = ".starling-backups"
 
 // backupDir is a directory of dated backups.
 type backupDir struct {
@@ -66,7 +71,7 @@ func (d *backupDir) adoptKeep(cmd *cobra.Command, site node.BackupSite) {
 // open creates the directory, unless it is that of the node's schedule: then its disk is missing, and backups would
 // silently go to another.
 func (d *backupDir) open(site node.BackupSite, notes io.Writer) error {
-	if d.path == site.Schedule.Dir && (!exists(d.path) || site.Schedule.OwnDisk && volume.Shared(d.path, site.DataDir)) {
+	if d.path == site.Schedule.Dir && !d.isMounted(site) {
 		return fault.New(fault.Invalid, "", "%s or its disk is missing: mount it, or run swarmd backup schedule again", d.path)
 	}
 	if rel, err := filepath.Rel(site.DataDir, d.path); err == nil && filepath.IsLocal(rel) {
@@ -80,6 +85,28 @@ func (d *backupDir) open(site node.BackupSite, notes io.Writer) error {
 		d.spare = site.SpareBytes
 		fmt.Fprintf(notes, "warning: %s is on the same disk as the node, and would be lost with it; use another disk, "+
 			"or copy the backups elsewhere\n", plain.Line(d.path))
+	}
+	return nil
+}
+
+// isMounted reports whether the path of the node's schedule leads to the directory that was scheduled.
+func (d *backupDir) isMounted(site node.BackupSite) bool {
+	if site.Schedule.Marked {
+		return exists(filepath.Join(d.path, markFile))
+	}
+	// A schedule of release 0.7 gets its mark with the next backup.
+	if site.Schedule.OwnDisk && volume.Shared(d.path, site.DataDir) {
+		return false
+	}
+	saved, _ := fs.Glob(os.DirFS(d.path), "starling-*.backup") // fails only for a malformed pattern
+	return len(saved) > 0 || exists(d.path) && !site.HasSaved
+}
+
+// mark creates markFile.
+func (d *backupDir) mark() error {
+	const text = "swarmd saves its daily backups here only while this file exists.\n"
+	if path := filepath.Join(d.path, markFile); !exists(path) { // the disk may be full
+		return safefile.Replace(path, []byte(text))
 	}
 	return nil
 }
@@ -122,7 +149,7 @@ func (d *backupDir) checkSpace(h *backup.Header) error {
 	if d.shared {
 		need += " and must leave the node " + humanize.IBytes(d.spare)
 	}
-	return fault.New(fault.Invalid, "", "it needs %s, but %s has %s left: free some space, or use another disk",
+	return fault.New(fault.Invalid, "", "it needs %s, but %s has %s left: lower --keep, free some space, or use another disk",
 		need, d.path, humanize.IBytes(free))
 }
 
@@ -157,6 +184,9 @@ func (s *saving) toDir(d *backupDir) error {
 	if err == nil && (site.Schedule.Dir == "" || site.Schedule.Dir == d.path) {
 		site.Schedule.Warning = s.warning
 		site.Schedule.Failure = ""
+		if failure == nil && site.Schedule.Dir != "" && !site.Schedule.Marked {
+			site.Schedule.Marked = d.mark() == nil
+		}
 		if failure != nil {
 			site.Schedule.Failure = strings.TrimPrefix(failure.Error(), "save backup: ")
 		}
@@ -181,15 +211,32 @@ func (s *saving) saveDated(d *backupDir) error {
 	d.adoptKeep(s.cmd, site)
 	var others []backup.Dated
 	var newest backup.Dated
-	var file string
+	var file, report string
+	deleted := []string{}
+	remove := func(replaced []backup.Dated) {
+		for _, old := range replaced {
+			path := filepath.Join(d.path, old.Name())
+			if err := os.Remove(path); err != nil {
+				s.warn("an old backup stays: %v", err)
+				continue
+			}
+			others = slices.DeleteFunc(others, func(other backup.Dated) bool { return other == old })
+			deleted = append(deleted, path)
+			report += "\ndeleted " + plain.Line(path)
+		}
+	}
 	h, err := s.save(d.anyFile(), func(h *backup.Header, write func(io.Writer) error) (err error) {
 		if others, err = d.scan(h.Cluster.ID); err != nil {
 			return err
 		}
-		if err := d.checkSpace(h); err != nil {
+		if newest, err = s.date(h, others); err != nil {
 			return err
 		}
-		if newest, err = s.date(h, others); err != nil {
+		if d.checkSpace(h) != nil {
+			// As many as the host wants to keep stay until the new one is complete.
+			remove(backup.Replaced(others, newest, d.keep+1))
+		}
+		if err := d.checkSpace(h); err != nil {
 			return err
 		}
 		file = filepath.Join(d.path, newest.Name())
@@ -201,21 +248,12 @@ func (s *saving) saveDated(d *backupDir) error {
 	if err != nil {
 		return err
 	}
-	report := "saved and checked " + plain.Line(file)
+	report = "saved and checked " + plain.Line(file) + report
 	newest.Warned = s.warning != ""
 	if newest.Warned {
 		report += "\nkept all older backups, because of the warning"
 	}
-	deleted := []string{}
-	for _, old := range backup.Replaced(others, newest, d.keep) {
-		path := filepath.Join(d.path, old.Name())
-		if err := os.Remove(path); err != nil {
-			s.warn("an old backup stays: %v", err)
-			continue
-		}
-		deleted = append(deleted, path)
-		report += "\ndeleted " + plain.Line(path)
-	}
+	remove(backup.Replaced(others, newest, d.keep))
 	return s.a.describeBackup(s.cmd.OutOrStdout(), "save", h, report, rotation{File: file, Deleted: deleted})
 }
 

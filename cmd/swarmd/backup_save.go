@@ -124,7 +124,7 @@ func (s *saving) save(path string, store func(h *backup.Header, write func(io.Wr
 	b, err := s.admin.Backup(ctx, key)
 	waiting.stop()
 	if err != nil {
-		return nil, s.explain(err)
+		return nil, s.explain(err, "")
 	}
 	defer b.States.Close()
 	for _, id := range b.Behind {
@@ -136,7 +136,7 @@ func (s *saving) save(path string, store func(h *backup.Header, write func(io.Wr
 		return encryptBackup(w, to, b.Header, p.reader(b.States, b.Header.Size()))
 	})
 	if err != nil {
-		return nil, s.explain(err)
+		return nil, s.explain(err, b.Failure())
 	}
 	if err := s.admin.RecordBackup(ctx, cluster.BackupRecord{SavedAt: b.Header.SavedAt, HasKey: byDefault}); err != nil {
 		s.warn("the backup is complete, but the status will not show it: %v", err)
@@ -144,12 +144,15 @@ func (s *saving) save(path string, store func(h *backup.Header, write func(io.Wr
 	return b.Header, nil
 }
 
-func (s *saving) explain(err error) error {
+// explain describes a failed save. failure is the node's own reason, if it gave one.
+func (s *saving) explain(err error, failure string) error {
 	switch {
 	case s.cmd.Context().Err() != nil:
 		return cli.Fail("save backup", s.cmd.Context().Err())
 	case errors.Is(err, fault.Corrupt):
-		return &cli.Error{What: "save backup: the node did not send all of it", Cause: err, Code: "NET-100",
+		// The error speaks of a damaged file, but there is none yet.
+		why := cmp.Or(plain.Line(failure), "it has stopped, its copy fails a checksum, or the destination has stalled")
+		return &cli.Error{What: "save backup: the node did not send all of it", Cause: errors.New(why), Code: "NET-100",
 			Exit: cli.ExitNetwork, Try: []string{s.commandLine("status")}}
 	}
 	return cli.Fail("save backup", err)

@@ -109,7 +109,10 @@ func (s *scheduling) turnOn(cmd *cobra.Command) error {
 	if err := s.ensureExportKey(ctx); err != nil {
 		return err
 	}
-	schedule := cluster.BackupSchedule{Dir: s.dir.path, Keep: s.dir.keep, OwnDisk: !s.dir.shared}
+	if err := s.dir.mark(); err != nil {
+		return cli.Fail(op, err)
+	}
+	schedule := cluster.BackupSchedule{Dir: s.dir.path, Keep: s.dir.keep, Marked: true}
 	if err := s.admin.SetBackupSchedule(ctx, schedule); err != nil {
 		return cli.Fail(op, err)
 	}
@@ -129,7 +132,7 @@ func (s *scheduling) turnOn(cmd *cobra.Command) error {
 
 // job returns the daily command. It names its key, so that it never falls back to an admin key.
 func (s *scheduling) job() (backupJob, error) {
-	program, err := os.Executable()
+	program, err := cli.LastingPath()
 	if err != nil {
 		return nil, cli.Fail("find this program", err)
 	}

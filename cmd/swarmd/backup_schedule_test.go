@@ -15,6 +15,7 @@ import (
 
 	"github.com/mattn/go-shellwords"
 
+	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/node/backup"
@@ -79,7 +80,7 @@ func TestHostSchedulesBackups(t *testing.T) {
 	check(os.Remove(report))
 	want = append(want, night(), night())
 	slices.Sort(want)
-	if got := must(filepath.Glob(filepath.Join(dir, "*"))); !slices.Equal(got, want) {
+	if got := must(filepath.Glob(filepath.Join(dir, "[^.]*"))); !slices.Equal(got, want) {
 		t.Errorf("got files %q, want %q", got, want)
 	}
 
@@ -97,6 +98,9 @@ func TestHostSchedulesBackups(t *testing.T) {
 	t.Log("the disk is not mounted, which a backup to another place does not hide")
 	check(os.Rename(dir, dir+".away"))
 	o.refuses(cli.ExitFailed, "mount it", job...)
+	check(os.Mkdir(dir, 0o700)) // its mount point
+	o.refuses(cli.ExitFailed, "mount it", job...)
+	check(os.Remove(dir))
 	o.wants("saved", "backup", "save", "--dir", safe)
 	o.wants("scheduled backup failed", "status")
 	check(os.Rename(dir+".away", dir))
@@ -105,6 +109,22 @@ func TestHostSchedulesBackups(t *testing.T) {
 
 	o.wants("Restored", "backup", "restore", last, "--identity", filepath.Join(safe, backupKeyFile), "--admin-key",
 		filepath.Join(safe, node.AdminKeyFile), "--out", o.home+"2", "--port", fmt.Sprint(testenv.Ports(t, 4)))
+}
+
+func TestScheduleWithoutAMarkIsRecognizedByItsBackups(t *testing.T) {
+	d := backupDir{path: t.TempDir()}
+	site := node.BackupSite{Schedule: cluster.BackupSchedule{Dir: d.path}}
+	if !d.isMounted(site) {
+		t.Error("the first backup is refused")
+	}
+	site.HasSaved = true
+	if d.isMounted(site) {
+		t.Error("an empty mount point is accepted")
+	}
+	writeFile(t, d.path, backup.Dated{}.Name(), nil)
+	if !d.isMounted(site) {
+		t.Error("a directory with backups is refused")
+	}
 }
 
 func TestBackupThatTheDiskAltersIsRefused(t *testing.T) {

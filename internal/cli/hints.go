@@ -72,6 +72,30 @@ func Program(name string) []string {
 	return []string{beside}
 }
 
+// LastingPath returns the path of this program for a job or a unit. It prefers a link by which the program is found or was
+// started, because a package manager keeps each version in a directory of its own.
+func LastingPath() (string, error) {
+	program, err := os.Executable()
+	if err != nil {
+		return "", err
+	}
+	return linkTo(program, filepath.Base(program), os.Args[0]), nil
+}
+
+// linkTo returns the first command that leads to program by another path, or else program.
+func linkTo(program string, commands ...string) string {
+	for _, command := range commands {
+		path, err := exec.LookPath(command)
+		if err == nil {
+			path, err = filepath.Abs(path)
+		}
+		if err == nil && path != program && sameFile(path, program) {
+			return path
+		}
+	}
+	return program
+}
+
 func sameFile(a, b string) bool {
 	x, err := os.Stat(a)
 	if err != nil {

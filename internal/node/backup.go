@@ -5,9 +5,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,15 +18,23 @@ import (
 
 	"github.com/starling-swarm/starling/cluster"
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node/backup"
 	"github.com/starling-swarm/starling/internal/node/webgate"
 	"github.com/starling-swarm/starling/internal/private"
 	"github.com/starling-swarm/starling/internal/safefile"
+	"github.com/starling-swarm/starling/internal/text/plain"
 	"github.com/starling-swarm/starling/internal/unixms"
 )
 
-// behindHeader lists, in the response with a backup, the swarms whose copy may be behind.
-const behindHeader = "Starling-Behind"
+// Fields of the response with a backup.
+const (
+	behindHeader   = "Starling-Behind"  // the swarms whose copy may be behind
+	failureTrailer = "Starling-Failure" // why the stream ends early
+)
+
+// backupStall is how long the reader of a backup may take no data. Until it ends, replicas keep the mail of its snapshots.
+const backupStall = 10 * time.Minute
 
 // openBackup returns the stream of a backup without the admin key, and its source, which the caller must close.
 func (n *Node) openBackup(ctx context.Context, permit cluster.Permit) (io.Reader, *cluster.Backup, error) {
@@ -47,13 +58,27 @@ func (n *Node) openBackup(ctx context.Context, permit cluster.Permit) (io.Reader
 	stream := []io.Reader{start}
 	for _, s := range b.Swarms {
 		h.Swarms = append(h.Swarms, backup.Swarm{ID: s.ID, Size: s.Size, SHA256: s.Digest})
-		stream = append(stream, io.LimitReader(s.State, s.Size))
+		stream = append(stream, swarmReader{io.LimitReader(s.State, s.Size), s.ID})
 	}
 	if err := h.Write(start); err != nil {
 		b.Close()
 		return nil, nil, err
 	}
 	return io.MultiReader(stream...), b, nil
+}
+
+// swarmReader names the swarm in the errors of its state.
+type swarmReader struct {
+	state io.Reader
+	id    ident.SwarmID
+}
+
+func (r swarmReader) Read(b []byte) (int, error) {
+	n, err := r.state.Read(b)
+	if err != nil && err != io.EOF {
+		err = fmt.Errorf("the replica of swarm %s stopped sending its copy: %w", r.id, err)
+	}
+	return n, err
 }
 
 func (p *parts) handleBackups(mux *http.ServeMux) {
@@ -100,11 +125,35 @@ func (p *parts) sendBackup(w http.ResponseWriter, r *http.Request) {
 	for _, id := range b.Behind {
 		w.Header().Add(behindHeader, id.String())
 	}
-	// Without WriteTo and ReadFrom, which would choose smaller buffers. The receiver notices a short stream.
-	buf := make([]byte, 256<<10)
-	if _, err := io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{stream}, buf); err != nil {
+	if err := streamBackup(w, stream); err != nil {
 		p.node.log.Warn("backup ended early", "err", err)
 	}
+}
+
+// streamBackup sends a backup, and gives up a reader that stalls.
+func streamBackup(w http.ResponseWriter, stream io.Reader) error {
+	w.Header().Set("Trailer", failureTrailer)
+	buf := make([]byte, 256<<10) // without WriteTo, which would choose a smaller one
+	_, err := io.CopyBuffer(impatientWriter{w}, struct{ io.Reader }{stream}, buf)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return fmt.Errorf("its destination took no data for %v: %w", backupStall, err)
+	}
+	if err != nil {
+		w.Header().Set(failureTrailer, plain.Line(err.Error()))
+	}
+	return err
+}
+
+// impatientWriter fails a write that takes backupStall.
+type impatientWriter struct{ to http.ResponseWriter }
+
+func (w impatientWriter) Write(b []byte) (int, error) {
+	control := http.NewResponseController(w.to)
+	if err := control.SetWriteDeadline(time.Now().Add(backupStall)); err != nil {
+		return 0, err
+	}
+	defer control.SetWriteDeadline(time.Time{}) // the next read of a swarm may take longer
+	return w.to.Write(b)
 }
 
 // Backup is a backup that a node is sending.
@@ -112,7 +161,12 @@ type Backup struct {
 	Header *backup.Header
 	States io.ReadCloser // follow the header; see backup.Header.ReadSwarms
 	Behind []string      // swarms that had no majority, and may lack acknowledged writes
+
+	response *http.Response
 }
+
+// Failure returns the reason that the node gave for ending States early, if any.
+func (b *Backup) Failure() string { return b.response.Trailer.Get(failureTrailer) }
 
 // Backup makes the node back up the whole cluster. Errors: those of cluster.Node.OpenBackup, as Invalid or Denied;
 // Unavailable (no node answers), Corrupt.
@@ -144,7 +198,7 @@ func (a *Admin) Backup(ctx context.Context, admin private.SigningKey) (*Backup, 
 		_ = res.Body.Close()
 		return nil, err
 	}
-	return &Backup{Header: h, States: res.Body, Behind: res.Header.Values(behindHeader)}, nil
+	return &Backup{Header: h, States: res.Body, Behind: res.Header.Values(behindHeader), response: res}, nil
 }
 
 // completeHeader reads the header that a node wrote, and adds the admin key unless it can only export.

@@ -34,11 +34,13 @@ type BackupSite struct {
 	Schedule   cluster.BackupSchedule `json:"schedule"`
 	DataDir    string                 `json:"data_dir"`    // absolute
 	SpareBytes uint64                 `json:"spare_bytes"` // to leave free on its disk
+	HasSaved   bool                   `json:"has_saved"`   // any backup was saved through it
 }
 
 func (p *parts) showBackupSite(w http.ResponseWriter, _ *http.Request) {
 	dir, err := filepath.Abs(p.node.cfg.DataDir)
-	answer(w, BackupSite{Schedule: p.cluster.BackupSchedule(), DataDir: dir, SpareBytes: p.cluster.SpareBytes()}, err)
+	answer(w, BackupSite{Schedule: p.cluster.BackupSchedule(), DataDir: dir, SpareBytes: p.cluster.SpareBytes(),
+		HasSaved: p.cluster.BackupRecord().SavedAt != 0}, err)
 }
 
 func (p *parts) setBackupSchedule(w http.ResponseWriter, r *http.Request) {

@@ -206,6 +206,28 @@ func TestStoreServesTheRestWhileItsPeerIsDown(t *testing.T) {
 	})
 }
 
+func TestRepairOfOneLostSegmentFindsTheOthers(t *testing.T) {
+	testenv.Bubble(t, func(t *testing.T) {
+		other, dir := intactPeer(t), t.TempDir()
+		other.down.Store(true)
+		s, err := mailstore.Open(dir, mailstore.Options{SegmentBytes: 10 * rowSize,
+			Peers: func() []mailstore.Peer { return []mailstore.Peer{other} }})
+		must(t, err)
+		defer s.Close()
+		change(t, s, manyRows(100))
+		kept, _ := keep(t, s)
+		all := segmentsOf(t, dir)
+		must(t, errors.Join(os.Remove(all[0]), os.Remove(all[len(all)-1])))
+		r, err := s.OpenKept(kept.Name)
+		must(t, err)
+		defer r.Close()
+		_, err = io.CopyN(io.Discard, r, 2*rowSize)
+		if got := s.Healing(); !errors.Is(err, fault.Unavailable) || !strings.Contains(got, filepath.Base(all[len(all)-1])) {
+			t.Errorf("got %v while it heals %q, want the last of %q among them", err, got, all)
+		}
+	})
+}
+
 func TestDamageToADeletedRecordStopsNoCompaction(t *testing.T) {
 	dir := t.TempDir()
 	s, rows := openSmall(t, dir), manyRows(10)

@@ -12,13 +12,12 @@ import (
 // OpenKept returns the stream of a kept snapshot. It stays readable after Prune. Reading verifies every row, and
 // heals damaged records. Errors, also of Read: Corrupt, Unavailable (a peer may have the record), Internal.
 func (s *Store) OpenKept(name string) (io.ReadCloser, error) {
-	unpin := s.segments.pin()
+	defer s.segments.pin()()
 	in, err := openOutline(s.dir, name)
 	if err != nil {
-		unpin()
 		return nil, err
 	}
-	r := &keptReader{in: in, files: resolver{segments: &s.segments}, unpin: unpin}
+	r := &keptReader{in: in, files: resolver{segments: &s.segments}, release: s.segments.hold(in.segments)}
 	r.files.heal = func(_ []byte, at pointer) error {
 		_, err := s.healOrFail([]uint32{at.segment})
 		return err
@@ -29,9 +28,9 @@ func (s *Store) OpenKept(name string) (io.ReadCloser, error) {
 
 // keptReader converts an outline to the stream of its snapshot.
 type keptReader struct {
-	in    *outlineReader
-	files resolver
-	unpin func()
+	in      *outlineReader
+	files   resolver
+	release func()
 
 	out   *streamWriter // writes to ready
 	ready bytes.Buffer
@@ -71,7 +70,7 @@ func (r *keptReader) copyRow() error {
 func (r *keptReader) Close() error {
 	r.in.close()
 	r.files.close()
-	r.unpin()
+	r.release()
 	return nil
 }
 

@@ -135,6 +135,34 @@ func TestKeptSnapshotsOutliveChanges(t *testing.T) {
 	})
 }
 
+func TestOpenSnapshotKeepsOnlyItsOwnSegments(t *testing.T) {
+	dir := t.TempDir()
+	s, rows := openSmall(t, dir), manyRows(20)
+	defer s.Close()
+	change(t, s, rows)
+	kept, stream := keep(t, s)
+	own := segmentsOf(t, dir)
+	r, err := s.OpenKept(kept.Name)
+	must(t, err)
+	rows = manyRows(200)
+	change(t, s, rows)
+	for key := range rows {
+		rows[key] = nil
+	}
+	change(t, s, rows)
+	must(t, s.Prune(""))
+	if got := segmentsOf(t, dir); len(got) != len(own) {
+		t.Errorf("got the segments %q, want %q", got, own)
+	}
+	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, stream) {
+		t.Errorf("got %d bytes, %v, want the %d that were kept", len(got), err, len(stream))
+	}
+	must(t, r.Close())
+	if got := segmentsOf(t, dir); len(got) > 0 {
+		t.Errorf("got the segments %q after Close", got)
+	}
+}
+
 func TestSnapshotsShareEnvelopesWithTheStore(t *testing.T) {
 	leader, dir := openSmall(t, t.TempDir()), t.TempDir()
 	defer leader.Close()

@@ -28,6 +28,7 @@ type segments struct {
 	pins     int                 // running readers and writers of snapshots, which may use any segment
 	tree     segmentTable        // of the newest tree; replaced, never changed
 	outlines map[string]*outline // by name
+	reading  map[uint32]int      // counts the open outlines that list a segment
 	retired  map[uint32]bool     // files that are not in tree, and that no flush is writing
 	staged   map[uint32]bool     // files with records of an unfinished Fetch
 }
@@ -70,13 +71,14 @@ func (s *segments) update(change func()) {
 	defer s.mu.Unlock()
 	if s.retired == nil {
 		s.retired, s.staged, s.outlines = make(map[uint32]bool), make(map[uint32]bool), make(map[string]*outline)
+		s.reading = make(map[uint32]int)
 	}
 	change()
 	if s.pins > 0 {
 		return
 	}
 	for id := range s.retired {
-		if s.outlined(id) == 0 && !s.staged[id] {
+		if s.outlined(id) == 0 && !s.staged[id] && s.reading[id] == 0 {
 			_ = os.Remove(s.parityPath(id))
 			_ = os.Remove(s.path(id)) // on failure, the next Open removes it
 			delete(s.retired, id)
@@ -96,6 +98,22 @@ func (s *segments) outlined(id uint32) (size uint32) {
 func (s *segments) pin() (unpin func()) {
 	s.update(func() { s.pins++ })
 	return sync.OnceFunc(func() { s.update(func() { s.pins-- }) })
+}
+
+// hold prevents the deletion of some segments until release is called. They must be pinned during the call.
+func (s *segments) hold(table segmentTable) (release func()) {
+	count := func(change int) {
+		s.update(func() {
+			for id := range table {
+				s.reading[id] += change
+				if s.reading[id] == 0 {
+					delete(s.reading, id)
+				}
+			}
+		})
+	}
+	count(1)
+	return sync.OnceFunc(func() { count(-1) })
 }
 
 // load retires the files that the tree does not list, and returns those that no outline lists either. No write may be

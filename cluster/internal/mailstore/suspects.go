@@ -190,7 +190,8 @@ func (s *Store) healBatch(queue []uint32) (found []uint32, left []*record, err e
 	}
 	before := segmentsOf(damaged)
 	if len(before) > 0 {
-		s.suspects.add(slices.Concat(before, queue[len(ids):]))
+		// Files are often lost together, and the repair must not count as ended until a read meets the next.
+		s.suspects.add(slices.Concat(before, queue[len(ids):], s.segments.incomplete(s.segments.treeTable())))
 	}
 	s.saveSuspects()
 	defer s.saveSuspects()
