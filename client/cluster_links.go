@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"reflect"
 	"slices"
 	"time"
 
@@ -118,6 +119,21 @@ func (c *Client) AcceptNewLink(ctx context.Context, text string) error {
 	return c.useLink(ctx, link)
 }
 
+// UpdateClusterFile does for an open client what [Config.Cluster] does for [Open]. Errors: Denied (another cluster's file).
+func (c *Client) UpdateClusterFile(file *ClusterFile) error {
+	before, err := c.profile.PinCluster(nil, nil)
+	if err != nil {
+		return err
+	}
+	pinned, err := c.profile.PinCluster(file, nil)
+	if err != nil || reflect.DeepEqual(pinned, before) {
+		return err
+	}
+	c.core.Net.SetCluster(pinned)
+	c.core.Link.Retry()
+	return nil
+}
+
 // useLink pins the cluster file that a link names.
 func (c *Client) useLink(ctx context.Context, link directory.Link) error {
 	file, err := c.route.followLink(ctx, link)
@@ -215,22 +231,8 @@ func (c *Client) LinkNews(ctx context.Context, text string) (news LinkNews, err 
 }
 
 // unknownAddresses returns the client addresses in a link that the directory does not have for their nodes.
-func (c *Client) unknownAddresses(link directory.Link) (unknown []string) {
-	d := c.core.Net.Directory()
-	for _, b := range link.Bootstrap {
-		var known []string
-		if d != nil {
-			if node, listed := d.Node(b.NodeID); listed {
-				known = node.ClientAddrs
-			}
-		}
-		for _, addr := range rpc.Dialable(b.ClientAddrs) {
-			if !slices.Contains(known, addr) {
-				unknown = append(unknown, addr)
-			}
-		}
-	}
-	return unknown
+func (c *Client) unknownAddresses(link directory.Link) []string {
+	return rpc.UnknownAddresses(c.core.Net.Directory(), link.Bootstrap)
 }
 
 // awaitAddresses waits a moment for the directory that has a link's addresses, so that links which the client makes

@@ -190,9 +190,15 @@ func soleSigner(number uint32, node private.SigningKey) directory.SignerSet {
 
 // restoredSet returns the number of the signer set of a cluster that is restored now from a backup whose
 // newest set has the given number. Clients refuse any set before the newest that they have seen, which may be
-// that of an earlier restore from any other backup. The number therefore counts minutes.
+// that of an earlier restore from any other backup. The number therefore counts minutes, and does not run ahead of
+// them. Two restores in one minute share it, and clients tell those apart by their time.
 func restoredSet(newest uint32, now time.Time) uint32 {
 	const maxMinutes = 20_000_000 // keeps set numbers below the range of recovered groups
 	minutes := min(max(now.Sub(time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)), 0)/time.Minute, maxMinutes)
-	return max(uint32(minutes), newest/directory.AdminSets+directory.RestoreGap) * directory.AdminSets
+	byClock := uint32(minutes)
+	byBackup := (newest + directory.AdminSets - 1) / directory.AdminSets
+	if byClock < directory.RestoreGap || byBackup > byClock+directory.RestoreGap { // this clock is behind, or another was ahead
+		return (byBackup + directory.RestoreGap) * directory.AdminSets
+	}
+	return max(byClock, byBackup) * directory.AdminSets
 }

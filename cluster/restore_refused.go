@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -8,8 +9,9 @@ import (
 	"github.com/starling-swarm/starling/internal/directory"
 )
 
-// Devices refuse a cluster that was restored with an admin key that they know to be ended. Its nodes know of no change
-// after the backup, and devices give no reason, so there are only signs of it.
+// Devices refuse a cluster that was restored with an admin key that they know to be ended, or whose signers have a lower
+// number than some that they have seen. Its nodes know of no change after the backup, and devices give no reason, so
+// there are only signs of it.
 const (
 	// restoreWatch is the time after a restore for which those signs count.
 	restoreWatch = 14 * 24 * time.Hour
@@ -48,8 +50,9 @@ func (n *Node) noteFetch(d *directory.Directory, have uint64) {
 	first, set := n.refusals.since.Load(), d.Version/directory.VersionsPerSet
 	switch {
 	case have == 0: // a new device accepts any key
-	case have > d.Version: // a probe, which asks only for the version
-	case have >= n.restoredVersion(d):
+	case have == math.MaxUint64: // a probe, which asks only for the version
+	case have > d.Version && have/directory.VersionsPerSet == set: // this node is behind
+	case have >= n.restoredVersion(d) && have <= d.Version:
 		n.refusals.accepted()
 	case first == nil || first.set != set:
 		n.refusals.since.Store(&refusal{time.Now(), set})

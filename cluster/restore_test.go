@@ -17,6 +17,13 @@ func TestLaterRestoreOutranksAnEarlierOneOfAnyBackup(t *testing.T) {
 			t.Errorf("backups with sets %v: got set %d after %d", backups, got, recovered)
 		}
 	}
+	justRestored := restoredSet(0, first) + directory.AdminSets
+	for later := time.Minute; later < time.Hour; later += time.Minute {
+		wrong := restoredSet(justRestored, first.Add(later))
+		if right := restoredSet(0, first.Add(later)); right < wrong || wrong+directory.AdminSets <= justRestored {
+			t.Errorf("%v after a restore with set %d: got %d for its backup, and %d for an older one", later, justRestored, wrong, right)
+		}
+	}
 	if got := restoredSet(lastYear, time.Unix(0, 0)); got <= lastYear {
 		t.Errorf("with a wrong clock: got set %d after %d", got, lastYear)
 	}

@@ -41,6 +41,23 @@ func (term *shell) rpc(method, params string) map[string]any {
 	return term.do("-p", "alice", "rpc", method, params)
 }
 
+func TestGlobalFlagsBesideADaemonHaveTheirEffectOrAreRefused(t *testing.T) {
+	testenv.NoRace(t)
+	term := newShell(t)
+	term.do("-p", "alice", "init", "--name", "Alice")
+	defer term.daemon("alice")()
+	for want, flags := range map[string][]string{
+		"neither a context nor a file": {"--cluster", "missing.json"},
+		"holds the profile":            {"--verbose"},
+		"runs with proxy":              {"--proxy", "socks5://127.0.0.1:1"},
+	} {
+		code, stdout, stderr := term.try(append([]string{"-p", "alice", "conv", "list"}, flags...)...)
+		if code == 0 || !strings.Contains(stdout+stderr, want) {
+			t.Errorf("%s: got exit code %d and %s%s, want %q", flags[0], code, stdout, stderr, want)
+		}
+	}
+}
+
 // TestCommandsPrintTheSameThroughADaemon wants the same bytes with and without one.
 func TestCommandsPrintTheSameThroughADaemon(t *testing.T) {
 	testenv.NoRace(t)

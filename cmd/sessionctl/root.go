@@ -213,6 +213,8 @@ func (a *app) prepare(cmd *cobra.Command) error {
 		return cli.Usage("%s cannot run inside chat; run it in a shell", commandName(cmd))
 	case !isForwardable(cmd):
 		return cli.Usage("%s cannot run in the process that holds the profile", commandName(cmd))
+	case a.verbose:
+		return cli.Usage("--verbose: another process holds the profile and does the work; stop it, or start that with --verbose")
 	case (!a.inChat || a.Proxy != "") && !slices.Contains(anyProxyCommands, commandName(cmd)):
 		return a.CheckHostProxy(a.getenv)
 	}

@@ -16,8 +16,8 @@ const (
 	// VersionsPerSet is how many versions a signer set may sign: set n signs from n*VersionsPerSet up to the
 	// next set's first. A client that has seen a version of one set therefore rejects all earlier sets.
 	VersionsPerSet = 1_000_000_000
-	// RestoreGap is the least number of admin-signed sets that a restore from a backup skips. Clients that do
-	// not know Params.RestoredAt detect a restore by it.
+	// RestoreGap is the number of admin-signed sets that a restore from a backup skips if the clock cannot tell how
+	// many there may have been since.
 	RestoreGap = 10
 	// AdminSets is the interval of admin-signed sets: the admin key signs those whose numbers are multiples of
 	// it, and the previous set signs all others. The admin's set is thus always newer than any that the old

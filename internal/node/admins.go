@@ -128,7 +128,8 @@ func (s *Status) reportAdmins(k *AdminKeys) {
 	case k.RestoreUnused:
 		s.Problems = append(s.Problems, StatusProblem{Try: renew,
 			What: "devices fetch the directory of the restored cluster, but do not use it; if the key that restored it was " +
-				"revoked after the backup, sign with a current one, or restore with that if it is newer than the backup"})
+				"revoked after the backup, sign with a current one, or restore with that if it is newer than the backup; " +
+				"if they have used another restore, check the clock and restore again"})
 	case k.RestoredByEndedKey:
 		s.Suggestions = append(s.Suggestions, StatusProblem{Try: renew,
 			What: "the key that restored the cluster has ended; devices that knew so before the restore refuse the cluster " +

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client"
+	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/ident"
 	"github.com/starling-swarm/starling/internal/node"
 	"github.com/starling-swarm/starling/internal/testkit/swarmtest"
@@ -57,6 +58,32 @@ func TestMailArrivesAfterARestore(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDevicesFollowASecondRestoreInTheSameMinute(t *testing.T) {
+	testenv.Slow(t)
+	swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: 1, Swarms: 1}, func(t *testing.T, w *swarmtest.World) {
+		w.Honest = false
+		alice, bob := create(t, w, "alice"), create(t, w, "bob")
+		talk(t, alice, bob, "before")
+		backup, err := w.SaveBackup(patient(t))
+		must(t, "save a backup", err)
+		var sets []uint64
+		for _, host := range []string{"wrong", "right"} {
+			w.Restore(t, backup, host)
+			must(t, "pass the file to a running client", alice.UpdateClusterFile(w.ClusterFile()))
+			bob.stop()
+			bob.cfg.Cluster = w.ClusterFile()
+			bob.reopen(t)
+			talk(t, alice, bob, "on the "+host+" machine")
+			s, err := w.Status(patient(t), 0)
+			must(t, "status", err)
+			sets = append(sets, s.DirectoryVersion/directory.VersionsPerSet)
+		}
+		if sets[0] != sets[1] { // fake time is before the clock counts
+			t.Errorf("got the signer sets %d, want one twice", sets)
+		}
+	})
 }
 
 // pull runs a stopped device as `sessionctl sync pull` does, and returns the notices that it gave.

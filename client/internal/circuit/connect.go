@@ -173,6 +173,9 @@ func (n *Network) search(g *guard, old *rpc.Conn) (conn *rpc.Conn, dead bool) {
 	tasks.Go(func() {
 		for time.Since(began) < n.answerWait() && sleep(failing, answerMin/4) {
 		}
+		if ctx.Err() == nil && !old.Alive() {
+			n.suspectMove()
+		}
 		if n.provesDead(ctx, g, began, try) {
 			close(verdict)
 		}

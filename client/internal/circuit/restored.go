@@ -31,6 +31,15 @@ func (n *Network) noteUnbuilt() {
 	}
 }
 
+// suspectMove looks for such a directory if the cluster's link names addresses that the current one lacks. Call it for a
+// new link, and when a guard does not answer: without one, no circuit is tried that could fail.
+func (n *Network) suspectMove() {
+	if file, v := n.trusted(); v != nil && len(rpc.UnknownAddresses(v.dir, file.Bootstrap)) > 0 {
+		n.unbuilt.Add(suspectAfter)
+		n.refetch()
+	}
+}
+
 // fetchRestored asks a node that has no higher version for the directory that it has, if the current one does
 // not work. It returns nil unless that directory is of a restored cluster.
 func (n *Network) fetchRestored(ctx context.Context, conn grpc.ClientConnInterface) *directory.Signed {

@@ -54,6 +54,7 @@ func (n *Network) SetCluster(file *directory.ClusterFile) {
 	if newRoot { // the former nodes may still be running
 		n.endAll(fault.New(fault.Unavailable, "use circuit", "the cluster has a new link"))
 	}
+	n.suspectMove()
 	n.refetch()
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"net"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -171,6 +172,24 @@ const staleTime = 2 * time.Second
 func DirectoryVersion(ctx context.Context, conn grpc.ClientConnInterface) (uint64, time.Time, error) {
 	resp, err := askDirectory(ctx, conn, math.MaxUint64)
 	return resp.GetVersion(), time.UnixMilli(resp.GetNodeTimeMs()), err
+}
+
+// UnknownAddresses returns the dialable addresses of nodes that d does not have for them. d may be nil.
+func UnknownAddresses(d *directory.Directory, nodes []directory.Bootstrap) (unknown []string) {
+	for _, b := range nodes {
+		var known []string
+		if d != nil {
+			if node, listed := d.Node(b.NodeID); listed {
+				known = node.ClientAddrs
+			}
+		}
+		for _, addr := range Dialable(b.ClientAddrs) {
+			if !slices.Contains(known, addr) {
+				unknown = append(unknown, addr)
+			}
+		}
+	}
+	return unknown
 }
 
 func directoryRequest(newerThan uint64) *pb.DirectoryRequest {

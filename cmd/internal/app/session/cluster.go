@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -23,11 +24,33 @@ import (
 // LoadCluster loads a cluster file by link, invitation, context name or path; "" is the current context.
 // Errors: NotFound; Invalid for a malformed file or link; Unavailable if none of a link's nodes responds.
 func (s *Session) LoadCluster(ctx context.Context, name string) (*directory.ClusterFile, error) {
-	if !client.IsClusterLink(name) {
-		return readCluster(s.Home, name)
+	if client.IsClusterLink(name) {
+		cfg, err := s.withLink(ctx, s.config(), name)
+		return cfg.Cluster, err
 	}
-	cfg, err := s.withLink(ctx, s.config(), name)
-	return cfg.Cluster, err
+	if contexts, err := clictx.Load(s.Home); err == nil && name != "" && !slices.Contains(contexts.Names(), name) {
+		if _, err := os.Stat(s.Path(name)); err == nil {
+			name = s.Path(name)
+		}
+	}
+	return readCluster(s.Home, name)
+}
+
+// passClusterToHolder gives the running client the cluster that a forwarded command names, once.
+func (s *Session) passClusterToHolder(ctx context.Context) error {
+	if !s.Forwarded || s.Cluster == "" || s.passedCluster.Swap(true) {
+		return nil
+	}
+	if client.IsClusterLink(s.Cluster) {
+		ctx, cancel := s.Within(ctx, DefaultTimeout)
+		defer cancel()
+		return s.WrapError("read cluster", s.Client.UpdateCluster(ctx, s.Cluster))
+	}
+	file, err := s.ClusterFile(ctx)
+	if err != nil {
+		return err
+	}
+	return s.WrapError("read cluster", s.Client.UpdateClusterFile(file))
 }
 
 // withLink is cfg.WithLink, after asking for the password if the profile's proxy needs it.

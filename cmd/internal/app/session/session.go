@@ -104,7 +104,8 @@ type Session struct {
 	stale    error        // why fetching failed
 	waited   stopwatch    // time spent under a Deadline
 
-	foundOutage atomic.Bool // by the last check of Unreachable
+	foundOutage   atomic.Bool // by the last check of Unreachable
+	passedCluster atomic.Bool // see passClusterToHolder
 
 	failuresOnce sync.Once
 	failures     *contain.Log
@@ -256,6 +257,9 @@ func (s *Session) config() client.Config {
 // and client.Open.
 func (s *Session) Open(ctx context.Context) (*client.Client, error) {
 	if s.Client != nil { // forwarded, or already open
+		if err := s.passClusterToHolder(ctx); err != nil {
+			return nil, err
+		}
 		return s.Client, nil
 	}
 	if _, err := os.Stat(s.ProfileDir()); errors.Is(err, os.ErrNotExist) {
