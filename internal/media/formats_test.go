@@ -246,7 +246,7 @@ func TestWAVIsEncoded(t *testing.T) {
 		for i := range rate / 2 {
 			b = c.put(b, float64(i/(rate/4))*math.Sin(float64(i)/5)/4)
 		}
-		ogg, err := EncodeWAV(bytes.NewReader(b))
+		ogg, err := EncodeWAV(t.Context(), bytes.NewReader(b), int64(len(b)))
 		if err != nil {
 			t.Fatal(name, err)
 		}
@@ -322,7 +322,7 @@ func FuzzVoice(f *testing.F) {
 	f.Add(sample(f, "sound.wav"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if IsWAV(b) {
-			b, _ = EncodeWAV(bytes.NewReader(b))
+			b, _ = EncodeWAV(t.Context(), bytes.NewReader(b), -1)
 		}
 		if d, wave, err := Voice(slices.Clone(b)); err == nil && (d <= 0 || len(wave) != Bars) {
 			t.Fatalf("got %v and %d values", d, len(wave))

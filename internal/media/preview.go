@@ -26,6 +26,8 @@ const (
 	previewSide = 192
 	// maxDecoded admits a JPEG of 200 megapixels, or a progressive JPEG or a PNG of 50.
 	maxDecoded = 384 << 20
+	// maxScanned limits the pixels of all scans of a JPEG. It admits 40 scans of 50 megapixels; encoders write about 10.
+	maxScanned = 2_000_000_000
 )
 
 // Preview returns a picture's size in pixels as it is shown, and a small JPEG of it. A picture with more than
@@ -90,6 +92,7 @@ type picture struct {
 	orientation uint16
 	pixels      int64   // that the decoder produces
 	cost        float64 // bytes of memory for each of them
+	scans       int64   // JPEG: an upper bound of the decoder's passes over them
 }
 
 func inspect(b []byte) (p picture, ok bool) {
@@ -110,6 +113,7 @@ func inspect(b []byte) (p picture, ok bool) {
 	switch {
 	case format == "jpeg":
 		p.cost = jpegCost(s.frame, s.progressive)
+		p.scans = int64(bytes.Count(p.data, []byte{0xff, sos}))
 	case c.ColorModel == color.RGBA64Model || c.ColorModel == color.NRGBA64Model:
 		p.cost = 8
 	}
@@ -140,6 +144,10 @@ func (p picture) decode(side, most int) (*image.RGBA, error) {
 	if p.pixels > int64(most) || float64(p.pixels)*p.cost > maxDecoded {
 		return nil, fault.New(fault.Invalid, "show picture", "it has %d x %d pixels, want at most %d in all",
 			p.size.X, p.size.Y, min(most, int(maxDecoded/p.cost))).Because(reason.BadPicture)
+	}
+	if p.scans*p.pixels > maxScanned {
+		return nil, fault.New(fault.Invalid, "show picture", "it has %d scans, want at most %d at its size",
+			p.scans, maxScanned/p.pixels).Because(reason.BadPicture)
 	}
 	img, _, err := image.Decode(bytes.NewReader(p.data))
 	if err != nil {

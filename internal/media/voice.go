@@ -1,6 +1,7 @@
 package media
 
 import (
+	"context"
 	"errors"
 	"io"
 	"math"
@@ -17,6 +18,11 @@ const (
 	Bars = 64
 	// MaxVoice is the size of the largest voice message or recording, in bytes.
 	MaxVoice = 64 << 20
+
+	// maxPackets is a day of the usual 20 ms. An empty packet takes one byte of a file, and 24 of memory.
+	maxPackets = 24 * 60 * 60 * 50
+	// maxWAV is the longest audio that is encoded. It fits into MaxVoice.
+	maxWAV = 3 * time.Hour
 
 	// encoderDelay is the number of samples that an Opus encoder puts before the audio.
 	encoderDelay = 312
@@ -60,6 +66,8 @@ func Voice(b []byte) (time.Duration, []byte, error) {
 				pending = part
 			case headers > 0:
 				headers--
+			case len(packets) == maxPackets:
+				return 0, nil, fault.New(fault.Invalid, "read voice message", "it has more than %d packets", maxPackets)
 			default:
 				packets, current = append(packets, part), current+int64(opus.Samples(part))
 			}
@@ -117,16 +125,27 @@ func waveform(packets [][]byte) []byte {
 	return out
 }
 
-// EncodeWAV returns the audio of a WAV stream as Ogg Opus. Errors: Invalid, those of r.
-func EncodeWAV(r io.Reader) ([]byte, error) {
+// EncodeWAV returns the audio of a WAV stream as Ogg Opus. fileSize is negative if it is unknown. Errors: Invalid, those
+// of r and ctx.
+func EncodeWAV(ctx context.Context, r io.Reader, fileSize int64) ([]byte, error) {
 	in, err := wav.NewReader(r)
 	if err != nil {
 		return nil, err
+	}
+	tooLong := fault.New(fault.Invalid, "encode voice message", "it is longer than %d hours: send it as a file", maxWAV/time.Hour)
+	if in.Duration(fileSize) > maxWAV {
+		return nil, tooLong
 	}
 	var packets [][]byte
 	var pending []float32
 	encoder, size := opus.NewEncoder(), 0
 	for done := false; !done; {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		if time.Duration(len(packets))*(opus.FrameSize*time.Second/opus.Rate) > maxWAV {
+			return nil, tooLong
+		}
 		samples, err := in.Next()
 		if done = errors.Is(err, io.EOF); done && len(pending)+len(packets) > 0 {
 			samples = make([]float32, encoderDelay+opus.FrameSize-1) // flushes the encoder

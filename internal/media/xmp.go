@@ -11,6 +11,10 @@ import (
 
 const adobeGainMap = "http://ns.adobe.com/hdr-gain-map/1.0/"
 
+// maxXMP is the part of a packet that is parsed, in bytes. Nested elements take many times their size in memory, and a
+// gain map's packet has a few kilobytes.
+const maxXMP = 256 << 10
+
 // gainPrefixes maps the XMP namespaces that describe an HDR gain map to their usual prefixes.
 var gainPrefixes = map[string]string{adobeGainMap: "hdrgm",
 	"http://ns.apple.com/HDRGainMap/1.0/": "HDRGainMap", "http://ns.apple.com/pixeldatainfo/1.0/": "apdi"}
@@ -44,7 +48,7 @@ func readXMP(packet []byte, found *findings) (props xmpProps) {
 		}
 	}
 	var open xml.Name // the property whose element is open
-	for d := xml.NewDecoder(bytes.NewReader(packet)); ; {
+	for d := xml.NewDecoder(bytes.NewReader(packet[:min(len(packet), maxXMP)])); ; {
 		token, err := d.Token()
 		if err != nil {
 			return props

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"io"
 	"math"
+	"time"
 
 	"github.com/starling-swarm/starling/internal/fault"
 	"github.com/starling-swarm/starling/internal/media/opus"
@@ -72,6 +73,14 @@ func NewReader(r io.Reader) (*Reader, error) {
 			return nil, bad
 		}
 	}
+}
+
+// Duration returns about how long the audio is if the whole stream has size bytes. Call it before Next.
+func (p *Reader) Duration(size int64) time.Duration {
+	if data, ok := p.r.(*io.LimitedReader); ok {
+		size = min(size, data.N)
+	}
+	return time.Duration(size/int64(p.width*p.channels*p.rate)) * time.Second
 }
 
 // Next returns about 20 ms of samples. Errors: io.EOF, those of the underlying reader.

@@ -51,6 +51,9 @@ func (f Finder) group(ctx context.Context, s string, order ...func(client.Group)
 
 // title returns the entry of GroupTitles that s means.
 func (f Finder) title(ctx context.Context, s string, order ...func(client.Group) bool) (client.Group, error) {
+	if err := checkSize(s); err != nil {
+		return client.Group{}, err
+	}
 	all, err := f.Client.GroupTitles(ctx)
 	if err != nil {
 		return client.Group{}, err

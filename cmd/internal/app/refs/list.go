@@ -20,6 +20,11 @@ import (
 // People choose their own names, which may have commas or begin like a list. So a list counts only if all its names are
 // complete, and somebody's whole name is never mistaken for it.
 func (f Finder) listed(ctx context.Context, args []string, people ...Named) (names []string, err error) {
+	for _, arg := range args {
+		if err := checkSize(arg); err != nil {
+			return nil, err
+		}
+	}
 	// A token that is limited to some conversations must not learn other names.
 	if len(f.Only) > 0 || !slices.ContainsFunc(args, func(arg string) bool { return strings.ContainsFunc(arg, separatesNames) }) {
 		return args, nil

@@ -17,6 +17,9 @@ import (
 // Member resolves a name, an ID or an ID prefix for a current or future member of g. Contacts outside the
 // group are candidates too, so that a member cannot impersonate one.
 func (f Finder) Member(ctx context.Context, g client.Group, s string) (ident.AccountID, error) {
+	if err := checkSize(s); err != nil {
+		return ident.AccountID{}, err
+	}
 	people, err := f.withContacts(ctx, PeopleOf(ctx, f.Client, g))
 	if err != nil {
 		return ident.AccountID{}, err

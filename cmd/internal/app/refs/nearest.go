@@ -10,6 +10,10 @@ import (
 // Nearest returns up to three candidates that s may be a misspelling of, best first. A candidate matches if s
 // is its prefix, or if at most a third of the letters differ.
 func Nearest(s string, candidates []string) []string {
+	const longestName = 256 // bytes; the work grows with the product of two lengths
+	if len(s) > longestName {
+		return nil
+	}
 	type scored struct {
 		name string
 		d    int

@@ -47,8 +47,22 @@ func resolve[P ident.Peer](ctx context.Context, f Finder, s string,
 	return peer, err
 }
 
-// checkAllowed returns Denied if the Finder is limited to conversations other than s.
+// maxReference is the size in bytes of the longest name, link or list of names. It holds the IDs of the largest group.
+const maxReference = 80 << 10
+
+// checkSize returns a usage error for a reference that is too long to compare with all names.
+func checkSize(s string) error {
+	if len(s) > maxReference {
+		return cli.Usage("a name has %d bytes, want at most %d", len(s), maxReference)
+	}
+	return nil
+}
+
+// checkAllowed is checkSize, and returns Denied if the Finder is limited to conversations other than s.
 func (f Finder) checkAllowed(s string) error {
+	if err := checkSize(s); err != nil {
+		return err
+	}
 	if len(f.Only) == 0 || slices.Contains(f.Only, s) {
 		return nil
 	}
@@ -85,6 +99,9 @@ func (f Finder) Account(ctx context.Context, s string) (ident.AccountID, error) 
 // AnyPeer is like Peer, but falls back to requests, invitations and blocked accounts. It is for operations
 // that send nothing to the peer.
 func (f Finder) AnyPeer(ctx context.Context, s string) (ident.Peer, error) {
+	if err := checkSize(s); err != nil {
+		return nil, err
+	}
 	if id, ok := f.pinned(ctx, s); ok {
 		return id, nil
 	}

@@ -85,7 +85,7 @@ func (s *Service) openFiles(ctx context.Context, r sessionapi.SendRequest) (*fil
 		}
 		set.limit = c.FileLimit()
 		if r.Voice || r.Record {
-			err = set.prepareVoice(&set.files[i], r.Original)
+			err = set.prepareVoice(ctx, &set.files[i], r.Original)
 		} else {
 			err = set.prepare(&set.files[i], r.Original)
 		}

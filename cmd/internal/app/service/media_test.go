@@ -49,7 +49,7 @@ func TestPicturesLoseTheirMetadata(t *testing.T) {
 	if err := prepare(t, s, &text, false); err != nil || text.Size != 4 {
 		t.Errorf("a text: got %v, size %d", err, text.Size)
 	}
-	if err := (&fileSet{s: s}).prepareVoice(&text, false); err == nil {
+	if err := (&fileSet{s: s}).prepareVoice(t.Context(), &text, false); err == nil {
 		t.Error("a text as a voice message: want an error")
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/dustin/go-humanize"
 
@@ -213,12 +214,14 @@ func (set *fileSet) scrub(file *client.File, in *scratch.Spool, original bool) (
 }
 
 // prepareVoice makes a file a voice message: Ogg Opus with a duration and a waveform.
-func (set *fileSet) prepareVoice(file *client.File, original bool) (err error) {
+func (set *fileSet) prepareVoice(ctx context.Context, file *client.File, original bool) (err error) {
 	in := bufio.NewReader(file.Data)
 	var b []byte
 	if head, _ := in.Peek(media.HeadSize); !inBrowser && media.IsWAV(head) {
 		file.Name = strings.TrimSuffix(file.Name, filepath.Ext(file.Name)) + ".ogg"
-		b, err = media.EncodeWAV(in)
+		limited, cancel := set.s.sess.Deadline(ctx, time.Hour) // the length is limited anyway
+		b, err = media.EncodeWAV(limited, in, file.Size)
+		cancel()
 	} else {
 		b, err = set.s.readWhole(in, file.Size, media.MaxVoice)
 	}
