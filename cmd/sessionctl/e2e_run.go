@@ -15,7 +15,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/app/render"
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
 	"github.com/starling-swarm/starling/cmd/internal/app/view"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/junit"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/directory"
 	"github.com/starling-swarm/starling/internal/lab/scenario"
@@ -31,6 +30,16 @@ type e2eCluster struct {
 }
 
 func (a *app) e2eRun(cmd *cobra.Command, o e2eOptions) error {
+	doc := &sessionapi.ScenarioRun{Seed: o.seed, Plays: []sessionapi.ScenarioPlay{}}
+	err := a.playChosen(cmd, doc, o)
+	if err != nil && doc.Failed == 0 {
+		_ = o.writeJUnit(doc, err) // err says more
+	}
+	return err
+}
+
+// playChosen plans the runs in doc, and makes them.
+func (a *app) playChosen(cmd *cobra.Command, doc *sessionapi.ScenarioRun, o e2eOptions) error {
 	list, err := chosen(o.names)
 	if err != nil {
 		return err
@@ -38,8 +47,8 @@ func (a *app) e2eRun(cmd *cobra.Command, o e2eOptions) error {
 	if err := o.check(a.Cluster); err != nil {
 		return err
 	}
-	doc := &sessionapi.ScenarioRun{Seed: o.seed, Plays: []sessionapi.ScenarioPlay{}, NotRun: o.plan(list)}
-	if err := o.writeJUnit(doc); err != nil {
+	doc.NotRun = o.plan(list)
+	if err := o.writeJUnit(doc, nil); err != nil {
 		return err
 	}
 	ctx, cancel := a.Deadline(cmd.Context(), e2eTimeout)
@@ -121,26 +130,12 @@ func (o *e2eOptions) plan(list []scenario.Scenario) []sessionapi.ScenarioPlan {
 	return runs
 }
 
-// writeJUnit is called before the first run and after each, so that the file is current however the process ends.
-func (o *e2eOptions) writeJUnit(doc *sessionapi.ScenarioRun) error {
-	if o.junit == "" {
-		return nil
-	}
-	if err := junit.Write(o.junit, *doc); err != nil {
-		return cli.Fail("write "+o.junit, err)
-	}
-	return nil
-}
-
 // playAll makes the runs in doc.NotRun, moves them to doc.Plays, and prints the results.
 func (a *app) playAll(ctx context.Context, doc *sessionapi.ScenarioRun, o e2eOptions, on e2eCluster, dir string) error {
 	var times []time.Duration
 	runs := doc.NotRun
 	for i, next := range runs {
-		what := fmt.Sprintf("%d of %d: %s with %d devices", i+1, len(runs), next.Scenario, next.Devices)
-		if next.FaultKind != "" {
-			what += ", " + sessionapi.DescribeFault(next.FaultKind)
-		}
+		what := fmt.Sprintf("%d of %d: %s", i+1, len(runs), caseName(next.Scenario, next.Devices, next.FaultKind != "", next.FaultKind))
 		s, _ := scenario.Find(next.Scenario) // the plan has only known names
 		stop := a.Waiting(what)
 		r := scenario.Play(ctx, s, scenario.Config{
@@ -163,7 +158,7 @@ func (a *app) playAll(ctx context.Context, doc *sessionapi.ScenarioRun, o e2eOpt
 		}
 		doc.Plays = append(doc.Plays, playOf(next, r))
 		doc.NotRun = runs[i+1:]
-		if err := o.writeJUnit(doc); err != nil {
+		if err := o.writeJUnit(doc, nil); err != nil {
 			return err
 		}
 		if errors.Is(r.Err, errNotHealed) { // further faults would add to this one

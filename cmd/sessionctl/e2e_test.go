@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/cmd/internal/app/sessionapi"
-	"github.com/starling-swarm/starling/cmd/sessionctl/internal/junit"
 	"github.com/starling-swarm/starling/internal/account"
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/ident"
@@ -26,7 +25,7 @@ func TestReportHasEveryRun(t *testing.T) {
 		{Scenario: "petname", Devices: 2, OK: true, MS: 1500},
 		{Scenario: "random", Devices: 3, Fault: true, Error: "a < b", MS: 500},
 	}}
-	if err := junit.Write(path, run); err != nil {
+	if err := (&e2eOptions{junit: path}).writeJUnit(&run, nil); err != nil {
 		t.Fatal(err)
 	}
 	b, err := os.ReadFile(path)
@@ -48,7 +47,7 @@ func TestReportHasEveryRun(t *testing.T) {
 
 func TestReportListsWhatDidNotRun(t *testing.T) {
 	dir := t.TempDir()
-	report := filepath.Join(dir, "report.xml")
+	report := filepath.Join(dir, "missing", "report.xml")
 	args := []string{"--home", dir, "--cluster", filepath.Join(dir, "missing.json"),
 		"e2e", "run", "petname", "--junit", report, "--fault-program", os.Args[0]}
 	if code := run(t.Context(), args, nil, io.Discard, io.Discard); code == cli.ExitOK {
@@ -59,17 +58,17 @@ func TestReportListsWhatDidNotRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	const want = `<?xml version="1.0" encoding="UTF-8"?>
-<testsuite name="sessionctl e2e" tests="2" failures="0" skipped="2" time="0.000">
+<testsuite name="sessionctl e2e" tests="3" failures="1" skipped="2" time="0.000">
   <testcase classname="e2e" name="petname with 2 devices, leader killed" time="0.000">
     <skipped message="the run ended before this scenario had a result"></skipped>
   </testcase>
   <testcase classname="e2e" name="petname with 3 devices, leader cut off" time="0.000">
     <skipped message="the run ended before this scenario had a result"></skipped>
   </testcase>
-</testsuite>
-`
-	if string(got) != want {
-		t.Errorf("got %s, want %s", got, want)
+  <testcase classname="e2e" name="all scenarios have run" time="0.000">
+    <failure message="the run did not finish">`
+	if cause, ok := strings.CutPrefix(string(got), want); !ok || !strings.Contains(cause, "no cluster") {
+		t.Errorf("got %s, want %s and the cause", got, want)
 	}
 }
 

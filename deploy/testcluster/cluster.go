@@ -127,6 +127,9 @@ func (c *cluster) startContainers(ctx context.Context, l layout) error {
 		return err
 	}
 	_, err = c.compose(ctx, l, "up", "--detach", "--no-build")
+	if isNetworkGone(err) {
+		err = c.recreate(ctx, l)
+	}
 	if err == nil {
 		return nil
 	}

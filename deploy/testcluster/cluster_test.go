@@ -142,6 +142,20 @@ func TestTakenPortStopsTheClusterAndKeepsItsData(t *testing.T) {
 	m.wantCall("--volumes", false)
 }
 
+func TestClusterReturnsAfterItsNetworksWerePruned(t *testing.T) {
+	m := newCluster(t)
+	for _, remedy := range []string{"up", "heal"} {
+		for _, b := range m.boxes {
+			b.exit(0)
+			b.pruned = true
+		}
+		m.want("start 1", exitFailed, "heal")
+		m.want(remedy, 0)
+		m.wantCall("--volumes", false)
+		m.wantBroken()
+	}
+}
+
 func TestNodeThatIsNeverReadyShowsItsLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachine(t)

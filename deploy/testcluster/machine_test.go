@@ -48,6 +48,7 @@ type box struct {
 	exitCode int
 	aliases  map[string][]string // by the engine's name for the network
 	fault    injected
+	pruned   bool // its network was deleted
 }
 
 // config is the part of a node's configuration that determines the layout.
@@ -173,6 +174,9 @@ func (m *machine) answerCompose(args words) (string, error) {
 	case slices.Contains(args, "--no-deps"):
 		return "", m.startService(args.last(), file.Services[args.last()])
 	}
+	if slices.Contains(args, "--force-recreate") {
+		clear(m.boxes)
+	}
 	err = m.runInit(file.Services["init"].Command)
 	for name, s := range file.Services {
 		if name != "init" && err == nil {
@@ -215,6 +219,9 @@ func (m *machine) startService(name string, s service) error {
 func (b *box) start() error {
 	if b.state == "paused" {
 		return errors.New("cannot start a paused container")
+	}
+	if b.pruned {
+		return errors.New("Error response from daemon: network 5d0c4e not found")
 	}
 	b.state = "running"
 	return nil

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 )
 
@@ -14,6 +15,9 @@ func (c *cluster) start(ctx context.Context, names []string) error {
 		}
 		return c.resume(ctx, n)
 	})
+	if isNetworkGone(err) {
+		return fmt.Errorf("%w\ntry: %s heal   # creates the network again, and starts all nodes", err, c.self())
+	}
 	if err != nil {
 		return err
 	}
@@ -71,6 +75,9 @@ func (c *cluster) sayFaults(nodes []*node) (found bool) {
 // heal undoes all faults, and waits until the cluster is well.
 func (c *cluster) heal(ctx context.Context) error {
 	nodes, err := c.undoAll(ctx)
+	if isNetworkGone(err) {
+		nodes, err = c.undoWithNewNetworks(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -79,6 +86,28 @@ func (c *cluster) heal(ctx context.Context) error {
 		_, err := c.undoAll(ctx)
 		return err
 	})
+}
+
+// networkGone matches the errors of Docker and Podman for a network that was deleted, as by "docker network prune".
+var networkGone = regexp.MustCompile(`network \S+ not found|network not found`)
+
+func isNetworkGone(err error) bool { return err != nil && networkGone.MatchString(err.Error()) }
+
+// recreate replaces all containers, which know their networks by ID. The volumes stay.
+func (c *cluster) recreate(ctx context.Context, l layout) error {
+	_, err := c.compose(ctx, l, "up", "--detach", "--no-build", "--force-recreate")
+	return err
+}
+
+func (c *cluster) undoWithNewNetworks(ctx context.Context) ([]*node, error) {
+	l, err := c.readLayout(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.step("replace a deleted network", func() error { return c.recreate(ctx, l) }); err != nil {
+		return nil, err
+	}
+	return c.undoAll(ctx)
 }
 
 func (c *cluster) undoAll(ctx context.Context) ([]*node, error) {

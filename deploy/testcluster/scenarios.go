@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 	"strconv"
+
+	"github.com/starling-swarm/starling/internal/junit"
 	"time"
 )
 
@@ -26,6 +28,11 @@ func (c *cluster) test(ctx context.Context, o testOptions) error {
 	args, err := o.args()
 	if err != nil {
 		return err
+	}
+	if o.junit != "" { // sessionctl replaces it
+		if err := junit.Write(o.junit, junit.Unfinished("it could not start: see the output of testcluster")); err != nil {
+			return fmt.Errorf("write the report: %w", err)
+		}
 	}
 	if err := c.checkOwner(); err != nil {
 		return err

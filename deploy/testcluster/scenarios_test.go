@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 )
@@ -26,10 +29,19 @@ func TestScenariosWithoutFaultsKeepThoseOfTheUser(t *testing.T) {
 	m := newCluster(t)
 	m.e2e = func() error { return nil }
 	m.want("slow 2 20ms", 0)
+	t.Chdir(t.TempDir())
 	m.want("test petname --devices 2,4 --junit r.xml --seed 7", 0, "node-2 is still slowed")
 	m.wantCall("--cluster "+m.clusterFile()+" e2e run petname --devices 2 --devices 4 --junit r.xml --seed 7", true)
 	m.wantCall("--fault-program", false)
 	m.wantBroken("node-2")
+}
+
+func TestRunThatCannotStartLeavesAFailure(t *testing.T) {
+	report := filepath.Join(t.TempDir(), "missing", "report.xml")
+	newMachine(t).want("test --junit "+report, exitFailed)
+	if text, err := os.ReadFile(report); err != nil || !strings.Contains(string(text), `failures="1"`) {
+		t.Errorf("got the report %s, %v, want a failure", text, err)
+	}
 }
 
 func TestScenariosWithFaultsStartAndEndHealed(t *testing.T) {

@@ -39,7 +39,6 @@ var appParts = []part{
 
 // sessionctlParts lists the packages below cmd/sessionctl from the bottom up. They lie above those of the app.
 var sessionctlParts = []part{
-	{"junit", []string{"sessionapi"}, "a report is made of documents alone"},
 	{"testuser", nil, "a client in this process has nobody to talk to"},
 	{"terminal", []string{"sessionapi", "render", "process"},
 		"prompts and progress serve any command, whatever it is about"},

@@ -69,6 +69,15 @@ func TestFaultsAreHealedInContainers(t *testing.T) {
 	c.testcluster(t, "heal")
 	c.wantWell(t, 6)
 
+	// As "docker network prune" does to a stopped cluster, which would also delete the networks of others.
+	network := strings.Fields(mustRun(t, c.dir, nil, "docker", "inspect", "--format",
+		"{{range .NetworkSettings.Networks}}{{.NetworkID}} {{end}}", c.container(t, 1)))
+	c.testcluster(t, "stop", "1", "2", "3", "4", "5", "6")
+	mustRun(t, c.dir, nil, "docker", append([]string{"network", "rm"}, network...)...)
+	c.wantOutput(t, "heal", "deleted network")
+	c.wantWell(t, 6)
+	c.pasteMessage(t, printed)
+
 	report := filepath.Join(t.TempDir(), "report.xml")
 	c.wantOutput(t, "test message --faults --junit "+report, "leader killed", "leader cut off", "2 passed, 0 failed")
 	if text, err := os.ReadFile(report); err != nil || !strings.Contains(string(text), `tests="2" failures="0" time=`) {

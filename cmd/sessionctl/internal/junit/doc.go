@@ -1,2 +1,0 @@
-// Package junit writes scenario results as a JUnit report.
-package junit
