@@ -20,6 +20,9 @@ var placeholders = map[string]*regexp.Regexp{
 	"ALICE":      regexp.MustCompile(`\b05[0-9a-f]{64}\b`),
 }
 
+// remotePath matches the beginning of a path on another machine, in a command of scp.
+var remotePath = regexp.MustCompile(`\w+\.test:`)
+
 // hostingGuide types the commands of docs/host/hosting.md.
 type hostingGuide struct {
 	sections map[string][][]string // by heading: line, machine, command; deleted once typed
@@ -53,6 +56,9 @@ func (g *hostingGuide) follow(t *testing.T, heading string) (out string) {
 		for word, value := range g.words {
 			command = strings.ReplaceAll(command, " "+word, " "+value)
 		}
+		if line[1] == "laptop" { // a directory within the one that all machines share
+			command = "mkdir -p laptop && cd laptop && " + remotePath.ReplaceAllString(strings.TrimPrefix(command, "s"), "../")
+		}
 		out = g.machines[line[1]].must(t, command)
 		t.Logf("%s\n%s", line[0], out)
 		for word, pattern := range placeholders {
@@ -75,6 +81,10 @@ func TestHostingGuide(t *testing.T) {
 	g.machines = startMachines(t, shared, "a", "b", "c", "d", "bob", "carol")
 	a, b, c, d := g.machines["a"], g.machines["b"], g.machines["c"], g.machines["d"]
 	bob, carol := g.machines["bob"], g.machines["carol"]
+	g.machines["laptop"] = bob
+	for _, m := range []*machine{a, d} {
+		m.must(t, `mkdir -p backups && ln -s "$PWD/backups" /mnt/backups`)
+	}
 	bob.must(t, "dpkg -i sessionctl_*.deb")
 	carol.must(t, "dpkg -i sessionctl_*.deb")
 
