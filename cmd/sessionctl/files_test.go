@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"math"
@@ -26,7 +27,7 @@ var voice = sync.OnceValue(func() []byte {
 	for i := range 15_900 {
 		wav = binary.LittleEndian.AppendUint16(wav, uint16(int16(float64(i+3000)*math.Sin(float64(i)/3))))
 	}
-	ogg, err := media.EncodeWAV(t.Context(), bytes.NewReader(wav), -1)
+	ogg, err := media.EncodeWAV(context.Background(), bytes.NewReader(wav), -1)
 	if err != nil {
 		panic(err)
 	}
