@@ -12,7 +12,7 @@ import (
 // Merge combines the row m with another device's version of the same message, and reports whether m changed. The
 // result does not depend on the order of merges, so the devices converge.
 func (c *Conversations) Merge(tx *store.Tx, fx *core.Effects, m store.Message, other *store.Message) bool {
-	if m.Conversation != other.Conversation || m.Mine != other.Mine {
+	if m.Conversation != other.Conversation || m.Mine != other.Mine || isPassed(other) && !isPassed(&m) {
 		return false
 	}
 	was := m

@@ -12,6 +12,10 @@ import (
 // a mailbox begins with a commit.
 const PassedPosition envelope.Seq = 1
 
+func isPassed(m *store.Message) bool {
+	return m.MailboxSeq == PassedPosition && isGroup(m.Conversation)
+}
+
 // AddPassedPin adds and pins a group's message for which this account has only an admin's word.
 func (c *Conversations) AddPassedPin(tx *store.Tx, fx *core.Effects, m *store.Message, admin ident.AccountID) {
 	if tx.IsGone(m.ID, m.Sender, m.Conversation) || !c.AddMessage(tx, fx, m, nil) {
@@ -35,12 +39,14 @@ func PassedOnBy(tx *store.Tx, m *store.Message) (ident.AccountID, bool) {
 	return ident.AccountID{}, false
 }
 
-// DropPassed removes an admin's copy of m, so that its author's can take its place, and reports whether there was one.
+// DropPassed removes an admin's copy of m, so that its author's can take its place, and reports whether there was one. It
+// does nothing if m is such a copy itself.
 func DropPassed(tx *store.Tx, m *store.Message) bool {
 	old, _ := tx.MessageOf(m.Sender, m.ID)
 	_, passed := PassedOnBy(tx, &old)
-	if passed {
-		tx.RemoveMessage(&old)
+	if !passed || isPassed(m) || old.Conversation != m.Conversation {
+		return false
 	}
-	return passed
+	tx.RemoveMessage(&old)
+	return true
 }

@@ -84,7 +84,11 @@ func (im *importer) message(rec *history.Message) {
 		return
 	}
 	m := im.rowOf(rec)
-	if old, ok := im.tx.MessageOf(m.Sender, m.ID); ok {
+	old, known := im.tx.MessageOf(m.Sender, m.ID)
+	if known && old.MailboxSeq == conv.PassedPosition && conv.DropPassed(im.tx, &m) {
+		known = false
+	}
+	if known {
 		if im.isOwnAttempt(&m) {
 			return
 		}
