@@ -233,6 +233,10 @@ func (tr *tour) chats(p *page, alice *user) {
 	tr.check(p, "group-details", "#details .panel")
 	p.ask("panel")
 	tr.check(p, "group", ".pinned")
+	p.ask("dialog", "name", "mute", "peer", group)
+	tr.closeDialog(p, "group-mute")
+	p.ask("dialog", "name", "info", "message", eval[string](p, `document.querySelector('.msg').dataset.message`))
+	tr.closeDialog(p, "group-readers")
 	for _, name := range []string{"group-add", "group-edit", "share", "expel", "leave", "clear-mailbox",
 		"take-over", "group-continue", "group-contacts", "disband", "member", "pinned", "admin-choose", "admins-demote"} {
 		tr.dialog(p, name, "member", bob.id, "link", "starling:group/x")

@@ -28,6 +28,9 @@ func decrypted(t *testing.T, path string) []byte {
 	must(t, err)
 	var all []byte
 	for _, name := range names {
+		if name == path+reserveEnding { // noise, in which any short text can occur
+			continue
+		}
 		b, err := os.ReadFile(name)
 		must(t, err)
 		all = append(all, storetest.Decrypt(b, testKey)...)
