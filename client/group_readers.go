@@ -17,7 +17,7 @@ import (
 // MaxReceiptMembers is the size of the largest group in which all may post and members send read receipts.
 const MaxReceiptMembers = 32
 
-// Readers says who has read one of the account's messages in a group.
+// Readers holds the read receipts for one of the account's messages in a group.
 type Readers struct {
 	Read []Reader // the earliest first
 	// Unread counts the other members who send this account receipts, unless they have turned those off.
@@ -32,7 +32,7 @@ type Reader struct {
 	At      time.Time
 }
 
-// Readers returns who has read a message. The result is nil unless the message is the account's own, in a group that has at most
+// Readers returns a message's readers. The result is nil unless the message is the account's own, in a group that has at most
 // MaxReceiptMembers or in which only admins can post, or somebody has sent a receipt for it.
 func (h MessageHandle) Readers(ctx context.Context) (out *Readers, err error) {
 	if err := ctx.Err(); err != nil {

@@ -24,7 +24,7 @@ import (
 const (
 	// ownChainLife is the age at which a device replaces a chain that the contact has used.
 	ownChainLife = 7 * core.Day
-	// usedChainLife is how long a sender uses a chain. It limits what a stolen chain opens if nobody replaces it.
+	// usedChainLife is the lifetime of a chain after its first use. It limits what a stolen chain opens if nobody replaces it.
 	usedChainLife = 2 * ownChainLife
 )
 

@@ -21,7 +21,7 @@ import (
 const (
 	// maxParcels bounds the parcels that wait in a group whose admins this device does not know yet.
 	maxParcels = 4
-	// parcelLife is how long a parcel waits for the group's keys.
+	// parcelLife is the maximum time for which a parcel is kept without the group's keys.
 	parcelLife = 30 * member.Day
 )
 

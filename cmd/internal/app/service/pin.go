@@ -22,7 +22,7 @@ func (s *Service) PinMessage(ctx context.Context, r sessionapi.MessageRequest) (
 	return m, err
 }
 
-// warnOfUnseenPin says who will not see a message that was just pinned.
+// warnOfUnseenPin lists the members who will not see a message that was just pinned.
 func (s *Service) warnOfUnseenPin(ctx context.Context, group ident.GroupID, m client.Message) {
 	const maxNames = 5
 	c := s.sess.Client

@@ -233,7 +233,7 @@ func ScheduledOf(s client.Scheduled) Scheduled {
 	return d
 }
 
-// Readers says who has read a message in a group.
+// Readers holds the read receipts for a message in a group.
 type Readers struct {
 	Read    []string `json:"read" jsonschema:"account IDs"`
 	Unread  int      `json:"unread" jsonschema:"members who have not read it, or have turned receipts off"`

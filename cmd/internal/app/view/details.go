@@ -43,7 +43,7 @@ func WriteDetails(w io.Writer, m client.Message, r client.Receipt, zone *time.Lo
 	}
 }
 
-// WriteReaders prints who has read a message in a group, in the form of WriteDetails. names has their names.
+// WriteReaders prints the readers of a message in a group, in the form of WriteDetails. names has their names.
 func WriteReaders(w io.Writer, r *client.Readers, names map[ident.AccountID]string, zone *time.Location) {
 	if r == nil {
 		return
