@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/client/internal/succession"
@@ -143,24 +144,37 @@ func postersOn(all []period, date unixms.Time) groups.Posters {
 	return nil
 }
 
-// DateOf returns the date with which to encrypt a delivery. A message may have been stored under another setting than that of its
-// date. It is then repeated with the date of that setting, so that it is folded for all members or for none.
+// DateOf returns the date with which to encrypt a delivery. A message or an edit may have been stored under another setting than
+// that of its date. It is then repeated with the date of that setting, so that the message is folded for all members or for none.
 func (c *Engine) DateOf(tx *store.Tx, g *Group, delivery store.Delivery) unixms.Time {
 	all, _ := markerPosting.Note(tx, g.ID)
 	if len(all) == 0 {
 		return delivery.SentAt
 	}
-	row, ok := tx.MessageOf(c.Core.Me, delivery.Message)
+	row, ok := c.judgedMessage(tx, delivery)
 	agrees := func(p groups.Posters) bool { return p.Include(c.Core.Me) != row.Folded }
-	if !ok || row.MailboxSeq == 0 || agrees(postersOn(all, delivery.SentAt)) {
+	if !ok || agrees(postersOn(all, delivery.SentAt)) {
 		return delivery.SentAt
 	}
-	for _, p := range all {
-		if p.At > delivery.SentAt && agrees(p.Posters) {
-			return p.At
-		}
+	i := slices.IndexFunc(all, func(p period) bool { return p.At > delivery.SentAt && agrees(p.Posters) })
+	if i < 0 {
+		return delivery.SentAt
 	}
-	return delivery.SentAt
+	if last, edited := tx.LastEdit(row.ID, c.Core.Me); edited && last.Change == delivery.Message {
+		return all[i].At + 1 // it must still win over earlier edits that get the same date
+	}
+	return all[i].At
+}
+
+// judgedMessage returns the own message that a delivery contains or edits. It returns false until this device has read the delivery
+// back, and so knows whether members fold the message.
+func (c *Engine) judgedMessage(tx *store.Tx, delivery store.Delivery) (store.Message, bool) {
+	if body, _ := content.DecodeBody(delivery.Body); body.GetEdit() != nil {
+		row, ok := tx.MessageOf(c.Core.Me, ident.MessageID(body.GetEdit().GetMessageId()))
+		return row, ok && tx.WasSeen(c.Core.Me, delivery.Message)
+	}
+	row, ok := tx.MessageOf(c.Core.Me, delivery.Message)
+	return row, ok && row.MailboxSeq != 0
 }
 
 func periodAt(tx *store.Tx, g *Group, seq envelope.Seq) period {
