@@ -175,7 +175,9 @@ func (v Group) writeNext(w io.Writer, st render.Style, now time.Time) {
 			fmt.Fprintln(w, "this device joins as soon as the cluster answers")
 		}
 	case client.GroupReturning:
-		v.writeReturn(w, now)
+		if v.Stranded == nil { // no keys come before the group has moved
+			v.writeReturn(w, now)
+		}
 	}
 }
 

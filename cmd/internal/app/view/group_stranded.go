@@ -34,5 +34,8 @@ func (v Group) writeStranded(w io.Writer, st render.Style, now time.Time) {
 		fmt.Fprintf(w, "  To continue it now, as its admin:\n  %s take-over %s\n", v.Command, name)
 	case v.Status == client.GroupJoined:
 		fmt.Fprintf(w, "  From %s, any member can continue it.\n", render.Day(v.Stranded.MembersFrom, now))
+	case v.Status == client.GroupReturning:
+		fmt.Fprintln(w, "  This device gets the group's keys once it has moved.")
+		fmt.Fprintf(w, "  From %s, any member can continue it on a device that had them.\n", render.Day(v.Stranded.MembersFrom, now))
 	}
 }
