@@ -17,7 +17,7 @@ import (
 )
 
 func TestLowerKeepMakesRoomOnAFullBackupDisk(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	const diskSize = 4 << 20
 	dir := t.TempDir()
