@@ -9,6 +9,7 @@
 //	view       a group as the user sees it
 //	successor  finding and following the group that continues another
 //	messages   sending and receiving
+//	pins       passing pinned messages on to newcomers
 //	admin      changing a group, and answering requests
 //	join       joining and rejoining
 //	backfill   the messages that a recovered member has missed
