@@ -26,8 +26,8 @@ func (a *app) attachmentCommand() *cobra.Command {
 	c.AddCommand(a.attachmentListCommand(), a.attachmentGetCommand(), a.attachmentSaveAllCommand(),
 		bind(a, &cobra.Command{
 			Use: "open ID",
-			Long: `open saves the file in a new temporary directory, where it stays, and opens it. ID is as
-for "attachment get".
+			Long: `open opens a copy of the file, which is erased with its message or after a day. ID is as
+for "attachment get", which saves a copy that stays.
 
 Without a desktop, for example over ssh, a picture is drawn in the terminal (see the
 setting pictures). A voice message is played with the command in the setting player, if

@@ -41,7 +41,7 @@ and other messages do not wait for it. A message has at most 32 files, and the c
 limits the size of each.
 
 Location, time and camera are removed from pictures, videos and sounds. If a format does
-not allow that, send asks first on a terminal, and otherwise warns.`,
+not allow that, send asks first on a terminal, and otherwise needs --yes or --original.`,
 		Example: `  sessionctl send bob "lunch?"
   uname -a | sessionctl send bob carol -
   sessionctl send bob "lunch?" --wait delivered --timeout 1m
