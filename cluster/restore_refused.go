@@ -51,7 +51,7 @@ func (n *Node) noteFetch(d *directory.Directory, have uint64) {
 	switch {
 	case have == 0: // a new device accepts any key
 	case have == math.MaxUint64: // a probe, which asks only for the version
-	case have > d.Version && have/directory.VersionsPerSet == set: // this node is behind
+	case have > d.Version && have/directory.VersionsPerSet == set && len(d.Nodes) > 1: // this node is behind
 	case have >= n.restoredVersion(d) && have <= d.Version:
 		n.refusals.accepted()
 	case first == nil || first.set != set:

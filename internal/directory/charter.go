@@ -230,10 +230,31 @@ func (f *ClusterFile) CheckSuccession(have, next *Signed) error {
 		return nil
 	}
 	// A restored cluster has the charters of its backup, and signers that an admin key has appointed since.
-	if version/VersionsPerSet/AdminSets > had/VersionsPerSet/AdminSets && admins.CheckSets(next.Sets) == nil {
+	later := version/VersionsPerSet/AdminSets > had/VersionsPerSet/AdminSets
+	if later && admins.CheckSets(next.Sets) == nil {
+		return nil
+	}
+	admins.Since = f.Founders() // an earlier restore may have given one of these numbers to other signers
+	if (later || restoredAgain(have, next)) && admins.CheckSets(next.Sets) == nil {
 		return nil
 	}
 	return otherAdmins(op, "it lacks the last change of the admin keys")
+}
+
+// restoredAgain reports whether next is of a later restore than have, and shares its set, as two in one minute do. Only the present
+// signers can claim that without an admin key, and they can replace the admin keys anyway.
+func restoredAgain(have, next *Signed) bool {
+	first, err := Decode(have.Body)
+	if err != nil {
+		return false
+	}
+	second, err := Decode(next.Body)
+	if err != nil {
+		return false
+	}
+	number := second.Version / VersionsPerSet
+	founded := slices.ContainsFunc(next.Sets, func(s SignerSet) bool { return uint64(s.Number) == number && s.Group == s.Number })
+	return founded && first.Version/VersionsPerSet == number && second.Params.RestoredAt() > first.Params.RestoredAt()
 }
 
 // ErrOtherAdmins is in the chain of the error for a directory that no trusted admin key has authorized, as after the

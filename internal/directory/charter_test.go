@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/starling-swarm/starling/internal/fault"
+	"github.com/starling-swarm/starling/internal/unixms"
 )
 
 // charter returns the successor of chain that lists the named keys. A name that begins with "x" can only export.
@@ -98,10 +99,31 @@ func TestRevokedKeysAndFormerSignersCannotWinBackAVerifier(t *testing.T) {
 	fork := []Charter{shared[0], byKey(f, charter(f, shared, []SignerSet{appointed(f, 200, "admin")}, "admin"), "admin")}
 	byFounders := []Charter{shared[0], bySigners(f, charter(f, shared, nil, "eve"), 0, 1)}
 	bySuccessors := []Charter{shared[0], bySigners(f, charter(f, shared, []SignerSet{now}, "eve"), 0, 1)}
+	// restored returns the directory of a cluster that key has restored on some machines, within one minute.
+	restored := func(at unixms.Time, chain []Charter, key string, machines ...int) *Signed {
+		founding := set(f, 1000, machines, nil, nil)
+		founding.Group = founding.Number
+		founding.Votes = []Signature{founding.Vote(f.ID, AdminSigner, keyOf(key))}
+		d := testDirectory(f, 1000*VersionsPerSet+7)
+		d.Charter = f.Admins(chain).Charter
+		d.Params.SetRestoredAt(at)
+		s := signedBy(t, d, 0, 1, 2)
+		s.Charters, s.Sets = chain, []SignerSet{founding}
+		return s
+	}
+	first := restored(1, shared, "bob", 0, 1, 2)
+	changed := restored(1, []Charter{shared[0], byKey(f, charter(f, shared, first.Sets, "bob"), "bob")}, "bob", 0, 1, 2)
 	for name, c := range map[string]struct {
 		have, next *Signed
 		ok         bool
 	}{
+		"a second restore in that minute": {changed, restored(2, shared, "bob", 0, 1, 2), true},
+		"the same on other machines":      {changed, restored(2, shared, "bob", 0, 1, 2, 3), true},
+		"the same by the revoked key":     {changed, restored(2, shared, "admin", 0, 1, 2), false},
+		"a second restore a minute later": {changed,
+			issued(t, f, shared, shared, appointed(f, 1000, "bob"), appointed(f, 1100, "bob")), true},
+		"the first restore, as it began": {changed, first, false},
+
 		"a revocation": {issued(t, f, nil, nil), issued(t, f, revoked, revoked), true},
 		"a restore by a valid key": {issued(t, f, revoked, revoked),
 			issued(t, f, shared, shared, appointed(f, 1000, "bob")), true},
