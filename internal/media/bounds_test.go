@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"image"
+	"image/png"
 	"io"
 	"slices"
 	"strings"
@@ -27,6 +29,43 @@ func TestPictureOfManyScansIsNotDecoded(t *testing.T) {
 	}
 	if width, _, small := Preview(emptyScans(10_000), MaxPixels); width != 5000 || small != nil {
 		t.Errorf("got the width %d and a preview of %d bytes, want only the size", width, len(small))
+	}
+}
+
+func TestSmallFileCannotMakeADecoderWorkHard(t *testing.T) {
+	resized := func(b []byte, size string) []byte {
+		return bytes.Replace(b, []byte("\x13\x88\x13\x88"), []byte(size), 1)
+	}
+	unfinished := bytes.TrimSuffix(emptyScans(1), []byte{0xff, eoi})
+	huge := resized(unfinished, "\x38\x40\x38\x40")
+	var wide bytes.Buffer
+	if err := png.Encode(&wide, image.NewGray(image.Rect(0, 0, maxSide+1, 1))); err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		file []byte
+		want string
+	}{
+		"a second, cheaper frame": {slices.Concat(huge, segment(0xc0, "\x08\x00\x08\x00\x08\x01\x01\x11\x00", nil)), "in all"},
+		"a broken segment":        {append(unfinished, "\xff\xfe\xff\xff"...), "in all"},
+		"a narrow picture":        {resized(emptyScans(maxScans+1), "\x40\x00\x00\x01"), "scans"},
+		"a long row":              {wide.Bytes(), "each side"},
+	} {
+		if _, err := Shown(c.file, previewSide, MaxPixels); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want %q", name, err, c.want)
+		}
+	}
+}
+
+func TestFileOfEmptyPartsIsRefused(t *testing.T) {
+	video := append([]byte("\x00\x00\x00\x10ftypisom\x00\x00\x00\x00"), bytes.Repeat([]byte("\x00\x00\x00\x08wide"), maxReads)...)
+	if _, err := Scrub(bytes.NewReader(video), int64(len(video))); err == nil || !strings.Contains(err.Error(), "too many parts") {
+		t.Errorf("MP4: got %v, want too many parts", err)
+	}
+	chunk := "JUNK\x00\x00\x10\x00" + strings.Repeat("\x00", 1<<20)
+	sound := strings.NewReader("RIFF\xff\xff\xff\xffWAVE" + strings.Repeat(chunk, 40))
+	if _, err := EncodeWAV(t.Context(), sound, -1); err == nil || !strings.Contains(err.Error(), "no audio") || sound.Len() == 0 {
+		t.Errorf("WAV: got %v with %d bytes unread, want an early refusal", err, sound.Len())
 	}
 }
 

@@ -31,7 +31,7 @@ func CheckDocument(r io.ReaderAt, size int64) error { return checkDocument(r, si
 
 func checkDocument(r io.ReaderAt, size, budget int64) error {
 	s := documentSearch{budget: budget}
-	if archive, _ := zip.NewReader(r, size); archive != nil { // unsafe names are an error, but do not matter here
+	if archive := s.openArchive(r, size); archive != nil {
 		s.searchArchive(archive, true)
 	} else if err := s.searchBytes(io.NewSectionReader(r, 0, size), 0); err != nil {
 		return err
@@ -64,10 +64,41 @@ const (
 	lookahead  = 256 << 10
 	// decoderCost is the work of starting to decompress, in bytes.
 	decoderCost = 32 << 10
+	// encodedCost is the work of decoding one byte of a picture in a PDF or RTF file, which may yield nothing.
+	encodedCost = 4
 )
 
 // maxInnerArchive limits a ZIP file in another one, which is read into memory.
 const maxInnerArchive = 32 << 20
+
+// maxDirectory limits the list of a ZIP file's entries, which takes up to ten times its size in memory.
+const maxDirectory = 16 << 20
+
+// openArchive returns r as a ZIP file, or nil if it is none. Its entries can be read only about once in all, because they may
+// share their data.
+func (s *documentSearch) openArchive(r io.ReaderAt, size int64) *zip.Reader {
+	limited := &archiveReader{r: r, left: maxDirectory, search: s}
+	archive, _ := zip.NewReader(limited, size) // unsafe names are an error, but do not matter here
+	limited.left = 2 * size
+	return archive
+}
+
+// An archiveReader ends a search once it is asked for too many bytes.
+type archiveReader struct {
+	r      io.ReaderAt
+	left   int64
+	search *documentSearch
+}
+
+// ReadAt implements io.ReaderAt. Errors: io.ErrUnexpectedEOF (too many bytes), those of r.
+func (a *archiveReader) ReadAt(b []byte, at int64) (int, error) {
+	a.left -= int64(len(b))
+	if a.left < 0 {
+		a.search.budget = -1
+		return 0, io.ErrUnexpectedEOF
+	}
+	return a.r.ReadAt(b, at)
+}
 
 // mayHavePosition matches the names of entries that count as unreadable if they are encrypted, or compressed in a rare way.
 var mayHavePosition = regexp.MustCompile(`(?i)\.(jpe?g|png|webp|hei[cf]|tiff?|dng|mp4|mov|pdf|docx|xlsx|pptx|od[tspg])$`)
@@ -101,7 +132,7 @@ func (s *documentSearch) searchArchive(archive *zip.Reader, outermost bool) {
 func (s *documentSearch) searchInnerArchive(r io.Reader) {
 	b, _ := io.ReadAll(r) // package zip stops at the declared size
 	s.budget -= int64(len(b))
-	if archive, _ := zip.NewReader(bytes.NewReader(b), int64(len(b))); archive != nil {
+	if archive := s.openArchive(bytes.NewReader(b), int64(len(b))); archive != nil {
 		s.searchArchive(archive, false)
 	}
 }
@@ -141,8 +172,11 @@ var xmpPosition = regexp.MustCompile(`^GPSLatitude(?:=["']|>)[0,.-]{0,20}[1-9]`)
 // the shortest needs the sign of a latitude behind it.
 func videoHasPosition(b []byte) bool { return b[0] != 0xa9 || has(b, 8, "+") || has(b, 8, "-") }
 
-// encodingSigns maps the words that can precede an encoded picture to the function that decodes it, or returns nil.
-var encodingSigns = map[string]func([]byte) io.Reader{"/DCTDecode": decodePDFStream, "/EmbeddedFile": decodePDFStream,
+// A pictureDecoder decodes the next picture in a document's bytes, or returns nil. used reports how many of them it has examined.
+type pictureDecoder func([]byte) (picture io.Reader, used func() int)
+
+// encodingSigns maps the words that can precede an encoded picture to its decoder.
+var encodingSigns = map[string]pictureDecoder{"/DCTDecode": decodePDFStream, "/EmbeddedFile": decodePDFStream,
 	`\jpegblip`: decodeRTFPicture}
 
 // signCost is the work of examining one occurrence of a sign, in bytes.
@@ -169,40 +203,41 @@ func (s *documentSearch) searchWindow(window []byte, starts, depth int) {
 	}
 	for sign, decode := range encodingSigns {
 		each(sign, func(rest []byte) {
-			if picture := decode(rest[:min(len(rest), lookahead)]); picture != nil {
-				s.budget -= decoderCost
+			if picture, used := decode(rest[:min(len(rest), lookahead)]); picture != nil {
 				_ = s.searchBytes(io.LimitReader(picture, lookahead/2), depth+1) // it ends with an error where rest does
+				s.budget -= decoderCost + encodedCost*int64(used())
 			}
 		})
 	}
 }
 
 // decodePDFStream decodes the next stream in b if it is compressed, or a JPEG file in ASCII85.
-func decodePDFStream(b []byte) io.Reader {
+func decodePDFStream(b []byte) (io.Reader, func() int) {
 	at := bytes.Index(b[:min(len(b), signCost)], []byte("stream"))
 	if at < 0 {
-		return nil
+		return nil, nil
 	}
 	data := bytes.TrimLeft(b[at+len("stream"):], "\r\n")
 	if has(data, 0, "s4I") {
 		data, _, _ = bytes.Cut(data, []byte("~>"))
-		return ascii85.NewDecoder(bytes.NewReader(data))
+		return ascii85.NewDecoder(bytes.NewReader(data)), func() int { return len(data) }
 	}
-	inflated, err := zlib.NewReader(bytes.NewReader(data))
+	compressed := bytes.NewReader(data)
+	inflated, err := zlib.NewReader(compressed)
 	if err != nil {
-		return nil
+		return nil, nil
 	}
-	return inflated
+	return inflated, func() int { return len(data) - compressed.Len() }
 }
 
 var hexJPEG = regexp.MustCompile(`ffd8ff|FFD8FF`)
 
 // decodeRTFPicture decodes the next JPEG file in b, which has it in lines of hexadecimal digits.
-func decodeRTFPicture(b []byte) io.Reader {
+func decodeRTFPicture(b []byte) (io.Reader, func() int) {
 	start := hexJPEG.FindIndex(b[:min(len(b), signCost)])
 	if start == nil {
-		return nil
+		return nil, nil
 	}
 	digits, _, _ := bytes.Cut(b[start[0]:], []byte("}"))
-	return hex.NewDecoder(bytes.NewReader(bytes.Join(bytes.Fields(digits), nil)))
+	return hex.NewDecoder(bytes.NewReader(bytes.Join(bytes.Fields(digits), nil))), func() int { return len(digits) }
 }

@@ -105,15 +105,44 @@ func TestPositionOfAVideoInADocumentIsFound(t *testing.T) {
 	}
 }
 
+// emptyBlocks is a deflate stream of 100 kB that yields nothing.
+var emptyBlocks = strings.Repeat("\x02\x08\x20\x80\x00", 20_000) + "\x03\x00"
+
+// zipOfOneStream returns a ZIP file whose n entries all have the same compressed data.
+func zipOfOneStream(t *testing.T, n int, compressed string) []byte {
+	var out bytes.Buffer
+	w := zip.NewWriter(&out)
+	entry, err := w.CreateRaw(&zip.FileHeader{Name: "a", Method: zip.Deflate, CompressedSize64: uint64(len(compressed))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = entry.Write([]byte(compressed))
+	if err := errors.Join(err, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	b := out.Bytes()
+	from, to := bytes.LastIndex(b, []byte("PK\x01\x02")), bytes.LastIndex(b, []byte("PK\x05\x06"))
+	end := slices.Clone(b[to:])
+	le.PutUint16(end[8:], uint16(n))
+	le.PutUint16(end[10:], uint16(n))
+	le.PutUint32(end[12:], uint32(n*(to-from)))
+	return slices.Concat(b[:from], bytes.Repeat(b[from:to], n), end)
+}
+
 func TestDocumentThatNeedsTooMuchWorkIsNotCalledClean(t *testing.T) {
 	const budget = 64 << 20
 	for name, b := range map[string][]byte{
-		"a bomb":     zipWith(t, 5, append([]byte("\xff\xd8\xff"), make([]byte, 16<<20)...)),
-		"many signs": pdfWith(0, "", bytes.Repeat([]byte("II*\x00"), 50_000)),
+		"a bomb":                 zipWith(t, 5, append([]byte("\xff\xd8\xff"), make([]byte, 16<<20)...)),
+		"many signs":             pdfWith(0, "", bytes.Repeat([]byte("II*\x00"), 50_000)),
+		"entries that overlap":   zipOfOneStream(t, 10, emptyBlocks),
+		"many signs of a stream": []byte("%PDF-" + strings.Repeat("/DCTDecode", 400) + "stream\n\x78\x9c" + emptyBlocks),
 	} {
 		if err := checkDocument(bytes.NewReader(b), int64(len(b)), budget); err == nil || !strings.Contains(err.Error(), "too many parts") {
 			t.Errorf("%s: got %v, want too many parts", name, err)
 		}
+	}
+	if b := zipOfOneStream(t, 400_000, ""); CheckDocument(bytes.NewReader(b), int64(len(b))) == nil {
+		t.Error("got no error for a directory that is too large")
 	}
 	logs := zipWith(t, 5, bytes.Repeat([]byte("a line of a log\n"), 1<<20))
 	if err := checkDocument(bytes.NewReader(logs), int64(len(logs)), budget); err != nil {

@@ -102,7 +102,9 @@ func nextMarker(b []byte) int {
 func (s *stripper) needs(marker byte, body []byte) bool {
 	switch {
 	case marker >= 0xc0 && marker <= 0xc2:
-		s.frame, s.progressive = body, marker == 0xc2
+		if s.frame == nil { // the decoder allocates for the first, and only then refuses another
+			s.frame, s.progressive = body, marker == 0xc2
+		}
 		return true
 	case marker == com:
 		s.note(foundComments)

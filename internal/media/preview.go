@@ -28,6 +28,12 @@ const (
 	maxDecoded = 384 << 20
 	// maxScanned limits the pixels of all scans of a JPEG. It admits 40 scans of 50 megapixels; encoders write about 10.
 	maxScanned = 2_000_000_000
+	// maxScans limits the scans of a JPEG of any size. A narrow one costs more than its pixels, because the decoder pads it.
+	maxScans = 256
+	// maxSide limits width and height in pixels, because decoders hold further copies of a row.
+	maxSide = 1<<16 - 1
+	// worstJPEGCost is the result of jpegCost for a progressive picture in CMYK.
+	worstJPEGCost = 24
 )
 
 // Preview returns a picture's size in pixels as it is shown, and a small JPEG of it. A picture with more than
@@ -97,7 +103,8 @@ type picture struct {
 
 func inspect(b []byte) (p picture, ok bool) {
 	s := stripper{in: b, out: make([]byte, 0, len(b)+1024)}
-	if s.strip() { // which repairs what the decoders would refuse
+	stripped := s.strip() // which repairs what the decoders would refuse
+	if stripped {
 		b = s.out
 	}
 	c, format, err := image.DecodeConfig(bytes.NewReader(b))
@@ -112,7 +119,10 @@ func inspect(b []byte) (p picture, ok bool) {
 	p.pixels = int64(c.Width) * int64(c.Height)
 	switch {
 	case format == "jpeg":
-		p.cost = jpegCost(s.frame, s.progressive)
+		p.cost = worstJPEGCost // the decoder may find another frame in a malformed file
+		if stripped {
+			p.cost = jpegCost(s.frame, s.progressive)
+		}
 		p.scans = int64(bytes.Count(p.data, []byte{0xff, sos}))
 	case c.ColorModel == color.RGBA64Model || c.ColorModel == color.NRGBA64Model:
 		p.cost = 8
@@ -145,9 +155,13 @@ func (p picture) decode(side, most int) (*image.RGBA, error) {
 		return nil, fault.New(fault.Invalid, "show picture", "it has %d x %d pixels, want at most %d in all",
 			p.size.X, p.size.Y, min(most, int(maxDecoded/p.cost))).Because(reason.BadPicture)
 	}
-	if p.scans*p.pixels > maxScanned {
+	if max(p.size.X, p.size.Y) > maxSide {
+		return nil, fault.New(fault.Invalid, "show picture", "it has %d x %d pixels, want at most %d on each side",
+			p.size.X, p.size.Y, maxSide).Because(reason.BadPicture)
+	}
+	if scans := min(maxScanned/p.pixels, maxScans); p.scans > scans {
 		return nil, fault.New(fault.Invalid, "show picture", "it has %d scans, want at most %d at its size",
-			p.scans, maxScanned/p.pixels).Because(reason.BadPicture)
+			p.scans, scans).Because(reason.BadPicture)
 	}
 	img, _, err := image.Decode(bytes.NewReader(p.data))
 	if err != nil {

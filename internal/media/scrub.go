@@ -14,6 +14,8 @@ const (
 	maxHeader = 32 << 20
 	// maxPatches limits the number of places that are overwritten in one file.
 	maxPatches = 1 << 19
+	// maxReads limits the boxes, chunks and pages that are examined in one file.
+	maxReads = 1 << 21
 )
 
 // Scrubbed is a container whose metadata is overwritten as it is read.
@@ -62,6 +64,7 @@ type scrubber struct {
 	size    int64 // without trailing data
 	patches []patch
 	held    int64 // bytes in patches
+	reads   int
 	findings
 	left string
 	err  error
@@ -101,6 +104,10 @@ func (s *scrubber) inside(at, n int64) bool {
 func (s *scrubber) read(at, n int64) []byte {
 	if n > maxHeader {
 		s.fail("its header is too large")
+	}
+	s.reads++
+	if s.reads > maxReads {
+		s.fail("it has too many parts")
 	}
 	if !s.inside(at, n) {
 		return nil

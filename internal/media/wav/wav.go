@@ -14,6 +14,9 @@ import (
 // Codecs of the format chunk.
 const integer, float, extensible = 1, 3, 0xfffe
 
+// maxHeader limits the bytes before the audio.
+const maxHeader = 32 << 20
+
 // A Reader mixes channels, and converts their rate by linear interpolation.
 type Reader struct {
 	r                     io.Reader
@@ -38,7 +41,7 @@ func NewReader(r io.Reader) (*Reader, error) {
 		Rate, _         uint32
 		_, Bits         uint16
 	}
-	for {
+	for skipped := int64(0); ; {
 		var chunk struct {
 			Name [4]byte
 			Size uint32
@@ -68,6 +71,10 @@ func NewReader(r io.Reader) (*Reader, error) {
 			}
 			return &Reader{r: body, channels: int(format.Channels), rate: int(format.Rate),
 				width: int(format.Bits / 8), float: format.Codec == float}, nil
+		}
+		skipped += 8 + int64(chunk.Size)
+		if skipped > maxHeader {
+			return nil, fault.New(fault.Invalid, "read WAV", "it has no audio in its first %d MiB", maxHeader>>20)
 		}
 		if _, err := io.Copy(io.Discard, body); err != nil {
 			return nil, bad

@@ -216,6 +216,7 @@ func (set *fileSet) scrub(file *client.File, in *scratch.Spool, original bool) (
 // prepareVoice makes a file a voice message: Ogg Opus with a duration and a waveform.
 func (set *fileSet) prepareVoice(ctx context.Context, file *client.File, original bool) (err error) {
 	in := bufio.NewReader(file.Data)
+	given := file.Name
 	var b []byte
 	if head, _ := in.Peek(media.HeadSize); !inBrowser && media.IsWAV(head) {
 		file.Name = strings.TrimSuffix(file.Name, filepath.Ext(file.Name)) + ".ogg"
@@ -229,8 +230,8 @@ func (set *fileSet) prepareVoice(ctx context.Context, file *client.File, origina
 		file.Duration, file.Waveform, err = media.Voice(b)
 	}
 	if err != nil {
-		return cli.Fail("send "+render.Printable(file.Name), err,
-			"ffmpeg -i "+render.Quote(file.Name)+" -c:a libopus voice.ogg   # converts it")
+		return cli.Fail("send "+render.Printable(given), err,
+			"ffmpeg -i "+render.Quote(given)+" -c:a libopus voice.ogg   # converts it")
 	}
 	file.Type = "audio/ogg"
 	if !original {
