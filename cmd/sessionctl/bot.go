@@ -70,7 +70,7 @@ func (a *app) runBot(ctx context.Context, r sessionapi.HookAddRequest) error {
 	call := a.callHost
 	if conn := a.DialHost(ctx); conn != nil {
 		_ = conn.Close()
-		if err := a.refuseProxyFlag(); err != nil {
+		if err := a.passFlagsToHolder(ctx); err != nil {
 			return err
 		}
 	} else {

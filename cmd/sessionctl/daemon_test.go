@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -49,11 +50,13 @@ func TestGlobalFlagsBesideADaemonHaveTheirEffectOrAreRefused(t *testing.T) {
 	for want, flags := range map[string][]string{
 		"neither a context nor a file": {"--cluster", "missing.json"},
 		"holds the profile":            {"--verbose"},
-		"runs with proxy":              {"--proxy", "socks5://127.0.0.1:1"},
+		"proxy":                        {"--proxy", "socks5://127.0.0.1:1"},
 	} {
-		code, stdout, stderr := term.try(append([]string{"-p", "alice", "conv", "list"}, flags...)...)
-		if code == 0 || !strings.Contains(stdout+stderr, want) {
-			t.Errorf("%s: got exit code %d and %s%s, want %q", flags[0], code, stdout, stderr, want)
+		for _, command := range [][]string{{"conv", "list"}, {"rpc", "conv.list"}} {
+			code, stdout, stderr := term.try(slices.Concat([]string{"-p", "alice"}, command, flags)...)
+			if code == 0 || !strings.Contains(stdout+stderr, want) {
+				t.Errorf("%s %s: got exit code %d and %s%s, want %q", command[0], flags[0], code, stdout, stderr, want)
+			}
 		}
 	}
 }

@@ -196,6 +196,9 @@ func (a *app) prepare(cmd *cobra.Command) error {
 	if err := a.applyDefaults(); err != nil {
 		return err
 	}
+	if err := a.checkHomeOwner(cmd); err != nil {
+		return err
+	}
 	if a.showsNotes {
 		a.stopNotes = a.daemon.showNotes(a)
 	}
@@ -214,7 +217,7 @@ func (a *app) prepare(cmd *cobra.Command) error {
 	case !isForwardable(cmd):
 		return cli.Usage("%s cannot run in the process that holds the profile", commandName(cmd))
 	case a.verbose:
-		return cli.Usage("--verbose: another process holds the profile and does the work; stop it, or start that with --verbose")
+		return errVerboseBesideHolder()
 	case (!a.inChat || a.Proxy != "") && !slices.Contains(anyProxyCommands, commandName(cmd)):
 		return a.CheckHostProxy(a.getenv)
 	}

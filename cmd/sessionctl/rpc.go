@@ -43,7 +43,7 @@ schema" lists the methods, and "sessionctl schema METHOD" describes one.`,
 				return a.svc.NoDaemon("rpc " + m.Name)
 			}
 			defer conn.Close()
-			if err := a.refuseProxyFlag(); err != nil {
+			if err := a.passFlagsToHolder(cmd.Context()); err != nil {
 				return err
 			}
 			stop, err := a.watchHolder(cmd.Context(), conn)
@@ -59,14 +59,6 @@ schema" lists the methods, and "sessionctl schema METHOD" describes one.`,
 		},
 		ValidArgsFunction: completeMethods,
 	}
-}
-
-// refuseProxyFlag is for commands that only call methods of a running daemon, whose proxy they cannot choose.
-func (a *app) refuseProxyFlag() error {
-	if a.Proxy == "" {
-		return nil
-	}
-	return cli.Usage("--proxy does not apply to a running daemon; give it to the daemon, or set the setting \"proxy\"")
 }
 
 func (a *app) schemaCommand() *cobra.Command {
