@@ -6,3 +6,6 @@ import "os"
 
 // DropCache does nothing on this platform.
 func DropCache(*os.File) {}
+
+// Reclaim does nothing on this platform.
+func Reclaim(string) {}

@@ -83,11 +83,21 @@ func (db *DB) MakeRoom() {
 		return
 	}
 	_ = os.Remove(db.path + reserveEnding)
+	db.reclaim()
 	if _, _, err := db.conn.WALCheckpoint("", sqlite3.CHECKPOINT_TRUNCATE); err != nil {
 		_ = db.fail(err)
 		return
 	}
+	db.reclaim()
 	growReserve(db.path+reserveEnding, 0, db.reserveSize()/8)
+}
+
+// reclaim waits for freed blocks if the disk is nearly full. That can be slow, because it writes the data of all programs.
+func (db *DB) reclaim() {
+	dir := filepath.Dir(db.path)
+	if free, _, err := volume.Free(dir); err == nil && free < 2*maxReserve {
+		volume.Reclaim(dir)
+	}
 }
 
 // Shrink rewrites the database if much of it is free, and the rows that remain fit into the bytes that room returns. Errors: Limited (the disk
