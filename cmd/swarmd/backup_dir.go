@@ -72,7 +72,8 @@ func (d *backupDir) adoptKeep(cmd *cobra.Command, site node.BackupSite) {
 // silently go to another.
 func (d *backupDir) open(site node.BackupSite, notes io.Writer) error {
 	if d.path == site.Schedule.Dir && !d.isMounted(site) {
-		return fault.New(fault.Invalid, "", "%s or its disk is missing: mount it, or run swarmd backup schedule again", d.path)
+		return fault.New(fault.Invalid, "", "%s or its disk is missing: mount it; for another disk there, "+
+			"run swarmd backup schedule with --new-disk", d.path)
 	}
 	if rel, err := filepath.Rel(site.DataDir, d.path); err == nil && filepath.IsLocal(rel) {
 		return fault.New(fault.Invalid, "", "%s is within the node's data directory: name another", d.path)
@@ -149,8 +150,11 @@ func (d *backupDir) checkSpace(h *backup.Header) error {
 	if d.shared {
 		need += " and must leave the node " + humanize.IBytes(d.spare)
 	}
-	return fault.New(fault.Invalid, "", "it needs %s, but %s has %s left: lower --keep, free some space, or use another disk",
-		need, d.path, humanize.IBytes(free))
+	remedy := "free some space, or use another disk"
+	if d.keep > 1 {
+		remedy = "lower --keep, " + remedy
+	}
+	return fault.New(fault.Invalid, "", "it needs %s, but %s has %s left: %s", need, d.path, humanize.IBytes(free), remedy)
 }
 
 // writeChecked fills f, and compares what the disk returns with a digest of what was written.
@@ -211,7 +215,7 @@ func (s *saving) saveDated(d *backupDir) error {
 	d.adoptKeep(s.cmd, site)
 	var others []backup.Dated
 	var newest backup.Dated
-	var file, report string
+	var file, deletions string
 	deleted := []string{}
 	remove := func(replaced []backup.Dated) {
 		for _, old := range replaced {
@@ -222,7 +226,7 @@ func (s *saving) saveDated(d *backupDir) error {
 			}
 			others = slices.DeleteFunc(others, func(other backup.Dated) bool { return other == old })
 			deleted = append(deleted, path)
-			report += "\ndeleted " + plain.Line(path)
+			deletions += "deleted " + plain.Line(path) + "\n"
 		}
 	}
 	h, err := s.save(d.anyFile(), func(h *backup.Header, write func(io.Writer) error) (err error) {
@@ -246,14 +250,16 @@ func (s *saving) saveDated(d *backupDir) error {
 		})
 	})
 	if err != nil {
+		fmt.Fprint(s.cmd.ErrOrStderr(), deletions)
 		return err
 	}
-	report = "saved and checked " + plain.Line(file) + report
+	report := "saved and checked " + plain.Line(file)
 	newest.Warned = s.warning != ""
 	if newest.Warned {
 		report += "\nkept all older backups, because of the warning"
 	}
 	remove(backup.Replaced(others, newest, d.keep))
+	report = strings.TrimSuffix(report+"\n"+deletions, "\n")
 	return s.a.describeBackup(s.cmd.OutOrStdout(), "save", h, report, rotation{File: file, Deleted: deleted})
 }
 

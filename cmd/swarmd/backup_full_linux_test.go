@@ -65,6 +65,6 @@ func TestLowerKeepMakesRoomOnAFullBackupDisk(t *testing.T) {
 
 	t.Log("the last good backup stays, although only its room would do")
 	fill(fourth)
-	o.refuses(cli.ExitFailed, "free some space", "backup", "save", "--dir", dir, "--keep", "1")
+	o.refuses(cli.ExitFailed, "deleted "+third, "backup", "save", "--dir", dir, "--keep", "1")
 	expect(fourth)
 }

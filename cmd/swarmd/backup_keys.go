@@ -12,7 +12,6 @@ import (
 
 	"github.com/starling-swarm/starling/internal/cli"
 	"github.com/starling-swarm/starling/internal/fault"
-	"github.com/starling-swarm/starling/internal/safefile"
 	"github.com/starling-swarm/starling/internal/text/input"
 )
 
@@ -147,19 +146,12 @@ func (k *backupKeys) identities(a *app, path string) ([]age.Identity, error) {
 	return readIdentities(k.file)
 }
 
-// keep makes the next backup in dir use the keys that have opened a restored one. A private key under another name
-// than the default may be a personal one, and stays where it is.
-func (k *backupKeys) keep(dir string, ids []age.Identity) error {
+// keepPublicKeys makes the next backup in dir use the keys that have opened a restored one. The private keys are not copied, because
+// the backups would then be readable on the node's machine.
+func keepPublicKeys(dir string, ids []age.Identity) error {
 	pair, public := backupKeyPair{dir: dir}, publicKeys(ids)
 	if len(public) == 0 || pair.exists() {
 		return nil
 	}
-	if err := pair.writePublic(public); err != nil || filepath.Base(k.file) != backupKeyFile {
-		return err
-	}
-	b, err := readSmall(k.file)
-	if err != nil {
-		return err
-	}
-	return safefile.Replace(pair.private(), b)
+	return pair.writePublic(public)
 }

@@ -22,11 +22,12 @@ import (
 // scheduling is one run of backup schedule.
 type scheduling struct {
 	*orderVerb
-	dir    backupDir
-	yes    bool
-	newKey bool
-	admin  *node.Admin
-	config string // absolute
+	dir     backupDir
+	yes     bool
+	newKey  bool
+	newDisk bool
+	admin   *node.Admin
+	config  string // absolute
 }
 
 func (a *app) backupSchedule() *cobra.Command {
@@ -70,9 +71,11 @@ cluster that has had none for a week. --off ends both the schedule and these rep
 	s.dir.keepFlag(c)
 	c.Flags().BoolVar(&s.yes, "yes", false, "confirm that backup.key and an admin key are copied elsewhere")
 	c.Flags().BoolVar(&s.newKey, "new-key", false, "create a new "+backupKeyFile+", if the old one is lost")
+	c.Flags().BoolVar(&s.newDisk, "new-disk", false, "accept the scheduled directory although it is on another disk than before")
 	c.Flags().BoolVar(&off, "off", false, "end the daily backups, and the reminders in the status")
 	c.MarkFlagsMutuallyExclusive("off", "keep")
 	c.MarkFlagsMutuallyExclusive("off", "new-key")
+	c.MarkFlagsMutuallyExclusive("off", "new-disk")
 	return c
 }
 
@@ -153,7 +156,9 @@ func (s *scheduling) job() (backupJob, error) {
 
 // prepareDir creates the directory, and checks that it takes files.
 func (s *scheduling) prepareDir(cmd *cobra.Command, site node.BackupSite) error {
-	site.Schedule = cluster.BackupSchedule{} // it is being replaced
+	if s.newDisk { // otherwise this may be the empty mount point, which must not get the mark
+		site.Schedule = cluster.BackupSchedule{}
+	}
 	if err := s.dir.open(site, cmd.ErrOrStderr()); err != nil {
 		return err
 	}

@@ -100,15 +100,24 @@ func TestHostSchedulesBackups(t *testing.T) {
 	o.refuses(cli.ExitFailed, "mount it", job...)
 	check(os.Mkdir(dir, 0o700)) // its mount point
 	o.refuses(cli.ExitFailed, "mount it", job...)
+	o.refuses(cli.ExitFailed, "--new-disk", "backup", "schedule", dir, "--yes")
 	check(os.Remove(dir))
 	o.wants("saved", "backup", "save", "--dir", safe)
 	o.wants("scheduled backup failed", "status")
 	check(os.Rename(dir+".away", dir))
-	last := night()
+	night()
 	o.wants("no problems", "status")
+
+	t.Log("the host rotates disks")
+	check(os.Rename(dir, dir+".away"), os.Mkdir(dir, 0o700))
+	o.wants("crontab", "backup", "schedule", dir, "--new-disk", "--yes")
+	last := night()
 
 	o.wants("Restored", "backup", "restore", last, "--identity", filepath.Join(safe, backupKeyFile), "--admin-key",
 		filepath.Join(safe, node.AdminKeyFile), "--out", o.home+"2", "--port", fmt.Sprint(testenv.Ports(t, 4)))
+	if restored := (backupKeyPair{dir: o.home + "2"}); exists(restored.private()) || !exists(restored.public()) {
+		t.Error("the restored node does not have the public key alone")
+	}
 }
 
 func TestScheduleWithoutAMarkIsRecognizedByItsBackups(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/starling-swarm/starling/internal/junit"
-	"time"
 )
 
 // reportGrace is how long an interrupted sessionctl has for its report.

@@ -138,6 +138,7 @@ func TestHostingGuide(t *testing.T) {
 		m.destroy()
 	}
 	g.follow(t, "Restore")
+	d.must(t, "test ! -e /etc/swarmd/backup.key")
 	d.must(t, "dpkg -i sessionctl_*.deb && cp -rT alice /run/home")
 	d.await(t, "sessionctl receive --cluster "+g.words["LINK"], 0, "while b is down")
 	bob.must(t, `sessionctl send "$1" "after the restore"`, g.words["ALICE"]) // the link is needed only once
