@@ -85,7 +85,7 @@ func TestUnfinishedWorkSurvivesOtherChats(t *testing.T) {
 	for _, format := range []string{"mp3", "m4a"} {
 		song := filepath.Join(t.TempDir(), "song."+format)
 		tool(t, "ffmpeg", "-v", "error", "-f", "lavfi", "-i", "sine=d=300", "-b:a", "32k", song)
-		id = bob.json("send", alice.id, "-f", song)["id"].(string)
+		id = bob.json("send", alice.id, "-f", song, "--yes")["id"].(string) // an MP3 keeps its tags
 		p.press("Play song." + format)
 		p.until(`/^0:0[1-9]|^0:[1-5]/.test(document.querySelector('.playing time')?.textContent)`)
 	}
