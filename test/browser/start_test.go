@@ -199,7 +199,9 @@ func TestPasswordLocksTheProfile(t *testing.T) {
 	paused, err := http.Get(eval[string](p, `document.querySelector('a.doc').href`))
 	must(t, err)
 	defer paused.Body.Close()
-	p.press("Settings", "Security", "Lock now")
+	p.press("Settings", "Security")
+	eval[bool](p, `import('/static/dom.js').then((dom) => (dom.toast('Forwarded to Bob'), true))`)
+	p.press("Lock now")
 	p.isLocked()
 	if paused.StatusCode != http.StatusOK || !poll(func() bool { return alice.command("log", "Bob").Run() != nil }) {
 		t.Errorf("a paused download with status %d keeps the profile open", paused.StatusCode)
@@ -223,8 +225,8 @@ func TestPasswordLocksTheProfile(t *testing.T) {
 func (p *page) isLocked() {
 	p.t.Helper()
 	p.sees("Starling is locked")
-	if html := eval[string](p, "document.body.innerHTML"); strings.Contains(html, "Bob") {
-		p.t.Error("the locked page still holds a contact's name")
+	if before, _, found := strings.Cut(eval[string](p, "document.body.innerHTML"), "Bob"); found {
+		p.t.Errorf("the locked page still holds a contact's name, after %q", before[max(0, len(before)-300):])
 	}
 	p.screen("locked")
 }

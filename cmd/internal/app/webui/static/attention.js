@@ -1,7 +1,7 @@
 // Getting the user's attention: notifications, the title, and the window itself.
 import {mayPlay} from './calls-sound.js';
 import {local} from './controls.js';
-import {announce, byId, toast} from './dom.js';
+import {announce, byId, removeToast, toast} from './dom.js';
 import {t} from './language.js';
 import {isAttended, noteInput, onAttendance} from './presence.js';
 import {on, request, tab} from './socket.js';
@@ -45,8 +45,13 @@ export function reportPresence() {
 for (const name of ['focus', 'blur', 'click', 'keyup']) addEventListener(name, reportPresence);
 onAttendance(reportPresence);
 on('hello', () => reported = '');
-on('state', ({screen}) => {
+/** Whether the page showed the open profile at the last change of its state. */
+let wasOpen = false;
+
+on('state', ({screen, step}) => {
   if (screen !== 'ended') reportPresence();
+  if (wasOpen && step === 'locked') removeToast(); // it may name somebody
+  wasOpen = screen === 'main';
   if (screen === 'main') return;
   unread = 0;
   ringing = false;

@@ -87,10 +87,12 @@ export function toast(text) {
   box.togglePopover(true);
   announce(text);
   clearTimeout(toastTimer);
-  toastTimer = setTimeout(() => {
-    box.togglePopover(false);
-    box.textContent = '';
-  }, 2500 + 50 * text.length);
+  toastTimer = setTimeout(removeToast, 2500 + 50 * text.length);
+}
+
+export function removeToast() {
+  byId('toast').togglePopover(false);
+  byId('toast').textContent = '';
 }
 
 /**
