@@ -131,9 +131,13 @@ func TestProfileIsExportedWhileItRuns(t *testing.T) {
 
 	p = newDevice(t).open()
 	p.importProfile(exported)
-	p.press("Bob")
+	p.sees("Starling is locked") // the copy keeps the password
+	p.fill("Password", "correct horse")
+	p.press("Unlock", "Bob")
 	p.say("the first store finds the other copy")
-	p.press("The other is lost", "Use this copy", "Bob")
+	p.press("The other is lost")
+	p.fill("Your password", "correct horse")
+	p.press("Use this copy", "Bob")
 	p.sees("hello")
 	p.say("from the copy")
 	bob.eventually("from the copy", "log")

@@ -43,6 +43,7 @@ func TestWebAppsOwnScreensAreTranslatedAndAccessible(t *testing.T) {
 func TestClosedAppNotifiesInTheChosenLanguage(t *testing.T) {
 	testenv.Long(t)
 	f, p, bob := newAlice(t)
+	p.click("radio", "Name only")
 	f.acceptOffer(p)
 	p.ask("setting", "name", "language", "value", "ru")
 	p.sees("Чаты")
