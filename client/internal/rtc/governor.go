@@ -25,7 +25,8 @@ type governor struct {
 
 // admit reports whether to send a frame, and whether a key frame would be admitted in its place.
 func (g *governor) admit(now time.Time, size int, key, congested bool) (admitted, needKey bool) {
-	elapsed := min(now.Sub(g.last).Seconds(), 1)
+	pause := now.Sub(g.last).Seconds()
+	elapsed := min(pause, 1)
 	g.last, g.recent = now, g.recent*(1-elapsed)
 	if congested && g.sent {
 		if g.rate == 0 || g.recent < g.rate {
@@ -36,7 +37,8 @@ func (g *governor) admit(now time.Time, size int, key, congested bool) (admitted
 	if !congested {
 		g.rate *= 1 + growth*elapsed
 	}
-	g.budget = min(g.budget+g.rate*elapsed, g.rate/4)
+	// All of a pause repays an overdraft, although only its first second raises the rate.
+	g.budget = min(g.budget+g.rate*pause, g.rate/4)
 	room := !congested && (g.rate == 0 || g.budget > 0)
 	if g.flowing = room && (key || g.flowing); !g.flowing {
 		return false, room
