@@ -73,7 +73,7 @@ func (n *Node) awaitRoster(ctx context.Context, check func() error) error {
 	for {
 		changed := n.dir.RosterChanges()
 		if err := check(); err == nil || ctx.Err() != nil {
-			if errors.Is(err, fault.Unauthenticated) && n.dir.Roster().Serial == 0 {
+			if errors.Is(err, fault.Unauthenticated) && !n.dir.HasRoster() {
 				err = fault.New(fault.Unavailable, "admit client", "this node has no roster yet")
 			}
 			return err

@@ -46,7 +46,7 @@ type EmbeddedConfig struct {
 	NoCalls    int           // how many nodes, from the first, relay no calls
 	Hosts      []Host        // one per node: networks other than loopback; sets the number of nodes
 	Logger     *slog.Logger  // nil discards
-	InviteOnly bool          // for one node
+	InviteOnly bool          // admit users by invitation only
 	Backup     io.Reader     // for one node: the unencrypted backup to restore
 	// Restorer, if not nil, restores Backup in place of the admin key in it.
 	Restorer *Restorer
@@ -126,7 +126,7 @@ func StartEmbedded(ctx context.Context, cfg EmbeddedConfig) (_ *Embedded, err er
 		Name: cfg.Name, Nodes: cfg.Nodes, Out: e.dir, Shape: Procs, BasePort: clientPort,
 		Swarms: cfg.Swarms, Replication: cfg.Replication, WALSegment: embeddedWAL,
 		Limits: Limits{MailboxQuota: Size(cfg.QuotaBytes), KeepDays: cfg.KeepDays,
-			StampDifficulty: cfg.StampDifficulty},
+			StampDifficulty: cfg.StampDifficulty, InviteOnly: cfg.InviteOnly},
 	}
 	for _, h := range cfg.Hosts {
 		plan.addrs = append(plan.addrs, h.IP())

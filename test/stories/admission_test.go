@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -64,6 +65,15 @@ func wantNoStrangers(t *testing.T, w *swarmtest.World) {
 	t.Helper()
 	_, _, err := client.Create(patient(t), config(t, w, "stranger"), "stranger")
 	wantRefusal(t, "a stranger", err, "by invitation only")
+}
+
+func TestStrangerIsToldOfInvitationsBeforeTheFirstExists(t *testing.T) {
+	testenv.Slow(t)
+	for _, nodes := range []int{1, 5} {
+		t.Run(strconv.Itoa(nodes), func(t *testing.T) {
+			swarmtest.Bubble(t, node.EmbeddedConfig{Nodes: nodes, InviteOnly: true}, wantNoStrangers)
+		})
+	}
 }
 
 func revoke(t *testing.T, w *swarmtest.World, label, reason string) {
