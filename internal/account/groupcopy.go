@@ -20,9 +20,10 @@ const (
 	GroupInvited  GroupCopyKind = 4 // Body: an invitation that awaits the account's answer
 	GroupMissed   GroupCopyKind = 5 // a device asks for the invitations to all groups; Body is empty
 	GroupRecord   GroupCopyKind = 6 // Body: the account's invitations and its attempts to join
+	GroupState    GroupCopyKind = 7 // Body: a part of the state of a group whose log was lost with its cluster
 )
 
-// MaxGroupCopy is the largest body of a GroupCopy, except for a GroupRecord, which may have 65,535 bytes.
+// MaxGroupCopy is the largest body of a GroupCopy, except for a GroupRecord or GroupState, which may have 65,535 bytes.
 const MaxGroupCopy = 4096
 
 // GroupCopy is sent only between an account's devices (a CopyGroup). It is never stored in the vault, so the
@@ -64,11 +65,11 @@ func DecodeGroupCopy(p []byte) (*GroupCopy, error) {
 // allowsBody reports whether the copy's kind is known, and may have a body of size bytes.
 func (c *GroupCopy) allowsBody(size int) bool {
 	switch {
-	case c.Kind < GroupHandover || c.Kind > GroupRecord:
+	case c.Kind < GroupHandover || c.Kind > GroupState:
 		return false
 	case c.Kind == GroupAsk || c.Kind == GroupMissed:
 		return size == 0
-	case c.Kind == GroupRecord:
+	case c.Kind == GroupRecord || c.Kind == GroupState:
 		return size > 0
 	}
 	return size > 0 && size <= MaxGroupCopy

@@ -160,6 +160,7 @@ func TestFrozenKindsOfGroupCopies(t *testing.T) {
 		4: {Kind: GroupInvited, Body: []byte("invitation")},
 		5: {Kind: GroupMissed},
 		6: {Kind: GroupRecord, Body: []byte("record")},
+		7: {Kind: GroupState, Body: []byte("part")},
 	} {
 		b := bytes.Join([][]byte{{1, number}, from[:], group[:], {0, byte(len(want.Body))}, want.Body}, nil)
 		got, err := DecodeGroupCopy(b)

@@ -2,10 +2,6 @@ package model
 
 import (
 	"slices"
-	"strconv"
-	"strings"
-
-	"github.com/starling-swarm/starling/client"
 )
 
 // This file holds the situations in which the known failures arise.
@@ -91,19 +87,4 @@ func deletedFounder(m *model, f finding) bool {
 		}
 	}
 	return true
-}
-
-// linkedWhileStranded applies if one of two siblings lacks a group's keys, was linked on a continued cluster, and shows that the
-// group has yet to move.
-func linkedWhileStranded(m *model, f finding) bool {
-	if f.group == nil || !strings.Contains(f.detail, strconv.Quote(string(client.GroupReturning))) {
-		return false
-	}
-	return slices.ContainsFunc(f.device.account.devices, func(d *device) bool {
-		if d.Client == nil || d.removed() || d.born.Before(m.continuedAt()) {
-			return false
-		}
-		g, err := d.Group(f.group.idIn(d.account)).Get(m.t.Context())
-		return err == nil && g.Status == client.GroupReturning && g.Stranded != nil
-	})
 }

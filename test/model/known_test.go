@@ -23,7 +23,6 @@ var knownFailures = []knownFailure{
 	{"all-admins-lose-keys", []string{"group-without-admin"}, lostAllAdmins},
 	{"heir-loses-phone", []string{"group-without-admin"}, lostHeir},
 	{"successor-without-admin", []string{"group-without-admin"}, deletedFounder},
-	{"linked-while-stranded", []string{"diverged-group"}, linkedWhileStranded},
 }
 
 // explain returns the name of the known failure that causes f, or "".

@@ -63,6 +63,28 @@ func TestPendingBanOutlivesTheCluster(t *testing.T) {
 	})
 }
 
+func TestPendingBanOutlivesTheClusterAndTheDevice(t *testing.T) {
+	testenv.Extended(t)
+	inHousehold(t, client.GroupPublic, func(t *testing.T, h *household) {
+		h.promote(h.bob) // with two admins there is no census
+		h.w.Crash(t, 0)
+		if h.alice.Group(h.group).Ban(patient(t), h.carol.id()) == nil {
+			t.Fatal("a ban succeeds without a cluster")
+		}
+		h.lose(h.alice, h.bob, h.carol)
+		h.move(h.alice)
+		moved := h.alice.link(t, h.w, "moved")
+		h.alice.stop()
+		h.move(h.bob, h.carol)
+		moved.writes(t, h.group, "secret")
+		h.bob.sees(t, h.group, "the ban", func(g client.Group) bool { return slices.Contains(g.Banned, h.carol.id()) })
+		h.together(2, 2, []string{"secret"}, moved, h.bob)
+		if h.carol.has(t, "secret") {
+			t.Error("the banned member has read the message")
+		}
+	})
+}
+
 func TestLateAdminFollowsAfterARestore(t *testing.T) {
 	testenv.Extended(t)
 	inHousehold(t, "", func(t *testing.T, h *household) {

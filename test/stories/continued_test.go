@@ -208,6 +208,33 @@ func TestMemberContinuesAGroupAndOthersAreAsked(t *testing.T) {
 	})
 }
 
+func TestMemberReplacesHisDeviceAndContinuesAGroup(t *testing.T) {
+	testenv.Extended(t)
+	inHousehold(t, "", func(t *testing.T, h *household) {
+		befriend(t, h.bob, h.carol)
+		h.lose(h.alice, h.bob, h.carol)
+		h.move(h.bob, h.carol)
+		moved := h.bob.link(t, h.w, "moved")
+		moved.sees(t, h.group, "the members of the stranded group", func(g client.Group) bool { return joined(3)(g) && g.Stranded != nil })
+		h.bob.stop()
+		must(t, "revoke", moved.Device(h.bob.device).Revoke(patient(t)))
+		moved.writes(t, h.group, "queued")
+		time.Sleep(time.Minute)
+		moved.stop()
+		h.carol.stop()
+		h.w.Off(t, 15*24*time.Hour)
+		moved.reopen(t)
+		h.carol.reopen(t)
+		must(t, "continue", moved.Group(h.group).TakeOver(patient(t)))
+		h.move(h.alice)
+		for _, d := range []*device{h.carol, h.alice} {
+			d.sees(t, h.group, "the offer", client.Group.Offered)
+			must(t, "accept", d.Group(h.group).Accept(patient(t)))
+		}
+		h.together(3, 2, []string{"before", "queued"}, h.alice, moved, h.carol)
+	})
+}
+
 func TestMemberLeavesAStrandedGroup(t *testing.T) {
 	testenv.Extended(t)
 	inHousehold(t, "", func(t *testing.T, h *household) {

@@ -31,7 +31,7 @@ func (c *Engine) HandOver() error {
 	return c.Core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		for g := range c.Stored(tx) {
 			if g.Opens() {
-				c.addHandover(tx, g)
+				c.handOver(tx, g)
 				c.shareReturns(tx, g.ID)
 				c.noteLinked(tx, g)
 			}
@@ -86,7 +86,7 @@ func (c *Engine) answerDevice(_ context.Context, e store.GroupTask) error {
 	return c.UpdateForTask(e, func(tx *store.Tx, g *Group) error {
 		taskAnswer.Drop(tx, e.Group)
 		if g.Opens() {
-			c.addHandover(tx, g)
+			c.handOver(tx, g)
 		}
 		return tx.Err()
 	})
@@ -285,6 +285,10 @@ func (c *Engine) ApplyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms
 		}
 	case cp.Kind == account.GroupAsk && here:
 		taskAnswer.Set(tx, cp.Group, c.After(retry.Jitter(0, c.Core.Tunables.GroupAnswer)))
+	case cp.Kind == account.GroupState && here:
+		taskAnswer.Drop(tx, cp.Group) // another device answered first
+	case cp.Kind == account.GroupState:
+		return c.takeStatePart(tx, fx, cp.Group, cp.Body)
 	case cp.Kind == account.GroupHandover && here:
 		taskAnswer.Drop(tx, cp.Group) // another device answered first
 		switch err := g.State.TakeHandover(cp.Body); {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
+	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
@@ -33,7 +34,7 @@ type Continuation struct {
 	Accepted ident.GroupID     `json:",omitzero"`  // the successor of an Offer
 	Declined []ident.AccountID `json:",omitempty"`
 	Insists  bool              `json:",omitempty"` // the user has told this device to found a successor
-	Linked   bool              `json:",omitempty"` // this device has linked another, which cannot get the group's keys
+	Linked   bool              `json:",omitempty"` // this device has linked another, which may be too old to take the group's state
 	Compared unixms.Time       `json:",omitempty"` // when it compared its state with that of the successor's founder
 	Ahead    bool              `json:",omitempty"` // it knows changes that the founder has missed
 	Agrees   bool              `json:",omitempty"` // the founder had the same members and bans, or a longer log
@@ -133,6 +134,8 @@ func (c *Engine) Strand(tx *store.Tx, fx *core.Effects, g *Group) {
 	TaskContinue.SetNote(tx, g.ID, now, note)
 	if g.State != nil {
 		dropInvitations(tx, g)
+	} else if _, seeks := g.Due(membership.SeekKeys); seeks {
+		c.AskAgain(tx, g.ID) // an earlier request, or its answer, was lost with the cluster
 	}
 	g.Warning = ""
 	c.Save(tx, g)
@@ -153,8 +156,8 @@ func (c *Engine) ContinueAllSoon(tx *store.Tx) {
 	}
 }
 
-// noteLinked makes an admin's device continue a stranded group without waiting for company. A handover is useless without
-// the log, and a user who moves to a new device removes this one next.
+// noteLinked makes an admin's device continue a stranded group without waiting for company. The new device may be too old
+// to take the group's state, and a user who moves to it removes this one next.
 func (c *Engine) noteLinked(tx *store.Tx, g *Group) {
 	if note, ok := TaskContinue.Note(tx, g.ID); ok && g.Admin() && c.Followable(tx, g) {
 		note.Linked = true

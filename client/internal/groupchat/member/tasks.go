@@ -11,10 +11,10 @@ import (
 )
 
 // TaskAsk asks the account's other devices for the keys.
-var TaskAsk = &Task[None]{Kind: "ask", Pressing: true}
+var TaskAsk = &Task[None]{Kind: "ask", Pressing: true, WhileStranded: true}
 
 // taskAnswer sends the keys to a device that asked.
-var taskAnswer = &Task[None]{Kind: "answer", NeedsKeys: true}
+var taskAnswer = &Task[None]{Kind: "answer", NeedsKeys: true, WhileStranded: true}
 
 // TaskSpare rejoins with the spare keys. Its note has the handovers of the commits in flight, newest first.
 var TaskSpare = &Task[[][]byte]{Kind: "spare", Codec: Codec[[][]byte]{encodeComebacks, decodeComebacks}, Pressing: true}
@@ -128,6 +128,9 @@ var MarkerRemoved = &Task[unixms.Time]{Kind: "removed", Codec: NumberCodec[unixm
 // markerUnknown notes the attempt to join whose invitation the nodes do not know since a restore.
 var markerUnknown = &Task[membership.ID]{Kind: "unknown", Codec: FixedCodec[membership.ID]()}
 
+// markerStateParts notes the parts of a stranded group's state that have arrived from the account's other devices.
+var markerStateParts = &Task[[][]byte]{Kind: "state-parts", Codec: JSONCodec[[][]byte]()}
+
 // MarkerRead notes the position up to which this device has read the group's messages.
 var MarkerRead = &Task[ReadMark]{Kind: "read", Codec: FixedCodec[ReadMark]()}
 
@@ -155,33 +158,34 @@ var markerSent = &AccountTask[sentNote]{Kind: "sent/", Codec: Codec[sentNote]{se
 // Tasks returns the tasks that this package runs, and the markers that it declares.
 func (c *Engine) Tasks() Tasks {
 	return Tasks{
-		taskAnswer:     c.answerDevice,
-		taskLeaf:       c.changeLeaf,
-		taskUrgent:     c.changeLeaf,
-		taskExposed:    c.renewExposed,
-		taskRekey:      c.rekeyGroup,
-		taskGap:        c.noticeGap,
-		taskRevived:    c.claimRevived,
-		markerClaim:    nil,
-		MarkerLost:     nil,
-		markerWatch:    nil,
-		markerReplaced: nil,
-		MarkerListed:   nil,
-		markerPosting:  nil,
-		markerEntitled: nil,
-		markerRepeated: nil,
-		taskKeep:       c.keepSlots,
-		markerRest:     nil,
-		MarkerQuiet:    nil,
-		MarkerFull:     nil,
-		markerCurrent:  nil,
-		MarkerRemoved:  nil,
-		markerUnknown:  nil,
-		MarkerRead:     nil,
-		markerWanted:   nil,
-		MarkerBack:     nil,
-		MarkerShut:     nil,
-		MarkerChecked:  nil,
-		markerSent:     nil,
+		taskAnswer:       c.answerDevice,
+		taskLeaf:         c.changeLeaf,
+		taskUrgent:       c.changeLeaf,
+		taskExposed:      c.renewExposed,
+		taskRekey:        c.rekeyGroup,
+		taskGap:          c.noticeGap,
+		taskRevived:      c.claimRevived,
+		markerClaim:      nil,
+		MarkerLost:       nil,
+		markerWatch:      nil,
+		markerReplaced:   nil,
+		MarkerListed:     nil,
+		markerPosting:    nil,
+		markerEntitled:   nil,
+		markerRepeated:   nil,
+		taskKeep:         c.keepSlots,
+		markerRest:       nil,
+		MarkerQuiet:      nil,
+		MarkerFull:       nil,
+		markerCurrent:    nil,
+		MarkerRemoved:    nil,
+		markerUnknown:    nil,
+		markerStateParts: nil,
+		MarkerRead:       nil,
+		markerWanted:     nil,
+		MarkerBack:       nil,
+		MarkerShut:       nil,
+		MarkerChecked:    nil,
+		markerSent:       nil,
 	}
 }

@@ -185,7 +185,7 @@ func (c *TakeOvers) shouldFound(ctx context.Context, s *stranding, awaited bool)
 	if s.Offer != nil { // the user has yet to answer whether to follow another member's
 		return false
 	}
-	if s.Linked { // the new device cannot get the old group's keys, so it needs the successor even without other members
+	if s.Linked { // the new device may lack the old group's keys, and then needs the successor even without other members
 		return true
 	}
 	return !c.mayBeBehind(s.Since) && c.hasCompany(ctx, s.census)
