@@ -175,7 +175,7 @@ func (v Group) writeNext(w io.Writer, st render.Style, now time.Time) {
 			fmt.Fprintln(w, "this device joins as soon as the cluster answers")
 		}
 	case client.GroupReturning:
-		if v.Stranded == nil { // no admin can readmit the account before the group has moved
+		if v.Stranded == nil { // no keys come before the group has moved
 			v.writeReturn(w, now)
 		}
 	}

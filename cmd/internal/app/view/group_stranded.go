@@ -35,7 +35,7 @@ func (v Group) writeStranded(w io.Writer, st render.Style, now time.Time) {
 	case v.Status == client.GroupJoined:
 		fmt.Fprintf(w, "  From %s, any member can continue it.\n", render.Day(v.Stranded.MembersFrom, now))
 	case v.Status == client.GroupReturning:
-		fmt.Fprintln(w, "  This device gets the group's keys from another device of this account, or once the group has moved.")
-		fmt.Fprintf(w, "  From %s, any member can continue it on a device that has them.\n", render.Day(v.Stranded.MembersFrom, now))
+		fmt.Fprintln(w, "  This device gets the group's keys once it has moved.")
+		fmt.Fprintf(w, "  From %s, any member can continue it on a device that had them.\n", render.Day(v.Stranded.MembersFrom, now))
 	}
 }

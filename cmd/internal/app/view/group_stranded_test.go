@@ -27,13 +27,13 @@ func TestStrandedGroupShowsTheNextStep(t *testing.T) {
 	}
 }
 
-func TestStrandedGroupNamesTheSourcesOfItsKeys(t *testing.T) {
+func TestStrandedGroupPromisesNoKeysFromASibling(t *testing.T) {
 	today := time.Date(2027, 1, 2, 0, 0, 0, 0, time.UTC)
 	v := Group{Command: "group", Group: client.Group{Name: "family", Known: "family", Status: client.GroupReturning,
 		Stranded: &client.GroupStranding{MembersFrom: today}}}
 	var out strings.Builder
 	v.Write(&out, render.StyleFor(&out), today)
-	if got := out.String(); strings.Contains(got, "waiting for keys") || !strings.Contains(got, "from another device of this account, or once the group has moved") {
-		t.Errorf("got %s, want it to name a sibling and the move, and no admin", got)
+	if got := out.String(); strings.Contains(got, "waiting for keys") || !strings.Contains(got, "keys once it has moved") {
+		t.Errorf("got %s, want it to say that the keys come with the move", got)
 	}
 }

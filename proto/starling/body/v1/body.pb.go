@@ -1308,7 +1308,7 @@ type Quote struct {
 	MessageId []byte `protobuf:"bytes,1,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
 	// Account ID of its author, 33 bytes.
 	Author []byte `protobuf:"bytes,2,opt,name=author,proto3" json:"author,omitempty"`
-	// A short piece of its text, for readers who do not have it.
+	// A piece of its text. Senders leave it empty and readers discard it, because it would outlive a deletion.
 	Excerpt       string `protobuf:"bytes,3,opt,name=excerpt,proto3" json:"excerpt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
