@@ -75,6 +75,24 @@ func (c *TakeOvers) sharedCensus(tx *store.Tx, id ident.GroupID) *groups.Census 
 	return census
 }
 
+// excludeMissing excludes the accounts that a sibling's census lacks, if that is later than this device's state. It takes over
+// nothing that gives access, because a revoked device may have written the census.
+func (s *stranding) excludeMissing(shared *groups.Census) {
+	if shared == nil || shared.Head <= s.census.Head {
+		return
+	}
+	for _, m := range s.census.Members {
+		listed := slices.ContainsFunc(shared.Members, func(o groups.Listed) bool { return o.Account == m.Account })
+		if listed || m.Account == s.state.Self() || slices.Contains(s.Excluded, m.Account) {
+			continue
+		}
+		s.Excluded = append(s.Excluded, m.Account)
+		if slices.Contains(shared.Banned, m.Account) {
+			s.Bans = append(s.Bans, m.Account)
+		}
+	}
+}
+
 func (c *TakeOvers) dropCensus(tx *store.Tx, id ident.GroupID) (failed error) {
 	for _, part := range c.Core.Docs(tx).Elements(devicesync.GroupCensus, string(id[:])) {
 		failed = errors.Join(failed, c.Core.Docs(tx).Discard(devicesync.GroupCensus, string(id[:]), part))

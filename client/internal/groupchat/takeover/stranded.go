@@ -74,6 +74,7 @@ func (c *TakeOvers) StrandingOf(tx *store.Tx, g *member.Group) *stranding {
 	if g.Opens() {
 		s.state = g.State.Clone()
 		s.census = c.censusOf(s.state)
+		s.excludeMissing(c.sharedCensus(tx, g.ID))
 	} else if len(c.Spares(tx, g.ID)) > 0 {
 		s.census = c.sharedCensus(tx, g.ID)
 	}
