@@ -20,7 +20,7 @@ const (
 	GroupInvited  GroupCopyKind = 4 // Body: an invitation that awaits the account's answer
 	GroupMissed   GroupCopyKind = 5 // a device asks for the invitations to all groups; Body is empty
 	GroupRecord   GroupCopyKind = 6 // Body: the account's invitations and its attempts to join
-	GroupState    GroupCopyKind = 7 // Body: a part of the state of a group whose log was lost with its cluster
+	GroupState    GroupCopyKind = 7 // Body: a new device's ID, and a part of the state of a group whose log was lost with its cluster
 )
 
 // MaxGroupCopy is the largest body of a GroupCopy, except for a GroupRecord or GroupState, which may have 65,535 bytes.

@@ -104,7 +104,7 @@ func (c *Manager) provision(ctx context.Context, d ident.DeviceID) error {
 	if err := c.PublishDevices(ctx); err != nil { // it is repeated until the cluster has the list
 		c.core.Log.Warn("new device not listed yet", "error", err)
 	}
-	if err := errors.Join(c.groups.HandOver(), c.core.Update(c.core.ShareJournal)); err != nil {
+	if err := errors.Join(c.groups.HandOver(d), c.core.Update(c.core.ShareJournal)); err != nil {
 		return err
 	}
 	err := c.histories.HandOver(d, l.History)

@@ -120,8 +120,8 @@ func (c *Groups) FindCurrent(ctx context.Context) Current {
 }
 
 // HandOver calls [member.Engine.HandOver].
-func (c *Groups) HandOver() error {
-	return c.member.HandOver()
+func (c *Groups) HandOver(linked ident.DeviceID) error {
+	return c.member.HandOver(linked)
 }
 
 // Heading calls [view.Viewer.Heading].

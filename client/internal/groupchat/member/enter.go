@@ -57,7 +57,10 @@ func (c *Engine) Enter(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State
 	c.SaveState(tx, g)
 	fx.Then(c.Inbox.Verify) // a member's mail may have come first
 	c.groupStarted(tx, fx, g)
-	tx.DropGroupTasks(g.ID)
+	stranded := c.Stranded(tx, g.ID)
+	if !stranded { // its tasks concern its successor
+		tx.DropGroupTasks(g.ID)
+	}
 	setPeriods(tx, g.ID, at.periods)
 	c.keepEntered(tx, g, at.log)
 	c.setEntitlement(tx, g, at.entitlement)
@@ -80,8 +83,10 @@ func (c *Engine) Enter(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State
 			return err
 		}
 	}
-	if err := c.WriteGroup(tx, g); err != nil {
-		return err
+	if !stranded { // the document may be newer than a state that no log confirms
+		if err := c.WriteGroup(tx, g); err != nil {
+			return err
+		}
 	}
 	if err := c.Settle(tx, fx, g); err != nil {
 		return err

@@ -27,11 +27,15 @@ func (c *Engine) addHandover(tx *store.Tx, g *Group) int64 {
 
 // HandOver queues the keys of all groups for the account's other devices, so that a newly linked device need
 // not ask for them, and the invitations and rejoin requests that await an answer.
-func (c *Engine) HandOver() error {
+func (c *Engine) HandOver(linked ident.DeviceID) error {
 	return c.Core.Update(func(tx *store.Tx, _ *core.Effects) error {
 		for g := range c.Stored(tx) {
 			if g.Opens() {
-				c.handOver(tx, g)
+				if c.Stranded(tx, g.ID) && c.Followable(tx, g) {
+					c.addState(tx, g, linked)
+				} else {
+					c.addHandover(tx, g)
+				}
 				c.shareReturns(tx, g.ID)
 				c.noteLinked(tx, g)
 			}
@@ -86,7 +90,7 @@ func (c *Engine) answerDevice(_ context.Context, e store.GroupTask) error {
 	return c.UpdateForTask(e, func(tx *store.Tx, g *Group) error {
 		taskAnswer.Drop(tx, e.Group)
 		if g.Opens() {
-			c.handOver(tx, g)
+			c.addHandover(tx, g)
 		}
 		return tx.Err()
 	})
@@ -285,8 +289,6 @@ func (c *Engine) ApplyOwnCopy(tx *store.Tx, fx *core.Effects, b []byte, _ unixms
 		}
 	case cp.Kind == account.GroupAsk && here:
 		taskAnswer.Set(tx, cp.Group, c.After(retry.Jitter(0, c.Core.Tunables.GroupAnswer)))
-	case cp.Kind == account.GroupState && here:
-		taskAnswer.Drop(tx, cp.Group) // another device answered first
 	case cp.Kind == account.GroupState:
 		return c.takeStatePart(tx, fx, cp.Group, cp.Body)
 	case cp.Kind == account.GroupHandover && here:

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/client/internal/core"
-	"github.com/starling-swarm/starling/client/internal/membership"
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/devicesync"
 	"github.com/starling-swarm/starling/groups"
@@ -134,8 +133,6 @@ func (c *Engine) Strand(tx *store.Tx, fx *core.Effects, g *Group) {
 	TaskContinue.SetNote(tx, g.ID, now, note)
 	if g.State != nil {
 		dropInvitations(tx, g)
-	} else if _, seeks := g.Due(membership.SeekKeys); seeks {
-		c.AskAgain(tx, g.ID) // an earlier request, or its answer, was lost with the cluster
 	}
 	g.Warning = ""
 	c.Save(tx, g)

@@ -16,7 +16,9 @@ import (
 )
 
 // A handover holds only the account's keys, and its reader builds the state from the group's log. A stranded group has no log,
-// so a device sends the whole state instead, in as many copies as that takes.
+// so a device that links another sends it the whole state instead, in as many copies as that takes. Nothing confirms that state,
+// and the new device knows only as much as the one that the user has chosen. No other device takes or offers one: the first to
+// answer might be outdated or stolen.
 
 // strandedState is the JSON that those copies carry.
 type strandedState struct {
@@ -37,17 +39,13 @@ const (
 	maxStateParts = 128
 )
 
-// handOver queues a group's keys for the account's other devices that lack them.
-func (c *Engine) handOver(tx *store.Tx, g *Group) {
-	if !c.Stranded(tx, g.ID) || !c.Followable(tx, g) {
-		c.addHandover(tx, g)
-		return
-	}
+// addState queues the state of a stranded group for a newly linked device.
+func (c *Engine) addState(tx *store.Tx, g *Group, to ident.DeviceID) {
 	note, _ := TaskContinue.Note(tx, g.ID)
 	whole := encoded(json.Marshal(strandedState{State: g.State.Marshal(), Cursor: g.Cursor, HeadSeq: g.HeadSeq,
 		Excluded: slices.Concat(note.Excluded, beingRemoved(tx, g)), Bans: note.Bans, Pinned: note.Pinned}))
 	for _, part := range splitState(whole) {
-		c.AddGroupCopy(tx, account.GroupCopy{Kind: account.GroupState, Group: g.ID, Body: part})
+		c.AddGroupCopy(tx, account.GroupCopy{Kind: account.GroupState, Group: g.ID, Body: slices.Concat(to[:], part)})
 	}
 }
 
@@ -73,10 +71,15 @@ func joinState(parts [][]byte, sum [sha256.Size]byte) (whole []byte) {
 	return whole
 }
 
-// takeStatePart stores a part of a stranded group's state, and enters the group once all have arrived.
-func (c *Engine) takeStatePart(tx *store.Tx, fx *core.Effects, id ident.GroupID, part []byte) error {
+// takeStatePart stores a part of a stranded group's state if it is for this device, and enters the group once all have arrived.
+func (c *Engine) takeStatePart(tx *store.Tx, fx *core.Effects, id ident.GroupID, body []byte) error {
+	me := c.Core.Keys.Device()
+	part, mine := bytes.CutPrefix(body, me[:])
+	if !mine || len(part) <= stateHeader {
+		return nil
+	}
 	g, err := c.GetOrNew(tx, id)
-	if err != nil || len(part) <= stateHeader || !g.AwaitsKeys() || !c.Stranded(tx, id) || !c.Followable(tx, g) {
+	if err != nil || !g.AwaitsKeys() || !c.Stranded(tx, id) || !c.Followable(tx, g) {
 		return err
 	}
 	parts, _ := markerStateParts.Note(tx, id)
@@ -99,13 +102,12 @@ func (c *Engine) takeStatePart(tx *store.Tx, fx *core.Effects, id ident.GroupID,
 	return c.enterStranded(tx, fx, g, s, given)
 }
 
-// enterStranded installs the state s of a stranded group. The user's decisions on this device stay in force.
+// enterStranded installs the state s of a stranded group.
 func (c *Engine) enterStranded(tx *store.Tx, fx *core.Effects, g *Group, s *groups.State, given strandedState) error {
-	c.Strand(tx, fx, g)
-	note, _ := TaskContinue.Note(tx, g.ID) // Enter drops all tasks
 	if err := c.Enter(tx, fx, g, s, Placed{Cursor: given.Cursor, HeadSeq: given.HeadSeq}); err != nil {
 		return err
 	}
+	note, _ := TaskContinue.Note(tx, g.ID)
 	note.Excluded = append(note.Excluded, given.Excluded...)
 	note.Bans = append(note.Bans, given.Bans...)
 	if given.Pinned != nil {

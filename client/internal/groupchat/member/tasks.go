@@ -11,10 +11,10 @@ import (
 )
 
 // TaskAsk asks the account's other devices for the keys.
-var TaskAsk = &Task[None]{Kind: "ask", Pressing: true, WhileStranded: true}
+var TaskAsk = &Task[None]{Kind: "ask", Pressing: true}
 
 // taskAnswer sends the keys to a device that asked.
-var taskAnswer = &Task[None]{Kind: "answer", NeedsKeys: true, WhileStranded: true}
+var taskAnswer = &Task[None]{Kind: "answer", NeedsKeys: true}
 
 // TaskSpare rejoins with the spare keys. Its note has the handovers of the commits in flight, newest first.
 var TaskSpare = &Task[[][]byte]{Kind: "spare", Codec: Codec[[][]byte]{encodeComebacks, decodeComebacks}, Pressing: true}
@@ -128,7 +128,7 @@ var MarkerRemoved = &Task[unixms.Time]{Kind: "removed", Codec: NumberCodec[unixm
 // markerUnknown notes the attempt to join whose invitation the nodes do not know since a restore.
 var markerUnknown = &Task[membership.ID]{Kind: "unknown", Codec: FixedCodec[membership.ID]()}
 
-// markerStateParts notes the parts of a stranded group's state that have arrived from the account's other devices.
+// markerStateParts notes the parts of a stranded group's state that have arrived from the device that has linked this one.
 var markerStateParts = &Task[[][]byte]{Kind: "state-parts", Codec: JSONCodec[[][]byte]()}
 
 // MarkerRead notes the position up to which this device has read the group's messages.
