@@ -82,9 +82,7 @@ func TestHostingGuide(t *testing.T) {
 	a, b, c, d := g.machines["a"], g.machines["b"], g.machines["c"], g.machines["d"]
 	bob, carol := g.machines["bob"], g.machines["carol"]
 	g.machines["laptop"] = bob
-	for _, m := range []*machine{a, d} {
-		m.must(t, `mkdir -p backups && ln -s "$PWD/backups" /mnt/backups`)
-	}
+	a.must(t, "mkdir /mnt/backups") // all machines share /mnt
 	bob.must(t, "dpkg -i sessionctl_*.deb")
 	carol.must(t, "dpkg -i sessionctl_*.deb")
 
