@@ -90,7 +90,7 @@ func (c *cluster) composePath(name string) string {
 }
 
 func (c *cluster) compose(ctx context.Context, l layout, args ...string) (string, error) {
-	cmd, err := c.composeCommand(l, args...)
+	cmd, err := c.composeCommand(ctx, l, args...)
 	if err != nil {
 		return "", err
 	}
@@ -99,7 +99,12 @@ func (c *cluster) compose(ctx context.Context, l layout, args ...string) (string
 
 // composeCommand returns a command of Compose for a layout's file and the user's override. The files are named because
 // COMPOSE_FILE may select a real node, as in docs/host/containers.md.
-func (c *cluster) composeCommand(l layout, args ...string) (command, error) {
+func (c *cluster) composeCommand(ctx context.Context, l layout, args ...string) (command, error) {
+	if c.composeTool == nil {
+		if err := c.findCompose(ctx); err != nil {
+			return command{}, err
+		}
+	}
 	if err := c.writeComposeFile(l); err != nil {
 		return command{}, err
 	}

@@ -57,7 +57,7 @@ func (c *cluster) inContainer(n *node, args []string) command {
 
 // besideAdminKey returns a command in the service init, which has the admin key and the socket of n.
 func (c *cluster) besideAdminKey(ctx context.Context, n *node, args []string) (command, error) {
-	if err := errors.Join(c.checkOwner(), c.findCompose(ctx)); err != nil {
+	if err := c.checkOwner(); err != nil {
 		return command{}, err
 	}
 	l, err := c.readLayout(ctx)
@@ -68,5 +68,5 @@ func (c *cluster) besideAdminKey(ctx context.Context, n *node, args []string) (c
 	if !c.terminal {
 		run = append(run, "-T")
 	}
-	return c.composeCommand(l, slices.Concat(run, []string{"init"}, args[1:])...)
+	return c.composeCommand(ctx, l, slices.Concat(run, []string{"init"}, args[1:])...)
 }

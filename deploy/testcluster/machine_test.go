@@ -371,6 +371,7 @@ func (m *machine) want(args string, exit int, parts ...string) string {
 	m.t.Helper()
 	var out strings.Builder
 	m.stdout, m.stderr, m.calls = &out, &out, nil
+	m.arch, m.composeTool = "", nil // each command is a new process
 	if got := m.run(m.t.Context(), strings.Fields(args)); got != exit {
 		m.t.Fatalf("%s: got exit code %d, want %d:\n%s", args, got, exit, &out)
 	}
