@@ -68,9 +68,9 @@ func TestWindows(t *testing.T) {
 		alice.run(t, "settings", "set", "recorder", helper+` record "`+folder+`voice.wav"`)
 		alice.run(t, "settings", "set", "player", helper+` play C:\played`)
 		alice.run(t, "send", bobID, "--record")
-		bob.receives(t, "")
+		bob.receives(t, ".*")
 		bob.run(t, "send", aliceID, "--voice", "-f", w.path(folder+"voice.wav"))
-		alice.receives(t, "")
+		alice.receives(t, ".*")
 		alice.run(t, "attachment", "open", "last:"+bobID)
 		if played, err := os.ReadFile(w.path(`C:\played`)); err != nil || !bytes.HasPrefix(played, []byte("OggS")) {
 			t.Errorf("the player got %.4q, %v; want the voice message", played, err)

@@ -204,7 +204,8 @@ func openOutline(dir, name string) (_ *outlineReader, err error) {
 	if name == "" || filepath.Base(name) != name {
 		return nil, fs.ErrNotExist
 	}
-	if r.file, err = os.Open(outlinePath(dir, name)); err != nil {
+	// Unlike os.Open, this lets Prune delete the file on Windows while a backup reads it.
+	if r.file, err = os.OpenInRoot(filepath.Split(outlinePath(dir, name))); err != nil {
 		return nil, err
 	}
 	st, err := r.file.Stat()
