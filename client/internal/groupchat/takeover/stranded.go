@@ -90,7 +90,9 @@ func (c *TakeOvers) continueStranded(ctx context.Context, e store.GroupTask) err
 		return err
 	}
 	var s *stranding
+	followable := false
 	err := c.RunIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *member.Group) error {
+		followable = c.Followable(tx, g)
 		newest := c.Newest(tx, g.ID)
 		earlier, continued := c.StrandedPredecessor(tx, newest)
 		switch {
@@ -98,7 +100,7 @@ func (c *TakeOvers) continueStranded(ctx context.Context, e store.GroupTask) err
 			member.TaskContinue.Drop(tx, g.ID)
 		case c.Proposed(tx, g.ID): // it has lost a race or was disowned, so its members are not the conversation's
 			member.TaskContinue.Set(tx, g.ID, store.Held)
-		case continued && earlier == g.ID, c.Followable(tx, g):
+		case continued && earlier == g.ID, followable:
 			s = c.StrandingOf(tx, g)
 			if newest == g.ID {
 				return c.shareCensus(tx, s)
@@ -125,8 +127,12 @@ func (c *TakeOvers) continueStranded(ctx context.Context, e store.GroupTask) err
 	if c.Resolve(s.id) != s.id {
 		return c.completeSuccessor(ctx, e, s)
 	}
-	return c.UpdateForTask(e, func(tx *store.Tx, _ *member.Group) error {
-		member.TaskContinue.SetNote(tx, s.id, c.nextLook(max(s.Since, s.Invited)), s.Continuation)
+	return c.UpdateForTask(e, func(tx *store.Tx, g *member.Group) error {
+		next := c.nextLook(max(s.Since, s.Invited))
+		if followable && !c.Followable(tx, g) { // the user has left during this run, which could not be made due again
+			next = c.Core.NowMS()
+		}
+		member.TaskContinue.SetNote(tx, s.id, next, s.Continuation)
 		return tx.Err()
 	})
 }
