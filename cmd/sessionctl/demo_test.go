@@ -8,9 +8,9 @@ import (
 	"github.com/starling-swarm/starling/internal/testkit/testenv"
 )
 
+// The demo has a deadline on the real clock, so it does not share the processors with the package's parallel tests.
 func TestDemoLosesNothing(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	var out, errs bytes.Buffer
 	if code := run(t.Context(), []string{"--json", "--home", t.TempDir(), "demo"}, strings.NewReader(""),
 		&out,
