@@ -19,7 +19,8 @@ const maxUpkeep = time.Minute
 
 // Idle returns once all deliveries are acknowledged, all document changes are stored, no group change is pending, and the
 // messages that other devices of the account lack are stored for them. It also waits for the background work that Flush does.
-// It does not wait for the next round of quiet mode, or for an admin to admit this account to a group. It needs Run.
+// It does not wait for the next round of quiet mode, or for an admin to admit this account to a group. It waits for a minute
+// for a group's keys from the account's other devices. It needs Run.
 func (c *Client) Idle(ctx context.Context) error {
 	// Jobs queue deliveries, and a delivery can make a job due.
 	for range 2 {

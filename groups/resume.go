@@ -52,6 +52,16 @@ func (s *State) Resume(now time.Time, cluster ident.ClusterID, log [][]byte,
 	return nil, fault.New(fault.NotFound, "resume group", "no slot is for these keys")
 }
 
+// DisbandedIn reports whether a whole log continues that of s and ends with a disband. It needs no later keys.
+func (s *State) DisbandedIn(log [][]byte) bool {
+	commits, err := s.readLog(log)
+	index, sum := s.Head()
+	if err != nil || uint64(len(commits)) <= index || commits[index-1].hash != sum {
+		return false
+	}
+	return commits[len(commits)-1].Kind == KindDisband
+}
+
 // resumeAt enters the group with the slot o, whose stored form is body, and keeps the day keys of s.
 func (s *State) resumeAt(now time.Time, cluster ident.ClusterID, log [][]byte, o *opened,
 	body []byte) (*State, error) {

@@ -144,6 +144,7 @@ const (
 	GroupTakenOver      ID = "group-taken-over"
 	GroupMovedByRevoked ID = "group-moved-by-revoked" // name
 	GroupStranded       ID = "group-stranded"
+	InvitationLost      ID = "invitation-lost"
 	RemovedIsBack       ID = "removed-is-back"
 	AudienceGrown       ID = "audience-grown"
 	RemovalUndone       ID = "removal-undone"

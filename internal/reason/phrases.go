@@ -8,6 +8,7 @@ import "strings"
 const (
 	TextInvitationReturned = "the invitation was returned"
 	TextInvitationRevoked  = "the invitation was revoked"
+	TextInvitationLost     = "the invitation has ended with the old server"
 	TextInvitationNeeded   = "it admits users by invitation only"
 	TextAccessRevokedFor   = "the operator has revoked your access: "
 	TextAccessRevoked      = "the operator has revoked your access"
@@ -48,6 +49,7 @@ var phrases = []struct {
 }{
 	{TextInvitationReturned, InvitationUsed},
 	{TextInvitationRevoked, InvitationRevoked},
+	{TextInvitationLost, InvitationLost},
 	{TextInvitationNeeded, InvitationNeeded},
 	{TextAccessRevokedFor, AccessRevokedFor},
 	{TextAccessRevoked, AccessRevoked},

@@ -12,6 +12,7 @@ func TestPhrasesAreFrozen(t *testing.T) {
 		{TextGroupStranded, "the group has yet to move to the new server", GroupStranded},
 		{TextInvitationReturned, "the invitation was returned", InvitationUsed},
 		{TextInvitationRevoked, "the invitation was revoked", InvitationRevoked},
+		{TextInvitationLost, "the invitation has ended with the old server", InvitationLost},
 		{TextInvitationNeeded, "it admits users by invitation only", InvitationNeeded},
 		{TextAccessRevokedFor, "the operator has revoked your access: ", AccessRevokedFor},
 		{TextAccessRevoked, "the operator has revoked your access", AccessRevoked},

@@ -37,7 +37,7 @@ const (
 	// Members lost their keys and rejoined with new ones, as plain members
 	NoticeReturned NoticeKind = "returned"
 	NoticeGap      NoticeKind = "gap"     // this account cannot read the messages from Notice.From to Notice.Until
-	NoticeMoved    NoticeKind = "moved"   // the group has moved to a continued cluster
+	NoticeMoved    NoticeKind = "moved"   // to a continued cluster, where Members have to be invited again
 	NoticePosting  NoticeKind = "posting" // Notice.Text is PostingAdmins or PostingAll
 )
 
@@ -47,7 +47,7 @@ const (
 	PostingAll    = "all"
 )
 
-// TextMoved makes a notice of KIND_JOINED one of NoticeMoved. Earlier releases show that the account has joined.
+// TextMoved makes a notice of KIND_JOINED one of NoticeMoved. Its first member is the account itself.
 const TextMoved = "moved"
 
 var noticeKinds = map[bodyv1.Notice_Kind]NoticeKind{
@@ -78,13 +78,15 @@ type Notice struct {
 func NoticeOf(n *bodyv1.Notice) *Notice {
 	out := &Notice{Kind: noticeKinds[n.GetKind()], Text: n.GetText(), Call: recordOf(n.GetCall())}
 	copy(out.By[:], n.GetBy())
-	if out.Kind == NoticeJoined && out.Text == TextMoved {
-		return &Notice{Kind: NoticeMoved}
+	members := n.GetMembers()
+	if out.Kind == NoticeJoined && out.Text == TextMoved && len(members) > 0 {
+		out = &Notice{Kind: NoticeMoved}
+		members = members[1:]
 	}
 	if out.Kind == NoticeGap {
 		out.From, out.Until = time.UnixMilli(n.GetFrom()), time.UnixMilli(n.GetUntil())
 	}
-	for _, b := range n.GetMembers() {
+	for _, b := range members {
 		out.Members = append(out.Members, ident.AccountID(b))
 	}
 	return out
@@ -158,6 +160,9 @@ func NoticeSentence(n *Notice, me ident.AccountID, name func(ident.AccountID) st
 		}
 	case NoticeMoved:
 		s = "the group has moved to the new server"
+		if len(n.Members) > 0 {
+			s += " without its open invitations: add " + whom + " again"
+		}
 	case NoticeReturned:
 		s = whom + " " + were + " let back into the group"
 	case NoticeRemoved:

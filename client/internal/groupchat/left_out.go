@@ -47,6 +47,8 @@ func (w *worker) leftOut(ctx context.Context, e envelope.Envelope, wish member.S
 	}
 	err = w.resume(ctx, key)
 	switch {
+	case errors.Is(err, errDisbanded):
+		return w.end(e, membership.TermDisbanded)
 	case errors.Is(err, fault.Denied) && !w.c.core.Keys.ManyDevices(): // no other device has newer leaf keys
 		return w.end(e, membership.TermRemoved)
 	case errors.Is(err, fault.Denied), errors.Is(err, fault.NotFound), errors.Is(err, fault.Corrupt):
@@ -119,8 +121,21 @@ func (w *worker) undamaged(ctx context.Context, e envelope.Envelope, key account
 	return false, nil
 }
 
-// resume skips to the oldest generation of which the nodes still have a slot for this account. Errors: those
-// of State.Resume and of requests.
+// endsForGood reports whether a log ends with a disband, and no sibling can still fetch messages of the group. A sibling erases
+// its keys when it learns of the end, and this device could not give it those messages.
+func (w *worker) endsForGood(old *groups.State, log []envelope.Envelope) bool {
+	if !old.DisbandedIn(member.Bodies(log)) {
+		return false
+	}
+	expired := w.c.core.NowMS().Sub(log[len(log)-1].StoredAt) > w.c.core.LongKeep()
+	return expired || !w.c.core.Keys.ManyDevices()
+}
+
+// errDisbanded means that there is no slot to resume with, and no admin left to ask for keys.
+var errDisbanded = errors.New("the group was disbanded")
+
+// resume skips to the oldest generation of which the nodes still have a slot for this account. Errors: errDisbanded, and
+// those of State.Resume and of requests.
 func (w *worker) resume(ctx context.Context, key account.Signer) error {
 	var old *groups.State
 	var head envelope.Seq
@@ -146,6 +161,9 @@ func (w *worker) resume(ctx context.Context, key account.Signer) error {
 		return err
 	}
 	s, err := old.Resume(w.c.core.Net.Now(), w.c.core.Cluster.ID, member.Bodies(log), slots)
+	if err != nil && w.endsForGood(old, log) {
+		return errDisbanded
+	}
 	if err != nil {
 		return err
 	}

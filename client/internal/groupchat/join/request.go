@@ -52,7 +52,7 @@ func (w *Worker) Ask(ctx context.Context, a membership.Attempt) error {
 		return w.failJoin(a, causeDisbanded)
 	}
 	if (errors.Is(err, fault.Denied) || errors.Is(err, fault.NotFound)) && w.c.MayBeLost(ctx) {
-		return errors.Join(err, w.awaitInvitation(a))
+		return errors.Join(err, w.awaitInvitation(ctx, a))
 	}
 	if err != nil {
 		return err

@@ -85,7 +85,7 @@ func (w *Worker) joinLogMissing(ctx context.Context, k *joinAttempt, cause error
 	}
 	if w.c.Core.NowMS() < k.in.NotAfter && w.c.MayBeLost(ctx) {
 		w.c.Core.Net.Elsewhere(w.ID)
-		return errors.Join(cause, w.awaitInvitation(k.attempt))
+		return errors.Join(cause, w.awaitInvitation(ctx, k.attempt))
 	}
 	w.selfJoin = nil
 	return w.failJoin(k.attempt, "the cluster has no such group, or does not accept this invitation: "+reasonOf(cause))
@@ -202,8 +202,16 @@ func carrierOf(log []envelope.Envelope, slot []byte) int {
 	})
 }
 
-// awaitInvitation records that a restore has undone the invitation of an attempt.
-func (w *Worker) awaitInvitation(a membership.Attempt) error {
+// awaitInvitation records that a restore has undone the invitation of an attempt. If the group has moved from a lost cluster,
+// nobody will store the invitation again, and the attempt fails.
+func (w *Worker) awaitInvitation(ctx context.Context, a membership.Attempt) error {
+	moved, err := w.c.successors.HasContinuation(ctx, w.Group)
+	if err != nil {
+		w.c.Core.Log.Debug("successor not looked for", "error", err) // the next try does
+	}
+	if moved {
+		return w.failJoin(a, member.CauseLostServer)
+	}
 	return w.updateJoin(a.ID, func(tx *store.Tx, g *member.Group) error {
 		w.c.NoteUnknownInvitation(tx, g.ID, a.ID)
 		return tx.Err()

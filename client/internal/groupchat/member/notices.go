@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/starling-swarm/starling/client/internal/content"
 	"github.com/starling-swarm/starling/client/internal/conv"
 	"github.com/starling-swarm/starling/client/internal/core"
 	"github.com/starling-swarm/starling/client/internal/membership"
@@ -40,16 +41,20 @@ func (c *Engine) NoticeEnded(tx *store.Tx, fx *core.Effects, g *Group, how membe
 		return
 	}
 	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_REMOVED, Members: [][]byte{c.Core.Me[:]}}
-	if how == membership.TermLeft {
+	switch how {
+	case membership.TermLeft:
 		n.Kind = bodyv1.Notice_KIND_LEFT
+	case membership.TermDisbanded:
+		n.Kind = bodyv1.Notice_KIND_DISBANDED
 	}
 	c.Core.Doubt(tx, fx) // a device that is offline can no longer read the group's mailbox
 	c.AddNotice(tx, fx, g, NoticeID("end", g.ID, g.Joined()), n, env.StoredAt, max(env.Seq, g.Cursor))
 }
 
-// NoticeMoved adds the notice that a stranded group has got the successor g.
-func (c *Engine) NoticeMoved(tx *store.Tx, fx *core.Effects, g *Group) {
-	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_JOINED, Members: [][]byte{c.Core.Me[:]}, Text: conv.TextMoved}
+// NoticeMoved adds the notice that a stranded group has got the successor g, without the invitations of some accounts.
+func (c *Engine) NoticeMoved(tx *store.Tx, fx *core.Effects, g *Group, uninvited []ident.AccountID) {
+	members := content.MentionBytes(append([]ident.AccountID{c.Core.Me}, uninvited...))
+	n := &bodyv1.Notice{Kind: bodyv1.Notice_KIND_JOINED, Members: members, Text: conv.TextMoved}
 	c.Core.Doubt(tx, fx)
 	c.AddNotice(tx, fx, g, NoticeID("moved", g.ID, 0), n, c.Core.NowMS(), 0)
 }

@@ -39,7 +39,7 @@ func (c *TakeOvers) completeSuccessor(ctx context.Context, e store.GroupTask, s 
 			return err
 		}
 		if first {
-			c.NoticeMoved(tx, fx, g)
+			c.NoticeMoved(tx, fx, g, c.uninvited(s, g))
 			if err := errors.Join(c.NoteRevived(tx, s.id, s.Excluded), c.releaseHeld(tx, fx, s.id, g), c.dropCensus(tx, s.id)); err != nil {
 				return err
 			}
@@ -63,6 +63,22 @@ func (c *TakeOvers) completeSuccessor(ctx context.Context, e store.GroupTask, s 
 		c.Outbox.RetryAll(tx, id.Key(), c.Core.NowMS())
 		c.Changed(tx, fx, id)
 		return tx.Err()
+	})
+}
+
+// uninvited returns, to an admin, the accounts whose open invitations have ended with a stranded group. They are not invited to
+// its successor g unasked, because this device may have missed a withdrawal.
+func (c *TakeOvers) uninvited(s *stranding, g *member.Group) (all []ident.AccountID) {
+	if s.state == nil || !s.state.Admin() {
+		return nil
+	}
+	for _, in := range s.state.Invites() {
+		if in.NotAfter > c.Core.NowMS() && !c.Standing(in.NotAfter) {
+			all = append(all, in.Accounts()...)
+		}
+	}
+	return slices.DeleteFunc(all, func(who ident.AccountID) bool {
+		return slices.Contains(s.Excluded, who) || g.Opens() && g.Includes(who)
 	})
 }
 

@@ -114,6 +114,10 @@ func (k *call) noticeText(m *client.Message) string {
 	case client.NoticeReturned:
 		return tell.about(returned, n.Members)
 	case client.NoticeMoved:
+		if len(n.Members) > 0 {
+			return k.T("The group has moved to the new server without its open invitations. Add {names} again.",
+				"names", tell.names(n.Members))
+		}
 		return k.T("The group has moved to the new server")
 	case client.NoticeGap:
 		const layout = "2006-01-02 15:04"

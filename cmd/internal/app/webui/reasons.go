@@ -160,6 +160,7 @@ var reasonMessages = map[reason.ID]string{
 	reason.GroupJoinFailed: msg("You cannot join: {cause}"),
 	reason.GroupAbandoned:  msg("No admin has been active for a long time, so a member can take over"),
 	reason.GroupTakenOver:  msg("A member has taken over this group, because no admin was active"),
+	reason.InvitationLost:  msg("The invitation has ended with the old server. Ask an admin for a new one."),
 	reason.GroupMovedByRevoked: msg("A removed device of {name} had moved this group to the new server. It could read what was " +
 		"written there, and write as {name}. You now continue in the real group"),
 	reason.RemovedIsBack: msg("The group was taken over, and now includes somebody whom you had removed; send the " +
