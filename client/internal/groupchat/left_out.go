@@ -49,7 +49,7 @@ func (w *worker) leftOut(ctx context.Context, e envelope.Envelope, wish member.S
 	switch {
 	case errors.Is(err, errDisbanded):
 		return w.end(e, membership.TermDisbanded)
-	case errors.Is(err, fault.Denied) && !w.c.core.Keys.ManyDevices(): // no other device has newer leaf keys
+	case w.provesRemoval(err):
 		return w.end(e, membership.TermRemoved)
 	case errors.Is(err, fault.Denied), errors.Is(err, fault.NotFound), errors.Is(err, fault.Corrupt):
 		return w.end(e, membership.TermOpen)
@@ -121,6 +121,12 @@ func (w *worker) undamaged(ctx context.Context, e envelope.Envelope, key account
 	return false, nil
 }
 
+// provesRemoval reports whether an error of State.Resume shows that the account was removed. Another device may have newer leaf
+// keys.
+func (w *worker) provesRemoval(err error) bool {
+	return errors.Is(err, fault.Denied) && !w.c.core.Keys.ManyDevices()
+}
+
 // endsForGood reports whether a log ends with a disband, and no sibling can still fetch messages of the group. A sibling erases
 // its keys when it learns of the end, and this device could not give it those messages.
 func (w *worker) endsForGood(old *groups.State, log []envelope.Envelope) bool {
@@ -161,7 +167,7 @@ func (w *worker) resume(ctx context.Context, key account.Signer) error {
 		return err
 	}
 	s, err := old.Resume(w.c.core.Net.Now(), w.c.core.Cluster.ID, member.Bodies(log), slots)
-	if err != nil && w.endsForGood(old, log) {
+	if err != nil && !w.provesRemoval(err) && w.endsForGood(old, log) {
 		return errDisbanded
 	}
 	if err != nil {

@@ -70,7 +70,7 @@ func Next(r Record, l Local, now unixms.Time) []Action {
 		all = append(all, Action{Look, a})
 	}
 	// A rejoin would be refused if an admin has invited the account again.
-	if r.member() && !l.Replaced && (v.Offer == nil || !v.Offer.ByAdmin) {
+	if r.IsMember() && !l.Replaced && (v.Offer == nil || !v.Offer.ByAdmin) {
 		all = append(all, Action{Verb: SeekKeys})
 	}
 	return all

@@ -64,7 +64,7 @@ func Derive(r Record, l Local, now unixms.Time) View {
 		v.Status = Waiting
 	case v.Offer != nil:
 		v.Status = Invited
-	case r.member():
+	case r.IsMember():
 		v.Status = Returning
 	case last.Canceled, last.Failure == "" && r.Term.Phase == TermNone:
 		v.Status = Outside
@@ -79,8 +79,8 @@ func Derive(r Record, l Local, now unixms.Time) View {
 // ends reports whether the membership that began with commit joined has ended.
 func (r Record) ends(joined uint64) bool { return r.Term.Ended() && r.Term.Joined >= joined }
 
-// member reports whether the account is a member as far as a device without keys can tell.
-func (r Record) member() bool {
+// IsMember reports whether the account is a member as far as a device without keys can tell.
+func (r Record) IsMember() bool {
 	if r.Term.Phase != TermOpen && r.Term.Phase != TermUndone {
 		return false
 	}
@@ -109,7 +109,7 @@ func (r Record) live(a Attempt, l Local) bool {
 // the membership is known to have ended.
 func (r Record) currentJoin(l Local) *Attempt {
 	for _, a := range r.attempts() {
-		if !a.rejoins() && r.live(a, l) && (a.Invitation.Direct || !r.member()) {
+		if !a.rejoins() && r.live(a, l) && (a.Invitation.Direct || !r.IsMember()) {
 			return &a
 		}
 	}
@@ -139,7 +139,7 @@ func (r Record) Outdated(in Invitation) bool {
 func (r Record) bestOffer(now unixms.Time) *Offer {
 	for _, o := range r.rankedOffers(now) {
 		// Only a trusted invitation shows that a membership has ended.
-		if !r.Outdated(o.Invitation) && !r.replaced(o) && (!r.member() || o.Personal && o.trusted()) {
+		if !r.Outdated(o.Invitation) && !r.replaced(o) && (!r.IsMember() || o.Personal && o.trusted()) {
 			return &o
 		}
 	}

@@ -61,7 +61,7 @@ func (r Record) uselessOffer(o Offer, l Local, now unixms.Time) bool {
 	case r.Term.Ended():
 		return r.Outdated(o.Invitation)
 	}
-	return r.member() && !o.trusted() && o.Expires <= now
+	return r.IsMember() && !o.trusted() && o.Expires <= now
 }
 
 func (r Record) uselessAttempt(a Attempt, l Local, now unixms.Time) bool {

@@ -217,7 +217,7 @@ func (c *Joiner) awaitSelfJoin(ctx context.Context, id ident.GroupID) (out view.
 				return err
 			}
 			out, waits = c.viewer.ViewOf(tx, g), g.View.Status == membership.Waiting && !g.Asked()
-			waits = waits && !member.AwaitsInvitation(tx, g)
+			waits = waits && !member.AwaitsInvitation(tx, g) && !c.Stranded(tx, id)
 			return nil
 		})
 		switch {

@@ -203,17 +203,14 @@ func carrierOf(log []envelope.Envelope, slot []byte) int {
 }
 
 // awaitInvitation records that a restore has undone the invitation of an attempt. If the group has moved from a lost cluster,
-// nobody will store the invitation again, and the attempt fails.
+// nobody will store the invitation again, and the attempt ends.
 func (w *Worker) awaitInvitation(ctx context.Context, a membership.Attempt) error {
-	moved, err := w.c.successors.HasContinuation(ctx, w.Group)
-	if err != nil {
-		w.c.Core.Log.Debug("successor not looked for", "error", err) // the next try does
-	}
-	if moved {
-		return w.failJoin(a, member.CauseLostServer)
-	}
-	return w.updateJoin(a.ID, func(tx *store.Tx, g *member.Group) error {
+	err := w.updateJoin(a.ID, func(tx *store.Tx, g *member.Group) error {
 		w.c.NoteUnknownInvitation(tx, g.ID, a.ID)
 		return tx.Err()
 	})
+	if err != nil {
+		return err
+	}
+	return w.c.successors.EndLostJoin(ctx, w.Group)
 }

@@ -35,7 +35,16 @@ var errReplaced = fault.New(fault.Denied, "change group", reason.TextGroupTakenO
 
 // Followable reports whether the account would follow a successor of g.
 func (c *Engine) Followable(tx *store.Tx, g *Group) bool {
-	if g.View.Status != membership.Joined && g.View.Status != membership.Returning || c.Replaced(tx, g.ID) {
+	switch g.View.Status {
+	case membership.Joined, membership.Returning:
+	case membership.Waiting: // a member of its predecessor may have been joining it when the cluster was lost
+		if !g.Record.IsMember() || !c.Stranded(tx, g.ID) {
+			return false
+		}
+	default:
+		return false
+	}
+	if c.Replaced(tx, g.ID) {
 		return false
 	}
 	return !slices.ContainsFunc(tx.GroupChanges(g.ID), isDeparture)

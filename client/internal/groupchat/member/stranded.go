@@ -23,9 +23,6 @@ import (
 var ErrStranded = fault.New(fault.Unavailable, "use group", reason.TextGroupStranded+"; messages stay queued").
 	Because(reason.GroupStranded)
 
-// CauseLostServer is why a join fails whose invitation is to a stranded group.
-const CauseLostServer = reason.TextInvitationLost + ": ask an admin for a new one"
-
 // Continuation is the JSON of TaskContinue.
 type Continuation struct {
 	Since    unixms.Time       // when this device found the group stranded

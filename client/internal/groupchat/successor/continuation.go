@@ -60,16 +60,6 @@ func (l *ContinuationLog) Repudiator(id, other ident.GroupID) (founder ident.Acc
 	return founder, ok
 }
 
-// HasContinuation reports whether a group has a log of continuations on this cluster. Anyone who knows the group's ID can begin
-// one, so the result can only explain why the cluster lacks the group.
-func (c *Successors) HasContinuation(ctx context.Context, id ident.GroupID) (bool, error) {
-	if c.Core.ContinuedAt() == 0 {
-		return false, nil
-	}
-	all, err := c.readEntries(ctx, groups.ContinuationKey(id, c.Core.ClusterFile().RootKey()))
-	return len(all) > 0, err
-}
-
 // ReadContinuations returns a stranded group's log, with the records of the accounts that counts accepts. pinned is
 // member.Continuation.Pinned.
 func (c *Successors) ReadContinuations(ctx context.Context, id ident.GroupID, pinned map[ident.AccountID][]byte,

@@ -75,22 +75,30 @@ func (c *TakeOvers) sharedCensus(tx *store.Tx, id ident.GroupID) *groups.Census 
 	return census
 }
 
-// excludeMissing excludes the accounts that a sibling's census lacks, if that is later than this device's state. It takes over
-// nothing that gives access, because a revoked device may have written the census.
-func (s *stranding) excludeMissing(shared *groups.Census) {
+// A laterCensus is the difference between this device's state and a sibling's later census. It has nothing that gives access,
+// because a revoked device may have written the census. It is not stored, because the founder may know even more.
+type laterCensus struct {
+	head    uint64 // 0: there is none
+	missing []ident.AccountID
+	banned  []ident.AccountID // those of missing
+}
+
+func (s *stranding) compareCensus(shared *groups.Census) (later laterCensus) {
 	if shared == nil || shared.Head <= s.census.Head {
-		return
+		return later
 	}
+	later.head = shared.Head
 	for _, m := range s.census.Members {
 		listed := slices.ContainsFunc(shared.Members, func(o groups.Listed) bool { return o.Account == m.Account })
 		if listed || m.Account == s.state.Self() || slices.Contains(s.Excluded, m.Account) {
 			continue
 		}
-		s.Excluded = append(s.Excluded, m.Account)
+		later.missing = append(later.missing, m.Account)
 		if slices.Contains(shared.Banned, m.Account) {
-			s.Bans = append(s.Bans, m.Account)
+			later.banned = append(later.banned, m.Account)
 		}
 	}
+	return later
 }
 
 func (c *TakeOvers) dropCensus(tx *store.Tx, id ident.GroupID) (failed error) {

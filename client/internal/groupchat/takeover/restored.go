@@ -25,11 +25,6 @@ import (
 // records of this account's take-overs.
 func (c *TakeOvers) RepeatTakeOvers(tx *store.Tx, fx *core.Effects) error {
 	for old := range c.Stored(tx) {
-		if old.View.Attempt != nil { // a join of a stranded group fails
-			if err := c.Settle(tx, fx, old); err != nil {
-				return err
-			}
-		}
 		c.Strand(tx, fx, old)
 		if _, ok := c.ownSuccessor(tx, old.ID); ok && old.State != nil {
 			taskRecord.Set(tx, old.ID, c.After(member.CompareAfter))

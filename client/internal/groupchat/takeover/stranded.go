@@ -32,6 +32,13 @@ type stranding struct {
 	admins  []ident.AccountID // without keys, as the groups document has them
 	census  *groups.Census    // for a successor; nil without keys, unless the account is the only admin
 	removal unixms.Time       // when the account last removed a device
+	later   laterCensus
+	behind  bool // the founder or a sibling knows later commits; set by compare
+}
+
+// lacks reports whether a successor has to leave an account out.
+func (s *stranding) lacks(id ident.AccountID) bool {
+	return slices.Contains(s.Excluded, id) || slices.Contains(s.later.missing, id)
 }
 
 func (s *stranding) isAdmin(id ident.AccountID) bool {
@@ -39,12 +46,12 @@ func (s *stranding) isAdmin(id ident.AccountID) bool {
 		return slices.Contains(s.admins, id)
 	}
 	m := s.state.Member(id)
-	return m != nil && m.Role == groups.Admin && !slices.Contains(s.Excluded, id)
+	return m != nil && m.Role == groups.Admin && !s.lacks(id)
 }
 
 // mayBeMember is true for any account if the device lacks the keys.
 func (s *stranding) mayBeMember(id ident.AccountID) bool {
-	return s.state == nil || s.state.Member(id) != nil && !slices.Contains(s.Excluded, id)
+	return s.state == nil || s.state.Member(id) != nil && !s.lacks(id)
 }
 
 // disowns reports whether a removed device of this account could have written one of its records.
@@ -74,7 +81,7 @@ func (c *TakeOvers) StrandingOf(tx *store.Tx, g *member.Group) *stranding {
 	if g.Opens() {
 		s.state = g.State.Clone()
 		s.census = c.censusOf(s.state)
-		s.excludeMissing(c.sharedCensus(tx, g.ID))
+		s.later = s.compareCensus(c.sharedCensus(tx, g.ID))
 	} else if len(c.Spares(tx, g.ID)) > 0 {
 		s.census = c.sharedCensus(tx, g.ID)
 	}
@@ -90,7 +97,7 @@ func (c *TakeOvers) continueStranded(ctx context.Context, e store.GroupTask) err
 		return err
 	}
 	var s *stranding
-	followable := false
+	followable, joins := false, false
 	err := c.RunIfUnchanged(e, func(tx *store.Tx, fx *core.Effects, g *member.Group) error {
 		followable = c.Followable(tx, g)
 		newest := c.Newest(tx, g.ID)
@@ -100,11 +107,15 @@ func (c *TakeOvers) continueStranded(ctx context.Context, e store.GroupTask) err
 			member.TaskContinue.Drop(tx, g.ID)
 		case c.Proposed(tx, g.ID): // it has lost a race or was disowned, so its members are not the conversation's
 			member.TaskContinue.Set(tx, g.ID, store.Held)
+		case g.View.Attempt != nil && newest == g.ID && !followable:
+			joins = true
 		case continued && earlier == g.ID, followable:
 			s = c.StrandingOf(tx, g)
 			if newest == g.ID {
 				return c.shareCensus(tx, s)
 			}
+		case g.State == nil && !g.Lives() && newest == g.ID: // another join starts the task again
+			member.TaskContinue.Drop(tx, g.ID)
 		default:
 			member.TaskContinue.Set(tx, g.ID, store.Held)
 			if newest == g.ID && g.State != nil {
@@ -116,6 +127,9 @@ func (c *TakeOvers) continueStranded(ctx context.Context, e store.GroupTask) err
 		}
 		return tx.Err()
 	})
+	if err == nil && joins {
+		return c.awaitMove(ctx, e)
+	}
 	if err != nil || s == nil {
 		return err
 	}
@@ -133,6 +147,22 @@ func (c *TakeOvers) continueStranded(ctx context.Context, e store.GroupTask) err
 			next = c.Core.NowMS()
 		}
 		member.TaskContinue.SetNote(tx, s.id, next, s.Continuation)
+		return tx.Err()
+	})
+}
+
+// awaitMove is the part of member.TaskContinue for an account that waits to join.
+func (c *TakeOvers) awaitMove(ctx context.Context, e store.GroupTask) error {
+	if err := c.successors.EndLostJoin(ctx, e.Group); err != nil {
+		return err
+	}
+	return c.UpdateForTask(e, func(tx *store.Tx, g *member.Group) error {
+		note, _ := member.TaskContinue.Note(tx, g.ID)
+		next := c.nextLook(note.Since)
+		if g.View.Attempt == nil {
+			next = c.Core.NowMS()
+		}
+		member.TaskContinue.SetNote(tx, g.ID, next, note)
 		return tx.Err()
 	})
 }
@@ -259,7 +289,7 @@ func (c *TakeOvers) hasCompany(ctx context.Context, old *groups.Census) bool {
 
 // foundForStranded prepares a successor, and records it unless the log has grown meanwhile.
 func (c *TakeOvers) foundForStranded(ctx context.Context, s *stranding, l *successor.ContinuationLog) error {
-	id, err := c.prepare(ctx, founding{old: s.census, key: l.Key, without: s.Excluded})
+	id, err := c.prepare(ctx, founding{old: s.census, key: l.Key, without: slices.Concat(s.Excluded, s.later.missing)})
 	if err != nil {
 		return err
 	}

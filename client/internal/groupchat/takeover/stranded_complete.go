@@ -69,7 +69,7 @@ func (c *TakeOvers) completeSuccessor(ctx context.Context, e store.GroupTask, s 
 // uninvited returns, to an admin, the accounts whose open invitations have ended with a stranded group. They are not invited to
 // its successor g unasked, because this device may have missed a withdrawal.
 func (c *TakeOvers) uninvited(s *stranding, g *member.Group) (all []ident.AccountID) {
-	if s.state == nil || !s.state.Admin() {
+	if s.state == nil || !s.state.Admin() || s.behind || !g.Opens() {
 		return nil
 	}
 	for _, in := range s.state.Invites() {
@@ -78,7 +78,7 @@ func (c *TakeOvers) uninvited(s *stranding, g *member.Group) (all []ident.Accoun
 		}
 	}
 	return slices.DeleteFunc(all, func(who ident.AccountID) bool {
-		return slices.Contains(s.Excluded, who) || g.Opens() && g.Includes(who)
+		return s.lacks(who) || g.Includes(who) || g.State.WasMember(who) || slices.Contains(g.State.Banned(), who)
 	})
 }
 
@@ -108,6 +108,11 @@ func (c *TakeOvers) compare(ctx context.Context, s *stranding, id ident.GroupID)
 		return nil
 	}
 	head, _ := s.state.Head()
+	s.behind = head < max(record.Head, s.later.head)
+	if record.Head < s.later.head {
+		s.Excluded = append(s.Excluded, s.later.missing...)
+		s.Bans = append(s.Bans, s.later.banned...)
+	}
 	s.Agrees = s.state.Roster() == record.Roster || head < record.Head
 	if head > record.Head && !s.Agrees {
 		s.Ahead = record.Head != 0 // without a record this device may be behind, so it only keeps accounts out
