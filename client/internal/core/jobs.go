@@ -1,6 +1,8 @@
 package core
 
 import (
+	"time"
+
 	"github.com/starling-swarm/starling/client/internal/jobs"
 	"github.com/starling-swarm/starling/client/internal/store"
 )
@@ -19,6 +21,7 @@ func (c *Core) NewRunner(table []*jobs.Job) *jobs.Runner {
 		}
 		return c.Link.Get()
 	}
-	return jobs.New(jobs.Device{View: c.View, Write: write, Now: c.NowMS, Online: online, LinkChanged: c.Link.Changed.Watch,
-		Fatal: StoreFailure, Log: c.Log}, table)
+	lag := func() time.Duration { return c.Net.Now().Sub(c.EstimatedTime()) }
+	return jobs.New(jobs.Device{View: c.View, Write: write, Now: c.NowMS, Lag: lag, Online: online,
+		LinkChanged: c.Link.Changed.Watch, Fatal: StoreFailure, Log: c.Log}, table)
 }

@@ -3,7 +3,7 @@
 //
 //  1. Each job has its own backoff, so a slow or failing one delays only those that name it in After.
 //  2. [Runner.Wake], which follows every reconnection, ends a backoff. A pause that a node has asked for stays.
-//  3. Due times follow the client's clock, also after the machine has slept.
+//  3. Due times follow the client's clock, also after the machine has slept or its clock was set.
 //  4. A full disk is retried. Any other failure of the store ends [Runner.Run].
 //  5. [Runner.Settle] awaits the jobs that are due, so a program that runs only for moments does them too.
 //  6. Failures are stored, and [Failing] returns the jobs that keep failing.

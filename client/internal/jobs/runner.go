@@ -28,6 +28,8 @@ type Device struct {
 	View  func(func(*store.Tx) error) error
 	Write func(func(*store.Tx)) error // need not be durable on return
 	Now   func() unixms.Time
+	// Lag returns how far the machine's clock is behind Now. Jobs that erase go by the earlier of the two.
+	Lag func() time.Duration
 	// Online reports whether the jobs that need it may start. If not, an error means that waiting is futile.
 	Online      func() (bool, error)
 	LinkChanged Signal // fires when the result of Online may have changed
@@ -54,6 +56,7 @@ type Runner struct {
 	stored     map[string]record
 	waiters    []*waiter
 	reviewedAt unixms.Time
+	lag        time.Duration // at reviewedAt
 }
 
 // job is a Job with its state.
@@ -164,9 +167,12 @@ func (r *Runner) dispatch(ctx context.Context) error {
 
 func (r *Runner) applyWakeUps() {
 	now, all := r.dev.Now(), r.wakeAll.Swap(false)
-	review := all || now.Sub(r.reviewedAt).Abs() >= reviewEvery
+	lag := r.dev.Lag()
+	clockWasSet := (lag - r.lag).Abs() >= clockEvery
+	review := all || clockWasSet || now.Sub(r.reviewedAt).Abs() >= reviewEvery
 	if review {
 		r.reviewedAt = now
+		r.lag = lag
 	}
 	for _, j := range r.jobs {
 		if j.signalled.Swap(false) || review {

@@ -29,6 +29,7 @@ type device struct {
 	t       *testing.T
 	db      *store.DB
 	ahead   atomic.Int64 // of the client's clock, as a time.Duration
+	lag     atomic.Int64
 	offline atomic.Bool
 	link    notify.Broadcast
 }
@@ -49,6 +50,7 @@ func (d *device) now() unixms.Time { return unixms.Of(time.Now().Add(time.Durati
 // run starts a runner. stop ends it and returns its result.
 func (d *device) run(table ...*Job) (r *Runner, stop func() error) {
 	r = New(Device{View: d.db.View, Now: d.now, LinkChanged: d.link.Watch, Log: slog.New(slog.DiscardHandler),
+		Lag: func() time.Duration { return time.Duration(d.lag.Load()) },
 		Write: func(f func(*store.Tx)) error {
 			return d.db.UpdateLazy(func(tx *store.Tx) error {
 				f(tx)
@@ -217,6 +219,25 @@ func TestDueTimesFollowTheClock(t *testing.T) {
 		pass(clockEvery)
 		if !c.done.Load() {
 			t.Error("the job has not run a minute after the machine woke")
+		}
+	})
+}
+
+func TestJobsAreReviewedWhenTheClockIsSet(t *testing.T) {
+	onDevice(t, func(t *testing.T, d *device) {
+		d.lag.Store(int64(24 * time.Hour))
+		c := newChore("erase", Exit, 0)
+		c.Due = func(*store.Tx) (unixms.Time, bool) { return 0, d.lag.Load() == 0 && !c.done.Load() }
+		_, stop := d.run(&c.Job)
+		defer stop()
+		pass(2 * clockEvery)
+		if c.done.Load() {
+			t.Fatal("the job has run while the clock was behind")
+		}
+		d.lag.Store(0)
+		pass(clockEvery)
+		if !c.done.Load() {
+			t.Error("the job has not run a minute after the clock was set")
 		}
 	})
 }
