@@ -73,3 +73,20 @@ func (m *model) findSuccessor(d *device, g *group, hasEarlier bool) bool {
 	}
 	return false
 }
+
+// answerOffers acts as a user who is asked about the successor that an admin has founded, because the device has missed that
+// admin's promotion.
+func (o *oracle) answerOffers() {
+	for _, g := range o.groups {
+		for _, d := range o.members {
+			stranded := o.views[d].groups[g].Stranded
+			isOfferer := func(a *account) bool { return stranded != nil && a.id == stranded.OfferedBy }
+			if !slices.ContainsFunc(o.admins(g), isOfferer) {
+				continue
+			}
+			_ = o.operate(d.name+" follows "+g.name, d, func(ctx context.Context) error { // the oracle finds a failure
+				return d.Group(g.idIn(d.account)).Accept(ctx)
+			})
+		}
+	}
+}

@@ -37,6 +37,7 @@ func check(m *model, _ *call) {
 		}
 		o.approveUndone()
 		o.answerClaims()
+		o.answerOffers()
 		o.openRequests()
 	}
 	for _, f := range findings {

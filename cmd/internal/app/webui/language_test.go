@@ -193,7 +193,7 @@ func TestEveryNoticeIsOneMessageOfTheCatalog(t *testing.T) {
 			for _, kind := range []client.NoticeKind{client.NoticeCreated, client.NoticeAdded, client.NoticeJoined,
 				client.NoticeRemoved, client.NoticeLeft, client.NoticeBanned, client.NoticeRole, client.NoticeRenamed,
 				client.NoticeDescribed, client.NoticePicture, client.NoticeTimer, client.NoticeDisbanded,
-				client.NoticeInvited, client.NoticeReturned} {
+				client.NoticeInvited, client.NoticeReturned, client.NoticeMoved} {
 				for _, by := range []ident.AccountID{p.me, other, {}} {
 					for _, members := range [][]ident.AccountID{{p.me}, {third}, {p.me, other, third}} {
 						n := &client.Notice{Kind: kind, By: by, Members: members}
