@@ -126,6 +126,10 @@ func (c *Client) withdrawFrom(ctx context.Context, g Group) error {
 			return err
 		}
 	case GroupJoined:
+		// Only an admin can admit those who have yet to come. If the group stays stranded, they can continue it themselves.
+		if g.Role == RoleAdmin && g.Stranded != nil && !c.groups.HasCompany(ctx, g.ID) {
+			return nil
+		}
 		if g.Role == RoleAdmin {
 			found, err := h.bequeath(ctx, g.Stranded != nil)
 			if err != nil {

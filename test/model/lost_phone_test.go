@@ -166,6 +166,7 @@ func deleteAccount(ctx context.Context, m *model, c *call) error {
 	if m.isAdmin(a) {
 		m.faults.backedUp = time.Time{} // no device is left that can repeat the group's changes
 	}
+	var led []*group
 	for _, g := range m.groups {
 		s := g.member(a)
 		s.certain.set(false)
@@ -173,9 +174,8 @@ func deleteAccount(ctx context.Context, m *model, c *call) error {
 		if m.groupOn(c.device, g).Role != client.RoleAdmin {
 			continue
 		}
-		for _, other := range m.accounts { // one may become an admin; if the device knows none, it disbands the group
-			g.member(other).promoted = time.Now()
-			g.member(other).succeeds = true
+		led = append(led, g)
+		for _, other := range m.accounts { // if the device knows no heir, it disbands the group
 			if !lists(m.groupOn(c.device, g), other) || !g.member(other).certain.isOpen() {
 				g.member(other).certain.set(false)
 				g.member(other).unknown = true
@@ -183,6 +183,15 @@ func deleteAccount(ctx context.Context, m *model, c *call) error {
 		}
 	}
 	_, err := c.device.DeleteAccount(ctx, a.phrase)
+	for _, g := range led {
+		if v := m.groupOn(c.device, g); err == nil && v.Stranded != nil && v.Role == client.RoleAdmin {
+			continue // it has no heir, because nobody had come
+		}
+		for _, other := range m.accounts { // one may have become an admin
+			g.member(other).promoted = a.deletion.from
+			g.member(other).succeeds = true
+		}
+	}
 	for _, d := range a.current() {
 		d.mayBeGone = true
 		if err == nil || c.device.Account().Deleted {

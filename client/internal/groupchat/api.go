@@ -245,6 +245,11 @@ func (c *Groups) Approve(ctx context.Context, id ident.GroupID, account ident.Ac
 	return c.admin.Approve(ctx, id, account, history)
 }
 
+// HasCompany calls [takeover.TakeOvers.HasCompany].
+func (c *Groups) HasCompany(ctx context.Context, id ident.GroupID) bool {
+	return c.takeover.HasCompany(ctx, id)
+}
+
 // AwaitsMembers calls [admin.Admin.AwaitsMembers].
 func (c *Groups) AwaitsMembers(id ident.GroupID) bool { return c.admin.AwaitsMembers(id) }
 

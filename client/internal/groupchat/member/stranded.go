@@ -55,10 +55,16 @@ type Stranding struct {
 	OfferedBy   ident.AccountID // zero: there is no Offer
 }
 
+// CauseLostServer is why a join fails whose group was on a lost cluster.
+const CauseLostServer = reason.TextInvitationLost + ": ask an admin for a new one"
+
 // NoteRoot records the present root key for each group that has none. Call it before the device accepts another.
-func (c *Engine) NoteRoot(tx *store.Tx, _ *core.Effects) error {
+func (c *Engine) NoteRoot(tx *store.Tx, fx *core.Effects) error {
 	root := c.Core.ClusterFile().RootKey()
 	for g := range c.Stored(tx) {
+		if err := c.failEarlierJoin(tx, fx, g); err != nil {
+			return err
+		}
 		if _, noted := c.Core.Docs(tx).Get(devicesync.GroupRoot, string(g.ID[:])); noted {
 			continue
 		}
@@ -67,6 +73,16 @@ func (c *Engine) NoteRoot(tx *store.Tx, _ *core.Effects) error {
 		}
 	}
 	return c.Core.SaveDocuments(tx)
+}
+
+// failEarlierJoin fails a join of a group that even the present cluster lacks. The next would have no record of its move.
+func (c *Engine) failEarlierJoin(tx *store.Tx, fx *core.Effects, g *Group) error {
+	a := g.View.Attempt
+	if a == nil || g.Record.IsMember() || !c.Stranded(tx, g.ID) && !AwaitsInvitation(tx, g) {
+		return nil
+	}
+	g.Record.Fail(a.Invitation.ID, CauseLostServer)
+	return c.SettleAndShare(tx, fx, g)
 }
 
 // Stranded reports whether a group is stranded. It must run inside a transaction.
@@ -116,6 +132,9 @@ func (c *Engine) Strand(tx *store.Tx, fx *core.Effects, g *Group) {
 			hash := chain.Head().Hash()
 			note.Pinned[admin] = hash[:]
 		}
+		// An admin who deleted her account before this one came could tell nobody that she will not move the group.
+		tx.AddCertRefresh(store.CertRefresh{Account: admin})
+		fx.Then(c.Core.Wake)
 	}
 	for _, row := range tx.GroupChanges(g.ID) {
 		w, _ := DecodePending(row.Want)

@@ -10,18 +10,13 @@ import (
 	"github.com/starling-swarm/starling/client/internal/store"
 	"github.com/starling-swarm/starling/groups"
 	"github.com/starling-swarm/starling/internal/ident"
-	"github.com/starling-swarm/starling/internal/reason"
 )
 
 // No join of a group on a lost cluster can succeed any more. It may have succeeded before, unknown to this device, so it ends only
 // once the group has moved without inviting the account.
 
-const (
-	// invitationsTake is how long the successor's invitations normally take once the group and the account have both moved.
-	invitationsTake = 5 * time.Minute
-
-	causeLostServer = reason.TextInvitationLost + ": ask an admin for a new one"
-)
+// invitationsTake is how long the successor's invitations normally take once the group and the account have both moved.
+const invitationsTake = 5 * time.Minute
 
 // EndLostJoin ends the account's join of a group that has moved from a lost cluster. Anyone who knows the group's ID can claim a
 // move, so call it only if the group is stranded or the cluster lacks it.
@@ -42,7 +37,7 @@ func (c *Successors) EndLostJoin(ctx context.Context, id ident.GroupID) error {
 			g.Record.Close(a.ID)
 			g.Record.Drop(func(o membership.Offer) bool { return o.ID == a.Invitation.ID })
 		default:
-			g.Record.Fail(a.Invitation.ID, causeLostServer)
+			g.Record.Fail(a.Invitation.ID, member.CauseLostServer)
 		}
 		return c.SettleAndShare(tx, fx, g)
 	})

@@ -34,6 +34,12 @@ func (c *TakeOvers) insist(ctx context.Context, id ident.GroupID) error {
 	return c.awaitSuccessor(ctx, id)
 }
 
+// HasCompany reports whether another member of a stranded group has come to this cluster, or none is left.
+func (c *TakeOvers) HasCompany(ctx context.Context, id ident.GroupID) bool {
+	s, _ := c.stateOf(c.Resolve(id))
+	return s != nil && c.hasCompany(ctx, c.censusOf(s))
+}
+
 // HasOffer reports whether the user is asked about the successor of a stranded group.
 func (c *TakeOvers) HasOffer(id ident.GroupID) (has bool) {
 	_ = c.Core.View(func(tx *store.Tx) error { // the caller's next transaction reports a failure
