@@ -15,8 +15,8 @@ import (
 // No join of a group on a lost cluster can succeed any more. It may have succeeded before, unknown to this device, so it ends only
 // once the group has moved without inviting the account.
 
-// invitationsTake is how long the successor's invitations normally take once the group and the account have both moved.
-const invitationsTake = 5 * time.Minute
+// invitationTimeout is the time allowed for an invitation to the successor to arrive, after the group and the account have moved.
+const invitationTimeout = 5 * time.Minute
 
 // EndLostJoin ends the account's join of a group that has moved from a lost cluster. Anyone who knows the group's ID can claim a
 // move, so call it only if the group is stranded or the cluster lacks it.
@@ -53,7 +53,7 @@ func (c *Successors) claimedSuccessors(ctx context.Context, id ident.GroupID) (s
 	if err != nil || len(all) == 0 {
 		return nil, err
 	}
-	if arrived := core.Load(c.Core, c.Core.SuspectedAt); c.Core.NowMS().Sub(max(arrived, all[0].StoredAt)) < invitationsTake {
+	if arrived := core.Load(c.Core, c.Core.SuspectedAt); c.Core.NowMS().Sub(max(arrived, all[0].StoredAt)) < invitationTimeout {
 		return nil, nil
 	}
 	for _, stored := range all {
